@@ -10,7 +10,8 @@
 /// |---|---|---|
 /// | 1 | `87d550c` | |
 /// | 2 | `8d76959` | the id `null` for copies into suspended buckets, the name of a copy's failed condition, several checksums for a part, settings of buckets; nodes call one another by TLS alone |
-/// | 3 | not yet | identities, writes that remove no version, authors and tags of versions, Object Lock, lifecycle rules |
+/// | 3 | `0c978fe` | identities, writes that remove no version, authors and tags of versions, Object Lock, lifecycle rules, usage, pasts |
+/// | 4 | not yet | |
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum FormatLevel {
     /// Level 1. What says no level is at this one.
@@ -20,11 +21,14 @@ pub enum FormatLevel {
     Two,
     /// Level 3.
     Three,
+    /// Level 4.
+    Four,
 }
 
 impl FormatLevel {
     /// All levels that this release knows, in order.
-    pub const ALL: [FormatLevel; 3] = [FormatLevel::One, FormatLevel::Two, FormatLevel::Three];
+    pub const ALL: [FormatLevel; 4] =
+        [FormatLevel::One, FormatLevel::Two, FormatLevel::Three, FormatLevel::Four];
     /// The highest level that this release knows.
     pub const NEWEST: FormatLevel = FormatLevel::ALL[FormatLevel::ALL.len() - 1];
 
@@ -34,6 +38,7 @@ impl FormatLevel {
             FormatLevel::One => 1,
             FormatLevel::Two => 2,
             FormatLevel::Three => 3,
+            FormatLevel::Four => 4,
         }
     }
 

@@ -29,7 +29,7 @@ pub struct UploadRecord {
 
 impl Record for UploadRecord {
     const NAME: &'static str = "upload record";
-    const VERSIONS: [u8; FormatLevel::ALL.len()] = [1, 1, 2];
+    const VERSIONS: [u8; FormatLevel::ALL.len()] = [1, 1, 2, 2];
 
     fn write(&self, w: &mut Writer) {
         w.time(self.initiated).pairs(&self.headers);

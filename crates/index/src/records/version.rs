@@ -70,7 +70,7 @@ impl VersionRecord {
 
 impl Record for VersionRecord {
     const NAME: &'static str = "version record";
-    const VERSIONS: [u8; FormatLevel::ALL.len()] = [1, 1, 2];
+    const VERSIONS: [u8; FormatLevel::ALL.len()] = [1, 1, 2, 2];
 
     fn write(&self, w: &mut Writer) {
         write_version_id(w, self.id);
