@@ -7,9 +7,13 @@ Writes the folder COMMIT beside this file: a data directory as a killed process 
 commands, flags and variables of the binary, and the metrics of the commit. Needs boto3 and zstd. Afterwards, add the commit to
 `tests/src/released.rs`.
 """
-import hashlib, json, os, pathlib, re, subprocess, sys, tempfile
+import datetime, hashlib, http.client, json, os, pathlib, re, subprocess, sys, tempfile
+from typing import Any
 import boto3
+from botocore.auth import S3SigV4Auth
+from botocore.awsrequest import AWSRequest
 from botocore.config import Config
+from botocore.credentials import Credentials
 
 KEYS = {"ESKER_ROOT_ACCESS_KEY": "ESKERTESTACCESSKEY00", "ESKER_ROOT_SECRET_KEY": "esker/test+secret/key0000000000000000000"}
 KEPT = ("ETag", "ContentLength", "ContentType", "ContentEncoding", "ContentDisposition", "ContentLanguage", "CacheControl",
@@ -71,6 +75,51 @@ def fill(s3):
         s3.abort_multipart_upload(**given_up)
 
 
+def configure(s3: Any, iam: Any) -> list[str]:
+    """Stores what no list shows: settings, tags, locks, a past and a user. Returns the user's keys."""
+    at = {"Bucket": "governed"}
+    s3.create_bucket(**at, ObjectLockEnabledForBucket=True, ObjectOwnership="ObjectWriter")
+    first = s3.put_object(**at, Key="doc", Body=b"first")
+    s3.put_object(**at, Key="doc", Body=b"second", Tagging="a=1&b=2", ACL="private", ObjectLockMode="COMPLIANCE",
+                  ObjectLockRetainUntilDate=datetime.datetime(2100, 1, 1), ObjectLockLegalHoldStatus="ON")
+    s3.delete_object(**at, Key="doc", VersionId=first["VersionId"])
+    s3.put_object(**at, Key="private", Body=b"not for anna")
+    retention = {"DefaultRetention": {"Mode": "GOVERNANCE", "Days": 3}}
+    s3.put_object_lock_configuration(**at, ObjectLockConfiguration={"ObjectLockEnabled": "Enabled", "Rule": retention})
+    s3.put_bucket_tagging(**at, Tagging={"TagSet": [{"Key": "team", "Value": "legal"}]})
+    s3.put_bucket_cors(**at, CORSConfiguration={"CORSRules": [{"AllowedMethods": ["GET"], "AllowedOrigins": ["*"]}]})
+    rule = {"ID": "logs", "Status": "Enabled", "Filter": {"Prefix": "logs/"}, "Expiration": {"Days": 30}}
+    s3.put_bucket_lifecycle_configuration(**at, LifecycleConfiguration={"Rules": [rule]})
+
+    def policy(**statement: Any) -> str:
+        return json.dumps({"Version": "2012-10-17", "Statement": [{"Action": "s3:GetObject", **statement}]})
+
+    anna = iam.create_user(UserName="anna")["User"]["Arn"]
+    iam.put_user_policy(UserName="anna", PolicyName="read", PolicyDocument=policy(Effect="Allow", Resource="*"))
+    s3.put_bucket_policy(**at, Policy=policy(Effect="Deny", Principal={"AWS": anna}, Resource="arn:aws:s3:::governed/private"))
+    key = iam.create_access_key(UserName="anna")["AccessKey"]
+    return [key["AccessKeyId"], key["SecretAccessKey"]]
+
+
+def replies(endpoint: str, user: list[str]) -> list[dict[str, Any]]:
+    """The replies to GETs of what `configure` stored. Errors have request ids in them, so only their status is kept."""
+    settings = ("object-lock", "tagging", "cors", "lifecycle", "policy", "acl", "ownershipControls", "publicAccessBlock")
+    targets = [f"/governed?{name}" for name in settings]
+    targets += [f"/governed/doc?{name}" for name in ("tagging", "retention", "legal-hold", "acl")]
+    asked = [(list(KEYS.values()), target) for target in [*targets, "/governed--at-4/doc", "/governed--at-4/private"]]
+    asked += [(user, target) for target in ("/governed/doc", "/governed/private", "/governed")]
+    kept = []
+    for keys, target in asked:
+        request = AWSRequest("GET", endpoint + target)
+        S3SigV4Auth(Credentials(*keys), "s3", "us-east-1").add_auth(request)
+        connection = http.client.HTTPConnection(endpoint.removeprefix("http://"), timeout=30)
+        connection.request("GET", target, headers=dict(request.headers))
+        reply = connection.getresponse()
+        body = reply.read().decode() if reply.status == 200 else None
+        kept.append({"keys": keys, "target": target, "status": reply.status, "body": body})
+    return kept
+
+
 def seen(s3):
     """Everything that a client can see, as `contents::seen` of the end-to-end tests tells it."""
     out = {}
@@ -128,15 +177,17 @@ def main():
             endpoint = next(line.split()[-1] for line in said if line.startswith("S3 listening on "))
             next(line for line in said if line.startswith("Ready"))
             config = Config(s3={"addressing_style": "path"})
-            s3 = boto3.client("s3", endpoint_url=endpoint, region_name="us-east-1", config=config,
-                              aws_access_key_id=KEYS["ESKER_ROOT_ACCESS_KEY"], aws_secret_access_key=KEYS["ESKER_ROOT_SECRET_KEY"])
+            root = boto3.Session(*KEYS.values(), region_name="us-east-1")
+            s3, iam = (root.client(service, endpoint_url=endpoint, config=config) for service in ("s3", "iam"))
             fill(s3)
+            replied = json.dumps(replies(endpoint, configure(s3, iam)), indent=1)
             contents = json.dumps(seen(s3), indent=1, ensure_ascii=False)
         finally:
             server.kill()
             server.wait()
         subprocess.run(["tar", "-C", data, "-I", "zstd -19", "-cf", folder / "data.tar.zst", "."], check=True)
     (folder / "contents.json").write_text(contents)
+    (folder / "replies.json").write_text(replied + "\n")
     (folder / "interface.txt").write_text("\n".join(sorted(set(interface(binary)))) + "\n")
     (folder / "metrics.txt").write_text("\n".join(metrics(commit)) + "\n")
 

@@ -20,13 +20,14 @@ pub struct Release {
     /// Its commit, as its folder and its binary are called.
     pub commit: &'static str,
     /// The newest format level that it knows.
-    level: FormatLevel,
+    pub level: FormatLevel,
 }
 
 /// All releases, in order.
-pub const RELEASES: [Release; 2] = [
+pub const RELEASES: [Release; 3] = [
     Release { commit: "87d550c", level: FormatLevel::One },
     Release { commit: "8d76959", level: FormatLevel::Two },
+    Release { commit: "0c978fe", level: FormatLevel::Three },
 ];
 
 /// The releases that don't know the newest format level, so that an upgrade from them has an end.

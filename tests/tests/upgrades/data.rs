@@ -1,11 +1,13 @@
 //! Data that a release wrote opens whole in every later one.
 
-use e2e::http::send;
-use e2e::released::RELEASES;
+use e2e::http::{send, send_unsigned};
+use e2e::released::{RELEASES, Release};
 use e2e::request::Request;
 use e2e::server::{Options, Server};
+use e2e::sigv4::Signer;
 use e2e::wait::eventually;
 use e2e::{contents, sdk};
+use esker_types::FormatLevel;
 use serde_json::Value;
 use std::time::Duration;
 
@@ -22,6 +24,24 @@ async fn released_data_directories_open_whole_and_again_after_a_crash() {
         usage_is_what_is_there(&server, &contents::seen(&sdk::client(&server)).await);
         let lost = contents::lost(&was, &contents::seen(&sdk::client(&server)).await);
         assert!(lost.is_empty(), "{release:?}, after a crash:\n{}", lost.join("\n"));
+        if release.level >= FormatLevel::Three {
+            replies_are_as_they_were(&server, release);
+        }
+    }
+}
+
+/// What no list shows: settings of buckets, tags, locks, the past, and what a user may do.
+fn replies_are_as_they_were(server: &Server, release: Release) {
+    let kept: Vec<Value> = serde_json::from_str(&release.text("replies.json")).expect("it is JSON");
+    let text = |value: &Value| value.as_str().expect("a text").to_owned();
+    for was in kept {
+        let (access_key, secret_key) = (text(&was["keys"][0]), text(&was["keys"][1]));
+        let signer = Signer { access_key, secret_key, ..Signer::root(server) };
+        let reply = send_unsigned(server, &signer.sign(Request::new("GET", &text(&was["target"]))));
+        assert_eq!(was["status"], reply.status, "{release:?}: {was}\n{}", reply.text());
+        if reply.status == 200 {
+            assert_eq!(was["body"], reply.text(), "{release:?}: {}", was["target"]);
+        }
     }
 }
 
