@@ -2,6 +2,7 @@
 
 use super::{AdminError, Output, Session, table};
 use crate::banner;
+use crate::control::UNREADABLE;
 use crate::control::status::{Group, Node, Status};
 use crate::control::upgrade::{Upgrade, Upgraded};
 use clap::Subcommand;
@@ -129,6 +130,8 @@ fn takes_part(node: &Node) -> bool {
 /// What nodes lack, as the leader knows it.
 fn owed(status: &Status) -> Vec<String> {
     let mut reasons = status.problems.clone();
+    // That count never falls, so whoever waited for it would wait for ever.
+    reasons.retain(|problem| !problem.ends_with(UNREADABLE));
     let data = &status.data;
     if data.moving > 0 {
         reasons.push(format!("{} placement groups are moving", data.moving));
@@ -155,6 +158,17 @@ fn late_members(group: &Group) -> Vec<String> {
 mod tests {
     use super::*;
     use crate::control::status::{Data, Follower};
+
+    #[test]
+    fn a_blob_that_was_once_unreadable_holds_no_restart_back() {
+        let lacking = "1 placement group lacks a replica";
+        let status = Status {
+            problems: vec!["1 blob was found without a readable replica".to_owned(), lacking.to_owned()],
+            data: Data { repairs: Some(0), ..Data::default() },
+            ..Status::default()
+        };
+        assert_eq!(owed(&status), [lacking]);
+    }
 
     #[test]
     fn no_node_is_restarted_while_another_one_lacks_something() {

@@ -16,6 +16,6 @@ pub(crate) mod upgrade;
 
 pub(crate) use changes::displaced;
 pub(crate) use node::{Member, NodeControl};
-pub(crate) use problems::name_of;
+pub(crate) use problems::{UNREADABLE, name_of};
 pub(crate) use proposals::{Proposals, host_of, node_info};
 pub(crate) use report::{Report, Sources};

@@ -8,6 +8,9 @@ use std::time::Duration;
 /// A node that has been silent for longer is told as a problem.
 const SILENCE: Duration = Duration::from_secs(10);
 
+/// How the problem ends that counts the unreadable blobs that a node has found since its start.
+pub(crate) const UNREADABLE: &str = "without a readable replica";
+
 /// A node, as people are told of it. One that is alone has no address for others.
 pub(crate) fn name_of(node: impl fmt::Display, address: &str) -> String {
     if address.is_empty() { format!("node {node}") } else { format!("node {node} ({address})") }
@@ -57,7 +60,7 @@ pub(super) fn problems(status: &Status, others: &[String]) -> Vec<String> {
     if status.work.unreadable_blobs > 0 {
         let (one, several) = ("blob was found", "blobs were found");
         let found = counted(status.work.unreadable_blobs, one, several);
-        problems.push(format!("{found} without a readable replica"));
+        problems.push(format!("{found} {UNREADABLE}"));
     }
     problems
 }
