@@ -113,7 +113,7 @@ impl ClusterSettings {
 pub(crate) fn check_agreed(agreed: Agreed) -> Result<(), SettingsError> {
     count("replicas", agreed.replicas.get(), REPLICAS_MAX)?;
     if count("voters", agreed.voters.get(), VOTERS_MAX)?.get() % 2 == 0 {
-        let what = "an odd number: one voter more than that costs nothing less in safety and time";
+        let what = "an odd number is needed: four voters, for example, survive no more failures than three";
         return Err(invalid("voters", what));
     }
     Ok(())
