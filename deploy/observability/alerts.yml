@@ -75,7 +75,7 @@ groups:
           summary: "Scrubbing found damaged data on {{ $labels.instance }}"
           description: "It is fetched anew from other nodes. A disk that damages data should be replaced."
       - alert: EskerDataUnreadable
-        expr: increase(esker_cluster_unreadable_blobs_total[1h]) > 0
+        expr: increase(esker_cluster_unreadable_blobs_total[1h]) > 0 or increase(esker_gateway_unopened_blocks_total[1h]) > 0
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} found data without a readable replica"

@@ -253,6 +253,7 @@ tests:
     input_series:
       - {series: 'esker_cluster_unreadable_blobs_total{job="esker", instance="a:9001"}', values: "0x10 1x300"}
       - {series: 'esker_cluster_unreadable_blobs_total{job="esker", instance="b:9001"}', values: "0x310"}
+      - {series: 'esker_gateway_unopened_blocks_total{job="esker", instance="c:9001"}', values: "0x10 1x300"}
     alert_rule_test:
       - eval_time: 2m
         alertname: EskerDataUnreadable
@@ -263,6 +264,10 @@ tests:
           - exp_labels: {job: esker, instance: "a:9001", severity: critical}
             exp_annotations:
               summary: "a:9001 found data without a readable replica"
+              description: "Every replica that answers is damaged or missing. Bring back the nodes that are down before anything else; their replicas may be the last ones."
+          - exp_labels: {job: esker, instance: "c:9001", severity: critical}
+            exp_annotations:
+              summary: "c:9001 found data without a readable replica"
               description: "Every replica that answers is damaged or missing. Bring back the nodes that are down before anything else; their replicas may be the last ones."
       - eval_time: 70m
         alertname: EskerDataUnreadable

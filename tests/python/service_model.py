@@ -80,10 +80,6 @@ def requests(s3, name):
         "CreateMultipartUpload": key,
         "DeleteObject": key,
         "DeleteObjects": {**bucket, "Delete": {"Objects": [{"Key": "a"}]}},
-        "GetObject": key,
-        "GetObjectAttributes": {**key, "ObjectAttributes": ["ETag"]},
-        "HeadObject": key,
-        "ListParts": part,
         "PutBucketAcl": {**bucket, "ACL": "private"},
         "PutBucketLogging": {**bucket, "BucketLoggingStatus": {}},
         "PutBucketNotificationConfiguration": {**bucket, "NotificationConfiguration": {}},
@@ -93,7 +89,6 @@ def requests(s3, name):
             **bucket, "ObjectLockConfiguration": {"ObjectLockEnabled": "Enabled", "Rule": {"DefaultRetention": {"Mode": "GOVERNANCE", "Days": 1}}}},
         "PutObjectRetention": {**key, "Retention": retention},
         "UploadPart": {**part, "PartNumber": 1, "Body": b"a"},
-        "UploadPartCopy": {**part, **copied, "PartNumber": 1},
     }
 
 

@@ -1,5 +1,6 @@
 """What Terraform's provider sends for a bucket with versioning, Object Lock, tags and CORS rules: it creates all of them, reads them
-back without a difference, changes them and destroys them. The provider itself is not needed for that."""
+back without a difference, changes them and destroys them. The provider itself is not needed for that. A second argument
+names a key of the server's ring, and adds encryption."""
 
 import json
 import os
@@ -8,6 +9,7 @@ import sys
 from urllib.parse import urlsplit
 
 import boto3
+from botocore.client import BaseClient
 from botocore.config import Config
 from botocore.exceptions import ClientError
 from common import client, fails
@@ -67,10 +69,39 @@ def read(s3, name, tags):
     return state
 
 
+def encrypt(s3: BaseClient, name: str, key: str) -> None:
+    """aws_s3_bucket_server_side_encryption_configuration, and a state file that the S3 backend writes with `encrypt = true`."""
+
+    def rule() -> dict:
+        (only,) = s3.get_bucket_encryption(Bucket=name)["ServerSideEncryptionConfiguration"]["Rules"]
+        return only
+
+    def write_state(**headers: str) -> dict:
+        s3.put_object(Bucket=name, Key="terraform.tfstate", Body=b"{}", **headers)
+        state = s3.get_object(Bucket=name, Key="terraform.tfstate")
+        assert state["Body"].read() == b"{}"
+        s3.delete_object(Bucket=name, Key="terraform.tfstate", VersionId=state["VersionId"])
+        return state
+
+    default = rule()
+    assert default["ApplyServerSideEncryptionByDefault"] == {"SSEAlgorithm": "AES256"}, default
+    arn = write_state(ServerSideEncryption="aws:kms", SSEKMSKeyId=f"alias/{key}")["SSEKMSKeyId"]
+    wanted = {"ApplyServerSideEncryptionByDefault": {"SSEAlgorithm": "aws:kms", "KMSMasterKeyID": arn}, "BucketKeyEnabled": True}
+    s3.put_bucket_encryption(Bucket=name, ServerSideEncryptionConfiguration={"Rules": [wanted]})
+    assert rule() == {**default, **wanted}, "a second plan finds nothing to do"
+    state = write_state()
+    assert (state["SSEKMSKeyId"], state["BucketKeyEnabled"]) == (arn, True), state
+    assert write_state(ServerSideEncryption="AES256")["ServerSideEncryption"] == "AES256"
+    s3.delete_bucket_encryption(Bucket=name)
+    assert rule() == default
+
+
 def main():
     socket.getaddrinfo = resolve
     s3, name = client(), sys.argv[1]
     s3.create_bucket(Bucket=name, ObjectLockEnabledForBucket=True)
+    if len(sys.argv) > 2:
+        encrypt(s3, name, sys.argv[2])
     tags = Tags(name)
     assert tags.read() == {}
     tags.add({"team": "red", "env": "test"})

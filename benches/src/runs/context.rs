@@ -74,6 +74,15 @@ impl Context {
         Ok(Process::start(command, Some(dir))?)
     }
 
+    /// A node alone that encrypts every object, with nothing in it.
+    pub fn encrypting_esker(&self) -> Result<Process, RunError> {
+        let dir = self.directory()?;
+        let mut command = self.server(&dir);
+        command.args(["--address", "127.0.0.1:0", "--console-address", "127.0.0.1:0"]);
+        command.env("ESKER_KEY_RING", format!("bench = {}=", "A".repeat(43)));
+        Ok(Process::start(command, Some(dir))?)
+    }
+
     /// The bare floor, with nothing in it.
     pub fn bare(&self) -> Result<Process, RunError> {
         let dir = self.directory()?;

@@ -95,6 +95,7 @@ async fn complete(stack: &Stack, parts: u16) -> Result<(), Failure> {
             etag: etag(),
             checksums: Vec::new(),
             data: Some(StoredData::complete(DataId::new(stack.millis(), GROUP, u64::from(number)))),
+            salt: None,
         }
         .into()
     };

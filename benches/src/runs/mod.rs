@@ -9,6 +9,7 @@ mod compare;
 mod contention;
 mod context;
 mod copy;
+mod encryption;
 mod get;
 mod growth;
 mod histogram;
@@ -30,6 +31,8 @@ pub enum Scenario {
     Put,
     /// Gets.
     Get,
+    /// Puts and gets with a key ring.
+    Encryption,
     /// Overwrites of one key, and conditional creates of one key.
     Contention,
     /// Lists of versions.
@@ -46,9 +49,10 @@ pub enum Scenario {
 
 impl Scenario {
     /// All of them, in the order of the table.
-    pub const ALL: [Scenario; 8] = [
+    pub const ALL: [Scenario; 9] = [
         Scenario::Put,
         Scenario::Get,
+        Scenario::Encryption,
         Scenario::Contention,
         Scenario::List,
         Scenario::Copy,
@@ -62,6 +66,7 @@ impl Scenario {
         match self {
             Scenario::Put => "put",
             Scenario::Get => "get",
+            Scenario::Encryption => "encryption",
             Scenario::Contention => "contention",
             Scenario::List => "list",
             Scenario::Copy => "copy",
@@ -76,6 +81,7 @@ impl Scenario {
         let rows = match self {
             Scenario::Put => put::run(cx).await,
             Scenario::Get => get::run(cx).await,
+            Scenario::Encryption => encryption::run(cx).await,
             Scenario::Contention => contention::run(cx).await,
             Scenario::List => list::run(cx).await,
             Scenario::Copy => copy::run(cx).await,

@@ -70,6 +70,7 @@ actions! {
     }
     "sts" { AssumeRole AssumeRoleWithWebIdentity GetCallerIdentity GetSessionToken SetSourceIdentity TagSession }
     "esker" {
+        ActivateEncryptionKey EncryptBucket ListEncryptionKeys RewrapEnvelopes
         AddNode ChangeSettings CreateAccount DeleteAccount DrainNode FinishUpgrade GetStatus ListAccounts ListRootKeys
         PutBucketQuota RemoveNode ReplaceIdentityKey ReplaceNode ResetRootKeys RetireRootKey UndrainNode UpdateAccount
         UpgradeCluster

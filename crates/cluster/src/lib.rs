@@ -15,6 +15,7 @@ mod latency;
 mod nodes;
 pub mod planning;
 mod read;
+mod recover;
 mod replay_body;
 #[cfg(test)]
 mod small_clusters;

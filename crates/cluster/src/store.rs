@@ -4,11 +4,13 @@ use crate::damage::DamageSink;
 use crate::delete::Deleter;
 use crate::nodes::StorageNodes;
 use crate::read::{ReadOptions, Reader};
+use crate::recover::Recoverer;
 use crate::replay_body::{ReplayBody, ReplayLimits};
 use crate::topology_watch::{ViewError, ViewHandle};
 use crate::write::{WriteOptions, Writer};
 use async_trait::async_trait;
-use esker_rpc::{BlobBody, BlobReader, BlobStore, StorageError, StoredBlob};
+use bytes::Bytes;
+use esker_rpc::{BlobBody, BlobCheck, BlobReader, BlobStore, StorageError, StoredBlob};
 use esker_types::{BlobId, ByteRange};
 use std::sync::Arc;
 use tokio::sync::Semaphore;
@@ -36,6 +38,7 @@ pub struct ReplicatedStore {
     writer: Writer,
     replay_limits: ReplayLimits,
     reader: Reader,
+    recoverer: Recoverer,
     deleter: Deleter,
 }
 
@@ -56,6 +59,7 @@ impl ReplicatedStore {
             replay_limits,
             writer: Writer { options: options.write, nodes: Arc::clone(&nodes), lingering },
             reader: Reader::new(views.clone(), Arc::clone(&nodes), damage, options.read),
+            recoverer: Recoverer::new(views.clone(), Arc::clone(&nodes), options.read.stall),
             deleter: Deleter::new(nodes),
             views,
         }
@@ -92,6 +96,10 @@ impl BlobStore for ReplicatedStore {
 
     async fn get(&self, blob: BlobId, range: ByteRange) -> Result<BlobReader, StorageError> {
         self.reader.get(blob, range).await
+    }
+
+    async fn recover(&self, blob: BlobId, length: u64, check: BlobCheck) -> Result<Bytes, StorageError> {
+        self.recoverer.recover(blob, length, check).await
     }
 
     async fn delete(&self, blobs: &[BlobId]) -> Result<(), StorageError> {

@@ -3,6 +3,7 @@
 use crate::background::counters as background;
 use crate::background::{NodeLiveness, under_replicated_groups, unwritable_groups};
 use crate::read::{READS_HEDGED_TOTAL, REPLICAS_FAILED_TOTAL};
+use crate::recover::REPLICAS_REPLACED_TOTAL;
 use crate::store::{PUTS_STALE_TOTAL, REPLICAS_LATE_TOTAL};
 use crate::view::ClusterView;
 use esker_metric::{Metric, label_of};
@@ -43,6 +44,10 @@ pub const METRICS: &[Metric] = &[
     Metric::counter(REPLICAS_LATE_TOTAL, "Replicas that were not on disk yet when their put was answered"),
     Metric::counter(READS_HEDGED_TOTAL, "Reads that also asked a second replica because the first was slow"),
     Metric::counter(REPLICAS_FAILED_TOTAL, "Reads of a replica that failed"),
+    Metric::counter(
+        REPLICAS_REPLACED_TOTAL,
+        "Replicas of encrypted data that did not decrypt and were replaced",
+    ),
     Metric::counter(
         background::PULLED_BLOBS_TOTAL,
         "Blobs fetched from other nodes because this node lacked them",

@@ -32,6 +32,8 @@ pub(crate) enum Found {
 
 /// An object, as of one moment.
 pub(crate) struct FoundObject {
+    /// The bucket.
+    pub(crate) bucket: BucketId,
     /// The key, which differs from the one asked for if that had a version id embedded.
     pub(crate) key: ObjectKey,
     /// Its version id.
@@ -156,10 +158,10 @@ impl Core {
         {
             let (_, answer) = self.version(&wanted, &key, Some(version)).await?;
             allowed.check_seen(bucket, &key, Some(version), &answer)?;
-            return Ok(found(answer, Naming::ById));
+            return Ok(found(bucket, answer, Naming::ById));
         }
         let naming = if wanted.version.is_some() { Naming::ById } else { Naming::AsCurrent };
-        Ok(found(answer, naming))
+        Ok(found(bucket, answer, naming))
     }
 
     /// A version, or the current one, with its tags and its access control list. None before level 3, where no version has any.
@@ -193,14 +195,15 @@ impl Core {
     }
 }
 
-/// What an answer says.
-pub(crate) fn found(answer: VersionAnswer, naming: Naming) -> Found {
+/// What an answer says of a version in this bucket.
+pub(crate) fn found(bucket: BucketId, answer: VersionAnswer, naming: Naming) -> Found {
     let Some(VersionEntry { key, record, .. }) = answer.found else { return Found::Nothing(naming) };
     let (version, last_modified, author) = (record.id, record.last_modified, record.author);
     let owner = record.access.owner;
     match record.body {
         VersionBody::DeleteMarker => Found::Marker(FoundMarker { version, last_modified, naming }),
         VersionBody::Object(record) => Found::Object(Box::new(FoundObject {
+            bucket,
             key,
             version,
             shown_version: (answer.versioning != VersioningState::Unversioned).then_some(version),

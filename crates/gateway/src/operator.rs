@@ -3,6 +3,7 @@
 //!
 //! No name of a bucket begins with an underscore, so these paths hide no object.
 
+use crate::keys::KeyAction;
 use crate::reply::{Reply, json};
 use esker_access::Action;
 use esker_rpc::{Control, ControlError, DataLoss, RootKeysRequest, SettingsChange};
@@ -25,6 +26,8 @@ pub enum OperatorAction {
     UpgradeStatus,
     /// The keys of root, without their secrets.
     ListRootKeys,
+    /// Something about the key ring.
+    Key(KeyAction),
     /// Takes in the empty node at `address`, which waits for it.
     AddNode,
     /// Moves the data and votes of `node` away.
@@ -49,10 +52,14 @@ pub enum OperatorAction {
 
 impl OperatorAction {
     /// All of them.
-    pub const ALL: [OperatorAction; 13] = [
+    pub const ALL: [OperatorAction; 17] = [
         OperatorAction::Status,
         OperatorAction::UpgradeStatus,
         OperatorAction::ListRootKeys,
+        OperatorAction::Key(KeyAction::List),
+        OperatorAction::Key(KeyAction::Activate),
+        OperatorAction::Key(KeyAction::Rewrap),
+        OperatorAction::Key(KeyAction::EncryptBucket),
         OperatorAction::AddNode,
         OperatorAction::DrainNode,
         OperatorAction::UndrainNode,
@@ -80,6 +87,7 @@ impl OperatorAction {
         match self {
             OperatorAction::Status | OperatorAction::UpgradeStatus => Action::GetStatus,
             OperatorAction::ListRootKeys => Action::ListRootKeys,
+            OperatorAction::Key(action) => action.permission(),
             OperatorAction::AddNode => Action::AddNode,
             OperatorAction::DrainNode => Action::DrainNode,
             OperatorAction::UndrainNode => Action::UndrainNode,
@@ -95,7 +103,13 @@ impl OperatorAction {
 
     /// Whether it is a command, which is posted, and no question.
     pub fn is_change(self) -> bool {
-        !matches!(self, OperatorAction::Status | OperatorAction::UpgradeStatus | OperatorAction::ListRootKeys)
+        !matches!(
+            self,
+            OperatorAction::Status
+                | OperatorAction::UpgradeStatus
+                | OperatorAction::ListRootKeys
+                | OperatorAction::Key(KeyAction::List)
+        )
     }
 
     /// Whether no policy can allow it: only root itself may do it.
@@ -146,6 +160,8 @@ impl OperatorAction {
                 let id = given.required("key")?.to_owned();
                 return Ok(control.root_keys(RootKeysRequest::Retire(id)).await);
             }
+            // The gateway answers these itself.
+            OperatorAction::Key(_) => return Err(ErrorCode::InternalError.into()),
             OperatorAction::AddNode => {
                 let added = control.add(given.required("address")?.to_owned()).await;
                 return Ok(added.map(|node| format!("{{\"node\":\"{node}\"}}")));

@@ -3,8 +3,10 @@
 use crate::net::IpRange;
 use crate::throttle::RequestLimits;
 use esker_s3::lifecycle::Calendar;
+use esker_seal::KeyRing;
 use esker_tls::ServerTls;
 use esker_types::{ClusterId, GroupId, VersioningState};
+use std::sync::Arc;
 use std::time::Duration;
 
 /// A gateway's settings.
@@ -26,6 +28,8 @@ pub struct Settings {
     pub calendar: Calendar,
     /// What becomes of access control lists.
     pub acls: Acls,
+    /// The keys that objects are encrypted with, but for those of clients. None: this gateway has no such key.
+    pub key_ring: Option<Arc<KeyRing>>,
     /// The proxies that are believed when they say who a client is, and that it came by HTTPS.
     pub trusted_proxies: Vec<IpRange>,
     /// What the ports speak TLS with. None: they speak HTTP.
@@ -118,6 +122,7 @@ impl Default for Settings {
             transitions: Transitions::Refused,
             calendar: Calendar::default(),
             acls: Acls::Refused,
+            key_ring: None,
             trusted_proxies: Vec::new(),
             tls: None,
             data_groups: vec![GroupId::DIRECTORY],

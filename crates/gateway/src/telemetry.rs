@@ -18,6 +18,8 @@ const SENT_BYTES_TOTAL: &str = "esker_gateway_sent_bytes_total";
 /// Moved by `breaker`.
 pub(crate) const SILENT_GROUPS: &str = "esker_gateway_silent_groups";
 
+const UNOPENED_BLOCKS_TOTAL: &str = "esker_gateway_unopened_blocks_total";
+
 /// The metrics of a gateway.
 pub const METRICS: &[Metric] = &[
     Metric::counter(REQUESTS_TOTAL, "Answered requests; `operation` is Unknown if the request could not be parsed")
@@ -36,6 +38,10 @@ pub const METRICS: &[Metric] = &[
     Metric::gauge(
         SILENT_GROUPS,
         "Metadata groups that don't answer this gateway, so that it refuses requests for them at once",
+    ),
+    Metric::counter(
+        UNOPENED_BLOCKS_TOTAL,
+        "Reads that failed because a block of encrypted data decrypts on no replica",
     ),
 ];
 
@@ -111,6 +117,11 @@ impl Drop for InFlight<'_> {
 /// A reply is an error.
 pub(crate) fn count_error(code: &'static str) {
     metrics::counter!(ERRORS_TOTAL, "code" => code).increment(1);
+}
+
+/// A block of an encrypted object decrypts on no replica.
+pub(crate) fn count_unopened_block() {
+    metrics::counter!(UNOPENED_BLOCKS_TOTAL).increment(1);
 }
 
 /// Counts what goes through the connections of a listener.

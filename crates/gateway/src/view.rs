@@ -128,7 +128,7 @@ impl Core {
             settings,
         };
         let naming = if version.is_some() { Naming::ById } else { Naming::AsCurrent };
-        let mut found = found(answer, naming);
+        let mut found = found(route.bucket, answer, naming);
         if let Found::Object(object) = &mut found {
             object.is_gone = removed.is_some();
         }

@@ -3,6 +3,7 @@
 //! They read all rows, so they are for tests, simulations and offline checks.
 
 mod cluster;
+mod encryption;
 mod identities;
 mod past;
 mod usage;
@@ -38,6 +39,7 @@ pub fn check<R: ReadRows + ?Sized>(rows: &R) -> Result<(), String> {
     settings_are_counted(&state)?;
     tags_are_counted(&state)?;
     acls_are_noted(&state)?;
+    encryption::check(&state, rows)?;
     manifests_are_counted(&state, rows)?;
     data_is_held_exactly_once(&state, rows)?;
     identities::check(rows)?;

@@ -29,6 +29,7 @@
 //! | `Y` | time, bucket id, upload id | when a completed upload is forgotten |
 //! | `Z` | bucket id, 0, top-level prefix | [`Usage`](crate::records::Usage) of the prefix |
 //! | `Z` | bucket id, 1 | [`Usage`](crate::records::Usage) of all prefixes that have no row |
+//! | `k` | name of a key of the ring | [`EnvelopeCount`](crate::records::EnvelopeCount) |
 //! | `l` | bucket id | [`LifecycleWalk`](crate::records::LifecycleWalk) |
 //! | `a` | bucket id, key, inverted sequence | [`AclRecord`](crate::records::AclRecord) of a version that has one |
 //! | `p` | bucket id, key, inverted sequence | [`TraceRecord`](crate::records::TraceRecord) |
@@ -169,6 +170,11 @@ pub fn split_bucket_setting(row: &[u8]) -> Option<(BucketId, SettingKind)> {
 /// The last walk over a bucket that has lifecycle rules.
 pub fn lifecycle_walk(bucket: BucketId) -> Vec<u8> {
     RowKey::tag(b'l').bucket(bucket).0
+}
+
+/// How many envelopes a key of the ring opens.
+pub fn envelope_count(key_name: &str) -> Vec<u8> {
+    RowKey::tag(b'k').raw(key_name.as_bytes()).0
 }
 
 /// What is known of a data id.

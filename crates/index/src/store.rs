@@ -2,7 +2,8 @@
 
 use crate::keys;
 use crate::records::{
-    AclRecord, BucketPhase, BucketRecord, GroupRecord, Record, TagsRecord, VersionRecord, VersionState,
+    AclRecord, BucketPhase, BucketRecord, EnvelopeCount, GroupRecord, Record, TagsRecord, VersionRecord,
+    VersionState,
 };
 use crate::rows::{ReadRows, RowsError};
 use bytes::Bytes;
@@ -49,6 +50,13 @@ pub(crate) fn records_under<T: Record, K, R: ReadRows + ?Sized>(
             Ok((key, record))
         })
         .collect()
+}
+
+/// The keys of the ring that envelopes need, in order of their names, and how many need each.
+pub(crate) fn envelope_counts<R: ReadRows + ?Sized>(rows: &R) -> Result<Vec<(String, u64)>, RowsError> {
+    let counts =
+        records_under(rows, &keys::envelope_count(""), |row| String::from_utf8(row.get(1..)?.to_vec()).ok())?;
+    Ok(counts.into_iter().map(|(name, EnvelopeCount(count))| (name, count)).collect())
 }
 
 /// The incarnation, if it takes commands.

@@ -2,6 +2,7 @@
 
 use crate::storage::{BlobBody, BlobReader, StorageError};
 use async_trait::async_trait;
+use bytes::Bytes;
 use esker_types::{BlobId, ByteRange, NodeId};
 
 /// A blob that is durable on its write quorum.
@@ -14,6 +15,9 @@ pub struct StoredBlob {
     pub late: Vec<NodeId>,
 }
 
+/// Tells whether all bytes of a blob are right, by something that storage nodes can't check, such as the tags of encrypted data.
+pub type BlobCheck = Box<dyn Fn(Bytes) -> bool + Send + Sync>;
+
 /// The blobs of a cluster, wherever their replicas are.
 #[async_trait]
 pub trait BlobStore: Send + Sync + 'static {
@@ -24,6 +28,12 @@ pub trait BlobStore: Send + Sync + 'static {
 
     /// Reads a range of a blob from a replica that verifies, and goes on with another one if it fails half-way.
     async fn get(&self, blob: BlobId, range: ByteRange) -> Result<BlobReader, StorageError>;
+
+    /// For a reader that got wrong bytes from [`get`](Self::get): returns the whole blob from a replica that passes `check`, and
+    /// replaces the replicas that don't. If none passes, nothing is changed.
+    async fn recover(&self, _blob: BlobId, _length: u64, _check: BlobCheck) -> Result<Bytes, StorageError> {
+        Err(StorageError::Corrupt("there is no other replica".to_owned()))
+    }
 
     /// Deletes blobs on every node that may have one of them. Fails if a node did not confirm; to be tried again then.
     /// Only ever called for data in a committed garbage entry past its grace.

@@ -13,7 +13,7 @@ pub mod testing;
 pub mod trace;
 pub mod transport;
 
-pub use blobs::{BlobStore, StoredBlob};
+pub use blobs::{BlobCheck, BlobStore, StoredBlob};
 pub use control::{
     Control, ControlError, DataLoss, Formation, Hello, IdentityKeyBytes, JoinStage, Levels, RootKeysRequest,
     SettingsChange,

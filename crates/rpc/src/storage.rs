@@ -213,7 +213,7 @@ pub trait Storage: Send + Sync + 'static {
 
     /// Deletes blobs for good; blobs that are not there are fine. Durable on return. Only ever called for data
     /// in a committed garbage entry past its grace, or condemned, or, after a committed move, on a node that its
-    /// placement group has left.
+    /// placement group has left, or for a wrong replica that is about to be replaced.
     async fn delete(&self, blobs: &[BlobId]) -> Result<(), StorageError>;
 
     /// The lengths of blobs; none for those that are not there. At most [`STAT_MAX`].

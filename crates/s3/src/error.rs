@@ -61,6 +61,7 @@ error_codes! {
     InvalidBucketOwner "InvalidBucketOwnerAWSAccountID" BAD_REQUEST "The value of the expected bucket owner parameter must be an AWS account ID.";
     InvalidBucketState "InvalidBucketState" CONFLICT "The request is not valid for the current state of the bucket.";
     InvalidDigest "InvalidDigest" BAD_REQUEST "The Content-MD5 you specified was invalid.";
+    InvalidEncryptionAlgorithm "InvalidEncryptionAlgorithmError" BAD_REQUEST "The encryption request that you specified is not valid. The valid value is AES256.";
     InvalidLocationConstraint "InvalidLocationConstraint" BAD_REQUEST "The specified location constraint is not valid.";
     InvalidObjectState "InvalidObjectState" FORBIDDEN "The operation is not valid for the object's storage class";
     InvalidPart "InvalidPart" BAD_REQUEST "One or more of the specified parts could not be found. The part may not have been uploaded, or the specified entity tag may not match the part's entity tag.";
@@ -74,6 +75,8 @@ error_codes! {
     InvalidToken "InvalidToken" BAD_REQUEST "The provided token is malformed or otherwise invalid.";
     InvalidUri "InvalidURI" BAD_REQUEST "Couldn't parse the specified URI.";
     KeyTooLong "KeyTooLongError" BAD_REQUEST "Your key is too long";
+    KmsDisabled "KMS.DisabledException" BAD_REQUEST "The key that the request names is not enabled.";
+    KmsNotFound "KMS.NotFoundException" BAD_REQUEST "The key that the request names does not exist.";
     MalformedAcl "MalformedACLError" BAD_REQUEST "The ACL that you provided was not well formed or did not validate against our published schema.";
     MalformedPolicy "MalformedPolicy" BAD_REQUEST "The policy is not valid.";
     MalformedPostRequest "MalformedPOSTRequest" BAD_REQUEST "The body of your POST request is not well-formed multipart/form-data.";

@@ -59,6 +59,7 @@
 
 pub mod auth;
 pub mod body;
+pub mod bucket_encryption;
 pub mod checksum;
 pub mod chunked;
 pub mod cors;

@@ -6,6 +6,7 @@
     reason = "this is the one place that talks to the terminal"
 )]
 
+use crate::key_ring::RingState;
 use crate::root::{Agreement, OwnKeys, Source};
 use crate::settings::RootKeys;
 use esker_storage::Origin;
@@ -56,6 +57,20 @@ pub(crate) fn ready(ready: &Ready<'_>) {
 /// Says that there was no data in a directory. Whoever expected some looks for a disk that is not mounted.
 pub(crate) fn new_store(data_dir: &Path) {
     println!("New store in {}", data_dir.display());
+}
+
+/// Says whether new objects are encrypted, and what to back up.
+pub(crate) fn key_ring(state: Option<&RingState>) {
+    match state.and_then(|state| state.active.as_ref()) {
+        Some(active) => println!("New objects are encrypted with the key {active}"),
+        None => println!(
+            "New objects are encrypted once every gateway has the key ring and no upgrade is pending"
+        ),
+    }
+    if state.is_none_or(|state| !state.new_keys.is_empty()) {
+        println!("BACK UP THE KEY RING (--key-ring) now, and keep it apart from the backups of the data.");
+        println!("It is not in the data directory, and without it nobody can ever read the objects again.");
+    }
 }
 
 fn keys(ready: &Ready<'_>, s3: SocketAddr) {

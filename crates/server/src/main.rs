@@ -15,6 +15,7 @@ mod forming;
 mod health;
 mod identities;
 mod identity_key;
+mod key_ring;
 mod kubernetes;
 mod lifecycle;
 mod manual;

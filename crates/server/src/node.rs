@@ -6,6 +6,7 @@ use crate::control::{Member, Proposals, Report, Sources, level, name_of, node_in
 use crate::damaged_index;
 use crate::forming::{Answer, Settled, ask};
 use crate::identity_key::{InForce, KeyKeeper};
+use crate::key_ring::{RingKeeper, RingWatch};
 use crate::metadata;
 use crate::metadata_client::MetadataClient;
 use crate::node_network::Others;
@@ -23,7 +24,7 @@ use esker_kv::Engine;
 use esker_metadata::{MetadataHandle, MetadataNode};
 use esker_rpc::Control;
 use esker_storage::{Affiliation, DataDirError, NodeStore, Origin};
-use esker_types::FormatLevel;
+use esker_types::{FormatLevel, NodeRole};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
@@ -210,6 +211,23 @@ impl Node {
         };
         self.access.go_on(settling.run(agreed));
         agreement
+    }
+
+    /// Keeps comparing the gateway's key ring with what the cluster needs.
+    pub(crate) fn watch_key_ring(&mut self, settings: &Settings, world: &World) -> RingWatch {
+        let (state, watch) = watch::channel(None);
+        if settings.cluster.roles.has(NodeRole::Gateway) {
+            let keeper = RingKeeper {
+                ring: settings.key_ring.clone(),
+                missing_keys: settings.missing_keys,
+                node: self.unjoined_node.dir.node(),
+                metadata: self.access.metadata.clone(),
+                proposals: Proposals(self.access.proposer(world)),
+                views: self.access.views.clone(),
+            };
+            self.access.go_on(keeper.run(state));
+        }
+        watch
     }
 
     /// What operators ask of the node.

@@ -2,6 +2,7 @@
 
 use crate::control::name_of;
 use crate::forming::Waiting;
+use crate::key_ring::RingWatch;
 use crate::telemetry::Metrics;
 use crate::usage::BucketMetrics;
 use async_trait::async_trait;
@@ -29,6 +30,7 @@ pub(crate) struct NodeProbe {
     /// None without the storage role.
     pub(crate) storage: Option<Arc<NodeStore>>,
     pub(crate) background: Arc<Background>,
+    pub(crate) ring: RingWatch,
     /// Cancelled once the node was told to stop.
     pub(crate) leaving: CancellationToken,
 }
@@ -153,8 +155,12 @@ impl Probe for ConsoleProbe {
     }
 
     fn remarks(&self) -> Vec<String> {
-        let storage = self.node.get().and_then(|node| node.storage.as_ref());
-        storage.map(|storage| storage.remarks()).unwrap_or_default()
+        let Some(node) = self.node.get() else { return Vec::new() };
+        let mut remarks = node.storage.as_ref().map(|storage| storage.remarks()).unwrap_or_default();
+        if let Some(ring) = &*node.ring.borrow() {
+            remarks.extend(ring.refusal.iter().chain(&ring.remarks).cloned());
+        }
+        remarks
     }
 
     async fn cluster(&self) -> Health {

@@ -4,6 +4,7 @@ use crate::audit_log::AuditWriter;
 use crate::banner::{self, Ready};
 use crate::clock;
 use crate::forming::Waiting;
+use crate::key_ring::{RingState, RingWatch};
 use crate::node::Node;
 use crate::node_network;
 use crate::open_stores::{Words, World};
@@ -140,7 +141,8 @@ async fn start(settings: &Settings, words: &Words) -> Result<Running, StartError
     if s3.is_some() {
         agreement = Some(node.agree_on_root_keys(own_keys.clone(), &settled, &world));
     }
-    probe.open(node_probe(&node, &ways.leaving));
+    let ring = node.watch_key_ring(settings, &world);
+    probe.open(node_probe(&node, &ways.leaving, ring.clone()));
     let scheme = if tls.is_some() { "https" } else { "http" };
     let gateway = gateway_settings(settings, settled.cluster, tls);
     ways.started.cancel();
@@ -158,6 +160,14 @@ async fn start(settings: &Settings, words: &Words) -> Result<Running, StartError
                 return Err(end);
             }
         }
+    }
+    let ring = await_ring(&node, ring).await;
+    if let Some(why) = ring.as_ref().and_then(|ring| ring.refusal.clone()) {
+        leave(node);
+        return Err(StartError::KeyRing(why));
+    }
+    if settings.key_ring.is_some() && addresses.0.is_some() {
+        banner::key_ring(ring.as_ref());
     }
     let endpoint = settings.cluster.endpoint.as_ref();
     banner::ready(&Ready {
@@ -210,6 +220,14 @@ async fn await_agreement(
     agreement.borrow().clone()
 }
 
+/// How the node's key ring fits the cluster, if that can be known soon.
+async fn await_ring(node: &Node, mut ring: RingWatch) -> Option<RingState> {
+    if node.access().metadata.level(GroupId::DIRECTORY) >= FormatLevel::Four {
+        let _ = tokio::time::timeout(AGREEMENT_TIMEOUT, ring.wait_for(Option::is_some)).await;
+    }
+    ring.borrow().clone()
+}
+
 /// Waits until the node is told to stop, and stops it well.
 async fn end(running: Running, settings: &Settings, signals: &mut Signals) -> Result<(), StartError> {
     let Running { node, mut ends, serving, console, ways } = running;
@@ -252,13 +270,14 @@ fn leave<T>(node: T) {
     std::mem::forget(node);
 }
 
-fn node_probe(node: &Node, leaving: &CancellationToken) -> NodeProbe {
+fn node_probe(node: &Node, leaving: &CancellationToken, ring: RingWatch) -> NodeProbe {
     NodeProbe {
         views: node.access().views.clone(),
         replicas: node.access().replicas.clone(),
         storage: node.storage.clone(),
         background: node.background(),
         leaving: leaving.clone(),
+        ring,
     }
 }
 
@@ -296,6 +315,7 @@ fn gateway_settings(
         transitions: settings.transitions,
         calendar: crate::clock::calendar(),
         acls: settings.acls,
+        key_ring: settings.key_ring.clone(),
         trusted_proxies: settings.trusted_proxies.clone(),
         tls,
         data_groups: crate::background::groups(),

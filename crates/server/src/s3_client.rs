@@ -80,7 +80,19 @@ impl S3Client {
     /// # Errors
     /// There is no answer in time, and why.
     pub(crate) async fn post(&self, path: &str) -> Result<(StatusCode, String), String> {
-        self.send(Request::post(path).body(Full::default()), Service::S3, COMMAND_TIMEOUT).await
+        self.post_within(path, COMMAND_TIMEOUT).await
+    }
+
+    /// The same for a command that may take this long.
+    ///
+    /// # Errors
+    /// There is no answer in time, and why.
+    pub(crate) async fn post_within(
+        &self,
+        path: &str,
+        limit: Duration,
+    ) -> Result<(StatusCode, String), String> {
+        self.send(Request::post(path).body(Full::default()), Service::S3, limit).await
     }
 
     /// Makes a request of S3, perhaps with a document.

@@ -54,6 +54,8 @@ pub(crate) enum StartError {
     Plan(#[from] PlanError),
     #[error("the addresses of other nodes: {0}")]
     Known(#[from] AddressBookError),
+    #[error("{0}")]
+    KeyRing(String),
     #[error("root keys: {0}")]
     Root(#[from] RootError),
     #[error("the index: {0}")]

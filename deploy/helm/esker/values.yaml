@@ -38,6 +38,11 @@ tls:
   # for `helm test`, the certificate needs the name SERVICE.NAMESPACE.svc, and the Secret the authority's ca.crt.
   secret: ""
 
+keyRing:
+  # A Secret whose entry key-ring holds lines from `esker admin key new`. New objects are then encrypted. Back it up: without
+  # it the data is lost. Pods read it when they start.
+  secret: ""
+
 # Where clients reach S3.
 service:
   type: ClusterIP

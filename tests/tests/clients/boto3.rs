@@ -78,6 +78,9 @@ fn boto3_keeps_backups_that_nobody_can_remove_and_prolongs_that() {
 #[test]
 fn boto3_manages_a_bucket_as_terraform_does() {
     passes("terraform.py");
+    let ring = format!("team = {}=", "A".repeat(43));
+    let encrypting = Server::start_with(Options::default().env("ESKER_KEY_RING", &ring));
+    python(&encrypting, "terraform.py", &[&unique_name(), "team"]).success();
 }
 
 #[test]

@@ -18,6 +18,7 @@ mod crash;
 mod delete_objects;
 mod emptying;
 mod encodings;
+mod encryption;
 mod engine_sled;
 mod floods;
 mod health;

@@ -5,6 +5,7 @@ mod deletes;
 mod faults;
 mod memory;
 mod reads;
+mod recovery;
 mod support;
 mod views;
 mod writes;

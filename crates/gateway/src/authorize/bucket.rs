@@ -11,6 +11,7 @@ use esker_access::{
     Account, AccountId, Acl, BucketAccess as Access, ObjectAccess, ObjectOwnership, Policy, PublicAccessBlock,
 };
 use esker_index::query::{Answer, Query};
+use esker_s3::bucket_encryption::BucketEncryption;
 use esker_s3::lifecycle::LifecycleConfiguration;
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::{BucketId, BucketName, FormatLevel};
@@ -36,6 +37,8 @@ pub(crate) struct BucketAccess {
     pub(super) lifecycle: Option<LifecycleConfiguration>,
     /// Where lists count; none if it is its owner's alone.
     pub(crate) acl: Option<Acl>,
+    /// How its new objects are encrypted.
+    pub(crate) encryption: BucketEncryption,
 }
 
 impl BucketAccess {
@@ -177,6 +180,7 @@ impl Core {
             ownership,
             acl,
             lifecycle,
+            encryption: self.bucket_setting(name).await?.unwrap_or_default(),
         })
     }
 }

@@ -81,6 +81,7 @@ fn configuration(operation: Op) -> Row {
         Op::GetBucketDefaultStorageClass => Row::GetBucketDefaultStorageClass,
         Op::PutBucketDefaultStorageClass => Row::PutBucketDefaultStorageClass,
         Op::GetBucketEncryption => Row::GetBucketEncryption,
+        Op::PutBucketEncryption => Row::PutBucketEncryption,
         Op::DeleteBucketEncryption => Row::DeleteBucketEncryption,
         Op::GetBucketIntelligentTieringConfiguration => Row::GetBucketIntelligentTieringConfiguration,
         Op::ListBucketIntelligentTieringConfigurations => Row::ListBucketIntelligentTieringConfigurations,

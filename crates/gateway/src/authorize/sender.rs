@@ -8,9 +8,11 @@ use crate::net::{Peer, Scheme, client_address};
 use esker_access::Principal;
 use esker_iam::Caller;
 use esker_s3::request::RequestHead;
+use esker_s3::request::encryption::brings_key;
+use esker_s3::{ErrorCode, S3Error};
 use esker_types::Timestamp;
-use hyper::http::header;
 use hyper::http::request::Parts;
+use hyper::http::{HeaderMap, header};
 use std::net::IpAddr;
 use std::sync::Arc;
 
@@ -73,6 +75,19 @@ impl<'a> Arrival<'a> {
     pub(crate) fn claims_signature(self) -> bool {
         let query = self.head.uri.query().unwrap_or_default();
         self.head.headers.contains_key(header::AUTHORIZATION) || query.contains("Signature=")
+    }
+
+    /// Refuses a request with a key that everybody on the way could read. `headers` are those that it means.
+    ///
+    /// # Errors
+    /// `InvalidRequest`
+    pub(crate) fn refuse_key_in_clear(self, headers: &HeaderMap) -> Result<(), S3Error> {
+        if self.scheme == Scheme::Https || !brings_key(headers) {
+            return Ok(());
+        }
+        let message = "Requests specifying Server Side Encryption with Customer provided keys must be made over a secure \
+                       connection.";
+        Err(S3Error::message(ErrorCode::InvalidRequest, message))
     }
 
     /// Who sent it, once the signature is known to be right.

@@ -3,10 +3,11 @@
 use super::{BucketSetting, kind};
 use bytes::Bytes;
 use esker_index::query::SettingKind;
+use esker_s3::bucket_encryption::BucketEncryption;
 use esker_s3::cors::CorsConfiguration;
 use esker_s3::lifecycle::LifecycleConfiguration;
 use esker_s3::tags::{TagSet, Tagged};
-use esker_s3::xml::read::cors_configuration;
+use esker_s3::xml::read::{bucket_encryption, cors_configuration};
 use esker_types::{BucketName, FormatLevel};
 
 /// The version of the stored forms, which is their first byte; the text follows.
@@ -31,6 +32,21 @@ impl BucketSetting for TagSet {
 
     fn decode(_: &BucketName, stored: &Bytes) -> Option<TagSet> {
         TagSet::parse(text(stored)?, Tagged::Bucket).ok()
+    }
+}
+
+/// How a bucket's objects are encrypted, as XML.
+impl BucketSetting for BucketEncryption {
+    const KIND: SettingKind = kind::ENCRYPTION;
+    /// Gateways that stop at level 3 would not obey it.
+    const LEVEL: FormatLevel = FormatLevel::Four;
+
+    fn encode(&self) -> Bytes {
+        encode(&self.to_xml())
+    }
+
+    fn decode(_: &BucketName, stored: &Bytes) -> Option<BucketEncryption> {
+        bucket_encryption(text(stored)?.as_bytes()).ok()
     }
 }
 

@@ -43,7 +43,9 @@ pub(crate) mod kind {
     pub(crate) const CORS: SettingKind = SettingKind(6);
     /// `LifecycleConfiguration`, for which jobs look, too.
     pub(crate) const LIFECYCLE: SettingKind = SettingKind::LIFECYCLE;
-    // 8 is for encryption, 9 for the lock's default.
+    /// `BucketEncryption`
+    pub(crate) const ENCRYPTION: SettingKind = SettingKind(8);
+    // 9 is for the lock's default.
 }
 
 /// A configuration of one kind.

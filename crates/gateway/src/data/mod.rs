@@ -1,5 +1,6 @@
 //! Moving the bytes of objects: from requests to storage nodes, and back.
 
+mod cipher;
 mod digesters;
 mod errors;
 mod incoming;
@@ -7,6 +8,7 @@ mod pipeline;
 mod read;
 mod store;
 
+pub(crate) use cipher::{DataKey, draw};
 pub(crate) use digesters::Digesters;
 pub(crate) use errors::read_error;
 pub(crate) use incoming::RequestBody;

@@ -15,6 +15,7 @@ use esker_s3::body::{BodyReader, BodySummary};
 use esker_s3::checksum::ChecksumState;
 use esker_s3::md5::Md5;
 use esker_s3::{ErrorCode, S3Error};
+use esker_seal::Sealer;
 use esker_types::{Checksum, ChecksumAlgorithm, ETag};
 use std::collections::VecDeque;
 use std::future::Future;
@@ -55,7 +56,7 @@ impl<S: Source> Source for Option<S> {
     }
 }
 
-/// What is done with the bytes, but for their MD5.
+/// What is done with the bytes, but for their MD5 and their encryption.
 pub(crate) trait Transform: Send + 'static {
     /// Works on the next bytes and passes on what they hold.
     fn work(&mut self, input: Bytes, output: &mut VecDeque<Bytes>) -> Result<(), S3Error>;
@@ -113,6 +114,8 @@ struct Work<T> {
     /// Like the further checksums, of all that came out of the stage.
     md5: Md5,
     further: Vec<ChecksumState>,
+    /// What encrypts them in the end, until their last block was taken.
+    sealer: Option<Sealer>,
 }
 
 #[derive(Default)]
@@ -125,7 +128,7 @@ struct Batch {
 
 impl<S: Source, T: Transform> Pipeline<S, T> {
     pub(crate) fn new(source: S, stage: T, digesters: &Arc<Digesters>) -> Pipeline<S, T> {
-        let work = Some(Work { stage, md5: Md5::default(), further: Vec::new() });
+        let work = Some(Work { stage, md5: Md5::default(), further: Vec::new(), sealer: None });
         let digesters = Arc::clone(digesters);
         Pipeline { source, digesters, work, batch: Batch::default(), ready: VecDeque::new() }
     }
@@ -137,6 +140,20 @@ impl<S: Source, T: Transform> Pipeline<S, T> {
             work.further.extend(algorithms.into_iter().map(ChecksumState::new));
         }
         self
+    }
+
+    /// Encrypts what comes out; digests are of the bytes before.
+    #[must_use]
+    pub(crate) fn sealed(mut self, sealer: Option<Sealer>) -> Self {
+        if let Some(work) = &mut self.work {
+            work.sealer = sealer;
+        }
+        self
+    }
+
+    /// Whether what comes out is encrypted.
+    pub(crate) fn is_sealed(&self) -> bool {
+        self.work.as_ref().is_some_and(|work| work.sealer.is_some())
     }
 
     /// The further checksums, once all bytes were taken.
@@ -155,7 +172,9 @@ impl<S: Source, T: Transform> Pipeline<S, T> {
             }
             if self.batch.pieces.is_empty() {
                 if self.batch.last {
-                    return Ok(None);
+                    // A block is the last one only when nothing follows it.
+                    let sealer = self.work.as_mut().and_then(|work| work.sealer.take());
+                    return Ok(sealer.and_then(Sealer::finish));
                 }
                 collect(&mut self.source, &mut self.batch).await?;
                 continue;
@@ -222,12 +241,14 @@ impl<T: Transform> Work<T> {
         if batch.bytes <= INLINE_BYTES_MAX {
             let ready = self.check(batch)?;
             ready.iter().for_each(|piece| self.md5.update(piece));
+            let ready = self.seal(ready);
             return Ok((self, ready));
         }
         let digesters = Arc::clone(digesters);
         let run = move || {
             let ready = self.check(batch)?;
             self.md5 = digesters.update(self.md5, ready.clone()).ok_or(ErrorCode::InternalError)?;
+            let ready = self.seal(ready);
             Ok((self, ready))
         };
         // The blocking pool fails only if the runtime shuts down.
@@ -243,6 +264,15 @@ impl<T: Transform> Work<T> {
             ready.iter().for_each(|piece| checksum.update(piece));
         }
         Ok(ready)
+    }
+
+    fn seal(&mut self, plain: VecDeque<Bytes>) -> VecDeque<Bytes> {
+        let Some(sealer) = &mut self.sealer else { return plain };
+        let mut sealed = VecDeque::with_capacity(plain.len());
+        for piece in plain {
+            sealer.seal(&piece, |ready| sealed.push_back(ready));
+        }
+        sealed
     }
 }
 

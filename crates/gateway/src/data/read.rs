@@ -1,5 +1,6 @@
 //! Reading an object's bytes in order, across its extents and their blobs.
 
+use super::cipher::{DataKey, Decryption, PLAIN_CHUNK_BYTES, Stream};
 use crate::reply::{ReadAborted, ReplyBody};
 use crate::request_trace::{self, Stage};
 use bytes::Bytes;
@@ -7,6 +8,7 @@ use esker_index::records::{ManifestBody, ManifestRecord};
 use esker_rpc::{BlobReader, BlobStore, StorageError};
 use esker_types::{BlobId, ByteRange, CHUNK_BYTES, Extent};
 use futures::StreamExt as _;
+use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::mpsc;
@@ -18,9 +20,11 @@ use tracing::Instrument as _;
 const PIECES_AHEAD: usize = 2;
 
 /// The parts of blobs that hold a range of an object, in order. Lazy: an object may have millions of blobs.
+/// A full blob holds `chunk_bytes` of the object.
 pub(crate) fn blob_ranges(
     extents: Vec<Extent>,
     range: ByteRange,
+    chunk_bytes: u64,
 ) -> impl Iterator<Item = (BlobId, ByteRange)> + Send {
     let mut start = 0;
     extents
@@ -33,13 +37,13 @@ pub(crate) fn blob_ranges(
             start += extent.length;
             within
         })
-        .flat_map(|(data, offset, length)| {
+        .flat_map(move |(data, offset, length)| {
             let end = offset + length;
-            (offset / CHUNK_BYTES..end.div_ceil(CHUNK_BYTES)).map(move |chunk| {
-                let base = chunk * CHUNK_BYTES;
+            (offset / chunk_bytes..end.div_ceil(chunk_bytes)).map(move |chunk| {
+                let base = chunk * chunk_bytes;
                 let range = ByteRange {
                     first: offset.max(base) - base,
-                    last: end.min(base + CHUNK_BYTES) - 1 - base,
+                    last: end.min(base + chunk_bytes) - 1 - base,
                 };
                 (BlobId { data, chunk: u32::try_from(chunk).unwrap_or(u32::MAX) }, range)
             })
@@ -47,7 +51,8 @@ pub(crate) fn blob_ranges(
 }
 
 type Opening = AbortOnDropHandle<Result<BlobReader, StorageError>>;
-type BlobRanges = Box<dyn Iterator<Item = (BlobId, ByteRange)> + Send>;
+/// With the stream that each belongs to, if it is encrypted.
+type BlobRanges = Box<dyn Iterator<Item = (BlobId, ByteRange, Option<Stream>)> + Send>;
 
 /// A range of an object as it is read: exactly its bytes, or an error.
 pub(crate) struct ObjectReader(Source);
@@ -73,22 +78,36 @@ struct Blob {
 
 impl ObjectReader {
     /// Opens a range of an object's data; the range must lie within the object. The first blob is open when
-    /// this returns, so a missing one is noticed before a reply has begun.
+    /// this returns, so a missing one is noticed before a reply has begun. Encrypted data needs its `key`.
     pub(crate) async fn open(
         storage: &Arc<dyn BlobStore>,
         manifest: ManifestRecord,
+        key: Option<&DataKey>,
         range: ByteRange,
     ) -> Result<ObjectReader, StorageError> {
-        let extents = match manifest.body {
-            ManifestBody::Inline(bytes) => return inline(&bytes, range).map(ObjectReader),
+        let decryption = Decryption::of(manifest.encryption.as_deref(), key)?;
+        let mut extents = match manifest.body {
+            ManifestBody::Inline(mut bytes) => {
+                if let Some(decryption) = decryption {
+                    bytes = decryption.inline(bytes)?;
+                }
+                return Ok(ObjectReader(Source::Inline(slice(&bytes, range)?)));
+            }
             ManifestBody::Extents(extents) => extents,
+        };
+        let (streams, chunk_bytes) = match decryption {
+            None => (HashMap::new(), CHUNK_BYTES),
+            Some(decryption) => (decryption.streams(&mut extents)?, PLAIN_CHUNK_BYTES),
         };
         let stored: u64 = extents.iter().map(|extent| extent.length).sum();
         if range.last >= stored {
             return Err(StorageError::OutOfRange);
         }
         let storage = Arc::clone(storage);
-        let mut rest: BlobRanges = Box::new(blob_ranges(extents, range));
+        let mut rest: BlobRanges = Box::new(
+            blob_ranges(extents, range, chunk_bytes)
+                .map(move |(id, range)| (id, range, streams.get(&id.data).cloned())),
+        );
         let opening = async move {
             let next = open_next(&storage, &mut rest);
             let mut reader = ObjectReader(Source::Blobs { storage, current: None, next, rest });
@@ -185,18 +204,24 @@ async fn pump(
     }
 }
 
-fn inline(bytes: &Bytes, range: ByteRange) -> Result<Source, StorageError> {
+pub(super) fn slice(bytes: &Bytes, range: ByteRange) -> Result<Bytes, StorageError> {
     let bounds = usize::try_from(range.first).ok().zip(usize::try_from(range.last).ok());
     match bounds {
-        Some((first, last)) if last < bytes.len() => Ok(Source::Inline(bytes.slice(first..=last))),
+        Some((first, last)) if last < bytes.len() => Ok(bytes.slice(first..=last)),
         _ => Err(StorageError::OutOfRange),
     }
 }
 
 fn open_next(storage: &Arc<dyn BlobStore>, rest: &mut BlobRanges) -> Option<(BlobId, u64, Opening)> {
-    let (id, range) = rest.next()?;
+    let (id, range, stream) = rest.next()?;
     let storage = Arc::clone(storage);
-    let opening = tokio::spawn(async move { storage.get(id, range).await }.in_current_span());
+    let get = async move {
+        match stream {
+            None => storage.get(id, range).await,
+            Some(stream) => Box::pin(stream.get(storage, id, range)).await,
+        }
+    };
+    let opening = tokio::spawn(get.in_current_span());
     Some((id, range.length(), AbortOnDropHandle::new(opening)))
 }
 
@@ -217,7 +242,7 @@ mod tests {
             Extent { data: data(2), offset: 0, length: 5 },
         ];
         let range = ByteRange { first: CHUNK_BYTES - 3, last: CHUNK_BYTES + 11 };
-        let pieces: Vec<_> = blob_ranges(extents, range).collect();
+        let pieces: Vec<_> = blob_ranges(extents, range, CHUNK_BYTES).collect();
         let piece = |n, chunk, first, last| (BlobId { data: data(n), chunk }, ByteRange { first, last });
         assert_eq!(
             pieces,
@@ -239,7 +264,7 @@ mod tests {
             let range = ByteRange { first: a.min(b), last: a.max(b) };
             // Where each byte of the object is: walk the pieces beside the extents.
             let mut position = range.first;
-            for (blob, piece) in blob_ranges(extents.clone(), range) {
+            for (blob, piece) in blob_ranges(extents.clone(), range, CHUNK_BYTES) {
                 prop_assert!(piece.last < CHUNK_BYTES);
                 let mut start = 0;
                 let extent = extents.iter().find(|e| { start += e.length; position < start }).expect("within");

@@ -12,6 +12,7 @@ use bytes::{Bytes, BytesMut};
 use esker_index::command::StoredData;
 use esker_rpc::{BlobStore, BodyAborted, StorageError, StoredBlob};
 use esker_s3::{ErrorCode, S3Error};
+use esker_seal::sealed_length;
 use esker_types::{BlobId, CHUNK_BYTES, DataId, GroupId, NodeId};
 use futures::StreamExt as _;
 use std::collections::BTreeSet;
@@ -72,12 +73,12 @@ impl Drop for Pending {
 pub(crate) struct StoreTarget {
     /// The group that will own the data.
     pub(crate) group: GroupId,
-    /// Bodies of at most so many bytes are not stored but returned.
+    /// Bodies of at most so many bytes, before they are encrypted, are not stored but returned.
     pub(crate) inline_bytes_max: usize,
 }
 
-/// Stores all bytes of a pipeline. Returns what was stored and its length in bytes; whether it may be committed
-/// is for the pipeline's end to say.
+/// Stores all bytes of a pipeline. Whether they may be committed, and how many they were before they were encrypted, is for the
+/// pipeline's end to say.
 ///
 /// Memory is bounded by the pieces in flight, about 3 MiB, and bytes are taken only as fast as they are digested
 /// and stored.
@@ -85,7 +86,7 @@ pub(crate) async fn store<S: Source, T: Transform>(
     core: &Core,
     target: StoreTarget,
     pieces: &mut Pipeline<S, T>,
-) -> Result<(Stored, u64), S3Error> {
+) -> Result<Stored, S3Error> {
     request_trace::stage(request_trace::Stage::Store, store_pieces(core, target, pieces)).await
 }
 
@@ -93,7 +94,11 @@ async fn store_pieces<S: Source, T: Transform>(
     core: &Core,
     target: StoreTarget,
     pieces: &mut Pipeline<S, T>,
-) -> Result<(Stored, u64), S3Error> {
+) -> Result<Stored, S3Error> {
+    let inline_bytes_max = match pieces.is_sealed() {
+        true => usize::try_from(sealed_length(target.inline_bytes_max as u64)).unwrap_or(usize::MAX),
+        false => target.inline_bytes_max,
+    };
     let mut small = BytesMut::new();
     let mut blobs: Option<BlobWriter> = None;
     while let Some(piece) = pieces.next().await? {
@@ -102,7 +107,7 @@ async fn store_pieces<S: Source, T: Transform>(
             blobs.write(piece).await?;
             continue;
         }
-        if small.len() + piece.len() <= target.inline_bytes_max {
+        if small.len() + piece.len() <= inline_bytes_max {
             small.extend_from_slice(&piece);
             continue;
         }
@@ -113,12 +118,9 @@ async fn store_pieces<S: Source, T: Transform>(
         writer.write(piece).await?;
     }
     match blobs {
-        Some(blobs) => blobs.finish().await.map(|(pending, length)| (Stored::Blobs(pending), length)),
-        None if small.is_empty() => Ok((Stored::Empty, 0)),
-        None => {
-            let length = small.len() as u64;
-            Ok((Stored::Inline(small.freeze()), length))
-        }
+        Some(blobs) => blobs.finish().await.map(Stored::Blobs),
+        None if small.is_empty() => Ok(Stored::Empty),
+        None => Ok(Stored::Inline(small.freeze())),
     }
 }
 
@@ -223,7 +225,7 @@ impl BlobWriter {
         write_error(&StorageError::Failed("a blob ended before its bytes did".to_owned()))
     }
 
-    async fn finish(mut self) -> Result<(Pending, u64), S3Error> {
+    async fn finish(mut self) -> Result<Pending, S3Error> {
         if let Some((sender, _)) = self.current.take()
             && sender.send(Message::End).await.is_err()
         {
@@ -232,7 +234,7 @@ impl BlobWriter {
         while !self.puts.is_empty() {
             self.join_one().await?;
         }
-        Ok((self.pending, self.length))
+        Ok(self.pending)
     }
 }
 

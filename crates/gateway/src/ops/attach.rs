@@ -29,7 +29,8 @@ pub(super) fn attachments(
         return Err(S3Error::message(ErrorCode::InvalidArgument, message));
     }
     let (owner, acl) = acls::of_upload(cx, acl)?;
-    let attachments = Attachments { author: None, tags: tags.tags().to_vec(), lock, owner, acl };
+    let attachments =
+        Attachments { author: None, tags: tags.tags().to_vec(), lock, owner, acl, encryption: None };
     if attachments != Attachments::default() {
         cx.core.metadata.needs_level(route.group, FormatLevel::Three)?;
     }

@@ -1,8 +1,9 @@
 //! CopyObject.
 //!
 //! Inside a Raft group no byte moves: the new version shares the source's data, and so keeps its ETag, parts and
-//! checksum (s3-rules 7). Bytes are read and stored again only where that can't be: from another group, or when
-//! the client asks for a checksum of another algorithm. Then ETag and checksum are those of the whole body.
+//! checksum (s3-rules 7). Bytes are read and stored again only where that can't be: from another group, when
+//! the client asks for a checksum of another algorithm, or when the copy needs another data key. Then ETag and checksum
+//! are those of the whole body.
 //!
 //! Both ways take so short a time, or send so early a reply, that no white space is sent to keep the connection
 //! open (s3-rules 18).
@@ -11,6 +12,7 @@ use super::OpContext;
 use super::attach::attachments;
 use super::commit::{explain, written};
 use super::copy_source;
+use super::encryption::{NewEncryption, Opened, Shown};
 use super::put_object::DEFAULT_CHECKSUM;
 use crate::bucket_route::{Freshness, Route};
 use crate::data::{StoreTarget, store};
@@ -20,25 +22,30 @@ use crate::reply::{COPY_SOURCE_VERSION_ID, Reply, ReplyExt as _, xml};
 use esker_index::command::{self, CommandBody, CopyCondition, NewObject, PutObject, Target};
 use esker_index::outcome::{Refusal, Written};
 use esker_index::query::Detail;
+use esker_index::records::{self, Attachments};
 use esker_s3::request::operation::{CopyObject, MetadataDirective, TaggingDirective};
-use esker_s3::request::{CopySource, ReadConditions};
+use esker_s3::request::{CopySource, Encryption, ReadConditions};
 use esker_s3::tags::TagSet;
 use esker_s3::xml::results::CopyObjectResult;
 use esker_s3::{ErrorCode, S3Error};
+use esker_seal::{EncryptionMode, Place};
 use esker_types::limits::PUT_BYTES_MAX;
 use esker_types::{
     BucketName, ByteRange, ChecksumAlgorithm, FormatLevel, ObjectChecksum, Timestamp, VersionId,
     VersioningState,
 };
 
+/// How often the source is looked at again because somebody replaced it, and with it its data key.
+const SOURCE_LOOKS_MAX: usize = 3;
+
 pub(super) async fn run(cx: OpContext<'_>, mut input: CopyObject) -> Result<Reply, S3Error> {
     Box::pin(cx.core.pin(&mut input.source, &mut input.source_conditions)).await?;
     input.source = copy_source::literal(cx, input.source).await?;
     input.tags = copy_source::allowed_tags(cx, &input).await?;
-    let written = match checksum_wanted(cx, &input).await? {
+    let (written, encryption) = match checksum_wanted(cx, &input).await? {
         Some(algorithm) => stream(cx, &input, Some(algorithm)).await?,
         None => match share(cx, &input).await? {
-            Some(written) => written,
+            Some(shared) => shared,
             None => stream(cx, &input, None).await?,
         },
     };
@@ -49,6 +56,7 @@ pub(super) async fn run(cx: OpContext<'_>, mut input: CopyObject) -> Result<Repl
     };
     let reply = xml(result.to_xml()).with_version(shown_version(cx, &input, &written).await);
     let reply = cx.announce_written(reply, cx.expiring(&input.bucket, &input.key), &written).await;
+    let reply = encryption.on(reply);
     Ok(match written.source_id {
         Some(id) => reply.with(COPY_SOURCE_VERSION_ID, id.to_string()),
         None => reply,
@@ -82,21 +90,44 @@ async fn checksum_wanted(
     Ok((has != Some(wanted)).then_some(wanted))
 }
 
-/// Shares the source's data; `None` if the buckets are of different groups.
-async fn share(cx: OpContext<'_>, input: &CopyObject) -> Result<Option<Written>, S3Error> {
+/// Shares the source's data; `None` if the buckets are of different groups, or the copy is to be encrypted in a way that makes
+/// other data of it.
+async fn share(cx: OpContext<'_>, input: &CopyObject) -> Result<Option<(Written, Shown)>, S3Error> {
+    // Most sources can be shared as they are, which applying the command confirms.
+    let (route, _) = cx.core.route(&input.bucket).await?;
+    let new = cx.new_encryption(route, &input.encryption).await?;
+    let mut envelope = match new.is_none() && input.source_key.is_none() {
+        true => SharedEnvelope::default(),
+        false => match shared_envelope(cx, input, new.as_ref()).await? {
+            Some(envelope) => envelope,
+            None => return Ok(None),
+        },
+    };
     let since = input.source_conditions.if_modified_since;
     if since.is_some_and(|date| date > cx.core.now().seconds()) {
         // The command leaves this date out, but it may be the source's own, by a clock that is ahead of this one.
         copy_source::find(cx, &input.source, &input.source_conditions, Detail::Record).await?;
     }
     let mut routes = Routes::find(cx, input).await?;
+    let mut looks = 0;
     loop {
         if routes.source.group != routes.target.group {
             return Ok(None);
         }
-        let command = share_command(cx, input, &routes)?;
+        let command = share_command(cx, input, &routes, &envelope)?;
         match cx.core.metadata.propose(routes.target.group, command, None).await {
-            Ok(done) => return written(done).map(Some),
+            Ok(done) => return written(done).map(|written| Some((written, envelope.shown))),
+            // A source that is overwritten all the time is read at one version instead.
+            Err(ProposeError::Refused(Refusal::SourceEncryption)) if looks == SOURCE_LOOKS_MAX => {
+                return Ok(None);
+            }
+            Err(ProposeError::Refused(Refusal::SourceEncryption)) => {
+                looks += 1;
+                envelope = match shared_envelope(cx, input, new.as_ref()).await? {
+                    Some(envelope) => envelope,
+                    None => return Ok(None),
+                };
+            }
             Err(ProposeError::Refused(Refusal::NoSuchBucket)) if routes.freshness == Freshness::Cached => {
                 routes = routes.refresh(cx, input).await?;
             }
@@ -118,7 +149,52 @@ async fn share(cx: OpContext<'_>, input: &CopyObject) -> Result<Option<Written>,
     }
 }
 
-fn share_command(cx: OpContext<'_>, input: &CopyObject, routes: &Routes) -> Result<CommandBody, S3Error> {
+/// The envelope of a copy that shares its source's data.
+#[derive(Default)]
+struct SharedEnvelope {
+    /// None: whatever the source has.
+    encryption: Option<Box<records::Encryption>>,
+    shown: Shown,
+}
+
+/// Looks at how the source is encrypted, and decides how a copy can share its data; `None` if it can't. A version that is
+/// restored keeps its envelope, whatever new objects get.
+async fn shared_envelope(
+    cx: OpContext<'_>,
+    input: &CopyObject,
+    new: Option<&NewEncryption>,
+) -> Result<Option<SharedEnvelope>, S3Error> {
+    let source = copy_source::find(cx, &input.source, &input.source_conditions, Detail::Record).await?;
+    let Opened { data, shown } = cx.open(&source, input.source_key.as_ref())?;
+    let is_restored = input.source.bucket == input.bucket
+        && source.key == input.key
+        && input.source.version.is_some()
+        && input.encryption == Encryption::Unsaid;
+    Ok(match (data, new) {
+        _ if is_restored => {
+            let envelope = source.record.envelope;
+            let encryption =
+                envelope.map(|envelope| Box::new(records::Encryption { envelope: *envelope, salt: None }));
+            Some(SharedEnvelope { encryption, shown })
+        }
+        (None, None) => Some(SharedEnvelope::default()),
+        (None, Some(_)) => None,
+        (Some(data), None) => {
+            (data.mode != EncryptionMode::Customer).then_some(SharedEnvelope { encryption: None, shown })
+        }
+        (Some(data), Some(new)) => {
+            let encryption = new.of_shared(&data, Place { bucket: source.bucket, key: &source.key });
+            encryption.map(|sealed| SharedEnvelope { encryption: Some(sealed), shown: new.shown.clone() })
+        }
+    })
+}
+
+fn share_command(
+    cx: OpContext<'_>,
+    input: &CopyObject,
+    routes: &Routes,
+    envelope: &SharedEnvelope,
+) -> Result<CommandBody, S3Error> {
     let CopySource { key, version, .. } = &input.source;
     let none = TagSet::default();
     let (tags, tagging) = match &input.tags {
@@ -139,7 +215,10 @@ fn share_command(cx: OpContext<'_>, input: &CopyObject, routes: &Routes) -> Resu
         },
         condition: input.condition.clone(),
         entropy: cx.core.random.u64(),
-        attachments: attachments(cx, routes.target, tags, input.lock, input.acl.as_ref())?,
+        attachments: Attachments {
+            encryption: envelope.encryption.clone(),
+            ..attachments(cx, routes.target, tags, input.lock, input.acl.as_ref())?
+        },
         tagging,
     };
     Ok(cx.guarded(copy.into()))
@@ -187,9 +266,13 @@ async fn stream(
     cx: OpContext<'_>,
     input: &CopyObject,
     algorithm: Option<ChecksumAlgorithm>,
-) -> Result<Written, S3Error> {
+) -> Result<(Written, Shown), S3Error> {
     let mut source = copy_source::find(cx, &input.source, &input.source_conditions, Detail::Manifest).await?;
-    if source.record.size > PUT_BYTES_MAX {
+    let bucket: &BucketName = &input.bucket;
+    let route = cx.core.confirmed_route(bucket).await?;
+    let encryption = cx.new_encryption(route, &input.encryption).await?;
+    // Turning encryption on must not break copies of large objects, which were shared until then.
+    if source.record.size > PUT_BYTES_MAX && encryption.is_none() {
         return Err(S3Error::message(
             ErrorCode::InvalidRequest,
             format!(
@@ -198,15 +281,17 @@ async fn stream(
             ),
         ));
     }
-    let bucket: &BucketName = &input.bucket;
-    let route = cx.core.confirmed_route(bucket).await?;
     let kept = source.record.checksum.as_ref().map(|checksum| checksum.value.algorithm());
     let algorithm = algorithm.or(kept).unwrap_or(DEFAULT_CHECKSUM);
     let range = ByteRange::whole(source.record.size);
-    let mut pipeline = copy_source::read(cx, &mut source, range, algorithm).await?;
+    let (sealer, salt) = encryption.as_ref().map(|new| new.data.stream(&*cx.core.random)).unzip();
+    let pipeline = copy_source::read(cx, &mut source, input.source_key.as_ref(), range, algorithm).await?;
+    let mut pipeline = pipeline.sealed(sealer);
     let target = StoreTarget { group: route.group, inline_bytes_max: cx.core.settings.inline_bytes_max };
-    let (stored, size) = store(cx.core, target, &mut pipeline).await?;
-    let (_, etag, checksum) = pipeline.digests()?;
+    let stored = store(cx.core, target, &mut pipeline).await?;
+    let (size, etag, checksum) = pipeline.digests()?;
+    let salt = salt.filter(|_| size > 0);
+    let etag = encryption.as_ref().map_or(etag.clone(), |new| new.data.etag(&*cx.core.random, etag));
 
     let headers = match &input.metadata {
         MetadataDirective::Copy => source.record.headers.clone(),
@@ -230,12 +315,15 @@ async fn stream(
             },
             condition: input.condition.clone(),
             entropy,
-            attachments: attachments.clone(),
+            attachments: Attachments {
+                encryption: encryption.as_ref().map(|new| new.of_body(bucket_id, &input.key, salt)),
+                ..attachments.clone()
+            },
         };
         cx.guarded(put.into())
     };
     let done = cx.core.commit_body(bucket, route, stored, command).await;
     let mut written = written(done.map_err(|error| explain(error, &input.condition, &input.key))?)?;
     written.source_id = source.shown_version;
-    Ok(written)
+    Ok((written, encryption.map(|new| new.shown).unwrap_or_default()))
 }

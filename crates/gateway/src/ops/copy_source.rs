@@ -5,7 +5,7 @@ use crate::data::{CopyDigests, ObjectReader, Pipeline, read_error};
 use crate::find_version::{FoundObject, Wanted};
 use esker_index::query::Detail;
 use esker_s3::request::operation::{CopyObject, TaggingDirective};
-use esker_s3::request::{CopySource, ReadConditions, embedded_version, evaluate_copy_source};
+use esker_s3::request::{CopySource, CustomerKey, ReadConditions, embedded_version, evaluate_copy_source};
 use esker_s3::tags::{TagSet, Tagged};
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::{ByteRange, ChecksumAlgorithm};
@@ -88,14 +88,16 @@ pub(super) async fn failed_condition(
 pub(super) async fn read(
     cx: OpContext<'_>,
     object: &mut FoundObject,
+    key: Option<&CustomerKey>,
     range: Option<ByteRange>,
     algorithm: ChecksumAlgorithm,
 ) -> Result<Pipeline<Option<ObjectReader>, CopyDigests>, S3Error> {
+    let opened = cx.open(object, key)?;
     let reader = match (object.manifest.take(), range) {
         (_, None) => None,
         (None, Some(_)) => return Err(ErrorCode::InternalError.into()),
         (Some(manifest), Some(range)) => {
-            let reader = ObjectReader::open(&cx.core.storage, manifest, range).await;
+            let reader = ObjectReader::open(&cx.core.storage, manifest, opened.data.as_ref(), range).await;
             Some(reader.map_err(|error| read_error(&error))?)
         }
     };

@@ -1,6 +1,7 @@
 //! GetObject and HeadObject: one decision about status, headers and bytes, and for GET the bytes too.
 
 use super::OpContext;
+use super::encryption::Opened;
 use crate::data::{ObjectReader, read_error};
 use crate::find_version::{FoundObject, Wanted};
 use crate::reply::{PARTS_COUNT, Reply, ReplyExt as _, ascii, empty, http_date};
@@ -36,7 +37,8 @@ pub(super) async fn head(cx: OpContext<'_>, read: &ReadObject) -> Result<Reply, 
         Selection::Whole | Selection::Range { .. } => Detail::Record,
     };
     let object = cx.find(wanted(read, detail)).await?.for_read(&read.key)?;
-    let reply = plan(cx, read, &object)?.reply;
+    let opened = cx.open(&object, read.customer_key.as_ref())?;
+    let reply = opened.shown.on(plan(cx, read, &object)?.reply);
     Ok(with_expiration(cx, reply, read, &object).await)
 }
 
@@ -45,14 +47,15 @@ pub(super) async fn get(cx: OpContext<'_>, read: &ReadObject) -> Result<Reply, S
     loop {
         tries += 1;
         let mut object = cx.find(wanted(read, Detail::Manifest)).await?.for_read(&read.key)?;
+        let Opened { data, shown } = cx.open(&object, read.customer_key.as_ref())?;
         let ReadPlan { reply, range } = plan(cx, read, &object)?;
-        let mut reply = with_expiration(cx, reply, read, &object).await;
+        let mut reply = with_expiration(cx, shown.on(reply), read, &object).await;
         let Some(range) = range else { return Ok(reply) };
         let Some(manifest) = object.manifest.take() else {
             tracing::error!(key = %object.key, "an object of bytes has no manifest");
             return Err(ErrorCode::InternalError.into());
         };
-        match ObjectReader::open(&cx.core.storage, manifest, range).await {
+        match ObjectReader::open(&cx.core.storage, manifest, data.as_ref(), range).await {
             Ok(reader) => {
                 let patience = cx.core.settings.limits.idle * PIECE_IDLES;
                 *reply.body_mut() = reader.into_body(range.length(), patience);

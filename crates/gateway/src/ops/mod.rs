@@ -11,6 +11,7 @@ mod delete_object;
 mod delete_objects;
 mod delete_versions;
 mod document;
+mod encryption;
 mod get_object;
 mod lifecycle;
 mod list_object_versions;

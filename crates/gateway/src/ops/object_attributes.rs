@@ -18,6 +18,7 @@ pub(super) async fn get(cx: OpContext<'_>, request: &GetObjectAttributes) -> Res
     };
     let wanted = Wanted { bucket, key, version: *version, detail };
     let object = cx.find(wanted).await?.for_read(key)?;
+    let opened = cx.open(&object, request.customer_key.as_ref())?;
     let result = ObjectAttributesResult {
         request,
         etag: object.record.etag,
@@ -29,7 +30,7 @@ pub(super) async fn get(cx: OpContext<'_>, request: &GetObjectAttributes) -> Res
             .map(|manifest| page(request, manifest)),
         size: object.record.size,
     };
-    let mut reply = xml(result.to_xml()).with_version(object.shown_version);
+    let mut reply = opened.shown.on(xml(result.to_xml()).with_version(object.shown_version));
     reply.headers_mut().insert(header::LAST_MODIFIED, http_date(object.last_modified));
     Ok(reply)
 }

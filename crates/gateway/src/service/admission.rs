@@ -98,6 +98,7 @@ impl S3Service {
             sender.knowledge = Knowledge::Current;
         }
         let (headers, knowledge) = (effective_headers(&head)?, sender.knowledge);
+        arrival.refuse_key_in_clear(&headers)?;
         let allowed = match sender.authorize(&request, &headers).await {
             // What is presumed allows only what is seen to be right, and denies nothing.
             Err(error) if knowledge == Knowledge::Presumed && error.code == ErrorCode::AccessDenied => {

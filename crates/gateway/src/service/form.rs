@@ -74,6 +74,8 @@ impl S3Service {
         // It needs what a PUT of the same object needs.
         let put = Operation::PutObject(PutObject::of_form(bucket.clone(), &upload.form)?);
         let request = S3Request { operation: put, ..request.clone() };
-        sender.authorize(&request, &upload.form.headers()?).await
+        let headers = upload.form.headers()?;
+        arrival.refuse_key_in_clear(&headers)?;
+        sender.authorize(&request, &headers).await
     }
 }

@@ -36,6 +36,9 @@ impl S3Service {
             // Whoever could change these keys would be root, whatever policies forbid.
             return Err(S3Error::message(ErrorCode::AccessDenied, "Only the root account can do this."));
         }
+        if let OperatorAction::Key(action) = action {
+            return action.answer(&self.core, arrival.request_head().query).await;
+        }
         action.answer(arrival.request_head().query, self.control.as_deref()).await
     }
 }

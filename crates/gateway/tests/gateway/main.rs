@@ -13,6 +13,7 @@ mod configurations;
 mod connections;
 mod copy;
 mod deletes;
+mod encryption;
 mod forms;
 mod lists;
 mod locks;

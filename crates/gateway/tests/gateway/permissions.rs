@@ -102,7 +102,7 @@ fn subresource(operation: Op) -> &'static str {
         Op::ListBucketAnalyticsConfigurations => "analytics",
         Op::GetBucketCors | Op::PutBucketCors | Op::DeleteBucketCors => "cors",
         Op::GetBucketDefaultStorageClass | Op::PutBucketDefaultStorageClass => "default-storage-class",
-        Op::GetBucketEncryption | Op::DeleteBucketEncryption => "encryption",
+        Op::GetBucketEncryption | Op::PutBucketEncryption | Op::DeleteBucketEncryption => "encryption",
         Op::GetBucketIntelligentTieringConfiguration | Op::DeleteBucketIntelligentTieringConfiguration => {
             "intelligent-tiering&id=a"
         }

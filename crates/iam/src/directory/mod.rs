@@ -15,6 +15,7 @@ pub use caller::Caller;
 pub(crate) use managed::{Managed, version_name, version_number};
 pub(crate) use tables::{Document, kind_of_policies};
 
+use crate::ring_mark::RingMark;
 use crate::root_keys::RootKeys;
 use crate::rows::{Entity, EntityId, FIRST_ACCOUNT, InvalidRow, Row};
 use bytes::Bytes;
@@ -61,6 +62,11 @@ impl Directory {
         }
         self.version = version;
         Ok(())
+    }
+
+    /// Which keys of the key ring are used; none if no gateway ever had a ring.
+    pub fn key_ring(&self) -> Option<&RingMark> {
+        self.tables.ring.as_deref()
     }
 
     /// The account that owns what is older than accounts.

@@ -1,6 +1,7 @@
 //! The rows of a directory, by everything that they are looked up by.
 
 use super::AccessKey;
+use crate::ring_mark::RingMark;
 use crate::root_keys::RootKeys;
 use crate::rows::{DocumentRow, Entity, EntityId, InvalidRow, Row, RowName};
 use esker_access::{Account, AccountId, EntityKind, Policy, PolicyKind, PublicAccessBlock};
@@ -24,6 +25,7 @@ pub(super) struct Tables {
     pub(super) root_keys: Option<Arc<RootKeys>>,
     /// Of accounts that have one; the first account is named by none.
     pub(super) public_access: BTreeMap<Option<AccountId>, PublicAccessBlock>,
+    pub(super) ring: Option<Arc<RingMark>>,
 }
 
 /// A policy's text, and what it says.
@@ -45,6 +47,7 @@ impl Tables {
             keys: HashMap::new(),
             root_keys: None,
             public_access: BTreeMap::new(),
+            ring: None,
         }
     }
 
@@ -77,6 +80,7 @@ impl Tables {
             RowName::KeyMark => {}
             RowName::RootKeys => self.root_keys = None,
             RowName::PublicAccess(id) => drop(self.public_access.remove(id)),
+            RowName::RingMark => self.ring = None,
         }
     }
 
@@ -108,6 +112,7 @@ impl Tables {
             (RowName::PublicAccess(id), Row::PublicAccess(row)) => {
                 self.public_access.insert(*id, row.into());
             }
+            (RowName::RingMark, Row::RingMark(mark)) => self.ring = Some(Arc::new(mark)),
             (RowName::Key(id), Row::Key(row)) => {
                 let key = AccessKey::new(id, row).map_err(|error| InvalidRow::new(name, error))?;
                 self.keys.insert(id.clone(), key);

@@ -15,6 +15,7 @@ pub use id::EntityId;
 
 use crate::mark::KeyMark;
 use crate::public_access::PublicAccessRow;
+use crate::ring_mark::RingMark;
 use crate::root_keys::RootKeys;
 use bytes::Bytes;
 use esker_access::AccountId;
@@ -42,6 +43,8 @@ pub(crate) enum RowName {
     RootKeys,
     /// `public-access/root` for the first account, and `public-access/ID` for others: the public access block.
     PublicAccess(Option<AccountId>),
+    /// `key-ring/mark`: which keys encrypt objects.
+    RingMark,
 }
 
 /// What the first account is called in rows, whatever its id is.
@@ -69,6 +72,7 @@ impl RowName {
             "root-keys" if rest == "all" => Some(RowName::RootKeys),
             "public-access" if rest == FIRST_ACCOUNT => Some(RowName::PublicAccess(None)),
             "public-access" => AccountId::parse(rest).map(|id| RowName::PublicAccess(Some(id))),
+            "key-ring" if rest == "mark" => Some(RowName::RingMark),
             _ => None,
         }
     }
@@ -86,6 +90,7 @@ impl fmt::Display for RowName {
             RowName::RootKeys => f.write_str(RootKeys::ROW),
             RowName::PublicAccess(None) => write!(f, "public-access/{FIRST_ACCOUNT}"),
             RowName::PublicAccess(Some(id)) => write!(f, "public-access/{id}"),
+            RowName::RingMark => f.write_str(RingMark::ROW),
         }
     }
 }
@@ -100,6 +105,7 @@ pub(crate) enum Row {
     KeyMark(KeyMark),
     RootKeys(RootKeys),
     PublicAccess(PublicAccessRow),
+    RingMark(RingMark),
 }
 
 /// A row that this release can't read, or that contradicts another.
@@ -128,6 +134,7 @@ impl Row {
             RowName::KeyMark => read(value).map(Row::KeyMark),
             RowName::RootKeys => read(value).map(Row::RootKeys),
             RowName::PublicAccess(_) => read(value).map(Row::PublicAccess),
+            RowName::RingMark => read(value).map(Row::RingMark),
         });
         let row =
             row.transpose().map_err(|error| InvalidRow::new(name, format!("can't be read: {error}")))?;
@@ -144,6 +151,7 @@ impl Row {
             Row::KeyMark(row) => write(row),
             Row::RootKeys(row) => write(row),
             Row::PublicAccess(row) => write(row),
+            Row::RingMark(row) => write(row),
         }
     }
 }

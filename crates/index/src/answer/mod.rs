@@ -22,7 +22,7 @@ use crate::records::{
     Record, SettingRecord,
 };
 use crate::rows::{ReadRows, RowsError};
-use crate::store::{acl_of, load, newest, open_bucket, tags_of, version};
+use crate::store::{acl_of, envelope_counts, load, newest, open_bucket, tags_of, version};
 use esker_types::{BucketId, BucketName, ObjectKey, Timestamp, VersionId};
 use std::ops::ControlFlow;
 
@@ -59,6 +59,7 @@ pub fn answer<R: ReadRows + ?Sized>(rows: &R, query: &Query) -> Result<Answer, R
         Query::Parts { bucket, key, upload, after, limit } => {
             Answer::Parts(uploads::parts(rows, *bucket, key, *upload, *after, *limit)?)
         }
+        Query::EnvelopeCounts => Answer::EnvelopeCounts(envelope_counts(rows)?),
         Query::Garbage { before, after, limit } => Answer::Garbage(garbage(rows, *before, *after, *limit)?),
         Query::Unheld { data } => {
             let mut unheld = Vec::new();

@@ -209,6 +209,7 @@ fn as_record(version: RemovedVersion) -> VersionRecord {
             headers: Vec::new(),
             tags: 0,
             lock: VersionLock::default(),
+            envelope: None,
         }),
     };
     let access = VersionAccess::default();

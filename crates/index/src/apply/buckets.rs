@@ -122,9 +122,9 @@ pub(crate) fn purge<R: Rows + ?Sized>(context: &mut Context<'_, R>, bucket: Buck
     if let Some((row, _)) = rows_under(context.rows, &keys::bucket_uploads(bucket), 1)?.pop() {
         let (key, upload) =
             keys::split_upload(&row).ok_or_else(|| RowsError::corrupt(&row, "bad key of an upload"))?;
-        let unused = uploads::take_parts(context, bucket, upload)?;
-        data::add_garbage(context, &unused);
-        context.rows.delete(keys::upload(bucket, &key, upload));
+        let parts = uploads::take_parts(context, bucket, upload)?;
+        data::add_garbage(context, &uploads::stored(&parts));
+        uploads::take_row(context, keys::upload(bucket, &key, upload))?;
         return Ok(Ok(Done::Step(Step::More)));
     }
     for prefix in [

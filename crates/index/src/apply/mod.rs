@@ -8,6 +8,7 @@ pub(crate) mod buckets;
 pub(crate) mod cluster;
 pub(crate) mod count_usage;
 pub(crate) mod data;
+pub(crate) mod encryption;
 mod expiry;
 pub(crate) mod identities;
 pub(crate) mod lifecycle;

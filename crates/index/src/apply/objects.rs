@@ -4,11 +4,11 @@ use super::removal::{Addition, Removal};
 use super::versions::{self, NewVersion};
 use super::{Applied, Context, attachments, data, or_refuse, refuse, repairs, usage};
 use crate::command::{
-    Attachments, CommandBody, CopyCondition, CopyObject, DeleteObject, Governance, NewData, NewObject,
-    PutObject, TaggingDirective, Target,
+    Attachments, CommandBody, CopyCondition, CopyObject, DeleteObject, Governance, NewData, PutObject,
+    TaggingDirective, Target,
 };
 use crate::outcome::{Done, Marker, Refusal, SourceCondition, Written};
-use crate::records::{ManifestBody, ManifestRecord, ObjectRecord, VersionBody, VersionRecord};
+use crate::records::{Encryption, ManifestBody, ManifestRecord, ObjectRecord, VersionBody, VersionRecord};
 use crate::rows::{ReadRows, Rows, RowsError};
 use crate::store::{newest, open_bucket, tags_of, version};
 use esker_types::{
@@ -70,6 +70,10 @@ pub(super) fn written<R: Rows + ?Sized>(
 
 pub(crate) fn put<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &PutObject) -> Applied {
     let PutObject { target, object, condition, entropy, attachments } = command;
+    // Without its salt nobody could ever read it, and without an envelope nobody would know that it is encrypted.
+    if command.salt().is_some() != (attachments.encryption.is_some() && object.size > 0) {
+        refuse!(Refusal::Malformed);
+    }
     if let NewData::Stored(stored) = &object.data
         && stored.late.len() > CommandBody::NODES_MAX
     {
@@ -80,7 +84,10 @@ pub(crate) fn put<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &PutO
     or_refuse!(check_condition(context.rows, target, condition)?);
     let permission = or_refuse!(Addition::to(context, &bucket, target)?);
     or_refuse!(usage::check_quota(&bucket, object.size, permission.replaced_bytes()));
-    let Some(manifest) = new_manifest(context, object)? else { refuse!(Refusal::DataSettled) };
+    let (length, encryption) = (command.stored_length(), attachments.encryption.as_deref());
+    let Some(manifest) = new_manifest(context, &object.data, length, encryption)? else {
+        refuse!(Refusal::DataSettled)
+    };
     let manifest = manifest.map(|(id, record)| {
         data::save_manifest(context, id, &record);
         id
@@ -94,6 +101,7 @@ pub(crate) fn put<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &PutO
         headers: object.headers.clone(),
         tags: 0,
         lock: VersionLock::default(),
+        envelope: None,
     });
     let new = NewVersion { body, attachments: attachments.clone(), entropy: *entropy };
     let (sequence, record) = versions::add(context, &mut bucket, target, permission, new)?;
@@ -102,11 +110,13 @@ pub(crate) fn put<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &PutO
 
 /// The manifest of a single upload, or none if it has no bytes; `None` on the outside if its data was settled.
 #[allow(clippy::type_complexity)]
-fn new_manifest<R: Rows + ?Sized>(
+pub(super) fn new_manifest<R: Rows + ?Sized>(
     context: &mut Context<'_, R>,
-    object: &NewObject,
+    data: &NewData,
+    length: u64,
+    encryption: Option<&Encryption>,
 ) -> Result<Option<Option<(ManifestId, ManifestRecord)>>, RowsError> {
-    let (id, body) = match &object.data {
+    let (id, body) = match data {
         NewData::Empty => return Ok(Some(None)),
         // An inline manifest has no data id to be named by.
         NewData::Inline(bytes) => {
@@ -117,12 +127,13 @@ fn new_manifest<R: Rows + ?Sized>(
             if !data::hold(context, stored.data)? {
                 return Ok(None);
             }
-            repairs::add(context, stored, object.size)?;
-            let extent = Extent { data: stored.data, offset: 0, length: object.size };
+            repairs::add(context, stored, length)?;
+            let extent = Extent { data: stored.data, offset: 0, length };
             (stored.data.manifest(), ManifestBody::Extents(vec![extent]))
         }
     };
-    Ok(Some(Some((id, ManifestRecord { body, parts: Vec::new() }))))
+    let encryption = encryption.map(|encryption| encryption.of_data(encryption.salt.into_iter().collect()));
+    Ok(Some(Some((id, ManifestRecord { body, parts: Vec::new(), encryption }))))
 }
 
 pub(crate) fn copy<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &CopyObject) -> Applied {
@@ -150,6 +161,7 @@ pub(crate) fn copy<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &Cop
         let condition = Some(condition).filter(|_| context.group.level >= FormatLevel::Two);
         refuse!(Refusal::SourcePreconditionFailed { condition });
     }
+    or_refuse!(check_encryption(command, &object));
     or_refuse!(check_condition(context.rows, target, condition)?);
     let permission = or_refuse!(Addition::to(context, &bucket, target)?);
     or_refuse!(usage::check_quota(&bucket, object.size, permission.replaced_bytes()));
@@ -171,6 +183,21 @@ pub(crate) fn copy<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &Cop
         Done::Written(written) => Done::Written(Written { source_id, ..written }),
         other => other,
     }))
+}
+
+/// Whether a copy that shares the source's data can have the envelope that it brings, or else the source's own. Whoever sent it
+/// decided that by the source as it was then.
+fn check_encryption(command: &CopyObject, source: &ObjectRecord) -> Result<(), Refusal> {
+    let fits = match (command.attachments.encryption.as_deref(), source.envelope.as_deref()) {
+        (None, old) => old.is_none_or(|old| old.ring_key().is_some()),
+        (Some(_), None) | (Some(Encryption { salt: Some(_), .. }), _) => false,
+        (Some(Encryption { envelope: new, .. }), Some(old)) => match (new.ring_key(), old.ring_key()) {
+            (Some(_), Some(_)) => new.identity == old.identity,
+            // An envelope that a client's key opens is bound to its object, so it can only be restored.
+            _ => new == old && command.source == command.target,
+        },
+    };
+    if fits { Ok(()) } else { Err(Refusal::SourceEncryption) }
 }
 
 /// Conditions of a copy's source, with the precedence of RFC 9110 section 13.2.2: a tag condition that holds

@@ -2,7 +2,9 @@
 
 use super::removal::Addition;
 use super::versions::{self, NewVersion};
-use super::{Applied, Context, attachments, data, done, objects, or_refuse, refuse, repairs, usage};
+use super::{
+    Applied, Context, attachments, data, done, encryption, objects, or_refuse, refuse, repairs, usage,
+};
 use crate::command::{AbortUpload, CommandBody, CompletePart, CompleteUpload, CreateUpload, PutPart, Target};
 use crate::keys;
 use crate::outcome::{Done, Outcome, OutcomeRecord, Refusal};
@@ -28,9 +30,15 @@ pub(crate) fn create<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &C
         attachments: attachments.clone(),
     };
     let row = keys::upload(target.bucket, target.key.as_bytes(), *upload);
-    if context.rows.get(&row)?.is_none() {
-        count(context, &mut bucket, target, *upload, Amount { count: 1, bytes: 0 })?;
+    match load::<UploadRecord, _>(context.rows, &row)? {
+        None => count(context, &mut bucket, target, *upload, Amount { count: 1, bytes: 0 })?,
+        // Parts that it has already would not open with another key.
+        Some(old) if old.attachments.envelope().or(attachments.envelope()).is_some() => {
+            refuse!(Refusal::Malformed)
+        }
+        Some(_) => {}
     }
+    encryption::count(context, attachments.envelope())?;
     context.save(row, &record);
     done()
 }
@@ -44,7 +52,7 @@ fn find<R: ReadRows + ?Sized>(
 }
 
 pub(crate) fn put_part<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &PutPart) -> Applied {
-    let PutPart { target, upload, number, size, etag, checksums, data: stored } = command;
+    let PutPart { target, upload, number, size, etag, checksums, data: stored, salt } = command;
     let late = stored.as_ref().map_or(0, |stored| stored.late.len());
     if !(1..=PART_NUMBER_MAX).contains(number)
         || *size > PUT_BYTES_MAX
@@ -55,8 +63,10 @@ pub(crate) fn put_part<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: 
         refuse!(Refusal::Malformed);
     }
     let Some(mut bucket) = context.bucket(target.bucket)? else { refuse!(Refusal::NoSuchBucket) };
-    if find(context.rows, target, *upload)?.is_none() {
-        refuse!(Refusal::NoSuchUpload);
+    let Some(record) = find(context.rows, target, *upload)? else { refuse!(Refusal::NoSuchUpload) };
+    // Data of one object is encrypted with one key, or not at all.
+    if salt.is_some() != (record.attachments.encryption.is_some() && stored.is_some()) {
+        refuse!(Refusal::Malformed);
     }
     let row = keys::part_page(target.bucket, *upload, PartPage::of(*number));
     let mut page: PartPage = load(context.rows, &row)?.unwrap_or_default();
@@ -67,7 +77,7 @@ pub(crate) fn put_part<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: 
         if !data::hold(context, stored.data)? {
             refuse!(Refusal::DataSettled);
         }
-        repairs::add(context, stored, *size)?;
+        repairs::add(context, stored, command.stored_length())?;
     }
     let part = PartRecord {
         number: *number,
@@ -76,11 +86,12 @@ pub(crate) fn put_part<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: 
         checksums: checksums.clone(),
         data: stored.as_ref().map(|stored| stored.data),
         last_modified: context.time(),
+        salt: *salt,
     };
     match place {
         Ok(at) => {
             let old = std::mem::replace(&mut page.parts[at], part);
-            data::add_garbage(context, old.data.map(|data| (data, old.size)).as_slice());
+            data::add_garbage(context, old.stored().as_slice());
         }
         Err(at) => page.parts.insert(at, part),
     }
@@ -126,18 +137,33 @@ pub(crate) fn all_parts<R: ReadRows + ?Sized>(
     Ok(pages(rows, bucket, upload)?.into_iter().flat_map(|(_, page)| page.parts).collect())
 }
 
-/// Removes the rows of an upload's parts and returns their data.
+/// Removes the row of an upload.
+pub(super) fn take_row<R: Rows + ?Sized>(
+    context: &mut Context<'_, R>,
+    row: Vec<u8>,
+) -> Result<(), RowsError> {
+    let upload: Option<UploadRecord> = load(context.rows, &row)?;
+    context.rows.delete(row);
+    encryption::uncount(context, upload.as_ref().and_then(|upload| upload.attachments.envelope()))
+}
+
+/// Removes the rows of an upload's parts and returns the parts.
 pub(super) fn take_parts<R: Rows + ?Sized>(
     context: &mut Context<'_, R>,
     bucket: BucketId,
     upload: UploadId,
-) -> Result<Vec<(DataId, u64)>, RowsError> {
-    let mut data = Vec::new();
+) -> Result<Vec<PartRecord>, RowsError> {
+    let mut parts = Vec::new();
     for (row, page) in pages(context.rows, bucket, upload)? {
         context.rows.delete(row);
-        data.extend(page.parts.iter().filter_map(|part| Some((part.data?, part.size))));
+        parts.extend(page.parts);
     }
-    Ok(data)
+    Ok(parts)
+}
+
+/// The data of parts, with the lengths of what is stored.
+pub(super) fn stored(parts: &[PartRecord]) -> Vec<(DataId, u64)> {
+    parts.iter().filter_map(PartRecord::stored).collect()
 }
 
 /// Changes what an upload counts as, and saves the bucket with it.
@@ -162,9 +188,10 @@ fn uncount<R: Rows + ?Sized>(
     bucket: &mut BucketRecord,
     target: &Target,
     upload: UploadId,
-    parts: &[(DataId, u64)],
+    parts: &[PartRecord],
 ) -> Result<(), RowsError> {
-    let bytes = data::bytes_of(parts.iter().map(|(_, length)| *length));
+    // What was counted: encrypted data is a little longer.
+    let bytes = data::bytes_of(parts.iter().map(|part| part.size));
     let amount = Amount { count: 1u64.wrapping_neg(), bytes: bytes.wrapping_neg() };
     count(context, bucket, target, upload, amount)
 }
@@ -175,10 +202,10 @@ pub(crate) fn abort<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &Ab
     if find(context.rows, target, *upload)?.is_none() {
         refuse!(Refusal::NoSuchUpload);
     }
-    let unused = take_parts(context, target.bucket, *upload)?;
-    data::add_garbage(context, &unused);
-    context.rows.delete(keys::upload(target.bucket, target.key.as_bytes(), *upload));
-    uncount(context, &mut bucket, target, *upload, &unused)?;
+    let parts = take_parts(context, target.bucket, *upload)?;
+    data::add_garbage(context, &stored(&parts));
+    take_row(context, keys::upload(target.bucket, target.key.as_bytes(), *upload))?;
+    uncount(context, &mut bucket, target, *upload, &parts)?;
     done()
 }
 
@@ -233,15 +260,19 @@ pub(crate) fn complete<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: 
     or_refuse!(objects::check_condition(context.rows, target, condition)?);
     let permission = or_refuse!(Addition::to(context, &bucket, target)?);
 
-    let unused = take_parts(context, target.bucket, *upload)?;
-    uncount(context, &mut bucket, target, *upload, &unused)?;
+    let taken = take_parts(context, target.bucket, *upload)?;
+    uncount(context, &mut bucket, target, *upload, &taken)?;
     let used: BTreeSet<DataId> = chosen.iter().filter_map(|part| part.data).collect();
-    let unused: Vec<(DataId, u64)> = unused.into_iter().filter(|(id, _)| !used.contains(id)).collect();
+    let mut unused = stored(&taken);
+    unused.retain(|(id, _)| !used.contains(id));
     data::add_garbage(context, &unused);
-    context.rows.delete(keys::upload(target.bucket, target.key.as_bytes(), *upload));
+    take_row(context, keys::upload(target.bucket, target.key.as_bytes(), *upload))?;
     let manifest = ManifestId(upload.0);
     let algorithm = checksum.as_ref().map(|checksum| checksum.value.algorithm());
-    data::save_manifest(context, manifest, &manifest_of(&chosen, algorithm));
+    let mut contents = manifest_of(&chosen, algorithm);
+    let salts = chosen.iter().filter_map(|part| part.salt).collect();
+    contents.encryption = record.attachments.encryption.as_ref().map(|encryption| encryption.of_data(salts));
+    data::save_manifest(context, manifest, &contents);
     let body = VersionBody::Object(ObjectRecord {
         size: actual_size,
         etag: etag.clone(),
@@ -251,6 +282,7 @@ pub(crate) fn complete<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: 
         headers: record.headers,
         tags: 0,
         lock: VersionLock::default(),
+        envelope: None,
     });
     let new = NewVersion { body, attachments: record.attachments, entropy: *entropy };
     let (sequence, record) = versions::add(context, &mut bucket, target, permission, new)?;
@@ -265,12 +297,13 @@ fn manifest_of(parts: &[PartRecord], algorithm: Option<ChecksumAlgorithm>) -> Ma
         [only] => Some(only.clone()),
         _ => part.checksum(algorithm?).cloned(),
     };
-    let extent = |part: &PartRecord| Some(Extent { data: part.data?, offset: 0, length: part.size });
+    let extent = |part: &PartRecord| part.stored().map(|(data, length)| Extent { data, offset: 0, length });
     let summary =
         |part: &PartRecord| PartSummary { number: part.number, size: part.size, checksum: checksum(part) };
     ManifestRecord {
         body: ManifestBody::Extents(parts.iter().filter_map(extent).collect()),
         parts: parts.iter().map(summary).collect(),
+        encryption: None,
     }
 }
 

@@ -3,7 +3,7 @@
 
 use super::removal::{Addition, Removal};
 use super::usage::{self, Rank};
-use super::{Context, attachments, data, past};
+use super::{Context, attachments, data, encryption, past};
 use crate::command::Target;
 use crate::keys;
 use crate::records::{
@@ -45,7 +45,7 @@ pub(super) fn add<R: Rows + ?Sized>(
         change = change - usage::of_version(bucket, target, &replaced, Rank::Older);
         past::removed(context, target, bucket, replaced, Some((sequence, last_modified)))?;
     }
-    let Attachments { author, owner, acl, tags, lock } = new.attachments;
+    let Attachments { author, owner, acl, tags, lock, encryption } = new.attachments;
     let access = VersionAccess { owner, ..VersionAccess::default() };
     let mut record = VersionRecord { id, last_modified, author, access, body: new.body };
     if let VersionBody::Object(object) = &mut record.body {
@@ -54,7 +54,10 @@ pub(super) fn add<R: Rows + ?Sized>(
         let default =
             bucket.lock.and_then(|lock| lock.default).map(|default| default.of_version(last_modified));
         object.lock = VersionLock { retention: lock.retention.or(default), ..lock };
+        // What is copied or restored has its data's envelope already.
+        object.envelope = encryption.map(|new| Box::new(new.envelope)).or(object.envelope.take());
     }
+    encryption::count(context, record.envelope())?;
     context.save(keys::version(target.bucket, key, sequence), &record);
     if id == VersionId::Null {
         context.rows.put(keys::null(target.bucket, key), sequence.0.to_be_bytes().to_vec());
@@ -138,6 +141,7 @@ fn take_row<R: Rows + ?Sized>(
         .versions
         .checked_sub(1)
         .ok_or_else(|| RowsError::corrupt(key, "more versions than counted"))?;
+    encryption::uncount(context, record.envelope())?;
     if record.access.has_acl {
         context.rows.delete(keys::acl(target.bucket, key, sequence));
     }

@@ -24,6 +24,8 @@ pub(crate) trait Payload: Sized + Into<CommandBody> {
     const NUMBER: u8;
     /// Its number if it has fields that level 3 added to it and that are not as if they weren't there. 0 if none were added.
     const EXTENDED_NUMBER: u8 = 0;
+    /// Its number if it is about encrypted data, which level 4 added. 0 if it never is.
+    const ENCRYPTED_NUMBER: u8 = 0;
     /// The groups that take it.
     const SCOPE: Scope = Scope::AnyGroup;
     /// Whether the index grows by it as far as a client decides, so that a nearly full disk refuses it. Commands that free
@@ -46,6 +48,16 @@ pub(crate) trait Payload: Sized + Into<CommandBody> {
         false
     }
 
+    /// Reads all fields, of which those about encryption come last.
+    fn read_encrypted(r: &mut Reader) -> Result<Self, Malformed> {
+        Err(r.malformed())
+    }
+
+    /// Whether it needs its fields about encryption.
+    fn is_encrypted(&self) -> bool {
+        false
+    }
+
     /// Does what it says.
     fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied;
 
@@ -56,7 +68,13 @@ pub(crate) trait Payload: Sized + Into<CommandBody> {
 
     /// The lowest level of a group that knows it as it is. At lower ones it is refused, and must not get into the log.
     fn level(&self) -> FormatLevel {
-        if self.is_extended() { FormatLevel::Three } else { FormatLevel::One }
+        if self.is_encrypted() {
+            FormatLevel::Four
+        } else if self.is_extended() {
+            FormatLevel::Three
+        } else {
+            FormatLevel::One
+        }
     }
 
     /// Stored data that no earlier command named, with its length in bytes. If the command is refused, nobody will ever use
@@ -107,12 +125,18 @@ macro_rules! family {
                             payload => Ok(Some(payload.into())),
                         },
                     )+
+                    $(number if number == $payload::ENCRYPTED_NUMBER => {
+                        $payload::read_encrypted(r).map(|payload| Some(payload.into()))
+                    })+
                     _ => Ok(None),
                 }
             }
 
             pub(super) fn write(&self, w: &mut Writer) {
                 match self {
+                    $($family::$payload(payload) if payload.is_encrypted() => {
+                        payload.write(w.u8($payload::ENCRYPTED_NUMBER));
+                    })+
                     $($family::$payload(payload) if payload.is_extended() => {
                         payload.write(w.u8($payload::EXTENDED_NUMBER));
                     })+

@@ -7,6 +7,7 @@ mod as_configured;
 mod buckets;
 mod cluster;
 mod data;
+mod encryption;
 mod family;
 mod guarded;
 mod identities;
@@ -34,6 +35,7 @@ pub use cluster::{
     SetClusterSettings, SetNodeState,
 };
 pub use data::{Condemn, DataCommand, Discard, ForgetRepairs, Reclaim, ReclaimSteps, Repaired};
+pub use encryption::{EncryptVersion, EncryptionCommand, EnvelopeHolder, NewEnvelope, Rewrap};
 use esker_types::{DataId, FormatLevel, RequestId, Timestamp};
 pub use guarded::{GuardedCommand, KeepVersions, WithMfaCode};
 pub use identities::{ChangeIdentities, IdentityCommand};
@@ -84,6 +86,8 @@ pub enum CommandBody {
     Upload(UploadCommand),
     /// Stored data.
     Data(DataCommand),
+    /// The encryption of what is stored already.
+    Encryption(EncryptionCommand),
     /// Nodes, settings and placement.
     Cluster(ClusterCommand),
     /// Accounts, users, policies and keys.
@@ -104,6 +108,7 @@ macro_rules! each_family {
             CommandBody::Object($command) => $value,
             CommandBody::Upload($command) => $value,
             CommandBody::Data($command) => $value,
+            CommandBody::Encryption($command) => $value,
             CommandBody::Cluster($command) => $value,
             CommandBody::Identity($command) => $value,
             CommandBody::Version($command) => $value,
@@ -178,6 +183,7 @@ impl CommandBody {
             ObjectCommand::read,
             UploadCommand::read,
             DataCommand::read,
+            EncryptionCommand::read,
             ClusterCommand::read,
             IdentityCommand::read,
             VersionCommand::read,

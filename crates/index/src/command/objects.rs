@@ -10,6 +10,7 @@ use crate::apply::{Applied, Context, objects};
 use crate::codec::{Malformed, Reader, Writer};
 use crate::records::{read_version_id, write_version_id};
 use crate::rows::Rows;
+use esker_seal::{Salt, sealed_length};
 use esker_types::{DataId, ETagCondition, VersionId, WriteCondition};
 
 family! {
@@ -32,9 +33,22 @@ pub struct PutObject {
     pub attachments: Attachments,
 }
 
+impl PutObject {
+    /// What its body is encrypted with, if it is.
+    pub(crate) fn salt(&self) -> Option<Salt> {
+        self.attachments.encryption.as_ref()?.salt
+    }
+
+    /// The length of what is stored of its body.
+    pub(crate) fn stored_length(&self) -> u64 {
+        if self.salt().is_some() { sealed_length(self.object.size) } else { self.object.size }
+    }
+}
+
 impl Payload for PutObject {
     const NUMBER: u8 = 20;
     const EXTENDED_NUMBER: u8 = 23;
+    const ENCRYPTED_NUMBER: u8 = 100;
     const ADDS_DATA: bool = true;
 
     fn write(&self, w: &mut Writer) {
@@ -44,6 +58,7 @@ impl Payload for PutObject {
         w.u64(self.entropy);
         if self.is_extended() {
             self.attachments.write(w);
+            self.attachments.write_encryption(w);
         }
     }
 
@@ -66,13 +81,23 @@ impl Payload for PutObject {
         self.attachments != Attachments::default()
     }
 
+    fn read_encrypted(r: &mut Reader) -> Result<Self, Malformed> {
+        let mut put = Self::read_extended(r)?;
+        put.attachments.read_encryption(r)?;
+        Ok(put)
+    }
+
+    fn is_encrypted(&self) -> bool {
+        self.attachments.encryption.is_some()
+    }
+
     fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
         objects::put(context, self)
     }
 
     fn new_data(&self) -> Vec<(DataId, u64)> {
         match &self.object.data {
-            NewData::Stored(stored) => vec![(stored.data, self.object.size)],
+            NewData::Stored(stored) => vec![(stored.data, self.stored_length())],
             NewData::Empty | NewData::Inline(_) => Vec::new(),
         }
     }
@@ -104,6 +129,7 @@ pub struct CopyObject {
 impl Payload for CopyObject {
     const NUMBER: u8 = 21;
     const EXTENDED_NUMBER: u8 = 24;
+    const ENCRYPTED_NUMBER: u8 = 101;
     const ADDS_DATA: bool = true;
 
     fn write(&self, w: &mut Writer) {
@@ -122,6 +148,7 @@ impl Payload for CopyObject {
                 TaggingDirective::Copy => 0,
                 TaggingDirective::Replace => 1,
             });
+            self.attachments.write_encryption(w);
         }
     }
 
@@ -152,6 +179,16 @@ impl Payload for CopyObject {
 
     fn is_extended(&self) -> bool {
         self.attachments != Attachments::default() || self.tagging != TaggingDirective::Copy
+    }
+
+    fn read_encrypted(r: &mut Reader) -> Result<Self, Malformed> {
+        let mut copy = Self::read_extended(r)?;
+        copy.attachments.read_encryption(r)?;
+        Ok(copy)
+    }
+
+    fn is_encrypted(&self) -> bool {
+        self.attachments.encryption.is_some()
     }
 
     fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {

@@ -7,6 +7,7 @@ use crate::apply::{Applied, Context, uploads};
 use crate::codec::{Malformed, Reader, Writer};
 use crate::records::{UploadChecksum, read_upload_checksum, write_upload_checksum};
 use crate::rows::Rows;
+use esker_seal::{Salt, sealed_length};
 use esker_types::{Checksum, DataId, ETag, FormatLevel, ObjectChecksum, UploadId, WriteCondition};
 
 family! {
@@ -32,6 +33,7 @@ pub struct CreateUpload {
 impl Payload for CreateUpload {
     const NUMBER: u8 = 30;
     const EXTENDED_NUMBER: u8 = 34;
+    const ENCRYPTED_NUMBER: u8 = 102;
     const ADDS_DATA: bool = true;
 
     fn write(&self, w: &mut Writer) {
@@ -40,6 +42,7 @@ impl Payload for CreateUpload {
         write_upload_checksum(w, self.checksum);
         if self.is_extended() {
             self.attachments.write(w);
+            self.attachments.write_encryption(w);
         }
     }
 
@@ -62,6 +65,16 @@ impl Payload for CreateUpload {
         self.attachments != Attachments::default()
     }
 
+    fn read_encrypted(r: &mut Reader) -> Result<Self, Malformed> {
+        let mut create = Self::read_extended(r)?;
+        create.attachments.read_encryption(r)?;
+        Ok(create)
+    }
+
+    fn is_encrypted(&self) -> bool {
+        self.attachments.encryption.is_some()
+    }
+
     fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
         uploads::create(context, self)
     }
@@ -78,16 +91,26 @@ pub struct PutPart {
     pub number: u16,
     /// Its length in bytes.
     pub size: u64,
-    /// The MD5 of its bytes.
+    /// The MD5 of its bytes, or random if the client brings their key.
     pub etag: ETag,
     /// Its verified checksums, each of another algorithm. Groups of level 1 take only one.
     pub checksums: Vec<Checksum>,
     /// Its data; none if it is empty.
     pub data: Option<StoredData>,
+    /// What its data is encrypted with, as all data of the upload is or none.
+    pub salt: Option<Salt>,
+}
+
+impl PutPart {
+    /// The length of what is stored of it.
+    pub(crate) fn stored_length(&self) -> u64 {
+        if self.salt.is_some() { sealed_length(self.size) } else { self.size }
+    }
 }
 
 impl Payload for PutPart {
     const NUMBER: u8 = 31;
+    const ENCRYPTED_NUMBER: u8 = 103;
     const ADDS_DATA: bool = true;
 
     fn write(&self, w: &mut Writer) {
@@ -99,6 +122,9 @@ impl Payload for PutPart {
                 w.u8(0);
             }
             Some(stored) => stored.write(w, [1, 2]),
+        }
+        if let Some(salt) = &self.salt {
+            w.raw(&salt.0);
         }
     }
 
@@ -116,7 +142,17 @@ impl Payload for PutPart {
                 2 => Some(StoredData::read_late(r)?),
                 _ => return Err(r.malformed()),
             },
+            salt: None,
         })
+    }
+
+    fn read_encrypted(r: &mut Reader) -> Result<Self, Malformed> {
+        let part = Self::read(r)?;
+        Ok(PutPart { salt: Some(Salt(r.array()?)), ..part })
+    }
+
+    fn is_encrypted(&self) -> bool {
+        self.salt.is_some()
     }
 
     fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
@@ -124,11 +160,15 @@ impl Payload for PutPart {
     }
 
     fn level(&self) -> FormatLevel {
-        if self.checksums.len() > 1 { FormatLevel::Two } else { FormatLevel::One }
+        match (self.is_encrypted(), self.checksums.len()) {
+            (true, _) => FormatLevel::Four,
+            (false, 2..) => FormatLevel::Two,
+            (false, _) => FormatLevel::One,
+        }
     }
 
     fn new_data(&self) -> Vec<(DataId, u64)> {
-        self.data.iter().map(|stored| (stored.data, self.size)).collect()
+        self.data.iter().map(|stored| (stored.data, self.stored_length())).collect()
     }
 }
 

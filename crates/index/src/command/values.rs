@@ -41,6 +41,30 @@ pub enum NewData {
     Stored(StoredData),
 }
 
+impl NewData {
+    pub(super) fn write(&self, w: &mut Writer) {
+        match self {
+            NewData::Empty => {
+                w.u8(0);
+            }
+            NewData::Inline(bytes) => {
+                w.u8(1).bytes(bytes);
+            }
+            NewData::Stored(stored) => stored.write(w, [2, 3]),
+        }
+    }
+
+    pub(super) fn read(r: &mut Reader) -> Result<NewData, Malformed> {
+        Ok(match r.u8()? {
+            0 => NewData::Empty,
+            1 => NewData::Inline(r.bytes()?),
+            2 => NewData::Stored(StoredData::read_complete(r)?),
+            3 => NewData::Stored(StoredData::read_late(r)?),
+            _ => return Err(r.malformed()),
+        })
+    }
+}
+
 /// Data that is durable on its write quorum.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StoredData {
@@ -101,15 +125,7 @@ impl NewObject {
             w.object_checksum(checksum);
         });
         w.pairs(&self.headers);
-        match &self.data {
-            NewData::Empty => {
-                w.u8(0);
-            }
-            NewData::Inline(bytes) => {
-                w.u8(1).bytes(bytes);
-            }
-            NewData::Stored(stored) => stored.write(w, [2, 3]),
-        }
+        self.data.write(w);
     }
 
     pub(super) fn read(r: &mut Reader) -> Result<NewObject, Malformed> {
@@ -118,13 +134,7 @@ impl NewObject {
             etag: r.etag()?,
             checksum: r.option(Reader::object_checksum)?,
             headers: r.pairs()?,
-            data: match r.u8()? {
-                0 => NewData::Empty,
-                1 => NewData::Inline(r.bytes()?),
-                2 => NewData::Stored(StoredData::read_complete(r)?),
-                3 => NewData::Stored(StoredData::read_late(r)?),
-                _ => return Err(r.malformed()),
-            },
+            data: NewData::read(r)?,
         })
     }
 }

@@ -69,6 +69,9 @@ pub enum Refusal {
         /// Which one; groups of level 1 do not tell.
         condition: Option<SourceCondition>,
     },
+    /// The source's data is not encrypted as it was when the copy was decided.
+    #[error("the source is encrypted in another way")]
+    SourceEncryption,
     /// The upload does not exist, was completed or aborted, or is of another key.
     #[error("the upload does not exist")]
     NoSuchUpload,
@@ -199,6 +202,7 @@ pub(super) fn write_refusal(w: &mut Writer, refusal: &Refusal) {
         Refusal::SettingsMoved => w.u8(134),
         Refusal::QuotaExceeded => w.u8(135),
         Refusal::VersionMoved => w.u8(136),
+        Refusal::SourceEncryption => w.u8(160),
     };
 }
 
@@ -252,6 +256,7 @@ pub(super) fn read_refusal(r: &mut Reader, number: u8) -> Result<Refusal, Malfor
         134 => Refusal::SettingsMoved,
         135 => Refusal::QuotaExceeded,
         136 => Refusal::VersionMoved,
+        160 => Refusal::SourceEncryption,
         _ => return Err(r.malformed()),
     })
 }

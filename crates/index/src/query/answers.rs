@@ -41,6 +41,8 @@ pub enum Answer {
     Uploads(Option<UploadsPage>),
     /// A page of parts; none if the bucket or the upload does not exist.
     Parts(Option<PartsPage>),
+    /// Names of keys, in order, with counts above 0.
+    EnvelopeCounts(Vec<(String, u64)>),
     /// Garbage, oldest first.
     Garbage(Vec<GarbageWork>),
     /// Those that are not held.

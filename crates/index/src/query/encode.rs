@@ -59,6 +59,7 @@ fn write(w: &mut Writer, query: &Query) {
         Query::Garbage { before, after: Some(after), limit } => {
             w.u8(15).time(*before).u64(*after).count(*limit)
         }
+        Query::EnvelopeCounts => w.u8(60),
         Query::Unheld { data } => w.u8(10).list(data, |w, data| {
             w.raw(data.as_bytes());
         }),
@@ -137,6 +138,7 @@ fn read(r: &mut Reader) -> Result<Query, Malformed> {
         },
         9 => Query::Garbage { before: r.time()?, after: None, limit: r.count()? },
         15 => Query::Garbage { before: r.time()?, after: Some(r.u64()?), limit: r.count()? },
+        60 => Query::EnvelopeCounts,
         10 => Query::Unheld { data: r.list(|r| Ok(DataId::from_bytes(r.array()?)))? },
         11 => Query::Unfinished { limit: r.count()? },
         12 => Query::Topology { newer_than: r.u64()? },

@@ -71,6 +71,9 @@ fn write(w: &mut Writer, answer: &Answer) {
             w.option(page.next.as_ref(), write_upload_marker);
         }),
         Answer::Parts(page) => w.u8(8).option(page.as_ref(), write_parts),
+        Answer::EnvelopeCounts(counts) => w.u8(60).list(counts, |w, (name, count)| {
+            w.text(name).u64(*count);
+        }),
         Answer::Garbage(work) => w.u8(9).list(work, |w, work| {
             write_lengths(w.u64(work.entry).u32(work.reclaimed), &work.data);
         }),
@@ -138,6 +141,7 @@ fn read(r: &mut Reader) -> Result<Answer, Malformed> {
         9 => Answer::Garbage(
             r.list(|r| Ok(GarbageWork { entry: r.u64()?, reclaimed: r.u32()?, data: read_lengths(r)? }))?,
         ),
+        60 => Answer::EnvelopeCounts(r.list(|r| Ok((r.text()?, r.u64()?)))?),
         10 => Answer::Unheld(r.list(|r| Ok(DataId::from_bytes(r.array()?)))?),
         11 => Answer::Unfinished(r.list(read_unfinished)?),
         12 => Answer::Topology(r.option(read_topology)?),

@@ -131,6 +131,8 @@ pub enum Query {
         /// Most entries.
         limit: usize,
     },
+    /// How many envelopes need each key of the ring (from level 4 on). Answered by [`Answer::EnvelopeCounts`].
+    EnvelopeCounts,
     /// Garbage whose last user went before a time. Answered by [`Answer::Garbage`].
     Garbage {
         /// By the group's logical time.

@@ -1,8 +1,9 @@
 //! What versions keep beside their bytes and headers.
 
-use super::{Record, read_version_lock, write_version_lock};
+use super::{Encryption, Record, read_version_lock, write_version_lock};
 use crate::codec::{Malformed, Reader, Writer};
 use bytes::Bytes;
+use esker_seal::Envelope;
 use esker_types::VersionLock;
 use std::collections::BTreeSet;
 
@@ -21,6 +22,8 @@ pub struct Attachments {
     /// Retention and legal hold; only where the bucket has Object Lock. Without a retention the version gets the bucket's
     /// default.
     pub lock: VersionLock,
+    /// How its data is encrypted, if it is. A copy without this keeps its source's envelope.
+    pub encryption: Option<Box<Encryption>>,
 }
 
 impl Attachments {
@@ -42,14 +45,21 @@ impl Attachments {
         Attachments { author, ..Attachments::default() }
     }
 
+    /// The sealed key of the version's data, if it brings one.
+    pub fn envelope(&self) -> Option<&Envelope> {
+        self.encryption.as_ref().map(|encryption| &encryption.envelope)
+    }
+
     /// Whether they are within their bounds.
     pub(crate) fn are_bounded(&self) -> bool {
         self.author.as_ref().is_none_or(|author| author.len() <= Attachments::AUTHOR_BYTES_MAX)
             && self.owner.as_ref().is_none_or(|owner| owner.len() <= Attachments::OWNER_BYTES_MAX)
             && is_acl(self.acl.as_ref())
             && are_tags(&self.tags)
+            && self.encryption.as_ref().is_none_or(|encryption| encryption.is_bounded())
     }
 
+    /// Writes all but the encryption, which comes last in whatever holds them.
     pub(crate) fn write(&self, w: &mut Writer) {
         w.option(self.author.as_ref(), |w, author| {
             w.text(author);
@@ -64,6 +74,18 @@ impl Attachments {
         });
     }
 
+    /// Writes nothing if there is no encryption: the number of the command or record says whether there is.
+    pub(crate) fn write_encryption(&self, w: &mut Writer) {
+        if let Some(encryption) = &self.encryption {
+            encryption.write(w);
+        }
+    }
+
+    pub(crate) fn read_encryption(&mut self, r: &mut Reader) -> Result<(), Malformed> {
+        self.encryption = Some(Box::new(Encryption::read(r)?));
+        Ok(())
+    }
+
     pub(crate) fn read(r: &mut Reader) -> Result<Attachments, Malformed> {
         Ok(Attachments {
             author: r.option(Reader::text)?,
@@ -71,6 +93,7 @@ impl Attachments {
             lock: read_version_lock(r)?,
             owner: r.option(Reader::text)?,
             acl: r.option(Reader::bytes)?,
+            encryption: None,
         })
     }
 }

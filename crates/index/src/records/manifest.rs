@@ -1,9 +1,10 @@
 //! Rows of manifests: where the bytes of an upload are.
 
-use super::Record;
+use super::encryption::format_level;
+use super::{DataEncryption, Record};
 use crate::codec::{Malformed, Reader, Writer};
 use bytes::Bytes;
-use esker_types::{Checksum, DataId, Extent};
+use esker_types::{Checksum, DataId, Extent, FormatLevel};
 
 /// Where a manifest's bytes are.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -32,10 +33,17 @@ pub struct ManifestRecord {
     pub body: ManifestBody,
     /// The parts in order; empty unless it is a multipart object.
     pub parts: Vec<PartSummary>,
+    /// How its bytes are encrypted, if they are. Then lengths of extents are those of what is stored.
+    pub encryption: Option<Box<DataEncryption>>,
 }
 
 impl Record for ManifestRecord {
     const NAME: &'static str = "manifest";
+    const VERSIONS: [u8; FormatLevel::ALL.len()] = [1, 1, 1, 2];
+
+    fn format_level(&self, group: FormatLevel) -> FormatLevel {
+        format_level(self.encryption.as_ref(), group)
+    }
 
     fn write(&self, w: &mut Writer) {
         match &self.body {
@@ -49,9 +57,18 @@ impl Record for ManifestRecord {
                 w.checksum(c);
             });
         });
+        if let Some(encryption) = &self.encryption {
+            encryption.write(w);
+        }
     }
 
     fn read(r: &mut Reader) -> Result<Self, Malformed> {
+        let manifest = Self::read_old(r, 1)?;
+        Ok(ManifestRecord { encryption: Some(Box::new(DataEncryption::read(r)?)), ..manifest })
+    }
+
+    /// The fields of version 1, with which version 2 begins.
+    fn read_old(r: &mut Reader, _version: u8) -> Result<Self, Malformed> {
         Ok(ManifestRecord {
             body: match r.u8()? {
                 0 => ManifestBody::Inline(r.bytes()?),
@@ -63,6 +80,7 @@ impl Record for ManifestRecord {
             parts: r.list(|r| {
                 Ok(PartSummary { number: r.u16()?, size: r.u64()?, checksum: r.option(Reader::checksum)? })
             })?,
+            encryption: None,
         })
     }
 }

@@ -5,6 +5,7 @@ mod attachments;
 mod bucket;
 mod cluster;
 mod data;
+mod encryption;
 mod group;
 mod identity;
 mod lifecycle;
@@ -21,6 +22,7 @@ pub use attachments::{Attachments, TagsRecord};
 pub use bucket::{BucketPhase, BucketRecord, DirectoryEntry, DirectoryState};
 pub use cluster::{NodeRecord, PlacementState, RepairRecord, TopologyRecord};
 pub use data::{DataRecord, GarbageItem, GarbageRecord};
+pub use encryption::{DataEncryption, Encryption, EnvelopeCount};
 pub use group::GroupRecord;
 pub use identity::{IdentitiesRecord, IdentityChangeRecord, IdentityRecord};
 pub use lifecycle::LifecycleWalk;
@@ -37,6 +39,7 @@ pub(crate) use cluster::{
     node_state_number, read_fence, read_node_info, read_node_state, read_nodes, read_settings, write_fence,
     write_node_info, write_nodes, write_settings,
 };
+pub(crate) use encryption::{read_envelope, write_envelope};
 pub(crate) use lock::{
     read_bucket_lock, read_default_retention, read_legal_hold, read_retention, read_version_lock,
     write_bucket_lock, write_default_retention, write_legal_hold, write_retention, write_version_lock,
@@ -64,8 +67,14 @@ pub trait Record: Sized {
         Err(r.malformed())
     }
 
+    /// The level whose format this value is written in, in a group of level `group`.
+    fn format_level(&self, group: FormatLevel) -> FormatLevel {
+        group
+    }
+
     /// The row's value in a group of this level.
     fn encode(&self, level: FormatLevel) -> Vec<u8> {
+        let level = self.format_level(level);
         let mut w = Writer::versioned_at(level, Self::VERSIONS[level as usize]);
         self.write(&mut w);
         w.finish()

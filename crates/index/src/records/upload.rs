@@ -1,8 +1,10 @@
 //! Rows of multipart uploads, their parts, and uploads that were completed.
 
+use super::encryption::{format_level, read_salt, write_salt};
 use super::{Attachments, Record};
 use crate::codec::{Malformed, Reader, Writer};
 use crate::outcome::OutcomeRecord;
+use esker_seal::{Salt, sealed_length};
 use esker_types::{Checksum, ChecksumAlgorithm, ChecksumType, DataId, ETag, FormatLevel, Timestamp};
 
 /// The checksum that the parts of an upload carry.
@@ -29,28 +31,33 @@ pub struct UploadRecord {
 
 impl Record for UploadRecord {
     const NAME: &'static str = "upload record";
-    const VERSIONS: [u8; FormatLevel::ALL.len()] = [1, 1, 2, 2];
+    const VERSIONS: [u8; FormatLevel::ALL.len()] = [1, 1, 2, 3];
+
+    fn format_level(&self, group: FormatLevel) -> FormatLevel {
+        format_level(self.attachments.envelope(), group)
+    }
 
     fn write(&self, w: &mut Writer) {
         w.time(self.initiated).pairs(&self.headers);
         write_upload_checksum(w, self.checksum);
         if w.level() > FormatLevel::Two {
             self.attachments.write(w);
+            self.attachments.write_encryption(w);
         }
     }
 
     fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        let first = Self::read_old(r, 1)?;
-        Ok(UploadRecord { attachments: Attachments::read(r)?, ..first })
+        let mut upload = Self::read_old(r, 2)?;
+        upload.attachments.read_encryption(r)?;
+        Ok(upload)
     }
 
-    /// The fields of version 1, with which version 2 begins.
-    fn read_old(r: &mut Reader, _version: u8) -> Result<Self, Malformed> {
+    fn read_old(r: &mut Reader, version: u8) -> Result<Self, Malformed> {
         Ok(UploadRecord {
             initiated: r.time()?,
             headers: r.pairs()?,
             checksum: read_upload_checksum(r)?,
-            attachments: Attachments::default(),
+            attachments: if version == 1 { Attachments::default() } else { Attachments::read(r)? },
         })
     }
 }
@@ -83,7 +90,7 @@ pub struct PartRecord {
     pub number: u16,
     /// Its length in bytes.
     pub size: u64,
-    /// The MD5 of its bytes.
+    /// The MD5 of its bytes, or random if the client brings their key.
     pub etag: ETag,
     /// Its checksums, each of another algorithm. In groups of level 1 there is at most one.
     pub checksums: Vec<Checksum>,
@@ -91,9 +98,17 @@ pub struct PartRecord {
     pub data: Option<DataId>,
     /// When it was uploaded.
     pub last_modified: Timestamp,
+    /// What its data is encrypted with, if it is.
+    pub salt: Option<Salt>,
 }
 
 impl PartRecord {
+    /// Its data, if it has any, and the length of what is stored of it.
+    pub fn stored(&self) -> Option<(DataId, u64)> {
+        let length = if self.salt.is_some() { sealed_length(self.size) } else { self.size };
+        Some((self.data?, length))
+    }
+
     /// Its checksum of this algorithm, if it has one.
     pub fn checksum(&self, algorithm: ChecksumAlgorithm) -> Option<&Checksum> {
         self.checksums.iter().find(|checksum| checksum.algorithm() == algorithm)
@@ -120,6 +135,11 @@ impl PartPage {
 
 impl Record for PartPage {
     const NAME: &'static str = "page of parts";
+    const VERSIONS: [u8; FormatLevel::ALL.len()] = [1, 1, 1, 2];
+
+    fn format_level(&self, group: FormatLevel) -> FormatLevel {
+        format_level(self.parts.iter().find_map(|part| part.salt), group)
+    }
 
     fn write(&self, w: &mut Writer) {
         w.list(&self.parts, |w, part| {
@@ -128,22 +148,39 @@ impl Record for PartPage {
                 w.raw(d.as_bytes());
             });
             w.time(part.last_modified);
+            if w.level() >= FormatLevel::Four {
+                write_salt(w, part.salt);
+            }
         });
     }
 
     fn read(r: &mut Reader) -> Result<Self, Malformed> {
         let parts = r.list(|r| {
-            Ok(PartRecord {
-                number: r.u16()?,
-                size: r.u64()?,
-                etag: r.etag()?,
-                checksums: r.checksums()?,
-                data: r.option(|r| Ok(DataId::from_bytes(r.array()?)))?,
-                last_modified: r.time()?,
-            })
+            let part = read_old_part(r)?;
+            Ok(PartRecord { salt: read_salt(r)?, ..part })
         })?;
+        // A page without a salt would have two encodings.
+        if parts.iter().all(|part| part.salt.is_none()) {
+            return Err(r.malformed());
+        }
         Ok(PartPage { parts })
     }
+
+    fn read_old(r: &mut Reader, _version: u8) -> Result<Self, Malformed> {
+        Ok(PartPage { parts: r.list(read_old_part)? })
+    }
+}
+
+fn read_old_part(r: &mut Reader) -> Result<PartRecord, Malformed> {
+    Ok(PartRecord {
+        number: r.u16()?,
+        size: r.u64()?,
+        etag: r.etag()?,
+        checksums: r.checksums()?,
+        data: r.option(|r| Ok(DataId::from_bytes(r.array()?)))?,
+        last_modified: r.time()?,
+        salt: None,
+    })
 }
 
 /// A completed upload, kept for replays.

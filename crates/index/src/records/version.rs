@@ -1,8 +1,10 @@
 //! Rows of versions.
 
 use super::access::{VersionAccess, VersionState, read_access, write_access};
+use super::encryption::{format_level, read_envelope, write_envelope};
 use super::{Record, read_version_lock, write_version_lock};
 use crate::codec::{Malformed, Reader, Writer};
+use esker_seal::Envelope;
 use esker_types::{
     ETag, FormatLevel, ManifestId, ObjectChecksum, Sequence, Timestamp, VersionId, VersionLock, VersionUuid,
     VersioningState,
@@ -27,6 +29,8 @@ pub struct ObjectRecord {
     pub tags: u8,
     /// What keeps it from being removed.
     pub lock: VersionLock,
+    /// The key of its data, sealed; none if the data is not encrypted.
+    pub envelope: Option<Box<Envelope>>,
 }
 
 /// What a version is.
@@ -62,6 +66,11 @@ impl VersionRecord {
         }
     }
 
+    /// The sealed key of its data, if it is an encrypted object.
+    pub fn envelope(&self) -> Option<&Envelope> {
+        self.object()?.envelope.as_deref()
+    }
+
     /// Its state, if this is its place in the bucket's order.
     pub fn state(&self, sequence: Sequence) -> VersionState {
         VersionState { sequence, changes: self.access.changes }
@@ -70,7 +79,11 @@ impl VersionRecord {
 
 impl Record for VersionRecord {
     const NAME: &'static str = "version record";
-    const VERSIONS: [u8; FormatLevel::ALL.len()] = [1, 1, 2, 2];
+    const VERSIONS: [u8; FormatLevel::ALL.len()] = [1, 1, 2, 3];
+
+    fn format_level(&self, group: FormatLevel) -> FormatLevel {
+        format_level(self.envelope(), group)
+    }
 
     fn write(&self, w: &mut Writer) {
         write_version_id(w, self.id);
@@ -100,10 +113,23 @@ impl Record for VersionRecord {
                 write_version_lock(w.u8(object.tags), object.lock);
             }
         }
+        if let Some(envelope) = self.envelope() {
+            write_envelope(w, envelope);
+        }
     }
 
     fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        let mut record = Self::read_old(r, 1)?;
+        let mut record = Self::read_old(r, 2)?;
+        let VersionBody::Object(object) = &mut record.body else { return Err(r.malformed()) };
+        object.envelope = Some(Box::new(read_envelope(r)?));
+        Ok(record)
+    }
+
+    fn read_old(r: &mut Reader, version: u8) -> Result<Self, Malformed> {
+        let mut record = read_first_fields(r)?;
+        if version == 1 {
+            return Ok(record);
+        }
         record.author = r.option(Reader::text)?;
         record.access = read_access(r)?;
         if let VersionBody::Object(object) = &mut record.body {
@@ -112,30 +138,31 @@ impl Record for VersionRecord {
         }
         Ok(record)
     }
+}
 
-    /// The fields of version 1, with which version 2 begins.
-    fn read_old(r: &mut Reader, _version: u8) -> Result<Self, Malformed> {
-        Ok(VersionRecord {
-            id: read_version_id(r)?,
-            last_modified: r.time()?,
-            author: None,
-            access: VersionAccess::default(),
-            body: match r.u8()? {
-                0 => VersionBody::DeleteMarker,
-                1 => VersionBody::Object(ObjectRecord {
-                    size: r.u64()?,
-                    etag: r.etag()?,
-                    checksum: r.option(Reader::object_checksum)?,
-                    parts: Some(r.u16()?).filter(|parts| *parts > 0),
-                    manifest: r.option(|r| Ok(ManifestId::from_bytes(r.array()?)))?,
-                    headers: r.pairs()?,
-                    tags: 0,
-                    lock: VersionLock::default(),
-                }),
-                _ => return Err(r.malformed()),
-            },
-        })
-    }
+/// The fields of version 1, with which the later versions begin.
+fn read_first_fields(r: &mut Reader) -> Result<VersionRecord, Malformed> {
+    Ok(VersionRecord {
+        id: read_version_id(r)?,
+        last_modified: r.time()?,
+        author: None,
+        access: VersionAccess::default(),
+        body: match r.u8()? {
+            0 => VersionBody::DeleteMarker,
+            1 => VersionBody::Object(ObjectRecord {
+                size: r.u64()?,
+                etag: r.etag()?,
+                checksum: r.option(Reader::object_checksum)?,
+                parts: Some(r.u16()?).filter(|parts| *parts > 0),
+                manifest: r.option(|r| Ok(ManifestId::from_bytes(r.array()?)))?,
+                headers: r.pairs()?,
+                tags: 0,
+                lock: VersionLock::default(),
+                envelope: None,
+            }),
+            _ => return Err(r.malformed()),
+        },
+    })
 }
 
 pub(crate) fn write_version_id(w: &mut Writer, id: VersionId) {

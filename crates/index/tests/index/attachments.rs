@@ -158,6 +158,7 @@ fn attachments_are_golden() {
         headers: vec![],
         tags: 1,
         lock: Default::default(),
+        envelope: None,
     };
     let version = |body| VersionRecord {
         id: VersionId::Null,

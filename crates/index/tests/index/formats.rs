@@ -88,6 +88,7 @@ fn records_are_golden() {
         headers: headers(),
         tags: 0,
         lock: Default::default(),
+        envelope: None,
     };
     let extent = Extent { data: data(1), offset: 0, length: 10 };
     let summary = PartSummary { number: 1, size: 10, checksum: Some(checksum()) };
@@ -98,6 +99,7 @@ fn records_are_golden() {
         checksums: vec![checksum()],
         data: Some(data(2)),
         last_modified: Timestamp(3),
+        salt: None,
     };
     let all = vec![
         ("group record", old_group_record()),
@@ -155,11 +157,16 @@ fn records_are_golden() {
             record(ManifestRecord {
                 body: ManifestBody::Inline(Bytes::from_static(b"hello")),
                 parts: Vec::new(),
+                encryption: None,
             }),
         ),
         (
             "manifest of extents",
-            record(ManifestRecord { body: ManifestBody::Extents(vec![extent]), parts: vec![summary] }),
+            record(ManifestRecord {
+                body: ManifestBody::Extents(vec![extent]),
+                parts: vec![summary],
+                encryption: None,
+            }),
         ),
         ("held", record(DataRecord::Held)),
         ("condemned", record(DataRecord::Condemned(Timestamp(1)))),
@@ -296,6 +303,7 @@ fn commands_are_golden() {
         etag: ETag::of_body([3; 16]),
         checksums: vec![checksum()],
         data: Some(StoredData::complete(data(1))),
+        salt: None,
     }
     .into();
     let create_upload = CreateUpload {

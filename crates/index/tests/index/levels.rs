@@ -211,6 +211,7 @@ fn part(checksums: Vec<Checksum>, stored: u64) -> CommandBody {
         etag: ETag::of_body([3; 16]),
         checksums,
         data: Some(StoredData::complete(DataId::new(stored, GroupId(0), stored))),
+        salt: None,
     }
     .into()
 }
@@ -274,6 +275,7 @@ fn what_level_2_adds_is_golden() {
         checksums: vec![crc32.clone(), crc64.clone()],
         data: None,
         last_modified: Timestamp(3),
+        salt: None,
     };
     let conditions = [
         SourceCondition::IfMatch,

@@ -3,6 +3,7 @@
 
 mod attachments;
 mod cost;
+mod encryption;
 mod formats;
 mod garbage;
 mod guarded;

@@ -302,6 +302,7 @@ fn uploads_are_listed_by_key_then_by_id_and_parts_by_number() {
             etag: ETag::of_body([0; 16]),
             checksums: vec![],
             data: None,
+            salt: None,
         }
         .into();
         assert!(matches!(bucket.run(body), Ok(Done::PartWritten { .. })));

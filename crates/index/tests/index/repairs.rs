@@ -80,6 +80,7 @@ fn part(number: u16, stored: StoredData) -> CommandBody {
         etag: ETag::of_body([1; 16]),
         checksums: vec![],
         data: Some(stored),
+        salt: None,
     }
     .into()
 }

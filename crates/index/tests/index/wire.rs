@@ -107,6 +107,7 @@ fn version_entry() -> VersionEntry {
         headers: vec![("content-type".into(), "text/plain".into())],
         tags: 0,
         lock: Default::default(),
+        envelope: None,
     };
     let record = VersionRecord {
         id: version_id(),
@@ -216,6 +217,7 @@ fn the_clusters_commands_are_golden() {
         etag: ETag::of_body([3; 16]),
         checksums: vec![],
         data: Some(late()),
+        salt: None,
     }
     .into();
     let fence = |group, epoch| Fence { group: PlacementGroup(group), epoch: PlacementEpoch(epoch) };
@@ -288,7 +290,11 @@ fn answers() -> Vec<(&'static str, Answer)> {
     let version = VersionAnswer {
         versioning: VersioningState::Suspended,
         found: Some(version_entry()),
-        manifest: Some(ManifestRecord { body: ManifestBody::Extents(vec![extent]), parts: vec![] }),
+        manifest: Some(ManifestRecord {
+            body: ManifestBody::Extents(vec![extent]),
+            parts: vec![],
+            encryption: None,
+        }),
         key_exists: true,
         tags: vec![],
         acl: None,
@@ -314,6 +320,7 @@ fn answers() -> Vec<(&'static str, Answer)> {
         checksums: vec![],
         data: Some(data(2)),
         last_modified: Timestamp(3),
+        salt: None,
     };
     let parts = PartsPage { upload: upload_record(), parts: vec![part], next: Some(1) };
     let creating = Unfinished::Creating { name: name(), entry: directory_entry() };

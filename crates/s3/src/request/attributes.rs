@@ -1,6 +1,7 @@
 //! The input of GetObjectAttributes, which is all in headers (object-api 29–31).
 
 use crate::error::{ErrorCode, S3Error};
+use crate::request::encryption::read_key;
 use crate::request::headers::{has_header, header_text};
 use crate::request::list::page_size;
 use crate::request::list_inputs::PAGE_MAX;
@@ -38,6 +39,7 @@ pub(super) fn get(
             None => 0,
             marker => page_size("x-amz-part-number-marker", marker, u16::MAX)?,
         },
+        customer_key: read_key(parts.headers)?,
     })
 }
 

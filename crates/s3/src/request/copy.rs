@@ -5,6 +5,7 @@ use crate::error::{ErrorCode, S3Error};
 use crate::request::acl::AclHeaders;
 use crate::request::conditions::{ReadConditions, write_condition};
 use crate::request::copy_source::CopySource;
+use crate::request::encryption::{Encryption, source_key};
 use crate::request::headers::{header_ascii, header_text};
 use crate::request::lock::version_lock;
 use crate::request::object::{refuse_version, tags};
@@ -38,7 +39,9 @@ pub(super) fn copy_object(
     let names_class =
         header_text(parts.headers, "x-amz-storage-class").is_some_and(|class| !class.is_empty());
     // versioning.md, "Copy": naming a version is how it is restored.
-    if to_itself && source.version.is_none() && metadata == MetadataDirective::Copy && !names_class {
+    let encryption = Encryption::parse(parts.headers)?;
+    let is_change = metadata != MetadataDirective::Copy || names_class || encryption != Encryption::Unsaid;
+    if to_itself && source.version.is_none() && !is_change {
         return Err(S3Error::message(ErrorCode::InvalidRequest, SELF_COPY));
     }
     Ok(CopyObject {
@@ -52,6 +55,8 @@ pub(super) fn copy_object(
         lock: version_lock(parts.headers)?,
         acl: AclHeaders::parse(parts.headers)?,
         checksum_algorithm: algorithm(parts.headers, "x-amz-checksum-algorithm")?,
+        encryption,
+        source_key: source_key(parts.headers)?,
     })
 }
 

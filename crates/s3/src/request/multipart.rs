@@ -6,6 +6,7 @@ use crate::request::acl::AclHeaders;
 use crate::request::conditions::{ReadConditions, write_condition};
 use crate::request::copy::source;
 use crate::request::copy_source::parse_source_range;
+use crate::request::encryption::{Encryption, part_key, source_key};
 use crate::request::headers::header_text;
 use crate::request::list::page_size;
 use crate::request::list_inputs::PAGE_MAX;
@@ -28,12 +29,23 @@ pub(super) fn create(
     refuse_version(parts.query)?;
     let checksum = upload_checksum(parts.headers)?;
     let (headers, tags) = (ObjectHeaders::parse(parts.headers)?, tags(parts.headers)?);
-    let (lock, acl) = (version_lock(parts.headers)?, AclHeaders::parse(parts.headers)?);
-    Ok(CreateMultipartUpload { bucket, key, headers, tags, lock, acl, checksum })
+    let (lock, encryption) = (version_lock(parts.headers)?, Encryption::parse(parts.headers)?);
+    let acl = AclHeaders::parse(parts.headers)?;
+    Ok(CreateMultipartUpload { bucket, key, headers, tags, lock, acl, checksum, encryption })
 }
 
-pub(super) fn upload_part(bucket: BucketName, key: ObjectKey, query: &Query) -> Result<UploadPart, S3Error> {
-    Ok(UploadPart { bucket, key, part_number: part_number_of(query)?, upload: upload(query)? })
+pub(super) fn upload_part(
+    bucket: BucketName,
+    key: ObjectKey,
+    parts: HeadParts<'_>,
+) -> Result<UploadPart, S3Error> {
+    Ok(UploadPart {
+        bucket,
+        key,
+        upload: upload(parts.query)?,
+        part_number: part_number_of(parts.query)?,
+        customer_key: part_key(parts.headers)?,
+    })
 }
 
 pub(super) fn upload_part_copy(
@@ -50,6 +62,8 @@ pub(super) fn upload_part_copy(
         source: source(parts.headers)?,
         source_conditions: ReadConditions::of_copy_source(parts.headers),
         source_range: range.as_deref().map(parse_source_range).transpose()?,
+        customer_key: part_key(parts.headers)?,
+        source_key: source_key(parts.headers)?,
     })
 }
 

@@ -3,6 +3,7 @@
 use crate::error::{ErrorCode, S3Error};
 use crate::request::acl::AclHeaders;
 use crate::request::conditions::{IfRange, ReadConditions, write_condition};
+use crate::request::encryption::{Encryption, read_key, refuse_on_read};
 use crate::request::headers::{header_ascii, header_text};
 use crate::request::lock::{GovernanceBypass, version_lock};
 use crate::request::object_headers::ObjectHeaders;
@@ -38,6 +39,7 @@ pub(super) fn head(bucket: BucketName, key: ObjectKey, parts: HeadParts<'_>) -> 
 }
 
 fn read(bucket: BucketName, key: ObjectKey, parts: HeadParts<'_>) -> Result<ReadObject, S3Error> {
+    refuse_on_read(parts.headers)?;
     let checksum_mode = match header_ascii(parts.headers, "x-amz-checksum-mode") {
         None | Some("") => ChecksumMode::Disabled,
         Some(mode) if mode.eq_ignore_ascii_case("enabled") => ChecksumMode::Enabled,
@@ -54,6 +56,7 @@ fn read(bucket: BucketName, key: ObjectKey, parts: HeadParts<'_>) -> Result<Read
         conditions: ReadConditions::of_read(parts.headers),
         checksum_mode,
         overrides: overrides(parts)?,
+        customer_key: read_key(parts.headers)?,
     })
 }
 
@@ -105,7 +108,8 @@ pub(super) fn put(bucket: BucketName, key: ObjectKey, parts: HeadParts<'_>) -> R
     refuse_version(parts.query)?;
     let (headers, tags) = (ObjectHeaders::parse(parts.headers)?, tags(parts.headers)?);
     let (lock, condition) = (version_lock(parts.headers)?, write_condition(parts.headers));
-    Ok(PutObject { bucket, key, headers, tags, lock, acl: AclHeaders::parse(parts.headers)?, condition })
+    let (acl, encryption) = (AclHeaders::parse(parts.headers)?, Encryption::parse(parts.headers)?);
+    Ok(PutObject { bucket, key, headers, tags, lock, acl, condition, encryption })
 }
 
 pub(super) fn delete(

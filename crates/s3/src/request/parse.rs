@@ -202,7 +202,7 @@ fn on_object(
         ("PUT", Some("uploadId")) if is_copy => {
             Operation::UploadPartCopy(multipart::upload_part_copy(bucket, key, parts)?)
         }
-        ("PUT", Some("uploadId")) => Operation::UploadPart(multipart::upload_part(bucket, key, query)?),
+        ("PUT", Some("uploadId")) => Operation::UploadPart(multipart::upload_part(bucket, key, parts)?),
         ("PUT", _) if query.has("partNumber") => {
             return Err(S3Error::message(ErrorCode::InvalidArgument, "This operation needs an uploadId"));
         }

@@ -6,12 +6,8 @@ use crate::request::headers::{has_header, header_text};
 use crate::request::operation::Operation;
 use http::HeaderMap;
 
-/// Refused on every operation: encryption with keys of the client's.
-const ANYWHERE: [&str; 2] =
-    ["x-amz-server-side-encryption-customer-", "x-amz-copy-source-server-side-encryption-customer-"];
 /// Refused on what creates an object, by prefix.
-const ON_WRITES: [&str; 5] = [
-    "x-amz-server-side-encryption",
+const ON_WRITES: [&str; 4] = [
     // lock-lifecycle 16: without it the version would not be protected.
     "x-amz-object-lock-event-hold",
     "x-amz-website-redirect-location",
@@ -30,7 +26,6 @@ const TAGS: [&str; 2] = ["if-match", "if-none-match"];
 
 /// Refuses what the operation's input does not already account for.
 pub(super) fn refuse(operation: &Operation, headers: &HeaderMap) -> Result<(), S3Error> {
-    refuse_prefixes(headers, &ANYWHERE)?;
     refuse_transfer_codings(headers)?;
     match operation {
         Operation::PutObject(_) => {

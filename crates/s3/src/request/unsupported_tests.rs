@@ -10,9 +10,7 @@ use esker_types::ETagCondition;
 #[test]
 fn headers_that_change_a_writes_meaning_are_refused() {
     for pair in [
-        ("x-amz-server-side-encryption", "AES256"),
-        ("x-amz-server-side-encryption", "aws:kms"),
-        ("x-amz-server-side-encryption-customer-algorithm", "AES256"),
+        ("x-amz-server-side-encryption", "aws:kms:dsse"),
         ("x-amz-website-redirect-location", "/x"),
         ("x-amz-write-offset-bytes", "5"),
     ] {
@@ -49,10 +47,6 @@ fn refused_of_bucket(pairs: &[(&'static str, &str)]) -> Option<ErrorCode> {
 // s3-rules 13
 #[test]
 fn headers_that_change_other_requests_are_refused() {
-    let customer_key = [("x-amz-server-side-encryption-customer-key", "x")];
-    for (method, target) in [("GET", "/bucket/k"), ("HEAD", "/bucket/k")] {
-        assert_eq!(code(method, target, &customer_key), ErrorCode::NotImplemented);
-    }
     let initiated = [("x-amz-if-match-initiated-time", "Sun, 06 Nov 1994 08:49:37 GMT")];
     let abort = format!("/bucket/k?uploadId={UPLOAD}");
     assert_eq!(code("DELETE", &abort, &initiated), ErrorCode::NotImplemented);

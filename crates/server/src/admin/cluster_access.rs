@@ -15,6 +15,8 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use tokio::runtime::Handle;
 
+const BY_SECRET: &str = "Or ask a cluster by its secret: --endpoint HOST:PORT and --cluster-secret-file FILE";
+
 /// What every command takes.
 #[derive(Args, Clone)]
 pub(crate) struct ClusterAccess {
@@ -51,6 +53,16 @@ pub(crate) struct ClusterAccess {
 }
 
 impl ClusterAccess {
+    /// The S3 port, for what only a gateway can do.
+    pub(super) fn gateway(self) -> Result<(S3Port, Output), AdminError> {
+        if self.endpoint.is_some() {
+            let why = "this command asks a gateway's S3 port (AWS_ENDPOINT_URL): leave out --endpoint and ESKER_ENDPOINT";
+            return Err(AdminError::Usage(why.to_owned()));
+        }
+        let output = if self.json { Output::Json } else { Output::Table };
+        Ok((S3Port::new(self.s3).map_err(AdminError::Usage)?, output))
+    }
+
     pub(super) fn connect(self) -> Result<Session, AdminError> {
         let usage = |error: &dyn std::fmt::Display| AdminError::Usage(error.to_string());
         let found = Reached::load(
@@ -62,7 +74,8 @@ impl ClusterAccess {
         let found = found.map_err(|error| usage(&error))?;
         let output = if self.json { Output::Json } else { Output::Table };
         if found.secret.is_none() && self.endpoint.is_none() {
-            let port = S3Port::new(self.s3).map_err(AdminError::Usage)?;
+            let port =
+                S3Port::new(self.s3).map_err(|why| AdminError::Usage(format!("{why}. {BY_SECRET}")))?;
             let endpoint = port.endpoint();
             return Ok(Session { endpoint, output, control: Arc::new(port), others: None });
         }

@@ -1,6 +1,7 @@
 //! `esker admin`: what operators ask of a cluster, through any of its nodes.
 
 mod cluster_access;
+mod keys;
 mod nodes;
 mod retire;
 mod root_keys;
@@ -31,7 +32,16 @@ pub(crate) struct Admin {
     reach: ClusterAccess,
 
     #[command(subcommand)]
-    command: Command,
+    command: AnyCommand,
+}
+
+#[derive(Subcommand)]
+enum AnyCommand {
+    #[command(flatten)]
+    OfCluster(Command),
+    /// Makes, lists and rotates the keys that encrypt stored data; always asks the S3 address
+    #[command(subcommand)]
+    Key(keys::KeyCommand),
 }
 
 pub(crate) const HELP: &str = "\
@@ -220,6 +230,10 @@ impl Session {
 /// Carries out a command and returns what to print.
 pub(crate) async fn run(admin: Admin) -> Result<String, AdminError> {
     let Admin { reach, command } = admin;
+    let command = match command {
+        AnyCommand::Key(command) => return keys::run(reach, command).await,
+        AnyCommand::OfCluster(command) => command,
+    };
     if let Command::RootKey(keys) = &command
         && let Some(data_dir) = keys.stopped_node()
     {

@@ -9,6 +9,7 @@ use esker_s3::encoding::encode;
 use esker_types::{FormatLevel, NodeId, NodeInfo};
 use hyper::StatusCode;
 use serde::Deserialize;
+use std::time::Duration;
 
 /// Asks a node by its S3 port.
 pub(super) struct S3Port(S3Client);
@@ -19,12 +20,7 @@ impl S3Port {
     /// # Errors
     /// What is missing, or of no use.
     pub(super) fn new(access: Reach) -> Result<S3Port, String> {
-        let Found { endpoint, region, ca_file, access_key, secret_key, session_token } =
-            access.find().map_err(|why| {
-                format!(
-                    "{why}. Or ask a cluster by its secret: --endpoint HOST:PORT and --cluster-secret-file FILE"
-                )
-            })?;
+        let Found { endpoint, region, ca_file, access_key, secret_key, session_token } = access.find()?;
         let keys = Keys { access_key, secret_key, session_token, region };
         S3Client::new(&endpoint, ca_file.as_deref(), keys).map(S3Port)
     }
@@ -34,11 +30,21 @@ impl S3Port {
         self.0.endpoint()
     }
 
-    async fn ask(&self, question: OperatorAction) -> Result<String, ControlError> {
+    pub(super) async fn ask(&self, question: OperatorAction) -> Result<String, ControlError> {
         read(self.0.get(&path(question, &[])).await)
     }
 
-    async fn command(
+    /// A command that may take long.
+    pub(super) async fn command_within(
+        &self,
+        limit: Duration,
+        command: OperatorAction,
+        parameters: &[(&str, String)],
+    ) -> Result<String, ControlError> {
+        read(self.0.post_within(&path(command, parameters), limit).await)
+    }
+
+    pub(super) async fn command(
         &self,
         command: OperatorAction,
         parameters: &[(&str, String)],

@@ -4,7 +4,8 @@ use super::addresses::listen;
 use super::values::{Size, Time};
 use super::{
     ClusterSettings, Collector, DataDirs, LifecycleTransitions, NewBuckets, RootKeys, Settings,
-    SettingsError, SettingsSource, UpgradeEnd, WithoutData, console, invalid, log, requests, signatures, tls,
+    SettingsError, SettingsSource, UpgradeEnd, WithoutData, console, invalid, key_ring, log, requests,
+    signatures, tls,
 };
 use esker_gateway::{RequestLimits, Transitions};
 use esker_kv::EngineKind;
@@ -59,6 +60,8 @@ impl SettingsSource {
             },
             acls: signatures::acls(self.acls),
             trusted_proxies: signatures::trusted_proxies(&self.trusted_proxies)?,
+            key_ring: key_ring::key_ring(self.key_ring.as_deref())?,
+            missing_keys: key_ring::missing_keys(self.allow_missing_keys),
             root_keys: root_keys(self.root_access_key, self.root_secret_key)?,
             engine: engine(self.engine.as_deref())?,
             inline_bytes: inline_bytes(self.inline_size)?,

@@ -9,6 +9,7 @@ mod complete;
 mod console;
 mod data_dirs;
 mod files;
+mod key_ring;
 mod log;
 mod names;
 mod requests;
@@ -28,14 +29,17 @@ pub(crate) use requests::Collector;
 pub(crate) use source::SettingsSource;
 
 use crate::audit_log::AuditTarget;
+use crate::key_ring::MissingKeys;
 use clap::ValueEnum;
 use esker_gateway::{AccessLog, Acls, IpRange, RequestLimits, SignatureV2, Transitions};
 use esker_kv::EngineKind;
+use esker_seal::KeyRing;
 use esker_storage::FreeSpace;
 use esker_tls::CertificateFiles;
 use esker_types::VersioningState;
 use serde::Deserialize;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
 
 /// How log lines are written.
@@ -112,6 +116,9 @@ pub(crate) struct Settings {
     pub(crate) transitions: Transitions,
     pub(crate) acls: Acls,
     pub(crate) trusted_proxies: Vec<IpRange>,
+    /// None: nothing is encrypted but with keys of clients.
+    pub(crate) key_ring: Option<Arc<KeyRing>>,
+    pub(crate) missing_keys: MissingKeys,
     /// None: generated at the first start.
     pub(crate) root_keys: Option<RootKeys>,
     pub(crate) engine: EngineKind,

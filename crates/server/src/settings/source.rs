@@ -104,6 +104,15 @@ pub(crate) struct SettingsSource {
     #[arg(long, env = "ESKER_ROOT_SECRET_KEY", value_name = "SECRET", hide_env_values = true)]
     pub(super) root_secret_key: Option<String>,
 
+    /// File with the keys that objects are encrypted with, one NAME = KEY a line; the variable may have the lines themselves. Back
+    /// it up: without its keys the data is lost. esker admin key new makes a line [default: none, so data is not encrypted]
+    #[arg(long, env = "ESKER_KEY_RING", value_name = "FILE", hide_env_values = true)]
+    pub(super) key_ring: Option<String>,
+
+    /// Start although the key ring lacks keys that objects need; those objects can't be read [default: false]
+    #[arg(long, env = "ESKER_ALLOW_MISSING_KEYS", value_name = "true|false", num_args = 0..=1, default_missing_value = "true")]
+    pub(super) allow_missing_keys: Option<bool>,
+
     /// Storage engine of the index [default: fjall]
     #[arg(long, env = "ESKER_ENGINE", value_name = "fjall|sled")]
     pub(super) engine: Option<String>,
@@ -326,6 +335,8 @@ impl SettingsSource {
             trusted_proxies: filled(self.trusted_proxies, other.trusted_proxies),
             root_access_key: self.root_access_key.or(other.root_access_key),
             root_secret_key: self.root_secret_key.or(other.root_secret_key),
+            key_ring: self.key_ring.or(other.key_ring),
+            allow_missing_keys: self.allow_missing_keys.or(other.allow_missing_keys),
             engine: self.engine.or(other.engine),
             inline_size: self.inline_size.or(other.inline_size),
             disk_reserve: self.disk_reserve.or(other.disk_reserve),
@@ -372,7 +383,8 @@ impl SettingsSource {
 fn told(text: &str, error: &toml::de::Error, what: &str) -> String {
     let before = error.span().and_then(|span| text.get(..span.start)).unwrap_or_default();
     let number = before.matches('\n').count();
-    match text.split('\n').nth(number).is_some_and(|line| line.contains("secret")) {
+    let is_secret = |line: &str| line.contains("secret") || line.contains("key_ring");
+    match text.split('\n').nth(number).is_some_and(is_secret) {
         true => format!("line {}, which names a secret: {what}", number + 1),
         false => error.to_string(),
     }

@@ -72,6 +72,13 @@ spec:
             {{- include "esker.secretEnv" (list . "ESKER_CLUSTER_SECRET" "cluster-secret") | nindent 12 }}
             {{- include "esker.secretEnv" (list . "ESKER_ROOT_ACCESS_KEY" "root-access-key") | nindent 12 }}
             {{- include "esker.secretEnv" (list . "ESKER_ROOT_SECRET_KEY" "root-secret-key") | nindent 12 }}
+            {{- with (.Values.keyRing).secret }}
+            - name: ESKER_KEY_RING
+              valueFrom:
+                secretKeyRef:
+                  name: {{ . }}
+                  key: key-ring
+            {{- end }}
             {{- if .Values.tls.secret }}
             - name: ESKER_TLS_CERT
               value: /etc/esker/tls/tls.crt

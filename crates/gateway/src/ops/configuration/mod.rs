@@ -3,6 +3,7 @@
 mod access;
 mod account;
 mod acl;
+mod encryption;
 mod lifecycle;
 mod policy;
 mod resource_tags;
@@ -19,6 +20,7 @@ use super::{OpBody, OpContext};
 use crate::bucket_settings::BucketSetting;
 use crate::reply::{Reply, empty, xml};
 use esker_index::command::PutBucketLock;
+use esker_s3::bucket_encryption::BucketEncryption;
 use esker_s3::cors::CorsConfiguration;
 use esker_s3::lifecycle::LifecycleConfiguration;
 use esker_s3::request::operation::{BucketConfiguration, ConfigurationOperation as Op};
@@ -78,6 +80,9 @@ pub(super) async fn run(
             cx.core.command(bucket, |bucket| PutBucketLock { bucket, lock }.into()).await?;
             Ok(empty(StatusCode::OK))
         }
+        Op::GetBucketEncryption => encryption::get(cx, bucket).await,
+        Op::PutBucketEncryption => encryption::put(cx, bucket, body()?).await,
+        Op::DeleteBucketEncryption => delete::<BucketEncryption>(cx, bucket).await,
         Op::DeleteBucketPolicy => delete::<crate::bucket_settings::BucketPolicy>(cx, bucket).await,
         Op::DeleteBucketTagging => delete::<TagSet>(cx, bucket).await,
         Op::DeleteBucketCors => delete::<CorsConfiguration>(cx, bucket).await,
@@ -110,11 +115,9 @@ pub(super) async fn run(
         | Op::GetBucketIntelligentTieringConfiguration
         | Op::GetBucketInventoryConfiguration
         | Op::GetBucketMetricsConfiguration => Err(absent(ErrorCode::NoSuchConfiguration, bucket)),
-        Op::GetBucketEncryption => Err(absent(ErrorCode::ServerSideEncryptionConfigurationNotFound, bucket)),
         Op::GetBucketReplication => Err(absent(ErrorCode::ReplicationConfigurationNotFound, bucket)),
         Op::GetBucketWebsite => Err(absent(ErrorCode::NoSuchWebsiteConfiguration, bucket)),
         Op::DeleteBucketAnalyticsConfiguration
-        | Op::DeleteBucketEncryption
         | Op::DeleteBucketIntelligentTieringConfiguration
         | Op::DeleteBucketInventoryConfiguration
         | Op::DeleteBucketMetricsConfiguration

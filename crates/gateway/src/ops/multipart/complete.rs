@@ -70,5 +70,6 @@ pub(in crate::ops) async fn run(
         checksum: written.checksum.clone(),
     };
     let reply = xml(result.to_xml()).with_version(unless_null(written.shown_id));
+    let reply = cx.shown_of(page.as_ref().and_then(|page| page.upload.attachments.envelope())).on(reply);
     Ok(cx.announce_written(reply, cx.expiring(bucket, key), &written).await)
 }

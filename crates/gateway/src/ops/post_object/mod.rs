@@ -88,10 +88,10 @@ pub(crate) async fn run(
     let location = format!("{}://{}{path}", sent_to.scheme.name(), sent_to.host);
     let (bucket, key) = (input.bucket.clone(), input.key.clone());
     let file = FormFile::new(delimiter, begun, body, size);
-    let written = write(cx, input, file, plan).await?;
+    let (written, encryption) = write(cx, input, file, plan).await?;
     let response =
         PostResponse { location: &location, bucket: &bucket, key: &key, etag: written.etag.clone() };
-    let reply = reply(&form, &response, &written);
+    let reply = encryption.on(reply(&form, &response, &written));
     Ok(cx.announce_written(reply, cx.expiring(&bucket, &key), &written).await)
 }
 

@@ -2,7 +2,7 @@
 
 use async_trait::async_trait;
 use bytes::{Bytes, BytesMut};
-use esker_rpc::{BlobBody, BlobReader, BlobStore, BodyAborted, StorageError, StoredBlob};
+use esker_rpc::{BlobBody, BlobCheck, BlobReader, BlobStore, BodyAborted, StorageError, StoredBlob};
 use esker_types::{BlobId, ByteRange, CHUNK_BYTES, NodeId};
 use futures::StreamExt as _;
 use std::collections::{BTreeMap, VecDeque};
@@ -15,6 +15,8 @@ const PIECE_BYTES: usize = 256 << 10;
 #[derive(Debug)]
 pub struct FakeStorage {
     blobs: Mutex<BTreeMap<BlobId, Bytes>>,
+    /// Of the blob that was changed last.
+    other_replica: Mutex<Option<Bytes>>,
     /// Closed: pieces are taken freely. Otherwise each piece takes one permit.
     gate: Semaphore,
     taken: AtomicU64,
@@ -44,6 +46,7 @@ impl FakeStorage {
     fn with_gate(gate: Semaphore) -> Arc<FakeStorage> {
         Arc::new(FakeStorage {
             blobs: Mutex::default(),
+            other_replica: Mutex::default(),
             gate,
             taken: AtomicU64::new(0),
             begun: watch::Sender::new(0),
@@ -82,6 +85,20 @@ impl FakeStorage {
     /// How many bytes each blob has.
     pub fn blobs(&self) -> Vec<(BlobId, usize)> {
         self.blobs.lock().unwrap().iter().map(|(id, bytes)| (*id, bytes.len())).collect()
+    }
+
+    /// Whether any blob has these bytes.
+    pub fn holds(&self, text: &[u8]) -> bool {
+        let blobs = self.blobs.lock().unwrap();
+        blobs.values().any(|bytes| bytes.windows(text.len()).any(|window| window == text))
+    }
+
+    /// Changes a blob in a way that no checksum notices. Another replica keeps what it was.
+    pub fn change(&self, blob: BlobId, change: impl FnOnce(&mut Vec<u8>)) {
+        let mut blobs = self.blobs.lock().unwrap();
+        let mut bytes = blobs[&blob].to_vec();
+        change(&mut bytes);
+        *self.other_replica.lock().unwrap() = blobs.insert(blob, bytes.into());
     }
 
     pub fn remove(&self, blob: BlobId) {
@@ -149,6 +166,16 @@ impl BlobStore for FakeStorage {
             pieces.push(Err(StorageError::Corrupt("injected".to_owned())));
         }
         Ok(futures::stream::iter(pieces).boxed())
+    }
+
+    async fn recover(&self, blob: BlobId, length: u64, check: BlobCheck) -> Result<Bytes, StorageError> {
+        let mut blobs = self.blobs.lock().unwrap();
+        assert!(!check(blobs[&blob].clone()), "the replica that was read is wrong");
+        let other = self.other_replica.lock().unwrap().clone();
+        let right = other.filter(|bytes| bytes.len() as u64 == length && check(bytes.clone()));
+        let right = right.ok_or(StorageError::Corrupt("no replica is right".to_owned()))?;
+        blobs.insert(blob, right.clone());
+        Ok(right)
     }
 
     async fn delete(&self, blobs: &[BlobId]) -> Result<(), StorageError> {

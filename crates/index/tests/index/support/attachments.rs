@@ -26,7 +26,14 @@ pub(crate) fn attachments(model: &Model, dice: Dice) -> Attachments {
     }
     let author = (!dice.bucket.is_multiple_of(4)).then(|| format!("AIDA{}", dice.millis));
     let owner = dice.bucket.is_multiple_of(5).then(|| "another".to_owned());
-    Attachments { author, owner, acl: acl(dice), tags: tags(dice), lock: locks::version_lock(model, dice) }
+    Attachments {
+        author,
+        owner,
+        acl: acl(dice),
+        tags: tags(dice),
+        lock: locks::version_lock(model, dice),
+        encryption: None,
+    }
 }
 
 fn acl(dice: Dice) -> Option<Bytes> {

@@ -328,6 +328,7 @@ fn upload_body(model: &Model, dice: Dice, target: Target) -> CommandBody {
                 etag: ETag::of_body(md5),
                 checksums: checksums(dice),
                 data: (size > 0).then(|| stored(data_id(model, dice), dice)),
+                salt: None,
             }
             .into()
         }

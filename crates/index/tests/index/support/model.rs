@@ -210,6 +210,8 @@ impl Model {
             CommandBody::Object(ObjectCommand::UndoKeys(_)) => Err(Refusal::Malformed),
             CommandBody::Upload(command) => self.upload_command(command, now),
             CommandBody::Data(command) => self.data_command(command),
+            // Tested on their own, in `encryption`.
+            CommandBody::Encryption(_) => Err(Refusal::Malformed),
             CommandBody::Cluster(command) => self.cluster.execute(command),
             CommandBody::Identity(_) if self.cluster.level < FormatLevel::Three => Err(Refusal::Malformed),
             CommandBody::Identity(command) => self.identities.execute(command),

@@ -97,6 +97,7 @@ pub(crate) fn put_part(key: &str, stored: DataId) -> PutPart {
         etag: ETag::of_body([1; 16]),
         checksums: vec![],
         data: Some(StoredData::complete(stored)),
+        salt: None,
     }
 }
 

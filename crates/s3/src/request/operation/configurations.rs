@@ -73,6 +73,7 @@ operations! {
     GetBucketDefaultStorageClass GET "default-storage-class" Only None;
     PutBucketDefaultStorageClass PUT "default-storage-class" Only CHECKED;
     GetBucketEncryption GET "encryption" Only None;
+    PutBucketEncryption PUT "encryption" Only CHECKED;
     DeleteBucketEncryption DELETE "encryption" Only None;
     PutBucketQuota PUT "esker-quota" Only CHECKED;
     DeleteBucketQuota DELETE "esker-quota" Only None;

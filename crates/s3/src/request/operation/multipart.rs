@@ -3,6 +3,7 @@
 use crate::request::acl::AclHeaders;
 use crate::request::conditions::ReadConditions;
 use crate::request::copy_source::CopySource;
+use crate::request::encryption::{CustomerKey, Encryption};
 use crate::request::object_headers::ObjectHeaders;
 use crate::tags::TagSet;
 use esker_types::{
@@ -27,6 +28,8 @@ pub struct CreateMultipartUpload {
     pub acl: Option<AclHeaders>,
     /// The checksum that parts and object will have.
     pub checksum: Option<(ChecksumAlgorithm, ChecksumType)>,
+    /// How its data is stored.
+    pub encryption: Encryption,
 }
 
 /// `PUT /bucket/key?partNumber=N&uploadId=ID`; `BodyPlan` says how the body arrives.
@@ -40,6 +43,8 @@ pub struct UploadPart {
     pub upload: UploadId,
     /// The part's number, 1–10000.
     pub part_number: u16,
+    /// The upload's key, if the client has it.
+    pub customer_key: Option<CustomerKey>,
 }
 
 /// `PUT /bucket/key?partNumber=N&uploadId=ID` with `x-amz-copy-source`
@@ -59,6 +64,10 @@ pub struct UploadPartCopy {
     pub source_conditions: ReadConditions,
     /// Which bytes of it, always `first-last`, see `check_source_range`.
     pub source_range: Option<ByteRange>,
+    /// The upload's key, if the client has it.
+    pub customer_key: Option<CustomerKey>,
+    /// The source's key, if the client has it.
+    pub source_key: Option<CustomerKey>,
 }
 
 /// `POST /bucket/key?uploadId=ID`; the body is `xml::read::complete_multipart_upload`.

@@ -3,6 +3,7 @@
 use crate::request::acl::AclHeaders;
 use crate::request::conditions::{IfRange, ReadConditions};
 use crate::request::copy_source::CopySource;
+use crate::request::encryption::{CustomerKey, Encryption};
 use crate::request::lock::GovernanceBypass;
 use crate::request::object_headers::ObjectHeaders;
 use crate::tags::TagSet;
@@ -43,6 +44,8 @@ pub struct ReadObject {
     pub checksum_mode: ChecksumMode,
     /// Headers of the reply that the client wants replaced (`response-*`). Only in signed requests.
     pub overrides: Vec<(HeaderName, HeaderValue)>,
+    /// The object's key, if the client has it.
+    pub customer_key: Option<CustomerKey>,
 }
 
 /// Which bytes of an object are wanted.
@@ -87,6 +90,8 @@ pub struct PutObject {
     pub acl: Option<AclHeaders>,
     /// Decided inside `apply`.
     pub condition: WriteCondition,
+    /// How it is stored.
+    pub encryption: Encryption,
 }
 
 /// `POST /bucket` with a form, whose fields say everything else.
@@ -119,6 +124,10 @@ pub struct CopyObject {
     pub acl: Option<AclHeaders>,
     /// The checksum algorithm that the client wants the copy to have.
     pub checksum_algorithm: Option<ChecksumAlgorithm>,
+    /// How the copy is stored.
+    pub encryption: Encryption,
+    /// The source's key, if the client has it.
+    pub source_key: Option<CustomerKey>,
 }
 
 /// Where a copy's headers and metadata come from (`x-amz-metadata-directive`).
@@ -206,6 +215,8 @@ pub struct GetObjectAttributes {
     pub max_parts: u16,
     /// Only parts with a higher number; 0 means all.
     pub part_number_marker: u16,
+    /// The object's key, if the client has it.
+    pub customer_key: Option<CustomerKey>,
 }
 
 /// What GetObjectAttributes can say of an object.

@@ -6,6 +6,7 @@ mod complete;
 mod configuration;
 mod cors;
 mod delete;
+mod encryption;
 mod lifecycle;
 mod lock;
 mod reply;
@@ -16,6 +17,7 @@ pub use complete::{CompletedPart, check_part_order, complete_multipart_upload};
 pub use configuration::{create_bucket_configuration, versioning_configuration};
 pub use cors::cors_configuration;
 pub use delete::{DeleteEntry, DeleteRequest, DeleteTarget, Verbosity, delete_objects};
+pub use encryption::bucket_encryption;
 pub use lifecycle::lifecycle_rules;
 pub use lock::{legal_hold, object_lock_configuration, retention};
 pub use reply::{

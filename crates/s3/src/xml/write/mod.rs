@@ -6,6 +6,7 @@ mod buckets;
 mod common;
 mod cors;
 mod delete;
+mod encryption;
 mod error;
 mod lifecycle;
 mod lists;

@@ -33,7 +33,7 @@ impl Model {
     }
 
     fn put_part(&mut self, put: &PutPart) -> Outcome {
-        let PutPart { target, upload, number, size, etag, checksums, data } = put;
+        let PutPart { target, upload, number, size, etag, checksums, data, salt: _ } = put;
         if checksums.len() > 1 && self.cluster.level == FormatLevel::One {
             return Err(Refusal::Malformed);
         }

@@ -1,0 +1,156 @@
+//! What `esker admin key` asks of a gateway, and the JSON that it gets.
+
+use super::walk::Position;
+use super::{MasterKey, convert, no_key_ring, rewrap};
+use crate::bucket_route::unexpected;
+use crate::core::Core;
+use crate::identities::Changed;
+use crate::reply::{Reply, json};
+use esker_access::Action;
+use esker_iam::RingMark;
+use esker_index::command::ChangeIdentities;
+use esker_index::query::{Answer, Query};
+use esker_s3::request::query::Query as Parameters;
+use esker_s3::{ErrorCode, S3Error};
+use esker_types::{FormatLevel, GroupId, NodeRole};
+use hyper::http::StatusCode;
+use serde::{Deserialize, Serialize};
+
+/// How often an activation is tried while others change identities.
+const TRIES_MAX: usize = 10;
+
+/// A question or a command about the key ring. Only gateways answer them, since only they have the keys.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum KeyAction {
+    /// Answered by a [`KeyList`].
+    List,
+    /// Makes `key` the one for new objects. Answered by a [`KeyList`].
+    Activate,
+    /// Seals some envelopes with the active key: those of SSE-S3, or all of the key `from`. Answered by a [`KeyStep`].
+    Rewrap,
+    /// Encrypts some of the unencrypted versions of `bucket`. Answered by a [`KeyStep`].
+    EncryptBucket,
+}
+
+/// The keys that the cluster knows. Fields are only ever added.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct KeyList {
+    /// The key for new objects; none until every gateway has one.
+    pub active: Option<String>,
+    /// In order of their names.
+    pub keys: Vec<KeyStatus>,
+}
+
+/// One key of the ring.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct KeyStatus {
+    /// Its name.
+    pub name: String,
+    /// Identifies the key, and reveals nothing of it.
+    pub fingerprint: String,
+    /// How many versions and unfinished uploads need it.
+    pub envelopes: u64,
+    /// The ids of the gateways that don't have it.
+    pub missing_on: Vec<String>,
+}
+
+/// What one bounded step of a longer task did.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct KeyStep {
+    /// How many versions and uploads it changed.
+    pub changed: u64,
+    /// The objects that it had to leave as they are, each with the reason.
+    pub failed: Vec<String>,
+    /// The parameter `after` of the next step; none after the last.
+    pub next: Option<String>,
+}
+
+impl KeyAction {
+    pub(crate) fn permission(self) -> Action {
+        match self {
+            KeyAction::List => Action::ListEncryptionKeys,
+            KeyAction::Activate => Action::ActivateEncryptionKey,
+            KeyAction::Rewrap => Action::RewrapEnvelopes,
+            KeyAction::EncryptBucket => Action::EncryptBucket,
+        }
+    }
+
+    /// Does it, and answers with JSON.
+    pub(crate) async fn answer(self, core: &Core, query: &str) -> Result<Reply, S3Error> {
+        core.metadata.needs_level(GroupId::DIRECTORY, FormatLevel::Four)?;
+        let given = Parameters::parse(query)?;
+        let required =
+            |name| given.get(name).ok_or_else(|| refused(format!("the parameter {name} is missing")));
+        let after = given.get("after").map(Position::parse).transpose()?;
+        if after.is_none() {
+            // The operator may have activated a key through another gateway a moment ago.
+            core.identities.has_changed_since(core.identities.latest().version()).await;
+        }
+        let text = match self {
+            KeyAction::List => serde_json::to_string(&list(core).await?),
+            KeyAction::Activate => serde_json::to_string(&activate(core, required("key")?).await?),
+            KeyAction::Rewrap => serde_json::to_string(&rewrap::step(core, given.get("from"), after).await?),
+            KeyAction::EncryptBucket => {
+                serde_json::to_string(&convert::step(core, required("bucket")?, after).await?)
+            }
+        };
+        text.map(|text| json(StatusCode::OK, text)).map_err(|_| ErrorCode::InternalError.into())
+    }
+}
+
+pub(super) fn refused(why: String) -> S3Error {
+    S3Error::message(ErrorCode::InvalidRequest, why)
+}
+
+pub(super) async fn active_key(core: &Core) -> Result<MasterKey, S3Error> {
+    core.master_key(None).await?.ok_or_else(no_key_ring)
+}
+
+/// The cluster's mark with today's gateways, and the version of the identities that has it.
+async fn mark(core: &Core) -> Result<(u64, RingMark), S3Error> {
+    let directory = core.identities.refreshed().await?;
+    let mut mark = directory.key_ring().cloned().unwrap_or_default();
+    match core.metadata.query(GroupId::DIRECTORY, Query::Topology { newer_than: 0 }).await? {
+        Answer::Topology(Some(topology)) => {
+            let gateways = topology
+                .nodes
+                .iter()
+                .filter(|(_, node)| node.takes_part() && node.info.roles.has(NodeRole::Gateway));
+            mark.set_gateways(gateways.map(|(id, _)| id.to_string()));
+        }
+        Answer::Topology(None) => {}
+        other => return Err(unexpected(&other)),
+    }
+    Ok((directory.version(), mark))
+}
+
+async fn list(core: &Core) -> Result<KeyList, S3Error> {
+    let (_, mark) = mark(core).await?;
+    let mut counts = Vec::new();
+    for group in &core.settings.data_groups {
+        match core.metadata.query(*group, Query::EnvelopeCounts).await? {
+            Answer::EnvelopeCounts(of_group) => counts.extend(of_group),
+            other => return Err(unexpected(&other)),
+        }
+    }
+    let keys = mark.keys().map(|(name, fingerprint)| KeyStatus {
+        name: name.to_owned(),
+        fingerprint: fingerprint.to_owned(),
+        envelopes: counts.iter().filter(|(key, _)| key == name).map(|(_, count)| count).sum(),
+        missing_on: mark.lacking(name),
+    });
+    Ok(KeyList { active: mark.active().map(str::to_owned), keys: keys.collect() })
+}
+
+async fn activate(core: &Core, name: &str) -> Result<KeyList, S3Error> {
+    for _ in 0..TRIES_MAX {
+        let (known, mut mark) = mark(core).await?;
+        mark.activate(name).map_err(|error| refused(error.to_string()))?;
+        if core.identities.change(ChangeIdentities { known, changes: vec![mark.row()] }).await?
+            == Changed::Yes
+        {
+            return list(core).await;
+        }
+    }
+    Err(ErrorCode::OperationAborted.into())
+}

@@ -1,0 +1,35 @@
+//! GetBucketEncryption and PutBucketEncryption.
+
+use super::{OpBody, OpContext, absent};
+use crate::reply::{Reply, empty, xml};
+use esker_s3::bucket_encryption::{BucketEncryption, DefaultEncryption};
+use esker_s3::xml::read;
+use esker_s3::{ErrorCode, S3Error};
+use esker_types::BucketName;
+use hyper::http::StatusCode;
+
+/// What new objects get, whether the bucket says so or the server.
+pub(super) async fn get(cx: OpContext<'_>, bucket: &BucketName) -> Result<Reply, S3Error> {
+    let own: Option<BucketEncryption> = cx.core.bucket_setting(bucket).await?;
+    let is_set = own.is_some();
+    let mut encryption = own.unwrap_or_default();
+    if encryption.default.is_none() && cx.core.master_key(None).await?.is_some() {
+        encryption.default = Some(DefaultEncryption::Managed);
+    }
+    match is_set || encryption.default.is_some() {
+        true => Ok(xml(encryption.to_xml())),
+        false => Err(absent(ErrorCode::ServerSideEncryptionConfigurationNotFound, bucket)),
+    }
+}
+
+pub(super) async fn put(cx: OpContext<'_>, bucket: &BucketName, body: OpBody) -> Result<Reply, S3Error> {
+    let encryption = read::bucket_encryption(&body.document(cx).await?)?;
+    // A default that no write could follow is refused now.
+    match &encryption.default {
+        None => {}
+        Some(DefaultEncryption::Managed) => drop(cx.named_key(None).await?),
+        Some(DefaultEncryption::Named(id)) => drop(cx.named_key(id.as_deref()).await?),
+    }
+    cx.core.set_bucket_setting(bucket, Some(&encryption)).await?;
+    Ok(empty(StatusCode::OK))
+}

@@ -1,0 +1,4 @@
+//! Format 1: what opens, what does not, and its exact bytes.
+
+mod blocks;
+mod format;

@@ -1,0 +1,50 @@
+//! The keys that objects are encrypted with.
+
+use super::files::read_text;
+use super::{SettingsError, invalid};
+use crate::key_ring::MissingKeys;
+use esker_seal::KeyRing;
+use std::path::Path;
+use std::sync::Arc;
+
+const FILE_BYTES_MAX: u64 = 1 << 20;
+
+/// Reads the ring: from a file, or from the setting itself if that contains an equals sign.
+pub(super) fn key_ring(given: Option<&str>) -> Result<Option<Arc<KeyRing>>, SettingsError> {
+    let Some(given) = given else { return Ok(None) };
+    let (text, place) = match file(given) {
+        None => (given.to_owned(), String::new()),
+        Some(path) => {
+            let place = format!("{}: ", path.display());
+            let text = read_text(path, FILE_BYTES_MAX);
+            (text.map_err(|what| invalid("key_ring", format!("{place}{what}")))?, place)
+        }
+    };
+    let ring = KeyRing::parse(&text).map_err(|what| invalid("key_ring", format!("{place}{what}")))?;
+    Ok(Some(Arc::new(ring)))
+}
+
+pub(super) fn missing_keys(allowed: Option<bool>) -> MissingKeys {
+    if allowed == Some(true) { MissingKeys::Allowed } else { MissingKeys::Refused }
+}
+
+/// The file that the setting names, unless it is the ring itself.
+pub(super) fn file(given: &str) -> Option<&Path> {
+    (!given.contains('=')).then(|| Path::new(given))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use esker_seal::CipherKey;
+
+    #[test]
+    fn a_ring_is_a_file_or_the_setting_itself() {
+        let line = KeyRing::line("a", &CipherKey::new([1; 32])).expect("a name");
+        let of = |given: &str| key_ring(Some(given)).map_err(|error| error.to_string());
+        assert!(of(&line).is_ok_and(|ring| ring.is_some_and(|ring| ring.get("a").is_some())));
+        let missing = of("/nowhere/ring").expect_err("there is none");
+        assert_eq!(missing, "key_ring: /nowhere/ring: there is no such file");
+        assert!(of("a = b").expect_err("no key").starts_with("key_ring: line 1: "));
+    }
+}
