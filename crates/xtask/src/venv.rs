@@ -8,13 +8,16 @@ use std::process::Command;
 
 /// The pins, from the root.
 const REQUIREMENTS: &str = "tests/requirements.txt";
+/// The pins of s3fs, which contradict the others.
+const S3FS_REQUIREMENTS: &str = "tests/requirements-s3fs.txt";
 
 /// The environment's folder, made if the pins changed since it was.
 ///
 /// [`TaskError::Missing`] without `python3 -m venv`, or where packages can't be fetched.
 pub(crate) fn ensure(workspace: &Workspace) -> Result<PathBuf, TaskError> {
     let folder = workspace.target().join("e2e-venv");
-    let fingerprint = fingerprint(&workspace.read(REQUIREMENTS)?);
+    let fingerprint =
+        fingerprint(&[workspace.read(REQUIREMENTS)?, workspace.read(S3FS_REQUIREMENTS)?].concat());
     let mark = folder.join("requirements.sha256");
     if std::fs::read_to_string(&mark).is_ok_and(|found| found == fingerprint) {
         return Ok(folder);
@@ -22,17 +25,21 @@ pub(crate) fn ensure(workspace: &Workspace) -> Result<PathBuf, TaskError> {
     if !works("python3", &["-c", "import venv, ensurepip"]) {
         return Err(TaskError::Missing("python3 with its venv module is not installed".to_owned()));
     }
-    make(&folder, &workspace.root().join(REQUIREMENTS))?;
+    make(&folder, workspace.root())?;
     std::fs::write(&mark, fingerprint).map_err(|source| TaskError::File { path: mark, source })?;
     Ok(folder)
 }
 
-fn make(folder: &Path, requirements: &Path) -> Result<(), TaskError> {
+fn make(folder: &Path, root: &Path) -> Result<(), TaskError> {
     run(Command::new("python3").args(["-m", "venv", "--clear"]).arg(folder))?;
-    let mut pip = Command::new(folder.join("bin/python"));
-    pip.args(["-m", "pip", "install", "--quiet", "--disable-pip-version-check", "--requirement"])
-        .arg(requirements);
-    run(&mut pip)
+    let install = |requirements: &str| {
+        let mut pip = Command::new(folder.join("bin/python"));
+        pip.args(["-m", "pip", "install", "--quiet", "--disable-pip-version-check", "--requirement"])
+            .arg(root.join(requirements));
+        pip
+    };
+    run(install(S3FS_REQUIREMENTS).arg("--no-compile").arg("--target").arg(folder.join("s3fs")))
+        .and_then(|()| run(&mut install(REQUIREMENTS)))
         .map_err(|error| TaskError::Missing(format!("the Python clients can't be installed: {error}")))
 }
 
