@@ -173,3 +173,10 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has used {{ $value | humanizePercentage }} of its file descriptors"
           description: "Raise the limit (LimitNOFILE, ulimits), or look for clients that keep connections open."
+      - alert: EskerCertificateExpires
+        expr: (esker_tls_certificate_expiry_timestamp_seconds > 0) - time() < 7 * 86400
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The {{ $labels.port }} certificate of {{ $labels.instance }} expires within a week, or has expired"
+          description: "Clients or other nodes refuse it from then on. Replace its files; no restart is needed."

@@ -548,3 +548,19 @@ tests:
             exp_annotations:
               summary: "a:9001 has used 90% of its file descriptors"
               description: "Raise the limit (LimitNOFILE, ulimits), or look for clients that keep connections open."
+  - name: "EskerCertificateExpires: one has six days left and is renewed, and the other port has none"
+    interval: 15s
+    input_series:
+      - {series: 'esker_tls_certificate_expiry_timestamp_seconds{job="esker", instance="a:9001", port="s3"}', values: "518400x30 691200x10"}
+      - {series: 'esker_tls_certificate_expiry_timestamp_seconds{job="esker", instance="a:9001", port="cluster"}', values: "0x41"}
+    alert_rule_test:
+      - eval_time: 6m
+        alertname: EskerCertificateExpires
+        exp_alerts:
+          - exp_labels: {job: esker, instance: "a:9001", port: s3, severity: warning}
+            exp_annotations:
+              summary: "The s3 certificate of a:9001 expires within a week, or has expired"
+              description: "Clients or other nodes refuse it from then on. Replace its files; no restart is needed."
+      - eval_time: 9m
+        alertname: EskerCertificateExpires
+        exp_alerts: []

@@ -6,6 +6,7 @@ mod audit_log;
 mod background;
 mod banner;
 mod bench;
+mod certificates;
 mod clock;
 mod control;
 mod damaged_index;

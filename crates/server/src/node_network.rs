@@ -1,17 +1,19 @@
 //! This process among other nodes: its connections to them, and the services that it offers them.
 
+use crate::certificates;
 use crate::forming::Peers;
 use crate::pending_services::{LateClock, LateMetadata, LateStorage};
 use crate::settings::Endpoint;
 use crate::start_error::StartError;
 use esker_cluster::Dial;
-use esker_env::{Clock, Random};
+use esker_env::{Clock, Disk, Random};
 use esker_rpc::grpc::{RemoteControl, RemoteStorage, with_control, with_metadata, with_storage};
 use esker_rpc::transport::{
     ClusterCell, ClusterSecret, Connect, Guard, Identity, Incoming, Listener, Network, NodeTls, Plane,
     Routes, SecretError, TcpConnect, TlsConnect, serve,
 };
 use esker_rpc::{Control, Storage};
+use esker_tls::Pki;
 use esker_types::NodeId;
 use std::sync::Arc;
 use tokio::runtime::Handle;
@@ -42,8 +44,18 @@ pub(crate) async fn bind(endpoint: &Endpoint) -> Result<Listener, StartError> {
 }
 
 /// What the process speaks TLS with. It takes a twentieth of a second of a processor.
-pub(crate) fn tls(endpoint: &Endpoint) -> NodeTls {
-    NodeTls::derive(&secret(&endpoint.secret, endpoint.old_secret.as_deref()).expect(CHECKED))
+pub(crate) fn tls(
+    endpoint: &Endpoint,
+    disk: Arc<dyn Disk>,
+    clock: Arc<dyn Clock>,
+) -> Result<NodeTls, StartError> {
+    let pki = endpoint.pki.as_ref().map(|files| Pki::open(files, disk, clock));
+    let pki = pki.transpose().map_err(StartError::ClusterCertificate)?;
+    if let Some(pki) = &pki {
+        certificates::follow(pki.own.clone(), certificates::CLUSTER_PORT);
+    }
+    let secret = secret(&endpoint.secret, endpoint.old_secret.as_deref()).expect(CHECKED);
+    Ok(NodeTls::with_pki(&secret, pki.as_ref()))
 }
 
 /// The cluster's secret, and beside it the one that is accepted while it is changed.

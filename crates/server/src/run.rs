@@ -285,7 +285,7 @@ fn node_probe(node: &Node, leaving: &CancellationToken, ring: RingWatch) -> Node
 fn serve_tls(settings: &Settings, world: &World) -> Result<Option<ServerTls>, StartError> {
     let tls = settings.server_tls(world.disk.clone(), world.clock.clone())?;
     if let Some(tls) = tls.clone() {
-        tokio::spawn(tls.follow());
+        crate::certificates::follow(tls, crate::certificates::S3_PORT);
     }
     Ok(tls)
 }

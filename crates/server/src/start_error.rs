@@ -28,6 +28,8 @@ pub(crate) enum StartError {
     Telemetry(#[from] TelemetryError),
     #[error("tls_cert, tls_key: {0}")]
     Certificate(#[from] esker_tls::CertificateError),
+    #[error("cluster_tls_cert, cluster_tls_key, cluster_tls_ca: {0}")]
+    ClusterCertificate(esker_tls::CertificateError),
     #[error("audit_log: {0}")]
     AuditLog(#[source] DiskError),
     #[error("can't start the runtime")]

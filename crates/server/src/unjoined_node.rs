@@ -51,8 +51,9 @@ impl UnjoinedNode {
     ) -> Result<UnjoinedNode, StartError> {
         let (settings, inner) = (settings.clone(), world.clone());
         let opened = tokio::task::spawn_blocking(move || {
+            let tls = |endpoint| node_network::tls(endpoint, inner.disk.clone(), inner.clock.clone());
+            let tls = settings.cluster.endpoint.as_ref().map(tls).transpose()?;
             let found = on_disk(&settings, &inner)?;
-            let tls = settings.cluster.endpoint.as_ref().map(node_network::tls);
             Ok::<_, StartError>((found, tls, settings))
         });
         let ((dir, founding, address_book), tls, settings) = opened.await??;

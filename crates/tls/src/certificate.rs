@@ -96,7 +96,7 @@ pub(crate) fn certificates(
     }
 }
 
-fn malformed(file: &Path, why: &dyn std::fmt::Display) -> CertificateError {
+pub(crate) fn malformed(file: &Path, why: &dyn std::fmt::Display) -> CertificateError {
     CertificateError::Malformed { file: file.to_owned(), why: why.to_string() }
 }
 

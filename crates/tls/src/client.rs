@@ -1,18 +1,21 @@
-//! A client's side: whom it trusts. For commands that ask a server once, or measure it.
+//! A client's side: whom it trusts.
 
 use crate::certificate::certificates;
-use crate::crypto::{check_dates, provider};
+use crate::crypto::{algorithms, check_dates, provider};
 use crate::{CertificateError, ClientStream, buffered};
 use esker_env::{Disk, read_file};
+use ring::digest::{SHA1_FOR_LEGACY_USE_ONLY, digest};
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
-use rustls::client::{WebPkiServerVerifier, verify_server_name};
+use rustls::client::{verify_server_cert_signed_by_trust_anchor, verify_server_name};
+use rustls::crypto::{verify_tls12_signature, verify_tls13_signature};
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::ParsedCertificate;
 use rustls::{ClientConfig, DigitallySignedStruct, Error, RootCertStore, SignatureScheme};
+use std::borrow::Cow;
 use std::fmt;
 use std::io;
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio_rustls::TlsConnector;
 
@@ -66,16 +69,29 @@ impl ClientTls {
         for certificate in &named {
             roots.add(certificate.clone()).map_err(|error| TrustError::Unusable(error.to_string()))?;
         }
-        let roots = WebPkiServerVerifier::builder_with_provider(Arc::new(roots), provider()).build();
-        let roots = roots.map_err(|error| TrustError::Unusable(error.to_string()))?;
+        Ok(ClientTls::with(Trust { roots, named, thumbprints: Vec::new() }))
+    }
+
+    /// Trusts the system's authorities, if it has any, and those certificates of a server's chain whose SHA-1 digest is listed in
+    /// lower-case hex. The first call reads files.
+    pub fn trusting_thumbprints(thumbprints: Vec<String>) -> ClientTls {
+        static SYSTEM: LazyLock<RootCertStore> = LazyLock::new(|| {
+            let mut roots = RootCertStore::empty();
+            roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
+            roots
+        });
+        ClientTls::with(Trust { roots: SYSTEM.clone(), named: Vec::new(), thumbprints })
+    }
+
+    fn with(trust: Trust) -> ClientTls {
         let config = ClientConfig::builder_with_provider(provider()).with_safe_default_protocol_versions();
         let mut config = config
             .expect("the provider has ciphers for TLS 1.2 and 1.3")
             .dangerous()
-            .with_custom_certificate_verifier(Arc::new(Trust { roots, named }))
+            .with_custom_certificate_verifier(Arc::new(trust))
             .with_no_client_auth();
         config.alpn_protocols = vec![b"http/1.1".to_vec()];
-        Ok(ClientTls { connector: Arc::new(config).into() })
+        ClientTls { connector: Arc::new(config).into() }
     }
 
     /// The same client, which offers these protocols instead, the preferred one first.
@@ -101,7 +117,10 @@ impl ClientTls {
     }
 }
 
-fn named_by(file: &Path, disk: &dyn Disk) -> Result<Vec<CertificateDer<'static>>, CertificateError> {
+pub(crate) fn named_by(
+    file: &Path,
+    disk: &dyn Disk,
+) -> Result<Vec<CertificateDer<'static>>, CertificateError> {
     let text = read_file(disk, file, FILE_BYTES_MAX)?;
     certificates(file, &text.ok_or_else(|| CertificateError::Missing(file.to_owned()))?)
 }
@@ -110,8 +129,15 @@ fn named_by(file: &Path, disk: &dyn Disk) -> Result<Vec<CertificateDer<'static>>
 /// mostly says that it is an authority, which a server's must not.
 #[derive(Debug)]
 struct Trust {
-    roots: Arc<WebPkiServerVerifier>,
+    roots: RootCertStore,
     named: Vec<CertificateDer<'static>>,
+    thumbprints: Vec<String>,
+}
+
+impl Trust {
+    fn has_thumbprint(&self, certificate: &CertificateDer<'_>) -> bool {
+        self.thumbprints.contains(&hex::encode(digest(&SHA1_FOR_LEGACY_USE_ONLY, certificate)))
+    }
 }
 
 impl ServerCertVerifier for Trust {
@@ -120,15 +146,22 @@ impl ServerCertVerifier for Trust {
         shown: &CertificateDer<'_>,
         intermediates: &[CertificateDer<'_>],
         host: &ServerName<'_>,
-        ocsp: &[u8],
+        _: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        if self.named.iter().any(|named| named == shown) {
-            verify_server_name(&ParsedCertificate::try_from(shown)?, host)?;
+        let parsed = ParsedCertificate::try_from(shown)?;
+        if self.named.iter().any(|named| named == shown) || self.has_thumbprint(shown) {
             check_dates(shown, now)?;
-            return Ok(ServerCertVerified::assertion());
+        } else {
+            // Anybody can send a listed certificate along, so it counts only if it signed the chain.
+            let mut roots = Cow::Borrowed(&self.roots);
+            for listed in intermediates.iter().filter(|certificate| self.has_thumbprint(certificate)) {
+                roots.to_mut().add(listed.clone())?;
+            }
+            verify_server_cert_signed_by_trust_anchor(&parsed, &roots, intermediates, now, algorithms().all)?;
         }
-        self.roots.verify_server_cert(shown, intermediates, host, ocsp, now)
+        verify_server_name(&parsed, host)?;
+        Ok(ServerCertVerified::assertion())
     }
 
     fn verify_tls12_signature(
@@ -137,7 +170,7 @@ impl ServerCertVerifier for Trust {
         shown: &CertificateDer<'_>,
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.roots.verify_tls12_signature(message, shown, signed)
+        verify_tls12_signature(message, shown, signed, &algorithms())
     }
 
     fn verify_tls13_signature(
@@ -146,10 +179,10 @@ impl ServerCertVerifier for Trust {
         shown: &CertificateDer<'_>,
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.roots.verify_tls13_signature(message, shown, signed)
+        verify_tls13_signature(message, shown, signed, &algorithms())
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.roots.supported_verify_schemes()
+        algorithms().supported_schemes()
     }
 }

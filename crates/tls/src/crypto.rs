@@ -2,7 +2,7 @@
 
 use esker_types::Timestamp;
 use rustls::client::verify_server_cert_signed_by_trust_anchor;
-use rustls::crypto::CryptoProvider;
+use rustls::crypto::{CryptoProvider, WebPkiSupportedAlgorithms};
 use rustls::pki_types::{CertificateDer, UnixTime};
 use rustls::server::ParsedCertificate;
 use rustls::{CertificateError, Error, RootCertStore};
@@ -19,6 +19,10 @@ pub(crate) fn provider() -> Arc<CryptoProvider> {
     Arc::clone(PROVIDER.get_or_init(|| Arc::new(rustls::crypto::ring::default_provider())))
 }
 
+pub(crate) fn algorithms() -> WebPkiSupportedAlgorithms {
+    provider().signature_verification_algorithms
+}
+
 pub(crate) fn unix_time(now: Timestamp) -> UnixTime {
     UnixTime::since_unix_epoch(Duration::from_secs(now.seconds()))
 }
@@ -28,7 +32,7 @@ pub(crate) fn unix_time(now: Timestamp) -> UnixTime {
 /// # Errors
 /// It is not valid yet, or not any more, or no certificate.
 pub(crate) fn check_dates(certificate: &CertificateDer<'_>, now: UnixTime) -> Result<(), Error> {
-    let algorithms = provider().signature_verification_algorithms.all;
+    let algorithms = algorithms().all;
     let parsed = ParsedCertificate::try_from(certificate)?;
     // Dates are looked at first. Without authorities, everything else ends in an error that is of no interest.
     let nobody = RootCertStore::empty();
@@ -40,5 +44,15 @@ pub(crate) fn check_dates(certificate: &CertificateDer<'_>, now: UnixTime) -> Re
             | CertificateError::NotValidYetContext { .. }),
         )) => Err(why.into()),
         _ => Ok(()),
+    }
+}
+
+/// When a certificate expires. rustls tells that only in an error, so it is asked about the end of time.
+pub(crate) fn expiry(certificate: &CertificateDer<'_>) -> Option<Timestamp> {
+    match check_dates(certificate, UnixTime::since_unix_epoch(Duration::MAX)) {
+        Err(Error::InvalidCertificate(CertificateError::ExpiredContext { not_after, .. })) => {
+            Some(Timestamp::from_millis(not_after.as_secs() * 1000))
+        }
+        _ => None,
     }
 }

@@ -1,5 +1,6 @@
 //! Whom a process lets in that shares a secret with others: who has a key that follows from it.
 
+use crate::Pki;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::crypto::{WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature};
 use rustls::pki_types::{CertificateDer, ServerName, SubjectPublicKeyInfoDer, UnixTime};
@@ -7,14 +8,19 @@ use rustls::server::ParsedCertificate;
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use rustls::{CertificateError, DigitallySignedStruct, DistinguishedName, Error, SignatureScheme};
 
-/// Lets in who has one of these keys, whatever else its certificate says.
+/// Lets in who has one of these keys, whatever else its certificate says, or a valid certificate of the PKI.
 #[derive(Debug)]
 pub(crate) struct KnownKeys {
     pub(crate) keys: Vec<SubjectPublicKeyInfoDer<'static>>,
+    pub(crate) pki: Option<Pki>,
     pub(crate) algorithms: WebPkiSupportedAlgorithms,
 }
 
 impl KnownKeys {
+    fn schemes(&self) -> Vec<SignatureScheme> {
+        if self.pki.is_some() { self.algorithms.supported_schemes() } else { vec![SignatureScheme::ED25519] }
+    }
+
     fn check(&self, shown: &CertificateDer<'_>) -> Result<(), Error> {
         let key = ParsedCertificate::try_from(shown)?.subject_public_key_info();
         match self.keys.contains(&key) {
@@ -28,12 +34,15 @@ impl ServerCertVerifier for KnownKeys {
     fn verify_server_cert(
         &self,
         shown: &CertificateDer<'_>,
-        _: &[CertificateDer<'_>],
-        _: &ServerName<'_>,
-        _: &[u8],
-        _: UnixTime,
+        intermediates: &[CertificateDer<'_>],
+        host: &ServerName<'_>,
+        ocsp: &[u8],
+        now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        self.check(shown).map(|()| ServerCertVerified::assertion())
+        match (self.check(shown), &self.pki) {
+            (Err(_), Some(pki)) => pki.servers.verify_server_cert(shown, intermediates, host, ocsp, now),
+            (known, _) => known.map(|()| ServerCertVerified::assertion()),
+        }
     }
 
     fn verify_tls12_signature(
@@ -55,7 +64,7 @@ impl ServerCertVerifier for KnownKeys {
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        vec![SignatureScheme::ED25519]
+        self.schemes()
     }
 }
 
@@ -67,10 +76,13 @@ impl ClientCertVerifier for KnownKeys {
     fn verify_client_cert(
         &self,
         shown: &CertificateDer<'_>,
-        _: &[CertificateDer<'_>],
-        _: UnixTime,
+        intermediates: &[CertificateDer<'_>],
+        now: UnixTime,
     ) -> Result<ClientCertVerified, Error> {
-        self.check(shown).map(|()| ClientCertVerified::assertion())
+        match (self.check(shown), &self.pki) {
+            (Err(_), Some(pki)) => pki.clients.verify_client_cert(shown, intermediates, now),
+            (known, _) => known.map(|()| ClientCertVerified::assertion()),
+        }
     }
 
     fn verify_tls12_signature(
@@ -92,6 +104,6 @@ impl ClientCertVerifier for KnownKeys {
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        vec![SignatureScheme::ED25519]
+        self.schemes()
     }
 }

@@ -6,6 +6,7 @@
 //! | `server` | the certificate in force, which changes with its files |
 //! | `client` | the authorities that a command trusts |
 //! | `shared` | processes that prove one secret to one another, and need no files |
+//! | `pki` | the same processes with certificates of an authority |
 //!
 //! **Architecture Invariant:** this crate alone names `rustls`, and so decides about protocols and cryptography for all.
 //!
@@ -17,13 +18,15 @@ mod crypto;
 #[cfg(test)]
 mod handshake_tests;
 mod known_keys;
+mod pki;
 mod self_signed;
 mod server;
 mod shared;
 
 pub use certificate::{CertificateError, CertificateFiles};
 pub use client::{ClientTls, TrustError};
-pub use server::{Renewal, ServerTls};
+pub use pki::{Pki, PkiFiles, PkiMode};
+pub use server::{Renewal, ServerTls, protocol_version};
 pub use shared::{MeetError, SharedKeyTls};
 
 use tokio::io::{AsyncRead, BufReader};

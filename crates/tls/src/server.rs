@@ -1,12 +1,14 @@
 //! A server's side: the certificate in force, which follows its files.
 
 use crate::certificate::Texts;
-use crate::crypto::{check_dates, provider, unix_time};
+use crate::crypto::{check_dates, expiry, provider, unix_time};
 use crate::{CertificateError, CertificateFiles, ServerStream, buffered};
 use esker_env::{Clock, Disk};
-use rustls::ServerConfig;
+use esker_types::Timestamp;
+use rustls::client::ResolvesClientCert;
 use rustls::server::{ClientHello, ResolvesServerCert};
 use rustls::sign::CertifiedKey;
+use rustls::{ProtocolVersion, ServerConfig, SignatureScheme};
 use std::fmt;
 use std::io;
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
@@ -40,11 +42,39 @@ struct Certificate {
 
 /// What new connections are shown.
 #[derive(Debug)]
-struct Shown(RwLock<Arc<CertifiedKey>>);
+pub(crate) struct Shown(RwLock<Arc<CertifiedKey>>);
+
+impl Shown {
+    pub(crate) fn new(certified: CertifiedKey) -> Arc<Shown> {
+        Arc::new(Shown(RwLock::new(Arc::new(certified))))
+    }
+
+    pub(crate) fn current(&self) -> Arc<CertifiedKey> {
+        Arc::clone(&self.0.read().unwrap_or_else(PoisonError::into_inner))
+    }
+}
 
 impl ResolvesServerCert for Shown {
     fn resolve(&self, _: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
-        Some(Arc::clone(&self.0.read().unwrap_or_else(PoisonError::into_inner)))
+        Some(self.current())
+    }
+}
+
+impl ResolvesClientCert for Shown {
+    fn resolve(&self, _: &[&[u8]], _: &[SignatureScheme]) -> Option<Arc<CertifiedKey>> {
+        Some(self.current())
+    }
+
+    fn has_certs(&self) -> bool {
+        true
+    }
+}
+
+/// The version of TLS that a client speaks, as people write it.
+pub fn protocol_version<S>(stream: &ServerStream<S>) -> &'static str {
+    match stream.get_ref().1.protocol_version() {
+        Some(ProtocolVersion::TLSv1_3) => "1.3",
+        _ => "1.2",
     }
 }
 
@@ -76,7 +106,7 @@ impl ServerTls {
         let texts = files.read(&*disk)?;
         let certified = files.parse(&texts)?;
         warn_of_dates(&files, &certified, &*clock);
-        let shown = Arc::new(Shown(RwLock::new(Arc::new(certified))));
+        let shown = Shown::new(certified);
         let config = ServerConfig::builder_with_provider(provider()).with_safe_default_protocol_versions();
         let mut config = config
             .expect("the provider has ciphers for TLS 1.2 and 1.3")
@@ -116,10 +146,17 @@ impl ServerTls {
         Ok(Renewal::Renewed)
     }
 
-    /// Follows the files until it is dropped.
-    pub async fn follow(self) {
+    pub(crate) fn shown(&self) -> Arc<Shown> {
+        Arc::clone(&self.certificate.shown)
+    }
+
+    /// Follows the files until it is dropped, and keeps telling when the certificate in force expires.
+    pub async fn follow(self, expires: impl Fn(Timestamp)) {
         let mut complaint = None;
         loop {
+            if let Some(at) = self.shown().current().cert.first().and_then(expiry) {
+                expires(at);
+            }
             tokio::time::sleep(PAUSE).await;
             let looking = self.clone();
             let Ok(looked) = tokio::task::spawn_blocking(move || looking.renew()).await else { return };

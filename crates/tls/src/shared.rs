@@ -1,15 +1,16 @@
 //! Mutual TLS among processes that share a secret. No files, no dates: from the secret each derives the same key pair, and
-//! lets in whoever has it.
+//! lets in whoever has it. Certificates of a [`Pki`] can take the place of that key pair.
 
-use crate::crypto::provider;
+use crate::crypto::{algorithms, provider};
 use crate::known_keys::KnownKeys;
 use crate::self_signed::self_signed;
-use crate::{ClientStream, ServerStream, buffered};
+use crate::server::Shown;
+use crate::{ClientStream, Pki, PkiMode, ServerStream, buffered};
 use rustls::client::Resumption;
 use rustls::pki_types::{PrivatePkcs8KeyDer, ServerName};
-use rustls::sign::{CertifiedKey, SigningKey, SingleCertAndKey};
+use rustls::sign::{CertifiedKey, SigningKey};
 use rustls::version::TLS13;
-use rustls::{AlertDescription, CertificateError, ClientConfig, Error, ServerConfig};
+use rustls::{AlertDescription, CertificateError, ClientConfig, Error, PeerIncompatible, ServerConfig};
 use std::fmt;
 use std::io;
 use std::sync::Arc;
@@ -43,6 +44,9 @@ pub enum MeetError {
     /// The other side has another secret.
     #[error("the other side has another secret")]
     OtherSecret,
+    /// One side does not accept the other's certificate, or wants one and gets none.
+    #[error("the two sides don't accept each other's certificates (cluster_tls_cert, cluster_tls_ca): {0}")]
+    Certificate(io::Error),
     /// It hung up. So does whoever speaks no TLS.
     #[error("the other side hung up: {0}")]
     HungUp(io::Error),
@@ -62,6 +66,7 @@ impl From<io::Error> for MeetError {
                 ),
                 _,
             ) => MeetError::OtherSecret,
+            (Some(cause), _) if is_about_certificates(cause) => MeetError::Certificate(error),
             (
                 _,
                 io::ErrorKind::UnexpectedEof | io::ErrorKind::ConnectionReset | io::ErrorKind::BrokenPipe,
@@ -71,12 +76,27 @@ impl From<io::Error> for MeetError {
     }
 }
 
+fn is_about_certificates(error: &Error) -> bool {
+    use AlertDescription::{
+        BadCertificate, CertificateExpired, HandshakeFailure, UnknownCA, UnsupportedCertificate,
+    };
+    matches!(
+        error,
+        Error::InvalidCertificate(_)
+            | Error::NoCertificatesPresented
+            | Error::PeerIncompatible(PeerIncompatible::NoSignatureSchemesInCommon)
+            | Error::AlertReceived(
+                BadCertificate | CertificateExpired | HandshakeFailure | UnknownCA | UnsupportedCertificate
+            )
+    )
+}
+
 impl SharedKeyTls {
     /// Derives the keys, which takes a twentieth of a second of a processor for each secret. Who has `accepted` is let in, too.
     ///
     /// # Panics
     /// Never: every secret gives a key.
-    pub fn derive(secret: &[u8], accepted: Option<&[u8]>) -> SharedKeyTls {
+    pub fn derive(secret: &[u8], accepted: Option<&[u8]>, pki: Option<&Pki>) -> SharedKeyTls {
         let own = key_pair(secret);
         let public = |key: &dyn SigningKey| {
             key.public_key().expect("an Ed25519 key tells its public half").into_owned()
@@ -84,8 +104,14 @@ impl SharedKeyTls {
         let mut keys = vec![public(&*own)];
         keys.extend(accepted.map(|secret| public(&*key_pair(secret))));
         let certificate = self_signed(&*own, &keys[0]);
-        let shown = Arc::new(SingleCertAndKey::from(CertifiedKey::new(vec![certificate], own)));
-        let known = Arc::new(KnownKeys { keys, algorithms: provider().signature_verification_algorithms });
+        let shown = match pki.filter(|pki| pki.mode != PkiMode::Accept) {
+            Some(pki) => pki.own.shown(),
+            None => Shown::new(CertifiedKey::new(vec![certificate], own)),
+        };
+        if pki.is_some_and(|pki| pki.mode == PkiMode::Require) {
+            keys.clear();
+        }
+        let known = Arc::new(KnownKeys { keys, pki: pki.cloned(), algorithms: algorithms() });
 
         let server = ServerConfig::builder_with_provider(provider()).with_protocol_versions(&[&TLS13]);
         let mut server = server
@@ -116,16 +142,17 @@ impl SharedKeyTls {
         Ok(self.acceptor.accept(buffered(stream)).await?)
     }
 
-    /// Begins a handshake. The caller sets the deadline.
+    /// Begins a handshake with `host`: a name, or an address without brackets. The caller sets the deadline.
     ///
     /// # Errors
     /// The other side has not proved a secret that is known here.
-    pub async fn connect<S>(&self, stream: S) -> Result<ClientStream<S>, MeetError>
+    pub async fn connect<S>(&self, host: &str, stream: S) -> Result<ClientStream<S>, MeetError>
     where
         S: AsyncRead + AsyncWrite + Unpin,
     {
-        // Nobody looks at it.
-        let name = ServerName::try_from("esker").expect("it is a valid name");
+        // Only certificates of a PKI have names. A host that none could name is still reached with the secret's key.
+        let nameless = |_| ServerName::try_from("esker.invalid").expect("it is a valid name");
+        let name = ServerName::try_from(host.to_owned()).unwrap_or_else(nameless);
         Ok(self.connector.connect(name, buffered(stream)).await?)
     }
 }
@@ -151,7 +178,7 @@ mod tests {
     ) -> (Result<(), MeetError>, Result<(), MeetError>) {
         let (near, far) = tokio::io::duplex(1 << 16);
         let asking = async {
-            let mut stream = client.connect(near).await?;
+            let mut stream = client.connect("localhost", near).await?;
             stream.write_all(b"ping").await?;
             stream.read_exact(&mut [0; 4]).await?;
             Ok(())
@@ -169,10 +196,10 @@ mod tests {
     async fn only_who_knows_the_secret_or_an_accepted_one_gets_through() {
         let (old, new) = (b"the old secret..", b"the new secret..");
         let [only_old, both, swapped, only_new] = [
-            SharedKeyTls::derive(old, None),
-            SharedKeyTls::derive(old, Some(new)),
-            SharedKeyTls::derive(new, Some(old)),
-            SharedKeyTls::derive(new, None),
+            SharedKeyTls::derive(old, None, None),
+            SharedKeyTls::derive(old, Some(new), None),
+            SharedKeyTls::derive(new, Some(old), None),
+            SharedKeyTls::derive(new, None, None),
         ];
         // Neighbours in this order are in a cluster at once while its secret is changed.
         for (one, other) in
@@ -191,12 +218,45 @@ mod tests {
         }
     }
 
+    fn with_certificate(mode: PkiMode) -> SharedKeyTls {
+        let data = std::path::Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/testdata"));
+        let own = crate::CertificateFiles { chain: data.join("server.pem"), key: data.join("server.key") };
+        let files = crate::PkiFiles { own, authorities: data.join("authority.pem"), mode };
+        let pki = Pki::open(&files, Arc::new(esker_env::OsDisk), Arc::new(esker_env::SystemClock::new()));
+        SharedKeyTls::derive(b"secret", None, Some(&pki.unwrap()))
+    }
+
+    #[tokio::test]
+    async fn only_neighbours_on_the_way_to_certificates_work_together() {
+        let mut steps = vec![SharedKeyTls::derive(b"secret", None, None)];
+        steps.extend([PkiMode::Accept, PkiMode::Use, PkiMode::Require].map(with_certificate));
+        for (from, client) in steps.iter().enumerate() {
+            for (to, server) in steps.iter().enumerate() {
+                let met = meet(client, server).await;
+                match from.abs_diff(to) {
+                    0 | 1 => assert!(matches!(met, (Ok(()), Ok(()))), "{from} to {to}: {met:?}"),
+                    _ => assert!(
+                        matches!(met, (Err(_), Err(MeetError::Certificate(_)))),
+                        "{from} to {to}: {met:?}"
+                    ),
+                }
+            }
+        }
+    }
+
+    #[tokio::test]
+    async fn a_certificate_must_name_the_host_that_is_called() {
+        let (tls, (near, far)) = (with_certificate(PkiMode::Require), tokio::io::duplex(1 << 16));
+        let (called, _) = tokio::join!(tls.connect("other.test", near), tls.accept(far));
+        assert!(matches!(called, Err(MeetError::Certificate(_))));
+    }
+
     #[tokio::test]
     async fn who_speaks_no_tls_hangs_up() {
-        let tls = SharedKeyTls::derive(b"the secret of all tests", None);
+        let tls = SharedKeyTls::derive(b"the secret of all tests", None, None);
         let (near, far) = tokio::io::duplex(1 << 16);
         drop(far);
-        assert!(matches!(tls.connect(near).await, Err(MeetError::HungUp(_))));
+        assert!(matches!(tls.connect("localhost", near).await, Err(MeetError::HungUp(_))));
     }
 
     /// Nodes of different releases have to derive the same.

@@ -6,6 +6,7 @@ use crate::rules::alerts;
 pub(crate) const OF_NODES: &[&str] = &[
     "EskerFileDescriptors",
     "EskerRestarts",
+    "EskerCertificateExpires",
     "EskerNodeDown",
     "EskerNodeLost",
     "EskerUnderReplicated",

@@ -18,11 +18,16 @@ async fn a_cluster_that_loses_node_after_node_is_told_of_by_what_it_lacks() {
     watched.await_alert_of("EskerFileDescriptors", 2);
     drop(clients);
 
+    for (setting, file) in [("ESKER_TLS_CERT", "expired.pem"), ("ESKER_TLS_KEY", "server.key")] {
+        let path = format!("{}/../crates/tls/testdata/{file}", env!("CARGO_MANIFEST_DIR"));
+        watched.cluster.node_mut(2).set_env(setting, &path);
+    }
     for restarts in 1..=3 {
         watched.cluster.node_mut(2).restart();
         await_restarts(&watched, 2, restarts);
     }
     watched.await_alert_of("EskerRestarts", 2);
+    watched.await_alert_of("EskerCertificateExpires", 2);
 
     let lost = watched.cluster.node(2).cluster_address();
     watched.cluster.node_mut(2).kill9();

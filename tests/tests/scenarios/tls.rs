@@ -40,6 +40,12 @@ fn tls_serves_s3_and_health_and_follows_its_files() {
     assert_eq!(plain.failure(), (400, "InvalidRequest".to_owned()));
     let probe = b"GET /health/ready HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n";
     try_exchange(server.console(), probe, PATIENCE).expect("an answer").expect_status(200);
+    let scrape = b"GET /metrics HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n";
+    let metrics = try_exchange(server.console(), scrape, PATIENCE).expect("an answer").text();
+    assert!(
+        metrics.contains("certificate_expiry_timestamp_seconds{port=\"s3\"} 4733510400\n"),
+        "2120: {metrics}"
+    );
     let authority = data("authority.pem");
     health(&server, &["--ca-file", text(&authority)]).success();
     let stranger = health(&server, &[]);

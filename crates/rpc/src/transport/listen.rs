@@ -127,7 +127,7 @@ impl Sorter {
         let source = stream.peer_addr().ok().map(|address| address.ip());
         let (plane, connection) = match timeout(PREFACE_TIMEOUT, self.open(stream, place)).await {
             Ok(Ok(opened)) => opened,
-            Ok(Err(Dropped::Tls(error @ MeetError::OtherSecret))) => {
+            Ok(Err(Dropped::Tls(error @ (MeetError::OtherSecret | MeetError::Certificate(_))))) => {
                 if self.refusals.is_news(source, Refusal::Token) {
                     tracing::warn!(?source, "refused a connection: {error}; further ones are not logged");
                 }

@@ -4,7 +4,7 @@ use crate::transport::connect::{Connect, TcpConnect};
 use crate::transport::ending::Ending;
 use crate::transport::{BoxedStream, ClusterSecret, Plane};
 use async_trait::async_trait;
-use esker_tls::{ClientStream, MeetError, ServerStream, SharedKeyTls};
+use esker_tls::{ClientStream, MeetError, Pki, PkiMode, ServerStream, SharedKeyTls};
 use std::io;
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -51,8 +51,16 @@ impl NodeTls {
     /// Derives the process's keys from the cluster's secret. That takes a twentieth of a second of a processor, on purpose, so do it
     /// once and where nobody waits.
     pub fn derive(secret: &ClusterSecret) -> NodeTls {
-        let (own, accepted) = secret.bytes();
-        NodeTls { shared: SharedKeyTls::derive(own, accepted), plain: PlainCalls::default() }
+        NodeTls::with_pki(secret, None)
+    }
+
+    /// The same, with certificates beside those keys or in their place.
+    pub fn with_pki(secret: &ClusterSecret, pki: Option<&Pki>) -> NodeTls {
+        let ((own, accepted), plain) = (secret.bytes(), PlainCalls::default());
+        if pki.is_some_and(|pki| pki.mode == PkiMode::Require) {
+            plain.end();
+        }
+        NodeTls { shared: SharedKeyTls::derive(own, accepted, pki), plain }
     }
 
     /// Whether calls without TLS are made and taken, too.
@@ -67,12 +75,13 @@ impl NodeTls {
         self.shared.accept(stream).await
     }
 
-    async fn call<S>(&self, stream: S) -> Result<ClientStream<S>, MeetError>
+    async fn call<S>(&self, address: &str, stream: S) -> Result<ClientStream<S>, MeetError>
     where
         S: AsyncRead + AsyncWrite + Unpin,
     {
+        let host = address.rsplit_once(':').map_or(address, |(host, _)| host).trim_matches(['[', ']']);
         let late = |_| MeetError::Broken(io::ErrorKind::TimedOut.into());
-        timeout(HANDSHAKE_TIMEOUT, self.shared.connect(stream)).await.map_err(late)?
+        timeout(HANDSHAKE_TIMEOUT, self.shared.connect(host, stream)).await.map_err(late)?
     }
 }
 
@@ -85,7 +94,7 @@ impl Connect for TlsConnect {
     async fn connect(&self, address: &str, plane: Plane) -> io::Result<BoxedStream> {
         let TlsConnect(tls) = self;
         let stream = TcpConnect.connect(address, plane).await?;
-        match tls.call(stream).await {
+        match tls.call(address, stream).await {
             Ok(stream) => Ok(Box::new(stream)),
             // As the first release does, which takes the handshake for a bad preface. So does somebody on the way who wants to
             // listen: that, too, must end.
@@ -94,6 +103,9 @@ impl Connect for TlsConnect {
                 Ok(Box::new(Ending::new(stream, tls.plain.until_over())))
             }
             Err(MeetError::OtherSecret) => Err(io::Error::new(io::ErrorKind::PermissionDenied, OtherSecret)),
+            Err(error @ MeetError::Certificate(_)) => {
+                Err(io::Error::new(io::ErrorKind::PermissionDenied, error))
+            }
             Err(MeetError::HungUp(error) | MeetError::Broken(error)) => Err(error),
         }
     }

@@ -6,10 +6,11 @@ use super::{AdminError, Output, Session};
 use crate::forming::Peers;
 use crate::identities::Reach;
 use crate::node_network::{self, Others};
-use crate::settings::Reached;
+use crate::settings::{OperatorPki, Reached};
 use clap::Args;
-use esker_env::SystemClock;
+use esker_env::{OsDisk, SystemClock};
 use esker_rpc::transport::{ClusterCell, Identity, Network, NodeTls, TlsConnect};
+use esker_tls::Pki;
 use esker_types::NodeId;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -40,6 +41,9 @@ pub(crate) struct ClusterAccess {
     #[arg(long, global = true, env = "ESKER_OLD_CLUSTER_SECRET_FILE", value_name = "FILE")]
     old_cluster_secret_file: Option<PathBuf>,
 
+    #[command(flatten)]
+    pki: OperatorPki,
+
     /// The node's configuration file, which may name both
     #[arg(long, global = true, env = "ESKER_CONFIG", value_name = "FILE")]
     config: Option<PathBuf>,
@@ -69,6 +73,7 @@ impl ClusterAccess {
             self.cluster_secret.clone(),
             self.cluster_secret_file.clone(),
             self.old_cluster_secret_file.clone(),
+            self.pki.clone(),
             self.config.as_deref(),
         );
         let found = found.map_err(|error| usage(&error))?;
@@ -87,8 +92,10 @@ impl ClusterAccess {
         let secret = found.secret.ok_or_else(|| usage(&missing))?;
         let secret = node_network::secret(&secret, found.old_secret.as_deref());
         let secret = secret.map_err(|error| usage(&error))?;
+        let pki = found.pki.map(|files| Pki::open(&files, Arc::new(OsDisk), Arc::new(SystemClock::new())));
+        let pki = pki.transpose().map_err(|error| usage(&error))?;
         // A node that has yet to be upgraded is called without TLS.
-        let connect = TlsConnect(NodeTls::derive(&secret));
+        let connect = TlsConnect(NodeTls::with_pki(&secret, pki.as_ref()));
         let identity = Identity {
             secret,
             // An operator's tool is no node, and belongs to no cluster.

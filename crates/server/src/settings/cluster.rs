@@ -2,7 +2,9 @@
 
 use super::addresses::{listen, peers, reachable, seeds};
 use super::files::read_text;
+use super::tls::{OperatorPki, pki};
 use super::{SettingsError, SettingsSource, invalid};
+use esker_tls::PkiFiles;
 use esker_types::{ClusterSettings as Agreed, NodeRole, NodeRoles};
 use std::collections::BTreeSet;
 use std::num::{NonZeroU8, NonZeroU32};
@@ -43,6 +45,8 @@ pub(crate) struct Endpoint {
     pub(crate) secret: String,
     /// What some of them know, while the secret is changed.
     pub(crate) old_secret: Option<String>,
+    /// None: the keys of TLS follow from the secret.
+    pub(crate) pki: Option<PkiFiles>,
 }
 
 /// The settings that are about other nodes, complete and checked.
@@ -155,6 +159,7 @@ pub(crate) struct Reached {
     pub(crate) address: Option<String>,
     pub(crate) secret: Option<String>,
     pub(crate) old_secret: Option<String>,
+    pub(crate) pki: Option<PkiFiles>,
 }
 
 impl Reached {
@@ -163,6 +168,7 @@ impl Reached {
         secret: Option<String>,
         secret_file: Option<PathBuf>,
         old_secret_file: Option<PathBuf>,
+        certificates: OperatorPki,
         config: Option<&Path>,
     ) -> Result<Reached, SettingsError> {
         let file = config.map(SettingsSource::from_file).transpose()?.unwrap_or_default();
@@ -170,11 +176,11 @@ impl Reached {
             cluster_secret: secret,
             cluster_secret_file: secret_file,
             old_cluster_secret_file: old_secret_file,
-            ..SettingsSource::default()
+            ..SettingsSource::from(certificates)
         }
         .or(file);
         let (secret, old_secret) = (secret_of(&given)?, old_secret_of(&given)?);
-        Ok(Reached { address: given.cluster_address, secret, old_secret })
+        Ok(Reached { pki: pki(&given)?, address: given.cluster_address, secret, old_secret })
     }
 }
 
@@ -199,6 +205,7 @@ fn old_secret_of(given: &SettingsSource) -> Result<Option<String>, SettingsError
 
 fn endpoint(given: &SettingsSource) -> Result<Option<Endpoint>, SettingsError> {
     let (secret, old_secret) = (secret_of(given)?, old_secret_of(given)?);
+    let pki = pki(given)?;
     let Some(address) = &given.cluster_address else {
         if given.cluster_listen.is_some() {
             return Err(invalid("cluster_listen", "needs cluster_address, where other nodes reach this one"));
@@ -213,7 +220,7 @@ fn endpoint(given: &SettingsSource) -> Result<Option<Endpoint>, SettingsError> {
         Some(listens) => listen("cluster_listen", listens)?,
         None => address.clone(),
     };
-    Ok(Some(Endpoint { address, listen, secret, old_secret }))
+    Ok(Some(Endpoint { address, listen, secret, old_secret, pki }))
 }
 
 /// The cluster's secret from a file; spaces and line ends around it don't count.

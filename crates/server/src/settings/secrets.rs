@@ -11,11 +11,12 @@ pub(super) fn remarks(given: &SettingsSource, file: Option<(&Path, &SettingsSour
             || source.key_ring.as_deref().is_some_and(|ring| key_ring::file(ring).is_none())
     };
     let config = file.filter(|(_, source)| has_secret(source)).map(|(path, _)| path);
-    let public = [&given.cluster_secret_file, &given.old_cluster_secret_file, &given.tls_key]
-        .into_iter()
-        .flatten()
-        .map(PathBuf::as_path)
-        .chain(given.key_ring.as_deref().and_then(key_ring::file));
+    let public =
+        [&given.cluster_secret_file, &given.old_cluster_secret_file, &given.tls_key, &given.cluster_tls_key]
+            .into_iter()
+            .flatten()
+            .map(PathBuf::as_path)
+            .chain(given.key_ring.as_deref().and_then(key_ring::file));
     let public = public.chain(config);
     let public = public.filter(|path| esker_env::is_public(path));
     let told = public.map(|path| {

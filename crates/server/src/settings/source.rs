@@ -187,6 +187,22 @@ pub(crate) struct SettingsSource {
     #[arg(long, env = "ESKER_OLD_CLUSTER_SECRET_FILE", value_name = "FILE", help_heading = CLUSTER)]
     pub(super) old_cluster_secret_file: Option<PathBuf>,
 
+    /// File with a certificate chain (PEM) that this node shows to other nodes; it is read again when it changes [default: none, so keys follow from the secret]
+    #[arg(long, env = "ESKER_CLUSTER_TLS_CERT", value_name = "FILE", help_heading = CLUSTER)]
+    pub(super) cluster_tls_cert: Option<PathBuf>,
+
+    /// File with the private key (PEM) of --cluster-tls-cert
+    #[arg(long, env = "ESKER_CLUSTER_TLS_KEY", value_name = "FILE", help_heading = CLUSTER)]
+    pub(super) cluster_tls_key: Option<PathBuf>,
+
+    /// File with the authorities (PEM) that sign the certificates of nodes and operators
+    #[arg(long, env = "ESKER_CLUSTER_TLS_CA", value_name = "FILE", help_heading = CLUSTER)]
+    pub(super) cluster_tls_ca: Option<PathBuf>,
+
+    /// The steps by which a running cluster moves to certificates: accept, use, require [default: require, if there is a certificate]
+    #[arg(long, env = "ESKER_CLUSTER_TLS_MODE", value_name = "MODE", help_heading = CLUSTER)]
+    pub(super) cluster_tls_mode: Option<String>,
+
     /// What this node does [default: gateway,metadata,storage]
     #[arg(long, env = "ESKER_ROLES", value_name = "ROLE,…", value_delimiter = ',', help_heading = CLUSTER)]
     #[serde(deserialize_with = "list")]
@@ -353,6 +369,10 @@ impl SettingsSource {
             cluster_secret: self.cluster_secret.or(other.cluster_secret),
             cluster_secret_file: self.cluster_secret_file.or(other.cluster_secret_file),
             old_cluster_secret_file: self.old_cluster_secret_file.or(other.old_cluster_secret_file),
+            cluster_tls_cert: self.cluster_tls_cert.or(other.cluster_tls_cert),
+            cluster_tls_key: self.cluster_tls_key.or(other.cluster_tls_key),
+            cluster_tls_ca: self.cluster_tls_ca.or(other.cluster_tls_ca),
+            cluster_tls_mode: self.cluster_tls_mode.or(other.cluster_tls_mode),
             roles: filled(self.roles, other.roles),
             zone: self.zone.or(other.zone),
             host: self.host.or(other.host),

@@ -1,8 +1,9 @@
-//! Where the certificate of S3 and the console is.
+//! Where the certificates are: that of S3 and the console, and those between nodes.
 
-use super::{Settings, SettingsError, invalid};
+use super::{Settings, SettingsError, SettingsSource, invalid};
+use clap::Args;
 use esker_env::{Clock, Disk};
-use esker_tls::{CertificateError, CertificateFiles, ServerTls};
+use esker_tls::{CertificateError, CertificateFiles, PkiFiles, PkiMode, ServerTls};
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -15,6 +16,60 @@ pub(super) fn files(
         (Some(chain), Some(key)) => Ok(Some(CertificateFiles { chain, key })),
         (Some(_), None) => Err(invalid("tls_key", "missing, but tls_cert is given")),
         (None, Some(_)) => Err(invalid("tls_cert", "missing, but tls_key is given")),
+    }
+}
+
+/// The certificates between nodes, if there are to be any.
+pub(super) fn pki(given: &SettingsSource) -> Result<Option<PkiFiles>, SettingsError> {
+    let files = [
+        ("cluster_tls_cert", &given.cluster_tls_cert),
+        ("cluster_tls_key", &given.cluster_tls_key),
+        ("cluster_tls_ca", &given.cluster_tls_ca),
+    ];
+    let mode = match given.cluster_tls_mode.as_deref() {
+        None if files.iter().all(|(_, file)| file.is_none()) => return Ok(None),
+        Some("accept") => PkiMode::Accept,
+        Some("use") => PkiMode::Use,
+        Some("require") | None => PkiMode::Require,
+        Some(_) => return Err(invalid("cluster_tls_mode", "must be accept, use or require")),
+    };
+    let missing =
+        "missing: certificates between nodes need cluster_tls_cert, cluster_tls_key and cluster_tls_ca";
+    let [chain, key, authorities] =
+        files.map(|(name, file)| file.clone().ok_or_else(|| invalid(name, missing)));
+    Ok(Some(PkiFiles { own: CertificateFiles { chain: chain?, key: key? }, authorities: authorities?, mode }))
+}
+
+// The same settings for an operator's command. Not a doc comment, which would become the command's help.
+#[derive(Args, Clone)]
+pub(crate) struct OperatorPki {
+    /// A file with your certificate (PEM), if the nodes use certificates among themselves
+    #[arg(long, global = true, env = "ESKER_CLUSTER_TLS_CERT", value_name = "FILE")]
+    cluster_tls_cert: Option<PathBuf>,
+
+    /// A file with its private key (PEM)
+    #[arg(long, global = true, env = "ESKER_CLUSTER_TLS_KEY", value_name = "FILE")]
+    cluster_tls_key: Option<PathBuf>,
+
+    /// A file with the authorities (PEM) that sign the nodes' certificates
+    #[arg(long, global = true, env = "ESKER_CLUSTER_TLS_CA", value_name = "FILE")]
+    cluster_tls_ca: Option<PathBuf>,
+
+    /// The nodes' mode while they move to certificates: accept, use, require [default: require]
+    #[arg(long, global = true, env = "ESKER_CLUSTER_TLS_MODE", value_name = "MODE")]
+    cluster_tls_mode: Option<String>,
+}
+
+impl From<OperatorPki> for SettingsSource {
+    fn from(given: OperatorPki) -> SettingsSource {
+        let OperatorPki { cluster_tls_cert, cluster_tls_key, cluster_tls_ca, cluster_tls_mode } = given;
+        SettingsSource {
+            cluster_tls_cert,
+            cluster_tls_key,
+            cluster_tls_ca,
+            cluster_tls_mode,
+            ..SettingsSource::default()
+        }
     }
 }
 

@@ -37,6 +37,7 @@ pub(crate) const PARTS: &[Part] = &[
     Part { role: None, metrics: esker_cluster::METRICS },
     Part { role: None, metrics: esker_jobs::METRICS },
     Part { role: None, metrics: export::METRICS },
+    Part { role: None, metrics: crate::certificates::METRICS },
     Part { role: None, metrics: OWN },
     Part { role: None, metrics: process::METRICS },
 ];

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 /// The page, which is written from the lists of metrics.
 const PAGE: &str = "docs/metrics.md";
 /// What follows `esker_` in a metric's name, and not in a crate's that is no part of one.
-const PARTS: [&str; 11] = [
+const PARTS: [&str; 12] = [
     "audit",
     "bucket",
     "build",
@@ -16,6 +16,7 @@ const PARTS: [&str; 11] = [
     "lifecycle",
     "metadata",
     "storage",
+    "tls",
     "trace",
     "wal",
 ];
