@@ -62,9 +62,9 @@ impl Process {
         let (mut output, mut s3, mut console, mut ready) = (Vec::new(), None, None, false);
         // It ended if no line can come any more.
         while let Ok(line) = lines.recv_timeout(PATIENCE) {
-            let address = |prefix: &str| line.strip_prefix(prefix).and_then(|rest| rest.parse().ok());
-            s3 = s3.or(address("S3 listening on http://"));
-            console = console.or(address("Console listening on http://"));
+            let address = |prefix: &str| line.strip_prefix(prefix)?.split_once("://")?.1.parse().ok();
+            s3 = s3.or(address("S3 listening on "));
+            console = console.or(address("Console listening on "));
             ready = line == "Ready";
             output.push(line);
             if ready {

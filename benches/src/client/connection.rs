@@ -2,6 +2,7 @@
 
 use super::sign::{Call, Signer};
 use bytes::Bytes;
+use esker_tls::ClientTls;
 use http::{HeaderMap, StatusCode};
 use http_body_util::{BodyExt as _, Full};
 use hyper::body::Incoming;
@@ -10,6 +11,7 @@ use hyper_util::rt::TokioIo;
 use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;
+use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 
 /// How long a reply may take, so that a server which hangs ends a run and doesn't hold it up.
@@ -75,8 +77,28 @@ impl Connection {
     /// # Errors
     /// The server doesn't listen.
     pub async fn open(address: SocketAddr) -> Result<Connection, CallError> {
+        Connection::open_with(address, None).await
+    }
+
+    /// Connects, by TLS if there is somebody to trust.
+    ///
+    /// # Errors
+    /// The server doesn't listen, or is not trusted.
+    pub async fn open_with(address: SocketAddr, tls: Option<&ClientTls>) -> Result<Connection, CallError> {
         let stream = TcpStream::connect(address).await?;
         stream.set_nodelay(true)?;
+        match tls {
+            Some(tls) => {
+                Connection::over(tls.connect(&address.ip().to_string(), stream).await?, address).await
+            }
+            None => Connection::over(stream, address).await,
+        }
+    }
+
+    async fn over(
+        stream: impl AsyncRead + AsyncWrite + Send + Unpin + 'static,
+        address: SocketAddr,
+    ) -> Result<Connection, CallError> {
         let (sender, connection) = http1::handshake(TokioIo::new(stream)).await?;
         // How it ends is told to whoever waits for a reply.
         tokio::spawn(async move { drop(connection.await) });

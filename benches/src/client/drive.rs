@@ -4,6 +4,7 @@ use super::connection::{CallError, Connection};
 use super::sign::Call;
 use crate::sample::{Latencies, Sample};
 use esker_env::{Clock, SystemClock};
+use esker_tls::ClientTls;
 use futures::future::try_join_all;
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
@@ -19,6 +20,8 @@ pub struct Work<'a> {
     pub expected: &'a [u16],
     /// The length that every reply's body must have; any if none.
     pub length: Option<u64>,
+    /// Whom clients trust; they speak plain HTTP if none.
+    pub tls: Option<&'a ClientTls>,
     /// The next number.
     pub next: Cell<u64>,
 }
@@ -26,7 +29,7 @@ pub struct Work<'a> {
 impl<'a> Work<'a> {
     /// Work that begins at number 0 and must be answered with 200.
     pub fn new(call: &'a dyn Fn(u64) -> Call) -> Work<'a> {
-        Work { call, expected: &[200], length: None, next: Cell::new(0) }
+        Work { call, expected: &[200], length: None, tls: None, next: Cell::new(0) }
     }
 }
 
@@ -85,7 +88,8 @@ pub async fn drive(
     begin: impl FnMut(),
 ) -> Result<Turn, CallError> {
     let addresses = addresses.iter().cycle().take(clients);
-    let connections = try_join_all(addresses.map(|address| Connection::open(*address))).await?;
+    let connections =
+        try_join_all(addresses.map(|address| Connection::open_with(*address, work.tls))).await?;
     let clock = SystemClock::new();
     let begin = RefCell::new(Some(begin));
     let parts = connections.into_iter().map(|connection| client(connection, work, until, &clock, &begin));

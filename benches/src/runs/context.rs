@@ -69,8 +69,13 @@ impl Context {
 
     /// A node alone, which goes on with what is in a directory.
     pub fn esker_in(&self, dir: PathBuf) -> Result<Process, RunError> {
+        self.esker_with(dir, &[])
+    }
+
+    /// The same with more flags.
+    pub fn esker_with(&self, dir: PathBuf, flags: &[&str]) -> Result<Process, RunError> {
         let mut command = self.server(&dir);
-        command.args(["--address", "127.0.0.1:0", "--console-address", "127.0.0.1:0"]);
+        command.args(flags).args(["--address", "127.0.0.1:0", "--console-address", "127.0.0.1:0"]);
         Ok(Process::start(command, Some(dir))?)
     }
 

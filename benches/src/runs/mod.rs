@@ -4,6 +4,7 @@
 //! asserted about time: a row that misses its target is marked, and that is all. Something that does not work ends a
 //! run with an error.
 
+mod access;
 mod cluster;
 mod compare;
 mod contention;
@@ -33,6 +34,10 @@ pub enum Scenario {
     Get,
     /// Puts and gets with a key ring.
     Encryption,
+    /// Small puts and gets with and without a policy.
+    Policy,
+    /// The same with and without TLS.
+    Tls,
     /// Overwrites of one key, and conditional creates of one key.
     Contention,
     /// Lists of versions.
@@ -49,10 +54,12 @@ pub enum Scenario {
 
 impl Scenario {
     /// All of them, in the order of the table.
-    pub const ALL: [Scenario; 9] = [
+    pub const ALL: [Scenario; 11] = [
         Scenario::Put,
         Scenario::Get,
         Scenario::Encryption,
+        Scenario::Policy,
+        Scenario::Tls,
         Scenario::Contention,
         Scenario::List,
         Scenario::Copy,
@@ -67,6 +74,8 @@ impl Scenario {
             Scenario::Put => "put",
             Scenario::Get => "get",
             Scenario::Encryption => "encryption",
+            Scenario::Policy => "policy",
+            Scenario::Tls => "tls",
             Scenario::Contention => "contention",
             Scenario::List => "list",
             Scenario::Copy => "copy",
@@ -82,6 +91,8 @@ impl Scenario {
             Scenario::Put => put::run(cx).await,
             Scenario::Get => get::run(cx).await,
             Scenario::Encryption => encryption::run(cx).await,
+            Scenario::Policy => access::policy(cx).await,
+            Scenario::Tls => access::tls(cx).await,
             Scenario::Contention => contention::run(cx).await,
             Scenario::List => list::run(cx).await,
             Scenario::Copy => copy::run(cx).await,
