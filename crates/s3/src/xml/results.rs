@@ -255,7 +255,9 @@ pub struct CopyPartResult {
 pub struct ListPartsResult<'a> {
     /// What was asked, to be echoed.
     pub request: &'a ListParts,
-    /// Who started the upload and owns the object to be.
+    /// Who started the upload.
+    pub initiator: Owner,
+    /// Who will own the object.
     pub owner: Owner,
     /// The checksum that the upload was created with.
     pub checksum: Option<ChecksumKind>,
@@ -337,7 +339,9 @@ pub struct UploadEntry {
     pub key: ObjectKey,
     /// The upload.
     pub upload: UploadId,
-    /// Who started it.
+    /// Who started the upload.
+    pub initiator: Owner,
+    /// Who will own the object.
     pub owner: Owner,
     /// When it was started.
     pub initiated: Timestamp,

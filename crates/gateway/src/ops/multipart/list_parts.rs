@@ -1,7 +1,7 @@
 //! ListParts.
 
 use super::super::OpContext;
-use super::{UploadParts, checksum_kind, require};
+use super::{UploadParts, checksum_kind, parties, require};
 use crate::reply::{Reply, xml};
 use esker_index::records::PartRecord;
 use esker_s3::S3Error;
@@ -20,7 +20,8 @@ pub(in crate::ops) async fn run(cx: OpContext<'_>, request: &ListParts) -> Resul
     let initiated = page.upload.initiated;
     let result = ListPartsResult {
         request,
-        owner: cx.owner()?,
+        initiator: parties::initiator(cx, &page.upload.attachments)?,
+        owner: parties::owner(cx, &page.upload.attachments)?,
         checksum: checksum_kind(page.upload.checksum),
         parts: page.parts.into_iter().map(entry).collect(),
         next: page.next,

@@ -1,7 +1,7 @@
 //! ListMultipartUploads.
 
 use super::super::OpContext;
-use super::{checksum_kind, upload_id};
+use super::{checksum_kind, parties, upload_id};
 use crate::reply::{Reply, xml};
 use esker_index::query::{Answer, KeyFilter, Query, UploadsPage};
 use esker_s3::S3Error;
@@ -29,17 +29,19 @@ pub(in crate::ops) async fn run(cx: OpContext<'_>, request: &ListMultipartUpload
         _ => None,
     };
     let (_, UploadsPage { entries, common_prefixes, next }) = cx.core.ask(bucket, query, pick).await?;
-    let owner = cx.owner()?;
-    let uploads = entries.into_iter().map(|entry| UploadEntry {
-        key: entry.key,
-        upload: entry.upload,
-        owner: owner.clone(),
-        initiated: entry.record.initiated,
-        checksum: checksum_kind(entry.record.checksum),
+    let uploads = entries.into_iter().map(|entry| {
+        Ok(UploadEntry {
+            key: entry.key,
+            upload: entry.upload,
+            initiator: parties::initiator(cx, &entry.record.attachments)?,
+            owner: parties::owner(cx, &entry.record.attachments)?,
+            initiated: entry.record.initiated,
+            checksum: checksum_kind(entry.record.checksum),
+        })
     });
     let result = ListMultipartUploadsResult {
         request,
-        uploads: uploads.collect(),
+        uploads: uploads.collect::<Result<_, S3Error>>()?,
         common_prefixes,
         next: next.map(|(key, upload)| UploadsMarker { key, upload }),
     };

@@ -6,6 +6,7 @@ mod complete;
 mod create;
 mod list_parts;
 mod list_uploads;
+mod parties;
 mod upload_id;
 mod upload_part;
 mod upload_part_copy;

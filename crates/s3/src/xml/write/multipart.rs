@@ -74,7 +74,7 @@ impl ListPartsResult<'_> {
             w.text("Bucket", request.bucket.as_str());
             w.named_key(&request.key);
             w.plain("UploadId", request.upload);
-            w.owner("Initiator", &self.owner);
+            w.owner("Initiator", &self.initiator);
             w.owner("Owner", &self.owner);
             w.plain("StorageClass", STORAGE_CLASS);
             w.checksum_kind(self.checksum);
@@ -118,7 +118,7 @@ impl ListMultipartUploadsResult<'_> {
                 w.element("Upload", |w| {
                     w.encoded("Key", upload.key.as_str(), encoding);
                     w.plain("UploadId", upload.upload);
-                    w.owner("Initiator", &upload.owner);
+                    w.owner("Initiator", &upload.initiator);
                     w.owner("Owner", &upload.owner);
                     w.plain("StorageClass", STORAGE_CLASS);
                     w.time("Initiated", upload.initiated);

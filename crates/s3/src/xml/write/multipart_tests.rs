@@ -114,6 +114,7 @@ fn parts() {
     let kind = ChecksumKind { algorithm: ChecksumAlgorithm::Crc32, checksum_type: ChecksumType::Composite };
     let result = ListPartsResult {
         request: &request,
+        initiator: owner(),
         owner: owner(),
         checksum: Some(kind),
         parts: vec![part],
@@ -159,7 +160,15 @@ fn the_last_pages_of_parts_and_uploads_have_next_markers_too() {
     let request =
         ListParts { bucket: bucket(), key: key("k"), upload: upload(), max_parts: 9, part_number_marker: 4 };
     let page = |parts| {
-        ListPartsResult { request: &request, owner: owner(), checksum: None, parts, next: None }.to_xml()
+        ListPartsResult {
+            request: &request,
+            initiator: owner(),
+            owner: owner(),
+            checksum: None,
+            parts,
+            next: None,
+        }
+        .to_xml()
     };
     let part = |number| PartEntry { number, last_modified: time(), etag: etag(), size: 1, checksum: None };
     assert!(page(vec![part(5), part(7)]).contains("<NextPartNumberMarker>7</NextPartNumberMarker>"));
@@ -198,6 +207,7 @@ fn uploads() {
     let entry = UploadEntry {
         key: key("a b+c"),
         upload: upload(),
+        initiator: owner(),
         owner: owner(),
         initiated: time(),
         checksum: None,
