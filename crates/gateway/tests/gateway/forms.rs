@@ -111,7 +111,7 @@ async fn what_the_policy_does_not_allow_stores_nothing() {
         (KEY, vec![key, ("x-amz-meta-a", "1")], 5, (403, "AccessDenied")),
         (&size, vec![key], 1, (400, "EntityTooSmall")),
         (&size, vec![key], 100_001, (400, "EntityTooLarge")),
-        (KEY, vec![], 5, (403, "AccessDenied")),
+        (KEY, vec![], 5, (400, "InvalidArgument")),
         (r#"{"x": 1}"#, vec![key], 5, (400, "InvalidPolicyDocument")),
         (r#"["starts-with", "$key", ""]"#, vec![], 5, (400, "InvalidArgument")),
     ] {

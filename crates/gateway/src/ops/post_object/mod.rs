@@ -68,6 +68,8 @@ impl FormUpload {
         now: Timestamp,
     ) -> Result<(), S3Error> {
         let policy = FormPolicy::parse(policy)?;
+        // object-api 25: the cause is named, and not the condition that fails for it.
+        self.form.needed("key")?;
         policy.check(bucket, &self.form, now)?;
         self.size = policy.size;
         Ok(())
