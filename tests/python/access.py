@@ -29,10 +29,13 @@ def users(iam, root, bucket):
     fails("EntityAlreadyExists", iam.create_user, UserName="Anna")
     key = iam.create_access_key(UserName="anna")["AccessKey"]
     anna = boto3.client("s3", config=CONFIG, **keys(key))
+    assert "LastUsedDate" not in iam.get_access_key_last_used(AccessKeyId=key["AccessKeyId"])["AccessKeyLastUsed"]
 
     # A key works at once, and may do nothing yet.
     fails("AccessDenied", anna.get_object, Bucket=bucket, Key="open")
     fails("AccessDenied", anna.list_buckets)
+    used = iam.get_access_key_last_used(AccessKeyId=key["AccessKeyId"])["AccessKeyLastUsed"]
+    assert used["ServiceName"] == "s3" and used["LastUsedDate"] >= key["CreateDate"], used
     root.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
     version = root.put_object(Bucket=bucket, Key="mine", Body=b"")["VersionId"]
     written = root.head_object(Bucket=bucket, Key="mine", VersionId=version)["ResponseMetadata"]["HTTPHeaders"]
@@ -66,12 +69,19 @@ def roles(iam, bucket, key):
     trust = {"Version": "2012-10-17", "Statement": {
         "Effect": "Allow", "Principal": {"AWS": f"arn:aws:iam::{account}:user/anna"}, "Action": "sts:AssumeRole"}}
     role = iam.create_role(RoleName="writer", AssumeRolePolicyDocument=json.dumps(trust))["Role"]
+    assert role["AssumeRolePolicyDocument"] == trust, role
+    iam.update_role_description(RoleName="writer", Description="Writes")
+    assert iam.get_role(RoleName="writer")["Role"]["Description"] == "Writes"
     iam.attach_role_policy(RoleName="writer", PolicyArn="arn:aws:iam::aws:policy/AmazonS3FullAccess")
     sts = boto3.client("sts", config=NO_RETRIES, **keys(key))
     credentials = sts.assume_role(RoleArn=role["Arn"], RoleSessionName="work")["Credentials"]
     session = {**keys(credentials), "aws_session_token": credentials["SessionToken"]}
     writer = boto3.client("s3", config=CONFIG, **session)
     writer.put_object(Bucket=bucket, Key="by-role", Body=b"x")
+    upload = {"Bucket": bucket, "Key": "parts"}
+    upload["UploadId"] = writer.create_multipart_upload(**upload)["UploadId"]
+    for listed in (writer.list_parts(**upload), *writer.list_multipart_uploads(Bucket=bucket)["Uploads"]):
+        assert listed["Initiator"]["ID"].endswith("/writer/work") and listed["Owner"]["DisplayName"] == "root", listed
     link = writer.generate_presigned_url("get_object", Params={"Bucket": bucket, "Key": "by-role"})
     assert "x-amz-security-token" in link.lower()
     with urllib.request.urlopen(link, timeout=30) as reply:

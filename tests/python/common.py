@@ -1,5 +1,6 @@
 """What the scripts share: a client from the environment, a bucket from the command line."""
 
+import json
 import sys
 
 import boto3
@@ -19,6 +20,10 @@ def versioned_bucket():
 
 def client():
     return boto3.client("s3", config=CONFIG)
+
+
+def policy_of(*statements: dict) -> str:
+    return json.dumps({"Version": "2012-10-17", "Statement": statements})
 
 
 def body_of(thing):

@@ -66,11 +66,12 @@ actions! {
         RemoveClientIDFromOpenIDConnectProvider RemoveUserFromGroup SetDefaultPolicyVersion SimulateCustomPolicy
         SimulatePrincipalPolicy TagOpenIDConnectProvider TagPolicy TagRole TagUser UntagOpenIDConnectProvider UntagPolicy
         UntagRole UntagUser UpdateAccessKey UpdateAssumeRolePolicy UpdateGroup UpdateOpenIDConnectProviderThumbprint
-        UpdateRole UpdateUser
+        UpdateRole UpdateRoleDescription UpdateUser
     }
     "sts" { AssumeRole AssumeRoleWithWebIdentity GetCallerIdentity GetSessionToken SetSourceIdentity TagSession }
     "esker" {
         ActivateEncryptionKey EncryptBucket ListEncryptionKeys RewrapEnvelopes
+        RecoverAccount
         AddNode ChangeSettings CreateAccount DeleteAccount DrainNode FinishUpgrade GetStatus ListAccounts ListRootKeys
         PutBucketQuota RemoveNode ReplaceIdentityKey ReplaceNode ResetRootKeys RetireRootKey UndrainNode UpdateAccount
         UpgradeCluster
@@ -102,6 +103,7 @@ impl Action {
             Action::CreateAccount
             | Action::UpdateAccount
             | Action::DeleteAccount
+            | Action::RecoverAccount
             | Action::ReplaceIdentityKey
             | Action::ResetRootKeys
             | Action::RetireRootKey => true,

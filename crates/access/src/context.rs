@@ -97,6 +97,9 @@ impl Context {
             .with(KeyName::EpochTime, of.time.seconds().to_string())
             .with(KeyName::SecureTransport, of.is_secure.to_string())
             .with(KeyName::SourceIp, of.source_ip.to_canonical().to_string())
+            // Denials that are written for AWS often spare its services, and would never apply without these two.
+            .with(KeyName::ViaAwsService, "false")
+            .with_some(KeyName::PrincipalIsAwsService, of.principal.account().map(|_| "false"))
             .with(KeyName::RequestedRegion, of.region)
             .with(KeyName::ResourceAccount, of.resource_account.to_string())
             .with(KeyName::S3ResourceAccount, of.resource_account.to_string())
@@ -113,6 +116,7 @@ impl Context {
             }
             Principal::Session(session) => context
                 .with(KeyName::PrincipalType, "AssumedRole")
+                .with_claims(&session.claims)
                 .with_some(KeyName::FederatedProvider, session.provider.as_deref())
                 .with_some(KeyName::SourceIdentity, session.source_identity.as_deref()),
             Principal::Anonymous => context.with(KeyName::PrincipalType, "Anonymous"),
@@ -161,6 +165,12 @@ impl Context {
             Some(value) => self.with(key, value),
             None => self,
         }
+    }
+
+    /// The same, and the claims of an identity provider. Whatever they are called, they stay foreign keys.
+    #[must_use]
+    pub fn with_claims(self, claims: &[(String, String)]) -> Context {
+        claims.iter().fold(self, |context, (key, value)| context.with(Key::tag(KeyName::Foreign, key), value))
     }
 
     /// The same, and whatever `other` knows besides. For simulations, where the first value may be made up.

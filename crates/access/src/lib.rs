@@ -33,7 +33,7 @@ pub use condition::{InvalidValue, Key, KeyName, UnknownKey};
 pub use context::{AuthType, Circumstances, Context, Signature, SignatureVersion, TemporaryKey};
 pub use decide::{
     Attached, BucketAccess, Decision, ObjectAccess, Policies, Reason, Removal, Request, Source, Verdict,
-    decide, decide_trust, decide_write,
+    decide, decide_trust, decide_web_trust, decide_write,
 };
 pub use needs::{Asked, Need, Needs, On};
 pub use operation::Operation;

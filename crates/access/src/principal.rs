@@ -77,6 +77,8 @@ pub struct Session {
     pub tags: Vec<(String, String)>,
     /// The ARN of the identity provider whose token began the session.
     pub provider: Option<String>,
+    /// What that provider says of the person, by condition key, such as `HOST/PATH:sub`.
+    pub claims: Vec<(String, String)>,
     /// Who is behind the session, as whoever began it said.
     pub source_identity: Option<String>,
 }

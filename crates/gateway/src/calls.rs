@@ -4,29 +4,40 @@
 //! the version is still the same, and the call is decided again otherwise.
 
 use crate::auth::{Authenticated, Authenticator};
-use crate::authorize::{Arrival, is_read};
+use crate::authorize::{Arrival, Sender, is_read};
 use crate::core::Core;
 use crate::data::RequestBody;
 use crate::identities::Changed;
+use crate::oidc::Providers;
 use crate::reply::{Reply, xml};
 use crate::request_trace;
 use crate::telemetry::count_error;
 use crate::throttle::Throttle;
 use bytes::{Bytes, BytesMut};
-use esker_iam::{ApiError, Call, CallContext, Entropy, ErrorCode, answer};
+use esker_access::Action;
+use esker_iam::{Answer, ApiError, Call, CallContext, Directory, Entropy, ErrorCode, answer};
 use esker_index::command::ChangeIdentities;
 use esker_s3::request::target::Resource;
 use esker_s3::request::{Hosting, RequestHead};
 use esker_s3::{ErrorCode as S3ErrorCode, S3Error};
+use esker_types::{FormatLevel, GroupId};
 use hyper::http::{Method, StatusCode, header};
+use std::time::Duration;
 use tokio::sync::Semaphore;
+use tokio::time::timeout;
 
 /// Longest form, in bytes.
 const FORM_BYTES_MAX: usize = 1 << 20;
+/// Longest form without a signature. It takes no more memory than the head of a request, so these need not be counted, and
+/// strangers can't take the room of other calls.
+const UNSIGNED_FORM_BYTES_MAX: usize = 64 << 10;
+const UNSIGNED_FORM_TIMEOUT: Duration = Duration::from_secs(10);
 /// Most forms that are read at a time, since their signature is checked only when they are there.
 const FORMS_MAX: usize = 64;
 /// How often a call is decided anew because others changed something meanwhile.
 const TRIES_MAX: usize = 20;
+/// How much of a refusal the audit log gets. It may repeat a parameter of any length.
+const REASON_CHARS_MAX: usize = 1_024;
 
 /// Whether a request is a call, and no operation on buckets or objects.
 pub(crate) fn is_call(head: &RequestHead<'_>, hosting: &Hosting) -> bool {
@@ -49,11 +60,12 @@ pub(crate) struct Doors<'a> {
 /// Answers calls.
 pub(crate) struct Calls {
     room: Semaphore,
+    providers: Providers,
 }
 
 impl Calls {
     pub(crate) fn new() -> Calls {
-        Calls { room: Semaphore::new(FORMS_MAX) }
+        Calls { room: Semaphore::new(FORMS_MAX), providers: Providers::new() }
     }
 
     /// Answers a call. `name` becomes its name once it is known.
@@ -70,6 +82,15 @@ impl Calls {
             Err(error) => {
                 count_error(error.code.text());
                 request_trace::refused(error.code.text());
+                request_trace::audited(|notes| {
+                    notes.is_bad_token = matches!(
+                        error.code,
+                        ErrorCode::InvalidIdentityToken | ErrorCode::ExpiredTokenException
+                    );
+                    if notes.is_bad_token || error.code == ErrorCode::AccessDenied {
+                        notes.decision = Some(error.message.chars().take(REASON_CHARS_MAX).collect());
+                    }
+                });
                 tracing::debug!(code = error.code.text(), message = %error.message, "a call was refused");
                 let mut reply = xml(error.document(id));
                 let status = StatusCode::from_u16(error.status());
@@ -90,11 +111,12 @@ impl Calls {
         let Doors { authenticator, throttle } = doors;
         let (core, head) = (arrival.core, arrival.request_head());
         if !head.headers.contains_key(header::AUTHORIZATION) {
-            // Before the form is read: strangers could take all the room for forms.
-            return Err(ApiError::new(ErrorCode::MissingAuthenticationToken, "The call must be signed."));
+            let call = read_unsigned(body).await?;
+            understood(&call, name);
+            return self.assume_role_with_token(arrival, call, id).await;
         }
         let busy = || ApiError::new(ErrorCode::ServiceUnavailable, "Too many calls at a time.");
-        let _room = self.room.try_acquire().map_err(|_| busy())?;
+        let room = self.room.try_acquire().map_err(|_| busy())?;
         let known = core.identities.latest().version();
         if let Err(error) = authenticator.check_caller(&head, arrival.at) {
             if error.code != S3ErrorCode::InvalidAccessKeyId
@@ -104,7 +126,7 @@ impl Calls {
             }
             authenticator.check_caller(&head, arrival.at).map_err(|error| refusal(&error))?;
         }
-        let body = read(body).await?;
+        let body = read(body, FORM_BYTES_MAX).await?;
         for tries in 0..TRIES_MAX {
             // Before the caller, who may have lost a permission since: the change is refused then, and decided again.
             let directory = core.identities.refreshed().await.map_err(|error| refusal(&error))?;
@@ -114,28 +136,25 @@ impl Calls {
             request_trace::signed_by(&sender.caller.principal);
             let call = Call::parse(&body)?;
             if let Some(signed) = signed.as_ref().filter(|_| tries == 0) {
+                core.note_key_use(signed, call.service().name());
                 count(throttle, signed, &call).map_err(|error| refusal(&error))?;
             }
-            *name = call.action().text();
-            request_trace::understood(name, None);
+            understood(&call, name);
+            if call.action() == Action::AssumeRoleWithWebIdentity {
+                // Some clients sign it all the same. A slow provider must not take the room of other calls.
+                drop(room);
+                return self.assume_role_with_token(arrival, call, id).await;
+            }
             request_trace::audited(|notes| {
                 notes.access_key = signed.as_ref().map(|signed| signed.access_key.clone());
                 notes.is_change = !is_read(call.action());
             });
-
-            let key = core.identities.key().map_err(|error| refusal(&error))?;
-            let account = sender.caller.principal.account().map_or(core.first_account().id, |own| own.id);
-            let answer = answer(
-                &call,
-                &CallContext {
-                    directory: &directory,
-                    caller: &sender.caller,
-                    key: &key,
-                    request: &sender.circumstances(account),
-                    request_id: id,
-                    entropy: &entropy(core),
-                },
-            )?;
+            let answer = decide(core, &sender, &directory, &call, id)?;
+            if call.action() == Action::GetAccessKeyLastUsed && tries == 0 {
+                // The caller may ask, so the answer is made again with what this node has seen in the last minute.
+                core.record_key_uses().await;
+                continue;
+            }
             if answer.changes.is_empty() {
                 return Ok(answer.document);
             }
@@ -145,6 +164,60 @@ impl Calls {
             }
         }
         Err(ApiError::new(ErrorCode::ServiceUnavailable, "Others are changing identities. Please try again."))
+    }
+
+    /// Answers AssumeRoleWithWebIdentity, which changes no row.
+    async fn assume_role_with_token(
+        &self,
+        arrival: Arrival<'_>,
+        call: Call,
+        id: &str,
+    ) -> Result<String, ApiError> {
+        let (core, identities) = (arrival.core, &arrival.core.identities);
+        // A role or provider that was made a moment ago works everywhere.
+        identities.look_now().await;
+        let directory = identities.current().map_err(|error| refusal(&error))?;
+        // Earlier releases can't open a session token that has claims.
+        core.metadata.needs_level(GroupId::DIRECTORY, FormatLevel::Four).map_err(|error| refusal(&error))?;
+        let keys = self.providers.keys(&call.wanted_key(&directory)?).await?;
+        // The provider may have taken longer than a revocation may.
+        let directory = identities.refreshed().await.map_err(|error| refusal(&error))?;
+        let answer = decide(core, &arrival.sender(None), &directory, &call.with_keys(keys), id)?;
+        // Only now, or strangers could fill the audit log.
+        request_trace::audited(|notes| {
+            notes.is_change = true;
+            notes.decision = answer.reason;
+        });
+        Ok(answer.document)
+    }
+}
+
+fn understood(call: &Call, name: &mut &'static str) {
+    *name = call.action().text();
+    request_trace::understood(name, None);
+    request_trace::audited(|notes| notes.resource = call.subjects());
+}
+
+fn decide(
+    core: &Core,
+    sender: &Sender<'_>,
+    directory: &Directory,
+    call: &Call,
+    request_id: &str,
+) -> Result<Answer, ApiError> {
+    let key = core.identities.key().map_err(|error| refusal(&error))?;
+    let account = sender.caller.principal.account().map_or(core.first_account().id, |own| own.id);
+    let (request, entropy) = (&sender.circumstances(account), &entropy(core));
+    answer(call, &CallContext { directory, caller: &sender.caller, key: &key, request, request_id, entropy })
+}
+
+/// Reads the one call that needs no signature.
+async fn read_unsigned(body: &mut RequestBody) -> Result<Call, ApiError> {
+    let is_it = |pair: &[u8]| pair == b"Action=AssumeRoleWithWebIdentity";
+    match timeout(UNSIGNED_FORM_TIMEOUT, read(body, UNSIGNED_FORM_BYTES_MAX)).await {
+        // A form with a second Action does not parse.
+        Ok(Ok(form)) if form.split(|byte| *byte == b'&').any(is_it) => Call::parse(&form),
+        _ => Err(ApiError::new(ErrorCode::MissingAuthenticationToken, "The call must be signed.")),
     }
 }
 
@@ -158,11 +231,11 @@ fn count(throttle: &Throttle, signed: &Authenticated, call: &Call) -> Result<(),
     }
 }
 
-async fn read(body: &mut RequestBody) -> Result<Bytes, ApiError> {
+async fn read(body: &mut RequestBody, bytes_max: usize) -> Result<Bytes, ApiError> {
     let mut form = BytesMut::new();
     while let Some(piece) = body.next().await.map_err(|error| refusal(&error))? {
-        if form.len() + piece.len() > FORM_BYTES_MAX {
-            let message = format!("The call is longer than {FORM_BYTES_MAX} bytes.");
+        if form.len() + piece.len() > bytes_max {
+            let message = format!("The call is longer than {bytes_max} bytes.");
             return Err(ApiError::new(ErrorCode::ValidationError, message));
         }
         form.extend_from_slice(&piece);

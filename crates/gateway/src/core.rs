@@ -4,6 +4,7 @@ use crate::authorize::BucketAccesses;
 use crate::bucket_route::Routes;
 use crate::data::Digesters;
 use crate::identities::Identities;
+use crate::key_uses::KeyUses;
 use crate::metadata::MetadataClient;
 use crate::ops::DocumentRoom;
 use crate::request_trace::AuditLog;
@@ -26,6 +27,7 @@ pub(crate) struct Core {
     pub(crate) identities: Arc<Identities>,
     /// None: there is no audit log.
     pub(crate) audit: Option<Arc<AuditLog>>,
+    pub(crate) key_uses: KeyUses,
     pub(crate) routes: Routes,
     pub(crate) accesses: BucketAccesses,
     pub(crate) digesters: Arc<Digesters>,

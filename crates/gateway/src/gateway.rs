@@ -6,6 +6,7 @@ use crate::bucket_route::Routes;
 use crate::core::Core;
 use crate::health::{HealthService, Probe, health_limits};
 use crate::identities::{Identities, IdentityKeys};
+use crate::key_uses::KeyUses;
 use crate::metadata::MetadataClient;
 use crate::net::{Port, serve};
 use crate::ops::DocumentRoom;
@@ -122,6 +123,7 @@ impl Gateway {
             storage,
             identities: Arc::clone(&identities),
             audit: audit.map(|sink| Arc::new(AuditLog::new(sink))),
+            key_uses: KeyUses::default(),
             routes: Routes::new(),
             accesses: BucketAccesses::new(),
             digesters: Arc::default(),
@@ -146,6 +148,8 @@ impl Gateway {
     async fn serve_until(self, listeners: Listeners, shutdown: CancellationToken) {
         let Gateway { service, identities, console, limits, tls, tasks } = self;
         let health_end = CancellationToken::new();
+        let core = Arc::clone(&service.core);
+        let key_uses = health_end.run_until_cancelled(core.keep_recording_key_uses());
         let s3 = async {
             serve(listeners.s3, service, &limits, Port::new(tls.clone(), &limits), shutdown).await;
             tasks.close();
@@ -161,6 +165,6 @@ impl Gateway {
                 serve(listener, console, &health_limits, port, health_end.clone()).await;
             }
         };
-        tokio::join!(s3, console, identities.follow(health_end.clone()));
+        tokio::join!(s3, console, key_uses, identities.follow(health_end.clone()));
     }
 }

@@ -195,7 +195,7 @@ impl Identities {
     }
 
     /// Reads what has changed. Who comes while another look is under way waits for the next one, which serves all who wait.
-    async fn look_now(&self) {
+    pub(crate) async fn look_now(&self) {
         let begun = self.begun.load(Ordering::Relaxed);
         let mut succeeded = self.look.lock().await;
         if *succeeded > begun {

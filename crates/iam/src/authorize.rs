@@ -13,7 +13,7 @@ impl On {
     pub(crate) fn find<'a>(self, request: &Request<'a>) -> Result<Subject<'a>, ApiError> {
         let (inputs, directory) = (request.inputs, request.directory());
         match self {
-            On::Nothing | On::Trust | On::Whole | On::Cluster => Ok(Subject::Whole),
+            On::Nothing | On::Trust | On::WebTrust | On::Whole | On::Cluster => Ok(Subject::Whole),
             On::List(kind) => Ok(missing(request, kind, inputs.path_prefix()?, "")),
             On::New(kind) => {
                 let path = inputs.path("Path")?;
@@ -120,12 +120,18 @@ fn by_arn<'a>(request: &Request<'a>, parameter: &str, kinds: &[EntityKind]) -> R
 impl Request<'_> {
     /// Whether the caller may make the call at all.
     pub(crate) fn authorize(&self) -> Result<(), ApiError> {
-        if matches!(self.operation.on, On::Nothing | On::Trust) {
+        if matches!(self.operation.on, On::Nothing | On::Trust | On::WebTrust) {
             return Ok(());
         }
         let caller = self.context.caller;
         let is_without_mfa = caller.temporary.is_some_and(|key| !key.with_mfa);
-        if is_without_mfa && !matches!(caller.principal, Principal::Session(_)) {
+        let has_lasting_keys = match &caller.principal {
+            // The others get temporary keys from RecoverAccount alone, and need them for IAM.
+            Principal::Root(account) => account.id == self.directory().first_account().id,
+            Principal::User(_) => true,
+            Principal::Session(_) | Principal::Anonymous => false,
+        };
+        if is_without_mfa && has_lasting_keys {
             let message = "Keys of GetSessionToken that were made without MFA cannot call IAM.";
             return refuse(ErrorCode::AccessDenied, message);
         }

@@ -2,10 +2,12 @@
 
 use crate::error::{ApiError, ErrorCode, refuse};
 use crate::inputs::Inputs;
+use crate::oidc::ProviderKeys;
 use crate::operation::Operation;
 use esker_access::Action;
 use esker_s3::encoding::{Plus, decode};
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 /// One of the two services.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -17,6 +19,14 @@ pub enum Service {
 }
 
 impl Service {
+    /// Its name in signatures.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Service::Iam => "iam",
+            Service::Sts => "sts",
+        }
+    }
+
     /// The version of its API, which every call names.
     pub(crate) const fn version(self) -> &'static str {
         match self {
@@ -39,6 +49,7 @@ impl Service {
 pub struct Call {
     pub(crate) operation: &'static Operation,
     pub(crate) inputs: Inputs,
+    pub(crate) provider_keys: Arc<ProviderKeys>,
 }
 
 /// Most parameters of a call. A simulation has the most.
@@ -48,6 +59,20 @@ impl Call {
     /// Whether it brings a code of an MFA device, which somebody may have guessed.
     pub fn has_mfa_code(&self) -> bool {
         self.inputs.get("TokenCode").is_some()
+    }
+
+    /// The same call with the keys of the issuer that [`Call::wanted_key`] names. Without them no token is valid.
+    #[must_use]
+    pub fn with_keys(self, provider_keys: Arc<ProviderKeys>) -> Call {
+        Call { provider_keys, ..self }
+    }
+
+    /// The parameters that name what it is about, for the audit log. None of them is secret.
+    pub fn subjects(&self) -> Option<String> {
+        const NAMES: &str = "AccountName UserName GroupName RoleName RoleArn RoleSessionName PolicyName PolicyArn \
+                             AccessKeyId Url OpenIDConnectProviderArn VirtualMFADeviceName SerialNumber";
+        let named = |name| self.inputs.get(name).map(|value| format!("{name}={value:.256}"));
+        NAMES.split(' ').filter_map(named).reduce(|all, next| format!("{all} {next}"))
     }
 
     /// Reads a form.
@@ -91,7 +116,7 @@ impl Call {
         if let Some(unknown) = values.keys().find(|name| !operation.takes(&top(name))) {
             return refuse(ErrorCode::InvalidInput, format!("{name} has no parameter {unknown} here."));
         }
-        Ok(Call { operation, inputs: Inputs::new(values) })
+        Ok(Call { operation, inputs: Inputs::new(values), provider_keys: Arc::default() })
     }
 
     /// What the caller needs to be allowed.

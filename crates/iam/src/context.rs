@@ -1,10 +1,12 @@
 //! Everything besides its parameters that a call is decided by.
 
+use crate::answer::web_identity::Claimed;
 use crate::call::Call;
 use crate::directory::{Caller, Directory, Managed};
 use crate::error::{ApiError, ErrorCode, refuse};
 use crate::inputs::Inputs;
-use crate::operation::Operation;
+use crate::oidc::ProviderKeys;
+use crate::operation::{On, Operation};
 use crate::rows::{Entity, EntityId};
 use crate::seal::{IdentityKey, Salt};
 use base64::Engine as _;
@@ -75,6 +77,7 @@ pub(crate) struct Request<'a> {
     pub(crate) context: &'a CallContext<'a>,
     pub(crate) operation: &'static Operation,
     pub(crate) inputs: &'a Inputs,
+    pub(crate) provider_keys: &'a ProviderKeys,
     /// The caller's account, which is the only one that IAM's calls read and change.
     pub(crate) account: &'a Arc<Account>,
     pub(crate) subject: Subject<'a>,
@@ -101,10 +104,19 @@ impl<'a> Request<'a> {
         let missing = || {
             ApiError::new(ErrorCode::MissingAuthenticationToken, "The call must be signed by a principal.")
         };
-        let account = account.ok_or_else(missing)?;
-        let inputs = &call.inputs;
-        let request =
-            Request { context, operation: call.operation, inputs, account, subject: Subject::Whole };
+        let account = match call.operation.on {
+            On::WebTrust => Claimed::by(&call.inputs, context.directory)?.account,
+            _ => account.ok_or_else(missing)?,
+        };
+        let (inputs, provider_keys) = (&call.inputs, &*call.provider_keys);
+        let request = Request {
+            context,
+            operation: call.operation,
+            inputs,
+            provider_keys,
+            account,
+            subject: Subject::Whole,
+        };
         let subject = request.operation.on.find(&request)?;
         Ok(Request { subject, ..request })
     }

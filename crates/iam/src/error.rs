@@ -32,6 +32,10 @@ codes! {
     EntityAlreadyExists 409
     /// The temporary key has expired.
     ExpiredToken 403
+    /// The token of an identity provider has expired.
+    ExpiredTokenException 400
+    /// The keys of an identity provider can't be fetched.
+    IDPCommunicationError 400
     /// The signature lacks something.
     IncompleteSignature 400
     /// There is no such call.
@@ -40,6 +44,8 @@ codes! {
     InvalidAuthenticationCode 403
     /// Nobody has this access key, or it is inactive.
     InvalidClientTokenId 403
+    /// A token that no registered identity provider has issued for us.
+    InvalidIdentityToken 400
     /// A value that can't be meant.
     InvalidInput 400
     /// There are as many of them as there may be.

@@ -166,7 +166,7 @@ pub(crate) fn check_name<'a>(parameter: &str, name: &'a str, length_max: usize) 
     Ok(name)
 }
 
-fn check_tag(key: &str, value: &str) -> Result<(), ApiError> {
+pub(crate) fn check_tag(key: &str, value: &str) -> Result<(), ApiError> {
     let is_valid =
         |text: &str| text.chars().all(|c| c.is_alphanumeric() || c == ' ' || "_.:/=+-@".contains(c));
     let problem = if key.chars().count() > 128 || value.chars().count() > 256 {

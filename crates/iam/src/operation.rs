@@ -5,7 +5,7 @@
 
 use crate::answer::{
     accounts, attachments, boundaries, devices, documents, entities, groups, keys, policies, providers,
-    simulations, sts, tags, tenants, versions,
+    simulations, sts, tags, tenants, versions, web_identity,
 };
 use crate::call::Service;
 use crate::context::Request;
@@ -30,6 +30,8 @@ pub(crate) enum On {
     Nothing,
     /// A role whose trust policy decides.
     Trust,
+    /// The same for a call that nobody signs: a token of an identity provider says who calls.
+    WebTrust,
     /// Nothing in particular: `*`.
     Whole,
     /// The cluster itself, which is the first account's.
@@ -118,6 +120,7 @@ pub(crate) static OPERATIONS: &[Operation] = &[
     call(Action::GetRole, ROLE, "RoleName", entities::get),
     call(Action::ListRoles, On::List(EntityKind::Role), "PathPrefix Marker MaxItems", entities::list),
     call(Action::UpdateRole, ROLE, "RoleName Description MaxSessionDuration", entities::update_role),
+    call(Action::UpdateRoleDescription, ROLE, "RoleName Description", entities::update_role_description),
     call(Action::UpdateAssumeRolePolicy, ROLE, "RoleName PolicyDocument", entities::update_trust),
     call(Action::DeleteRole, ROLE, "RoleName", entities::delete),
 
@@ -208,6 +211,7 @@ pub(crate) static OPERATIONS: &[Operation] = &[
     // Ours: only principals of the first account may do this.
     call(Action::CreateAccount, On::Cluster, "AccountName Email", tenants::create),
     call(Action::ListAccounts, On::Cluster, "Marker MaxItems", tenants::list),
+    call(Action::RecoverAccount, On::Cluster, "AccountName", tenants::recover),
 
     // What there never is. Terraform asks for some of it before it deletes a user or role.
     call(Action::GetLoginProfile, On::UserOrCaller, "UserName", accounts::no_login_profile),
@@ -231,4 +235,6 @@ pub(crate) static OPERATIONS: &[Operation] = &[
     call(Action::AssumeRole, On::Trust,
         "RoleArn RoleSessionName PolicyArns Policy DurationSeconds Tags ExternalId SourceIdentity SerialNumber TokenCode",
         sts::assume_role),
+    call(Action::AssumeRoleWithWebIdentity, On::WebTrust,
+        "RoleArn RoleSessionName WebIdentityToken PolicyArns Policy DurationSeconds", web_identity::assume_role),
 ];

@@ -54,6 +54,7 @@ pub(crate) struct Reply {
     /// `None` for calls that have no output. Those that may have one send it even if it is empty, since clients look for it.
     result: Option<Vec<Element>>,
     changes: Vec<(RowName, Option<Row>)>,
+    reason: Option<String>,
 }
 
 /// Most rows that one call changes.
@@ -61,7 +62,12 @@ const CHANGES_MAX: usize = 200;
 
 impl Reply {
     pub(crate) fn new(result: Vec<Element>) -> Reply {
-        Reply { result: Some(result), changes: Vec::new() }
+        Reply { result: Some(result), ..Reply::default() }
+    }
+
+    /// The same, with [`Answer::reason`].
+    pub(crate) fn because(self, reason: String) -> Reply {
+        Reply { reason: Some(reason), ..self }
     }
 
     /// The same, and a row that is written.
@@ -93,7 +99,7 @@ impl Reply {
             }
             w.element("ResponseMetadata", |w| w.text("RequestId", request_id));
         });
-        Ok(Answer { document, changes })
+        Ok(Answer { document, changes, reason: self.reason })
     }
 }
 
@@ -105,6 +111,8 @@ pub struct Answer {
     /// The rows to write, or to remove if they have no value. They fit only the version of the directory that the call was decided
     /// with.
     pub changes: Vec<(String, Option<Bytes>)>,
+    /// For the audit log: why a call that nobody signed was allowed.
+    pub reason: Option<String>,
 }
 
 /// Which part of a list a call asks for.

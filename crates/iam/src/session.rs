@@ -42,16 +42,40 @@ pub(crate) enum Whose {
     /// The root of the account with this id.
     Root(String),
     User(EntityId),
-    Role {
-        id: EntityId,
-        session: String,
-        #[serde(default, skip_serializing_if = "Vec::is_empty")]
-        tags: Vec<Tag>,
-        #[serde(default, skip_serializing_if = "Option::is_none")]
-        provider: Option<String>,
-        #[serde(default, skip_serializing_if = "Option::is_none")]
-        source_identity: Option<String>,
-    },
+    Role(RoleSession),
+}
+
+/// Somebody who took on a role.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct RoleSession {
+    /// The role's.
+    pub(crate) id: EntityId,
+    pub(crate) session: String,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) tags: Vec<Tag>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) provider: Option<String>,
+    /// From format level 4 on.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) claims: Vec<(String, String)>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) source_identity: Option<String>,
+}
+
+impl RoleSession {
+    /// A session of which nothing is known but its name.
+    pub(crate) fn new(role: &EntityId, name: &str) -> RoleSession {
+        let (id, session) = (role.clone(), name.to_owned());
+        RoleSession {
+            id,
+            session,
+            tags: Vec::new(),
+            provider: None,
+            claims: Vec::new(),
+            source_identity: None,
+        }
+    }
 }
 
 /// Longest token before it is sealed, in bytes. Tokens travel in headers and in presigned URLs.
@@ -118,10 +142,7 @@ fn caller(directory: &Directory, token: &Token, now: Timestamp) -> Option<Caller
     let holder = match &token.whose {
         Whose::Root(account) => Caller::root(directory.account(AccountId::parse(account)?)?.clone()),
         Whose::User(id) => directory.caller_as_user(directory.entity(id.as_str())?)?,
-        Whose::Role { id, session, tags, provider, source_identity } => {
-            let role = directory.entity(id.as_str())?;
-            directory.caller_as_role(role, session, tags, provider.clone(), source_identity.clone())?
-        }
+        Whose::Role(session) => directory.caller_as_role(session)?,
     };
     let inline = token.policy.as_ref().map(|text| {
         let policy = Policy::parse(text, PolicyKind::Session).ok()?;

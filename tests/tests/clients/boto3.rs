@@ -2,7 +2,7 @@
 
 use e2e::bucket::unique_name;
 use e2e::program::python;
-use e2e::server::{Options, Server};
+use e2e::server::{Options, Server, binary, scratch_dir};
 
 /// Runs a script, which asserts for itself, on a bucket name of its own.
 fn passes(script: &str) {
@@ -58,6 +58,34 @@ fn boto3_empties_a_bucket_of_all_versions() {
 #[test]
 fn boto3_manages_users_roles_and_their_keys() {
     passes("access.py");
+}
+
+#[test]
+fn boto3_signs_in_with_tokens_of_an_identity_provider() {
+    let directory = scratch_dir();
+    let log = directory.path().join("audit.log");
+    let server = Server::start_with(Options::default().args(&["--audit-log", log.to_str().expect("UTF-8")]));
+    passes_on(&server, "web_identity.py");
+    let log = std::fs::read_to_string(log).expect("it was written");
+    assert!(log.contains("the role trusts anna of https://") && log.contains("RoleName=staff"), "{log}");
+    assert!(!(log + &server.logs()).contains("eyJ"), "no token is logged");
+}
+
+#[test]
+fn boto3_gets_back_into_an_account_that_locked_itself_out() {
+    python(&*Server::shared(), "lockout.py", &[&unique_name(), binary().to_str().expect("UTF-8")]).success();
+}
+
+#[test]
+fn boto3_is_held_to_the_conditions_that_guard_buckets_in_s3() {
+    let data = |name| format!("{}/../crates/tls/testdata/{name}", env!("CARGO_MANIFEST_DIR"));
+    let flags = ["--tls-cert", &data("server.pem"), "--tls-key", &data("server.key")];
+    passes_on(&Server::start_with(Options::default().args(&flags)), "guards.py");
+}
+
+#[test]
+fn s3fs_handles_files_versions_and_a_partitioned_data_set() {
+    passes("file_system.py");
 }
 
 #[test]

@@ -76,6 +76,11 @@ impl Condition {
                 | KeyName::SourceArn
                 | KeyName::SourceAccount
                 | KeyName::SourceIp
+                | KeyName::SourceVpc
+                | KeyName::SourceVpce
+                | KeyName::PrincipalOrgId
+                | KeyName::DataAccessPointArn
+                | KeyName::DataAccessPointAccount
         );
         let operator = &self.operator;
         names_requester

@@ -8,7 +8,7 @@ mod grants;
 mod trust;
 
 pub use decision::{Decision, Reason, Source, Verdict};
-pub use trust::decide_trust;
+pub use trust::{decide_trust, decide_web_trust};
 
 use crate::account::CanonicalId;
 use crate::acl::Acl;

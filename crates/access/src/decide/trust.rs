@@ -10,6 +10,23 @@ pub fn decide_trust<'a>(request: &Request<'a>, policies: &Policies<'a>, trust: &
     Evaluation::new(request, policies).decide_trust(trust)
 }
 
+/// Decides for the bearer of a token of the identity provider with this ARN. The bearer is no principal yet and has no policies, so
+/// the trust policy decides alone.
+pub fn decide_web_trust<'a>(request: &Request<'a>, provider: &str, trust: &'a Policy) -> Decision<'a> {
+    let policies = Policies::default();
+    let evaluation = Evaluation::new(request, &policies);
+    let first = |effect, verdict| {
+        let (number, statement) = evaluation.applying(trust, effect).find(|(_, statement)| {
+            statement.principals().is_some_and(|list| list.includes_provider(provider, effect))
+        })?;
+        let reason = Reason::Statement { source: Source::Trust, policy: "", number, statement };
+        Some(Decision { verdict, reason })
+    };
+    first(Effect::Deny, Verdict::ExplicitDeny)
+        .or_else(|| first(Effect::Allow, Verdict::Allow))
+        .unwrap_or(Decision { verdict: Verdict::ImplicitDeny, reason: Reason::Nothing(Source::Trust) })
+}
+
 impl<'a> Evaluation<'_, 'a> {
     fn decide_trust(&self, trust: &'a Policy) -> Decision<'a> {
         let reason =

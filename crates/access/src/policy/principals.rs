@@ -1,8 +1,8 @@
 //! Whom a statement of a bucket or trust policy names.
 
-use super::Listing;
 use super::error::{MalformedPolicy, Problem};
 use super::json::Json;
+use super::{Effect, Listing};
 use crate::account::{AccountId, CanonicalId};
 use crate::arn::{EntityArn, EntityKind};
 use crate::principal::{Principal, UniqueId};
@@ -128,6 +128,16 @@ impl Principals {
                 !spares || has_boundary
             }
         }
+    }
+
+    /// Whether a statement is about the users of an identity provider. An `Allow` must name it: a role that trusts `*` means
+    /// the cluster's principals, not everybody who has an account with a public provider.
+    pub(crate) fn includes_provider(&self, provider: &str, effect: Effect) -> bool {
+        self.listing.includes(self.names.iter().any(|name| match name {
+            PrincipalName::Federated(named) => named == provider,
+            PrincipalName::Everybody => effect == Effect::Deny,
+            _ => false,
+        }))
     }
 
     /// Whether an `Allow` is for everybody, or for all whom an identity provider lets in.

@@ -141,6 +141,8 @@ fn a_policy_is_public_unless_a_condition_pins_who_asks() {
         (r#""StringEquals":{"aws:userid":"${aws:username}"}"#, true),
         (r#""ArnLike":{"aws:PrincipalArn":"arn:aws:iam::111111111111:role/R"}"#, false),
         (r#""ArnLike":{"aws:PrincipalArn":"arn:aws:iam::111111111111:role/*"}"#, true),
+        (r#""StringEquals":{"aws:SourceVpc":"vpc-1"}"#, false),
+        (r#""StringLike":{"aws:SourceVpc":"vpc-*"}"#, true),
         (r#""StringEquals":{"aws:Referer":"https://example.com/"}"#, true),
         (
             r#""Bool":{"aws:SecureTransport":"true"},"StringEquals":{"aws:SourceAccount":"111111111111"}"#,

@@ -25,7 +25,16 @@ pub(crate) fn session(account_id: &str, role: &str, name: &str) -> Principal {
     let role_id = id("AROA", &role.name);
     let (name, account) = (name.to_owned(), account(account_id));
     let (tags, provider, source_identity) = (Vec::new(), None, None);
-    Principal::Session(Session { account, role, role_id, name, tags, provider, source_identity })
+    Principal::Session(Session {
+        account,
+        role,
+        role_id,
+        name,
+        tags,
+        provider,
+        claims: Vec::new(),
+        source_identity,
+    })
 }
 
 fn id(kind: &str, name: &str) -> UniqueId {

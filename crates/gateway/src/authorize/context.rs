@@ -4,6 +4,7 @@
 
 use super::given::Given;
 use super::{Sender, operations};
+use crate::net::TlsVersion;
 use esker_access::{
     AccountId, AuthType, Circumstances, Context, KeyName, On, Operation as Row, Signature, SignatureVersion,
 };
@@ -54,7 +55,7 @@ impl Sender<'_> {
             time: self.arrived_at,
             source_ip: self.source_ip,
             is_secure: self.is_secure,
-            tls_version: None,
+            tls_version: self.head.extensions.get::<TlsVersion>().map(|version| version.0),
             signature,
             temporary_key: self.caller.temporary,
             user_agent: text("user-agent"),
@@ -114,11 +115,21 @@ impl Sender<'_> {
         let source = facts.source.map(|source| format!("{}/{}", source.bucket, source.key));
         context = context
             .with_some(KeyName::VersionId, version.map(|version| version.to_string()))
+            .with_some(KeyName::ObjectCreationOperation, creates_object(row))
             .with_some(KeyName::CopySource, source);
         if let Operation::ResourceTags(ResourceTags { change: TagsChange::Remove(keys), .. }) = operation {
             context = keys.iter().fold(context, |context, key| context.with(KeyName::TagKeys, key));
         }
         Given::of(operation).describe(context, row, self.arrived_at)
+    }
+}
+
+/// Lets a policy demand `If-None-Match` of all writes but the steps of an upload, which can't have it.
+fn creates_object(row: Row) -> Option<&'static str> {
+    match row {
+        Row::PutObject | Row::PostObject | Row::CopyObject | Row::CompleteMultipartUpload => Some("true"),
+        Row::CreateMultipartUpload | Row::UploadPart | Row::UploadPartCopy => Some("false"),
+        _ => None,
     }
 }
 

@@ -68,7 +68,8 @@ fn keys_in_body(row: Row) -> &'static [KeyName] {
         Row::PutObjectTagging => &[KeyName::RequestObjectTag, KeyName::RequestObjectTagKeys],
         Row::PutObjectRetention => &[KeyName::LockMode, KeyName::LockRetainUntil, KeyName::LockRemainingDays],
         Row::PutObjectLegalHold => &[KeyName::LockLegalHold],
-        Row::TagResource | Row::CreateBucket => &[KeyName::RequestTag, KeyName::TagKeys],
+        Row::TagResource => &[KeyName::RequestTag, KeyName::TagKeys],
+        Row::CreateBucket => &[KeyName::RequestTag, KeyName::TagKeys, KeyName::LocationConstraint],
         _ => &[],
     }
 }
@@ -126,15 +127,22 @@ impl Allowed<'_> {
         Ok(())
     }
 
-    /// Decides what the head of a CreateBucket could not tell, since its body names the bucket's tags (access 20).
+    /// Decides what the head of a CreateBucket could not tell, since its body names the bucket's tags and region (access 20).
     ///
     /// # Errors
     /// `AccessDenied`.
-    pub(crate) fn may_create(&self, name: &BucketName, tags: &TagSet) -> Result<(), S3Error> {
+    pub(crate) fn may_create(
+        &self,
+        name: &BucketName,
+        tags: &TagSet,
+        location: Option<&str>,
+    ) -> Result<(), S3Error> {
         let given = Given { tags: tags.tags(), ..Given::default() };
         let headers = effective_headers(&self.sender.request_head())?;
-        let specific =
-            |context| given.describe(of_headers(context, &headers), Row::TagResource, self.sender.arrived_at);
+        let specific = |context| {
+            let context = of_headers(context, &headers).with_some(KeyName::LocationConstraint, location);
+            given.describe(context, Row::TagResource, self.sender.arrived_at)
+        };
         for need in self.row.needs(&Asked { tags: !tags.is_empty(), ..self.asked }).iter() {
             let need = Need::new(need.action, Resource::Bucket(name.as_str()), Owner::Caller);
             if need.action == Action::TagResource || self.sender.waits_for_body(self.row, &need) {

@@ -100,7 +100,11 @@ impl Connection {
         let sender = Peer { address: peer, wire };
         let builder = builder(&limits);
         let activity = Arc::new(Activity::default());
-        let service = service_fn(|request: Request<Incoming>| {
+        let tls_version = transport.tls_version();
+        let service = service_fn(|mut request: Request<Incoming>| {
+            if let Some(version) = tls_version {
+                request.extensions_mut().insert(version);
+            }
             let (running, handler) = (Running::begin(&activity), Arc::clone(&handler));
             async move {
                 let reply = handler.handle(request, sender).await;

@@ -11,3 +11,4 @@ pub(crate) use listen::{Handler, serve};
 pub(crate) use port::{Peer, Port, Wire};
 pub use proxies::{InvalidIpRange, IpRange};
 pub(crate) use proxies::{Scheme, client_address};
+pub(crate) use transport::TlsVersion;

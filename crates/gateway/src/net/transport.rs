@@ -13,6 +13,19 @@ pub(crate) enum Transport {
     Tls(Box<ServerStream<StallGuard>>),
 }
 
+/// An extension of requests that came by this node's own TLS: its version, such as `1.3`.
+#[derive(Clone, Copy)]
+pub(crate) struct TlsVersion(pub(crate) &'static str);
+
+impl Transport {
+    pub(super) fn tls_version(&self) -> Option<TlsVersion> {
+        match self {
+            Transport::Plain(_) => None,
+            Transport::Tls(stream) => Some(TlsVersion(esker_tls::protocol_version(stream))),
+        }
+    }
+}
+
 impl AsyncRead for Transport {
     fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         match self.get_mut() {

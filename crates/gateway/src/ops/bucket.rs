@@ -70,9 +70,12 @@ pub(super) async fn create(
     body: OpBody,
 ) -> Result<Reply, S3Error> {
     let (name, region) = (&input.bucket, &cx.core.settings.region);
-    let configuration = read::create_bucket_configuration(&body.document(cx).await?, region);
+    let (configuration, location) = {
+        let document = body.document(cx).await?;
+        (read::create_bucket_configuration(&document, region), read::location_constraint(&document))
+    };
     let tags = configuration.as_ref().map_or_else(|_| TagSet::default(), TagSet::clone);
-    cx.allowed.may_create(name, &tags)?;
+    cx.allowed.may_create(name, &tags, location.as_deref())?;
     let refused = input.refused.clone().map_or(Ok(()), Err);
     let new = refused.and(configuration).and_then(|tags| NewBucket::new(cx, input, &tags));
     let new = match new {

@@ -33,7 +33,11 @@ pub(crate) struct AuditLog {
 pub(crate) struct AuditNotes {
     /// Whether the request would change something.
     pub(crate) is_change: bool,
+    /// Whether the token of an identity provider was refused, which STS answers with 400.
+    pub(crate) is_bad_token: bool,
     pub(crate) access_key: Option<String>,
+    /// What a call of IAM or STS is about.
+    pub(crate) resource: Option<String>,
     pub(crate) key: Option<ObjectKey>,
     pub(crate) version: Option<String>,
     /// The statement or whatever else decided.
@@ -61,6 +65,8 @@ struct Line<'a> {
     access_key: Option<&'a str>,
     operation: &'a str,
     #[serde(skip_serializing_if = "Option::is_none")]
+    resource: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
     bucket: Option<&'a str>,
     #[serde(skip_serializing_if = "Option::is_none")]
     key: Option<&'a str>,
@@ -82,7 +88,8 @@ impl AuditLog {
 
     /// Writes the line of a request that has ended, if it is to have one.
     pub(super) fn ended(&self, origin: Origin, notes: &Notes) {
-        let is_refused = notes.status.is_some_and(|status| status.as_u16() == 403);
+        let is_refused =
+            notes.status.is_some_and(|status| status.as_u16() == 403) || notes.audit.is_bad_token;
         let is_stranger = notes.principal.is_none();
         if !(notes.audit.is_change || is_refused) || is_refused && is_stranger && !self.is_news(origin) {
             return;
@@ -144,6 +151,7 @@ impl<'a> Line<'a> {
             principal: notes.principal.as_deref(),
             access_key: notes.audit.access_key.as_deref(),
             operation: notes.operation.unwrap_or("Unknown"),
+            resource: notes.audit.resource.as_deref(),
             bucket: notes.bucket.as_ref().map(esker_types::BucketName::as_str),
             key: None,
             version: None,
@@ -193,6 +201,8 @@ mod tests {
             operation: Some("PutObject"),
             status: Some(StatusCode::OK),
             audit: AuditNotes {
+                is_bad_token: false,
+                resource: None,
                 is_change: true,
                 access_key: Some("AKIA".to_owned()),
                 key: Some(ObjectKey::parse("a \"b\"").expect("a key")),

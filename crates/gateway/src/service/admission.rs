@@ -119,6 +119,7 @@ impl S3Service {
         let Some(signed) = signed else { return Ok(()) };
         request_trace::audited(|notes| notes.access_key = Some(signed.access_key.clone()));
         if !mem::replace(&mut progress.is_counted, true) {
+            self.core.note_key_use(signed, "s3");
             request_trace::keep(self.throttle.signed(&signed.access_key)?);
         }
         Ok(())

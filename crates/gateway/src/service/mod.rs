@@ -32,7 +32,7 @@ const UNKNOWN: &str = "Unknown";
 
 /// The S3 service.
 pub(crate) struct S3Service {
-    core: Arc<Core>,
+    pub(crate) core: Arc<Core>,
     authenticator: Authenticator,
     calls: Calls,
     throttle: Arc<Throttle>,

@@ -64,6 +64,8 @@ async fn every_call_of_iam_and_sts_needs_a_permission() {
         for (who, keys) in scene.callers() {
             let reply = call(&scene.world, &form, keys).await;
             let expected = match keys {
+                // Keys are neither needed nor of any use for it: it lacks its token.
+                _ if *action == Action::AssumeRoleWithWebIdentity => (400, "ValidationError"),
                 None => (403, "MissingAuthenticationToken"),
                 Some(_) if FREE.contains(action) => (200, ""),
                 Some(_) => (403, "AccessDenied"),

@@ -135,6 +135,17 @@ pub(crate) fn update_role(request: &Request<'_>) -> Result<Reply, ApiError> {
     Ok(Reply::new(Vec::new()).put_entity(reply))
 }
 
+/// The older call for a part of UpdateRole, which Terraform uses.
+pub(crate) fn update_role_description(request: &Request<'_>) -> Result<Reply, ApiError> {
+    if request.inputs.get("Description").is_none() {
+        return refuse(ErrorCode::ValidationError, "The parameter Description is missing.");
+    }
+    let description = request.inputs.description()?;
+    let role = change_role(request.entity()?, |role| role.description = description);
+    let shown = describe(request.directory(), &role, Extent::Everything);
+    Ok(Reply::new(vec![parent("Role", shown)]).put_entity(role))
+}
+
 pub(crate) fn update_trust(request: &Request<'_>) -> Result<Reply, ApiError> {
     let (entity, trust) = (request.entity()?, trust(request, "PolicyDocument")?);
     Ok(Reply::default().put_entity(change_role(entity, |role| role.trust = trust)))

@@ -59,6 +59,7 @@ pub(super) fn new(
         secret: sealed,
         expires: seconds.map(|seconds| Seconds(created.0 + u64::from(seconds))),
         policy: policy.map(str::to_owned),
+        used: None,
     };
     let mut shown = describe(&user.arn.name, &id, &row);
     shown.push(text("SecretAccessKey", secret));
@@ -118,10 +119,16 @@ fn no_such_key(id: &str) -> ApiError {
     ApiError::new(ErrorCode::NoSuchEntity, format!("The Access Key with id {id} cannot be found."))
 }
 
-/// Nobody keeps track of when keys were used, for which IAM has an answer of its own.
 pub(crate) fn last_used(request: &Request<'_>) -> Result<Reply, ApiError> {
     let user =
         request.entity().map_err(|_| no_such_key(request.inputs.get("AccessKeyId").unwrap_or_default()))?;
-    let unknown = vec![text("ServiceName", "N/A"), text("Region", "N/A")];
-    Ok(Reply::new(vec![text("UserName", &user.arn.name), parent("AccessKeyLastUsed", unknown)]))
+    let used = match &own_key(request)?.row.used {
+        Some(used) => vec![
+            time("LastUsedDate", used.at),
+            text("ServiceName", &used.service),
+            text("Region", request.context.request.region),
+        ],
+        None => vec![text("ServiceName", "N/A"), text("Region", "N/A")],
+    };
+    Ok(Reply::new(vec![text("UserName", &user.arn.name), parent("AccessKeyLastUsed", used)]))
 }

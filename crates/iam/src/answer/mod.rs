@@ -16,6 +16,7 @@ pub(crate) mod sts;
 pub(crate) mod tags;
 pub(crate) mod tenants;
 pub(crate) mod versions;
+pub(crate) mod web_identity;
 
 use crate::call::Call;
 use crate::context::{CallContext, Request};

@@ -4,6 +4,7 @@ use crate::context::{Request, no_such_policy};
 use crate::directory::Caller;
 use crate::error::{ApiError, ErrorCode, refuse};
 use crate::reply::{Element, Page, Reply, list as list_of, text};
+use crate::session::RoleSession;
 use esker_access::{
     Action, Attached, BucketAccess, Circumstances, Context, Decision, EntityArn, EntityKind, Key, KeyName,
     Policy, PolicyKind, Principal, Reason, Resource, Source, UniqueId, User, Verdict, decide,
@@ -18,7 +19,7 @@ pub(crate) fn of_principal(request: &Request<'_>) -> Result<Reply, ApiError> {
     let (entity, directory) = (request.entity()?, request.directory());
     let caller = match entity.arn.kind {
         EntityKind::User => directory.caller_as_user(entity),
-        EntityKind::Role => directory.caller_as_role(entity, "simulation", &[], None, None),
+        EntityKind::Role => directory.caller_as_role(&RoleSession::new(&entity.id, "simulation")),
         _ => directory.policies_of(entity).map(|identity| Caller { identity, ..somebody(request) }),
     };
     let mut caller = caller.ok_or_else(|| no_such_policy("of the principal"))?;

@@ -4,10 +4,10 @@ use super::devices;
 use crate::authorize::with_foreign;
 use crate::context::Request;
 use crate::error::{ApiError, ErrorCode, refuse};
-use crate::inputs::check_name;
+use crate::inputs::{Inputs, check_name};
 use crate::reply::{Element, Reply, parent, text, time};
-use crate::rows::{Entity, EntityId, Format, Seconds};
-use crate::session::{Token, Whose};
+use crate::rows::{Entity, EntityId, Format, Seconds, Tag};
+use crate::session::{RoleSession, Token, Whose};
 use esker_access::{
     Account, Action, Circumstances, Context, EntityArn, EntityKind, Key, KeyName, Policy, PolicyKind,
     Principal, Resource, decide_trust,
@@ -67,7 +67,8 @@ fn id(text: &str) -> Result<EntityId, ApiError> {
 }
 
 /// What limits a session besides the policies of who it belongs to.
-struct Limits {
+#[derive(Default)]
+pub(super) struct Limits {
     policy: Option<String>,
     policies: Vec<EntityId>,
     /// Whether a code of an MFA device was given for it.
@@ -75,7 +76,7 @@ struct Limits {
 }
 
 /// A new temporary key, and how much of its token's length is taken, in percent.
-fn credentials(
+pub(super) fn credentials(
     request: &Request<'_>,
     whose: Whose,
     seconds: u32,
@@ -112,16 +113,13 @@ fn credentials(
 
 pub(crate) fn assume_role(request: &Request<'_>) -> Result<Reply, ApiError> {
     let (inputs, directory, caller) = (request.inputs, request.directory(), request.context.caller);
-    let arn = inputs.required("RoleArn")?;
-    let name = text_of(request, "RoleSessionName")?.ok_or_else(|| missing("RoleSessionName"))?;
+    let (arn, name) = (role_arn(inputs)?, session_name(request)?);
     let tags = inputs.tags()?;
     let source_identity = source_identity(request)?;
-    let parsed = EntityArn::parse(arn).filter(|arn| arn.kind == EntityKind::Role);
-    let Some(parsed) = parsed else { return refuse(ErrorCode::ValidationError, format!("{arn} is invalid")) };
     if let Principal::Root(_) = caller.principal {
         return refuse(ErrorCode::AccessDenied, "Roles may not be assumed by root accounts.");
     }
-    let role = directory.by_arn(&parsed).zip(directory.account(parsed.account));
+    let role = directory.by_arn(&arn).zip(directory.account(arn.account));
     let Some((role, account)) = role else {
         // The same as if there were one that trusts somebody else.
         let principal = caller.principal.arn().unwrap_or_default();
@@ -140,26 +138,31 @@ pub(crate) fn assume_role(request: &Request<'_>) -> Result<Reply, ApiError> {
     }
     let seconds = duration(request, role)?;
     let limits = Limits { with_mfa, ..limits(request, account)? };
-    let session = name.to_owned();
-    let whose = Whose::Role {
-        id: role.id.clone(),
-        session,
-        tags,
-        provider: None,
-        source_identity: source_identity.clone(),
-    };
-    let (credentials, percent) = credentials(request, whose, seconds, limits)?;
-    let user = vec![
-        text("AssumedRoleId", format_args!("{}:{name}", role.id)),
-        text("Arn", format_args!("arn:aws:sts::{}:assumed-role/{}/{name}", account.id, role.arn.name)),
-    ];
-    let mut result = vec![credentials, parent("AssumedRoleUser", user), text("PackedPolicySize", percent)];
+    let session =
+        RoleSession { tags, source_identity: source_identity.clone(), ..RoleSession::new(&role.id, name) };
+    let (credentials, percent) = credentials(request, Whose::Role(session), seconds, limits)?;
+    let mut result = vec![credentials, assumed_role_user(role, name), text("PackedPolicySize", percent)];
     result.extend(source_identity.map(|identity| text("SourceIdentity", identity)));
     Ok(with_device(Reply::new(result), device))
 }
 
-fn missing(name: &str) -> ApiError {
-    ApiError::new(ErrorCode::ValidationError, format!("The parameter {name} is missing."))
+pub(super) fn assumed_role_user(role: &Entity, session: &str) -> Element {
+    let arn = format!("arn:aws:sts::{}:assumed-role/{}/{session}", role.arn.account, role.arn.name);
+    parent(
+        "AssumedRoleUser",
+        vec![text("AssumedRoleId", format_args!("{}:{session}", role.id)), text("Arn", arn)],
+    )
+}
+
+pub(super) fn role_arn(inputs: &Inputs) -> Result<EntityArn, ApiError> {
+    let text = inputs.required("RoleArn")?;
+    let arn = EntityArn::parse(text).filter(|arn| arn.kind == EntityKind::Role);
+    arn.ok_or_else(|| ApiError::new(ErrorCode::ValidationError, format!("{text} is invalid")))
+}
+
+pub(super) fn session_name<'a>(request: &Request<'a>) -> Result<&'a str, ApiError> {
+    let missing = || ApiError::new(ErrorCode::ValidationError, "The parameter RoleSessionName is missing.");
+    text_of(request, "RoleSessionName")?.ok_or_else(missing)
 }
 
 /// A name of 2 to 64 characters that a session gets.
@@ -196,26 +199,17 @@ struct Wanted<'a> {
 fn check_trust(request: &Request<'_>, wanted: &Wanted<'_>, action: Action) -> Result<(), ApiError> {
     let Wanted { role, account, with_mfa } = *wanted;
     let (inputs, caller) = (request.inputs, request.context.caller);
-    let trust = role.role().and_then(|role| Policy::parse(&role.trust, PolicyKind::Trust).ok());
-    let trust =
-        trust.ok_or_else(|| ApiError::new(ErrorCode::ServiceFailure, "The trust policy can't be read."))?;
+    let trust = trust_policy(role)?;
     let context = LazyLock::new(|| {
         let known = Circumstances { resource_account: account.id, ..request.context.request.clone() };
         let proven = with_mfa.then_some("true");
-        let mut context = Context::default()
+        let context = Context::default()
             .with_some(KeyName::MultiFactorAuthPresent, proven)
             .or(Context::new(&known))
             .with_some(KeyName::ExternalId, inputs.get("ExternalId"))
             .with_some(KeyName::RoleSessionName, inputs.get("RoleSessionName"))
             .with_some(KeyName::StsSourceIdentity, inputs.get("SourceIdentity"));
-        for (key, value) in inputs.tags().unwrap_or_default() {
-            context = context.with(KeyName::TagKeys, &*key).with(Key::tag(KeyName::RequestTag, key), value);
-        }
-        for (key, value) in &role.tags {
-            context = context.with(Key::tag(KeyName::ResourceTag, &**key), &**value);
-            context = with_foreign(context, &format!("iam:ResourceTag/{key}"), value);
-        }
-        context
+        with_tags(context, &inputs.tags().unwrap_or_default(), role)
     });
     let asked = esker_access::Request {
         principal: &caller.principal,
@@ -229,7 +223,24 @@ fn check_trust(request: &Request<'_>, wanted: &Wanted<'_>, action: Action) -> Re
     if decision.is_allowed() { Ok(()) } else { refuse(ErrorCode::AccessDenied, decision.message(&asked)) }
 }
 
-fn duration(request: &Request<'_>, role: &Entity) -> Result<u32, ApiError> {
+pub(super) fn trust_policy(role: &Entity) -> Result<Policy, ApiError> {
+    let trust = role.role().and_then(|role| Policy::parse(&role.trust, PolicyKind::Trust).ok());
+    trust.ok_or_else(|| ApiError::new(ErrorCode::ServiceFailure, "The trust policy can't be read."))
+}
+
+/// Adds the tags that a session is to get, and those of its role.
+pub(super) fn with_tags(mut context: Context, tags: &[Tag], role: &Entity) -> Context {
+    for (key, value) in tags {
+        context = context.with(KeyName::TagKeys, key).with(Key::tag(KeyName::RequestTag, key), value);
+    }
+    for (key, value) in &role.tags {
+        context = context.with(Key::tag(KeyName::ResourceTag, key), value);
+        context = with_foreign(context, &format!("iam:ResourceTag/{key}"), value);
+    }
+    context
+}
+
+pub(super) fn duration(request: &Request<'_>, role: &Entity) -> Result<u32, ApiError> {
     let seconds = request.inputs.number("DurationSeconds", 900..=43_200)?.unwrap_or(SHORT_SECONDS_MAX);
     let is_chained = matches!(request.context.caller.principal, Principal::Session(_));
     if is_chained && seconds > SHORT_SECONDS_MAX {
@@ -244,7 +255,7 @@ fn duration(request: &Request<'_>, role: &Entity) -> Result<u32, ApiError> {
 }
 
 /// The session policies, which belong to the role's account.
-fn limits(request: &Request<'_>, account: &Arc<Account>) -> Result<Limits, ApiError> {
+pub(super) fn limits(request: &Request<'_>, account: &Arc<Account>) -> Result<Limits, ApiError> {
     let inputs = request.inputs;
     let policy = inputs.get("Policy").filter(|text| !text.is_empty());
     if let Some(text) = policy {

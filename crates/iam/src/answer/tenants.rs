@@ -1,11 +1,12 @@
 //! Further accounts of a cluster, each with buckets, users and policies of its own. Only the first account makes them.
 
-use super::keys;
+use super::{keys, sts};
 use crate::context::Request;
 use crate::error::{ApiError, ErrorCode, refuse};
 use crate::reply::{Element, Page, Reply, list as list_of, parent, text};
 use crate::rows::{AccountRow, Details, Entity, Format, Row, RowName};
-use esker_access::{Account, AccountId, EntityArn, EntityKind};
+use crate::session::Whose;
+use esker_access::{Account, AccountId, EntityArn, EntityKind, Principal};
 use std::sync::Arc;
 
 /// Most accounts of a cluster.
@@ -15,6 +16,9 @@ const EMAIL_BYTES_MAX: usize = 254;
 /// The user with whom an account begins, since its root has no keys.
 const FIRST_USER: &str = "admin";
 const ADMINISTRATOR: &str = "arn:aws:iam::aws:policy/AdministratorAccess";
+
+/// How long the keys of a recovery last. Nothing can revoke them sooner.
+const RECOVERY_SECONDS: u32 = 900;
 
 pub(crate) fn create(request: &Request<'_>) -> Result<Reply, ApiError> {
     let (directory, inputs) = (request.directory(), request.inputs);
@@ -64,6 +68,29 @@ pub(crate) fn create(request: &Request<'_>) -> Result<Reply, ApiError> {
     let reply = Reply::new(vec![parent("Account", describe(&account)), parent("AccessKey", shown)]);
     let reply = reply.put(RowName::Account(Some(id)), Row::Account(AccountRow::from(&account)));
     Ok(reply.put_entity(user).put(key.0, key.1))
+}
+
+/// Temporary keys of another account's root, who needs no policy and can delete any policy of its buckets.
+pub(crate) fn recover(request: &Request<'_>) -> Result<Reply, ApiError> {
+    let name = request.inputs.name("AccountName", 64)?;
+    let account =
+        request.directory().accounts().find(|account| account.display_name.eq_ignore_ascii_case(name));
+    let Some(account) = account else {
+        return refuse(ErrorCode::NoSuchEntity, format!("The account with name {name} cannot be found."));
+    };
+    // Otherwise every administrator of the first account could read everything of all others.
+    if !matches!(request.context.caller.principal, Principal::Root(_)) {
+        return refuse(ErrorCode::AccessDenied, "Only the root of the first account can recover an account.");
+    }
+    if account.id == request.account.id {
+        return refuse(
+            ErrorCode::InvalidInput,
+            "The first account needs no recovery: you have its root keys.",
+        );
+    }
+    let whose = Whose::Root(account.id.to_string());
+    let (credentials, _) = sts::credentials(request, whose, RECOVERY_SECONDS, sts::Limits::default())?;
+    Ok(Reply::new(vec![credentials]))
 }
 
 fn describe(account: &Account) -> Vec<Element> {

@@ -1,11 +1,15 @@
 //! Long-lived access keys.
 
 use super::{Caller, Directory};
-use crate::rows::{EntityId, KeyRow, KeyStatus};
+use crate::rows::{EntityId, KeyRow, KeyStatus, KeyUse, Row, RowName};
 use crate::seal::{IdentityKey, Purpose};
+use bytes::Bytes;
 use esker_access::{MalformedPolicy, Policy, PolicyKind};
 use esker_types::Timestamp;
 use std::sync::{Arc, OnceLock};
+
+/// How long after a recorded use of a key the next one is recorded.
+const USE_PERIOD_SECONDS: u64 = 3_600;
 
 /// A user's access key.
 #[derive(Clone, Debug)]
@@ -51,6 +55,19 @@ impl AccessKey {
     /// Whether requests may be signed with it at this time: it is active, and if it is the key of a service, it hasn't expired.
     pub fn is_valid_at(&self, now: Timestamp) -> bool {
         self.row.status == KeyStatus::Active && self.row.expires.is_none_or(|at| now < Timestamp::from(at))
+    }
+
+    /// Whether a use at this time is worth a change of its row.
+    pub fn is_use_news(&self, at: Timestamp) -> bool {
+        self.row.used.as_ref().is_none_or(|last| at.seconds() >= last.at.0 + USE_PERIOD_SECONDS)
+    }
+
+    /// The change that records a use, if that is news. Like every change, it fits only this version of the directory.
+    pub fn record(&self, used: &KeyUse) -> Option<(String, Option<Bytes>)> {
+        self.is_use_news(used.at.into()).then(|| {
+            let row = Row::Key(KeyRow { used: Some(used.clone()), ..KeyRow::clone(&self.row) });
+            (RowName::Key(self.id.to_string()).to_string(), Some(row.encode()))
+        })
     }
 
     /// Whether it is the key of a service, with a policy of its own.

@@ -2,6 +2,7 @@
 
 use super::{AccessKey, Directory};
 use crate::rows::{Entity, EntityId};
+use crate::session::RoleSession;
 use esker_access::{
     Account, Attached, BucketAccess, EntityKind, Policies, Principal, Session, TemporaryKey, User,
 };
@@ -79,14 +80,9 @@ impl Directory {
     }
 
     /// Somebody who took on a role. The session's tags replace those of the role.
-    pub(crate) fn caller_as_role(
-        &self,
-        role: &Entity,
-        session: &str,
-        tags: &[(String, String)],
-        provider: Option<String>,
-        source_identity: Option<String>,
-    ) -> Option<Caller> {
+    pub(crate) fn caller_as_role(&self, session: &RoleSession) -> Option<Caller> {
+        let RoleSession { id, session: name, tags, provider, claims, source_identity } = session.clone();
+        let role = self.entity(id.as_str())?;
         let account = self.account(role.arn.account)?.clone();
         let role_id = role.id.to_unique().filter(|_| role.arn.kind == EntityKind::Role)?;
         let is_replaced = |key: &String| tags.iter().any(|(own, _)| own.eq_ignore_ascii_case(key));
@@ -95,9 +91,10 @@ impl Directory {
             account,
             role: role.arn.clone(),
             role_id,
-            name: session.to_owned(),
+            name,
             tags: tags.iter().chain(kept).cloned().collect(),
             provider,
+            claims,
             source_identity,
         });
         let (identity, boundary) = (self.policies_of(role)?, self.boundary_of(role)?);

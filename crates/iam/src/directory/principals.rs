@@ -6,27 +6,23 @@ use super::Directory;
 use esker_access::{EntityName, MalformedPolicy, Policy, PolicyKind, PrincipalName, Problem};
 
 impl Directory {
-    /// The text that is stored of a bucket or trust policy: as it was written, unless it names users or roles.
+    /// The text that is stored of a bucket or trust policy: as it was written, but for the names of users and roles.
     ///
     /// # Errors
     /// It can't be read, or nobody has a name in it.
     pub fn policy_to_store(&self, text: &str, kind: PolicyKind<'_>) -> Result<String, MalformedPolicy> {
         let mut policy = Policy::parse(text, kind)?;
-        if !names_entities(&mut policy) {
-            return Ok(text.to_owned());
-        }
+        let written = entity_names(&mut policy);
         self.pin_principals(&mut policy)?;
-        Ok(policy.to_string())
+        Ok(renamed(text, kind, &written, policy))
     }
 
     /// The text that is shown of a stored bucket or trust policy.
     pub fn policy_to_show(&self, text: &str, kind: PolicyKind<'_>) -> String {
         let Ok(mut policy) = Policy::parse(text, kind) else { return text.to_owned() };
-        if !names_entities(&mut policy) {
-            return text.to_owned();
-        }
+        let stored = entity_names(&mut policy);
         self.name_principals(&mut policy);
-        policy.to_string()
+        renamed(text, kind, &stored, policy)
     }
 
     /// Replaces the ARNs of users and roles by their ids, before a policy is stored.
@@ -59,6 +55,19 @@ impl Directory {
     }
 }
 
-fn names_entities(policy: &mut Policy) -> bool {
-    policy.principals_mut().any(|name| matches!(name, PrincipalName::Entity(_)))
+/// The users and roles that a policy names, in quotes.
+fn entity_names(policy: &mut Policy) -> Vec<String> {
+    let names = policy.principals_mut().filter_map(|name| match name {
+        PrincipalName::Entity(entity) => Some(format!("\"{entity}\"")),
+        _ => None,
+    });
+    names.collect()
+}
+
+/// The text of `policy`, which is `text` with other names than `before`. Clients compare texts, so the rest stays as it is. The
+/// policy is printed anew only if that would mean something else, as when a condition has one of the names, too.
+fn renamed(text: &str, kind: PolicyKind<'_>, before: &[String], mut policy: Policy) -> String {
+    let pairs = before.iter().zip(entity_names(&mut policy));
+    let text = pairs.fold(text.to_owned(), |text, (old, new)| text.replace(old.as_str(), &new));
+    if Policy::parse(&text, kind).is_ok_and(|read| read == policy) { text } else { policy.to_string() }
 }

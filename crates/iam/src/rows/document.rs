@@ -4,6 +4,7 @@ use super::{EntityId, Format, Seconds, text};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use esker_access::{Account, AccountId, CanonicalId};
+use esker_types::Timestamp;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -67,6 +68,24 @@ pub(crate) struct KeyRow {
     /// The ceiling that makes it the key of a service.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) policy: Option<String>,
+    /// From format level 4 on.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) used: Option<KeyUse>,
+}
+
+/// When an access key signed a request, and for which service.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct KeyUse {
+    pub(crate) at: Seconds,
+    pub(crate) service: String,
+}
+
+impl KeyUse {
+    /// A use for a service such as `s3`.
+    pub fn new(at: Timestamp, service: &str) -> KeyUse {
+        KeyUse { at: at.into(), service: service.to_owned() }
+    }
 }
 
 pub(crate) fn write_base64<S: Serializer>(bytes: &[u8], serializer: S) -> Result<S::Ok, S::Error> {

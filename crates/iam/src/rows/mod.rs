@@ -8,6 +8,7 @@ mod entity;
 mod id;
 mod text;
 
+pub use document::KeyUse;
 pub(crate) use document::{AccountRow, DocumentRow, KeyRow, KeyStatus, read_base64, write_base64};
 pub(crate) use entity::{CodeUse, Details, Device, Format, Holder, ManagedPolicy, Provider, Role, Seconds};
 pub use entity::{Entity, Tag};

@@ -234,3 +234,29 @@ fn rows_are_golden() {
         key/AKIACBCDEHGHIJILMNON {"version":1,"user":"AIDABBCDEEGHIJLLMNOO","created":1780315200,"status":"Active","secret":"EBEQExQVFhUYGRobHh0eH55pp6F9/FQiQY9Dh0U130m8ow5/Z/CgrPaq9+beE49SnSdf1XCwKY0dAqchq6Cj/BYHb+qSK+aq"}
     "#]].assert_eq(&rows.collect::<String>());
 }
+
+#[test]
+fn level_4_records_the_use_of_a_key_once_an_hour() {
+    let mut world = World::new();
+    world.user("anna", None);
+    let record = |world: &World, seconds: u64| {
+        let key = world.directory.access_key("AKIACBCDEHGHIJILMNON").expect("anna's");
+        key.record(&crate::KeyUse::new(world.now.plus_millis(seconds * 1000), "s3"))
+    };
+    let change = record(&world, 0).expect("the first use");
+    let row = String::from_utf8_lossy(change.1.as_ref().expect("a row"));
+    assert!(row.ends_with(r#"","used":{"at":1780315200,"service":"s3"}}"#), "{row}");
+    world.directory.apply(9, [change]).expect("it can be read");
+    assert!(record(&world, 3_599).is_none() && record(&world, 3_600).is_some());
+}
+
+#[test]
+fn sessions_of_roles_are_golden() {
+    let level_3 =
+        r#"{"role":{"id":"AROAIBCDENGHIJCLMNOH","session":"s","tags":[["k","v"]],"source_identity":"i"}}"#;
+    let level_4 = r#"{"role":{"id":"AROAIBCDENGHIJCLMNOH","session":"s","provider":"p","claims":[["id.test:sub","a"]]}}"#;
+    for text in [level_3, level_4] {
+        let whose: crate::session::Whose = serde_json::from_str(text).expect(text);
+        assert_eq!(serde_json::to_string(&whose).expect(text), text);
+    }
+}

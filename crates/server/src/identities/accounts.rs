@@ -27,3 +27,17 @@ pub(super) async fn list(iam: &Iam) -> Result<String, IamError> {
     }
     Ok(format!("{rows}\n"))
 }
+
+/// Shows temporary keys of an account's root, and what is usually done with them.
+pub(super) async fn recover(iam: &Iam, name: &str) -> Result<String, IamError> {
+    let reply = iam.call("RecoverAccount", &[("AccountName", name)]).await?;
+    let key = child(&reply, "Credentials").unwrap_or(&reply);
+    Ok(format!(
+        "These keys act as the root of {name} until {}. {}  export AWS_SESSION_TOKEN={}\n\n\
+         With them, `esker user add NAME --policy admin` makes a new administrator, and\n\
+         `aws s3api delete-bucket-policy --bucket BUCKET` removes a policy that locks everybody out.\n",
+        text_of(key, "Expiration"),
+        iam.usage(key),
+        text_of(key, "SessionToken")
+    ))
+}

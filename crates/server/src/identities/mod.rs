@@ -195,6 +195,11 @@ enum AccountCommand {
     },
     /// Lists the accounts
     List,
+    /// Prints keys of an account's root for 15 minutes, to let it in again after it has locked itself out
+    Recover {
+        /// The account's name
+        name: String,
+    },
 }
 
 /// Carries out `esker account`, and returns what to print.
@@ -203,6 +208,7 @@ pub(crate) async fn run_account(given: Accounts) -> Result<String, IamError> {
     match given.command {
         AccountCommand::Add { name, email } => accounts::add(&iam, &name, email.as_deref()).await,
         AccountCommand::List => accounts::list(&iam).await,
+        AccountCommand::Recover { name } => accounts::recover(&iam, &name).await,
     }
 }
 

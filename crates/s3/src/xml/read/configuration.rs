@@ -36,6 +36,12 @@ pub fn create_bucket_configuration(body: &[u8], region: &str) -> Result<TagSet, 
         .with_extra("LocationConstraint", location))
 }
 
+/// The region that the body of CreateBucket asks for, whether or not the rest is in order.
+pub fn location_constraint(body: &[u8]) -> Option<String> {
+    let root = Element::parse(body, "CreateBucketConfiguration").ok()?;
+    Some(root.child_text("LocationConstraint").ok()??.trim().to_owned())
+}
+
 /// Reads the body of PutBucketVersioning: never `Unversioned` (s3-rules 22), and MFA delete if it says something about that
 /// (object-api 16).
 ///

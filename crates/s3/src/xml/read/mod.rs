@@ -14,7 +14,7 @@ mod tagging;
 
 pub use access::{access_control_policy, ownership_controls, public_access_block};
 pub use complete::{CompletedPart, check_part_order, complete_multipart_upload};
-pub use configuration::{create_bucket_configuration, versioning_configuration};
+pub use configuration::{create_bucket_configuration, location_constraint, versioning_configuration};
 pub use cors::cors_configuration;
 pub use delete::{DeleteEntry, DeleteRequest, DeleteTarget, Verbosity, delete_objects};
 pub use encryption::bucket_encryption;

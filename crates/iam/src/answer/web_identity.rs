@@ -1,0 +1,131 @@
+//! AssumeRoleWithWebIdentity: temporary keys for whoever brings a token of a registered identity provider.
+
+use super::sts;
+use crate::call::Call;
+use crate::context::Request;
+use crate::directory::Directory;
+use crate::error::{ApiError, ErrorCode, refuse};
+use crate::inputs::Inputs;
+use crate::oidc::{Issuer, WantedKey, WebIdentity, WebToken, invalid_token};
+use crate::reply::{Reply, text};
+use crate::rows::{Entity, Provider};
+use crate::session::{RoleSession, Whose};
+use esker_access::{
+    Account, Action, Circumstances, Context, EntityArn, EntityKind, KeyName, Principal, Resource,
+    decide_web_trust,
+};
+use std::sync::Arc;
+
+/// What a call names, before its token is verified.
+pub(crate) struct Claimed<'a> {
+    /// The role's account, which has registered the provider.
+    pub(crate) account: &'a Arc<Account>,
+    role: EntityArn,
+    token: WebToken<'a>,
+    provider_arn: &'a EntityArn,
+    provider: &'a Provider,
+}
+
+impl<'a> Claimed<'a> {
+    pub(crate) fn by(inputs: &'a Inputs, directory: &'a Directory) -> Result<Claimed<'a>, ApiError> {
+        let role = sts::role_arn(inputs)?;
+        let token = WebToken::parse(inputs.required("WebIdentityToken")?)?;
+        let registered = token.issuer().strip_prefix("https://").and_then(|name| {
+            let entity = directory.named(role.account, EntityKind::OidcProvider, name);
+            let entity = entity.filter(|entity| entity.arn.name == name)?;
+            Some((directory.account(role.account)?, &entity.arn, entity.provider()?))
+        });
+        let (account, provider_arn, provider) = registered.ok_or_else(|| {
+            invalid_token("The role's account has no provider whose URL is the token's issuer (iss).")
+        })?;
+        Ok(Claimed { account, role, token, provider_arn, provider })
+    }
+
+    /// The claims under the names of their condition keys.
+    fn keys<'c>(&self, claims: impl Iterator<Item = &'c (&'static str, String)>) -> Vec<(String, String)> {
+        claims.map(|(name, value)| (format!("{}:{name}", self.provider_arn.name), value.clone())).collect()
+    }
+}
+
+impl Call {
+    /// The key that an AssumeRoleWithWebIdentity needs before it can be answered: see [`Call::with_keys`].
+    ///
+    /// # Errors
+    /// The token can't be read, or its issuer is not registered. So no token makes a node connect to a host of its choice.
+    pub fn wanted_key(&self, directory: &Directory) -> Result<WantedKey, ApiError> {
+        let Claimed { token, provider, .. } = Claimed::by(&self.inputs, directory)?;
+        let issuer = Issuer { url: token.issuer().to_owned(), thumbprints: provider.thumbprints.clone() };
+        Ok(WantedKey { issuer, id: token.key_id().map(str::to_owned) })
+    }
+}
+
+pub(crate) fn assume_role(request: &Request<'_>) -> Result<Reply, ApiError> {
+    let claimed = Claimed::by(request.inputs, request.directory())?;
+    let name = sts::session_name(request)?;
+    let identity = claimed.token.verify(request.provider_keys, &claimed.provider.clients, request.now())?;
+    let Some(role) = request.directory().by_arn(&claimed.role) else {
+        return denied(Action::AssumeRoleWithWebIdentity);
+    };
+    check_trust(request, &claimed, &identity, role)?;
+    let whose = Whose::Role(RoleSession {
+        id: role.id.clone(),
+        session: name.to_owned(),
+        tags: identity.tags,
+        provider: Some(claimed.provider_arn.to_string()),
+        // Somebody may be in more groups than a session token can carry.
+        claims: claimed.keys(identity.claims.iter().filter(|(name, _)| *name != "groups")),
+        source_identity: identity.source_identity.clone(),
+    });
+    let (seconds, limits) = (sts::duration(request, role)?, sts::limits(request, claimed.account)?);
+    let (credentials, percent) = sts::credentials(request, whose, seconds, limits)?;
+    let reason = format!("the role trusts {} of {}", identity.subject, claimed.token.issuer());
+    let mut result = vec![
+        credentials,
+        sts::assumed_role_user(role, name),
+        text("PackedPolicySize", percent),
+        text("SubjectFromWebIdentityToken", identity.subject),
+        text("Provider", claimed.token.issuer()),
+        text("Audience", identity.audience),
+    ];
+    result.extend(identity.source_identity.map(|identity| text("SourceIdentity", identity)));
+    Ok(Reply::new(result).because(reason))
+}
+
+fn check_trust(
+    request: &Request<'_>,
+    claimed: &Claimed<'_>,
+    identity: &WebIdentity,
+    role: &Entity,
+) -> Result<(), ApiError> {
+    let (trust, provider) = (sts::trust_policy(role)?, claimed.provider_arn.to_string());
+    let known = Circumstances { resource_account: claimed.account.id, ..request.context.request.clone() };
+    let context = Context::new(&known)
+        .with(KeyName::FederatedProvider, &provider)
+        .with_some(KeyName::RoleSessionName, request.inputs.get("RoleSessionName"))
+        .with_some(KeyName::StsSourceIdentity, identity.source_identity.as_deref())
+        .with_claims(&claimed.keys(identity.claims.iter()));
+    let context = &sts::with_tags(context, &identity.tags, role);
+    let mut actions = vec![Action::AssumeRoleWithWebIdentity];
+    actions.extend((!identity.tags.is_empty()).then_some(Action::TagSession));
+    actions.extend(identity.source_identity.as_ref().map(|_| Action::SetSourceIdentity));
+    for action in actions {
+        let asked = esker_access::Request {
+            principal: &Principal::Anonymous,
+            action,
+            resource: Resource::Entity(&role.arn),
+            owner: &claimed.account.canonical,
+            context: &context,
+            removes_version: None,
+        };
+        if !decide_web_trust(&asked, &provider, &trust).is_allowed() {
+            return denied(action);
+        }
+    }
+    Ok(())
+}
+
+/// The bearer is a stranger to the account, and does not learn which roles it has.
+fn denied<T>(action: Action) -> Result<T, ApiError> {
+    let why = "the role does not exist, or its trust policy does not allow it for this token";
+    refuse(ErrorCode::AccessDenied, format!("Not authorized to perform {}: {why}.", action.text()))
+}
