@@ -74,7 +74,7 @@ actions! {
         RecoverAccount
         AddNode ChangeSettings CreateAccount DeleteAccount DrainNode FinishUpgrade GetStatus ListAccounts ListRootKeys
         PutBucketQuota RemoveNode ReplaceIdentityKey ReplaceNode ResetRootKeys RetireRootKey UndrainNode UpdateAccount
-        UpgradeCluster
+        UpgradeCluster CreateBackup
     }
 }
 

@@ -106,8 +106,6 @@ type CachedKey = (SecretKey, SigningKey);
 pub(crate) struct Authenticator {
     /// The node's own keys of root, until the cluster has agreed on some.
     credentials: Arc<dyn Credentials>,
-    /// Who signs with the keys of root.
-    root: Arc<Caller>,
     identities: Arc<Identities>,
     region: String,
     hosting: Hosting,
@@ -122,10 +120,9 @@ impl Authenticator {
         settings: &Settings,
         hosting: Hosting,
     ) -> Authenticator {
-        let root = Arc::new(Caller::root(Arc::clone(identities.latest().first_account())));
         let keys = Mutex::new(Generations::new(SIGNING_KEYS_MAX));
         let (region, signature_v2) = (settings.region.clone(), settings.signature_v2);
-        Authenticator { credentials, root, identities, region, hosting, signature_v2, keys }
+        Authenticator { credentials, identities, region, hosting, signature_v2, keys }
     }
 
     /// Verifies a request's signature. `None`: it has none.
@@ -245,7 +242,7 @@ impl Authenticator {
         let unknown = || S3Error::new(ErrorCode::InvalidAccessKeyId).with_extra("AWSAccessKeyId", access_key);
         if let Some(secret) = self.secret_of_root(access_key, now, turn)? {
             return match session_token {
-                None => Ok(Known { secret, caller: Arc::clone(&self.root) }),
+                None => Ok(Known { secret, caller: Arc::new(Caller::root(self.identities.first_account())) }),
                 Some(_) => Err(ErrorCode::InvalidToken.into()),
             };
         }

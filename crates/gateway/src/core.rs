@@ -43,8 +43,8 @@ impl Core {
     /// What rows call the first account.
     pub(crate) const FIRST_ACCOUNT: &str = "root";
 
-    /// The first account, as it is shown at the start: what rows say of it later concerns its name alone.
-    pub(crate) fn first_account(&self) -> &Account {
+    /// The first account.
+    pub(crate) fn first_account(&self) -> Arc<Account> {
         self.identities.first_account()
     }
 

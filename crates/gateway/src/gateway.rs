@@ -103,7 +103,6 @@ impl Gateway {
         let tasks = TaskTracker::new();
         let (limits, tls) = (settings.limits.clone(), settings.tls.clone());
         let first = Account::first_of(settings.cluster);
-        tracing::info!(account = %first.id, "clients know the root account by this id");
         let metadata = MetadataClient::new(
             metadata,
             Arc::clone(&clock),

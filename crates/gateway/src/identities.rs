@@ -102,9 +102,9 @@ impl Identities {
         Identities { first, metadata, clock, keys, known, begun: AtomicU64::new(0), look: Mutex::new(0) }
     }
 
-    /// The first account, as long as no row says otherwise.
-    pub(crate) fn first_account(&self) -> &Account {
-        &self.first
+    /// The first account. In a restored cluster a row gives it the ids that it had before.
+    pub(crate) fn first_account(&self) -> Arc<Account> {
+        Arc::clone(self.known.read().unwrap_or_else(PoisonError::into_inner).directory.first_account())
     }
 
     /// What is known, however old.
@@ -144,6 +144,20 @@ impl Identities {
             // In a box, since every request would be larger for it.
             let _ = Box::pin(timeout(FIRST_LOOK_MAX, self.look_now())).await;
         }
+    }
+
+    /// Waits for the first look as long as any request waits for the metadata layer. Until then root's account is only a guess,
+    /// and a request that outlasted an election would act for the wrong one.
+    ///
+    /// # Errors
+    /// What the metadata layer's failures mean.
+    pub(crate) async fn require_first_look(&self) -> Result<(), S3Error> {
+        if self.known.read().unwrap_or_else(PoisonError::into_inner).as_of.is_none() {
+            Box::pin(self.metadata.query(GroupId::DIRECTORY, Query::Topology { newer_than: u64::MAX }))
+                .await?;
+            Box::pin(self.look_now()).await;
+        }
+        Ok(())
     }
 
     /// Whether the key that opens secrets may never come.
@@ -208,6 +222,9 @@ impl Identities {
         let (number, now) = (self.begun.fetch_add(1, Ordering::Relaxed) + 1, self.clock.monotonic());
         match self.read().await {
             Ok(directory) => {
+                if last.is_none() {
+                    tracing::info!(account = %directory.first_account().id, "clients know the root account by this id");
+                }
                 let known = Known { directory, as_of: Some(now) };
                 *self.known.write().unwrap_or_else(PoisonError::into_inner) = known;
                 *succeeded = number;

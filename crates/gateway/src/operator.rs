@@ -3,6 +3,8 @@
 //!
 //! No name of a bucket begins with an underscore, so these paths hide no object.
 
+mod backup;
+
 use crate::keys::KeyAction;
 use crate::reply::{Reply, json};
 use esker_access::Action;
@@ -24,6 +26,10 @@ pub enum OperatorAction {
     Status,
     /// The format levels that its nodes know.
     UpgradeStatus,
+    /// Takes or renews the hold on garbage of the backup `holder`; `release=true` ends it.
+    HoldBackup,
+    /// For a backup: the blob `data`, `chunk` of `length` bytes, or without these the rows of the index.
+    ReadBackup,
     /// The keys of root, without their secrets.
     ListRootKeys,
     /// Something about the key ring.
@@ -52,9 +58,11 @@ pub enum OperatorAction {
 
 impl OperatorAction {
     /// All of them.
-    pub const ALL: [OperatorAction; 17] = [
+    pub const ALL: [OperatorAction; 19] = [
         OperatorAction::Status,
         OperatorAction::UpgradeStatus,
+        OperatorAction::HoldBackup,
+        OperatorAction::ReadBackup,
         OperatorAction::ListRootKeys,
         OperatorAction::Key(KeyAction::List),
         OperatorAction::Key(KeyAction::Activate),
@@ -77,6 +85,8 @@ impl OperatorAction {
         match self {
             OperatorAction::Status => "Status",
             OperatorAction::UpgradeStatus => "UpgradeStatus",
+            OperatorAction::HoldBackup => "HoldBackup",
+            OperatorAction::ReadBackup => "ReadBackup",
             // Policies name the others so.
             other => other.permission().text().trim_start_matches("esker:"),
         }
@@ -86,6 +96,7 @@ impl OperatorAction {
     pub(crate) fn permission(self) -> Action {
         match self {
             OperatorAction::Status | OperatorAction::UpgradeStatus => Action::GetStatus,
+            OperatorAction::HoldBackup | OperatorAction::ReadBackup => Action::CreateBackup,
             OperatorAction::ListRootKeys => Action::ListRootKeys,
             OperatorAction::Key(action) => action.permission(),
             OperatorAction::AddNode => Action::AddNode,
@@ -109,17 +120,25 @@ impl OperatorAction {
                 | OperatorAction::UpgradeStatus
                 | OperatorAction::ListRootKeys
                 | OperatorAction::Key(KeyAction::List)
+                | OperatorAction::ReadBackup
         )
+    }
+
+    /// Whether it is a step of a backup.
+    pub(crate) fn is_backup(self) -> bool {
+        matches!(self, OperatorAction::HoldBackup | OperatorAction::ReadBackup)
     }
 
     /// Whether no policy can allow it: only root itself may do it.
     pub(crate) fn is_for_root(self) -> bool {
-        matches!(
-            self,
-            OperatorAction::RetireRootKey
-                | OperatorAction::ResetRootKeys
-                | OperatorAction::ReplaceIdentityKey
-        )
+        // A backup reads the data of all accounts, whatever their policies say.
+        self.is_backup()
+            || matches!(
+                self,
+                OperatorAction::RetireRootKey
+                    | OperatorAction::ResetRootKeys
+                    | OperatorAction::ReplaceIdentityKey
+            )
     }
 
     /// What a request asks, if it is an operator's.
@@ -131,15 +150,20 @@ impl OperatorAction {
         (*head.method == method && hosting.resolve(head).is_err()).then_some(action)
     }
 
-    /// Does it, and answers with JSON.
+    /// Does it, and answers with JSON, or with the bytes of a backup.
     ///
     /// # Errors
     /// `InvalidArgument` for parameters that make no sense, `ServiceUnavailable` if nobody can do it now, `NoSuchKey` if there is
     /// no such node, `InvalidRequest` if it can't be done.
     pub(crate) async fn answer(self, query: &str, control: Option<&dyn Control>) -> Result<Reply, S3Error> {
         let control = control.ok_or_else(|| S3Error::not_implemented(self.name()))?;
-        let told = self.carry_out(&Parameters(Query::parse(query)?), control).await?;
-        told.map(|told| json(StatusCode::OK, told)).map_err(|error| match error {
+        let given = Parameters(Query::parse(query)?);
+        let reply = match self {
+            OperatorAction::HoldBackup => control.backup(backup::hold(&given)?).await.map(backup::reply),
+            OperatorAction::ReadBackup => control.backup(backup::read(&given)?).await.map(backup::reply),
+            _ => self.carry_out(&given, control).await?.map(|told| json(StatusCode::OK, told)),
+        };
+        reply.map_err(|error| match error {
             ControlError::Unavailable(why) => S3Error::message(ErrorCode::ServiceUnavailable, why),
             error @ ControlError::NoSuchNode(_) => S3Error::message(ErrorCode::NoSuchKey, error.to_string()),
             other => S3Error::message(ErrorCode::InvalidRequest, other.to_string()),
@@ -154,6 +178,10 @@ impl OperatorAction {
         let done = match self {
             OperatorAction::Status => return Ok(control.status().await),
             OperatorAction::UpgradeStatus => return Ok(control.upgrade().await),
+            // These are not answered with JSON.
+            OperatorAction::HoldBackup | OperatorAction::ReadBackup => {
+                return Err(ErrorCode::InternalError.into());
+            }
             OperatorAction::ListRootKeys => return Ok(control.root_keys(RootKeysRequest::Show).await),
             OperatorAction::ResetRootKeys => return Ok(control.root_keys(RootKeysRequest::Reset).await),
             OperatorAction::RetireRootKey => {

@@ -39,6 +39,8 @@ pub(crate) enum ReplyBody {
     Empty,
     /// All bytes at hand; `None` once they were sent.
     Full(Option<Bytes>),
+    /// Bytes whose length is not known in advance.
+    Chunked(mpsc::Receiver<Result<Bytes, ReadAborted>>),
     /// Bytes that are read while they are sent: exactly `remaining` more, or an error.
     Stream {
         /// Where they come from.
@@ -59,6 +61,7 @@ impl Body for ReplyBody {
         match self.get_mut() {
             ReplyBody::Empty => Poll::Ready(None),
             ReplyBody::Full(bytes) => Poll::Ready(bytes.take().map(|bytes| Ok(Frame::data(bytes)))),
+            ReplyBody::Chunked(pieces) => pieces.poll_recv(cx).map_ok(Frame::data),
             ReplyBody::Stream { remaining: 0, .. } => Poll::Ready(None),
             ReplyBody::Stream { pieces, remaining } => {
                 let piece = ready!(pieces.poll_recv(cx)).unwrap_or(Err(ReadAborted));
@@ -79,6 +82,7 @@ impl Body for ReplyBody {
         SizeHint::with_exact(match self {
             ReplyBody::Empty | ReplyBody::Full(None) => 0,
             ReplyBody::Full(Some(bytes)) => bytes.len() as u64,
+            ReplyBody::Chunked(_) => return SizeHint::default(),
             ReplyBody::Stream { remaining, .. } => *remaining,
         })
     }

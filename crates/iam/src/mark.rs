@@ -25,6 +25,11 @@ impl KeyMark {
         KeyMark { version: Format, fingerprint: key.fingerprint() }
     }
 
+    /// What people can recognise the key by.
+    pub fn fingerprint(&self) -> &str {
+        &self.fingerprint
+    }
+
     /// Whether it is the mark of this key.
     pub fn is_of(&self, key: &IdentityKey) -> bool {
         self.fingerprint == key.fingerprint()

@@ -29,6 +29,7 @@
 //! | `Y` | time, bucket id, upload id | when a completed upload is forgotten |
 //! | `Z` | bucket id, 0, top-level prefix | [`Usage`](crate::records::Usage) of the prefix |
 //! | `Z` | bucket id, 1 | [`Usage`](crate::records::Usage) of all prefixes that have no row |
+//! | `h` | holder | [`GarbageHold`](crate::records::GarbageHold) |
 //! | `k` | name of a key of the ring | [`EnvelopeCount`](crate::records::EnvelopeCount) |
 //! | `l` | bucket id | [`LifecycleWalk`](crate::records::LifecycleWalk) |
 //! | `a` | bucket id, key, inverted sequence | [`AclRecord`](crate::records::AclRecord) of a version that has one |
@@ -185,6 +186,16 @@ pub fn data(data: DataId) -> Vec<u8> {
 /// A garbage entry.
 pub fn garbage(number: u64) -> Vec<u8> {
     RowKey::tag(b'G').raw(&number.to_be_bytes()).0
+}
+
+/// A hold on garbage.
+pub fn garbage_hold(holder: u64) -> Vec<u8> {
+    RowKey::tag(b'h').raw(&holder.to_be_bytes()).0
+}
+
+/// The start of all holds on garbage.
+pub fn garbage_holds() -> Vec<u8> {
+    vec![b'h']
 }
 
 /// The start of a bucket's live-key index.

@@ -7,6 +7,7 @@
 
 mod answer;
 mod apply;
+pub mod backup;
 pub mod codec;
 pub mod command;
 pub mod hash;

@@ -11,23 +11,28 @@
 
 mod clocks;
 mod codec;
+mod export;
 mod log;
 mod machine;
 mod membership;
 mod network;
 mod node;
 mod rows;
+mod seed;
 mod snapshot;
 mod types;
 
 #[cfg(test)]
 mod tests;
 
+pub use export::{RowBatches, salvage};
+pub use network::export_from;
 pub use node::{
     Components, Formation, GroupStatus, HistoryError, METRICS, MemberStatus, MetadataHandle, MetadataNode,
     RaftPlane, Remedy, Role, Runtime, Settings, StartError,
 };
 pub use rows::StoredRows;
+pub use seed::Seed;
 pub use types::Peer;
 
 /// What tonic makes of `proto/raft.proto`; a test compares.

@@ -1,9 +1,27 @@
 //! What nodes ask one another to form a cluster and to change it, and what operators ask of any node.
 
 use async_trait::async_trait;
-use esker_types::{ClusterId, FormatLevel, NodeId, NodeInfo};
+use bytes::Bytes;
+use esker_types::{BlobId, ByteRange, ClusterId, FormatLevel, NodeId, NodeInfo};
+use futures::stream::BoxStream;
 use std::fmt;
 use std::num::NonZeroU8;
+
+/// What a backup asks of a node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum BackupRequest {
+    /// Takes or renews this holder's hold on garbage. The reply is the cluster's id.
+    Hold(u64),
+    /// Ends that hold.
+    Release(u64),
+    /// All rows of the index as of one moment, after every write that was acknowledged so far.
+    Rows,
+    /// A blob as it is stored. It is empty if every replica lacks it or is damaged.
+    Blob(BlobId, ByteRange),
+}
+
+/// The bytes that answer a [`BackupRequest`].
+pub type BackupReply = BoxStream<'static, Result<Bytes, ControlError>>;
 
 /// How far a node has come.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -153,6 +171,11 @@ pub trait Control: Send + Sync + 'static {
     /// Raises the cluster's format level to the newest that this node knows, if every other node knows it, too. From then on
     /// no older release can take part.
     async fn finish_upgrade(&self) -> Result<(), ControlError>;
+
+    /// Answers a backup. Only this process's gateway asks.
+    async fn backup(&self, _: BackupRequest) -> Result<BackupReply, ControlError> {
+        Err(ControlError::Refused("this node can't do that".to_owned()))
+    }
 
     /// The key that seals the secrets of access keys, for a node of the same cluster.
     async fn identity_key(&self) -> Result<IdentityKeyBytes, ControlError> {

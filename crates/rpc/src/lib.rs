@@ -15,8 +15,8 @@ pub mod transport;
 
 pub use blobs::{BlobCheck, BlobStore, StoredBlob};
 pub use control::{
-    Control, ControlError, DataLoss, Formation, Hello, IdentityKeyBytes, JoinStage, Levels, RootKeysRequest,
-    SettingsChange,
+    BackupReply, BackupRequest, Control, ControlError, DataLoss, Formation, Hello, IdentityKeyBytes,
+    JoinStage, Levels, RootKeysRequest, SettingsChange,
 };
 pub use losses::{Loss, Losses, NoLosses};
 pub use metadata::{Metadata, MetadataError, Proposal};

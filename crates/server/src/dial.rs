@@ -8,6 +8,7 @@ use tokio::net::TcpStream;
 /// Connects to `HOST:PORT`, by TLS if there is somebody to trust. The caller sets the deadline.
 pub(crate) async fn open(authority: &str, tls: Option<&ClientTls>) -> io::Result<BoxedStream> {
     let stream = TcpStream::connect(authority).await?;
+    stream.set_nodelay(true)?;
     let Some(tls) = tls else { return Ok(Box::new(stream)) };
     let host = authority.rsplit_once(':').map_or(authority, |(host, _)| host);
     Ok(Box::new(tls.connect(host.trim_matches(['[', ']']), stream).await?))

@@ -73,7 +73,7 @@ impl Directory {
     }
 }
 
-fn metadata_nodes(view: &ClusterView) -> Vec<(NodeId, String)> {
+pub(crate) fn metadata_nodes(view: &ClusterView) -> Vec<(NodeId, String)> {
     let nodes = view.nodes().iter();
     let asked = nodes.filter(|(_, record)| {
         record.takes_part() && record.info.roles.has(NodeRole::Metadata) && !record.info.address.is_empty()

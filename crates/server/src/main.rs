@@ -4,6 +4,7 @@ mod address_book;
 mod admin;
 mod audit_log;
 mod background;
+mod backup;
 mod banner;
 mod bench;
 mod certificates;
@@ -96,6 +97,12 @@ enum Command {
     /// Shows the state of a cluster and changes its nodes
     #[command(after_help = admin::HELP)]
     Admin(Box<admin::Admin>),
+    /// Backs up a running node or cluster to a directory or a bucket
+    Backup(Box<backup::Backup>),
+    /// Makes a new node or cluster from a backup, or checks a backup
+    Restore(Box<backup::Restore>),
+    /// Saves what is left of a cluster that lost its majority
+    Salvage(Box<backup::Salvage>),
     /// Adds, lists and removes users
     #[command(after_help = identities::HELP)]
     User(Box<identities::Users>),
@@ -155,7 +162,10 @@ Examples:
 /// The command line, with the names that settings had in earlier releases.
 fn command() -> clap::Command {
     let help = format!("{SERVER_HELP}\n\n{}", settings::former_names());
-    Cli::command().mut_subcommand("server", |server| settings::with_former_variables(server).after_help(help))
+    Cli::command()
+        .mut_subcommand("server", |server| settings::with_former_variables(server).after_help(help))
+        .mut_subcommand("restore", backup::with_short_help)
+        .mut_subcommand("salvage", backup::with_short_help)
 }
 
 fn main() -> ExitCode {
@@ -175,6 +185,9 @@ fn main() -> ExitCode {
             server(*given, config.as_deref(), &Words { index, replaced: replace_data_dir })
         }
         Command::Admin(admin) => run_brief(admin::run(*admin), admin::AdminError::exit_code),
+        Command::Backup(given) => run_brief(given.run(), backup::BackupError::exit_code),
+        Command::Restore(given) => run_brief(given.run(), backup::BackupError::exit_code),
+        Command::Salvage(given) => run_brief(given.run(), backup::BackupError::exit_code),
         Command::User(given) => run_brief(identities::run_user(*given), identities::IamError::exit_code),
         Command::Key(given) => run_brief(identities::run_key(*given), identities::IamError::exit_code),
         Command::Policy(given) => run_brief(identities::run_policy(*given), identities::IamError::exit_code),

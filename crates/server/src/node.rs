@@ -1,6 +1,7 @@
 //! A node: its roles, started from the bottom up and stopped from the top down.
 
 use crate::background::{self, BackgroundWork};
+use crate::backup::BackupService;
 use crate::control::upgrade::COMMAND;
 use crate::control::{Member, Proposals, Report, Sources, level, name_of, node_info};
 use crate::damaged_index;
@@ -152,6 +153,14 @@ impl Node {
         });
         let proposals = registrar.proposals.clone();
         unjoined_node.control.become_member(Member {
+            backups: BackupService {
+                cluster: settled.cluster,
+                proposer: access.proposer(world),
+                replicas: access.replicas.clone(),
+                views: access.views.clone(),
+                network: unjoined_node.network.clone(),
+                blobs: blobs.clone(),
+            },
             proposals,
             views: access.views.clone(),
             report,

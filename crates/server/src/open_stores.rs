@@ -4,7 +4,7 @@ use crate::banner;
 use crate::damaged_index::{self, IndexState};
 use crate::settings::{Settings, WithoutData};
 use crate::start_error::StartError;
-use esker_env::{Clock, Disk, DiskSpace, Random};
+use esker_env::{Clock, Disk, DiskSpace, OsDisk, OsRandom, Random};
 use esker_kv::Engine;
 use esker_metadata::Remedy;
 use esker_storage::{
@@ -23,6 +23,12 @@ pub(crate) struct World {
     pub(crate) disk: Arc<dyn Disk>,
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) random: Arc<dyn Random>,
+}
+
+impl World {
+    pub(crate) fn real() -> World {
+        World { disk: Arc::new(OsDisk), clock: crate::clock::clock(), random: Arc::new(OsRandom) }
+    }
 }
 
 /// What an operator says once, of this start alone.
@@ -56,6 +62,9 @@ pub(crate) fn data_dir(settings: &Settings, world: &World) -> Result<Arc<DataDir
         return Err(StartError::NoData(system_dir.clone()));
     }
     let dir = Arc::new(DataDir::open(&*world.disk, system_dir, &*world.random).map_err(failed)?);
+    if crate::backup::is_unfinished(&*world.disk, system_dir).map_err(DataDirError::Disk)? {
+        return Err(StartError::HalfRestored(system_dir.clone()));
+    }
     match dir.origin() {
         Origin::Created => banner::new_store(system_dir),
         Origin::Found if esker_env::is_public(&dir.lock_file()) => tracing::warn!(

@@ -2,7 +2,6 @@
 
 use crate::audit_log::AuditWriter;
 use crate::banner::{self, Ready};
-use crate::clock;
 use crate::forming::Waiting;
 use crate::key_ring::{RingState, RingWatch};
 use crate::node::Node;
@@ -15,7 +14,6 @@ use crate::start_error::StartError;
 use crate::stop::{self, Ends, Signals};
 use crate::telemetry;
 use crate::unjoined_node::UnjoinedNode;
-use esker_env::{OsDisk, OsRandom};
 use esker_gateway::{AuditSink, Components, Gateway, Limits, Listeners, RootCredentials, SecretKey};
 use esker_rpc::transport::Listener;
 use esker_tls::ServerTls;
@@ -118,7 +116,7 @@ async fn run(settings: &Settings, words: &Words) -> Result<(), StartError> {
 async fn start(settings: &Settings, words: &Words) -> Result<Running, StartError> {
     let metrics = telemetry::start_metrics(settings)?;
     tokio::spawn(metrics.clone().keep());
-    let world = World { disk: Arc::new(OsDisk), clock: clock::clock(), random: Arc::new(OsRandom) };
+    let world = World::real();
     let tls = serve_tls(settings, &world)?;
     // Bound first: a second server on the same address is told so before it touches any data.
     let Sockets { s3, console, cluster } = Sockets::bind(settings).await?;

@@ -2,6 +2,7 @@
 
 use crate::dial;
 use esker_env::{Clock as _, OsDisk, SystemClock};
+use esker_rpc::transport::BoxedStream;
 use esker_s3::auth::{Service, Signer};
 use esker_s3::checksum::{ChecksumState, to_text};
 use esker_s3::request::RequestHead;
@@ -45,7 +46,7 @@ pub(crate) struct S3Client {
     keys: Keys,
 }
 
-type AnyError = Box<dyn std::error::Error + Send + Sync>;
+pub(crate) type AnyError = Box<dyn std::error::Error + Send + Sync>;
 
 impl S3Client {
     /// A client of the node at a URL such as `http://127.0.0.1:9000`.
@@ -144,7 +145,7 @@ impl S3Client {
     ) -> Result<(StatusCode, String), String> {
         let exchange = async {
             let request = self.signed(request?, service).await?;
-            let stream = dial::open(&self.authority, self.tls.as_ref()).await?;
+            let stream = self.connect().await?;
             let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await?;
             // Its errors reach the request that is under way.
             let _driver = AbortOnDropHandle::new(tokio::spawn(async move { drop(connection.await) }));
@@ -157,7 +158,13 @@ impl S3Client {
         answer.map_err(|error| error.to_string())
     }
 
-    async fn signed(
+    /// Opens a connection. The caller sets the deadline.
+    pub(crate) async fn connect(&self) -> std::io::Result<BoxedStream> {
+        dial::open(&self.authority, self.tls.as_ref()).await
+    }
+
+    /// Adds the host and the signature to a request.
+    pub(crate) async fn signed(
         &self,
         mut request: Request<Full<Bytes>>,
         service: Service,
@@ -184,8 +191,14 @@ impl S3Client {
     }
 }
 
+/// The text of an element of a document.
+pub(crate) fn element<'a>(document: &'a str, name: &str) -> Option<&'a str> {
+    let (_, rest) = document.split_once(&format!("<{name}>"))?;
+    rest.split_once(&format!("</{name}>")).map(|(text, _)| text)
+}
+
 /// The `HOST:PORT` of a URL, and whether it needs TLS.
-fn authority(url: &str) -> Option<(String, bool)> {
+pub(crate) fn authority(url: &str) -> Option<(String, bool)> {
     let uri = url.parse::<Uri>().ok()?;
     let https = match uri.scheme_str()? {
         "http" => false,

@@ -50,6 +50,8 @@ pub(crate) enum StartError {
         .0.display()
     )]
     NoData(PathBuf),
+    #[error("the restore into {} did not finish: run the same `esker restore` again", .0.display())]
+    HalfRestored(PathBuf),
     #[error(transparent)]
     Settle(#[from] SettleError),
     #[error("the plan of the cluster: {0}")]

@@ -137,6 +137,15 @@ impl DataDir {
     /// Locks the directory and reads its marker. An empty or missing directory is made one of a new node, which
     /// belongs to no cluster.
     pub fn open(disk: &dyn Disk, path: &Path, random: &dyn Random) -> Result<DataDir, DataDirError> {
+        DataDir::open_as(disk, path, || NodeId(random.u64()))
+    }
+
+    /// Like [`open`](Self::open), but the caller chooses the id of a new node.
+    pub fn open_as(
+        disk: &dyn Disk,
+        path: &Path,
+        new_node: impl FnOnce() -> NodeId,
+    ) -> Result<DataDir, DataDirError> {
         disk.create_dir_all(path)?;
         let lock = disk.try_lock(&path.join(LOCK))?.ok_or_else(|| DataDirError::Locked(path.to_owned()))?;
         let marker_path = path.join(MARKER);
@@ -148,7 +157,7 @@ impl DataDir {
             }
             None => {
                 refuse_foreign_files(disk, path)?;
-                let node = NodeId(random.u64());
+                let node = new_node();
                 let (affiliation, level) = (Affiliation::Empty, FormatLevel::One);
                 let marker = Marker { node, affiliation, format: MarkerFormat::OneDisk, level };
                 write_marker(disk, path, &marker)?;

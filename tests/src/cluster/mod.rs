@@ -57,6 +57,13 @@ impl Cluster {
 
     /// Starts the processes of a cluster, and awaits nothing. The error tells what this machine lacks.
     pub fn launch(options: Options) -> Result<Cluster, String> {
+        let mut cluster = Cluster::stopped(options)?;
+        cluster.nodes.iter_mut().for_each(Node::start);
+        Ok(cluster)
+    }
+
+    /// A cluster whose nodes have yet to be started. The error tells what this machine lacks.
+    pub fn stopped(options: Options) -> Result<Cluster, String> {
         let place = Place::claim(options.network)?;
         let (root, data) = match &options.data {
             Some(root) => (root.clone(), None),
@@ -72,7 +79,6 @@ impl Cluster {
             let node = cluster.prepare(&["--peers", &peers])?;
             cluster.nodes.push(node);
         }
-        cluster.nodes.iter_mut().for_each(Node::start);
         Ok(cluster)
     }
 

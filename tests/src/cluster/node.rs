@@ -147,12 +147,8 @@ impl Node {
         format!("{ip}:{CLUSTER_PORT}")
     }
 
-    /// Starts its process, and awaits nothing.
-    ///
-    /// # Panics
-    /// If it runs already, or the binary can't be run.
-    pub fn start(&mut self) {
-        assert!(self.child.is_none(), "{} runs already", self.name);
+    /// `esker ARGS` with this node's settings.
+    pub fn command(&self, args: &[&str]) -> Command {
         let binary = self.binary.clone().unwrap_or_else(binary);
         let mut command = match &self.namespace {
             None => Command::new(binary),
@@ -164,7 +160,7 @@ impl Node {
             }
         };
         clean_environment(&mut command);
-        command.arg("server").arg("--data-dir").arg(&self.data_dir);
+        command.args(args).arg("--data-dir").arg(&self.data_dir);
         for (flag, port) in [("--address", S3_PORT), ("--console-address", CONSOLE_PORT)] {
             command.arg(flag).arg(format!("{}:{port}", self.ip));
         }
@@ -173,6 +169,16 @@ impl Node {
         }
         command.args(&self.belongs).args(&self.args);
         command.envs(self.env.iter().map(|(name, value)| (name, value)));
+        command
+    }
+
+    /// Starts its process, and awaits nothing.
+    ///
+    /// # Panics
+    /// If it runs already, or the binary can't be run.
+    pub fn start(&mut self) {
+        assert!(self.child.is_none(), "{} runs already", self.name);
+        let mut command = self.command(&["server"]);
         command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
         let mut child = command.spawn().expect("the binary can be run");
         self.history.extend(std::mem::take(&mut self.output).lines());

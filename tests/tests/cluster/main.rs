@@ -6,6 +6,7 @@
     reason = "the tests watch the product from outside: real clock, real files"
 )]
 
+mod backup;
 mod certificates;
 mod encryption;
 mod forming;

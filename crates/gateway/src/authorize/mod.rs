@@ -191,7 +191,7 @@ impl<'a> Sender<'a> {
         removes: Removes,
         specific: &dyn Fn(Context) -> Context,
     ) -> Result<Removal, S3Error> {
-        let first = self.core.first_account();
+        let first = &*self.core.first_account();
         let (owner, bucket) = match need.owner {
             Owner::Bucket(bucket) => {
                 let object = need.existing.and_then(Existing::access);

@@ -153,7 +153,12 @@ impl S3Service {
         id: &str,
         progress: &mut Progress,
     ) -> Result<Reply, S3Error> {
-        match self.destination(arrival.head) {
+        let destination = self.destination(arrival.head);
+        // Operators must get an answer from a node that has no quorum.
+        if !matches!(destination, Destination::Operator(_)) {
+            self.core.identities.require_first_look().await?;
+        }
+        match destination {
             // In boxes, since every request would be larger for them.
             Destination::Operator(action) => Box::pin(self.operate(arrival, action, progress)).await,
             Destination::Call => {

@@ -7,6 +7,7 @@ use crate::reply::Reply;
 use crate::request_trace;
 use esker_access::Principal;
 use esker_s3::{ErrorCode, S3Error};
+use esker_types::{FormatLevel, GroupId};
 
 impl S3Service {
     /// Answers an operator.
@@ -38,6 +39,9 @@ impl S3Service {
         }
         if let OperatorAction::Key(action) = action {
             return action.answer(&self.core, arrival.request_head().query).await;
+        }
+        if action.is_backup() {
+            self.core.metadata.needs_level(GroupId::DIRECTORY, FormatLevel::Four)?;
         }
         action.answer(arrival.request_head().query, self.control.as_deref()).await
     }

@@ -17,7 +17,7 @@ pub(crate) use tables::{Document, kind_of_policies};
 
 use crate::ring_mark::RingMark;
 use crate::root_keys::RootKeys;
-use crate::rows::{Entity, EntityId, FIRST_ACCOUNT, InvalidRow, Row};
+use crate::rows::{Entity, EntityId, FIRST_ACCOUNT, InvalidRow, Row, RowName};
 use bytes::Bytes;
 use esker_access::{Account, AccountId, CanonicalId, EntityArn, EntityKind, PublicAccessBlock, UniqueId};
 use std::collections::BTreeMap;
@@ -72,6 +72,11 @@ impl Directory {
     /// The account that owns what is older than accounts.
     pub fn first_account(&self) -> &Arc<Account> {
         &self.tables.first
+    }
+
+    /// The row that lets the first account keep its ids in another cluster.
+    pub fn first_account_row(&self) -> (String, Option<Bytes>) {
+        (RowName::Account(None).to_string(), Some(Row::Account(self.tables.first.as_ref().into()).encode()))
     }
 
     /// The account with this id.

@@ -11,6 +11,7 @@ mod usage;
 mod versions;
 
 use crate::apply::data::{decode_entry, entry_data};
+use crate::apply::holds::first_held;
 use crate::command::CommandBody;
 use crate::keys;
 use crate::query::{
@@ -218,11 +219,13 @@ fn garbage<R: ReadRows + ?Sized>(
 ) -> Result<Vec<GarbageWork>, RowsError> {
     let group: GroupRecord = load(rows, &keys::group())?.unwrap_or_default();
     let first = group.first_garbage.max(after.map_or(0, |after| after.saturating_add(1)));
-    if first >= group.next_garbage || limit == 0 {
+    // The group's time stands still while nothing is written, and a hold must expire then, too.
+    let end = first_held(rows, group.time.max(before))?.unwrap_or(group.next_garbage);
+    if first >= end || limit == 0 {
         return Ok(Vec::new());
     }
     let (mut due, mut failed) = (Vec::new(), None);
-    rows.scan(&keys::garbage(first), &keys::garbage(group.next_garbage), &mut |row, value| {
+    rows.scan(&keys::garbage(first), &keys::garbage(end), &mut |row, value| {
         match decode_entry(row, value.clone()) {
             // Entries are numbered in order of the group's time, so the first that is too young ends the search.
             Ok((_, entry)) if entry.since >= before => return ControlFlow::Break(()),

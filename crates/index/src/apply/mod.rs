@@ -10,6 +10,7 @@ pub(crate) mod count_usage;
 pub(crate) mod data;
 pub(crate) mod encryption;
 mod expiry;
+pub(crate) mod holds;
 pub(crate) mod identities;
 pub(crate) mod lifecycle;
 pub(crate) mod locks;

@@ -2,14 +2,14 @@
 
 use super::family::{Payload, family};
 use super::{CommandBody, ReclaimStep};
-use crate::apply::{Applied, Context, data, repairs};
+use crate::apply::{Applied, Context, data, holds, repairs};
 use crate::codec::{Malformed, Reader, Writer};
 use crate::rows::Rows;
-use esker_types::{DataId, NodeId};
+use esker_types::{DataId, FormatLevel, NodeId};
 
 family! {
     /// Commands about stored data.
-    Data(DataCommand): Discard, Condemn, Reclaim, ReclaimSteps, Repaired, ForgetRepairs,
+    Data(DataCommand): Discard, Condemn, Reclaim, ReclaimSteps, Repaired, ForgetRepairs, HoldGarbage, ReleaseGarbage,
 }
 
 /// Gives up data that was stored but will not be committed.
@@ -167,6 +167,69 @@ impl Payload for ForgetRepairs {
 
     fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
         repairs::forget(context, self.node)
+    }
+}
+
+/// Keeps what becomes garbage from now on from being collected, or renews such a hold.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct HoldGarbage {
+    /// A number that the holder chose at random.
+    pub holder: u64,
+}
+
+impl HoldGarbage {
+    /// How long a hold lasts after it was taken or renewed.
+    pub const LIFETIME_MILLIS: u64 = 600_000;
+    /// Most holds at a time.
+    pub const HOLDS_MAX: usize = 64;
+}
+
+impl Payload for HoldGarbage {
+    const NUMBER: u8 = 160;
+    const ADDS_DATA: bool = false;
+
+    fn write(&self, w: &mut Writer) {
+        w.u64(self.holder);
+    }
+
+    fn read(r: &mut Reader) -> Result<Self, Malformed> {
+        Ok(HoldGarbage { holder: r.u64()? })
+    }
+
+    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+        holds::hold(context, self.holder)
+    }
+
+    fn level(&self) -> FormatLevel {
+        FormatLevel::Four
+    }
+}
+
+/// Ends a hold on garbage.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ReleaseGarbage {
+    /// A number that the holder chose at random.
+    pub holder: u64,
+}
+
+impl Payload for ReleaseGarbage {
+    const NUMBER: u8 = 161;
+    const ADDS_DATA: bool = false;
+
+    fn write(&self, w: &mut Writer) {
+        w.u64(self.holder);
+    }
+
+    fn read(r: &mut Reader) -> Result<Self, Malformed> {
+        Ok(ReleaseGarbage { holder: r.u64()? })
+    }
+
+    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+        holds::release(context, self.holder)
+    }
+
+    fn level(&self) -> FormatLevel {
+        FormatLevel::Four
     }
 }
 

@@ -34,7 +34,10 @@ pub use cluster::{
     ClusterCommand, CreatePlacement, MovePlacement, PlacementProgress, RaiseLevel, RegisterNode,
     SetClusterSettings, SetNodeState,
 };
-pub use data::{Condemn, DataCommand, Discard, ForgetRepairs, Reclaim, ReclaimSteps, Repaired};
+pub use data::{
+    Condemn, DataCommand, Discard, ForgetRepairs, HoldGarbage, Reclaim, ReclaimSteps, ReleaseGarbage,
+    Repaired,
+};
 pub use encryption::{EncryptVersion, EncryptionCommand, EnvelopeHolder, NewEnvelope, Rewrap};
 use esker_types::{DataId, FormatLevel, RequestId, Timestamp};
 pub use guarded::{GuardedCommand, KeepVersions, WithMfaCode};

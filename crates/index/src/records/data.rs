@@ -77,3 +77,24 @@ impl Record for GarbageRecord {
         })
     }
 }
+
+/// Keeps garbage from being collected while a backup runs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct GarbageHold {
+    /// Entries with this number or a later one are held.
+    pub first_entry: u64,
+    /// When it expires, unless it is renewed.
+    pub until: Timestamp,
+}
+
+impl Record for GarbageHold {
+    const NAME: &'static str = "hold on garbage";
+
+    fn write(&self, w: &mut Writer) {
+        w.u64(self.first_entry).time(self.until);
+    }
+
+    fn read(r: &mut Reader) -> Result<Self, Malformed> {
+        Ok(GarbageHold { first_entry: r.u64()?, until: r.time()? })
+    }
+}

@@ -21,7 +21,7 @@ pub use access::{AclRecord, VersionAccess, VersionState};
 pub use attachments::{Attachments, TagsRecord};
 pub use bucket::{BucketPhase, BucketRecord, DirectoryEntry, DirectoryState};
 pub use cluster::{NodeRecord, PlacementState, RepairRecord, TopologyRecord};
-pub use data::{DataRecord, GarbageItem, GarbageRecord};
+pub use data::{DataRecord, GarbageHold, GarbageItem, GarbageRecord};
 pub use encryption::{DataEncryption, Encryption, EnvelopeCount};
 pub use group::GroupRecord;
 pub use identity::{IdentitiesRecord, IdentityChangeRecord, IdentityRecord};

@@ -2,6 +2,7 @@
 //! compile the engines again.
 
 mod attachments;
+mod backup;
 mod cost;
 mod encryption;
 mod formats;

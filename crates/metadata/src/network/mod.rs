@@ -4,6 +4,7 @@
 mod client;
 mod conditions;
 mod convert;
+mod export;
 mod fetch_rows;
 mod first_vote;
 mod followers;
@@ -16,6 +17,7 @@ mod take_snapshot;
 
 pub(crate) use client::NetworkFactory;
 pub(crate) use conditions::{Conditions, Room};
+pub use export::export_from;
 pub(crate) use fetch_rows::fetch_rows;
 pub(crate) use first_vote::stand_when_whole;
 pub(crate) use followers::Followers;

@@ -12,6 +12,7 @@ use esker_types::{FormatLevel, GroupId, NodeId, Timestamp};
 use tokio::sync::watch;
 use tokio::task::JoinError;
 
+use crate::export::{self, RowBatches};
 use crate::network::{Peers, Registry};
 use crate::node::{Group, GroupStatus, Role, telemetry};
 use crate::rows::{RowsFailure, RowsView};
@@ -99,6 +100,16 @@ impl MetadataHandle {
             Ok((view.pointer.applied.map(|id| id.index), hash))
         })
         .await
+    }
+
+    /// All rows as of one moment, including every command that was acknowledged before the call.
+    ///
+    /// # Errors
+    /// Those of a query.
+    pub async fn export(&self, group: GroupId) -> Result<RowBatches, MetadataError> {
+        let replica = self.group(group)?;
+        replica.catch_up().await?;
+        Ok(export::of_view(replica.rows().view()))
     }
 
     /// Syncs the applied rows and purges the log below them, as happens by itself now and then.

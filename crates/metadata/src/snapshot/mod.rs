@@ -8,6 +8,7 @@ mod chunk;
 mod receive;
 mod send;
 
+pub(crate) use chunk::{Summary, read_rows};
 pub(crate) use receive::{ReceivedRows, SnapshotReceiver};
 pub(crate) use send::{ChunkReader, SnapshotPart};
 

@@ -1,7 +1,7 @@
 //! A node that is asked by S3's port, with signed requests, by whoever has no cluster's secret.
 
 use crate::identities::{Found, Reach};
-use crate::s3_client::{Keys, S3Client};
+use crate::s3_client::{Keys, S3Client, element};
 use async_trait::async_trait;
 use esker_gateway::OperatorAction;
 use esker_rpc::{Control, ControlError, DataLoss, Formation, Hello, RootKeysRequest, SettingsChange};
@@ -76,12 +76,6 @@ fn read(answer: Result<(StatusCode, String), String>) -> Result<String, ControlE
         ),
         _ => ControlError::Refused(format!("{status}: {why}")),
     })
-}
-
-/// The text of an element of an error document.
-fn element<'a>(document: &'a str, name: &str) -> Option<&'a str> {
-    let (_, rest) = document.split_once(&format!("<{name}>"))?;
-    rest.split_once(&format!("</{name}>")).map(|(text, _)| text)
 }
 
 /// What only nodes ask of one another.

@@ -5,6 +5,7 @@ use super::report::Report;
 use super::status::{FORMAT, Status};
 use super::{Proposals, address, agreed, status, upgrade};
 use crate::address_book::AddressBook;
+use crate::backup::BackupService;
 use crate::forming::{Founding, Peers, Waiting};
 use crate::identity_key::KeyKeeper;
 use crate::root::RootRow;
@@ -12,8 +13,8 @@ use async_trait::async_trait;
 use esker_cluster::{ClusterView, ViewHandle};
 use esker_rpc::transport::PlainCalls;
 use esker_rpc::{
-    Control, ControlError, DataLoss, Formation, Hello, IdentityKeyBytes, JoinStage, RootKeysRequest,
-    SettingsChange,
+    BackupReply, BackupRequest, Control, ControlError, DataLoss, Formation, Hello, IdentityKeyBytes,
+    JoinStage, RootKeysRequest, SettingsChange,
 };
 use esker_types::{FormatLevel, NodeId, NodeInfo};
 use std::sync::{Arc, OnceLock};
@@ -33,6 +34,7 @@ const MARK_PAUSE: Duration = Duration::from_millis(100);
 
 /// What a member of a cluster can do that a new node can't.
 pub(crate) struct Member {
+    pub(crate) backups: BackupService,
     pub(crate) proposals: Proposals,
     pub(crate) views: ViewHandle,
     pub(crate) report: Report,
@@ -271,6 +273,10 @@ impl Control for NodeControl {
         self.check_all_know(newest).await?;
         self.member()?.proposals.raise_level(newest).await?;
         self.await_marked(newest).await
+    }
+
+    async fn backup(&self, request: BackupRequest) -> Result<BackupReply, ControlError> {
+        self.member()?.backups.answer(request).await
     }
 
     async fn identity_key(&self) -> Result<IdentityKeyBytes, ControlError> {

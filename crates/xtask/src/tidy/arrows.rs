@@ -88,6 +88,11 @@ const ARROWS: &[Arrows] = &[
         normal: &["esker-env", "esker-s3", "esker-tls", "esker-types"],
         dev: &[],
     },
+    Arrows {
+        package: "esker-backup",
+        normal: &["esker-env", "esker-index", "esker-s3", "esker-types"],
+        dev: &[],
+    },
     Arrows { package: "esker-checker", normal: &["esker-types"], dev: &[] },
     Arrows { package: "esker-dev-features", normal: &[], dev: &[] },
     Arrows { package: "esker-xtask", normal: &[], dev: &[] },

@@ -1,0 +1,100 @@
+//! The file that makes a backup: what it is of, and which pieces belong to it.
+
+use crate::Row;
+use crate::piece::PieceId;
+use bytes::Bytes;
+use esker_index::codec::{Malformed, Reader, Writer};
+use esker_s3::times::format_amz_date;
+use esker_types::{BucketName, ClusterId, FormatLevel, Sequence, Timestamp};
+use sha2::{Digest as _, Sha256};
+
+const VERSION: u8 = 1;
+/// How the names of salvaged backups end.
+pub(crate) const SALVAGED: &str = "-salvaged";
+
+/// Where a backup's rows came from. Of two salvaged ones, the greater knows more.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Origin {
+    /// A running cluster: they include every write that was acknowledged before the backup began.
+    Live,
+    /// The files of one stopped node, which may have been behind.
+    Salvaged {
+        /// The term of its last log entry.
+        term: u64,
+        /// That entry's index.
+        index: u64,
+    },
+}
+
+/// One backup.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Catalog {
+    /// The cluster that it is of.
+    pub cluster: ClusterId,
+    /// Where its rows came from.
+    pub origin: Origin,
+    /// When the last change in it was made, by the cluster's clock.
+    pub time: Timestamp,
+    /// The format level of its rows.
+    pub level: FormatLevel,
+    /// Each bucket, with the sequence of its last change.
+    pub buckets: Vec<(BucketName, Sequence)>,
+    /// Copies of the rows that say which keys a restore needs. They hold fingerprints, not keys.
+    pub key_rows: Vec<Row>,
+    /// The rows, in key order.
+    pub(crate) rows: Vec<PieceId>,
+    /// The data in use, as rows of id and length.
+    pub(crate) data: Vec<PieceId>,
+}
+
+impl Catalog {
+    /// Names sort by time, and end in a digest that tells backups of the same moment apart.
+    pub fn name(&self) -> String {
+        let (second, micros) = (format_amz_date(self.time.seconds()), self.time.0 % 1_000_000);
+        let suffix = if self.origin == Origin::Live { "" } else { SALVAGED };
+        format!("{second}-{micros:06}{}{suffix}", hex::encode(&Sha256::digest(self.encode())[..4]))
+    }
+
+    pub(crate) fn encode(&self) -> Vec<u8> {
+        let mut w = Writer::versioned(VERSION);
+        w.raw(self.cluster.as_bytes());
+        match self.origin {
+            Origin::Live => w.u8(0),
+            Origin::Salvaged { term, index } => w.u8(1).u64(term).u64(index),
+        };
+        w.time(self.time).level_number(self.level);
+        w.list(&self.buckets, |w, (name, sequence)| {
+            w.text(name.as_str()).u64(sequence.0);
+        });
+        w.list(&self.key_rows, |w, (key, value)| {
+            w.bytes(key).bytes(value);
+        });
+        for pieces in [&self.rows, &self.data] {
+            w.list(pieces, |w, id| {
+                w.raw(&id.0);
+            });
+        }
+        w.finish()
+    }
+
+    pub(crate) fn decode(content: Bytes) -> Result<Catalog, Malformed> {
+        let (mut r, _) = Reader::versioned(content, "catalog", VERSION)?;
+        let catalog = Catalog {
+            cluster: ClusterId::from_bytes(r.array()?),
+            origin: match r.u8()? {
+                0 => Origin::Live,
+                1 => Origin::Salvaged { term: r.u64()?, index: r.u64()? },
+                _ => return Err(r.malformed()),
+            },
+            time: r.time()?,
+            level: r.level_number()?,
+            buckets: r.list(|r| {
+                Ok((BucketName::parse(&r.text()?).map_err(|_| r.malformed())?, Sequence(r.u64()?)))
+            })?,
+            key_rows: r.list(|r| Ok((r.bytes()?, r.bytes()?)))?,
+            rows: r.list(|r| r.array().map(PieceId))?,
+            data: r.list(|r| r.array().map(PieceId))?,
+        };
+        r.finish().map(|()| catalog)
+    }
+}

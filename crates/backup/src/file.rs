@@ -1,0 +1,39 @@
+//! What every file of a backup looks like: `ESKB`, a format version, the content, and a CRC-64/NVME.
+//!
+//! The checksum also covers the file's name, so that a file in another one's place does not verify.
+
+use crate::Error;
+use bytes::Bytes;
+use crc_fast::{CrcAlgorithm, Digest};
+use esker_types::BlobId;
+
+const HEADER: &[u8] = b"ESKB\x01";
+const CHECKSUM_BYTES: usize = 8;
+/// How much longer a file is than its content.
+pub(crate) const OVERHEAD_BYTES: u64 = (HEADER.len() + CHECKSUM_BYTES) as u64;
+
+pub(crate) fn encode(name: &str, content: &[u8]) -> Bytes {
+    [HEADER, content, &checksum(&[name.as_bytes(), HEADER, content])].concat().into()
+}
+
+pub(crate) fn decode(name: &str, file: &Bytes) -> Result<Bytes, Error> {
+    match file.split_last_chunk() {
+        Some((body, stored)) if *stored == checksum(&[name.as_bytes(), body]) => {
+            let content = body.strip_prefix(HEADER).ok_or_else(|| Error::Newer(name.to_owned()))?;
+            Ok(file.slice_ref(content))
+        }
+        _ => Err(Error::damaged(name, "has a wrong checksum")),
+    }
+}
+
+fn checksum(parts: &[&[u8]]) -> [u8; CHECKSUM_BYTES] {
+    let mut digest = Digest::new(CrcAlgorithm::Crc64Nvme);
+    parts.iter().for_each(|part| digest.update(part));
+    digest.finalize().to_be_bytes()
+}
+
+/// The folder is named after the id's last byte, which is random.
+pub(crate) fn blob_name(blob: BlobId) -> String {
+    let id = blob.data.as_bytes();
+    format!("blobs/{:02x}/{}-{}", id[15], hex::encode(id), blob.chunk)
+}

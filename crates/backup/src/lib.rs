@@ -1,0 +1,73 @@
+//! Backups of a whole cluster: their format, and how they are written and read.
+//!
+//! A [`Repository`] holds any number of backups, which share their files:
+//!
+//! ```text
+//! backups/NAME          a catalog: what one backup is of, and its pieces
+//! pieces/XX/SHA256      a run of the index's rows, or of the list of the data that they use
+//! blobs/XX/DATA-CHUNK   a blob, as storage nodes keep it
+//! ```
+//!
+//! **Architecture Invariant:** a file's name decides its content, so writers need no lock, and a file that exists is
+//! not written again.
+//!
+//! **Architecture Invariant:** a backup exists once its catalog does, and that is written after all else is durable.
+
+mod catalog;
+mod file;
+mod piece;
+mod read;
+mod repository;
+mod store;
+#[cfg(test)]
+mod tests;
+pub mod wire;
+mod write;
+
+pub use catalog::{Catalog, Origin};
+pub use repository::{Check, Repository};
+pub use store::{DirectoryStore, FILE_BYTES_MAX, Store};
+pub use write::{BlobSource, Copied, IndexWriter};
+
+use bytes::Bytes;
+use esker_index::rows::RowsError;
+
+/// A row of the index: key and value.
+pub type Row = (Bytes, Bytes);
+
+/// How many blobs are copied at a time. Each is held in memory.
+pub const TRANSFERS: usize = 8;
+
+/// Why a backup can't be written or read.
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    /// The directory or bucket failed.
+    #[error("can't use the backup repository: {0}")]
+    Store(String),
+    /// What is being backed up failed.
+    #[error("can't read what is to be backed up: {0}")]
+    Source(String),
+    /// A file is gone, or is not what was written.
+    #[error("the backup is damaged: {file} {what}")]
+    Damaged {
+        /// Its name in the repository.
+        file: String,
+        /// What is wrong with it.
+        what: &'static str,
+    },
+    /// A file has a format that this release does not know.
+    #[error("{0} was written by a later release of Esker: use that release")]
+    Newer(String),
+    /// No backup was finished.
+    #[error("there is no finished backup in this repository")]
+    NoBackup,
+    /// A row can't be understood.
+    #[error("{0}. If the cluster runs a later release of Esker, use that release")]
+    Row(#[from] RowsError),
+}
+
+impl Error {
+    fn damaged(file: &str, what: &'static str) -> Error {
+        Error::Damaged { file: file.to_owned(), what }
+    }
+}

@@ -1,0 +1,73 @@
+//! Reads a backup, and finds out what it lacks.
+
+use crate::piece::{self, PieceId};
+use crate::{Catalog, Error, Repository, Row, file};
+use bytes::Bytes;
+use esker_index::backup::{Loss, LossFinder};
+use esker_types::{BlobId, DataId, blobs_of};
+use futures::stream::{self, LocalBoxStream, StreamExt as _, TryStreamExt as _};
+use std::collections::BTreeSet;
+
+impl Repository {
+    /// A backup's rows in key order, a piece at a time.
+    pub fn rows<'a>(&'a self, catalog: &'a Catalog) -> LocalBoxStream<'a, Result<Vec<Row>, Error>> {
+        stream::iter(&catalog.rows).map(|id| self.piece(*id)).buffered(crate::TRANSFERS).boxed_local()
+    }
+
+    /// The blobs that a backup's rows use, with their lengths, some at a time.
+    pub fn blobs<'a>(
+        &'a self,
+        catalog: &'a Catalog,
+    ) -> LocalBoxStream<'a, Result<Vec<(BlobId, u64)>, Error>> {
+        stream::iter(&catalog.data).then(|id| self.blobs_in(*id)).boxed_local()
+    }
+
+    /// A blob's bytes, verified.
+    pub async fn blob(&self, blob: BlobId) -> Result<Bytes, Error> {
+        self.read(&file::blob_name(blob)).await
+    }
+
+    /// The data that a backup uses and the repository lacks, wholly or in part.
+    pub async fn missing(&self, catalog: &Catalog) -> Result<BTreeSet<DataId>, Error> {
+        let (mut missing, mut batches) = (BTreeSet::new(), self.blobs(catalog));
+        while let Some(blobs) = batches.try_next().await? {
+            missing.extend(self.absent(&blobs).await?.iter().map(|(blob, _)| blob.data));
+        }
+        Ok(missing)
+    }
+
+    /// The versions and uploads that use this data. Reads, and so verifies, all rows.
+    pub async fn losses(&self, catalog: &Catalog, missing: BTreeSet<DataId>) -> Result<Vec<Loss>, Error> {
+        let (mut finder, mut losses, mut pieces) = (LossFinder::new(missing), Vec::new(), self.rows(catalog));
+        while let Some(rows) = pieces.try_next().await? {
+            for (key, value) in rows {
+                losses.extend(finder.add(&key, &value)?);
+            }
+        }
+        Ok(losses)
+    }
+
+    /// Those of these blobs that are not present.
+    pub(crate) async fn absent(&self, blobs: &[(BlobId, u64)]) -> Result<Vec<(BlobId, u64)>, Error> {
+        let lookups =
+            blobs.iter().map(|&(blob, length)| async move { self.has(&file::blob_name(blob), length).await });
+        let present: Vec<bool> = stream::iter(lookups).buffered(self.lookups()).try_collect().await?;
+        Ok(blobs.iter().zip(present).filter(|(_, present)| !present).map(|(blob, _)| *blob).collect())
+    }
+
+    async fn blobs_in(&self, id: PieceId) -> Result<Vec<(BlobId, u64)>, Error> {
+        let mut blobs = Vec::new();
+        for (data, length) in self.piece(id).await? {
+            let (Ok(data), Ok(length)) = (data[..].try_into(), length[..].try_into()) else {
+                return Err(Error::damaged(&id.name(), "is not a list of data"));
+            };
+            blobs.extend(blobs_of(DataId::from_bytes(data), u64::from_be_bytes(length)));
+        }
+        Ok(blobs)
+    }
+
+    async fn piece(&self, id: PieceId) -> Result<Vec<Row>, Error> {
+        let name = id.name();
+        piece::decode(&name, self.read(&name).await?)
+    }
+}

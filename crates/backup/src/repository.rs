@@ -1,0 +1,101 @@
+//! The files of a repository, and the backups in it.
+
+use crate::catalog::SALVAGED;
+use crate::{Catalog, Error, Origin, Store, file};
+use bytes::Bytes;
+
+/// How many files are looked for at a time.
+const LOOKUPS: usize = 32;
+
+/// What it takes for a file to count as present.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Check {
+    /// It has the right length.
+    Length,
+    /// It is read, and its checksum is right.
+    Content,
+}
+
+/// A place with backups.
+pub struct Repository {
+    store: Box<dyn Store>,
+    check: Check,
+}
+
+impl Repository {
+    /// The repository in a store, which may be empty.
+    pub fn new(store: Box<dyn Store>, check: Check) -> Repository {
+        Repository { store, check }
+    }
+
+    /// The names of the finished backups, oldest first.
+    pub async fn names(&self) -> Result<Vec<String>, Error> {
+        let mut names = self.store.list("backups").await?;
+        names.sort_unstable();
+        Ok(names)
+    }
+
+    /// The backup with this name.
+    pub async fn catalog(&self, name: &str) -> Result<Catalog, Error> {
+        let name = format!("backups/{name}");
+        // Its checksum is right, so what can't be read was written that way.
+        Catalog::decode(self.read(&name).await?).map_err(|_| Error::Newer(name))
+    }
+
+    /// The newest backup. If that is damaged, no older one silently takes its place.
+    ///
+    /// Among salvaged ones the log decides, as in an election: a deposed leader may have later entries that nobody
+    /// acknowledged.
+    pub async fn newest(&self) -> Result<Catalog, Error> {
+        let mut names = self.names().await?;
+        let mut newest = self.catalog(&names.pop().ok_or(Error::NoBackup)?).await?;
+        if newest.origin != Origin::Live {
+            for name in names.iter().filter(|name| name.ends_with(SALVAGED)) {
+                let other = self.catalog(name).await?;
+                if other.cluster == newest.cluster && other.origin > newest.origin {
+                    newest = other;
+                }
+            }
+        }
+        Ok(newest)
+    }
+
+    /// Finishes a backup whose rows and blobs were copied.
+    pub async fn commit(&self, catalog: &Catalog) -> Result<(), Error> {
+        self.sync().await?;
+        self.write(&format!("backups/{}", catalog.name()), &catalog.encode()).await?;
+        self.sync().await
+    }
+
+    /// Makes everything durable that was copied so far.
+    pub async fn sync(&self) -> Result<(), Error> {
+        self.store.sync().await
+    }
+
+    pub(crate) async fn write(&self, name: &str, content: &[u8]) -> Result<(), Error> {
+        self.store.put(name, file::encode(name, content)).await
+    }
+
+    pub(crate) async fn read(&self, name: &str) -> Result<Bytes, Error> {
+        file::decode(name, &self.store.get(name).await?.ok_or_else(|| Error::damaged(name, "is missing"))?)
+    }
+
+    /// Whether a file with so much content is present.
+    pub(crate) async fn has(&self, name: &str, length: u64) -> Result<bool, Error> {
+        match self.check {
+            Check::Length => Ok(self.store.length(name).await? == Some(length + file::OVERHEAD_BYTES)),
+            Check::Content => match self.read(name).await {
+                Err(Error::Damaged { .. }) => Ok(false),
+                read => Ok(read?.len() as u64 == length),
+            },
+        }
+    }
+
+    /// How many calls of [`has`](Self::has) may run at a time.
+    pub(crate) fn lookups(&self) -> usize {
+        match self.check {
+            Check::Length => LOOKUPS,
+            Check::Content => crate::TRANSFERS,
+        }
+    }
+}

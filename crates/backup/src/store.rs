@@ -1,0 +1,102 @@
+//! Where a repository's files are kept.
+
+use crate::Error;
+use async_trait::async_trait;
+use bytes::Bytes;
+use esker_env::{Disk, DiskResult, OpenMode, Permissions, Random, read_file, spawn_blocking};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+/// No file is longer. The catalog of an index of a terabyte has half of this.
+pub const FILE_BYTES_MAX: usize = 256 << 20;
+
+/// Files by name, with `/` between folders.
+#[async_trait]
+pub trait Store: Send + Sync {
+    /// Writes a file, all of it or nothing.
+    async fn put(&self, name: &str, file: Bytes) -> Result<(), Error>;
+
+    /// Makes all files durable, including those that an interrupted writer left.
+    async fn sync(&self) -> Result<(), Error>;
+
+    /// Reads a file, if it exists.
+    async fn get(&self, name: &str) -> Result<Option<Bytes>, Error>;
+
+    /// A file's length, if it exists.
+    async fn length(&self, name: &str) -> Result<Option<u64>, Error>;
+
+    /// The names within a folder, in any order.
+    async fn list(&self, folder: &str) -> Result<Vec<String>, Error>;
+}
+
+/// A directory.
+pub struct DirectoryStore {
+    /// Its file system.
+    pub disk: Arc<dyn Disk>,
+    /// Its path. It is made with the first file.
+    pub root: PathBuf,
+    /// Names temporary files, since several writers may write the same file at once.
+    pub random: Arc<dyn Random>,
+}
+
+impl DirectoryStore {
+    async fn at<T: Send + 'static>(
+        &self,
+        name: &str,
+        work: impl FnOnce(&dyn Disk, &Path) -> DiskResult<T> + Send + 'static,
+    ) -> Result<T, Error> {
+        let (disk, path) = (self.disk.clone(), self.root.join(name));
+        let done = spawn_blocking(move || work(&*disk, &path)).await;
+        done.map_err(|error| Error::Store(error.to_string()))?
+            .map_err(|error| Error::Store(error.to_string()))
+    }
+}
+
+#[async_trait]
+impl Store for DirectoryStore {
+    async fn put(&self, name: &str, bytes: Bytes) -> Result<(), Error> {
+        let temporary = format!(".{:016x}.tmp", self.random.u64());
+        self.at(name, move |disk, path| {
+            disk.create_dir_all(path.parent().unwrap_or(path))?;
+            let temporary = path.with_file_name(temporary);
+            let file = disk.open(&temporary, OpenMode::CreateNew(Permissions::OwnerOnly))?;
+            let written = file.write_at(&bytes, 0).and_then(|()| file.sync_data());
+            written.and_then(|()| disk.rename(&temporary, path)).inspect_err(|_| {
+                // If this fails too, it only wastes space.
+                let _ = disk.remove_file(&temporary);
+            })
+        })
+        .await
+    }
+
+    async fn sync(&self) -> Result<(), Error> {
+        let mut folders = vec![String::new(), "backups".to_owned()];
+        for parent in ["blobs", "pieces"] {
+            folders.push(parent.to_owned());
+            folders.extend(self.list(parent).await?.iter().map(|name| format!("{parent}/{name}")));
+        }
+        for folder in folders {
+            self.at(&folder, |disk, path| or_empty(disk.sync_dir(path))).await?;
+        }
+        Ok(())
+    }
+
+    async fn get(&self, name: &str) -> Result<Option<Bytes>, Error> {
+        self.at(name, |disk, path| Ok(read_file(disk, path, FILE_BYTES_MAX as u64)?.map(Bytes::from))).await
+    }
+
+    async fn length(&self, name: &str) -> Result<Option<u64>, Error> {
+        self.at(name, |disk, path| Ok(disk.metadata(path)?.map(|file| file.len))).await
+    }
+
+    async fn list(&self, folder: &str) -> Result<Vec<String>, Error> {
+        let entries = self.at(folder, |disk, path| or_empty(disk.list(path))).await?;
+        let names = entries.into_iter().filter_map(|entry| entry.name.into_string().ok());
+        Ok(names.filter(|name| !name.starts_with('.')).collect())
+    }
+}
+
+/// A folder that does not exist is like an empty one.
+fn or_empty<T: Default>(result: DiskResult<T>) -> DiskResult<T> {
+    result.or_else(|error| if error.is_not_found() { Ok(T::default()) } else { Err(error) })
+}

@@ -1,0 +1,116 @@
+//! Backups on a simulated disk: what they share, what survives a power cut, and their bytes.
+
+use crate::piece::PieceId;
+use crate::*;
+use esker_env::{SeededRandom, SimDisk};
+use esker_types::{BlobId, BucketName, ClusterId, DataId, FormatLevel, Sequence, Timestamp};
+use futures::TryStreamExt as _;
+use std::sync::Arc;
+
+fn repository(disk: &SimDisk) -> Repository {
+    let (disk, random) = (Arc::new(disk.clone()), Arc::new(SeededRandom::new(1)));
+    Repository::new(Box::new(DirectoryStore { disk, root: "/backup".into(), random }), Check::Length)
+}
+
+/// Rows of a kind that backups know nothing about.
+fn rows(count: u32) -> Vec<Row> {
+    (0..count).map(|number| (format!("~{number:08}").into(), vec![7; 2000].into())).collect()
+}
+
+async fn write(repository: &Repository, rows: &[Row]) -> (Catalog, Copied) {
+    let mut writer = IndexWriter::new(repository, |_| false);
+    writer.add(rows.to_vec()).await.unwrap();
+    writer.finish(ClusterId::from_bytes([1; 16]), Origin::Live).await.unwrap()
+}
+
+fn catalog(time: u64, origin: Origin) -> Catalog {
+    Catalog {
+        cluster: ClusterId::from_bytes([1; 16]),
+        origin,
+        time: Timestamp(time),
+        level: FormatLevel::Four,
+        buckets: vec![(BucketName::parse("bucket").unwrap(), Sequence(2))],
+        key_rows: vec![("key".into(), "value".into())],
+        rows: vec![PieceId([3; 32])],
+        data: vec![PieceId([4; 32])],
+    }
+}
+
+#[tokio::test]
+async fn removing_a_row_rewrites_only_its_piece() {
+    let (repository, mut rows) = (repository(&SimDisk::new()), rows(4000));
+    let (first, _) = write(&repository, &rows).await;
+    rows.remove(10);
+    let (second, copied) = write(&repository, &rows).await;
+    assert_eq!(second.rows.iter().filter(|id| !first.rows.contains(id)).count(), 1);
+    assert!(copied.new_bytes < copied.bytes / 5, "{copied:?}");
+    assert!(repository.rows(&second).try_concat().await.unwrap() == rows);
+}
+
+#[tokio::test]
+async fn a_backup_that_continues_an_interrupted_one_survives_a_power_cut() {
+    for seed in 0..8 {
+        let (disk, rows) = (SimDisk::new(), rows(300));
+        write(&repository(&disk), &rows).await;
+        assert!(matches!(repository(&disk).newest().await, Err(Error::NoBackup)));
+        let (catalog, copied) = write(&repository(&disk), &rows).await;
+        assert_eq!(copied.new_bytes, 0);
+        repository(&disk).commit(&catalog).await.unwrap();
+
+        let after = repository(&disk.power_cut(&SeededRandom::new(seed)));
+        assert_eq!(after.newest().await.unwrap(), catalog);
+        assert!(after.rows(&catalog).try_concat().await.unwrap() == rows);
+    }
+}
+
+#[tokio::test]
+async fn of_two_survivors_the_later_term_wins_over_the_later_time() {
+    let repository = repository(&SimDisk::new());
+    let follower = catalog(2, Origin::Salvaged { term: 2, index: 5 });
+    let deposed = catalog(3, Origin::Salvaged { term: 1, index: 9 });
+    for catalog in [&catalog(1, Origin::Live), &follower, &deposed] {
+        repository.commit(catalog).await.unwrap();
+    }
+    assert_eq!(repository.newest().await.unwrap(), follower);
+}
+
+#[test]
+fn a_file_that_is_changed_cut_short_or_renamed_is_damaged() {
+    let whole = file::encode("name", b"content");
+    let is_damaged = |name, bytes: Bytes| matches!(file::decode(name, &bytes), Err(Error::Damaged { .. }));
+    assert_eq!(file::decode("name", &whole).unwrap(), "content");
+    assert!(is_damaged("other", whole.clone()));
+    for at in 0..whole.len() {
+        let mut changed = whole.to_vec();
+        changed[at] ^= 1;
+        assert!(is_damaged("name", changed.into()) && is_damaged("name", whole.slice(..at)), "at {at}");
+    }
+}
+
+#[test]
+fn frames_arrive_in_any_pieces_but_none_may_be_skipped() {
+    let mut reader = wire::FrameReader::default();
+    for byte in wire::encode_frame(0, &rows(2)) {
+        assert_eq!(reader.frame().unwrap(), None);
+        reader.push(&[byte]);
+    }
+    assert_eq!(reader.frame().unwrap(), Some(rows(2)));
+    reader.push(&wire::encode_frame(2, &[]));
+    assert!(reader.frame().is_err());
+}
+
+#[test]
+fn the_format_is_golden() {
+    let piece = piece::encode(&[("key".into(), "value".into())]);
+    let blob = BlobId { data: DataId::from_bytes([5; 16]), chunk: 6 };
+    let mut files = vec![(PieceId::of(&piece).name(), piece), (file::blob_name(blob), b"blob".to_vec())];
+    for origin in [Origin::Live, Origin::Salvaged { term: 7, index: 8 }] {
+        let catalog = catalog(1_000_009, origin);
+        assert_eq!(Catalog::decode(catalog.encode().into()).as_ref(), Ok(&catalog));
+        files.push((format!("backups/{}", catalog.name()), catalog.encode()));
+    }
+    let shown = files
+        .iter()
+        .map(|(name, content)| format!("# {name}\n{}\n", hex::encode(file::encode(name, content))));
+    expect_test::expect_file!["format-1.txt"].assert_eq(&shown.collect::<String>());
+}

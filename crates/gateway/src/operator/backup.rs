@@ -1,0 +1,45 @@
+//! The requests of `esker backup`, and their replies.
+
+use super::{Parameters, invalid};
+use crate::reply::{ReadAborted, Reply, ReplyBody, ReplyExt as _};
+use esker_rpc::{BackupReply, BackupRequest};
+use esker_s3::S3Error;
+use esker_types::{BlobId, ByteRange, CHUNK_BYTES, DataId};
+use futures::StreamExt as _;
+use hyper::http::header;
+use tokio::sync::mpsc;
+use tracing::Instrument as _;
+
+pub(super) fn hold(given: &Parameters) -> Result<BackupRequest, S3Error> {
+    let holder = given.parsed("holder")?.ok_or_else(|| invalid("holder"))?;
+    Ok(match given.parsed("release")? {
+        Some(true) => BackupRequest::Release(holder),
+        _ => BackupRequest::Hold(holder),
+    })
+}
+
+pub(super) fn read(given: &Parameters) -> Result<BackupRequest, S3Error> {
+    let Some(data) = given.parsed::<u128>("data")? else { return Ok(BackupRequest::Rows) };
+    let chunk = given.parsed("chunk")?.ok_or_else(|| invalid("chunk"))?;
+    let length = given.parsed::<u64>("length")?.filter(|length| *length <= CHUNK_BYTES);
+    let range = length.and_then(ByteRange::whole).ok_or_else(|| invalid("length"))?;
+    Ok(BackupRequest::Blob(BlobId { data: DataId::from_bytes(data.to_be_bytes()), chunk }, range))
+}
+
+/// Sends bytes as fast as the client takes them. A failure cuts the connection.
+pub(super) fn reply(mut bytes: BackupReply) -> Reply {
+    let (sender, pieces) = mpsc::channel(1);
+    let send = async move {
+        while let Some(piece) = bytes.next().await {
+            let piece =
+                piece.inspect_err(|error| tracing::warn!(%error, "a backup could not read the index"));
+            let has_failed = piece.is_err();
+            if sender.send(piece.map_err(|_| ReadAborted)).await.is_err() || has_failed {
+                break;
+            }
+        }
+    };
+    tokio::spawn(send.in_current_span());
+    let reply = Reply::new(ReplyBody::Chunked(pieces));
+    reply.with(header::CONTENT_TYPE, "application/octet-stream").with(header::CACHE_CONTROL, "no-store")
+}

@@ -1,0 +1,43 @@
+//! Holds on garbage, which keep data on disk while a backup copies it.
+//!
+//! A backup takes its hold first and reads the rows afterwards. Whatever is in use in those rows can only become garbage
+//! after the hold, so it is enough to hide later entries from the collector. A collector that asked before the hold was
+//! taken has seen only earlier entries.
+
+use super::{Applied, Context, done, refuse};
+use crate::command::HoldGarbage;
+use crate::keys;
+use crate::outcome::Refusal;
+use crate::records::GarbageHold;
+use crate::rows::{ReadRows, Rows, RowsError};
+use crate::store::records_under;
+use esker_types::Timestamp;
+
+/// Takes or renews a hold, and removes those that have expired.
+pub(crate) fn hold<R: Rows + ?Sized>(context: &mut Context<'_, R>, holder: u64) -> Applied {
+    let (own, now) = (keys::garbage_hold(holder), context.time());
+    let (live, expired): (Vec<_>, Vec<_>) =
+        all(context.rows)?.into_iter().partition(|(_, hold)| now < hold.until);
+    let first_entry = match live.iter().find(|(row, _)| *row == own) {
+        Some((_, hold)) => hold.first_entry,
+        None if live.len() >= HoldGarbage::HOLDS_MAX => refuse!(Refusal::Malformed),
+        None => context.group.next_garbage,
+    };
+    expired.into_iter().for_each(|(row, _)| context.rows.delete(row));
+    context.save(own, &GarbageHold { first_entry, until: now.plus_millis(HoldGarbage::LIFETIME_MILLIS) });
+    done()
+}
+
+pub(crate) fn release<R: Rows + ?Sized>(context: &mut Context<'_, R>, holder: u64) -> Applied {
+    context.rows.delete(keys::garbage_hold(holder));
+    done()
+}
+
+/// The number of the first garbage entry that is held at this time.
+pub(crate) fn first_held<R: ReadRows + ?Sized>(rows: &R, now: Timestamp) -> Result<Option<u64>, RowsError> {
+    Ok(all(rows)?.into_iter().filter(|(_, hold)| now < hold.until).map(|(_, hold)| hold.first_entry).min())
+}
+
+fn all<R: ReadRows + ?Sized>(rows: &R) -> Result<Vec<(Vec<u8>, GarbageHold)>, RowsError> {
+    records_under(rows, &keys::garbage_holds(), |row| Some(row.to_vec()))
+}

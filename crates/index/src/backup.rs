@@ -1,0 +1,163 @@
+//! What a backup needs to know about rows. It copies all others without looking inside.
+
+use crate::apply::data::decode_entry;
+use crate::keys;
+use crate::records::{
+    BucketPhase, BucketRecord, GarbageItem, GroupRecord, ManifestBody, ManifestRecord, PartPage, PartRecord,
+    Record, VersionRecord,
+};
+use crate::rows::RowsError;
+use bytes::Bytes;
+use esker_types::{BucketName, DataId, ManifestId, Sequence, UploadId, VersionId};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// A row's value as another cluster should have it. None for rows that only mean something to this cluster: nodes,
+/// placement, repairs, outcomes of recent commands, and holds on garbage.
+pub fn portable(key: &[u8], value: Bytes) -> Result<Option<Bytes>, RowsError> {
+    Ok(match key.first() {
+        Some(b'H' | b'J' | b'S' | b'T' | b'W' | b'R' | b'h') => None,
+        Some(b'A') => {
+            let group = GroupRecord { repairs: 0, ..decode(key, &value)? };
+            Some(group.encode(group.level).into())
+        }
+        _ => Some(value),
+    })
+}
+
+/// Reads all rows in key order, and finds the buckets and the stored data that is in use.
+#[derive(Debug, Default)]
+pub struct Inventory {
+    /// The group's own row.
+    pub group: GroupRecord,
+    /// Each bucket, with the sequence of its last change.
+    pub buckets: Vec<(BucketName, Sequence)>,
+    /// Garbage entries sort before the manifests that they name.
+    garbage: BTreeSet<ManifestId>,
+}
+
+impl Inventory {
+    /// Takes the next row. Returns the data that it keeps alive, with the stored length of each.
+    pub fn add(&mut self, key: &[u8], value: &Bytes) -> Result<Vec<(DataId, u64)>, RowsError> {
+        match key.first() {
+            Some(b'A') => self.group = decode(key, value)?,
+            Some(b'C') => {
+                let bucket: BucketRecord = decode(key, value)?;
+                if bucket.phase == BucketPhase::Open {
+                    self.buckets.push((bucket.name, bucket.sequence));
+                }
+            }
+            Some(b'G') => {
+                if let GarbageItem::Manifest(manifest) = decode_entry(key, value.clone())?.1.item {
+                    self.garbage.insert(manifest);
+                }
+            }
+            Some(b'M') if self.garbage.contains(&ManifestId::from_bytes(field(key, 1)?)) => {}
+            _ => return data_of(key, value),
+        }
+        Ok(Vec::new())
+    }
+}
+
+/// A version or an upload that can't be read in full.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Loss {
+    /// Its bucket.
+    pub bucket: BucketName,
+    /// Its key.
+    pub key: String,
+    /// Which one it is.
+    pub item: LostItem,
+}
+
+/// What a [`Loss`] is about.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LostItem {
+    /// A version.
+    Version(VersionId),
+    /// A multipart upload in progress.
+    Upload(UploadId),
+}
+
+/// Reads all rows in key order, and finds what uses data that is gone. One pass is enough, because buckets, manifests and
+/// parts sort before uploads and versions.
+#[derive(Debug, Default)]
+pub struct LossFinder {
+    gone: BTreeSet<DataId>,
+    buckets: BTreeMap<[u8; 8], BucketName>,
+    manifests: BTreeSet<ManifestId>,
+    uploads: BTreeSet<[u8; 16]>,
+}
+
+impl LossFinder {
+    /// Looks for the users of this data.
+    pub fn new(gone: BTreeSet<DataId>) -> LossFinder {
+        LossFinder { gone, ..LossFinder::default() }
+    }
+
+    /// Takes the next row.
+    pub fn add(&mut self, key: &[u8], value: &Bytes) -> Result<Option<Loss>, RowsError> {
+        let lacks_data = data_of(key, value)?.iter().any(|(data, _)| self.gone.contains(data));
+        match key.first() {
+            Some(b'C') => {
+                self.buckets.insert(field(key, 1)?, decode::<BucketRecord>(key, value)?.name);
+            }
+            Some(b'M') if lacks_data => {
+                self.manifests.insert(ManifestId::from_bytes(field(key, 1)?));
+            }
+            Some(b'P') if lacks_data => {
+                self.uploads.insert(field(key, 9)?);
+            }
+            Some(b'U') => {
+                let (object, upload) = keys::split_upload(key).ok_or_else(|| malformed(key))?;
+                if self.uploads.contains(upload.as_bytes()) {
+                    return self.loss(key, &object, LostItem::Upload(upload)).map(Some);
+                }
+            }
+            Some(b'V') => {
+                let version: VersionRecord = decode(key, value)?;
+                let manifest = version.object().and_then(|object| object.manifest);
+                if manifest.is_some_and(|manifest| self.manifests.contains(&manifest)) {
+                    let (object, _) = keys::split_version(key).ok_or_else(|| malformed(key))?;
+                    return self.loss(key, &object, LostItem::Version(version.id)).map(Some);
+                }
+            }
+            _ => {}
+        }
+        Ok(None)
+    }
+
+    fn loss(&self, key: &[u8], object: &[u8], item: LostItem) -> Result<Loss, RowsError> {
+        let bucket = self.buckets.get(&field::<8>(key, 1)?).cloned();
+        let bucket = bucket.ok_or_else(|| RowsError::corrupt(key, "its bucket is missing"))?;
+        Ok(Loss { bucket, key: String::from_utf8_lossy(object).into_owned(), item })
+    }
+}
+
+/// The data that a row refers to, with stored lengths.
+fn data_of(key: &[u8], value: &Bytes) -> Result<Vec<(DataId, u64)>, RowsError> {
+    Ok(match key.first() {
+        Some(b'M') => match decode::<ManifestRecord>(key, value)?.body {
+            ManifestBody::Inline(_) => Vec::new(),
+            ManifestBody::Extents(extents) => {
+                extents.iter().map(|extent| (extent.data, extent.length)).collect()
+            }
+        },
+        Some(b'P') => {
+            let page: PartPage = decode(key, value)?;
+            page.parts.iter().filter_map(PartRecord::stored).collect()
+        }
+        _ => Vec::new(),
+    })
+}
+
+fn decode<T: Record>(key: &[u8], value: &Bytes) -> Result<T, RowsError> {
+    T::decode(value.clone()).map_err(|error| RowsError::corrupt(key, error.to_string()))
+}
+
+fn field<const N: usize>(key: &[u8], at: usize) -> Result<[u8; N], RowsError> {
+    key.get(at..).and_then(|rest| rest.first_chunk().copied()).ok_or_else(|| malformed(key))
+}
+
+fn malformed(key: &[u8]) -> RowsError {
+    RowsError::corrupt(key, "malformed key")
+}

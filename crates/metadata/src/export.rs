@@ -1,0 +1,114 @@
+//! A group's rows on their way into a backup: from a running replica, or from the files of a stopped one.
+
+use std::io;
+use std::ops::ControlFlow;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use esker_index::command::Command;
+use esker_index::rows::{Overlay, ReadRows};
+use esker_kv::Engine;
+use esker_types::GroupId;
+use esker_wal::Wal;
+use futures::stream::{self, BoxStream, StreamExt as _};
+use openraft::EntryPayload;
+use tokio::sync::mpsc;
+
+use crate::codec::Encoded as _;
+use crate::rows::{GroupRows, MARK, RowsView};
+use crate::types::{CommandBytes, Entry, LogId};
+
+/// A batch takes no more rows once it has this many bytes.
+const BATCH_BYTES: usize = 512 << 10;
+/// How much of the log is read at a time.
+const LOG_READ_BYTES: u64 = 4 << 20;
+
+type Batch = Vec<(Bytes, Bytes)>;
+
+/// All rows of a group as of one log entry, in key order. They are complete if the stream ends without an error.
+pub type RowBatches = BoxStream<'static, io::Result<Vec<(Bytes, Bytes)>>>;
+
+pub(crate) fn of_view(view: Arc<RowsView>) -> RowBatches {
+    produce(move |batches| send_all(&*view, batches))
+}
+
+/// Everything that a stopped replica knows, with the term and index of its last entry. Of several replicas, the one with
+/// the greatest of these knows the most. Blocks.
+///
+/// The whole log counts, committed or not: a follower learns late that an entry was acknowledged. It is applied in memory,
+/// so the replica can still return to its group.
+pub fn salvage(engine: Arc<dyn Engine>, wal: Wal, group: GroupId) -> io::Result<((u64, u64), RowBatches)> {
+    let view = GroupRows::open(engine, group).map_err(io::Error::other)?.view();
+    let last = replay(&wal, group, view.pointer.applied, &mut |_| Ok(()))?;
+    let last = last.ok_or_else(|| io::Error::other("this node has no copy of the index"))?;
+    let rows = produce(move |batches| {
+        let mut rows = Overlay::new(&*view);
+        replay(&wal, group, view.pointer.applied, &mut |command| {
+            esker_index::apply(&mut rows, group, command).map(drop).map_err(io::Error::other)
+        })?;
+        send_all(&rows, batches)
+    });
+    Ok(((last.leader_id.term, last.index), rows))
+}
+
+/// Visits the commands that follow an entry, and returns the id of the last entry.
+fn replay(
+    wal: &Wal,
+    group: GroupId,
+    mut last: Option<LogId>,
+    visit: &mut dyn FnMut(&Command) -> io::Result<()>,
+) -> io::Result<Option<LogId>> {
+    let Some(logged) = wal.state(group.0).entries else { return Ok(last) };
+    loop {
+        let next = last.map_or(0, |id| id.index + 1);
+        if next > *logged.end() {
+            return Ok(last);
+        }
+        let entries =
+            wal.entries(group.0, next..logged.end() + 1, LOG_READ_BYTES).map_err(io::Error::other)?;
+        if entries.first().is_none_or(|(index, _)| *index != next) {
+            return Err(io::Error::other(format!("log entry {next} is missing")));
+        }
+        for (_, bytes) in entries {
+            let entry = Entry::decode(bytes).map_err(io::Error::other)?;
+            if Some(entry.log_id) < last {
+                // A later leader replaced these entries.
+                return Ok(last);
+            }
+            last = Some(entry.log_id);
+            if let EntryPayload::Normal(CommandBytes(command)) = entry.payload {
+                visit(&Command::decode(command).map_err(io::Error::other)?)?;
+            }
+        }
+    }
+}
+
+/// Runs `read` on a blocking thread. Its result ends the stream, so that a failure is never taken for the last row.
+fn produce(read: impl FnOnce(&mpsc::Sender<Batch>) -> io::Result<()> + Send + 'static) -> RowBatches {
+    let (sender, receiver) = mpsc::channel(1);
+    let reading = tokio::task::spawn_blocking(move || read(&sender));
+    let batches = stream::try_unfold((receiver, reading), |(mut receiver, reading)| async move {
+        match receiver.recv().await {
+            Some(batch) => Ok(Some((batch, (receiver, reading)))),
+            None => reading.await.map_err(io::Error::other)?.map(|()| None),
+        }
+    });
+    batches.boxed()
+}
+
+/// Scans anew for each batch, so that nothing but the view is held while the receiver is slow.
+fn send_all(rows: &dyn ReadRows, batches: &mpsc::Sender<Batch>) -> io::Result<()> {
+    let mut start = Vec::new();
+    loop {
+        let (mut batch, mut bytes) = (Batch::new(), 0);
+        rows.scan(&start, MARK, &mut |key, value| {
+            batch.push((Bytes::copy_from_slice(key), value.clone()));
+            bytes += key.len() + value.len();
+            if bytes < BATCH_BYTES { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
+        })
+        .map_err(io::Error::other)?;
+        let Some((last, _)) = batch.last() else { return Ok(()) };
+        start = [&last[..], &[0]].concat();
+        batches.blocking_send(batch).map_err(|_| io::ErrorKind::BrokenPipe)?;
+    }
+}

@@ -1,0 +1,93 @@
+//! `esker backup`, `esker restore` and `esker salvage`, and a node's side of a backup. The format is in `esker_backup`.
+
+mod bucket;
+mod http;
+mod keys;
+mod location;
+mod new_cluster;
+mod report;
+mod restore;
+mod salvage;
+mod serve;
+mod take;
+
+pub(crate) use restore::{Restore, is_unfinished};
+pub(crate) use salvage::Salvage;
+pub(crate) use serve::BackupService;
+pub(crate) use take::Backup;
+
+use crate::settings::{Settings, SettingsError, SettingsSource};
+use crate::start_error::StartError;
+use clap::Args;
+use esker_rpc::{BlobReader, StorageError};
+use futures::TryStreamExt as _;
+use hyper::body::Bytes;
+use std::path::PathBuf;
+use std::process::ExitCode;
+
+/// Why a command failed.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum BackupError {
+    #[error("{0}")]
+    Usage(String),
+    #[error("{0}")]
+    Refused(String),
+    #[error(transparent)]
+    Settings(#[from] SettingsError),
+    #[error(transparent)]
+    Backup(#[from] esker_backup::Error),
+    #[error(transparent)]
+    Open(#[from] StartError),
+    #[error(transparent)]
+    DataDir(#[from] esker_storage::DataDirError),
+    #[error(transparent)]
+    Disk(#[from] esker_env::DiskError),
+    #[error("the segments: {0}")]
+    Storage(#[from] StorageError),
+    #[error("the index: {0}")]
+    Index(#[from] std::io::Error),
+}
+
+impl BackupError {
+    pub(crate) fn exit_code(&self) -> ExitCode {
+        match self {
+            BackupError::Usage(_) | BackupError::Settings(_) => ExitCode::from(2),
+            _ => ExitCode::FAILURE,
+        }
+    }
+}
+
+// A stopped node, described as for `esker server`.
+#[derive(Args)]
+struct NodeArgs {
+    /// The node's configuration file
+    #[arg(long, env = "ESKER_CONFIG", value_name = "FILE")]
+    config: Option<PathBuf>,
+    #[command(flatten)]
+    given: SettingsSource,
+}
+
+impl NodeArgs {
+    fn load(self) -> Result<Settings, SettingsError> {
+        Settings::load(self.given, self.config.as_deref())
+    }
+}
+
+/// Hides the server's settings from a command's help, except the data directory. All are still accepted.
+pub(crate) fn with_short_help(command: clap::Command) -> clap::Command {
+    let settings = SettingsSource::augment_args(clap::Command::new("settings"));
+    command.mut_args(|arg| {
+        let is_setting = settings.get_arguments().any(|setting| setting.get_id() == arg.get_id());
+        if is_setting && arg.get_id() != "data_dir" { arg.hide(true) } else { arg }
+    })
+}
+
+/// All bytes of a blob; none if it is lost or damaged.
+async fn read_whole(reader: Result<BlobReader, StorageError>) -> Result<Option<Bytes>, StorageError> {
+    let pieces: Result<Vec<Bytes>, StorageError> = async { reader?.try_collect().await }.await;
+    match pieces {
+        Ok(pieces) => Ok(Some(pieces.concat().into())),
+        Err(StorageError::NotFound | StorageError::Corrupt(_)) => Ok(None),
+        Err(error) => Err(error),
+    }
+}

@@ -1,0 +1,125 @@
+//! What the commands say about a backup.
+
+use super::keys;
+use crate::admin::bytes;
+use esker_backup::{Catalog, Copied, Error, Origin, Repository};
+use esker_index::backup::{Loss, LostItem};
+use esker_s3::times::format_iso8601;
+use esker_types::DataId;
+use serde::Serialize;
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+
+/// A backup as `--json` shows it. Fields are only ever added.
+#[derive(Serialize)]
+pub(super) struct Report {
+    name: String,
+    cluster: String,
+    time: String,
+    salvaged: bool,
+    /// The sequence of each bucket.
+    buckets: BTreeMap<String, u64>,
+    /// The fingerprint of the key that a restore needs.
+    identity_key: Option<String>,
+    /// The names of the keys of the ring that it needs.
+    ring_keys: BTreeSet<String>,
+    bytes: Option<u64>,
+    new_bytes: Option<u64>,
+    lost: Vec<Lost>,
+}
+
+#[derive(Serialize)]
+struct Lost {
+    bucket: String,
+    key: String,
+    kind: &'static str,
+    id: String,
+}
+
+impl From<Loss> for Lost {
+    fn from(Loss { bucket, key, item }: Loss) -> Lost {
+        let (kind, id) = match item {
+            LostItem::Version(id) => ("version", id.to_string()),
+            LostItem::Upload(id) => ("upload", id.to_string()),
+        };
+        Lost { bucket: bucket.to_string(), key, kind, id }
+    }
+}
+
+impl Report {
+    pub(super) fn new(catalog: &Catalog) -> Report {
+        Report {
+            name: catalog.name(),
+            cluster: catalog.cluster.to_string(),
+            time: format_iso8601(catalog.time),
+            salvaged: catalog.origin != Origin::Live,
+            buckets: catalog.buckets.iter().map(|(name, sequence)| (name.to_string(), sequence.0)).collect(),
+            identity_key: keys::identity_mark(catalog).map(|mark| mark.fingerprint().to_owned()),
+            ring_keys: keys::ring_keys(catalog),
+            bytes: None,
+            new_bytes: None,
+            lost: Vec::new(),
+        }
+    }
+
+    pub(super) fn with_copied(self, copied: &Copied) -> Report {
+        Report { bytes: Some(copied.bytes), new_bytes: Some(copied.new_bytes), ..self }
+    }
+
+    /// Lists the versions and uploads that use missing data.
+    pub(super) async fn with_missing(
+        self,
+        repository: &Repository,
+        catalog: &Catalog,
+        missing: BTreeSet<DataId>,
+    ) -> Result<Report, Error> {
+        if missing.is_empty() {
+            return Ok(self);
+        }
+        let losses = repository.losses(catalog, missing).await?;
+        Ok(Report { lost: losses.into_iter().map(Lost::from).collect(), ..self })
+    }
+
+    pub(super) fn has_losses(&self) -> bool {
+        !self.lost.is_empty()
+    }
+
+    pub(super) fn render(&self, json: bool) -> String {
+        if json { format!("{:#}\n", serde_json::json!(self)) } else { self.to_string() }
+    }
+}
+
+impl fmt::Display for Report {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        writeln!(f, "Backup {} of cluster {}, as of {}", self.name, self.cluster, self.time)?;
+        for (bucket, sequence) in &self.buckets {
+            writeln!(f, "  {bucket} at sequence {sequence}")?;
+        }
+        if let Some((all, new)) = self.bytes.zip(self.new_bytes) {
+            writeln!(f, "Copied {} of {}.", bytes(new), bytes(all))?;
+        }
+        if self.salvaged {
+            writeln!(
+                f,
+                "It was salvaged from a node that may have been behind. Whatever was acknowledged after that time may be \
+                 missing: writes, deletions, and changes of users, keys and policies."
+            )?;
+        }
+        if self.has_losses() {
+            writeln!(f, "The data of these is missing or damaged:")?;
+        }
+        for Lost { bucket, key, kind, id } in &self.lost {
+            writeln!(f, "  {bucket} {key:?} {kind} {id}")?;
+        }
+        if let Some(fingerprint) = &self.identity_key {
+            writeln!(
+                f,
+                "Needs identity.key of a node (fingerprint {fingerprint}), which is not in the backup."
+            )?;
+        }
+        for name in &self.ring_keys {
+            writeln!(f, "Needs the key {name} of the key ring, which is not in the backup.")?;
+        }
+        Ok(())
+    }
+}

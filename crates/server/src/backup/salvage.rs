@@ -1,0 +1,104 @@
+//! `esker salvage`: makes a backup of what one stopped node has, for a cluster that lost its majority for good.
+//!
+//! The survivors are not forced into a smaller majority. They stay as they are, and a new cluster is restored from what
+//! they had. So the operator sees what is missing before deciding, and a lost node that turns up can do no harm.
+
+use super::location::Location;
+use super::report::Report;
+use super::{BackupError, NodeArgs, keys, read_whole};
+use crate::admin::bytes;
+use crate::open_stores::{self, Opened, Words, World};
+use async_trait::async_trait;
+use clap::Args;
+use esker_backup::{BlobSource, Check, Copied, Error, IndexWriter, Origin, Repository};
+use esker_rpc::Storage;
+use esker_storage::{DataDir, IndexStart};
+use esker_types::{BlobId, ByteRange, GroupId};
+use futures::TryStreamExt as _;
+use hyper::body::Bytes;
+
+const BLOBS_PER_PAGE: usize = 1000;
+const NEXT: &str = "Salvage all other surviving nodes into the same repository. `esker restore` then says what is missing.\n";
+
+const HELP: &str = "\
+For a cluster that has lost most of its voters for good. Stop the surviving nodes, run this on each of them with its \
+settings and the same repository, and make a new cluster with `esker restore`. Use the repository of your regular \
+backups if you can: less has to be copied, and it may have data that no survivor has.
+
+Example:
+  esker salvage /mnt/backups/esker --config /etc/esker/esker.toml";
+
+#[derive(Args)]
+#[command(after_help = HELP)]
+pub(crate) struct Salvage {
+    #[command(flatten)]
+    location: Location,
+    #[command(flatten)]
+    node: NodeArgs,
+}
+
+impl Salvage {
+    pub(crate) async fn run(self) -> Result<String, BackupError> {
+        let (settings, world) = (self.node.load()?, World::real());
+        // This may be the last chance to replace a damaged file.
+        let repository = self.location.open(Check::Content).await?;
+        let path = &settings.data_dirs.system;
+        let empty = || BackupError::Usage(format!("there is no node's data in {}", path.display()));
+        if !DataDir::has_data(&*world.disk, path)? {
+            return Err(empty());
+        }
+        let dir = open_stores::data_dir(&settings, &world)?;
+        let cluster = dir.affiliation().cluster().ok_or_else(empty)?;
+        let words = Words { index: IndexStart::Recover, replaced: Vec::new() };
+        let Opened { engine, wal, storage, .. } = open_stores::roles(&settings, &words, &world, &dir, &[])?;
+
+        let mut text = String::new();
+        if let Some(storage) = storage {
+            let copied = copy_blobs(&*storage, &repository).await?;
+            storage.close().await?;
+            text = format!(
+                "Copied {} of this node's {} of data.\n",
+                bytes(copied.new_bytes),
+                bytes(copied.bytes)
+            );
+        }
+        if let Some((engine, wal)) = engine.zip(wal) {
+            let ((term, index), mut batches) = esker_metadata::salvage(engine, wal, GroupId::DIRECTORY)?;
+            let mut writer = IndexWriter::new(&repository, keys::is_key_row);
+            while let Some(rows) = batches.try_next().await? {
+                writer.add(rows).await?;
+            }
+            let (catalog, _) = writer.finish(cluster, Origin::Salvaged { term, index }).await?;
+            repository.commit(&catalog).await?;
+            text += &Report::new(&catalog).to_string();
+        }
+        Ok(text + NEXT)
+    }
+}
+
+/// Copies all blobs, in use or not: the index that is restored may be another node's.
+async fn copy_blobs(storage: &dyn Storage, repository: &Repository) -> Result<Copied, BackupError> {
+    let (mut copied, mut after) = (Copied::default(), None);
+    loop {
+        let page = storage.list(None, after, BLOBS_PER_PAGE).await?;
+        let blobs: Vec<_> = page.blobs.iter().map(|info| (info.blob, info.length)).collect();
+        repository.copy_blobs(&blobs, &OwnBlobs(storage), &mut copied).await?;
+        after = page.next;
+        if after.is_none() {
+            repository.sync().await?;
+            return Ok(copied);
+        }
+    }
+}
+
+struct OwnBlobs<'a>(&'a dyn Storage);
+
+#[async_trait]
+impl BlobSource for OwnBlobs<'_> {
+    async fn blob(&self, blob: BlobId, length: u64) -> Result<Option<Bytes>, Error> {
+        let Some(range) = ByteRange::whole(length) else { return Ok(None) };
+        // A bad sector must not keep the rest from being saved. The restore lists what it cost.
+        let read = read_whole(self.0.get(blob, range).await).await;
+        Ok(read.inspect_err(|error| crate::banner::failure(error)).unwrap_or_default())
+    }
+}

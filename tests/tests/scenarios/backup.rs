@@ -1,0 +1,123 @@
+//! Backups of a lone node: to a bucket, incrementally, and with damage.
+
+use aws_sdk_s3::types::{CompletedMultipartUpload, CompletedPart};
+use e2e::bucket::{Bucket, State};
+use e2e::program::{AwsCli, Finished};
+use e2e::server::{ACCESS_KEY, Options, REGION, SECRET_KEY, Server, esker, scratch_dir};
+use e2e::{contents, payload, sdk};
+use serde_json::Value;
+use std::path::{Path, PathBuf};
+
+/// Runs a command line of `esker` in the shell's directory.
+fn run(shell: &AwsCli<'_>, line: &str, variables: &[(&str, &str)]) -> Finished {
+    let mut command = esker();
+    command.args(line.split(' '));
+    shell.other(command, variables)
+}
+
+fn json(finished: Finished) -> Value {
+    serde_json::from_str(&finished.success()).expect("JSON")
+}
+
+fn first_file(path: &Path) -> PathBuf {
+    match std::fs::read_dir(path) {
+        Ok(mut entries) => first_file(&entries.next().expect("a file").expect("an entry").path()),
+        Err(_) => path.to_owned(),
+    }
+}
+
+/// Damages a file, or undoes that.
+fn flip_a_bit(path: &Path) {
+    let mut bytes = std::fs::read(path).expect("the file");
+    bytes[20] ^= 1;
+    std::fs::write(path, bytes).expect("the file is ours");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_second_backup_to_a_bucket_copies_only_what_changed_and_restores_users_and_encrypted_uploads() {
+    let ring = e2e::program::run(esker().args(["admin", "key", "new", "first"])).success();
+    let dir = scratch_dir();
+    let ring_file = dir.path().join("ring");
+    std::fs::write(&ring_file, ring).expect("the directory is ours");
+    let options = Options::default().args(&["--key-ring", ring_file.to_str().expect("a plain path")]);
+    let (source, target) = (Server::start_with(options.clone()), Server::shared());
+    let (shell, endpoint) = (AwsCli::new(&source), target.endpoint());
+    let variables = [
+        ("ESKER_BACKUP_ENDPOINT", endpoint.as_str()),
+        ("ESKER_BACKUP_ACCESS_KEY", ACCESS_KEY),
+        ("ESKER_BACKUP_SECRET_KEY", SECRET_KEY),
+    ];
+    let files = Bucket::create(&*target, State::Enabled).await;
+    let place = format!("s3://{}/a&b/ü", files.name);
+    let bucket = Bucket::create(&source, State::Enabled).await;
+    bucket.put("two blobs", &payload::bytes(1, 9 << 20)).await;
+    let upload = bucket.client.create_multipart_upload().bucket(&bucket.name).key("upload").send().await;
+    let upload = upload.expect("it begins").upload_id;
+    let part = bucket.client.upload_part().bucket(&bucket.name).key("upload").set_upload_id(upload.clone());
+    let part = part.part_number(1).body(payload::bytes(2, 70_000).into()).send().await.expect("a part");
+    assert!(part.server_side_encryption.is_some());
+    let user = run(&shell, "user add anna --policy admin", &[]).success();
+    let printed = |name| user.split_whitespace().find_map(|word| word.strip_prefix(name)).expect(name);
+    let [access_key, secret_key] = ["AWS_ACCESS_KEY_ID=", "AWS_SECRET_ACCESS_KEY="].map(printed);
+    let as_user = [("AWS_ACCESS_KEY_ID", access_key), ("AWS_SECRET_ACCESS_KEY", secret_key)];
+    assert!(run(&shell, "backup here", &as_user).failure().contains("Only the root account"));
+
+    let back_up = || json(run(&shell, &format!("backup {place} --json"), &variables))["new_bytes"].as_u64();
+    assert!(back_up() > Some(9 << 20));
+    bucket.put("later", &payload::bytes(3, 100_000)).await;
+    assert!((Some(100_000)..Some(120_000)).contains(&back_up()));
+    assert!(files.rows().await.iter().all(|file| file.latest), "no file is written twice");
+
+    let restore = format!("restore {place} --data-dir new --identity-key key");
+    shell.write("key", &[0; 32]);
+    assert!(run(&shell, &restore, &variables).failure().contains("is not the identity key"));
+    shell.write("key", &std::fs::read(source.data_dir().join("identity.key")).expect("the key"));
+    assert!(run(&shell, &restore, &variables).success().contains("the key first of the key ring"));
+    assert!(run(&shell, &restore, &variables).failure().contains("holds a node's data"));
+    let restored = Server::start_in(&shell.dir().join("new"), options).expect("it starts");
+    let client = sdk::client_as(&restored, access_key, secret_key, REGION);
+    assert_eq!(contents::seen(&client).await, contents::seen(&bucket.client).await);
+
+    let part = CompletedPart::builder().part_number(1).set_e_tag(part.e_tag).build();
+    let complete =
+        client.complete_multipart_upload().bucket(&bucket.name).key("upload").set_upload_id(upload);
+    complete
+        .multipart_upload(CompletedMultipartUpload::builder().parts(part).build())
+        .send()
+        .await
+        .expect("it ends");
+    assert!(Bucket { client, ..bucket }.get("upload").await == Some(payload::bytes(2, 70_000)));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_damaged_backup_is_noticed_and_a_half_restored_node_does_not_start() {
+    let source = Server::start();
+    let shell = AwsCli::new(&source);
+    let esker = |line: &str| run(&shell, line, &[]);
+    let bucket = Bucket::create(&source, State::Unversioned).await;
+    bucket.put("photo", &payload::bytes(1, 100_000)).await;
+    assert!(esker("restore saved --check").failure().contains("no finished backup"));
+    let backup = json(esker("backup saved --json"));
+    for folder in ["backups", "pieces", "blobs"] {
+        let file = first_file(&shell.dir().join("saved").join(folder));
+        flip_a_bit(&file);
+        esker("restore saved --check").failure();
+        flip_a_bit(&file);
+        esker("restore saved --check").success();
+    }
+
+    flip_a_bit(&first_file(&shell.dir().join("saved/blobs")));
+    assert!(esker("restore saved --check").stdout.contains("\"photo\" version null"));
+    assert!(esker("restore saved --data-dir new").failure().contains("--identity-key"));
+    let name = backup["name"].as_str().expect("a name");
+    let restore = format!("restore saved --backup {name} --data-dir new --without-identity-key");
+    assert!(esker(&restore).failure().contains("wrong checksum"));
+    let start = || Server::start_in(&shell.dir().join("new"), Options::default());
+    assert!(start().is_err_and(|why| why.contains("did not finish")));
+
+    esker("backup saved --repair").success();
+    esker(&restore).success();
+    let restored = start().expect("it starts");
+    assert_eq!(contents::seen(&sdk::client(&restored)).await, contents::seen(&bucket.client).await);
+    run(&AwsCli::new(&restored), "user add anna", &[]).success();
+}
