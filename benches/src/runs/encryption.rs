@@ -13,10 +13,12 @@ const STORED_BYTES: usize = 256 << 20;
 /// Most objects that are read.
 const OBJECTS_MAX: usize = 2_000;
 
-pub(super) async fn run(cx: &Context) -> Result<Vec<Row>, RunError> {
-    let mut rows = measure(cx, 16, 4 << 10, 0.95).await?;
-    rows.extend(measure(cx, 8, cx.scale.large_bytes, 0.85).await?);
-    Ok(rows)
+pub(super) async fn small(cx: &Context) -> Result<Vec<Row>, RunError> {
+    measure(cx, 16, 4 << 10, 0.95).await
+}
+
+pub(super) async fn large(cx: &Context) -> Result<Vec<Row>, RunError> {
+    measure(cx, 8, cx.scale.large_bytes, 0.85).await
 }
 
 async fn measure(cx: &Context, clients: usize, size: usize, bound: f64) -> Result<Vec<Row>, RunError> {

@@ -32,8 +32,10 @@ pub enum Scenario {
     Put,
     /// Gets.
     Get,
-    /// Puts and gets with a key ring.
-    Encryption,
+    /// Puts and gets of small objects with a key ring.
+    EncryptedSmall,
+    /// The same with large objects.
+    EncryptedLarge,
     /// Small puts and gets with and without a policy.
     Policy,
     /// The same with and without TLS.
@@ -54,10 +56,11 @@ pub enum Scenario {
 
 impl Scenario {
     /// All of them, in the order of the table.
-    pub const ALL: [Scenario; 11] = [
+    pub const ALL: [Scenario; 12] = [
         Scenario::Put,
         Scenario::Get,
-        Scenario::Encryption,
+        Scenario::EncryptedSmall,
+        Scenario::EncryptedLarge,
         Scenario::Policy,
         Scenario::Tls,
         Scenario::Contention,
@@ -73,7 +76,8 @@ impl Scenario {
         match self {
             Scenario::Put => "put",
             Scenario::Get => "get",
-            Scenario::Encryption => "encryption",
+            Scenario::EncryptedSmall => "encrypted-small",
+            Scenario::EncryptedLarge => "encrypted-large",
             Scenario::Policy => "policy",
             Scenario::Tls => "tls",
             Scenario::Contention => "contention",
@@ -90,7 +94,8 @@ impl Scenario {
         let rows = match self {
             Scenario::Put => put::run(cx).await,
             Scenario::Get => get::run(cx).await,
-            Scenario::Encryption => encryption::run(cx).await,
+            Scenario::EncryptedSmall => encryption::small(cx).await,
+            Scenario::EncryptedLarge => encryption::large(cx).await,
             Scenario::Policy => access::policy(cx).await,
             Scenario::Tls => access::tls(cx).await,
             Scenario::Contention => contention::run(cx).await,
