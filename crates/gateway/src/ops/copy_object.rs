@@ -5,8 +5,8 @@
 //! the client asks for a checksum of another algorithm, or when the copy needs another data key. Then ETag and checksum
 //! are those of the whole body.
 //!
-//! Both ways take so short a time, or send so early a reply, that no white space is sent to keep the connection
-//! open (s3-rules 18).
+//! No white space is sent to keep the connection open (s3-rules 18). A copy that stores its bytes again replies only at
+//! its end, so a large one can outlast the client's read timeout.
 
 use super::OpContext;
 use super::attach::attachments;
