@@ -28,6 +28,7 @@ mod root_keys;
 mod rows;
 mod seal;
 mod session;
+mod signer;
 #[cfg(test)]
 mod tests;
 mod totp;
@@ -45,3 +46,4 @@ pub use root_keys::{RootKey, RootKeys};
 pub use rows::{Entity, EntityId, InvalidRow, KeyUse, Tag};
 pub use seal::IdentityKey;
 pub use session::{Session, SessionError, session};
+pub use signer::Signer;

@@ -6,6 +6,7 @@
 use crate::directory::{Caller, Directory};
 use crate::rows::{EntityId, Format, Seconds, Tag};
 use crate::seal::{IdentityKey, Purpose, Salt};
+use crate::signer::Signer;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use esker_access::{AccountId, Attached, Policy, PolicyKind, TemporaryKey};
@@ -138,7 +139,7 @@ pub fn session(
     Ok(Session { secret: token.secret, caller: Arc::new(caller), expires })
 }
 
-fn caller(directory: &Directory, token: &Token, now: Timestamp) -> Option<Caller> {
+pub(crate) fn caller(directory: &Directory, token: &Token, now: Timestamp) -> Option<Caller> {
     let holder = match &token.whose {
         Whose::Root(account) => Caller::root(directory.account(AccountId::parse(account)?)?.clone()),
         Whose::User(id) => directory.caller_as_user(directory.entity(id.as_str())?)?,
@@ -160,6 +161,7 @@ fn caller(directory: &Directory, token: &Token, now: Timestamp) -> Option<Caller
         session: inline.into_iter().chain(managed).collect::<Option<_>>()?,
         service_key,
         temporary: Some(TemporaryKey { issued: token.issued.into(), with_mfa: token.with_mfa }),
+        signer: Some(Signer::session(token)),
         ..holder
     })
 }

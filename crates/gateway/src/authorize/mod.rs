@@ -6,6 +6,7 @@
 mod allowed;
 mod bucket;
 mod context;
+mod creator;
 mod existing;
 mod given;
 mod operations;
@@ -14,6 +15,7 @@ mod uploads;
 
 pub(crate) use bucket::{BucketAccess, BucketAccesses};
 pub(crate) use context::SignedBy;
+pub(crate) use creator::Creator;
 pub(crate) use given::Given;
 pub(crate) use sender::{Arrival, Knowledge, Sender};
 

@@ -3,6 +3,7 @@
 use super::{AccessKey, Directory};
 use crate::rows::{Entity, EntityId};
 use crate::session::RoleSession;
+use crate::signer::Signer;
 use esker_access::{
     Account, Attached, BucketAccess, EntityKind, Policies, Principal, Session, TemporaryKey, User,
 };
@@ -23,6 +24,8 @@ pub struct Caller {
     pub service_key: Option<Attached>,
     /// What is known of the access key, if it is a temporary one.
     pub temporary: Option<TemporaryKey>,
+    /// The user's key or the temporary key that signed; see [`Signer::of`].
+    pub signer: Option<Signer>,
 }
 
 impl Caller {
@@ -35,6 +38,7 @@ impl Caller {
             session: Vec::new(),
             service_key: None,
             temporary: None,
+            signer: None,
         }
     }
 
@@ -59,7 +63,8 @@ impl Directory {
     /// Who signs with a key.
     pub(super) fn collect_caller(&self, key: &AccessKey) -> Option<Caller> {
         let user = self.entity(key.user().as_str())?;
-        Some(Caller { service_key: self.ceiling(key), ..self.caller_as_user(user)? })
+        let signer = Some(Signer::key(key.id()));
+        Some(Caller { service_key: self.ceiling(key), signer, ..self.caller_as_user(user)? })
     }
 
     /// The policy of a service key.

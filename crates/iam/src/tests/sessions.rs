@@ -2,7 +2,7 @@
 
 use super::samples::trust;
 use super::world::{ACCOUNT, ALL, World, element};
-use crate::{ApiError, Caller, ErrorCode, IdentityKey, Session, SessionError, session};
+use crate::{ApiError, Caller, ErrorCode, IdentityKey, Session, SessionError, Signer, session};
 use std::sync::Arc;
 
 /// Signs with the temporary key of a reply.
@@ -40,6 +40,22 @@ fn a_token_opens_for_its_key_until_it_expires() {
     assert_eq!(try_open(&other, &key, &token), Err(SessionError::Invalid));
     let later = World { now: world.now.plus_millis(900_000), ..world.clone() };
     assert_eq!(try_open(&later, &key, &token), Err(SessionError::Expired));
+}
+
+// undo 15
+#[test]
+fn a_stored_signer_has_no_secret_outlives_its_token_and_ends_with_its_user() {
+    let mut world = World::new();
+    let without_anna = world.directory.clone();
+    let anna = world.user("anna", Some(ALL));
+    let reply = world.call(&anna, "GetSessionToken DurationSeconds=900").expect("needs no permission");
+    let signer = Signer::of(&caller(&world, &reply)).expect("somebody signed");
+    let stored = serde_json::to_string(&signer).expect("JSON");
+    assert!(!stored.contains(&element(&reply, "SecretAccessKey")));
+    let later = world.now.plus_millis(1_000_000);
+    let found = signer.caller(&world.directory, later).expect("anna is still there");
+    assert!(found.principal == anna.principal && found.temporary.is_some());
+    assert!(signer.caller(&without_anna, later).is_none());
 }
 
 // access 53

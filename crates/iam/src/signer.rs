@@ -1,0 +1,58 @@
+//! Who signed a request, in a form that can be stored, for work that goes on after the request.
+
+use crate::directory::{Caller, Directory};
+use crate::session::{self, Token};
+use esker_access::{AccountId, Principal};
+use esker_types::Timestamp;
+use serde::{Deserialize, Serialize};
+use std::sync::Arc;
+
+/// The credential that signed a request, without its secret. It holds no permissions: those are looked up whenever they are needed.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(transparent)]
+pub struct Signer(Credential);
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum Credential {
+    /// The keys of the root of the account with this id.
+    Root(String),
+    /// A user's access key.
+    Key(String),
+    /// A temporary key.
+    Session(Box<Token>),
+}
+
+impl Signer {
+    /// Who signed as this caller; none for anonymous and simulated requests.
+    pub fn of(caller: &Caller) -> Option<Signer> {
+        match (&caller.signer, &caller.principal) {
+            (None, Principal::Root(account)) => Some(Signer(Credential::Root(account.id.to_string()))),
+            (signer, _) => signer.clone(),
+        }
+    }
+
+    pub(crate) fn key(id: &str) -> Signer {
+        Signer(Credential::Key(id.to_owned()))
+    }
+
+    pub(crate) fn session(token: &Token) -> Signer {
+        Signer(Credential::Session(Box::new(Token { secret: String::new(), ..token.clone() })))
+    }
+
+    /// The signer with today's policies; none if the key was disabled or has expired, or the user or role was deleted.
+    ///
+    /// A session counts after its token has expired, still limited by its session policies: a job may take longer than the login
+    /// that started it.
+    pub fn caller(&self, directory: &Directory, now: Timestamp) -> Option<Arc<Caller>> {
+        match &self.0 {
+            Credential::Root(account) => {
+                Some(Arc::new(Caller::root(directory.account(AccountId::parse(account)?)?.clone())))
+            }
+            Credential::Key(id) => {
+                directory.caller_of_key(directory.access_key(id).filter(|key| key.is_valid_at(now))?)
+            }
+            Credential::Session(token) => session::caller(directory, token, now).map(Arc::new),
+        }
+    }
+}
