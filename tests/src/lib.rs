@@ -34,4 +34,5 @@ pub mod serves;
 pub mod sigv4;
 pub mod small_disk;
 pub mod trial;
+pub mod undo;
 pub mod wait;

@@ -6,7 +6,7 @@ use crate::data::Digesters;
 use crate::identities::Identities;
 use crate::key_uses::KeyUses;
 use crate::metadata::MetadataClient;
-use crate::ops::DocumentRoom;
+use crate::ops::{DocumentRoom, UndoWorker};
 use crate::request_trace::AuditLog;
 use crate::settings::Settings;
 use crate::throttle::Throttle;
@@ -32,6 +32,7 @@ pub(crate) struct Core {
     pub(crate) accesses: BucketAccesses,
     pub(crate) digesters: Arc<Digesters>,
     pub(crate) documents: DocumentRoom,
+    pub(crate) undo_worker: UndoWorker,
     pub(crate) throttle: Arc<Throttle>,
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) random: Arc<dyn Random>,

@@ -9,7 +9,7 @@ use crate::identities::{Identities, IdentityKeys};
 use crate::key_uses::KeyUses;
 use crate::metadata::MetadataClient;
 use crate::net::{Port, serve};
-use crate::ops::DocumentRoom;
+use crate::ops::{DocumentRoom, UndoWorker};
 use crate::request_trace::{AuditLog, AuditSink};
 use crate::service::S3Service;
 use crate::settings::{Limits, Settings};
@@ -127,6 +127,7 @@ impl Gateway {
             accesses: BucketAccesses::new(),
             digesters: Arc::default(),
             documents: DocumentRoom::default(),
+            undo_worker: UndoWorker::default(),
             throttle,
             clock,
             random,
@@ -149,6 +150,7 @@ impl Gateway {
         let health_end = CancellationToken::new();
         let core = Arc::clone(&service.core);
         let key_uses = health_end.run_until_cancelled(core.keep_recording_key_uses());
+        let undo = shutdown.clone().run_until_cancelled_owned(UndoWorker::run(Arc::clone(&core)));
         let s3 = async {
             serve(listeners.s3, service, &limits, Port::new(tls.clone(), &limits), shutdown).await;
             tasks.close();
@@ -164,6 +166,6 @@ impl Gateway {
                 serve(listener, console, &health_limits, port, health_end.clone()).await;
             }
         };
-        tokio::join!(s3, console, key_uses, identities.follow(health_end.clone()));
+        tokio::join!(s3, console, key_uses, undo, identities.follow(health_end.clone()));
     }
 }

@@ -47,10 +47,7 @@ impl Core {
                 | PastAnswer::Forgotten(from, since) => {
                     return Err(too_early(from, since));
                 }
-                PastAnswer::Moment(MomentAnswer::NoPast) => {
-                    let message = "The bucket has no past that could be read: versioning was never enabled.";
-                    return Err(S3Error::message(ErrorCode::InvalidRequest, message));
-                }
+                PastAnswer::Moment(MomentAnswer::NoPast) => return Err(no_past()),
                 PastAnswer::Moment(MomentAnswer::NotYet) => {}
                 other => return Err(crate::bucket_route::unexpected(&other)),
             }
@@ -210,11 +207,17 @@ fn is_gone(removed: Timestamp) -> S3Error {
     S3Error::message(ErrorCode::InvalidObjectState, message).with_extra("StorageClass", "GLACIER")
 }
 
+pub(crate) fn no_past() -> S3Error {
+    let message = "The bucket has no past that could be read: versioning was never enabled.";
+    S3Error::message(ErrorCode::InvalidRequest, message)
+}
+
 fn too_early(from: Sequence, since: Timestamp) -> S3Error {
     let first = Timestamp((since.seconds() + 1) * 1_000_000);
     let message = format!(
         "What the bucket held then is not known exactly any more. The first moment that is: {}, or the change {}.",
-        format_iso8601(first),
+        // Without a fraction, so that it can be given as a moment.
+        format_iso8601(first).replace(".000", ""),
         from.0
     );
     S3Error::message(ErrorCode::InvalidRequest, message)

@@ -6,6 +6,7 @@ mod cluster;
 mod encryption;
 mod identities;
 mod past;
+mod undo;
 mod usage;
 
 use self::cluster::Cluster;
@@ -31,6 +32,7 @@ pub fn check<R: ReadRows + ?Sized>(rows: &R) -> Result<(), String> {
         live_index_agrees(&state, rows, *bucket, record)?;
         past::check(rows, *bucket, record)?;
         if record.phase == BucketPhase::Open {
+            undo::check(rows, *bucket)?;
             let none = KeyVersions::new();
             usage::check(rows, *bucket, record, state.versions.get(bucket).unwrap_or(&none))?;
         }

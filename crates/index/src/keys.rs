@@ -38,6 +38,10 @@
 //! | `r` | bucket id | [`PastRecord`](crate::records::PastRecord) |
 //! | `s` | bucket id, inverted second | the last sequence in it |
 //! | `t` | | when the group began to keep pasts |
+//! | `u` | bucket id, job | [`UndoJob`](crate::records::UndoJob) |
+//! | `v` | bucket id, job, last key | [`JournalPage`](crate::records::JournalPage) |
+//! | `w` | 0, bucket id, job | that the undo job is running |
+//! | `w` | 1, bucket id | [`HistoryRecord`](crate::records::HistoryRecord) |
 //!
 //! An object key inside a row key has its NULs written as `00 FF` and ends in `00 00`, so that row keys sort as
 //! (object key, rest) and no object key's rows lie within another's.
@@ -45,10 +49,12 @@
 mod cluster;
 mod identities;
 mod past;
+mod undo;
 
 pub use cluster::*;
 pub use identities::*;
 pub use past::*;
+pub use undo::*;
 
 use crate::records::SettingKind;
 use std::ops::Range;

@@ -69,6 +69,11 @@ pub enum Done {
         /// The version that was changed, if its bucket ever kept versions.
         version: Option<VersionId>,
     },
+    /// `StartUndo`.
+    UndoStarted {
+        /// The job's number.
+        job: u64,
+    },
     /// `UndoKeys`.
     Undone {
         /// Positions, within the command's list, of the keys that were left alone.
@@ -185,6 +190,9 @@ fn write_done(w: &mut Writer, done: &Done) {
         Done::IdentitiesChanged { version } => {
             w.u8(8).u64(*version);
         }
+        Done::UndoStarted { job } => {
+            w.u8(67).u64(*job);
+        }
         Done::Undone { skipped } => {
             w.u8(40).list(skipped, |w, i| {
                 w.u32(*i);
@@ -235,6 +243,7 @@ fn read_done(r: &mut Reader, number: u8) -> Result<Done, Malformed> {
             _ => return Err(r.malformed()),
         }),
         8 => Done::IdentitiesChanged { version: r.u64()? },
+        67 => Done::UndoStarted { job: r.u64()? },
         40 => Done::Undone { skipped: r.list(Reader::u32)? },
         9 => Done::VersionChanged { version: r.option(read_version_id)? },
         10 => Done::Batch {

@@ -2,8 +2,8 @@
 
 use crate::keys;
 use crate::records::{
-    AclRecord, BucketPhase, BucketRecord, EnvelopeCount, GroupRecord, Record, TagsRecord, VersionRecord,
-    VersionState,
+    AclRecord, BucketPhase, BucketRecord, EnvelopeCount, GroupRecord, HistoryRecord, Record, TagsRecord,
+    UndoJob, VersionRecord, VersionState,
 };
 use crate::rows::{ReadRows, RowsError};
 use bytes::Bytes;
@@ -66,6 +66,17 @@ pub(crate) fn open_bucket<R: ReadRows + ?Sized>(
 ) -> Result<Option<BucketRecord>, RowsError> {
     let record: Option<BucketRecord> = load(rows, &keys::bucket(bucket))?;
     Ok(record.filter(|record| record.phase == BucketPhase::Open))
+}
+
+/// How a bucket keeps its history.
+pub(crate) fn history<R: ReadRows + ?Sized>(rows: &R, bucket: BucketId) -> Result<HistoryRecord, RowsError> {
+    Ok(load(rows, &keys::history(bucket))?.unwrap_or_default())
+}
+
+/// A bucket's undo jobs, oldest first.
+pub(crate) fn undo_jobs<R: ReadRows + ?Sized>(rows: &R, bucket: BucketId) -> Result<Vec<UndoJob>, RowsError> {
+    let jobs = records_under(rows, &keys::undo_jobs(bucket), |_| Some(()))?;
+    Ok(jobs.into_iter().map(|((), job)| job).collect())
 }
 
 /// A version and its place in the order.

@@ -126,9 +126,11 @@ enum Command {
     /// Returns a bucket, or a part of it, to what it was at a moment
     #[command(after_help = undo::HELP)]
     Undo(Box<undo::Undo>),
+    /// Shows how far back a bucket can be seen, and sets how long it remembers removed versions
+    History(Box<undo::History>),
     /// Shows how much buckets and their folders hold
     Usage(Box<identities::Usage>),
-    /// Explains and simulates lifecycle rules
+    /// Explains, simulates and pauses lifecycle rules
     #[command(after_help = lifecycle::HELP)]
     Lifecycle(Box<lifecycle::Lifecycle>),
     /// Checks a node's health, for containers and load balancers
@@ -197,6 +199,7 @@ fn main() -> ExitCode {
         }
         Command::Bucket(given) => run_brief(identities::run_bucket(*given), identities::IamError::exit_code),
         Command::Diff(given) => run_brief(undo::run_diff(*given), undo::UndoError::exit_code),
+        Command::History(given) => run_brief(undo::run_history(*given), undo::UndoError::exit_code),
         Command::Undo(given) => run_brief(undo::run_undo(*given), undo::UndoError::exit_code),
         Command::Usage(given) => run_brief(identities::run_usage(*given), identities::IamError::exit_code),
         Command::Lifecycle(given) => run_brief(lifecycle::run(*given), identities::IamError::exit_code),

@@ -10,3 +10,4 @@ mod aws_cli;
 mod aws_cli_files;
 mod backup_tools;
 mod boto3;
+mod views;

@@ -21,3 +21,4 @@ mod root_keys;
 mod secrets;
 mod settings;
 mod traces;
+mod undo;

@@ -50,6 +50,7 @@ mod status;
 mod stopping;
 mod sub_resources;
 mod tls;
+mod undo;
 mod versioning_copy;
 mod versioning_copy_states;
 mod versioning_deletes;

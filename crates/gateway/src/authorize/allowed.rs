@@ -86,6 +86,19 @@ impl Allowed<'_> {
         self.may_at_once(action, name, key, version)
     }
 
+    /// Decides about a further operation on the request's bucket.
+    ///
+    /// # Errors
+    /// `AccessDenied`.
+    pub(crate) fn may_on_bucket(&self, row: Row) -> Result<(), S3Error> {
+        let bucket = self.bucket()?;
+        for need in row.needs(&Asked::default()).iter() {
+            let need = Need::new(need.action, Resource::Bucket(bucket.name.as_str()), Owner::Bucket(bucket));
+            self.sender.decide(&need, Removes::Never, &|context| context)?;
+        }
+        Ok(())
+    }
+
     /// Whether the sender may do something more, without which the request is carried out all the same. What decided about
     /// the request itself stays in the audit log.
     pub(crate) fn also(

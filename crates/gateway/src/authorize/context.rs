@@ -9,7 +9,7 @@ use esker_access::{
     AccountId, AuthType, Circumstances, Context, KeyName, On, Operation as Row, Signature, SignatureVersion,
 };
 use esker_s3::request::Operation;
-use esker_s3::request::operation::{ResourceTags, TagsChange};
+use esker_s3::request::operation::{DiffBucket, ResourceTags, TagsChange, UndoBucket, UndoJobs};
 use esker_s3::request::query::Query;
 use esker_types::Timestamp;
 use hyper::http::HeaderMap;
@@ -92,6 +92,12 @@ impl Sender<'_> {
         on: On,
         headers: &HeaderMap,
     ) -> Context {
+        if let Operation::DiffBucket(DiffBucket { prefix, .. })
+        | Operation::UndoBucket(UndoBucket { prefix, .. })
+        | Operation::UndoJobs(UndoJobs { prefix, .. }) = operation
+        {
+            return context.with(KeyName::Prefix, prefix);
+        }
         let row = operations::row(operation);
         match row {
             Row::ListObjects | Row::ListObjectsV2 | Row::HeadBucket | Row::ListObjectVersions => {

@@ -62,6 +62,11 @@ pub(super) fn row(operation: &Operation) -> Row {
         Operation::AbortMultipartUpload(_) => Row::AbortMultipartUpload,
         Operation::ListParts(_) => Row::ListParts,
         Operation::DiffBucket(_) => Row::DiffBucket,
+        Operation::GetBucketTimeline(_) | Operation::GetBucketHistory(_) => Row::GetBucketTimeline,
+        Operation::PutBucketHistory(_) => Row::PutBucketHistory,
+        Operation::UndoJobs(of) if of.action.is_read() => Row::ListBucketJobs,
+        // Whether it takes `ControlBucketJob` too depends on who created the job.
+        Operation::UndoJobs(_) => Row::UndoBucket,
         Operation::UndoBucket(_) => Row::UndoBucket,
     }
 }

@@ -29,6 +29,7 @@ mod versioning;
 
 pub(crate) use document::DocumentRoom;
 pub(crate) use post_object::{FormUpload, run as post_object};
+pub(crate) use undo::worker::UndoWorker;
 
 use crate::authorize::{Allowed, BucketAccess};
 use crate::core::Core;
@@ -210,6 +211,10 @@ pub(crate) async fn run(
         Operation::AbortMultipartUpload(input) => multipart::abort(cx, &input).await,
         Operation::ListParts(input) => multipart::list_parts(cx, &input).await,
         Operation::DiffBucket(input) => Box::pin(undo::diff(cx, &input)).await,
+        Operation::GetBucketTimeline(input) => Box::pin(undo::history::timeline(cx, &input)).await,
+        Operation::GetBucketHistory(input) => Box::pin(undo::history::get(cx, &input.bucket)).await,
+        Operation::PutBucketHistory(input) => Box::pin(undo::history::put(cx, &input)).await,
+        Operation::UndoJobs(input) => Box::pin(undo::jobs::run(cx, &input)).await,
         Operation::UndoBucket(input) => Box::pin(undo::undo(cx, &input)).await,
     }
 }

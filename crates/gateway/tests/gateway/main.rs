@@ -30,6 +30,7 @@ mod routes;
 mod slow;
 mod tags;
 mod tls;
+mod undo_jobs;
 mod uploads;
 mod usage;
 mod versions;

@@ -6,7 +6,8 @@ use super::support::client::RequestBuilder;
 use super::support::people::{account, call, put_policy, user};
 use super::support::{Keys, Reply, World};
 use esker_s3::request::operation::{
-    AccountBlock, BlockAction, ConfigurationOperation as Op, LockAction, ObjectLock, ResourceTags, TagsChange,
+    AccountBlock, BlockAction, ConfigurationOperation as Op, LockAction, ObjectLock, ResourceTags,
+    TagsChange, UndoAction, UndoJobs,
 };
 use esker_s3::request::{Caller, Hosting, Operation, Request, RequestHead};
 use hyper::http::{HeaderMap, HeaderName, HeaderValue, Method, Uri};
@@ -89,6 +90,11 @@ operations! {
     Operation::CompleteMultipartUpload(_) => "POST /bucket/key?uploadId=UPLOAD" Nobody,
     Operation::ListParts(_) => "GET /bucket/key?uploadId=UPLOAD" Initiator,
     Operation::DiffBucket(_) => "GET /bucket?esker-diff=&from=1" Nobody,
+    Operation::GetBucketTimeline(_) => "GET /bucket?esker-timeline=" Nobody,
+    Operation::GetBucketHistory(_) => "GET /bucket?esker-history=" Nobody,
+    Operation::PutBucketHistory(_) => "POST /bucket?days=1&esker-history=" Nobody,
+    Operation::UndoJobs(UndoJobs { action: UndoAction::List, .. }) => "GET /bucket?esker-jobs=" Nobody,
+    Operation::UndoJobs(_) => "POST /bucket?action=start&esker-jobs=&to=1" Nobody,
     Operation::UndoBucket(_) => "POST /bucket?esker-undo=&to=1" Nobody,
     Operation::AbortMultipartUpload(_) => "DELETE /bucket/key?uploadId=UPLOAD" Initiator,
 }

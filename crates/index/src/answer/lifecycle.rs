@@ -1,10 +1,10 @@
-//! Finds the buckets that have lifecycle rules.
+//! Finds the buckets that have lifecycle rules, unless these are paused.
 
 use crate::keys;
 use crate::query::LifecycleBucket;
 use crate::records::{SettingKind, SettingRecord};
 use crate::rows::{ReadRows, RowsError};
-use crate::store::{load, open_bucket};
+use crate::store::{history, load, open_bucket};
 use esker_types::BucketId;
 use std::ops::ControlFlow;
 
@@ -30,6 +30,9 @@ pub(super) fn buckets<R: ReadRows + ?Sized>(
         let setting: Option<SettingRecord> =
             load(rows, &keys::bucket_setting(bucket, SettingKind::LIFECYCLE))?;
         let (Some(setting), Some(record)) = (setting, open_bucket(rows, bucket)?) else { continue };
+        if history(rows, bucket)?.is_lifecycle_paused {
+            continue;
+        }
         bytes += setting.value.len();
         found.push(LifecycleBucket {
             bucket,

@@ -6,6 +6,7 @@ mod grouped;
 mod identities;
 mod lifecycle;
 mod past;
+mod undo;
 mod uploads;
 mod usage;
 mod versions;
@@ -80,6 +81,8 @@ pub fn answer<R: ReadRows + ?Sized>(rows: &R, query: &Query) -> Result<Answer, R
             Answer::LifecycleBuckets(lifecycle::buckets(rows, *after, *limit)?)
         }
         Query::GroupSummary => Answer::GroupSummary(cluster::summary(rows)?),
+        Query::Undo { bucket, query } => Answer::Undo(undo::answer(rows, *bucket, query)?),
+        Query::RunningUndos => Answer::RunningUndos(undo::running(rows)?),
         Query::Past { bucket, query } => Answer::Past(past::answer(rows, *bucket, query)?),
         Query::IdentityChanges { since } => Answer::IdentityChanges(identities::changes(rows, *since)?),
         Query::Identities { after } => Answer::Identities(identities::page(rows, after.as_deref())?),

@@ -3,6 +3,7 @@
 mod differences;
 mod lists;
 
+use self::differences::Earlier;
 use self::lists::{Listed, Removed};
 use super::key_of;
 use crate::keys;
@@ -40,7 +41,7 @@ pub(super) fn answer<R: ReadRows + ?Sized>(
                     MomentAnswer::TooEarly(past.exact_from, past.exact_since)
                 }
                 // Before the bucket kept versions, nothing changed that would tell the moments apart.
-                Some(_) if matches!(moment, Moment::Second(second) if *second <= past.exact_since.seconds()) => {
+                Some(_) if past.begins_after(*moment) => {
                     MomentAnswer::TooEarly(past.exact_from, past.exact_since)
                 }
                 Some(sequence) => MomentAnswer::Exact(sequence),
@@ -52,6 +53,7 @@ pub(super) fn answer<R: ReadRows + ?Sized>(
             (*at, *at)
         }
         PastQuery::Differences { from, to, .. } => (*from, *to),
+        PastQuery::Recoverable { to, .. } => (*to, *to),
     };
     if earliest < past.exact_from {
         return Ok(Some(PastAnswer::Forgotten(past.exact_from, past.exact_since)));
@@ -67,9 +69,12 @@ pub(super) fn answer<R: ReadRows + ?Sized>(
         PastQuery::Versions { filter, after, limit, .. } => {
             PastAnswer::Page(view.page(Listed::Versions, filter, after.as_ref(), *limit)?)
         }
-        PastQuery::Differences { prefix, after, limit, from, .. } => {
-            PastAnswer::Differences(view.differences(*from, prefix, after.as_deref(), *limit)?)
-        }
+        PastQuery::Differences { prefix, after, limit, from, .. } => PastAnswer::Differences(
+            view.differences(Earlier::Exact(*from), prefix, after.as_deref(), *limit)?,
+        ),
+        PastQuery::Recoverable { prefix, after, limit, from, .. } => PastAnswer::Differences(
+            view.differences(Earlier::Forgotten(*from), prefix, after.as_deref(), *limit)?,
+        ),
         PastQuery::Moment(_) => PastAnswer::Moment(MomentAnswer::NotYet),
     }))
 }

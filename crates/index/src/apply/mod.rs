@@ -15,11 +15,12 @@ pub(crate) mod identities;
 pub(crate) mod lifecycle;
 pub(crate) mod locks;
 pub(crate) mod objects;
-mod past;
+pub(crate) mod past;
 mod removal;
 pub(crate) mod removals;
 pub(crate) mod repairs;
 pub(crate) mod undo;
+pub(crate) mod undo_jobs;
 pub(crate) mod uploads;
 pub(crate) mod usage;
 mod versions;
@@ -64,6 +65,7 @@ pub(crate) struct Context<'a, R: Rows + ?Sized> {
     pub(crate) command: &'a Command,
     pub(crate) removals: Removals,
     pub(crate) mfa_code: MfaCode,
+    pub(crate) traces: past::Traces,
 }
 
 impl<R: Rows + ?Sized> Context<'_, R> {
@@ -105,6 +107,7 @@ pub fn apply<R: Rows + ?Sized>(rows: &mut R, group: GroupId, command: &Command) 
         command,
         removals: Removals::Allowed,
         mfa_code: MfaCode::Missing,
+        traces: past::Traces::Written,
     };
 
     let in_time = context.time() <= command.deadline;

@@ -4,23 +4,34 @@
 //! `Was`, and `Then` if it was current, so that what was current as of any sequence is the newest row of the key at or below
 //! it. Removals are forgotten oldest first, so that every row that is left finds those it refers to.
 
-use super::Context;
-use crate::command::Target;
+use super::{Applied, Context, done, refuse};
+use crate::command::{PutHistory, Target};
 use crate::keys;
+use crate::outcome::Refusal;
 use crate::past;
 use crate::records::{BucketRecord, PastRecord, Record as _, RemovalRecord, RemovedVersion, TraceRecord};
 use crate::rows::{Rows, RowsError};
-use crate::store::{Placed, load};
+use crate::store::{Placed, history, load, rows_under};
 use bytes::Bytes;
 use esker_types::{BucketId, FormatLevel, Sequence, Timestamp, VersioningState};
 use std::ops::ControlFlow;
 
-/// How long a removal is remembered, in milliseconds: 35 days.
-const REMEMBERED_MILLIS: u64 = 35 * 24 * 3600 * 1000;
+const DAY_MILLIS: u64 = 24 * 3600 * 1000;
 /// Most removals that a bucket remembers.
 const REMOVALS_MAX: u64 = 10_000_000;
 /// A removal adds one, and forgets up to so many, so that a backlog shrinks.
 const FORGOTTEN_PER_REMOVAL: usize = 2;
+/// So many buckets begin their past with the very command that ends an upgrade, and any others at the end of its second.
+const BEGUN_AT_ONCE: usize = 500;
+
+/// Whether a command remembers the versions that it removes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Traces {
+    /// It does.
+    Written,
+    /// The disk is nearly full: they are forgotten at once, and the past begins later.
+    Omitted,
+}
 
 fn keeps_past<R: Rows + ?Sized>(context: &Context<'_, R>, bucket: &BucketRecord) -> bool {
     context.group.level >= FormatLevel::Three && bucket.versioning != VersioningState::Unversioned
@@ -62,18 +73,39 @@ pub(super) fn order_other<R: Rows + ?Sized>(
 /// Begins the past of a bucket that keeps versions from now on.
 pub(super) fn begin<R: Rows + ?Sized>(context: &mut Context<'_, R>, id: BucketId, bucket: &BucketRecord) {
     if keeps_past(context, bucket) {
-        let (exact_from, exact_since) = (bucket.sequence, bucket.last_modified.max(context.time()));
-        let record = PastRecord { exact_from, exact_since, removals: 0, first_removal: exact_from };
+        let record = beginning(bucket, context.time());
         context.save(keys::past(id), &record);
     }
 }
 
 /// Begins the past of all buckets that keep versions already.
-pub(super) fn begin_all<R: Rows + ?Sized>(context: &mut Context<'_, R>, level: FormatLevel) {
-    if context.group.level < FormatLevel::Three && level >= FormatLevel::Three {
-        let now = context.time();
-        context.rows.put(keys::past_start(), now.0.to_be_bytes().to_vec());
+pub(super) fn begin_all<R: Rows + ?Sized>(
+    context: &mut Context<'_, R>,
+    level: FormatLevel,
+) -> Result<(), RowsError> {
+    if context.group.level >= FormatLevel::Three || level < FormatLevel::Three {
+        return Ok(());
     }
+    let now = context.time();
+    context.rows.put(keys::past_start(), now.0.to_be_bytes().to_vec());
+    if level < FormatLevel::Four {
+        return Ok(());
+    }
+    for (row, value) in rows_under(context.rows, &keys::buckets(), BEGUN_AT_ONCE)? {
+        let id = <[u8; 8]>::try_from(&row[1..]).map(u64::from_be_bytes);
+        let (Ok(id), Ok(bucket)) = (id, BucketRecord::decode(value)) else {
+            return Err(RowsError::corrupt(&row, "malformed bucket"));
+        };
+        if bucket.versioning != VersioningState::Unversioned {
+            context.save(keys::past(BucketId(id)), &beginning(&bucket, now));
+        }
+    }
+    Ok(())
+}
+
+fn beginning(bucket: &BucketRecord, now: Timestamp) -> PastRecord {
+    let (exact_from, exact_since) = (bucket.sequence, bucket.last_modified.max(now));
+    PastRecord { exact_from, exact_since, removals: 0, first_removal: exact_from }
 }
 
 /// Remembers a version whose rows are gone. The removal has the bucket's last place in the order; `current` is the version that
@@ -92,6 +124,19 @@ pub(super) fn removed<R: Rows + ?Sized>(
     let (removed, removed_at) = (bucket.sequence, bucket.last_modified);
     let Some(mut past) = past::begins(context.rows, id, bucket)? else { return Ok(()) };
     let newer = current.filter(|(sequence, _)| *sequence > made);
+    // To find the version that took its place, in which case the past would be exact from there on, could take a search.
+    // The one that is current now was made then or later.
+    let (exact_from, exact_since) = newer.unwrap_or((removed, removed_at));
+    // If the current version went without a trace, an older trace of the key would pass for its present state.
+    if context.traces == Traces::Omitted
+        && (newer.is_some() || rows_under(context.rows, &keys::key_traces(id, key), 1)?.is_empty())
+    {
+        past.exact_from = past.exact_from.max(exact_from);
+        past.exact_since = past.exact_since.max(exact_since);
+        forget(context, id, &mut past)?;
+        context.save(keys::past(id), &past);
+        return Ok(());
+    }
     if newer.is_none() {
         context
             .save(keys::trace(id, key, removed), &TraceRecord::Then(current.map(|(sequence, _)| sequence)));
@@ -100,9 +145,6 @@ pub(super) fn removed<R: Rows + ?Sized>(
     let was =
         RemovedVersion { id: version.id, last_modified: version.last_modified, removed, removed_at, object };
     context.save(keys::trace(id, key, made), &TraceRecord::Was(was));
-    // To find the version that took its place, in which case the past would be exact from there on, could take a search.
-    // The one that is current now was made then or later.
-    let (exact_from, exact_since) = newer.unwrap_or((removed, removed_at));
     let removal = RemovalRecord {
         key: Bytes::copy_from_slice(key),
         made,
@@ -110,6 +152,7 @@ pub(super) fn removed<R: Rows + ?Sized>(
         was_current: newer.is_none(),
         exact_from,
         exact_since,
+        days: history(context.rows, id)?.days,
     };
     context.save(keys::removal(id, removed), &removal);
     past.removals += 1;
@@ -118,20 +161,24 @@ pub(super) fn removed<R: Rows + ?Sized>(
     Ok(())
 }
 
-/// Forgets the oldest removals whose time is over, or that are too many.
+/// Forgets the oldest removals whose time is over, or that are too many; on a full disk also those that no view needs.
 fn forget<R: Rows + ?Sized>(
     context: &mut Context<'_, R>,
     id: BucketId,
     past: &mut PastRecord,
 ) -> Result<(), RowsError> {
-    let now = context.time();
+    let (now, is_low) = (context.time(), context.traces == Traces::Omitted);
     let (start, end) = (keys::removal(id, past.first_removal), keys::removal(id, Sequence(u64::MAX)));
     let (mut due, mut failed) = (Vec::new(), None);
     context.rows.scan(&start, &end, &mut |row, value| {
         let too_many = past.removals - due.len() as u64 > REMOVALS_MAX;
         match (keys::split_removal(row), RemovalRecord::decode(value.clone())) {
             (Some(sequence), Ok(removal)) => {
-                if !too_many && removal.at.plus_millis(REMEMBERED_MILLIS) > now {
+                let is_useless = is_low && sequence <= past.exact_from;
+                if !too_many
+                    && !is_useless
+                    && removal.at.plus_millis(u64::from(removal.days) * DAY_MILLIS) > now
+                {
                     past.first_removal = sequence;
                     return ControlFlow::Break(());
                 }
@@ -157,14 +204,26 @@ fn forget<R: Rows + ?Sized>(
     Ok(())
 }
 
+pub(crate) fn put_history<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &PutHistory) -> Applied {
+    let Some(mut bucket) = context.bucket(command.bucket)? else { refuse!(Refusal::NoSuchBucket) };
+    let mut settings = history(context.rows, command.bucket)?;
+    settings.days = command.days.unwrap_or(settings.days);
+    settings.is_lifecycle_paused = command.is_lifecycle_paused.unwrap_or(settings.is_lifecycle_paused);
+    context.save(keys::history(command.bucket), &settings);
+    // This voids the commands of a lifecycle walk that is under way.
+    bucket.settings += 1;
+    context.save_bucket(command.bucket, &bucket);
+    done()
+}
+
 /// Removes some of the rows of a bucket's past, if there are any.
 pub(super) fn purge<R: Rows + ?Sized>(
     context: &mut Context<'_, R>,
     id: BucketId,
     most: usize,
 ) -> Result<bool, RowsError> {
-    for prefix in keys::pasts(id) {
-        let found = crate::store::rows_under(context.rows, &prefix, most)?;
+    for prefix in keys::pasts(id).into_iter().chain(keys::undo_rows(id)) {
+        let found = rows_under(context.rows, &prefix, most)?;
         if !found.is_empty() {
             found.into_iter().for_each(|(row, _)| context.rows.delete(row));
             return Ok(true);

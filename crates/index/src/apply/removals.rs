@@ -1,6 +1,7 @@
 //! Removes or deletes many versions with one command, which decides about each of them again.
 
 use super::removal::Removal;
+use super::undo_jobs::Holds;
 use super::versions::{self, NewVersion};
 use super::{Applied, Context, objects, refuse};
 use crate::command::{
@@ -33,13 +34,20 @@ pub(crate) fn remove<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &R
         refuse!(Refusal::Malformed);
     }
     let Some(mut bucket) = context.bucket(command.bucket)? else { refuse!(Refusal::NoSuchBucket) };
+    // Clients name versions by id; only lifecycle rules expect anything else.
+    let mut named = command.keys.iter().flat_map(|key| &key.versions);
+    let holds = match named.all(|version| matches!(version.expected, Expected::Id(_))) {
+        true => Holds::default(),
+        false => Holds::of(context, command.bucket)?,
+    };
     let mut outcomes = Vec::new();
     for key in &command.keys {
         let target = Target { bucket: command.bucket, key: key.key.clone() };
         let mut permitted = Vec::with_capacity(key.versions.len());
         let are_retained = are_retained(context.rows, &target, &key.retained)?;
+        let held = holds.versions(context.rows, &target)?;
         for version in &key.versions {
-            let decided = match are_retained {
+            let decided = match are_retained && !held.contains(&version.sequence) {
                 true => permission(context, &bucket, &target, *version)?,
                 false => Err(Refusal::PreconditionFailed),
             };
@@ -107,10 +115,14 @@ pub(crate) fn expire<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &E
     if context.bucket(command.bucket)?.is_none() {
         refuse!(Refusal::NoSuchBucket);
     }
+    let holds = Holds::of(context, command.bucket)?;
     let mut outcomes = Vec::with_capacity(command.objects.len());
     for (key, current) in &command.objects {
         let target = Target { bucket: command.bucket, key: key.clone() };
-        let outcome = expire_one(context, &target, *current, command.entropy)?;
+        let outcome = match holds.versions(context.rows, &target)?.contains(current) {
+            true => Err(Refusal::PreconditionFailed),
+            false => expire_one(context, &target, *current, command.entropy)?,
+        };
         outcomes.push(outcome.map(|done| match done {
             Done::Deleted { marker, .. } => marker,
             _ => Marker::None,

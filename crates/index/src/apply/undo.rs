@@ -6,59 +6,76 @@ use super::{Applied, Context, attachments, data, or_refuse, refuse};
 use crate::command::{CommandBody, Target, UndoKeys, UndoneKey};
 use crate::keys;
 use crate::outcome::{Done, Refusal};
-use crate::records::{Attachments, ObjectRecord, VersionBody, VersionRecord};
+use crate::records::{Attachments, BucketRecord, ObjectRecord, UndoEffect, VersionBody, VersionRecord};
 use crate::rows::{Rows, RowsError};
 use crate::store::{load, newest, tags_of};
-use esker_types::VersioningState;
+use esker_types::{Sequence, VersioningState};
 
 pub(crate) fn apply<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &UndoKeys) -> Applied {
-    let UndoKeys { bucket: id, keys, author, entropy } = command;
-    if keys.len() > CommandBody::UNDO_KEYS_MAX {
-        refuse!(Refusal::Malformed);
-    }
-    let Some(mut bucket) = context.bucket(*id)? else { refuse!(Refusal::NoSuchBucket) };
-    // Otherwise a new version could replace one.
-    if bucket.versioning != VersioningState::Enabled {
-        refuse!(Refusal::InvalidBucketState);
-    }
-    or_refuse!(attachments::check(&bucket, &Attachments::by(author.clone())));
+    let mut bucket = or_refuse!(check(context, command)?);
     let mut skipped = Vec::new();
-    for (position, key) in (0u32..).zip(keys) {
-        let target = Target { bucket: *id, key: key.key.clone() };
-        let Some((body, tags)) = new_body(context, &target, key)? else {
+    for (position, key) in (0u32..).zip(&command.keys) {
+        if take_back(context, &mut bucket, command, position, key)?.is_err() {
             skipped.push(position);
-            continue;
-        };
-        let permission = or_refuse!(Addition::to(context, &bucket, &target)?);
-        let attachments = Attachments { tags, ..Attachments::by(author.clone()) };
-        let new = NewVersion { body, attachments, entropy: entropy.wrapping_add(u64::from(position)) };
-        versions::add(context, &mut bucket, &target, permission, new)?;
+        }
     }
     Ok(Ok(Done::Undone { skipped }))
 }
 
-/// The body and the tags of the version that takes a key back, with a hold on its data; none if that can't be done, or needs
-/// nothing to be done.
+/// The bucket, if these keys can be taken back in it.
+pub(super) fn check<R: Rows + ?Sized>(
+    context: &Context<'_, R>,
+    command: &UndoKeys,
+) -> Result<Result<BucketRecord, Refusal>, RowsError> {
+    if command.keys.len() > CommandBody::UNDO_KEYS_MAX {
+        refuse!(Refusal::Malformed);
+    }
+    let Some(bucket) = context.bucket(command.bucket)? else { refuse!(Refusal::NoSuchBucket) };
+    // Otherwise a new version could replace one.
+    if bucket.versioning != VersioningState::Enabled {
+        refuse!(Refusal::InvalidBucketState);
+    }
+    or_refuse!(attachments::check(&bucket, &Attachments::by(command.author.clone())));
+    Ok(Ok(bucket))
+}
+
+/// Takes back the key at this position of a checked command. Returns the version that it added, or why it added none.
+pub(super) fn take_back<R: Rows + ?Sized>(
+    context: &mut Context<'_, R>,
+    bucket: &mut BucketRecord,
+    command: &UndoKeys,
+    position: u32,
+    key: &UndoneKey,
+) -> Result<Result<Sequence, UndoEffect>, RowsError> {
+    let target = Target { bucket: command.bucket, key: key.key.clone() };
+    let permission = or_refuse!(Addition::to(context, bucket, &target)?.map_err(|_| UndoEffect::Denied));
+    let (body, tags) = or_refuse!(new_body(context, &target, key)?);
+    let attachments = Attachments { tags, ..Attachments::by(command.author.clone()) };
+    let new = NewVersion { body, attachments, entropy: command.entropy.wrapping_add(u64::from(position)) };
+    Ok(Ok(versions::add(context, bucket, &target, permission, new)?.0))
+}
+
+/// The body and the tags of the version that takes a key back, with a hold on its data, or why there is none.
 #[allow(clippy::type_complexity)]
 fn new_body<R: Rows + ?Sized>(
     context: &mut Context<'_, R>,
     target: &Target,
     key: &UndoneKey,
-) -> Result<Option<(VersionBody, Vec<(String, String)>)>, RowsError> {
+) -> Result<Result<(VersionBody, Vec<(String, String)>), UndoEffect>, RowsError> {
     let current = newest(context.rows, target.bucket, target.key.as_bytes())?;
     if current.as_ref().map(|(sequence, _)| *sequence) != key.expected {
-        return Ok(None);
+        refuse!(UndoEffect::Changed);
     }
     let Some(sequence) = key.restored else {
         let is_object = current.is_some_and(|(_, record)| record.object().is_some());
-        return Ok(is_object.then_some((VersionBody::DeleteMarker, Vec::new())));
+        return Ok(is_object.then_some((VersionBody::DeleteMarker, Vec::new())).ok_or(UndoEffect::Changed));
     };
     let row = keys::version(target.bucket, target.key.as_bytes(), sequence);
-    let Some(record) = load::<VersionRecord, _>(context.rows, &row)? else { return Ok(None) };
-    let Some(object) = record.object().cloned() else { return Ok(None) };
+    let Some(record) = load::<VersionRecord, _>(context.rows, &row)? else { refuse!(UndoEffect::Gone) };
+    let Some(object) = record.object().cloned() else { refuse!(UndoEffect::Gone) };
     let tags = tags_of(context.rows, target.bucket, &target.key, sequence, &record)?;
     if let Some(manifest) = object.manifest {
         data::retain(context, manifest)?;
     }
-    Ok(Some((VersionBody::Object(ObjectRecord { tags: 0, ..object }), tags)))
+    Ok(Ok((VersionBody::Object(ObjectRecord { tags: 0, ..object }), tags)))
 }

@@ -13,9 +13,11 @@ mod guarded;
 mod identities;
 mod if_unchanged;
 mod lifecycle;
+mod low_space;
 mod objects;
 mod removal;
 mod undo;
+mod undo_jobs;
 mod uploads;
 mod usage;
 mod values;
@@ -45,10 +47,12 @@ pub use identities::{ChangeIdentities, IdentityCommand};
 pub(crate) use identities::{read_changes, write_changes};
 pub use if_unchanged::{IfUnchanged, SeenVersion};
 pub use lifecycle::{LifecycleCommand, PutLifecycleWalk};
+pub use low_space::{LowSpaceCommand, WithoutTraces};
 pub use objects::{CopyObject, DeleteObject, ObjectCommand, PutObject};
 pub use removal::{Expected, ExpireObjects, KeyRemovals, RemoveVersions, VersionRemoval};
 use std::ops::Range;
 pub use undo::{UndoKeys, UndoneKey};
+pub use undo_jobs::{PutHistory, SetUndoState, StartUndo, UndoBatch, UndoCommand};
 pub use uploads::{AbortUpload, CompleteUpload, CreateUpload, PutPart, UploadCommand};
 pub use usage::{CountUsage, PutBucketQuota};
 pub use values::{
@@ -85,6 +89,10 @@ pub enum CommandBody {
     Bucket(BucketCommand),
     /// Objects.
     Object(ObjectCommand),
+    /// Undo jobs.
+    Undo(UndoCommand),
+    /// Any other, on a disk that is nearly full.
+    LowSpace(LowSpaceCommand),
     /// Multipart uploads.
     Upload(UploadCommand),
     /// Stored data.
@@ -109,6 +117,8 @@ macro_rules! each_family {
         match $body {
             CommandBody::Bucket($command) => $value,
             CommandBody::Object($command) => $value,
+            CommandBody::Undo($command) => $value,
+            CommandBody::LowSpace($command) => $value,
             CommandBody::Upload($command) => $value,
             CommandBody::Data($command) => $value,
             CommandBody::Encryption($command) => $value,
@@ -172,6 +182,14 @@ impl CommandBody {
 
     fn read(r: &mut Reader) -> Result<CommandBody, Malformed> {
         let number = r.u8()?;
+        match LowSpaceCommand::read(r, number)? {
+            Some(command) => Ok(command),
+            None => CommandBody::read_as_proposed(r, number),
+        }
+    }
+
+    /// The command with this number, unless it is one that only leaders make.
+    fn read_as_proposed(r: &mut Reader, number: u8) -> Result<CommandBody, Malformed> {
         let command = match GuardedCommand::read(r, number)? {
             None => CommandBody::read_unguarded(r, number)?,
             guarded => guarded,
@@ -184,6 +202,7 @@ impl CommandBody {
         let families = [
             BucketCommand::read,
             ObjectCommand::read,
+            UndoCommand::read,
             UploadCommand::read,
             DataCommand::read,
             EncryptionCommand::read,

@@ -4,6 +4,7 @@ use super::CommandBody;
 use super::family::Payload;
 use crate::apply::{Applied, Context, undo};
 use crate::codec::{Malformed, Reader, Writer};
+use crate::records::undo::{read_sequence, write_sequence};
 use crate::rows::Rows;
 use esker_types::{BucketId, FormatLevel, ObjectKey, Sequence};
 
@@ -30,16 +31,6 @@ pub struct UndoneKey {
     pub expected: Option<Sequence>,
     /// The sequence of the version that a new one shall be like; none for a delete marker.
     pub restored: Option<Sequence>,
-}
-
-fn write_sequence(w: &mut Writer, sequence: Option<Sequence>) {
-    w.option(sequence, |w, sequence| {
-        w.u64(sequence.0);
-    });
-}
-
-fn read_sequence(r: &mut Reader) -> Result<Option<Sequence>, Malformed> {
-    r.option(|r| Ok(Sequence(r.u64()?)))
 }
 
 impl Payload for UndoKeys {

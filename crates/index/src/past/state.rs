@@ -5,7 +5,7 @@ use crate::records::{Record, RemovedVersion, TraceRecord, VersionRecord};
 use crate::rows::{ReadRows, RowsError};
 use crate::store::load;
 use bytes::Bytes;
-use esker_types::{BucketId, Sequence};
+use esker_types::{BucketId, Moment, Sequence};
 use std::ops::ControlFlow;
 
 /// A version that was there.
@@ -56,6 +56,36 @@ pub(crate) fn state<R: ReadRows + ?Sized>(
     };
     let version = first(rows, &keys::version(bucket, key, at), &end)?;
     resolve(rows, bucket, key, version, trace)
+}
+
+/// The newest version of a key that was made before a moment and is still there. It needs no rows of the past, so it also
+/// works for moments that have been forgotten, or are older than these rows.
+pub(crate) fn last_kept<R: ReadRows + ?Sized>(
+    rows: &R,
+    bucket: BucketId,
+    key: &[u8],
+    moment: Moment,
+) -> Result<Option<(Sequence, VersionRecord)>, RowsError> {
+    let end = keys::prefix_end(&keys::key_versions(bucket, key));
+    let up_to = |at: u64| -> Result<Option<(Sequence, VersionRecord)>, RowsError> {
+        let found = first(rows, &keys::version(bucket, key, Sequence(at)), &end)?;
+        found.map(|(made, value)| Ok((made, decode(&keys::version(bucket, key, made), value)?))).transpose()
+    };
+    let second = match moment {
+        Moment::Sequence(at) => return up_to(at.0),
+        Moment::Second(second) => second,
+    };
+    // Dates rise with sequences. Most keys have few versions, so a step to the next older one alternates with halving.
+    let (mut low, mut high, mut best, mut halves) = (0, u64::MAX, None, false);
+    while low < high {
+        let probe = if halves { low + (high - low) / 2 } else { high - 1 };
+        match up_to(probe)? {
+            Some((made, record)) if record.last_modified.seconds() >= second => high = made.0,
+            earlier => (low, best) = (probe + 1, earlier),
+        }
+        halves = !halves;
+    }
+    Ok(best)
 }
 
 fn first<R: ReadRows + ?Sized>(rows: &R, start: &[u8], end: &[u8]) -> Result<Option<Placed>, RowsError> {

@@ -1,5 +1,6 @@
 //! Answers.
 
+use super::undo::{RunningUndo, UndoAnswer};
 use super::{
     GroupSummary, IdentityChanges, IdentityPage, LifecycleBucket, PastAnswer, Topology, VersionMarker,
 };
@@ -37,6 +38,10 @@ pub enum Answer {
     Current(Option<CurrentPage>),
     /// Something about a bucket's past; none if the bucket does not exist or is sealed.
     Past(Option<PastAnswer>),
+    /// None if the incarnation is gone.
+    Undo(Option<UndoAnswer>),
+    /// By bucket and number.
+    RunningUndos(Vec<RunningUndo>),
     /// A page of uploads; none if the bucket does not exist or is sealed.
     Uploads(Option<UploadsPage>),
     /// A page of parts; none if the bucket or the upload does not exist.

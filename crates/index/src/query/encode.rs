@@ -1,6 +1,7 @@
 //! Queries as bytes, for nodes that ask one another. The numbers of the kinds are never given out again.
 
 use super::past::{read_query, write_query};
+use super::undo::UndoQuery;
 use super::{Detail, KeyFilter, Query, SettingKind, VersionMarker};
 use crate::codec::{Malformed, Reader, Writer};
 use crate::records::{read_version_id, write_version_id};
@@ -74,6 +75,8 @@ fn write(w: &mut Writer, query: &Query) {
         Query::GroupSummary => w.u8(14),
         Query::BucketSetting { bucket, kind } => w.u8(16).u64(bucket.0).u8(kind.0),
         Query::IdentityChanges { since } => w.u8(17).u64(*since),
+        Query::Undo { bucket, query } => query.write(w.u8(67).u64(bucket.0)),
+        Query::RunningUndos => w.u8(68),
         Query::Past { bucket, query } => {
             write_query(w.u8(40).u64(bucket.0), query);
             w
@@ -153,6 +156,8 @@ fn read(r: &mut Reader) -> Result<Query, Malformed> {
         18 => Query::Identities { after: r.option(Reader::text)? },
         30 => Query::LifecycleBuckets { after: r.option(|r| r.u64().map(BucketId))?, limit: r.count()? },
         40 => Query::Past { bucket: BucketId(r.u64()?), query: read_query(r)? },
+        67 => Query::Undo { bucket: BucketId(r.u64()?), query: UndoQuery::read(r)? },
+        68 => Query::RunningUndos,
         19 => Query::Usage { bucket: BucketId(r.u64()?), limit: r.count()? },
         20 => Query::Usages { after: r.option(|r| r.u64().map(BucketId))?, limit: r.count()? },
         _ => return Err(r.malformed()),

@@ -6,6 +6,7 @@ use super::encode::{
     write_version_marker,
 };
 use super::past::{read_answer, write_answer};
+use super::undo;
 use super::{
     Answer, BucketSetting, BucketSummary, CurrentPage, GarbageWork, GroupSummary, IdentityChanges,
     IdentityPage, PartsPage, Topology, Unfinished, UploadEntry, UploadsPage, UsageReport, VersionAnswer,
@@ -97,6 +98,8 @@ fn write(w: &mut Writer, answer: &Answer) {
                 w.bytes(value);
             });
         }),
+        Answer::Undo(answer) => w.u8(67).option(answer.as_ref(), undo::write_answer),
+        Answer::RunningUndos(running) => w.u8(68).list(running, undo::write_running),
         Answer::Past(past) => w.u8(40).option(past.as_ref(), write_answer),
         Answer::IdentityChanges(changes) => w.u8(16).option(changes.as_ref(), |w, changes| {
             write_changes(w.u64(changes.version), &changes.changes);
@@ -175,6 +178,8 @@ fn read(r: &mut Reader) -> Result<Answer, Malformed> {
         }
         30 => Answer::LifecycleBuckets(r.list(lifecycle::read)?),
         40 => Answer::Past(r.option(read_answer)?),
+        67 => Answer::Undo(r.option(undo::read_answer)?),
+        68 => Answer::RunningUndos(r.list(undo::read_running)?),
         20 => Answer::Usage(r.option(read_usage)?),
         21 => Answer::Usages(r.list(|r| Ok((BucketId(r.u64()?), read_name(r)?, read_usage(r)?)))?),
         _ => return Err(r.malformed()),

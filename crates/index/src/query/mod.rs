@@ -7,6 +7,7 @@ mod encode_answer;
 mod identities;
 mod lifecycle;
 mod past;
+mod undo;
 
 pub use answers::{
     Answer, BucketSetting, BucketSummary, CurrentPage, GarbageWork, PartsPage, Unfinished, UploadEntry,
@@ -19,6 +20,7 @@ pub use past::{
     Difference, DifferencesPage, MomentAnswer, PastAnswer, PastEntry, PastMarker, PastPage, PastQuery,
     PastVersion,
 };
+pub use undo::{History, NextBatch, PlannedKey, RunningUndo, UndoAnswer, UndoQuery, UndoSource};
 
 pub use crate::records::{Amount, NodeRecord, PlacementState, SettingKind, Usage};
 
@@ -100,6 +102,15 @@ pub enum Query {
         /// Most entries and common prefixes together.
         limit: usize,
     },
+    /// A bucket's undo jobs and history (from level 4 on). Answered by [`Answer::Undo`].
+    Undo {
+        /// The incarnation.
+        bucket: BucketId,
+        /// What is asked.
+        query: UndoQuery,
+    },
+    /// The undo jobs that are running (from level 4 on). Answered by [`Answer::RunningUndos`].
+    RunningUndos,
     /// A bucket's past, which groups keep from level 3 on. Answered by [`Answer::Past`].
     Past {
         /// The incarnation.
@@ -193,6 +204,9 @@ pub enum Query {
 impl Query {
     /// Whether the answer takes a few rows, and not a page of them.
     pub fn is_lookup(&self) -> bool {
+        if let Query::Past { query, .. } = self {
+            return query.is_lookup();
+        }
         matches!(
             self,
             Query::Directory { .. }

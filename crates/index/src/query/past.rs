@@ -3,6 +3,7 @@
 use super::encode::{read_key, write_text_option};
 use super::{KeyFilter, VersionEntry};
 use crate::codec::{Malformed, Reader, Writer};
+use crate::records::undo::{read_moment, write_moment};
 use crate::records::{
     ManifestRecord, Record as _, read_version_id, read_versioning, versioning_number, write_version_id,
 };
@@ -57,6 +58,30 @@ pub enum PastQuery {
         /// The later one.
         to: Sequence,
     },
+    /// The same for a moment that is no longer known exactly (from level 4 on): the keys that still have an object from before
+    /// it, and hold something else at the later one.
+    Recoverable {
+        /// Keys start with this.
+        prefix: String,
+        /// Keys are greater than this.
+        after: Option<String>,
+        /// Most entries.
+        limit: usize,
+        /// The earlier moment.
+        from: Moment,
+        /// The later one, which must be known exactly.
+        to: Sequence,
+    },
+}
+
+impl PastQuery {
+    /// Whether the answer takes a few rows. A null version that was replaced has to be searched for.
+    pub(super) fn is_lookup(&self) -> bool {
+        matches!(
+            self,
+            PastQuery::Moment(_) | PastQuery::Version { version: None | Some(VersionId::Id(_)), .. }
+        )
+    }
 }
 
 /// Where a list of the past resumes.
@@ -167,6 +192,10 @@ pub(super) fn write_query(w: &mut Writer, query: &PastQuery) {
         PastQuery::Versions { filter, after, limit, at } => {
             write_page(w.u8(4), filter, after.as_ref()).count(*limit).u64(at.0)
         }
+        PastQuery::Recoverable { prefix, after, limit, from, to } => {
+            write_text_option(w.u8(6).text(prefix), after.as_deref()).count(*limit);
+            write_moment(w, *from).u64(to.0)
+        }
         PastQuery::Differences { prefix, after, limit, from, to } => {
             write_text_option(w.u8(5).text(prefix), after.as_deref()).count(*limit).u64(from.0).u64(to.0)
         }
@@ -199,6 +228,13 @@ pub(super) fn read_query(r: &mut Reader) -> Result<PastQuery, Malformed> {
             after: r.option(Reader::text)?,
             limit: r.count()?,
             from: Sequence(r.u64()?),
+            to: Sequence(r.u64()?),
+        },
+        6 => PastQuery::Recoverable {
+            prefix: r.text()?,
+            after: r.option(Reader::text)?,
+            limit: r.count()?,
+            from: read_moment(r)?,
             to: Sequence(r.u64()?),
         },
         _ => return Err(r.malformed()),

@@ -3,7 +3,34 @@
 use super::{Record, read_version_id, write_version_id};
 use crate::codec::{Malformed, Reader, Writer};
 use bytes::Bytes;
-use esker_types::{ETag, Sequence, Timestamp, VersionId};
+use esker_types::{ETag, FormatLevel, Moment, Sequence, Timestamp, VersionId};
+
+/// How a bucket keeps its history, from level 4 on. A bucket without a row has the default.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct HistoryRecord {
+    /// For how many days removals are remembered.
+    pub days: u16,
+    /// Whether its lifecycle rules are paused.
+    pub is_lifecycle_paused: bool,
+}
+
+impl Default for HistoryRecord {
+    fn default() -> HistoryRecord {
+        HistoryRecord { days: 35, is_lifecycle_paused: false }
+    }
+}
+
+impl Record for HistoryRecord {
+    const NAME: &'static str = "history settings";
+
+    fn write(&self, w: &mut Writer) {
+        w.u16(self.days).flag(self.is_lifecycle_paused);
+    }
+
+    fn read(r: &mut Reader) -> Result<Self, Malformed> {
+        Ok(HistoryRecord { days: r.u16()?, is_lifecycle_paused: r.flag()? })
+    }
+}
 
 /// What a bucket knows of its past.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -16,6 +43,16 @@ pub struct PastRecord {
     pub removals: u64,
     /// None of them has a lower sequence.
     pub first_removal: Sequence,
+}
+
+impl PastRecord {
+    /// Whether a moment is too early to be known exactly.
+    pub fn begins_after(&self, moment: Moment) -> bool {
+        match moment {
+            Moment::Second(second) => second <= self.exact_since.seconds(),
+            Moment::Sequence(sequence) => sequence < self.exact_from,
+        }
+    }
 }
 
 impl Record for PastRecord {
@@ -109,18 +146,30 @@ pub struct RemovalRecord {
     pub exact_from: Sequence,
     /// When that was.
     pub exact_since: Timestamp,
+    /// For how many days it is remembered: what the bucket said when it happened, so that no later setting erases it.
+    pub days: u16,
 }
 
 impl Record for RemovalRecord {
     const NAME: &'static str = "removal";
+    const VERSIONS: [u8; FormatLevel::ALL.len()] = [1, 1, 1, 2];
 
     fn write(&self, w: &mut Writer) {
         w.bytes(&self.key).u64(self.made.0).time(self.at).flag(self.was_current);
         w.u64(self.exact_from.0).time(self.exact_since);
+        if w.level() >= FormatLevel::Four {
+            w.u16(self.days);
+        }
     }
 
     fn read(r: &mut Reader) -> Result<Self, Malformed> {
+        let old = RemovalRecord::read_old(r, 1)?;
+        Ok(RemovalRecord { days: r.u16()?, ..old })
+    }
+
+    fn read_old(r: &mut Reader, _version: u8) -> Result<Self, Malformed> {
         Ok(RemovalRecord {
+            days: HistoryRecord::default().days,
             key: r.bytes()?,
             made: Sequence(r.u64()?),
             at: r.time()?,

@@ -23,5 +23,6 @@ mod placement;
 mod removals;
 mod repairs;
 mod support;
+mod undo_formats;
 mod usage;
 mod wire;

@@ -1,10 +1,12 @@
 //! The past of a bucket is exact: after every random command, each earlier moment is what a copy of the bucket says that was
 //! kept then, until the past before it is forgotten (undo 2 to 9).
 
+mod jobs;
+
 use crate::support::rows::Group;
 use esker_index::command::{
     CommandBody, DeleteObject, Expected, KeyRemovals, NewData, NewObject, OpenBucket, PutObject,
-    PutVersioning, RaiseLevel, RemoveVersions, Target, UndoKeys, UndoneKey, VersionRemoval,
+    PutVersioning, RaiseLevel, RemoveVersions, Target, UndoKeys, UndoneKey, VersionRemoval, WithoutTraces,
 };
 use esker_index::outcome::{Done, Outcome, Refusal};
 use esker_index::query::{
@@ -56,6 +58,10 @@ fn line(entry: &PastEntry) -> Line {
     (entry.key.as_str().to_owned(), entry.sequence, entry.record.id, date, etag, entry.latest)
 }
 
+fn objects(copy: &[Line]) -> BTreeMap<String, ETag> {
+    copy.iter().filter(|line| line.5).filter_map(|line| Some((line.0.clone(), line.4.clone()?))).collect()
+}
+
 struct Bucket {
     group: Group,
     /// All versions as of each sequence, as they were listed then.
@@ -63,6 +69,7 @@ struct Bucket {
     /// The sequence at the end of each second.
     seconds: BTreeMap<u64, Sequence>,
     written: u64,
+    is_disk_full: bool,
 }
 
 fn target(key: usize) -> Target {
@@ -71,10 +78,20 @@ fn target(key: usize) -> Target {
 
 impl Bucket {
     fn new(versioning: VersioningState) -> Bucket {
+        Bucket::at_level(FormatLevel::Three, versioning)
+    }
+
+    fn at_level(level: FormatLevel, versioning: VersioningState) -> Bucket {
         let group = Group::new(GroupId::DIRECTORY);
-        let mut bucket = Bucket { group, copies: BTreeMap::new(), seconds: BTreeMap::new(), written: 0 };
+        let mut bucket = Bucket {
+            group,
+            copies: BTreeMap::new(),
+            seconds: BTreeMap::new(),
+            written: 0,
+            is_disk_full: false,
+        };
         let name = BucketName::parse("bucket").expect("a name");
-        bucket.run(RaiseLevel { level: FormatLevel::Three }.into()).expect("it is raised");
+        bucket.run(RaiseLevel { level }.into()).expect("it is raised");
         bucket
             .run(
                 OpenBucket { bucket: BUCKET, name, owner: "root".into(), lock: None, settings: vec![] }
@@ -91,7 +108,7 @@ impl Bucket {
     }
 
     fn run(&mut self, body: CommandBody) -> Outcome {
-        self.group.run(body)
+        self.group.run(if self.is_disk_full { WithoutTraces::new(body).into() } else { body })
     }
 
     fn present(&self) -> Vec<Line> {
@@ -281,10 +298,6 @@ proptest! {
     fn differences_are_those_of_the_copies(steps in proptest::collection::vec(step(), 1..30)) {
         let mut bucket = Bucket::new(VersioningState::Enabled);
         steps.into_iter().for_each(|step| bucket.step(step));
-        let objects = |copy: &[Line]| -> BTreeMap<String, ETag> {
-            let current = copy.iter().filter(|line| line.5);
-            current.filter_map(|line| Some((line.0.clone(), line.4.clone()?))).collect()
-        };
         let (&to, last) = bucket.copies.last_key_value().expect("the present");
         let last = objects(last);
         for (&from, copy) in &bucket.copies {

@@ -73,6 +73,7 @@ fn what_pasts_add_is_golden() {
         was_current: true,
         exact_from: two,
         exact_since: removed_at,
+        days: 35,
     };
     let past = PastRecord { exact_from: one, exact_since: removed_at, removals: 1, first_removal: two };
     let undone = UndoneKey { key: key("a"), expected: Some(two), restored: Some(one) };

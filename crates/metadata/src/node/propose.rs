@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use esker_env::Clock;
-use esker_index::command::Command;
+use esker_index::command::{Command, WithoutTraces};
 use esker_index::outcome::{Outcome, Refusal};
 use esker_rpc::metadata::MetadataError;
-use esker_types::Timestamp;
+use esker_types::{FormatLevel, Timestamp};
 use openraft::errors::{ClientWriteError, RaftError};
 use tokio::time::Instant;
 
@@ -32,6 +32,7 @@ impl Group {
             let full = NotDone::Failed(MetadataError::Full);
             return Err(if self.others_have_room() { NotDone::NotLeader(Trace::None) } else { full });
         }
+        let encoded = self.without_traces(command).unwrap_or(encoded);
         let dated = CommandBytes(Command::date(encoded, now));
         let written = tokio::time::timeout(left, self.raft().client_write(dated)).await;
         let unknown = |why: &str| NotDone::Failed(MetadataError::Unknown(why.to_owned()));
@@ -49,6 +50,15 @@ impl Group {
             Err(RaftError::APIError(other)) => Err(NotDone::unknown(&other)),
             Err(RaftError::Fatal(error)) => Err(NotDone::unknown(&error)),
         }
+    }
+
+    /// The command as it is logged while the disk is below its reserve, so that deleting frees space (undo 3).
+    fn without_traces(&self, command: &Command) -> Option<Bytes> {
+        if self.has_room_for_data() || self.rows().level() < FormatLevel::Four {
+            return None;
+        }
+        let body = WithoutTraces::new(command.body.clone()).into();
+        Some(Command { body, ..*command }.encode()).filter(|bytes| bytes.len() <= CommandBytes::BYTES_MAX)
     }
 
     /// Proposes a command wherever the leader is, again and again until it is applied or its deadline has passed.

@@ -5,12 +5,14 @@ use std::sync::Arc;
 use esker_env::{
     Clock, Disk, DiskOperation, Fault, FaultDuration, Random, SeededRandom, SimDisk, SystemClock,
 };
-use esker_index::command::{CommandBody, DeleteObject, PutBucketSetting, RaiseLevel, SealBucket, Target};
+use esker_index::command::{
+    CommandBody, DeleteObject, PutBucketSetting, PutVersioning, RaiseLevel, SealBucket, Target,
+};
 use esker_index::outcome::Refusal;
-use esker_index::query::SettingKind;
+use esker_index::query::{Answer, Query, SettingKind, UndoAnswer, UndoQuery};
 use esker_kv::{MemoryEngine, Tombstones};
 use esker_rpc::metadata::{Metadata, MetadataError, Proposal};
-use esker_types::{FormatLevel, GroupId, NodeId};
+use esker_types::{FormatLevel, GroupId, NodeId, VersioningState};
 use esker_wal::{Wal, WalOptions};
 use std::path::Path;
 use std::time::Duration;
@@ -205,7 +207,9 @@ async fn a_nearly_full_disk_refuses_what_adds_data_and_lets_deletes_through() {
     let node = MetadataNode::start(components, alone()).await.unwrap();
     let client = Client::of(&node);
     let bucket = client.create_bucket("alpha").await;
-    client.put(bucket, "first").await;
+    client.done(RaiseLevel { level: FormatLevel::Four }.into()).await;
+    client.done(PutVersioning { bucket, state: VersioningState::Enabled, mfa_delete: None }.into()).await;
+    let version = client.put(bucket, "first").await.shown_id;
     disk.limit_free_space(0);
     // The log fills its segment, takes its spare one, and finds no space for another.
     let mut written = 0;
@@ -218,7 +222,7 @@ async fn a_nearly_full_disk_refuses_what_adds_data_and_lets_deletes_through() {
     let target = Target { bucket, key: key("first") };
     let delete = DeleteObject {
         target,
-        version: None,
+        version,
         condition: None,
         entropy: 1,
         author: None,
@@ -227,6 +231,11 @@ async fn a_nearly_full_disk_refuses_what_adds_data_and_lets_deletes_through() {
     .into();
     assert!(client.propose(delete).await.unwrap().is_ok());
     assert!(!client.exists(bucket, "first").await);
+    // undo 3
+    let history = client.0.query(GROUP, Query::Undo { bucket, query: UndoQuery::History }).await;
+    let Ok(Answer::Undo(Some(UndoAnswer::History(history)))) = history else { panic!("{history:?}") };
+    let past = history.past.unwrap();
+    assert_eq!((past.removals, past.exact_from), (0, history.sequence), "the removal left no rows");
     node.shutdown().await.unwrap();
 }
 

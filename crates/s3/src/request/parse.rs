@@ -94,9 +94,19 @@ fn service(method: &Method, parts: HeadParts<'_>) -> Result<Operation, S3Error> 
 fn in_bucket(method: &Method, bucket: BucketName, parts: HeadParts<'_>) -> Result<Operation, S3Error> {
     let query = parts.query;
     let implemented: &[&str] = match *method {
-        Method::GET => &["acl", "esker-diff", "location", "versioning", "versions", "uploads"],
+        Method::GET => &[
+            "acl",
+            "esker-diff",
+            "esker-history",
+            "esker-jobs",
+            "esker-timeline",
+            "location",
+            "versioning",
+            "versions",
+            "uploads",
+        ],
         Method::PUT => &["acl", "lifecycle", "versioning"],
-        Method::POST => &["delete", "esker-undo"],
+        Method::POST => &["delete", "esker-history", "esker-jobs", "esker-undo"],
         _ => &[],
     };
     let configuration = |name: &str| ConfigurationOperation::find(method.as_str(), name, query);
@@ -112,8 +122,9 @@ fn in_bucket(method: &Method, bucket: BucketName, parts: HeadParts<'_>) -> Resul
         }
         ("GET", Some("location")) => Operation::GetBucketLocation(GetBucketLocation { bucket }),
         ("GET", Some("versioning")) => Operation::GetBucketVersioning(GetBucketVersioning { bucket }),
-        ("GET", Some("esker-diff")) => Operation::DiffBucket(undo::diff(bucket, query)?),
-        ("POST", Some("esker-undo")) => Operation::UndoBucket(undo::undo(bucket, query)?),
+        (method, Some(name)) if undo::SUBRESOURCES.contains(&name) => {
+            undo::parse(method, name, bucket, query)?
+        }
         ("GET", Some("versions")) => {
             Operation::ListObjectVersions(list_inputs::list_object_versions(bucket, query)?)
         }

@@ -75,6 +75,11 @@ fn every_operation_has_its_method_and_target() {
         ("DELETE", &upload(""), "AbortMultipartUpload"),
         ("GET", &upload(""), "ListParts"),
         ("GET", "/bucket?esker-diff&from=1", "DiffBucket"),
+        ("GET", "/bucket?esker-timeline", "GetBucketTimeline"),
+        ("GET", "/bucket?esker-history", "GetBucketHistory"),
+        ("POST", "/bucket?esker-history&days=7", "PutBucketHistory"),
+        ("GET", "/bucket?esker-jobs", "ListUndoJobs"),
+        ("POST", "/bucket?esker-jobs&action=start&to=1", "StartUndoJob"),
         ("POST", "/bucket?esker-undo&to=1", "UndoBucket"),
     ] {
         let operation = parse(method, target, &[]).expect(target);

@@ -5,7 +5,7 @@ use crate::request::query::Query;
 
 /// Every sub-resource and operation-selecting parameter of S3, and ours. A request that has one is never taken for
 /// the plain operation: a PUT of `?acl` must not overwrite the object (s3-rules 33).
-pub(crate) const KNOWN: [&str; 48] = [
+pub(crate) const KNOWN: [&str; 51] = [
     "abac",
     "accelerate",
     "acl",
@@ -17,7 +17,10 @@ pub(crate) const KNOWN: [&str; 48] = [
     "delete",
     "encryption",
     "esker-diff",
+    "esker-history",
+    "esker-jobs",
     "esker-quota",
+    "esker-timeline",
     "esker-undo",
     "esker-usage",
     "intelligent-tiering",

@@ -25,6 +25,10 @@ pub(super) fn status(status: &Status) -> String {
     if !status.buckets_without_versioning.is_empty() {
         line(unversioned(&status.buckets_without_versioning));
     }
+    if !status.waiting_for_upgrade.is_empty() {
+        let waiting = status.waiting_for_upgrade.join(", ");
+        line(format!("note      waiting for the upgrade: {waiting}. End it with {COMMAND}"));
+    }
     if !status.several_root_keys.is_empty() {
         line(format!(
             "note      root has several pairs of keys: {}. Keep one, and end the others with esker admin root-key retire ID",

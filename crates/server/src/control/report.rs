@@ -117,6 +117,7 @@ impl Report {
             let Sources { metadata, clock, .. } = &self.sources;
             status.buckets_without_versioning = buckets::without_versions(&**metadata).await;
             status.several_root_keys = root_keys::several(&**metadata, &**clock).await;
+            status.waiting_for_upgrade = super::upgrade::waiting(metadata.level(GroupId::DIRECTORY));
         }
         status.problems = problems(&status, &self.sources.address_book.all());
         status.healthy = status.problems.is_empty();

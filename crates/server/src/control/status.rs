@@ -28,6 +28,9 @@ pub(crate) struct Status {
     /// The pairs of root keys, if there are several that last: access keys with their ids.
     #[serde(default)]
     pub(crate) several_root_keys: Vec<String>,
+    /// What can't be used until the upgrade is finished.
+    #[serde(default)]
+    pub(crate) waiting_for_upgrade: Vec<String>,
     pub(crate) settings: Option<Settings>,
     pub(crate) nodes: Vec<Node>,
     pub(crate) groups: Vec<Group>,

@@ -138,6 +138,16 @@ pub(super) fn join(level: FormatLevel, newest: FormatLevel) -> Result<(), Contro
     )))
 }
 
+/// What people rely on in an emergency, and can't use at this level.
+pub(super) fn waiting(level: FormatLevel) -> Vec<String> {
+    let features = [
+        (FormatLevel::Three, "undo and views (the past of buckets begins when it ends)"),
+        (FormatLevel::Four, "undo jobs"),
+        (FormatLevel::Four, "pausing lifecycle rules"),
+    ];
+    features.into_iter().filter(|(needed, _)| level < *needed).map(|(_, name)| name.to_owned()).collect()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -24,6 +24,9 @@ pub(super) async fn explain(
     };
     let state = store.state(bucket).await?;
     let (mut versions, mut told, mut count) = (store.versions(bucket, key), String::new(), 0);
+    if store.is_paused(bucket).await {
+        told += &super::paused(bucket);
+    }
     while let Some((version, place)) = versions.next().await? {
         // Longer keys with this beginning come later.
         if version.key != key {

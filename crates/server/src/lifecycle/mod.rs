@@ -50,6 +50,16 @@ enum LifecycleCommand {
         #[arg(long, value_name = "FILE")]
         rules: PathBuf,
     },
+    /// Stops a bucket's rules at once, and keeps them for later
+    Pause {
+        /// The bucket
+        bucket: String,
+    },
+    /// Lets a bucket's rules go on; they catch up on what became due meanwhile
+    Resume {
+        /// The bucket
+        bucket: String,
+    },
 }
 
 /// Carries out the command, and returns what to print.
@@ -61,11 +71,25 @@ pub(crate) async fn run(given: Lifecycle) -> Result<String, IamError> {
             Some((bucket, key)) if !key.is_empty() => explain::explain(&store, bucket, key, present).await,
             _ => Err(IamError::Usage(format!("{object:?} is no BUCKET/KEY"))),
         },
+        LifecycleCommand::Pause { bucket } => {
+            store.set_lifecycle(&bucket, "paused").await?;
+            Ok(paused(&bucket))
+        }
+        LifecycleCommand::Resume { bucket } => {
+            store.set_lifecycle(&bucket, "running").await?;
+            Ok(format!("the lifecycle rules of {bucket} apply again\n"))
+        }
         LifecycleCommand::Simulate { bucket, rules } => {
             let rules = rules_file::read(&rules).map_err(IamError::Usage)?;
             simulate::simulate(&store, &bucket, &rules, present).await
         }
     }
+}
+
+fn paused(bucket: &str) -> String {
+    format!(
+        "the lifecycle rules of {bucket} are paused, and remove nothing until: esker lifecycle resume {bucket}\n"
+    )
 }
 
 /// What dates are compared with.

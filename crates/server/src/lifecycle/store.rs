@@ -9,7 +9,7 @@ use esker_s3::times::parse_iso8601;
 use esker_s3::xml::Element;
 use esker_s3::xml::read::{legal_hold, lifecycle_rules, retention, tagging};
 use esker_types::{Timestamp, VersionLock};
-use hyper::StatusCode;
+use hyper::{Method, StatusCode};
 use std::collections::VecDeque;
 
 /// A store, as an S3 client sees it.
@@ -45,8 +45,12 @@ impl Store {
 
     /// Gets a document; none if the store says that there is no such thing, but not if the bucket is missing.
     async fn get(&self, path: &str) -> Result<Option<String>, IamError> {
+        self.request(Method::GET, path).await
+    }
+
+    async fn request(&self, method: Method, path: &str) -> Result<Option<String>, IamError> {
         let unreachable = |why: String| IamError::Unreachable { endpoint: self.client.endpoint(), why };
-        let (status, text) = self.client.get(path).await.map_err(unreachable)?;
+        let (status, text) = self.client.request(method, path, None).await.map_err(unreachable)?;
         if status == StatusCode::OK {
             return Ok(Some(text));
         }
@@ -66,6 +70,18 @@ impl Store {
         let Some(text) = self.get(&format!("/{}?lifecycle", encode(bucket))).await? else { return Ok(None) };
         let rules = lifecycle_rules(text.as_bytes()).map_err(|_| unreadable(&text))?;
         Ok(Some(LifecycleConfiguration { rules, transition_minimum: TransitionMinimum::default() }))
+    }
+
+    /// Makes a bucket's rules `paused` or `running`.
+    pub(super) async fn set_lifecycle(&self, bucket: &str, state: &str) -> Result<(), IamError> {
+        let path = format!("/{}?esker-history&rules={state}", encode(bucket));
+        self.request(Method::POST, &path).await?.map(drop).ok_or_else(|| unreadable("404"))
+    }
+
+    /// Whether a bucket's rules are paused. A store that can't tell can't pause them.
+    pub(super) async fn is_paused(&self, bucket: &str) -> bool {
+        let text = self.needed(&format!("/{}?esker-history", encode(bucket))).await.unwrap_or_default();
+        serde_json::from_str::<serde_json::Value>(&text).is_ok_and(|history| history["lifecycle"] == "paused")
     }
 
     pub(super) async fn state(&self, bucket: &str) -> Result<BucketState, IamError> {

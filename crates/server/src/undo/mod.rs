@@ -1,12 +1,18 @@
 //! `esker diff` and `esker undo`: what changed in a bucket since a moment, and taking it back.
 
+mod history;
+mod job;
 mod moment;
 mod plan;
 mod store;
 
+pub(crate) use history::{History, run_history};
+
 use crate::identities::Reach;
-use clap::Args;
-use plan::{Counts, Plan};
+use clap::{Args, ValueEnum as _};
+use indicatif::{ProgressBar, ProgressStyle};
+use job::{Verb, json_line};
+use plan::{Counts, Plan, Span};
 use std::io::{BufRead as _, IsTerminal as _, Write as _};
 use std::process::ExitCode;
 use store::{DiffPage, Difference, Store, UndoStep};
@@ -15,6 +21,7 @@ pub(crate) const HELP: &str = "\
 A moment is one of these:
   '10m ago', '3h ago'          by this machine's clock
   2026-11-20T12:00:00Z         a time; with an offset such as +01:00 in place of Z, one of another zone
+  '2026-11-20 14:03'           a time in this machine's zone
   before:VERSION-ID            just before this version was written
   1234                         the number of a change, as diff and undo print it
 
@@ -26,7 +33,14 @@ Exit codes: 0 done, 1 refused or failed, or some keys could not be taken back, 2
 Examples:
   esker diff photos/2026/ '1h ago'
   esker undo photos/2026/ --to '1h ago' --dry-run
-  esker undo photos/2026/ --to 2026-11-20T14:03:00Z";
+  esker undo photos/2026/ --to 2026-11-20T14:03:00Z
+  esker undo list photos
+  esker undo reverse photos 1";
+
+const USAGE: &str = "\
+esker undo [OPTIONS] <BUCKET[/PREFIX]> --to <MOMENT>
+       esker undo [OPTIONS] list <BUCKET>
+       esker undo [OPTIONS] watch|pause|resume|cancel|reverse <BUCKET> <JOB>";
 
 /// What `esker diff` is given.
 #[derive(Args)]
@@ -42,24 +56,39 @@ pub(crate) struct Diff {
     /// The later one, if it is not now
     #[arg(value_name = "MOMENT")]
     to: Option<String>,
+    /// Accepts a moment that is no longer known exactly, and compares with the versions that are left
+    #[arg(long)]
+    incomplete: bool,
     /// Prints a line of JSON for each difference
     #[arg(long)]
     json: bool,
 }
 
 /// What `esker undo` is given.
+// The verbs are no subcommands, because `list` and `resume` are also names of buckets: `--to` tells them apart.
 #[derive(Args)]
+#[command(override_usage = USAGE)]
 pub(crate) struct Undo {
     #[command(flatten)]
     reach: Reach,
     /// The bucket, or a part of it
     #[arg(value_name = "BUCKET[/PREFIX]")]
     place: String,
+    #[arg(hide = true, conflicts_with = "to")]
+    bucket: Option<String>,
+    #[arg(hide = true)]
+    job: Option<u64>,
     /// The moment to return to
     #[arg(long, value_name = "MOMENT")]
-    to: String,
-    /// Says what it would do, and changes nothing
+    to: Option<String>,
+    /// Accepts a moment that is no longer known exactly: brings back the versions that are left, and deletes nothing
+    #[arg(long, conflicts_with = "bucket")]
+    incomplete: bool,
+    /// Does not wait for the job to end
     #[arg(long)]
+    detach: bool,
+    /// Says what it would do, and changes nothing
+    #[arg(long, conflicts_with = "bucket")]
     dry_run: bool,
     /// Does not ask before it begins
     #[arg(long)]
@@ -82,12 +111,27 @@ pub(crate) enum UndoError {
     Unreadable(String),
     #[error("{0} keys could not be taken back")]
     Incomplete(usize),
+    #[error("{0}")]
+    Stopped(String),
 }
 
 impl UndoError {
+    /// Whether the store refused with this code.
+    fn is(&self, wanted: &str) -> bool {
+        matches!(self, UndoError::Refused { code, .. } if code == wanted)
+    }
+
+    /// Whether asking again may help.
+    fn is_transient(&self) -> bool {
+        matches!(self, UndoError::Unreachable { .. }) || self.is("ServiceUnavailable") || self.is("SlowDown")
+    }
+
     pub(crate) fn exit_code(&self) -> ExitCode {
         ExitCode::from(match self {
-            UndoError::Refused { .. } | UndoError::Unreadable(_) | UndoError::Incomplete(_) => 1,
+            UndoError::Refused { .. }
+            | UndoError::Unreadable(_)
+            | UndoError::Incomplete(_)
+            | UndoError::Stopped(_) => 1,
             UndoError::Usage(_) => 2,
             UndoError::Unreachable { .. } => 3,
         })
@@ -107,6 +151,20 @@ fn print(text: &str) -> Result<(), UndoError> {
     written.map_err(|error| UndoError::Usage(format!("the output can't be written: {error}")))
 }
 
+/// Tells the user something that is no part of the output.
+fn note(text: &str) {
+    let _ = writeln!(std::io::stderr(), "{text}");
+}
+
+/// A bar that shows on terminals only, and goes when it is dropped.
+fn progress_bar(keys: Option<u64>) -> ProgressBar {
+    let (bar, template) = match keys {
+        Some(keys) => (ProgressBar::new(keys), "{wide_bar} {human_pos} of {human_len} keys, {eta} left"),
+        None => (ProgressBar::new_spinner(), "{spinner} {human_pos} keys"),
+    };
+    bar.with_style(ProgressStyle::with_template(template).unwrap_or_else(|_| ProgressStyle::default_bar()))
+}
+
 /// Carries out `esker diff`, and returns what is left to print.
 pub(crate) async fn run_diff(given: Diff) -> Result<String, UndoError> {
     let (bucket, prefix) = place(&given.place);
@@ -117,60 +175,107 @@ pub(crate) async fn run_diff(given: Diff) -> Result<String, UndoError> {
     let is_json = given.json;
     let mut show = |difference: Difference| {
         counts.add(&difference);
-        print(&if is_json { difference.as_json() } else { plan::line(&difference) })
+        print(&if is_json { json_line(&difference) } else { plan::line(&difference) })
     };
-    let (from, to) = each_difference(&store, &from, to, &mut show).await?;
-    Ok(if is_json { String::new() } else { format!("{}, from change {from} to {to}\n", counts.as_diff()) })
+    let span = each_difference(&store, (from, to), given.incomplete, &mut show).await?;
+    if span.is_incomplete {
+        note(
+            "Incomplete: the moment is no longer known exactly. Only keys that have a version left from before it are shown.",
+        );
+    }
+    Ok(if is_json {
+        String::new()
+    } else {
+        format!("{}, from {} to {}\n", counts.as_diff(), span.start(), span.to)
+    })
 }
 
-/// Visits all differences. Returns the numbers of both changes.
+/// Visits all differences, and says between which moments they are.
 async fn each_difference(
     store: &Store,
-    from: &str,
-    to: Option<String>,
+    (mut from, mut to): (String, Option<String>),
+    mut accepts_incomplete: bool,
     visit: &mut dyn FnMut(Difference) -> Result<(), UndoError>,
-) -> Result<(u64, u64), UndoError> {
-    let (mut from, mut to, mut after) = (from.to_owned(), to, None);
+) -> Result<Span, UndoError> {
+    let mut after: Option<String> = None;
     loop {
-        let page: DiffPage = store.diff(&from, to.as_deref(), after.as_deref()).await?;
+        let incomplete = ("incomplete", accepts_incomplete.then_some("true"));
+        let parameters =
+            [("from", Some(&*from)), ("to", to.as_deref()), ("after", after.as_deref()), incomplete];
+        let page: DiffPage = store.get("esker-diff", &parameters).await?;
         page.differences.into_iter().try_for_each(&mut *visit)?;
-        if page.next.is_none() {
-            return Ok((page.from, page.to));
-        }
         // All pages are about the same two changes.
-        (from, to, after) = (page.from.to_string(), Some(page.to.to_string()), page.next);
+        if !page.incomplete {
+            (from, accepts_incomplete) = (page.from.to_string(), false);
+        }
+        if page.next.is_none() {
+            return Ok(Span { moment: from, from: page.from, to: page.to, is_incomplete: page.incomplete });
+        }
+        (to, after) = (Some(page.to.to_string()), page.next);
     }
 }
 
 /// Carries out `esker undo`, and returns what is left to print.
 pub(crate) async fn run_undo(given: Undo) -> Result<String, UndoError> {
+    match (&given.to, Verb::from_str(&given.place, false)) {
+        (Some(to), _) => start(moment::parse(to).map_err(UndoError::Usage)?, &given).await,
+        (None, Ok(verb)) => job::run(verb, &given).await,
+        (None, Err(_)) => Err(UndoError::Usage(format!("--to is missing\nusage: {USAGE}"))),
+    }
+}
+
+/// Plans an undo, asks, and carries it out.
+async fn start(to: String, given: &Undo) -> Result<String, UndoError> {
     let (bucket, prefix) = place(&given.place);
-    let to = moment::parse(&given.to).map_err(UndoError::Usage)?;
-    let store = Store::new(given.reach, bucket, prefix)?;
-    let mut plan = Plan::default();
+    let store = Store::new(given.reach.clone(), bucket, prefix)?;
+    if to.parse::<u64>().is_err() {
+        history::check_clock(&store).await?;
+    }
+    let (mut plan, bar) = (Plan::default(), progress_bar(None));
     let mut add = |difference: Difference| {
         plan.add(&difference);
+        bar.inc(1);
         Ok(())
     };
-    let (to, base) = each_difference(&store, &to, None, &mut add).await?;
+    let span = each_difference(&store, (to, None), given.incomplete, &mut add).await?;
+    drop(bar);
     if given.dry_run || plan.is_empty() {
-        return Ok(if given.json { plan.as_json(to, base) } else { plan.describe(to, base) });
+        return Ok(if given.json { plan.as_json(&span) } else { plan.describe(&span) });
     }
     if !given.yes {
-        ask(&plan.describe(to, base))?;
+        ask(&plan.describe(&span))?;
     }
-    let done = take_back(&store, to, base, plan.counts.all()).await?;
-    let missing = done.gone.len() + done.denied.len() + done.changed.len();
-    let told = if given.json { done.as_json() } else { plan::result(&done, &given.place) };
-    print(&told)?;
-    if missing > 0 { Err(UndoError::Incomplete(missing)) } else { Ok(String::new()) }
+    if !given.detach && !job::are_supported(&store).await? {
+        let done = take_back(&store, &span, plan.counts.all()).await?;
+        return report(&done, &format!("esker undo '{}' --to {}", given.place, span.to), given);
+    }
+    let (base, planned) = (span.to.to_string(), plan.counts.all().to_string());
+    let parameters = [
+        ("action", Some("start")),
+        ("to", Some(&*span.moment)),
+        ("base", Some(&*base)),
+        ("planned", Some(&*planned)),
+        ("incomplete", span.is_incomplete.then_some("true")),
+    ];
+    job::follow(&store, store.post("esker-jobs", &parameters).await?, given).await
+}
+
+/// Prints what an undo did, and fails if it left keys alone.
+fn report(done: &UndoStep, reversal: &str, given: &Undo) -> Result<String, UndoError> {
+    print(&if given.json { json_line(done) } else { plan::result(done, reversal) })?;
+    match done.gone.len() + done.denied.len() + done.changed.len() {
+        0 => Ok(String::new()),
+        missing => Err(UndoError::Incomplete(missing)),
+    }
 }
 
 /// Asks whoever sits at the terminal.
 fn ask(plan: &str) -> Result<(), UndoError> {
     if !std::io::stdin().is_terminal() {
-        let why = "nobody can be asked here: look at the plan with --dry-run, then give --yes";
-        return Err(UndoError::Usage(why.to_owned()));
+        return Err(UndoError::Usage(format!(
+            "nobody can be asked here: give --yes to do this\n{}",
+            plan.trim_end()
+        )));
     }
     let mut out = std::io::stderr().lock();
     let _ = write!(out, "{plan}Go on? [y/N] ").and_then(|()| out.flush());
@@ -182,21 +287,18 @@ fn ask(plan: &str) -> Result<(), UndoError> {
     Err(UndoError::Usage("nothing was changed".to_owned()))
 }
 
-/// Takes keys back, step by step.
-async fn take_back(store: &Store, to: u64, base: u64, all: u64) -> Result<UndoStep, UndoError> {
-    let bar = std::io::stderr().is_terminal().then(|| indicatif::ProgressBar::new(all));
-    let (mut done, mut after) = (UndoStep { to, base, ..UndoStep::default() }, None);
+/// Takes keys back step by step, on a store that has no jobs yet.
+async fn take_back(store: &Store, span: &Span, all: u64) -> Result<UndoStep, UndoError> {
+    let (bar, base) = (progress_bar(Some(all)), span.to.to_string());
+    let mut done = UndoStep { to: span.from, base: span.to, ..UndoStep::default() };
+    let mut after: Option<String> = None;
     loop {
-        let step = store.undo(to, base, after.as_deref()).await?;
+        let parameters = [("to", Some(&*span.moment)), ("base", Some(&*base)), ("after", after.as_deref())];
+        let step: UndoStep = store.post("esker-undo", &parameters).await?;
         after = step.next.clone();
         done.add(step);
-        if let Some(bar) = &bar {
-            bar.set_position(done.keys());
-        }
+        bar.set_position(done.keys());
         if after.is_none() {
-            if let Some(bar) = &bar {
-                bar.finish_and_clear();
-            }
             return Ok(done);
         }
     }

@@ -7,6 +7,33 @@ use std::fmt::Write as _;
 /// Keys that are named of those that can't be taken back.
 const NAMED_MAX: usize = 10;
 
+/// What is said of a moment that is no longer known exactly.
+pub(super) const INCOMPLETE: &str = "\
+Incomplete: the moment is no longer known exactly. Each key gets the newest version that is left from before it,
+which may be older than the one it had then. Nothing is deleted.\n";
+
+/// The two moments that are compared.
+#[derive(Clone, Debug)]
+pub(super) struct Span {
+    /// The earlier one, in a form that names the same whenever it is sent.
+    pub(super) moment: String,
+    /// Its number, or 0 if that is not known.
+    pub(super) from: u64,
+    pub(super) to: u64,
+    pub(super) is_incomplete: bool,
+}
+
+impl Span {
+    /// The earlier moment, for people.
+    pub(super) fn start(&self) -> String {
+        if self.is_incomplete && self.from == 0 {
+            self.moment.clone()
+        } else {
+            format!("change {}", self.from)
+        }
+    }
+}
+
 /// How many keys there are of each kind.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Counts {
@@ -44,6 +71,8 @@ pub(super) struct Plan {
     pub(super) counts: Counts,
     /// The first change that it takes back: its number, its date and its key.
     first: Option<(u64, String, String)>,
+    /// The last change of these keys that it keeps.
+    kept: Option<(u64, String, String)>,
     gone: Vec<String>,
 }
 
@@ -52,6 +81,11 @@ impl Plan {
         self.counts.add(difference);
         if difference.undo == Change::Gone && self.gone.len() < NAMED_MAX {
             self.gone.push(difference.key.clone());
+        }
+        if let Some(Version { sequence, last_modified, .. }) = &difference.before
+            && self.kept.as_ref().is_none_or(|(kept, ..)| sequence > kept)
+        {
+            self.kept = Some((*sequence, last_modified.clone(), difference.key.clone()));
         }
         if let Some(Version { sequence, last_modified, .. }) = &difference.after
             && self.first.as_ref().is_none_or(|(first, ..)| sequence < first)
@@ -64,13 +98,14 @@ impl Plan {
         self.counts.all() == 0
     }
 
-    pub(super) fn describe(&self, to: u64, base: u64) -> String {
+    pub(super) fn describe(&self, span: &Span) -> String {
+        let (to, base, caveat) = (span.start(), span.to, if span.is_incomplete { INCOMPLETE } else { "" });
         if self.is_empty() {
-            return format!("Nothing differs from change {to}.\n");
+            return format!("{caveat}Nothing differs from {to}.\n");
         }
         let Counts { restored, returned, deleted, gone } = self.counts;
         let mut text = format!(
-            "Back to change {to}, from {base}:\n  {restored:>9} deleted objects come back\n  {returned:>9} return to an \
+            "{caveat}Back to {to}, from {base}:\n  {restored:>9} deleted objects come back\n  {returned:>9} return to an \
              older version\n  {deleted:>9} new ones get a delete marker\n"
         );
         if gone > 0 {
@@ -83,17 +118,24 @@ impl Plan {
                 let _ = writeln!(text, "            {key}");
             }
         }
+        if let Some((number, date, key)) = &self.kept {
+            let _ = writeln!(text, "The last change of these keys that it keeps: {number}, {date}, {key}");
+        }
         if let Some((number, date, key)) = &self.first {
             let _ = writeln!(text, "The first change that it takes back: {number}, {date}, {key}");
         }
         text + "No version is removed, so that this can be undone as well.\n"
     }
 
-    pub(super) fn as_json(&self, to: u64, base: u64) -> String {
+    pub(super) fn as_json(&self, span: &Span) -> String {
+        let (to, base) = (span.from, span.to);
         let Counts { restored, returned, deleted, gone } = self.counts;
-        let plan = json!({
+        let mut plan = json!({
             "to": to, "base": base, "restored": restored, "returned": returned, "deleted": deleted, "gone": gone,
         });
+        if span.is_incomplete {
+            plan["incomplete"] = true.into();
+        }
         format!("{plan}\n")
     }
 }
@@ -113,14 +155,14 @@ pub(super) fn line(difference: &Difference) -> String {
     format!("{what:<11}  {date:<27}  {key}{by}\n")
 }
 
-/// What an undo did.
-pub(super) fn result(done: &UndoStep, place: &str) -> String {
-    let UndoStep { restored, returned, deleted, base, .. } = done;
+/// What an undo did, and the command that reverses it.
+pub(super) fn result(done: &UndoStep, reversal: &str) -> String {
+    let UndoStep { restored, returned, deleted, .. } = done;
     let mut text = format!(
         "{restored} objects came back, {returned} returned to an older version, {deleted} were deleted\n"
     );
     for (keys, why) in [
-        (&done.gone, "old versions were removed for good"),
+        (&done.gone, "have lost their old versions for good"),
         (&done.changed, "were written meanwhile, and stay"),
         (&done.denied, "you may not change"),
     ] {
@@ -130,5 +172,8 @@ pub(super) fn result(done: &UndoStep, place: &str) -> String {
             let _ = writeln!(text, "{} keys {why}: {}{more}", keys.len(), named.join(", "));
         }
     }
-    text + &format!("To take this back: esker undo '{place}' --to {base}\n")
+    if done.incomplete {
+        text += INCOMPLETE;
+    }
+    text + &format!("To take this back: {reversal}\n")
 }

@@ -49,17 +49,13 @@ pub(super) struct Difference {
     pub(super) undo: Change,
 }
 
-impl Difference {
-    pub(super) fn as_json(&self) -> String {
-        serde_json::to_string(self).unwrap_or_default() + "\n"
-    }
-}
-
 #[derive(Debug, Deserialize)]
 pub(super) struct DiffPage {
     pub(super) from: u64,
     pub(super) to: u64,
     pub(super) differences: Vec<Difference>,
+    #[serde(default)]
+    pub(super) incomplete: bool,
     pub(super) next: Option<String>,
 }
 
@@ -74,6 +70,11 @@ pub(super) struct UndoStep {
     pub(super) gone: Vec<String>,
     pub(super) changed: Vec<String>,
     pub(super) denied: Vec<String>,
+    /// The job that did it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) job: Option<u64>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) incomplete: bool,
     #[serde(skip_serializing)]
     pub(super) next: Option<String>,
 }
@@ -93,10 +94,6 @@ impl UndoStep {
         let others = self.gone.len() + self.changed.len() + self.denied.len();
         self.restored + self.returned + self.deleted + others as u64
     }
-
-    pub(super) fn as_json(&self) -> String {
-        serde_json::to_string(self).unwrap_or_default() + "\n"
-    }
 }
 
 impl Store {
@@ -108,20 +105,25 @@ impl Store {
         Ok(Store { client, bucket: bucket.to_owned(), prefix: prefix.to_owned() })
     }
 
-    pub(super) async fn diff(
-        &self,
-        from: &str,
-        to: Option<&str>,
-        after: Option<&str>,
-    ) -> Result<DiffPage, UndoError> {
-        let path = self.path("esker-diff", &[("from", Some(from)), ("to", to), ("after", after)]);
-        self.answer(self.client.get(&path).await)
+    /// The bucket and the prefix, as commands take them.
+    pub(super) fn place(&self) -> String {
+        if self.prefix.is_empty() { self.bucket.clone() } else { format!("{}/{}", self.bucket, self.prefix) }
     }
 
-    pub(super) async fn undo(&self, to: u64, base: u64, after: Option<&str>) -> Result<UndoStep, UndoError> {
-        let (to, base) = (to.to_string(), base.to_string());
-        let path = self.path("esker-undo", &[("to", Some(&to)), ("base", Some(&base)), ("after", after)]);
-        self.answer(self.client.request(Method::POST, &path, None).await)
+    pub(super) async fn get<T: DeserializeOwned>(
+        &self,
+        operation: &str,
+        parameters: &[(&str, Option<&str>)],
+    ) -> Result<T, UndoError> {
+        self.answer(self.client.get(&self.path(operation, parameters)).await)
+    }
+
+    pub(super) async fn post<T: DeserializeOwned>(
+        &self,
+        operation: &str,
+        parameters: &[(&str, Option<&str>)],
+    ) -> Result<T, UndoError> {
+        self.answer(self.client.request(Method::POST, &self.path(operation, parameters), None).await)
     }
 
     fn path(&self, operation: &str, parameters: &[(&str, Option<&str>)]) -> String {
@@ -140,7 +142,12 @@ impl Store {
         if status.is_success() {
             return serde_json::from_str(&text).map_err(|_| unreadable());
         }
-        let error = Element::parse_reply(text.as_bytes(), "Error").map_err(|_| unreadable())?;
+        let error =
+            Element::parse_reply(text.as_bytes(), "Error").map_err(|_| match status.is_server_error() {
+                // A load balancer that has no node to ask.
+                true => unreachable(status.to_string()),
+                false => unreadable(),
+            })?;
         let text_of = |name: &str| {
             error.children.iter().find(|child| child.name == name).map(|child| child.text.clone())
         };

@@ -82,7 +82,7 @@ impl FakeMetadata {
         self.reached.send_replace(true);
     }
 
-    /// The questions of clients so far: all but those of a gateway that looks whether it is still cut off.
+    /// The questions of clients so far: all but those of a gateway that looks for jobs, or whether it is still cut off.
     pub fn questions(&self) -> usize {
         self.questions.load(Ordering::Relaxed)
     }
@@ -151,7 +151,7 @@ impl Metadata for FakeMetadata {
     }
 
     async fn query(&self, group: GroupId, query: Query) -> Result<Answer, MetadataError> {
-        let asked = usize::from(!matches!(query, Query::Topology { .. }));
+        let asked = usize::from(!matches!(query, Query::Topology { .. } | Query::RunningUndos));
         self.questions.fetch_add(asked, Ordering::Relaxed);
         self.reached().await;
         if matches!(query, Query::Version { detail: Detail::Manifest, .. })

@@ -8,15 +8,23 @@ use crate::query::{Difference, DifferencesPage};
 use crate::records::{ObjectRecord, VersionRecord};
 use crate::rows::{ReadRows, RowsError};
 use crate::store::tags_of;
-use esker_types::{ETag, Sequence};
+use esker_types::{ETag, Moment, Sequence};
 
 type Current = (Sequence, Version);
+
+/// What a view is compared with.
+#[derive(Clone, Copy)]
+pub(super) enum Earlier {
+    Exact(Sequence),
+    /// Of this moment only the objects that are still there count: that a key has none proves nothing.
+    Forgotten(Moment),
+}
 
 impl<R: ReadRows + ?Sized> View<'_, R> {
     /// The keys whose object is another one than as of `from`, which is not later than this view.
     pub(super) fn differences(
         &self,
-        from: Sequence,
+        from: Earlier,
         prefix: &str,
         after: Option<&str>,
         limit: usize,
@@ -34,11 +42,17 @@ impl<R: ReadRows + ?Sized> View<'_, R> {
                 Next::Key(key, found) => (key, found),
             };
             page.next = Some(text(&key));
-            // Most keys did not change, and need no second look.
-            if found.changed <= from {
-                continue;
-            }
-            let before = past::state(self.rows, self.bucket, &key, from)?.and_then(|found| found.current);
+            let before = match from {
+                // Most keys did not change, and need no second look.
+                Earlier::Exact(from) if found.changed <= from => continue,
+                Earlier::Exact(from) => {
+                    past::state(self.rows, self.bucket, &key, from)?.and_then(|found| found.current)
+                }
+                Earlier::Forgotten(moment) => match past::last_kept(self.rows, self.bucket, &key, moment)? {
+                    Some((made, record)) if record.object().is_some() => Some((made, Version::Kept(record))),
+                    _ => continue,
+                },
+            };
             if self.is_same(&key, before.as_ref(), found.current.as_ref())? {
                 continue;
             }

@@ -29,7 +29,7 @@ pub(crate) fn set_settings<R: Rows + ?Sized>(
 }
 
 pub(crate) fn raise_level<R: Rows + ?Sized>(context: &mut Context<'_, R>, level: FormatLevel) -> Applied {
-    past::begin_all(context, level);
+    past::begin_all(context, level)?;
     context.group.level = context.group.level.max(level);
     done()
 }

@@ -208,6 +208,7 @@ impl Model {
             CommandBody::Object(ObjectCommand::DeleteObject(delete)) => self.delete(delete, now),
             // Tested on its own, in `past`.
             CommandBody::Object(ObjectCommand::UndoKeys(_)) => Err(Refusal::Malformed),
+            CommandBody::Undo(_) | CommandBody::LowSpace(_) => Err(Refusal::Malformed),
             CommandBody::Upload(command) => self.upload_command(command, now),
             CommandBody::Data(command) => self.data_command(command),
             // Tested on their own, in `encryption`.

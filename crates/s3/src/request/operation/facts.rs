@@ -50,6 +50,10 @@ impl Operation {
                 TagsChange::Remove(_) => bucket("UntagResource", &op.bucket, None),
             },
             Operation::DiffBucket(op) => bucket("DiffBucket", &op.bucket, None),
+            Operation::GetBucketTimeline(op) => bucket("GetBucketTimeline", &op.bucket, None),
+            Operation::GetBucketHistory(op) => bucket("GetBucketHistory", &op.bucket, None),
+            Operation::PutBucketHistory(op) => bucket("PutBucketHistory", &op.bucket, None),
+            Operation::UndoJobs(op) => bucket(op.action.name(), &op.bucket, None),
             Operation::UndoBucket(op) => bucket("UndoBucket", &op.bucket, None),
             // Their names in the API are those of the operations on a bucket's block.
             Operation::AccountBlock(op) => match op.action {

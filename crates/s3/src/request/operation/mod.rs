@@ -21,7 +21,9 @@ pub use lists::*;
 pub use multipart::*;
 pub use object_lock::{LockAction, ObjectLock};
 pub use objects::*;
-pub use undo::{DiffBucket, UndoBucket};
+pub use undo::{
+    DiffBucket, GetBucketHistory, GetBucketTimeline, PutBucketHistory, UndoAction, UndoBucket, UndoJobs,
+};
 
 /// One S3 operation and everything that the request's head says about it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -65,5 +67,9 @@ pub enum Operation {
     AbortMultipartUpload(AbortMultipartUpload),
     ListParts(ListParts),
     DiffBucket(DiffBucket),
+    GetBucketTimeline(GetBucketTimeline),
+    GetBucketHistory(GetBucketHistory),
+    PutBucketHistory(PutBucketHistory),
+    UndoJobs(UndoJobs),
     UndoBucket(UndoBucket),
 }

@@ -1,57 +1,36 @@
 //! What changed since a moment, and taking it back (undo 11 to 13).
 //!
-//! One plan says what is to be done about each key: who asks for the differences reads it, and who takes them back carries it
-//! out, in steps of up to 100 keys. Each step is one command, and its sender asks for the next one. So an undo needs its
-//! creator's permissions with every step, and ends where its sender stops; another one goes on from there, since it finds what is
-//! still different.
+//! One plan says what is to be done about each key. `?esker-diff` shows it, and a job carries it out in batches of up to 100 keys
+//! ([`jobs`], [`worker`]). `?esker-undo` does a single batch without a job, for clients that drive the undo themselves.
+
+pub(super) mod history;
+pub(super) mod jobs;
+pub(super) mod worker;
 
 use super::OpContext;
 use super::attach::author;
 use crate::bucket_route::unexpected;
+use crate::core::Core;
 use crate::metadata::ProposeError;
 use crate::refusal::s3_error;
 use crate::reply::{Reply, json};
 use esker_access::Action;
 use esker_index::command::{CommandBody, UndoKeys, UndoneKey};
 use esker_index::outcome::{Done, Refusal};
-use esker_index::query::{Difference, DifferencesPage, PastAnswer, PastEntry, PastQuery};
+use esker_index::query::{
+    Answer, Difference, DifferencesPage, PastAnswer, PastEntry, PastQuery, PlannedKey, Query, UndoAnswer,
+    UndoQuery, UndoSource,
+};
+use esker_index::records::{UndoEffect, UndoGoal};
 use esker_s3::request::operation::{DiffBucket, UndoBucket};
 use esker_s3::times::format_iso8601;
 use esker_s3::{ErrorCode, S3Error};
-use esker_types::{BucketName, Moment, ObjectKey, Sequence};
+use esker_types::{BucketName, FormatLevel, Moment, ObjectKey, Sequence};
 use hyper::http::StatusCode;
 use serde::Serialize;
 
 /// Most differences that one reply shows.
 const DIFFERENCES_MAX: usize = 1_000;
-
-/// What an undo does about a key.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-#[serde(rename_all = "kebab-case")]
-enum Change {
-    /// It was deleted, and comes back.
-    Restored,
-    /// It was written, and returns to an older version.
-    Returned,
-    /// It was new, and gets a delete marker.
-    Deleted,
-    /// Its old version was removed for good, so that it stays as it is.
-    Gone,
-}
-
-impl Change {
-    fn of(difference: &Difference) -> Change {
-        let object = |entry: &Option<PastEntry>| {
-            entry.as_ref().filter(|entry| entry.entry.record.object().is_some()).map(|entry| entry.removed)
-        };
-        match (object(&difference.before), object(&difference.after)) {
-            (Some(Some(_)), _) => Change::Gone,
-            (Some(None), None) => Change::Restored,
-            (Some(None), Some(_)) => Change::Returned,
-            (None, _) => Change::Deleted,
-        }
-    }
-}
 
 /// The reply to a question for differences.
 #[derive(Serialize)]
@@ -62,6 +41,9 @@ struct DiffReply {
     differences: Vec<ShownDifference>,
     /// Where the next page goes on, if there may be one.
     next: Option<String>,
+    /// Whether the earlier moment is no longer known exactly.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    incomplete: bool,
 }
 
 #[derive(Serialize)]
@@ -70,7 +52,7 @@ struct ShownDifference {
     key: String,
     before: Option<ShownVersion>,
     after: Option<ShownVersion>,
-    undo: Change,
+    undo: &'static str,
 }
 
 #[derive(Serialize)]
@@ -111,59 +93,93 @@ struct UndoReply {
 }
 
 pub(super) async fn diff(cx: OpContext<'_>, input: &DiffBucket) -> Result<Reply, S3Error> {
-    let DiffBucket { bucket, from, to, prefix, after } = input;
-    let (from, to) = span(cx, bucket, *from, *to).await?;
+    let DiffBucket { bucket, from, to, prefix, after, accepts_incomplete } = input;
+    let (from, to) = goal_and_base(cx, bucket, (*from, *to), *accepts_incomplete).await?;
     let page = differences(cx, bucket, (from, to), prefix, after.as_ref(), DIFFERENCES_MAX).await?;
     let differences = page.entries.into_iter().map(|difference| {
-        let undo = Change::of(&difference);
+        let undo = effect_name(difference.plan().effect);
         let Difference { key, before, after } = difference;
         let shown = |entry| shown(cx, entry);
         ShownDifference { key: key.to_string(), before: before.map(shown), after: after.map(shown), undo }
     });
-    reply(&DiffReply { from: from.0, to: to.0, differences: differences.collect(), next: page.next })
+    let (differences, incomplete) = (differences.collect(), matches!(from, UndoGoal::Incomplete(_)));
+    reply(&DiffReply { from: shown_goal(from), to: to.0, differences, next: page.next, incomplete })
 }
 
 pub(super) async fn undo(cx: OpContext<'_>, input: &UndoBucket) -> Result<Reply, S3Error> {
     let UndoBucket { bucket, to, base, prefix, after } = input;
     let (to, base) = span(cx, bucket, *to, base.map(Moment::Sequence)).await?;
     let limit = CommandBody::UNDO_KEYS_MAX;
-    let page = differences(cx, bucket, (to, base), prefix, after.as_ref(), limit).await?;
+    let page = differences(cx, bucket, (UndoGoal::Exact(to), base), prefix, after.as_ref(), limit).await?;
     let mut told = UndoReply { to: to.0, base: base.0, next: page.next, ..UndoReply::default() };
-    let (mut keys, mut changes) = (Vec::new(), Vec::new());
-    for difference in page.entries {
-        let change = Change::of(&difference);
-        let Difference { key, before, after } = difference;
-        if change == Change::Gone {
-            told.gone.push(key.to_string());
-            continue;
-        }
-        let restored = before.filter(|_| change != Change::Deleted);
-        if may_change(cx, bucket, &key, restored.as_ref()).await.is_err() {
-            told.denied.push(key.to_string());
-            continue;
-        }
-        let sequence = |entry: PastEntry| entry.entry.sequence;
-        keys.push(UndoneKey { key, expected: after.map(sequence), restored: restored.map(sequence) });
-        changes.push(change);
-    }
-    let skipped = if keys.is_empty() { Vec::new() } else { commit(cx, bucket, keys.clone()).await? };
-    for (position, (key, change)) in (0u32..).zip(keys.into_iter().zip(changes)) {
-        if skipped.contains(&position) {
-            told.changed.push(key.key.to_string());
-            continue;
-        }
-        match change {
-            Change::Restored => told.restored += 1,
-            Change::Returned => told.returned += 1,
-            Change::Deleted | Change::Gone => told.deleted += 1,
+    let keys = permitted(cx, bucket, page.entries.iter().map(Difference::plan).collect()).await?;
+    let (tried, left): (Vec<_>, Vec<_>) = keys.into_iter().partition(|(_, effect)| effect.adds_version());
+    let skipped = match tried.is_empty() {
+        true => Vec::new(),
+        false => commit(cx, bucket, tried.iter().map(|(key, _)| key.clone()).collect()).await?,
+    };
+    for (position, (UndoneKey { key, .. }, effect)) in (0u32..).zip(tried.into_iter().chain(left)) {
+        match if skipped.contains(&position) { UndoEffect::Changed } else { effect } {
+            UndoEffect::Restored => told.restored += 1,
+            UndoEffect::Returned => told.returned += 1,
+            UndoEffect::Deleted => told.deleted += 1,
+            UndoEffect::Gone => told.gone.push(key.to_string()),
+            UndoEffect::Changed => told.changed.push(key.to_string()),
+            UndoEffect::Denied => told.denied.push(key.to_string()),
         }
     }
     reply(&told)
 }
 
+fn effect_name(effect: UndoEffect) -> &'static str {
+    match effect {
+        UndoEffect::Restored => "restored",
+        UndoEffect::Returned => "returned",
+        UndoEffect::Deleted => "deleted",
+        UndoEffect::Gone => "gone",
+        UndoEffect::Changed => "changed",
+        UndoEffect::Denied => "denied",
+    }
+}
+
+/// The sequence that an undo returns to; 0 for a time whose sequence is not known.
+fn shown_goal(goal: UndoGoal) -> u64 {
+    match goal.moment() {
+        Moment::Sequence(sequence) => sequence.0,
+        Moment::Second(_) => 0,
+    }
+}
+
+async fn ask(core: &Core, bucket: &BucketName, query: UndoQuery) -> Result<UndoAnswer, S3Error> {
+    core.metadata.needs_level(core.route(bucket).await?.0.group, FormatLevel::Four)?;
+    let pick = |answer| match answer {
+        Answer::Undo(answer) => Some(answer),
+        _ => None,
+    };
+    Ok(core.ask(bucket, |bucket| Query::Undo { bucket, query: query.clone() }, pick).await?.1)
+}
+
 fn reply(document: &impl Serialize) -> Result<Reply, S3Error> {
     let text = serde_json::to_string(document).map_err(|_| ErrorCode::InternalError)?;
     Ok(json(StatusCode::OK, text))
+}
+
+/// As [`span`], but the first moment may be one that is no longer known exactly, if the sender accepts that.
+async fn goal_and_base(
+    cx: OpContext<'_>,
+    bucket: &BucketName,
+    (from, to): (Moment, Option<Moment>),
+    accepts_incomplete: bool,
+) -> Result<(UndoGoal, Sequence), S3Error> {
+    if accepts_incomplete
+        && let Some(past) = history::read(cx.core, bucket).await?.past
+        && past.begins_after(from)
+    {
+        let (_, base) = span(cx, bucket, Moment::Sequence(past.exact_from), to).await?;
+        return Ok((UndoGoal::Incomplete(from), base));
+    }
+    let (from, base) = span(cx, bucket, from, to).await?;
+    Ok((UndoGoal::Exact(from), base))
 }
 
 /// The sequences of both moments; the second one is now if it is not given.
@@ -188,13 +204,17 @@ async fn span(
 async fn differences(
     cx: OpContext<'_>,
     bucket: &BucketName,
-    (from, to): (Sequence, Sequence),
+    (goal, to): (UndoGoal, Sequence),
     prefix: &str,
     after: Option<&String>,
     limit: usize,
 ) -> Result<DifferencesPage, S3Error> {
     let (prefix, after) = (prefix.to_owned(), after.cloned());
-    match cx.core.past(bucket, PastQuery::Differences { prefix, after, limit, from, to }).await?.1 {
+    let query = match goal {
+        UndoGoal::Exact(from) => PastQuery::Differences { prefix, after, limit, from, to },
+        _ => PastQuery::Recoverable { prefix, after, limit, from: goal.moment(), to },
+    };
+    match cx.core.past(bucket, query).await?.1 {
         PastAnswer::Differences(page) => Ok(page),
         other => Err(unexpected(&other)),
     }
@@ -218,19 +238,39 @@ fn shown(cx: OpContext<'_>, entry: PastEntry) -> ShownVersion {
     }
 }
 
+/// The keys as a command names them, with what the sender's permissions leave of the plan (undo 15).
+async fn permitted(
+    cx: OpContext<'_>,
+    bucket: &BucketName,
+    planned: Vec<PlannedKey>,
+) -> Result<Vec<(UndoneKey, UndoEffect)>, S3Error> {
+    let mut keys = Vec::with_capacity(planned.len());
+    for PlannedKey { key, mut effect, expected, source } in planned {
+        if effect.adds_version() {
+            match may_change(cx, bucket, &key, source).await {
+                Err(error) if error.code == ErrorCode::AccessDenied => effect = UndoEffect::Denied,
+                // A lookup that failed is no denial: the batch has to be tried again.
+                decided => decided?,
+            }
+        }
+        keys.push((UndoneKey { key, expected, restored: source.map(|source| source.sequence) }, effect));
+    }
+    Ok(keys)
+}
+
 /// Whether the sender may do the same by S3: copy an older version, or delete the key.
 async fn may_change(
     cx: OpContext<'_>,
     bucket: &BucketName,
     key: &ObjectKey,
-    restored: Option<&PastEntry>,
+    restored: Option<UndoSource>,
 ) -> Result<(), S3Error> {
     let needs = match restored {
         None => vec![(Action::DeleteObject, None)],
-        Some(PastEntry { entry, .. }) => {
-            let id = Some(entry.record.id);
+        Some(source) => {
+            let id = Some(source.id);
             let mut needs = vec![(Action::GetObjectVersion, id), (Action::PutObject, None)];
-            if entry.record.object().is_some_and(|object| object.tags > 0) {
+            if source.has_tags {
                 needs.extend([(Action::GetObjectVersionTagging, id), (Action::PutObjectTagging, None)]);
             }
             needs
@@ -250,10 +290,16 @@ async fn commit(cx: OpContext<'_>, bucket: &BucketName, keys: Vec<UndoneKey>) ->
     match cx.core.metadata.propose(route.group, command.into(), None).await {
         Ok(Done::Undone { skipped }) => Ok(skipped),
         Ok(other) => Err(unexpected(&other)),
-        Err(ProposeError::Refused(Refusal::InvalidBucketState)) => {
+        Err(error) => Err(refused(error)),
+    }
+}
+
+fn refused(error: ProposeError) -> S3Error {
+    match error {
+        ProposeError::Refused(Refusal::InvalidBucketState) => {
             let message = "Versioning must be enabled, since an undo adds versions.";
-            Err(S3Error::message(ErrorCode::InvalidBucketState, message))
+            S3Error::message(ErrorCode::InvalidBucketState, message)
         }
-        Err(error) => Err(s3_error(error)),
+        error => s3_error(error),
     }
 }

@@ -1,0 +1,88 @@
+//! `?esker-history` and `?esker-timeline`: how far a bucket's past reaches, and when it changed how much.
+
+use super::{ask, reply};
+use crate::bucket_route::unexpected;
+use crate::core::Core;
+use crate::ops::OpContext;
+use crate::reply::Reply;
+use crate::view::no_past;
+use esker_index::command::PutHistory;
+use esker_index::query::{History, UndoAnswer, UndoQuery};
+use esker_s3::request::operation::{GetBucketTimeline, PutBucketHistory};
+use esker_s3::times::format_iso8601;
+use esker_s3::{ErrorCode, S3Error};
+use esker_types::{BucketName, FormatLevel, Timestamp};
+use serde_json::{Value, json};
+
+pub(super) async fn read(core: &Core, bucket: &BucketName) -> Result<History, S3Error> {
+    match ask(core, bucket, UndoQuery::History).await? {
+        UndoAnswer::History(history) => Ok(history),
+        other => Err(unexpected(&other)),
+    }
+}
+
+pub(in crate::ops) async fn get(cx: OpContext<'_>, bucket: &BucketName) -> Result<Reply, S3Error> {
+    let History { settings, past, sequence, last_modified } = read(cx.core, bucket).await?;
+    reply(&json!({
+        "days": settings.days,
+        "lifecycle": if settings.is_lifecycle_paused { "paused" } else { "running" },
+        "exactFrom": past.map(|past| past.exact_from.0),
+        "exactSince": past.map(|past| moment(past.exact_since.seconds() + 1)),
+        "sequence": sequence.0,
+        "secondsAhead": last_modified.seconds().saturating_sub(cx.core.now().seconds()),
+    }))
+}
+
+pub(in crate::ops) async fn put(cx: OpContext<'_>, input: &PutBucketHistory) -> Result<Reply, S3Error> {
+    let PutBucketHistory { ref bucket, days, is_lifecycle_paused } = *input;
+    cx.core.metadata.needs_level(cx.core.route(bucket).await?.0.group, FormatLevel::Four)?;
+    cx.core.command(bucket, |bucket| PutHistory { bucket, days, is_lifecycle_paused }.into()).await?;
+    get(cx, bucket).await
+}
+
+pub(in crate::ops) async fn timeline(cx: OpContext<'_>, input: &GetBucketTimeline) -> Result<Reply, S3Error> {
+    if input.from.zip(input.to).is_some_and(|(from, to)| from > to) {
+        return Err(S3Error::message(ErrorCode::InvalidArgument, "The timeline ends before it begins."));
+    }
+    let history = read(cx.core, &input.bucket).await?;
+    let first = history.past.ok_or_else(no_past)?.exact_since.seconds() + 1;
+    let end = cx.core.now().max(history.last_modified).seconds() + 1;
+    let seconds =
+        edges(input.from.unwrap_or(first).max(first), input.to.unwrap_or(end).min(end), input.steps);
+    let sequences = match ask(cx.core, &input.bucket, UndoQuery::Sequences(seconds.clone())).await? {
+        UndoAnswer::Sequences(sequences) => sequences,
+        other => return Err(unexpected(&other)),
+    };
+    let steps = seconds.windows(2).zip(sequences.windows(2)).map(|(seconds, sequences)| {
+        json!({
+            "from": moment(seconds[0]),
+            "to": moment(seconds[1]),
+            "changes": sequences[1].0.saturating_sub(sequences[0].0),
+            "sequence": sequences[1].0,
+        })
+    });
+    reply(&json!({ "steps": steps.collect::<Vec<Value>>() }))
+}
+
+/// Where at most so many steps begin and end. All but the last are equally long, so that their counts can be compared.
+fn edges(from: u64, to: u64, steps: u64) -> Vec<u64> {
+    let width = to.saturating_sub(from).div_ceil(steps);
+    (0..steps).map(|step| from + step * width).take_while(|edge| *edge < to).chain([to]).collect()
+}
+
+/// A second as a moment, which has no fraction.
+fn moment(second: u64) -> String {
+    format_iso8601(Timestamp::from_millis(second * 1000)).replace(".000", "")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn steps_are_whole_seconds_and_cover_the_span() {
+        assert_eq!(edges(10, 20, 3), [10, 14, 18, 20]);
+        assert_eq!(edges(10, 12, 200), [10, 11, 12]);
+        assert_eq!((edges(10, 10, 5), edges(11, 10, 5)), (vec![10], vec![10]), "no steps");
+    }
+}

@@ -1,0 +1,166 @@
+//! `?esker-jobs`: starting, watching and controlling undo jobs (undo 14).
+
+use super::{ask, effect_name, goal_and_base, refused, reply, shown_goal};
+use crate::authorize::Creator;
+use crate::bucket_route::{Route, unexpected};
+use crate::metadata::ProposeError;
+use crate::ops::OpContext;
+use crate::reply::Reply;
+use esker_access::Operation as Row;
+use esker_index::command::{SetUndoState, StartUndo};
+use esker_index::outcome::{Done, Refusal};
+use esker_index::query::{UndoAnswer, UndoQuery};
+use esker_index::records::{UndoEffect, UndoGoal, UndoJob, UndoSpec, UndoState};
+use esker_s3::request::operation::{UndoAction, UndoJobs};
+use esker_s3::times::format_iso8601;
+use esker_s3::{ErrorCode, S3Error};
+use esker_types::{FormatLevel, Moment};
+use serde_json::{Value, json};
+
+/// The jobs that a request may see: those of its bucket, within the prefix for which it was allowed.
+struct Jobs<'a> {
+    cx: OpContext<'a>,
+    input: &'a UndoJobs,
+    route: Route,
+}
+
+pub(in crate::ops) async fn run(cx: OpContext<'_>, input: &UndoJobs) -> Result<Reply, S3Error> {
+    let route = cx.core.confirmed_route(&input.bucket).await?;
+    cx.core.metadata.needs_level(route.group, FormatLevel::Four)?;
+    let jobs = Jobs { cx, input, route };
+    let id = match input.action {
+        UndoAction::List => {
+            let all: Result<Vec<Value>, S3Error> = jobs.read(None).await?.iter().rev().map(shown).collect();
+            return reply(&json!({ "jobs": all? }));
+        }
+        UndoAction::Skipped(id, ref after) => return jobs.skipped(id, after.clone()).await,
+        UndoAction::Show(id) => id,
+        UndoAction::Start { to, base, planned, accepts_incomplete } => {
+            let base = base.map(Moment::Sequence);
+            let (goal, base) = goal_and_base(cx, &input.bucket, (to, base), accepts_incomplete).await?;
+            let (prefix, creator) = (input.prefix.clone(), cx.allowed.creator()?.encode());
+            jobs.start(UndoSpec { prefix, goal, base, planned, creator }).await?
+        }
+        UndoAction::Reverse(id) => jobs.reverse(id).await?,
+        UndoAction::Pause(id) => jobs.set_state(id, UndoState::Paused(None)).await?,
+        UndoAction::Resume(id) => jobs.set_state(id, UndoState::Running).await?,
+        UndoAction::Cancel(id) => jobs.set_state(id, UndoState::Cancelled).await?,
+    };
+    reply(&shown(&jobs.one(id).await?)?)
+}
+
+impl Jobs<'_> {
+    async fn read(&self, id: Option<u64>) -> Result<Vec<UndoJob>, S3Error> {
+        match ask(self.cx.core, &self.input.bucket, UndoQuery::Jobs(id)).await? {
+            UndoAnswer::Jobs(mut jobs) => {
+                jobs.retain(|job| job.spec.prefix.starts_with(&self.input.prefix));
+                Ok(jobs)
+            }
+            other => Err(unexpected(&other)),
+        }
+    }
+
+    async fn one(&self, id: u64) -> Result<UndoJob, S3Error> {
+        let unknown = || S3Error::message(ErrorCode::NoSuchResource, format!("There is no undo job {id}."));
+        self.read(Some(id)).await?.pop().ok_or_else(unknown)
+    }
+
+    async fn skipped(&self, id: u64, after: Option<String>) -> Result<Reply, S3Error> {
+        let query = UndoQuery::Skipped { job: self.one(id).await?.id, after };
+        match ask(self.cx.core, &self.input.bucket, query).await? {
+            UndoAnswer::Skipped(page, next) => {
+                let keys = page
+                    .0
+                    .iter()
+                    .map(|entry| json!({ "key": entry.key.as_str(), "why": effect_name(entry.effect) }));
+                reply(&json!({ "skipped": keys.collect::<Vec<Value>>(), "next": next }))
+            }
+            other => Err(unexpected(&other)),
+        }
+    }
+
+    async fn start(&self, spec: UndoSpec) -> Result<u64, S3Error> {
+        let Route { bucket, group } = self.route;
+        let conflict =
+            match self.cx.core.metadata.propose(group, StartUndo { bucket, spec }.into(), None).await {
+                Ok(Done::UndoStarted { job }) => {
+                    self.cx.core.undo_worker.hand_over(bucket, job);
+                    return Ok(job);
+                }
+                Ok(other) => return Err(unexpected(&other)),
+                Err(ProposeError::Refused(Refusal::QuotaExceeded)) => format!(
+                    "The bucket already has {} undo jobs that are running or paused. Cancel one first.",
+                    UndoJob::UNFINISHED_MAX
+                ),
+                Err(ProposeError::Refused(Refusal::PreconditionFailed)) => {
+                    "Only a job that has ended can be reversed. Wait for it, or cancel it.".to_owned()
+                }
+                Err(error) => return Err(refused(error)),
+            };
+        Err(S3Error::message(ErrorCode::OperationAborted, conflict))
+    }
+
+    async fn reverse(&self, id: u64) -> Result<u64, S3Error> {
+        let UndoJob { spec, counts: [restored, returned, deleted, ..], .. } = self.one(id).await?;
+        let reversal = UndoSpec {
+            prefix: spec.prefix,
+            goal: UndoGoal::Reverse { job: id, base: spec.base },
+            base: self.cx.core.bucket(&self.input.bucket).await?.1.sequence,
+            planned: Some(restored + returned + deleted),
+            creator: self.cx.allowed.creator()?.encode(),
+        };
+        self.start(reversal).await
+    }
+
+    async fn set_state(&self, id: u64, state: UndoState) -> Result<u64, S3Error> {
+        let OpContext { core, allowed, .. } = self.cx;
+        let creator = Creator::decode(&self.one(id).await?.spec.creator)?;
+        let is_creator = creator.user_id == allowed.principal().user_id();
+        if !is_creator {
+            allowed.may_on_bucket(Row::ControlBucketJob)?;
+        }
+        let resumes = state == UndoState::Running;
+        // The key that created the job may have been replaced since.
+        let creator = if is_creator && resumes { Some(allowed.creator()?.encode()) } else { None };
+        let command = SetUndoState { bucket: self.route.bucket, job: id, revision: None, state, creator };
+        core.metadata.propose(self.route.group, command.into(), None).await.map_err(|error| match error {
+            ProposeError::Refused(Refusal::PreconditionFailed) => {
+                S3Error::message(ErrorCode::OperationAborted, format!("Job {id} has already ended."))
+            }
+            error => refused(error),
+        })?;
+        if resumes {
+            core.undo_worker.hand_over(self.route.bucket, id);
+        }
+        Ok(id)
+    }
+}
+
+fn shown(job: &UndoJob) -> Result<Value, S3Error> {
+    let (state, reason) = match &job.state {
+        UndoState::Running => ("running", None),
+        UndoState::Paused(reason) => ("paused", reason.as_deref()),
+        UndoState::Done | UndoState::Forgotten => ("done", None),
+        UndoState::Cancelled => ("cancelled", None),
+    };
+    let UndoSpec { prefix, goal, base, planned, creator } = &job.spec;
+    let mut shown = json!({
+        "id": job.id,
+        "state": state,
+        "reason": reason,
+        "prefix": prefix,
+        "to": shown_goal(*goal),
+        "base": base.0,
+        "incomplete": matches!(goal, UndoGoal::Incomplete(_)),
+        "reverses": goal.reverses(),
+        "creator": Creator::decode(creator)?.arn,
+        "created": format_iso8601(job.created),
+        "updated": format_iso8601(job.updated),
+        "planned": planned,
+        "position": job.position,
+    });
+    for (effect, count) in UndoEffect::ALL.into_iter().zip(job.counts) {
+        shown[effect_name(effect)] = count.into();
+    }
+    Ok(shown)
+}

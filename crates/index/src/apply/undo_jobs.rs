@@ -1,0 +1,178 @@
+//! The life of undo jobs (undo 14), and what they keep from lifecycle rules (undo 12).
+
+use super::{Applied, Context, done, or_refuse, refuse, undo};
+use crate::command::{SetUndoState, StartUndo, Target, UndoBatch};
+use crate::keys;
+use crate::outcome::{Done, Refusal};
+use crate::past;
+use crate::records::{JournalEntry, JournalPage, UndoJob, UndoSpec, UndoState};
+use crate::rows::{ReadRows, Rows, RowsError};
+use crate::store::{load, rows_under, undo_jobs};
+use esker_types::{BucketId, FormatLevel, Moment, Sequence, VersioningState};
+
+/// How long a job holds versions after it has ended, in milliseconds: a day in which to reverse it.
+const HOLD_MILLIS: u64 = 24 * 3600 * 1000;
+/// A new job forgets up to so many old ones, so that a backlog shrinks.
+const FORGOTTEN_PER_START: usize = 2;
+/// Most pages of an old job's journal that one command deletes.
+const PAGES_PER_START: usize = 400;
+
+pub(crate) fn start<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &StartUndo) -> Applied {
+    let StartUndo { bucket, spec } = command;
+    let Some(record) = context.bucket(*bucket)? else { refuse!(Refusal::NoSuchBucket) };
+    if record.versioning != VersioningState::Enabled {
+        refuse!(Refusal::InvalidBucketState);
+    }
+    if spec.base > record.sequence {
+        refuse!(Refusal::Malformed);
+    }
+    let mut jobs = undo_jobs(context.rows, *bucket)?;
+    if jobs.iter().filter(|job| !job.state.has_ended()).count() >= UndoJob::UNFINISHED_MAX {
+        refuse!(Refusal::QuotaExceeded);
+    }
+    if let Some(id) = spec.goal.reverses()
+        && !jobs.iter().any(|job| job.id == id && matches!(job.state, UndoState::Done | UndoState::Cancelled))
+    {
+        refuse!(Refusal::PreconditionFailed);
+    }
+    let (id, now) = (jobs.last().map_or(1, |last| last.id + 1), context.time());
+    let mut job = UndoJob {
+        id,
+        spec: spec.clone(),
+        state: UndoState::Paused(None),
+        revision: 0,
+        created: now,
+        updated: now,
+        position: None,
+        counts: [0; 6],
+    };
+    save(context, *bucket, &mut job, UndoState::Running);
+    jobs.push(job);
+    forget_oldest(context, *bucket, &jobs)?;
+    Ok(Ok(Done::UndoStarted { job: id }))
+}
+
+/// Saves the next revision of a job, which has this state.
+fn save<R: Rows + ?Sized>(
+    context: &mut Context<'_, R>,
+    bucket: BucketId,
+    job: &mut UndoJob,
+    state: UndoState,
+) {
+    match (job.state == UndoState::Running, state == UndoState::Running) {
+        (false, true) => context.rows.put(keys::running_undo(bucket, job.id), vec![1]),
+        (true, false) => context.rows.delete(keys::running_undo(bucket, job.id)),
+        _ => {}
+    }
+    (job.state, job.revision, job.updated) = (state, job.revision + 1, context.time());
+    context.save(keys::undo_job(bucket, job.id), job);
+}
+
+fn forget_oldest<R: Rows + ?Sized>(
+    context: &mut Context<'_, R>,
+    bucket: BucketId,
+    jobs: &[UndoJob],
+) -> Result<(), RowsError> {
+    let is_being_reversed =
+        |id| jobs.iter().any(|job| !job.state.has_ended() && job.spec.goal.reverses() == Some(id));
+    let surplus = jobs.len().saturating_sub(UndoJob::KEPT_MAX).min(FORGOTTEN_PER_START);
+    for job in jobs.iter().filter(|job| job.state.has_ended() && !is_being_reversed(job.id)).take(surplus) {
+        let pages = rows_under(context.rows, &keys::undo_journal(bucket, job.id, b""), PAGES_PER_START)?;
+        if pages.len() < PAGES_PER_START {
+            context.rows.delete(keys::undo_job(bucket, job.id));
+        } else {
+            save(context, bucket, &mut job.clone(), UndoState::Forgotten);
+        }
+        pages.into_iter().for_each(|(row, _)| context.rows.delete(row));
+    }
+    Ok(())
+}
+
+pub(crate) fn batch<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &UndoBatch) -> Applied {
+    let UndoBatch { job: id, revision, undo, effects, next } = command;
+    let job: Option<UndoJob> = load(context.rows, &keys::undo_job(undo.bucket, *id))?;
+    let Some(mut job) = job.filter(|job| job.revision == *revision && job.state == UndoState::Running) else {
+        refuse!(Refusal::PreconditionFailed)
+    };
+    let names = job.position.as_deref().into_iter().chain(undo.keys.iter().map(|key| key.key.as_str()));
+    if effects.len() != undo.keys.len() || !names.is_sorted_by(|one, other| one < other) {
+        refuse!(Refusal::Malformed);
+    }
+    let mut bucket = or_refuse!(undo::check(context, undo)?);
+    let mut journal = Vec::with_capacity(effects.len());
+    for (position, (key, planned)) in (0u32..).zip(undo.keys.iter().zip(effects)) {
+        let added = match planned.adds_version() {
+            true => undo::take_back(context, &mut bucket, undo, position, key)?,
+            false => Err(*planned),
+        };
+        let effect = added.err().unwrap_or(*planned);
+        job.counts[effect as usize] += 1;
+        journal.push(JournalEntry {
+            key: key.key.clone(),
+            effect,
+            replaced: key.expected,
+            added: added.ok(),
+        });
+    }
+    if let Some(last) = undo.keys.last() {
+        context.save(keys::undo_journal(undo.bucket, *id, last.key.as_bytes()), &JournalPage(journal));
+    }
+    job.position.clone_from(next);
+    save(context, undo.bucket, &mut job, if next.is_some() { UndoState::Running } else { UndoState::Done });
+    done()
+}
+
+pub(crate) fn set_state<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &SetUndoState) -> Applied {
+    let SetUndoState { bucket, job: id, revision, state, creator } = command;
+    if matches!(state, UndoState::Done | UndoState::Forgotten) {
+        refuse!(Refusal::Malformed);
+    }
+    if context.bucket(*bucket)?.is_none() {
+        refuse!(Refusal::NoSuchBucket);
+    }
+    let job: Option<UndoJob> = load(context.rows, &keys::undo_job(*bucket, *id))?;
+    let can_change =
+        |job: &UndoJob| !job.state.has_ended() && revision.is_none_or(|seen| seen == job.revision);
+    let Some(mut job) = job.filter(can_change) else { refuse!(Refusal::PreconditionFailed) };
+    if let Some(creator) = creator {
+        job.spec.creator = creator.clone();
+    }
+    save(context, *bucket, &mut job, state.clone());
+    done()
+}
+
+/// The jobs of a bucket whose versions lifecycle rules must leave alone.
+#[derive(Default)]
+pub(super) struct Holds(Vec<UndoSpec>);
+
+impl Holds {
+    pub(super) fn of<R: Rows + ?Sized>(
+        context: &Context<'_, R>,
+        bucket: BucketId,
+    ) -> Result<Holds, RowsError> {
+        if context.group.level < FormatLevel::Four {
+            return Ok(Holds::default());
+        }
+        let holds = |job: &UndoJob| match job.state {
+            UndoState::Running | UndoState::Paused(_) => true,
+            UndoState::Done | UndoState::Cancelled => job.updated.plus_millis(HOLD_MILLIS) > context.time(),
+            UndoState::Forgotten => false,
+        };
+        Ok(Holds(undo_jobs(context.rows, bucket)?.into_iter().filter(holds).map(|job| job.spec).collect()))
+    }
+
+    /// The versions of a key that were current at a job's goal or base.
+    pub(super) fn versions<R: ReadRows + ?Sized>(
+        &self,
+        rows: &R,
+        Target { bucket, key }: &Target,
+    ) -> Result<Vec<Sequence>, RowsError> {
+        let mut held = Vec::new();
+        for spec in self.0.iter().filter(|spec| key.as_str().starts_with(&spec.prefix)) {
+            for moment in [spec.goal.moment(), Moment::Sequence(spec.base)] {
+                held.extend(past::last_kept(rows, *bucket, key.as_bytes(), moment)?.map(|(made, _)| made));
+            }
+        }
+        Ok(held)
+    }
+}
