@@ -16,6 +16,7 @@ mod growth;
 mod histogram;
 mod list;
 mod memory;
+mod past;
 mod put;
 mod scale;
 mod texts;
@@ -44,6 +45,10 @@ pub enum Scenario {
     Contention,
     /// Lists of versions.
     List,
+    /// Reads of the past.
+    Views,
+    /// What keeping the past costs writes.
+    Past,
     /// Copies and restores.
     Copy,
     /// Three nodes.
@@ -56,7 +61,7 @@ pub enum Scenario {
 
 impl Scenario {
     /// All of them, in the order of the table.
-    pub const ALL: [Scenario; 12] = [
+    pub const ALL: [Scenario; 14] = [
         Scenario::Put,
         Scenario::Get,
         Scenario::EncryptedSmall,
@@ -65,6 +70,8 @@ impl Scenario {
         Scenario::Tls,
         Scenario::Contention,
         Scenario::List,
+        Scenario::Views,
+        Scenario::Past,
         Scenario::Copy,
         Scenario::Cluster,
         Scenario::Memory,
@@ -82,6 +89,8 @@ impl Scenario {
             Scenario::Tls => "tls",
             Scenario::Contention => "contention",
             Scenario::List => "list",
+            Scenario::Views => "views",
+            Scenario::Past => "past",
             Scenario::Copy => "copy",
             Scenario::Cluster => "cluster",
             Scenario::Memory => "memory",
@@ -100,6 +109,8 @@ impl Scenario {
             Scenario::Tls => access::tls(cx).await,
             Scenario::Contention => contention::run(cx).await,
             Scenario::List => list::run(cx).await,
+            Scenario::Views => past::views(cx).await,
+            Scenario::Past => past::writes(cx).await,
             Scenario::Copy => copy::run(cx).await,
             Scenario::Cluster => cluster::run(cx).await,
             Scenario::Memory => memory::run(cx).await,
