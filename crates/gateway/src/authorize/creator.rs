@@ -6,6 +6,7 @@
 use super::existing::Seen;
 use super::{Allowed, Knowledge, Sender, SignedBy};
 use crate::core::Core;
+use crate::net::TlsVersion;
 use bytes::Bytes;
 use esker_access::{AuthType, SignatureVersion};
 use esker_iam::{Caller, Signer};
@@ -34,6 +35,7 @@ pub(crate) struct Creator {
     signer: Signer,
     source_ip: IpAddr,
     is_secure: bool,
+    tls_version: Option<String>,
     is_signature_v2: bool,
     is_presigned: bool,
     headers: BTreeMap<String, String>,
@@ -65,6 +67,7 @@ impl Allowed<'_> {
             signer,
             source_ip: *source_ip,
             is_secure: *is_secure,
+            tls_version: head.extensions.get::<TlsVersion>().map(|version| version.0.to_owned()),
             is_signature_v2: signature.version == SignatureVersion::V2,
             is_presigned: signature.auth_type == AuthType::Query,
             headers: HEADERS.into_iter().filter_map(header).collect(),
@@ -108,6 +111,11 @@ impl Creator {
             if let Some(value) = self.headers.get(name).and_then(|text| HeaderValue::from_str(text).ok()) {
                 head.headers.insert(name, value);
             }
+        }
+        if let Some(version) =
+            ["1.2", "1.3"].into_iter().find(|known| self.tls_version.as_deref() == Some(known))
+        {
+            head.extensions.insert(TlsVersion(version));
         }
         Ok(Delegate { core, creator: self, caller, head })
     }
@@ -155,7 +163,7 @@ mod tests {
         let session = r#"{"session":{"version":1,"secret":"","issued":1,"expires":2,"with_mfa":true,"whose":{"root":"111122223333"}}}"#;
         for signer in [r#"{"root":"111122223333"}"#, r#"{"key":"AKIAEXAMPLE"}"#, session] {
             let stored = format!(
-                r#"{{"version":1,"arn":"a","user_id":"u","signer":{signer},"source_ip":"192.0.2.1","is_secure":true,"is_signature_v2":false,"is_presigned":false,"headers":{{"referer":"r"}}}}"#
+                r#"{{"version":1,"arn":"a","user_id":"u","signer":{signer},"source_ip":"192.0.2.1","is_secure":true,"tls_version":"1.3","is_signature_v2":false,"is_presigned":false,"headers":{{"referer":"r"}}}}"#
             );
             assert_eq!(Creator::decode(stored.as_bytes()).expect("a creator").encode(), stored);
             assert!(Creator::decode(stored.replacen(":1,", ":2,", 1).as_bytes()).is_err());
