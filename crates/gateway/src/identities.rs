@@ -155,7 +155,7 @@ impl Identities {
         if self.known.read().unwrap_or_else(PoisonError::into_inner).as_of.is_none() {
             Box::pin(self.metadata.query(GroupId::DIRECTORY, Query::Topology { newer_than: u64::MAX }))
                 .await?;
-            Box::pin(self.look_now()).await;
+            Box::pin(self.refreshed()).await?;
         }
         Ok(())
     }

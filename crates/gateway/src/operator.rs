@@ -26,7 +26,7 @@ pub enum OperatorAction {
     Status,
     /// The format levels that its nodes know.
     UpgradeStatus,
-    /// Takes or renews the hold on garbage of the backup `holder`; `release=true` ends it.
+    /// Holds garbage for the backup `holder`; `step` is `take`, `renew` or `release`.
     HoldBackup,
     /// For a backup: the blob `data`, `chunk` of `length` bytes, or without these the rows of the index.
     ReadBackup,

@@ -10,8 +10,10 @@ use std::num::NonZeroU8;
 /// What a backup asks of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BackupRequest {
-    /// Takes or renews this holder's hold on garbage. The reply is the cluster's id.
+    /// Takes a hold on garbage for this holder. The reply is the cluster's id.
     Hold(u64),
+    /// Extends that hold. Refused if it has expired.
+    Renew(u64),
     /// Ends that hold.
     Release(u64),
     /// All rows of the index as of one moment, after every write that was acknowledged so far.

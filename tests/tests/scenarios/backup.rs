@@ -33,6 +33,25 @@ fn flip_a_bit(path: &Path) {
     std::fs::write(path, bytes).expect("the file is ours");
 }
 
+/// Uploads parts, which the server must encrypt. Returns the upload's id and its parts.
+async fn upload(bucket: &Bucket, key: &str, bodies: &[Vec<u8>]) -> (String, Vec<CompletedPart>) {
+    let begun = bucket.client.create_multipart_upload().bucket(&bucket.name).key(key).send().await;
+    let (id, mut parts) = (begun.expect("it begins").upload_id.expect("an id"), Vec::new());
+    for (number, body) in (1..).zip(bodies) {
+        let call = bucket.client.upload_part().bucket(&bucket.name).key(key).upload_id(&id);
+        let part = call.part_number(number).body(body.clone().into()).send().await.expect("a part");
+        assert!(part.server_side_encryption.is_some());
+        parts.push(CompletedPart::builder().part_number(number).set_e_tag(part.e_tag).build());
+    }
+    (id, parts)
+}
+
+async fn complete(bucket: &Bucket, key: &str, (id, parts): (String, Vec<CompletedPart>)) {
+    let parts = CompletedMultipartUpload::builder().set_parts(Some(parts)).build();
+    let call = bucket.client.complete_multipart_upload().bucket(&bucket.name).key(key).upload_id(id);
+    call.multipart_upload(parts).send().await.expect("it completes");
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn a_second_backup_to_a_bucket_copies_only_what_changed_and_restores_users_and_encrypted_uploads() {
     let ring = e2e::program::run(esker().args(["admin", "key", "new", "first"])).success();
@@ -51,11 +70,9 @@ async fn a_second_backup_to_a_bucket_copies_only_what_changed_and_restores_users
     let place = format!("s3://{}/a&b/ü", files.name);
     let bucket = Bucket::create(&source, State::Enabled).await;
     bucket.put("two blobs", &payload::bytes(1, 9 << 20)).await;
-    let upload = bucket.client.create_multipart_upload().bucket(&bucket.name).key("upload").send().await;
-    let upload = upload.expect("it begins").upload_id;
-    let part = bucket.client.upload_part().bucket(&bucket.name).key("upload").set_upload_id(upload.clone());
-    let part = part.part_number(1).body(payload::bytes(2, 70_000).into()).send().await.expect("a part");
-    assert!(part.server_side_encryption.is_some());
+    let bodies = [payload::bytes(4, 5 << 20), payload::bytes(2, 70_000)];
+    complete(&bucket, "two parts", upload(&bucket, "two parts", &bodies).await).await;
+    let unfinished = upload(&bucket, "upload", &bodies[1..]).await;
     let user = run(&shell, "user add anna --policy admin", &[]).success();
     let printed = |name| user.split_whitespace().find_map(|word| word.strip_prefix(name)).expect(name);
     let [access_key, secret_key] = ["AWS_ACCESS_KEY_ID=", "AWS_SECRET_ACCESS_KEY="].map(printed);
@@ -78,15 +95,9 @@ async fn a_second_backup_to_a_bucket_copies_only_what_changed_and_restores_users
     let client = sdk::client_as(&restored, access_key, secret_key, REGION);
     assert_eq!(contents::seen(&client).await, contents::seen(&bucket.client).await);
 
-    let part = CompletedPart::builder().part_number(1).set_e_tag(part.e_tag).build();
-    let complete =
-        client.complete_multipart_upload().bucket(&bucket.name).key("upload").set_upload_id(upload);
-    complete
-        .multipart_upload(CompletedMultipartUpload::builder().parts(part).build())
-        .send()
-        .await
-        .expect("it ends");
-    assert!(Bucket { client, ..bucket }.get("upload").await == Some(payload::bytes(2, 70_000)));
+    let bucket = Bucket { client, ..bucket };
+    complete(&bucket, "upload", unfinished).await;
+    assert!(bucket.get("upload").await.as_ref() == bodies.last());
 }
 
 #[tokio::test(flavor = "multi_thread")]

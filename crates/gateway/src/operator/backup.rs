@@ -12,10 +12,12 @@ use tracing::Instrument as _;
 
 pub(super) fn hold(given: &Parameters) -> Result<BackupRequest, S3Error> {
     let holder = given.parsed("holder")?.ok_or_else(|| invalid("holder"))?;
-    Ok(match given.parsed("release")? {
-        Some(true) => BackupRequest::Release(holder),
-        _ => BackupRequest::Hold(holder),
-    })
+    match given.required("step")? {
+        "take" => Ok(BackupRequest::Hold(holder)),
+        "renew" => Ok(BackupRequest::Renew(holder)),
+        "release" => Ok(BackupRequest::Release(holder)),
+        _ => Err(invalid("step")),
+    }
 }
 
 pub(super) fn read(given: &Parameters) -> Result<BackupRequest, S3Error> {

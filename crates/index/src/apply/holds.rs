@@ -10,7 +10,7 @@ use crate::keys;
 use crate::outcome::Refusal;
 use crate::records::GarbageHold;
 use crate::rows::{ReadRows, Rows, RowsError};
-use crate::store::records_under;
+use crate::store::{load, records_under};
 use esker_types::Timestamp;
 
 /// Takes or renews a hold, and removes those that have expired.
@@ -26,6 +26,14 @@ pub(crate) fn hold<R: Rows + ?Sized>(context: &mut Context<'_, R>, holder: u64) 
     expired.into_iter().for_each(|(row, _)| context.rows.delete(row));
     context.save(own, &GarbageHold { first_entry, until: now.plus_millis(HoldGarbage::LIFETIME_MILLIS) });
     done()
+}
+
+pub(crate) fn renew<R: Rows + ?Sized>(context: &mut Context<'_, R>, holder: u64) -> Applied {
+    let own: Option<GarbageHold> = load(context.rows, &keys::garbage_hold(holder))?;
+    if own.is_none_or(|hold| hold.until <= context.time()) {
+        refuse!(Refusal::PreconditionFailed);
+    }
+    hold(context, holder)
 }
 
 pub(crate) fn release<R: Rows + ?Sized>(context: &mut Context<'_, R>, holder: u64) -> Applied {

@@ -10,6 +10,7 @@ use esker_types::{DataId, FormatLevel, NodeId};
 family! {
     /// Commands about stored data.
     Data(DataCommand): Discard, Condemn, Reclaim, ReclaimSteps, Repaired, ForgetRepairs, HoldGarbage, ReleaseGarbage,
+        RenewGarbageHold,
 }
 
 /// Gives up data that was stored but will not be committed.
@@ -170,7 +171,7 @@ impl Payload for ForgetRepairs {
     }
 }
 
-/// Keeps what becomes garbage from now on from being collected, or renews such a hold.
+/// Keeps what becomes garbage from now on from being collected.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HoldGarbage {
     /// A number that the holder chose at random.
@@ -226,6 +227,34 @@ impl Payload for ReleaseGarbage {
 
     fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
         holds::release(context, self.holder)
+    }
+
+    fn level(&self) -> FormatLevel {
+        FormatLevel::Four
+    }
+}
+
+/// Extends a hold on garbage. Refused if it has expired, since data may be gone by then.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RenewGarbageHold {
+    /// A number that the holder chose at random.
+    pub holder: u64,
+}
+
+impl Payload for RenewGarbageHold {
+    const NUMBER: u8 = 162;
+    const ADDS_DATA: bool = false;
+
+    fn write(&self, w: &mut Writer) {
+        w.u64(self.holder);
+    }
+
+    fn read(r: &mut Reader) -> Result<Self, Malformed> {
+        Ok(RenewGarbageHold { holder: r.u64()? })
+    }
+
+    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+        holds::renew(context, self.holder)
     }
 
     fn level(&self) -> FormatLevel {

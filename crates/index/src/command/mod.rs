@@ -38,7 +38,7 @@ pub use cluster::{
 };
 pub use data::{
     Condemn, DataCommand, Discard, ForgetRepairs, HoldGarbage, Reclaim, ReclaimSteps, ReleaseGarbage,
-    Repaired,
+    RenewGarbageHold, Repaired,
 };
 pub use encryption::{EncryptVersion, EncryptionCommand, EnvelopeHolder, NewEnvelope, Rewrap};
 use esker_types::{DataId, FormatLevel, RequestId, Timestamp};

@@ -4,7 +4,7 @@ use crate::support::golden::{self, pinned, record_at};
 use crate::support::requests::{UPLOAD, copy, create_upload, data, delete, group_at, put, put_part};
 use crate::support::rows::Group;
 use esker_index::backup::{Inventory, LossFinder, LostItem, portable};
-use esker_index::command::{Discard, HoldGarbage, NewData, ReleaseGarbage, StoredData};
+use esker_index::command::{Discard, HoldGarbage, NewData, ReleaseGarbage, RenewGarbageHold, StoredData};
 use esker_index::outcome::Refusal;
 use esker_index::query::{Answer, Query};
 use esker_index::records::GarbageHold;
@@ -44,9 +44,12 @@ fn a_hold_hides_later_garbage_until_it_is_released_or_not_renewed_for_ten_minute
     assert_eq!(collectable_after(&mut group, 1), 1);
     group.run(ReleaseGarbage { holder: 1 }.into()).expect("it is released");
     assert_eq!(collectable_after(&mut group, 8), 2);
-    hold(&mut group, 2);
+    group.run(RenewGarbageHold { holder: 2 }.into()).expect("it is renewed");
     assert_eq!(collectable_after(&mut group, 9), 2);
     assert_eq!(collectable_after(&mut group, 1), 3);
+    for holder in [1, 2] {
+        assert_eq!(group.run(RenewGarbageHold { holder }.into()), Err(Refusal::PreconditionFailed));
+    }
 }
 
 #[test]
@@ -94,6 +97,7 @@ fn holds_are_golden() {
         ("hold", record_at(FormatLevel::Four, GarbageHold { first_entry: 1, until: Timestamp(2) })),
         ("hold garbage", golden::command(HoldGarbage { holder: 3 }.into())),
         ("release garbage", golden::command(ReleaseGarbage { holder: 3 }.into())),
+        ("renew garbage hold", golden::command(RenewGarbageHold { holder: 3 }.into())),
     ];
     pinned(&all, &expect_file!["../golden/level-4-holds.txt"]);
 }

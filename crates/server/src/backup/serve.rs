@@ -4,7 +4,7 @@ use super::read_whole;
 use crate::directory::metadata_nodes;
 use esker_backup::wire;
 use esker_cluster::ViewHandle;
-use esker_index::command::{CommandBody, HoldGarbage, ReleaseGarbage};
+use esker_index::command::{CommandBody, HoldGarbage, ReleaseGarbage, RenewGarbageHold};
 use esker_index::outcome::Refusal;
 use esker_metadata::{MetadataHandle, RowBatches};
 use esker_rpc::transport::Network;
@@ -29,6 +29,7 @@ impl BackupService {
     pub(crate) async fn answer(&self, request: BackupRequest) -> Result<BackupReply, ControlError> {
         let reply = match request {
             BackupRequest::Hold(holder) => self.propose(HoldGarbage { holder }.into()).await?,
+            BackupRequest::Renew(holder) => self.propose(RenewGarbageHold { holder }.into()).await?,
             BackupRequest::Release(holder) => self.propose(ReleaseGarbage { holder }.into()).await?,
             BackupRequest::Rows => return self.rows().await.map(frames),
             BackupRequest::Blob(blob, range) => {
@@ -44,6 +45,10 @@ impl BackupService {
             Ok(_) => Ok(Bytes::copy_from_slice(self.cluster.as_bytes())),
             Err(Refusal::Malformed) => Err(ControlError::Refused(
                 "too many backups are running, or were interrupted in the last ten minutes".to_owned(),
+            )),
+            Err(Refusal::PreconditionFailed) => Err(ControlError::Refused(
+                "the backup paused for ten minutes, so data that it needs may be gone. Run it again"
+                    .to_owned(),
             )),
             Err(refusal) => Err(unavailable(refusal)),
         }

@@ -51,12 +51,12 @@ impl Backup {
     pub(crate) async fn run(self) -> Result<String, BackupError> {
         let cluster = Cluster::new(self.reach).map_err(BackupError::Usage)?;
         let repository = self.location.open(if self.repair { Check::Content } else { Check::Length }).await?;
-        let id = cluster.hold().await?;
+        let id = cluster.hold("take").await?;
         let report = tokio::select! {
             report = cluster.copy(id, &repository) => report,
             error = cluster.keep_holding() => Err(error),
         };
-        let _ = timeout(RELEASE_TIMEOUT, cluster.release()).await;
+        let _ = timeout(RELEASE_TIMEOUT, cluster.hold("release")).await;
         let report = report?;
         let text = report.render(self.json);
         if report.has_losses() {
@@ -91,6 +91,8 @@ impl Cluster {
         while let Some(blobs) = batches.try_next().await? {
             repository.copy_blobs(&blobs, self, &mut copied).await?;
         }
+        // Only if the hold lasted until now is missing data lost, and not just deleted meanwhile.
+        self.hold("renew").await?;
         repository.commit(&catalog).await?;
         Report::new(&catalog).with_copied(&copied).with_missing(repository, &catalog, copied.missing).await
     }
@@ -114,8 +116,9 @@ impl Cluster {
         }
     }
 
-    async fn hold(&self) -> Result<ClusterId, Error> {
-        let reply = self.ask(Method::POST, &format!("HoldBackup?holder={}", self.holder)).await?;
+    /// Takes, renews or releases the hold on garbage.
+    async fn hold(&self, step: &str) -> Result<ClusterId, Error> {
+        let reply = self.ask(Method::POST, &format!("HoldBackup?step={step}&holder={}", self.holder)).await?;
         let id = reply[..]
             .try_into()
             .map_err(|_| Error::Source("the endpoint is not an Esker node".to_owned()))?;
@@ -125,14 +128,10 @@ impl Cluster {
     async fn keep_holding(&self) -> Error {
         loop {
             sleep(RENEWAL_INTERVAL).await;
-            if let Err(error) = self.hold().await {
+            if let Err(error) = self.hold("renew").await {
                 return error;
             }
         }
-    }
-
-    async fn release(&self) -> Result<Bytes, Error> {
-        self.ask(Method::POST, &format!("HoldBackup?holder={}&release=true", self.holder)).await
     }
 
     async fn ask(&self, method: Method, action: &str) -> Result<Bytes, Error> {

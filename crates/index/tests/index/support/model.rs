@@ -273,9 +273,10 @@ impl Model {
 
     fn data_command(&mut self, command: &DataCommand) -> Outcome {
         match command {
-            DataCommand::Discard(_) | DataCommand::HoldGarbage(_) | DataCommand::ReleaseGarbage(_) => {
-                Ok(Done::Nothing)
-            }
+            DataCommand::Discard(_)
+            | DataCommand::HoldGarbage(_)
+            | DataCommand::ReleaseGarbage(_)
+            | DataCommand::RenewGarbageHold(_) => Ok(Done::Nothing),
             DataCommand::Condemn(condemn) => {
                 let in_use = |(_, id): &(u32, &DataId)| self.settled.contains(id);
                 let held: Vec<u32> = (0..).zip(&condemn.data).filter(in_use).map(|(i, _)| i).collect();
