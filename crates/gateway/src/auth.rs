@@ -1,8 +1,9 @@
 //! Who signed a request.
 
-use crate::authorize::SignedBy;
+use crate::authorize::{Arrival, SignedBy};
 use crate::cache::Generations;
 use crate::identities::Identities;
+use crate::service::{Actor, Identity};
 use crate::settings::{Settings, SignatureV2};
 use esker_access::{AuthType, SignatureVersion};
 use esker_iam::{Caller, RootKey, SessionError};
@@ -129,11 +130,11 @@ impl Authenticator {
     ///
     /// # Errors
     /// `InvalidAccessKeyId`, `InvalidToken` and `ExpiredToken`, and what `SignedRequest` and `SignedUrl` say (s3-rules 34–36).
-    pub(crate) fn authenticate(
-        &self,
-        head: &RequestHead<'_>,
-        now: Timestamp,
-    ) -> Result<Option<Authenticated>, S3Error> {
+    pub(crate) fn authenticate(&self, arrival: Arrival<'_>) -> Result<Option<Authenticated>, S3Error> {
+        let (head, now) = (&arrival.request_head(), arrival.at);
+        if let Some(actor) = arrival.actor() {
+            return self.accept(actor, now).map(Some);
+        }
         self.with_each_secret(|turn| {
             if self.signature_v2 == SignatureV2::Accepted
                 && let Some(url) = SignedUrl::parse(head, &self.hosting, now)?
@@ -148,6 +149,16 @@ impl Authenticator {
             let signed = SignedRequest::parse(head, now, &self.region)?;
             signed.map(|signed| self.verify(signed, now, turn)).transpose()
         })
+    }
+
+    /// Takes the process's word for who acts. Conditions see a request that was signed by header just now.
+    fn accept(&self, actor: &Actor, now: Timestamp) -> Result<Authenticated, S3Error> {
+        let (caller, access_key) = match &actor.identity {
+            Identity::AccessKey(key) => (self.known(key, None, now, 0)?.caller, key.clone()),
+            Identity::Caller { caller, label } => (Arc::clone(caller), label.clone()),
+        };
+        let signed = SignedBy { version: SignatureVersion::V4, auth_type: AuthType::Header, time: Some(now) };
+        Ok(Authenticated { caller, payload: Payload::Unsigned, signed, access_key })
     }
 
     /// Root may have several pairs with one access key, while its secret key is changed: what one of them did not sign may be
@@ -167,10 +178,13 @@ impl Authenticator {
     /// As [`Authenticator::authenticate`].
     pub(crate) fn authenticate_call(
         &self,
-        head: &RequestHead<'_>,
+        arrival: Arrival<'_>,
         body: &[u8],
-        now: Timestamp,
     ) -> Result<Option<Authenticated>, S3Error> {
+        let (head, now) = (&arrival.request_head(), arrival.at);
+        if let Some(actor) = arrival.actor() {
+            return self.accept(actor, now).map(Some);
+        }
         self.with_each_secret(|turn| {
             let signed = SignedRequest::parse_call(head, body, now, &self.region)?;
             signed.map(|signed| self.verify(signed, now, turn)).transpose()

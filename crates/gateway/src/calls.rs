@@ -110,7 +110,7 @@ impl Calls {
     ) -> Result<String, ApiError> {
         let Doors { authenticator, throttle } = doors;
         let (core, head) = (arrival.core, arrival.request_head());
-        if !head.headers.contains_key(header::AUTHORIZATION) {
+        if !head.headers.contains_key(header::AUTHORIZATION) && arrival.actor().is_none() {
             let call = read_unsigned(body).await?;
             understood(&call, name);
             return self.assume_role_with_token(arrival, call, id).await;
@@ -130,7 +130,7 @@ impl Calls {
         for tries in 0..TRIES_MAX {
             // Before the caller, who may have lost a permission since: the change is refused then, and decided again.
             let directory = core.identities.refreshed().await.map_err(|error| refusal(&error))?;
-            let signed = authenticator.authenticate_call(&head, &body, arrival.at);
+            let signed = authenticator.authenticate_call(arrival, &body);
             let signed = signed.map_err(|error| refusal(&throttle.failed(arrival.address(), error)))?;
             let sender = arrival.sender(signed.as_ref());
             request_trace::signed_by(&sender.caller.principal);

@@ -11,7 +11,7 @@ use crate::metadata::MetadataClient;
 use crate::net::{Port, serve};
 use crate::ops::{DocumentRoom, UndoWorker};
 use crate::request_trace::{AuditLog, AuditSink};
-use crate::service::S3Service;
+use crate::service::{LocalClient, S3Service};
 use crate::settings::{Limits, Settings};
 use crate::telemetry::RequestMeter;
 use crate::throttle::Throttle;
@@ -135,6 +135,11 @@ impl Gateway {
         });
         let service = Arc::new(S3Service::new(core, authenticator, hosting, RequestMeter::new(), control));
         Gateway { service, identities, console: Arc::new(HealthService { probe }), limits, tls, tasks }
+    }
+
+    /// A client for other parts of the process. It works while the gateway runs.
+    pub fn local_client(&self) -> LocalClient {
+        LocalClient { service: Arc::clone(&self.service) }
     }
 
     /// Serves until `shutdown`, then lets requests in flight finish within the drain limit. The console answers

@@ -24,17 +24,17 @@ pub(crate) const BUCKET_REGION: HeaderName = HeaderName::from_static("x-amz-buck
 pub(crate) const REQUEST_ID: HeaderName = HeaderName::from_static("x-amz-request-id");
 
 /// A reply.
-pub(crate) type Reply = Response<ReplyBody>;
+pub type Reply = Response<ReplyBody>;
 
 /// The object could not be read to its end; the connection is cut, so that the client does not take what it has
 /// for all there is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the object could not be read to its end")]
-pub(crate) struct ReadAborted;
+pub struct ReadAborted;
 
 /// A reply's body.
 #[derive(Debug)]
-pub(crate) enum ReplyBody {
+pub enum ReplyBody {
     /// No bytes.
     Empty,
     /// All bytes at hand; `None` once they were sent.

@@ -8,6 +8,7 @@ use crate::settings::Limits;
 use crate::telemetry::Meter;
 use esker_s3::{ErrorCode, S3Error};
 use esker_tls::ServerTls;
+use http_body_util::Either;
 use hyper::body::Incoming;
 use hyper::http::{HeaderValue, Method, Request, Version, header};
 use std::sync::Arc;
@@ -41,7 +42,7 @@ impl Handler for Starting {
     async fn handle(self: Arc<Self>, request: Request<Incoming>, peer: Peer) -> Reply {
         let (head, incoming) = request.into_parts();
         // Read to its end when it is dropped: many clients take no reply before that.
-        let _body = RequestBody::new(incoming, &head.headers, self.idle);
+        let _body = RequestBody::new(Either::Left(incoming), &head.headers, self.idle);
         // Strangers ask, too, and are not told of other nodes.
         let error = match peer.wire {
             Wire::PlainToTls => S3Error::message(ErrorCode::InvalidRequest, Wire::REFUSAL),

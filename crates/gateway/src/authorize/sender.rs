@@ -5,6 +5,7 @@ use super::existing::Seen;
 use crate::auth::Authenticated;
 use crate::core::Core;
 use crate::net::{Peer, Scheme, client_address};
+use crate::service::Actor;
 use esker_access::Principal;
 use esker_iam::Caller;
 use esker_s3::request::RequestHead;
@@ -71,10 +72,17 @@ impl<'a> Arrival<'a> {
         client_address(&self.head.headers, self.peer.address, &self.core.settings.trusted_proxies)
     }
 
-    /// Whether the request has something that should be a signature.
+    /// Whom the request is made for, if it comes from inside the process.
+    pub(crate) fn actor(self) -> Option<&'a Actor> {
+        self.head.extensions.get()
+    }
+
+    /// Whether the request has something that should be a signature, or that stands for one.
     pub(crate) fn claims_signature(self) -> bool {
         let query = self.head.uri.query().unwrap_or_default();
-        self.head.headers.contains_key(header::AUTHORIZATION) || query.contains("Signature=")
+        self.head.headers.contains_key(header::AUTHORIZATION)
+            || query.contains("Signature=")
+            || self.actor().is_some()
     }
 
     /// Refuses a request with a key that everybody on the way could read. `headers` are those that it means.

@@ -13,7 +13,7 @@ use crate::request_trace::{self, Stage};
 use bytes::Bytes;
 use esker_s3::{ErrorCode, S3Error};
 use http_body::Body as _;
-use http_body_util::BodyExt as _;
+use http_body_util::{BodyExt as _, Either, Full};
 use hyper::body::Incoming;
 use hyper::http::{HeaderMap, header};
 use std::sync::Arc;
@@ -25,9 +25,12 @@ use tokio::time::timeout;
 const DRAIN_BYTES_MAX: u64 = 8 << 20;
 const DRAIN_TIME_MAX: Duration = Duration::from_secs(10);
 
+/// Where a body comes from: a connection, or the memory of this process.
+pub(crate) type BodySource = Either<Incoming, Full<Bytes>>;
+
 /// The body of a request.
 pub(crate) struct RequestBody {
-    incoming: Option<Incoming>,
+    incoming: Option<BodySource>,
     /// How long no byte may come.
     idle: Duration,
     state: BodyState,
@@ -62,7 +65,7 @@ enum BodyState {
 }
 
 impl RequestBody {
-    pub(crate) fn new(incoming: Incoming, headers: &HeaderMap, idle: Duration) -> RequestBody {
+    pub(crate) fn new(incoming: BodySource, headers: &HeaderMap, idle: Duration) -> RequestBody {
         let mut expectations = headers.get_all(header::EXPECT).iter();
         let expects = expectations.any(|value| value.as_bytes().eq_ignore_ascii_case(b"100-continue"));
         let state = match (incoming.is_end_stream(), expects) {
@@ -143,11 +146,11 @@ impl Drop for RequestBody {
 }
 
 /// Whether more may be left than is thrown away.
-fn outlasts_drain(incoming: &Incoming) -> bool {
+fn outlasts_drain(incoming: &BodySource) -> bool {
     incoming.size_hint().upper().is_none_or(|bytes| bytes > DRAIN_BYTES_MAX)
 }
 
-async fn drain(mut incoming: Incoming) {
+async fn drain(mut incoming: BodySource) {
     let mut left = DRAIN_BYTES_MAX;
     while let Some(Ok(frame)) = incoming.frame().await {
         let length = frame.data_ref().map_or(0, |data| data.len() as u64);

@@ -11,7 +11,7 @@ mod store;
 pub(crate) use cipher::{DataKey, draw};
 pub(crate) use digesters::Digesters;
 pub(crate) use errors::read_error;
-pub(crate) use incoming::RequestBody;
+pub(crate) use incoming::{BodySource, RequestBody};
 pub(crate) use pipeline::{CopyDigests, Pipeline, Source};
 pub(crate) use read::ObjectReader;
 pub(crate) use store::{Pending, StoreTarget, Stored, store};

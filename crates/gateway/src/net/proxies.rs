@@ -79,8 +79,10 @@ pub(crate) fn client_address(headers: &HeaderMap, peer: SocketAddr, trusted: &[I
 
 /// How a client reached the first server that it talked to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Scheme {
+pub enum Scheme {
+    /// Without TLS.
     Http,
+    /// With TLS.
     Https,
 }
 
@@ -104,7 +106,7 @@ impl Scheme {
     }
 
     /// As URLs begin.
-    pub(crate) fn name(self) -> &'static str {
+    pub fn name(self) -> &'static str {
         match self {
             Scheme::Http => "http",
             Scheme::Https => "https",

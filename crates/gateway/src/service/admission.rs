@@ -74,7 +74,7 @@ impl S3Service {
     ) -> Result<Understood<'a>, S3Error> {
         self.check_size(arrival)?;
         let head = arrival.request_head();
-        let authenticate = || self.authenticator.authenticate(&head, arrival.at);
+        let authenticate = || self.authenticator.authenticate(arrival);
         let signed = request_trace::stage_here(Stage::Auth, authenticate);
         let signed = signed.map_err(|error| self.throttle.failed(arrival.address(), error))?;
         let (caller, payload) = match &signed {

@@ -2,14 +2,17 @@
 
 mod admission;
 mod form;
+mod local;
 mod operate;
+
+pub use local::{Actor, Identity, LocalClient};
 
 use crate::auth::Authenticator;
 use crate::authorize::{Arrival, Knowledge};
 use crate::calls::{self, Calls, Doors};
 use crate::core::Core;
 use crate::cors::{Cors, Sender};
-use crate::data::RequestBody;
+use crate::data::{BodySource, RequestBody};
 use crate::error_reply::error_reply;
 use crate::net::{Handler, Peer, Scheme, Wire, client_address};
 use crate::operator::OperatorAction;
@@ -21,6 +24,7 @@ use esker_rpc::Control;
 use esker_s3::request::{Hosting, RequestHead};
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::Timestamp;
+use http_body_util::Either;
 use hyper::body::Incoming;
 use hyper::http::request::Parts;
 use hyper::http::{HeaderValue, Method, Request, StatusCode, Version, header};
@@ -50,18 +54,8 @@ struct Progress {
 }
 
 impl Handler for S3Service {
-    async fn handle(self: Arc<Self>, request: Request<Incoming>, peer: Peer) -> Reply {
-        let Core { clock, settings, .. } = &*self.core;
-        let (id, arrived_at) = (self.core.random.u64(), self.core.now());
-        let span = request_trace::request_span(&request, id, arrived_at);
-        let client = Client::of(request.headers(), peer.address, settings);
-        let audit = self.core.audit.as_ref().map(|audit| {
-            let address = client_address(request.headers(), peer.address, &settings.trusted_proxies);
-            (Arc::clone(audit), Origin { request: id, at: arrived_at, address })
-        });
-        let request_trace = RequestTrace::begin(clock, settings.slow_after, client, audit, request.uri());
-        let answer = self.answer(request, peer, RequestId(id).to_string(), arrived_at);
-        request_trace.run(answer).instrument(span).await
+    fn handle(self: Arc<Self>, request: Request<Incoming>, peer: Peer) -> impl Future<Output = Reply> + Send {
+        self.receive(request.map(Either::Left), peer)
     }
 
     fn meter(&self) -> Meter {
@@ -90,9 +84,23 @@ impl S3Service {
         }
     }
 
+    async fn receive(self: Arc<Self>, request: Request<BodySource>, peer: Peer) -> Reply {
+        let Core { clock, settings, .. } = &*self.core;
+        let (id, arrived_at) = (self.core.random.u64(), self.core.now());
+        let span = request_trace::request_span(&request, id, arrived_at);
+        let client = Client::of(request.headers(), peer.address, settings);
+        let audit = self.core.audit.as_ref().map(|audit| {
+            let address = client_address(request.headers(), peer.address, &settings.trusted_proxies);
+            (Arc::clone(audit), Origin { request: id, at: arrived_at, address })
+        });
+        let request_trace = RequestTrace::begin(clock, settings.slow_after, client, audit, request.uri());
+        let answer = self.answer(request, peer, RequestId(id).to_string(), arrived_at);
+        request_trace.run(answer).instrument(span).await
+    }
+
     async fn answer(
         &self,
-        request: Request<Incoming>,
+        request: Request<BodySource>,
         peer: Peer,
         id: String,
         arrived_at: Timestamp,

@@ -17,7 +17,7 @@ impl S3Service {
         action: OperatorAction,
         progress: &mut Progress,
     ) -> Result<Reply, S3Error> {
-        let authenticate = || self.authenticator.authenticate(&arrival.request_head(), arrival.at);
+        let authenticate = || self.authenticator.authenticate(arrival);
         let known = self.core.identities.latest().version();
         let mut signed = authenticate();
         if signed.as_ref().is_err_and(|error| error.code == ErrorCode::InvalidAccessKeyId)

@@ -1,0 +1,84 @@
+//! Requests from inside the process, made for somebody who is already authenticated.
+//!
+//! They take the path of requests from the network and skip only the signature, so limits, permissions, conditions, errors,
+//! metrics and the audit log are the same. The [`Actor`] travels in the request's extensions, which no client can set.
+
+use super::S3Service;
+use crate::data::BodySource;
+use crate::net::{Peer, Scheme, Wire};
+use crate::reply::Reply;
+use bytes::Bytes;
+use esker_iam::Caller;
+use futures::future::BoxFuture;
+use http_body::Body as _;
+use http_body_util::{Either, Full};
+use hyper::body::Incoming;
+use hyper::http::{HeaderValue, Method, Request, header};
+use std::fmt;
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
+
+/// Whom a local request is made for.
+#[derive(Clone, Debug)]
+pub struct Actor {
+    /// Whose permissions count.
+    pub identity: Identity,
+    /// The value of `aws:SourceIp`, also for limits and logs.
+    pub address: IpAddr,
+    /// Decides `aws:SecureTransport`.
+    pub scheme: Scheme,
+}
+
+/// Whose permissions count for a local request.
+#[derive(Clone, Debug)]
+pub enum Identity {
+    /// The holder of a long-term access key, which is looked up for every request.
+    AccessKey(String),
+    /// A principal that the sender has just looked up.
+    Caller {
+        /// The principal and its policies.
+        caller: Arc<Caller>,
+        /// Stands for the access key in request limits and in the audit log.
+        label: String,
+    },
+}
+
+/// Sends requests to the gateway of this process: S3 in path style, IAM, STS and operators' actions.
+#[derive(Clone)]
+pub struct LocalClient {
+    pub(crate) service: Arc<S3Service>,
+}
+
+impl fmt::Debug for LocalClient {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("LocalClient")
+    }
+}
+
+impl LocalClient {
+    /// Answers a request whose body is in memory. Errors are replies, as on the network.
+    pub fn send(&self, actor: Actor, request: Request<Bytes>) -> BoxFuture<'static, Reply> {
+        self.answer(actor, request.map(|body| Either::Right(Full::new(body))))
+    }
+
+    /// Answers a request whose body is still arriving on a connection.
+    pub fn forward(&self, actor: Actor, request: Request<Incoming>) -> BoxFuture<'static, Reply> {
+        self.answer(actor, request.map(Either::Left))
+    }
+
+    fn answer(&self, actor: Actor, mut request: Request<BodySource>) -> BoxFuture<'static, Reply> {
+        let has_body = matches!(*request.method(), Method::PUT | Method::POST);
+        if let Some(length) = request.body().size_hint().exact().filter(|_| has_body) {
+            request.headers_mut().insert(header::CONTENT_LENGTH, length.into());
+        }
+        // An address is under no domain, so the path names the bucket.
+        request.headers_mut().insert(header::HOST, HeaderValue::from_static("127.0.0.1"));
+        let wire = match actor.scheme {
+            Scheme::Http => Wire::Plain,
+            Scheme::Https => Wire::Tls,
+        };
+        let peer = Peer { address: SocketAddr::new(actor.address, 0), wire };
+        request.extensions_mut().insert(actor);
+        Box::pin(Arc::clone(&self.service).receive(request, peer))
+    }
+}
