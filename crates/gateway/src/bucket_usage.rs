@@ -51,6 +51,18 @@ pub struct BucketUsage {
     pub prefixes: Vec<HeldByPrefix>,
     /// All others.
     pub other_prefixes: HeldByKind,
+    /// A sample for each day of the last year, oldest first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub history: Vec<HeldOnDay>,
+}
+
+/// What a bucket held on one day.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct HeldOnDay {
+    /// When the day began, in ISO 8601.
+    pub day: String,
+    /// The bytes of everything.
+    pub bytes: u64,
 }
 
 /// The body of `PUT /BUCKET?esker-quota`.
@@ -86,6 +98,7 @@ impl From<UsageReport> for BucketUsage {
             total: total.into(),
             prefixes: prefixes.collect(),
             other_prefixes: others.into(),
+            history: Vec::new(),
         }
     }
 }

@@ -27,6 +27,7 @@
 //! | `W` | node id, data id | data that the node has to repair |
 //! | `X` | bucket id, upload id | completed upload |
 //! | `Y` | time, bucket id, upload id | when a completed upload is forgotten |
+//! | `y` | bucket id | [`UsageHistory`](crate::records::UsageHistory) |
 //! | `Z` | bucket id, 0, top-level prefix | [`Usage`](crate::records::Usage) of the prefix |
 //! | `Z` | bucket id, 1 | [`Usage`](crate::records::Usage) of all prefixes that have no row |
 //! | `h` | holder | [`GarbageHold`](crate::records::GarbageHold) |
@@ -230,6 +231,11 @@ pub fn null(bucket: BucketId, key: &[u8]) -> Vec<u8> {
 /// The start of what a bucket counts of its prefixes.
 pub fn bucket_usage(bucket: BucketId) -> Vec<u8> {
     RowKey::tag(b'Z').bucket(bucket).0
+}
+
+/// What a bucket held day by day.
+pub fn usage_history(bucket: BucketId) -> Vec<u8> {
+    RowKey::tag(b'y').bucket(bucket).0
 }
 
 /// What is under a top-level prefix.

@@ -19,6 +19,7 @@ mod start;
 mod telemetry;
 mod unfinished_buckets;
 mod usage;
+mod usage_history;
 
 pub use departed_nodes::RaftMembers;
 pub use job::{Job, Pause};

@@ -10,6 +10,7 @@ use crate::runner;
 use crate::settings::JobSettings;
 use crate::unfinished_buckets::UnfinishedBuckets;
 use crate::usage::Usage;
+use crate::usage_history::UsageHistory;
 use esker_cluster::ViewHandle;
 use esker_cluster::background::Liveness;
 use esker_rpc::{BlobStore, Proposer};
@@ -91,6 +92,14 @@ fn all(components: &JobComponents, settings: &Arc<JobSettings>) -> Vec<Box<dyn J
         let (proposer, interval) = (proposer.clone(), settings.upkeep_interval);
         let new_buckets = settings.new_buckets;
         jobs.push(Box::new(UnfinishedBuckets { group, proposer: proposer.clone(), interval, new_buckets }));
+        let calendar = settings.calendar;
+        jobs.push(Box::new(UsageHistory {
+            group,
+            proposer: proposer.clone(),
+            interval,
+            calendar,
+            due: None,
+        }));
         jobs.push(Box::new(Usage { group, proposer: proposer.clone(), interval, is_complete: false }));
         jobs.push(Box::new(Lifecycle {
             group,

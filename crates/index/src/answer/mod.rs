@@ -44,6 +44,7 @@ pub fn answer<R: ReadRows + ?Sized>(rows: &R, query: &Query) -> Result<Answer, R
             owner: record.owner,
         })),
         Query::Usages { after, limit } => Answer::Usages(usage::all(rows, *after, *limit)?),
+        Query::UsageHistory { bucket } => Answer::UsageHistory(usage::history(rows, *bucket)?),
         Query::Usage { bucket, limit } => Answer::Usage(usage::report(rows, *bucket, *limit)?),
         Query::BucketSetting { bucket, kind } => Answer::BucketSetting(setting(rows, *bucket, *kind)?),
         Query::Version { bucket, key, version, detail } => {

@@ -3,9 +3,9 @@
 use super::{bucket_of, collect, decode};
 use crate::keys;
 use crate::query::UsageReport;
-use crate::records::{BucketPhase, BucketRecord, BucketUsage, Usage};
+use crate::records::{BucketPhase, BucketRecord, BucketUsage, Usage, UsageHistory};
 use crate::rows::{ReadRows, RowsError};
-use crate::store::open_bucket;
+use crate::store::{load, open_bucket};
 use esker_types::{BucketId, BucketName};
 
 /// A bucket's usage with up to `limit` of its prefixes.
@@ -23,6 +23,10 @@ pub(super) fn report<R: ReadRows + ?Sized>(
         Ok(Some((prefix.to_owned(), decode(row, value.clone())?)))
     })?;
     Ok(Some(report_of(&record.usage, prefixes)))
+}
+
+pub(super) fn history<R: ReadRows + ?Sized>(rows: &R, bucket: BucketId) -> Result<UsageHistory, RowsError> {
+    Ok(load(rows, &keys::usage_history(bucket))?.unwrap_or_default())
 }
 
 /// What up to `limit` buckets hold, without their prefixes.

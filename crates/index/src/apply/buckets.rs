@@ -129,6 +129,7 @@ pub(crate) fn purge<R: Rows + ?Sized>(context: &mut Context<'_, R>, bucket: Buck
     }
     for prefix in [
         keys::bucket_completed(bucket),
+        keys::usage_history(bucket),
         keys::live(bucket),
         keys::bucket_settings(bucket),
         keys::bucket_usage(bucket),

@@ -5,16 +5,30 @@
 //! it is counted in one place.
 
 use super::{Applied, Context, done, refuse};
-use crate::command::{PutBucketQuota, Target};
+use crate::command::{PutBucketQuota, SampleUsage, Target};
 use crate::keys;
 use crate::outcome::Refusal;
-use crate::records::{Amount, BucketRecord, Usage, VersionBody, VersionRecord};
+use crate::records::{Amount, BucketRecord, Usage, UsageHistory, VersionBody, VersionRecord};
 use crate::rows::{Rows, RowsError};
 use crate::store::{Placed, load};
 use esker_types::{BucketId, Sequence, UploadId};
 
 /// How many top-level prefixes are counted one by one.
 pub(crate) const PREFIXES_MAX: u32 = 1_000;
+/// How many daily samples a bucket keeps.
+const SAMPLES_MAX: usize = 366;
+
+pub(crate) fn sample<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &SampleUsage) -> Applied {
+    let Some(bucket) = context.bucket(command.bucket)? else { refuse!(Refusal::NoSuchBucket) };
+    let row = keys::usage_history(command.bucket);
+    let UsageHistory(mut samples) = load::<UsageHistory, _>(context.rows, &row)?.unwrap_or_default();
+    if let Err(place) = samples.binary_search_by_key(&command.day, |(day, _)| *day) {
+        samples.insert(place, (command.day, bucket.usage.total.bytes()));
+        samples.drain(..samples.len().saturating_sub(SAMPLES_MAX));
+        context.save(row, &UsageHistory(samples));
+    }
+    done()
+}
 
 /// Whether a version is the newest of its key.
 #[derive(Clone, Copy, PartialEq, Eq)]

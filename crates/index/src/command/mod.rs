@@ -54,7 +54,7 @@ use std::ops::Range;
 pub use undo::{UndoKeys, UndoneKey};
 pub use undo_jobs::{PutHistory, SetUndoState, StartUndo, UndoBatch, UndoCommand};
 pub use uploads::{AbortUpload, CompleteUpload, CreateUpload, PutPart, UploadCommand};
-pub use usage::{CountUsage, PutBucketQuota};
+pub use usage::{CountUsage, PutBucketQuota, SampleUsage};
 pub use values::{
     CompletePart, CopyCondition, Governance, NewData, NewObject, PlannedMove, ReclaimStep, StoredData,
     TaggingDirective, Target,

@@ -4,7 +4,7 @@ use super::family::Payload;
 use crate::apply::{Applied, Context, count_usage, usage};
 use crate::codec::{Malformed, Reader, Writer};
 use crate::rows::Rows;
-use esker_types::{BucketId, FormatLevel};
+use esker_types::{BucketId, FormatLevel, Timestamp};
 
 /// Counts a part of what a bucket held before its group counted usage. To be repeated until it is finished.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -63,5 +63,35 @@ impl Payload for PutBucketQuota {
 
     fn level(&self) -> FormatLevel {
         FormatLevel::Three
+    }
+}
+
+/// Adds what a bucket holds now to its history, unless the day has a sample already.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SampleUsage {
+    /// The incarnation.
+    pub bucket: BucketId,
+    /// When the day began.
+    pub day: Timestamp,
+}
+
+impl Payload for SampleUsage {
+    const NUMBER: u8 = 170;
+    const ADDS_DATA: bool = false;
+
+    fn write(&self, w: &mut Writer) {
+        w.u64(self.bucket.0).u64(self.day.0);
+    }
+
+    fn read(r: &mut Reader) -> Result<Self, Malformed> {
+        Ok(SampleUsage { bucket: BucketId(r.u64()?), day: Timestamp(r.u64()?) })
+    }
+
+    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+        usage::sample(context, self)
+    }
+
+    fn level(&self) -> FormatLevel {
+        FormatLevel::Four
     }
 }

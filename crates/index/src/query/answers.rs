@@ -4,7 +4,9 @@ use super::undo::{RunningUndo, UndoAnswer};
 use super::{
     GroupSummary, IdentityChanges, IdentityPage, LifecycleBucket, PastAnswer, Topology, VersionMarker,
 };
-use crate::records::{DirectoryEntry, ManifestRecord, PartRecord, UploadRecord, Usage, VersionRecord};
+use crate::records::{
+    DirectoryEntry, ManifestRecord, PartRecord, UploadRecord, Usage, UsageHistory, VersionRecord,
+};
 use bytes::Bytes;
 use esker_types::{
     BucketId, BucketLock, BucketName, DataId, MfaDelete, ObjectKey, Sequence, UploadId, VersioningState,
@@ -26,6 +28,8 @@ pub enum Answer {
     Bucket(Option<BucketSummary>),
     /// What buckets hold, without their prefixes.
     Usages(Vec<(BucketId, BucketName, UsageReport)>),
+    /// Empty if the bucket has no samples, or does not exist.
+    UsageHistory(UsageHistory),
     /// What the bucket holds; none if it does not exist or is sealed.
     Usage(Option<UsageReport>),
     /// One setting; none if the bucket does not exist or is sealed.

@@ -82,6 +82,7 @@ fn write(w: &mut Writer, query: &Query) {
             w
         }
         Query::Identities { after } => write_text_option(w.u8(18), after.as_deref()),
+        Query::UsageHistory { bucket } => w.u8(90).u64(bucket.0),
         Query::Usage { bucket, limit } => w.u8(19).u64(bucket.0).count(*limit),
         Query::LifecycleBuckets { after, limit } => w
             .u8(30)
@@ -159,6 +160,7 @@ fn read(r: &mut Reader) -> Result<Query, Malformed> {
         67 => Query::Undo { bucket: BucketId(r.u64()?), query: UndoQuery::read(r)? },
         68 => Query::RunningUndos,
         19 => Query::Usage { bucket: BucketId(r.u64()?), limit: r.count()? },
+        90 => Query::UsageHistory { bucket: BucketId(r.u64()?) },
         20 => Query::Usages { after: r.option(|r| r.u64().map(BucketId))?, limit: r.count()? },
         _ => return Err(r.malformed()),
     })

@@ -15,7 +15,7 @@ use super::{
 use crate::codec::{Malformed, Reader, Writer};
 use crate::command::{read_changes, write_changes};
 use crate::records::{
-    PartPage, Record, Usage, read_bucket_lock, read_mfa_delete, read_settings, read_versioning,
+    PartPage, Record, Usage, UsageHistory, read_bucket_lock, read_mfa_delete, read_settings, read_versioning,
     versioning_number, write_bucket_lock, write_mfa_delete, write_settings,
 };
 use bytes::Bytes;
@@ -112,6 +112,10 @@ fn write(w: &mut Writer, answer: &Answer) {
             })
             .flag(page.more),
         Answer::Usage(report) => w.u8(20).option(report.as_ref(), write_usage),
+        Answer::UsageHistory(history) => {
+            history.write(w.u8(90));
+            w
+        }
         Answer::Usages(buckets) => w.u8(21).list(buckets, |w, (bucket, name, report)| {
             write_usage(w.u64(bucket.0).text(name.as_str()), report);
         }),
@@ -181,6 +185,7 @@ fn read(r: &mut Reader) -> Result<Answer, Malformed> {
         67 => Answer::Undo(r.option(undo::read_answer)?),
         68 => Answer::RunningUndos(r.list(undo::read_running)?),
         20 => Answer::Usage(r.option(read_usage)?),
+        90 => Answer::UsageHistory(UsageHistory::read(r)?),
         21 => Answer::Usages(r.list(|r| Ok((BucketId(r.u64()?), read_name(r)?, read_usage(r)?)))?),
         _ => return Err(r.malformed()),
     })

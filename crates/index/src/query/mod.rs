@@ -55,6 +55,11 @@ pub enum Query {
         /// Most entries.
         limit: usize,
     },
+    /// What a bucket held day by day (from level 4 on). Answered by [`Answer::UsageHistory`].
+    UsageHistory {
+        /// The incarnation.
+        bucket: BucketId,
+    },
     /// What a bucket holds, which groups count from level 3 on. Answered by [`Answer::Usage`].
     Usage {
         /// The incarnation.

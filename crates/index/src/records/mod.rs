@@ -32,7 +32,7 @@ pub use past::{HistoryRecord, PastRecord, RemovalRecord, RemovedVersion, TraceRe
 pub use setting::{InitialSettings, SettingKind, SettingRecord};
 pub use undo::{JournalEntry, JournalPage, UndoEffect, UndoGoal, UndoJob, UndoSpec, UndoState};
 pub use upload::{CompletedRecord, PartPage, PartRecord, UploadChecksum, UploadRecord};
-pub use usage::{Amount, BucketUsage, Usage};
+pub use usage::{Amount, BucketUsage, Usage, UsageHistory};
 pub use version::{ObjectRecord, VersionBody, VersionRecord};
 
 pub(crate) use attachments::{are_tags, is_acl};

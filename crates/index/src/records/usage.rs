@@ -2,6 +2,7 @@
 
 use super::Record;
 use crate::codec::{Malformed, Reader, Writer};
+use esker_types::Timestamp;
 use std::ops::{Add, Sub};
 
 /// How many there are, and how many bytes they have together.
@@ -80,6 +81,24 @@ impl Record for Usage {
             *number = r.u64()?;
         }
         Ok(Usage::of(numbers))
+    }
+}
+
+/// The bytes that a bucket held, by the start of the day on which they were sampled, oldest first.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct UsageHistory(pub Vec<(Timestamp, u64)>);
+
+impl Record for UsageHistory {
+    const NAME: &'static str = "usage history";
+
+    fn write(&self, w: &mut Writer) {
+        w.list(&self.0, |w, (day, bytes)| {
+            w.u64(day.0).u64(*bytes);
+        });
+    }
+
+    fn read(r: &mut Reader) -> Result<Self, Malformed> {
+        Ok(UsageHistory(r.list(|r| Ok((Timestamp(r.u64()?), r.u64()?)))?))
     }
 }
 

@@ -9,11 +9,11 @@ use crate::support::requests::{
 use crate::support::rows::Group;
 use esker_index::command::{
     AbortUpload, Command, CommandBody, CountUsage, NewData, NewObject, PutBucketQuota, PutObject, PutPart,
-    RaiseLevel, StoredData,
+    RaiseLevel, SampleUsage, StoredData,
 };
 use esker_index::outcome::{Done, OutcomeRecord, Refusal, Step};
 use esker_index::query::{Amount, Answer, Query, Usage, UsageReport};
-use esker_index::records::{BucketPhase, BucketRecord, BucketUsage};
+use esker_index::records::{BucketPhase, BucketRecord, BucketUsage, UsageHistory};
 use esker_types::{BucketName, FormatLevel, RequestId, Sequence, Timestamp, VersionId, VersioningState};
 use expect_test::expect_file;
 use std::sync::Arc;
@@ -208,4 +208,28 @@ fn usage_is_golden() {
         ("answer", Answer::Usage(Some(report)).encode(at_3).to_vec()),
     ];
     pinned(&all, &expect_file!["../golden/level-3-usage.txt"]);
+}
+
+#[test]
+fn a_bucket_keeps_the_first_sample_of_each_day_for_a_year() {
+    let sample = |day| CommandBody::from(SampleUsage { bucket: BUCKET, day: Timestamp(day) });
+    let mut group = group_at(FormatLevel::Four, VersioningState::Enabled);
+    for command in (1..=400).map(sample).chain([sized("a", 7, 1).into(), sample(400), sample(401)]) {
+        group.run(command).expect("it is done");
+    }
+    let expected = (36..=400).map(|day| (Timestamp(day), 0)).chain([(Timestamp(401), 7)]).collect();
+    let history = group.answer(&Query::UsageHistory { bucket: BUCKET });
+    assert_eq!(history, Answer::UsageHistory(UsageHistory(expected)));
+}
+
+#[test]
+fn the_history_of_usage_keeps_its_bytes() {
+    let history = UsageHistory(vec![(Timestamp(1), 2), (Timestamp(3), 4)]);
+    let all = [
+        ("history", record_at(FormatLevel::Four, history.clone())),
+        ("sample usage", golden::command(SampleUsage { bucket: BUCKET, day: Timestamp(3) }.into())),
+        ("query", Query::UsageHistory { bucket: BUCKET }.encode().to_vec()),
+        ("answer", Answer::UsageHistory(history).encode(FormatLevel::Four).to_vec()),
+    ];
+    pinned(&all, &expect_file!["../golden/level-4-usage.txt"]);
 }

@@ -1,10 +1,11 @@
 //! What a bucket holds, and how much it may: `?esker-usage` and `?esker-quota`, ours and not S3's.
 
 use super::super::{OpBody, OpContext};
-use crate::bucket_usage::{BucketQuota, BucketUsage};
+use crate::bucket_usage::{BucketQuota, BucketUsage, HeldOnDay};
 use crate::reply::{Reply, empty, json};
 use esker_index::command::PutBucketQuota;
 use esker_index::query::{Answer, Query};
+use esker_s3::times::format_iso8601;
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::{BucketName, FormatLevel};
 use hyper::http::StatusCode;
@@ -19,9 +20,22 @@ pub(super) async fn get(cx: OpContext<'_>, bucket: &BucketName) -> Result<Reply,
         _ => None,
     };
     let question = |bucket| Query::Usage { bucket, limit: PREFIXES_MAX };
-    let (_, report) = cx.core.ask(bucket, question, pick).await?;
-    let text = serde_json::to_string(&BucketUsage::from(report));
+    let (route, report) = cx.core.ask(bucket, question, pick).await?;
+    let mut usage = BucketUsage::from(report);
+    if cx.core.metadata.level(route.group) >= FormatLevel::Four {
+        usage.history = history(cx, bucket).await?;
+    }
+    let text = serde_json::to_string(&usage);
     text.map(|text| json(StatusCode::OK, text)).map_err(|_| ErrorCode::InternalError.into())
+}
+
+async fn history(cx: OpContext<'_>, bucket: &BucketName) -> Result<Vec<HeldOnDay>, S3Error> {
+    let pick = |answer| match answer {
+        Answer::UsageHistory(history) => Some(Some(history.0)),
+        _ => None,
+    };
+    let (_, samples) = cx.core.ask(bucket, |bucket| Query::UsageHistory { bucket }, pick).await?;
+    Ok(samples.into_iter().map(|(day, bytes)| HeldOnDay { day: format_iso8601(day), bytes }).collect())
 }
 
 pub(super) async fn put_quota(

@@ -264,6 +264,7 @@ impl Model {
             BucketCommand::PutBucketSetting(put) => return self.put_setting(put),
             BucketCommand::PutVersioning(put) => return self.put_versioning(put),
             BucketCommand::PutBucketLock(put) => return self.put_bucket_lock(put),
+            BucketCommand::SampleUsage(_) => unreachable!("no run of the model samples usage"),
             BucketCommand::CountUsage(count) => return self.count_usage(count),
             BucketCommand::PutBucketQuota(put) => return self.put_quota(put),
             BucketCommand::PurgeBucket(_) => return Ok(Done::Step(Step::Finished)),

@@ -1,0 +1,67 @@
+//! Notes once a day how much each bucket holds.
+
+use crate::job::{Job, Pause};
+use async_trait::async_trait;
+use esker_cluster::{ClusterView, Interrupted};
+use esker_index::command::SampleUsage;
+use esker_index::outcome::Refusal;
+use esker_index::query::{Answer, Query};
+use esker_rpc::Proposer;
+use esker_s3::lifecycle::Calendar;
+use esker_types::{FormatLevel, GroupId, Timestamp};
+use std::time::Duration;
+
+/// How many buckets are listed at a time.
+const BUCKETS_PER_PAGE: usize = 100;
+
+/// Samples the buckets of a group.
+pub(crate) struct UsageHistory {
+    pub(crate) group: GroupId,
+    pub(crate) proposer: Proposer,
+    pub(crate) interval: Duration,
+    pub(crate) calendar: Calendar,
+    /// When the next samples are taken; none until this node has led.
+    pub(crate) due: Option<Timestamp>,
+}
+
+#[async_trait]
+impl Job for UsageHistory {
+    fn name(&self) -> &'static str {
+        "usage history"
+    }
+
+    fn group(&self) -> GroupId {
+        self.group
+    }
+
+    fn pause(&self, _view: &ClusterView) -> Pause {
+        Pause::Interval(self.interval)
+    }
+
+    async fn round(&mut self, _view: &ClusterView) -> Result<(), Interrupted> {
+        let (now, day_micros) = (self.proposer.now(), self.calendar.day_micros());
+        // A new leader waits an hour: it has more urgent work, and the one before it has probably taken today's samples.
+        let due = *self.due.get_or_insert(Timestamp(now.0 + day_micros / 24));
+        if now < due || self.proposer.level(self.group) < FormatLevel::Four {
+            return Ok(());
+        }
+        let day = Timestamp(now.0 - now.0 % day_micros);
+        let mut after = None;
+        loop {
+            let query = Query::Usages { after, limit: BUCKETS_PER_PAGE };
+            let Answer::Usages(buckets) = self.proposer.query(self.group, query).await? else {
+                return Err(Interrupted::UnexpectedAnswer);
+            };
+            let Some((last, ..)) = buckets.last() else { break };
+            after = Some(*last);
+            for (bucket, ..) in buckets.iter().filter(|(.., report)| report.is_complete) {
+                match self.proposer.propose(self.group, SampleUsage { bucket: *bucket, day }.into()).await? {
+                    Ok(_) | Err(Refusal::NoSuchBucket) => {}
+                    Err(refusal) => return Err(refusal.into()),
+                }
+            }
+        }
+        self.due = Some(Timestamp(day.0 + day_micros));
+        Ok(())
+    }
+}
