@@ -38,6 +38,8 @@ x-environment: &environment
   ESKER_CLUSTER_LISTEN: 0.0.0.0:9100
   ESKER_REGION: ${ESKER_REGION:-us-east-1}
   ESKER_NEW_BUCKETS: ${ESKER_NEW_BUCKETS:-unversioned}
+  # The nodes' console ports are for the load balancer and Prometheus alone.
+  ESKER_CONSOLE_PAGES: "off"
   # Two disks: the first is the system's, and the second may fail alone. On a machine for each node, mount a disk at each. On
   # one file system, as here, they share its space and fail together.
   ESKER_DATA_DIR: /data,/data-2

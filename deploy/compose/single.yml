@@ -15,6 +15,9 @@ services:
       ESKER_REGION: ${ESKER_REGION:-us-east-1}
       ESKER_NEW_BUCKETS: ${ESKER_NEW_BUCKETS:-unversioned}
       ESKER_REQUIRE_DATA: ${ESKER_REQUIRE_DATA:-false}
+      # Through a published port, even a browser on this machine has the bridge's address. See .env.example.
+      ESKER_CONSOLE_PLAIN: ${ESKER_CONSOLE_PLAIN:-true}
+      ESKER_PUBLIC_URL: ${ESKER_PUBLIC_URL:-}
     ports:
       - ${ESKER_PUBLISH:-127.0.0.1:9000}:9000
       - ${ESKER_PUBLISH_CONSOLE:-127.0.0.1:9001}:9001

@@ -6,7 +6,7 @@ use crate::identities::Identities;
 use crate::service::{Actor, Identity};
 use crate::settings::{Settings, SignatureV2};
 use esker_access::{AuthType, SignatureVersion};
-use esker_iam::{Caller, RootKey, SessionError};
+use esker_iam::{Caller, IdentityKey, RootKey, SessionError};
 use esker_s3::auth::{
     CredentialScope, Payload, SignaturePlace, SignedForm, SignedRequest, SignedUrl, SigningKey, Verified,
 };
@@ -28,6 +28,11 @@ impl SecretKey {
     /// The key with this text.
     pub fn new(text: impl Into<String>) -> SecretKey {
         SecretKey(text.into())
+    }
+
+    /// Its text, which must not be logged.
+    pub fn expose(&self) -> &str {
+        &self.0
     }
 }
 
@@ -81,6 +86,17 @@ impl Credentials for RootCredentials {
     fn lookup(&self, access_key: &str) -> Option<Credential> {
         (access_key == self.access_key).then(|| self.credential.clone())
     }
+}
+
+/// What it takes to authenticate the holder of a long-term access key without a signature.
+#[derive(Clone, Debug)]
+pub struct KeyHolder {
+    /// Who holds the key.
+    pub caller: Arc<Caller>,
+    /// Its secret key. Root has several while its secret key is being changed.
+    pub secrets: Vec<SecretKey>,
+    /// Seals what every gateway must be able to open.
+    pub identity_key: Arc<IdentityKey>,
 }
 
 /// A request whose signature was verified.
@@ -149,6 +165,13 @@ impl Authenticator {
             let signed = SignedRequest::parse(head, now, &self.region)?;
             signed.map(|signed| self.verify(signed, now, turn)).transpose()
         })
+    }
+
+    pub(crate) fn key_holder(&self, access_key: &str, now: Timestamp) -> Result<KeyHolder, S3Error> {
+        let Known { secret, caller } = self.known(access_key, None, now, 0)?;
+        let others = (1..).map_while(|turn| self.secret_of_root(access_key, now, turn).ok().flatten());
+        let secrets = std::iter::once(secret).chain(others).collect();
+        Ok(KeyHolder { caller, secrets, identity_key: self.identities.key()? })
     }
 
     /// Takes the process's word for who acts. Conditions see a request that was signed by header just now.

@@ -4,7 +4,7 @@ use crate::auth::{Authenticator, Credentials};
 use crate::authorize::BucketAccesses;
 use crate::bucket_route::Routes;
 use crate::core::Core;
-use crate::health::{HealthService, Probe, health_limits};
+use crate::health::{ConsoleContent, HealthService, Probe, health_limits};
 use crate::identities::{Identities, IdentityKeys};
 use crate::key_uses::KeyUses;
 use crate::metadata::MetadataClient;
@@ -134,7 +134,8 @@ impl Gateway {
             tasks: tasks.clone(),
         });
         let service = Arc::new(S3Service::new(core, authenticator, hosting, RequestMeter::new(), control));
-        Gateway { service, identities, console: Arc::new(HealthService { probe }), limits, tls, tasks }
+        let console = Arc::new(HealthService::new(ConsoleContent { probe: Some(probe), pages: None }));
+        Gateway { service, identities, console, limits, tls, tasks }
     }
 
     /// A client for other parts of the process. It works while the gateway runs.

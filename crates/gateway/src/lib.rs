@@ -43,10 +43,12 @@ mod telemetry;
 mod throttle;
 mod view;
 
-pub use auth::{Credential, Credentials, RootCredentials, SecretKey};
-pub use bucket_usage::{BucketUsage, Held, HeldByKind, HeldByPrefix};
+pub use auth::{Credential, Credentials, KeyHolder, RootCredentials, SecretKey};
+pub use bucket_usage::{BucketUsage, Held, HeldByKind, HeldByPrefix, HeldOnDay};
 pub use gateway::{Components, Gateway, Listeners};
-pub use health::{Check, Health, HealthReport, HealthStatus, Probe, serve_health};
+pub use health::{
+    Check, ConsoleContent, Health, HealthReport, HealthStatus, PageSlot, Pages, Probe, Visitor, serve_console,
+};
 pub use identities::{IdentityKeys, NoIdentityKey};
 pub use keys::{KeyAction, KeyList, KeyStatus, KeyStep};
 pub use net::{InvalidIpRange, IpRange, Scheme};

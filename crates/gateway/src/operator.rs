@@ -24,6 +24,8 @@ const PREFIX: &str = "/_esker/";
 pub enum OperatorAction {
     /// The state of the cluster.
     Status,
+    /// The last day of the metrics of `node`.
+    MetricHistory,
     /// The format levels that its nodes know.
     UpgradeStatus,
     /// Holds garbage for the backup `holder`; `step` is `take`, `renew` or `release`.
@@ -58,8 +60,9 @@ pub enum OperatorAction {
 
 impl OperatorAction {
     /// All of them.
-    pub const ALL: [OperatorAction; 19] = [
+    pub const ALL: [OperatorAction; 20] = [
         OperatorAction::Status,
+        OperatorAction::MetricHistory,
         OperatorAction::UpgradeStatus,
         OperatorAction::HoldBackup,
         OperatorAction::ReadBackup,
@@ -84,6 +87,7 @@ impl OperatorAction {
     pub fn name(self) -> &'static str {
         match self {
             OperatorAction::Status => "Status",
+            OperatorAction::MetricHistory => "MetricHistory",
             OperatorAction::UpgradeStatus => "UpgradeStatus",
             OperatorAction::HoldBackup => "HoldBackup",
             OperatorAction::ReadBackup => "ReadBackup",
@@ -97,6 +101,7 @@ impl OperatorAction {
         match self {
             OperatorAction::Status | OperatorAction::UpgradeStatus => Action::GetStatus,
             OperatorAction::HoldBackup | OperatorAction::ReadBackup => Action::CreateBackup,
+            OperatorAction::MetricHistory => Action::GetStatus,
             OperatorAction::ListRootKeys => Action::ListRootKeys,
             OperatorAction::Key(action) => action.permission(),
             OperatorAction::AddNode => Action::AddNode,
@@ -118,6 +123,7 @@ impl OperatorAction {
             self,
             OperatorAction::Status
                 | OperatorAction::UpgradeStatus
+                | OperatorAction::MetricHistory
                 | OperatorAction::ListRootKeys
                 | OperatorAction::Key(KeyAction::List)
                 | OperatorAction::ReadBackup
@@ -177,6 +183,7 @@ impl OperatorAction {
     ) -> Result<Result<String, ControlError>, S3Error> {
         let done = match self {
             OperatorAction::Status => return Ok(control.status().await),
+            OperatorAction::MetricHistory => return Ok(control.metric_history(given.node()?).await),
             OperatorAction::UpgradeStatus => return Ok(control.upgrade().await),
             // These are not answered with JSON.
             OperatorAction::HoldBackup | OperatorAction::ReadBackup => {

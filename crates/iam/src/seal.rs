@@ -22,6 +22,8 @@ pub(crate) enum Purpose {
     Device,
     /// A secret key of root, in the row of all of them.
     RootKey,
+    /// A session of the web console, which its browser keeps.
+    Cookie,
 }
 
 impl Purpose {
@@ -31,6 +33,7 @@ impl Purpose {
             Purpose::Session => b"esker/session/1",
             Purpose::Device => b"esker/mfa-device/1",
             Purpose::RootKey => b"esker/root-key/1",
+            Purpose::Cookie => b"esker/cookie/1",
         }
     }
 }
@@ -58,6 +61,16 @@ impl IdentityKey {
         let length = opened.ok()?.len();
         text.truncate(length);
         Some(text)
+    }
+
+    /// Seals a cookie of the web console with a random salt. It opens only under the same name.
+    pub fn seal_cookie(&self, name: &str, salt: [u8; 16], text: &[u8]) -> Option<Vec<u8>> {
+        self.seal(Purpose::Cookie, name, salt, text)
+    }
+
+    /// Opens what [`seal_cookie`](Self::seal_cookie) made.
+    pub fn open_cookie(&self, name: &str, sealed: &[u8]) -> Option<Vec<u8>> {
+        self.open(Purpose::Cookie, name, sealed)
     }
 
     /// Tells the key from others, and nothing of the key.

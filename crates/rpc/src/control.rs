@@ -167,6 +167,11 @@ pub trait Control: Send + Sync + 'static {
     /// Changes what all nodes agree about.
     async fn change_settings(&self, change: SettingsChange) -> Result<(), ControlError>;
 
+    /// The last day of a node's metrics, as JSON for the web console.
+    async fn metric_history(&self, _: NodeId) -> Result<String, ControlError> {
+        Err(ControlError::Refused("this node can't do that".to_owned()))
+    }
+
     /// The format levels that the cluster's nodes know: JSON, documented with `esker admin upgrade status --json`.
     async fn upgrade(&self) -> Result<String, ControlError>;
 

@@ -23,6 +23,8 @@ pub(crate) struct Ready<'a> {
     /// None without the gateway role.
     pub(crate) s3: Option<SocketAddr>,
     pub(crate) console: SocketAddr,
+    /// None: probes and metrics are on the console's port.
+    pub(crate) metrics: Option<SocketAddr>,
     /// Where other nodes reach this one, if they do.
     pub(crate) cluster: Option<&'a str>,
     /// Whether this is the first start on its data directory.
@@ -43,6 +45,9 @@ pub(crate) fn ready(ready: &Ready<'_>) {
         println!("S3 listening on {scheme}://{s3}");
     }
     println!("Console listening on {scheme}://{}", ready.console);
+    if let Some(metrics) = ready.metrics {
+        println!("Probes and metrics listening on {scheme}://{metrics}");
+    }
     if let Some(cluster) = ready.cluster {
         println!("Other nodes reach this one at {cluster}");
     }

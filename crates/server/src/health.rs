@@ -107,7 +107,7 @@ impl HealthError {
 /// Asks, and returns what to print.
 pub(crate) async fn run(ask: Ask) -> Result<String, HealthError> {
     let check = ask.check.check();
-    let reached = ConsoleReached::load(ask.address, ask.config.as_deref());
+    let reached = ConsoleReached::load(probes_address(ask.address), ask.config.as_deref());
     let ConsoleReached { address, https } = reached.map_err(|error| HealthError::Usage(error.to_string()))?;
     let tls = https.then(|| ClientTls::trusting(ask.ca_file.as_deref(), &OsDisk)).transpose();
     let tls = tls.map_err(|error| HealthError::Usage(error.to_string()))?;
@@ -125,6 +125,12 @@ pub(crate) async fn run(ask: Ask) -> Result<String, HealthError> {
         }
         _ => Err(HealthError::Failing { address, reasons: report.reasons.join("; ") }),
     }
+}
+
+/// In a node's own environment, the address of its console stands for that of its probes, which may be another.
+fn probes_address(given: Option<String>) -> Option<String> {
+    let is_own = given == std::env::var("ESKER_CONSOLE_ADDRESS").ok();
+    std::env::var("ESKER_METRICS_ADDRESS").ok().filter(|_| is_own).or(given)
 }
 
 type AnyError = Box<dyn std::error::Error + Send + Sync>;

@@ -9,6 +9,7 @@ mod banner;
 mod bench;
 mod certificates;
 mod clock;
+mod console;
 mod control;
 mod damaged_index;
 mod dial;

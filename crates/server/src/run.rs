@@ -2,6 +2,7 @@
 
 use crate::audit_log::AuditWriter;
 use crate::banner::{self, Ready};
+use crate::console::{ConsolePorts, ConsoleSockets};
 use crate::forming::Waiting;
 use crate::key_ring::{RingState, RingWatch};
 use crate::node::Node;
@@ -56,7 +57,7 @@ pub(crate) fn server(settings: &Settings, words: &Words) -> Result<(), StartErro
 struct Sockets {
     /// None without the gateway role.
     s3: Option<TcpListener>,
-    console: TcpListener,
+    console: ConsoleSockets,
     /// None for a node without peers.
     cluster: Option<Listener>,
 }
@@ -68,6 +69,11 @@ impl Sockets {
             false => None,
         };
         let console = listen("console_address", &settings.console_address).await?;
+        let metrics = match &settings.metrics_address {
+            Some(address) => Some(listen("metrics_address", address).await?),
+            None => None,
+        };
+        let console = ConsoleSockets { console, metrics };
         let cluster = match &settings.cluster.endpoint {
             Some(endpoint) => Some(node_network::bind(endpoint).await?),
             None => None,
@@ -120,17 +126,18 @@ async fn start(settings: &Settings, words: &Words) -> Result<Running, StartError
     let tls = serve_tls(settings, &world)?;
     // Bound first: a second server on the same address is told so before it touches any data.
     let Sockets { s3, console, cluster } = Sockets::bind(settings).await?;
-    let addresses = (s3.as_ref().map(local_address).transpose()?, local_address(&console)?);
+    let addresses = (s3.as_ref().map(local_address).transpose()?, local_address(&console.console)?);
+    let metrics_address = console.metrics.as_ref().map(local_address).transpose()?;
     let waiting = Arc::<Waiting>::default();
-    let probe = Arc::new(ConsoleProbe::new(metrics, waiting.clone()));
+    let probe = Arc::new(ConsoleProbe::new(metrics.clone(), waiting.clone()));
     let ways = Ways::default();
     let s3 = s3.map(|s3| answer_meanwhile(s3, settings, tls.clone(), &ways.started)).transpose()?;
     // From now on a supervisor sees that the process lives, however long it waits for other nodes.
-    let (console_limits, console_end) = (limits(settings), ways.console_end.clone());
-    let console =
-        esker_gateway::serve_health(console, probe.clone(), console_limits, tls.clone(), console_end);
-    let console = tokio::spawn(console);
+    let console_ports = ConsolePorts::new(settings, probe.clone(), ways.console_end.clone());
+    let console = console_ports.serve(console, &limits(settings), tls.as_ref());
     let unjoined_node = UnjoinedNode::open(settings, &world, cluster, waiting).await?;
+    let history = Arc::clone(&unjoined_node.control.metrics);
+    tokio::spawn(history.record(move || metrics.render(), world.clock.clone()));
     let settled = unjoined_node.settle(settings, &world).await?;
     let mut node = Node::start(unjoined_node, &settled, settings, &world, words).await?;
 
@@ -146,7 +153,12 @@ async fn start(settings: &Settings, words: &Words) -> Result<Running, StartError
     ways.started.cancel();
     let components =
         components(&world, &node, own_keys.as_ref(), audit_log(settings, &world)?, probe.clone());
-    let serving = s3.map(|s3| serve(gateway, components, s3, &ways.stop));
+    let serving = s3.zip(addresses.0).map(|(s3, address)| {
+        let gateway = Gateway::new(components, gateway);
+        console_ports.open_pages(gateway.local_client(), address.port(), settings, &world);
+        // The console has its own listener, which was there before the gateway and stays longer.
+        tokio::spawn(gateway.run(Listeners { s3, console: None }, ways.stop.clone()))
+    });
 
     let mut ends = node.ends();
     if addresses.0.is_some() {
@@ -172,6 +184,7 @@ async fn start(settings: &Settings, words: &Words) -> Result<Running, StartError
         scheme,
         s3: addresses.0,
         console: addresses.1,
+        metrics: metrics_address,
         cluster: endpoint.map(|endpoint| endpoint.address.as_str()),
         first: node.origin(),
         secret_changes: endpoint.is_some_and(|endpoint| endpoint.old_secret.is_some()),
@@ -363,16 +376,6 @@ fn components(
         probe,
         control: Some(node.control()),
     }
-}
-
-/// Serves clients. The console has its own listener, which was there before the gateway and stays longer.
-fn serve(
-    settings: esker_gateway::Settings,
-    components: Components,
-    s3: TcpListener,
-    stop: &CancellationToken,
-) -> JoinHandle<()> {
-    tokio::spawn(Gateway::new(components, settings).run(Listeners { s3, console: None }, stop.clone()))
 }
 
 /// Waits until requests can be served, for a bounded time.

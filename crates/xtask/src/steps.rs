@@ -182,6 +182,7 @@ fn need(tools: &[(&str, &str, &str)]) -> Result<(), TaskError> {
 
 fn end_to_end_clients(context: &Context<'_>, budget: Duration) -> Result<(), TaskError> {
     need(&[("restic", "version", "restic"), ("rclone", "version", "rclone")])?;
+    need(&[("chromium", "--version", "chromium"), ("chromedriver", "--version", "chromium-driver")])?;
     let venv = venv::ensure(context.workspace)?;
     end_to_end(context, budget, "test clients", &[], &[("ESKER_E2E_VENV", &venv)])
 }

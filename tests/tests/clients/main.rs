@@ -10,4 +10,5 @@ mod aws_cli;
 mod aws_cli_files;
 mod backup_tools;
 mod boto3;
+mod browser;
 mod views;

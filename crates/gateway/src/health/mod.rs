@@ -1,8 +1,10 @@
-//! The console's listener: health and metrics, for probes and scrapers that sign nothing.
+//! The console's listener: health and metrics, for probes and scrapers that sign nothing, and the way to the web pages.
 
 mod contents;
+mod pages;
 mod report;
 
+pub use pages::{PageSlot, Pages, Visitor};
 pub use report::{Check, Health, HealthReport, HealthStatus};
 
 use crate::net::{Handler, Peer, Port, Wire, serve};
@@ -11,11 +13,13 @@ use crate::settings::Limits;
 use crate::telemetry::Meter;
 use async_trait::async_trait;
 use esker_tls::ServerTls;
+use futures::future::BoxFuture;
 use hyper::body::Incoming;
 use hyper::http::{Method, Request, StatusCode};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::net::TcpListener;
+use tokio::sync::OwnedSemaphorePermit;
 use tokio_util::sync::CancellationToken;
 
 /// Connections of the console: a few scrapers, not clients.
@@ -40,22 +44,36 @@ pub trait Probe: Send + Sync + 'static {
     async fn metrics(&self) -> String;
 }
 
-pub(crate) struct HealthService {
-    pub(crate) probe: Arc<dyn Probe>,
+/// What a console port serves.
+#[derive(Clone)]
+pub struct ConsoleContent {
+    /// None: probes and metrics have another port.
+    pub probe: Option<Arc<dyn Probe>>,
+    /// None: there are no web pages.
+    pub pages: Option<Arc<PageSlot>>,
 }
 
-/// Serves the console alone until `shutdown`: for a process without a gateway, and for one whose console answers
-/// before its gateway does. With `tls` it speaks both HTTP and HTTPS.
-pub async fn serve_health(
+pub(crate) struct HealthService {
+    content: ConsoleContent,
+    /// Held by a connection once it has asked for a page.
+    page_permit: OnceLock<OwnedSemaphorePermit>,
+}
+
+/// Serves a console port until `shutdown`, also in a process that has no gateway, or none yet. With `tls` it speaks both
+/// HTTP and HTTPS.
+pub fn serve_console(
     listener: TcpListener,
-    probe: Arc<dyn Probe>,
-    limits: Limits,
+    content: ConsoleContent,
+    limits: &Limits,
     tls: Option<ServerTls>,
     shutdown: CancellationToken,
-) {
-    let console = Arc::new(HealthService { probe });
-    let limits = health_limits(&limits);
-    serve(listener, console, &limits, Port::new(tls, &limits), shutdown).await;
+) -> BoxFuture<'static, ()> {
+    let mut limits = health_limits(limits);
+    if content.pages.is_some() {
+        limits.connections_max += pages::CONNECTIONS_MAX;
+    }
+    let (service, port) = (Arc::new(HealthService::new(content)), Port::new(tls, &limits));
+    Box::pin(async move { serve(listener, service, &limits, port, shutdown).await })
 }
 
 /// What scrapers can take, of what clients can.
@@ -65,11 +83,18 @@ pub(crate) fn health_limits(limits: &Limits) -> Limits {
 
 impl Handler for HealthService {
     async fn handle(self: Arc<Self>, request: Request<Incoming>, peer: Peer) -> Reply {
+        if let Some(slot) = self.content.pages.as_ref().filter(|_| pages::is_for_pages(&request)) {
+            return slot.answer(request, peer, &self.page_permit).await;
+        }
         let mut reply = self.answer(peer.wire, request.method(), request.uri().path()).await;
         if request.method() == Method::HEAD {
             *reply.body_mut() = ReplyBody::Empty;
         }
         reply
+    }
+
+    fn for_connection(self: Arc<Self>) -> Arc<Self> {
+        Arc::new(HealthService::new(self.content.clone()))
     }
 
     /// Probes and scrapers are no clients.
@@ -79,14 +104,21 @@ impl Handler for HealthService {
 }
 
 impl HealthService {
+    pub(crate) fn new(content: ConsoleContent) -> HealthService {
+        HealthService { content, page_permit: OnceLock::new() }
+    }
+
     /// Probes and scrapers are answered however they come. All else needs TLS, if the port has it.
     async fn answer(&self, wire: Wire, method: &Method, path: &str) -> Reply {
         if !matches!(*method, Method::GET | Method::HEAD) {
             return text(StatusCode::METHOD_NOT_ALLOWED, "GET and HEAD only\n");
         }
+        let Some(probe) = &self.content.probe else {
+            return text(StatusCode::NOT_FOUND, "not found; probes and metrics are at --metrics-address\n");
+        };
         match path {
             "/" if wire != Wire::PlainToTls => return contents::page(),
-            "/metrics" => return metrics_text(self.probe.metrics().await),
+            "/metrics" => return metrics_text(probe.metrics().await),
             _ => {}
         }
         let Some(check) = Check::ALL.into_iter().find(|check| check.path() == path) else {
@@ -98,8 +130,8 @@ impl HealthService {
         let (health, remarks) = match check {
             // That this is answered is the answer.
             Check::Live => (Health::Ok, Vec::new()),
-            Check::Ready => (self.probe.ready().await, self.probe.remarks()),
-            Check::Cluster => (self.probe.cluster().await, Vec::new()),
+            Check::Ready => (probe.ready().await, probe.remarks()),
+            Check::Cluster => (probe.cluster().await, Vec::new()),
         };
         let status = match health {
             Health::Ok => StatusCode::OK,

@@ -21,6 +21,11 @@ pub(crate) trait Handler: Send + Sync + 'static {
     /// Answers one request of `peer`. Dropped when the client goes away.
     fn handle(self: Arc<Self>, request: Request<Incoming>, peer: Peer) -> impl Future<Output = Reply> + Send;
 
+    /// The handler of a new connection, for those that keep something for each.
+    fn for_connection(self: Arc<Self>) -> Arc<Self> {
+        self
+    }
+
     /// What counts the connections.
     fn meter(&self) -> Meter;
 }
@@ -63,7 +68,7 @@ pub(crate) async fn serve<H: Handler>(
                     Connection::new(stream, peer, limits.clone(), meter.clone(), Arc::clone(&port));
                 let (handler, shutdown, abort) = (Arc::clone(&handler), shutdown.clone(), abort.clone());
                 connections.spawn(async move {
-                    connection.run(handler, shutdown, abort).await;
+                    connection.run(handler.for_connection(), shutdown, abort).await;
                     drop(permit);
                 });
             }

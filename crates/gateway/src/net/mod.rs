@@ -9,6 +9,6 @@ mod transport;
 
 pub(crate) use listen::{Handler, serve};
 pub(crate) use port::{Peer, Port, Wire};
-pub use proxies::{InvalidIpRange, IpRange, Scheme};
 pub(crate) use proxies::client_address;
+pub use proxies::{InvalidIpRange, IpRange, Scheme};
 pub(crate) use transport::TlsVersion;

@@ -4,11 +4,13 @@
 //! metrics and the audit log are the same. The [`Actor`] travels in the request's extensions, which no client can set.
 
 use super::S3Service;
+use crate::auth::KeyHolder;
 use crate::data::BodySource;
 use crate::net::{Peer, Scheme, Wire};
 use crate::reply::Reply;
 use bytes::Bytes;
 use esker_iam::Caller;
+use esker_s3::S3Error;
 use futures::future::BoxFuture;
 use http_body::Body as _;
 use http_body_util::{Either, Full};
@@ -64,6 +66,21 @@ impl LocalClient {
     /// Answers a request whose body is still arriving on a connection.
     pub fn forward(&self, actor: Actor, request: Request<Incoming>) -> BoxFuture<'static, Reply> {
         self.answer(actor, request.map(Either::Left))
+    }
+
+    /// Looks up a long-term access key.
+    ///
+    /// # Errors
+    /// `InvalidAccessKeyId` if it is unknown, disabled or expired; `ServiceUnavailable` if this node can't tell.
+    pub async fn key_holder(&self, access_key: &str) -> Result<KeyHolder, S3Error> {
+        let S3Service { core, authenticator, .. } = &*self.service;
+        core.identities.await_first_look().await;
+        let known = core.identities.latest().version();
+        let holder = authenticator.key_holder(access_key, core.now());
+        if holder.is_err() && core.identities.has_changed_since(known).await {
+            return authenticator.key_holder(access_key, core.now());
+        }
+        holder
     }
 
     fn answer(&self, actor: Actor, mut request: Request<BodySource>) -> BoxFuture<'static, Reply> {

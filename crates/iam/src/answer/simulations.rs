@@ -161,5 +161,7 @@ fn describe(action: Action, resource: &str, decision: &Decision<'_>) -> Vec<Elem
         text("EvalResourceName", resource),
         text("EvalDecision", verdict),
         list_of("MatchedStatements", matched),
+        // Our own, which SDKs skip: AWS names a statement only by its line and column.
+        text("EskerReason", decision.reason),
     ]
 }

@@ -4,11 +4,13 @@ use super::canonical::CanonicalRequest;
 use super::payload::ClaimedPayload;
 use super::signing::{SigningKey, string_to_sign};
 use super::{Claim, CredentialScope, Service};
+use crate::encoding::encode;
 use crate::error::S3Error;
 use crate::request::query::Query;
 use crate::request::target::RequestHead;
 use crate::times::format_amz_date;
 use esker_types::Timestamp;
+use sha2::{Digest as _, Sha256};
 
 /// Signs requests by header for one access key, one region, and the day that it was made for.
 #[derive(Clone, Debug)]
@@ -68,6 +70,31 @@ impl Signer {
             claim.signed_headers.join(";"),
             self.key.sign(text.as_bytes())
         ))
+    }
+
+    /// The query of a presigned GET that is valid for `seconds` from `now`. `path` and `query` are encoded.
+    ///
+    /// # Errors
+    /// `InvalidURI` for a query that can't be decoded.
+    pub fn presign_get(
+        &self,
+        host: &str,
+        path: &str,
+        query: &str,
+        now: Timestamp,
+        seconds: u64,
+    ) -> Result<String, S3Error> {
+        let credential = encode(&format!("{}/{}", self.access_key, self.scope));
+        let date = format_amz_date(now.seconds());
+        let query = Query::parse(&format!(
+            "{query}&X-Amz-Algorithm=AWS4-HMAC-SHA256&X-Amz-Credential={credential}&X-Amz-Date={date}\
+             &X-Amz-Expires={seconds}&X-Amz-SignedHeaders=host"
+        ))?;
+        let query = query.canonical(None);
+        let request = format!("GET\n{path}\n{query}\nhost:{host}\n\nhost\nUNSIGNED-PAYLOAD");
+        let digest = hex::encode(Sha256::digest(request.as_bytes()));
+        let text = string_to_sign("AWS4-HMAC-SHA256", now.seconds(), &self.scope, &[&digest]);
+        Ok(format!("{query}&X-Amz-Signature={}", self.key.sign(text.as_bytes())))
     }
 }
 

@@ -11,6 +11,7 @@ use crate::identity_key::KeyKeeper;
 use crate::root::RootRow;
 use async_trait::async_trait;
 use esker_cluster::{ClusterView, ViewHandle};
+use esker_console::MetricHistory;
 use esker_rpc::transport::PlainCalls;
 use esker_rpc::{
     BackupReply, BackupRequest, Control, ControlError, DataLoss, Formation, Hello, IdentityKeyBytes,
@@ -52,6 +53,7 @@ pub(crate) struct NodeControl {
     /// Held while a question for the state is with another node: if that asks back, it is answered here.
     asking: Mutex<()>,
     waiting: Arc<Waiting>,
+    pub(crate) metrics: Arc<MetricHistory>,
 }
 
 impl NodeControl {
@@ -62,7 +64,7 @@ impl NodeControl {
         waiting: Arc<Waiting>,
     ) -> NodeControl {
         let (member, asking) = (OnceLock::new(), Mutex::default());
-        NodeControl { founding, address_book, peers, member, asking, waiting }
+        NodeControl { founding, address_book, peers, member, asking, waiting, metrics: Arc::default() }
     }
 
     /// The node is a member now.
@@ -227,6 +229,28 @@ impl Control for NodeControl {
             Some(told) => Ok(told),
             None => json(&member.report.collect().await),
         }
+    }
+
+    async fn metric_history(&self, node: NodeId) -> Result<String, ControlError> {
+        if node == self.founding.hello().node {
+            return Ok(self.metrics.to_json());
+        }
+        let member = self.member()?;
+        if member.proposals.level() < FormatLevel::Four {
+            return Err(ControlError::Refused(
+                "other nodes tell their metrics once the upgrade is finished".to_owned(),
+            ));
+        }
+        let address = member.views.latest().and_then(|view| Some(view.node(node)?.info.address.clone()));
+        let other = self
+            .peers
+            .control(&address.ok_or(ControlError::NoSuchNode(node))?)
+            .map_err(ControlError::Refused)?;
+        // A node that has taken over the address would pass the question on to itself.
+        if other.hello().await?.node != node {
+            return Err(ControlError::NoSuchNode(node));
+        }
+        other.metric_history(node).await
     }
 
     async fn drain(&self, node: NodeId) -> Result<(), ControlError> {

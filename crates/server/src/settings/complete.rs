@@ -1,6 +1,7 @@
 //! Settings as the server uses them, from what its sources say: with the defaults, and checked.
 
 use super::addresses::listen;
+use super::pages::PageSettings;
 use super::values::{Size, Time};
 use super::{
     ClusterSettings, Collector, DataDirs, LifecycleTransitions, NewBuckets, RootKeys, Settings,
@@ -21,6 +22,7 @@ const UPKEEP_INTERVAL_MIN: Duration = Duration::from_secs(1);
 impl SettingsSource {
     pub(super) fn complete(self) -> Result<Settings, SettingsError> {
         let cluster = ClusterSettings::complete(&self)?;
+        let pages = PageSettings::complete(&self)?;
         let time =
             |given: Option<Time>, default: u64| given.map_or(Duration::from_secs(default), |time| time.0);
         let upkeep_interval = time(self.upkeep_interval, 60);
@@ -46,6 +48,8 @@ impl SettingsSource {
                 "console_address",
                 self.console_address.as_deref().unwrap_or(console::CONSOLE_ADDRESS),
             )?,
+            metrics_address: self.metrics_address.map(|text| listen("metrics_address", &text)).transpose()?,
+            pages,
             tls: tls::files(self.tls_cert, self.tls_key)?,
             region: region(self.region)?,
             domains: self.domain.iter().map(|domain| domain.to_ascii_lowercase()).collect(),
@@ -223,6 +227,8 @@ mod tests {
             "log = 'loud'",
             "address = '9000'",
             "console_address = 'http://127.0.0.1:9001'",
+            "metrics_address = '9002'",
+            "public_url = 's3.example.net'",
             "upkeep_interval = '10ms'",
             "otlp_sample_ratio = 1.1",
             "otlp_endpoint = 'collector:4317'",

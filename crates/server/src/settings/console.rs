@@ -23,7 +23,10 @@ impl ConsoleReached {
     ) -> Result<ConsoleReached, SettingsError> {
         let address = match (given, config) {
             (Some(address), _) => Some(address),
-            (None, Some(file)) => SettingsSource::from_file(file)?.console_address,
+            (None, Some(file)) => {
+                let source = SettingsSource::from_file(file)?;
+                source.metrics_address.or(source.console_address)
+            }
             (None, None) => None,
         };
         let address = address.unwrap_or_else(|| CONSOLE_ADDRESS.to_owned());

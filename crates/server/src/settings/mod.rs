@@ -12,6 +12,7 @@ mod files;
 mod key_ring;
 mod log;
 mod names;
+mod pages;
 mod requests;
 mod secrets;
 mod signatures;
@@ -25,6 +26,7 @@ pub(crate) use data_dirs::DataDirs;
 #[cfg(test)]
 pub(crate) use names::{FORMER, flag};
 pub(crate) use names::{former_names, with_former_variables};
+pub(crate) use pages::PageSettings;
 pub(crate) use requests::Collector;
 pub(crate) use source::SettingsSource;
 pub(crate) use tls::OperatorPki;
@@ -108,6 +110,10 @@ pub(crate) struct Settings {
     pub(crate) without_data: WithoutData,
     pub(crate) address: String,
     pub(crate) console_address: String,
+    /// None: probes and metrics are at the console's address.
+    pub(crate) metrics_address: Option<String>,
+    /// None: the web console is turned off.
+    pub(crate) pages: Option<PageSettings>,
     /// None: clients speak HTTP.
     pub(crate) tls: Option<CertificateFiles>,
     pub(crate) region: String,

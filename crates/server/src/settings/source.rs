@@ -32,9 +32,27 @@ pub(crate) struct SettingsSource {
     #[arg(long, env = "ESKER_ADDRESS", value_name = "HOST:PORT")]
     pub(super) address: Option<String>,
 
-    /// Address that serves health checks and metrics [default: 127.0.0.1:9001]
+    /// Address that serves the web console, health checks and metrics [default: 127.0.0.1:9001]
     #[arg(long, env = "ESKER_CONSOLE_ADDRESS", value_name = "HOST:PORT")]
     pub(super) console_address: Option<String>,
+
+    /// Whether a node with the gateway role serves the web console [default: on]
+    #[arg(long, env = "ESKER_CONSOLE_PAGES", value_name = "on|off", hide_possible_values = true)]
+    pub(super) console_pages: Option<Switch>,
+
+    /// Let browsers on other machines sign in to the web console without TLS. They send the secret key in the clear, so
+    /// the network must be private [default: false]
+    #[arg(long, env = "ESKER_CONSOLE_PLAIN", value_name = "true|false", num_args = 0..=1, default_missing_value = "true")]
+    pub(super) console_plain: Option<bool>,
+
+    /// Separate address for health checks and metrics, which need no sign-in [default: none, so they are on the console's]
+    #[arg(long, env = "ESKER_METRICS_ADDRESS", value_name = "HOST:PORT")]
+    pub(super) metrics_address: Option<String>,
+
+    /// URL at which clients reach S3, for the web console's share links [default: none, so links name the console's host
+    /// with the S3 port]
+    #[arg(long, env = "ESKER_PUBLIC_URL", value_name = "URL")]
+    pub(super) public_url: Option<String>,
 
     /// File with the certificate chain (PEM) with which S3 and the console speak HTTPS; it is read again when it changes [default:
     /// none, so they speak HTTP]
@@ -340,6 +358,10 @@ impl SettingsSource {
             require_data: self.require_data.or(other.require_data),
             address: self.address.or(other.address),
             console_address: self.console_address.or(other.console_address),
+            console_pages: self.console_pages.or(other.console_pages),
+            console_plain: self.console_plain.or(other.console_plain),
+            metrics_address: self.metrics_address.or(other.metrics_address),
+            public_url: self.public_url.or(other.public_url),
             tls_cert: self.tls_cert.or(other.tls_cert),
             tls_key: self.tls_key.or(other.tls_key),
             region: self.region.or(other.region),

@@ -65,6 +65,11 @@ const ARROWS: &[Arrows] = &[
         dev: &["esker-kv"],
     },
     Arrows {
+        package: "esker-console",
+        normal: &["esker-access", "esker-env", "esker-gateway", "esker-s3", "esker-types"],
+        dev: &["esker-iam", "esker-rpc"],
+    },
+    Arrows {
         package: "esker-cluster",
         normal: &["esker-durability", "esker-env", "esker-index", "esker-metric", "esker-rpc", "esker-types"],
         dev: &[],

@@ -102,6 +102,12 @@ impl Control for RemoteControl {
         text(within(ANSWER_LIMIT * 2, proto::StatusRequest {}, call).await)
     }
 
+    async fn metric_history(&self, node: NodeId) -> Result<String, ControlError> {
+        let mut client = self.client.clone();
+        let call = |request| async move { client.metric_history(request).await };
+        text(within(ANSWER_LIMIT, proto::MetricHistoryRequest { node: node.0 }, call).await)
+    }
+
     async fn drain(&self, node: NodeId) -> Result<(), ControlError> {
         let mut client = self.client.clone();
         let call = |request| async move { client.drain(request).await };

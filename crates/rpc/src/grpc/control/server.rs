@@ -64,6 +64,13 @@ impl ControlCalls for Service {
         text(self.control.status().await)
     }
 
+    async fn metric_history(
+        &self,
+        request: Request<proto::MetricHistoryRequest>,
+    ) -> Result<Response<proto::StatusReply>, Status> {
+        text(self.control.metric_history(NodeId(request.into_inner().node)).await)
+    }
+
     async fn drain(&self, request: Request<proto::DrainRequest>) -> Done {
         done(self.control.drain(NodeId(request.into_inner().node)).await)
     }

@@ -143,6 +143,11 @@ pub mod status_reply {
     }
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct MetricHistoryRequest {
+    #[prost(fixed64, tag = "1")]
+    pub node: u64,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct DrainRequest {
     #[prost(fixed64, tag = "1")]
     pub node: u64,
@@ -485,6 +490,28 @@ pub mod control_client {
                 .insert(GrpcMethod::new("esker.control.v1.Control", "Status"));
             self.inner.unary(req, path, codec).await
         }
+        /// The last day of a node's metrics.
+        pub async fn metric_history(
+            &mut self,
+            request: impl tonic::IntoRequest<super::MetricHistoryRequest>,
+        ) -> std::result::Result<tonic::Response<super::StatusReply>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/esker.control.v1.Control/MetricHistory",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("esker.control.v1.Control", "MetricHistory"));
+            self.inner.unary(req, path, codec).await
+        }
         /// Begins to move a node's data and votes away.
         pub async fn drain(
             &mut self,
@@ -750,6 +777,11 @@ pub mod control_server {
         async fn status(
             &self,
             request: tonic::Request<super::StatusRequest>,
+        ) -> std::result::Result<tonic::Response<super::StatusReply>, tonic::Status>;
+        /// The last day of a node's metrics.
+        async fn metric_history(
+            &self,
+            request: tonic::Request<super::MetricHistoryRequest>,
         ) -> std::result::Result<tonic::Response<super::StatusReply>, tonic::Status>;
         /// Begins to move a node's data and votes away.
         async fn drain(
@@ -1081,6 +1113,51 @@ pub mod control_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = StatusSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/esker.control.v1.Control/MetricHistory" => {
+                    #[allow(non_camel_case_types)]
+                    struct MetricHistorySvc<T: Control>(pub Arc<T>);
+                    impl<
+                        T: Control,
+                    > tonic::server::UnaryService<super::MetricHistoryRequest>
+                    for MetricHistorySvc<T> {
+                        type Response = super::StatusReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::MetricHistoryRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Control>::metric_history(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = MetricHistorySvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

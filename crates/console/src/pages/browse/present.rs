@@ -1,0 +1,128 @@
+//! A folder as it is now, where objects are uploaded and deleted.
+
+use super::Folder;
+use crate::context::Context;
+use crate::pages::deletion;
+use crate::store::{Call, Entry, Fields as _, Kind, Listing, PAGE_ENTRIES, Versioning};
+use crate::url::Url;
+use crate::view::format::time_text;
+use crate::view::{self, untitled};
+use esker_s3::encoding::encode_path;
+use maud::{Markup, html};
+
+pub(super) fn actions(cx: &Context<'_>, folder: &Folder<'_>, versioning: Versioning) -> Markup {
+    let fields = html! { (view::field("Name", "name")) (view::submit("new-folder", "Create")) };
+    html! {
+        button popovertarget="new-folder" { "New folder" }
+        (view::dialog("new-folder", "New folder", &cx.form(&folder.url().action("folder"), &fields)))
+        div.actions.scripted id="destination" data-bucket=(folder.bucket) data-prefix=(encode_path(folder.prefix))
+            data-versioned[versioning == Versioning::Enabled] {
+            label.button { "Upload folder" input.unseen type="file" webkitdirectory; }
+            label.button.primary { "Upload files" input.unseen id="files" type="file" multiple; }
+        }
+    }
+}
+
+pub(super) async fn entries(
+    cx: &Context<'_>,
+    folder: &Folder<'_>,
+    listing: &Listing,
+    versioning: Versioning,
+) -> Markup {
+    let uploads = unfinished_uploads(cx, folder).await;
+    let table = html! {
+        div.selection { span.muted data-selected {} (deletion::button(versioning)) }
+        table {
+            thead { tr {
+                th.select {
+                    span.unseen { "Select" } input.scripted type="checkbox" data-select-all aria-label="Select all";
+                }
+                th { "Name" } th.number { "Size" } th.wide { "Changed" } (untitled("Actions"))
+            } }
+            tbody { @for entry in &listing.entries { (row(folder, entry)) } }
+        }
+    };
+    let toggled = Folder { with_deleted: !folder.with_deleted, ..*folder };
+    html! {
+        (uploads)
+        div.card.entries {
+            div.card-head {
+                (folder.search_form())
+                @if versioning != Versioning::Off {
+                    a.button id="deleted" href=(toggled.url()) {
+                        @if folder.with_deleted { "Hide deleted" } @else { "Show deleted" }
+                    }
+                }
+            }
+            @if !listing.entries.is_empty() { (cx.form(&folder.url().action("delete"), &table)) }
+            @else if folder.search.is_empty() {
+                (view::empty("Nothing here", "Drop files or folders on this page to upload them."))
+            }
+            @else { (view::empty("No name starts with that", "Upper and lower case are different.")) }
+            (folder.next_page(listing))
+        }
+    }
+}
+
+fn row(folder: &Folder<'_>, entry: &Entry) -> Markup {
+    let field = if entry.kind == Kind::Folder { "folder" } else { "object" };
+    html! {
+        tr {
+            td.select {
+                @if entry.kind != Kind::DeleteMarker {
+                    input type="checkbox" name=(field) value=(encode_path(&entry.key)) aria-label={ "Select " (folder.name_of(&entry.key)) };
+                }
+            }
+            (folder.cells(entry))
+            td.row-actions {
+                @if entry.kind == Kind::Object {
+                    a.wide href=(Url::of_key("download", folder.bucket, &entry.key)) download { "Download" }
+                }
+                @if entry.kind == Kind::DeleteMarker {
+                    button formaction=(folder.url().action("undelete").with("target", &entry.key)) { "Undelete" }
+                }
+            }
+        }
+    }
+}
+
+/// The folder's open multipart uploads; nothing for those who may not list them.
+async fn unfinished_uploads(cx: &Context<'_>, folder: &Folder<'_>) -> Markup {
+    let url = Url::s3(folder.bucket)
+        .flag("uploads")
+        .with("prefix", folder.prefix)
+        .with("delimiter", "/")
+        .with("max-uploads", PAGE_ENTRIES);
+    let page = cx.store.xml(Call::get(&url), "ListMultipartUploadsResult").await.unwrap_or_default();
+    if page.all("Upload").next().is_none() {
+        return Markup::default();
+    }
+    let table = html! {
+        table {
+            thead { tr { th { "Name" } th.wide { "Started" } (untitled("Actions")) } }
+            tbody {
+                @for upload in page.all("Upload") {
+                    @let (key, id) = (upload.field("Key"), upload.field("UploadId"));
+                    tr {
+                        td.name { (folder.name_of(key)) }
+                        td.wide.muted { (time_text(upload.field("Initiated"))) }
+                        td.row-actions {
+                            label.button.scripted {
+                                "Resume…" input.unseen type="file" data-key=(encode_path(key)) data-upload=(id);
+                            }
+                            (cx.form(
+                                &folder.url().action("abort").with("target", key),
+                                &html! { button name="upload" value=(id) { "Discard" } },
+                            ))
+                        }
+                    }
+                }
+            }
+        }
+    };
+    view::card(
+        "Unfinished uploads",
+        html! { span.muted { "Choose the file again to send only what is missing." } },
+        &table,
+    )
+}

@@ -1,0 +1,171 @@
+//! Undo jobs: the restores of all buckets or of one, and the progress of each.
+
+use super::Outcome;
+use crate::context::Context;
+use crate::failure::{Failure, Result};
+use crate::store::past::{Job, JobState, SkippedPage, jobs_url};
+use crate::store::{CONCURRENCY, Call, PAGE_ENTRIES};
+use crate::url::Url;
+use crate::view::format::{count, time};
+use crate::view::layout::Page;
+use crate::view::{self, Tone, badge};
+use futures::future::join_all;
+use maud::{Markup, html};
+use std::cmp::Reverse;
+
+pub(super) fn url(bucket: &str, id: u64) -> Url {
+    Url::page("job").with("bucket", bucket).with("id", id)
+}
+
+pub(super) async fn list(cx: &Context<'_>) -> Result<Page> {
+    if cx.params.has("bucket") {
+        let bucket = cx.params.bucket()?;
+        let jobs: Vec<_> = cx.store.jobs(bucket).await?.into_iter().map(|job| (bucket, job)).collect();
+        let content = html! { (view::bucket_heading(bucket, "Restores")) div.card { (table(&jobs)) } };
+        return Ok(Page::new(&format!("Restores of {bucket}"), content));
+    }
+    let (buckets, next) = cx.store.bucket_names(cx.params.get("next")).await?;
+    let mut jobs = Vec::new();
+    for buckets in buckets.chunks(CONCURRENCY) {
+        let lists = join_all(buckets.iter().map(|bucket| cx.store.jobs(bucket))).await;
+        for (bucket, list) in buckets.iter().zip(lists) {
+            match list {
+                // Not this user's to see, or deleted meanwhile.
+                Err(failure) if failure.status.is_client_error() => {}
+                list => jobs.extend(list?.into_iter().map(|job| (bucket.as_str(), job))),
+            }
+        }
+    }
+    jobs.sort_by_key(|(_, job)| Reverse(job.created));
+    jobs.truncate(PAGE_ENTRIES);
+    let content = html! {
+        (view::heading("Undo", "Restores of folders and buckets. Open one to pause, cancel or reverse it.", ""))
+        div.card { (table(&jobs)) (view::next_page(next.map(|next| Url::page("undo").with("next", next)))) }
+    };
+    Ok(Page::new("Undo", content))
+}
+
+fn table(jobs: &[(&str, Job)]) -> Markup {
+    if jobs.is_empty() {
+        return view::empty(
+            "No restores yet",
+            "Open a folder, move its slider to a moment when all was well, and choose “Restore this folder”.",
+        );
+    }
+    html! {
+        table {
+            thead {
+                tr { th { "Job" } th { "State" } th.number.wide { "Objects" } th.wide { "Started" } th.wide { "By" } }
+            }
+            tbody {
+                @for (bucket, job) in jobs {
+                    tr {
+                        td.name {
+                            a href=(url(bucket, job.id)) { (title(job)) } " " span.muted { (bucket) "/" (job.prefix) }
+                        }
+                        td { (state(job)) }
+                        td.number.wide { (count(job.done())) }
+                        td.wide.muted { (time(job.created)) }
+                        td.wide.muted { (creator(job)) }
+                    }
+                }
+            }
+        }
+    }
+}
+
+pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
+    let bucket = cx.params.bucket()?;
+    let request = jobs_url(bucket).with("id", cx.params.required("id")?);
+    let job: Job = cx.store.json(Call::get(&request)).await?;
+    let here = url(bucket, job.id);
+    let is_running = job.state == JobState::Running;
+    let mut skipped = Markup::default();
+    if job.skipped() > 0 && !is_running {
+        let page = cx
+            .store
+            .json(Call::get(&request.flag("skipped").with_some("after", cx.params.get("next"))))
+            .await?;
+        skipped = skipped_keys(&page, &here);
+    }
+    let verbs: &[(&str, &str)] = match job.state {
+        JobState::Running => &[("pause", "Pause"), ("cancel", "Cancel")],
+        JobState::Paused => &[("resume", "Resume"), ("cancel", "Cancel")],
+        JobState::Done | JobState::Cancelled => &[("reverse", "Reverse")],
+    };
+    let actions = html! {
+        @for (verb, label) in verbs { (cx.form(&here.action(verb), &html! { button id=(verb) { (label) } })) }
+        a.button.primary id="open" href=(Url::folder(bucket, &job.prefix)) { "Open the folder" }
+    };
+    let content = html! {
+        (view::breadcrumbs(bucket, &job.prefix, None))
+        (view::heading(title(&job), html! { "Started by " (creator(&job)) " on " (time(job.created)) }, actions))
+        div.card.body.stack data-poll[is_running] {
+            p data-announce { (state(&job)) " " (job.reason.as_deref().unwrap_or(advice(job.state))) }
+            @if is_running {
+                progress aria-label="Progress" max=[job.planned] value=[job.planned.map(|_| job.done() + job.skipped())] {
+
+                }
+            }
+        }
+        (view::figures(&[
+            ("Came back", count(job.restored)),
+            ("Returned to an older version", count(job.returned)),
+            ("Deleted", count(job.deleted)),
+            ("Left alone", count(job.skipped())),
+        ]))
+        (skipped)
+    };
+    Ok(Page::new(&title(&job), content))
+}
+
+fn skipped_keys(page: &SkippedPage, here: &Url) -> Markup {
+    let why = |why: &str| match why {
+        "gone" => "Its old version was removed for good",
+        "denied" => "Not permitted",
+        _ => "It was changed again meanwhile",
+    };
+    let content = html! {
+        table {
+            thead { tr { th { "Key" } th { "Reason" } } }
+            tbody { @for skipped in &page.skipped { tr { td.name { (skipped.key) } td.text { (why(&skipped.why)) } } } }
+        }
+        (view::next_page(page.next.as_ref().map(|next| here.with("next", next))))
+    };
+    view::card("Left alone", "", &content)
+}
+
+fn title(job: &Job) -> String {
+    job.reverses.map_or_else(|| format!("Restore {}", job.id), |other| format!("Reversal of restore {other}"))
+}
+
+fn creator(job: &Job) -> &str {
+    job.creator.rsplit([':', '/']).next().unwrap_or_default()
+}
+
+fn state(job: &Job) -> Markup {
+    match job.state {
+        JobState::Running => badge(Tone::Plain, "Running"),
+        JobState::Paused => badge(Tone::Warning, "Paused"),
+        JobState::Done if job.skipped() > 0 => badge(Tone::Warning, "Done in part"),
+        JobState::Done => badge(Tone::Good, "Done"),
+        JobState::Cancelled => badge(Tone::Plain, "Cancelled"),
+    }
+}
+
+fn advice(state: JobState) -> &'static str {
+    match state {
+        JobState::Running => "It goes on if you close this page.",
+        JobState::Paused => "Nothing more changes until you resume it.",
+        JobState::Done | JobState::Cancelled => "“Reverse” takes back everything that it changed.",
+    }
+}
+
+pub(super) async fn change(cx: &Context<'_>, action: &str) -> Result<Outcome> {
+    if !matches!(action, "pause" | "resume" | "cancel" | "reverse") {
+        return Err(Failure::unknown_action());
+    }
+    let bucket = cx.params.bucket()?;
+    let request = jobs_url(bucket).with("action", action).with("id", cx.params.required("id")?);
+    Ok(Outcome::Go(url(bucket, cx.store.json::<Job>(Call::post(&request)).await?.id)))
+}

@@ -1,0 +1,115 @@
+//! Charts of any node's last hour or day.
+
+use crate::context::Context;
+use crate::failure::Result;
+use crate::history::Sample;
+use crate::store::Call;
+use crate::url::Url;
+use crate::view::format::size;
+use crate::view::layout::Page;
+use crate::view::{self, chart};
+use esker_types::Timestamp;
+use maud::{Markup, html};
+
+/// Points of a chart: an hour's samples.
+const POINTS: usize = 60;
+
+type Field = fn(&Sample) -> f64;
+type Unit = fn(f64) -> String;
+
+/// How a chart's value follows from two samples.
+#[derive(Clone, Copy)]
+enum Value {
+    /// A counter's growth in a second.
+    Rate(Field),
+    /// The growth of a sum, divided by that of a count.
+    Mean(Field, Field),
+    Gauge(Field),
+}
+
+const PER_SECOND: Unit = |value| format!("{value:.2}/s");
+const MILLISECONDS: Unit = |seconds| format!("{:.1} ms", seconds * 1000.0);
+const THROUGHPUT: Unit = |bytes| format!("{}/s", size(bytes));
+
+const CHARTS: [(&str, Value, Unit); 9] = [
+    ("Requests", Value::Rate(|s| s.requests), PER_SECOND),
+    ("Server errors (5xx)", Value::Rate(|s| s.server_errors), PER_SECOND),
+    ("Client errors (4xx)", Value::Rate(|s| s.client_errors), PER_SECOND),
+    ("GET, mean time to first byte", Value::Mean(|s| s.read_seconds, |s| s.reads), MILLISECONDS),
+    ("PUT, mean time", Value::Mean(|s| s.write_seconds, |s| s.writes), MILLISECONDS),
+    ("Memory", Value::Gauge(|s| s.memory_bytes), size),
+    ("Received from S3 clients", Value::Rate(|s| s.received_bytes), THROUGHPUT),
+    ("Sent to S3 clients", Value::Rate(|s| s.sent_bytes), THROUGHPUT),
+    ("Free on disks", Value::Gauge(|s| s.free_bytes), size),
+];
+
+pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
+    let nodes = super::cluster::node_names(cx).await?;
+    let node = cx.params.get("node").or(nodes.first().map(|(id, _)| id.as_str())).unwrap_or_default();
+    let (tab, hours) = if cx.params.has("day") { ("Last day", 24) } else { ("Last hour", 1) };
+    let history =
+        cx.store.json::<Vec<Sample>>(Call::get(&Url::s3("_esker/MetricHistory").with("node", node))).await;
+    let chooser = html! {
+        @if nodes.len() > 1 {
+            form.inline action="/ui/metrics" {
+                @if hours > 1 { (view::hidden("day", "")) }
+                select name="node" aria-label="Node" {
+                    @for (id, name) in &nodes { option value=(id) selected[id == node] { (name) } }
+                }
+                button { "Show" }
+            }
+        }
+    };
+    let here = Url::page("metrics").with("node", node);
+    let charts = match history {
+        Ok(history) => charts(&history, hours),
+        Err(failure) => html! { div.card { (view::unavailable(&failure)) } },
+    };
+    let content = html! {
+        (view::heading(
+            "Metrics",
+            "Each node takes a sample every minute, and starts afresh when it restarts.",
+            chooser,
+        ))
+        (view::tabs(&[("Last hour", here.clone()), ("Last day", here.flag("day"))], tab))
+        (charts)
+    };
+    Ok(Page::new("Metrics", content))
+}
+
+fn charts(history: &[Sample], hours: usize) -> Markup {
+    let stride = history.len().div_ceil(POINTS).clamp(1, hours);
+    let mut samples: Vec<_> = history.iter().rev().step_by(stride).take(POINTS + 1).copied().collect();
+    samples.reverse();
+    html! {
+        div.grid.charts { @for (title, value, unit) in CHARTS { (chart::line(title, &points(&samples, value), unit)) } }
+    }
+}
+
+/// A point for each interval between samples; none for a mean of nothing.
+fn points(samples: &[Sample], value: Value) -> Vec<(Timestamp, f64)> {
+    let points = samples.iter().zip(samples.iter().skip(1)).map(|(before, after)| {
+        let growth = |field: Field| field(after) - field(before);
+        let value = match value {
+            Value::Rate(field) => growth(field) * 1000.0 / after.millis.saturating_sub(before.millis) as f64,
+            Value::Mean(sum, count) => growth(sum) / growth(count),
+            Value::Gauge(field) => field(after),
+        };
+        (Timestamp::from_millis(after.millis), value)
+    });
+    points.filter(|(_, value)| value.is_finite()).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_idle_minute_has_a_rate_of_zero_and_no_mean() {
+        let busy = Sample { millis: 60_000, reads: 120.0, read_seconds: 30.0, ..Sample::default() };
+        let samples = [Sample::default(), busy, Sample { millis: 120_000, ..busy }];
+        let values = |value| points(&samples, value).into_iter().map(|point| point.1).collect::<Vec<_>>();
+        assert_eq!(values(Value::Rate(|s| s.reads)), [2.0, 0.0]);
+        assert_eq!(values(Value::Mean(|s| s.read_seconds, |s| s.reads)), [0.25]);
+    }
+}

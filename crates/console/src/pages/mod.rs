@@ -1,0 +1,108 @@
+//! The pages, by name. Each has a `show`, and those with forms have a `change`, whose parameter `do` names the action.
+
+mod browse;
+mod bucket_settings;
+mod buckets;
+mod cluster;
+mod compare;
+mod deletion;
+mod jobs;
+mod metrics;
+mod object;
+mod restore;
+pub(crate) mod sign_in;
+mod usage;
+mod users;
+
+use crate::context::Context;
+use crate::failure::{Failure, Result};
+use crate::url::Url;
+use crate::view::layout::{self, Page};
+use crate::{reply, transfer};
+use esker_gateway::Reply;
+use hyper::{Method, StatusCode};
+use maud::{Markup, html};
+
+/// What follows a change.
+enum Outcome {
+    /// The same page, with this notice.
+    Notice(Markup),
+    /// Another page.
+    Go(Url),
+}
+
+impl Outcome {
+    fn done(text: &str) -> Outcome {
+        Outcome::Notice(html! { p { (text) } })
+    }
+}
+
+pub(crate) async fn answer(name: &str, cx: &Context<'_>) -> Reply {
+    let (status, notice) = match cx.head.method {
+        Method::POST => match Box::pin(change(name, cx)).await {
+            Ok(Outcome::Go(url)) => return reply::redirect(url.as_str()),
+            Ok(Outcome::Notice(notice)) => (
+                Some(StatusCode::OK),
+                html! { div.notice.good id="result" role="status" tabindex="-1" { (notice) } },
+            ),
+            Err(failure) => (Some(failure.status), layout::alert(&failure)),
+        },
+        _ => (None, Markup::default()),
+    };
+    // The status of a change stands, even if the page can't be shown after it.
+    let render = |own: StatusCode, page: &Page| {
+        reply::html(status.unwrap_or(own), layout::signed_in(cx, section(name, cx), &notice, page))
+    };
+    let result = match name {
+        "download" => transfer::download(cx).await,
+        "plan" => restore::download(cx).await,
+        _ => Box::pin(show(name, cx)).await.map(|page| render(StatusCode::OK, &page)),
+    };
+    result.unwrap_or_else(|failure| render(failure.status, &Page::failed(&failure)))
+}
+
+async fn show(name: &str, cx: &Context<'_>) -> Result<Page> {
+    match name {
+        "" => buckets::show(cx).await,
+        "settings" => bucket_settings::show(cx).await,
+        "browse" => browse::show(cx).await,
+        "object" => object::show(cx).await,
+        "compare" => compare::show(cx).await,
+        "restore" => restore::show(cx).await,
+        "undo" => jobs::list(cx).await,
+        "job" => jobs::show(cx).await,
+        "usage" => usage::show(cx).await,
+        "users" => users::list(cx).await,
+        "user" => users::user(cx).await,
+        "group" => users::group(cx).await,
+        "policy" => users::policy(cx).await,
+        "cluster" => cluster::show(cx).await,
+        "metrics" => metrics::show(cx).await,
+        _ => Err(Failure::new(StatusCode::NOT_FOUND, "The console has no such page.")),
+    }
+}
+
+async fn change(name: &str, cx: &Context<'_>) -> Result<Outcome> {
+    let action = cx.params.text("do");
+    match name {
+        "" => buckets::create(cx).await,
+        "settings" => bucket_settings::change(cx, action).await,
+        "browse" => browse::change(cx, action).await,
+        "object" => object::change(cx, action).await,
+        "restore" => restore::start(cx).await,
+        "job" => jobs::change(cx, action).await,
+        "users" | "user" | "group" | "policy" => users::change(cx, action).await,
+        "cluster" => cluster::change(cx, action).await,
+        _ => Err(Failure::unknown_action()),
+    }
+}
+
+/// The entry of the main navigation that a page belongs to.
+fn section<'a>(name: &'a str, cx: &Context<'_>) -> &'a str {
+    match name {
+        "user" | "group" | "policy" => "users",
+        "job" => "undo",
+        _ if cx.params.has("bucket") => "",
+        _ => name,
+    }
+}

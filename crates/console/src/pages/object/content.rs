@@ -1,0 +1,76 @@
+//! What a version contains, as far as a page can safely show it: as an `<img>`, or as escaped text.
+
+use super::Object;
+use crate::context::Context;
+use crate::failure::Result;
+use crate::security::header_text;
+use crate::transfer::image_type;
+use crate::view::{self, format::bytes};
+use hyper::HeaderMap;
+use maud::{Markup, html};
+
+const PREVIEW_BYTES_MAX: u64 = 256 << 10;
+/// A larger image is not loaded unasked.
+const IMAGE_BYTES_MAX: u64 = 32 << 20;
+
+pub(in crate::pages) enum Content {
+    Image,
+    Text(String),
+    /// The beginning of a text that is too long.
+    LongText(String),
+    Other,
+}
+
+impl Content {
+    pub(in crate::pages) async fn read(
+        cx: &Context<'_>,
+        object: Object<'_>,
+        text_bytes_max: u64,
+    ) -> Result<Content> {
+        let headers = cx.store.head(&object.s3(), None).await?;
+        Content::with_headers(cx, object, &headers, text_bytes_max).await
+    }
+
+    async fn with_headers(
+        cx: &Context<'_>,
+        object: Object<'_>,
+        headers: &HeaderMap,
+        text_bytes_max: u64,
+    ) -> Result<Content> {
+        let size = size(headers);
+        if image_type(object.key, header_text(headers, "content-type")).is_some() {
+            return Ok(if size <= IMAGE_BYTES_MAX { Content::Image } else { Content::Other });
+        }
+        let beginning = cx.store.beginning(&object.s3(), text_bytes_max).await?;
+        Ok(match std::str::from_utf8(&beginning) {
+            _ if beginning.contains(&0) => Content::Other,
+            Ok(text) if size <= text_bytes_max => Content::Text(text.to_owned()),
+            // The limit may cut a character in two, which does not make the object binary.
+            Err(error) if error.error_len().is_some() || size <= text_bytes_max => Content::Other,
+            _ => Content::LongText(String::from_utf8_lossy(&beginning).into_owned()),
+        })
+    }
+}
+
+pub(super) fn size(headers: &HeaderMap) -> u64 {
+    header_text(headers, "content-length").parse().unwrap_or(0)
+}
+
+pub(super) async fn preview(cx: &Context<'_>, object: Object<'_>, headers: &HeaderMap) -> Markup {
+    // Within one document, browsers reuse an image by its address even if it must not be cached.
+    let source = object.url("download").with("etag", header_text(headers, "etag").trim_matches('"'));
+    match Content::with_headers(cx, object, headers, PREVIEW_BYTES_MAX).await {
+        Ok(Content::Image) => html! { div.picture { img src=(source) alt=(object.name()); } },
+        Ok(Content::Text(text)) if text.is_empty() => view::empty("Empty", "This object has no content."),
+        Ok(Content::Text(text)) => html! { pre tabindex="0" { (text) } },
+        Ok(Content::LongText(text)) => {
+            html! {
+                pre tabindex="0" { (text) } p.card-foot.muted { "This is the first " (bytes(PREVIEW_BYTES_MAX)) "." }
+            }
+        }
+        Ok(Content::Other) => {
+            view::empty("No preview", "The console shows text and images. Download this object to open it.")
+        }
+        Err(failure) => view::unavailable(&failure),
+    }
+}

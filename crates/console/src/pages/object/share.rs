@@ -1,0 +1,73 @@
+//! Share links: presigned GETs of the S3 address, signed with the session's key.
+
+use super::Object;
+use crate::context::Context;
+use crate::failure::{Failure, Result};
+use crate::pages::Outcome;
+use crate::security::{self, header_text};
+use crate::settings::{PublicUrl, S3Address};
+use crate::view::{self, format::time};
+use esker_s3::auth::{PRESIGNED_SECONDS_MAX, Signer};
+use maud::{Markup, html};
+
+const LIFETIMES: [(u64, &str); 4] =
+    [(60, "1 minute"), (3600, "1 hour"), (86_400, "1 day"), (PRESIGNED_SECONDS_MAX, "7 days")];
+
+pub(super) fn button(cx: &Context<'_>, object: Object<'_>) -> Markup {
+    let fields = html! {
+        p.muted { "Anyone with the link can download this object until the link expires or your key is disabled." }
+        label {
+            "Valid for" select name="seconds" {
+                @for (seconds, label) in LIFETIMES { option value=(seconds) selected[seconds == 86_400] { (label) } }
+            }
+        }
+        @if object.version.is_none() {
+            label.check { input type="checkbox" name="pin"; "Keep to this version if the object changes" }
+        }
+        (view::submit("share", "Create link"))
+    };
+    html! {
+        button popovertarget="share" { "Share…" }
+        (view::dialog("share", "Share a link", &cx.form(&object.url("object").action("share"), &fields)))
+    }
+}
+
+pub(super) async fn create(cx: &Context<'_>, object: Object<'_>) -> Result<Outcome> {
+    let seconds = cx
+        .params
+        .text("seconds")
+        .parse::<u64>()
+        .ok()
+        .filter(|seconds| (60..=PRESIGNED_SECONDS_MAX).contains(seconds));
+    let seconds = seconds.ok_or_else(|| Failure::invalid("A link lasts from 1 minute to 7 days."))?;
+    // Also finds out now, and not when the link is opened, whether the key may read the object.
+    let headers = cx.store.head(&object.s3(), None).await?;
+    let version = match header_text(&headers, "x-amz-version-id") {
+        _ if !cx.params.has("pin") => object.version,
+        "" | "null" => {
+            return Err(Failure::invalid(
+                "This object was stored without versioning, so a link can’t keep to one version.",
+            ));
+        }
+        id => Some(id),
+    };
+    let settings = &cx.console.settings;
+    let PublicUrl { scheme, host } = match &settings.s3_address {
+        S3Address::Public(url) => url.clone(),
+        S3Address::SameHost(scheme, port) => {
+            let own =
+                security::host(cx.head).ok_or_else(|| Failure::invalid("The request names no host."))?;
+            PublicUrl::new(*scheme, own.host(), Some(*port))
+        }
+    };
+    let target = Object { version, ..object }.s3();
+    let (path, query) = target.as_str().split_once('?').unwrap_or((target.as_str(), ""));
+    let signer = Signer::new(&cx.session.access_key, cx.session.secret.expose(), &settings.region, cx.now);
+    let query = signer.presign_get(&host, path, query, cx.now, seconds)?;
+    Ok(Outcome::Notice(html! {
+        div.stack.grow {
+            p { "This link works until " (time(cx.now.plus_millis(seconds * 1000))) "." }
+            (view::copyable("Link", &format!("{}://{host}{path}?{query}", scheme.name())))
+        }
+    }))
+}

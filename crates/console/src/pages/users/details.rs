@@ -1,0 +1,227 @@
+//! The pages of one user, one group and one policy.
+
+use super::{group_url, policy_field, policy_url, user_url};
+use crate::context::Context;
+use crate::failure::Result;
+use crate::store::Fields as _;
+use crate::url::Url;
+use crate::view::format::{indented, time_text};
+use crate::view::layout::Page;
+use crate::view::{self, Tone, badge, card, hidden};
+use esker_s3::encoding::{Plus, decode};
+use esker_s3::xml::Element;
+use maud::{Markup, html};
+
+pub(in crate::pages) async fn user(cx: &Context<'_>) -> Result<Page> {
+    let name = cx.params.required("UserName")?;
+    let (here, whose) = (user_url(name), [("UserName", name)]);
+    let keys = cx.store.iam_list("ListAccessKeys", &whose, "AccessKeyMetadata").await?;
+    let policies =
+        policies(cx, &here, "User", &whose).await.unwrap_or_else(|failure| view::unavailable(&failure));
+    let own = cx.store.iam_list("ListGroupsForUser", &whose, "Groups").await;
+    let all = cx.store.iam_list("ListGroups", &[], "Groups").await.unwrap_or_default();
+    let groups = own
+        .as_deref()
+        .map_or_else(view::unavailable, |own| memberships(cx, &here, "GroupName", group_url, own, &all));
+    let content = html! {
+        (top(
+            name,
+            "A user needs a key to sign in, and a policy to do anything.",
+            &deletion(cx, &here.action("DeleteUser"), "user"),
+        ))
+        (card("Access keys", cx.button(&here.action("CreateAccessKey"), "Create key"), &key_list(cx, &here, &keys)))
+        div.grid { (card("Policies", "", &policies)) (card("Groups", "", &groups)) }
+    };
+    Ok(Page::new(name, content))
+}
+
+pub(in crate::pages) async fn group(cx: &Context<'_>) -> Result<Page> {
+    let name = cx.params.required("GroupName")?;
+    let (here, whose) = (group_url(name), [("GroupName", name)]);
+    let members = cx.store.iam_list("GetGroup", &whose, "Users").await?;
+    let policies =
+        policies(cx, &here, "Group", &whose).await.unwrap_or_else(|failure| view::unavailable(&failure));
+    let all = cx.store.iam_list("ListUsers", &[], "Users").await.unwrap_or_default();
+    let content = html! {
+        (top(name, "Every member has this group’s policies.", &deletion(cx, &here.action("DeleteGroup"), "group")))
+        div.grid {
+            (card("Members", "", &memberships(cx, &here, "UserName", user_url, &members, &all))) (card("Policies", "", &policies))
+        }
+    };
+    Ok(Page::new(name, content))
+}
+
+pub(in crate::pages) async fn policy(cx: &Context<'_>) -> Result<Page> {
+    let arn = cx.params.required("PolicyArn")?;
+    let (here, which) = (policy_url(arn), ("PolicyArn", arn));
+    let policy = cx.store.iam("GetPolicy", &[which]).await?.into_child("Policy");
+    let (name, current) = (policy.field("PolicyName"), policy.field("DefaultVersionId"));
+    let version = cx.store.iam("GetPolicyVersion", &[which, ("VersionId", current)]).await?;
+    let document = decoded(version.into_child("PolicyVersion").field("Document"));
+    if esker_access::canned::by_arn(arn).is_some() {
+        let content = html! {
+            (top(name, "This policy is built in, and can’t be changed.", &Markup::default())) div.card {
+                pre tabindex="0" { (document) }
+            }
+        };
+        return Ok(Page::new(name, content));
+    }
+    let mut older = cx.store.iam_list("ListPolicyVersions", &[which], "Versions").await?;
+    older.retain(|version| version.field("VersionId") != current);
+    let fields = html! { (policy_field(&document)) (hidden("SetAsDefault", "true")) div { button.primary { "Save" } } };
+    let versions = html! {
+        @for version in &older {
+            div.item {
+                span.grow { (version.field("VersionId")) " " span.muted { (time_text(version.field("CreateDate"))) } }
+                (row_button(
+                    cx,
+                    &here.action("DeletePolicyVersion"),
+                    ("VersionId", version.field("VersionId")),
+                    "Delete",
+                ))
+            }
+        }
+    };
+    let content = html! {
+        (top(
+            name,
+            "Changes apply at once to everybody who has this policy.",
+            &deletion(cx, &here.action("DeletePolicy"), "policy"),
+        ))
+        div.card.body { (cx.form(&here.action("CreatePolicyVersion"), &fields)) }
+        @if !older.is_empty() {
+            (card("Earlier versions", html! { span.muted { "A policy can have five versions." } }, &versions))
+        }
+    };
+    Ok(Page::new(name, content))
+}
+
+fn top(name: &str, lead: &str, actions: &Markup) -> Markup {
+    html! { nav.crumbs aria-label="Path" { a href="/ui/users" { "Users" } } (view::heading(name, lead, actions)) }
+}
+
+fn deletion(cx: &Context<'_>, action: &Url, noun: &str) -> Markup {
+    let fields = html! {
+        p { "This can’t be undone. It works once nothing is attached to the " (noun) " any more." }
+        div.actions { (view::cancel("delete")) button.primary.danger { "Delete " (noun) } }
+    };
+    html! {
+        button.danger popovertarget="delete" { "Delete…" }
+        (view::dialog("delete", &format!("Delete this {noun}?"), &cx.form(action, &fields)))
+    }
+}
+
+fn row_button(cx: &Context<'_>, action: &Url, (name, value): (&str, &str), label: &str) -> Markup {
+    cx.form(action, &html! { button name=(name) value=(value) { (label) } })
+}
+
+fn key_list(cx: &Context<'_>, here: &Url, keys: &[Element]) -> Markup {
+    html! {
+        @if keys.is_empty() { p.body.muted { "No keys yet." } }
+        @for key in keys {
+            @let id = key.field("AccessKeyId");
+            @let is_active = key.field("Status") == "Active";
+            @let (tone, state, toggled, label) = if is_active {
+                (Tone::Good, "Active", "Inactive", "Disable")
+            } else { (Tone::Plain, "Disabled", "Active", "Enable") };
+            div.item {
+                span.grow { code { (id) } " " (badge(tone, state)) }
+                span.wide.muted { (time_text(key.field("CreateDate"))) }
+                (cx.form(
+                    &here.action("UpdateAccessKey"),
+                    &html! { (hidden("AccessKeyId", id)) button name="Status" value=(toggled) { (label) } },
+                ))
+                // Disabling comes first, because it can be taken back if something still needs the key.
+                @if !is_active { (row_button(cx, &here.action("DeleteAccessKey"), ("AccessKeyId", id), "Delete key")) }
+            }
+        }
+    }
+}
+
+/// The attached and inline policies of a `User` or a `Group`.
+async fn policies(cx: &Context<'_>, here: &Url, kind: &str, whose: &[(&str, &str); 1]) -> Result<Markup> {
+    let attached =
+        cx.store.iam_list(&format!("ListAttached{kind}Policies"), whose, "AttachedPolicies").await?;
+    let mut inline = Vec::new();
+    for name in cx.store.iam_list(&format!("List{kind}Policies"), whose, "PolicyNames").await? {
+        inline
+            .push(cx.store.iam(&format!("Get{kind}Policy"), &[whose[0], ("PolicyName", &name.text)]).await?);
+    }
+    let mut others = cx.store.iam_list("ListPolicies", &[], "Policies").await.unwrap_or_default();
+    others.retain(|other| attached.iter().all(|policy| policy.field("PolicyArn") != other.field("Arn")));
+    let choices: Vec<_> =
+        others.iter().map(|policy| (policy.field("Arn"), policy.field("PolicyName"))).collect();
+    let action = |verb: &str| here.action(&format!("{verb}{kind}Policy"));
+    Ok(html! {
+        @if attached.is_empty() && inline.is_empty() { p.body.muted { "None yet." } }
+        @for policy in &attached {
+            @let arn = policy.field("PolicyArn");
+            div.item {
+                a.grow href=(policy_url(arn)) { (policy.field("PolicyName")) }
+                (row_button(cx, &action("Detach"), ("PolicyArn", arn), "Detach"))
+            }
+        }
+        @for policy in &inline {
+            details {
+                summary { (policy.field("PolicyName")) " (inline)" }
+                pre tabindex="0" { (decoded(policy.field("PolicyDocument"))) }
+                div.item {
+                    (row_button(
+                        cx,
+                        &action("Delete"),
+                        ("PolicyName", policy.field("PolicyName")),
+                        "Delete this policy",
+                    ))
+                }
+            }
+        }
+        (chooser(cx, &action("Attach"), "PolicyArn", &choices, "Attach"))
+    })
+}
+
+/// A user's groups, or a group's users: `field` names the other side.
+fn memberships(
+    cx: &Context<'_>,
+    here: &Url,
+    field: &'static str,
+    url: fn(&str) -> Url,
+    own: &[Element],
+    all: &[Element],
+) -> Markup {
+    let own: Vec<_> = own.iter().map(|entity| entity.field(field)).collect();
+    let others = all.iter().map(|entity| entity.field(field)).filter(|name| !own.contains(name));
+    html! {
+        @if own.is_empty() { p.body.muted { "None yet." } }
+        @for name in &own {
+            div.item {
+                a.grow href=(url(name)) { (name) }
+                (row_button(cx, &here.action("RemoveUserFromGroup"), (field, name), "Remove"))
+            }
+        }
+        (chooser(
+            cx,
+            &here.action("AddUserToGroup"),
+            field,
+            &others.map(|name| (name, name)).collect::<Vec<_>>(),
+            "Add",
+        ))
+    }
+}
+
+/// Nothing is preselected: the first policy would make an administrator.
+fn chooser(cx: &Context<'_>, action: &Url, field: &str, choices: &[(&str, &str)], label: &str) -> Markup {
+    let fields = html! {
+        div.card-foot.inline {
+            select.grow name=(field) required aria-label=(label) {
+                option value="" { "Choose…" } @for (value, text) in choices { option value=(value) { (text) } }
+            }
+            button { (label) }
+        }
+    };
+    html! { @if !choices.is_empty() { (cx.form(action, &fields)) } }
+}
+
+/// IAM returns policies percent-encoded.
+fn decoded(document: &str) -> String {
+    decode(document, Plus::Literal).map_or_else(|_| document.to_owned(), |text| indented(&text))
+}

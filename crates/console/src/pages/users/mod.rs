@@ -1,0 +1,185 @@
+//! Users, groups and policies. Their forms are calls of IAM, with IAM's own names for actions and fields.
+
+mod details;
+mod explain;
+
+pub(super) use details::{group, policy, user};
+
+use super::Outcome;
+use crate::context::Context;
+use crate::failure::{Failure, Result};
+use crate::store::Fields as _;
+use crate::url::Url;
+use crate::view::format::time_text;
+use crate::view::layout::Page;
+use crate::view::{self, card};
+use esker_s3::xml::Element;
+use maud::{Markup, html};
+
+/// The fields that are passed on to IAM.
+const FIELDS: [&str; 9] = [
+    "UserName",
+    "GroupName",
+    "PolicyName",
+    "PolicyArn",
+    "PolicyDocument",
+    "VersionId",
+    "SetAsDefault",
+    "AccessKeyId",
+    "Status",
+];
+
+const EXAMPLE_POLICY: &str = r#"{
+  "Version": "2012-10-17",
+  "Statement": [{
+    "Effect": "Allow",
+    "Action": ["s3:Get*", "s3:List*"],
+    "Resource": ["arn:aws:s3:::my-bucket", "arn:aws:s3:::my-bucket/*"]
+  }]
+}"#;
+
+fn user_url(name: &str) -> Url {
+    Url::page("user").with("UserName", name)
+}
+
+fn group_url(name: &str) -> Url {
+    Url::page("group").with("GroupName", name)
+}
+
+fn policy_url(arn: &str) -> Url {
+    Url::page("policy").with("PolicyArn", arn)
+}
+
+pub(super) async fn list(cx: &Context<'_>) -> Result<Page> {
+    let users = cx.store.iam_list("ListUsers", &[], "Users").await?;
+    let groups = cx.store.iam_list("ListGroups", &[], "Groups").await;
+    let policies = cx.store.iam_list("ListPolicies", &[], "Policies").await;
+    let explain = explain::show(cx, &users).await;
+    let groups = groups.as_deref().map_or_else(view::unavailable, |groups| {
+        names(
+            groups,
+            "GroupName",
+            group_url,
+            &view::empty("No groups", "A group gives several users the same policies."),
+        )
+    });
+    let no_users = view::empty(
+        "Only root so far",
+        "Give each person and application its own user, with only the access that it needs.",
+    );
+    let content = html! {
+        (view::heading(
+            "Users",
+            "Who has keys to this store, and what they may do.",
+            html! { button.primary popovertarget="CreateUser" { "Add user" } },
+        ))
+        div.card { (names(&users, "UserName", user_url, &no_users)) }
+        @if !users.is_empty() { (explain) }
+        div.grid {
+            (card("Groups", html! { button popovertarget="CreateGroup" { "Add group" } }, &groups))
+            (card(
+                "Policies",
+                html! { button popovertarget="CreatePolicy" { "Add policy" } },
+                &policies.as_deref().map_or_else(view::unavailable, policy_table),
+            ))
+        }
+        (creation(
+            cx,
+            "CreateUser",
+            "Add a user",
+            &html! { (view::field("Name", "UserName")) p.muted { "Next you give the user a key and a policy." } },
+        ))
+        (creation(cx, "CreateGroup", "Add a group", &view::field("Name", "GroupName")))
+        (creation(
+            cx,
+            "CreatePolicy",
+            "Add a policy",
+            &html! { (view::field("Name", "PolicyName")) (policy_field(EXAMPLE_POLICY)) },
+        ))
+    };
+    Ok(Page::new("Users", content))
+}
+
+fn names(entities: &[Element], field: &'static str, url: fn(&str) -> Url, if_empty: &Markup) -> Markup {
+    html! {
+        @if entities.is_empty() { (if_empty) } @else {
+            div.scroll { table {
+                thead { tr { th { "Name" } th.wide { "Created" } } }
+                tbody {
+                    @for entity in entities {
+                        tr {
+                            td.name { a href=(url(entity.field(field))) { (entity.field(field)) } }
+                            td.wide.muted { (time_text(entity.field("CreateDate"))) }
+                        }
+                    }
+                }
+            } }
+        }
+    }
+}
+
+fn policy_table(policies: &[Element]) -> Markup {
+    html! {
+        div.scroll { table {
+            thead { tr { th { "Name" } th.number { "Used by" } } }
+            tbody {
+                @for policy in policies {
+                    tr {
+                        td.name { a href=(policy_url(policy.field("Arn"))) { (policy.field("PolicyName")) } }
+                        td.number { (policy.field("AttachmentCount")) }
+                    }
+                }
+            }
+        } }
+    }
+}
+
+fn policy_field(document: &str) -> Markup {
+    html! { label { "Document" textarea name="PolicyDocument" rows="12" required spellcheck="false" { (document) } } }
+}
+
+fn creation(cx: &Context<'_>, action: &str, title: &str, fields: &Markup) -> Markup {
+    view::dialog(
+        action,
+        title,
+        &cx.form(&Url::page("users").action(action), &html! { (fields) (view::submit(action, "Add")) }),
+    )
+}
+
+pub(super) async fn change(cx: &Context<'_>, action: &str) -> Result<Outcome> {
+    let fields: Vec<_> = FIELDS.iter().filter_map(|name| Some((*name, cx.params.get(name)?))).collect();
+    let outcome = match action {
+        "CreateAccessKey" => {
+            return Ok(new_key(&cx.store.iam(action, &fields).await?.into_child("AccessKey")));
+        }
+        "CreateUser" => Outcome::Go(user_url(cx.params.text("UserName"))),
+        "CreateGroup" => Outcome::Go(group_url(cx.params.text("GroupName"))),
+        "DeleteUser" | "DeleteGroup" | "DeletePolicy" => Outcome::Go(Url::page("users")),
+        "CreatePolicy"
+        | "CreatePolicyVersion"
+        | "UpdateAccessKey"
+        | "DeleteAccessKey"
+        | "AddUserToGroup"
+        | "RemoveUserFromGroup"
+        | "AttachUserPolicy"
+        | "DetachUserPolicy"
+        | "DeleteUserPolicy"
+        | "AttachGroupPolicy"
+        | "DetachGroupPolicy"
+        | "DeleteGroupPolicy"
+        | "DeletePolicyVersion" => Outcome::done("Saved."),
+        _ => return Err(Failure::unknown_action()),
+    };
+    cx.store.iam(action, &fields).await?;
+    Ok(outcome)
+}
+
+fn new_key(key: &Element) -> Outcome {
+    Outcome::Notice(html! {
+        div.stack.grow {
+            p { strong { "Copy the secret key now." } " It is shown only this once." }
+            (view::copyable("Access key", key.field("AccessKeyId")))
+            (view::copyable("Secret key", key.field("SecretAccessKey")))
+        }
+    })
+}

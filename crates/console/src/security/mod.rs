@@ -1,0 +1,9 @@
+//! Who may sign in, what a session is, and which requests may change something. No IO happens here.
+
+mod attempts;
+mod origin;
+mod session;
+
+pub(crate) use attempts::Attempts;
+pub(crate) use origin::{header_text, host, is_same_machine, is_same_origin};
+pub(crate) use session::{Cookie, Session, set_cookie};

@@ -1,0 +1,185 @@
+//! A session is a cookie that every gateway can open and none stores.
+//!
+//! The cookie is `ACCESS-KEY.SEALED`. The sealed part has the session's id, its start and its last use. The key pair is the
+//! seal's associated data, so a session ends when the secret changes, although the cookie does not contain it.
+
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64;
+use esker_access::Principal;
+use esker_env::Random;
+use esker_gateway::{KeyHolder, Scheme, SecretKey};
+use esker_types::Timestamp;
+use hyper::http::{HeaderMap, header};
+use sha2::{Digest as _, Sha256};
+use subtle::ConstantTimeEq as _;
+
+const IDLE_SECONDS_MAX: u64 = 3600;
+const AGE_SECONDS_MAX: u64 = 12 * 3600;
+/// The cookie is renewed when its last use is this old.
+const RENEWAL_SECONDS: u64 = 60;
+
+/// A cookie as the browser sent it, not yet verified.
+pub(crate) struct Cookie {
+    pub(crate) access_key: String,
+    sealed: Vec<u8>,
+}
+
+impl Cookie {
+    pub(crate) fn find(headers: &HeaderMap, scheme: Scheme) -> Option<Cookie> {
+        let lines = headers
+            .get_all(header::COOKIE)
+            .iter()
+            .filter_map(|line| std::str::from_utf8(line.as_bytes()).ok());
+        let mut cookies =
+            lines.flat_map(|line| line.split(';')).filter_map(|cookie| cookie.trim().split_once('='));
+        Cookie::parse(cookies.find(|(name, _)| *name == cookie_name(scheme))?.1)
+    }
+
+    fn parse(value: &str) -> Option<Cookie> {
+        let (access_key, sealed) = value.split_once('.')?;
+        let access_key = String::from_utf8(BASE64.decode(access_key).ok()?).ok()?;
+        Some(Cookie { access_key, sealed: BASE64.decode(sealed).ok()? })
+    }
+}
+
+fn cookie_name(scheme: Scheme) -> &'static str {
+    match scheme {
+        Scheme::Http => "esker-session",
+        Scheme::Https => "__Host-esker-session",
+    }
+}
+
+/// The `Set-Cookie` header that stores a value, or removes the cookie.
+pub(crate) fn set_cookie(scheme: Scheme, value: Option<&str>) -> String {
+    let scope = if scheme == Scheme::Https { "Path=/; Secure" } else { "Path=/ui" };
+    format!("{}={}; {scope}; HttpOnly; SameSite=Lax", cookie_name(scheme), value.unwrap_or("; Max-Age=0"))
+}
+
+/// Somebody who is signed in.
+pub(crate) struct Session {
+    pub(crate) access_key: String,
+    pub(crate) secret: SecretKey,
+    holder: KeyHolder,
+    id: u128,
+    /// In seconds, as is `used`.
+    began: u64,
+    used: u64,
+}
+
+impl Session {
+    /// Begins a session if `secret` is the holder's.
+    pub(crate) fn begin(
+        access_key: &str,
+        secret: &str,
+        holder: KeyHolder,
+        now: Timestamp,
+        random: &dyn Random,
+    ) -> Option<Session> {
+        // Digests have the same length, so not even the secret's length shows in the time taken.
+        let given = Sha256::digest(secret);
+        let is_given = |known: &&SecretKey| bool::from(Sha256::digest(known.expose())[..].ct_eq(&given[..]));
+        let secret = holder.secrets.iter().find(is_given)?.clone();
+        let (id, now) = (random_u128(random), now.seconds());
+        Some(Session { access_key: access_key.to_owned(), secret, holder, id, began: now, used: now })
+    }
+
+    /// Opens a cookie. `None`: it is forged, or the session has ended.
+    pub(crate) fn resume(cookie: Cookie, holder: KeyHolder, now: Timestamp) -> Option<Session> {
+        let Cookie { access_key, sealed } = cookie;
+        let (text, secret) = holder.secrets.iter().find_map(|secret| {
+            Some((holder.identity_key.open_cookie(&seal_name(&access_key, secret), &sealed)?, secret.clone()))
+        })?;
+        let (id, times) = text.split_first_chunk()?;
+        let (began, used) = times.split_first_chunk()?;
+        let (id, began) = (u128::from_be_bytes(*id), u64::from_be_bytes(*began));
+        let used = u64::from_be_bytes(used.try_into().ok()?);
+        let ends = (began + AGE_SECONDS_MAX).min(used + IDLE_SECONDS_MAX);
+        (now.seconds() < ends).then_some(Session { access_key, secret, holder, id, began, used })
+    }
+
+    pub(crate) fn needs_renewal(&self, now: Timestamp) -> bool {
+        now.seconds() >= self.used + RENEWAL_SECONDS
+    }
+
+    /// The cookie's value, with `now` as the last use.
+    pub(crate) fn seal(&self, now: Timestamp, random: &dyn Random) -> Option<String> {
+        let text =
+            [&self.id.to_be_bytes()[..], &self.began.to_be_bytes(), &now.seconds().to_be_bytes()].concat();
+        let name = seal_name(&self.access_key, &self.secret);
+        let sealed = self.holder.identity_key.seal_cookie(&name, random_u128(random).to_be_bytes(), &text)?;
+        Some(format!("{}.{}", BASE64.encode(&self.access_key), BASE64.encode(sealed)))
+    }
+
+    /// The token that changes must carry. It is masked anew for each page, so the size of compressed pages can't reveal it.
+    pub(crate) fn token(&self, random: &dyn Random) -> String {
+        let mask = random_u128(random);
+        format!("{mask:x}-{:x}", mask ^ self.id)
+    }
+
+    pub(crate) fn accepts(&self, token: &str) -> bool {
+        let number = |text| u128::from_str_radix(text, 16).ok();
+        let id = token.split_once('-').and_then(|(mask, masked)| Some(number(mask)? ^ number(masked)?));
+        id.is_some_and(|id| id.to_be_bytes()[..].ct_eq(&self.id.to_be_bytes()[..]).into())
+    }
+
+    pub(crate) fn user_name(&self) -> &str {
+        match &self.holder.caller.principal {
+            Principal::User(user) => &user.arn.name,
+            _ => "root",
+        }
+    }
+}
+
+fn seal_name(access_key: &str, secret: &SecretKey) -> String {
+    format!("{access_key}/{}", secret.expose())
+}
+
+fn random_u128(random: &dyn Random) -> u128 {
+    let mut bytes = [0; 16];
+    random.fill(&mut bytes);
+    u128::from_be_bytes(bytes)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use esker_env::SeededRandom;
+    use esker_iam::{Caller, IdentityKey};
+    use std::sync::Arc;
+
+    fn holder(secret: &str) -> KeyHolder {
+        KeyHolder {
+            caller: Arc::new(Caller::new(Principal::Anonymous)),
+            secrets: vec![SecretKey::new("another"), SecretKey::new(secret)],
+            identity_key: Arc::new(IdentityKey::new([7; 32])),
+        }
+    }
+
+    fn minute(number: u64) -> Timestamp {
+        Timestamp::from_millis(number * 60_000)
+    }
+
+    #[test]
+    fn a_session_ends_when_idle_when_old_and_with_its_secret() {
+        let random = SeededRandom::new(1);
+        let session = Session::begin("key", "secret", holder("secret"), minute(0), &random).unwrap();
+        let lasts = |used, now, secret| {
+            let cookie = Cookie::parse(&session.seal(minute(used), &random).unwrap()).unwrap();
+            Session::resume(cookie, holder(secret), minute(now)).is_some()
+        };
+        assert!(lasts(0, 59, "secret") && !lasts(0, 60, "secret"));
+        assert!(lasts(700, 719, "secret") && !lasts(700, 720, "secret"));
+        assert!(!lasts(0, 1, "changed"));
+    }
+
+    #[test]
+    fn a_token_counts_for_its_own_session_only() {
+        let random = SeededRandom::new(1);
+        let begin = |secret| Session::begin("key", secret, holder("secret"), minute(0), &random);
+        assert!(begin("secre").is_none());
+        let (own, other) = (begin("secret").unwrap(), begin("secret").unwrap());
+        assert!(own.accepts(&own.token(&random)));
+        assert!(!own.accepts(&other.token(&random)) && !own.accepts("") && !own.accepts("0-0"));
+        assert_ne!(own.token(&random), own.token(&random));
+    }
+}

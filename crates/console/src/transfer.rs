@@ -1,0 +1,81 @@
+//! Streams uploads and downloads between the browser and the gateway.
+//!
+//! What users store must never run as a page or a script of the console. So only the headers named here pass, in either
+//! direction, and every reply is a sandboxed attachment.
+
+use crate::context::{Context, Params};
+use crate::failure::{Failure, Result};
+use crate::reply;
+use crate::security::header_text;
+use crate::store::{Call, Store};
+use crate::url::{Url, split_key};
+use esker_gateway::Reply;
+use esker_s3::encoding::encode;
+use hyper::body::Incoming;
+use hyper::http::request::Parts;
+use hyper::http::{Method, StatusCode, header};
+
+const UPLOAD_PARAMETERS: [&str; 4] = ["uploads", "uploadId", "partNumber", "part-number-marker"];
+const UPLOAD_HEADERS: [&str; 3] = ["content-type", "x-amz-checksum-algorithm", "x-amz-checksum-crc32"];
+const REPLY_HEADERS: [&str; 6] =
+    ["accept-ranges", "connection", "content-length", "content-range", "etag", "last-modified"];
+
+/// Passes on one of S3's requests for uploading: HeadObject, PutObject, or a step of a multipart upload.
+pub(crate) async fn upload(store: &Store, head: &Parts, body: Incoming) -> Result<Reply> {
+    let params = Params::of_query(head)?;
+    if matches!(head.method, Method::GET | Method::DELETE) {
+        params.required("uploadId")?;
+    }
+    let mut url = Url::s3_object(params.bucket()?, params.required("key")?);
+    for name in UPLOAD_PARAMETERS {
+        url = url.with_some(name, params.has(name).then(|| params.text(name)));
+    }
+    let mut call = Call::new(head.method.clone(), &url);
+    for name in UPLOAD_HEADERS {
+        call = call.header(name, header_text(&head.headers, name));
+    }
+    Ok(attachment(store.forward(call, body).await?, "reply"))
+}
+
+/// Sends an object: the current version, the one named by `version`, or the one that was current `at` a moment.
+pub(crate) async fn download(cx: &Context<'_>) -> Result<Reply> {
+    let key = cx.params.required("key")?;
+    let url = Url::s3_object(cx.params.bucket()?, key).with_some("versionId", cx.params.get("version"));
+    let whole = || Call::get(&url).at(cx.params.get("at"));
+    let given = |name| header_text(&cx.head.headers, name);
+    // S3 has no If-Range. Without it, a resumed download could join the halves of two versions.
+    let resumed = whole().header("range", given("range")).header("if-match", given("if-range"));
+    let reply = match cx.store.open(resumed).await {
+        Err(Failure { status: StatusCode::PRECONDITION_FAILED, .. }) => cx.store.open(whole()).await?,
+        reply => reply?,
+    };
+    Ok(attachment(reply, split_key(key).1))
+}
+
+/// The type as which browsers can show an object in an `<img>`, by its stored type or its name.
+pub(crate) fn image_type(name: &str, stored_type: &str) -> Option<&'static str> {
+    let kind = stored_type.strip_prefix("image/").or_else(|| Some(name.rsplit_once('.')?.1))?;
+    Some(match kind.to_ascii_lowercase().as_str() {
+        "avif" => "image/avif",
+        "gif" => "image/gif",
+        "jpeg" | "jpg" => "image/jpeg",
+        "png" => "image/png",
+        "svg+xml" | "svg" => "image/svg+xml",
+        "webp" => "image/webp",
+        _ => return None,
+    })
+}
+
+/// Makes a reply a file to save.
+pub(crate) fn attachment(mut reply: Reply, name: &str) -> Reply {
+    let stored = std::mem::take(reply.headers_mut());
+    for name in REPLY_HEADERS {
+        if let Some(value) = stored.get(name) {
+            reply.headers_mut().insert(name, value.clone());
+        }
+    }
+    let kind = image_type(name, header_text(&stored, "content-type")).unwrap_or("application/octet-stream");
+    let reply = reply::with(reply, header::CONTENT_TYPE, kind);
+    let reply = reply::with(reply, header::CONTENT_SECURITY_POLICY, "sandbox");
+    reply::with(reply, header::CONTENT_DISPOSITION, &format!("attachment; filename*=UTF-8''{}", encode(name)))
+}

@@ -1,0 +1,76 @@
+//! Builds the addresses of pages and of requests to the gateway.
+//!
+//! Pages name keys in the query, because browsers would rewrite `a/../b` in a path.
+
+use esker_s3::encoding::{encode, encode_path};
+use maud::Render;
+use std::fmt::Display;
+
+/// A path with a query, encoded.
+#[derive(Clone, Debug)]
+pub(crate) struct Url(String);
+
+impl Url {
+    pub(crate) fn page(name: &str) -> Url {
+        Url(format!("/ui/{name}"))
+    }
+
+    pub(crate) fn folder(bucket: &str, prefix: &str) -> Url {
+        Url::page("browse")
+            .with("bucket", bucket)
+            .with_some("prefix", Some(prefix).filter(|text| !text.is_empty()))
+    }
+
+    /// A page about one key.
+    pub(crate) fn of_key(page: &str, bucket: &str, key: &str) -> Url {
+        Url::page(page).with("bucket", bucket).with("key", key)
+    }
+
+    /// A path of the gateway, given without its first slash.
+    pub(crate) fn s3(path: &str) -> Url {
+        Url(format!("/{}", encode_path(path)))
+    }
+
+    pub(crate) fn s3_object(bucket: &str, key: &str) -> Url {
+        Url::s3(&format!("{bucket}/{key}"))
+    }
+
+    pub(crate) fn flag(&self, name: &str) -> Url {
+        let separator = if self.0.contains('?') { '&' } else { '?' };
+        Url(format!("{}{separator}{name}", self.0))
+    }
+
+    pub(crate) fn with(&self, name: &str, value: impl Display) -> Url {
+        self.flag(&format!("{name}={}", encode_path(&value.to_string())))
+    }
+
+    pub(crate) fn with_some(&self, name: &str, value: Option<impl Display>) -> Url {
+        value.map_or_else(|| self.clone(), |value| self.with(name, value))
+    }
+
+    /// Where a form of this page posts a change.
+    pub(crate) fn action(&self, verb: &str) -> Url {
+        self.with("do", verb)
+    }
+
+    pub(crate) fn as_str(&self) -> &str {
+        &self.0
+    }
+}
+
+impl Render for Url {
+    fn render_to(&self, buffer: &mut String) {
+        self.0.render_to(buffer);
+    }
+}
+
+/// Encodes the body of a form.
+pub(crate) fn form_body(fields: &[(&str, &str)]) -> String {
+    let fields = fields.iter().map(|(name, value)| format!("{}={}", encode(name), encode(value)));
+    fields.collect::<Vec<_>>().join("&")
+}
+
+/// Splits a key into its folder, with the last slash, and its name.
+pub(crate) fn split_key(key: &str) -> (&str, &str) {
+    key.split_at(key.rfind('/').map_or(0, |slash| slash + 1))
+}

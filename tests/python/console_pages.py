@@ -1,0 +1,135 @@
+"""Every page, light and dark, narrow and wide: no finding of axe, nothing cut off, every control reached by Tab.
+
+With ESKER_WRITE_DOCS=1 it also writes the screenshots of docs/console.md.
+"""
+
+import os
+import sys
+from importlib.resources import files
+from pathlib import Path
+
+import boto3
+from selenium.webdriver import ActionChains, Keys
+
+from browser import Browser
+from common import client
+from console_client import LONG, create_versioned, next_second
+
+AXE = (files("axe_selenium_python") / "node_modules/axe-core/axe.min.js").read_text(encoding="utf-8")
+LOOKS = [(360, "dark"), *([(360, "light"), (1280, "dark")] if LONG else []), (1280, "light")]
+DOCUMENTED = {"past", "restore", "object"}
+FINDINGS = """
+const cutOff = [...document.querySelectorAll('html, .card')].filter((box) => box.scrollWidth > box.clientWidth);
+// `checkboxgroup` wants a fieldset around checkboxes that have their own labels. WCAG does not, and axe 4 dropped the rule.
+const rules = { checkboxgroup: { enabled: false } };
+const { violations } = await axe.run({ rules, resultTypes: ['violations'], restoreScroll: true });
+return [...cutOff.map((box) => `cut off: ${box.innerText}`), ...violations.map((v) => `${v.id}: ${v.nodes[0].html}`)];
+"""
+# Returns how often Tab must be pressed. A date field has a stop for each of its parts.
+WATCH_FOCUS = """
+const controls = [...document.querySelectorAll('a, button:enabled, input, select, textarea, summary')].filter((c) => c.checkVisibility());
+controls[0].focus();
+window.unreached = new Set(controls.slice(1));
+document.onkeyup = () => unreached.delete(document.activeElement);
+document.onkeydown = () => unreached.size > 0;
+return controls.length + 2 + 7 * controls.filter((control) => control.type == 'datetime-local').length;
+"""
+
+
+def fill_store() -> dict[str, str]:
+    """Returns the pages that show it, by name."""
+    s3, iam = client(), boto3.client("iam")
+
+    def put(name: str, body: bytes, kind: str = "image/jpeg") -> str:
+        return s3.put_object(Bucket="photos", Key=f"2026/trip/{name}", Body=body, ContentType=kind)["VersionId"]
+
+    create_versioned(s3, "photos")
+    s3.create_bucket(Bucket="scratch")
+    next_second()
+    for name, size in (("harbour.jpg", 2_200_000), ("lighthouse.jpg", 1_400_000), ("raw/0001.dng", 900_000)):
+        put(name, bytes(size))
+    notes = b"Saturday\nMeet at the station\nat nine\n\nSunday\nFerry to the lighthouse\n"
+    old = put("notes.txt", notes, "text/plain")
+    moment = next_second()
+    new = put("notes.txt", notes.replace(b"nine", b"ten"), "text/plain")
+    put("copy of harbour.jpg", b"\0")
+    s3.delete_object(Bucket="photos", Key="2026/trip/harbour.jpg")
+    s3.create_multipart_upload(Bucket="photos", Key="2026/trip/ferry.mp4")
+    rule = {"Status": "Enabled", "Filter": {}, "NoncurrentVersionExpiration": {"NoncurrentDays": 3000}}
+    s3.put_bucket_lifecycle_configuration(Bucket="photos", LifecycleConfiguration={"Rules": [rule]})
+    anna, policy = iam.create_user(UserName="anna")["User"]["Arn"], "arn:aws:iam::aws:policy/append-only"
+    iam.attach_user_policy(UserName="anna", PolicyArn=policy)
+    iam.create_access_key(UserName="anna")
+    iam.create_group(GroupName="family")
+    folder, key = "bucket=photos&prefix=2026/trip/", "bucket=photos&key=2026/trip/notes.txt"
+    return {
+        "buckets": "",
+        "folder": f"browse?{folder}&deleted=1",
+        "past": f"browse?{folder}&at={moment}",
+        "object": f"object?{key}",
+        "compare": f"compare?{key}&old={old}&new={new}",
+        "settings": "settings?bucket=photos",
+        "usage": "usage?bucket=photos",
+        "users": f"users?who={anna}&what=s3:DeleteObjectVersion&resource=photos/2026/*",
+        "user": "user?UserName=anna",
+        "group": "group?GroupName=family",
+        "policy": f"policy?PolicyArn={policy}",
+        "cluster": "cluster",
+        "metrics": "metrics",
+        "failure": "browse?bucket=missing",
+        "restore": f"restore?{folder}&at={moment}",
+    }
+
+
+def examine(browser: Browser, name: str) -> None:
+    assert ("data-failure" in browser.page_source) == (name == "failure"), name
+    if not browser.execute_script("return 'axe' in window"):
+        browser.execute_script(AXE)
+    for width, scheme in LOOKS:
+        browser.resize(width, 720)
+        browser.execute_cdp_cmd(
+            "Emulation.setEmulatedMedia", {"features": [{"name": "prefers-color-scheme", "value": scheme}]}
+        )
+        findings = browser.execute_script(FINDINGS)
+        assert not findings, (name, width, scheme, findings)
+    if name in DOCUMENTED and os.environ.get("ESKER_WRITE_DOCS"):
+        browser.save_screenshot(Path(__file__).parents[2] / f"docs/images/console-{name}.png")
+    ActionChains(browser, duration=0).send_keys(Keys.TAB * browser.execute_script(WATCH_FOCUS)).perform()
+    unreached = browser.execute_script("return [...unreached].map((control) => control.outerHTML)")
+    assert not unreached, (name, unreached)
+
+
+def follow(browser: Browser, page: str) -> None:
+    """Goes to a page within the document, as links do, so that axe stays loaded."""
+    script = (
+        "document.activeElement.blur(); history.pushState(null, '', arguments[0]); dispatchEvent(new Event('popstate'))"
+    )
+    browser.execute_script(script, f"/ui/{page}")
+    browser.settle()
+
+
+if __name__ == "__main__":
+    pages = fill_store()
+    with Browser(sys.argv[1]) as chromium:
+        chromium.open("sign-in")
+        loaded = dict(
+            chromium.execute_script(
+                "return performance.getEntries().filter((e) => e.transferSize).map((e) => [e.name, e.transferSize])"
+            )
+        )
+        print(f"first page: {sum(loaded.values())} bytes in {len(loaded)} requests")
+        assert len(loaded) <= 4 and sum(loaded.values()) <= 60_000, loaded
+        examine(chromium, "sign-in")
+        chromium.sign_in()
+        for title, address in pages.items():
+            follow(chromium, address)
+            examine(chromium, title)
+        chromium.press("Restore 3 objects")
+        chromium.sees("Done")
+        examine(chromium, "job")
+        follow(chromium, "undo")
+        examine(chromium, "undo")
+        # The server's days last a few seconds.
+        chromium.until(lambda: chromium.open(pages["usage"]) or chromium.find_elements("css selector", ".chart"))
+        chromium.sees("Within a day\n2.1 MiB")
+    print("ok")
