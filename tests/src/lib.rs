@@ -21,6 +21,7 @@ pub mod http;
 pub mod kubernetes;
 pub mod load;
 pub mod output;
+pub mod parallel;
 pub mod payload;
 pub mod program;
 pub mod prometheus;

@@ -25,6 +25,8 @@ use tokio_util::task::TaskTracker;
 pub struct JobComponents {
     /// The metadata layer.
     pub proposer: Proposer,
+    /// The same for bulk work: its calls take longer while clients write.
+    pub paced: Proposer,
     /// The blobs of the cluster.
     pub blobs: Arc<dyn BlobStore>,
     /// The topology.
@@ -70,7 +72,7 @@ impl Jobs {
 
 /// Every job there is: one of each kind for the cluster, or one for each group that owns data.
 fn all(components: &JobComponents, settings: &Arc<JobSettings>) -> Vec<Box<dyn Job>> {
-    let JobComponents { proposer, blobs, views, liveness, members } = components.clone();
+    let JobComponents { proposer, paced, blobs, views, liveness, members } = components.clone();
     let mut jobs: Vec<Box<dyn Job>> = vec![
         Box::new(Placement {
             proposer: proposer.clone(),
@@ -103,7 +105,7 @@ fn all(components: &JobComponents, settings: &Arc<JobSettings>) -> Vec<Box<dyn J
         jobs.push(Box::new(Usage { group, proposer: proposer.clone(), interval, is_complete: false }));
         jobs.push(Box::new(Lifecycle {
             group,
-            proposer: proposer.clone(),
+            proposer: paced.clone(),
             interval,
             calendar: settings.calendar,
             steps: Steps::default(),

@@ -67,6 +67,7 @@ impl BackgroundWork {
         let background = Background::start(components, background_settings(settings), &stop);
         let components = JobComponents {
             proposer,
+            paced: access.paced_proposer(world),
             blobs,
             views,
             liveness: background.liveness(),

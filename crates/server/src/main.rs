@@ -27,6 +27,7 @@ mod metadata_client;
 mod node;
 mod node_network;
 mod open_stores;
+mod paced;
 mod pending_services;
 mod plural;
 mod probe;

@@ -6,6 +6,7 @@ use crate::forming::Settled;
 use crate::metadata;
 use crate::node_network::Others;
 use crate::open_stores::World;
+use crate::paced::Paced;
 use crate::unjoined_node::UnjoinedNode;
 use esker_cluster::{TopologyWatchOptions, TopologyWatcher, ViewHandle};
 use esker_env::Clock;
@@ -101,6 +102,14 @@ impl MetadataClient {
     /// What this node proposes and asks for itself.
     pub(crate) fn proposer(&self, world: &World) -> Proposer {
         Proposer::new(self.metadata.clone(), self.clock.clone(), world.random.clone())
+    }
+
+    /// The same for bulk work, which gives way to clients.
+    pub(crate) fn paced_proposer(&self, world: &World) -> Proposer {
+        let replicas = self.replicas.clone();
+        let log_end = Box::new(move |group| replicas.as_ref()?.status(group).ok()?.last_log_index);
+        let paced = Paced { inner: self.metadata.clone(), log_end };
+        Proposer::new(Arc::new(paced), self.clock.clone(), world.random.clone())
     }
 
     /// The members of the Raft groups.

@@ -26,6 +26,7 @@ mod health;
 mod keys;
 mod large;
 mod lifecycle;
+mod lifecycle_load;
 mod limits;
 mod list_pages;
 mod lists;

@@ -205,7 +205,11 @@ fn upkeep(
         BackgroundComponents { proposer: proposer(own_metadata), views: views.clone(), nodes, damage };
     let background = Background::start(components, background_settings(), stop);
     let (proposer, liveness) = (proposer(metadata), background.liveness());
-    Jobs::start(&JobComponents { proposer, blobs, views, liveness, members }, job_settings(plan), stop);
+    Jobs::start(
+        &JobComponents { paced: proposer.clone(), proposer, blobs, views, liveness, members },
+        job_settings(plan),
+        stop,
+    );
 }
 
 fn background_settings() -> BackgroundSettings {

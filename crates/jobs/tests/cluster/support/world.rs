@@ -148,6 +148,7 @@ impl World {
         let background = Background::start(components, self.background_settings(), &stop);
         let store = ReplicatedStore::new(views.clone(), nodes, DamageSink::none(), StoreOptions::default());
         let components = JobComponents {
+            paced: proposer.clone(),
             proposer,
             blobs: Arc::new(store),
             views,
