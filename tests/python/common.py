@@ -1,7 +1,9 @@
 """What the scripts share: a client from the environment, a bucket from the command line."""
 
 import json
+import socket
 import sys
+from typing import Any
 
 import boto3
 from botocore.config import Config
@@ -24,6 +26,11 @@ def client():
 
 def policy_of(*statements: dict) -> str:
     return json.dumps({"Version": "2012-10-17", "Statement": statements})
+
+
+def resolve(host: str, *rest: Any, resolve: Any = socket.getaddrinfo, **named: Any) -> Any:
+    """Names below localhost lead here, which not every machine knows."""
+    return resolve("127.0.0.1" if str(host).endswith("localhost") else host, *rest, **named)
 
 
 def body_of(thing):

@@ -12,7 +12,7 @@ import boto3
 from botocore.client import BaseClient
 from botocore.config import Config
 from botocore.exceptions import ClientError
-from common import client, fails
+from common import client, fails, resolve
 
 # What the provider takes for "there is none" when it reads a bucket.
 ABSENT = {
@@ -26,11 +26,6 @@ ABSENT = {
 }
 READ = ["get_bucket_acl", "get_bucket_versioning", "get_bucket_accelerate_configuration", "get_bucket_request_payment", "get_bucket_logging"]
 RULES = [{"AllowedOrigins": ["https://example.com"], "AllowedMethods": ["GET", "PUT"], "AllowedHeaders": ["*"], "MaxAgeSeconds": 3000}]
-
-
-def resolve(host, *rest, resolve=socket.getaddrinfo, **named):
-    """Names below localhost lead here, which not every machine knows."""
-    return resolve("127.0.0.1" if str(host).endswith("localhost") else host, *rest, **named)
 
 
 class Tags:

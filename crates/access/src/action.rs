@@ -47,6 +47,7 @@ actions! {
         PutObjectVersionTagging PutReplicationConfiguration ReplicateDelete ReplicateObject ReplicateTags RestoreObject
         TagResource UntagResource UpdateBucketMetadataInventoryTableConfiguration
         UpdateBucketMetadataJournalTableConfiguration UpdateObjectEncryption
+        CreateJob DeleteJobTagging DescribeJob GetJobTagging ListJobs PutJobTagging UpdateJobPriority UpdateJobStatus
     }
     "iam" {
         AddClientIDToOpenIDConnectProvider AddUserToGroup AttachGroupPolicy AttachRolePolicy AttachUserPolicy
@@ -72,6 +73,7 @@ actions! {
     "esker" {
         ActivateEncryptionKey EncryptBucket ListEncryptionKeys RewrapEnvelopes
         RecoverAccount
+        GetAccountQuota PutAccountQuota
         AddNode ChangeSettings CreateAccount DeleteAccount DrainNode FinishUpgrade GetStatus ListAccounts ListRootKeys
         PutBucketQuota RemoveNode ReplaceIdentityKey ReplaceNode ResetRootKeys RetireRootKey UndrainNode UpdateAccount
         UpgradeCluster CreateBackup

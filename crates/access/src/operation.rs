@@ -146,6 +146,14 @@ operations! { |asked|
     PutPublicAccessBlock | DeletePublicAccessBlock => bucket(PutBucketPublicAccessBlock);
     GetAccountPublicAccessBlock => Needs::on(On::Whole, GetAccountPublicAccessBlock);
     PutAccountPublicAccessBlock | DeleteAccountPublicAccessBlock => Needs::on(On::Whole, PutAccountPublicAccessBlock);
+    CreateJob => Needs::on(On::Whole, CreateJob);
+    DeleteJobTagging => Needs::on(On::Whole, DeleteJobTagging);
+    DescribeJob => Needs::on(On::Whole, DescribeJob);
+    GetJobTagging => Needs::on(On::Whole, GetJobTagging);
+    ListJobs => Needs::on(On::Whole, ListJobs);
+    PutJobTagging => Needs::on(On::Whole, PutJobTagging);
+    UpdateJobPriority => Needs::on(On::Whole, UpdateJobPriority);
+    UpdateJobStatus => Needs::on(On::Whole, UpdateJobStatus);
     ListTagsForResource => bucket(ListTagsForResource);
     TagResource => bucket(TagResource);
     UntagResource => bucket(UntagResource);

@@ -2,6 +2,7 @@
 
 use crate::auth::{Authenticator, Credentials};
 use crate::authorize::BucketAccesses;
+use crate::batch::BatchRunner;
 use crate::bucket_route::Routes;
 use crate::core::Core;
 use crate::health::{ConsoleContent, HealthService, Probe, health_limits};
@@ -152,6 +153,7 @@ impl Gateway {
     }
 
     async fn serve_until(self, listeners: Listeners, shutdown: CancellationToken) {
+        let batch = shutdown.clone().run_until_cancelled_owned(BatchRunner::new(self.local_client()).run());
         let Gateway { service, identities, console, limits, tls, tasks } = self;
         let health_end = CancellationToken::new();
         let core = Arc::clone(&service.core);
@@ -172,6 +174,6 @@ impl Gateway {
                 serve(listener, console, &health_limits, port, health_end.clone()).await;
             }
         };
-        tokio::join!(s3, console, key_uses, undo, identities.follow(health_end.clone()));
+        tokio::join!(s3, console, key_uses, undo, batch, identities.follow(health_end.clone()));
     }
 }

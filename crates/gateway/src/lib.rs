@@ -10,8 +10,10 @@
 //! **Architecture Invariant:** bytes are durable before the commit that names them is proposed, and bytes that were
 //! stored and not committed are given up explicitly (`data::Pending`), however the request ends.
 
+mod account_quota;
 pub mod auth;
 mod authorize;
+mod batch;
 mod breaker;
 mod bucket_route;
 mod bucket_settings;

@@ -36,6 +36,10 @@ pub enum OperatorAction {
     ListRootKeys,
     /// Something about the key ring.
     Key(KeyAction),
+    /// What `account` holds and may hold.
+    GetAccountQuota,
+    /// Limits `account` to `bytes`, which may be `none`.
+    PutAccountQuota,
     /// Takes in the empty node at `address`, which waits for it.
     AddNode,
     /// Moves the data and votes of `node` away.
@@ -60,7 +64,7 @@ pub enum OperatorAction {
 
 impl OperatorAction {
     /// All of them.
-    pub const ALL: [OperatorAction; 20] = [
+    pub const ALL: [OperatorAction; 22] = [
         OperatorAction::Status,
         OperatorAction::MetricHistory,
         OperatorAction::UpgradeStatus,
@@ -71,6 +75,8 @@ impl OperatorAction {
         OperatorAction::Key(KeyAction::Activate),
         OperatorAction::Key(KeyAction::Rewrap),
         OperatorAction::Key(KeyAction::EncryptBucket),
+        OperatorAction::GetAccountQuota,
+        OperatorAction::PutAccountQuota,
         OperatorAction::AddNode,
         OperatorAction::DrainNode,
         OperatorAction::UndrainNode,
@@ -104,6 +110,8 @@ impl OperatorAction {
             OperatorAction::MetricHistory => Action::GetStatus,
             OperatorAction::ListRootKeys => Action::ListRootKeys,
             OperatorAction::Key(action) => action.permission(),
+            OperatorAction::GetAccountQuota => Action::GetAccountQuota,
+            OperatorAction::PutAccountQuota => Action::PutAccountQuota,
             OperatorAction::AddNode => Action::AddNode,
             OperatorAction::DrainNode => Action::DrainNode,
             OperatorAction::UndrainNode => Action::UndrainNode,
@@ -127,6 +135,7 @@ impl OperatorAction {
                 | OperatorAction::ListRootKeys
                 | OperatorAction::Key(KeyAction::List)
                 | OperatorAction::ReadBackup
+                | OperatorAction::GetAccountQuota
         )
     }
 
@@ -196,7 +205,9 @@ impl OperatorAction {
                 return Ok(control.root_keys(RootKeysRequest::Retire(id)).await);
             }
             // The gateway answers these itself.
-            OperatorAction::Key(_) => return Err(ErrorCode::InternalError.into()),
+            OperatorAction::Key(_) | OperatorAction::GetAccountQuota | OperatorAction::PutAccountQuota => {
+                return Err(ErrorCode::InternalError.into());
+            }
             OperatorAction::AddNode => {
                 let added = control.add(given.required("address")?.to_owned()).await;
                 return Ok(added.map(|node| format!("{{\"node\":\"{node}\"}}")));

@@ -83,6 +83,13 @@ pub(crate) fn refused(refusal: Refusal) -> S3Error {
             return S3Error::message(ErrorCode::InvalidBucketState, message);
         }
         Refusal::QuotaExceeded => ErrorCode::QuotaExceeded,
+        Refusal::AccountQuotaExceeded => {
+            let message = "The quota of the bucket's account has no room for this write.";
+            return S3Error::message(ErrorCode::QuotaExceeded, message);
+        }
+        Refusal::NoSuchBatchJob => ErrorCode::JobNotFound,
+        Refusal::BatchTokenReused => ErrorCode::Idempotency,
+        Refusal::WrongBatchStatus | Refusal::BatchTaskSettled => ErrorCode::JobStatus,
         Refusal::InvalidPart { number } => {
             return S3Error::new(ErrorCode::InvalidPart).with_extra("PartNumber", number.to_string());
         }

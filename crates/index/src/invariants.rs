@@ -37,6 +37,7 @@ pub fn check<R: ReadRows + ?Sized>(rows: &R) -> Result<(), String> {
             usage::check(rows, *bucket, record, state.versions.get(bucket).unwrap_or(&none))?;
         }
     }
+    usage::check_accounts(rows, &state.buckets)?;
     versions_belong_to_buckets(&state)?;
     settings_are_counted(&state)?;
     tags_are_counted(&state)?;

@@ -32,6 +32,11 @@
 //! | `Z` | bucket id, 1 | [`Usage`](crate::records::Usage) of all prefixes that have no row |
 //! | `h` | holder | [`GarbageHold`](crate::records::GarbageHold) |
 //! | `k` | name of a key of the ring | [`EnvelopeCount`](crate::records::EnvelopeCount) |
+//! | `b` | account, job | [`BatchJob`](crate::records::BatchJob) (group 0 only) |
+//! | `c` | account, job | [`BatchDefinition`](crate::records::BatchDefinition) |
+//! | `c` | account, job, task | [`BatchFailure`](crate::records::BatchFailure) |
+//! | `d` | due time, inverted priority, creation time, account, job | entry of the queue of batch jobs |
+//! | `f` | owner | [`AccountUsage`](crate::records::AccountUsage) of an account with a quota |
 //! | `l` | bucket id | [`LifecycleWalk`](crate::records::LifecycleWalk) |
 //! | `a` | bucket id, key, inverted sequence | [`AclRecord`](crate::records::AclRecord) of a version that has one |
 //! | `p` | bucket id, key, inverted sequence | [`TraceRecord`](crate::records::TraceRecord) |
@@ -47,11 +52,13 @@
 //! An object key inside a row key has its NULs written as `00 FF` and ends in `00 00`, so that row keys sort as
 //! (object key, rest) and no object key's rows lie within another's.
 
+mod batch;
 mod cluster;
 mod identities;
 mod past;
 mod undo;
 
+pub use batch::*;
 pub use cluster::*;
 pub use identities::*;
 pub use past::*;
@@ -236,6 +243,11 @@ pub fn bucket_usage(bucket: BucketId) -> Vec<u8> {
 /// What a bucket held day by day.
 pub fn usage_history(bucket: BucketId) -> Vec<u8> {
     RowKey::tag(b'y').bucket(bucket).0
+}
+
+/// What an account with a quota holds.
+pub fn account_usage(owner: &str) -> Vec<u8> {
+    RowKey::tag(b'f').raw(owner.as_bytes()).0
 }
 
 /// What is under a top-level prefix.

@@ -41,6 +41,7 @@ error_codes! {
     AuthorizationHeaderMalformed "AuthorizationHeaderMalformed" BAD_REQUEST "The authorization header that you provided is not valid.";
     AuthorizationQueryParametersError "AuthorizationQueryParametersError" BAD_REQUEST "The authorization query parameters that you provided are not valid.";
     BadDigest "BadDigest" BAD_REQUEST "The Content-MD5 or checksum value that you specified did not match what the server received.";
+    BadJobRequest "BadRequestException" BAD_REQUEST "The request about a job is not valid.";
     BadRequest "BadRequest" BAD_REQUEST "Bad Request";
     BucketAlreadyExists "BucketAlreadyExists" CONFLICT "The requested bucket name is not available. The bucket namespace is shared by all users of the system. Please select a different name and try again.";
     BucketAlreadyOwnedByYou "BucketAlreadyOwnedByYou" CONFLICT "Your previous request to create the named bucket succeeded and you already own it.";
@@ -49,6 +50,7 @@ error_codes! {
     EntityTooLarge "EntityTooLarge" BAD_REQUEST "Your proposed upload exceeds the maximum allowed object size.";
     EntityTooSmall "EntityTooSmall" BAD_REQUEST "Your proposed upload is smaller than the minimum allowed size.";
     ExpiredToken "ExpiredToken" BAD_REQUEST "The provided token has expired.";
+    Idempotency "IdempotencyException" BAD_REQUEST "The ClientRequestToken was already used for a different job.";
     IllegalLocationConstraint "IllegalLocationConstraintException" BAD_REQUEST "The specified location-constraint is not valid for the region of this server.";
     IllegalVersioningConfiguration "IllegalVersioningConfigurationException" BAD_REQUEST "The versioning configuration specified in the request is invalid.";
     IncompleteBody "IncompleteBody" BAD_REQUEST "You did not provide the number of bytes specified by the Content-Length HTTP header.";
@@ -63,6 +65,7 @@ error_codes! {
     InvalidDigest "InvalidDigest" BAD_REQUEST "The Content-MD5 you specified was invalid.";
     InvalidEncryptionAlgorithm "InvalidEncryptionAlgorithmError" BAD_REQUEST "The encryption request that you specified is not valid. The valid value is AES256.";
     InvalidLocationConstraint "InvalidLocationConstraint" BAD_REQUEST "The specified location constraint is not valid.";
+    InvalidNextToken "InvalidNextTokenException" BAD_REQUEST "The nextToken is not valid.";
     InvalidObjectState "InvalidObjectState" FORBIDDEN "The operation is not valid for the object's storage class";
     InvalidPart "InvalidPart" BAD_REQUEST "One or more of the specified parts could not be found. The part may not have been uploaded, or the specified entity tag may not match the part's entity tag.";
     InvalidPartNumber "InvalidPartNumber" RANGE_NOT_SATISFIABLE "The requested partnumber is not satisfiable";
@@ -74,6 +77,7 @@ error_codes! {
     InvalidTag "InvalidTag" BAD_REQUEST "The tag provided was not a valid tag.";
     InvalidToken "InvalidToken" BAD_REQUEST "The provided token is malformed or otherwise invalid.";
     InvalidUri "InvalidURI" BAD_REQUEST "Couldn't parse the specified URI.";
+    JobStatus "JobStatusException" BAD_REQUEST "The job's status does not allow this.";
     KeyTooLong "KeyTooLongError" BAD_REQUEST "Your key is too long";
     KmsDisabled "KMS.DisabledException" BAD_REQUEST "The key that the request names is not enabled.";
     KmsNotFound "KMS.NotFoundException" BAD_REQUEST "The key that the request names does not exist.";
@@ -92,6 +96,7 @@ error_codes! {
     NoSuchBucketPolicy "NoSuchBucketPolicy" NOT_FOUND "The bucket policy does not exist";
     NoSuchConfiguration "NoSuchConfiguration" NOT_FOUND "The specified configuration does not exist.";
     NoSuchCorsConfiguration "NoSuchCORSConfiguration" NOT_FOUND "The CORS configuration does not exist";
+    JobNotFound "NotFoundException" NOT_FOUND "The specified job does not exist.";
     NoSuchKey "NoSuchKey" NOT_FOUND "The specified key does not exist.";
     NoSuchLifecycleConfiguration "NoSuchLifecycleConfiguration" NOT_FOUND "The lifecycle configuration does not exist";
     NoSuchObjectLockConfiguration "NoSuchObjectLockConfiguration" NOT_FOUND "The specified object does not have an Object Lock configuration";

@@ -58,6 +58,7 @@
 //! ```
 
 pub mod auth;
+pub mod batch;
 pub mod body;
 pub mod bucket_encryption;
 pub mod checksum;

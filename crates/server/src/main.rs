@@ -6,6 +6,7 @@ mod audit_log;
 mod background;
 mod backup;
 mod banner;
+mod batch;
 mod bench;
 mod certificates;
 mod clock;
@@ -132,6 +133,9 @@ enum Command {
     History(Box<undo::History>),
     /// Shows how much buckets and their folders hold
     Usage(Box<identities::Usage>),
+    /// Restores, copies, tags or locks the objects of a list
+    #[command(after_help = batch::HELP)]
+    Batch(Box<batch::Batch>),
     /// Explains, simulates and pauses lifecycle rules
     #[command(after_help = lifecycle::HELP)]
     Lifecycle(Box<lifecycle::Lifecycle>),
@@ -204,6 +208,7 @@ fn main() -> ExitCode {
         Command::History(given) => run_brief(undo::run_history(*given), undo::UndoError::exit_code),
         Command::Undo(given) => run_brief(undo::run_undo(*given), undo::UndoError::exit_code),
         Command::Usage(given) => run_brief(identities::run_usage(*given), identities::IamError::exit_code),
+        Command::Batch(given) => run_brief(batch::run(*given), batch::BatchError::exit_code),
         Command::Lifecycle(given) => run_brief(lifecycle::run(*given), identities::IamError::exit_code),
         Command::Health(ask) => run_brief(health::run(ask), health::HealthError::exit_code),
         Command::Bench(given) => bench::bench(*given),

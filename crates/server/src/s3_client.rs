@@ -137,7 +137,8 @@ impl S3Client {
         self.send(request.body(Full::new(form.into())), Service::Iam, ANSWER_TIMEOUT).await
     }
 
-    async fn send(
+    /// Signs and sends any request.
+    pub(crate) async fn send(
         &self,
         request: hyper::http::Result<Request<Full<Bytes>>>,
         service: Service,

@@ -25,6 +25,11 @@ fn boto3_restores_versions_by_copying_them_onto_their_keys() {
 }
 
 #[test]
+fn boto3_runs_batch_jobs_by_s3_control() {
+    passes("batch.py");
+}
+
+#[test]
 fn boto3_round_trips_awkward_keys() {
     passes("keys.py");
 }

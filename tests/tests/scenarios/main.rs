@@ -8,6 +8,7 @@
 )]
 
 mod backup;
+mod batch;
 mod bench;
 mod bodies;
 mod buckets;
@@ -42,6 +43,7 @@ mod order;
 mod part_reads;
 mod pasted_ids;
 mod presigned;
+mod quotas;
 mod reads;
 mod regions;
 mod settings;

@@ -37,6 +37,11 @@ impl Allowed<'_> {
         self.is_outdated.load(Ordering::Relaxed)
     }
 
+    /// The task of a batch job that the request is, if it is one.
+    pub(crate) fn batch_task(&self) -> Option<crate::batch::Task> {
+        self.sender.head.extensions.get().copied()
+    }
+
     /// Who sent the request.
     pub(crate) fn principal(&self) -> &Principal {
         &self.sender.caller.principal

@@ -6,7 +6,8 @@
 use super::existing::Seen;
 use super::{Allowed, Knowledge, Sender, SignedBy};
 use crate::core::Core;
-use crate::net::TlsVersion;
+use crate::net::{Scheme, TlsVersion};
+use crate::service::{Actor, Identity};
 use bytes::Bytes;
 use esker_access::{AuthType, SignatureVersion};
 use esker_iam::{Caller, Signer};
@@ -122,6 +123,17 @@ impl Creator {
 }
 
 impl Delegate<'_> {
+    /// The creator as the sender of a local request, to which it adds the headers and TLS version that conditions can ask for.
+    pub(crate) fn actor(&self, label: String, request: &mut http::Request<Bytes>) -> Actor {
+        request.extensions_mut().extend(self.head.extensions.clone());
+        request.headers_mut().extend(self.head.headers.clone());
+        Actor {
+            identity: Identity::Caller { caller: Arc::clone(&self.caller), label },
+            address: self.creator.source_ip,
+            scheme: if self.creator.is_secure { Scheme::Https } else { Scheme::Http },
+        }
+    }
+
     /// Decides about a request as if the creator sent it now, with these headers.
     ///
     /// # Errors

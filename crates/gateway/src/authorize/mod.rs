@@ -15,7 +15,7 @@ mod uploads;
 
 pub(crate) use bucket::{BucketAccess, BucketAccesses};
 pub(crate) use context::SignedBy;
-pub(crate) use creator::Creator;
+pub(crate) use creator::{Creator, Delegate};
 pub(crate) use given::Given;
 pub(crate) use sender::{Arrival, Knowledge, Sender};
 
@@ -276,7 +276,7 @@ impl<'a> Sender<'a> {
 /// Whether an action changes nothing.
 pub(crate) fn is_read(action: Action) -> bool {
     let name = action.text().split_once(':').map_or("", |(_, name)| name);
-    ["Get", "List", "Simulate"].iter().any(|start| name.starts_with(start))
+    ["Describe", "Get", "List", "Simulate"].iter().any(|start| name.starts_with(start))
 }
 
 fn object<'q>(bucket: &'q BucketName, key: &'q ObjectKey) -> Resource<'q> {

@@ -4,7 +4,9 @@ use super::given::Given;
 use super::is_read;
 use esker_access::{Action, Asked, Operation as Row};
 use esker_s3::request::Operation;
-use esker_s3::request::operation::{BlockAction, ConfigurationOperation as Op, LockAction, TagsChange};
+use esker_s3::request::operation::{
+    BatchCall, BlockAction, ConfigurationOperation as Op, LockAction, TagsChange,
+};
 use esker_types::Moment;
 use hyper::http::HeaderMap;
 
@@ -32,6 +34,7 @@ pub(super) fn row(operation: &Operation) -> Row {
             BlockAction::Put => Row::PutAccountPublicAccessBlock,
             BlockAction::Delete => Row::DeleteAccountPublicAccessBlock,
         },
+        Operation::BatchJobs(of) => batch(&of.call),
         Operation::ListObjects(_) => Row::ListObjects,
         Operation::ListObjectsV2(_) => Row::ListObjectsV2,
         Operation::ListObjectVersions(_) => Row::ListObjectVersions,
@@ -68,6 +71,19 @@ pub(super) fn row(operation: &Operation) -> Row {
         // Whether it takes `ControlBucketJob` too depends on who created the job.
         Operation::UndoJobs(_) => Row::UndoBucket,
         Operation::UndoBucket(_) => Row::UndoBucket,
+    }
+}
+
+fn batch(call: &BatchCall) -> Row {
+    match call {
+        BatchCall::Create => Row::CreateJob,
+        BatchCall::List { .. } => Row::ListJobs,
+        BatchCall::Describe(_) => Row::DescribeJob,
+        BatchCall::Confirm(..) | BatchCall::Cancel(..) => Row::UpdateJobStatus,
+        BatchCall::Prioritize(..) => Row::UpdateJobPriority,
+        BatchCall::GetTags(_) => Row::GetJobTagging,
+        BatchCall::PutTags(_) => Row::PutJobTagging,
+        BatchCall::DeleteTags(_) => Row::DeleteJobTagging,
     }
 }
 

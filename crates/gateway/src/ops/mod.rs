@@ -2,6 +2,7 @@
 
 mod acls;
 mod attach;
+mod batch_jobs;
 mod bucket;
 mod commit;
 mod configuration;
@@ -116,7 +117,11 @@ impl OpContext<'_> {
             Removal::Allowed => command,
             Removal::Refused => KeepVersions { command: Box::new(command) }.into(),
         };
-        if seen.is_empty() { command } else { IfUnchanged::new(seen, command).into() }
+        let command = if seen.is_empty() { command } else { IfUnchanged::new(seen, command).into() };
+        match self.allowed.batch_task() {
+            Some(task) => task.settling(command),
+            None => command,
+        }
     }
 }
 
@@ -183,6 +188,7 @@ pub(crate) async fn run(
         Operation::AccountBlock(input) => {
             Box::pin(configuration::account_block(cx, &input, body().ok())).await
         }
+        Operation::BatchJobs(input) => Box::pin(batch_jobs::run(cx, input, body().ok())).await,
         Operation::ListObjects(input) => list_objects::v1(cx, &input).await,
         Operation::ListObjectsV2(input) => list_objects::v2(cx, &input).await,
         Operation::ListObjectVersions(input) => list_object_versions::run(cx, &input).await,

@@ -6,8 +6,8 @@ use super::support::client::RequestBuilder;
 use super::support::people::{account, call, put_policy, user};
 use super::support::{Keys, Reply, World};
 use esker_s3::request::operation::{
-    AccountBlock, BlockAction, ConfigurationOperation as Op, LockAction, ObjectLock, ResourceTags,
-    TagsChange, UndoAction, UndoJobs,
+    AccountBlock, BatchCall, BatchJobs, BlockAction, ConfigurationOperation as Op, LockAction, ObjectLock,
+    ResourceTags, TagsChange, UndoAction, UndoJobs,
 };
 use esker_s3::request::{Caller, Hosting, Operation, Request, RequestHead};
 use hyper::http::{HeaderMap, HeaderName, HeaderValue, Method, Uri};
@@ -57,6 +57,22 @@ operations! {
         "PUT /v20180820/configuration/publicAccessBlock x-amz-account-id:ACCOUNT" Nobody,
     Operation::AccountBlock(AccountBlock { action: BlockAction::Delete, .. }) =>
         "DELETE /v20180820/configuration/publicAccessBlock x-amz-account-id:ACCOUNT" Nobody,
+    Operation::BatchJobs(BatchJobs { call: BatchCall::Create, .. }) =>
+        "POST /v20180820/jobs x-amz-account-id:ACCOUNT" Nobody,
+    Operation::BatchJobs(BatchJobs { call: BatchCall::List { .. }, .. }) =>
+        "GET /v20180820/jobs x-amz-account-id:ACCOUNT" Nobody,
+    Operation::BatchJobs(BatchJobs { call: BatchCall::Describe(_), .. }) =>
+        "GET /v20180820/jobs/00000000-0000-0000-0000-000000000000 x-amz-account-id:ACCOUNT" Nobody,
+    Operation::BatchJobs(BatchJobs { call: BatchCall::Confirm(..) | BatchCall::Cancel(..), .. }) =>
+        "POST /v20180820/jobs/00000000-0000-0000-0000-000000000000/status?requestedJobStatus=Ready x-amz-account-id:ACCOUNT" Nobody,
+    Operation::BatchJobs(BatchJobs { call: BatchCall::Prioritize(..), .. }) =>
+        "POST /v20180820/jobs/00000000-0000-0000-0000-000000000000/priority?priority=1 x-amz-account-id:ACCOUNT" Nobody,
+    Operation::BatchJobs(BatchJobs { call: BatchCall::GetTags(_), .. }) =>
+        "GET /v20180820/jobs/00000000-0000-0000-0000-000000000000/tagging x-amz-account-id:ACCOUNT" Nobody,
+    Operation::BatchJobs(BatchJobs { call: BatchCall::PutTags(_), .. }) =>
+        "PUT /v20180820/jobs/00000000-0000-0000-0000-000000000000/tagging x-amz-account-id:ACCOUNT" Nobody,
+    Operation::BatchJobs(BatchJobs { call: BatchCall::DeleteTags(_), .. }) =>
+        "DELETE /v20180820/jobs/00000000-0000-0000-0000-000000000000/tagging x-amz-account-id:ACCOUNT" Nobody,
     Operation::ListObjects(_) => "GET /bucket" Nobody,
     Operation::ListObjectsV2(_) => "GET /bucket?list-type=2" Nobody,
     Operation::ListObjectVersions(_) => "GET /bucket?versions=" Nobody,

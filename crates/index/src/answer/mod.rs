@@ -1,5 +1,6 @@
 //! Answers queries from one consistent view of the rows.
 
+pub(crate) mod batch;
 mod cluster;
 mod current;
 mod grouped;
@@ -8,7 +9,7 @@ mod lifecycle;
 mod past;
 mod undo;
 mod uploads;
-mod usage;
+pub(crate) mod usage;
 mod versions;
 
 use crate::apply::data::{decode_entry, entry_data};
@@ -43,6 +44,8 @@ pub fn answer<R: ReadRows + ?Sized>(rows: &R, query: &Query) -> Result<Answer, R
             name: record.name,
             owner: record.owner,
         })),
+        Query::AccountUsage { owner } => Answer::AccountUsage(usage::of_account(rows, owner)?),
+        Query::Batch(query) => Answer::Batch(batch::answer(rows, query)?),
         Query::Usages { after, limit } => Answer::Usages(usage::all(rows, *after, *limit)?),
         Query::UsageHistory { bucket } => Answer::UsageHistory(usage::history(rows, *bucket)?),
         Query::Usage { bucket, limit } => Answer::Usage(usage::report(rows, *bucket, *limit)?),

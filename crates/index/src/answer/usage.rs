@@ -3,7 +3,7 @@
 use super::{bucket_of, collect, decode};
 use crate::keys;
 use crate::query::UsageReport;
-use crate::records::{BucketPhase, BucketRecord, BucketUsage, Usage, UsageHistory};
+use crate::records::{AccountUsage, BucketPhase, BucketRecord, BucketUsage, Usage, UsageHistory};
 use crate::rows::{ReadRows, RowsError};
 use crate::store::{load, open_bucket};
 use esker_types::{BucketId, BucketName};
@@ -43,6 +43,19 @@ pub(super) fn all<R: ReadRows + ?Sized>(
         let report = report_of(&record.usage, Vec::new());
         Ok(if is_open { Some((bucket_of(row)?, record.name, report)) } else { None })
     })
+}
+
+/// What an account holds: its own row if it has a quota, or else the sum of its buckets.
+pub(crate) fn of_account<R: ReadRows + ?Sized>(rows: &R, owner: &str) -> Result<AccountUsage, RowsError> {
+    if let Some(usage) = load(rows, &keys::account_usage(owner))? {
+        return Ok(usage);
+    }
+    let start = keys::buckets();
+    let sizes = collect(rows, &start, &keys::prefix_end(&start), usize::MAX, &mut |row, value| {
+        let record: BucketRecord = decode(row, value.clone())?;
+        Ok((record.owner == owner && record.phase == BucketPhase::Open).then(|| record.usage.total.bytes()))
+    })?;
+    Ok(AccountUsage { bytes: sizes.into_iter().fold(0, u64::wrapping_add), quota: None })
 }
 
 fn report_of(usage: &BucketUsage, prefixes: Vec<(String, Usage)>) -> UsageReport {

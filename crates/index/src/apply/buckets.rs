@@ -1,6 +1,6 @@
 //! Bucket commands: the directory of names (group 0) and the incarnations that order versions.
 
-use super::{Applied, Context, MfaCode, data, done, locks, or_refuse, past, refuse, uploads};
+use super::{Applied, Context, MfaCode, account_quota, data, done, locks, or_refuse, past, refuse, uploads};
 use crate::command::{
     ActivateBucket, CommandBody, CreateBucket, OpenBucket, PutBucketSetting, PutVersioning, RemoveBucket,
 };
@@ -97,6 +97,8 @@ pub(crate) fn seal<R: Rows + ?Sized>(context: &mut Context<'_, R>, bucket: Bucke
         refuse!(Refusal::BucketNotEmpty);
     }
     record.phase = BucketPhase::Sealed;
+    // Its unfinished uploads go with it.
+    account_quota::add(context, &record.owner, record.usage.total.bytes().wrapping_neg())?;
     context.save_bucket(bucket, &record);
     done()
 }

@@ -3,7 +3,9 @@
 //! Every command leaves the rows consistent whatever its outcome: it is checked whole before its first write,
 //! it settles the data that it names, and its outcome is kept until its deadline so that a retry changes nothing.
 
+pub(crate) mod account_quota;
 pub(crate) mod attachments;
+pub(crate) mod batch;
 pub(crate) mod buckets;
 pub(crate) mod cluster;
 pub(crate) mod count_usage;

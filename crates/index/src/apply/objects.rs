@@ -83,7 +83,7 @@ pub(crate) fn put<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &PutO
     or_refuse!(attachments::check(&bucket, attachments));
     or_refuse!(check_condition(context.rows, target, condition)?);
     let permission = or_refuse!(Addition::to(context, &bucket, target)?);
-    or_refuse!(usage::check_quota(&bucket, object.size, permission.replaced_bytes()));
+    or_refuse!(usage::check_quota(context, &bucket, object.size, permission.replaced_bytes())?);
     let (length, encryption) = (command.stored_length(), attachments.encryption.as_deref());
     let Some(manifest) = new_manifest(context, &object.data, length, encryption)? else {
         refuse!(Refusal::DataSettled)
@@ -164,7 +164,7 @@ pub(crate) fn copy<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &Cop
     or_refuse!(check_encryption(command, &object));
     or_refuse!(check_condition(context.rows, target, condition)?);
     let permission = or_refuse!(Addition::to(context, &bucket, target)?);
-    or_refuse!(usage::check_quota(&bucket, object.size, permission.replaced_bytes()));
+    or_refuse!(usage::check_quota(context, &bucket, object.size, permission.replaced_bytes())?);
     let mut attachments = command.attachments.clone();
     if command.tagging == TaggingDirective::Copy {
         attachments.tags = tags_of(context.rows, source.bucket, &source.key, sequence, &found)?;

@@ -72,7 +72,7 @@ pub(crate) fn put_part<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: 
     let mut page: PartPage = load(context.rows, &row)?.unwrap_or_default();
     let place = page.parts.binary_search_by_key(number, |part| part.number);
     let replaced_bytes = place.map_or(0, |at| page.parts[at].size);
-    or_refuse!(usage::check_quota(&bucket, *size, replaced_bytes));
+    or_refuse!(usage::check_quota(context, &bucket, *size, replaced_bytes)?);
     if let Some(stored) = stored {
         if !data::hold(context, stored.data)? {
             refuse!(Refusal::DataSettled);

@@ -4,7 +4,7 @@
 //! random would get a row for each. A prefix gets a row only while there is none for the others, so that all that is under
 //! it is counted in one place.
 
-use super::{Applied, Context, done, refuse};
+use super::{Applied, Context, account_quota, done, refuse};
 use crate::command::{PutBucketQuota, SampleUsage, Target};
 use crate::keys;
 use crate::outcome::Refusal;
@@ -105,6 +105,7 @@ pub(super) fn change_prefix<R: Rows + ?Sized>(
         return Ok(());
     }
     bucket.usage.total = bucket.usage.total + change;
+    account_quota::add(context, &bucket.owner, change.bytes())?;
     let (own, others) = (keys::prefix_usage(id, prefix), keys::other_usage(id));
     if let Some(usage) = load::<Usage, _>(context.rows, &own)? {
         let is_left = put(context, own, usage + change);
@@ -137,15 +138,29 @@ fn put<R: Rows + ?Sized>(context: &mut Context<'_, R>, row: Vec<u8>, usage: Usag
     is_left
 }
 
-/// Whether a bucket may take so many bytes, if others go for them. What frees space is always allowed. Until everything is
-/// counted nobody knows, and nothing is refused.
-pub(super) fn check_quota(bucket: &BucketRecord, added: u64, freed: u64) -> Result<(), Refusal> {
-    let Some(quota) = bucket.usage.quota.filter(|_| bucket.usage.counted_below.is_none()) else {
-        return Ok(());
+/// Whether a bucket and its account may take so many bytes, if others go for them. What frees space is always allowed. A
+/// bucket's own quota counts only once everything in it is counted.
+pub(super) fn check_quota<R: Rows + ?Sized>(
+    context: &Context<'_, R>,
+    bucket: &BucketRecord,
+    added: u64,
+    freed: u64,
+) -> Result<Result<(), Refusal>, RowsError> {
+    if added <= freed {
+        return Ok(Ok(()));
+    }
+    let exceeds = |held: u64, quota: Option<u64>| {
+        quota.is_some_and(|quota| held.checked_add(added - freed).is_none_or(|after| after > quota))
     };
-    let after =
-        (u128::from(bucket.usage.total.bytes()) + u128::from(added)).saturating_sub(u128::from(freed));
-    if added > freed && after > u128::from(quota) { Err(Refusal::QuotaExceeded) } else { Ok(()) }
+    if bucket.usage.counted_below.is_none() && exceeds(bucket.usage.total.bytes(), bucket.usage.quota) {
+        refuse!(Refusal::QuotaExceeded);
+    }
+    if account_quota::find(context, &bucket.owner)?
+        .is_some_and(|account| exceeds(account.bytes, account.quota))
+    {
+        refuse!(Refusal::AccountQuotaExceeded);
+    }
+    Ok(Ok(()))
 }
 
 pub(crate) fn put_quota<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &PutBucketQuota) -> Applied {

@@ -1,7 +1,7 @@
 //! Buckets: the directory of their names (group 0) and the incarnations that order versions.
 
 use super::family::{Payload, Scope, family};
-use super::{CommandBody, CountUsage, PutBucketQuota, SampleUsage};
+use super::{CommandBody, CountUsage, PutAccountQuota, PutBucketQuota, SampleUsage};
 use crate::apply::{Applied, Context, buckets, locks};
 use crate::codec::{Malformed, Reader, Writer};
 use crate::records::{
@@ -17,7 +17,7 @@ family! {
     /// Commands about buckets.
     Bucket(BucketCommand):
         CreateBucket, OpenBucket, ActivateBucket, SealBucket, RemoveBucket, PurgeBucket, PutVersioning,
-        PutBucketSetting, PutBucketLock, CountUsage, PutBucketQuota, SampleUsage,
+        PutBucketSetting, PutBucketLock, CountUsage, PutAccountQuota, PutBucketQuota, SampleUsage,
 }
 
 /// Takes a name (group 0). The bucket becomes visible by [`ActivateBucket`].

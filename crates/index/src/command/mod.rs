@@ -4,6 +4,7 @@
 //! is proposed. Its encoding is what the Raft log stores, so it is versioned like every stored format.
 
 mod as_configured;
+mod batch;
 mod buckets;
 mod cluster;
 mod data;
@@ -27,6 +28,7 @@ use crate::apply::{Applied, Context};
 use crate::codec::{Malformed, Reader, Writer};
 use crate::rows::Rows;
 pub use as_configured::AsConfigured;
+pub use batch::{BatchChange, BatchCommand, BatchTask, ChangeBatchJob, CreateBatchJob};
 pub use buckets::{
     ActivateBucket, BucketCommand, CreateBucket, OpenBucket, PurgeBucket, PutBucketLock, PutBucketSetting,
     PutVersioning, RemoveBucket, SealBucket,
@@ -54,7 +56,7 @@ use std::ops::Range;
 pub use undo::{UndoKeys, UndoneKey};
 pub use undo_jobs::{PutHistory, SetUndoState, StartUndo, UndoBatch, UndoCommand};
 pub use uploads::{AbortUpload, CompleteUpload, CreateUpload, PutPart, UploadCommand};
-pub use usage::{CountUsage, PutBucketQuota, SampleUsage};
+pub use usage::{CountUsage, PutAccountQuota, PutBucketQuota, SampleUsage};
 pub use values::{
     CompletePart, CopyCondition, Governance, NewData, NewObject, PlannedMove, ReclaimStep, StoredData,
     TaggingDirective, Target,
@@ -99,6 +101,8 @@ pub enum CommandBody {
     Data(DataCommand),
     /// The encryption of what is stored already.
     Encryption(EncryptionCommand),
+    /// Batch jobs.
+    Batch(BatchCommand),
     /// Nodes, settings and placement.
     Cluster(ClusterCommand),
     /// Accounts, users, policies and keys.
@@ -122,6 +126,7 @@ macro_rules! each_family {
             CommandBody::Upload($command) => $value,
             CommandBody::Data($command) => $value,
             CommandBody::Encryption($command) => $value,
+            CommandBody::Batch($command) => $value,
             CommandBody::Cluster($command) => $value,
             CommandBody::Identity($command) => $value,
             CommandBody::Version($command) => $value,
@@ -190,6 +195,9 @@ impl CommandBody {
 
     /// The command with this number, unless it is one that only leaders make.
     fn read_as_proposed(r: &mut Reader, number: u8) -> Result<CommandBody, Malformed> {
+        if let Some(command) = BatchCommand::read(r, number)? {
+            return Ok(command);
+        }
         let command = match GuardedCommand::read(r, number)? {
             None => CommandBody::read_unguarded(r, number)?,
             guarded => guarded,

@@ -1,7 +1,7 @@
 //! What buckets hold, and how much they may.
 
 use super::family::Payload;
-use crate::apply::{Applied, Context, count_usage, usage};
+use crate::apply::{Applied, Context, account_quota, count_usage, usage};
 use crate::codec::{Malformed, Reader, Writer};
 use crate::rows::Rows;
 use esker_types::{BucketId, FormatLevel, Timestamp};
@@ -89,6 +89,38 @@ impl Payload for SampleUsage {
 
     fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
         usage::sample(context, self)
+    }
+
+    fn level(&self) -> FormatLevel {
+        FormatLevel::Four
+    }
+}
+
+/// Limits the bytes of all of an account's buckets in this group together.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PutAccountQuota {
+    /// The account, as its buckets name it.
+    pub owner: String,
+    /// Most bytes from now on; none for no limit.
+    pub quota: Option<u64>,
+}
+
+impl Payload for PutAccountQuota {
+    const NUMBER: u8 = 143;
+    const ADDS_DATA: bool = false;
+
+    fn write(&self, w: &mut Writer) {
+        w.text(&self.owner).option(self.quota, |w, quota| {
+            w.u64(quota);
+        });
+    }
+
+    fn read(r: &mut Reader) -> Result<Self, Malformed> {
+        Ok(PutAccountQuota { owner: r.text()?, quota: r.option(Reader::u64)? })
+    }
+
+    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+        account_quota::put(context, self)
     }
 
     fn level(&self) -> FormatLevel {

@@ -4,7 +4,7 @@ use super::{KeyVersions, ensure};
 use crate::apply::uploads::all_parts;
 use crate::apply::usage::{PREFIXES_MAX, top_level};
 use crate::keys;
-use crate::records::{Amount, BucketRecord, Record as _, Usage};
+use crate::records::{AccountUsage, Amount, BucketPhase, BucketRecord, Record as _, Usage};
 use crate::rows::ReadRows;
 use crate::store::rows_under;
 use esker_types::BucketId;
@@ -67,4 +67,19 @@ pub(super) fn check<R: ReadRows + ?Sized>(
     ensure(held.is_empty(), || format!("nobody counts {held:?}"))?;
     let prefixes = record.usage.prefixes;
     ensure(own == prefixes && own <= PREFIXES_MAX, || format!("{own} prefixes have rows, counted {prefixes}"))
+}
+
+/// An account with a quota counts the bytes of its open buckets.
+pub(super) fn check_accounts<R: ReadRows + ?Sized>(
+    rows: &R,
+    buckets: &BTreeMap<BucketId, BucketRecord>,
+) -> Result<(), String> {
+    for (row, value) in rows_under(rows, &keys::account_usage(""), usize::MAX).map_err(|e| e.to_string())? {
+        let counted = AccountUsage::decode(value).map_err(|e| e.to_string())?.bytes;
+        let open = buckets.values().filter(|bucket| bucket.phase == BucketPhase::Open);
+        let own = open.filter(|bucket| keys::account_usage(&bucket.owner) == row);
+        let held = own.map(|bucket| bucket.usage.total.bytes()).fold(0, u64::wrapping_add);
+        ensure(held == counted, || format!("{held} bytes, but {} says {counted}", row.escape_ascii()))?;
+    }
+    Ok(())
 }

@@ -131,6 +131,21 @@ pub enum Refusal {
     /// It would remove a version for good, which its sender may not.
     #[error("it would remove a version for good")]
     RemovesVersion,
+    /// The bucket's account would hold more bytes than its quota.
+    #[error("the account's quota is exceeded")]
+    AccountQuotaExceeded,
+    /// The batch job does not exist.
+    #[error("the batch job does not exist")]
+    NoSuchBatchJob,
+    /// A batch job has this id and another definition.
+    #[error("another batch job has this id")]
+    BatchTokenReused,
+    /// The batch job's status, or another gateway's lease, does not allow it.
+    #[error("the batch job's status does not allow it")]
+    WrongBatchStatus,
+    /// The task has already succeeded or failed.
+    #[error("the task is settled")]
+    BatchTaskSettled,
     /// The bucket would hold more bytes than its quota.
     #[error("the bucket's quota is exceeded")]
     QuotaExceeded,
@@ -203,6 +218,11 @@ pub(super) fn write_refusal(w: &mut Writer, refusal: &Refusal) {
         Refusal::QuotaExceeded => w.u8(135),
         Refusal::VersionMoved => w.u8(136),
         Refusal::SourceEncryption => w.u8(160),
+        Refusal::AccountQuotaExceeded => w.u8(180),
+        Refusal::NoSuchBatchJob => w.u8(181),
+        Refusal::BatchTokenReused => w.u8(182),
+        Refusal::WrongBatchStatus => w.u8(183),
+        Refusal::BatchTaskSettled => w.u8(184),
     };
 }
 
@@ -257,6 +277,11 @@ pub(super) fn read_refusal(r: &mut Reader, number: u8) -> Result<Refusal, Malfor
         135 => Refusal::QuotaExceeded,
         136 => Refusal::VersionMoved,
         160 => Refusal::SourceEncryption,
+        180 => Refusal::AccountQuotaExceeded,
+        181 => Refusal::NoSuchBatchJob,
+        182 => Refusal::BatchTokenReused,
+        183 => Refusal::WrongBatchStatus,
+        184 => Refusal::BatchTaskSettled,
         _ => return Err(r.malformed()),
     })
 }

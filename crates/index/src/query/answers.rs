@@ -26,6 +26,10 @@ pub enum Answer {
     },
     /// The incarnation, unless it does not exist or is sealed.
     Bucket(Option<BucketSummary>),
+    /// What an account holds.
+    AccountUsage(crate::records::AccountUsage),
+    /// Batch jobs.
+    Batch(super::BatchAnswer),
     /// What buckets hold, without their prefixes.
     Usages(Vec<(BucketId, BucketName, UsageReport)>),
     /// Empty if the bucket has no samples, or does not exist.

@@ -83,6 +83,8 @@ fn write(w: &mut Writer, query: &Query) {
         }
         Query::Identities { after } => write_text_option(w.u8(18), after.as_deref()),
         Query::UsageHistory { bucket } => w.u8(90).u64(bucket.0),
+        Query::Batch(query) => query.write(w.u8(75)),
+        Query::AccountUsage { owner } => w.u8(76).text(owner),
         Query::Usage { bucket, limit } => w.u8(19).u64(bucket.0).count(*limit),
         Query::LifecycleBuckets { after, limit } => w
             .u8(30)
@@ -161,6 +163,8 @@ fn read(r: &mut Reader) -> Result<Query, Malformed> {
         68 => Query::RunningUndos,
         19 => Query::Usage { bucket: BucketId(r.u64()?), limit: r.count()? },
         90 => Query::UsageHistory { bucket: BucketId(r.u64()?) },
+        75 => Query::Batch(super::BatchQuery::read(r)?),
+        76 => Query::AccountUsage { owner: r.text()? },
         20 => Query::Usages { after: r.option(|r| r.u64().map(BucketId))?, limit: r.count()? },
         _ => return Err(r.malformed()),
     })

@@ -116,6 +116,8 @@ fn write(w: &mut Writer, answer: &Answer) {
             history.write(w.u8(90));
             w
         }
+        Answer::Batch(answer) => answer.write(w.u8(75)),
+        Answer::AccountUsage(usage) => return usage.write(w.u8(76)),
         Answer::Usages(buckets) => w.u8(21).list(buckets, |w, (bucket, name, report)| {
             write_usage(w.u64(bucket.0).text(name.as_str()), report);
         }),
@@ -186,6 +188,8 @@ fn read(r: &mut Reader) -> Result<Answer, Malformed> {
         68 => Answer::RunningUndos(r.list(undo::read_running)?),
         20 => Answer::Usage(r.option(read_usage)?),
         90 => Answer::UsageHistory(UsageHistory::read(r)?),
+        75 => Answer::Batch(super::BatchAnswer::read(r)?),
+        76 => Answer::AccountUsage(Record::read(r)?),
         21 => Answer::Usages(r.list(|r| Ok((BucketId(r.u64()?), read_name(r)?, read_usage(r)?)))?),
         _ => return Err(r.malformed()),
     })

@@ -1,6 +1,7 @@
 //! What the state machine can be asked. Every answer is computed from one consistent view of the rows.
 
 mod answers;
+mod batch;
 mod cluster;
 mod encode;
 mod encode_answer;
@@ -13,6 +14,7 @@ pub use answers::{
     Answer, BucketSetting, BucketSummary, CurrentPage, GarbageWork, PartsPage, Unfinished, UploadEntry,
     UploadsPage, UsageReport, VersionAnswer, VersionEntry, VersionsPage,
 };
+pub use batch::{BatchAnswer, BatchQuery};
 pub use cluster::{GroupSummary, Topology};
 pub use identities::{IdentityChanges, IdentityPage};
 pub use lifecycle::LifecycleBucket;
@@ -48,6 +50,13 @@ pub enum Query {
         /// The incarnation.
         bucket: BucketId,
     },
+    /// What an account holds in the group (from level 4 on). Answered by [`Answer::AccountUsage`].
+    AccountUsage {
+        /// The account, as its buckets name it.
+        owner: String,
+    },
+    /// Batch jobs (group 0, from level 4 on). Answered by [`Answer::Batch`].
+    Batch(BatchQuery),
     /// What each bucket of the group holds, in order of their ids. Answered by [`Answer::Usages`].
     Usages {
         /// Ids are greater than this.

@@ -2,6 +2,7 @@
 
 mod access;
 mod attachments;
+mod batch;
 mod bucket;
 mod cluster;
 mod data;
@@ -20,6 +21,7 @@ mod version;
 
 pub use access::{AclRecord, VersionAccess, VersionState};
 pub use attachments::{Attachments, TagsRecord};
+pub use batch::{BatchDefinition, BatchFailure, BatchId, BatchJob, BatchProgress, BatchStatus};
 pub use bucket::{BucketPhase, BucketRecord, DirectoryEntry, DirectoryState};
 pub use cluster::{NodeRecord, PlacementState, RepairRecord, TopologyRecord};
 pub use data::{DataRecord, GarbageHold, GarbageItem, GarbageRecord};
@@ -32,7 +34,7 @@ pub use past::{HistoryRecord, PastRecord, RemovalRecord, RemovedVersion, TraceRe
 pub use setting::{InitialSettings, SettingKind, SettingRecord};
 pub use undo::{JournalEntry, JournalPage, UndoEffect, UndoGoal, UndoJob, UndoSpec, UndoState};
 pub use upload::{CompletedRecord, PartPage, PartRecord, UploadChecksum, UploadRecord};
-pub use usage::{Amount, BucketUsage, Usage, UsageHistory};
+pub use usage::{AccountUsage, Amount, BucketUsage, Usage, UsageHistory};
 pub use version::{ObjectRecord, VersionBody, VersionRecord};
 
 pub(crate) use attachments::{are_tags, is_acl};

@@ -142,3 +142,26 @@ impl BucketUsage {
         })
     }
 }
+
+/// What all of an account's buckets in a group hold together, and may hold.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct AccountUsage {
+    /// The bytes of all versions and unfinished uploads.
+    pub bytes: u64,
+    /// Most bytes that it may hold.
+    pub quota: Option<u64>,
+}
+
+impl Record for AccountUsage {
+    const NAME: &'static str = "account usage";
+
+    fn write(&self, w: &mut Writer) {
+        w.u64(self.bytes).option(self.quota, |w, quota| {
+            w.u64(quota);
+        });
+    }
+
+    fn read(r: &mut Reader) -> Result<Self, Malformed> {
+        Ok(AccountUsage { bytes: r.u64()?, quota: r.option(Reader::u64)? })
+    }
+}

@@ -3,6 +3,7 @@
 
 mod attachments;
 mod backup;
+mod batch;
 mod cost;
 mod encryption;
 mod formats;

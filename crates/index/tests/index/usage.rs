@@ -8,13 +8,15 @@ use crate::support::requests::{
 };
 use crate::support::rows::Group;
 use esker_index::command::{
-    AbortUpload, Command, CommandBody, CountUsage, NewData, NewObject, PutBucketQuota, PutObject, PutPart,
-    RaiseLevel, SampleUsage, StoredData,
+    AbortUpload, Command, CommandBody, CountUsage, NewData, NewObject, OpenBucket, PutAccountQuota,
+    PutBucketQuota, PutObject, PutPart, RaiseLevel, SampleUsage, SealBucket, StoredData,
 };
 use esker_index::outcome::{Done, OutcomeRecord, Refusal, Step};
 use esker_index::query::{Amount, Answer, Query, Usage, UsageReport};
-use esker_index::records::{BucketPhase, BucketRecord, BucketUsage, UsageHistory};
-use esker_types::{BucketName, FormatLevel, RequestId, Sequence, Timestamp, VersionId, VersioningState};
+use esker_index::records::{AccountUsage, BucketPhase, BucketRecord, BucketUsage, UsageHistory};
+use esker_types::{
+    BucketId, BucketName, FormatLevel, RequestId, Sequence, Timestamp, VersionId, VersioningState,
+};
 use expect_test::expect_file;
 use std::sync::Arc;
 use uuid::Uuid;
@@ -232,4 +234,46 @@ fn the_history_of_usage_keeps_its_bytes() {
         ("answer", Answer::UsageHistory(history).encode(FormatLevel::Four).to_vec()),
     ];
     pinned(&all, &expect_file!["../golden/level-4-usage.txt"]);
+}
+
+#[test]
+fn an_accounts_buckets_share_its_quota() {
+    let mut group = group_at(FormatLevel::Four, VersioningState::Unversioned);
+    for (bucket, owner) in [(2, "root"), (3, "other")] {
+        let (bucket, name) = (BucketId(bucket), BucketName::parse(owner).expect("a name"));
+        group
+            .run(OpenBucket { bucket, name, owner: owner.into(), lock: None, settings: vec![] }.into())
+            .expect("it opens");
+    }
+    let put_in = |bucket, size, number| {
+        let mut put = sized("a", size, number);
+        put.target.bucket = BucketId(bucket);
+        CommandBody::from(put)
+    };
+    let limit = |quota| CommandBody::from(PutAccountQuota { owner: "root".into(), quota });
+    group.run(put_in(1, 55, 1)).expect("nothing limits it");
+    group.run(put_in(3, 500, 2)).expect("nothing limits it");
+    group.run(limit(Some(100))).expect("it has a quota");
+    group.run(create_upload("u").into()).expect("it begins");
+    group.run(put_part("u", data(3)).into()).expect("there is room for 5 bytes");
+    assert_eq!(group.run(put_in(2, 41, 4)), Err(Refusal::AccountQuotaExceeded));
+    group.run(put_in(2, 40, 5)).expect("it fits exactly");
+    assert_eq!(group.run(copy("a", "b").into()), Err(Refusal::AccountQuotaExceeded));
+    group.run(put_in(3, 900, 6)).expect("it is another account's");
+    group.run(delete("a", None).into()).expect("removals are always allowed");
+    group.run(SealBucket { bucket: BUCKET }.into()).expect("it has only an upload");
+    group.run(put_in(2, 100, 7)).expect("the upload went with its bucket");
+
+    let (level, query) = (FormatLevel::Four, Query::AccountUsage { owner: "root".into() });
+    let all = [
+        ("row", record_at(level, AccountUsage { bytes: 1, quota: Some(2) })),
+        ("put account quota", golden::command(limit(Some(3)))),
+        ("quota exceeded", record_at(level, OutcomeRecord(Err(Refusal::AccountQuotaExceeded)))),
+        ("query", query.encode().to_vec()),
+        ("answer", group.answer(&query).encode(level).to_vec()),
+    ];
+    pinned(&all, &expect_file!["../golden/level-4-account-quota.txt"]);
+    group.run(limit(None)).expect("it has none any more");
+    group.run(put_in(2, 101, 8)).expect("nothing limits it");
+    assert_eq!(group.answer(&query), Answer::AccountUsage(AccountUsage { bytes: 101, quota: None }));
 }

@@ -1,10 +1,13 @@
 //! The S3 Control API, as far as it is about buckets: their tags, through which Terraform reads those of every bucket
-//! (object-api 12), and the public access block of a whole account (access 44).
+//! (object-api 12), the public access block of a whole account (access 44), and batch jobs (jobs-events 17).
 
+use crate::batch::JOBS;
 use crate::encoding::{Plus, decode};
 use crate::error::{ErrorCode, S3Error};
 use crate::request::headers::header_text;
-use crate::request::operation::{AccountBlock, BlockAction, Operation, ResourceTags, TagsChange};
+use crate::request::operation::{
+    AccountBlock, BatchCall, BatchJobs, BlockAction, Operation, ResourceTags, TagsChange,
+};
 use crate::request::query::Query;
 use crate::request::target::RequestHead;
 use esker_types::BucketName;
@@ -17,7 +20,12 @@ pub(super) const ACCOUNT: &str = "x-amz-account-id";
 
 /// Whether a request is one of the S3 Control API, whose clients expect errors in a form of their own.
 pub fn is_control(head: &RequestHead<'_>) -> bool {
-    (head.path.starts_with(TAGS) || head.path == BLOCK) && head.headers.contains_key(ACCOUNT)
+    (head.path.starts_with(TAGS) || head.path == BLOCK || below_jobs(head.path).is_some())
+        && head.headers.contains_key(ACCOUNT)
+}
+
+fn below_jobs(path: &str) -> Option<&str> {
+    path.strip_prefix(JOBS).filter(|rest| rest.is_empty() || rest.starts_with('/'))
 }
 
 /// What a request asks by this API; `None` if it is one of another.
@@ -28,6 +36,11 @@ pub(super) fn parse(head: &RequestHead<'_>, query: &Query) -> Result<Option<Oper
     if !is_control(head) {
         return Ok(None);
     }
+    let account = header_text(head.headers, ACCOUNT).unwrap_or_default();
+    if let Some(path) = below_jobs(head.path) {
+        let call = BatchCall::parse(head.method, path, query)?;
+        return Ok(Some(Operation::BatchJobs(BatchJobs { account, call })));
+    }
     let Some(resource) = head.path.strip_prefix(TAGS) else {
         let action = match *head.method {
             Method::GET => BlockAction::Get,
@@ -35,7 +48,6 @@ pub(super) fn parse(head: &RequestHead<'_>, query: &Query) -> Result<Option<Oper
             Method::DELETE => BlockAction::Delete,
             _ => return Err(ErrorCode::MethodNotAllowed.into()),
         };
-        let account = header_text(head.headers, ACCOUNT).unwrap_or_default();
         return Ok(Some(Operation::AccountBlock(AccountBlock { account, action })));
     };
     let arn = decode(resource, Plus::Literal).map_err(|_| ErrorCode::InvalidUri)?;

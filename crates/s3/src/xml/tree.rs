@@ -46,7 +46,7 @@ impl Element {
     /// # Errors
     /// `MalformedXML`, also for a DTD, an entity other than the five predefined, too much nesting, and a character
     /// that XML can't carry, even as a reference: the reply would repeat it, and its client could not read that.
-    pub(super) fn parse(body: &[u8], root: &str) -> Result<Element, S3Error> {
+    pub(crate) fn parse(body: &[u8], root: &str) -> Result<Element, S3Error> {
         Element::parse_with(body, root, Characters::OfXml)
     }
 
@@ -96,7 +96,7 @@ impl Element {
     ///
     /// # Errors
     /// `MalformedXML` if there are several.
-    pub(super) fn child(&self, name: &str) -> Result<Option<&Element>, S3Error> {
+    pub(crate) fn child(&self, name: &str) -> Result<Option<&Element>, S3Error> {
         let mut named = self.children.iter().filter(|child| child.name == name);
         let first = named.next();
         if named.next().is_some() { Err(malformed()) } else { Ok(first) }
@@ -106,7 +106,7 @@ impl Element {
     ///
     /// # Errors
     /// `MalformedXML` if there are several, or the child has children of its own.
-    pub(super) fn child_text(&self, name: &str) -> Result<Option<&str>, S3Error> {
+    pub(crate) fn child_text(&self, name: &str) -> Result<Option<&str>, S3Error> {
         match self.child(name)? {
             Some(child) if !child.children.is_empty() => Err(malformed()),
             child => Ok(child.map(|child| child.text.as_str())),
@@ -117,7 +117,7 @@ impl Element {
     ///
     /// # Errors
     /// `MalformedXML`
-    pub(super) fn only(&self, names: &[&str]) -> Result<(), S3Error> {
+    pub(crate) fn only(&self, names: &[&str]) -> Result<(), S3Error> {
         let known = self.children.iter().all(|child| names.contains(&child.name.as_str()));
         if known { Ok(()) } else { Err(malformed()) }
     }

@@ -1,4 +1,4 @@
-//! `esker usage` and `esker bucket quota`: what takes the space, and how much of it a bucket may take.
+//! `esker usage`, `esker bucket quota` and `esker account quota`: what takes the space, and how much of it they may take.
 
 use super::iam::{Iam, IamError, child, text_of};
 use crate::admin::{align_right, bytes, table};
@@ -111,6 +111,20 @@ pub(super) async fn limit(iam: &Iam, bucket: &str, wanted: Wanted) -> Result<Str
         Wanted::Bytes(limit) => format!("{bucket} can hold {}, older versions included\n", bytes(limit)),
         _ => format!("{bucket} has no quota\n"),
     })
+}
+
+/// Limits an account, ends its limit, or shows it.
+pub(super) async fn limit_account(iam: &Iam, account: &str, wanted: Wanted) -> Result<String, IamError> {
+    let (method, action) = match wanted {
+        Wanted::Shown => (Method::GET, "GetAccountQuota?".to_owned()),
+        Wanted::Bytes(limit) => (Method::POST, format!("PutAccountQuota?bytes={limit}&")),
+        Wanted::None => (Method::POST, "PutAccountQuota?bytes=none&".to_owned()),
+    };
+    let text = iam.request(method, &format!("/_esker/{action}account={}", encode(account)), None).await?;
+    let usage: serde_json::Value = serde_json::from_str(&text).map_err(|_| unreadable(&text))?;
+    let held = bytes(usage["bytes"].as_u64().ok_or_else(|| unreadable(&text))?);
+    let quota = usage["quota"].as_u64().map_or("none".to_owned(), bytes);
+    Ok(format!("{account} holds {held}, its quota: {quota}\n"))
 }
 
 /// What is to become of a quota.

@@ -193,6 +193,14 @@ enum AccountCommand {
         #[arg(long, value_name = "ADDRESS")]
         email: Option<String>,
     },
+    /// Limits how much all buckets of an account may hold together
+    Quota {
+        /// The account's name or id
+        account: String,
+        /// A size such as 5TB, or none; without it the quota is shown
+        #[arg(value_name = "SIZE", value_parser = Wanted::parse)]
+        quota: Option<Wanted>,
+    },
     /// Lists the accounts
     List,
     /// Prints keys of an account's root for 15 minutes, to let it in again after it has locked itself out
@@ -207,6 +215,9 @@ pub(crate) async fn run_account(given: Accounts) -> Result<String, IamError> {
     let iam = Iam::new(given.reach)?;
     match given.command {
         AccountCommand::Add { name, email } => accounts::add(&iam, &name, email.as_deref()).await,
+        AccountCommand::Quota { account, quota } => {
+            bucket_usage::limit_account(&iam, &account, quota.unwrap_or(Wanted::Shown)).await
+        }
         AccountCommand::List => accounts::list(&iam).await,
         AccountCommand::Recover { name } => accounts::recover(&iam, &name).await,
     }

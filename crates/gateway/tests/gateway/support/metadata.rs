@@ -151,7 +151,8 @@ impl Metadata for FakeMetadata {
     }
 
     async fn query(&self, group: GroupId, query: Query) -> Result<Answer, MetadataError> {
-        let asked = usize::from(!matches!(query, Query::Topology { .. } | Query::RunningUndos));
+        let asked =
+            usize::from(!matches!(query, Query::Topology { .. } | Query::RunningUndos | Query::Batch(_)));
         self.questions.fetch_add(asked, Ordering::Relaxed);
         self.reached().await;
         if matches!(query, Query::Version { detail: Detail::Manifest, .. })

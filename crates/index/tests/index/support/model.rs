@@ -213,6 +213,8 @@ impl Model {
             CommandBody::Data(command) => self.data_command(command),
             // Tested on their own, in `encryption`.
             CommandBody::Encryption(_) => Err(Refusal::Malformed),
+            // Tested on their own, in `batch`.
+            CommandBody::Batch(_) => Err(Refusal::Malformed),
             CommandBody::Cluster(command) => self.cluster.execute(command),
             CommandBody::Identity(_) if self.cluster.level < FormatLevel::Three => Err(Refusal::Malformed),
             CommandBody::Identity(command) => self.identities.execute(command),
@@ -266,6 +268,8 @@ impl Model {
             BucketCommand::PutBucketLock(put) => return self.put_bucket_lock(put),
             BucketCommand::SampleUsage(_) => unreachable!("no run of the model samples usage"),
             BucketCommand::CountUsage(count) => return self.count_usage(count),
+            // Tested on its own, in `usage`.
+            BucketCommand::PutAccountQuota(_) => return Err(Refusal::Malformed),
             BucketCommand::PutBucketQuota(put) => return self.put_quota(put),
             BucketCommand::PurgeBucket(_) => return Ok(Done::Step(Step::Finished)),
         }

@@ -61,6 +61,7 @@ impl Operation {
                 BlockAction::Put => Facts { body: Some(Document), ..service("PutAccountPublicAccessBlock") },
                 BlockAction::Delete => service("DeleteAccountPublicAccessBlock"),
             },
+            Operation::BatchJobs(op) => Facts { body: op.call.body(), ..service(op.call.name()) },
             Operation::ListObjects(op) => bucket("ListObjects", &op.bucket, None),
             Operation::ListObjectsV2(op) => bucket("ListObjectsV2", &op.bucket, None),
             Operation::ListObjectVersions(op) => bucket("ListObjectVersions", &op.bucket, None),

@@ -3,6 +3,7 @@
 //! A request that is none of these never becomes an `Operation`: parsing answers it with an error. What everybody needs
 //! to know of an operation is in one table, [`Operation::facts`].
 
+mod batch;
 mod buckets;
 mod configurations;
 mod control;
@@ -13,6 +14,7 @@ mod object_lock;
 mod objects;
 mod undo;
 
+pub use batch::{BatchCall, BatchJobs};
 pub use buckets::*;
 pub use configurations::{BucketConfiguration, ConfigurationOperation};
 pub use control::{AccountBlock, BlockAction, ResourceTags, TagsChange};
@@ -42,6 +44,7 @@ pub enum Operation {
     BucketConfiguration(BucketConfiguration),
     ResourceTags(ResourceTags),
     AccountBlock(AccountBlock),
+    BatchJobs(BatchJobs),
     ListObjects(ListObjects),
     ListObjectsV2(ListObjectsV2),
     ListObjectVersions(ListObjectVersions),

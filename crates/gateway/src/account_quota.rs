@@ -1,0 +1,49 @@
+//! An account's quota. It is an operator's to set, so that an account's own administrator can't raise it.
+
+use crate::bucket_route::unexpected;
+use crate::core::Core;
+use crate::operator::OperatorAction;
+use crate::refusal::s3_error;
+use crate::reply::{Reply, json};
+use esker_index::command::PutAccountQuota;
+use esker_index::query::{Answer, Query};
+use esker_s3::request::query::Query as Parameters;
+use esker_s3::{ErrorCode, S3Error};
+use esker_types::{FormatLevel, GroupId};
+use hyper::http::StatusCode;
+
+/// Sets the quota if the action is a change, and answers what the account holds and may hold.
+pub(crate) async fn answer(core: &Core, action: OperatorAction, query: &str) -> Result<Reply, S3Error> {
+    // It has all buckets.
+    let group = GroupId::DIRECTORY;
+    core.metadata.needs_level(group, FormatLevel::Four)?;
+    let given = Parameters::parse(query)?;
+    let owner = owner(core, given.get("account").unwrap_or_default()).await?;
+    if action.is_change() {
+        let text = given.get("bytes").unwrap_or_default();
+        let quota = (text != "none").then(|| text.parse()).transpose();
+        let quota =
+            quota.map_err(|_| S3Error::invalid_argument("bytes", text, "It must be a number, or none."))?;
+        let put = PutAccountQuota { owner: owner.clone(), quota };
+        core.metadata.propose(group, put.into(), None).await.map_err(s3_error)?;
+    }
+    match core.metadata.query(group, Query::AccountUsage { owner }).await? {
+        Answer::AccountUsage(usage) => Ok(json(
+            StatusCode::OK,
+            serde_json::json!({ "bytes": usage.bytes, "quota": usage.quota }).to_string(),
+        )),
+        other => Err(unexpected(&other)),
+    }
+}
+
+/// What buckets call the account with this id or name.
+async fn owner(core: &Core, name: &str) -> Result<String, S3Error> {
+    // Another gateway may have added it a moment ago.
+    core.identities.has_changed_since(core.identities.latest().version()).await;
+    let directory = core.identities.current()?;
+    let by_id = directory.accounts().find(|account| account.id.to_string() == name);
+    match by_id.or_else(|| directory.accounts().find(|account| account.display_name == name)) {
+        Some(account) => Ok(directory.owner_name(account)),
+        None => Err(S3Error::message(ErrorCode::NoSuchResource, format!("There is no account {name:?}."))),
+    }
+}

@@ -1,0 +1,71 @@
+//! Reads a job's manifest in ranges, so that neither memory nor an open read grows with the job.
+
+use super::Stop;
+use super::client::JobClient;
+use esker_s3::batch::{ManifestParser, Row};
+use std::collections::VecDeque;
+
+const RANGE_BYTES: u64 = 256 << 10;
+
+/// A manifest, read from its start.
+pub(super) struct Manifest<'a> {
+    client: &'a JobClient<'a>,
+    parser: ManifestParser,
+    rows: VecDeque<Row>,
+    /// Where the next range begins; none at the end.
+    offset: Option<u64>,
+    /// How many rows were returned.
+    taken: u64,
+}
+
+fn invalid(why: impl AsRef<str>) -> Stop {
+    Stop::of(400, "InvalidManifestContent", why.as_ref())
+}
+
+impl<'a> Manifest<'a> {
+    pub(super) fn new(client: &'a JobClient<'a>) -> Manifest<'a> {
+        let parser = ManifestParser::new(client.spec.manifest.columns);
+        Manifest { client, parser, rows: VecDeque::new(), offset: Some(0), taken: 0 }
+    }
+
+    /// Checks every line, and counts the rows.
+    pub(super) async fn count(mut self) -> Result<u64, Stop> {
+        while self.next(1_000).await?.is_some() {}
+        if self.taken == 0 { Err(invalid("The manifest is empty.")) } else { Ok(self.taken) }
+    }
+
+    /// Between one and `most` more rows, each with its task's number; none at the end.
+    pub(super) async fn next(&mut self, most: u64) -> Result<Option<Vec<(u64, Row)>>, Stop> {
+        while self.rows.is_empty() {
+            let Some(offset) = self.offset else { return Ok(None) };
+            self.read(offset).await?;
+        }
+        let numbers = self.taken..self.taken + most;
+        let rows: Vec<_> = numbers.map_while(|number| Some((number, self.rows.pop_front()?))).collect();
+        self.taken += rows.len() as u64;
+        Ok(Some(rows))
+    }
+
+    async fn read(&mut self, offset: u64) -> Result<(), Stop> {
+        let request = self.client.spec.manifest.read(&(offset..=offset + RANGE_BYTES - 1))?;
+        let bytes = match self.client.send(request).await {
+            Ok(bytes) => bytes,
+            // It is empty, or ended with the last range.
+            Err(Stop::Failed(failure)) if failure.status == 416 => bytes::Bytes::new(),
+            Err(Stop::Failed(failure)) if failure.status == 412 => {
+                return Err(Stop::of(
+                    412,
+                    "ManifestETagMismatch",
+                    "The manifest's ETag is not the one that the job names.",
+                ));
+            }
+            Err(stop) => return Err(stop.context("The manifest could not be read")),
+        };
+        self.rows.extend(self.parser.feed(&bytes).map_err(invalid)?);
+        self.offset = (bytes.len() as u64 == RANGE_BYTES).then_some(offset + RANGE_BYTES);
+        if self.offset.is_none() {
+            self.rows.extend(self.parser.finish().map_err(invalid)?);
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,173 @@
+//! The life of a batch job (jobs-events 19, 20, 25).
+
+use super::{Applied, Context, done, or_refuse, refuse};
+use crate::answer::batch::failures;
+use crate::command::{BatchChange, BatchTask, ChangeBatchJob, CreateBatchJob};
+use crate::keys;
+use crate::outcome::Refusal;
+use crate::records::{BatchDefinition, BatchFailure, BatchJob, BatchProgress, BatchStatus as Status};
+use crate::rows::{Rows, RowsError};
+use crate::store::load;
+use esker_types::Timestamp;
+
+/// Once this many tasks are settled, a job fails if more than half of them did.
+const FAILURE_SAMPLE: u64 = 1_000;
+/// How many rows of failed tasks one command removes.
+const REMOVED_PER_STEP: usize = 500;
+
+pub(crate) fn create<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &CreateBatchJob) -> Applied {
+    let CreateBatchJob { id, operation, description, priority, definition } = command.clone();
+    match load::<BatchDefinition, _>(context.rows, &keys::batch_definition(id))? {
+        Some(first) if first.document == definition.document => return done(),
+        Some(_) => refuse!(Refusal::BatchTokenReused),
+        None => {}
+    }
+    let job = BatchJob {
+        id,
+        operation,
+        description,
+        priority,
+        created: context.time(),
+        status: Status::New,
+        since: context.time(),
+        reason: String::new(),
+        failures: Vec::new(),
+        progress: BatchProgress::default(),
+        failure_rows_from: None,
+        holder: 0,
+        leased_until: Timestamp(0),
+    };
+    context.save(keys::batch_definition(id), &definition);
+    context.save(keys::batch_queue(&job), &id);
+    context.save(keys::batch_job(id), &job);
+    done()
+}
+
+pub(crate) fn task<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &BatchTask) -> Applied {
+    let row = keys::batch_job(command.id);
+    let Some(before) = load::<BatchJob, _>(context.rows, &row)? else { refuse!(Refusal::NoSuchBatchJob) };
+    let mut job = before.clone();
+    or_refuse!(settle(&mut job, command.task));
+    let outcome = command.command.apply(context)?;
+    if outcome.is_ok() {
+        save(context, &before, job);
+    }
+    Ok(outcome)
+}
+
+pub(crate) fn change<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &ChangeBatchJob) -> Applied {
+    let (id, row) = (command.id, keys::batch_job(command.id));
+    let Some(before) = load::<BatchJob, _>(context.rows, &row)? else { refuse!(Refusal::NoSuchBatchJob) };
+    let mut job = or_refuse!(changed(before.clone(), &command.change, context.time()));
+    match &command.change {
+        BatchChange::Tags(tags) => {
+            let row = keys::batch_definition(id);
+            let definition: Option<BatchDefinition> = load(context.rows, &row)?;
+            let definition = definition.ok_or_else(|| RowsError::corrupt(&row, "a job has no definition"))?;
+            context.save(row, &BatchDefinition { tags: tags.clone(), ..definition });
+        }
+        BatchChange::TaskFailed(task, failure) => context.save(keys::batch_failure(id, *task), failure),
+        BatchChange::Expire if before.status.is_final() => {
+            let Some(from) = job.failure_rows_from else {
+                for row in [row, keys::batch_definition(id), keys::batch_queue(&before)] {
+                    context.rows.delete(row);
+                }
+                return done();
+            };
+            let removed = failures(context.rows, id, from, REMOVED_PER_STEP)?;
+            job.failure_rows_from = removed.get(REMOVED_PER_STEP - 1).map(|(task, _)| task + 1);
+            for (task, _) in removed {
+                context.rows.delete(keys::batch_failure(id, task));
+            }
+        }
+        _ => {}
+    }
+    save(context, &before, job);
+    done()
+}
+
+/// The job after a change: the table of its transitions.
+fn changed(mut job: BatchJob, change: &BatchChange, now: Timestamp) -> Result<BatchJob, Refusal> {
+    use Status::*;
+    match (change, job.status) {
+        (BatchChange::Lease(holder), status) if job.is_free_for(*holder, now) => {
+            (job.holder, job.leased_until) = (*holder, now.plus_millis(BatchJob::LEASE_MILLIS));
+            job.status = match status {
+                New => Preparing,
+                Ready => Active,
+                other => other,
+            };
+        }
+        (BatchChange::Prepared { total: total @ 1.., needs_confirmation }, Preparing) => {
+            job.progress.total = *total;
+            job.status = if *needs_confirmation { Suspended } else { Ready };
+        }
+        (BatchChange::Confirm(reason), Suspended) => (job.status, job.reason) = (Ready, reason.clone()),
+        (BatchChange::Cancel(reason), New | Preparing | Suspended | Ready) => {
+            (job.status, job.reason) = (Cancelled, reason.clone());
+        }
+        (BatchChange::Cancel(reason), Active) => (job.status, job.reason) = (Cancelling, reason.clone()),
+        (BatchChange::Priority(priority), _) => job.priority = *priority,
+        (BatchChange::Tags(_), _) => {}
+        (BatchChange::TaskFailed(task, _), _) => {
+            job.progress.failed += 1;
+            job.failure_rows_from = Some(0);
+            settle(&mut job, *task)?;
+        }
+        (BatchChange::Fail(failure), status @ (Preparing | Active)) => {
+            job.failures.push(failure.clone());
+            job.status = if status == Active { Failing } else { Failed };
+        }
+        (BatchChange::Finish(failure), status @ (Completing | Cancelling | Failing)) => {
+            job.failures.extend(failure.clone());
+            job.status = match status {
+                Cancelling => Cancelled,
+                _ if job.failures.is_empty() => Complete,
+                _ => Failed,
+            };
+        }
+        (BatchChange::Expire, Suspended) if job.due() <= now => {
+            job.failures.push(failure("NotConfirmed", "The job was not confirmed within 30 days."));
+            job.status = Failed;
+        }
+        (BatchChange::Expire, Complete | Cancelled | Failed) if job.due() <= now => {}
+        _ => return Err(Refusal::WrongBatchStatus),
+    }
+    Ok(job)
+}
+
+/// Settles a task, and stops the job if it was the last one or too many have failed.
+fn settle(job: &mut BatchJob, task: u64) -> Result<(), Refusal> {
+    if job.status != Status::Active {
+        return Err(Refusal::WrongBatchStatus);
+    }
+    if job.progress.is_settled(task) {
+        return Err(Refusal::BatchTaskSettled);
+    }
+    job.progress = job.progress.with(task).ok_or(Refusal::Malformed)?;
+    let settled = job.progress.settled();
+    if settled >= FAILURE_SAMPLE && job.progress.failed > settled / 2 {
+        job.failures.push(failure("TaskFailureThresholdExceeded", "More than half of the tasks failed."));
+        job.status = Status::Failing;
+    } else if settled == job.progress.total {
+        job.status = Status::Completing;
+    }
+    Ok(())
+}
+
+fn failure(code: &str, message: &str) -> BatchFailure {
+    BatchFailure { status: 400, code: code.to_owned(), message: message.to_owned() }
+}
+
+/// Writes a job, and moves it in the queue if need be.
+fn save<R: Rows + ?Sized>(context: &mut Context<'_, R>, before: &BatchJob, mut job: BatchJob) {
+    if job.status != before.status {
+        job.since = context.time();
+    }
+    let (old, new) = (keys::batch_queue(before), keys::batch_queue(&job));
+    if old != new {
+        context.rows.delete(old);
+        context.save(new, &job.id);
+    }
+    context.save(keys::batch_job(job.id), &job);
+}

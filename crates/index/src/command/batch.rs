@@ -1,0 +1,196 @@
+//! Commands of batch jobs.
+
+use super::family::{Payload, Scope, family};
+use super::{CommandBody, GuardedCommand};
+use crate::apply::{Applied, Context, batch};
+use crate::codec::{Malformed, Reader, Writer};
+use crate::records::{BatchDefinition, BatchFailure, BatchId, Record as _};
+use crate::rows::Rows;
+use esker_types::{DataId, FormatLevel};
+
+family! {
+    /// Batch jobs. No other command can contain one of these.
+    Batch(BatchCommand): CreateBatchJob, ChangeBatchJob, BatchTask,
+}
+
+/// Creates a job. Repeating it with the same document changes nothing.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct CreateBatchJob {
+    /// Its id.
+    pub id: BatchId,
+    /// The name of its operation.
+    pub operation: String,
+    /// Its creator's description.
+    pub description: String,
+    /// Jobs with higher numbers start first.
+    pub priority: u32,
+    /// What it does, and for whom.
+    pub definition: BatchDefinition,
+}
+
+impl Payload for CreateBatchJob {
+    const NUMBER: u8 = 140;
+    const SCOPE: Scope = Scope::DirectoryGroup;
+    const ADDS_DATA: bool = true;
+
+    fn write(&self, w: &mut Writer) {
+        self.id.write(w);
+        self.definition.write(w.text(&self.operation).text(&self.description).u32(self.priority));
+    }
+
+    fn read(r: &mut Reader) -> Result<Self, Malformed> {
+        Ok(CreateBatchJob {
+            id: BatchId::read(r)?,
+            operation: r.text()?,
+            description: r.text()?,
+            priority: r.u32()?,
+            definition: BatchDefinition::read(r)?,
+        })
+    }
+
+    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+        batch::create(context, self)
+    }
+
+    fn level(&self) -> FormatLevel {
+        FormatLevel::Four
+    }
+}
+
+/// Changes a job, if its status allows that.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ChangeBatchJob {
+    /// The job.
+    pub id: BatchId,
+    /// The change.
+    pub change: BatchChange,
+}
+
+/// What can happen to a job.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum BatchChange {
+    /// This gateway takes or renews the lease, which starts a job that is new or ready.
+    Lease(u64),
+    /// The manifest has been checked.
+    Prepared {
+        /// How many tasks it has; at least one.
+        total: u64,
+        /// Whether the job now waits for confirmation.
+        needs_confirmation: bool,
+    },
+    /// A user confirms it, for this reason.
+    Confirm(String),
+    /// A user cancels it, for this reason.
+    Cancel(String),
+    /// A user sets its priority.
+    Priority(u32),
+    /// A user replaces its tags.
+    Tags(Vec<(String, String)>),
+    /// This task failed for good.
+    TaskFailed(u64, BatchFailure),
+    /// It can't go on.
+    Fail(BatchFailure),
+    /// Its report is written, or could not be.
+    Finish(Option<BatchFailure>),
+    /// Takes one bounded step of what is due for an idle job: fails one that was never confirmed, and removes the rows of one
+    /// that has ended.
+    Expire,
+}
+
+impl Payload for ChangeBatchJob {
+    const NUMBER: u8 = 141;
+    const SCOPE: Scope = Scope::DirectoryGroup;
+    const ADDS_DATA: bool = false;
+
+    fn write(&self, w: &mut Writer) {
+        self.id.write(w);
+        match &self.change {
+            BatchChange::Lease(holder) => w.u8(1).u64(*holder),
+            BatchChange::Prepared { total, needs_confirmation } => {
+                w.u8(2).u64(*total).flag(*needs_confirmation)
+            }
+            BatchChange::Confirm(reason) => w.u8(3).text(reason),
+            BatchChange::Cancel(reason) => w.u8(4).text(reason),
+            BatchChange::Priority(priority) => w.u8(5).u32(*priority),
+            BatchChange::Tags(tags) => w.u8(6).pairs(tags),
+            BatchChange::TaskFailed(task, failure) => return failure.write(w.u8(7).u64(*task)),
+            BatchChange::Fail(failure) => return failure.write(w.u8(8)),
+            BatchChange::Finish(failure) => w.u8(9).option(failure.as_ref(), |w, failure| failure.write(w)),
+            BatchChange::Expire => w.u8(10),
+        };
+    }
+
+    fn read(r: &mut Reader) -> Result<Self, Malformed> {
+        let id = BatchId::read(r)?;
+        let change = match r.u8()? {
+            1 => BatchChange::Lease(r.u64()?),
+            2 => BatchChange::Prepared { total: r.u64()?, needs_confirmation: r.flag()? },
+            3 => BatchChange::Confirm(r.text()?),
+            4 => BatchChange::Cancel(r.text()?),
+            5 => BatchChange::Priority(r.u32()?),
+            6 => BatchChange::Tags(r.pairs()?),
+            7 => BatchChange::TaskFailed(r.u64()?, BatchFailure::read(r)?),
+            8 => BatchChange::Fail(BatchFailure::read(r)?),
+            9 => BatchChange::Finish(r.option(BatchFailure::read)?),
+            10 => BatchChange::Expire,
+            _ => return Err(r.malformed()),
+        };
+        Ok(ChangeBatchJob { id, change })
+    }
+
+    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+        batch::change(context, self)
+    }
+
+    fn adds_data(&self) -> bool {
+        matches!(self.change, BatchChange::Tags(_) | BatchChange::TaskFailed(..))
+    }
+
+    fn level(&self) -> FormatLevel {
+        FormatLevel::Four
+    }
+}
+
+/// Carries out a task's write and settles the task in the same commit, unless it is settled already or its job is not active.
+/// If the write is refused, the task stays open.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct BatchTask {
+    /// The job.
+    pub id: BatchId,
+    /// The task's number.
+    pub task: u64,
+    /// The write; never a [`BatchCommand`].
+    pub command: Box<CommandBody>,
+}
+
+impl Payload for BatchTask {
+    const NUMBER: u8 = 142;
+    const SCOPE: Scope = Scope::DirectoryGroup;
+    const ADDS_DATA: bool = true;
+
+    fn write(&self, w: &mut Writer) {
+        self.id.write(w);
+        self.command.write(w.u64(self.task));
+    }
+
+    fn read(r: &mut Reader) -> Result<Self, Malformed> {
+        let (id, task, number) = (BatchId::read(r)?, r.u64()?, r.u8()?);
+        let command = match GuardedCommand::read(r, number)? {
+            None => CommandBody::read_unguarded(r, number)?.ok_or(r.malformed())?,
+            Some(guarded) => guarded,
+        };
+        Ok(BatchTask { id, task, command: Box::new(command) })
+    }
+
+    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+        batch::task(context, self)
+    }
+
+    fn level(&self) -> FormatLevel {
+        self.command.level().max(FormatLevel::Four)
+    }
+
+    fn new_data(&self) -> Vec<(DataId, u64)> {
+        self.command.new_data()
+    }
+}

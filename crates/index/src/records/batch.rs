@@ -1,0 +1,265 @@
+//! Rows of batch jobs. The index tracks a job's status and which of its tasks are settled; gateways know what the tasks are.
+
+use super::Record;
+use crate::codec::{Malformed, Reader, Writer};
+use bytes::Bytes;
+use esker_types::Timestamp;
+
+const DAY_MILLIS: u64 = 86_400_000;
+
+/// Names a batch job.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct BatchId {
+    /// The account that owns it.
+    pub account: u64,
+    /// Its number within that account.
+    pub number: u128,
+}
+
+/// An entry of the queue of jobs.
+impl Record for BatchId {
+    const NAME: &'static str = "batch job id";
+
+    fn write(&self, w: &mut Writer) {
+        w.u64(self.account).raw(&self.number.to_be_bytes());
+    }
+
+    fn read(r: &mut Reader) -> Result<BatchId, Malformed> {
+        Ok(BatchId { account: r.u64()?, number: u128::from_be_bytes(r.array()?) })
+    }
+}
+
+/// The status of a job. The numbers are stored.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum BatchStatus {
+    /// No gateway has taken it yet.
+    New = 0,
+    /// Its manifest is being checked.
+    Preparing = 1,
+    /// It waits for confirmation.
+    Suspended = 2,
+    /// It waits for a gateway.
+    Ready = 3,
+    /// Its tasks run. They take effect in no other status.
+    Active = 4,
+    /// All tasks are settled, and the report is being written.
+    Completing = 5,
+    /// It was cancelled, and the report is being written.
+    Cancelling = 6,
+    /// It failed, and the report is being written.
+    Failing = 7,
+    /// All tasks are settled, though some may have failed.
+    Complete = 8,
+    /// It was cancelled.
+    Cancelled = 9,
+    /// It failed.
+    Failed = 10,
+}
+
+impl BatchStatus {
+    /// Every status with its name in S3, in the order of their numbers.
+    pub const ALL: [(BatchStatus, &str); 11] = [
+        (BatchStatus::New, "New"),
+        (BatchStatus::Preparing, "Preparing"),
+        (BatchStatus::Suspended, "Suspended"),
+        (BatchStatus::Ready, "Ready"),
+        (BatchStatus::Active, "Active"),
+        (BatchStatus::Completing, "Completing"),
+        (BatchStatus::Cancelling, "Cancelling"),
+        (BatchStatus::Failing, "Failing"),
+        (BatchStatus::Complete, "Complete"),
+        (BatchStatus::Cancelled, "Cancelled"),
+        (BatchStatus::Failed, "Failed"),
+    ];
+
+    /// Its name in S3.
+    pub fn name(self) -> &'static str {
+        BatchStatus::ALL[self as usize].1
+    }
+
+    /// Whether it will never change again.
+    pub fn is_final(self) -> bool {
+        matches!(self, BatchStatus::Complete | BatchStatus::Cancelled | BatchStatus::Failed)
+    }
+
+    pub(crate) fn read(r: &mut Reader) -> Result<BatchStatus, Malformed> {
+        let found = BatchStatus::ALL.get(usize::from(r.u8()?));
+        found.map(|(status, _)| *status).ok_or(r.malformed())
+    }
+}
+
+/// Which tasks are settled, that is, have succeeded or failed for good. Tasks are numbered from 0 in the manifest's order, and
+/// may settle in any order within a sliding window.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct BatchProgress {
+    /// How many tasks there are; 0 until the manifest has been checked.
+    pub total: u64,
+    /// The first task that is not settled.
+    pub position: u64,
+    /// Bit `n` is set if task `position + n` is settled.
+    pub window: u128,
+    /// How many of the settled tasks failed.
+    pub failed: u64,
+}
+
+impl BatchProgress {
+    /// How many tasks from `position` on may settle.
+    pub const WINDOW: u64 = 128;
+
+    /// How many tasks are settled.
+    pub fn settled(&self) -> u64 {
+        self.position + u64::from(self.window.count_ones())
+    }
+
+    /// Whether this task is settled.
+    pub fn is_settled(&self, task: u64) -> bool {
+        task.checked_sub(self.position).is_none_or(|bit| bit < Self::WINDOW && (self.window >> bit) & 1 == 1)
+    }
+
+    /// The progress once this task is settled; none if it is outside the window or the manifest.
+    pub(crate) fn with(self, task: u64) -> Option<BatchProgress> {
+        let bit = task.checked_sub(self.position).filter(|bit| *bit < Self::WINDOW && task < self.total)?;
+        let window = self.window | (1 << bit);
+        let passed = window.trailing_ones();
+        let window = window.checked_shr(passed).unwrap_or(0);
+        Some(BatchProgress { position: self.position + u64::from(passed), window, ..self })
+    }
+}
+
+/// Why a task or a whole job failed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct BatchFailure {
+    /// The HTTP status.
+    pub status: u16,
+    /// The error code.
+    pub code: String,
+    /// The error message.
+    pub message: String,
+}
+
+impl Record for BatchFailure {
+    const NAME: &'static str = "batch failure";
+
+    fn write(&self, w: &mut Writer) {
+        w.u16(self.status).text(&self.code).text(&self.message);
+    }
+
+    fn read(r: &mut Reader) -> Result<Self, Malformed> {
+        Ok(BatchFailure { status: r.u16()?, code: r.text()?, message: r.text()? })
+    }
+}
+
+/// The state of a job, and what lists show of it. Every task rewrites this row.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct BatchJob {
+    /// Its id.
+    pub id: BatchId,
+    /// The name of its operation.
+    pub operation: String,
+    /// Its creator's description; may be empty.
+    pub description: String,
+    /// Jobs with higher numbers start first.
+    pub priority: u32,
+    /// When it was created.
+    pub created: Timestamp,
+    /// Its status.
+    pub status: BatchStatus,
+    /// When it got that status.
+    pub since: Timestamp,
+    /// The reason given for confirming or cancelling it; may be empty.
+    pub reason: String,
+    /// Why it failed, or has no report.
+    pub failures: Vec<BatchFailure>,
+    /// Which tasks are settled.
+    pub progress: BatchProgress,
+    /// No task before this one has a [`BatchFailure`] row. None: no task has.
+    pub failure_rows_from: Option<u64>,
+    /// The gateway that leased it last.
+    pub holder: u64,
+    /// When that lease ends.
+    pub leased_until: Timestamp,
+}
+
+impl BatchJob {
+    /// How long a lease lasts. It can be short because it only saves work: two gateways on one job settle no task twice.
+    pub const LEASE_MILLIS: u64 = 4_000;
+
+    /// When a gateway next has something to do for it (jobs-events 18, 20).
+    pub fn due(&self) -> Timestamp {
+        if self.status == BatchStatus::Suspended {
+            self.since.plus_millis(30 * DAY_MILLIS)
+        } else if self.status.is_final() && self.failure_rows_from.is_none() {
+            self.since.plus_millis(90 * DAY_MILLIS)
+        } else {
+            Timestamp(0)
+        }
+    }
+
+    /// Whether this gateway may lease it now.
+    pub fn is_free_for(&self, holder: u64, now: Timestamp) -> bool {
+        self.holder == holder || self.leased_until <= now
+    }
+}
+
+impl Record for BatchJob {
+    const NAME: &'static str = "batch job";
+
+    fn write(&self, w: &mut Writer) {
+        self.id.write(w);
+        w.text(&self.operation).text(&self.description).u32(self.priority).time(self.created);
+        w.u8(self.status as u8).time(self.since).text(&self.reason);
+        w.list(&self.failures, |w, failure| failure.write(w));
+        let BatchProgress { total, position, window, failed } = self.progress;
+        w.u64(total).u64(position).raw(&window.to_be_bytes()).u64(failed);
+        w.option(self.failure_rows_from, |w, task| {
+            w.u64(task);
+        });
+        w.u64(self.holder).time(self.leased_until);
+    }
+
+    fn read(r: &mut Reader) -> Result<Self, Malformed> {
+        Ok(BatchJob {
+            id: BatchId::read(r)?,
+            operation: r.text()?,
+            description: r.text()?,
+            priority: r.u32()?,
+            created: r.time()?,
+            status: BatchStatus::read(r)?,
+            since: r.time()?,
+            reason: r.text()?,
+            failures: r.list(BatchFailure::read)?,
+            progress: BatchProgress {
+                total: r.u64()?,
+                position: r.u64()?,
+                window: u128::from_be_bytes(r.array()?),
+                failed: r.u64()?,
+            },
+            failure_rows_from: r.option(Reader::u64)?,
+            holder: r.u64()?,
+            leased_until: r.time()?,
+        })
+    }
+}
+
+/// The parts of a job that may be large, and that tasks don't change.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct BatchDefinition {
+    /// The request that created it; opaque to the index.
+    pub document: Bytes,
+    /// Whose permissions it has; opaque to the index.
+    pub creator: Bytes,
+    /// Its own tags.
+    pub tags: Vec<(String, String)>,
+}
+
+impl Record for BatchDefinition {
+    const NAME: &'static str = "batch job definition";
+
+    fn write(&self, w: &mut Writer) {
+        w.bytes(&self.document).bytes(&self.creator).pairs(&self.tags);
+    }
+
+    fn read(r: &mut Reader) -> Result<Self, Malformed> {
+        Ok(BatchDefinition { document: r.bytes()?, creator: r.bytes()?, tags: r.pairs()? })
+    }
+}

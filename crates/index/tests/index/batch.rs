@@ -1,0 +1,213 @@
+//! Batch jobs: each task takes effect once, whoever proposes it and however often.
+
+use crate::support::golden::{self, pinned, record_at};
+use crate::support::requests::{BUCKET, copy, group_at, put};
+use crate::support::rows::Group;
+use esker_index::command::BatchChange::{self, *};
+use esker_index::command::{BatchTask, ChangeBatchJob, CommandBody, CreateBatchJob, NewData};
+use esker_index::outcome::{Outcome, OutcomeRecord, Refusal};
+use esker_index::query::{Answer, BatchAnswer, BatchQuery, Query};
+use esker_index::records::{BatchDefinition, BatchFailure, BatchId, BatchJob, BatchProgress, BatchStatus};
+use esker_types::{FormatLevel, Timestamp, VersioningState};
+use expect_test::expect_file;
+use proptest::prelude::*;
+use std::collections::BTreeSet;
+
+const ID: BatchId = BatchId { account: 7, number: 9 };
+const DAY_MILLIS: u64 = 86_400_000;
+
+fn create() -> CreateBatchJob {
+    let tags = vec![("k".into(), "v".into())];
+    let definition = BatchDefinition { document: "doc".into(), creator: "who".into(), tags };
+    CreateBatchJob { id: ID, operation: "Copy".into(), description: "d".into(), priority: 3, definition }
+}
+
+fn failure() -> BatchFailure {
+    BatchFailure { status: 404, code: "NoSuchKey".into(), message: "m".into() }
+}
+
+fn task(task: u64, source: &str) -> CommandBody {
+    BatchTask { id: ID, task, command: Box::new(copy(source, "copy").into()) }.into()
+}
+
+fn change(group: &mut Group, change: BatchChange) -> Outcome {
+    group.run(ChangeBatchJob { id: ID, change }.into())
+}
+
+fn job(group: &Group) -> BatchJob {
+    match group.answer(&Query::Batch(BatchQuery::Job(ID))) {
+        Answer::Batch(BatchAnswer::Job(Some(found))) => found.0,
+        other => panic!("{other:?}"),
+    }
+}
+
+fn due(group: &Group) -> Vec<BatchId> {
+    match group.answer(&Query::Batch(BatchQuery::Due { now: group.now, limit: 10 })) {
+        Answer::Batch(BatchAnswer::Jobs(jobs)) => jobs.iter().map(|job| job.id).collect(),
+        other => panic!("{other:?}"),
+    }
+}
+
+fn suspended(total: u64) -> Group {
+    let mut group = group_at(FormatLevel::Four, VersioningState::Enabled);
+    group.run(put("source", NewData::Inline("12345".into())).into()).expect("it is stored");
+    group.run(create().into()).expect("it is created");
+    change(&mut group, Lease(1)).expect("it is free");
+    change(&mut group, Prepared { total, needs_confirmation: true }).expect("it was preparing");
+    group
+}
+
+fn active(total: u64) -> Group {
+    let mut group = suspended(total);
+    change(&mut group, Confirm("go".into())).expect("it was suspended");
+    change(&mut group, Lease(1)).expect("it is renewed");
+    group
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(8))]
+
+    // jobs-events 25
+    #[test]
+    fn tasks_settle_once_in_whatever_order_they_come(tries in prop::collection::vec((0..150u64, 0..4u8), 0..300)) {
+        let mut group = active(150);
+        let (mut settled, mut copies) = (BTreeSet::new(), 0u64);
+        // At the end the first window is filled backwards, so that it slides by its whole width.
+        let rest = (0..128).rev().chain(128..150).map(|number| (number, 3));
+        for (number, kind) in tries.into_iter().chain(rest) {
+            let expected = match (0..150).find(|number| !settled.contains(number)) {
+                None => Err(Refusal::WrongBatchStatus),
+                Some(_) if settled.contains(&number) => Err(Refusal::BatchTaskSettled),
+                Some(position) if number >= position + BatchProgress::WINDOW => Err(Refusal::Malformed),
+                Some(_) if kind == 1 => Err(Refusal::NoSuchKey),
+                Some(_) => Ok(()),
+            };
+            let outcome = match kind {
+                0 => change(&mut group, TaskFailed(number, failure())),
+                1 => group.run(task(number, "missing")),
+                _ => group.run(task(number, "source")),
+            };
+            prop_assert_eq!(outcome.map(drop), expected);
+            if expected.is_ok() {
+                settled.insert(number);
+                copies += u64::from(kind > 1);
+            }
+        }
+        let Answer::Bucket(Some(bucket)) = group.answer(&Query::Bucket { bucket: BUCKET }) else { panic!("no bucket") };
+        let BatchJob { status, progress, .. } = job(&group);
+        prop_assert_eq!((status, progress.failed, bucket.versions), (BatchStatus::Completing, 150 - copies, 1 + copies));
+    }
+}
+
+#[test]
+fn a_lease_keeps_others_out_until_it_ends() {
+    let mut group = active(1);
+    assert_eq!(change(&mut group, Lease(2)), Err(Refusal::WrongBatchStatus));
+    group.now = group.now.plus_millis(BatchJob::LEASE_MILLIS);
+    change(&mut group, Lease(2)).expect("it has ended");
+    assert_eq!(change(&mut group, Lease(1)), Err(Refusal::WrongBatchStatus));
+}
+
+#[test]
+fn no_task_takes_effect_before_confirmation_or_after_cancellation() {
+    assert_eq!(suspended(1).run(task(0, "source")), Err(Refusal::WrongBatchStatus));
+    let mut group = active(1);
+    change(&mut group, Cancel(String::new())).expect("it was active");
+    assert_eq!(group.run(task(0, "source")), Err(Refusal::WrongBatchStatus));
+    change(&mut group, Finish(None)).expect("it was cancelling");
+    assert_eq!(job(&group).status, BatchStatus::Cancelled);
+}
+
+#[test]
+fn the_queue_goes_by_priority() {
+    let (mut group, other) = (active(1), BatchId { number: 10, ..ID });
+    group.run(CreateBatchJob { id: other, priority: 4, ..create() }.into()).expect("it is created");
+    assert_eq!(due(&group), [other, ID]);
+    change(&mut group, Priority(5)).expect("it exists");
+    assert_eq!(due(&group), [ID, other]);
+}
+
+// jobs-events 20
+#[test]
+fn a_job_that_nobody_confirms_fails_after_30_days() {
+    let mut group = suspended(1);
+    group.now = group.now.plus_millis(29 * DAY_MILLIS);
+    assert_eq!((due(&group), change(&mut group, Expire)), (vec![], Err(Refusal::WrongBatchStatus)));
+    group.now = group.now.plus_millis(2 * DAY_MILLIS);
+    assert_eq!(due(&group), [ID]);
+    change(&mut group, Expire).expect("it is due");
+    assert_eq!(job(&group).status, BatchStatus::Failed);
+}
+
+// jobs-events 18, 25
+#[test]
+fn a_job_whose_tasks_fail_stops_and_leaves_no_row_after_90_days() {
+    let mut group = active(5_000);
+    for number in 0..1_000 {
+        change(&mut group, TaskFailed(number, failure())).expect("it is active");
+    }
+    change(&mut group, Finish(None)).expect("it was failing");
+    let failures = group.answer(&Query::Batch(BatchQuery::Failures { id: ID, from: 0, limit: 1 }));
+    assert_eq!(
+        (job(&group).status, failures),
+        (BatchStatus::Failed, Answer::Batch(BatchAnswer::Failures(None)))
+    );
+    for (days, rows) in [(89, 3), (2, 0)] {
+        group.now = group.now.plus_millis(days * DAY_MILLIS);
+        while due(&group) == [ID] {
+            change(&mut group, Expire).expect("it is due");
+        }
+        assert_eq!(group.rows.iter().filter(|(row, _)| b"bcd".contains(&row[0])).count(), rows);
+    }
+}
+
+#[test]
+fn batch_jobs_need_level_4_and_are_golden() {
+    let mut earlier = group_at(FormatLevel::Three, VersioningState::Enabled);
+    assert_eq!(earlier.run(create().into()), Err(Refusal::Malformed));
+
+    let (level, mut group) = (FormatLevel::Four, active(5));
+    change(&mut group, TaskFailed(2, failure())).expect("it is active");
+    change(&mut group, Fail(failure())).expect("it is active");
+    let mut all = vec![("create", golden::command(create().into())), ("task", golden::command(task(1, "a")))];
+    for (row, value) in group.rows.iter().filter(|(row, _)| b"bcd".contains(&row[0])) {
+        all.extend([("row key", row.to_vec()), ("row value", value.to_vec())]);
+    }
+    let changes = [
+        Lease(1),
+        Prepared { total: 2, needs_confirmation: true },
+        Confirm("a".into()),
+        Cancel("b".into()),
+        Priority(3),
+        Tags(create().definition.tags),
+        TaskFailed(4, failure()),
+        Fail(failure()),
+        Finish(Some(failure())),
+        Expire,
+    ];
+    all.extend(changes.map(|change| ("change", golden::command(ChangeBatchJob { id: ID, change }.into()))));
+    let queries = [
+        BatchQuery::Job(ID),
+        BatchQuery::List {
+            from: ID,
+            statuses: BatchStatus::ALL.map(|(status, _)| status).to_vec(),
+            limit: 1,
+        },
+        BatchQuery::Due { now: Timestamp(1), limit: 2 },
+        BatchQuery::Failures { id: ID, from: 1, limit: 2 },
+    ];
+    for query in queries.map(Query::Batch) {
+        all.extend([
+            ("query", query.encode().to_vec()),
+            ("answer", group.answer(&query).encode(level).to_vec()),
+        ]);
+    }
+    let refusals = [
+        Refusal::NoSuchBatchJob,
+        Refusal::BatchTokenReused,
+        Refusal::WrongBatchStatus,
+        Refusal::BatchTaskSettled,
+    ];
+    all.extend(refusals.map(|refusal| ("refusal", record_at(level, OutcomeRecord(Err(refusal))))));
+    pinned(&all, &expect_file!["../golden/level-4-batch.txt"]);
+}
