@@ -68,14 +68,7 @@ impl MetadataClient {
     /// Refuses a request that needs a later format level than the group has. Until an upgrade is finished, nothing may be
     /// written that the release before could not read.
     pub(crate) fn needs_level(&self, group: GroupId, level: FormatLevel) -> Result<(), S3Error> {
-        if self.metadata.level(group) >= level {
-            return Ok(());
-        }
-        Err(S3Error::message(
-            ErrorCode::NotImplemented,
-            "This request needs an upgrade that is not finished. When all nodes run the new release, an operator ends it with \
-             `esker admin upgrade finish`, or starts a node that is alone without --hold-upgrade.",
-        ))
+        if self.level(group) >= level { Ok(()) } else { Err(unfinished_upgrade()) }
     }
 
     /// The format level of a group, as far as this node knows: it never falls.
@@ -115,6 +108,9 @@ impl MetadataClient {
         body: CommandBody,
         pending: Option<Pending>,
     ) -> Result<Done, ProposeError> {
+        if body.level() > self.level(group) {
+            return Err(ProposeError::NotApplied(ErrorCode::NotImplemented));
+        }
         let this = Arc::clone(self);
         // In a box, since whoever proposes would otherwise be as large as the task.
         let task = Box::pin(async move {
@@ -199,6 +195,15 @@ impl MetadataClient {
             }
         }
     }
+}
+
+/// For a request that needs a higher format level.
+pub(crate) fn unfinished_upgrade() -> S3Error {
+    S3Error::message(
+        ErrorCode::NotImplemented,
+        "This request needs an upgrade that is not finished. When all nodes run the new release, an operator ends it with \
+         `esker admin upgrade finish`, or starts a node that is alone without --hold-upgrade.",
+    )
 }
 
 /// What an outcome means, given whether an earlier try of the same command may have been applied.

@@ -1,6 +1,6 @@
 //! One table from the state machine's refusals to S3 errors.
 
-use crate::metadata::ProposeError;
+use crate::metadata::{ProposeError, unfinished_upgrade};
 use crate::request_trace;
 use esker_index::outcome::{Refusal, SourceCondition};
 use esker_s3::{ErrorCode, S3Error};
@@ -10,6 +10,7 @@ use esker_types::limits::PART_BYTES_MIN;
 pub(crate) fn s3_error(error: ProposeError) -> S3Error {
     match error {
         ProposeError::Refused(refusal) => refused(refusal),
+        ProposeError::NotApplied(ErrorCode::NotImplemented) => unfinished_upgrade(),
         ProposeError::NotApplied(code) => code.into(),
         ProposeError::Unknown => S3Error::message(
             ErrorCode::ServiceUnavailable,

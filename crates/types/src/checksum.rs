@@ -2,6 +2,7 @@
 //!
 //! Source: S3 user guide, "Checking object integrity in Amazon S3".
 
+use crate::FormatLevel;
 use std::fmt;
 
 /// An algorithm that a client may choose.
@@ -17,16 +18,31 @@ pub enum ChecksumAlgorithm {
     Sha1,
     /// SHA-256, 32 bytes.
     Sha256,
+    /// SHA-512, 64 bytes.
+    Sha512,
+    /// MD5, 16 bytes.
+    Md5,
+    /// XXH64, 8 bytes.
+    XxHash64,
+    /// XXH3, 8 bytes.
+    XxHash3,
+    /// XXH3 of 128 bits, 16 bytes.
+    XxHash128,
 }
 
 impl ChecksumAlgorithm {
     /// All algorithms.
-    pub const ALL: [ChecksumAlgorithm; 5] = [
+    pub const ALL: [ChecksumAlgorithm; 10] = [
         ChecksumAlgorithm::Crc32,
         ChecksumAlgorithm::Crc32c,
         ChecksumAlgorithm::Crc64Nvme,
         ChecksumAlgorithm::Sha1,
         ChecksumAlgorithm::Sha256,
+        ChecksumAlgorithm::Sha512,
+        ChecksumAlgorithm::Md5,
+        ChecksumAlgorithm::XxHash64,
+        ChecksumAlgorithm::XxHash3,
+        ChecksumAlgorithm::XxHash128,
     ];
 
     /// The digest's length in bytes.
@@ -36,6 +52,11 @@ impl ChecksumAlgorithm {
             ChecksumAlgorithm::Crc64Nvme => 8,
             ChecksumAlgorithm::Sha1 => 20,
             ChecksumAlgorithm::Sha256 => 32,
+            ChecksumAlgorithm::Sha512 => 64,
+            ChecksumAlgorithm::Md5 => 16,
+            ChecksumAlgorithm::XxHash64 => 8,
+            ChecksumAlgorithm::XxHash3 => 8,
+            ChecksumAlgorithm::XxHash128 => 16,
         }
     }
 
@@ -47,12 +68,25 @@ impl ChecksumAlgorithm {
             ChecksumAlgorithm::Crc64Nvme => "CRC64NVME",
             ChecksumAlgorithm::Sha1 => "SHA1",
             ChecksumAlgorithm::Sha256 => "SHA256",
+            ChecksumAlgorithm::Sha512 => "SHA512",
+            ChecksumAlgorithm::Md5 => "MD5",
+            ChecksumAlgorithm::XxHash64 => "XXHASH64",
+            ChecksumAlgorithm::XxHash3 => "XXHASH3",
+            ChecksumAlgorithm::XxHash128 => "XXHASH128",
         }
     }
 
     /// The algorithm of this name, in any case.
     pub fn parse(name: &str) -> Option<ChecksumAlgorithm> {
         ChecksumAlgorithm::ALL.into_iter().find(|algorithm| algorithm.name().eq_ignore_ascii_case(name))
+    }
+
+    /// The lowest format level at which its values can be stored.
+    pub fn level(self) -> FormatLevel {
+        match self {
+            Self::Crc32 | Self::Crc32c | Self::Crc64Nvme | Self::Sha1 | Self::Sha256 => FormatLevel::One,
+            Self::Sha512 | Self::Md5 | Self::XxHash64 | Self::XxHash3 | Self::XxHash128 => FormatLevel::Four,
+        }
     }
 
     /// Whether a multipart object's full-object value follows from its parts' values (CRCs only).
@@ -69,8 +103,8 @@ pub struct Checksum {
     bytes: [u8; DIGEST_BYTES_MAX],
 }
 
-/// The longest digest: SHA-256's.
-const DIGEST_BYTES_MAX: usize = 32;
+/// The longest digest: SHA-512's.
+const DIGEST_BYTES_MAX: usize = 64;
 
 impl Checksum {
     /// A value; `None` if the digest's length is not the algorithm's.

@@ -117,6 +117,11 @@ fn boto3_manages_a_bucket_as_terraform_does() {
 }
 
 #[test]
+fn boto3_stores_objects_and_parts_with_the_newer_checksums() {
+    passes("checksums.py");
+}
+
+#[test]
 fn botocore_can_send_nothing_that_is_silently_ignored() {
     passes("service_model.py");
 }

@@ -4,6 +4,7 @@ use crate::bytes;
 use crate::support::{FakeStorage, World};
 use esker_index::command::{CommandBody, DataCommand, Discard, ObjectCommand};
 use esker_rpc::StorageError;
+use esker_types::FormatLevel;
 
 // s3-rules 10
 #[tokio::test]
@@ -25,6 +26,21 @@ async fn a_body_that_is_not_what_was_announced_leaves_nothing_behind() {
     let puts = |body: &CommandBody| matches!(body, CommandBody::Object(ObjectCommand::PutObject(_)));
     assert!(!world.metadata.applied().iter().any(|(_, body)| puts(body)), "nothing was even proposed");
     assert_every_blob_is_discarded(&world).await;
+}
+
+#[tokio::test]
+async fn checksums_that_older_nodes_cannot_read_wait_for_the_end_of_the_upgrade() {
+    let world = World::start().await;
+    world.metadata.raise_level_to(FormatLevel::Three);
+    world.bucket("bucket", None).await;
+    let put = || world.put("/bucket/key", "").header("x-amz-checksum-md5", "1B2M2Y8AsgTpgAmY7PhCfg==").send();
+    let create =
+        || world.request("POST", "/bucket/key?uploads").header("x-amz-checksum-algorithm", "SHA512").send();
+    assert_eq!(put().await.error(), (501, "NotImplemented"));
+    assert_eq!(create().await.error(), (501, "NotImplemented"));
+    world.metadata.raise_level_to(FormatLevel::Four);
+    put().await.expect(200);
+    create().await.expect(200);
 }
 
 /// Every stored blob is covered by a Discard that was applied.

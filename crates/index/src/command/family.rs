@@ -68,13 +68,19 @@ pub(crate) trait Payload: Sized + Into<CommandBody> {
 
     /// The lowest level of a group that knows it as it is. At lower ones it is refused, and must not get into the log.
     fn level(&self) -> FormatLevel {
-        if self.is_encrypted() {
+        let of_fields = if self.is_encrypted() {
             FormatLevel::Four
         } else if self.is_extended() {
             FormatLevel::Three
         } else {
             FormatLevel::One
-        }
+        };
+        of_fields.max(self.checksum_level().unwrap_or_default())
+    }
+
+    /// The level that its checksums need, if it has any.
+    fn checksum_level(&self) -> Option<FormatLevel> {
+        None
     }
 
     /// Stored data that no earlier command named, with its length in bytes. If the command is refused, nobody will ever use

@@ -11,7 +11,7 @@ use crate::codec::{Malformed, Reader, Writer};
 use crate::records::{read_version_id, write_version_id};
 use crate::rows::Rows;
 use esker_seal::{Salt, sealed_length};
-use esker_types::{DataId, ETagCondition, VersionId, WriteCondition};
+use esker_types::{DataId, ETagCondition, FormatLevel, VersionId, WriteCondition};
 
 family! {
     /// Commands about objects.
@@ -93,6 +93,10 @@ impl Payload for PutObject {
 
     fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
         objects::put(context, self)
+    }
+
+    fn checksum_level(&self) -> Option<FormatLevel> {
+        self.object.checksum.as_ref().map(|checksum| checksum.value.algorithm().level())
     }
 
     fn new_data(&self) -> Vec<(DataId, u64)> {

@@ -78,6 +78,10 @@ impl Payload for CreateUpload {
     fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
         uploads::create(context, self)
     }
+
+    fn checksum_level(&self) -> Option<FormatLevel> {
+        self.checksum.map(|checksum| checksum.algorithm.level())
+    }
 }
 
 /// UploadPart.
@@ -159,12 +163,9 @@ impl Payload for PutPart {
         uploads::put_part(context, self)
     }
 
-    fn level(&self) -> FormatLevel {
-        match (self.is_encrypted(), self.checksums.len()) {
-            (true, _) => FormatLevel::Four,
-            (false, 2..) => FormatLevel::Two,
-            (false, _) => FormatLevel::One,
-        }
+    fn checksum_level(&self) -> Option<FormatLevel> {
+        let of_several = (self.checksums.len() > 1).then_some(FormatLevel::Two);
+        self.checksums.iter().map(|checksum| checksum.algorithm().level()).chain(of_several).max()
     }
 
     fn new_data(&self) -> Vec<(DataId, u64)> {
@@ -225,6 +226,12 @@ impl Payload for CompleteUpload {
 
     fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
         uploads::complete(context, self)
+    }
+
+    fn checksum_level(&self) -> Option<FormatLevel> {
+        let of_parts = self.parts.iter().filter_map(|part| part.checksum.as_ref());
+        let all = of_parts.chain(self.checksum.as_ref().map(|whole| &whole.value));
+        all.map(|checksum| checksum.algorithm().level()).max()
     }
 }
 

@@ -266,6 +266,17 @@ fn a_part_has_several_checksums_from_level_2_on_and_the_object_keeps_that_of_its
 }
 
 #[test]
+fn the_newer_checksums_have_their_numbers_and_wait_for_level_4() {
+    for (name, number) in [("SHA512", 6), ("MD5", 7), ("XXHASH64", 8), ("XXHASH3", 9), ("XXHASH128", 10)] {
+        let algorithm = ChecksumAlgorithm::parse(name).expect("it is known");
+        assert_eq!(esker_index::codec::algorithm_number(algorithm), number);
+        let put = |level| group_at(level).run(part(vec![checksum(algorithm)], 1));
+        assert_eq!(put(FormatLevel::Three), Err(Refusal::Malformed));
+        assert_eq!(put(FormatLevel::Four), Err(Refusal::NoSuchUpload));
+    }
+}
+
+#[test]
 fn what_level_2_adds_is_golden() {
     let (crc32, crc64) = (checksum(ChecksumAlgorithm::Crc32), checksum(ChecksumAlgorithm::Crc64Nvme));
     let page = PartRecord {

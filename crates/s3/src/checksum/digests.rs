@@ -1,32 +1,54 @@
 //! Computing one checksum over a stream of bytes.
 
+use crate::md5::Md5;
 use crc_fast::CrcAlgorithm;
 use esker_types::{Checksum, ChecksumAlgorithm};
 use sha1::Sha1;
-use sha2::{Digest as _, Sha256};
+use sha2::{Digest as _, Sha256, Sha512};
+use std::fmt;
+use xxhash_rust::xxh3::Xxh3;
+use xxhash_rust::xxh64::Xxh64;
 
 /// A checksum in the making.
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub struct ChecksumState {
     algorithm: ChecksumAlgorithm,
     hasher: Hasher,
 }
 
-#[derive(Clone, Debug)]
+impl fmt::Debug for ChecksumState {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("ChecksumState").field("algorithm", &self.algorithm).finish_non_exhaustive()
+    }
+}
+
+/// States that are several times the size of the others are boxed.
+#[derive(Clone)]
 enum Hasher {
-    // Boxed: the CRC state holds its tables' keys, several times the size of the others.
     Crc(Box<crc_fast::Digest>),
     Sha1(Sha1),
     Sha256(Sha256),
+    Sha512(Box<Sha512>),
+    Md5(Md5),
+    XxHash64(Xxh64),
+    XxHash3(Box<Xxh3>),
+    XxHash128(Box<Xxh3>),
 }
 
 impl ChecksumState {
     /// The checksum of no bytes yet.
     pub fn new(algorithm: ChecksumAlgorithm) -> ChecksumState {
-        let hasher = match crc_of(algorithm) {
-            Some(crc) => Hasher::Crc(Box::new(crc_fast::Digest::new(crc))),
-            None if algorithm == ChecksumAlgorithm::Sha1 => Hasher::Sha1(Sha1::new()),
-            None => Hasher::Sha256(Sha256::new()),
+        let hasher = match algorithm {
+            ChecksumAlgorithm::Crc32 | ChecksumAlgorithm::Crc32c | ChecksumAlgorithm::Crc64Nvme => {
+                Hasher::Crc(Box::new(crc_fast::Digest::new(crc_of(algorithm).expect("these are CRCs"))))
+            }
+            ChecksumAlgorithm::Sha1 => Hasher::Sha1(Sha1::new()),
+            ChecksumAlgorithm::Sha256 => Hasher::Sha256(Sha256::new()),
+            ChecksumAlgorithm::Sha512 => Hasher::Sha512(Box::default()),
+            ChecksumAlgorithm::Md5 => Hasher::Md5(Md5::default()),
+            ChecksumAlgorithm::XxHash64 => Hasher::XxHash64(Xxh64::new(0)),
+            ChecksumAlgorithm::XxHash3 => Hasher::XxHash3(Box::default()),
+            ChecksumAlgorithm::XxHash128 => Hasher::XxHash128(Box::default()),
         };
         ChecksumState { algorithm, hasher }
     }
@@ -42,6 +64,10 @@ impl ChecksumState {
             Hasher::Crc(digest) => digest.update(bytes),
             Hasher::Sha1(digest) => digest.update(bytes),
             Hasher::Sha256(digest) => digest.update(bytes),
+            Hasher::Sha512(digest) => digest.update(bytes),
+            Hasher::Md5(digest) => digest.update(bytes),
+            Hasher::XxHash64(digest) => digest.update(bytes),
+            Hasher::XxHash3(digest) | Hasher::XxHash128(digest) => digest.update(bytes),
         }
     }
 
@@ -51,6 +77,11 @@ impl ChecksumState {
             Hasher::Crc(digest) => crc_bytes(self.algorithm, digest.finalize()),
             Hasher::Sha1(digest) => digest.finalize().to_vec(),
             Hasher::Sha256(digest) => digest.finalize().to_vec(),
+            Hasher::Sha512(digest) => digest.finalize().to_vec(),
+            Hasher::Md5(digest) => digest.finish().to_vec(),
+            Hasher::XxHash64(digest) => digest.digest().to_be_bytes().to_vec(),
+            Hasher::XxHash3(digest) => digest.digest().to_be_bytes().to_vec(),
+            Hasher::XxHash128(digest) => digest.digest128().to_be_bytes().to_vec(),
         };
         Checksum::new(self.algorithm, digest).expect("each hasher makes digests of its algorithm's length")
     }
@@ -69,7 +100,7 @@ pub(super) fn crc_of(algorithm: ChecksumAlgorithm) -> Option<CrcAlgorithm> {
         ChecksumAlgorithm::Crc32 => Some(CrcAlgorithm::Crc32IsoHdlc),
         ChecksumAlgorithm::Crc32c => Some(CrcAlgorithm::Crc32Iscsi),
         ChecksumAlgorithm::Crc64Nvme => Some(CrcAlgorithm::Crc64Nvme),
-        ChecksumAlgorithm::Sha1 | ChecksumAlgorithm::Sha256 => None,
+        _ => None,
     }
 }
 

@@ -9,8 +9,6 @@ use http::HeaderMap;
 const PREFIX: &str = "x-amz-checksum-";
 /// Headers that share the prefix without being values.
 const NOT_VALUES: [&str; 3] = ["x-amz-checksum-algorithm", "x-amz-checksum-type", "x-amz-checksum-mode"];
-/// Algorithms that S3 has and Esker has not.
-const NOT_IMPLEMENTED: [&str; 5] = ["sha512", "md5", "xxhash64", "xxhash3", "xxhash128"];
 
 /// What a request says about its body's checksum.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -82,7 +80,7 @@ pub fn algorithm(headers: &HeaderMap, name: &str) -> Result<Option<ChecksumAlgor
     ChecksumAlgorithm::parse(text).map(Some).ok_or_else(|| {
         invalid(
             "Checksum algorithm provided is unsupported. Please try again with any of the valid types: \
-             [CRC32, CRC32C, CRC64NVME, SHA1, SHA256]",
+             [CRC32, CRC32C, CRC64NVME, MD5, SHA1, SHA256, SHA512, XXHASH128, XXHASH3, XXHASH64]",
         )
     })
 }
@@ -104,8 +102,7 @@ pub fn upload_checksum(headers: &HeaderMap) -> Result<Option<(ChecksumAlgorithm,
     };
     let only = match algorithm {
         ChecksumAlgorithm::Crc64Nvme => Some(ChecksumType::FullObject),
-        ChecksumAlgorithm::Sha1 | ChecksumAlgorithm::Sha256 => Some(ChecksumType::Composite),
-        ChecksumAlgorithm::Crc32 | ChecksumAlgorithm::Crc32c => None,
+        other => (!other.combines()).then_some(ChecksumType::Composite),
     };
     match (kind, only) {
         (Some(kind), Some(only)) if kind != only => Err(invalid(format!(
@@ -130,10 +127,6 @@ fn single_value(headers: &HeaderMap) -> Result<Option<(ChecksumAlgorithm, &str)>
 }
 
 fn named(header: &str) -> Result<ChecksumAlgorithm, S3Error> {
-    let name = header.strip_prefix(PREFIX).unwrap_or_default();
-    if NOT_IMPLEMENTED.contains(&name) {
-        return Err(S3Error::not_implemented(&format!("The checksum algorithm {name}")));
-    }
     let known = ChecksumAlgorithm::ALL.into_iter().find(|algorithm| header_name(*algorithm) == header);
     known.ok_or_else(|| invalid("The algorithm type you specified in x-amz-checksum- header is invalid."))
 }

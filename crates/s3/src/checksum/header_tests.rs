@@ -46,7 +46,7 @@ fn malformed_and_unknown_checksums_are_refused() {
         ("x-amz-checksum-crc32", "AAEC", ErrorCode::InvalidRequest),
         ("x-amz-checksum-crc32", "not base64", ErrorCode::InvalidRequest),
         ("x-amz-checksum-adler", "AAEC/w==", ErrorCode::InvalidRequest),
-        ("x-amz-checksum-sha512", "AAEC/w==", ErrorCode::NotImplemented),
+        ("x-amz-checksum-sha512", "AAEC/w==", ErrorCode::InvalidRequest),
         ("x-amz-trailer", "x-amz-meta-a", ErrorCode::InvalidRequest),
         ("x-amz-trailer", "x-amz-checksum-crc32,x-amz-checksum-sha1", ErrorCode::InvalidRequest),
         ("x-amz-trailer", "x-amz-checksum-type", ErrorCode::InvalidRequest),

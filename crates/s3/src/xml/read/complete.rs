@@ -114,7 +114,7 @@ mod tests {
         assert_eq!(parts[0].checksums[0].digest(), [0, 1, 2, 0xff]);
         let malformed = part_xml("1", "<ChecksumCRC32>AA</ChecksumCRC32>");
         assert_eq!(read(&malformed), Err(ErrorCode::InvalidRequest));
-        let unknown = part_xml("1", "<ChecksumMD5>AA</ChecksumMD5>");
+        let unknown = part_xml("1", "<ChecksumADLER>AA</ChecksumADLER>");
         assert_eq!(read(&unknown), Err(ErrorCode::NotImplemented));
     }
 
@@ -154,6 +154,6 @@ mod tests {
         assert_eq!(read(&(content + &part_xml("1", ""))), Err(ErrorCode::MalformedXml));
         let content = indented_parts(&CHECKSUMS);
         assert!((content.len() as u64) < BodyKind::CompleteMultipartUpload.bytes_max(), "{}", content.len());
-        assert_eq!(read(&content), Err(ErrorCode::NotImplemented), "for its algorithms, not for its size");
+        assert_eq!(read(&content).map(|parts| parts.len()), Ok(10_000));
     }
 }
