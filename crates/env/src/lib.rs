@@ -30,7 +30,7 @@ pub use file_system::Margin;
 pub use files::{read_file, write_atomically};
 pub use lookups::Lookups;
 pub use os_disk::OsDisk;
-pub use privacy::{is_public, write_privately};
+pub use privacy::{forbid_core_dumps, is_public, write_privately};
 pub use random::{OsRandom, Random, SeededRandom};
 pub use sim::{Fault, FaultDuration, SimCounters, SimDisk};
 pub use threads::{OneThread, disk_delay, spawn_blocking};

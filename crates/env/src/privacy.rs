@@ -15,6 +15,14 @@ pub fn write_privately() {
     rustix::process::umask(Mode::from_raw_mode(UMASK));
 }
 
+/// Keeps this process's memory out of core dumps, and from debuggers without privileges.
+///
+/// # Errors
+/// A sandbox forbids the system call.
+pub fn forbid_core_dumps() -> std::io::Result<()> {
+    Ok(rustix::process::set_dumpable_behavior(rustix::process::DumpableBehavior::NotDumpable)?)
+}
+
 /// Whether every user of the machine can read a file. False if it can't be known.
 pub fn is_public(file: &Path) -> bool {
     let allows = |path: &Path, bit| std::fs::metadata(path).is_ok_and(|found| found.mode() & bit != 0);

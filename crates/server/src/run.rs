@@ -120,6 +120,11 @@ async fn run(settings: &Settings, words: &Words) -> Result<(), StartError> {
 }
 
 async fn start(settings: &Settings, words: &Words) -> Result<Running, StartError> {
+    if settings.key_ring.is_some()
+        && let Err(error) = esker_env::forbid_core_dumps()
+    {
+        tracing::warn!(%error, "a core dump of this process would contain the key ring");
+    }
     let metrics = telemetry::start_metrics(settings)?;
     tokio::spawn(metrics.clone().keep());
     let world = World::real();
