@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use std::time::Duration;
 
 fn parsed(reply: Reply) -> Value {
-    serde_json::from_str(reply.expect(200).text().as_ref()).unwrap()
+    serde_json::from_str(reply.expect(200).text()).unwrap()
 }
 
 /// A bucket that was empty at change 1, and has these keys now.

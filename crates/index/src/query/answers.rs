@@ -14,6 +14,7 @@ use esker_types::{
 
 /// An answer.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[allow(clippy::large_enum_variant, reason = "the large one answers every GET, which a box would slow down")]
 pub enum Answer {
     /// The entry, unless the name is free. Entries in state `Creating` are included.
     Directory(Option<DirectoryEntry>),

@@ -207,7 +207,7 @@ pub(super) fn read_answer(r: &mut Reader) -> Result<UndoAnswer, Malformed> {
 fn write_planned(w: &mut Writer, key: &PlannedKey) {
     write_sequence(w.text(key.key.as_str()).u8(key.effect as u8), key.expected);
     w.option(key.source, |w, source| {
-        write_version_id(w.u64(source.sequence.0).flag(source.has_tags), source.id)
+        write_version_id(w.u64(source.sequence.0).flag(source.has_tags), source.id);
     });
 }
 

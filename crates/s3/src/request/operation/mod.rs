@@ -30,6 +30,7 @@ pub use undo::{
 /// One S3 operation and everything that the request's head says about it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[allow(missing_docs, reason = "each variant is named for its input struct, which is documented")]
+#[allow(clippy::large_enum_variant, reason = "there is one for each request, and no collection of them")]
 pub enum Operation {
     ListBuckets(ListBuckets),
     CreateBucket(CreateBucket),
