@@ -9,13 +9,17 @@ use e2e::serves::Serves as _;
 use std::time::Instant;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_default_values_give_a_node_with_keys_of_its_own() {
+async fn the_default_values_give_a_node_with_keys_of_its_own_that_serves_the_first_steps() {
+    let begun = Instant::now();
     let release = Release::install(Keys::Missing, &[]).await;
     let secret = release.secret();
     let lengths = ["cluster-secret", "root-access-key", "root-secret-key"].map(|key| secret[key].len());
     assert_eq!(lengths, [64, 20, 40]);
     let said = release.test().unwrap_or_else(|why| panic!("{why}"));
     assert!(said.contains("restored an object"), "{said}");
+    python(&release, "readme.py", &[&secret["root-access-key"], &secret["root-secret-key"]]).success();
+    let took = begun.elapsed();
+    assert!(took.as_secs() < 180, "from the installation to a restored object took {took:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
