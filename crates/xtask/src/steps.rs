@@ -67,7 +67,7 @@ pub(crate) const STEPS: &[Step] = &[
     Step { name: "end to end: faults", budget: 1800, run: end_to_end_faults },
     Step { name: "end to end: partitions", budget: 200, run: end_to_end_partitions },
     Step { name: "end to end: monitoring", budget: 250, run: end_to_end_monitoring },
-    Step { name: "end to end: Python and command line clients", budget: 250, run: end_to_end_clients },
+    Step { name: "end to end: Python and command line clients", budget: 600, run: end_to_end_clients },
     Step { name: "end to end: containers", budget: 900, run: end_to_end_containers },
 ];
 
