@@ -1,13 +1,16 @@
 //! What becomes of versions that were read: which commands are proposed, and when to look again. Pure.
 
 use esker_index::command::{
-    CommandBody, Expected, ExpireObjects, KeyRemovals, RemoveVersions, VersionRemoval,
+    CommandBody, Expected, ExpireObjects, IfUnchanged, KeyRemovals, RemoveVersions, SeenVersion, Target,
+    VersionRemoval,
 };
 use esker_index::query::VersionEntry;
+use esker_index::records::VersionState;
 use esker_s3::lifecycle::{
     Action, Below, Calendar, Content, Due, KeyHistory, LifecycleConfiguration, Lock, Place, VersionFacts,
 };
-use esker_types::{BucketId, ObjectKey, RetentionMode, Sequence, Timestamp};
+use esker_types::{BucketId, ObjectKey, RetentionMode, Sequence, Timestamp, VersionId};
+use std::collections::BTreeMap;
 
 /// Most noncurrent objects that a rule can keep.
 const KEPT_MAX: usize = 100;
@@ -41,6 +44,8 @@ pub(super) struct Above {
 pub(super) struct Plan {
     removals: Vec<KeyRemovals>,
     expired: Vec<(ObjectKey, Sequence)>,
+    /// The versions whose tags counted. A client may yet save one by changing them.
+    by_tags: BTreeMap<Sequence, (ObjectKey, VersionId, VersionState)>,
     /// When the first of the others is due.
     pub(super) next_due: Option<Timestamp>,
 }
@@ -77,6 +82,10 @@ impl Judge<'_> {
             if let Some(later) = self.later(&due) {
                 plan.look_at(later);
                 continue;
+            }
+            if !tags.is_empty() {
+                let state = VersionState { sequence: entry.sequence, changes: entry.record.access.changes };
+                plan.by_tags.insert(entry.sequence, (key.clone(), entry.record.id, state));
             }
             let expected = match (due.action, successor) {
                 (Action::ExpireCurrent, _) => {
@@ -121,30 +130,46 @@ impl Plan {
         self.next_due = self.next_due.into_iter().chain([at]).min();
     }
 
-    /// The commands that do it, in their order: a key's oldest versions go first.
-    pub(super) fn commands(self, bucket: BucketId, mut entropy: impl FnMut() -> u64) -> Vec<CommandBody> {
+    /// The commands that do it, in their order: a key's oldest versions go first. Each comes with the versions that must not
+    /// have changed.
+    pub(super) fn commands(
+        self,
+        bucket: BucketId,
+        mut entropy: impl FnMut() -> u64,
+    ) -> Vec<(CommandBody, Vec<SeenVersion>)> {
+        let most =
+            if self.by_tags.is_empty() { CommandBody::REMOVALS_MAX } else { IfUnchanged::VERSIONS_MAX };
+        let seen = |sequence: &Sequence| {
+            let (key, id, state) = self.by_tags.get(sequence)?.clone();
+            Some(SeenVersion { target: Target { bucket, key }, version: Some(id), state: Some(state) })
+        };
         let mut batches: Vec<Vec<KeyRemovals>> = Vec::new();
         for KeyRemovals { key, retained, versions } in self.removals {
-            for some in versions.chunks(CommandBody::REMOVALS_MAX) {
+            for some in versions.chunks(most) {
                 let (key, retained) = (key.clone(), retained.clone());
                 let next = KeyRemovals { key, retained, versions: some.to_vec() };
                 match batches.last_mut() {
-                    Some(batch) if has_room(batch, &next) => batch.push(next),
+                    Some(batch) if has_room(batch, &next, most) => batch.push(next),
                     _ => batches.push(vec![next]),
                 }
             }
         }
-        let removals = batches.into_iter().map(|keys| RemoveVersions { bucket, keys }.into());
-        let mut commands: Vec<CommandBody> = removals.collect();
-        for objects in self.expired.chunks(CommandBody::REMOVALS_MAX) {
-            commands.push(ExpireObjects { bucket, objects: objects.to_vec(), entropy: entropy() }.into());
+        let mut commands = Vec::new();
+        for keys in batches {
+            let versions = keys.iter().flat_map(|key| &key.versions);
+            let unchanged = versions.filter_map(|version| seen(&version.sequence)).collect();
+            commands.push((RemoveVersions { bucket, keys }.into(), unchanged));
+        }
+        for objects in self.expired.chunks(most) {
+            let unchanged = objects.iter().filter_map(|(_, sequence)| seen(sequence)).collect();
+            let expire = ExpireObjects { bucket, objects: objects.to_vec(), entropy: entropy() };
+            commands.push((expire.into(), unchanged));
         }
         commands
     }
 }
 
-fn has_room(batch: &[KeyRemovals], next: &KeyRemovals) -> bool {
+fn has_room(batch: &[KeyRemovals], next: &KeyRemovals, most: usize) -> bool {
     let sum = |of: fn(&KeyRemovals) -> usize| batch.iter().chain([next]).map(of).sum::<usize>();
-    sum(|key| key.versions.len()) <= CommandBody::REMOVALS_MAX
-        && sum(|key| key.retained.len()) <= CommandBody::RETAINED_MAX
+    sum(|key| key.versions.len()) <= most && sum(|key| key.retained.len()) <= CommandBody::RETAINED_MAX
 }

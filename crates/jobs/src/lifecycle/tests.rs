@@ -9,8 +9,10 @@ use esker_index::command::{
     CommandBody, CreateUpload, DeleteObject, NewData, NewObject, OpenBucket, PutBucketSetting, PutObject,
     PutTags, PutVersioning, RaiseLevel, Target,
 };
+use esker_index::outcome::Outcome;
 use esker_index::query::{Detail, KeyFilter, SettingKind, UploadsPage, VersionEntry, VersionsPage};
 use esker_rpc::testing::MemoryMetadata;
+use esker_rpc::{Metadata, MetadataError, Proposal};
 use esker_s3::lifecycle::{Action, Below, Content, KeyHistory, TransitionMinimum, VersionFacts};
 use esker_s3::xml::read::lifecycle_rules;
 use esker_types::{
@@ -280,6 +282,49 @@ async fn live(chosen: Vec<usize>, days: Vec<Vec<Step>>) -> Result<(), TestCaseEr
         prop_assert_eq!(world.uploads().await, uploads, "day {}", day);
     }
     Ok(())
+}
+
+/// A group in which a client takes the tags off the key `a` just before each command.
+struct Untagging(Proposer);
+
+#[async_trait::async_trait]
+impl Metadata for Untagging {
+    async fn propose(&self, group: GroupId, proposal: Proposal) -> Result<Outcome, MetadataError> {
+        let untag = PutTags { target: target("a"), version: None, tags: vec![] };
+        self.0.propose(group, untag.into()).await?.expect("the object is still there");
+        self.0.propose(group, proposal.body).await
+    }
+
+    async fn query(&self, group: GroupId, query: Query) -> Result<Answer, MetadataError> {
+        self.0.query(group, query).await
+    }
+
+    fn leads(&self, group: GroupId) -> bool {
+        self.0.leads(group)
+    }
+
+    fn level(&self, group: GroupId) -> FormatLevel {
+        self.0.level(group)
+    }
+}
+
+#[tokio::test]
+async fn an_object_that_loses_its_tag_at_the_last_moment_stays() {
+    let (mut world, mut by_tag) = (World::new().await, configuration(&[3]));
+    world.configure(&by_tag).await;
+    for at in 0..12 {
+        world.put(&"a".repeat(at + 1), 0).await;
+        take(&mut world, Step::Tag(at), &mut by_tag).await;
+    }
+    let group = Arc::new(Untagging(world.job.proposer.clone()));
+    world.job = job(Proposer::new(group, world.clock.clone(), Arc::new(SeededRandom::new(2))));
+    world.job.steps.page = 100;
+    for day in [103, 104] {
+        world.clock.jump_to(Timestamp(day * DAY));
+        world.work().await;
+    }
+    let left: Vec<ObjectKey> = world.versions().await.into_iter().map(|entry| entry.key).collect();
+    assert_eq!(left, [target("a").key]);
 }
 
 proptest! {

@@ -5,7 +5,8 @@ use super::plan::{Above, Judge, Plan, Tagged};
 use crate::telemetry::{LIFECYCLE_ABORTED, LIFECYCLE_EXPIRED, LIFECYCLE_REMOVED, LIFECYCLE_SEEN};
 use esker_cluster::Interrupted;
 use esker_index::command::{
-    AbortUpload, AsConfigured, CommandBody, PutLifecycleWalk, Target, VersionCommand,
+    AbortUpload, AsConfigured, CommandBody, IfUnchanged, PutLifecycleWalk, SeenVersion, Target,
+    VersionCommand,
 };
 use esker_index::outcome::{Done, Outcome, Refusal};
 use esker_index::query::{
@@ -161,7 +162,7 @@ impl<'a> Walk<'a> {
                     Some(at) if at > self.job.proposer.now() => self.look_at(at),
                     Some(_) => {
                         let abort = AbortUpload { target: Target { bucket, key }, upload };
-                        self.tally.aborted += self.act(abort.into()).await?;
+                        self.tally.aborted += self.act(abort.into(), Vec::new()).await?;
                     }
                 }
             }
@@ -263,9 +264,9 @@ impl<'a> Walk<'a> {
             self.look_at(at);
         }
         let commands = plan.commands(self.bucket.bucket, || self.job.proposer.entropy());
-        for command in commands {
+        for (command, unchanged) in commands {
             let expires = matches!(command, CommandBody::Version(VersionCommand::ExpireObjects(_)));
-            let done = self.act(command).await?;
+            let done = self.act(command, unchanged).await?;
             match expires {
                 true => self.tally.expired += done,
                 false => self.tally.removed += done,
@@ -274,12 +275,15 @@ impl<'a> Walk<'a> {
         Ok(())
     }
 
-    /// Proposes a command as long as the rules are the same, and returns how much it did. What the group leaves alone is looked at
-    /// again after midnight.
-    async fn act(&mut self, command: CommandBody) -> Result<usize, Ended> {
+    /// Proposes a command as long as the rules and these versions are the same, and returns how much it did. What the group leaves
+    /// alone is looked at again after midnight.
+    async fn act(&mut self, command: CommandBody, unchanged: Vec<SeenVersion>) -> Result<usize, Ended> {
         let (bucket, settings) = (self.bucket.bucket, self.state.settings);
-        let command = AsConfigured { bucket, settings, command: Box::new(command) };
-        match self.propose(command.into()).await? {
+        let mut command = AsConfigured { bucket, settings, command: Box::new(command) }.into();
+        if !unchanged.is_empty() {
+            command = IfUnchanged::new(unchanged, command).into();
+        }
+        match self.propose(command).await? {
             Ok(Done::Batch { outcomes }) => {
                 if outcomes.iter().any(Result::is_err) {
                     self.look_at(self.job.calendar.next_midnight(self.job.proposer.now()));
@@ -287,6 +291,10 @@ impl<'a> Walk<'a> {
                 Ok(outcomes.iter().filter(|outcome| outcome.is_ok()).count())
             }
             Ok(_) => Ok(1),
+            Err(Refusal::VersionMoved) => {
+                self.look_at(self.job.calendar.next_midnight(self.job.proposer.now()));
+                Ok(0)
+            }
             // It was completed or aborted meanwhile.
             Err(Refusal::NoSuchUpload) => Ok(0),
             Err(Refusal::PreconditionFailed) => Err(Ended::Reconfigured),
