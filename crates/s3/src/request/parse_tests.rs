@@ -84,7 +84,8 @@ fn every_operation_has_its_method_and_target() {
     ] {
         let operation = parse(method, target, &[]).expect(target);
         assert_eq!(operation.name(), expected, "{method} {target}");
-        assert!(format!("{operation:?}").starts_with(&format!("{expected}(")), "{operation:?}");
+        let variant = if expected.contains("UndoJob") { "UndoJobs" } else { expected };
+        assert!(format!("{operation:?}").starts_with(&format!("{variant}(")), "{operation:?}");
     }
     let source = ("x-amz-copy-source", "source/k");
     let copy = |target: &str| parse("PUT", target, &[source]).map(|operation| operation.name());
