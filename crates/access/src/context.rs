@@ -7,16 +7,47 @@ use crate::account::AccountId;
 use crate::condition::{Key, KeyName};
 use crate::principal::Principal;
 use esker_types::Timestamp;
+use std::borrow::Cow;
 use std::net::IpAddr;
 use std::ops::Deref;
+use std::sync::OnceLock;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
 /// The values of condition keys.
-#[derive(Clone, Debug, Default, PartialEq)]
+#[derive(Clone, Debug, Default)]
 pub struct Context {
     /// Several entries of one key are a list.
-    entries: Vec<(Key, String)>,
+    entries: Vec<(Key, Value)>,
+}
+
+/// A request has two dozen values and a policy asks for few, so most become text only then.
+#[derive(Clone, Debug)]
+enum Value {
+    Text(Cow<'static, str>),
+    Lazy(Fact, OnceLock<String>),
+}
+
+#[derive(Clone, Copy, Debug)]
+enum Fact {
+    Date(Timestamp),
+    Number(u64),
+    Address(IpAddr),
+    Account(AccountId),
+}
+
+impl Value {
+    fn as_str(&self) -> &str {
+        match self {
+            Value::Text(text) => text,
+            Value::Lazy(fact, text) => text.get_or_init(|| match fact {
+                Fact::Date(time) => date(*time),
+                Fact::Number(number) => number.to_string(),
+                Fact::Address(address) => address.to_canonical().to_string(),
+                Fact::Account(account) => account.to_string(),
+            }),
+        }
+    }
 }
 
 /// What the server knows of every request, whatever it asks for.
@@ -91,35 +122,38 @@ pub struct TemporaryKey {
 impl Context {
     /// What the server knows of every request.
     pub fn new(of: &Circumstances<'_>) -> Context {
-        let account = of.principal.account().map_or("anonymous".to_owned(), |account| account.id.to_string());
         let mut context = Context { entries: Vec::with_capacity(32) }
-            .with(KeyName::CurrentTime, date(of.time))
-            .with(KeyName::EpochTime, of.time.seconds().to_string())
-            .with(KeyName::SecureTransport, of.is_secure.to_string())
-            .with(KeyName::SourceIp, of.source_ip.to_canonical().to_string())
-            // Denials that are written for AWS often spare its services, and would never apply without these two.
-            .with(KeyName::ViaAwsService, "false")
-            .with_some(KeyName::PrincipalIsAwsService, of.principal.account().map(|_| "false"))
+            .fact(KeyName::CurrentTime, Fact::Date(of.time))
+            .fact(KeyName::EpochTime, Fact::Number(of.time.seconds()))
+            .word(KeyName::SecureTransport, if of.is_secure { "true" } else { "false" })
+            .fact(KeyName::SourceIp, Fact::Address(of.source_ip))
+            // Denials that are written for AWS often spare its services, and would never apply without keys like this.
+            .word(KeyName::ViaAwsService, "false")
             .with(KeyName::RequestedRegion, of.region)
-            .with(KeyName::ResourceAccount, of.resource_account.to_string())
-            .with(KeyName::S3ResourceAccount, of.resource_account.to_string())
-            .with(KeyName::PrincipalAccount, account)
+            .fact(KeyName::ResourceAccount, Fact::Account(of.resource_account))
+            .fact(KeyName::S3ResourceAccount, Fact::Account(of.resource_account))
             .with(KeyName::UserId, of.principal.user_id())
             .with_some(KeyName::PrincipalArn, of.principal.lasting_arn())
             .with_some(KeyName::TlsVersion, of.tls_version)
             .with_some(KeyName::UserAgent, of.user_agent)
             .with_some(KeyName::Referer, of.referer);
+        context = match of.principal.account() {
+            Some(account) => context
+                .fact(KeyName::PrincipalAccount, Fact::Account(account.id))
+                .word(KeyName::PrincipalIsAwsService, "false"),
+            None => context.word(KeyName::PrincipalAccount, "anonymous"),
+        };
         context = match of.principal {
-            Principal::Root(_) => context.with(KeyName::PrincipalType, "Account"),
+            Principal::Root(_) => context.word(KeyName::PrincipalType, "Account"),
             Principal::User(user) => {
-                context.with(KeyName::PrincipalType, "User").with(KeyName::UserName, &*user.arn.name)
+                context.word(KeyName::PrincipalType, "User").with(KeyName::UserName, &*user.arn.name)
             }
             Principal::Session(session) => context
-                .with(KeyName::PrincipalType, "AssumedRole")
+                .word(KeyName::PrincipalType, "AssumedRole")
                 .with_claims(&session.claims)
                 .with_some(KeyName::FederatedProvider, session.provider.as_deref())
                 .with_some(KeyName::SourceIdentity, session.source_identity.as_deref()),
-            Principal::Anonymous => context.with(KeyName::PrincipalType, "Anonymous"),
+            Principal::Anonymous => context.word(KeyName::PrincipalType, "Anonymous"),
         };
         for (key, value) in of.principal.tags() {
             context = context.with(Key::tag(KeyName::PrincipalTag, key), &**value);
@@ -129,7 +163,7 @@ impl Context {
         }
         if let Some(key) = &of.temporary_key {
             context = context
-                .with(KeyName::TokenIssueTime, date(key.issued))
+                .fact(KeyName::TokenIssueTime, Fact::Date(key.issued))
                 .with(KeyName::MultiFactorAuthPresent, key.with_mfa.to_string());
         }
         context
@@ -145,16 +179,26 @@ impl Context {
             AuthType::Query => "REST-QUERY-STRING",
             AuthType::Form => "POST",
         };
-        self.with(KeyName::SignatureVersion, version)
-            .with(KeyName::AuthType, auth_type)
-            .with(KeyName::SignatureAge, signature.age_millis.to_string())
+        self.word(KeyName::SignatureVersion, version)
+            .word(KeyName::AuthType, auth_type)
+            .fact(KeyName::SignatureAge, Fact::Number(signature.age_millis))
             .with_some(KeyName::ContentSha256, signature.content_sha256)
+    }
+
+    fn word(mut self, key: KeyName, word: &'static str) -> Context {
+        self.entries.push((key.into(), Value::Text(Cow::Borrowed(word))));
+        self
+    }
+
+    fn fact(mut self, key: KeyName, fact: Fact) -> Context {
+        self.entries.push((key.into(), Value::Lazy(fact, OnceLock::new())));
+        self
     }
 
     /// The same and a value more, which an operation asks for. The first value of a key counts, unless the key has a list.
     #[must_use]
     pub fn with(mut self, key: impl Into<Key>, value: impl Into<String>) -> Context {
-        self.entries.push((key.into(), value.into()));
+        self.entries.push((key.into(), Value::Text(Cow::Owned(value.into()))));
         self
     }
 
