@@ -230,10 +230,10 @@ proptest! {
         let stays = |node: &NodeId| now.role(*node) == Stays;
         prop_assert!(now.nodes.keys().filter(|node| stays(node)).all(|node| now.members.contains_key(node)));
         let out_of_place = now.members.keys().any(|node| now.role(*node) == Gone);
-        let majority = now.voters.intersection(&now.caught_up).count() > now.voters.len() / 2;
-        // Somebody has to vote, even if everybody is to leave.
-        let all_gone = now.voters.iter().all(|node| now.role(*node) == Gone);
-        prop_assert!(!out_of_place || !majority || all_gone);
+        // A voter that is to be forgotten keeps its seat while the others have no majority without it.
+        let others = now.voters.intersection(&now.caught_up).filter(|node| now.role(**node) != Gone);
+        let majority = others.count() > now.voters.len() / 2;
+        prop_assert!(!out_of_place || !majority);
         let staying = now.nodes.keys().filter(|node| stays(node)).count();
         let holding_on = now.voters.iter().any(|node| !stays(node));
         prop_assert!(!holding_on || staying < now.voters_max, "{:?}", now);
