@@ -2,12 +2,13 @@
 
 use e2e::cluster::Cluster;
 use e2e::program::{Finished, python};
+use e2e::report::note;
 use e2e::server::{Options, SECRET_KEY, Server};
 
 fn assert_passed(script: Finished) {
     let out = script.success();
     assert!(out.trim_end().ends_with("ok"), "the script did not run to its end: {out}");
-    print!("{out}");
+    out.lines().filter(|line| *line != "ok").for_each(note);
 }
 
 /// Runs a script against a server of its own, and returns the server's log.

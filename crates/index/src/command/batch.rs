@@ -113,8 +113,14 @@ impl Payload for ChangeBatchJob {
             BatchChange::Cancel(reason) => w.u8(4).text(reason),
             BatchChange::Priority(priority) => w.u8(5).u32(*priority),
             BatchChange::Tags(tags) => w.u8(6).pairs(tags),
-            BatchChange::TaskFailed(task, failure) => return failure.write(w.u8(7).u64(*task)),
-            BatchChange::Fail(failure) => return failure.write(w.u8(8)),
+            BatchChange::TaskFailed(task, failure) => {
+                failure.write(w.u8(7).u64(*task));
+                w
+            }
+            BatchChange::Fail(failure) => {
+                failure.write(w.u8(8));
+                w
+            }
             BatchChange::Finish(failure) => w.u8(9).option(failure.as_ref(), |w, failure| failure.write(w)),
             BatchChange::Expire => w.u8(10),
         };

@@ -117,7 +117,10 @@ fn write(w: &mut Writer, answer: &Answer) {
             w
         }
         Answer::Batch(answer) => answer.write(w.u8(75)),
-        Answer::AccountUsage(usage) => return usage.write(w.u8(76)),
+        Answer::AccountUsage(usage) => {
+            usage.write(w.u8(76));
+            w
+        }
         Answer::Usages(buckets) => w.u8(21).list(buckets, |w, (bucket, name, report)| {
             write_usage(w.u64(bucket.0).text(name.as_str()), report);
         }),
