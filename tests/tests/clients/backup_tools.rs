@@ -81,7 +81,8 @@ fn rclone_reads_old_versions_by_name_and_by_time() {
     let listed = aws.json(&["s3api", "list-object-versions", "--bucket", &bucket]);
     let versions = listed["Versions"].as_array().expect("two versions");
     let times = versions.iter().map(|version| version["LastModified"].as_str().expect("a date"));
-    let time = times.max().expect("there are two").to_owned();
+    // The second write of one millisecond has three more digits, and a `Z` would sort after those.
+    let time = times.max_by_key(|time| time.trim_end_matches('Z')).expect("there are two").to_owned();
     aws.write("dir/a.txt", b"other");
     std::fs::remove_file(aws.dir().join("dir/b.txt")).expect("it is there");
     rclone(&["sync", "--checksum", "dir", &store]);
