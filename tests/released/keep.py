@@ -3,12 +3,12 @@
 
     keep.py BINARY COMMIT
 
-Writes the folder COMMIT beside this file: a data directory as a killed process leaves it, with what clients saw of it, the
-commands, flags and variables of the binary, and the metrics of the commit. Needs boto3 and zstd. Afterwards, add the commit to
-`tests/src/released.rs`.
+Writes the folder COMMIT beside this file: a data directory as a killed process leaves it, a backup of it, what clients saw of
+it, the commands, flags and variables of the binary, and the metrics of the commit. Needs boto3 and zstd. Afterwards, add the
+commit to `tests/src/released.rs`.
 """
-import datetime, hashlib, http.client, json, os, pathlib, re, subprocess, sys, tempfile
-from typing import Any
+import contextlib, datetime, hashlib, http.client, json, os, pathlib, re, subprocess, sys, tempfile
+from typing import Any, Iterator
 import boto3
 from botocore.auth import S3SigV4Auth
 from botocore.awsrequest import AWSRequest
@@ -18,7 +18,8 @@ from botocore.credentials import Credentials
 KEYS = {"ESKER_ROOT_ACCESS_KEY": "ESKERTESTACCESSKEY00", "ESKER_ROOT_SECRET_KEY": "esker/test+secret/key0000000000000000000"}
 KEPT = ("ETag", "ContentLength", "ContentType", "ContentEncoding", "ContentDisposition", "ContentLanguage", "CacheControl",
         "ExpiresString", "Metadata", "VersionId", "ChecksumCRC32", "ChecksumCRC64NVME", "ChecksumSHA256", "ChecksumType",
-        "PartsCount")
+        "PartsCount", "ServerSideEncryption")
+KEY_RING = f"test = {'A' * 43}=\n"
 PART_BYTES = 5 << 20
 ODD_KEYS = ("a b+c%2F.txt", "dir/", "dir/ü/名前", "/lead//double", "~!*'()", "k" * 1024)
 
@@ -101,6 +102,29 @@ def configure(s3: Any, iam: Any) -> list[str]:
     return [key["AccessKeyId"], key["SecretAccessKey"]]
 
 
+def encrypt_and_run_jobs(s3: Any, binary: str) -> None:
+    """Needs a key ring. The objects are small, since encrypted bytes don't compress."""
+    at = {"Bucket": "sealed"}
+    s3.create_bucket(**at)
+    s3.put_bucket_versioning(**at, VersioningConfiguration={"Status": "Enabled"})
+    s3.put_object(**at, Key="empty", Body=b"")
+    s3.put_object(**at, Key="stored", Body=text("stored", 700))
+    first = s3.put_object(**at, Key="two blocks", Body=text("blocks", 65_521), ServerSideEncryption="aws:kms")
+    s3.copy_object(**at, Key="copy", CopySource={**at, "Key": "two blocks"})
+    upload(s3, "sealed", "unfinished", [700])
+    begun, parts = upload(s3, "sealed", "one part", [])
+    s3.complete_multipart_upload(**begun, MultipartUpload={"Parts": parts})
+    marker = s3.delete_object(**at, Key="stored")
+    run(binary, s3, "undo", "sealed", "--to", f"before:{marker['VersionId']}", "--yes")
+    s3.put_object(**at, Key="list.csv", Body=f"sealed,two+blocks,{first['VersionId']}".encode())
+    run(binary, s3, "batch", "copy", "s3://sealed/list.csv")
+
+
+def run(binary: str, s3: Any, *arguments: str) -> None:
+    keys = dict(zip(["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"], KEYS.values()))
+    subprocess.run([binary, *arguments], env=keys | {"AWS_ENDPOINT_URL": s3.meta.endpoint_url}, check=True)
+
+
 def replies(endpoint: str, user: list[str]) -> list[dict[str, Any]]:
     """The replies to GETs of what `configure` stored. Errors have request ids in them, so only their status is kept."""
     settings = ("object-lock", "tagging", "cors", "lifecycle", "policy", "acl", "ownershipControls", "publicAccessBlock")
@@ -165,27 +189,39 @@ def metrics(commit):
     return [" | ".join(line.split(" | ")[:3]) + " |" for line in page.splitlines() if line.startswith("| `")]
 
 
+@contextlib.contextmanager
+def serving(binary: str, data: str, **variables: str) -> Iterator[list[Any]]:
+    """Clients of S3 and IAM for a node, which is killed afterwards."""
+    arguments = ["server", "--data-dir", data, "--address", "127.0.0.1:0", "--console-address", "127.0.0.1:0"]
+    server = subprocess.Popen([binary, *arguments], env=KEYS | variables, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+    try:
+        said = iter(server.stdout.readline, "")
+        endpoint = next(line.split()[-1] for line in said if line.startswith("S3 listening on "))
+        next(line for line in said if line.startswith("Ready"))
+        config = Config(s3={"addressing_style": "path"})
+        root = boto3.Session(*KEYS.values(), region_name="us-east-1")
+        yield [root.client(service, endpoint_url=endpoint, config=config) for service in ("s3", "iam")]
+    finally:
+        server.kill()
+        server.wait()
+
+
 def main():
     binary, commit = sys.argv[1:]
     folder = pathlib.Path(__file__).resolve().parent / commit
     folder.mkdir(exist_ok=True)
-    with tempfile.TemporaryDirectory() as data:
-        arguments = ["server", "--data-dir", data, "--address", "127.0.0.1:0", "--console-address", "127.0.0.1:0"]
-        server = subprocess.Popen([binary, *arguments], env=os.environ | KEYS, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
-        try:
-            said = iter(server.stdout.readline, "")
-            endpoint = next(line.split()[-1] for line in said if line.startswith("S3 listening on "))
-            next(line for line in said if line.startswith("Ready"))
-            config = Config(s3={"addressing_style": "path"})
-            root = boto3.Session(*KEYS.values(), region_name="us-east-1")
-            s3, iam = (root.client(service, endpoint_url=endpoint, config=config) for service in ("s3", "iam"))
+    with tempfile.TemporaryDirectory() as data, tempfile.TemporaryDirectory() as backup:
+        with serving(binary, data) as (s3, iam):
             fill(s3)
-            replied = json.dumps(replies(endpoint, configure(s3, iam)), indent=1)
+            user = configure(s3, iam)
+        with serving(binary, data, ESKER_KEY_RING=KEY_RING) as (s3, _):
+            encrypt_and_run_jobs(s3, binary)
+            replied = json.dumps(replies(s3.meta.endpoint_url, user), indent=1)
             contents = json.dumps(seen(s3), indent=1, ensure_ascii=False)
-        finally:
-            server.kill()
-            server.wait()
-        subprocess.run(["tar", "-C", data, "-I", "zstd -19", "-cf", folder / "data.tar.zst", "."], check=True)
+            run(binary, s3, "backup", backup)
+        for name, path in {"data": data, "backup": backup}.items():
+            subprocess.run(["tar", "-C", path, "-I", "zstd -19", "-cf", folder / f"{name}.tar.zst", "."], check=True)
+    (folder / "key-ring.txt").write_text(KEY_RING)
     (folder / "contents.json").write_text(contents)
     (folder / "replies.json").write_text(replied + "\n")
     (folder / "interface.txt").write_text("\n".join(sorted(set(interface(binary)))) + "\n")

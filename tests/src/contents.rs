@@ -119,6 +119,7 @@ fn headers(got: &GetObjectOutput) -> Map<String, Value> {
         "ChecksumSHA256": got.checksum_sha256(),
         "ChecksumType": got.checksum_type().map(aws_sdk_s3::types::ChecksumType::as_str),
         "PartsCount": got.parts_count(),
+        "ServerSideEncryption": got.server_side_encryption().map(aws_sdk_s3::types::ServerSideEncryption::as_str),
     });
     shown.as_object().cloned().unwrap_or_default()
 }

@@ -24,10 +24,11 @@ pub struct Release {
 }
 
 /// All releases, in order.
-pub const RELEASES: [Release; 3] = [
+pub const RELEASES: [Release; 4] = [
     Release { commit: "87d550c", level: FormatLevel::One },
     Release { commit: "8d76959", level: FormatLevel::Two },
     Release { commit: "0c978fe", level: FormatLevel::Three },
+    Release { commit: "7e00831", level: FormatLevel::Four },
 ];
 
 /// The releases that don't know the newest format level, so that an upgrade from them has an end.
@@ -50,11 +51,25 @@ impl Release {
     /// # Panics
     /// If it can't be unpacked: that takes `tar` and `zstd`.
     pub fn data(self) -> Arc<TempDir> {
+        Arc::new(self.unpack("data.tar.zst"))
+    }
+
+    /// A repository with its backup of that data, if it could make one.
+    pub fn backup(self) -> Option<TempDir> {
+        (self.level >= FormatLevel::Four).then(|| self.unpack("backup.tar.zst"))
+    }
+
+    /// The key ring that some of its data needs, if it could encrypt.
+    pub fn key_ring(self) -> Option<String> {
+        (self.level >= FormatLevel::Four).then(|| self.text("key-ring.txt"))
+    }
+
+    fn unpack(self, name: &str) -> TempDir {
         let dir = scratch_dir();
         let mut unpack = Command::new("tar");
-        unpack.arg("--zstd").arg("-xf").arg(self.file("data.tar.zst")).arg("-C").arg(dir.path());
+        unpack.arg("--zstd").arg("-xf").arg(self.file(name)).arg("-C").arg(dir.path());
         run(&mut unpack).success();
-        Arc::new(dir)
+        dir
     }
 
     /// Its binary: one that `ESKER_RELEASED` names, if this machine can run it. Otherwise a long run builds it from git, and a

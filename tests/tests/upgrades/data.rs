@@ -1,9 +1,10 @@
 //! Data that a release wrote opens whole in every later one.
 
 use e2e::http::{send, send_unsigned};
+use e2e::program::run;
 use e2e::released::{RELEASES, Release};
 use e2e::request::Request;
-use e2e::server::{Options, Server};
+use e2e::server::{Options, Server, esker, scratch_dir};
 use e2e::sigv4::Signer;
 use e2e::wait::eventually;
 use e2e::{contents, sdk};
@@ -15,8 +16,7 @@ use std::time::Duration;
 async fn released_data_directories_open_whole_and_again_after_a_crash() {
     for release in RELEASES {
         let was = serde_json::from_str(&release.text("contents.json")).expect("it is JSON");
-        let options = Options::default().args(&["--upkeep-interval", "1s"]);
-        let started = Server::start_on(&release.data(), options);
+        let started = Server::start_on(&release.data(), options(release));
         let mut server = started.unwrap_or_else(|failure| panic!("{release:?}: {failure}"));
         let lost = contents::lost(&was, &contents::seen(&sdk::client(&server)).await);
         assert!(lost.is_empty(), "{release:?}, after the first start:\n{}", lost.join("\n"));
@@ -27,6 +27,30 @@ async fn released_data_directories_open_whole_and_again_after_a_crash() {
         if release.level >= FormatLevel::Three {
             replies_are_as_they_were(&server, release);
         }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn released_backups_are_restored_whole() {
+    for release in RELEASES {
+        let Some(repository) = release.backup() else { continue };
+        let (old, new) = (release.data(), scratch_dir());
+        let mut restore = esker();
+        restore.arg("restore").arg(repository.path()).arg("--data-dir").arg(new.path());
+        run(restore.arg("--identity-key").arg(old.path().join("identity.key"))).success();
+        let server = Server::start_in(new.path(), options(release)).expect("it starts");
+        let was = serde_json::from_str(&release.text("contents.json")).expect("it is JSON");
+        let lost = contents::lost(&was, &contents::seen(&sdk::client(&server)).await);
+        assert!(lost.is_empty(), "{release:?}:\n{}", lost.join("\n"));
+        replies_are_as_they_were(&server, release);
+    }
+}
+
+fn options(release: Release) -> Options {
+    let options = Options::default().args(&["--upkeep-interval", "1s"]);
+    match release.key_ring() {
+        Some(ring) => options.env("ESKER_KEY_RING", &ring),
+        None => options,
     }
 }
 
