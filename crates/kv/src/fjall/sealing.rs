@@ -56,8 +56,9 @@ impl FjallEngine {
         let memtable = space.tree.active_memtable();
         if let Some(highest) = memtable.get_highest_seqno() {
             order.handed_over.insert(space.id(), highest);
+            // An empty one stays in use, and one that was handed over twice would never be freed.
+            self.chores.free(memtable);
         }
-        self.chores.free(memtable);
         self.write_out.grows(space);
         space.rotate_memtable().map_err(|e| fjall_error("seal a memtable", e))?;
         self.merging.grows(space);
