@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
+use crate::pairs::{Paged, UntilError};
 use crate::{Batch, Direction, KeyRange, Keyspace, KvError};
 
 /// What a commit survives once it has returned.
@@ -91,7 +92,7 @@ pub trait Engine: Send + Sync + Debug + 'static {
 }
 
 /// A picture of all keyspaces as of one commit boundary. It never changes, whatever is committed, dropped or compacted.
-pub trait View: Send + Sync + Debug {
+pub trait View: Send + Sync + Debug + 'static {
     /// The key's value in this view.
     ///
     /// # Errors
@@ -104,4 +105,13 @@ pub trait View: Send + Sync + Debug {
     /// [`KvError::UnknownKeyspace`] when the keyspace did not exist at the view's boundary, or a failed read.
     fn range(&self, keyspace: &Keyspace, range: KeyRange, direction: Direction)
     -> Result<Pairs<'_>, KvError>;
+
+    /// Scans the range forward, for a reader that may take hours. Where the engine can, the scan does not keep the view open, so
+    /// that later commits cost it no memory.
+    ///
+    /// # Errors
+    /// As [`range`](Self::range), at once or as the scan's first item.
+    fn into_range(self: Arc<Self>, keyspace: &Keyspace, range: KeyRange) -> Result<Pairs<'static>, KvError> {
+        Ok(Box::new(UntilError::new(Paged::new(self, keyspace.clone(), range))))
+    }
 }

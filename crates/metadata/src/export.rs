@@ -29,7 +29,7 @@ type Batch = Vec<(Bytes, Bytes)>;
 pub type RowBatches = BoxStream<'static, io::Result<Vec<(Bytes, Bytes)>>>;
 
 pub(crate) fn of_view(view: Arc<RowsView>) -> RowBatches {
-    produce(move |batches| send_all(&*view, batches))
+    produce(move |batches| view.into_rows().try_for_each(|row| batches.push(row.map_err(io::Error::other)?)))
 }
 
 /// Everything that a stopped replica knows, with the term and index of its last entry. Of several replicas, the one with
@@ -46,7 +46,13 @@ pub fn salvage(engine: Arc<dyn Engine>, wal: Wal, group: GroupId) -> io::Result<
         replay(&wal, group, view.pointer.applied, &mut |command| {
             esker_index::apply(&mut rows, group, command).map(drop).map_err(io::Error::other)
         })?;
-        send_all(&rows, batches)
+        let mut sent = Ok(());
+        rows.scan(&[], MARK, &mut |key, value| {
+            sent = batches.push((Bytes::copy_from_slice(key), value.clone()));
+            if sent.is_ok() { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
+        })
+        .map_err(io::Error::other)?;
+        sent
     });
     Ok(((last.leader_id.term, last.index), rows))
 }
@@ -84,9 +90,13 @@ fn replay(
 }
 
 /// Runs `read` on a blocking thread. Its result ends the stream, so that a failure is never taken for the last row.
-fn produce(read: impl FnOnce(&mpsc::Sender<Batch>) -> io::Result<()> + Send + 'static) -> RowBatches {
+fn produce(read: impl FnOnce(&mut Batcher) -> io::Result<()> + Send + 'static) -> RowBatches {
     let (sender, receiver) = mpsc::channel(1);
-    let reading = tokio::task::spawn_blocking(move || read(&sender));
+    let reading = tokio::task::spawn_blocking(move || {
+        let mut batcher = Batcher { sender, batch: Batch::new(), bytes: 0 };
+        read(&mut batcher)?;
+        batcher.flush()
+    });
     let batches = stream::try_unfold((receiver, reading), |(mut receiver, reading)| async move {
         match receiver.recv().await {
             Some(batch) => Ok(Some((batch, (receiver, reading)))),
@@ -96,19 +106,27 @@ fn produce(read: impl FnOnce(&mpsc::Sender<Batch>) -> io::Result<()> + Send + 's
     batches.boxed()
 }
 
-/// Scans anew for each batch, so that nothing but the view is held while the receiver is slow.
-fn send_all(rows: &dyn ReadRows, batches: &mpsc::Sender<Batch>) -> io::Result<()> {
-    let mut start = Vec::new();
-    loop {
-        let (mut batch, mut bytes) = (Batch::new(), 0);
-        rows.scan(&start, MARK, &mut |key, value| {
-            batch.push((Bytes::copy_from_slice(key), value.clone()));
-            bytes += key.len() + value.len();
-            if bytes < BATCH_BYTES { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
-        })
-        .map_err(io::Error::other)?;
-        let Some((last, _)) = batch.last() else { return Ok(()) };
-        start = [&last[..], &[0]].concat();
-        batches.blocking_send(batch).map_err(|_| io::ErrorKind::BrokenPipe)?;
+/// Sends rows in batches, none of them empty. Blocks while the receiver is behind.
+struct Batcher {
+    sender: mpsc::Sender<Batch>,
+    batch: Batch,
+    bytes: usize,
+}
+
+impl Batcher {
+    fn push(&mut self, (key, value): (Bytes, Bytes)) -> io::Result<()> {
+        self.bytes += key.len() + value.len();
+        self.batch.push((key, value));
+        if self.bytes < BATCH_BYTES { Ok(()) } else { self.flush() }
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        if self.batch.is_empty() {
+            return Ok(());
+        }
+        self.bytes = 0;
+        self.sender
+            .blocking_send(std::mem::take(&mut self.batch))
+            .map_err(|_| io::ErrorKind::BrokenPipe.into())
     }
 }

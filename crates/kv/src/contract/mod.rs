@@ -56,7 +56,7 @@ macro_rules! engine_contract {
                     dropping_frees_space;
                 views: later_commits_are_not_seen, open_scans_do_not_see_later_commits, views_of_different_ages,
                     a_view_outlives_a_dropped_keyspace, a_view_does_not_know_later_keyspaces,
-                    compaction_keeps_what_a_view_reads;
+                    compaction_keeps_what_a_view_reads, a_long_scan_outlives_compaction_and_its_keyspace;
                 reopen: a_store_opens_once, synced_commits_survive, buffered_commits_survive_an_orderly_close, drops_survive,
                     large_values_survive;
                 concurrency: views_see_whole_batches, synced_commits_from_many_threads;

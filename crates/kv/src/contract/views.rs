@@ -125,7 +125,7 @@ pub fn a_view_does_not_know_later_keyspaces(fixture: &dyn Fixture) {
 pub fn compaction_keeps_what_a_view_reads(fixture: &dyn Fixture) {
     let engine = fixture.open();
     let space = engine.open_keyspace("a").unwrap();
-    let key = |n: u16| Bytes::copy_from_slice(&n.to_be_bytes());
+    let key = |n: u16| Bytes::from(format!("{n:03}"));
     let before: Vec<_> = (0..300).map(|n| (key(n), key(n))).collect();
     engine.commit(puts(&space, before.clone()), Durability::Buffered).unwrap();
     let view = engine.view().unwrap();
@@ -138,4 +138,26 @@ pub fn compaction_keeps_what_a_view_reads(fixture: &dyn Fixture) {
     drop(view);
     engine.compact(&space).unwrap();
     assert_eq!(rows(engine.as_ref(), &space), []);
+}
+
+/// A scan that took its view's place stays at that boundary, whether the rows were in files or in memory then.
+pub fn a_long_scan_outlives_compaction_and_its_keyspace(fixture: &dyn Fixture) {
+    let engine = fixture.open();
+    let space = engine.open_keyspace("a").unwrap();
+    let key = |n: u16| Bytes::copy_from_slice(&n.to_be_bytes());
+    let before: Vec<_> = (0..300).map(|n| (key(2 * n), Bytes::from(vec![1; 200]))).collect();
+    engine.commit(puts(&space, before[100..].to_vec()), Durability::Buffered).unwrap();
+    engine.compact(&space).unwrap();
+    engine.commit(puts(&space, before[..100].to_vec()), Durability::Buffered).unwrap();
+    let mut pairs = engine.view().unwrap().into_range(&space, KeyRange::from_to(key(2), key(598))).unwrap();
+    let mut found = Vec::new();
+    for _ in 0..3 {
+        engine.commit(puts(&space, (0..600).map(|n| (key(n), "new"))), Durability::Buffered).unwrap();
+        delete(engine.as_ref(), &space, "500");
+        engine.compact(&space).unwrap();
+        found.extend(pairs.by_ref().take(50).map(Result::unwrap));
+    }
+    engine.drop_keyspace("a").unwrap();
+    found.extend(pairs.map(Result::unwrap));
+    assert_eq!(found, before[1..299]);
 }

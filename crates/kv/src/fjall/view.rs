@@ -4,7 +4,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use fjall::{Guard, Readable, Snapshot};
+use fjall::{AnyTree, Guard, Readable, Snapshot};
 
 use super::error::fjall_error;
 use super::{Spaces, find};
@@ -54,9 +54,69 @@ impl View for FjallView {
             Direction::Backward => Box::new(UntilError::new(rows.rev().map(into_pair))),
         })
     }
+
+    /// While a snapshot or one of its scans is open, fjall keeps every later memtable. The tree's own scan holds only the
+    /// memtables and tables that there were at the snapshot.
+    fn into_range(self: Arc<Self>, keyspace: &Keyspace, range: KeyRange) -> Result<Pairs<'static>, KvError> {
+        let space = find(&self.spaces, "scan", keyspace)?.clone();
+        if range.is_empty() {
+            return Ok(Box::new(std::iter::empty()));
+        }
+        let AnyTree::Standard(tree) = &space.tree else {
+            return Err(KvError::corruption("scan", "a keyspace keeps its values apart from its keys"));
+        };
+        let rows = tree.create_range::<Bytes, _>(&(range.start, range.end), self.snapshot.seqno(), None);
+        Ok(Box::new(UntilError::new(rows.map(move |row| {
+            // The files of a dropped keyspace go with its last handle.
+            let _held = &space;
+            let (key, value) = row.map_err(|e| fjall_error("scan", e.into()))?;
+            Ok((key.into(), value.into()))
+        }))))
+    }
 }
 
 fn into_pair(row: Guard) -> Result<(Bytes, Bytes), KvError> {
     let (key, value) = row.into_inner().map_err(|e| fjall_error("scan", e))?;
     Ok((key.into(), value.into()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{Batch, Durability, Engine as _, FjallEngine, Options};
+    use fjall::AbstractTree as _;
+    use std::sync::Weak;
+
+    #[test]
+    fn a_long_scan_holds_no_later_memtable() {
+        let dir = tempfile::tempdir().unwrap();
+        let engine = FjallEngine::open(dir.path(), &Options::default()).unwrap();
+        let rows = engine.open_keyspace("rows").unwrap();
+        let write_out = |value: &'static str| {
+            let mut batch = Batch::new();
+            batch.put(&rows, "key", value);
+            engine.commit(batch, Durability::Buffered).unwrap();
+            let memtable = Arc::downgrade(&engine.spaces()[&rows.id()].tree.active_memtable());
+            engine.compact(&rows).unwrap();
+            memtable
+        };
+        write_out("old");
+        let view = engine.view().unwrap();
+        // Sealing an empty memtable must not make it immortal.
+        engine.compact(&rows).unwrap();
+        let later = [(); 5].map(|()| write_out("new"));
+        assert!(later.iter().all(|memtable| memtable.strong_count() > 0), "fjall's snapshots have changed");
+
+        let scan = view.into_range(&rows, KeyRange::all()).unwrap();
+        let are_freed = |memtables: &[Weak<_>]| {
+            (0..100).any(|_| {
+                write_out("new");
+                memtables.iter().all(|memtable| memtable.strong_count() == 0)
+            })
+        };
+        // The first one was there when the view was taken.
+        assert!(are_freed(&later[1..]));
+        assert_eq!(scan.collect::<Result<Vec<_>, _>>().unwrap(), [("key".into(), "old".into())]);
+        assert!(are_freed(&later));
+    }
 }

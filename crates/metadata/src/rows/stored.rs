@@ -95,7 +95,23 @@ impl StoredRows {
     }
 
     /// The rows of the index from one key to before another, in the order of their keys.
-    pub(crate) fn range(&self, from: &[u8], to: &[u8]) -> Result<Pairs<'_>, KvError> {
+    fn range(&self, from: &[u8], to: &[u8]) -> Result<Pairs<'_>, KvError> {
+        self.across_keyspaces(from, to, |keyspace, range| {
+            self.view.range(keyspace, range, Direction::Forward)
+        })
+    }
+
+    /// All of them, as a scan that outlives the view.
+    pub(crate) fn all(&self) -> Result<Pairs<'static>, KvError> {
+        self.across_keyspaces(&[], MARK, |keyspace, range| Arc::clone(&self.view).into_range(keyspace, range))
+    }
+
+    fn across_keyspaces<'a>(
+        &self,
+        from: &[u8],
+        to: &[u8],
+        scan: impl Fn(&Keyspace, KeyRange) -> Result<Pairs<'a>, KvError>,
+    ) -> Result<Pairs<'a>, KvError> {
         let (Spaces { inline, main }, apart) = (&self.spaces, keys::INLINE_MANIFESTS);
         let to = to.min(MARK);
         let parts = [
@@ -103,10 +119,10 @@ impl StoredRows {
             (inline, from.max(apart.start), to.min(apart.end)),
             (main, from.max(apart.end), to),
         ];
-        let mut pairs: Option<Pairs<'_>> = None;
+        let mut pairs: Option<Pairs<'a>> = None;
         for (keyspace, from, to) in parts.into_iter().filter(|(_, from, to)| from < to) {
             let range = KeyRange::from_to(Bytes::copy_from_slice(from), Bytes::copy_from_slice(to));
-            let more = self.view.range(keyspace, range, Direction::Forward)?;
+            let more = scan(keyspace, range)?;
             pairs = Some(match pairs {
                 Some(before) => Box::new(before.chain(more)),
                 None => more,

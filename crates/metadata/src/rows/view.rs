@@ -1,10 +1,13 @@
 //! A group's rows as of one applied log entry.
 
+use std::iter::once;
+use std::sync::Arc;
+
 use bytes::Bytes;
 use esker_index::rows::{ReadRows, RowsError, Visit};
-use esker_kv::{KvError, Pairs};
+use esker_kv::Pairs;
 
-use crate::rows::{MARK, Pointer, StoredRows};
+use crate::rows::{Pointer, StoredRows};
 
 /// Rows that never change, and the log entry that they are the result of. Reading blocks on the engine.
 #[derive(Clone, Debug)]
@@ -14,9 +17,12 @@ pub(crate) struct RowsView {
 }
 
 impl RowsView {
-    /// The rows of the index from a key on, in the order of their keys.
-    pub(crate) fn rows_from(&self, start: &[u8]) -> Result<Pairs<'_>, KvError> {
-        self.rows.range(start, MARK)
+    /// All rows in the order of their keys, for a reader of any speed: its first step lets go of the view, for which the engine
+    /// would keep all later writes in memory.
+    pub(crate) fn into_rows(self: Arc<Self>) -> Pairs<'static> {
+        Box::new(
+            once(self).flat_map(|view| view.rows.all().unwrap_or_else(|error| Box::new(once(Err(error))))),
+        )
     }
 }
 

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use esker_kv::Pairs;
 
 use crate::rows::RowsView;
 use crate::snapshot::chunk::{ChunkWriter, Summary};
@@ -17,45 +18,35 @@ pub(crate) enum SnapshotPart {
     Footer(Totals),
 }
 
-/// Reads a view from its first row to its last. Iterating blocks; between two parts nothing of the engine is held but
-/// the view, so that they may be far apart.
-#[derive(Debug)]
+/// Reads a view from its first row to its last. Iterating blocks; two parts may be far apart.
 pub(crate) struct ChunkReader {
-    view: Arc<RowsView>,
-    /// No row before this one is left to read.
-    next: Bytes,
+    rows: Pairs<'static>,
     summary: Summary,
     ended: bool,
 }
 
 impl ChunkReader {
     pub(crate) fn new(view: Arc<RowsView>) -> ChunkReader {
-        ChunkReader { view, next: Bytes::new(), summary: Summary::default(), ended: false }
+        ChunkReader { rows: view.into_rows(), summary: Summary::default(), ended: false }
     }
 
     fn next_part(&mut self) -> Result<SnapshotPart, SnapshotError> {
         let mut chunk = ChunkWriter::new();
-        let mut last = None;
-        for pair in self.view.rows_from(&self.next)? {
+        let mut is_empty = true;
+        for pair in &mut self.rows {
             let (key, value) = pair?;
             chunk.push(&key, &value, &mut self.summary)?;
-            last = Some(key);
+            is_empty = false;
             if chunk.is_full() {
                 break;
             }
         }
-        let Some(last) = last else {
+        if is_empty {
             self.ended = true;
             return Ok(SnapshotPart::Footer(self.summary.totals()));
-        };
-        self.next = successor(&last);
+        }
         Ok(SnapshotPart::Chunk(chunk.finish()))
     }
-}
-
-/// The least key that is greater.
-fn successor(key: &[u8]) -> Bytes {
-    [key, &[0]].concat().into()
 }
 
 impl Iterator for ChunkReader {

@@ -30,7 +30,7 @@ pub(super) fn memory() -> Arc<dyn Engine> {
 }
 
 pub(super) fn names(rows: &GroupRows) -> Vec<Bytes> {
-    rows.view().rows_from(&[]).unwrap().map(|pair| pair.unwrap().0).collect()
+    rows.view().into_rows().map(|pair| pair.unwrap().0).collect()
 }
 
 #[test]
