@@ -10,6 +10,12 @@ pub trait Clock: Send + Sync + Debug {
     /// The wall clock. It may jump in both directions; never measure a duration with it.
     fn now(&self) -> Timestamp;
 
+    /// This machine's own wall clock. It differs from [`now`](Self::now) for a clock that shows a group's time, which is never
+    /// set back.
+    fn local_now(&self) -> Timestamp {
+        self.now()
+    }
+
     /// Time since an arbitrary origin of this clock. It never goes backwards.
     fn monotonic(&self) -> Duration;
 }

@@ -139,6 +139,10 @@ impl Clock for LateClock {
         self.known.get().unwrap_or(&self.own).now()
     }
 
+    fn local_now(&self) -> Timestamp {
+        self.own.local_now()
+    }
+
     fn monotonic(&self) -> Duration {
         self.own.monotonic()
     }

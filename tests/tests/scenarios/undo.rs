@@ -149,3 +149,19 @@ async fn paused_lifecycle_rules_remove_nothing_until_they_are_resumed() {
     esker_aws(&server, &["lifecycle", "resume", &paused.name]).success();
     expires(&paused);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn after_the_clock_was_set_back_an_undo_goes_by_versions_and_not_by_times() {
+    let mut server = Server::start_with(Options::default().env("ESKER_TEST_CLOCK_OFFSET_SECONDS", "600"));
+    let bucket = Bucket::create(&server, State::Enabled).await;
+    bucket.put("a", b"sound").await;
+    let before = format!("before:{}", bucket.put_id("a", b"damaged").await);
+    server.sigterm_and_wait();
+
+    let server = Server::start_on(&server.data(), Options::default()).expect("it starts");
+    let undo = |to: &str| esker_aws(&server, &["undo", &bucket.name, "--to", to, "--yes"]);
+    let refusal = undo("1s ago").failure();
+    assert!(refusal.contains("ahead of the store's clock"), "{refusal}");
+    undo(&before).success();
+    assert_eq!(send(&server, Request::new("GET", &format!("/{}/a", bucket.name))).text(), "sound");
+}

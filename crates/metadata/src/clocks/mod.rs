@@ -134,6 +134,10 @@ impl Clock for GroupTime {
         })
     }
 
+    fn local_now(&self) -> Timestamp {
+        self.clock.local_now()
+    }
+
     fn monotonic(&self) -> Duration {
         self.clock.monotonic()
     }

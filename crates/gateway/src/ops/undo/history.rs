@@ -29,7 +29,7 @@ pub(in crate::ops) async fn get(cx: OpContext<'_>, bucket: &BucketName) -> Resul
         "exactFrom": past.map(|past| past.exact_from.0),
         "exactSince": past.map(|past| moment(past.exact_since.seconds() + 1)),
         "sequence": sequence.0,
-        "secondsAhead": last_modified.seconds().saturating_sub(cx.core.now().seconds()),
+        "secondsAhead": last_modified.seconds().saturating_sub(cx.core.clock.local_now().seconds()),
     }))
 }
 

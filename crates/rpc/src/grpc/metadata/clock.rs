@@ -40,6 +40,10 @@ impl Clock for RemoteClock {
         }
     }
 
+    fn local_now(&self) -> Timestamp {
+        self.own.local_now()
+    }
+
     fn monotonic(&self) -> Duration {
         self.own.monotonic()
     }
