@@ -2,8 +2,9 @@
 
 use crate::status::admin;
 use e2e::digest::{base64, etag, md5_base64};
-use e2e::http::{Response, metrics, send};
+use e2e::http::{Response, metric, metrics, send};
 use e2e::payload::bytes;
+use e2e::program::esker_aws;
 use e2e::request::Request;
 use e2e::server::{Options, Server};
 use std::path::Path;
@@ -142,15 +143,16 @@ fn a_key_is_rotated_and_leaves_the_ring_only_when_nothing_needs_it() {
     }
     let server = restart(server, with_ring(&new).args(&["--allow-missing-keys"]));
     send(&server, Request::new("GET", "/two/kms")).expect_error(503, "ServiceUnavailable");
-    let health =
-        e2e::program::esker_aws(&server, &["health", "--address", &server.console().to_string()]).success();
+    let health = esker_aws(&server, &["health", "--address", &server.console().to_string()]).success();
     assert!(health.contains("lacks the key old"), "{health}");
 
     let server = restart(server, with_ring(&format!("{new}{old}")));
     assert!(key(&server, &["rewrap", "--from", "old"]).contains("new active 3 - old unused 0"));
     let server = restart(server, with_ring(&new));
     assert!(!server.logs().contains("BACK UP"), "no key is new");
-    ok(&server, complete);
+    for attempt in ["first", "repeated"] {
+        assert_eq!(ok(&server, complete.clone()).header(MODE), Some("AES256"), "{attempt}");
+    }
     for (target, mode) in [("/one/s3", "AES256"), ("/two/kms", "aws:kms"), ("/two/parts", "AES256")] {
         let read = get(&server, target);
         assert!(read.body == body && read.header(MODE) == Some(mode), "{target}");
@@ -195,4 +197,24 @@ fn a_bucket_is_encrypted_in_place_and_its_versions_stay_the_same() {
         );
     }
     assert!(get(&server, "/bucket/parts?partNumber=2").body == last);
+}
+
+#[test]
+fn a_batch_job_restores_encrypted_versions_as_they_were_from_an_encrypted_manifest() {
+    let server = Server::start_with(with_ring(&line("first", 1)).args(&["--new-buckets", "versioned"]));
+    ok(&server, put("/bucket", b""));
+    let objects = [("s3", "AES256", bytes(1, 100)), ("kms", "aws:kms", bytes(2, 200_000))];
+    let rows = objects.each_ref().map(|(key, mode, body)| {
+        let stored = ok(&server, put(&format!("/bucket/{key}"), body).header(MODE, mode));
+        ok(&server, put(&format!("/bucket/{key}"), b"overwritten"));
+        format!("bucket,{key},{}", stored.header("x-amz-version-id").expect("an id"))
+    });
+    ok(&server, put("/bucket/m.csv", rows.join("\n").as_bytes()));
+    let stored = metric(&server, "esker_storage_put_bytes_total");
+    esker_aws(&server, &["batch", "copy", "s3://bucket/m.csv"]).success();
+    assert_eq!(metric(&server, "esker_storage_put_bytes_total"), stored);
+    for (key, mode, body) in objects {
+        let read = get(&server, &format!("/bucket/{key}"));
+        assert!(read.body == body && read.header(MODE) == Some(mode), "{key}");
+    }
 }

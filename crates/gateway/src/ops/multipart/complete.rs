@@ -70,6 +70,14 @@ pub(in crate::ops) async fn run(
         checksum: written.checksum.clone(),
     };
     let reply = xml(result.to_xml()).with_version(unless_null(written.shown_id));
-    let reply = cx.shown_of(page.as_ref().and_then(|page| page.upload.attachments.envelope())).on(reply);
-    Ok(cx.announce_written(reply, cx.expiring(bucket, key), &written).await)
+    let shown = match &page {
+        Some(page) => cx.shown_of(page.upload.attachments.envelope()),
+        None => {
+            let found = cx.core.attached(bucket, key, written.shown_id).await?;
+            let found = found.and_then(|(_, answer)| answer.found);
+            let own = found.as_ref().filter(|found| found.sequence == written.sequence);
+            cx.shown_of(own.and_then(|found| found.record.envelope()))
+        }
+    };
+    Ok(cx.announce_written(shown.on(reply), cx.expiring(bucket, key), &written).await)
 }
