@@ -2,6 +2,8 @@
 //! with real syncs.
 #![allow(missing_docs, reason = "criterion's macros make public functions")]
 
+mod settings;
+
 use bytes::Bytes;
 use criterion::{BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
 use esker_env::{Clock, Disk, OsDisk, OsRandom, Random, SystemClock};
@@ -147,5 +149,5 @@ fn blobs(c: &mut Criterion) {
     runtime.block_on(store.close()).expect("it closes");
 }
 
-criterion_group! { name = benches; config = bench::criterion(); targets = log, blobs }
+criterion_group! { name = benches; config = settings::criterion(); targets = log, blobs }
 criterion_main!(benches);

@@ -3,6 +3,8 @@
 #![allow(missing_docs, reason = "criterion's macros make public functions")]
 #![allow(clippy::print_stdout, reason = "the ratios are the result")]
 
+mod settings;
+
 use bench::bucket::Bucket;
 use bench::is_measured;
 use bench::ratio::Ratio;
@@ -135,5 +137,5 @@ fn print_ratio(what: &str, page: &Page, one: &Bucket, other: &Bucket) {
     println!("ratio {what}: {:.2} ({:?} to {:?})", ratio.value(), ratio.other, ratio.one);
 }
 
-criterion_group! { name = benches; config = bench::criterion(); targets = apply, pages }
+criterion_group! { name = benches; config = settings::criterion(); targets = apply, pages }
 criterion_main!(benches);

@@ -1,6 +1,8 @@
 //! The S3 protocol: what the gateway computes for each request and each MiB.
 #![allow(missing_docs, reason = "criterion's macros make public functions")]
 
+mod settings;
+
 use bench::signed::{NOW, REGION, SECRET, chunk_signer, put_head, signed_body, unsigned_body};
 use bytes::Bytes;
 use criterion::measurement::WallTime;
@@ -182,5 +184,5 @@ fn digests(c: &mut Criterion) {
     group.finish();
 }
 
-criterion_group! { name = benches; config = bench::criterion(); targets = xml, requests, chunked, digests }
+criterion_group! { name = benches; config = settings::criterion(); targets = xml, requests, chunked, digests }
 criterion_main!(benches);

@@ -22,6 +22,9 @@ struct Args {
     /// The bare floor
     #[arg(long)]
     floor: PathBuf,
+    /// An earlier binary, for the scenario `baseline`
+    #[arg(long)]
+    baseline: Option<PathBuf>,
     /// A directory on the disk that is to be measured; what is made there is removed
     #[arg(long)]
     scratch: PathBuf,
@@ -47,7 +50,8 @@ fn main() -> Result<ExitCode, Box<dyn Error>> {
     };
     OsDisk.create_dir_all(&args.scratch)?;
     let scratch = tempfile::tempdir_in(&args.scratch)?;
-    let cx = Context::new(Scale::new(length), args.esker, args.floor, scratch.path().to_owned());
+    let cx = Context::new(Scale::new(length), args.esker, args.floor, scratch.path().to_owned())
+        .with_baseline(args.baseline);
     // One thread: clients cost the least, and leave the other cores to the server.
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let chosen = |scenario: &Scenario| {

@@ -7,6 +7,9 @@ use crate::sample::Series;
 use std::cell::RefCell;
 use std::net::SocketAddr;
 
+/// How many short turns take the time of an ordinary one.
+const SHORT_TURNS: u32 = 10;
+
 /// One or more processes under one load.
 #[derive(Debug)]
 pub(super) struct Subject<'a> {
@@ -21,8 +24,11 @@ impl<'a> Subject<'a> {
 
     /// One turn, with the processor time of all processes in it.
     pub(super) async fn turn(&self, cx: &Context, clients: usize) -> Result<Turn, RunError> {
+        self.run(clients, Until::Time { warm_up: cx.scale.warm_up, counted: cx.scale.counted }).await
+    }
+
+    async fn run(&self, clients: usize, until: Until) -> Result<Turn, RunError> {
         let addresses: Vec<SocketAddr> = self.processes.iter().map(|process| process.s3()).collect();
-        let until = Until::Time { warm_up: cx.scale.warm_up, counted: cx.scale.counted };
         let before = RefCell::new(None);
         let begin = || {
             before.replace(Some(cpu_of(&self.processes)));
@@ -47,6 +53,24 @@ pub(super) async fn take_turns(
     for _ in 0..cx.scale.rounds {
         for (subject, series) in subjects.iter().zip(&mut series) {
             series.0.push(subject.turn(cx, clients).await?.sample);
+        }
+    }
+    Ok(series)
+}
+
+/// The same in many short turns, for quick requests to subjects that differ by a few percent: a shared machine's speed drifts by
+/// more than that within seconds.
+pub(super) async fn take_short_turns(
+    cx: &Context,
+    clients: usize,
+    subjects: &[&Subject<'_>],
+) -> Result<Vec<Series>, RunError> {
+    let until =
+        Until::Time { warm_up: cx.scale.warm_up / SHORT_TURNS, counted: cx.scale.counted / SHORT_TURNS };
+    let mut series = vec![Series::default(); subjects.len()];
+    for _ in 0..cx.scale.rounds * SHORT_TURNS as usize {
+        for (subject, series) in subjects.iter().zip(&mut series) {
+            series.0.push(subject.run(clients, until).await?.sample);
         }
     }
     Ok(series)

@@ -43,6 +43,7 @@ pub struct Context {
     pub scale: Scale,
     esker: PathBuf,
     floor: PathBuf,
+    baseline: Option<PathBuf>,
     scratch: PathBuf,
     directories: Cell<u32>,
 }
@@ -50,7 +51,13 @@ pub struct Context {
 impl Context {
     /// Two programs and a directory for everything that they store.
     pub fn new(scale: Scale, esker: PathBuf, floor: PathBuf, scratch: PathBuf) -> Context {
-        Context { scale, esker, floor, scratch, directories: Cell::new(0) }
+        Context { scale, esker, floor, baseline: None, scratch, directories: Cell::new(0) }
+    }
+
+    /// The same with an earlier binary to compare with.
+    #[must_use]
+    pub fn with_baseline(self, baseline: Option<PathBuf>) -> Context {
+        Context { baseline, ..self }
     }
 
     /// A new directory on the disk that is measured.
@@ -74,18 +81,24 @@ impl Context {
 
     /// The same with more flags.
     pub fn esker_with(&self, dir: PathBuf, flags: &[&str]) -> Result<Process, RunError> {
-        let mut command = self.server(&dir);
-        command.args(flags).args(["--address", "127.0.0.1:0", "--console-address", "127.0.0.1:0"]);
+        let mut command = lone_server(&self.esker, &dir);
+        command.args(flags);
         Ok(Process::start(command, Some(dir))?)
     }
 
     /// A node alone that encrypts every object, with nothing in it.
     pub fn encrypting_esker(&self) -> Result<Process, RunError> {
         let dir = self.directory()?;
-        let mut command = self.server(&dir);
-        command.args(["--address", "127.0.0.1:0", "--console-address", "127.0.0.1:0"]);
+        let mut command = lone_server(&self.esker, &dir);
         command.env("ESKER_KEY_RING", format!("bench = {}=", "A".repeat(43)));
         Ok(Process::start(command, Some(dir))?)
+    }
+
+    /// A node alone of the earlier binary, if there is one.
+    pub fn baseline(&self) -> Result<Option<Process>, RunError> {
+        let Some(binary) = &self.baseline else { return Ok(None) };
+        let dir = self.directory()?;
+        Ok(Some(Process::start(lone_server(binary, &dir), Some(dir))?))
     }
 
     /// The bare floor, with nothing in it.
@@ -104,7 +117,7 @@ impl Context {
         let mut starts = Vec::new();
         for node in 1..=count {
             let dir = self.directory()?;
-            let mut command = self.server(&dir);
+            let mut command = server(&self.esker, &dir);
             command.args([
                 "--address",
                 &address(node, S3_PORT),
@@ -119,13 +132,19 @@ impl Context {
         let started = starts.into_iter().map(|start| start.join().expect("starting does not panic"));
         Ok(started.collect::<Result<_, _>>()?)
     }
+}
 
-    fn server(&self, dir: &Path) -> Command {
-        let mut command = program(&self.esker);
-        command.arg("server").arg("--data-dir").arg(dir).args(["--region", REGION]);
-        command.env("ESKER_ROOT_ACCESS_KEY", ACCESS_KEY).env("ESKER_ROOT_SECRET_KEY", SECRET_KEY);
-        command
-    }
+fn server(binary: &Path, dir: &Path) -> Command {
+    let mut command = program(binary);
+    command.arg("server").arg("--data-dir").arg(dir).args(["--region", REGION]);
+    command.env("ESKER_ROOT_ACCESS_KEY", ACCESS_KEY).env("ESKER_ROOT_SECRET_KEY", SECRET_KEY);
+    command
+}
+
+fn lone_server(binary: &Path, dir: &Path) -> Command {
+    let mut command = server(binary, dir);
+    command.args(["--address", "127.0.0.1:0", "--console-address", "127.0.0.1:0"]);
+    command
 }
 
 /// Two bytes of a subnet of 127.0.0.0/8 that no other cluster of measurements uses, as long as the listener lives.

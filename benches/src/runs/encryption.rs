@@ -1,4 +1,4 @@
-//! What encryption costs: a node with a key ring against one without, in turns.
+//! What encryption costs large objects: a node with a key ring against one without, in turns.
 
 use super::compare::{Subject, take_turns};
 use super::context::{Context, RunError};
@@ -10,21 +10,13 @@ use crate::row::{Row, Target, Unit};
 
 /// Bytes of all objects that are read, about.
 const STORED_BYTES: usize = 256 << 20;
-/// Most objects that are read.
-const OBJECTS_MAX: usize = 2_000;
+const CLIENTS: usize = 8;
 
-pub(super) async fn small(cx: &Context) -> Result<Vec<Row>, RunError> {
-    measure(cx, 16, 4 << 10, 0.95).await
-}
-
-pub(super) async fn large(cx: &Context) -> Result<Vec<Row>, RunError> {
-    measure(cx, 8, cx.scale.large_bytes, 0.85).await
-}
-
-async fn measure(cx: &Context, clients: usize, size: usize, bound: f64) -> Result<Vec<Row>, RunError> {
+pub(super) async fn run(cx: &Context) -> Result<Vec<Row>, RunError> {
+    let size = cx.scale.large_bytes;
     let (encrypting, plain) = (cx.encrypting_esker()?, cx.esker()?);
     let body = Payload::of_size(size);
-    let count = (STORED_BYTES / size).clamp(1, OBJECTS_MAX) as u64;
+    let count = (STORED_BYTES / size).max(1) as u64;
     for process in [&encrypting, &plain] {
         make_bucket(process.s3(), "bench").await?;
         fill(process.s3(), count, &body, |number| format!("/bench/{number:016x}")).await?;
@@ -37,15 +29,15 @@ async fn measure(cx: &Context, clients: usize, size: usize, bound: f64) -> Resul
     {
         let [one, other] =
             [&encrypting, &plain].map(|process| Subject::new(process, Work { length, ..Work::new(call) }));
-        let series = take_turns(cx, clients, &[&one, &other]).await?;
-        let what = format!("{method} {}, {clients} clients, encrypted", texts::size(size));
+        let series = take_turns(cx, CLIENTS, &[&one, &other]).await?;
+        let what = format!("{method} {}, {CLIENTS} clients, with encryption", texts::size(size));
         let row = Row::new(
             what,
             series[0].ratio(&series[1], |sample| sample.rate),
             Unit::Times,
-            Target::AtLeast(bound),
+            Target::AtLeast(0.85),
         );
-        let floor = format!("unencrypted {}", texts::server(&series[1], size));
+        let floor = format!("without {}", texts::server(&series[1], size));
         rows.push(row.measured(texts::server(&series[0], size)).floor(floor));
     }
     Ok(rows)

@@ -4,7 +4,6 @@
 //! asserted about time: a row that misses its target is marked, and that is all. Something that does not work ends a
 //! run with an error.
 
-mod access;
 mod cluster;
 mod compare;
 mod contention;
@@ -16,6 +15,7 @@ mod growth;
 mod histogram;
 mod list;
 mod memory;
+mod overhead;
 mod past;
 mod put;
 mod scale;
@@ -41,6 +41,8 @@ pub enum Scenario {
     Policy,
     /// The same with and without TLS.
     Tls,
+    /// The same by this binary and by another, if one is given.
+    Baseline,
     /// Overwrites of one key, and conditional creates of one key.
     Contention,
     /// Lists of versions.
@@ -61,13 +63,14 @@ pub enum Scenario {
 
 impl Scenario {
     /// All of them, in the order of the table.
-    pub const ALL: [Scenario; 14] = [
+    pub const ALL: [Scenario; 15] = [
         Scenario::Put,
         Scenario::Get,
         Scenario::EncryptedSmall,
         Scenario::EncryptedLarge,
         Scenario::Policy,
         Scenario::Tls,
+        Scenario::Baseline,
         Scenario::Contention,
         Scenario::List,
         Scenario::Views,
@@ -87,6 +90,7 @@ impl Scenario {
             Scenario::EncryptedLarge => "encrypted-large",
             Scenario::Policy => "policy",
             Scenario::Tls => "tls",
+            Scenario::Baseline => "baseline",
             Scenario::Contention => "contention",
             Scenario::List => "list",
             Scenario::Views => "views",
@@ -103,10 +107,11 @@ impl Scenario {
         let rows = match self {
             Scenario::Put => put::run(cx).await,
             Scenario::Get => get::run(cx).await,
-            Scenario::EncryptedSmall => encryption::small(cx).await,
-            Scenario::EncryptedLarge => encryption::large(cx).await,
-            Scenario::Policy => access::policy(cx).await,
-            Scenario::Tls => access::tls(cx).await,
+            Scenario::EncryptedSmall => overhead::encryption(cx).await,
+            Scenario::EncryptedLarge => encryption::run(cx).await,
+            Scenario::Policy => overhead::policy(cx).await,
+            Scenario::Tls => overhead::tls(cx).await,
+            Scenario::Baseline => overhead::change(cx).await,
             Scenario::Contention => contention::run(cx).await,
             Scenario::List => list::run(cx).await,
             Scenario::Views => past::views(cx).await,

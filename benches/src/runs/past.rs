@@ -1,6 +1,6 @@
 //! The past of a bucket: what reading it costs against the present, and what keeping it costs a write.
 
-use super::compare::{Subject, take_turns};
+use super::compare::{Subject, take_short_turns};
 use super::context::{Context, RunError};
 use super::texts;
 use crate::client::connection::Connection;
@@ -85,8 +85,8 @@ pub(super) async fn writes(cx: &Context) -> Result<Vec<Row>, RunError> {
     let body = Payload::of_size(SIZE);
     let put = |number: u64| Call::put(format!("/bench/{:016x}", spread(number)), &body);
     let [with, without] = nodes.each_ref().map(|node| Subject::new(node, Work::new(&put)));
-    let series = take_turns(cx, CLIENTS, &[&with, &without]).await?;
-    let ratio = series[0].rate() / series[1].rate();
+    let series = take_short_turns(cx, CLIENTS, &[&with, &without]).await?;
+    let ratio = series[0].ratio(&series[1], |sample| sample.rate);
     let row = Row::new("PUT 4 KiB into a bucket with a past", ratio, Unit::Times, Target::AtLeast(0.97));
     Ok(vec![
         row.measured(texts::server(&series[0], SIZE))

@@ -5,13 +5,13 @@ use crate::process::{TaskError, output, run};
 use crate::report::{machine, with_results};
 use crate::workspace::Workspace;
 use clap::Args;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 /// The page that ends with the results, from the root.
 const PAGE: &str = "docs/performance.md";
 
-#[derive(Args)]
+#[derive(Args, Default)]
 pub(crate) struct BenchArgs {
     /// Do everything once and as small as it can be, to see that it works; writes nothing
     #[arg(long, conflicts_with = "long")]
@@ -19,13 +19,16 @@ pub(crate) struct BenchArgs {
     /// Add ten million versions and whole gibibytes, which needs hours and 80 GiB of disk
     #[arg(long)]
     long: bool,
+    /// Only compare small PUTs and GETs with those of an earlier binary; writes nothing
+    #[arg(long, value_name = "BINARY")]
+    baseline: Option<PathBuf>,
     /// Run only scenarios whose name contains one of these; writes nothing
     filters: Vec<String>,
 }
 
 impl BenchArgs {
     fn is_whole(&self) -> bool {
-        !self.brief && self.filters.is_empty()
+        !self.brief && self.baseline.is_none() && self.filters.is_empty()
     }
 }
 
@@ -40,6 +43,9 @@ pub(crate) fn bench(workspace: &Workspace, args: &BenchArgs) -> Result<(), TaskE
     command.arg("--esker").arg(built.join("esker")).arg("--floor").arg(built.join("floor"));
     command.arg("--scratch").arg(workspace.target().join("bench-tmp")).arg("--out").arg(&table);
     command.args(args.brief.then_some("--brief")).args(args.long.then_some("--long")).args(&args.filters);
+    if let Some(binary) = &args.baseline {
+        command.arg("--baseline").arg(binary).arg("baseline");
+    }
     let ended = run(&mut command);
     if !args.is_whole() {
         return ended;
@@ -120,8 +126,9 @@ mod tests {
 
     #[test]
     fn only_a_whole_run_is_written() {
-        assert!(!BenchArgs { brief: true, long: false, filters: Vec::new() }.is_whole());
-        assert!(BenchArgs { brief: false, long: true, filters: Vec::new() }.is_whole());
-        assert!(!BenchArgs { brief: false, long: false, filters: vec!["put".to_owned()] }.is_whole());
+        assert!(!BenchArgs { brief: true, ..BenchArgs::default() }.is_whole());
+        assert!(BenchArgs { long: true, ..BenchArgs::default() }.is_whole());
+        assert!(!BenchArgs { filters: vec!["put".to_owned()], ..BenchArgs::default() }.is_whole());
+        assert!(!BenchArgs { baseline: Some("esker".into()), ..BenchArgs::default() }.is_whole());
     }
 }

@@ -1,6 +1,7 @@
-//! What a bucket policy and TLS cost small puts and gets: a node with one of them takes turns with a node without.
+//! What a bucket policy, TLS, encryption or a change of the code costs small puts and gets: a node with it takes turns with a
+//! node without.
 
-use super::compare::{Subject, take_turns};
+use super::compare::{Subject, take_short_turns};
 use super::context::{Context, RunError};
 use super::texts;
 use crate::client::connection::Connection;
@@ -53,7 +54,8 @@ pub(super) async fn policy(cx: &Context) -> Result<Vec<Row>, RunError> {
     node.call(&Call::put("/bench", &Payload::new(policy)).query("policy="), 204).await?;
     // It is in force.
     node.call(&Call::get("/bench/team-1/plan"), 403).await?;
-    compare(cx, &node, &format!("a policy of {STATEMENTS} statements"), Target::AtLeast(0.95)).await
+    compare(cx, &node, cx.esker()?, &format!("a policy of {STATEMENTS} statements"), Target::AtLeast(0.95))
+        .await
 }
 
 /// A denial of the measured actions, so that every request is held against it. One in four comes down to its condition.
@@ -75,16 +77,33 @@ pub(super) async fn tls(cx: &Context) -> Result<Vec<Row>, RunError> {
     let trust = ClientTls::trusting(Some(Path::new(&authority)), &OsDisk);
     let trust = trust.map_err(|error| RunError::Wrong(error.to_string()))?;
     let process = cx.esker_with(cx.directory()?, &["--tls-cert", &chain, "--tls-key", &key])?;
-    compare(cx, &Node::filled(process, Some(trust)).await?, "TLS", Target::Told).await
+    compare(cx, &Node::filled(process, Some(trust)).await?, cx.esker()?, "TLS", Target::Told).await
 }
 
-async fn compare(cx: &Context, node: &Node, what: &str, target: Target) -> Result<Vec<Row>, RunError> {
-    let (plain, body) = (Node::filled(cx.esker()?, None).await?, Payload::of_size(SIZE));
+pub(super) async fn encryption(cx: &Context) -> Result<Vec<Row>, RunError> {
+    let node = Node::filled(cx.encrypting_esker()?, None).await?;
+    compare(cx, &node, cx.esker()?, "encryption", Target::AtLeast(0.95)).await
+}
+
+pub(super) async fn change(cx: &Context) -> Result<Vec<Row>, RunError> {
+    let Some(baseline) = cx.baseline()? else { return Ok(Vec::new()) };
+    let node = Node::filled(cx.esker()?, None).await?;
+    compare(cx, &node, baseline, "the changes since the baseline", Target::Told).await
+}
+
+async fn compare(
+    cx: &Context,
+    node: &Node,
+    plain: Process,
+    what: &str,
+    target: Target,
+) -> Result<Vec<Row>, RunError> {
+    let (plain, body) = (Node::filled(plain, None).await?, Payload::of_size(SIZE));
     let get: &dyn Fn(u64) -> Call = &|number| Call::get(format!("/bench/old/{}", spread(number) % OBJECTS));
     let put: &dyn Fn(u64) -> Call = &|number| Call::put(format!("/bench/new/{:016x}", spread(number)), &body);
     let mut rows = Vec::new();
     for (method, call) in [("GET", get), ("PUT", put)] {
-        let series = take_turns(cx, CLIENTS, &[&node.subject(call), &plain.subject(call)]).await?;
+        let series = take_short_turns(cx, CLIENTS, &[&node.subject(call), &plain.subject(call)]).await?;
         let (with, without) = (&series[0], &series[1]);
         let name = format!("{method} {}, {CLIENTS} clients, with {what}", texts::size(SIZE));
         let row = Row::new(name, with.ratio(without, |sample| sample.rate), Unit::Times, target);
