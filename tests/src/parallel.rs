@@ -1,14 +1,14 @@
 //! Many requests at once, for tests that fill buckets or race.
 
 use crate::connection::Connection;
-use crate::server::Server;
+use crate::serves::Serves;
 use std::time::Duration;
 
 const CONNECTIONS: usize = 32;
 
 /// Does the work for each number below `count`, on several connections. The results are in the numbers' order.
 pub fn map<T: Send>(
-    server: &Server,
+    server: &impl Serves,
     count: usize,
     work: impl Fn(&mut Connection, usize) -> T + Sync,
 ) -> Vec<T> {

@@ -1,28 +1,19 @@
 //! What tests of undo share: many writes, what a bucket holds, and how far a job has come.
 
-use crate::connection::Connection;
 use crate::http::send;
+use crate::parallel;
 use crate::request::Request;
 use crate::serves::Serves;
 use serde_json::Value;
 use std::time::{Duration, Instant};
 
-const CLIENTS: usize = 32;
 const PATIENCE: Duration = Duration::from_secs(120);
 
 /// Sends so many requests, several at a time. All must succeed.
 pub fn send_all(server: &impl Serves, count: usize, request: impl Fn(usize) -> Request + Sync) {
-    let (address, request) = (server.s3(), &request);
-    std::thread::scope(|scope| {
-        for client in 0..CLIENTS {
-            scope.spawn(move || {
-                let mut connection = Connection::new(address, PATIENCE);
-                for number in (client..count).step_by(CLIENTS) {
-                    let response = connection.exchange(request(number)).expect("an answer");
-                    assert!(response.status < 300, "{}", response.text());
-                }
-            });
-        }
+    parallel::map(server, count, |connection, number| {
+        let response = connection.exchange(request(number)).expect("an answer");
+        assert!(response.status < 300, "{}", response.text());
     });
 }
 

@@ -62,7 +62,7 @@ fn usage(server: &Server, bucket: &str) -> Value {
 }
 
 // jobs-events 23, 24, 25, 26
-#[tokio::test]
+#[tokio::test(flavor = "multi_thread")]
 async fn a_restore_that_is_killed_twice_copies_each_row_once_and_moves_no_data() {
     let mut server = Server::start();
     let (bucket, admin) = (
@@ -115,7 +115,7 @@ async fn a_restore_that_is_killed_twice_copies_each_row_once_and_moves_no_data()
     assert!(sizes[..HISTORY].iter().rev().eq(history.iter().map(|(_, size)| size)), "{sizes:?}");
 }
 
-#[tokio::test]
+#[tokio::test(flavor = "multi_thread")]
 async fn a_cancelled_job_reports_exactly_what_it_did() {
     let server = Server::shared();
     let (bucket, admin) = (

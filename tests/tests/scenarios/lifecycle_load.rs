@@ -120,7 +120,7 @@ fn timed(server: &Server, bucket: &str, writers: usize, work: impl FnOnce()) -> 
     })
 }
 
-#[tokio::test]
+#[tokio::test(flavor = "multi_thread")]
 async fn lifecycle_removes_exactly_what_is_due_alone_beside_puts_and_across_kills() {
     let given = std::env::var("ESKER_VERSIONS")
         .map(|text| text.parse::<usize>().expect("ESKER_VERSIONS is a number"));
