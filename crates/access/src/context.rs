@@ -5,12 +5,12 @@
 
 use crate::account::AccountId;
 use crate::condition::{Key, KeyName};
+use crate::decide::Policies;
+use crate::policy::Statement;
 use crate::principal::Principal;
 use esker_types::Timestamp;
-use std::borrow::Cow;
 use std::net::IpAddr;
 use std::ops::Deref;
-use std::sync::OnceLock;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
@@ -18,36 +18,7 @@ use time::format_description::well_known::Rfc3339;
 #[derive(Clone, Debug, Default)]
 pub struct Context {
     /// Several entries of one key are a list.
-    entries: Vec<(Key, Value)>,
-}
-
-/// A request has two dozen values and a policy asks for few, so most become text only then.
-#[derive(Clone, Debug)]
-enum Value {
-    Text(Cow<'static, str>),
-    Lazy(Fact, OnceLock<String>),
-}
-
-#[derive(Clone, Copy, Debug)]
-enum Fact {
-    Date(Timestamp),
-    Number(u64),
-    Address(IpAddr),
-    Account(AccountId),
-}
-
-impl Value {
-    fn as_str(&self) -> &str {
-        match self {
-            Value::Text(text) => text,
-            Value::Lazy(fact, text) => text.get_or_init(|| match fact {
-                Fact::Date(time) => date(*time),
-                Fact::Number(number) => number.to_string(),
-                Fact::Address(address) => address.to_canonical().to_string(),
-                Fact::Account(account) => account.to_string(),
-            }),
-        }
-    }
+    entries: Vec<(Key, String)>,
 }
 
 /// What the server knows of every request, whatever it asks for.
@@ -119,86 +90,91 @@ pub struct TemporaryKey {
     pub with_mfa: bool,
 }
 
+impl Circumstances<'_> {
+    /// The value of a key that is neither a tag nor a claim.
+    fn value(&self, key: KeyName) -> Option<String> {
+        let principal = self.principal;
+        Some(match (key, principal) {
+            (KeyName::CurrentTime, _) => date(self.time),
+            (KeyName::EpochTime, _) => self.time.seconds().to_string(),
+            (KeyName::SecureTransport, _) => self.is_secure.to_string(),
+            (KeyName::TlsVersion, _) => self.tls_version?.into(),
+            (KeyName::SourceIp, _) => self.source_ip.to_canonical().to_string(),
+            (KeyName::UserAgent, _) => self.user_agent?.into(),
+            (KeyName::Referer, _) => self.referer?.into(),
+            (KeyName::RequestedRegion, _) => self.region.into(),
+            (KeyName::ResourceAccount | KeyName::S3ResourceAccount, _) => self.resource_account.to_string(),
+            // Denials that are written for AWS often spare its services, and would never apply without these.
+            (KeyName::ViaAwsService, _) => "false".into(),
+            (KeyName::PrincipalIsAwsService, _) => principal.account().and(Some("false"))?.into(),
+            (KeyName::UserId, _) => principal.user_id(),
+            (KeyName::PrincipalArn, _) => principal.lasting_arn()?,
+            (KeyName::PrincipalAccount, Principal::Anonymous) => "anonymous".into(),
+            (KeyName::PrincipalAccount, _) => principal.account()?.id.to_string(),
+            (KeyName::PrincipalType, Principal::Root(_)) => "Account".into(),
+            (KeyName::PrincipalType, Principal::User(_)) => "User".into(),
+            (KeyName::PrincipalType, Principal::Session(_)) => "AssumedRole".into(),
+            (KeyName::PrincipalType, Principal::Anonymous) => "Anonymous".into(),
+            (KeyName::UserName, Principal::User(user)) => String::from(&*user.arn.name),
+            (KeyName::FederatedProvider, Principal::Session(session)) => session.provider.as_deref()?.into(),
+            (KeyName::SourceIdentity, Principal::Session(session)) => {
+                session.source_identity.as_deref()?.into()
+            }
+            (KeyName::TokenIssueTime, _) => date(self.temporary_key?.issued),
+            (KeyName::MultiFactorAuthPresent, _) => self.temporary_key?.with_mfa.to_string(),
+            _ => self.signature?.value(key)?,
+        })
+    }
+}
+
+impl Signature<'_> {
+    fn value(self, key: KeyName) -> Option<String> {
+        Some(match key {
+            KeyName::SignatureVersion => match self.version {
+                SignatureVersion::V2 => "AWS".into(),
+                SignatureVersion::V4 => "AWS4-HMAC-SHA256".into(),
+            },
+            KeyName::AuthType => match self.auth_type {
+                AuthType::Header => "REST-HEADER".into(),
+                AuthType::Query => "REST-QUERY-STRING".into(),
+                AuthType::Form => "POST".into(),
+            },
+            KeyName::SignatureAge => self.age_millis.to_string(),
+            KeyName::ContentSha256 => self.content_sha256?.into(),
+            _ => return None,
+        })
+    }
+}
+
 impl Context {
     /// What the server knows of every request.
     pub fn new(of: &Circumstances<'_>) -> Context {
-        let mut context = Context { entries: Vec::with_capacity(32) }
-            .fact(KeyName::CurrentTime, Fact::Date(of.time))
-            .fact(KeyName::EpochTime, Fact::Number(of.time.seconds()))
-            .word(KeyName::SecureTransport, if of.is_secure { "true" } else { "false" })
-            .fact(KeyName::SourceIp, Fact::Address(of.source_ip))
-            // Denials that are written for AWS often spare its services, and would never apply without keys like this.
-            .word(KeyName::ViaAwsService, "false")
-            .with(KeyName::RequestedRegion, of.region)
-            .fact(KeyName::ResourceAccount, Fact::Account(of.resource_account))
-            .fact(KeyName::S3ResourceAccount, Fact::Account(of.resource_account))
-            .with(KeyName::UserId, of.principal.user_id())
-            .with_some(KeyName::PrincipalArn, of.principal.lasting_arn())
-            .with_some(KeyName::TlsVersion, of.tls_version)
-            .with_some(KeyName::UserAgent, of.user_agent)
-            .with_some(KeyName::Referer, of.referer);
-        context = match of.principal.account() {
-            Some(account) => context
-                .fact(KeyName::PrincipalAccount, Fact::Account(account.id))
-                .word(KeyName::PrincipalIsAwsService, "false"),
-            None => context.word(KeyName::PrincipalAccount, "anonymous"),
-        };
-        context = match of.principal {
-            Principal::Root(_) => context.word(KeyName::PrincipalType, "Account"),
-            Principal::User(user) => {
-                context.word(KeyName::PrincipalType, "User").with(KeyName::UserName, &*user.arn.name)
-            }
-            Principal::Session(session) => context
-                .word(KeyName::PrincipalType, "AssumedRole")
-                .with_claims(&session.claims)
-                .with_some(KeyName::FederatedProvider, session.provider.as_deref())
-                .with_some(KeyName::SourceIdentity, session.source_identity.as_deref()),
-            Principal::Anonymous => context.word(KeyName::PrincipalType, "Anonymous"),
-        };
-        for (key, value) in of.principal.tags() {
-            context = context.with(Key::tag(KeyName::PrincipalTag, key), &**value);
-        }
-        if let Some(signature) = &of.signature {
-            context = context.signed(signature);
-        }
-        if let Some(key) = &of.temporary_key {
-            context = context
-                .fact(KeyName::TokenIssueTime, Fact::Date(key.issued))
-                .with(KeyName::MultiFactorAuthPresent, key.with_mfa.to_string());
-        }
-        context
+        Context::of_keys(of, KeyName::ALL.iter().chain([&KeyName::Foreign]))
     }
 
-    fn signed(self, signature: &Signature<'_>) -> Context {
-        let version = match signature.version {
-            SignatureVersion::V2 => "AWS",
-            SignatureVersion::V4 => "AWS4-HMAC-SHA256",
-        };
-        let auth_type = match signature.auth_type {
-            AuthType::Header => "REST-HEADER",
-            AuthType::Query => "REST-QUERY-STRING",
-            AuthType::Form => "POST",
-        };
-        self.word(KeyName::SignatureVersion, version)
-            .word(KeyName::AuthType, auth_type)
-            .fact(KeyName::SignatureAge, Fact::Number(signature.age_millis))
-            .with_some(KeyName::ContentSha256, signature.content_sha256)
+    /// As much of that as these policies ask for, which is seldom more than one or two of two dozen values. No other policy may
+    /// be held against it.
+    pub fn for_policies(of: &Circumstances<'_>, policies: &Policies<'_>) -> Context {
+        Context::of_keys(of, policies.statements().flat_map(Statement::keys))
     }
 
-    fn word(mut self, key: KeyName, word: &'static str) -> Context {
-        self.entries.push((key.into(), Value::Text(Cow::Borrowed(word))));
-        self
+    fn of_keys<'k>(of: &Circumstances<'_>, keys: impl Iterator<Item = &'k KeyName>) -> Context {
+        keys.fold(Context::default(), |context, &key| match (key, of.principal) {
+            _ if context.entries.iter().any(|(known, _)| known.name() == key) => context,
+            (KeyName::Foreign, Principal::Session(session)) => context.with_claims(&session.claims),
+            (KeyName::PrincipalTag, principal) => context.with_tags(key, principal.tags()),
+            _ => context.with_some(key, of.value(key)),
+        })
     }
 
-    fn fact(mut self, key: KeyName, fact: Fact) -> Context {
-        self.entries.push((key.into(), Value::Lazy(fact, OnceLock::new())));
-        self
+    fn with_tags(self, name: KeyName, tags: &[(String, String)]) -> Context {
+        tags.iter().fold(self, |context, (key, value)| context.with(Key::tag(name, key), value))
     }
 
     /// The same and a value more, which an operation asks for. The first value of a key counts, unless the key has a list.
     #[must_use]
     pub fn with(mut self, key: impl Into<Key>, value: impl Into<String>) -> Context {
-        self.entries.push((key.into(), Value::Text(Cow::Owned(value.into()))));
+        self.entries.push((key.into(), value.into()));
         self
     }
 
@@ -214,7 +190,7 @@ impl Context {
     /// The same, and the claims of an identity provider. Whatever they are called, they stay foreign keys.
     #[must_use]
     pub fn with_claims(self, claims: &[(String, String)]) -> Context {
-        claims.iter().fold(self, |context, (key, value)| context.with(Key::tag(KeyName::Foreign, key), value))
+        self.with_tags(KeyName::Foreign, claims)
     }
 
     /// The same, and whatever `other` knows besides. For simulations, where the first value may be made up.

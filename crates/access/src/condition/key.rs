@@ -13,7 +13,7 @@ macro_rules! keys {
         }
 
         impl KeyName {
-            const ALL: &[KeyName] = &[$(KeyName::$name,)*];
+            pub(crate) const ALL: &[KeyName] = &[$(KeyName::$name,)*];
 
             const fn text(self) -> &'static str {
                 match self { $(KeyName::$name => $text,)* KeyName::Foreign => "" }

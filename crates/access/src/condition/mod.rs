@@ -61,10 +61,9 @@ impl Condition {
         is_like_one == (self.operator.sense == Sense::Positive)
     }
 
-    /// Whether it names this key, or asks for it with a variable.
-    pub(crate) fn asks_for(&self, name: KeyName) -> bool {
-        let in_variables = |operand: &Operand| operand.keys().iter().any(|key| key.name() == name);
-        self.key.name() == name || self.operands.iter().any(in_variables)
+    /// The key that it names, and those of its variables.
+    pub(crate) fn keys(&self) -> impl Iterator<Item = &Key> {
+        self.operands.iter().flat_map(Operand::keys).chain([&self.key])
     }
 
     /// Whether it lets only known principals or sources in, so that a statement for everybody is not for the public.

@@ -16,7 +16,7 @@ use crate::action::Action;
 use crate::condition::KeyName;
 use crate::context::Context;
 use crate::ownership::{ObjectOwnership, PublicAccessBlock};
-use crate::policy::Policy;
+use crate::policy::{Policy, Statement};
 use crate::principal::Principal;
 use crate::resource::Resource;
 use evaluation::Evaluation;
@@ -117,9 +117,12 @@ impl Policies<'_> {
     /// Whether the decision on an action may depend on a condition key. What is expensive to know, such as an object's tags,
     /// need not be looked up otherwise.
     pub fn ask_for(&self, key: KeyName, action: Action) -> bool {
+        self.statements().any(|statement| statement.keys().contains(&key) && statement.covers(action))
+    }
+
+    pub(crate) fn statements(&self) -> impl Iterator<Item = &Statement> {
         let own = self.identity.iter().chain(self.boundary).chain(self.session).chain(self.service_key);
         let bucket = self.bucket.and_then(|bucket| bucket.policy);
-        let mut statements = own.map(|attached| &*attached.policy).chain(bucket).flat_map(Policy::statements);
-        statements.any(|statement| statement.covers(action) && statement.asks_for(key))
+        own.map(|attached| &*attached.policy).chain(bucket).flat_map(Policy::statements)
     }
 }

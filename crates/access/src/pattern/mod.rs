@@ -98,10 +98,15 @@ impl Pattern {
 
     /// Whether a whole text is like this. A variable without a value is like nothing.
     pub(crate) fn matches(&self, text: &str, keys: &Keys<'_>) -> bool {
-        if self.can_be_slow() {
-            self.sequence(text.len(), keys).is_some_and(|sequence| sequence.matches(text))
-        } else {
-            self.matches_simply(text, keys)
+        match &self.0[..] {
+            // Nearly all parts of ARNs are one of these three.
+            [] => text.is_empty(),
+            [Piece::Text(own)] => text == own,
+            [Piece::Text(start), Piece::Many] => text.starts_with(start),
+            _ if self.can_be_slow() => {
+                self.sequence(text.len(), keys).is_some_and(|sequence| sequence.matches(text))
+            }
+            _ => self.matches_simply(text, keys),
         }
     }
 

@@ -47,6 +47,8 @@ pub struct Statement {
     /// `None` in trust policies, which are about their role.
     resources: Option<Resources>,
     conditions: Vec<Condition>,
+    /// Collected from resources and conditions once, since every request asks for them.
+    keys: Vec<KeyName>,
 }
 
 /// What a statement does with the requests that it applies to.
@@ -161,10 +163,8 @@ impl Statement {
         self.principals.as_ref()
     }
 
-    /// Whether a condition or a variable asks for this key.
-    pub(crate) fn asks_for(&self, name: KeyName) -> bool {
-        let resources = self.resources.iter().flat_map(|resources| &resources.patterns);
-        self.conditions.iter().any(|condition| condition.asks_for(name))
-            || resources.flat_map(|(_, pattern)| pattern.keys()).any(|key| key.name() == name)
+    /// What its conditions and variables ask for.
+    pub(crate) fn keys(&self) -> &[KeyName] {
+        &self.keys
     }
 }

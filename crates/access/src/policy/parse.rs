@@ -113,7 +113,10 @@ fn statement(json: Json, version: Version, kind: PolicyKind<'_>) -> Result<State
     let conditions = members.read("Condition", |json| conditions(json, version))?.unwrap_or_default();
     members.finish()?;
     let actions = actions.ok_or_else(|| missing("Action"))?;
-    Ok(Statement { sid, effect, principals, actions, resources, conditions })
+    let patterns = resources.iter().flat_map(|resources| &resources.patterns);
+    let variables = patterns.flat_map(|(_, pattern)| pattern.keys());
+    let keys = conditions.iter().flat_map(Condition::keys).chain(variables).map(Key::name).collect();
+    Ok(Statement { sid, effect, principals, actions, resources, conditions, keys })
 }
 
 fn version(json: Json) -> Result<Version> {

@@ -148,3 +148,29 @@ fn nothing_replaces_what_the_server_knows() {
         .with(Key::tag(KeyName::RequestTag, "aws:userid"), "AIDA000000000000ANNA");
     assert_values(&context, &[("aws:userid", "anonymous")]);
 }
+
+#[test]
+fn a_context_for_policies_has_what_any_of_them_asks_for_anywhere() {
+    let anna = user(OWN, "anna");
+    let none = Policies::default();
+    for asking in [
+        r#""Resource":"arn:aws:s3:::b/${aws:username}""#,
+        r#""NotResource":["arn:aws:s3:::a","arn:aws:s3:::b/${aws:username, 'x'}"]"#,
+        r#""Resource":"*","Condition":{"Bool":{"aws:SecureTransport":"true"},"Null":{"aws:username":"true"}}"#,
+        r#""Resource":"*","Condition":{"StringLike":{"s3:prefix":["a","${aws:username}/*"]}}"#,
+        r#""Resource":"*","Condition":{"ArnLike":{"aws:PrincipalArn":"arn:aws:iam::*:user/${aws:username}"}}"#,
+    ] {
+        let one = [attached("test", &format!(r#"[{{"Effect":"Deny","Action":"*",{asking}}}]"#))];
+        let bucket = BucketAccess { policy: Some(&one[0].policy), ..BucketAccess::default() };
+        for policies in [
+            Policies { identity: &one, ..none },
+            Policies { boundary: one.first(), ..none },
+            Policies { session: &one, ..none },
+            Policies { service_key: one.first(), ..none },
+            Policies { bucket: Some(&bucket), ..none },
+        ] {
+            let context = Context::for_policies(&circumstances(&anna), &policies);
+            assert_values(&context, &[("aws:username", "anna"), ("aws:CurrentTime", "")]);
+        }
+    }
+}

@@ -141,16 +141,16 @@ fn creates_object(row: Row) -> Option<&'static str> {
 
 /// Adds what the headers of a write say.
 pub(super) fn of_headers(context: Context, headers: &HeaderMap) -> Context {
-    let add = |context: Context, (key, header)| context.with_some(key, header_text(headers, header));
-    OF_WRITES.into_iter().fold(context, add)
+    // A request has fewer headers than the table, and seldom one of these.
+    let given = headers.keys().filter_map(|name| OF_WRITES.iter().find(|(_, own)| *own == name.as_str()));
+    given.fold(context, |context, (key, name)| context.with(*key, header_text(headers, name)))
 }
 
 /// All values of a header. Other bytes than ASCII don't hide it, since operations heed them.
-fn header_text(headers: &HeaderMap, name: &str) -> Option<String> {
-    let mut values = headers.get_all(name).iter().peekable();
-    values.peek()?;
+fn header_text(headers: &HeaderMap, name: &str) -> String {
+    let values = headers.get_all(name).iter();
     let texts: Vec<_> = values.map(|value| String::from_utf8_lossy(value.as_bytes())).collect();
-    Some(texts.join(",").trim().to_owned())
+    texts.join(",").trim().to_owned()
 }
 
 /// How a request was signed.

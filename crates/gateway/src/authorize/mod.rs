@@ -203,8 +203,10 @@ impl<'a> Sender<'a> {
             Owner::Caller => (self.caller.principal.account(), None),
             Owner::Cluster => (Some(first), None),
         };
+        let policies = self.caller.policies(bucket.as_ref());
         let make = || {
-            let context = specific(Context::new(&self.circumstances(owner.unwrap_or(first).id)));
+            let circumstances = self.circumstances(owner.unwrap_or(first).id);
+            let context = specific(Context::for_policies(&circumstances, &policies));
             match need.existing {
                 Some(existing) => existing.describe(need.action, context),
                 None => context,
@@ -219,7 +221,6 @@ impl<'a> Sender<'a> {
             context: &context,
             removes_version: None,
         };
-        let policies = self.caller.policies(bucket.as_ref());
         let (decision, removal) = match removes {
             Removes::Perhaps => decide_write(&question, &policies),
             Removes::Never => (decide(&question, &policies), Removal::Allowed),
