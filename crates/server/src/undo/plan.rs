@@ -1,6 +1,7 @@
 //! Plans and results for people.
 
 use super::store::{Change, Difference, UndoStep, Version};
+use crate::plural::counted;
 use serde_json::json;
 use std::fmt::Write as _;
 
@@ -158,9 +159,9 @@ pub(super) fn line(difference: &Difference) -> String {
 /// What an undo did, and the command that reverses it.
 pub(super) fn result(done: &UndoStep, reversal: &str) -> String {
     let UndoStep { restored, returned, deleted, .. } = done;
-    let mut text = format!(
-        "{restored} objects came back, {returned} returned to an older version, {deleted} were deleted\n"
-    );
+    let (restored, deleted) = (counted(*restored, "object", "objects"), counted(*deleted, "was", "were"));
+    let mut text =
+        format!("{restored} came back, {returned} returned to an older version, {deleted} deleted\n");
     for (keys, why) in [
         (&done.gone, "have lost their old versions for good"),
         (&done.changed, "were written meanwhile, and stay"),
