@@ -187,7 +187,7 @@ fn end_to_end_clients(context: &Context<'_>, budget: Duration) -> Result<(), Tas
     end_to_end(context, budget, "test clients", &[], &[("ESKER_E2E_VENV", &venv)])
 }
 
-/// The image, the Compose files and the Helm chart. Their times are of interest, so what they print is shown.
+/// The image, the Compose files and the Helm chart. They wait for health checks most of the time, so two run at once.
 fn end_to_end_containers(context: &Context<'_>, budget: Duration) -> Result<(), TaskError> {
     let venv = venv::ensure(context.workspace)?;
     let helm = helm::ensure(context.workspace, &venv)?;
@@ -198,7 +198,7 @@ fn end_to_end_containers(context: &Context<'_>, budget: Duration) -> Result<(), 
         ("ESKER_IMAGE", Path::new(&images.esker)),
         ("HAPROXY_IMAGE", Path::new(&images.debian)),
     ];
-    end_to_end(context, budget, "test containers", &["--test-threads=1", "--nocapture"], &variables)
+    end_to_end(context, budget, "test containers", &["--test-threads=2"], &variables)
 }
 
 /// Runs one program of the end-to-end tests against the binary that was built.
