@@ -1,6 +1,5 @@
-//! Lifecycle rules over many versions: their speed, what they cost PUTs, and kills at random moments. Each of the three has a
-//! bucket with a third of the versions, whose number `ESKER_VERSIONS` sets. Speeds are noted and not judged, since they mean
-//! something only with an optimised binary on an idle machine.
+//! Lifecycle rules over many versions, whose number `ESKER_VERSIONS` sets: their speed, kills at random moments, and what they
+//! cost PUTs. Speeds are noted and not judged, since they mean something only with an optimised binary on an idle machine.
 
 use e2e::bucket::{Bucket, State};
 use e2e::digest::md5_base64;
@@ -21,8 +20,6 @@ use std::time::{Duration, Instant};
 /// Noncurrent versions of each key, of which the rule keeps the newest.
 const NONCURRENT: usize = 30;
 const WRITERS: usize = 16;
-/// Most versions that are removed beside the writers, where that is slow by design.
-const SAMPLE: usize = 20_000;
 const KILLS: usize = 3;
 const SEEN: &str = "esker_lifecycle_versions_seen_total";
 
@@ -53,6 +50,17 @@ impl History {
             [ids[NONCURRENT].clone(), ids[NONCURRENT - 1].clone()]
         });
         History { name, kept: kept.concat() }
+    }
+
+    /// How many versions the rule removes.
+    fn due(&self) -> usize {
+        self.kept.len() / 2 * (NONCURRENT - 1)
+    }
+
+    /// Makes them due, and awaits the first removal. Returns how many are left then.
+    fn begin_to_expire(&self, server: &Server) -> usize {
+        self.expire_after(server, 1);
+        self.await_left(server, self.due() - 1)
     }
 
     fn expire_after(&self, server: &Server, days: u32) {
@@ -98,13 +106,13 @@ impl History {
     }
 }
 
-/// How many seconds something takes while so many clients write, and their PUTs a second.
-fn timed(server: &Server, bucket: &str, writers: usize, work: impl FnOnce()) -> (f64, f64) {
+/// How long something takes while clients write, and their PUTs a second.
+fn beside_writers(server: &Server, bucket: &str, work: impl FnOnce()) -> (Duration, f64) {
     std::thread::scope(|scope| {
         let count = Arc::new(AtomicUsize::new(0));
         // The writers stop when it is dropped, by a panic too.
         let alive = Arc::new(());
-        for writer in 0..writers {
+        for writer in 0..WRITERS {
             let (count, alive) = (Arc::clone(&count), Arc::downgrade(&alive));
             let puts = puts(server.s3(), &format!("/{bucket}/{writer}"));
             scope.spawn(move || {
@@ -115,60 +123,71 @@ fn timed(server: &Server, bucket: &str, writers: usize, work: impl FnOnce()) -> 
         }
         let begun = Instant::now();
         work();
-        let seconds = begun.elapsed().as_secs_f64();
-        (seconds, count.load(Relaxed) as f64 / seconds)
+        let took = begun.elapsed();
+        (took, count.load(Relaxed) as f64 / took.as_secs_f64())
     })
 }
 
+fn with_short_days() -> Server {
+    Server::start_with(Options::default().env("ESKER_TEST_DAY_SECONDS", "1"))
+}
+
 #[tokio::test(flavor = "multi_thread")]
-async fn lifecycle_removes_exactly_what_is_due_alone_beside_puts_and_across_kills() {
+async fn lifecycle_removes_exactly_what_is_due_across_kills() {
     let given = std::env::var("ESKER_VERSIONS")
         .map(|text| text.parse::<usize>().expect("ESKER_VERSIONS is a number"));
-    let keys = given.unwrap_or(by_length(2_700, 1_000_000)).div_ceil(3 * NONCURRENT);
-    let due = keys * (NONCURRENT - 1);
-    let mut server = Server::start_with(Options::default().env("ESKER_TEST_DAY_SECONDS", "1"));
-    let front = Bucket::create(&server, State::Enabled).await.name;
-    let alone = History::fill(&server, keys).await;
-    let beside = History::fill(&server, keys).await;
-    let killed = History::fill(&server, keys).await;
+    let keys = given.unwrap_or(by_length(2_100, 1_000_000)).div_ceil(NONCURRENT);
+    let mut server = with_short_days();
+    let history = History::fill(&server, keys).await;
 
-    alone.expire_after(&server, 10_000);
+    history.expire_after(&server, 10_000);
     let all = (keys * (NONCURRENT + 1)) as u64;
     let walked = || Some(metric(&server, SEEN)).filter(|seen| *seen >= all).ok_or(String::new());
     let seen = eventually("the first walk", Duration::from_secs(120), walked).expect("it ends");
-    // sleep: nothing is to happen meanwhile
-    let days_pass = || std::thread::sleep(Duration::from_secs(by_length(2, 5)));
-    let (_, usual) = timed(&server, &front, WRITERS, days_pass);
+    // sleep: nothing is to happen while days pass
+    std::thread::sleep(Duration::from_secs(by_length(2, 5)));
     assert_eq!(metric(&server, SEEN), seen, "a bucket in which nothing is due is not walked again");
 
-    for (history, writers, until) in
-        [(&beside, WRITERS, due.saturating_sub(SAMPLE).max(due / 2)), (&alone, 0, 0)]
-    {
-        history.expire_after(&server, 1);
-        let left = history.await_left(&server, due - 1);
-        let mut removed = 0;
-        let (seconds, rate) =
-            timed(&server, &front, writers, || removed = left - history.await_left(&server, until));
-        history.await_left(&server, 0);
-        let speed = removed as f64 / seconds;
-        note(&format!("lifecycle beside {writers} writers: {removed} versions at {speed:.0} a second"));
-        if writers > 0 {
-            note(&format!("PUTs beside lifecycle: {rate:.0} a second, {:.2} of {usual:.0}", rate / usual));
-        }
-    }
+    let (left, half, begun) = (history.begin_to_expire(&server), history.due() / 2, Instant::now());
+    let removed = left - history.await_left(&server, half);
+    let speed = removed as f64 / begun.elapsed().as_secs_f64();
+    note(&format!("lifecycle removed the first {removed} versions at {speed:.0} a second"));
 
-    killed.expire_after(&server, 1);
     let mut moments: [usize; KILLS] = std::array::from_fn(|kill| {
-        usize::try_from(RandomState::new().hash_one(kill) % due as u64).expect("it fits")
+        usize::try_from(RandomState::new().hash_one(kill) % half as u64).expect("it fits")
     });
     moments.sort_unstable();
     for left in moments.into_iter().rev() {
-        note(&format!("lifecycle is killed with {} versions left", killed.await_left(&server, left)));
+        note(&format!("lifecycle is killed with {} versions left", history.await_left(&server, left)));
         server.kill9();
         server.restart();
     }
-    for history in [alone, beside, killed] {
-        history.await_left(&server, 0);
-        assert!(history.listed(&server) == history.kept, "the newest two versions of each key stay");
+    history.await_left(&server, 0);
+    note(&format!("lifecycle removed {left} versions in {:.1?}, the kills included", begun.elapsed()));
+    assert!(history.listed(&server) == history.kept, "the newest two versions of each key stay");
+}
+
+/// Turns with and without lifecycle alternate, since the machine's speed drifts.
+#[tokio::test(flavor = "multi_thread")]
+async fn lifecycle_goes_on_beside_puts() {
+    let server = with_short_days();
+    let front = Bucket::create(&server, State::Enabled).await.name;
+    let mut histories = Vec::new();
+    for _ in 0..by_length(1, 15) {
+        histories.push(History::fill(&server, by_length(20, 100)).await);
     }
+    let mut turns = Vec::new();
+    for history in histories {
+        let left = history.begin_to_expire(&server);
+        let (took, rate) = beside_writers(&server, &front, || {
+            history.await_left(&server, 0);
+        });
+        // sleep: the writers have as long to themselves
+        let (_, usual) = beside_writers(&server, &front, || std::thread::sleep(took));
+        assert!(history.listed(&server) == history.kept, "the newest two versions of each key stay");
+        turns.push((rate / usual, left as f64 / took.as_secs_f64()));
+    }
+    turns.sort_by(|one, other| one.0.total_cmp(&other.0));
+    let (share, speed) = turns[turns.len() / 2];
+    note(&format!("PUTs keep {share:.2} of their rate while lifecycle removes {speed:.0} versions a second"));
 }
