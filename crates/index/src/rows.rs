@@ -5,7 +5,8 @@
 //! rows, and commits the overlay's changes as one atomic batch.
 
 use bytes::Bytes;
-use std::collections::BTreeMap;
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{Bound, ControlFlow};
 
 /// Rows could not be read. The state machine can't go on: its host must stop, since skipping a command would
@@ -57,12 +58,15 @@ pub trait Rows: ReadRows {
 pub struct Overlay<'a, R: ReadRows + ?Sized> {
     base: &'a R,
     changes: BTreeMap<Vec<u8>, Option<Bytes>>,
+    /// Rows that the base was found not to have. Commands keep asking for quotas and settings that nobody set, and a miss costs
+    /// an engine a look at each of its levels.
+    absent: RefCell<BTreeSet<Vec<u8>>>,
 }
 
 impl<'a, R: ReadRows + ?Sized> Overlay<'a, R> {
     /// No changes yet.
     pub fn new(base: &'a R) -> Overlay<'a, R> {
-        Overlay { base, changes: BTreeMap::new() }
+        Overlay { base, changes: BTreeMap::new(), absent: RefCell::default() }
     }
 
     /// The changes, in key order, to be committed as one batch.
@@ -85,7 +89,12 @@ impl<R: ReadRows + ?Sized> ReadRows for Overlay<'_, R> {
     fn get(&self, key: &[u8]) -> Result<Option<Bytes>, RowsError> {
         match self.changes.get(key) {
             Some(change) => Ok(change.clone()),
-            None => self.base.get(key),
+            None if self.absent.borrow().contains(key) => Ok(None),
+            None => self.base.get(key).inspect(|found| {
+                if found.is_none() {
+                    self.absent.borrow_mut().insert(key.to_vec());
+                }
+            }),
         }
     }
 
