@@ -9,6 +9,7 @@ mod store;
 pub(crate) use history::{History, run_history};
 
 use crate::identities::Reach;
+use crate::plural::counted;
 use clap::{Args, ValueEnum as _};
 use indicatif::{ProgressBar, ProgressStyle};
 use job::{Verb, json_line};
@@ -109,7 +110,7 @@ pub(crate) enum UndoError {
     Refused { code: String, message: String },
     #[error("the answer can't be read, so this is probably no Esker, or an older one: {0}")]
     Unreadable(String),
-    #[error("{0} keys could not be taken back")]
+    #[error("{} could not be taken back", counted(*.0 as u64, "key", "keys"))]
     Incomplete(usize),
     #[error("{0}")]
     Stopped(String),

@@ -162,15 +162,16 @@ pub(super) fn result(done: &UndoStep, reversal: &str) -> String {
     let (restored, deleted) = (counted(*restored, "object", "objects"), counted(*deleted, "was", "were"));
     let mut text =
         format!("{restored} came back, {returned} returned to an older version, {deleted} deleted\n");
-    for (keys, why) in [
-        (&done.gone, "have lost their old versions for good"),
-        (&done.changed, "were written meanwhile, and stay"),
-        (&done.denied, "you may not change"),
+    for (keys, one, several) in [
+        (&done.gone, "key has lost its old version for good", "keys have lost their old versions for good"),
+        (&done.changed, "key was written meanwhile, and stays", "keys were written meanwhile, and stay"),
+        (&done.denied, "key you may not change", "keys you may not change"),
     ] {
         if !keys.is_empty() {
             let named: Vec<&str> = keys.iter().take(NAMED_MAX).map(String::as_str).collect();
             let more = if keys.len() > NAMED_MAX { ", …" } else { "" };
-            let _ = writeln!(text, "{} keys {why}: {}{more}", keys.len(), named.join(", "));
+            let _ =
+                writeln!(text, "{}: {}{more}", counted(keys.len() as u64, one, several), named.join(", "));
         }
     }
     if done.incomplete {
