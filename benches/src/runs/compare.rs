@@ -49,13 +49,7 @@ pub(super) async fn take_turns(
     clients: usize,
     subjects: &[&Subject<'_>],
 ) -> Result<Vec<Series>, RunError> {
-    let mut series = vec![Series::default(); subjects.len()];
-    for _ in 0..cx.scale.rounds {
-        for (subject, series) in subjects.iter().zip(&mut series) {
-            series.0.push(subject.turn(cx, clients).await?.sample);
-        }
-    }
-    Ok(series)
+    alternate(cx, clients, subjects, 1).await
 }
 
 /// The same in many short turns, for quick requests to subjects that differ by a few percent: a shared machine's speed drifts by
@@ -65,10 +59,19 @@ pub(super) async fn take_short_turns(
     clients: usize,
     subjects: &[&Subject<'_>],
 ) -> Result<Vec<Series>, RunError> {
-    let until =
-        Until::Time { warm_up: cx.scale.warm_up / SHORT_TURNS, counted: cx.scale.counted / SHORT_TURNS };
+    alternate(cx, clients, subjects, SHORT_TURNS).await
+}
+
+/// Cuts each of the scale's turns into so many parts.
+async fn alternate(
+    cx: &Context,
+    clients: usize,
+    subjects: &[&Subject<'_>],
+    parts: u32,
+) -> Result<Vec<Series>, RunError> {
+    let until = Until::Time { warm_up: cx.scale.warm_up / parts, counted: cx.scale.counted / parts };
     let mut series = vec![Series::default(); subjects.len()];
-    for _ in 0..cx.scale.rounds * SHORT_TURNS as usize {
+    for _ in 0..cx.scale.rounds * parts as usize {
         for (subject, series) in subjects.iter().zip(&mut series) {
             series.0.push(subject.run(clients, until).await?.sample);
         }
