@@ -66,3 +66,27 @@ fn three_nodes_on_one_host_are_healthy_but_get_a_warning() {
         assert!(text.contains(line), "{line}\n{text}");
     }
 }
+
+#[test]
+fn a_dead_leader_that_stored_no_data_is_reported_by_its_successor() {
+    let mut cluster = Cluster::stopped(Options::nodes(3).args(&["--replicas", "1"])).expect("addresses");
+    for index in 0..3 {
+        if index < 2 {
+            cluster.node_mut(index).set_env("ESKER_ROLES", "metadata,gateway");
+        }
+        cluster.node_mut(index).start();
+    }
+    cluster.await_healthy();
+    // Storage nodes are pinged anyway, so the victim must be one of the others.
+    while cluster.leader(0) == Ok(2) {
+        cluster.node_mut(2).restart();
+        cluster.await_healthy();
+    }
+    let leader = cluster.leader(0).expect("a leader");
+    let silent = format!("({}) has not answered", cluster.node(leader).cluster_address());
+    cluster.node_mut(leader).kill9();
+    cluster.await_status(2, &silent, PATIENCE, |status| {
+        let is_named = status.problems().iter().any(|problem| problem.contains(&silent));
+        is_named.then_some(()).ok_or_else(|| status.to_string())
+    });
+}

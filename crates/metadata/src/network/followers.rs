@@ -16,8 +16,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 use esker_types::NodeId;
+use tokio::time::Instant;
 
 use crate::types::LogId;
 
@@ -27,6 +29,8 @@ pub(crate) struct Followers(Mutex<BTreeMap<NodeId, Follower>>);
 
 #[derive(Clone, Copy, Debug, Default)]
 struct Follower {
+    /// When this leader began to replicate to it.
+    since: Option<Instant>,
     /// The newest entry that it said to have on disk.
     acknowledged: Option<LogId>,
     /// Set if it has lost entries, until it has them again.
@@ -60,7 +64,12 @@ pub(crate) enum Lacks {
 impl Followers {
     /// A new leader, or one with a new follower, knows nothing of it.
     pub(super) fn begin(&self, follower: NodeId) {
-        self.lock().remove(&follower);
+        self.lock().insert(follower, Follower { since: Some(Instant::now()), ..Follower::default() });
+    }
+
+    /// How long this leader has been replicating to a follower.
+    pub(crate) fn known_for(&self, follower: NodeId) -> Option<Duration> {
+        self.lock().get(&follower)?.since.map(|since| since.elapsed())
     }
 
     /// Notes that a follower has everything up to an entry on disk.

@@ -63,7 +63,7 @@ pub struct MemberStatus {
     pub matched_index: Option<u64>,
     /// How many entries it lacks.
     pub lag: u64,
-    /// How long ago this leader last heard from it; none if it never has. Zero for the leader itself.
+    /// How long ago this leader last heard from it or, if it never has, began to try. Zero for the leader itself.
     pub silence: Option<Duration>,
     /// Whether it has lost log entries that it had acknowledged, and doesn't have them again.
     pub lost_entries: bool,
@@ -117,12 +117,13 @@ fn members(metrics: &RaftMetrics<TypeConfig>, followers: &Followers) -> Option<V
         let own = *id == metrics.id;
         let reached = matched.get(id).copied().flatten().map(|id| id.index);
         let matched_index = if own { metrics.last_log_index } else { reached };
+        let silence = silence(NodeId(*id), metrics).or_else(|| followers.known_for(NodeId(*id)));
         MemberStatus {
             node: NodeId(*id),
             address: peer.address.clone(),
             matched_index,
             lag: last.saturating_sub(matched_index.unwrap_or(0)),
-            silence: if own { Some(Duration::ZERO) } else { silence(NodeId(*id), metrics) },
+            silence: if own { Some(Duration::ZERO) } else { silence },
             lost_entries: incomplete.contains(&NodeId(*id)),
         }
     };

@@ -95,7 +95,7 @@ async fn a_leader_that_drains_lets_another_one_lead_and_vote_and_leaves_when_it_
     assert_ne!(cluster.leader().await, leader);
     let status = cluster.client(cluster.leader().await).0.status(GROUP).unwrap();
     assert_eq!(status.members.len(), 4, "the leader knows how far each of them is: {status:?}");
-    assert!(status.members.iter().all(|member| member.silence.is_some()), "{status:?}");
+    assert!(status.members.iter().all(|member| member.matched_index.is_some()), "{status:?}");
 
     cluster.set_state(leader, NodeState::Removed).await;
     cluster.wait_members(&voters, &[]).await;

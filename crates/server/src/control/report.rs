@@ -213,7 +213,10 @@ fn nodes(
             placement_groups: groups_with(view, *node) as u64,
             disk: signs.and_then(|signs| signs.usage.clone()).map(|usage| disk(usage, now)),
         };
-        let never_answered = signs.is_some_and(|signs| signs.usage.is_none());
+        let never_answered = match signs {
+            Some(signs) => signs.usage.is_none(),
+            None => followed.is_some_and(|follower| follower.lag_entries.is_none()),
+        };
         shown.reachable = if !record.takes_part() || never_answered {
             Some(false)
         } else if signs.is_none() && info.roles.has(NodeRole::Storage) {
