@@ -6,6 +6,7 @@
 
 use crate::storage::StorageError;
 use async_trait::async_trait;
+use esker_types::BlobId;
 use std::fmt::Debug;
 use tokio::sync::watch;
 
@@ -22,6 +23,11 @@ pub trait Losses: Debug + Send + Sync + 'static {
     /// Says that what belongs on this node, and any other node has, is here: all of it was compared after this loss became
     /// known. Durable on return. A later loss is not touched.
     async fn made_up(&self, loss: Loss) -> Result<(), StorageError>;
+
+    /// Up to `limit` blobs that this node has only on disks that are out of use.
+    async fn stranded(&self, _limit: usize) -> Result<Vec<BlobId>, StorageError> {
+        Ok(Vec::new())
+    }
 }
 
 /// A store that never loses a part.

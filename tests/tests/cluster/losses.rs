@@ -217,3 +217,26 @@ async fn a_loss_is_not_accepted_while_a_disk_is_only_unmounted() {
     accept(&cluster, "Accepted the loss of");
     esker_aws(cluster.node(0), &["backup", text(scratch_dir().path())]).success();
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_lone_node_that_forgets_a_lost_disk_stays_unhealthy_until_the_loss_is_accepted() {
+    let mut cluster = Cluster::start(Options::nodes(1).disks(2));
+    let bucket = Bucket::create(cluster.node(0), State::Unversioned).await;
+    fill(&bucket, 0..30).await;
+    cluster.node_mut(0).stop();
+    let disk = cluster.node(0).disk_dir(1);
+    std::fs::remove_dir_all(&disk).expect("it is ours");
+    std::fs::create_dir(&disk).expect("it is ours");
+    cluster.node_mut(0).start_with(&["--replace-data-dir", text(&disk)]);
+    cluster.node(0).await_line("is made up for", PATIENCE);
+    cluster.node_mut(0).restart();
+    cluster.node(0).await_line("forgot a disk", PATIENCE);
+
+    // No object has been read since the disk went.
+    cluster.await_status(0, "the loss", PATIENCE, |status| {
+        let is_named = status.problems().iter().any(|problem| problem.contains("esker accept-loss"));
+        is_named.then_some(()).ok_or_else(|| status.to_string())
+    });
+    assert!(esker_aws(cluster.node(0), &["accept-loss", "--yes"]).success().contains("Accepted the loss of"));
+    await_unreadable(&cluster, 0, 0);
+}

@@ -106,6 +106,7 @@ impl Recovery {
             // The topology may have changed meanwhile, so the next round decides whether this was all.
             return Ok(Recovered::NotYet);
         }
+        context.record_stranded(&view).await?;
         context.losses.made_up(loss).await?;
         Ok(Recovered::All)
     }

@@ -3,6 +3,7 @@
 
 use super::task_context::TaskContext;
 use crate::interrupted::Interrupted;
+use crate::view::ClusterView;
 use esker_index::command::RecordLoss;
 use esker_index::query::{Answer, Query};
 use esker_index::records::LossState;
@@ -53,6 +54,24 @@ impl TaskContext {
         if report_unreadable(&self.proposer, blob).await {
             self.counters.unreadable.add(1);
         }
+    }
+
+    /// Records blobs that went with a disk and that no peer could deliver. The node forgets the disk later, and the status
+    /// must not turn healthy by that. A sample is enough, since `esker accept-loss` makes the complete list.
+    pub(super) async fn record_stranded(&self, view: &ClusterView) -> Result<(), Interrupted> {
+        let mut stranded = self.losses.stranded(RecordLoss::BLOBS_MAX).await?;
+        // Blobs of placement groups that have moved away were not fetched, and are not missed.
+        stranded
+            .retain(|blob| view.placement_of(*blob).is_some_and(|state| state.replicas.contains(&self.node)));
+        for &group in &self.settings.groups {
+            let blobs: Vec<BlobId> =
+                stranded.iter().copied().filter(|blob| blob.data.group() == group).collect();
+            if !blobs.is_empty() && self.proposer.level(group) >= FormatLevel::Five {
+                let record = RecordLoss { state: LossState::Found, blobs };
+                let _ = self.proposer.propose(group, record.into()).await??;
+            }
+        }
+        Ok(())
     }
 
     /// Removes the records of blobs that this node has intact, for example because a disk came back.

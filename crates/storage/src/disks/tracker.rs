@@ -9,6 +9,7 @@ use crate::put::blocking;
 use crate::telemetry;
 use async_trait::async_trait;
 use esker_rpc::{Loss, Losses, StorageError, Wholeness};
+use esker_types::BlobId;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::watch;
 
@@ -123,6 +124,21 @@ impl Losses for super::NodeStore {
         }
         tracker.publish();
         Ok(())
+    }
+
+    async fn stranded(&self, limit: usize) -> Result<Vec<BlobId>, StorageError> {
+        self.look(move |units| {
+            let mut stranded = Vec::new();
+            for unit in units.0.iter().filter(|unit| unit.store().is_none()) {
+                for info in unit.index().list(None, None, limit - stranded.len())?.blobs {
+                    if units.holders(info.blob)?.readable.is_empty() {
+                        stranded.push(info.blob);
+                    }
+                }
+            }
+            Ok(stranded)
+        })
+        .await
     }
 }
 
