@@ -51,6 +51,7 @@ pub(super) fn decide(own: &Own<'_>, cluster: Option<&[Known]>) -> Decision {
         // They were replaced before this node came.
         LastStart::Unknown if is_known(given) => Decision::Ignored,
         LastStart::Unknown => Decision::Add(given.clone()),
+        LastStart::Corrupt => Decision::Ignored,
         LastStart::Gave(last) if last.as_ref().is_some_and(|last| last.is_of(given)) => Decision::Ignored,
         LastStart::Gave(last) => {
             let former = |known: &Known| last.as_ref().is_some_and(|last| last.is_of(&known.keys));

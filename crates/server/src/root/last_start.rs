@@ -3,13 +3,16 @@
 
 use crate::settings::RootKeys;
 use esker_env::{Disk, DiskError, Permissions, Random, read_file, write_atomically};
+use esker_types::FormatLevel;
 use hmac::{Hmac, KeyInit as _, Mac as _};
-use sha2::Sha256;
+use sha2::{Digest as _, Sha256};
 use std::path::Path;
 
 const FILE: &str = "root-keys.given";
 const SALT_BYTES: usize = 32;
 const DIGEST_BYTES: usize = 32;
+/// Ends the file from format level 5 on; earlier releases would take such a file for a missing one.
+const CHECKSUM_BYTES: usize = 8;
 
 /// What is known of the last start.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -18,6 +21,8 @@ pub(super) enum LastStart {
     Unknown,
     /// The settings gave these keys, or none.
     Gave(Option<Digest>),
+    /// The file is corrupt, so keys in the settings may be ones that were retired.
+    Corrupt,
 }
 
 /// Tells keys from others. It is salted, since keys may be short words.
@@ -43,21 +48,26 @@ impl Digest {
 }
 
 impl LastStart {
-    /// What a data directory says. A file that makes no sense says nothing.
+    /// What a data directory says.
     pub(super) fn read(disk: &dyn Disk, data_dir: &Path) -> Result<LastStart, DiskError> {
         let Some(bytes) = read_file(disk, &data_dir.join(FILE), 4096)? else { return Ok(LastStart::Unknown) };
+        let bytes = match bytes.split_last_chunk() {
+            Some((body, stored)) if *stored == checksum(body) => body,
+            _ => &bytes,
+        };
         if bytes.is_empty() {
             return Ok(LastStart::Gave(None));
         }
         let digest = bytes
             .split_first_chunk()
             .and_then(|(salt, digest)| Some(Digest { salt: *salt, digest: digest.try_into().ok()? }));
-        Ok(digest.map_or(LastStart::Unknown, |digest| LastStart::Gave(Some(digest))))
+        Ok(digest.map_or(LastStart::Corrupt, |digest| LastStart::Gave(Some(digest))))
     }
 
     /// Notes what the settings give now.
     pub(super) fn write(
         given: Option<&RootKeys>,
+        level: FormatLevel,
         disk: &dyn Disk,
         data_dir: &Path,
         random: &dyn Random,
@@ -65,7 +75,15 @@ impl LastStart {
         let mut salt = [0; SALT_BYTES];
         random.fill(&mut salt);
         let digest = given.map(|keys| Digest::new(keys, salt));
-        let bytes = digest.map(|digest| [digest.salt, digest.digest].concat()).unwrap_or_default();
+        let mut bytes = digest.map(|digest| [digest.salt, digest.digest].concat()).unwrap_or_default();
+        if level >= FormatLevel::Five {
+            bytes.extend(checksum(&bytes));
+        }
         write_atomically(disk, &data_dir.join(FILE), &bytes, Permissions::OwnerOnly)
     }
+}
+
+fn checksum(bytes: &[u8]) -> [u8; CHECKSUM_BYTES] {
+    let digest = Sha256::digest(bytes);
+    std::array::from_fn(|at| digest[at])
 }

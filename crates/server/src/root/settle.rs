@@ -7,6 +7,7 @@ use super::{OwnKeys, RootRow, Source};
 use crate::settings::RootKeys as Keys;
 use esker_env::{Disk, DiskError};
 use esker_iam::{IdentityKey, RootKey};
+use esker_types::GroupId;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -158,8 +159,10 @@ impl Settling {
     async fn note_start(&self) -> Result<(), SettleError> {
         let (disk, dir) = (self.disk.clone(), self.data_dir.clone());
         let (random, given) = (self.row.random.clone(), self.given().cloned());
-        let write =
-            tokio::task::spawn_blocking(move || LastStart::write(given.as_ref(), &*disk, &dir, &*random));
+        let level = self.row.metadata.level(GroupId::DIRECTORY);
+        let write = tokio::task::spawn_blocking(move || {
+            LastStart::write(given.as_ref(), level, &*disk, &dir, &*random)
+        });
         Ok(write.await.map_err(|_| SettleError::Stopping)??)
     }
 }

@@ -3,7 +3,8 @@
 use super::decide::{Decision, Known, Own, decide};
 use super::last_start::{Digest, LastStart};
 use crate::settings::RootKeys;
-use esker_env::{Disk as _, SeededRandom, SimDisk};
+use esker_env::{Disk as _, Permissions, SeededRandom, SimDisk, read_file, write_atomically};
+use esker_types::FormatLevel;
 use std::path::Path;
 
 fn keys(name: &str) -> RootKeys {
@@ -86,9 +87,28 @@ fn a_node_remembers_what_its_settings_gave_and_does_not_tell_it() {
     let (disk, dir) = (SimDisk::new(), Path::new("/d"));
     disk.create_dir_all(dir).unwrap();
     assert_eq!(LastStart::read(&disk, dir).unwrap(), LastStart::Unknown);
-    LastStart::write(Some(&keys("a")), &disk, dir, &SeededRandom::new(1)).unwrap();
-    let LastStart::Gave(Some(digest)) = LastStart::read(&disk, dir).unwrap() else { panic!("a digest") };
-    assert!(digest.is_of(&keys("a")) && !digest.is_of(&keys("b")));
-    LastStart::write(None, &disk, dir, &SeededRandom::new(1)).unwrap();
-    assert_eq!(LastStart::read(&disk, dir).unwrap(), LastStart::Gave(None));
+    for level in [FormatLevel::Four, FormatLevel::Five] {
+        LastStart::write(Some(&keys("a")), level, &disk, dir, &SeededRandom::new(1)).unwrap();
+        let LastStart::Gave(Some(digest)) = LastStart::read(&disk, dir).unwrap() else { panic!("a digest") };
+        assert!(digest.is_of(&keys("a")) && !digest.is_of(&keys("b")));
+        LastStart::write(None, level, &disk, dir, &SeededRandom::new(1)).unwrap();
+        assert_eq!(LastStart::read(&disk, dir).unwrap(), LastStart::Gave(None));
+    }
+}
+
+#[test]
+fn a_corrupt_record_of_the_last_start_revives_no_retired_keys() {
+    let (disk, dir) = (SimDisk::new(), Path::new("/d"));
+    let path = dir.join("root-keys.given");
+    disk.create_dir_all(dir).unwrap();
+    LastStart::write(Some(&keys("a")), FormatLevel::Five, &disk, dir, &SeededRandom::new(1)).unwrap();
+    let sound = read_file(&disk, &path, 4096).unwrap().unwrap();
+    let flipped = (0..sound.len()).map(|at| [&sound[..at], &[sound[at] ^ 1], &sound[at + 1..]].concat());
+    let truncated = (1..sound.len()).map(|length| sound[..length].to_vec());
+    for bytes in flipped.chain(truncated).chain([vec![0; sound.len()]]) {
+        write_atomically(&disk, &path, &bytes, Permissions::OwnerOnly).unwrap();
+        let last = LastStart::read(&disk, dir).unwrap();
+        assert_eq!(after("a", "", &last, Some("b")), "ignored", "{bytes:?}");
+        assert_eq!(after("b", "", &last, Some("b")), "b");
+    }
 }
