@@ -7,7 +7,7 @@
 use crate::metadata_client::MetadataClient;
 use crate::pending_services::LateStorage;
 use crate::start_error::StartError;
-use esker_cluster::ViewHandle;
+use esker_cluster::{ViewError, ViewHandle};
 use esker_env::Disk;
 use esker_rpc::Storage as _;
 use esker_storage::{DataDir, DataDirError, NodeStore, lost_fences};
@@ -32,7 +32,10 @@ pub(crate) fn offer(
     }
     let views = access.views.clone();
     access.go_on(async move {
-        derive(&storage, &views).await;
+        if derive(&storage, &views).await.is_err() {
+            // The node is stopping; the next start derives them.
+            return;
+        }
         offered.open(storage);
         if let Ok(Err(error)) =
             tokio::task::spawn_blocking(move || lost_fences::mark_derived(&*disk, &dir)).await
@@ -43,16 +46,16 @@ pub(crate) fn offer(
     Ok(())
 }
 
-async fn derive(storage: &NodeStore, views: &ViewHandle) {
+async fn derive(storage: &NodeStore, views: &ViewHandle) -> Result<(), ViewError> {
     loop {
         // A refresh waits by itself, and the watcher logs why it fails.
-        let Ok(view) = views.refresh().await else {
-            tokio::task::yield_now().await;
-            continue;
+        let view = match views.refresh().await {
+            Err(ViewError::TimedOut) => continue,
+            view => view?,
         };
         let current = view.placements().iter().map(|state| Fence { group: state.group, epoch: state.epoch });
         match storage.fence(&current.collect::<Vec<_>>()).await {
-            Ok(()) => return,
+            Ok(()) => return Ok(()),
             Err(error) => tracing::warn!(%error, "the derived fences can't be written; retrying"),
         }
         tokio::time::sleep(FAILED_PAUSE).await;
