@@ -7,6 +7,7 @@ use e2e::payload;
 use e2e::program::run;
 use e2e::request::Request;
 use e2e::undo::send_all;
+use std::path::PathBuf;
 
 const OBJECTS: usize = 100;
 const WHOLE: &str = "the index is whole again";
@@ -22,11 +23,8 @@ fn assert_all_read(cluster: &Cluster, index: usize) {
     }
 }
 
-#[test]
-fn a_node_of_three_rebuilds_a_corrupt_table_by_itself_and_answers_meanwhile() {
-    let mut cluster = Cluster::of(3);
-    let gateway = cluster.add_with(&["--join", &cluster.node(0).cluster_address(), "--roles", "gateway"]);
-    cluster.await_healthy();
+/// Writes objects, stops node 0 and corrupts the table that holds one of them. Returns its data directory.
+fn fill_and_corrupt(cluster: &mut Cluster) -> PathBuf {
     send(cluster.node(0), Request::new("PUT", "/photos")).expect_status(200);
     send_all(cluster.node(0), OBJECTS, |number| {
         Request::new("PUT", &format!("/photos/{number}")).body(body(number))
@@ -38,6 +36,15 @@ fn a_node_of_three_rebuilds_a_corrupt_table_by_itself_and_answers_meanwhile() {
     await_flush();
     assert!(cluster.node_mut(0).stop().success());
     corrupt_table(&data, &body(8)[..32]);
+    data
+}
+
+#[test]
+fn a_node_of_three_rebuilds_a_corrupt_table_by_itself_and_answers_meanwhile() {
+    let mut cluster = Cluster::of(3);
+    let gateway = cluster.add_with(&["--join", &cluster.node(0).cluster_address(), "--roles", "gateway"]);
+    cluster.await_healthy();
+    let data = fill_and_corrupt(&mut cluster);
     let refusal = run(&mut cluster.node(0).command(&["recover", "--accept-data-loss"])).failure();
     assert!(refusal.contains("this node is part of a cluster"), "{refusal}");
 
@@ -58,4 +65,15 @@ fn a_node_of_three_rebuilds_a_corrupt_table_by_itself_and_answers_meanwhile() {
     assert_all_read(&cluster, 0);
     assert!(send(cluster.node(0), Request::new("GET", "/photos/meanwhile")).body == body(1));
     assert!(!data.join("kv/corrupt").exists() && !data.join("kv.damaged").exists());
+}
+
+#[test]
+fn one_of_two_voters_rebuilds_a_corrupt_table_from_the_other() {
+    let mut cluster = Cluster::of(2);
+    assert_eq!(cluster.status(0).expect("a status").voters(0).len(), 2);
+    fill_and_corrupt(&mut cluster);
+    cluster.node_mut(0).start();
+    cluster.node(0).await_line(WHOLE, PATIENCE);
+    cluster.await_healthy();
+    assert_all_read(&cluster, 0);
 }

@@ -20,6 +20,7 @@ mod objects;
 mod partitions;
 mod reclaim;
 mod redundancy;
+mod rejoin;
 mod restarts;
 mod root_keys;
 mod secrets;

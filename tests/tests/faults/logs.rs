@@ -1,8 +1,12 @@
 //! Logs whose end a crash tore, and logs that rotted.
 
 use e2e::cluster::{Cluster, Options, PATIENCE};
+use e2e::http::send;
+use e2e::index_files::{corrupt_table, rotate_journal};
+use e2e::load::KeyRing;
 use e2e::payload;
 use e2e::report::by_length;
+use e2e::request::Request;
 use e2e::trial::Trial;
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
@@ -71,4 +75,37 @@ fn a_node_gets_a_rotten_index_and_a_rotten_log_from_the_others() {
     trial.cluster.node(2).await_line("the log is whole again", PATIENCE);
     trial.calm(10);
     trial.finish().await_replicated(2);
+}
+
+#[test]
+fn a_node_rebuilds_a_corrupt_table_under_load() {
+    // Unencrypted, so that the marker can be found in a table.
+    let mut trial =
+        Trial::start_with("three nodes, a table of an index corrupt", Options::nodes(3), KeyRing::Absent);
+    let marker = payload::bytes(5, 4096);
+    send(trial.cluster.node(0), Request::new("PUT", "/marked")).expect_status(200);
+    send(trial.cluster.node(0), Request::new("PUT", "/marked/row").body(marker.clone())).expect_status(200);
+    // A read makes the node apply the row.
+    send(trial.cluster.node(2), Request::new("GET", "/marked/row")).expect_status(200);
+    trial.await_writes(200);
+    let data = trial.cluster.node(2).data_dir().to_owned();
+    let stop = |trial: &mut Trial| {
+        trial.expect_down(2);
+        assert!(trial.cluster.node_mut(2).stop().success());
+    };
+    stop(&mut trial);
+    let await_flush = rotate_journal(&data);
+    trial.revive(2);
+    await_flush();
+    stop(&mut trial);
+    corrupt_table(&data, &marker[..32]);
+    // The node finds the corruption only after its start, and then restarts itself.
+    trial.cluster.node_mut(2).start();
+    trial.cluster.node(2).await_line("the index is whole again", PATIENCE);
+    trial.cluster.node(2).await_ready(PATIENCE);
+    trial.expect_up(2);
+    trial.calm(10);
+    let judged = trial.finish();
+    judged.read_all_through(2);
+    assert!(send(judged.cluster.node(2), Request::new("GET", "/marked/row")).body == marker);
 }
