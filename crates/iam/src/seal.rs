@@ -102,7 +102,7 @@ impl fmt::Debug for IdentityKey {
 mod tests {
     use super::*;
 
-    // access 57, 69
+    // access 57
     #[test]
     fn only_the_same_key_purpose_and_name_open_a_text() {
         let key = IdentityKey::new([7; 32]);

@@ -149,7 +149,7 @@ fn keys_are_shown_once_and_counted() {
     );
 }
 
-// access 5, 65
+// access 5
 #[test]
 fn the_key_of_a_service_never_does_more_than_its_policy() {
     let mut world = World::new();

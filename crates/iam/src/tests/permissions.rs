@@ -16,7 +16,7 @@ fn every_permission_of_iam_has_its_call() {
     }
 }
 
-// access 5, 8, 52, 53, 65
+// access 5, 8, 52, 53
 #[test]
 fn every_call_needs_its_permission_but_two() {
     let mut world = populated();
