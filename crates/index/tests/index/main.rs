@@ -22,6 +22,7 @@ mod nodes;
 mod past;
 mod past_formats;
 mod placement;
+mod query_formats;
 mod removals;
 mod repair;
 mod repairs;

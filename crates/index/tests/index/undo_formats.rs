@@ -1,6 +1,6 @@
 //! The bytes that undo jobs and history settings add to rows, logs and messages.
 
-use crate::support::golden::{command, cut_short, pinned, record_at};
+use crate::support::golden::{answer_at, command, cut_short, pinned, query, record_at};
 use esker_index::command::{
     PutHistory, SetUndoState, StartUndo, UndoBatch, UndoKeys, UndoneKey, WithoutTraces,
 };
@@ -153,11 +153,11 @@ fn what_undo_jobs_add_is_golden() {
 }
 
 #[test]
-fn holds_travel_whole() {
-    let query = Query::Undo { bucket: BUCKET, query: UndoQuery::Holds(key()) };
-    assert_eq!(Query::decode(query.encode()), Ok(query));
-    let answer = Answer::Undo(Some(UndoAnswer::Holds(vec![(running(), vec![VersionId::Null])])));
-    let bytes = answer.encode(esker_types::FormatLevel::Five);
-    cut_short(&bytes, |cut| Answer::decode(cut).is_err());
-    assert_eq!(Answer::decode(bytes), Ok(answer));
+fn the_query_for_holds_is_golden() {
+    let holds = Answer::Undo(Some(UndoAnswer::Holds(vec![(running(), vec![VersionId::Null])])));
+    let all = [
+        ("query: holds", query(Query::Undo { bucket: BUCKET, query: UndoQuery::Holds(key()) })),
+        ("answer: holds", answer_at(FormatLevel::Five, holds)),
+    ];
+    pinned(&all, &expect_file!["../golden/level-5-holds.txt"]);
 }

@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use esker_index::command::{Command, CommandBody};
+use esker_index::query::{Answer, Query};
 use esker_index::records::Record;
 use esker_types::{FormatLevel, RequestId, Timestamp};
 use expect_test::ExpectFile;
@@ -56,5 +57,21 @@ pub(crate) fn command(body: CommandBody) -> Vec<u8> {
     cut_short(&bytes, |cut| Command::decode(cut).is_err());
     let later = Command { proposed_at: Timestamp(3_000_000), ..command };
     assert_eq!(Command::date(bytes.clone(), later.proposed_at), later.encode());
+    bytes.to_vec()
+}
+
+/// Decodes the query that it encodes, and gives the bytes.
+pub(crate) fn query(query: Query) -> Vec<u8> {
+    let bytes = query.encode();
+    assert_eq!(Query::decode(bytes.clone()), Ok(query));
+    cut_short(&bytes, |cut| Query::decode(cut).is_err());
+    bytes.to_vec()
+}
+
+/// Decodes the answer that it encodes at this level, and gives the bytes.
+pub(crate) fn answer_at(level: FormatLevel, answer: Answer) -> Vec<u8> {
+    let bytes = answer.encode(level);
+    assert_eq!(Answer::decode(bytes.clone()), Ok(answer));
+    cut_short(&bytes, |cut| Answer::decode(cut).is_err());
     bytes.to_vec()
 }
