@@ -1,7 +1,7 @@
 //! Cleans up after nodes that left for good: forgets the repairs that were recorded for them, then removes those that
 //! are lost once nothing names them any more.
 
-use crate::job::{Job, Pause};
+use crate::job::{LeaderJob, Pause};
 use crate::settings::JobSettings;
 use async_trait::async_trait;
 use esker_cluster::{ClusterView, Interrupted, planning};
@@ -37,9 +37,9 @@ pub(crate) struct DepartedNodes {
 }
 
 #[async_trait]
-impl Job for DepartedNodes {
+impl LeaderJob for DepartedNodes {
     fn name(&self) -> &'static str {
-        "departed nodes"
+        "departed-nodes"
     }
 
     fn group(&self) -> GroupId {

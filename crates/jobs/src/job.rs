@@ -1,16 +1,17 @@
-//! What a job is.
+//! What a kind of job supplies to the runner. Where it runs decides which of the two traits it implements.
 
 use async_trait::async_trait;
 use esker_cluster::{ClusterView, Interrupted};
 use esker_types::GroupId;
 use std::time::Duration;
+use tokio::sync::broadcast::Receiver;
 
 /// Work that a group's leader repeats for as long as it leads.
 ///
 /// A job may keep state from round to round, but only to save time: a new leader starts without it.
 #[async_trait]
-pub trait Job: Send + 'static {
-    /// What log lines call it.
+pub(crate) trait LeaderJob: Send + 'static {
+    /// Its kind, in logs and metrics.
     fn name(&self) -> &'static str;
 
     /// The group whose leader does the work.
@@ -25,7 +26,7 @@ pub trait Job: Send + 'static {
 
 /// When the next round begins.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Pause {
+pub(crate) enum Pause {
     /// After this time.
     Interval(Duration),
     /// As soon as the topology changes, and after this time at the latest.
@@ -33,4 +34,82 @@ pub enum Pause {
         /// The longest wait.
         at_most: Duration,
     },
+}
+
+/// A kind of job that any node may run. Its jobs are rows, which hold all progress: a step commits its effect together with
+/// the job's cursor, and is refused if the job has changed. So a node may stop anywhere, and two nodes on one job do no harm.
+#[async_trait]
+pub trait SharedKind: Send + Sync + 'static {
+    /// Identifies a job.
+    type Id: Copy + Ord + Send + Sync + 'static;
+    /// What a node keeps from step to step. It is dropped after any error.
+    type Job: Send + Sync;
+    /// Most jobs that one node works on at a time.
+    const CONCURRENCY: usize;
+    /// How long a job's heartbeat must stand still before this node takes it.
+    const TAKEOVER: Duration;
+    /// Whether its jobs slow down while clients write.
+    const IS_PACED: bool;
+
+    /// Announces jobs that were started or resumed on this node, which takes them at once.
+    fn handovers(&self) -> Option<Receiver<Self::Id>> {
+        None
+    }
+
+    /// The jobs that have work to do, most urgent first. A group that does not answer has none.
+    async fn find(&self) -> Vec<Found<Self::Id>>;
+
+    /// Prepares to work on a job.
+    async fn claim(&self, found: &Found<Self::Id>) -> Result<Self::Job, StepError>;
+
+    /// Does a bounded amount of work. It may be dropped at any point.
+    async fn step(&self, job: &mut Self::Job) -> Result<Step, StepError>;
+
+    /// Keeps other nodes off a job whose steps can be long. Called every second; an error interrupts the step.
+    async fn renew(&self, _found: &Found<Self::Id>) -> Result<(), StepError> {
+        Ok(())
+    }
+
+    /// Pauses a job after a permanent error. A kind without a paused state is retried instead.
+    async fn pause(&self, _job: &Self::Job, reason: &str) -> Result<(), StepError> {
+        Err(StepError::Transient(reason.to_owned()))
+    }
+}
+
+/// A job that has work to do.
+#[derive(Clone, Debug)]
+pub struct Found<Id> {
+    /// Which one.
+    pub id: Id,
+    /// Its kind, in metrics.
+    pub kind: &'static str,
+    /// Its name in logs.
+    pub name: String,
+    /// The group that it writes to.
+    pub group: GroupId,
+    /// Changes while any node works on it.
+    pub heartbeat: u64,
+}
+
+/// What follows a step.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Step {
+    /// Another step.
+    More {
+        /// How many commands this one proposed, which pacing must not mistake for load.
+        commands: u64,
+    },
+    /// Nothing: the job has ended, or waits for somebody.
+    Finished,
+}
+
+/// Why a step failed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum StepError {
+    /// It may work later: the job is retried with backoff.
+    Transient(String),
+    /// Retrying would not help: the job is paused with this reason.
+    Permanent(String),
+    /// The job was paused or cancelled, or another node was faster.
+    Superseded,
 }

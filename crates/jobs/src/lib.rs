@@ -1,11 +1,12 @@
-//! Work that the leader of a group does for the whole cluster, and that no client waits for: deleting garbage,
-//! finishing buckets that were left half made, applying lifecycle rules, deciding where blobs belong, giving up lost nodes.
+//! The job runner, and all kinds of jobs: long work that no client waits for.
 //!
-//! Every node runs every [`Job`], and a job acts only where its group is led. A job reads what is left to do from the
-//! topology or from rows, so it may stop at any point, and two nodes that both believe they lead do no harm: a command
-//! names what it expects, and the group applies it only if that still holds.
+//! The leader of a group works for the whole cluster: it deletes garbage, finishes buckets that were left half made, applies
+//! lifecycle rules, decides where blobs belong, and gives up lost nodes. Jobs that act for a user run on any gateway.
 //!
-//! To add a job, implement [`Job`] in a file of its own and list it in `start.rs`.
+//! A job reads what is left to do from the topology or from rows, so it may stop at any point, and two nodes that run it at
+//! once do no harm: a command names what it expects, and the group applies it only if that still holds.
+//!
+//! To add a kind, implement a trait of `job.rs` in a file of its own and list it in `start.rs`.
 
 mod departed_nodes;
 mod garbage;
@@ -22,7 +23,8 @@ mod usage;
 mod usage_history;
 
 pub use departed_nodes::RaftMembers;
-pub use job::{Job, Pause};
+pub use job::{Found, SharedKind, Step, StepError};
+pub use runner::{Jobs, Pacer};
 pub use settings::JobSettings;
-pub use start::{JobComponents, Jobs};
+pub use start::JobComponents;
 pub use telemetry::METRICS;

@@ -1,6 +1,6 @@
 //! Declares storage nodes lost that have been silent for too long, so that others take their places.
 
-use crate::job::{Job, Pause};
+use crate::job::{LeaderJob, Pause};
 use crate::settings::JobSettings;
 use crate::telemetry::NODES_LOST_TOTAL;
 use async_trait::async_trait;
@@ -20,9 +20,9 @@ pub(crate) struct LostNodes {
 }
 
 #[async_trait]
-impl Job for LostNodes {
+impl LeaderJob for LostNodes {
     fn name(&self) -> &'static str {
-        "lost nodes"
+        "lost-nodes"
     }
 
     fn group(&self) -> GroupId {

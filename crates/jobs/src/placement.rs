@@ -1,6 +1,6 @@
 //! Decides which nodes keep which blobs: places them when a cluster is new, and moves them when nodes come and go.
 
-use crate::job::{Job, Pause};
+use crate::job::{LeaderJob, Pause};
 use crate::settings::JobSettings;
 use crate::telemetry::MOVES_BEGUN_TOTAL;
 use async_trait::async_trait;
@@ -27,7 +27,7 @@ pub(crate) struct Placement {
 }
 
 #[async_trait]
-impl Job for Placement {
+impl LeaderJob for Placement {
     fn name(&self) -> &'static str {
         "placement"
     }

@@ -2,11 +2,11 @@
 
 use crate::departed_nodes::{DepartedNodes, RaftMembers};
 use crate::garbage::Garbage;
-use crate::job::Job;
+use crate::job::LeaderJob;
 use crate::lifecycle::{Lifecycle, Steps};
 use crate::lost_nodes::LostNodes;
 use crate::placement::Placement;
-use crate::runner;
+use crate::runner::{Jobs, Pacer};
 use crate::settings::JobSettings;
 use crate::unfinished_buckets::UnfinishedBuckets;
 use crate::usage::Usage;
@@ -18,15 +18,14 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::Arc;
 use tokio_util::sync::CancellationToken;
-use tokio_util::task::TaskTracker;
 
 /// What the jobs work with.
 #[derive(Clone)]
 pub struct JobComponents {
     /// The metadata layer.
     pub proposer: Proposer,
-    /// The same for bulk work: its calls take longer while clients write.
-    pub paced: Proposer,
+    /// Slows bulk work down while clients write.
+    pub pacer: Pacer,
     /// The blobs of the cluster.
     pub blobs: Arc<dyn BlobStore>,
     /// The topology.
@@ -43,37 +42,21 @@ impl fmt::Debug for JobComponents {
     }
 }
 
-/// The jobs of a process while they run.
-#[derive(Debug)]
-pub struct Jobs {
-    tasks: TaskTracker,
-}
-
 impl Jobs {
-    /// Starts all jobs on the current runtime. They run until `stop` is cancelled.
+    /// Starts the cluster's own jobs on the current runtime. They run until `stop` is cancelled.
     pub fn start(components: &JobComponents, settings: JobSettings, stop: &CancellationToken) -> Jobs {
-        let tasks = TaskTracker::new();
+        let jobs = Jobs::new(stop);
         for job in all(components, &Arc::new(settings)) {
-            let run = runner::run(job, components.proposer.clone(), components.views.clone());
-            let stop = stop.clone();
-            tasks.spawn(async move {
-                let _ = stop.run_until_cancelled(run).await;
-            });
+            jobs.lead(job, components.proposer.clone(), components.views.clone());
         }
-        tasks.close();
-        Jobs { tasks }
-    }
-
-    /// Waits until all jobs have stopped.
-    pub async fn stopped(&self) {
-        self.tasks.wait().await;
+        jobs
     }
 }
 
 /// Every job there is: one of each kind for the cluster, or one for each group that owns data.
-fn all(components: &JobComponents, settings: &Arc<JobSettings>) -> Vec<Box<dyn Job>> {
-    let JobComponents { proposer, paced, blobs, views, liveness, members } = components.clone();
-    let mut jobs: Vec<Box<dyn Job>> = vec![
+fn all(components: &JobComponents, settings: &Arc<JobSettings>) -> Vec<Box<dyn LeaderJob>> {
+    let JobComponents { proposer, pacer, blobs, views, liveness, members } = components.clone();
+    let mut jobs: Vec<Box<dyn LeaderJob>> = vec![
         Box::new(Placement {
             proposer: proposer.clone(),
             views: views.clone(),
@@ -105,7 +88,7 @@ fn all(components: &JobComponents, settings: &Arc<JobSettings>) -> Vec<Box<dyn J
         jobs.push(Box::new(Usage { group, proposer: proposer.clone(), interval, is_complete: false }));
         jobs.push(Box::new(Lifecycle {
             group,
-            proposer: paced.clone(),
+            proposer: pacer.proposer(proposer.clone()),
             interval,
             calendar: settings.calendar,
             steps: Steps::default(),

@@ -1,6 +1,24 @@
 //! The metrics of the jobs. Their names say to which layer the numbers belong, and stay as they were released.
 
-use esker_metric::Metric;
+use esker_metric::{Label, Metric, label_of};
+
+/// The kinds of jobs that the leader of a group runs.
+pub(crate) const LEADER_KINDS: &[&str] = &[
+    "placement",
+    "lost-nodes",
+    "departed-nodes",
+    "unfinished-buckets",
+    "usage-history",
+    "usage",
+    "lifecycle",
+    "garbage",
+];
+const BY_KIND: &[Label] = &[label_of("kind", LEADER_KINDS)];
+
+pub(crate) const RUNNING: &str = "esker_jobs_running";
+pub(crate) const STEPS_TOTAL: &str = "esker_jobs_steps_total";
+pub(crate) const FAILURES_TOTAL: &str = "esker_jobs_failures_total";
+pub(crate) const PAUSES_TOTAL: &str = "esker_jobs_pauses_total";
 
 /// Bytes of data that were deleted after their last user went.
 pub(crate) const GARBAGE_RECLAIMED_BYTES: &str = "esker_metadata_garbage_reclaimed_bytes_total";
@@ -33,4 +51,8 @@ pub const METRICS: &[Metric] = &[
     Metric::counter(LIFECYCLE_ABORTED, "Unfinished uploads that lifecycle rules aborted"),
     Metric::counter(MOVES_BEGUN_TOTAL, "Moves of placement groups that this node started as the leader"),
     Metric::counter(NODES_LOST_TOTAL, "Nodes that this node declared lost as the leader"),
+    Metric::gauge(RUNNING, "Jobs that this node is working on").by(BY_KIND),
+    Metric::counter(STEPS_TOTAL, "Steps of jobs that succeeded on this node").by(BY_KIND),
+    Metric::counter(FAILURES_TOTAL, "Steps of jobs that failed on this node and will be retried").by(BY_KIND),
+    Metric::counter(PAUSES_TOTAL, "Jobs that this node paused because of a permanent error").by(BY_KIND),
 ];

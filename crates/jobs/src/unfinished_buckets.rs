@@ -1,6 +1,6 @@
 //! Buckets whose creation or deletion stopped half-way, because whoever asked for it crashed.
 
-use crate::job::{Job, Pause};
+use crate::job::{LeaderJob, Pause};
 use async_trait::async_trait;
 use esker_cluster::{ClusterView, Interrupted};
 use esker_index::command::{ActivateBucket, OpenBucket, PurgeBucket, PutVersioning, RemoveBucket};
@@ -23,9 +23,9 @@ pub(crate) struct UnfinishedBuckets {
 }
 
 #[async_trait]
-impl Job for UnfinishedBuckets {
+impl LeaderJob for UnfinishedBuckets {
     fn name(&self) -> &'static str {
-        "unfinished buckets"
+        "unfinished-buckets"
     }
 
     fn group(&self) -> GroupId {

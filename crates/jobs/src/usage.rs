@@ -1,6 +1,6 @@
 //! Counts what buckets hold that are older than the count: new ones are counted from their first object on.
 
-use crate::job::{Job, Pause};
+use crate::job::{LeaderJob, Pause};
 use async_trait::async_trait;
 use esker_cluster::{ClusterView, Interrupted};
 use esker_index::command::CountUsage;
@@ -23,7 +23,7 @@ pub(crate) struct Usage {
 }
 
 #[async_trait]
-impl Job for Usage {
+impl LeaderJob for Usage {
     fn name(&self) -> &'static str {
         "usage"
     }

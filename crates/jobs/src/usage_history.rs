@@ -1,6 +1,6 @@
 //! Notes once a day how much each bucket holds.
 
-use crate::job::{Job, Pause};
+use crate::job::{LeaderJob, Pause};
 use async_trait::async_trait;
 use esker_cluster::{ClusterView, Interrupted};
 use esker_index::command::SampleUsage;
@@ -25,9 +25,9 @@ pub(crate) struct UsageHistory {
 }
 
 #[async_trait]
-impl Job for UsageHistory {
+impl LeaderJob for UsageHistory {
     fn name(&self) -> &'static str {
-        "usage history"
+        "usage-history"
     }
 
     fn group(&self) -> GroupId {

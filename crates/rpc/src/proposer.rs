@@ -28,6 +28,11 @@ impl Proposer {
         Proposer { metadata, clock, random }
     }
 
+    /// The same proposer behind a decorator of its metadata layer.
+    pub fn wrap(self, decorate: impl FnOnce(Arc<dyn Metadata>) -> Arc<dyn Metadata>) -> Proposer {
+        Proposer { metadata: decorate(self.metadata), ..self }
+    }
+
     /// Commits a command and returns what applying it gave. Work that is interrupted proposes again, so only commands
     /// that may be applied twice belong here.
     pub async fn propose(&self, group: GroupId, body: CommandBody) -> Result<Outcome, MetadataError> {

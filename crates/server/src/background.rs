@@ -67,7 +67,7 @@ impl BackgroundWork {
         let background = Background::start(components, background_settings(settings), &stop);
         let components = JobComponents {
             proposer,
-            paced: access.paced_proposer(world),
+            pacer: access.pacer(),
             blobs,
             views,
             liveness: background.liveness(),

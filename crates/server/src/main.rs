@@ -32,7 +32,6 @@ mod metadata_client;
 mod node;
 mod node_network;
 mod open_stores;
-mod paced;
 mod pending_services;
 mod plural;
 mod prefix_matches;

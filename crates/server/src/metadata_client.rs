@@ -7,11 +7,10 @@ use crate::forming::Settled;
 use crate::metadata;
 use crate::node_network::Others;
 use crate::open_stores::World;
-use crate::paced::Paced;
 use crate::unjoined_node::UnjoinedNode;
 use esker_cluster::{TopologyWatchOptions, TopologyWatcher, ViewHandle};
 use esker_env::Clock;
-use esker_jobs::RaftMembers;
+use esker_jobs::{Pacer, RaftMembers};
 use esker_metadata::{MetadataHandle, MetadataNode};
 use esker_rpc::grpc::RemoteMetadata;
 use esker_rpc::transport::Network;
@@ -123,12 +122,10 @@ impl MetadataClient {
         Proposer::new(self.metadata.clone(), self.clock.clone(), world.random.clone())
     }
 
-    /// The same for bulk work, which gives way to clients.
-    pub(crate) fn paced_proposer(&self, world: &World) -> Proposer {
+    /// Detects client load by this node's logs.
+    pub(crate) fn pacer(&self) -> Pacer {
         let replicas = self.replicas.clone();
-        let log_end = Box::new(move |group| replicas.as_ref()?.status(group).ok()?.last_log_index);
-        let paced = Paced { inner: self.metadata.clone(), log_end };
-        Proposer::new(Arc::new(paced), self.clock.clone(), world.random.clone())
+        Pacer::new(move |group| replicas.as_ref()?.status(group).ok()?.last_log_index)
     }
 
     /// The members of the Raft groups.

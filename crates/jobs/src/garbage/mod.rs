@@ -11,7 +11,7 @@ mod batches;
 #[cfg(test)]
 mod tests;
 
-use crate::job::{Job, Pause};
+use crate::job::{LeaderJob, Pause};
 use crate::telemetry::GARBAGE_RECLAIMED_BYTES;
 use async_trait::async_trait;
 use batches::{Batch, batches};
@@ -42,7 +42,7 @@ pub(crate) struct Garbage {
 }
 
 #[async_trait]
-impl Job for Garbage {
+impl LeaderJob for Garbage {
     fn name(&self) -> &'static str {
         "garbage"
     }

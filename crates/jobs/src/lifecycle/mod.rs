@@ -14,7 +14,7 @@ mod walk;
 #[cfg(test)]
 mod tests;
 
-use crate::job::{Job, Pause};
+use crate::job::{LeaderJob, Pause};
 use async_trait::async_trait;
 use esker_cluster::{ClusterView, Interrupted};
 use esker_index::query::{Answer, LifecycleBucket, Query};
@@ -54,7 +54,7 @@ impl Default for Steps {
 }
 
 #[async_trait]
-impl Job for Lifecycle {
+impl LeaderJob for Lifecycle {
     fn name(&self) -> &'static str {
         "lifecycle"
     }

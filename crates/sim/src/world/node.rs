@@ -12,7 +12,7 @@ use esker_cluster::{
     TopologyWatcher,
 };
 use esker_index::command::{CommandBody, RegisterNode};
-use esker_jobs::{JobComponents, JobSettings, Jobs};
+use esker_jobs::{JobComponents, JobSettings, Jobs, Pacer};
 use esker_kv::Engine;
 use esker_metadata::{
     Components, Formation, MetadataHandle, MetadataNode, Peer, RaftPlane, Runtime, Settings,
@@ -209,7 +209,7 @@ fn upkeep(
     let background = Background::start(components, background_settings(), stop);
     let (proposer, liveness) = (proposer(metadata), background.liveness());
     Jobs::start(
-        &JobComponents { paced: proposer.clone(), proposer, blobs, views, liveness, members },
+        &JobComponents { pacer: Pacer::default(), proposer, blobs, views, liveness, members },
         job_settings(plan),
         stop,
     );

@@ -12,7 +12,7 @@ use esker_env::{Clock, OsRandom};
 use esker_index::command::{Reclaim, RegisterNode, SetNodeState};
 use esker_index::outcome::{Done, Step};
 use esker_index::query::{Answer, GarbageWork, PlacementState, Query};
-use esker_jobs::{JobComponents, JobSettings, Jobs, RaftMembers};
+use esker_jobs::{JobComponents, JobSettings, Jobs, Pacer, RaftMembers};
 use esker_rpc::{Proposer, Storage};
 use esker_types::{
     BlobId, FormatLevel, GroupId, NodeId, NodeInfo, NodeRoles, NodeState, PlacementGroup, Timestamp,
@@ -159,7 +159,7 @@ impl World {
         let background = Background::start(components, self.background_settings(), &stop);
         let store = ReplicatedStore::new(views.clone(), nodes, DamageSink::none(), StoreOptions::default());
         let components = JobComponents {
-            paced: proposer.clone(),
+            pacer: Pacer::default(),
             proposer,
             blobs: Arc::new(store),
             views,

@@ -3,13 +3,13 @@
 use super::*;
 use async_trait::async_trait;
 use esker_cluster::topology::Topology;
-use esker_cluster::{ClusterView, TopologyWatchOptions, TopologyWatcher};
+use esker_cluster::{ClusterView, Interrupted, TopologyWatchOptions, TopologyWatcher};
 use esker_env::{ManualClock, SeededRandom};
 use esker_index::command::SetClusterSettings;
 use esker_index::outcome::Outcome;
 use esker_index::query::{Answer, Query};
 use esker_rpc::testing::MemoryMetadata;
-use esker_rpc::{Metadata, MetadataError, Proposal, StorageError};
+use esker_rpc::{Metadata, MetadataError, Proposal};
 use esker_types::{ClusterSettings, FormatLevel, GroupId, Timestamp};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -61,7 +61,7 @@ struct Reporter {
 }
 
 #[async_trait]
-impl Job for Reporter {
+impl LeaderJob for Reporter {
     fn name(&self) -> &'static str {
         "reporter"
     }
@@ -114,14 +114,4 @@ async fn a_change_of_the_topology_begins_a_round_at_once() {
     assert!(changed_at.elapsed() < SECOND * 5);
     rounds.recv().await.expect("the job runs");
     assert!(changed_at.elapsed() >= DAY, "nothing has changed since");
-}
-
-#[test]
-fn a_failure_is_logged_when_it_begins_and_when_it_ends() {
-    let failed = |why: &str| Err(StorageError::Unavailable(why.to_owned()).into());
-    let told = |why: &str| Some(News::Failed(StorageError::Unavailable(why.to_owned()).to_string()));
-    let mut failures = FailureLog::default();
-    let outcomes = [Ok(()), failed("a"), failed("a"), failed("b"), Ok(()), Ok(()), failed("b")];
-    let news = outcomes.map(|outcome| failures.news(outcome));
-    assert_eq!(news, [None, told("a"), None, told("b"), Some(News::WorksAgain), None, told("b")]);
 }

@@ -1,0 +1,34 @@
+//! Runs a leader's job for as long as the process lives. Takeover is the group's election.
+
+use super::monitor::{Monitor, Running};
+use crate::job::{LeaderJob, Pause};
+use esker_cluster::{ViewHandle, WakeUp};
+use esker_rpc::Proposer;
+
+/// Runs a job until it is dropped.
+pub(super) async fn run(mut job: Box<dyn LeaderJob>, proposer: Proposer, views: ViewHandle) {
+    let mut wake_up = WakeUp::new(&views);
+    let mut monitor = Monitor::new(job.name(), job.name().to_owned());
+    loop {
+        let Some(view) = wake_up.view() else {
+            wake_up.changed().await;
+            continue;
+        };
+        if proposer.leads(job.group()) {
+            let _running = Running::new(job.name());
+            match job.round(&view).await {
+                Ok(()) => monitor.succeeded(),
+                Err(error) => monitor.failed(error.to_string()),
+            }
+        } else {
+            monitor.reset();
+        }
+        match job.pause(&view) {
+            Pause::Interval(interval) => tokio::time::sleep(interval).await,
+            Pause::TopologyChange { at_most } => wake_up.changed_within(at_most).await,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,74 @@
+//! The logs and metrics of every kind of job.
+
+use crate::telemetry::{FAILURES_TOTAL, PAUSES_TOTAL, RUNNING, STEPS_TOTAL};
+use std::time::Duration;
+
+/// The wait after the first failure. It doubles with each further one.
+const BACKOFF_MIN: Duration = Duration::from_secs(1);
+const BACKOFF_MAX: Duration = Duration::from_secs(16);
+
+/// The recent outcomes of one job's steps.
+#[derive(Clone, Debug)]
+pub(super) struct Monitor {
+    kind: &'static str,
+    job: String,
+    /// The error that was logged last, so that one that persists is logged once.
+    error: Option<String>,
+    /// Failures since the last success.
+    failures: u32,
+}
+
+impl Monitor {
+    pub(super) fn new(kind: &'static str, job: String) -> Monitor {
+        Monitor { kind, job, error: None, failures: 0 }
+    }
+
+    pub(super) fn succeeded(&mut self) {
+        metrics::counter!(STEPS_TOTAL, "kind" => self.kind).increment(1);
+        if self.error.is_some() {
+            tracing::info!(job = self.job, "a job works again");
+        }
+        self.reset();
+    }
+
+    pub(super) fn failed(&mut self, error: String) {
+        metrics::counter!(FAILURES_TOTAL, "kind" => self.kind).increment(1);
+        if self.error.as_ref() != Some(&error) {
+            tracing::warn!(job = self.job, error, "a job was interrupted, and will be retried");
+        }
+        (self.error, self.failures) = (Some(error), self.failures.saturating_add(1));
+    }
+
+    pub(super) fn paused(&mut self, error: &str) {
+        metrics::counter!(PAUSES_TOTAL, "kind" => self.kind).increment(1);
+        tracing::warn!(job = self.job, error, "a job can't continue, and was paused");
+        self.reset();
+    }
+
+    pub(super) fn reset(&mut self) {
+        (self.error, self.failures) = (None, 0);
+    }
+
+    /// How long to wait before the next attempt.
+    pub(super) fn backoff(&self) -> Duration {
+        let doubled = |times| BACKOFF_MIN.saturating_mul(2u32.saturating_pow(times)).min(BACKOFF_MAX);
+        self.failures.checked_sub(1).map_or(Duration::ZERO, doubled)
+    }
+}
+
+/// Counts a job as running until it is dropped.
+pub(super) struct Running(metrics::Gauge);
+
+impl Running {
+    pub(super) fn new(kind: &'static str) -> Running {
+        let gauge = metrics::gauge!(RUNNING, "kind" => kind);
+        gauge.increment(1);
+        Running(gauge)
+    }
+}
+
+impl Drop for Running {
+    fn drop(&mut self) {
+        self.0.decrement(1);
+    }
+}

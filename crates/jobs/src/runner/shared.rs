@@ -1,0 +1,153 @@
+//! Runs the jobs that any node may take: finds them, takes over those that stand still, and retries or pauses those that fail.
+//!
+//! Nothing here keeps two nodes off one job. That is left to the job's row, which refuses the slower one.
+
+use super::Pacer;
+use super::monitor::{Monitor, Running};
+use super::pacer::Pace;
+use crate::job::{Found, SharedKind, Step, StepError};
+use futures::FutureExt;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::broadcast::Receiver;
+use tokio::time::{Instant, sleep, timeout};
+use tokio_util::task::AbortOnDropHandle;
+
+/// How often jobs are looked for.
+const POLL: Duration = Duration::from_secs(1);
+/// How often a node shows that it is still working on a job.
+const RENEWAL: Duration = Duration::from_secs(1);
+
+/// What this node knows of an unfinished job.
+struct Known {
+    heartbeat: u64,
+    /// When this node may take it, if its heartbeat stays the same.
+    stale_at: Instant,
+    retry_at: Instant,
+    monitor: Monitor,
+    attempt: Option<AbortOnDropHandle<(Monitor, Instant)>>,
+}
+
+impl Known {
+    /// Whether this node is working on the job. Collects the result of an attempt that has ended.
+    fn is_running(&mut self) -> bool {
+        if let Some(ended) = self.attempt.as_mut().and_then(FutureExt::now_or_never) {
+            self.attempt = None;
+            match ended {
+                Ok((monitor, at)) => (self.retry_at, self.monitor) = (at + monitor.backoff(), monitor),
+                Err(panic) => {
+                    self.monitor.failed(panic.to_string());
+                    self.retry_at = Instant::now() + self.monitor.backoff();
+                }
+            }
+        }
+        self.attempt.is_some()
+    }
+}
+
+/// Runs jobs until it is dropped.
+pub(super) async fn run<K: SharedKind>(kind: K, pacer: Pacer) {
+    let (mut handovers, kind) = (kind.handovers(), Arc::new(kind));
+    let (mut known, mut handed_over) = (BTreeMap::<K::Id, Known>::new(), BTreeSet::new());
+    loop {
+        let found = kind.find().await;
+        let ids: BTreeSet<K::Id> = found.iter().map(|job| job.id).collect();
+        known.retain(|id, job| job.is_running() || ids.contains(id));
+        let mut running = known.values().filter(|job| job.attempt.is_some()).count();
+        let now = Instant::now();
+        for found in found {
+            let job = known.entry(found.id).or_insert_with(|| Known {
+                heartbeat: found.heartbeat,
+                stale_at: now + K::TAKEOVER,
+                retry_at: now,
+                monitor: Monitor::new(found.kind, found.name.clone()),
+                attempt: None,
+            });
+            if job.heartbeat != found.heartbeat {
+                (job.heartbeat, job.stale_at) = (found.heartbeat, now + K::TAKEOVER);
+            }
+            if handed_over.contains(&found.id) {
+                (job.stale_at, job.retry_at) = (now, now);
+            }
+            if job.attempt.is_none() && running < K::CONCURRENCY && job.stale_at.max(job.retry_at) <= now {
+                let attempt = attempt(Arc::clone(&kind), found, pacer.clone(), job.monitor.clone());
+                job.attempt = Some(AbortOnDropHandle::new(tokio::spawn(attempt)));
+                running += 1;
+            }
+        }
+        handed_over = timeout(POLL, next_handovers(handovers.as_mut())).await.unwrap_or_default();
+    }
+}
+
+/// Waits until jobs are handed over. One that is missed is taken over like any other.
+async fn next_handovers<Id: Copy + Ord>(handovers: Option<&mut Receiver<Id>>) -> BTreeSet<Id> {
+    if let Some(handovers) = handovers
+        && let Ok(first) = handovers.recv().await
+    {
+        return std::iter::from_fn(|| handovers.try_recv().ok()).chain([first]).collect();
+    }
+    std::future::pending().await
+}
+
+/// Works on a job until it ends, fails, or is no longer this node's. Returns when that was.
+async fn attempt<K: SharedKind>(
+    kind: Arc<K>,
+    found: Found<K::Id>,
+    pacer: Pacer,
+    mut monitor: Monitor,
+) -> (Monitor, Instant) {
+    let _running = Running::new(found.kind);
+    let pace = Pace::new(if K::IS_PACED { pacer } else { Pacer::default() }, found.group);
+    let ended = tokio::select! {
+        biased;
+        ended = steps(&*kind, &found, &pace, &mut monitor) => ended,
+        lost = renewals(&*kind, &found, &pace) => lost,
+    };
+    if let Err(StepError::Transient(error) | StepError::Permanent(error)) = ended {
+        monitor.failed(error);
+    }
+    (monitor, Instant::now())
+}
+
+async fn renewals<K: SharedKind>(kind: &K, found: &Found<K::Id>, pace: &Pace) -> Result<(), StepError> {
+    loop {
+        sleep(RENEWAL).await;
+        pace.expect(1);
+        kind.renew(found).await?;
+    }
+}
+
+async fn steps<K: SharedKind>(
+    kind: &K,
+    found: &Found<K::Id>,
+    pace: &Pace,
+    monitor: &mut Monitor,
+) -> Result<(), StepError> {
+    let mut job = kind.claim(found).await?;
+    loop {
+        let began = pace.begin();
+        match kind.step(&mut job).await {
+            Ok(Step::More { commands }) => {
+                monitor.succeeded();
+                pace.expect(commands);
+                pace.rest(began).await;
+                // A step may finish without ever waiting, and requests need this thread too.
+                tokio::task::yield_now().await;
+            }
+            Ok(Step::Finished) => {
+                monitor.succeeded();
+                return Ok(());
+            }
+            Err(StepError::Permanent(reason)) => {
+                kind.pause(&job, &reason).await?;
+                monitor.paused(&reason);
+                return Ok(());
+            }
+            Err(error) => return Err(error),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;
