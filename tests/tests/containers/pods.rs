@@ -5,6 +5,7 @@ use e2e::compose::Traffic;
 use e2e::kubernetes::{Keys, Release};
 use e2e::program::python;
 use e2e::report::note;
+use e2e::server::binary;
 use e2e::serves::Serves as _;
 use std::time::Instant;
 
@@ -17,7 +18,10 @@ async fn the_default_values_give_a_node_with_keys_of_its_own_that_serves_the_fir
     assert_eq!(lengths, [64, 20, 40]);
     let said = release.test().unwrap_or_else(|why| panic!("{why}"));
     assert!(said.contains("restored an object"), "{said}");
-    python(&release, "readme.py", &[&secret["root-access-key"], &secret["root-secret-key"]]).success();
+    let esker = binary();
+    let args: [&str; 3] =
+        [&secret["root-access-key"], &secret["root-secret-key"], esker.to_str().expect("UTF-8")];
+    python(&release, "readme.py", &args).success();
     let took = begun.elapsed();
     assert!(took.as_secs() < 180, "from the installation to a restored object took {took:?}");
 }
