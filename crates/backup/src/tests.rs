@@ -14,7 +14,7 @@ fn repository(disk: &SimDisk) -> Repository {
 
 /// Rows of a kind that backups know nothing about.
 fn rows(count: u32) -> Vec<Row> {
-    (0..count).map(|number| (format!("~{number:08}").into(), vec![7; 2000].into())).collect()
+    (0..count).map(|number| (format!("I{number:08}").into(), vec![7; 2000].into())).collect()
 }
 
 async fn write(repository: &Repository, rows: &[Row]) -> (Catalog, Copied) {

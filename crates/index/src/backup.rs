@@ -1,7 +1,7 @@
-//! What a backup needs to know about rows. It copies all others without looking inside.
+//! What a backup needs to know about rows. Their [`RowKind`] says whether it copies them, and which data they keep alive.
 
 use crate::apply::data::decode_entry;
-use crate::keys;
+use crate::keys::{self, Keeps, Owner, RowKind};
 use crate::records::{
     BucketPhase, BucketRecord, GarbageItem, GroupRecord, LossRecord, ManifestBody, ManifestRecord, PartPage,
     PartRecord, Record, VersionRecord,
@@ -11,16 +11,16 @@ use bytes::Bytes;
 use esker_types::{BucketName, DataId, ManifestId, Sequence, UploadId, VersionId};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// A row's value as another cluster should have it. None for rows that only mean something to this cluster: nodes,
-/// placement, repairs, unreadable data, outcomes of recent commands, and holds on garbage.
+/// A row's value as another cluster should have it. None for rows that only mean something to this cluster.
 pub fn portable(key: &[u8], value: Bytes) -> Result<Option<Bytes>, RowsError> {
-    Ok(match key.first() {
-        Some(b'?' | b'H' | b'J' | b'S' | b'T' | b'W' | b'R' | b'h') => None,
-        Some(b'A') => {
+    let kind = RowKind::of(key)?;
+    Ok(match kind.owner() {
+        Owner::Cluster => None,
+        Owner::Group if kind == RowKind::Group => {
             let group = GroupRecord { repairs: 0, ..decode(key, &value)? };
             Some(group.encode(group.level).into())
         }
-        _ => Some(value),
+        Owner::Group | Owner::Bucket(_) => Some(value),
     })
 }
 
@@ -43,21 +43,21 @@ pub struct Inventory {
 impl Inventory {
     /// Takes the next row. Returns the data that it keeps alive, with the stored length of each.
     pub fn add(&mut self, key: &[u8], value: &Bytes) -> Result<Vec<(DataId, u64)>, RowsError> {
-        match key.first() {
-            Some(b'A') => self.group = decode(key, value)?,
-            Some(b'C') => {
+        match RowKind::of(key)? {
+            RowKind::Group => self.group = decode(key, value)?,
+            RowKind::Bucket => {
                 let bucket: BucketRecord = decode(key, value)?;
                 if bucket.phase == BucketPhase::Open {
                     self.buckets.push((bucket.name, bucket.sequence));
                 }
             }
-            Some(b'G') => {
+            RowKind::Garbage => {
                 if let GarbageItem::Manifest(manifest) = decode_entry(key, value.clone())?.1.item {
                     self.garbage.insert(manifest);
                 }
             }
-            Some(b'M') if self.garbage.contains(&ManifestId::from_bytes(field(key, 1)?)) => {}
-            _ => return data_of(key, value),
+            RowKind::Manifest if self.garbage.contains(&ManifestId::from_bytes(field(key, 1)?)) => {}
+            kind => return data_of(kind, key, value),
         }
         Ok(Vec::new())
     }
@@ -112,34 +112,38 @@ impl LossFinder {
 
     /// Takes the next row.
     pub fn add(&mut self, key: &[u8], value: &Bytes) -> Result<Option<Loss>, RowsError> {
-        let used = data_of(key, value)?;
+        let kind = RowKind::of(key)?;
+        let used = data_of(kind, key, value)?;
         let lacks_data = used.iter().any(|(data, _)| self.gone.contains(data));
         let is_accepted = !used.iter().any(|(data, _)| self.new.contains(data));
         self.is_past_losses = key.first() > keys::LOSSES.first();
-        match key.first() {
-            Some(b'@') => {
+        match kind {
+            RowKind::Loss => {
                 let data = DataId::from_bytes(field(key, 1)?);
                 self.new.remove(&data);
                 if decode::<LossRecord>(key, value)? == LossRecord::ManifestLost {
                     self.manifests.insert(data.manifest(), true);
                 }
             }
-            Some(b'C') => {
+            RowKind::Bucket => {
                 self.buckets.insert(field(key, 1)?, decode::<BucketRecord>(key, value)?.name);
             }
-            Some(b'M') if lacks_data => {
+            _ => {}
+        }
+        match kind.keeps() {
+            Keeps::Extents if lacks_data => {
                 self.manifests.insert(ManifestId::from_bytes(field(key, 1)?), is_accepted);
             }
-            Some(b'P') if lacks_data => {
+            Keeps::Parts if lacks_data => {
                 *self.uploads.entry(field(key, 9)?).or_insert(true) &= is_accepted;
             }
-            Some(b'U') => {
+            Keeps::Upload => {
                 let (object, upload) = keys::split_upload(key).ok_or_else(|| malformed(key))?;
                 if let Some(is_accepted) = self.uploads.get(upload.as_bytes()) {
                     return self.loss(key, &object, LostItem::Upload(upload), *is_accepted).map(Some);
                 }
             }
-            Some(b'V') => {
+            Keeps::Manifest => {
                 let version: VersionRecord = decode(key, value)?;
                 let manifest = version.object().and_then(|object| object.manifest);
                 if let Some(is_accepted) = manifest.and_then(|manifest| self.manifests.get(&manifest)) {
@@ -147,7 +151,7 @@ impl LossFinder {
                     return self.loss(key, &object, LostItem::Version(version.id), *is_accepted).map(Some);
                 }
             }
-            _ => {}
+            Keeps::Extents | Keeps::Parts | Keeps::Nothing => {}
         }
         Ok(None)
     }
@@ -160,19 +164,19 @@ impl LossFinder {
 }
 
 /// The data that a row refers to, with stored lengths.
-fn data_of(key: &[u8], value: &Bytes) -> Result<Vec<(DataId, u64)>, RowsError> {
-    Ok(match key.first() {
-        Some(b'M') => match decode::<ManifestRecord>(key, value)?.body {
+fn data_of(kind: RowKind, key: &[u8], value: &Bytes) -> Result<Vec<(DataId, u64)>, RowsError> {
+    Ok(match kind.keeps() {
+        Keeps::Extents => match decode::<ManifestRecord>(key, value)?.body {
             ManifestBody::Inline(_) => Vec::new(),
             ManifestBody::Extents(extents) => {
                 extents.iter().map(|extent| (extent.data, extent.length)).collect()
             }
         },
-        Some(b'P') => {
+        Keeps::Parts => {
             let page: PartPage = decode(key, value)?;
             page.parts.iter().filter_map(PartRecord::stored).collect()
         }
-        _ => Vec::new(),
+        Keeps::Manifest | Keeps::Upload | Keeps::Nothing => Vec::new(),
     })
 }
 

@@ -12,7 +12,7 @@ mod usage;
 
 use self::cluster::Cluster;
 use crate::apply::data::{decode_entry, entry_data};
-use crate::keys;
+use crate::keys::{self, RowKind};
 use crate::records::{
     AclRecord, BucketPhase, BucketRecord, DataRecord, GarbageItem, GroupRecord, ManifestBody, ManifestRecord,
     PartPage, Record, SettingRecord, TagsRecord, VersionRecord,
@@ -39,7 +39,7 @@ pub fn check<R: ReadRows + ?Sized>(rows: &R) -> Result<(), String> {
         }
     }
     usage::check_accounts(rows, &state.buckets)?;
-    versions_belong_to_buckets(&state)?;
+    rows_belong_to_buckets(&state)?;
     settings_are_counted(&state)?;
     tags_are_counted(&state)?;
     acls_are_noted(&state)?;
@@ -64,6 +64,8 @@ struct State {
     data: BTreeMap<DataId, DataRecord>,
     garbage: BTreeMap<u64, crate::records::GarbageRecord>,
     part_data: Vec<DataId>,
+    /// A kind of row of each bucket that owns any.
+    owners: BTreeMap<BucketId, RowKind>,
     /// The buckets that have settings.
     configured: BTreeSet<BucketId>,
     /// How many tags the versions have that have any.
@@ -82,6 +84,7 @@ impl State {
             data: BTreeMap::new(),
             garbage: BTreeMap::new(),
             part_data: Vec::new(),
+            owners: BTreeMap::new(),
             configured: BTreeSet::new(),
             tags: BTreeMap::new(),
             acls: BTreeSet::new(),
@@ -99,52 +102,65 @@ impl State {
 
     fn take(&mut self, row: &[u8], value: Bytes) -> Result<(), RowsError> {
         let bad = || RowsError::corrupt(row, "malformed key");
-        let number =
-            |at: usize| row.get(at..at + 8).map(|b| u64::from_be_bytes(b.try_into().unwrap_or_default()));
+        let kind = RowKind::of(row)?;
+        let bucket = || kind.bucket_of(row).ok_or_else(bad);
         let id = || row.get(1..).and_then(|b| <[u8; 16]>::try_from(b).ok()).ok_or_else(bad);
         let malformed = |e: crate::codec::Malformed| RowsError::corrupt(row, e.to_string());
-        match row[0] {
-            b'C' => {
+        self.owners.extend(kind.bucket_of(row).map(|bucket| (bucket, kind)));
+        match kind {
+            RowKind::Bucket => {
                 let record = BucketRecord::decode(value).map_err(malformed)?;
-                self.buckets.insert(BucketId(number(1).ok_or_else(bad)?), record);
+                self.buckets.insert(bucket()?, record);
             }
-            b'V' => {
+            RowKind::Version => {
                 let (key, sequence) = keys::split_version(row).ok_or_else(bad)?;
                 let record = VersionRecord::decode(value).map_err(malformed)?;
-                let bucket = self.versions.entry(BucketId(number(1).ok_or_else(bad)?)).or_default();
+                let bucket = self.versions.entry(bucket()?).or_default();
                 bucket.entry(key).or_default().insert(sequence, record);
             }
-            b'M' => {
+            RowKind::Manifest => {
                 let record = ManifestRecord::decode(value).map_err(malformed)?;
                 self.manifests.insert(ManifestId::from_bytes(id()?), record);
             }
-            b'D' => {
+            RowKind::Data => {
                 let record = DataRecord::decode(value).map_err(malformed)?;
                 self.data.insert(DataId::from_bytes(id()?), record);
             }
-            b'G' => {
+            RowKind::Garbage => {
                 let (number, record) = decode_entry(row, value)?;
                 self.garbage.insert(number, record);
             }
-            b'E' => {
+            RowKind::Setting => {
                 SettingRecord::decode(value).map_err(malformed)?;
-                self.configured.insert(BucketId(number(1).ok_or_else(bad)?));
+                self.configured.insert(bucket()?);
             }
-            b'O' => {
+            RowKind::Tags => {
                 let (key, sequence) = keys::split_version(row).ok_or_else(bad)?;
                 let record = TagsRecord::decode(value).map_err(malformed)?;
-                self.tags.insert((BucketId(number(1).ok_or_else(bad)?), key, sequence), record.tags.len());
+                self.tags.insert((bucket()?, key, sequence), record.tags.len());
             }
-            b'a' => {
+            RowKind::Acl => {
                 let (key, sequence) = keys::split_version(row).ok_or_else(bad)?;
                 AclRecord::decode(value).map_err(malformed)?;
-                self.acls.insert((BucketId(number(1).ok_or_else(bad)?), key, sequence));
+                self.acls.insert((bucket()?, key, sequence));
             }
-            b'P' => {
+            RowKind::Parts => {
                 let page = PartPage::decode(value).map_err(malformed)?;
                 self.part_data.extend(page.parts.iter().filter_map(|part| part.data));
             }
-            _ => {}
+            // `check` reads these itself, here or in the module of their subject.
+            RowKind::Group | RowKind::Null | RowKind::Live | RowKind::References => {}
+            RowKind::Topology | RowKind::Node | RowKind::RemovedNode | RowKind::Placement => {}
+            RowKind::Repair | RowKind::Unreadable | RowKind::Loss => {}
+            RowKind::Identities | RowKind::Identity | RowKind::IdentityChange => {}
+            RowKind::Past | RowKind::Trace | RowKind::Removal => {}
+            RowKind::UndoJob | RowKind::UndoJournal | RowKind::RunningUndo => {}
+            RowKind::Upload | RowKind::EnvelopeCount | RowKind::Usage | RowKind::AccountUsage => {}
+            // These have no invariant, except that a bucket's rows need their bucket.
+            RowKind::Directory | RowKind::Outcome | RowKind::GarbageHold => {}
+            RowKind::Completed | RowKind::CompletedUntil | RowKind::UsageHistory => {}
+            RowKind::PastStart | RowKind::Second | RowKind::History | RowKind::LifecycleWalk => {}
+            RowKind::BatchJob | RowKind::BatchDetail | RowKind::BatchQueue => {}
         }
         Ok(())
     }
@@ -225,10 +241,10 @@ fn live_index_agrees<R: ReadRows + ?Sized>(
     ensure(indexed == expected, || format!("live keys {indexed:?}, but versions say {expected:?}"))
 }
 
-/// No version outlives its bucket.
-fn versions_belong_to_buckets(state: &State) -> Result<(), String> {
-    let orphan = state.versions.keys().find(|bucket| !state.buckets.contains_key(bucket));
-    ensure(orphan.is_none(), || format!("versions of no bucket: {orphan:?}"))
+/// No row outlives the bucket that owns it.
+fn rows_belong_to_buckets(state: &State) -> Result<(), String> {
+    let orphan = state.owners.iter().find(|(bucket, _)| !state.buckets.contains_key(bucket));
+    ensure(orphan.is_none(), || format!("rows of no bucket: {orphan:?}"))
 }
 
 /// No setting outlives its bucket, and none was made without being counted.

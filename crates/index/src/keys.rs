@@ -1,55 +1,4 @@
-//! Where each row lives: one tag byte, then fields whose bytes sort as the values do.
-//!
-//! | tag | fields | value |
-//! |---|---|---|
-//! | `?` | data id | [`UnreadableRecord`](crate::records::UnreadableRecord) |
-//! | `@` | data id | [`LossRecord`](crate::records::LossRecord) |
-//! | `A` | | [`GroupRecord`](crate::records::GroupRecord) |
-//! | `B` | bucket name | directory entry (group 0 only) |
-//! | `C` | bucket id | [`BucketRecord`](crate::records::BucketRecord) |
-//! | `D` | data id | whether the data is held or condemned |
-//! | `E` | bucket id, kind | [`SettingRecord`](crate::records::SettingRecord) |
-//! | `F` | | [`IdentitiesRecord`](crate::records::IdentitiesRecord) (group 0 only) |
-//! | `G` | number | garbage entry, oldest first |
-//! | `H` | node id | node that was not removed (group 0 only) |
-//! | `I` | name | [`IdentityRecord`](crate::records::IdentityRecord) (group 0 only) |
-//! | `J` | node id | node that was removed (group 0 only) |
-//! | `K` | version, place | [`IdentityChangeRecord`](crate::records::IdentityChangeRecord) (group 0 only) |
-//! | `L` | bucket id, node number | node of the live-key index |
-//! | `M` | manifest id | manifest |
-//! | `N` | bucket id, key | sequence of the key's null version |
-//! | `O` | bucket id, key, inverted sequence | [`TagsRecord`](crate::records::TagsRecord) of a version that has any |
-//! | `P` | bucket id, upload id, page | a page of parts |
-//! | `Q` | manifest id | reference count, when it is above 1 |
-//! | `R` | deadline, request id | outcome of a command |
-//! | `S` | | [`TopologyRecord`](crate::records::TopologyRecord) (group 0 only) |
-//! | `T` | placement group | [`PlacementState`](crate::records::PlacementState) (group 0 only) |
-//! | `U` | bucket id, key, upload id | multipart upload in progress |
-//! | `V` | bucket id, key, inverted sequence | version |
-//! | `W` | node id, data id | data that the node has to repair |
-//! | `X` | bucket id, upload id | completed upload |
-//! | `Y` | time, bucket id, upload id | when a completed upload is forgotten |
-//! | `y` | bucket id | [`UsageHistory`](crate::records::UsageHistory) |
-//! | `Z` | bucket id, 0, top-level prefix | [`Usage`](crate::records::Usage) of the prefix |
-//! | `Z` | bucket id, 1 | [`Usage`](crate::records::Usage) of all prefixes that have no row |
-//! | `h` | holder | [`GarbageHold`](crate::records::GarbageHold) |
-//! | `k` | name of a key of the ring | [`EnvelopeCount`](crate::records::EnvelopeCount) |
-//! | `b` | account, job | [`BatchJob`](crate::records::BatchJob) (group 0 only) |
-//! | `c` | account, job | [`BatchDefinition`](crate::records::BatchDefinition) |
-//! | `c` | account, job, task | [`BatchFailure`](crate::records::BatchFailure) |
-//! | `d` | due time, inverted priority, creation time, account, job | entry of the queue of batch jobs |
-//! | `f` | owner | [`AccountUsage`](crate::records::AccountUsage) of an account with a quota |
-//! | `l` | bucket id | [`LifecycleWalk`](crate::records::LifecycleWalk) |
-//! | `a` | bucket id, key, inverted sequence | [`AclRecord`](crate::records::AclRecord) of a version that has one |
-//! | `p` | bucket id, key, inverted sequence | [`TraceRecord`](crate::records::TraceRecord) |
-//! | `q` | bucket id, sequence | [`RemovalRecord`](crate::records::RemovalRecord), oldest first |
-//! | `r` | bucket id | [`PastRecord`](crate::records::PastRecord) |
-//! | `s` | bucket id, inverted second | the last sequence in it |
-//! | `t` | | when the group began to keep pasts |
-//! | `u` | bucket id, job | [`UndoJob`](crate::records::UndoJob) |
-//! | `v` | bucket id, job, last key | [`JournalPage`](crate::records::JournalPage) |
-//! | `w` | 0, bucket id, job | that the undo job is running |
-//! | `w` | 1, bucket id | [`HistoryRecord`](crate::records::HistoryRecord) |
+//! Where each row lives: the tag of its [`RowKind`], then fields whose bytes sort as the values do.
 //!
 //! An object key inside a row key has its NULs written as `00 FF` and ends in `00 00`, so that row keys sort as
 //! (object key, rest) and no object key's rows lie within another's.
@@ -57,6 +6,7 @@
 mod batch;
 mod cluster;
 mod identities;
+mod kinds;
 mod losses;
 mod past;
 mod undo;
@@ -64,6 +14,8 @@ mod undo;
 pub use batch::*;
 pub use cluster::*;
 pub use identities::*;
+pub(crate) use kinds::{Keeps, Remedy};
+pub use kinds::{Owner, Purge, RowKind};
 pub use losses::*;
 pub use past::*;
 pub use undo::*;
@@ -74,15 +26,26 @@ use std::ops::Range;
 use esker_types::{BucketId, DataId, ManifestId, RequestId, Sequence, Timestamp, UploadId};
 
 /// Builds row keys.
-#[derive(Debug)]
-pub struct RowKey(Vec<u8>);
+struct RowKey(Vec<u8>);
 
-impl RowKey {
-    /// A key of this kind.
-    pub fn tag(tag: u8) -> RowKey {
-        RowKey(vec![tag])
+impl RowKind {
+    fn key(self) -> RowKey {
+        RowKey(self.tag().to_vec())
     }
 
+    /// The start of a bucket's rows, for a kind that buckets own.
+    pub fn of_bucket(self, bucket: BucketId) -> Vec<u8> {
+        self.key().bucket(bucket).0
+    }
+
+    /// The bucket that owns a row of this kind. None for other owners, and for a key that is too short.
+    pub fn bucket_of(self, row: &[u8]) -> Option<BucketId> {
+        let Owner::Bucket(_) = self.owner() else { return None };
+        Some(BucketId(u64::from_be_bytes(*row.strip_prefix(self.tag())?.first_chunk()?)))
+    }
+}
+
+impl RowKey {
     fn raw(mut self, bytes: &[u8]) -> RowKey {
         self.0.extend_from_slice(bytes);
         self
@@ -141,42 +104,42 @@ pub fn prefix_end(prefix: &[u8]) -> Vec<u8> {
 
 /// The group's own row.
 pub fn group() -> Vec<u8> {
-    vec![b'A']
+    RowKind::Group.key().0
 }
 
 /// The directory entry of a bucket's name.
 pub fn directory(name: &str) -> Vec<u8> {
-    RowKey::tag(b'B').raw(name.as_bytes()).0
+    RowKind::Directory.key().raw(name.as_bytes()).0
 }
 
 /// The start of all directory entries.
 pub fn directories() -> Vec<u8> {
-    vec![b'B']
+    RowKind::Directory.key().0
 }
 
 /// A bucket incarnation.
 pub fn bucket(bucket: BucketId) -> Vec<u8> {
-    RowKey::tag(b'C').bucket(bucket).0
+    RowKind::Bucket.of_bucket(bucket)
 }
 
 /// The start of all bucket incarnations.
 pub fn buckets() -> Vec<u8> {
-    vec![b'C']
+    RowKind::Bucket.key().0
 }
 
 /// The start of a bucket's settings.
 pub fn bucket_settings(bucket: BucketId) -> Vec<u8> {
-    RowKey::tag(b'E').bucket(bucket).0
+    RowKind::Setting.of_bucket(bucket)
 }
 
 /// A setting of a bucket.
 pub fn bucket_setting(bucket: BucketId, kind: SettingKind) -> Vec<u8> {
-    RowKey::tag(b'E').bucket(bucket).raw(&[kind.0]).0
+    RowKind::Setting.key().bucket(bucket).raw(&[kind.0]).0
 }
 
 /// The end of all buckets' settings.
 pub fn settings_end() -> Vec<u8> {
-    prefix_end(b"E")
+    prefix_end(RowKind::Setting.tag())
 }
 
 /// Takes a setting's row key apart: bucket and kind.
@@ -188,42 +151,42 @@ pub fn split_bucket_setting(row: &[u8]) -> Option<(BucketId, SettingKind)> {
 
 /// The last walk over a bucket that has lifecycle rules.
 pub fn lifecycle_walk(bucket: BucketId) -> Vec<u8> {
-    RowKey::tag(b'l').bucket(bucket).0
+    RowKind::LifecycleWalk.of_bucket(bucket)
 }
 
 /// How many envelopes a key of the ring opens.
 pub fn envelope_count(key_name: &str) -> Vec<u8> {
-    RowKey::tag(b'k').raw(key_name.as_bytes()).0
+    RowKind::EnvelopeCount.key().raw(key_name.as_bytes()).0
 }
 
 /// What is known of a data id.
 pub fn data(data: DataId) -> Vec<u8> {
-    RowKey::tag(b'D').raw(data.as_bytes()).0
+    RowKind::Data.key().raw(data.as_bytes()).0
 }
 
 /// A garbage entry.
 pub fn garbage(number: u64) -> Vec<u8> {
-    RowKey::tag(b'G').raw(&number.to_be_bytes()).0
+    RowKind::Garbage.key().raw(&number.to_be_bytes()).0
 }
 
 /// A hold on garbage.
 pub fn garbage_hold(holder: u64) -> Vec<u8> {
-    RowKey::tag(b'h').raw(&holder.to_be_bytes()).0
+    RowKind::GarbageHold.key().raw(&holder.to_be_bytes()).0
 }
 
 /// The start of all holds on garbage.
 pub fn garbage_holds() -> Vec<u8> {
-    vec![b'h']
+    RowKind::GarbageHold.key().0
 }
 
 /// The start of a bucket's live-key index.
 pub fn live(bucket: BucketId) -> Vec<u8> {
-    RowKey::tag(b'L').bucket(bucket).0
+    RowKind::Live.of_bucket(bucket)
 }
 
 /// A manifest.
 pub fn manifest(manifest: ManifestId) -> Vec<u8> {
-    RowKey::tag(b'M').raw(manifest.as_bytes()).0
+    RowKind::Manifest.key().raw(manifest.as_bytes()).0
 }
 
 /// Where the manifests are that hold an object's bytes. A manifest of stored data is there, too, if its id begins like theirs.
@@ -231,37 +194,37 @@ pub const INLINE_MANIFESTS: Range<&[u8]> = b"M\x00"..b"M\x01";
 
 /// A manifest's reference count.
 pub fn references(manifest: ManifestId) -> Vec<u8> {
-    RowKey::tag(b'Q').raw(manifest.as_bytes()).0
+    RowKind::References.key().raw(manifest.as_bytes()).0
 }
 
 /// The sequence of a key's null version.
 pub fn null(bucket: BucketId, key: &[u8]) -> Vec<u8> {
-    RowKey::tag(b'N').bucket(bucket).object(key).0
+    RowKind::Null.key().bucket(bucket).object(key).0
 }
 
 /// The start of what a bucket counts of its prefixes.
 pub fn bucket_usage(bucket: BucketId) -> Vec<u8> {
-    RowKey::tag(b'Z').bucket(bucket).0
+    RowKind::Usage.of_bucket(bucket)
 }
 
 /// What a bucket held day by day.
 pub fn usage_history(bucket: BucketId) -> Vec<u8> {
-    RowKey::tag(b'y').bucket(bucket).0
+    RowKind::UsageHistory.of_bucket(bucket)
 }
 
 /// What an account with a quota holds.
 pub fn account_usage(owner: &str) -> Vec<u8> {
-    RowKey::tag(b'f').raw(owner.as_bytes()).0
+    RowKind::AccountUsage.key().raw(owner.as_bytes()).0
 }
 
 /// What is under a top-level prefix.
 pub fn prefix_usage(bucket: BucketId, prefix: &[u8]) -> Vec<u8> {
-    RowKey::tag(b'Z').bucket(bucket).raw(&[0]).raw(prefix).0
+    RowKind::Usage.key().bucket(bucket).raw(&[0]).raw(prefix).0
 }
 
 /// What is under the prefixes that have no row of their own.
 pub fn other_usage(bucket: BucketId) -> Vec<u8> {
-    RowKey::tag(b'Z').bucket(bucket).raw(&[1]).0
+    RowKind::Usage.key().bucket(bucket).raw(&[1]).0
 }
 
 /// The prefix of a [`prefix_usage`] key; none for [`other_usage`].
@@ -271,35 +234,35 @@ pub fn split_usage(row: &[u8]) -> Option<&[u8]> {
 
 /// The start of a bucket's versions.
 pub fn bucket_versions(bucket: BucketId) -> Vec<u8> {
-    RowKey::tag(b'V').bucket(bucket).0
+    RowKind::Version.of_bucket(bucket)
 }
 
 /// The start of a key's versions.
 pub fn key_versions(bucket: BucketId, key: &[u8]) -> Vec<u8> {
-    RowKey::tag(b'V').bucket(bucket).object(key).0
+    RowKind::Version.key().bucket(bucket).object(key).0
 }
 
 /// Where the versions of the first key that is not below `text` start. `text` may be any bytes, a prefix or a
 /// marker that is no key.
 pub fn versions_from(bucket: BucketId, text: &[u8]) -> Vec<u8> {
-    let mut row = RowKey::tag(b'V').bucket(bucket).0;
+    let mut row = RowKind::Version.of_bucket(bucket);
     escape_into(&mut row, text);
     row
 }
 
 /// One version. Newer versions of a key sort first.
 pub fn version(bucket: BucketId, key: &[u8], sequence: Sequence) -> Vec<u8> {
-    RowKey::tag(b'V').bucket(bucket).object(key).raw(&(!sequence.0).to_be_bytes()).0
+    RowKind::Version.key().bucket(bucket).object(key).raw(&(!sequence.0).to_be_bytes()).0
 }
 
 /// A version's tags.
 pub fn tags(bucket: BucketId, key: &[u8], sequence: Sequence) -> Vec<u8> {
-    RowKey::tag(b'O').bucket(bucket).object(key).raw(&(!sequence.0).to_be_bytes()).0
+    RowKind::Tags.key().bucket(bucket).object(key).raw(&(!sequence.0).to_be_bytes()).0
 }
 
 /// A version's access control list.
 pub fn acl(bucket: BucketId, key: &[u8], sequence: Sequence) -> Vec<u8> {
-    RowKey::tag(b'a').bucket(bucket).object(key).raw(&(!sequence.0).to_be_bytes()).0
+    RowKind::Acl.key().bucket(bucket).object(key).raw(&(!sequence.0).to_be_bytes()).0
 }
 
 /// Takes the row key of a version, of its tags or of its access control list apart: object key and sequence.
@@ -315,34 +278,34 @@ pub fn version_rest(rest: &[u8]) -> Option<Sequence> {
 
 /// The outcome of a command.
 pub fn outcome(deadline: Timestamp, request: RequestId) -> Vec<u8> {
-    RowKey::tag(b'R').raw(&deadline.0.to_be_bytes()).raw(request.as_bytes()).0
+    RowKind::Outcome.key().raw(&deadline.0.to_be_bytes()).raw(request.as_bytes()).0
 }
 
 /// Where outcomes with this deadline or a later one start.
 pub fn outcomes_from(deadline: Timestamp) -> Vec<u8> {
-    RowKey::tag(b'R').raw(&deadline.0.to_be_bytes()).0
+    RowKind::Outcome.key().raw(&deadline.0.to_be_bytes()).0
 }
 
 /// The start of a bucket's uploads in progress.
 pub fn bucket_uploads(bucket: BucketId) -> Vec<u8> {
-    RowKey::tag(b'U').bucket(bucket).0
+    RowKind::Upload.of_bucket(bucket)
 }
 
 /// Where the uploads of the first key that is not below `text` start.
 pub fn uploads_from(bucket: BucketId, text: &[u8]) -> Vec<u8> {
-    let mut row = RowKey::tag(b'U').bucket(bucket).0;
+    let mut row = RowKind::Upload.of_bucket(bucket);
     escape_into(&mut row, text);
     row
 }
 
 /// The start of a key's uploads in progress.
 pub fn key_uploads(bucket: BucketId, key: &[u8]) -> Vec<u8> {
-    RowKey::tag(b'U').bucket(bucket).object(key).0
+    RowKind::Upload.key().bucket(bucket).object(key).0
 }
 
 /// An upload in progress.
 pub fn upload(bucket: BucketId, key: &[u8], upload: UploadId) -> Vec<u8> {
-    RowKey::tag(b'U').bucket(bucket).object(key).raw(upload.as_bytes()).0
+    RowKind::Upload.key().bucket(bucket).object(key).raw(upload.as_bytes()).0
 }
 
 /// Takes an upload's row key apart: object key and upload id.
@@ -358,32 +321,32 @@ pub fn upload_rest(rest: &[u8]) -> Option<UploadId> {
 
 /// The start of an upload's pages of parts.
 pub fn parts(bucket: BucketId, upload: UploadId) -> Vec<u8> {
-    RowKey::tag(b'P').bucket(bucket).raw(upload.as_bytes()).0
+    RowKind::Parts.key().bucket(bucket).raw(upload.as_bytes()).0
 }
 
 /// One page of an upload's parts.
 pub fn part_page(bucket: BucketId, upload: UploadId, page: u16) -> Vec<u8> {
-    RowKey::tag(b'P').bucket(bucket).raw(upload.as_bytes()).raw(&page.to_be_bytes()).0
+    RowKind::Parts.key().bucket(bucket).raw(upload.as_bytes()).raw(&page.to_be_bytes()).0
 }
 
 /// A completed upload.
 pub fn completed(bucket: BucketId, upload: UploadId) -> Vec<u8> {
-    RowKey::tag(b'X').bucket(bucket).raw(upload.as_bytes()).0
+    RowKind::Completed.key().bucket(bucket).raw(upload.as_bytes()).0
 }
 
 /// The start of a bucket's completed uploads.
 pub fn bucket_completed(bucket: BucketId) -> Vec<u8> {
-    RowKey::tag(b'X').bucket(bucket).0
+    RowKind::Completed.of_bucket(bucket)
 }
 
 /// When a completed upload is forgotten.
 pub fn completed_until(time: Timestamp, bucket: BucketId, upload: UploadId) -> Vec<u8> {
-    RowKey::tag(b'Y').raw(&time.0.to_be_bytes()).bucket(bucket).raw(upload.as_bytes()).0
+    RowKind::CompletedUntil.key().raw(&time.0.to_be_bytes()).bucket(bucket).raw(upload.as_bytes()).0
 }
 
 /// Where uploads to be forgotten at this time or later start.
 pub fn completed_until_from(time: Timestamp) -> Vec<u8> {
-    RowKey::tag(b'Y').raw(&time.0.to_be_bytes()).0
+    RowKind::CompletedUntil.key().raw(&time.0.to_be_bytes()).0
 }
 
 /// Takes a [`completed_until`] key apart.

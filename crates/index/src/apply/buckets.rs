@@ -4,7 +4,7 @@ use super::{Applied, Context, MfaCode, account_quota, data, done, locks, or_refu
 use crate::command::{
     ActivateBucket, CommandBody, CreateBucket, OpenBucket, PutBucketSetting, PutVersioning, RemoveBucket,
 };
-use crate::keys;
+use crate::keys::{self, Purge, RowKind};
 use crate::live::Tree;
 use crate::outcome::{Done, Refusal, Step};
 use crate::records::{
@@ -13,7 +13,7 @@ use crate::records::{
 };
 use crate::rows::{Rows, RowsError};
 use crate::store::{load, rows_under};
-use esker_types::{BucketId, FormatLevel, MfaDelete, Sequence, Timestamp, VersioningState};
+use esker_types::{BucketId, MfaDelete, Sequence, Timestamp, VersioningState};
 
 fn check_initial(settings: &InitialSettings) -> Result<(), Refusal> {
     let bytes: usize = settings.iter().map(|(_, value)| value.len()).sum();
@@ -129,26 +129,14 @@ pub(crate) fn purge<R: Rows + ?Sized>(context: &mut Context<'_, R>, bucket: Buck
         uploads::take_row(context, keys::upload(bucket, &key, upload))?;
         return Ok(Ok(Done::Step(Step::More)));
     }
-    for prefix in [
-        keys::bucket_completed(bucket),
-        keys::usage_history(bucket),
-        keys::live(bucket),
-        keys::bucket_settings(bucket),
-        keys::bucket_usage(bucket),
-    ] {
-        let found = rows_under(context.rows, &prefix, PURGED_PER_STEP)?;
+    for kind in RowKind::purged(Purge::InSteps) {
+        let found = rows_under(context.rows, &kind.of_bucket(bucket), PURGED_PER_STEP)?;
         if !found.is_empty() {
             found.into_iter().for_each(|(row, _)| context.rows.delete(row));
             return Ok(Ok(Done::Step(Step::More)));
         }
     }
-    if past::purge(context, bucket, PURGED_PER_STEP)? {
-        return Ok(Ok(Done::Step(Step::More)));
-    }
-    if context.group.level >= FormatLevel::Three {
-        context.rows.delete(keys::lifecycle_walk(bucket));
-    }
-    context.rows.delete(keys::bucket(bucket));
+    RowKind::purged(Purge::Last).for_each(|kind| context.rows.delete(kind.of_bucket(bucket)));
     Ok(Ok(Done::Step(Step::Finished)))
 }
 

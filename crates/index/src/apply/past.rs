@@ -11,7 +11,7 @@ use crate::outcome::Refusal;
 use crate::past;
 use crate::records::{BucketRecord, PastRecord, Record as _, RemovalRecord, RemovedVersion, TraceRecord};
 use crate::rows::{Rows, RowsError};
-use crate::store::{Placed, history, load, rows_under};
+use crate::store::{Placed, history, rows_under};
 use bytes::Bytes;
 use esker_types::{BucketId, FormatLevel, Sequence, Timestamp, VersioningState};
 use std::ops::ControlFlow;
@@ -214,24 +214,4 @@ pub(crate) fn put_history<R: Rows + ?Sized>(context: &mut Context<'_, R>, comman
     bucket.settings += 1;
     context.save_bucket(command.bucket, &bucket);
     done()
-}
-
-/// Removes some of the rows of a bucket's past, if there are any.
-pub(super) fn purge<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
-    id: BucketId,
-    most: usize,
-) -> Result<bool, RowsError> {
-    for prefix in keys::pasts(id).into_iter().chain(keys::undo_rows(id)) {
-        let found = rows_under(context.rows, &prefix, most)?;
-        if !found.is_empty() {
-            found.into_iter().for_each(|(row, _)| context.rows.delete(row));
-            return Ok(true);
-        }
-    }
-    let past: Option<PastRecord> = load(context.rows, &keys::past(id))?;
-    if past.is_some() {
-        context.rows.delete(keys::past(id));
-    }
-    Ok(false)
 }

@@ -1,6 +1,7 @@
 //! What must hold of envelopes.
 
 use super::{State, ensure};
+use crate::keys::RowKind;
 use crate::records::{UploadRecord, VersionRecord};
 use crate::rows::ReadRows;
 use crate::store::{envelope_counts, records_under};
@@ -17,7 +18,7 @@ pub(super) fn check<R: ReadRows + ?Sized>(state: &State, rows: &R) -> Result<(),
         ensure(of_data == of_envelope, || format!("data {of_data:?} has the envelope of {of_envelope:?}"))?;
     }
     let uploads: Vec<((), UploadRecord)> =
-        records_under(rows, b"U", |_| Some(())).map_err(|e| e.to_string())?;
+        records_under(rows, RowKind::Upload.tag(), |_| Some(())).map_err(|e| e.to_string())?;
     let of_uploads = uploads.iter().filter_map(|((), upload)| upload.attachments.envelope());
     let mut found: BTreeMap<String, u64> = BTreeMap::new();
     for name in

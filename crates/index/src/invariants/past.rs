@@ -1,6 +1,6 @@
 //! What must hold of the rows of buckets' pasts.
 
-use crate::keys;
+use crate::keys::{self, RowKind};
 use crate::records::{BucketPhase, BucketRecord, PastRecord, Record as _, RemovalRecord, TraceRecord};
 use crate::rows::ReadRows;
 use crate::store::{load, rows_under};
@@ -18,8 +18,8 @@ pub(super) fn check<R: ReadRows + ?Sized>(
         return Ok(());
     }
     let text = |error: &dyn std::fmt::Display| error.to_string();
-    let [traces, removals, _] =
-        keys::pasts(bucket).map(|prefix| rows_under(rows, &prefix, usize::MAX).map_err(|e| text(&e)));
+    let [traces, removals] = [RowKind::Trace, RowKind::Removal]
+        .map(|kind| rows_under(rows, &kind.of_bucket(bucket), usize::MAX).map_err(|e| text(&e)));
     let mut expected = BTreeSet::new();
     let removals = removals?;
     for (row, value) in &removals {

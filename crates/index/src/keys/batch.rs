@@ -1,6 +1,6 @@
 //! Rows of batch jobs.
 
-use super::RowKey;
+use super::{RowKey, RowKind};
 use crate::records::{BatchId, BatchJob};
 use esker_types::Timestamp;
 
@@ -12,22 +12,22 @@ impl RowKey {
 
 /// The start of an account's jobs.
 pub fn batch_jobs(account: u64) -> Vec<u8> {
-    RowKey::tag(b'b').raw(&account.to_be_bytes()).0
+    RowKind::BatchJob.key().raw(&account.to_be_bytes()).0
 }
 
 /// A job's state.
 pub fn batch_job(id: BatchId) -> Vec<u8> {
-    RowKey::tag(b'b').batch(id).0
+    RowKind::BatchJob.key().batch(id).0
 }
 
 /// A job's definition, which its failed tasks follow.
 pub fn batch_definition(id: BatchId) -> Vec<u8> {
-    RowKey::tag(b'c').batch(id).0
+    RowKind::BatchDetail.key().batch(id).0
 }
 
 /// A failed task.
 pub fn batch_failure(id: BatchId, task: u64) -> Vec<u8> {
-    RowKey::tag(b'c').batch(id).raw(&task.to_be_bytes()).0
+    RowKind::BatchDetail.key().batch(id).raw(&task.to_be_bytes()).0
 }
 
 /// The task of a [`batch_failure`] key.
@@ -43,5 +43,5 @@ pub fn batch_queue(job: &BatchJob) -> Vec<u8> {
 
 /// Where the jobs start that are due at this time or later.
 pub fn batch_queue_from(due: Timestamp) -> Vec<u8> {
-    RowKey::tag(b'd').raw(&due.0.to_be_bytes()).0
+    RowKind::BatchQueue.key().raw(&due.0.to_be_bytes()).0
 }

@@ -1,32 +1,32 @@
 //! Rows of a cluster: nodes, placement, repair.
 
-use super::RowKey;
+use super::RowKind;
 use esker_types::{DataId, NodeId, PlacementGroup};
 
 /// What is said once of the whole topology.
 pub fn topology() -> Vec<u8> {
-    vec![b'S']
+    RowKind::Topology.key().0
 }
 
 /// A node that was not removed.
 pub fn node(node: NodeId) -> Vec<u8> {
-    RowKey::tag(b'H').raw(&node.0.to_be_bytes()).0
+    RowKind::Node.key().raw(&node.0.to_be_bytes()).0
 }
 
 /// The start of all nodes that were not removed.
 pub fn nodes() -> Vec<u8> {
-    vec![b'H']
+    RowKind::Node.key().0
 }
 
 /// A node that was removed. Apart from the others, so that commands which look at all nodes touch a bounded number
 /// of rows.
 pub fn removed_node(node: NodeId) -> Vec<u8> {
-    RowKey::tag(b'J').raw(&node.0.to_be_bytes()).0
+    RowKind::RemovedNode.key().raw(&node.0.to_be_bytes()).0
 }
 
 /// The start of all nodes that were removed.
 pub fn removed_nodes() -> Vec<u8> {
-    vec![b'J']
+    RowKind::RemovedNode.key().0
 }
 
 /// Takes a [`node`] or [`removed_node`] key apart.
@@ -36,27 +36,27 @@ pub fn split_node(row: &[u8]) -> Option<NodeId> {
 
 /// A placement group.
 pub fn placement(group: PlacementGroup) -> Vec<u8> {
-    RowKey::tag(b'T').raw(&group.0.to_be_bytes()).0
+    RowKind::Placement.key().raw(&group.0.to_be_bytes()).0
 }
 
 /// The start of all placement groups.
 pub fn placements() -> Vec<u8> {
-    vec![b'T']
+    RowKind::Placement.key().0
 }
 
 /// Data that a node has to repair.
 pub fn repair(node: NodeId, data: DataId) -> Vec<u8> {
-    RowKey::tag(b'W').raw(&node.0.to_be_bytes()).raw(data.as_bytes()).0
+    RowKind::Repair.key().raw(&node.0.to_be_bytes()).raw(data.as_bytes()).0
 }
 
 /// The start of all data that a node has to repair.
 pub fn node_repairs(node: NodeId) -> Vec<u8> {
-    RowKey::tag(b'W').raw(&node.0.to_be_bytes()).0
+    RowKind::Repair.key().raw(&node.0.to_be_bytes()).0
 }
 
 /// The start of all data that any node has to repair.
 pub fn repairs() -> Vec<u8> {
-    vec![b'W']
+    RowKind::Repair.key().0
 }
 
 /// Takes a [`repair`] key apart.

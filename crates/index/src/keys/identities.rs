@@ -1,20 +1,20 @@
 //! Rows of identities and of their changes.
 
-use super::RowKey;
+use super::RowKind;
 
 /// What is said once of all identities.
 pub fn identities_record() -> Vec<u8> {
-    vec![b'F']
+    RowKind::Identities.key().0
 }
 
 /// An identity.
 pub fn identity(name: &str) -> Vec<u8> {
-    RowKey::tag(b'I').raw(name.as_bytes()).0
+    RowKind::Identity.key().raw(name.as_bytes()).0
 }
 
 /// The start of all identities.
 pub fn identities() -> Vec<u8> {
-    vec![b'I']
+    RowKind::Identity.key().0
 }
 
 /// Takes an [`identity`] key apart.
@@ -24,17 +24,17 @@ pub fn split_identity(row: &[u8]) -> Option<String> {
 
 /// One of the changes that made a version, by its place among them.
 pub fn identity_change(version: u64, place: u16) -> Vec<u8> {
-    RowKey::tag(b'K').raw(&version.to_be_bytes()).raw(&place.to_be_bytes()).0
+    RowKind::IdentityChange.key().raw(&version.to_be_bytes()).raw(&place.to_be_bytes()).0
 }
 
 /// Where the changes start that made this version or a later one.
 pub fn identity_changes_from(version: u64) -> Vec<u8> {
-    RowKey::tag(b'K').raw(&version.to_be_bytes()).0
+    RowKind::IdentityChange.key().raw(&version.to_be_bytes()).0
 }
 
 /// The start of all changes of identities.
 pub fn identity_changes() -> Vec<u8> {
-    vec![b'K']
+    RowKind::IdentityChange.key().0
 }
 
 /// The version of an [`identity_change`] key.

@@ -1,21 +1,21 @@
 //! Rows of lost data. They sort before all others, so that one pass over the rows knows them when it reaches the manifests.
 
-use super::RowKey;
+use super::RowKind;
 use esker_types::{DataId, ManifestId};
 
 /// The start of all data that was found unreadable.
-pub const UNREADABLE: &[u8] = b"?";
+pub const UNREADABLE: &[u8] = RowKind::Unreadable.tag();
 /// The start of all accepted losses.
-pub const LOSSES: &[u8] = b"@";
+pub const LOSSES: &[u8] = RowKind::Loss.tag();
 
 /// Data that was found unreadable, and whose loss nobody has accepted.
 pub fn unreadable(data: DataId) -> Vec<u8> {
-    RowKey::tag(UNREADABLE[0]).raw(data.as_bytes()).0
+    RowKind::Unreadable.key().raw(data.as_bytes()).0
 }
 
 /// An accepted loss.
 pub fn loss(data: DataId) -> Vec<u8> {
-    RowKey::tag(LOSSES[0]).raw(data.as_bytes()).0
+    RowKind::Loss.key().raw(data.as_bytes()).0
 }
 
 /// The accepted loss of a manifest's row. Nothing names its data any more, so the key has the manifest's own bits.

@@ -1,11 +1,11 @@
 //! Rows of undo jobs, and of how buckets keep their history.
 
-use super::RowKey;
+use super::{RowKey, RowKind};
 use esker_types::BucketId;
 
 /// The start of a bucket's undo jobs.
 pub fn undo_jobs(bucket: BucketId) -> Vec<u8> {
-    RowKey::tag(b'u').bucket(bucket).0
+    RowKind::UndoJob.of_bucket(bucket)
 }
 
 /// An undo job.
@@ -15,12 +15,12 @@ pub fn undo_job(bucket: BucketId, job: u64) -> Vec<u8> {
 
 /// The page of a job's journal that ends with this key. With an empty key, the start of the journal.
 pub fn undo_journal(bucket: BucketId, job: u64, last_key: &[u8]) -> Vec<u8> {
-    RowKey::tag(b'v').bucket(bucket).raw(&job.to_be_bytes()).raw(last_key).0
+    RowKind::UndoJournal.key().bucket(bucket).raw(&job.to_be_bytes()).raw(last_key).0
 }
 
 /// The start of the running jobs of all buckets.
 pub fn running_undos() -> Vec<u8> {
-    vec![b'w', 0]
+    RowKind::RunningUndo.key().0
 }
 
 /// Marks a job as running, so that gateways find it without reading the others.
@@ -36,11 +36,5 @@ pub fn split_running_undo(row: &[u8]) -> Option<(BucketId, u64)> {
 
 /// How a bucket keeps its history.
 pub fn history(bucket: BucketId) -> Vec<u8> {
-    RowKey(vec![b'w', 1]).bucket(bucket).0
-}
-
-/// The start of each of these kinds of rows of a bucket, in the order in which they are purged.
-pub fn undo_rows(bucket: BucketId) -> [Vec<u8>; 4] {
-    let running = RowKey(running_undos()).bucket(bucket).0;
-    [running, RowKey::tag(b'v').bucket(bucket).0, undo_jobs(bucket), history(bucket)]
+    RowKind::History.of_bucket(bucket)
 }

@@ -1,7 +1,7 @@
 //! Decides which buckets there are, and repairs each one's name, settings and past.
 
 use super::{Finding, Repair, bucket_of, decode, malformed};
-use crate::keys;
+use crate::keys::{self, Owner, Remedy, RowKind};
 use crate::live::Tree;
 use crate::records::{
     BucketPhase, BucketRecord, BucketUsage, DirectoryEntry, DirectoryState, HistoryRecord, PastRecord,
@@ -11,10 +11,6 @@ use crate::rows::RowsError;
 use crate::store::{history, load, rows_under};
 use esker_types::{BucketId, BucketName, FormatLevel, GroupId, Sequence, Timestamp, VersioningState};
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::ControlFlow;
-
-/// The tags of all rows whose keys continue with a bucket id.
-const TAGS_OF_BUCKETS: &[u8] = b"ELNOPUVXZalpqrsuvy";
 
 /// A bucket under repair.
 pub(super) struct Bucket {
@@ -54,24 +50,19 @@ impl Repair<'_> {
     pub(super) fn repair_buckets(&mut self) -> Result<(), RowsError> {
         if self.is_damaged(&keys::buckets()) {
             for range in self.damaged_under(&keys::directories()) {
-                let name =
-                    |row: &[u8]| Some(row.strip_prefix(b"B")?.to_vec()).filter(|name| !name.is_empty());
+                let name = |row: &[u8]| {
+                    Some(row.strip_prefix(RowKind::Directory.tag())?.to_vec()).filter(|name| !name.is_empty())
+                };
                 (self.report)(Finding::Buckets { from: name(&range.start), to: name(&range.end) });
             }
         }
         let buckets = self.find_buckets()?;
-        for tag in TAGS_OF_BUCKETS {
-            for id in self.buckets_under(*tag)?.into_iter().filter(|id| !buckets.contains_key(id)) {
+        for kind in RowKind::ALL.iter().filter(|kind| matches!(kind.owner(), Owner::Bucket(_))) {
+            for id in self.buckets_under(*kind)?.into_iter().filter(|id| !buckets.contains_key(id)) {
                 self.group.last_bucket = self.group.last_bucket.max(id.0);
-                self.delete_under(&[&[*tag][..], &id.0.to_be_bytes()].concat())?;
+                self.delete_under(&kind.of_bucket(id))?;
             }
         }
-        self.each(&keys::running_undos(), |repair, row, _| {
-            if keys::split_running_undo(row).is_none_or(|(id, _)| !buckets.contains_key(&id)) {
-                repair.rows.delete(row.to_vec());
-            }
-            Ok(())
-        })?;
         // Newest first: of two buckets with one name, the older one was deleted.
         let mut taken = BTreeSet::new();
         for mut bucket in buckets.into_values().rev() {
@@ -86,7 +77,7 @@ impl Repair<'_> {
 
     /// The buckets that have a record, a name or versions.
     fn find_buckets(&mut self) -> Result<BTreeMap<BucketId, Bucket>, RowsError> {
-        let with_versions = self.buckets_under(b'V')?;
+        let with_versions = self.buckets_under(RowKind::Version)?;
         let mut buckets = BTreeMap::new();
         self.each(&keys::buckets(), |repair, row, value| {
             let (id, is_in_doubt) = (bucket_of(row)?, repair.is_stale(row)?);
@@ -126,19 +117,15 @@ impl Repair<'_> {
         Ok(buckets)
     }
 
-    /// The buckets that have rows with this tag.
-    fn buckets_under(&self, tag: u8) -> Result<BTreeSet<BucketId>, RowsError> {
-        let (mut found, mut from) = (BTreeSet::new(), vec![tag]);
-        loop {
-            let mut first = None;
-            self.rows.scan(&from, &[tag + 1], &mut |row, _| {
-                first = Some(bucket_of(row));
-                ControlFlow::Break(())
-            })?;
-            let Some(id) = first.transpose()? else { return Ok(found) };
+    /// The buckets that have rows of this kind.
+    fn buckets_under(&self, kind: RowKind) -> Result<BTreeSet<BucketId>, RowsError> {
+        let (mut found, mut from) = (BTreeSet::new(), kind.tag().to_vec());
+        while let Some(row) = self.first_row(&from, &keys::prefix_end(kind.tag()))? {
+            let id = kind.bucket_of(&row).ok_or_else(|| malformed(&row))?;
             found.insert(id);
-            from = keys::prefix_end(&[&[tag][..], &id.0.to_be_bytes()].concat());
+            from = keys::prefix_end(&kind.of_bucket(id));
         }
+        Ok(found)
     }
 
     pub(super) fn unused_name(&self, stem: &str, id: BucketId) -> Result<BucketName, RowsError> {
@@ -167,11 +154,11 @@ impl Repair<'_> {
             self.repair_settings(&mut bucket)?;
             self.repair_past(&bucket, has_changed || bucket.is_in_doubt)?;
         }
-        let prefix = |tag: &u8| [&[*tag][..], &bucket.id.0.to_be_bytes()].concat();
-        if has_changed || b"PUZl".iter().any(|tag| self.is_damaged(&prefix(tag))) {
+        let counts = || RowKind::with_remedy(Remedy::DropUsage);
+        let mut sources = counts().chain([RowKind::Upload, RowKind::Parts]);
+        if has_changed || sources.any(|kind| self.is_damaged(&kind.of_bucket(bucket.id))) {
             // A job counts it again. Other buckets keep theirs, so that their quotas refuse what they refused before.
-            self.delete_under(&keys::bucket_usage(bucket.id))?;
-            self.rows.delete(keys::lifecycle_walk(bucket.id));
+            counts().try_for_each(|kind| self.delete_under(&kind.of_bucket(bucket.id)))?;
             bucket.record.usage =
                 BucketUsage { quota: bucket.record.usage.quota, ..BucketUsage::uncounted() };
         }
@@ -241,8 +228,8 @@ impl Repair<'_> {
     /// Begins the past anew unless it is still exact, and keeps lifecycle rules from acting on what may be wrong.
     fn repair_past(&mut self, bucket: &Bucket, has_changed: bool) -> Result<(), RowsError> {
         let (id, record) = (bucket.id, &bucket.record);
-        let [running, journals, jobs, settings] = keys::undo_rows(id);
-        let prefixes = [keys::pasts(id).to_vec(), vec![keys::past(id), running, journals, jobs]].concat();
+        let prefixes: Vec<_> =
+            RowKind::with_remedy(Remedy::DropPast).map(|kind| kind.of_bucket(id)).collect();
         let is_inexact = has_changed || prefixes.iter().any(|prefix| self.is_damaged(prefix));
         if is_inexact {
             prefixes.iter().try_for_each(|prefix| self.delete_under(prefix))?;
@@ -255,7 +242,7 @@ impl Repair<'_> {
             );
             (self.report)(Finding::Past(bucket.name()));
         }
-        let rules = keys::bucket_setting(id, SettingKind::LIFECYCLE);
+        let (rules, settings) = (keys::bucket_setting(id, SettingKind::LIFECYCLE), keys::history(id));
         if self.has(&rules)? && (has_changed || self.is_stale(&rules)? || self.is_in_doubt(&settings)?) {
             self.save(settings, &HistoryRecord { is_lifecycle_paused: true, ..history(self.rows, id)? });
             (self.report)(Finding::LifecyclePaused(bucket.name()));
@@ -265,8 +252,7 @@ impl Repair<'_> {
 
     /// Drops the uploads that may have been completed or aborted, and the parts of uploads that are gone.
     fn repair_uploads(&mut self, bucket: &Bucket) -> Result<(), RowsError> {
-        let (uploads, parts) =
-            (keys::bucket_uploads(bucket.id), [b"P", &bucket.id.0.to_be_bytes()[..]].concat());
+        let (uploads, parts) = (keys::bucket_uploads(bucket.id), RowKind::Parts.of_bucket(bucket.id));
         let is_mixed = self.damage.commits == super::LostCommits::Earlier;
         let mut kept = BTreeSet::new();
         let has_rows =

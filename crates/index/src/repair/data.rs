@@ -2,7 +2,7 @@
 
 use super::{Note, Repair, decode, field};
 use crate::apply::data::{bytes_of, decode_entry, entry_data};
-use crate::keys;
+use crate::keys::{self, RowKind};
 use crate::records::{
     DataRecord, EnvelopeCount, GarbageItem, GarbageRecord, LossRecord, ManifestBody, ManifestRecord,
     PartPage, UploadRecord, VersionRecord,
@@ -17,7 +17,7 @@ impl Repair<'_> {
     /// Notes the manifests that garbage entries list.
     pub(super) fn note_garbage(&mut self) -> Result<(), RowsError> {
         self.delete_under(&Note::Garbage.of(&[]))?;
-        self.each(b"G", |repair, row, value| {
+        self.each(RowKind::Garbage.tag(), |repair, row, value| {
             if let GarbageItem::Manifest(manifest) = decode_entry(row, value)?.1.item {
                 repair.rows.put(Note::Garbage.of(manifest.as_bytes()), Vec::new());
             }
@@ -26,13 +26,18 @@ impl Repair<'_> {
     }
 
     pub(super) fn repair_data(&mut self) -> Result<(), RowsError> {
-        for derived in [Note::Uses.of(&[]), Note::Named.of(&[]), b"Q".to_vec(), keys::envelope_count("")] {
+        for derived in [
+            Note::Uses.of(&[]),
+            Note::Named.of(&[]),
+            RowKind::References.tag().to_vec(),
+            keys::envelope_count(""),
+        ] {
             self.delete_under(&derived)?;
         }
         self.count_uses()?;
         self.note_garbage()?;
         let is_group_in_doubt = self.is_in_doubt(&keys::group())?;
-        self.each(b"M", |repair, row, value| {
+        self.each(RowKind::Manifest.tag(), |repair, row, value| {
             let id = ManifestId::from_bytes(field(row, 1)?);
             // Otherwise the rest of the log must give its manifests the ids that they had.
             if is_group_in_doubt && keys::INLINE_MANIFESTS.contains(&row) {
@@ -81,13 +86,13 @@ impl Repair<'_> {
                 *envelopes.entry(name.to_owned()).or_default() += 1;
             }
         };
-        self.each(b"V", |repair, row, value| {
+        self.each(RowKind::Version.tag(), |repair, row, value| {
             let version: VersionRecord = decode(row, value)?;
             count(version.envelope());
             let manifest = version.object().and_then(|object| object.manifest);
             manifest.map_or(Ok(()), |manifest| repair.count(Note::Uses.of(manifest.as_bytes()), 1))
         })?;
-        self.each(b"U", |_, row, value| {
+        self.each(RowKind::Upload.tag(), |_, row, value| {
             count(decode::<UploadRecord>(row, value)?.attachments.envelope());
             Ok(())
         })?;
@@ -116,7 +121,7 @@ impl Repair<'_> {
     /// Keeps the entries whose data nothing else names, and counts them.
     fn repair_garbage(&mut self) -> Result<(), RowsError> {
         let (mut first, mut entries, mut bytes) = (None, 0, 0_u64);
-        self.each(b"G", |repair, row, value| {
+        self.each(RowKind::Garbage.tag(), |repair, row, value| {
             let (number, entry) = decode_entry(row, value)?;
             repair.group.next_garbage = repair.group.next_garbage.max(number + 1);
             let mut left = Vec::new();
@@ -154,7 +159,7 @@ impl Repair<'_> {
 
     /// Drops the parts that were completed or replaced since: their data is named elsewhere, or was reclaimed.
     fn repair_parts(&mut self) -> Result<(), RowsError> {
-        self.each(b"P", |repair, row, value| {
+        self.each(RowKind::Parts.tag(), |repair, row, value| {
             let page: PartPage = decode(row, value)?;
             let mut parts = Vec::new();
             for part in &page.parts {
@@ -178,15 +183,16 @@ impl Repair<'_> {
 
     /// Drops the records of losses that nothing is affected by.
     fn repair_losses(&mut self) -> Result<(), RowsError> {
-        for tag in [b"?", b"@"] {
-            self.each(tag, |repair, row, value| {
+        for kind in [RowKind::Unreadable, RowKind::Loss] {
+            self.each(kind.tag(), |repair, row, value| {
                 let bits = field(row, 1)?;
                 let manifest = ManifestId::from_bytes(bits);
-                let is_needed =
-                    match tag == b"@" && decode::<LossRecord>(row, value)? == LossRecord::ManifestLost {
-                        true => repair.is_used(manifest)? && !repair.has(&keys::manifest(manifest))?,
-                        false => repair.has(&Note::Named.of(&bits))?,
-                    };
+                let is_needed = match kind == RowKind::Loss
+                    && decode::<LossRecord>(row, value)? == LossRecord::ManifestLost
+                {
+                    true => repair.is_used(manifest)? && !repair.has(&keys::manifest(manifest))?,
+                    false => repair.has(&Note::Named.of(&bits))?,
+                };
                 if !is_needed {
                     repair.rows.delete(row.to_vec());
                 }

@@ -2,7 +2,7 @@
 
 use super::buckets::Bucket;
 use super::{Finding, LostCommits, Note, Repair, Subject, bucket_of, decode, field, malformed};
-use crate::keys;
+use crate::keys::{self, RowKind};
 use crate::records::{
     BucketRecord, DataRecord, ManifestBody, ManifestRecord, ObjectRecord, VersionAccess, VersionBody,
     VersionRecord,
@@ -15,7 +15,7 @@ impl Repair<'_> {
     /// Derives the lost manifests of plain single uploads, whose id is that of their data. Reports all other versions that
     /// lack their manifest.
     pub(super) fn restore_manifests(&mut self) -> Result<(), RowsError> {
-        self.each(b"V", |repair, row, value| {
+        self.each(RowKind::Version.tag(), |repair, row, value| {
             let version: VersionRecord = decode(row, value)?;
             let Some((object, id)) = version.object().and_then(|object| Some((object, object.manifest?)))
             else {
@@ -40,7 +40,7 @@ impl Repair<'_> {
     pub(super) fn adopt_nameless_data(&mut self) -> Result<(), RowsError> {
         let id = BucketId(self.group.last_bucket + 1);
         let mut bucket = Bucket::empty(id, self.unused_name("lost-and-found", id)?, self.rules.root.clone());
-        self.each(b"M", |repair, row, value| {
+        self.each(RowKind::Manifest.tag(), |repair, row, value| {
             let id = ManifestId::from_bytes(field(row, 1)?);
             if repair.is_used(id)? || repair.is_garbage(id)? {
                 return Ok(());
@@ -60,7 +60,7 @@ impl Repair<'_> {
             Ok(())
         })?;
         // Any other data that is held stays so: its disk may just not be mounted.
-        self.each(b"D", |repair, row, _| {
+        self.each(RowKind::Data.tag(), |repair, row, _| {
             if repair.is_stale(row)? && !repair.has(&Note::Named.of(&row[1..]))? {
                 repair.rows.delete(row.to_vec());
             }

@@ -19,7 +19,7 @@ mod versions;
 
 pub use finding::{Finding, Subject};
 
-use crate::keys;
+use crate::keys::{self, RowKind};
 use crate::records::{GroupRecord, Record, SettingKind};
 use crate::rows::{Rows, RowsError};
 use crate::store::load;
@@ -134,6 +134,7 @@ impl<'a> Repair<'a> {
         if self.is_in_doubt(&keys::group())? {
             self.group.level = self.group.level.max(self.rules.level);
         }
+        self.check_kinds()?;
         self.note_garbage()?;
         self.repair_buckets()?;
         self.repair_identities()?;
@@ -160,6 +161,24 @@ impl<'a> Repair<'a> {
         self.adopt_nameless_data()?;
         self.delete_under(&[NOTES])?;
         self.save_group()
+    }
+
+    /// Fails on a row of an unknown kind, which may keep alive data that the repair would take for unused.
+    fn check_kinds(&self) -> Result<(), RowsError> {
+        let mut from = Vec::new();
+        while let Some(row) = self.first_row(&from, &[NOTES])? {
+            from = keys::prefix_end(RowKind::of(&row)?.tag());
+        }
+        Ok(())
+    }
+
+    fn first_row(&self, start: &[u8], end: &[u8]) -> Result<Option<Vec<u8>>, RowsError> {
+        let mut first = None;
+        self.rows.scan(start, end, &mut |row, _| {
+            first = Some(row.to_vec());
+            ControlFlow::Break(())
+        })?;
+        Ok(first)
     }
 
     fn save_group(&mut self) -> Result<(), RowsError> {

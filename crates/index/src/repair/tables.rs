@@ -1,16 +1,18 @@
 //! Repairs the rows that belong to no bucket: identities, quotas of accounts, batch jobs and the topology.
 
 use super::{Finding, Repair, decode, malformed};
-use crate::keys;
+use crate::keys::{self, Remedy, RowKind};
 use crate::records::{AccountUsage, BucketPhase, BucketRecord, IdentitiesRecord, IdentityRecord};
 use crate::rows::RowsError;
 use crate::store::load;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 impl Repair<'_> {
     pub(super) fn repair_identities(&mut self) -> Result<(), RowsError> {
         for range in self.damaged_under(&keys::identities()) {
-            let name = |row: &[u8]| Some(row.strip_prefix(b"I")?.to_vec()).filter(|name| !name.is_empty());
+            let name = |row: &[u8]| {
+                Some(row.strip_prefix(RowKind::Identity.tag())?.to_vec()).filter(|name| !name.is_empty())
+            };
             (self.report)(Finding::Identities { from: name(&range.start), to: name(&range.end) });
         }
         let record: Option<IdentitiesRecord> = load(self.rows, &keys::identities_record())?;
@@ -56,13 +58,7 @@ impl Repair<'_> {
             repair.save(row.to_vec(), &AccountUsage { bytes, ..decode(row, value)? });
             Ok(())
         })?;
-        if self.drop_if_damaged(b"bcd")? {
-            (self.report)(Finding::BatchJobs);
-        }
-        // The node registers again, and its groups are placed anew.
-        self.drop_if_damaged(b"HJSTW")?;
-        // Only repeated requests need these.
-        self.drop_if_damaged(b"XY")?;
+        self.drop_damaged_tables()?;
         let mut repairs = 0;
         self.each(&keys::repairs(), |_, _, _| {
             repairs += 1;
@@ -73,11 +69,19 @@ impl Repair<'_> {
     }
 
     /// Drops rows that only make sense together, if any may be lost or stale.
-    fn drop_if_damaged(&mut self, tags: &[u8]) -> Result<bool, RowsError> {
-        let is_damaged = tags.iter().any(|tag| self.is_damaged(&[*tag]));
-        if is_damaged {
-            tags.iter().try_for_each(|tag| self.delete_under(&[*tag]))?;
+    fn drop_damaged_tables(&mut self) -> Result<(), RowsError> {
+        let damaged = RowKind::ALL.iter().filter(|kind| self.is_damaged(kind.tag()));
+        for remedy in damaged.map(|kind| kind.remedy()).collect::<BTreeSet<_>>() {
+            match remedy {
+                Remedy::DropBatchJobs => (self.report)(Finding::BatchJobs),
+                // The node registers again, and its groups are placed anew.
+                Remedy::DropTopology => {}
+                // Only repeated requests need these.
+                Remedy::DropCompletedUploads => {}
+                Remedy::Reconcile | Remedy::Leave | Remedy::DropPast | Remedy::DropUsage => continue,
+            }
+            RowKind::with_remedy(remedy).try_for_each(|kind| self.delete_under(kind.tag()))?;
         }
-        Ok(is_damaged)
+        Ok(())
     }
 }

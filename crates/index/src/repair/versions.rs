@@ -2,7 +2,7 @@
 
 use super::buckets::Bucket;
 use super::{Finding, Note, Repair, Subject, decode, malformed};
-use crate::keys;
+use crate::keys::{self, RowKind};
 use crate::live::{Step, Tree};
 use crate::records::{TagsRecord, VersionBody, VersionRecord};
 use crate::rows::RowsError;
@@ -14,10 +14,9 @@ impl Repair<'_> {
     /// Returns whether the bucket's versions may differ from what they were.
     pub(super) fn repair_versions(&mut self, bucket: &mut Bucket) -> Result<bool, RowsError> {
         let id = bucket.id;
-        let prefix_of = |tag: u8| [&[tag][..], &id.0.to_be_bytes()].concat();
         let mut has_changed = self.report_lost_keys(bucket);
         self.delete_under(&keys::live(id))?;
-        self.delete_under(&prefix_of(b'N'))?;
+        self.delete_under(&RowKind::Null.of_bucket(id))?;
         let counted = std::mem::take(&mut bucket.record.versions);
         bucket.record.live = Tree::new();
         let mut last_key = None;
@@ -40,9 +39,9 @@ impl Repair<'_> {
             last_key = Some(key);
             Ok(())
         })?;
-        for tag in [b'O', b'a'] {
-            self.each(&prefix_of(tag), |repair, row, _| {
-                if !repair.has(&[b"V", &row[1..]].concat())? {
+        for kind in [RowKind::Tags, RowKind::Acl] {
+            self.each(&kind.of_bucket(id), |repair, row, _| {
+                if !repair.has(&[RowKind::Version.tag(), &row[1..]].concat())? {
                     repair.rows.delete(row.to_vec());
                 }
                 Ok(())

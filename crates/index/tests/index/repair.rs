@@ -87,6 +87,19 @@ fn data_in_use(rows: &Table) -> BTreeMap<DataId, u64> {
     rows.iter().flat_map(|(key, value)| inventory.add(key, value).expect("a row")).collect()
 }
 
+fn rules(level: FormatLevel) -> Rules {
+    Rules {
+        root: "root".to_owned(),
+        policy: POLICY,
+        closed_policy: |_| Bytes::from_static(CLOSED),
+        access_settings: vec![POLICY],
+        other_settings: vec![SettingKind::LIFECYCLE],
+        grants_access: |_| true,
+        names: BTreeMap::new(),
+        level,
+    }
+}
+
 /// Repairs the rows `now`, of which those in `range` are as they were `earlier`.
 fn repair(now: &Table, earlier: &Table, range: &Range<Vec<u8>>) -> (MemoryRows, Vec<Finding>) {
     let mut rows = InMemory::default();
@@ -100,16 +113,7 @@ fn repair(now: &Table, earlier: &Table, range: &Range<Vec<u8>>) -> (MemoryRows, 
     let may_hold = |key: &[u8]| range.contains(&key.to_vec());
     let damage = Damage { ranges: vec![range.clone()], may_hold: &may_hold, commits: LostCommits::None };
     let level = now.get(&keys::group()).map(|row| decode::<esker_index::records::GroupRecord>(row).level);
-    let rules = Rules {
-        root: "root".to_owned(),
-        policy: POLICY,
-        closed_policy: |_| Bytes::from_static(CLOSED),
-        access_settings: vec![POLICY],
-        other_settings: vec![SettingKind::LIFECYCLE],
-        grants_access: |_| true,
-        names: BTreeMap::new(),
-        level: level.unwrap_or(FormatLevel::One),
-    };
+    let rules = rules(level.unwrap_or(FormatLevel::One));
     let mut findings = Vec::new();
     let mut report = |finding| findings.push(finding);
     let mut repair = Repair::new(&mut rows, &damage, &rules, &mut report);
@@ -251,4 +255,14 @@ fn a_repair_of_sound_rows_finds_nothing_and_keeps_what_clients_see() {
             |rows: Table| rows.into_iter().filter(|(key, _)| !b"ACFKL".contains(&key[0])).collect::<Table>();
         assert_eq!(kept(table(&rows)), kept(now));
     }
+}
+
+#[test]
+fn a_repair_refuses_rows_of_an_unknown_kind() {
+    let mut rows = InMemory::default();
+    opening().iter().for_each(|command| apply(&mut rows.0, command));
+    rows.put(b"~".to_vec(), Vec::new());
+    let damage = Damage { ranges: Vec::new(), may_hold: &|_| false, commits: LostCommits::None };
+    let repaired = Repair::new(&mut rows, &damage, &rules(FormatLevel::NEWEST), &mut drop).reconcile();
+    assert!(repaired.is_err_and(|error| error.to_string().contains("unknown kind of row")));
 }

@@ -2,7 +2,7 @@
 
 use super::{State, Watch};
 use crate::invariants::MachineRows;
-use esker_index::keys;
+use esker_index::keys::{self, RowKind};
 use esker_index::records::{
     GarbageItem, GarbageRecord, GroupRecord, ManifestBody, ManifestRecord, PlacementState, Record,
     TopologyRecord,
@@ -89,12 +89,12 @@ impl Known {
                 .and_then(|record| NonZeroU16::new(record.placements)),
         };
         let mut garbage = BTreeSet::new();
-        each::<GarbageRecord>(rows, b"G", |_, entry| {
+        each::<GarbageRecord>(rows, RowKind::Garbage.tag(), |_, entry| {
             if let GarbageItem::Manifest(manifest) = entry.item {
                 garbage.insert(manifest);
             }
         })?;
-        each::<ManifestRecord>(rows, b"M", |key, manifest| {
+        each::<ManifestRecord>(rows, RowKind::Manifest.tag(), |key, manifest| {
             let id = key.get(1..).and_then(|id| id.try_into().ok()).map(ManifestId::from_bytes);
             if let ManifestBody::Extents(extents) = manifest.body
                 && id.is_some_and(|id| !garbage.contains(&id))
@@ -102,7 +102,7 @@ impl Known {
                 known.referenced.extend(extents.iter().map(|extent| extent.data));
             }
         })?;
-        each::<PlacementState>(rows, b"T", |_, state| {
+        each::<PlacementState>(rows, RowKind::Placement.tag(), |_, state| {
             known.placements.insert(state.group, state);
         })?;
         Ok(known)

@@ -1,0 +1,218 @@
+//! The table of row kinds. Backup, repair, the invariants and the removal of a bucket all read it.
+
+use crate::rows::RowsError;
+
+/// What a row belongs to.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Owner {
+    /// This cluster's nodes and running operations. It means nothing elsewhere, so backups omit it.
+    Cluster,
+    /// The group's data as a whole.
+    Group,
+    /// The bucket whose id follows the tag.
+    Bucket(Purge),
+}
+
+/// When the removal of a bucket deletes a row.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Purge {
+    /// With its version or upload, which releases its data.
+    WithObject,
+    /// In bounded steps after the uploads, kind by kind.
+    InSteps,
+    /// In the last step. Only for kinds with one row per bucket.
+    Last,
+}
+
+/// The stored data that a row keeps alive.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Keeps {
+    Nothing,
+    /// The manifest that its `VersionRecord` names.
+    Manifest,
+    /// The extents of its `ManifestRecord`, unless a garbage entry lists it.
+    Extents,
+    /// The parts of the upload in its key.
+    Upload,
+    /// The data of its `PartPage`.
+    Parts,
+}
+
+/// What a repair does with a kind.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Remedy {
+    /// A pass in `repair` checks each row, or derives it again.
+    Reconcile,
+    /// Nothing: a missing or stale row does no harm.
+    Leave,
+    // Kinds that share one of the following only make sense together. If one is damaged, all are deleted.
+    DropBatchJobs,
+    DropTopology,
+    DropCompletedUploads,
+    /// In the damaged bucket only.
+    DropPast,
+    /// In the damaged bucket only.
+    DropUsage,
+}
+
+macro_rules! row_kinds {
+    ($($(#[$doc:meta])+ $kind:ident = [$($tag:literal),+], $owner:expr, $keeps:ident, $remedy:ident;)+) => {
+        /// A kind of row. Each variant lists the key's fields after the tag, and then the value.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+        pub enum RowKind {
+            $($(#[$doc])+ $kind,)+
+        }
+
+        impl RowKind {
+            /// Every kind.
+            pub const ALL: &[RowKind] = &[$(RowKind::$kind),+];
+
+            /// The kind of the row with this key. An unknown tag is an error: nothing can be assumed about such a row.
+            pub fn of(key: &[u8]) -> Result<RowKind, RowsError> {
+                match key {
+                    $([$($tag,)+ ..] => Ok(RowKind::$kind),)+
+                    _ => Err(RowsError::corrupt(key, "unknown kind of row; if a later release wrote it, use that release")),
+                }
+            }
+
+            /// The prefix of all its keys.
+            pub const fn tag(self) -> &'static [u8] {
+                match self {
+                    $(RowKind::$kind => &[$($tag),+],)+
+                }
+            }
+
+            /// What its rows belong to.
+            pub fn owner(self) -> Owner {
+                use {Owner::*, Purge::*};
+                match self {
+                    $(RowKind::$kind => $owner,)+
+                }
+            }
+
+            pub(crate) fn keeps(self) -> Keeps {
+                match self {
+                    $(RowKind::$kind => Keeps::$keeps,)+
+                }
+            }
+
+            pub(crate) fn remedy(self) -> Remedy {
+                match self {
+                    $(RowKind::$kind => Remedy::$remedy,)+
+                }
+            }
+        }
+    };
+}
+
+// name = tag, owner, data that it keeps alive, remedy. A tag is never reused.
+row_kinds! {
+    /// Data id: `UnreadableRecord`.
+    Unreadable = [b'?'], Cluster, Nothing, Reconcile;
+    /// Node id: `NodeRecord` of a node that was not removed. Group 0 only.
+    Node = [b'H'], Cluster, Nothing, DropTopology;
+    /// Node id: `NodeRecord` of a node that was removed. Group 0 only.
+    RemovedNode = [b'J'], Cluster, Nothing, DropTopology;
+    /// Deadline, request id: the outcome of a command.
+    Outcome = [b'R'], Cluster, Nothing, Leave;
+    /// No fields: `TopologyRecord`. Group 0 only.
+    Topology = [b'S'], Cluster, Nothing, DropTopology;
+    /// Placement group: `PlacementState`. Group 0 only.
+    Placement = [b'T'], Cluster, Nothing, DropTopology;
+    /// Node id, data id: `RepairRecord` of data that the node has to repair.
+    Repair = [b'W'], Cluster, Nothing, DropTopology;
+    /// Holder: `GarbageHold`.
+    GarbageHold = [b'h'], Cluster, Nothing, Leave;
+
+    /// Data id: `LossRecord`.
+    Loss = [b'@'], Group, Nothing, Reconcile;
+    /// No fields: `GroupRecord`.
+    Group = [b'A'], Group, Nothing, Reconcile;
+    /// Bucket name: `DirectoryEntry`. Group 0 only.
+    Directory = [b'B'], Group, Nothing, Reconcile;
+    /// Data id: `DataRecord`, whether the data is held or condemned.
+    Data = [b'D'], Group, Nothing, Reconcile;
+    /// No fields: `IdentitiesRecord`. Group 0 only.
+    Identities = [b'F'], Group, Nothing, Reconcile;
+    /// Number: `GarbageRecord`, oldest first.
+    Garbage = [b'G'], Group, Nothing, Reconcile;
+    /// Name: `IdentityRecord`. Group 0 only.
+    Identity = [b'I'], Group, Nothing, Reconcile;
+    /// Version, place: `IdentityChangeRecord`. Group 0 only.
+    IdentityChange = [b'K'], Group, Nothing, Reconcile;
+    /// Manifest id: `ManifestRecord`.
+    Manifest = [b'M'], Group, Extents, Reconcile;
+    /// Manifest id: its reference count, when that is above 1.
+    References = [b'Q'], Group, Nothing, Reconcile;
+    /// Time, bucket id, upload id: the queue of completed uploads to forget. It expires by time, also after its bucket.
+    CompletedUntil = [b'Y'], Group, Nothing, DropCompletedUploads;
+    /// Account, job: `BatchJob`. Group 0 only.
+    BatchJob = [b'b'], Group, Nothing, DropBatchJobs;
+    /// Account, job: `BatchDefinition`. With a task after them: `BatchFailure`. Group 0 only.
+    BatchDetail = [b'c'], Group, Nothing, DropBatchJobs;
+    /// Due time, inverted priority, creation time, account, job: `BatchId`. Group 0 only.
+    BatchQueue = [b'd'], Group, Nothing, DropBatchJobs;
+    /// Owner: `AccountUsage` of an account with a quota.
+    AccountUsage = [b'f'], Group, Nothing, Reconcile;
+    /// Name of a key of the ring: `EnvelopeCount`.
+    EnvelopeCount = [b'k'], Group, Nothing, Reconcile;
+    /// No fields: when the group began to keep pasts.
+    PastStart = [b't'], Group, Nothing, Leave;
+
+    /// Bucket id, key, inverted sequence: `VersionRecord`.
+    Version = [b'V'], Bucket(WithObject), Manifest, Reconcile;
+    /// Bucket id, key: the sequence of the key's null version.
+    Null = [b'N'], Bucket(WithObject), Nothing, Reconcile;
+    /// Bucket id, key, inverted sequence: `TagsRecord` of a version that has tags.
+    Tags = [b'O'], Bucket(WithObject), Nothing, Reconcile;
+    /// Bucket id, key, inverted sequence: `AclRecord` of a version that has an ACL.
+    Acl = [b'a'], Bucket(WithObject), Nothing, Reconcile;
+    /// Bucket id, key, upload id: `UploadRecord` of a multipart upload in progress.
+    Upload = [b'U'], Bucket(WithObject), Upload, Reconcile;
+    /// Bucket id, upload id, page: `PartPage`.
+    Parts = [b'P'], Bucket(WithObject), Parts, Reconcile;
+
+    // A purge takes these in this order. Replicas of released versions must agree with it, so add kinds only at the end.
+    /// Bucket id, upload id: `CompletedRecord`.
+    Completed = [b'X'], Bucket(InSteps), Nothing, DropCompletedUploads;
+    /// Bucket id: `UsageHistory`.
+    UsageHistory = [b'y'], Bucket(InSteps), Nothing, Leave;
+    /// Bucket id, node number: a node of the live-key index.
+    Live = [b'L'], Bucket(InSteps), Nothing, Reconcile;
+    /// Bucket id, kind: `SettingRecord`.
+    Setting = [b'E'], Bucket(InSteps), Nothing, Reconcile;
+    /// Bucket id, then 0 and a top-level prefix, or 1 for all prefixes without a row: `Usage`.
+    Usage = [b'Z'], Bucket(InSteps), Nothing, DropUsage;
+    /// Bucket id, key, inverted sequence: `TraceRecord`.
+    Trace = [b'p'], Bucket(InSteps), Nothing, DropPast;
+    /// Bucket id, sequence: `RemovalRecord`, oldest first.
+    Removal = [b'q'], Bucket(InSteps), Nothing, DropPast;
+    /// Bucket id, inverted second: the last sequence in that second.
+    Second = [b's'], Bucket(InSteps), Nothing, DropPast;
+    /// Bucket id, job: marks a running undo job.
+    RunningUndo = [b'w', 0], Bucket(InSteps), Nothing, DropPast;
+    /// Bucket id, job, last key: `JournalPage`.
+    UndoJournal = [b'v'], Bucket(InSteps), Nothing, DropPast;
+    /// Bucket id, job: `UndoJob`.
+    UndoJob = [b'u'], Bucket(InSteps), Nothing, DropPast;
+    /// Bucket id: `HistoryRecord`.
+    History = [b'w', 1], Bucket(InSteps), Nothing, Reconcile;
+
+    /// Bucket id: `PastRecord`.
+    Past = [b'r'], Bucket(Last), Nothing, DropPast;
+    /// Bucket id: `LifecycleWalk`.
+    LifecycleWalk = [b'l'], Bucket(Last), Nothing, DropUsage;
+    /// Bucket id: `BucketRecord`.
+    Bucket = [b'C'], Bucket(Last), Nothing, Reconcile;
+}
+
+impl RowKind {
+    /// The kinds that a purge deletes at this stage, in its order.
+    pub(crate) fn purged(stage: Purge) -> impl Iterator<Item = RowKind> {
+        RowKind::ALL.iter().copied().filter(move |kind| kind.owner() == Owner::Bucket(stage))
+    }
+
+    pub(crate) fn with_remedy(remedy: Remedy) -> impl Iterator<Item = RowKind> {
+        RowKind::ALL.iter().copied().filter(move |kind| kind.remedy() == remedy)
+    }
+}
