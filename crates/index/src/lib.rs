@@ -8,6 +8,7 @@
 mod answer;
 mod apply;
 pub mod backup;
+pub mod change;
 pub mod codec;
 pub mod command;
 pub mod hash;
@@ -23,6 +24,6 @@ pub mod rows;
 mod store;
 
 pub use answer::answer;
-pub use apply::apply;
+pub use apply::{apply, apply_observed};
 pub use hash::state_hash;
 pub use store::level;

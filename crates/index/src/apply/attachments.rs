@@ -1,16 +1,15 @@
 //! What versions keep beside their bytes: with a new version, and changed later.
 
-use super::{Applied, Context, or_refuse, refuse};
+use super::{Applied, Context, changes, or_refuse, refuse};
+use crate::change::{Attribute, Change, Version};
 use crate::command::{PutAcl, PutTags, Target};
-use crate::keys;
 use crate::outcome::{Done, Refusal};
 use crate::records::{
-    AclRecord, Attachments, BucketRecord, ObjectRecord, TagsRecord, VersionAccess, VersionBody,
-    VersionRecord, are_tags, is_acl,
+    AclRecord, Attachments, BucketRecord, ObjectRecord, TagsRecord, VersionBody, VersionRecord, are_tags,
+    is_acl,
 };
 use crate::rows::{Rows, RowsError};
 use crate::store::{newest, version};
-use bytes::Bytes;
 use esker_types::{Sequence, VersionId, VersionLock, VersioningState};
 
 /// Whether a new version of this bucket can have these.
@@ -22,39 +21,10 @@ pub(super) fn check(bucket: &BucketRecord, attachments: &Attachments) -> Result<
     if is_locked && bucket.lock.is_none() { Err(Refusal::NoObjectLock) } else { Ok(()) }
 }
 
-/// Gives a version these tags and no others, and counts them in its record, which the caller saves.
-pub(super) fn set_tags<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
-    target: &Target,
-    sequence: Sequence,
-    tags: Vec<(String, String)>,
-    object: &mut ObjectRecord,
-) {
-    let row = keys::tags(target.bucket, target.key.as_bytes(), sequence);
-    let before = object.tags;
+/// Counts tags in their version's record. Returns their row, if there are any.
+pub(super) fn count_tags(object: &mut ObjectRecord, tags: Vec<(String, String)>) -> Option<TagsRecord> {
     object.tags = u8::try_from(tags.len()).unwrap_or(u8::MAX);
-    if !tags.is_empty() {
-        context.save(row, &TagsRecord { tags });
-    } else if before > 0 {
-        context.rows.delete(row);
-    }
-}
-
-/// Gives a version this access control list or none, and notes that in its record, which the caller saves.
-pub(super) fn set_acl<R: Rows + ?Sized>(
-    context: &mut Context<'_, R>,
-    target: &Target,
-    sequence: Sequence,
-    acl: Option<Bytes>,
-    access: &mut VersionAccess,
-) {
-    let row = keys::acl(target.bucket, target.key.as_bytes(), sequence);
-    let had_acl = std::mem::replace(&mut access.has_acl, acl.is_some());
-    match acl {
-        Some(acl) => context.save(row, &AclRecord { acl }),
-        None if had_acl => context.rows.delete(row),
-        None => {}
-    }
+    (!tags.is_empty()).then_some(TagsRecord { tags })
 }
 
 /// An object's version that a command is to change.
@@ -88,10 +58,16 @@ pub(super) fn find<R: Rows + ?Sized>(
 }
 
 /// Saves a version that was changed, and answers with its id.
-pub(super) fn save<R: Rows + ?Sized>(context: &mut Context<'_, R>, target: &Target, found: Found) -> Applied {
+pub(super) fn save<R: Rows + ?Sized>(
+    context: &mut Context<'_, R>,
+    target: &Target,
+    mut found: Found,
+    attribute: Attribute<'_>,
+) -> Applied {
     let mut record = VersionRecord { body: VersionBody::Object(found.object), ..found.record };
     record.access.changes = record.access.changes.wrapping_add(1);
-    context.save(keys::version(target.bucket, target.key.as_bytes(), found.sequence), &record);
+    let version = Version { key: &target.key, sequence: found.sequence, record: &record };
+    changes::commit(context, target.bucket, &mut found.bucket, Change::Updated(version, attribute));
     let is_shown = found.bucket.versioning != VersioningState::Unversioned;
     Ok(Ok(Done::VersionChanged { version: is_shown.then_some(record.id) }))
 }
@@ -102,8 +78,8 @@ pub(crate) fn put_tags<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: 
         refuse!(Refusal::Malformed);
     }
     let mut found = or_refuse!(find(context, target, *version)?);
-    set_tags(context, target, found.sequence, tags.clone(), &mut found.object);
-    save(context, target, found)
+    let tags = count_tags(&mut found.object, tags.clone());
+    save(context, target, found, Attribute::Tags(tags.as_ref()))
 }
 
 pub(crate) fn put_acl<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &PutAcl) -> Applied {
@@ -112,6 +88,7 @@ pub(crate) fn put_acl<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &
         refuse!(Refusal::Malformed);
     }
     let mut found = or_refuse!(find(context, target, *version)?);
-    set_acl(context, target, found.sequence, acl.clone(), &mut found.record.access);
-    save(context, target, found)
+    found.record.access.has_acl = acl.is_some();
+    let acl = acl.clone().map(|acl| AclRecord { acl });
+    save(context, target, found, Attribute::Acl(acl.as_ref()))
 }

@@ -1,6 +1,9 @@
 //! Bucket commands: the directory of names (group 0) and the incarnations that order versions.
 
-use super::{Applied, Context, MfaCode, account_quota, data, done, locks, or_refuse, past, refuse, uploads};
+use super::{
+    Applied, Context, MfaCode, account_quota, changes, data, done, locks, or_refuse, past, refuse, uploads,
+};
+use crate::change::{Change, Configuration};
 use crate::command::{
     ActivateBucket, CommandBody, CreateBucket, OpenBucket, PutBucketSetting, PutVersioning, RemoveBucket,
 };
@@ -51,7 +54,7 @@ pub(crate) fn open<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &Ope
     or_refuse!(locks::check(*lock));
     or_refuse!(check_initial(settings));
     if load::<BucketRecord, _>(context.rows, &keys::bucket(*bucket))?.is_none() {
-        let record = BucketRecord {
+        let mut record = BucketRecord {
             name: name.clone(),
             owner: owner.clone(),
             phase: BucketPhase::Open,
@@ -69,10 +72,7 @@ pub(crate) fn open<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &Ope
             mfa_delete: None,
         };
         past::begin(context, *bucket, &record);
-        context.save_bucket(*bucket, &record);
-        for (kind, value) in settings {
-            context.save(keys::bucket_setting(*bucket, *kind), &SettingRecord { value: value.clone() });
-        }
+        changes::commit(context, *bucket, &mut record, Change::Created(settings));
     }
     done()
 }
@@ -96,10 +96,9 @@ pub(crate) fn seal<R: Rows + ?Sized>(context: &mut Context<'_, R>, bucket: Bucke
     if record.versions > 0 {
         refuse!(Refusal::BucketNotEmpty);
     }
-    record.phase = BucketPhase::Sealed;
     // Its unfinished uploads go with it.
     account_quota::add(context, &record.owner, record.usage.total.bytes().wrapping_neg())?;
-    context.save_bucket(bucket, &record);
+    changes::commit(context, bucket, &mut record, Change::Deleted);
     done()
 }
 
@@ -162,13 +161,12 @@ pub(crate) fn put_versioning<R: Rows + ?Sized>(
         refuse!(Refusal::MfaDeleteOrLifecycle);
     }
     past::order_other(context, bucket, &mut record);
-    let before = std::mem::replace(&mut record.versioning, state);
+    let before = record.versioning;
+    let versioning = Configuration::Versioning(state, mfa_delete.or(record.mfa_delete));
+    changes::commit(context, bucket, &mut record, Change::Configured(versioning));
     if before == VersioningState::Unversioned {
         past::begin(context, bucket, &record);
     }
-    record.mfa_delete = mfa_delete.or(record.mfa_delete);
-    record.settings += 1;
-    context.save_bucket(bucket, &record);
     done()
 }
 
@@ -187,16 +185,10 @@ pub(crate) fn put_setting<R: Rows + ?Sized>(
     if *kind == SettingKind::LIFECYCLE && value.is_some() && record.mfa_delete == Some(MfaDelete::Enabled) {
         refuse!(Refusal::MfaDeleteOrLifecycle);
     }
-    let row = keys::bucket_setting(*bucket, *kind);
-    let before: Option<SettingRecord> = load(context.rows, &row)?;
-    if before.map(|setting| setting.value) == *value {
-        return done();
+    let before: Option<SettingRecord> = load(context.rows, &keys::bucket_setting(*bucket, *kind))?;
+    if before.map(|setting| setting.value) != *value {
+        let setting = Configuration::Setting(*kind, value.as_ref());
+        changes::commit(context, *bucket, &mut record, Change::Configured(setting));
     }
-    match value {
-        Some(value) => context.save(row, &SettingRecord { value: value.clone() }),
-        None => context.rows.delete(row),
-    }
-    record.settings += 1;
-    context.save_bucket(*bucket, &record);
     done()
 }

@@ -1,13 +1,15 @@
 //! Envelopes: counting them by key, replacing them, and giving one to a version that has none.
 
-use super::{Applied, Context, data, done, objects, refuse};
-use crate::command::{CommandBody, EncryptVersion, EnvelopeHolder, NewData, NewEnvelope, Rewrap};
+use super::{Applied, Context, changes, data, done, objects, refuse};
+use crate::change::{Attribute, Change, Version};
+use crate::command::{CommandBody, EncryptVersion, EnvelopeHolder, NewData, NewEnvelope, Rewrap, Target};
 use crate::keys;
 use crate::outcome::Refusal;
 use crate::records::{EnvelopeCount, ManifestRecord, UploadRecord, VersionBody, VersionRecord};
 use crate::rows::{Rows, RowsError};
 use crate::store::load;
 use esker_seal::{EncryptionMode, Envelope, sealed_length};
+use esker_types::Sequence;
 
 /// Counts an envelope that a row has gained.
 pub(super) fn count<R: Rows + ?Sized>(
@@ -58,7 +60,7 @@ pub(crate) fn rewrap<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &R
                     && let Some(envelope) = &mut object.envelope
                     && replace(context, envelope, new)?
                 {
-                    context.save(row, &version);
+                    save(context, &new.target, sequence, &version)?;
                 }
             }
             EnvelopeHolder::Upload(upload) => {
@@ -73,6 +75,20 @@ pub(crate) fn rewrap<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &R
         }
     }
     done()
+}
+
+/// Saves a version that has a new envelope.
+fn save<R: Rows + ?Sized>(
+    context: &mut Context<'_, R>,
+    Target { bucket: id, key }: &Target,
+    sequence: Sequence,
+    record: &VersionRecord,
+) -> Result<(), RowsError> {
+    let missing = || RowsError::corrupt(&keys::bucket(*id), "a version has no open bucket");
+    let mut bucket = context.bucket(*id)?.ok_or_else(missing)?;
+    let change = Change::Updated(Version { key, sequence, record }, Attribute::Encryption);
+    changes::commit(context, *id, &mut bucket, change);
+    Ok(())
 }
 
 /// Replaces an envelope if it is the one that the sender opened. Returns whether it was.
@@ -124,7 +140,7 @@ pub(crate) fn encrypt_version<R: Rows + ?Sized>(
     }
     object.envelope = Some(Box::new(encryption.envelope.clone()));
     count(context, Some(&encryption.envelope))?;
-    context.save(row, &version);
+    save(context, target, *sequence, &version)?;
     done()
 }
 

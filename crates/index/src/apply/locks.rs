@@ -3,7 +3,8 @@
 //! The group's logical time decides what has ended, so that one wrong clock can't end a lock early.
 
 use super::attachments::{Found, find, save};
-use super::{Applied, Context, done, or_refuse, refuse};
+use super::{Applied, Context, changes, done, or_refuse, refuse};
+use crate::change::{Attribute, Change, Configuration};
 use crate::command::{Governance, PutBucketLock, PutLegalHold, PutRetention, Target};
 use crate::outcome::Refusal;
 use crate::rows::{Rows, RowsError};
@@ -40,9 +41,7 @@ pub(crate) fn put_bucket_lock<R: Rows + ?Sized>(
         refuse!(Refusal::InvalidBucketState);
     }
     if record.lock != Some(lock) {
-        record.lock = Some(lock);
-        record.settings += 1;
-        context.save_bucket(bucket, &record);
+        changes::commit(context, bucket, &mut record, Change::Configured(Configuration::Lock(lock)));
     }
     done()
 }
@@ -74,7 +73,7 @@ pub(crate) fn put_retention<R: Rows + ?Sized>(
         refuse!(Refusal::VersionLocked);
     }
     found.object.lock.retention = *retention;
-    save(context, target, found)
+    save(context, target, found, Attribute::Retention)
 }
 
 pub(crate) fn put_legal_hold<R: Rows + ?Sized>(
@@ -84,5 +83,5 @@ pub(crate) fn put_legal_hold<R: Rows + ?Sized>(
     let PutLegalHold { target, version, hold } = command;
     let mut found = or_refuse!(find_lockable(context, target, *version)?);
     found.object.lock.legal_hold = Some(*hold);
-    save(context, target, found)
+    save(context, target, found, Attribute::LegalHold)
 }

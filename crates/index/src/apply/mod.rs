@@ -7,6 +7,7 @@ pub(crate) mod account_quota;
 pub(crate) mod attachments;
 pub(crate) mod batch;
 pub(crate) mod buckets;
+mod changes;
 pub(crate) mod cluster;
 pub(crate) mod count_usage;
 pub(crate) mod data;
@@ -30,6 +31,7 @@ mod versions;
 
 pub(crate) use removal::{MfaCode, Removals};
 
+use crate::change::Change;
 use crate::command::Command;
 use crate::keys;
 use crate::outcome::{Done, Outcome, OutcomeRecord, Refusal};
@@ -69,6 +71,7 @@ pub(crate) struct Context<'a, R: Rows + ?Sized> {
     pub(crate) removals: Removals,
     pub(crate) mfa_code: MfaCode,
     pub(crate) traces: past::Traces,
+    observer: &'a mut dyn FnMut(BucketId, Change<'_>),
 }
 
 impl<R: Rows + ?Sized> Context<'_, R> {
@@ -97,6 +100,16 @@ impl<R: Rows + ?Sized> Context<'_, R> {
 /// Deterministic: the rows and the command decide the outcome and the new rows. An error means that the rows
 /// can't be read; then nothing may be committed and the replica must stop.
 pub fn apply<R: Rows + ?Sized>(rows: &mut R, group: GroupId, command: &Command) -> Applied {
+    apply_observed(rows, group, command, &mut |_, _| {})
+}
+
+/// Like [`apply`], and reports each change of a bucket, in order.
+pub fn apply_observed<R: Rows + ?Sized>(
+    rows: &mut R,
+    group: GroupId,
+    command: &Command,
+    observer: &mut dyn FnMut(BucketId, Change<'_>),
+) -> Applied {
     let outcome_key = keys::outcome(command.deadline, command.request);
     if let Some(OutcomeRecord(first)) = load(rows, &outcome_key)? {
         return Ok(first);
@@ -111,6 +124,7 @@ pub fn apply<R: Rows + ?Sized>(rows: &mut R, group: GroupId, command: &Command) 
         removals: Removals::Allowed,
         mfa_code: MfaCode::Missing,
         traces: past::Traces::Written,
+        observer,
     };
 
     let in_time = context.time() <= command.deadline;

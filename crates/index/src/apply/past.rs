@@ -4,7 +4,8 @@
 //! `Was`, and `Then` if it was current, so that what was current as of any sequence is the newest row of the key at or below
 //! it. Removals are forgotten oldest first, so that every row that is left finds those it refers to.
 
-use super::{Applied, Context, done, refuse};
+use super::{Applied, Context, changes, done, refuse};
+use crate::change::{Change, Configuration};
 use crate::command::{PutHistory, Target};
 use crate::keys;
 use crate::outcome::Refusal;
@@ -209,9 +210,11 @@ pub(crate) fn put_history<R: Rows + ?Sized>(context: &mut Context<'_, R>, comman
     let mut settings = history(context.rows, command.bucket)?;
     settings.days = command.days.unwrap_or(settings.days);
     settings.is_lifecycle_paused = command.is_lifecycle_paused.unwrap_or(settings.is_lifecycle_paused);
-    context.save(keys::history(command.bucket), &settings);
-    // This voids the commands of a lifecycle walk that is under way.
-    bucket.settings += 1;
-    context.save_bucket(command.bucket, &bucket);
+    changes::commit(
+        context,
+        command.bucket,
+        &mut bucket,
+        Change::Configured(Configuration::History(&settings)),
+    );
     done()
 }

@@ -4,7 +4,8 @@
 //! random would get a row for each. A prefix gets a row only while there is none for the others, so that all that is under
 //! it is counted in one place.
 
-use super::{Applied, Context, account_quota, done, refuse};
+use super::{Applied, Context, account_quota, changes, done, refuse};
+use crate::change::{Change, Configuration};
 use crate::command::{PutBucketQuota, SampleUsage, Target};
 use crate::keys;
 use crate::outcome::Refusal;
@@ -165,7 +166,11 @@ pub(super) fn check_quota<R: Rows + ?Sized>(
 
 pub(crate) fn put_quota<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &PutBucketQuota) -> Applied {
     let Some(mut bucket) = context.bucket(command.bucket)? else { refuse!(Refusal::NoSuchBucket) };
-    bucket.usage.quota = command.quota;
-    context.save_bucket(command.bucket, &bucket);
+    changes::commit(
+        context,
+        command.bucket,
+        &mut bucket,
+        Change::Configured(Configuration::Quota(command.quota)),
+    );
     done()
 }

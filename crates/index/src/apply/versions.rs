@@ -1,13 +1,14 @@
-//! Adding and removing versions: the one place that touches version rows, the null row, the live-key index, the bucket's
-//! counters and its past, so that they can't disagree.
+//! Adding and removing versions: the one place that does so, and updates the null row, the live-key index, the bucket's
+//! counters and its past with them, so that they can't disagree.
 
 use super::removal::{Addition, Removal};
 use super::usage::{self, Rank};
-use super::{Context, attachments, data, encryption, past};
+use super::{Context, attachments, changes, data, encryption, past};
+use crate::change::{Change, Version};
 use crate::command::Target;
 use crate::keys;
 use crate::records::{
-    Attachments, BucketRecord, Usage, VersionAccess, VersionBody, VersionRecord, version_id,
+    AclRecord, Attachments, BucketRecord, Usage, VersionAccess, VersionBody, VersionRecord, version_id,
 };
 use crate::rows::{Rows, RowsError};
 use crate::store::{Placed, newest};
@@ -48,9 +49,10 @@ pub(super) fn add<R: Rows + ?Sized>(
     let Attachments { author, owner, acl, tags, lock, encryption } = new.attachments;
     let access = VersionAccess { owner, ..VersionAccess::default() };
     let mut record = VersionRecord { id, last_modified, author, access, body: new.body };
+    let (mut tags_row, mut acl_row) = (None, None);
     if let VersionBody::Object(object) = &mut record.body {
-        attachments::set_tags(context, target, sequence, tags, object);
-        attachments::set_acl(context, target, sequence, acl, &mut record.access);
+        (tags_row, acl_row) = (attachments::count_tags(object, tags), acl.map(|acl| AclRecord { acl }));
+        record.access.has_acl = acl_row.is_some();
         let default =
             bucket.lock.and_then(|lock| lock.default).map(|default| default.of_version(last_modified));
         object.lock = VersionLock { retention: lock.retention.or(default), ..lock };
@@ -58,7 +60,13 @@ pub(super) fn add<R: Rows + ?Sized>(
         object.envelope = encryption.map(|new| Box::new(new.envelope)).or(object.envelope.take());
     }
     encryption::count(context, record.envelope())?;
-    context.save(keys::version(target.bucket, key, sequence), &record);
+    let version = Version { key: &target.key, sequence, record: &record };
+    changes::commit(
+        context,
+        target.bucket,
+        bucket,
+        Change::Added(version, tags_row.as_ref(), acl_row.as_ref()),
+    );
     if id == VersionId::Null {
         context.rows.put(keys::null(target.bucket, key), sequence.0.to_be_bytes().to_vec());
     }
@@ -133,7 +141,8 @@ fn take_row<R: Rows + ?Sized>(
 ) -> Result<Placed, RowsError> {
     let key = target.key.as_bytes();
     let (sequence, record) = permission.into_version();
-    context.rows.delete(keys::version(target.bucket, key, sequence));
+    let version = Version { key: &target.key, sequence, record: &record };
+    changes::commit(context, target.bucket, bucket, Change::Removed(version));
     if record.id == VersionId::Null {
         context.rows.delete(keys::null(target.bucket, key));
     }
@@ -142,14 +151,8 @@ fn take_row<R: Rows + ?Sized>(
         .checked_sub(1)
         .ok_or_else(|| RowsError::corrupt(key, "more versions than counted"))?;
     encryption::uncount(context, record.envelope())?;
-    if record.access.has_acl {
-        context.rows.delete(keys::acl(target.bucket, key, sequence));
-    }
-    if let Some(object) = record.object() {
-        if object.tags > 0 {
-            context.rows.delete(keys::tags(target.bucket, key, sequence));
-        }
-        object.manifest.map_or(Ok(()), |manifest| data::release(context, manifest))?;
+    if let Some(manifest) = record.object().and_then(|object| object.manifest) {
+        data::release(context, manifest)?;
     }
     Ok((sequence, record))
 }

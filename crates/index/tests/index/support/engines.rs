@@ -4,7 +4,7 @@ use bytes::Bytes;
 use esker_index::command::Command;
 use esker_index::outcome::Outcome;
 use esker_index::query::{Answer, Query};
-use esker_index::rows::{Overlay, ReadRows, RowsError, Visit};
+use esker_index::rows::{ReadRows, RowsError, Visit};
 use esker_kv::{Batch, Direction, Durability, Engine, KeyRange, Keyspace};
 use esker_types::{FormatLevel, GroupId};
 use std::sync::Arc;
@@ -51,11 +51,9 @@ impl Host {
     pub(crate) fn apply(&self, command: &Command) -> Outcome {
         // Through the stored form, so that what the log holds is what is applied.
         let command = Command::decode(command.encode()).expect("a command round-trips");
-        let rows = EngineRows(self);
-        let mut overlay = Overlay::new(&rows);
-        let outcome = esker_index::apply(&mut overlay, GroupId(0), &command).expect("rows can be read");
+        let (outcome, written) = super::changes::apply(&EngineRows(self), GroupId(0), &command);
         let mut batch = Batch::new();
-        for (key, change) in overlay.into_changes() {
+        for (key, change) in written {
             match change {
                 Some(value) => batch.put(&self.keyspace, key, value),
                 None => batch.delete(&self.keyspace, key),

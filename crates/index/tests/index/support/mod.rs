@@ -2,6 +2,7 @@
 
 pub(crate) mod agreement;
 pub(crate) mod attachments;
+pub(crate) mod changes;
 pub(crate) mod cluster;
 pub(crate) mod cluster_commands;
 pub(crate) mod commands;

@@ -4,23 +4,31 @@
 use esker_index::command::{Command, CommandBody};
 use esker_index::outcome::Outcome;
 use esker_index::query::{Answer, GroupSummary, Query, Topology};
-use esker_index::rows::{MemoryRows, Overlay};
+use esker_index::rows::MemoryRows;
 use esker_types::{DataId, FormatLevel, GroupId, NodeId, RequestId, Timestamp};
 use uuid::Uuid;
 
 /// Most rows that one command changes.
-const ROWS_MAX: usize = 1_000;
+pub(crate) const ROWS_MAX: usize = 1_000;
 
 pub(crate) struct Group {
     pub(crate) id: GroupId,
     pub(crate) rows: MemoryRows,
     pub(crate) now: Timestamp,
+    /// The rows that the last command wrote or deleted.
+    pub(crate) written: Vec<Vec<u8>>,
     commands: u128,
 }
 
 impl Group {
     pub(crate) fn new(id: GroupId) -> Group {
-        Group { id, rows: MemoryRows::default(), now: Timestamp::from_millis(1_000), commands: 0 }
+        Group {
+            id,
+            rows: MemoryRows::default(),
+            now: Timestamp::from_millis(1_000),
+            written: Vec::new(),
+            commands: 0,
+        }
     }
 
     pub(crate) fn run(&mut self, body: CommandBody) -> Outcome {
@@ -33,11 +41,10 @@ impl Group {
 
     pub(crate) fn apply(&mut self, command: &Command) -> Outcome {
         let command = Command::decode(command.encode()).expect("a command round-trips");
-        let mut overlay = Overlay::new(&self.rows);
-        let outcome = esker_index::apply(&mut overlay, self.id, &command).expect("rows can be read");
-        assert!(overlay.len() <= ROWS_MAX, "{} rows were changed", overlay.len());
-        let changes = overlay.into_changes();
-        self.rows.apply(changes);
+        let (outcome, written) = super::changes::apply(&self.rows, self.id, &command);
+        assert!(written.len() <= ROWS_MAX, "{} rows were changed", written.len());
+        self.written = written.keys().cloned().collect();
+        self.rows.apply(written);
         esker_index::invariants::check(&self.rows).expect("all invariants hold");
         outcome
     }
