@@ -150,6 +150,8 @@ impl CommandBody {
     pub const REPLICAS_MAX: usize = 16;
     /// Most versions that one command removes, and most keys that one expires.
     pub const REMOVALS_MAX: usize = 100;
+    /// How many of those a proposer puts into one command, so that it stays below 1,000 rows in the worst case.
+    pub const REMOVALS_PROPOSED_MAX: usize = 36;
     /// Most versions that one command names as those which are retained.
     pub const RETAINED_MAX: usize = 1_000;
     /// Longest value of a bucket's setting, in bytes.

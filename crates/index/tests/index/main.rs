@@ -26,6 +26,7 @@ mod query_formats;
 mod removals;
 mod repair;
 mod repairs;
+mod row_budget;
 mod row_kinds;
 mod support;
 mod undo_formats;

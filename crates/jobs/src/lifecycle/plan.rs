@@ -137,8 +137,11 @@ impl Plan {
         bucket: BucketId,
         mut entropy: impl FnMut() -> u64,
     ) -> Vec<(CommandBody, Vec<SeenVersion>)> {
-        let most =
-            if self.by_tags.is_empty() { CommandBody::REMOVALS_MAX } else { IfUnchanged::VERSIONS_MAX };
+        let most = if self.by_tags.is_empty() {
+            CommandBody::REMOVALS_PROPOSED_MAX
+        } else {
+            IfUnchanged::VERSIONS_MAX
+        };
         let seen = |sequence: &Sequence| {
             let (key, id, state) = self.by_tags.get(sequence)?.clone();
             Some(SeenVersion { target: Target { bucket, key }, version: Some(id), state: Some(state) })
