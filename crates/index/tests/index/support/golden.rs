@@ -6,15 +6,10 @@ use esker_index::query::{Answer, Query};
 use esker_index::records::Record;
 use esker_types::{FormatLevel, RequestId, Timestamp};
 use expect_test::ExpectFile;
-use std::fmt::Write;
 use uuid::Uuid;
 
 fn hex(bytes: &[u8]) -> String {
-    bytes.chunks(32).fold(String::new(), |mut text, line| {
-        line.iter().for_each(|byte| write!(text, "{byte:02x}").expect("text grows"));
-        text.push('\n');
-        text
-    })
+    bytes.chunks(32).map(|line| hex::encode(line) + "\n").collect()
 }
 
 /// Compares named values with a file.
