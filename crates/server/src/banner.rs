@@ -9,9 +9,8 @@
 use crate::key_ring::RingState;
 use crate::root::{Agreement, OwnKeys, Source};
 use crate::settings::RootKeys;
-use esker_s3::printable::printable_lines;
+pub(crate) use esker_cli::terminal::{answer, failure};
 use esker_storage::Origin;
-use std::error::Error;
 use std::io::{IsTerminal as _, Write};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::Path;
@@ -169,36 +168,6 @@ fn reached_here(listens: SocketAddr) -> SocketAddr {
 pub(crate) fn settings_are_valid(remarks: &[String]) -> ExitCode {
     remarks.iter().for_each(|remark| eprintln!("esker: {remark}"));
     answer("The settings are valid\n")
-}
-
-/// Says why a command takes so long.
-pub(crate) fn waits(reasons: &str) {
-    eprintln!("esker: waiting: {}", printable_lines(reasons));
-}
-
-/// Prints what a command found out. Nothing in it can control the terminal.
-pub(crate) fn answer(text: &str) -> ExitCode {
-    let mut out = std::io::stdout().lock();
-    match out.write_all(printable_lines(text).as_bytes()).and_then(|()| out.flush()) {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(_) => ExitCode::FAILURE,
-    }
-}
-
-/// Why the server did not start, or stopped, or what became of a command.
-pub(crate) fn failure(error: &dyn Error) {
-    let mut told = error.to_string();
-    eprintln!("esker: {}", printable_lines(&told));
-    let mut cause = error.source();
-    while let Some(error) = cause {
-        let text = error.to_string();
-        // Some errors repeat their cause in their own text.
-        if !told.contains(&text) {
-            eprintln!("  because: {}", printable_lines(&text));
-            told = text;
-        }
-        cause = error.source();
-    }
 }
 
 #[cfg(test)]

@@ -1,8 +1,8 @@
 //! `esker health`: asks a node's console how it is, for containers and scripts that have no other HTTP client.
 
-use crate::dial;
 use crate::settings::ConsoleReached;
 use clap::Args;
+use esker_cli::dial;
 use esker_env::OsDisk;
 use esker_gateway::{Check, HealthReport, HealthStatus};
 use esker_tls::ClientTls;

@@ -1,13 +1,10 @@
 //! The binary `esker`.
 
 mod address_book;
-mod admin;
 mod audit_log;
 mod background;
 mod backup;
 mod banner;
-mod batch;
-mod bench;
 mod certificates;
 mod clock;
 mod console;
@@ -15,16 +12,14 @@ mod control;
 mod damaged_index;
 mod damaged_log;
 mod damaged_marker;
-mod dial;
 mod directory;
 mod forming;
 mod health;
-mod identities;
+mod host;
 mod identity_key;
 mod index_scrub;
 mod key_ring;
 mod kubernetes;
-mod lifecycle;
 mod lost_fences;
 mod manual;
 mod metadata;
@@ -33,8 +28,6 @@ mod node;
 mod node_network;
 mod open_stores;
 mod pending_services;
-mod plural;
-mod prefix_matches;
 mod probe;
 #[cfg(test)]
 mod reference;
@@ -45,17 +38,16 @@ mod rejoin;
 mod restart;
 mod root;
 mod run;
-mod s3_client;
 mod settings;
 mod stand_in;
 mod start_error;
 mod stop;
 mod telemetry;
-mod undo;
 mod unjoined_node;
 mod usage;
 
 use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
+use esker_cli::terminal::run_brief;
 use esker_env::OsDisk;
 use esker_storage::IndexStart;
 use open_stores::Words;
@@ -114,9 +106,8 @@ enum Command {
         #[arg(long, value_name = "NODE", value_parser = rejoin::OldNode::parse)]
         rejoin_as_new: Option<rejoin::OldNode>,
     },
-    /// Shows the state of a cluster and changes its nodes
-    #[command(after_help = admin::HELP)]
-    Admin(Box<admin::Admin>),
+    #[command(flatten)]
+    Operator(esker_cli::Command),
     /// Backs up a running node or cluster to a directory or a bucket
     Backup(Box<backup::Backup>),
     /// Makes a new node or cluster from a backup, or checks a backup
@@ -127,45 +118,9 @@ enum Command {
     AcceptLoss(Box<backup::AcceptLoss>),
     /// Repairs a stopped lone node whose index or log is corrupt
     Recover(Box<backup::Recover>),
-    /// Adds, lists and removes users
-    #[command(after_help = identities::HELP)]
-    User(Box<identities::Users>),
-    /// Makes, lists and removes access keys
-    #[command(after_help = identities::HELP)]
-    Key(Box<identities::Keys>),
-    /// Gives users policies, and explains what they may do
-    #[command(after_help = identities::HELP)]
-    Policy(Box<identities::Policies>),
-    /// Adds and lists accounts, whose buckets and users are apart from one another
-    #[command(after_help = identities::HELP)]
-    Account(Box<identities::Accounts>),
-    /// Adds, lists and removes devices for one-time codes
-    #[command(after_help = identities::HELP)]
-    Mfa(Box<identities::MfaDevices>),
-    /// Publishes, limits, empties and removes buckets
-    Bucket(Box<identities::Buckets>),
-    /// Shows what changed in a bucket between two moments
-    #[command(after_help = undo::HELP)]
-    Diff(Box<undo::Diff>),
-    /// Returns a bucket, or a part of it, to what it was at a moment
-    #[command(after_help = undo::HELP)]
-    Undo(Box<undo::Undo>),
-    /// Shows how far back a bucket can be seen, and sets how long it remembers removed versions
-    History(Box<undo::History>),
-    /// Shows how much buckets and their folders hold
-    Usage(Box<identities::Usage>),
-    /// Restores, copies, tags or locks the objects of a list
-    #[command(after_help = batch::HELP)]
-    Batch(Box<batch::Batch>),
-    /// Explains, simulates and pauses lifecycle rules
-    #[command(after_help = lifecycle::HELP)]
-    Lifecycle(Box<lifecycle::Lifecycle>),
     /// Checks a node's health, for containers and load balancers
     #[command(after_help = health::HELP)]
     Health(health::Ask),
-    /// Puts a load on any S3 endpoint and reports how it was answered
-    #[command(after_help = bench::HELP)]
-    Bench(Box<bench::Bench>),
     /// Prints completions for a shell
     #[command(
         after_help = "Example:\n  esker completions bash > ~/.local/share/bash-completion/completions/esker"
@@ -214,28 +169,13 @@ fn main() -> ExitCode {
             let index = if rebuild_blob_index { IndexStart::Rebuild } else { IndexStart::Recover };
             server(*given, config.as_deref(), &Words { index, replaced: replace_data_dir }, rejoin_as_new)
         }
-        Command::Admin(admin) => run_brief(admin::run(*admin), admin::AdminError::exit_code),
+        Command::Operator(command) => command.run(&host::host()),
         Command::Backup(given) => run_brief(given.run(), backup::BackupError::exit_code),
         Command::Restore(given) => run_brief(given.run(), backup::BackupError::exit_code),
         Command::AcceptLoss(given) => run_brief(given.run(), backup::BackupError::exit_code),
         Command::Salvage(given) => run_brief(given.run(), backup::BackupError::exit_code),
         Command::Recover(given) => run_brief(given.run(), backup::BackupError::exit_code),
-        Command::User(given) => run_brief(identities::run_user(*given), identities::IamError::exit_code),
-        Command::Key(given) => run_brief(identities::run_key(*given), identities::IamError::exit_code),
-        Command::Policy(given) => run_brief(identities::run_policy(*given), identities::IamError::exit_code),
-        Command::Mfa(given) => run_brief(identities::run_mfa(*given), identities::IamError::exit_code),
-        Command::Account(given) => {
-            run_brief(identities::run_account(*given), identities::IamError::exit_code)
-        }
-        Command::Bucket(given) => run_brief(identities::run_bucket(*given), identities::IamError::exit_code),
-        Command::Diff(given) => run_brief(undo::run_diff(*given), undo::UndoError::exit_code),
-        Command::History(given) => run_brief(undo::run_history(*given), undo::UndoError::exit_code),
-        Command::Undo(given) => run_brief(undo::run_undo(*given), undo::UndoError::exit_code),
-        Command::Usage(given) => run_brief(identities::run_usage(*given), identities::IamError::exit_code),
-        Command::Batch(given) => run_brief(batch::run(*given), batch::BatchError::exit_code),
-        Command::Lifecycle(given) => run_brief(lifecycle::run(*given), identities::IamError::exit_code),
         Command::Health(ask) => run_brief(health::run(ask), health::HealthError::exit_code),
-        Command::Bench(given) => bench::bench(*given),
         Command::Completions(given) => manual::completions(&given, command()),
         Command::Man(given) => manual::man(&given, command()),
         Command::Kubernetes(given) => {
@@ -267,27 +207,6 @@ fn server(
         Err(error) => {
             banner::failure(&error);
             ExitCode::FAILURE
-        }
-    }
-}
-
-/// Runs a command that asks once, on this thread, and prints what it finds.
-fn run_brief<E: std::error::Error>(
-    command: impl Future<Output = Result<String, E>>,
-    exit_code: fn(&E) -> ExitCode,
-) -> ExitCode {
-    let runtime = match tokio::runtime::Builder::new_current_thread().enable_all().build() {
-        Ok(runtime) => runtime,
-        Err(error) => {
-            banner::failure(&error);
-            return ExitCode::FAILURE;
-        }
-    };
-    match runtime.block_on(command) {
-        Ok(text) => banner::answer(&text),
-        Err(error) => {
-            banner::failure(&error);
-            exit_code(&error)
         }
     }
 }

@@ -2,7 +2,6 @@
 
 use crate::background::{self, BackgroundWork};
 use crate::backup::BackupService;
-use crate::control::upgrade::COMMAND;
 use crate::control::{Member, Proposals, Report, Sources, level, name_of, node_info};
 use crate::damaged_index;
 use crate::forming::{Answer, Settled, ask};
@@ -19,6 +18,7 @@ use crate::settings::{Settings, UpgradeEnd};
 use crate::start_error::StartError;
 use crate::stop::{Dismissal, Ends};
 use crate::unjoined_node::UnjoinedNode;
+use esker_cli::replies::upgrade::COMMAND;
 use esker_cluster::background::Background;
 use esker_cluster::{DamageSink, HealthOptions, OwnStorage, ReplicatedStore, StorageNodes, StoreOptions};
 use esker_index::command::{CommandBody, SetClusterSettings};

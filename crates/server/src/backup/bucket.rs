@@ -1,9 +1,9 @@
 //! A repository in a bucket of any S3 endpoint.
 
 use super::http::Http;
-use crate::s3_client::element;
 use async_trait::async_trait;
 use esker_backup::{Error, Store};
+use esker_cli::s3_client::element;
 use esker_s3::encoding::{encode, encode_path};
 use hyper::body::Bytes;
 use hyper::header::CONTENT_LENGTH;

@@ -1,7 +1,7 @@
 //! Signed requests in bulk: connections are reused, and failures that may pass are retried.
 
-use crate::s3_client::{AnyError, S3Client, element};
 use esker_backup::FILE_BYTES_MAX;
+use esker_cli::s3_client::{AnyError, S3Client, element};
 use esker_s3::auth::Service;
 use esker_s3::checksum::{ChecksumState, to_text};
 use esker_types::ChecksumAlgorithm;

@@ -3,9 +3,9 @@
 use super::BackupError;
 use super::bucket::BucketStore;
 use super::http::Http;
-use crate::s3_client::{Keys, S3Client};
 use clap::Args;
 use esker_backup::{Check, DirectoryStore, Repository, Store};
+use esker_cli::s3_client::{Keys, S3Client};
 use esker_env::{OsDisk, OsRandom};
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -62,7 +62,7 @@ impl Location {
             session_token: self.backup_session_token,
             region: self.backup_region,
         };
-        if crate::s3_client::authority(&endpoint).is_none() {
+        if esker_cli::s3_client::authority(&endpoint).is_none() {
             return Err(format!(
                 "--backup-endpoint is {endpoint:?}, and has to be a URL such as https://HOST:PORT"
             ));

@@ -1,8 +1,8 @@
 //! What the commands say about a backup.
 
 use super::keys;
-use crate::admin::bytes;
 use esker_backup::{Catalog, Copied, Error, Origin, Repository};
+use esker_cli::format::bytes;
 use esker_index::backup::{Loss, LostItem};
 use esker_s3::times::format_iso8601;
 use esker_types::DataId;

@@ -12,14 +12,14 @@ mod proposals;
 mod redundancy;
 mod report;
 mod root_keys;
-pub(crate) mod status;
 mod tolerance;
 mod unreadable;
 pub(crate) mod upgrade;
 
 pub(crate) use changes::displaced;
+pub(crate) use esker_cli::replies::status;
 pub(crate) use node::{Member, NodeControl};
-pub(crate) use problems::{UNREADABLE, name_of};
+pub(crate) use problems::name_of;
 pub(crate) use proposals::{Proposals, host_of, node_info};
 pub(crate) use redundancy::host_majorities;
 pub(crate) use report::{Report, Sources};

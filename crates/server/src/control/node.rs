@@ -287,8 +287,8 @@ impl Control for NodeControl {
     async fn upgrade(&self) -> Result<String, ControlError> {
         let told = self.ask_all(&*self.view().await?).await;
         let level = self.member()?.proposals.level();
-        let mut upgrade = upgrade::Upgrade::new(level, &told);
-        upgrade.find_serving(self.founding.hello().node, &*self.peers).await;
+        let mut upgrade = upgrade::progress(level, &told);
+        upgrade::find_serving(&mut upgrade, self.founding.hello().node, &*self.peers).await;
         json(&upgrade)
     }
 

@@ -1,15 +1,12 @@
 //! What an operator should look at, as far as the state of a cluster tells. Pure.
 
-use super::status::{Data, DataDir, Disk, Node, Status};
-use crate::plural::counted;
+use super::status::{Data, DataDir, Disk, Node, Status, UNREADABLE};
+use esker_cli::format::counted;
 use std::fmt;
 use std::time::Duration;
 
 /// A node that has been silent for longer is told as a problem.
 const SILENCE: Duration = Duration::from_secs(10);
-
-/// Part of the problem that counts unreadable blobs.
-pub(crate) const UNREADABLE: &str = "without a readable replica";
 
 /// A node, as people are told of it. One that is alone has no address for others.
 pub(crate) fn name_of(node: impl fmt::Display, address: &str) -> String {

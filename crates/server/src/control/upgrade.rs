@@ -5,68 +5,36 @@
 
 use super::status::Status;
 use crate::forming::{Answer, Peers, ask};
+use esker_cli::replies::upgrade::{Upgrade, Upgraded};
 use esker_cluster::ClusterView;
 use esker_rpc::{ControlError, Hello};
 use esker_types::{FormatLevel, NodeId};
 use futures::future::join_all;
-use serde::{Deserialize, Serialize};
 
-/// What ends an upgrade.
-pub(crate) const COMMAND: &str = "esker admin upgrade finish";
-
-/// How far an upgrade has come, as `esker admin upgrade status --json` shows it. Fields are only ever added.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Upgrade {
-    /// The format level of what the cluster writes.
-    pub(crate) level: u16,
-    /// The newest level that the node that answers knows.
-    pub(crate) newest_level: u16,
-    /// What is in the way of raising the level to the newest; empty if nothing is.
-    pub(crate) hindrances: Vec<String>,
-    pub(crate) nodes: Vec<Upgraded>,
-}
-
-/// A node that takes part.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Upgraded {
-    /// 16 hexadecimal digits.
-    pub(crate) id: String,
-    pub(crate) address: String,
-    /// The newest format level that it knows; none if it does not answer.
-    pub(crate) newest_level: Option<u16>,
-    /// Whether it answers as a member, and is not just starting.
-    #[serde(default)]
-    pub(crate) serves: bool,
-}
-
-impl Upgrade {
-    pub(super) fn new(level: FormatLevel, told: &[Told]) -> Upgrade {
-        let newest = FormatLevel::NEWEST;
-        let upgraded = |told: &Told| Upgraded {
-            id: told.node.to_string(),
-            address: told.address.clone(),
-            newest_level: told.hello.as_ref().ok().map(|hello| hello.levels.newest.number()),
-            serves: false,
-        };
-        Upgrade {
-            level: level.number(),
-            newest_level: newest.number(),
-            hindrances: hindrances(told, newest),
-            nodes: told.iter().map(upgraded).collect(),
-        }
+/// How far the upgrade has come.
+pub(super) fn progress(level: FormatLevel, told: &[Told]) -> Upgrade {
+    let newest = FormatLevel::NEWEST;
+    let upgraded = |told: &Told| Upgraded {
+        id: told.node.to_string(),
+        address: told.address.clone(),
+        newest_level: told.hello.as_ref().ok().map(|hello| hello.levels.newest.number()),
+        serves: false,
+    };
+    Upgrade {
+        level: level.number(),
+        newest_level: newest.number(),
+        hindrances: hindrances(told, newest),
+        nodes: told.iter().map(upgraded).collect(),
     }
 }
 
-impl Upgrade {
-    /// Asks every other node whether it serves.
-    pub(super) async fn find_serving(&mut self, own: NodeId, peers: &dyn Peers) {
-        let own = &own.to_string();
-        let asked = self.nodes.iter_mut().map(|node| async move {
-            node.serves =
-                node.id == *own || node.newest_level.is_some() && serves(peers, &node.address).await;
-        });
-        join_all(asked).await;
-    }
+/// Asks every other node whether it serves.
+pub(super) async fn find_serving(upgrade: &mut Upgrade, own: NodeId, peers: &dyn Peers) {
+    let own = &own.to_string();
+    let asked = upgrade.nodes.iter_mut().map(|node| async move {
+        node.serves = node.id == *own || node.newest_level.is_some() && serves(peers, &node.address).await;
+    });
+    join_all(asked).await;
 }
 
 /// Whether a node answers as a member: one that starts knows no nodes yet.

@@ -1,8 +1,8 @@
 //! Kubernetes' API server, as a pod with a service account reaches it.
 
 use super::KubernetesError;
-use crate::dial;
 use clap::Args;
+use esker_cli::dial;
 use esker_env::{OsDisk, read_file};
 use esker_tls::ClientTls;
 use http_body_util::{BodyExt as _, Full, Limited};

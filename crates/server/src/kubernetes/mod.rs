@@ -5,9 +5,9 @@ mod secret;
 mod shrink;
 mod trial;
 
-use crate::admin::{AdminError, ClusterAccess};
 use api::Pod;
 use clap::{Args, Subcommand};
+use esker_cli::admin::{AdminError, ClusterAccess};
 use std::path::PathBuf;
 use std::process::ExitCode;
 

@@ -3,7 +3,8 @@
 
 use super::api::{Api, refused};
 use super::{KubernetesError, Shrink};
-use crate::admin::{members_at, retire};
+use crate::host::host;
+use esker_cli::admin::{members_at, retire};
 use hyper::{Method, StatusCode};
 
 pub(super) async fn shrink(given: Shrink) -> Result<String, KubernetesError> {
@@ -20,7 +21,7 @@ pub(super) async fn shrink(given: Shrink) -> Result<String, KubernetesError> {
     let addresses: Vec<String> = going.iter().map(|(address, _)| address.clone()).collect();
     if keep_nodes {
         // Pods that never joined may go, so that a failed attempt to grow can be rolled back.
-        let members = members_at(reach, &addresses).await?;
+        let members = members_at(reach, &host(), &addresses).await?;
         if members.is_empty() {
             return Ok(format!("{set} loses only pods that are not members of the cluster\n"));
         }
@@ -31,7 +32,7 @@ pub(super) async fn shrink(given: Shrink) -> Result<String, KubernetesError> {
             members.join(", ")
         )));
     }
-    let removed = retire(reach, &addresses).await?;
+    let removed = retire(reach, &host(), &addresses).await?;
     // A volume of which the cluster knows nothing is none of its nodes'.
     for (_, pod) in going.iter().filter(|(address, _)| removed.contains(address)) {
         for claim in &claim {

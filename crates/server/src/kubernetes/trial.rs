@@ -2,7 +2,7 @@
 
 use super::secret::random;
 use super::{KubernetesError, Test};
-use crate::s3_client::{Keys, S3Client};
+use esker_cli::s3_client::{Keys, S3Client};
 use esker_env::OsRandom;
 use hyper::{Method, StatusCode};
 use std::time::Duration;

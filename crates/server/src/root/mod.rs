@@ -12,5 +12,5 @@ mod settle;
 mod tests;
 
 pub(crate) use local::{OwnKeys, RootError, Source, generate, own, path};
-pub(crate) use row::{MadeKeys, RootRow, Shown, ShownPair, read_row};
+pub(crate) use row::{RootRow, read_row};
 pub(crate) use settle::{Agreement, Settling};

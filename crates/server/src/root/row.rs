@@ -4,6 +4,7 @@ use super::local::random_keys;
 use crate::control::Proposals;
 use crate::identity_key::InForce;
 use crate::settings::RootKeys as Keys;
+use esker_cli::replies::root_keys::{MadeKeys, Shown, ShownPair};
 use esker_env::{Clock, Random};
 use esker_gateway::IdentityKeys as _;
 use esker_iam::{IdentityKey, RootKey, RootKeys};
@@ -12,7 +13,6 @@ use esker_index::outcome::Refusal;
 use esker_index::query::{Answer, Query};
 use esker_rpc::{ControlError, Metadata, MetadataError, RootKeysRequest};
 use esker_types::{FormatLevel, GroupId, Timestamp};
-use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
 /// How long a pair works on after another one has taken its place, so that nodes and clients can change one after the other.
@@ -31,40 +31,6 @@ pub(super) enum RowError {
     Refused(Refusal),
     #[error("a pair of root keys can't be sealed")]
     Sealing,
-}
-
-/// The root keys as `esker admin root-key --json` shows them. Fields are only ever added.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Shown {
-    pub(crate) pairs: Vec<ShownPair>,
-    /// What was made just now, which is shown this once.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) made: Option<MadeKeys>,
-}
-
-/// A pair that is in force.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct ShownPair {
-    /// 8 hexadecimal digits, which tell it from others with the same access key.
-    pub(crate) id: String,
-    pub(crate) access_key: String,
-    /// Where it came from, for people.
-    pub(crate) origin: String,
-    /// When it ends, if another one took its place.
-    pub(crate) ends_in_seconds: Option<u64>,
-}
-
-/// A new pair.
-#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct MadeKeys {
-    pub(crate) access_key: String,
-    pub(crate) secret_key: String,
-}
-
-impl std::fmt::Debug for MadeKeys {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "MadeKeys({}, …)", self.access_key)
-    }
 }
 
 /// The version of all identities, and the cluster's root keys; none if it has not agreed on any.

@@ -2,13 +2,14 @@
 
 use super::addresses::{listen, peers, reachable, seeds};
 use super::files::read_text;
-use super::tls::{OperatorPki, pki};
+use super::tls::pki;
 use super::{SettingsError, SettingsSource, invalid};
+use esker_cli::admin::SecretArgs;
 use esker_tls::PkiFiles;
 use esker_types::{ClusterSettings as Agreed, NodeRole, NodeRoles};
 use std::collections::BTreeSet;
 use std::num::{NonZeroU8, NonZeroU32};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::Duration;
 
 /// A shorter secret could be guessed.
@@ -164,19 +165,17 @@ pub(crate) struct Reached {
 
 impl Reached {
     /// From a secret that is given, or a file of it, and then from the node's configuration file.
-    pub(crate) fn load(
-        secret: Option<String>,
-        secret_file: Option<PathBuf>,
-        old_secret_file: Option<PathBuf>,
-        certificates: OperatorPki,
-        config: Option<&Path>,
-    ) -> Result<Reached, SettingsError> {
-        let file = config.map(SettingsSource::from_file).transpose()?.unwrap_or_default();
+    pub(crate) fn load(args: SecretArgs) -> Result<Reached, SettingsError> {
+        let file = args.config.as_deref().map(SettingsSource::from_file).transpose()?.unwrap_or_default();
         let given = SettingsSource {
-            cluster_secret: secret,
-            cluster_secret_file: secret_file,
-            old_cluster_secret_file: old_secret_file,
-            ..SettingsSource::from(certificates)
+            cluster_secret: args.cluster_secret,
+            cluster_secret_file: args.cluster_secret_file,
+            old_cluster_secret_file: args.old_cluster_secret_file,
+            cluster_tls_cert: args.cluster_tls_cert,
+            cluster_tls_key: args.cluster_tls_key,
+            cluster_tls_ca: args.cluster_tls_ca,
+            cluster_tls_mode: args.cluster_tls_mode,
+            ..SettingsSource::default()
         }
         .or(file);
         let (secret, old_secret) = (secret_of(&given)?, old_secret_of(&given)?);

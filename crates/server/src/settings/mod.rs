@@ -29,7 +29,6 @@ pub(crate) use names::{former_names, with_former_variables};
 pub(crate) use pages::PageSettings;
 pub(crate) use requests::Collector;
 pub(crate) use source::SettingsSource;
-pub(crate) use tls::OperatorPki;
 
 use crate::audit_log::AuditTarget;
 use crate::key_ring::MissingKeys;

@@ -1,7 +1,6 @@
 //! Where the certificates are: that of S3 and the console, and those between nodes.
 
 use super::{Settings, SettingsError, SettingsSource, invalid};
-use clap::Args;
 use esker_env::{Clock, Disk};
 use esker_tls::{CertificateError, CertificateFiles, PkiFiles, PkiMode, ServerTls};
 use std::path::PathBuf;
@@ -38,39 +37,6 @@ pub(super) fn pki(given: &SettingsSource) -> Result<Option<PkiFiles>, SettingsEr
     let [chain, key, authorities] =
         files.map(|(name, file)| file.clone().ok_or_else(|| invalid(name, missing)));
     Ok(Some(PkiFiles { own: CertificateFiles { chain: chain?, key: key? }, authorities: authorities?, mode }))
-}
-
-// The same settings for an operator's command. Not a doc comment, which would become the command's help.
-#[derive(Args, Clone)]
-pub(crate) struct OperatorPki {
-    /// A file with your certificate (PEM), if the nodes use certificates among themselves
-    #[arg(long, global = true, env = "ESKER_CLUSTER_TLS_CERT", value_name = "FILE")]
-    cluster_tls_cert: Option<PathBuf>,
-
-    /// A file with its private key (PEM)
-    #[arg(long, global = true, env = "ESKER_CLUSTER_TLS_KEY", value_name = "FILE")]
-    cluster_tls_key: Option<PathBuf>,
-
-    /// A file with the authorities (PEM) that sign the nodes' certificates
-    #[arg(long, global = true, env = "ESKER_CLUSTER_TLS_CA", value_name = "FILE")]
-    cluster_tls_ca: Option<PathBuf>,
-
-    /// The nodes' mode while they move to certificates: accept, use, require [default: require]
-    #[arg(long, global = true, env = "ESKER_CLUSTER_TLS_MODE", value_name = "MODE")]
-    cluster_tls_mode: Option<String>,
-}
-
-impl From<OperatorPki> for SettingsSource {
-    fn from(given: OperatorPki) -> SettingsSource {
-        let OperatorPki { cluster_tls_cert, cluster_tls_key, cluster_tls_ca, cluster_tls_mode } = given;
-        SettingsSource {
-            cluster_tls_cert,
-            cluster_tls_key,
-            cluster_tls_ca,
-            cluster_tls_mode,
-            ..SettingsSource::default()
-        }
-    }
 }
 
 impl Settings {

@@ -1,6 +1,6 @@
 //! What a recovery found, for the operator: one line for each loss and each measure.
 
-use crate::plural::counted;
+use esker_cli::format::counted;
 use esker_gateway::{BUCKET_SETTINGS, policy_text};
 use esker_index::repair::{Finding, Subject};
 use esker_metadata::Recovery;

@@ -1,0 +1,142 @@
+//! How an operator's command reaches the cluster: the address of a node and the cluster's secret; or, without a secret, the S3
+//! port and an account's keys.
+
+use super::s3_port::S3Port;
+use super::{AdminError, Output, Session};
+use crate::Host;
+use crate::profile::Reach;
+use clap::Args;
+use esker_env::{OsDisk, SystemClock};
+use esker_rpc::Control;
+use esker_rpc::grpc::RemoteControl;
+use esker_rpc::transport::{ClusterCell, ClusterSecret, Identity, Network, NodeTls, TlsConnect};
+use esker_tls::{Pki, PkiFiles};
+use esker_types::NodeId;
+use std::path::PathBuf;
+use std::sync::Arc;
+use tokio::runtime::Handle;
+
+const BY_SECRET: &str = "Or ask a cluster by its secret: --endpoint HOST:PORT and --cluster-secret-file FILE";
+
+/// What every command takes.
+#[derive(Args, Clone)]
+pub struct ClusterAccess {
+    /// Any node of the cluster
+    #[arg(long, global = true, env = "ESKER_ENDPOINT", value_name = "HOST:PORT")]
+    endpoint: Option<String>,
+
+    /// This machine's own node, if no other is named
+    #[arg(long, global = true, env = "ESKER_CLUSTER_ADDRESS", hide = true)]
+    cluster_address: Option<String>,
+
+    #[command(flatten)]
+    secrets: SecretArgs,
+
+    /// Prints JSON
+    #[arg(long, global = true)]
+    json: bool,
+
+    #[command(flatten)]
+    s3: Reach,
+}
+
+/// The settings of a node that `esker admin` takes, too.
+#[derive(Args, Clone)]
+pub struct SecretArgs {
+    /// The cluster's secret; rather set it by environment or file
+    #[arg(long, global = true, env = "ESKER_CLUSTER_SECRET", value_name = "SECRET", hide_env_values = true)]
+    pub cluster_secret: Option<String>,
+
+    /// A file with the cluster's secret
+    #[arg(long, global = true, env = "ESKER_CLUSTER_SECRET_FILE", value_name = "FILE")]
+    pub cluster_secret_file: Option<PathBuf>,
+
+    /// A file with the secret that some nodes have while it is changed
+    #[arg(long, global = true, env = "ESKER_OLD_CLUSTER_SECRET_FILE", value_name = "FILE")]
+    pub old_cluster_secret_file: Option<PathBuf>,
+
+    /// A file with your certificate (PEM), if the nodes use certificates among themselves
+    #[arg(long, global = true, env = "ESKER_CLUSTER_TLS_CERT", value_name = "FILE")]
+    pub cluster_tls_cert: Option<PathBuf>,
+
+    /// A file with its private key (PEM)
+    #[arg(long, global = true, env = "ESKER_CLUSTER_TLS_KEY", value_name = "FILE")]
+    pub cluster_tls_key: Option<PathBuf>,
+
+    /// A file with the authorities (PEM) that sign the nodes' certificates
+    #[arg(long, global = true, env = "ESKER_CLUSTER_TLS_CA", value_name = "FILE")]
+    pub cluster_tls_ca: Option<PathBuf>,
+
+    /// The nodes' mode while they move to certificates: accept, use, require [default: require]
+    #[arg(long, global = true, env = "ESKER_CLUSTER_TLS_MODE", value_name = "MODE")]
+    pub cluster_tls_mode: Option<String>,
+
+    /// The node's configuration file, which may name both
+    #[arg(long, global = true, env = "ESKER_CONFIG", value_name = "FILE")]
+    pub config: Option<PathBuf>,
+}
+
+/// What those settings, and the files that they name, say about the cluster.
+pub struct ClusterCredentials {
+    /// The address of this machine's node.
+    pub address: Option<String>,
+    /// The cluster's secret.
+    pub secret: Option<ClusterSecret>,
+    /// The certificates, if the nodes use any among themselves.
+    pub pki: Option<PkiFiles>,
+}
+
+impl ClusterAccess {
+    /// The S3 port, for what only a gateway can do.
+    pub(super) fn gateway(self) -> Result<(S3Port, Output), AdminError> {
+        if self.endpoint.is_some() {
+            let why = "this command asks a gateway's S3 port (AWS_ENDPOINT_URL): leave out --endpoint and ESKER_ENDPOINT";
+            return Err(AdminError::Usage(why.to_owned()));
+        }
+        let output = if self.json { Output::Json } else { Output::Table };
+        Ok((S3Port::new(self.s3).map_err(AdminError::Usage)?, output))
+    }
+
+    pub(super) fn connect(self, host: &Host) -> Result<Session, AdminError> {
+        let usage = |error: &dyn std::fmt::Display| AdminError::Usage(error.to_string());
+        let found = (host.cluster_credentials)(self.secrets).map_err(AdminError::Usage)?;
+        let output = if self.json { Output::Json } else { Output::Table };
+        if self.s3.names_store() && self.endpoint.is_some() {
+            return Err(usage(
+                &"--profile and --endpoint-url can't be combined with --endpoint or ESKER_ENDPOINT",
+            ));
+        }
+        if self.s3.names_store() || (found.secret.is_none() && self.endpoint.is_none()) {
+            let port =
+                S3Port::new(self.s3).map_err(|why| AdminError::Usage(format!("{why}. {BY_SECRET}")))?;
+            let endpoint = port.endpoint();
+            return Ok(Session { endpoint, output, control: Arc::new(port), others: None });
+        }
+        let endpoint = self.endpoint.clone().or(self.cluster_address.clone()).or(found.address);
+        let endpoint =
+            endpoint.ok_or_else(|| usage(&"name a node of the cluster with --endpoint HOST:PORT"))?;
+        let missing = "the cluster's secret is missing: give --cluster-secret-file, or set ESKER_CLUSTER_SECRET. Without --endpoint \
+                       the S3 port is asked (AWS_ENDPOINT_URL), with your keys";
+        let secret = found.secret.ok_or_else(|| usage(&missing))?;
+        let pki = found.pki.map(|files| Pki::open(&files, Arc::new(OsDisk), Arc::new(SystemClock::new())));
+        let pki = pki.transpose().map_err(|error| usage(&error))?;
+        // A node that has yet to be upgraded is called without TLS.
+        let connect = TlsConnect(NodeTls::with_pki(&secret, pki.as_ref()));
+        let identity = Identity {
+            secret,
+            // An operator's tool is no node, and belongs to no cluster.
+            node: NodeId(0),
+            cluster: ClusterCell::default(),
+            clock: Arc::new(SystemClock::new()),
+        };
+        let others = Network::new(identity, Arc::new(connect), Handle::current());
+        let control = control_at(&others, &endpoint).map_err(AdminError::Usage)?;
+        Ok(Session { endpoint, output, control, others: Some(others) })
+    }
+}
+
+/// Whichever node listens at an address.
+pub(super) fn control_at(network: &Network, address: &str) -> Result<Arc<dyn Control>, String> {
+    let control = RemoteControl::new(network, NodeId(0), address).map_err(|error| error.to_string())?;
+    Ok(Arc::new(control))
+}

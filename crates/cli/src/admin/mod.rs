@@ -1,0 +1,322 @@
+//! `esker admin`: what operators ask of a cluster, through any of its nodes.
+
+mod cluster_access;
+mod keys;
+mod nodes;
+mod retire;
+mod root_keys;
+mod s3_port;
+mod table;
+mod upgrade;
+mod wrong_port;
+
+use crate::Host;
+use crate::replies::status::Status;
+use clap::{Args, Subcommand};
+use esker_rpc::transport::Network;
+use esker_rpc::{Control, ControlError, DataLoss, SettingsChange};
+use esker_types::NodeId;
+use root_keys::RootKeys;
+use std::num::NonZeroU8;
+use std::process::ExitCode;
+use std::sync::Arc;
+use upgrade::UpgradeCommand;
+
+pub use cluster_access::{ClusterAccess, ClusterCredentials, SecretArgs};
+pub use retire::{members_at, retire};
+
+/// What `esker admin` is given.
+#[derive(Args)]
+pub struct Admin {
+    #[command(flatten)]
+    reach: ClusterAccess,
+
+    #[command(subcommand)]
+    command: AnyCommand,
+}
+
+#[derive(Subcommand)]
+enum AnyCommand {
+    #[command(flatten)]
+    OfCluster(Command),
+    /// Makes, lists and rotates the keys that encrypt stored data; always asks the S3 address
+    #[command(subcommand)]
+    Key(keys::KeyCommand),
+}
+
+pub(crate) const HELP: &str = "\
+Without --endpoint, the node on this machine is asked (ESKER_CLUSTER_ADDRESS, or
+cluster_address in --config).
+Name a node by its id, by the beginning of its id, or by its address.
+
+Without a cluster's secret, the S3 address is asked, with your keys, as the aws command finds them:
+by AWS_ENDPOINT_URL, AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or by a profile in ~/.aws. Root
+may do everything; a user needs the permission of the same name, such as esker:DrainNode.
+
+Exit codes: 0 done, 1 refused or failed, 2 wrong usage, 3 no answer, 4 wrong secret or cluster,
+5 no such node.
+
+Examples:
+  esker admin status                       (a node on its own)
+  ESKER_CLUSTER_SECRET_FILE=/etc/esker/secret esker admin status --endpoint 10.0.0.1:9100
+  esker admin node add 10.0.0.4:9100       (that node was started with --await-join)
+  esker admin node drain 7f3a";
+
+#[derive(Subcommand)]
+enum Command {
+    /// Shows the cluster's state: nodes, groups, data, and what needs attention
+    Status(Shown),
+    /// Lists, adds, drains, removes and replaces nodes
+    #[command(subcommand)]
+    Node(NodeCommand),
+    /// Changes the settings that all nodes share
+    #[command(subcommand)]
+    Cluster(ClusterCommand),
+    /// Upgrades a cluster to another release, node by node
+    #[command(subcommand)]
+    Upgrade(UpgradeCommand),
+    /// Shows the access keys of root, and changes them
+    RootKey(RootKeys),
+    /// Replaces the key that seals the secrets of users, if it was lost on every node
+    #[command(subcommand)]
+    IdentityKey(IdentityKeyCommand),
+}
+
+#[derive(Subcommand)]
+enum IdentityKeyCommand {
+    /// Makes a new key. Users then need new access keys and MFA devices, and root's keys are those of the settings
+    Replace,
+}
+
+/// Which nodes a table shows.
+#[derive(Args, Clone, Copy)]
+struct Shown {
+    /// Also shows nodes that were removed; JSON always has them
+    #[arg(long)]
+    all: bool,
+}
+
+#[derive(Subcommand)]
+enum NodeCommand {
+    /// Lists the nodes
+    List(Shown),
+    /// Adds a node that was started with --await-join
+    Add {
+        /// Where the new node listens for other nodes
+        #[arg(value_name = "HOST:PORT")]
+        address: String,
+    },
+    /// Moves a node's data and votes to other nodes; the node keeps serving meanwhile
+    Drain {
+        /// The node
+        node: String,
+    },
+    /// Cancels a drain: the node stays and gets its share of the data again
+    Undrain {
+        /// The node
+        node: String,
+    },
+    /// Removes a drained or lost node that no longer holds any data
+    Remove {
+        /// The node
+        node: String,
+    },
+    /// Declares a node lost for good, so that other nodes rebuild its data
+    Replace {
+        /// The lost node
+        node: String,
+        /// Member that takes its place; nothing happens if there is no such member
+        #[arg(long, value_name = "NODE")]
+        with: Option<String>,
+        /// Replace the node even if it may have the only copy of some data; that data is then lost for good
+        #[arg(long)]
+        accept_data_loss: bool,
+    },
+}
+
+#[derive(Subcommand)]
+enum ClusterCommand {
+    /// Sets the number of replicas and of voters; what you leave out stays as it is
+    Set(Wanted),
+}
+
+#[derive(Args)]
+#[group(required = true, multiple = true)]
+struct Wanted {
+    /// Replicas of each object, 1 to 16, as far as there are storage nodes
+    #[arg(long, value_name = "COUNT")]
+    replicas: Option<NonZeroU8>,
+    /// Metadata nodes that vote, an odd number up to 9
+    #[arg(long, value_name = "COUNT")]
+    voters: Option<NonZeroU8>,
+}
+
+/// Why a command failed.
+#[derive(Debug, thiserror::Error)]
+#[expect(missing_docs, reason = "the messages describe the variants")]
+pub enum AdminError {
+    #[error("{0}")]
+    Usage(String),
+    #[error("{endpoint} does not answer: {why}")]
+    Unreachable { endpoint: String, why: String },
+    #[error(
+        "{0} is not the port for nodes and operators, but one for clients or probes: name the --cluster-address of a node \
+         (mostly port 9100)"
+    )]
+    WrongPort(String),
+    #[error("{endpoint} does not let this command in: {why}")]
+    Denied { endpoint: String, why: String },
+    #[error("there is no node {0:?}; esker admin node list shows all")]
+    NoSuchNode(String),
+    #[error("{0}")]
+    Refused(String),
+}
+
+impl AdminError {
+    /// The exit code of the process.
+    pub fn exit_code(&self) -> ExitCode {
+        ExitCode::from(match self {
+            AdminError::Refused(_) => 1,
+            AdminError::Usage(_) => 2,
+            AdminError::Unreachable { .. } | AdminError::WrongPort(_) => 3,
+            AdminError::Denied { .. } => 4,
+            AdminError::NoSuchNode(_) => 5,
+        })
+    }
+
+    /// What a node at `endpoint` answered.
+    fn of(endpoint: &str, error: ControlError) -> AdminError {
+        let endpoint = endpoint.to_owned();
+        match error {
+            ControlError::Refused(why) => AdminError::Refused(why),
+            ControlError::NoSuchNode(node) => AdminError::NoSuchNode(node.to_string()),
+            ControlError::Unavailable(why) => AdminError::Unreachable { endpoint, why },
+            ControlError::Denied(why) => AdminError::Denied { endpoint, why },
+        }
+    }
+}
+
+/// How answers are shown.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Output {
+    Table,
+    Json,
+}
+
+/// A member of the cluster, asked over the network.
+struct Session {
+    endpoint: String,
+    output: Output,
+    control: Arc<dyn Control>,
+    /// None for who has only an account's keys: other nodes answer by the cluster's secret alone.
+    others: Option<Network>,
+}
+
+impl Session {
+    fn failed(&self) -> impl Fn(ControlError) -> AdminError + '_ {
+        |error| AdminError::of(&self.endpoint, error)
+    }
+
+    async fn status(&self) -> Result<Status, AdminError> {
+        let json = self.control.status().await.map_err(self.failed())?;
+        let malformed = |error| AdminError::Refused(format!("{} answers nonsense: {error}", self.endpoint));
+        serde_json::from_str(&json).map_err(malformed)
+    }
+
+    /// The node that an operator means.
+    async fn node(&self, name: &str) -> Result<NodeId, AdminError> {
+        nodes::find(&self.status().await?, name)
+    }
+}
+
+/// Carries out a command and returns what to print.
+pub(crate) async fn run(admin: Admin, host: &Host) -> Result<String, AdminError> {
+    let Admin { reach, command } = admin;
+    let command = match command {
+        AnyCommand::Key(command) => return keys::run(reach, command).await,
+        AnyCommand::OfCluster(command) => command,
+    };
+    if let Command::RootKey(keys) = &command
+        && let Some(data_dir) = keys.stopped_node()
+    {
+        return root_keys::reset_stopped(data_dir, host);
+    }
+    let session = reach.connect(host)?;
+    let result = carry_out(&session, command).await;
+    if let Err(AdminError::Unreachable { endpoint, .. }) = &result
+        && *endpoint == session.endpoint
+        && wrong_port::speaks_http(endpoint).await
+    {
+        return Err(AdminError::WrongPort(endpoint.clone()));
+    }
+    result
+}
+
+async fn carry_out(session: &Session, command: Command) -> Result<String, AdminError> {
+    match command {
+        Command::Status(shown) => show(session, shown, table::status).await,
+        Command::Node(command) => change_nodes(session, command).await,
+        Command::Upgrade(command) => upgrade::run(session, command).await,
+        Command::RootKey(keys) => root_keys::run(session, keys).await,
+        Command::IdentityKey(IdentityKeyCommand::Replace) => {
+            session.control.replace_identity_key().await.map_err(session.failed())?;
+            Ok("the cluster has a new identity key. All secrets that were sealed with the old one are lost: remove the access keys \
+                and MFA devices of users, and make new ones. esker admin root-key shows root's keys\n"
+                .to_owned())
+        }
+        Command::Cluster(ClusterCommand::Set(Wanted { replicas, voters })) => {
+            let change = SettingsChange { replicas, voters };
+            session.control.change_settings(change).await.map_err(session.failed())?;
+            Ok("the settings are changed; esker admin status shows when data and votes are where they belong\n"
+                .to_owned())
+        }
+    }
+}
+
+async fn change_nodes(session: &Session, command: NodeCommand) -> Result<String, AdminError> {
+    match command {
+        NodeCommand::List(shown) => show(session, shown, table::nodes).await,
+        NodeCommand::Add { address } => nodes::add(session, &address).await,
+        NodeCommand::Drain { node } => {
+            let node = session.node(&node).await?;
+            session.control.drain(node).await.map_err(session.failed())?;
+            Ok(format!("node {node} is draining; when it is empty, esker admin node remove {node}\n"))
+        }
+        NodeCommand::Undrain { node } => {
+            let node = session.node(&node).await?;
+            session.control.undrain(node).await.map_err(session.failed())?;
+            Ok(format!("node {node} stays, and gets its share of the data again\n"))
+        }
+        NodeCommand::Remove { node } => {
+            let node = session.node(&node).await?;
+            session.control.remove(node).await.map_err(session.failed())?;
+            Ok(format!("node {node} is removed\n"))
+        }
+        NodeCommand::Replace { node, with, accept_data_loss } => {
+            let old = session.node(&node).await?;
+            let new = match with {
+                Some(new) => Some(session.node(&new).await?),
+                None => None,
+            };
+            let loss = if accept_data_loss { DataLoss::Accepted } else { DataLoss::Refused };
+            session.control.replace(old, new, loss).await.map_err(session.failed())?;
+            Ok(format!("node {old} is declared lost; what it held is being rebuilt elsewhere\n"))
+        }
+    }
+}
+
+async fn show(session: &Session, shown: Shown, table: fn(&Status) -> String) -> Result<String, AdminError> {
+    let mut status = session.status().await?;
+    match session.output {
+        Output::Table => {
+            status.nodes.retain(|node| shown.all || node.state != "removed");
+            Ok(table(&status))
+        }
+        Output::Json => pretty(&status),
+    }
+}
+
+fn pretty(told: &impl serde::Serialize) -> Result<String, AdminError> {
+    let text = serde_json::to_string_pretty(told);
+    text.map(|text| text + "\n").map_err(|error| AdminError::Refused(error.to_string()))
+}

@@ -1,0 +1,95 @@
+//! Taking nodes out of a cluster for good, in one go: they are drained, and removed once they are empty.
+
+use super::{AdminError, ClusterAccess, Session};
+use crate::Host;
+use crate::replies::status::Node;
+use crate::terminal;
+use esker_rpc::ControlError;
+use esker_types::NodeId;
+use std::time::Duration;
+use tokio::time::{Instant, sleep};
+
+const PAUSE: Duration = Duration::from_secs(1);
+/// How often somebody who waits is told what for.
+const TELL_INTERVAL: Duration = Duration::from_secs(10);
+
+/// Those of the addresses at which the cluster has a node that was not removed.
+pub async fn members_at(
+    reach: ClusterAccess,
+    host: &Host,
+    addresses: &[String],
+) -> Result<Vec<String>, AdminError> {
+    let nodes = reach.connect(host)?.status().await?.nodes;
+    let members = nodes.into_iter().filter(|node| node.state != "removed").map(|node| node.address);
+    Ok(members.filter(|address| addresses.contains(address)).collect())
+}
+
+/// Drains and removes the nodes at these addresses. Returns those of the addresses at which the cluster knew a node.
+///
+/// # Errors
+/// A node may not be drained: then none is. Whatever takes longer is waited for.
+pub async fn retire(
+    reach: ClusterAccess,
+    host: &Host,
+    addresses: &[String],
+) -> Result<Vec<String>, AdminError> {
+    let session = reach.connect(host)?;
+    let status = session.status().await?;
+    let known: Vec<&Node> = status.nodes.iter().filter(|node| addresses.contains(&node.address)).collect();
+    let mut left = Vec::new();
+    let mut drained = Vec::new();
+    for node in known.iter().filter(|node| node.state != "removed") {
+        let id = session.node(&node.id).await?;
+        if node.state == "active" {
+            if let Err(error) = session.control.drain(id).await {
+                undrain(&session, &drained).await;
+                return Err(AdminError::of(&session.endpoint, error));
+            }
+            drained.push(id);
+        }
+        left.push(id);
+    }
+    await_removed(&session, left).await?;
+    Ok(addresses
+        .iter()
+        .filter(|address| known.iter().any(|node| node.address == **address))
+        .cloned()
+        .collect())
+}
+
+async fn undrain(session: &Session, nodes: &[NodeId]) {
+    for node in nodes {
+        if let Err(error) = session.control.undrain(*node).await {
+            terminal::failure(&AdminError::of(&session.endpoint, error));
+        }
+    }
+}
+
+/// Removes nodes as soon as each may be.
+async fn await_removed(session: &Session, mut nodes: Vec<NodeId>) -> Result<(), AdminError> {
+    let mut told = Instant::now();
+    loop {
+        let mut reasons = Vec::new();
+        let mut left = Vec::new();
+        for node in nodes {
+            match session.control.remove(node).await {
+                Ok(()) => {}
+                // It still has data or a vote, or the cluster is electing a leader.
+                Err(ControlError::Refused(why) | ControlError::Unavailable(why)) => {
+                    reasons.push(why);
+                    left.push(node);
+                }
+                Err(error) => return Err(AdminError::of(&session.endpoint, error)),
+            }
+        }
+        if left.is_empty() {
+            return Ok(());
+        }
+        if told.elapsed() >= TELL_INTERVAL {
+            terminal::waits(&reasons.join("; "));
+            told = Instant::now();
+        }
+        nodes = left;
+        sleep(PAUSE).await;
+    }
+}

@@ -1,0 +1,108 @@
+//! `esker admin root-key`: which keys root has, and how to change them.
+
+use super::{AdminError, Output, Session};
+use crate::Host;
+use crate::format::table;
+use crate::replies::root_keys::{MadeKeys, Shown, ShownPair};
+use clap::{Args, Subcommand};
+use esker_rpc::RootKeysRequest;
+use std::path::{Path, PathBuf};
+
+#[derive(Args)]
+pub(super) struct RootKeys {
+    #[command(subcommand)]
+    command: Option<Command>,
+}
+
+#[derive(Subcommand)]
+enum Command {
+    /// Ends a pair of root keys at once, on every node
+    Retire {
+        /// Its id, or its access key if no other pair has that
+        key: String,
+    },
+    /// Makes new root keys. The former ones go on working for an hour
+    Reset {
+        /// The directory of a stopped node on its own, which nobody can ask. Run this as the node's user
+        #[arg(long, value_name = "DIR")]
+        data_dir: Option<PathBuf>,
+    },
+}
+
+impl RootKeys {
+    /// The directory whose node is to get new keys without being asked.
+    pub(super) fn stopped_node(&self) -> Option<&Path> {
+        match &self.command {
+            Some(Command::Reset { data_dir }) => data_dir.as_deref(),
+            _ => None,
+        }
+    }
+}
+
+pub(super) async fn run(session: &Session, RootKeys { command }: RootKeys) -> Result<String, AdminError> {
+    let request = match command {
+        None => RootKeysRequest::Show,
+        Some(Command::Retire { key }) => RootKeysRequest::Retire(key),
+        Some(Command::Reset { .. }) => RootKeysRequest::Reset,
+    };
+    let json = session.control.root_keys(request).await.map_err(session.failed())?;
+    let malformed = |error| AdminError::Refused(format!("{} answers nonsense: {error}", session.endpoint));
+    let shown: Shown = serde_json::from_str(&json).map_err(malformed)?;
+    match session.output {
+        Output::Table => Ok(told(&shown)),
+        Output::Json => super::pretty(&shown),
+    }
+}
+
+/// Makes new keys for a node on its own, which must not run.
+pub(super) fn reset_stopped(data_dir: &Path, host: &Host) -> Result<String, AdminError> {
+    let (made, file) = (host.reset_root_keys)(data_dir).map_err(AdminError::Refused)?;
+    Ok(format!(
+        "{}\nThey are in {}, and count from the next start on, unless its settings give others. In a cluster they don't: there, ask \
+         a running node (esker admin root-key reset).\n",
+        exports(&made),
+        file.display()
+    ))
+}
+
+fn exports(MadeKeys { access_key, secret_key }: &MadeKeys) -> String {
+    format!(
+        "New root keys, which are shown this once:\n\n  export AWS_ACCESS_KEY_ID={access_key}\n  export \
+         AWS_SECRET_ACCESS_KEY={secret_key}\n"
+    )
+}
+
+fn told(Shown { pairs, made }: &Shown) -> String {
+    let mut rows = table(&["ID", "ACCESS KEY", "FROM", "ENDS"]);
+    for ShownPair { id, access_key, origin, ends_in_seconds } in pairs {
+        let ends =
+            ends_in_seconds.map_or_else(|| "-".to_owned(), |left| format!("in {} min", left.div_ceil(60)));
+        rows.add_row(vec![id.clone(), access_key.clone(), origin.clone(), ends]);
+    }
+    let made = made.as_ref().map(|made| exports(made) + "\n").unwrap_or_default();
+    let lasting = pairs.iter().filter(|pair| pair.ends_in_seconds.is_none()).count();
+    let advice = match lasting {
+        0 | 1 => "",
+        _ => "\nAll of them work. Keep one pair, and end the others: esker admin root-key retire ID\n",
+    };
+    format!("{made}{rows}\n{advice}")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn several_pairs_come_with_what_to_do_about_them() {
+        let pair = |id: &str, ends_in_seconds| ShownPair {
+            id: id.to_owned(),
+            access_key: "admin".to_owned(),
+            origin: "node 00a".to_owned(),
+            ends_in_seconds,
+        };
+        let changing = told(&Shown { pairs: vec![pair("01", None), pair("02", Some(61))], made: None });
+        assert!(changing.contains("in 2 min") && !changing.contains("retire"), "{changing}");
+        let several = told(&Shown { pairs: vec![pair("01", None), pair("02", None)], made: None });
+        assert!(several.contains("root-key retire"), "{several}");
+    }
+}

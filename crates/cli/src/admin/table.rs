@@ -1,0 +1,364 @@
+//! The state of a cluster as people read it.
+
+use crate::format::{align_right, bytes, counted, table};
+use crate::replies::status::{Group, Margin, Node, Redundancy, Status};
+use crate::replies::upgrade::{COMMAND, Upgrade, Upgraded};
+
+/// All of it.
+pub(super) fn status(status: &Status) -> String {
+    let mut text = String::new();
+    let mut line = |words: String| {
+        text.push_str(&words);
+        text.push('\n');
+    };
+    line(status.redundancy.as_ref().map_or_else(|| UNKNOWN_REDUNDANCY.to_owned(), redundancy));
+    line(format!("cluster   {}", status.cluster.as_deref().unwrap_or("none")));
+    line(format!("answered  by node {}, version {}", status.node, status.version));
+    if let Some(settings) = &status.settings {
+        let replicas = counted(settings.replicas, "replica", "replicas");
+        line(format!("settings  {replicas}, {}", counted(settings.voters, "voter", "voters")));
+    }
+    line(if status.healthy { "health    ok".to_owned() } else { "health    needs attention:".to_owned() });
+    for problem in &status.problems {
+        line(format!("          - {problem}"));
+    }
+    for warning in &status.warnings {
+        line(format!("warning   {warning}"));
+    }
+    if !status.buckets_without_versioning.is_empty() {
+        line(unversioned(&status.buckets_without_versioning));
+    }
+    if !status.waiting_for_upgrade.is_empty() {
+        let waiting = status.waiting_for_upgrade.join(", ");
+        line(format!("note      waiting for the upgrade: {waiting}. End it with {COMMAND}"));
+    }
+    if !status.several_root_keys.is_empty() {
+        line(format!(
+            "note      root has several pairs of keys: {}. Keep one, and end the others with esker admin root-key retire ID",
+            status.several_root_keys.join(", ")
+        ));
+    }
+    line(format!("\n{}", nodes(status).trim_end()));
+    if !status.groups.is_empty() {
+        line(format!("\n{}", groups(&status.groups)));
+    }
+    line(format!("\n{}", data(status)));
+    if status.nodes.iter().any(has_several_disks) {
+        line(format!("\n{}", disks(&status.nodes)));
+    }
+    if status.nodes.iter().any(|node| node.disk.is_some()) {
+        line(format!("\n{}", scrubbing(&status.nodes)));
+    }
+    let work = &status.work;
+    line(format!(
+        "this node has fetched {} ({}), repaired {} late and {} damaged ones; {} to do",
+        counted(work.pulled_blobs, "blob", "blobs"),
+        bytes(work.pulled_bytes),
+        work.repairs_done,
+        work.damage_repaired,
+        work.repairs_pending + work.damage_pending,
+    ));
+    text
+}
+
+const UNKNOWN_REDUNDANCY: &str =
+    "copies    unknown: the node that answered is starting, or runs a release before 0.5";
+
+/// What can still fail, and how much more can be stored.
+fn redundancy(redundancy: &Redundancy) -> String {
+    let Redundancy { copies, metadata_copies, without_outage, without_data_loss, usable_bytes, .. } =
+        *redundancy;
+    let failures = |Margin { disks, hosts }| {
+        format!(
+            "{} or {}",
+            counted(disks as u64, "disk", "disks"),
+            counted(hosts as u64, "machine", "machines")
+        )
+    };
+    let may_fail = match (without_outage, without_data_loss) {
+        (_, None) => "nothing: some data has no reachable copy".to_owned(),
+        (None, Some(data)) => {
+            format!("{} without losing data; service is already interrupted", failures(data))
+        }
+        (Some(service), Some(data)) if service == data => {
+            format!("{} without stopping service or losing data", failures(data))
+        }
+        (Some(service), Some(data)) => {
+            format!(
+                "{} without stopping service\n          {} without losing data",
+                failures(service),
+                failures(data)
+            )
+        }
+    };
+    format!(
+        "copies    {copies} of the data and {metadata_copies} of the metadata reachable\nmay fail  {may_fail}\nusable    {} for new objects",
+        bytes(usable_bytes)
+    )
+}
+
+/// Buckets that a line names, of those without versioning.
+const NAMES_SHOWN: usize = 5;
+
+/// Where objects are lost when they are overwritten or deleted.
+fn unversioned(buckets: &[String]) -> String {
+    let names = buckets.iter().take(NAMES_SHOWN).cloned().collect::<Vec<String>>().join(", ");
+    let more = match buckets.len().saturating_sub(NAMES_SHOWN) {
+        0 => String::new(),
+        more => format!(" and {more} more"),
+    };
+    format!("note      without versioning, so that overwritten and deleted objects are gone: {names}{more}")
+}
+
+/// How far an upgrade has come.
+pub(super) fn upgrade(upgrade: &Upgrade) -> String {
+    let Upgrade { level, newest_level: newest, hindrances, nodes } = upgrade;
+    let mut rows = table(&["NODE", "ADDRESS", "KNOWS LEVEL"]);
+    for Upgraded { id, address, newest_level, .. } in nodes {
+        let known = newest_level.map_or_else(|| "-".to_owned(), |level| level.to_string());
+        rows.add_row(vec![id.clone(), address.clone(), known]);
+    }
+    align_right(&mut rows, &[2]);
+    let next = match (level < newest, hindrances.is_empty()) {
+        (false, _) => "the upgrade is finished".to_owned(),
+        (true, true) => format!("every node knows level {newest}: {COMMAND} ends the upgrade"),
+        (true, false) => format!("level {newest} has to wait:\n  - {}", hindrances.join("\n  - ")),
+    };
+    format!("the data has format level {level}; {next}\n\n{rows}\n")
+}
+
+/// The nodes alone.
+pub(super) fn nodes(status: &Status) -> String {
+    let mut table = table(&[
+        "NODE", "ADDRESS", "STATE", "ROLES", "ZONE", "HOST", "WEIGHT", "SEEN", "GROUPS", "DATA", "FREE",
+    ]);
+    for node in &status.nodes {
+        table.add_row(node_row(node));
+    }
+    align_right(&mut table, &[6, 7, 8, 9, 10]);
+    format!("{table}\n")
+}
+
+fn node_row(node: &Node) -> Vec<String> {
+    let or_dash = |text: &str| if text.is_empty() { "-".to_owned() } else { text.to_owned() };
+    let seen = match node.silent_seconds {
+        None => "-".to_owned(),
+        Some(_) if !node.is_silent() => "now".to_owned(),
+        Some(silent) => format!("{silent:.0} s ago"),
+    };
+    let size = |of: fn(&crate::replies::status::Disk) -> u64| match &node.disk {
+        None => "-".to_owned(),
+        Some(_) if node.is_silent() => "?".to_owned(),
+        Some(disk) => bytes(of(disk)),
+    };
+    vec![
+        node.id.clone(),
+        or_dash(&node.address),
+        node.state.clone(),
+        node.roles.join(","),
+        or_dash(&node.zone),
+        or_dash(&node.host),
+        node.weight.to_string(),
+        seen,
+        node.placement_groups.to_string(),
+        size(|disk| disk.live_bytes),
+        size(|disk| disk.free_bytes),
+    ]
+}
+
+fn groups(groups: &[Group]) -> String {
+    let mut table = table(&["GROUP", "QUORUM", "LEADER", "TERM", "APPLIED", "MEMBERS", "LATE", "GARBAGE"]);
+    for group in groups {
+        let or_dash = |number: Option<u64>| number.map_or_else(|| "-".to_owned(), |n| n.to_string());
+        table.add_row(vec![
+            group.group.to_string(),
+            if group.quorum { "yes".to_owned() } else { "NO".to_owned() },
+            group.leader.clone().unwrap_or_else(|| "none".to_owned()),
+            group.term.to_string(),
+            or_dash(group.applied_index),
+            members(group),
+            or_dash(group.repairs),
+            group.garbage_bytes.map_or_else(|| "-".to_owned(), bytes),
+        ]);
+    }
+    align_right(&mut table, &[3, 4, 6, 7]);
+    table.to_string()
+}
+
+/// Each member, whether it votes, and how far it is behind.
+fn members(group: &Group) -> String {
+    let told = |node: &String, learner: &str| {
+        let follower = group.followers.iter().find(|follower| follower.node == *node);
+        let lag = follower.and_then(|follower| follower.lag_entries).filter(|lag| *lag > 0);
+        let lag = lag.map(|lag| format!(" (lacks {lag})")).unwrap_or_default();
+        format!("{node}{learner}{lag}")
+    };
+    let voters = group.voters.iter().map(|node| told(node, ""));
+    let learners = group.learners.iter().map(|node| told(node, " learns"));
+    voters.chain(learners).collect::<Vec<String>>().join("\n")
+}
+
+fn has_several_disks(node: &Node) -> bool {
+    node.disk.as_ref().is_some_and(|disk| disk.data_dirs.len() > 1)
+}
+
+/// The disks of the nodes that have more than one.
+fn disks(nodes: &[Node]) -> String {
+    let mut table = table(&["NODE", "DATA DIRECTORY", "STATE", "BLOBS", "DATA", "FREE", "SIZE"]);
+    for node in nodes.iter().filter(|node| has_several_disks(node)) {
+        for dir in node.disk.iter().flat_map(|disk| &disk.data_dirs) {
+            if node.is_silent() {
+                table.add_row([node.id.as_str(), dir.path.as_str(), "unknown", "?", "?", "?", "?"]);
+                continue;
+            }
+            let size = |size: u64| if size == 0 { "-".to_owned() } else { bytes(size) };
+            table.add_row(vec![
+                node.id.clone(),
+                dir.path.clone(),
+                dir.state.clone(),
+                dir.blobs.to_string(),
+                bytes(dir.live_bytes),
+                if dir.capacity_bytes == 0 { "-".to_owned() } else { bytes(dir.free_bytes) },
+                size(dir.capacity_bytes),
+            ]);
+        }
+    }
+    align_right(&mut table, &[3, 4, 5, 6]);
+    table.to_string()
+}
+
+/// What each storage node has read to see whether it is whole.
+fn scrubbing(nodes: &[Node]) -> String {
+    let mut table = table(&["NODE", "SCRUBBED", "BLOBS", "DAMAGED", "ROUNDS", "NOW AT DATA"]);
+    for (node, disk) in nodes.iter().filter_map(|node| Some((node, node.disk.as_ref()?))) {
+        let scrub = &disk.scrub;
+        let at = scrub.reached_age_seconds.map_or_else(|| "-".to_owned(), |age| format!("{} old", span(age)));
+        let (damaged, rounds) = (scrub.damaged.to_string(), scrub.rounds.to_string());
+        table.add_row(vec![
+            node.id.clone(),
+            bytes(scrub.bytes),
+            scrub.blobs.to_string(),
+            damaged,
+            rounds,
+            at,
+        ]);
+    }
+    align_right(&mut table, &[1, 2, 3, 4]);
+    table.to_string()
+}
+
+/// A time in the largest unit of which there is one.
+fn span(seconds: u64) -> String {
+    let units = [(86_400, "day", "days"), (3_600, "h", "h"), (60, "min", "min")];
+    let unit = units.into_iter().find(|(size, ..)| seconds >= *size);
+    unit.map_or_else(|| format!("{seconds} s"), |(size, one, several)| counted(seconds / size, one, several))
+}
+
+fn data(status: &Status) -> String {
+    let data = &status.data;
+    // Earlier releases count the replicas of silent nodes as present.
+    let counted_before = Some(data.under_replicated).filter(|_| !status.nodes.iter().any(Node::is_silent));
+    let incomplete = status.redundancy.as_ref().map(|found| found.incomplete_groups).or(counted_before);
+    let or_unknown = |number: Option<u64>| number.map_or_else(|| "?".to_owned(), |n| n.to_string());
+    format!(
+        "data: {}, {} moving, {} to move next, {} without all replicas; late replicas: {}; garbage: {} (entries: {})",
+        counted(data.placement_groups, "placement group", "placement groups"),
+        data.moving,
+        data.to_move,
+        or_unknown(incomplete),
+        or_unknown(data.repairs),
+        data.garbage_bytes.map_or_else(|| "?".to_owned(), bytes),
+        or_unknown(data.garbage_entries),
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::replies::status::{Data, DataDir, Disk, Follower, Scrub, Settings};
+
+    #[test]
+    fn a_status_without_redundancy_claims_nothing_about_silent_nodes() {
+        let nodes = vec![Node { silent_seconds: Some(20.0), ..Node::default() }];
+        let text = status(&Status { nodes, ..Status::default() });
+        assert!(text.starts_with("copies    unknown") && text.contains("? without all replicas"), "{text}");
+    }
+
+    #[test]
+    fn people_see_what_matters() {
+        let scrub =
+            Scrub { bytes: 2 << 20, reached_age_seconds: Some(2 * 86_400 + 7_000), ..Scrub::default() };
+        let dir = |path: &str, state: &str| DataDir {
+            path: path.to_owned(),
+            state: state.to_owned(),
+            ..DataDir::default()
+        };
+        let data_dirs = vec![dir("/srv/a", "sound"), dir("/srv/b", "retired")];
+        let node = Node {
+            id: "00000000000000aa".to_owned(),
+            address: "a:9100".to_owned(),
+            state: "active".to_owned(),
+            roles: vec!["metadata".to_owned(), "storage".to_owned()],
+            host: "m1".to_owned(),
+            weight: 8,
+            silent_seconds: Some(0.2),
+            placement_groups: 128,
+            disk: Some(Disk {
+                live_bytes: 3 << 20,
+                free_bytes: 5 << 30,
+                scrub,
+                data_dirs,
+                ..Disk::default()
+            }),
+            ..Node::default()
+        };
+        let group = Group {
+            quorum: true,
+            leader: Some(node.id.clone()),
+            term: 3,
+            voters: vec![node.id.clone()],
+            learners: vec!["00000000000000bb".to_owned()],
+            followers: vec![Follower {
+                node: "00000000000000bb".to_owned(),
+                lag_entries: Some(7),
+                silent_seconds: None,
+                lost_entries: false,
+            }],
+            applied_index: Some(42),
+            repairs: Some(2),
+            ..Group::default()
+        };
+        let told = status(&Status {
+            cluster: Some("c0ffee".to_owned()),
+            node: node.id.clone(),
+            version: "1.2.3".to_owned(),
+            problems: vec!["2 replicas are late".to_owned()],
+            settings: Some(Settings { replicas: 3, voters: 3 }),
+            several_root_keys: ["admin (01)", "root (02)"].map(str::to_owned).to_vec(),
+            buckets_without_versioning: ["a", "b", "c", "d", "e", "f", "g"].map(str::to_owned).to_vec(),
+            nodes: vec![node],
+            groups: vec![group],
+            data: Data { placement_groups: 128, to_move: 21, repairs: Some(2), ..Data::default() },
+            ..Status::default()
+        });
+        for words in [
+            "cluster   c0ffee",
+            "health    needs attention:\n          - 2 replicas are late",
+            "deleted objects are gone: a, b, c, d, e and 2 more",
+            "admin (01), root (02). Keep one",
+            "metadata,storage",
+            "now",
+            "3.0 MiB",
+            "5.0 GiB",
+            "/srv/b",
+            "retired",
+            "00000000000000bb learns (lacks 7)",
+            "128 placement groups, 0 moving, 21 to move next",
+            "2.0 MiB",
+            "2 days old",
+            "late replicas: 2",
+        ] {
+            assert!(told.contains(words), "{words}\n{told}");
+        }
+    }
+}

@@ -1,0 +1,195 @@
+//! From a command line to a job.
+
+use super::control::{Control, text};
+use super::{BatchError, show};
+use crate::iam::IamError;
+use clap::{Args, Subcommand};
+use esker_env::{OsDisk, OsRandom, Random as _, read_file};
+use esker_s3::batch::{ManifestParser, NAMESPACE, ReportSpec};
+use esker_s3::times::{format_iso8601, parse_iso8601};
+use esker_s3::xml::Writer;
+use esker_types::BucketName;
+use hyper::Method;
+use std::path::Path;
+
+/// The largest local manifest; a larger one has to be in the store already.
+const UPLOAD_BYTES_MAX: u64 = 256 << 20;
+
+#[derive(Subcommand)]
+pub(super) enum NewJob {
+    /// Makes the listed versions current again, or copies them elsewhere
+    Copy {
+        #[command(flatten)]
+        job: Common,
+        /// Where the copies go; without it each version is copied over its own key
+        #[arg(long, value_name = "s3://BUCKET/PREFIX", value_parser = Place::parse)]
+        to: Option<Place>,
+    },
+    /// Replaces all tags of the listed objects
+    Tag {
+        #[command(flatten)]
+        job: Common,
+        /// The new tags
+        #[arg(value_name = "KEY=VALUE", value_parser = tag, required_unless_present = "clear")]
+        tags: Vec<(String, String)>,
+        /// Removes all tags instead
+        #[arg(long, conflicts_with = "tags")]
+        clear: bool,
+    },
+    /// Locks the listed versions until a date
+    Retain {
+        #[command(flatten)]
+        job: Common,
+        /// Nobody can shorten a lock in compliance mode, not even root
+        #[arg(long, value_parser = ["governance", "compliance"])]
+        mode: String,
+        /// When the lock ends, such as 2040-01-01 (midnight UTC) or 2040-01-01T12:00:00Z
+        #[arg(long, value_name = "DATE", value_parser = date)]
+        until: String,
+        /// Also shortens locks in governance mode
+        #[arg(long)]
+        bypass_governance: bool,
+    },
+    /// Puts the listed versions under legal hold
+    Hold {
+        #[command(flatten)]
+        job: Common,
+        /// Releases the hold instead
+        #[arg(long)]
+        release: bool,
+    },
+}
+
+#[derive(Args)]
+pub(super) struct Common {
+    /// The list of objects: s3://BUCKET/KEY, or a local file, which is uploaded next to the report
+    manifest: String,
+    /// Where the report goes; by default next to the manifest
+    #[arg(long, value_name = "s3://BUCKET/PREFIX", value_parser = Place::parse)]
+    report: Option<Place>,
+    /// Jobs with higher numbers start first
+    #[arg(long, value_name = "NUMBER", default_value_t = 10)]
+    priority: u32,
+    /// Prints the job's id instead of waiting for it to end
+    #[arg(long)]
+    no_wait: bool,
+}
+
+/// A bucket, and a key or a prefix in it.
+#[derive(Clone)]
+pub(super) struct Place {
+    bucket: String,
+    path: String,
+}
+
+impl Place {
+    fn parse(text: &str) -> Result<Place, String> {
+        let text = text.strip_prefix("s3://").ok_or("it must begin with s3://")?;
+        let (bucket, path) = text.split_once('/').unwrap_or((text, ""));
+        BucketName::parse(bucket).map_err(|_| format!("{bucket:?} is not a bucket name"))?;
+        Ok(Place { bucket: bucket.to_owned(), path: path.trim_end_matches('/').to_owned() })
+    }
+
+    fn write(&self, w: &mut Writer, bucket: &str, prefix: &str) {
+        w.text(bucket, format!("arn:aws:s3:::{}", self.bucket));
+        if !self.path.is_empty() {
+            w.text(prefix, &self.path);
+        }
+    }
+}
+
+fn tag(text: &str) -> Result<(String, String), &'static str> {
+    text.split_once('=').map(|(key, value)| (key.to_owned(), value.to_owned())).ok_or("a tag is KEY=VALUE")
+}
+
+fn date(text: &str) -> Result<String, &'static str> {
+    let date = parse_iso8601(text).or_else(|| parse_iso8601(&format!("{text}T00:00:00Z")));
+    date.map(format_iso8601).ok_or("a date is like 2040-01-01 or 2040-01-01T12:00:00Z")
+}
+
+pub(super) async fn run(control: &Control, new: &NewJob) -> Result<String, BatchError> {
+    let (NewJob::Copy { job, .. }
+    | NewJob::Tag { job, .. }
+    | NewJob::Retain { job, .. }
+    | NewJob::Hold { job, .. }) = new;
+    let token = format!("{:016x}{:016x}", OsRandom.u64(), OsRandom.u64());
+    let manifest = stored_manifest(control, job, &token).await?;
+    let etag = control.etag(&manifest.bucket, &manifest.path).await?;
+    let folder = manifest.path.rsplit_once('/').map_or("", |(folder, _)| folder).to_owned();
+    let report = job.report.clone().unwrap_or(Place { bucket: manifest.bucket.clone(), path: folder });
+    let document = Writer::document("CreateJobRequest", Some(NAMESPACE), |w| {
+        w.text("ClientRequestToken", &token);
+        w.plain("ConfirmationRequired", false);
+        w.plain("Priority", job.priority);
+        w.text("RoleArn", format!("arn:aws:iam::{}:role/unused", control.account));
+        w.element("Operation", |w| write_operation(w, new));
+        w.element("Manifest", |w| {
+            w.element("Spec", |w| w.text("Format", "S3BatchOperations_CSV_20180820"));
+            w.element("Location", |w| {
+                w.text("ObjectArn", format!("arn:aws:s3:::{}/{}", manifest.bucket, manifest.path));
+                w.text("ETag", &etag);
+            });
+        });
+        w.element("Report", |w| {
+            w.plain("Enabled", true);
+            w.text("Format", ReportSpec::FORMAT);
+            w.text("ReportScope", "AllTasks");
+            report.write(w, "Bucket", "Prefix");
+        });
+    });
+    let created = control.call(Method::POST, "", document, "CreateJobResult").await?;
+    let id = text(&created, "JobId");
+    if job.no_wait { Ok(format!("{id}\n")) } else { show::follow(control, id).await }
+}
+
+/// Where the manifest is in the store. A local file is checked, then uploaded under a name of its own.
+async fn stored_manifest(control: &Control, job: &Common, token: &str) -> Result<Place, IamError> {
+    let wrong = |why: &str| IamError::Usage(format!("{}: {why}", job.manifest));
+    if job.manifest.starts_with("s3://") {
+        let place = Place::parse(&job.manifest).map_err(|why| wrong(&why))?;
+        return if place.path.is_empty() { Err(wrong("the manifest's key is missing")) } else { Ok(place) };
+    }
+    let bytes = read_file(&OsDisk, Path::new(&job.manifest), UPLOAD_BYTES_MAX);
+    let bytes =
+        bytes.map_err(|error| wrong(&error.to_string()))?.ok_or_else(|| wrong("there is no such file"))?;
+    let mut parser = ManifestParser::new(None);
+    let checked = bytes.chunks(1 << 20).try_for_each(|piece| parser.feed(piece).map(drop));
+    checked.and_then(|()| parser.finish()).map_err(|why| wrong(&why))?;
+    let Some(Place { bucket, path }) = job.report.clone() else {
+        return Err(wrong("a local manifest needs --report s3://BUCKET/PREFIX, where it is uploaded"));
+    };
+    let path = format!("{path}/manifest-{token}.csv").trim_start_matches('/').to_owned();
+    control.upload(&bucket, &path, bytes.into()).await?;
+    Ok(Place { bucket, path })
+}
+
+fn write_operation(w: &mut Writer, new: &NewJob) {
+    match new {
+        NewJob::Copy { to, .. } => w.element("S3PutObjectCopy", |w| {
+            if let Some(to) = to {
+                to.write(w, "TargetResource", "TargetKeyPrefix");
+            }
+        }),
+        NewJob::Tag { clear: true, .. } => w.element("S3DeleteObjectTagging", |_| {}),
+        NewJob::Tag { tags, .. } => w.element("S3PutObjectTagging", |w| {
+            w.element("TagSet", |w| {
+                for (key, value) in tags {
+                    w.element("member", |w| {
+                        w.text("Key", key);
+                        w.text("Value", value);
+                    });
+                }
+            });
+        }),
+        NewJob::Retain { mode, until, bypass_governance, .. } => w.element("S3PutObjectRetention", |w| {
+            w.plain("BypassGovernanceRetention", bypass_governance);
+            w.element("Retention", |w| {
+                w.text("Mode", mode.to_uppercase());
+                w.text("RetainUntilDate", until);
+            });
+        }),
+        NewJob::Hold { release, .. } => w.element("S3PutObjectLegalHold", |w| {
+            w.element("LegalHold", |w| w.text("Status", if *release { "OFF" } else { "ON" }));
+        }),
+    }
+}

@@ -1,0 +1,308 @@
+//! `esker user`, `esker key`, `esker policy`, `esker account` and `esker mfa`: who may use the store, by the same API as the AWS
+//! clients.
+
+mod accounts;
+mod grants;
+mod keys;
+mod mfa;
+mod policies;
+#[cfg(test)]
+mod tests;
+mod users;
+
+use clap::{Args, Subcommand};
+use esker_types::units::parse_duration;
+use std::time::Duration;
+
+use crate::iam::{Iam, IamError};
+use crate::profile::Reach;
+use crate::usage::{self, Wanted};
+
+pub(crate) const HELP: &str = "\
+The store and your keys are found as the aws command finds them: by AWS_ENDPOINT_URL,
+AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or by a profile in ~/.aws (AWS_PROFILE).
+
+A policy is one of these, one of your own, or any ARN:
+  read-only     reads and lists
+  read-write    also writes and deletes, but changes no settings
+  append-only   adds versions, and can never destroy one
+  admin         everything
+
+Exit codes: 0 done, 1 refused or failed, 2 wrong usage, 3 no answer.
+
+Examples:
+  esker user add anna --policy read-only --bucket photos
+  esker key add anna --policy append-only --bucket backups --expires 90d
+  esker policy explain --user anna --action s3:PutObject --resource photos/a.jpg";
+
+/// What `esker user` is given.
+#[derive(Args)]
+pub struct Users {
+    #[command(flatten)]
+    reach: Reach,
+    #[command(subcommand)]
+    command: UserCommand,
+}
+
+#[derive(Subcommand)]
+enum UserCommand {
+    /// Adds a user with a key, or gives an existing one another policy
+    Add {
+        /// The user's name
+        name: String,
+        #[command(flatten)]
+        wanted: WantedPolicy,
+    },
+    /// Lists the users
+    List,
+    /// Shows a user's policies, groups and keys
+    Show {
+        /// The user's name
+        name: String,
+    },
+    /// Removes a user with all keys
+    Remove {
+        /// The user's name
+        name: String,
+    },
+}
+
+/// A policy, perhaps for some buckets only.
+#[derive(Args)]
+struct WantedPolicy {
+    /// What is allowed, such as read-only
+    #[arg(long, value_name = "POLICY")]
+    policy: Option<String>,
+    /// Only in this bucket; may be given several times
+    #[arg(long, value_name = "BUCKET", requires = "policy")]
+    bucket: Vec<String>,
+}
+
+/// What `esker key` is given.
+#[derive(Args)]
+pub struct Keys {
+    #[command(flatten)]
+    reach: Reach,
+    #[command(subcommand)]
+    command: KeyCommand,
+}
+
+#[derive(Subcommand)]
+enum KeyCommand {
+    /// Makes another key for a user; with a policy it never does more than that, whatever the user may do
+    Add {
+        /// The user's name
+        user: String,
+        #[command(flatten)]
+        wanted: WantedPolicy,
+        /// When a key with a policy of its own ends, such as 90d
+        #[arg(long, value_name = "TIME", requires = "policy", value_parser = lifetime)]
+        expires: Option<Duration>,
+    },
+    /// Lists a user's keys
+    List {
+        /// The user's name
+        user: String,
+    },
+    /// Refuses requests with a key until it is enabled again
+    Disable {
+        /// The access key
+        key: String,
+    },
+    /// Accepts requests with a disabled key again
+    Enable {
+        /// The access key
+        key: String,
+    },
+    /// Removes a key for good
+    Remove {
+        /// The access key
+        key: String,
+    },
+}
+
+fn lifetime(text: &str) -> Result<Duration, String> {
+    parse_duration(text).map_err(|error| error.to_string())
+}
+
+/// What `esker policy` is given.
+#[derive(Args)]
+pub struct Policies {
+    #[command(flatten)]
+    reach: Reach,
+    #[command(subcommand)]
+    command: PolicyCommand,
+}
+
+#[derive(Subcommand)]
+enum PolicyCommand {
+    /// Lists the policies that users can have
+    List,
+    /// Gives a user a policy
+    Attach {
+        /// The user's name
+        user: String,
+        /// The policy
+        policy: String,
+        /// Only in this bucket; may be given several times
+        #[arg(long, value_name = "BUCKET")]
+        bucket: Vec<String>,
+    },
+    /// Takes a policy away from a user, grants for single buckets included
+    Detach {
+        /// The user's name
+        user: String,
+        /// The policy
+        policy: String,
+        /// Revokes only the grant for this bucket; may be given several times
+        #[arg(long, value_name = "BUCKET")]
+        bucket: Vec<String>,
+    },
+    /// Says whether a user may do something, and which policy decides
+    Explain {
+        /// The user's name
+        #[arg(long, value_name = "NAME")]
+        user: String,
+        /// What the user wants to do, such as s3:GetObject
+        #[arg(long, value_name = "ACTION")]
+        action: String,
+        /// With what: a bucket, BUCKET/KEY, or any ARN
+        #[arg(long, value_name = "RESOURCE", default_value = "*")]
+        resource: String,
+    },
+}
+
+/// What `esker account` is given.
+#[derive(Args)]
+pub struct Accounts {
+    #[command(flatten)]
+    reach: Reach,
+    #[command(subcommand)]
+    command: AccountCommand,
+}
+
+#[derive(Subcommand)]
+enum AccountCommand {
+    /// Adds an account, with a user who may do everything in it
+    Add {
+        /// The account's name
+        name: String,
+        /// The address by which old clients name it in access control lists
+        #[arg(long, value_name = "ADDRESS")]
+        email: Option<String>,
+    },
+    /// Limits how much all buckets of an account may hold together
+    Quota {
+        /// The account's name or id
+        account: String,
+        /// A size such as 5TB, or none; without it the quota is shown
+        #[arg(value_name = "SIZE", value_parser = Wanted::parse)]
+        quota: Option<Wanted>,
+    },
+    /// Lists the accounts
+    List,
+    /// Prints keys of an account's root for 15 minutes, to let it in again after it has locked itself out
+    Recover {
+        /// The account's name
+        name: String,
+    },
+}
+
+/// Carries out `esker account`, and returns what to print.
+pub(crate) async fn run_account(given: Accounts) -> Result<String, IamError> {
+    let iam = Iam::new(given.reach)?;
+    match given.command {
+        AccountCommand::Add { name, email } => accounts::add(&iam, &name, email.as_deref()).await,
+        AccountCommand::Quota { account, quota } => {
+            usage::limit_account(&iam, &account, quota.unwrap_or(Wanted::Shown)).await
+        }
+        AccountCommand::List => accounts::list(&iam).await,
+        AccountCommand::Recover { name } => accounts::recover(&iam, &name).await,
+    }
+}
+
+/// What `esker mfa` is given.
+#[derive(Args)]
+pub struct MfaDevices {
+    #[command(flatten)]
+    reach: Reach,
+    #[command(subcommand)]
+    command: MfaCommand,
+}
+
+#[derive(Subcommand)]
+enum MfaCommand {
+    /// Makes a device, and shows its secret as text and as a QR code for an authenticator app
+    Add {
+        /// The device's name, such as phone
+        name: String,
+    },
+    /// Enables a device for whoever's keys sign, or for a user
+    Enable {
+        /// The device's name
+        name: String,
+        /// A code that the device shows
+        first: String,
+        /// The next one
+        second: String,
+        /// The user whose device it is
+        #[arg(long, value_name = "NAME")]
+        user: Option<String>,
+    },
+    /// Lists the devices
+    List,
+    /// Removes a device
+    Remove {
+        /// The device's name
+        name: String,
+    },
+}
+
+/// Carries out `esker mfa`, and returns what to print.
+pub(crate) async fn run_mfa(given: MfaDevices) -> Result<String, IamError> {
+    let iam = Iam::new(given.reach)?;
+    match given.command {
+        MfaCommand::Add { name } => mfa::add(&iam, &name).await,
+        MfaCommand::Enable { name, first, second, user } => {
+            mfa::enable(&iam, &name, [&first, &second], user.as_deref()).await
+        }
+        MfaCommand::List => mfa::list(&iam).await,
+        MfaCommand::Remove { name } => mfa::remove(&iam, &name).await,
+    }
+}
+
+/// Carries out `esker user`, and returns what to print.
+pub(crate) async fn run_user(given: Users) -> Result<String, IamError> {
+    let iam = Iam::new(given.reach)?;
+    match given.command {
+        UserCommand::Add { name, wanted } => users::add(&iam, &name, &wanted).await,
+        UserCommand::List => users::list(&iam).await,
+        UserCommand::Show { name } => users::show(&iam, &name).await,
+        UserCommand::Remove { name } => users::remove(&iam, &name).await,
+    }
+}
+
+/// Carries out `esker key`, and returns what to print.
+pub(crate) async fn run_key(given: Keys) -> Result<String, IamError> {
+    let iam = Iam::new(given.reach)?;
+    match given.command {
+        KeyCommand::Add { user, wanted, expires } => keys::add(&iam, &user, &wanted, expires).await,
+        KeyCommand::List { user } => keys::list(&iam, &user).await,
+        KeyCommand::Disable { key } => keys::set_status(&iam, &key, keys::Status::Inactive).await,
+        KeyCommand::Enable { key } => keys::set_status(&iam, &key, keys::Status::Active).await,
+        KeyCommand::Remove { key } => keys::remove(&iam, &key).await,
+    }
+}
+
+/// Carries out `esker policy`, and returns what to print.
+pub(crate) async fn run_policy(given: Policies) -> Result<String, IamError> {
+    let iam = Iam::new(given.reach)?;
+    match given.command {
+        PolicyCommand::List => policies::list(&iam).await,
+        PolicyCommand::Attach { user, policy, bucket } => grants::attach(&iam, &user, &policy, &bucket).await,
+        PolicyCommand::Detach { user, policy, bucket } => grants::detach(&iam, &user, &policy, &bucket).await,
+        PolicyCommand::Explain { user, action, resource } => {
+            policies::explain(&iam, &user, &action, &resource).await
+        }
+    }
+}

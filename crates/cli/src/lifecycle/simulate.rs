@@ -1,0 +1,118 @@
+//! `esker lifecycle simulate`
+
+use super::store::{BucketState, Store};
+use super::{Present, day};
+use crate::format::{bytes, table};
+use crate::iam::IamError;
+use esker_s3::lifecycle::{Action, Content, Due, LifecycleConfiguration, VersionFacts};
+use esker_s3::printable::printable;
+use esker_types::{Timestamp, VersionLock};
+use std::collections::BTreeMap;
+use std::fmt::Write as _;
+
+/// What one rule does in one way.
+#[derive(Default)]
+struct Effect {
+    now: Total,
+    later: Total,
+    first_later: Option<Timestamp>,
+}
+
+#[derive(Default)]
+struct Total {
+    versions: u64,
+    bytes: u64,
+}
+
+impl Total {
+    fn add(&mut self, size: u64) {
+        self.versions += 1;
+        self.bytes += size;
+    }
+
+    fn text(&self) -> String {
+        format!("{} ({})", self.versions, bytes(self.bytes))
+    }
+}
+
+pub(super) async fn simulate(
+    store: &Store,
+    bucket: &str,
+    rules: &LifecycleConfiguration,
+    present: Present,
+) -> Result<String, IamError> {
+    let state = store.state(bucket).await?;
+    let mut effects: BTreeMap<(&str, &'static str), Effect> = BTreeMap::new();
+    let (mut all, mut gone, mut sample) = (Total::default(), 0_u64, Vec::new());
+    let mut versions = store.versions(bucket, "");
+    while let Some((version, place)) = versions.next().await? {
+        let size = version.size.unwrap_or(0);
+        all.add(size);
+        let tags = match version.size.is_some() && rules.asks_for_tags(&version.key) {
+            true => store.tags(bucket, &version).await?,
+            false => Vec::new(),
+        };
+        let content = match version.size {
+            Some(size) => Content::Object { size, tags: &tags, lock: VersionLock::default() },
+            None => Content::Marker,
+        };
+        let facts = VersionFacts { key: &version.key, last_modified: version.made, content, place };
+        let Some(due) = rules.due(&facts, present.calendar) else { continue };
+        let effect = effects.entry((due.rule.id.as_str(), what(&due, state))).or_default();
+        if due.at > present.now {
+            effect.later.add(size);
+            effect.first_later = effect.first_later.into_iter().chain([due.at]).min();
+            continue;
+        }
+        effect.now.add(size);
+        gone += 1;
+        // A few, from all over the bucket.
+        if gone.is_power_of_two() {
+            sample.push(format!("{}  {}", version.id, printable(&version.key)));
+        }
+    }
+    Ok(report(bucket, &all, &effects, &sample, state))
+}
+
+fn what(due: &Due<'_>, state: BucketState) -> &'static str {
+    match due.action {
+        Action::ExpireCurrent if state.is_versioned => "hides objects by delete markers",
+        Action::ExpireCurrent => "removes objects",
+        Action::RemoveNoncurrent => "removes noncurrent versions",
+        Action::RemoveMarker | Action::AbortUpload => "removes delete markers",
+    }
+}
+
+fn report(
+    bucket: &str,
+    all: &Total,
+    effects: &BTreeMap<(&str, &'static str), Effect>,
+    sample: &[String],
+    state: BucketState,
+) -> String {
+    if effects.is_empty() {
+        return format!("These rules remove none of the {} versions in {bucket}\n", all.text());
+    }
+    let mut rows = table(&["RULE", "WHAT IT DOES", "AT ONCE", "LATER", "FROM"]);
+    for ((rule, what), effect) in effects {
+        let from = effect.first_later.map_or("-".to_owned(), day);
+        rows.add_row([
+            printable(rule).into_owned(),
+            (*what).to_owned(),
+            effect.now.text(),
+            effect.later.text(),
+            from,
+        ]);
+    }
+    let mut told = format!("{bucket} has {} versions. Of these\n\n{rows}\n", all.text());
+    if !sample.is_empty() {
+        told += "\nSome of those that go at once:\n";
+        for line in sample {
+            let _ = writeln!(told, "  {line}");
+        }
+    }
+    if state.has_lock {
+        told += "\nLocked versions are counted, but stay until their lock ends.\n";
+    }
+    told
+}

@@ -1,0 +1,247 @@
+//! The state of a cluster as `esker admin status --json` shows it.
+//!
+//! Fields are only ever added. Times are durations before the moment of the answer, in seconds; sizes are bytes.
+
+use serde::{Deserialize, Serialize};
+
+/// The format of [`Status`]; it grows only if a field changes its meaning.
+pub const FORMAT: u32 = 1;
+
+/// Part of the problem that counts unreadable blobs.
+pub const UNREADABLE: &str = "without a readable replica";
+
+/// After so long without an answer, a node no longer counts as reachable.
+const SILENT_SECONDS: f64 = 5.0;
+
+/// Everything.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Status {
+    pub format: u32,
+    /// None while the node that answers does not know yet, and from releases before 0.5.
+    #[serde(default)]
+    pub redundancy: Option<Redundancy>,
+    /// Layouts that survive less than they seem to, for people. They don't affect `healthy`.
+    #[serde(default)]
+    pub warnings: Vec<String>,
+    /// The program's version on the node that answers.
+    pub version: String,
+    /// The cluster's id, 32 hexadecimal digits; none for a node that belongs to none yet.
+    pub cluster: Option<String>,
+    /// The node that answers.
+    pub node: String,
+    /// Whether nothing needs attention, as far as the node knows.
+    pub healthy: bool,
+    /// What needs attention, for people.
+    pub problems: Vec<String>,
+    /// Buckets where nothing is kept of what is overwritten or deleted, because versioning is off or suspended: the first
+    /// 100, by name.
+    #[serde(default)]
+    pub buckets_without_versioning: Vec<String>,
+    /// The pairs of root keys, if there are several that last: access keys with their ids.
+    #[serde(default)]
+    pub several_root_keys: Vec<String>,
+    /// What can't be used until the upgrade is finished.
+    #[serde(default)]
+    pub waiting_for_upgrade: Vec<String>,
+    /// Whether the index of the node that answers is corrupt.
+    #[serde(default)]
+    pub index_is_corrupt: bool,
+    pub settings: Option<Settings>,
+    pub nodes: Vec<Node>,
+    pub groups: Vec<Group>,
+    pub data: Data,
+    /// What the node that answers does and has done by itself since its start.
+    pub work: Work,
+}
+
+/// What can still fail, and how much more can be stored.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Redundancy {
+    /// The fewest reachable copies that any data has.
+    pub copies: usize,
+    /// The same for the index, which includes small objects. Only voters count.
+    pub metadata_copies: usize,
+    /// None if reads or writes are failing already.
+    pub without_outage: Option<Margin>,
+    /// None if some data has no reachable copy.
+    pub without_data_loss: Option<Margin>,
+    /// The size of the objects that can be added, with all their replicas, until the first node is full.
+    pub usable_bytes: u64,
+    /// Placement groups that lack a replica. Unlike [`Data::under_replicated`], it includes those with a silent node.
+    pub incomplete_groups: u64,
+}
+
+/// How many more disks, or else hosts, may fail, whichever they are.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Margin {
+    pub disks: usize,
+    pub hosts: usize,
+}
+
+/// What all nodes agree about.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Settings {
+    pub replicas: u8,
+    pub voters: u8,
+}
+
+/// A node that ever joined.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Node {
+    /// 16 hexadecimal digits.
+    pub id: String,
+    pub address: String,
+    /// `active`, `draining`, `lost`, `removed`.
+    pub state: String,
+    pub roles: Vec<String>,
+    pub zone: String,
+    pub host: String,
+    pub weight: u32,
+    /// For how long it has not answered the node that tells this; none if that does not know.
+    pub silent_seconds: Option<f64>,
+    /// Whether it takes part and answers; none if the node that tells this does not know.
+    #[serde(default)]
+    pub reachable: Option<bool>,
+    /// The placement groups that it has, or is to have.
+    pub placement_groups: u64,
+    /// What it has room for, as of its last answer; none for nodes without the storage role, and until they answer.
+    pub disk: Option<Disk>,
+}
+
+impl Node {
+    /// Whether it has missed more than a ping or two, so that its last answer is out of date.
+    pub fn is_silent(&self) -> bool {
+        self.silent_seconds.is_some_and(|silent| silent >= SILENT_SECONDS)
+    }
+}
+
+/// What a storage node says of its disk.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Disk {
+    pub capacity_bytes: u64,
+    pub free_bytes: u64,
+    pub blobs: u64,
+    pub live_bytes: u64,
+    pub dead_bytes: u64,
+    pub scrub: Scrub,
+    /// Whether all of its disks failed, and take no data any more.
+    #[serde(default)]
+    pub retired: bool,
+    /// Whether none of its disks has room for data.
+    #[serde(default)]
+    pub full: bool,
+    /// Whether it does not have all again that it had on a disk that failed.
+    #[serde(default)]
+    pub lacking: bool,
+    /// Its data directories, the system disk's first.
+    #[serde(default)]
+    pub data_dirs: Vec<DataDir>,
+}
+
+/// One disk of a storage node.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct DataDir {
+    pub path: String,
+    /// `sound`, `full`, `retired` (it failed in use), `out` (it could not be used when the node started).
+    pub state: String,
+    /// Why it is not sound.
+    pub reason: String,
+    /// Sizes are 0 if the disk does not tell.
+    pub capacity_bytes: u64,
+    pub free_bytes: u64,
+    /// What is on it. Of one that is retired or out: what is not on another disk of the node.
+    pub blobs: u64,
+    pub live_bytes: u64,
+}
+
+/// What a storage node has read to see whether it is whole. Counted since its start.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Scrub {
+    pub blobs: u64,
+    pub bytes: u64,
+    /// Blobs that were found damaged; one that is not repaired may be counted again in each round.
+    pub damaged: u64,
+    /// Times that the last blob was reached.
+    pub rounds: u64,
+    /// How long ago the data was written that this round has come to, the oldest first; none between two rounds.
+    pub reached_age_seconds: Option<u64>,
+}
+
+/// A Raft group.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Group {
+    pub group: u16,
+    /// Whether it answers: it has a leader that a majority follows.
+    pub quorum: bool,
+    pub leader: Option<String>,
+    pub term: u64,
+    pub voters: Vec<String>,
+    pub learners: Vec<String>,
+    /// As the leader knows them; empty if another node answers.
+    pub followers: Vec<Follower>,
+    pub last_log_index: Option<u64>,
+    pub applied_index: Option<u64>,
+    pub snapshot_index: Option<u64>,
+    /// Entries that the log holds on the node that answers.
+    pub log_entries: u64,
+    /// Replicas of data that are late, and recorded to be repaired; none if the group does not answer.
+    pub repairs: Option<u64>,
+    pub garbage_entries: Option<u64>,
+    pub garbage_bytes: Option<u64>,
+}
+
+/// A node that follows the leader of a group.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Follower {
+    pub node: String,
+    /// Entries of the leader's log that it is not known to have.
+    pub lag_entries: Option<u64>,
+    /// When it last answered.
+    pub silent_seconds: Option<f64>,
+    /// Whether it has lost log entries that it had acknowledged, and doesn't have them again.
+    #[serde(default)]
+    pub lost_entries: bool,
+}
+
+/// The data as a whole.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Data {
+    /// 0 before data has its places.
+    pub placement_groups: u64,
+    /// Those that are on their way to other nodes.
+    pub moving: u64,
+    /// Those that are to move to other nodes, and wait for others that do.
+    #[serde(default)]
+    pub to_move: u64,
+    /// Those that have fewer replicas than they should on nodes that are not lost, and lack nothing since a disk failed.
+    pub under_replicated: u64,
+    /// Those that take no data, because no majority of their nodes answers and has a disk that takes some.
+    #[serde(default)]
+    pub unwritable: u64,
+    /// Uploads and parts with a blob that was found unreadable, without accepted losses. None before format level 5, or if a
+    /// group does not answer.
+    #[serde(default)]
+    pub unreadable: Option<u64>,
+    /// Late replicas in all groups; none if a group does not answer.
+    pub repairs: Option<u64>,
+    pub garbage_entries: Option<u64>,
+    pub garbage_bytes: Option<u64>,
+}
+
+/// What one node does by itself. Counted since its start.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Work {
+    pub pulled_blobs: u64,
+    pub pulled_bytes: u64,
+    pub unreadable_blobs: u64,
+    pub repairs_done: u64,
+    pub repairs_pending: u64,
+    pub damage_repaired: u64,
+    pub damage_pending: u64,
+    pub orphans_deleted: u64,
+    pub strays_deleted: u64,
+    pub audits: u64,
+}
