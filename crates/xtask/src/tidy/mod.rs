@@ -6,8 +6,10 @@ mod arrows;
 mod banned_text;
 mod changelog;
 mod code_paths;
+mod cycles;
 mod dependencies;
 mod headers;
+mod imports;
 mod length;
 mod links;
 mod metrics;
@@ -63,6 +65,7 @@ type Rule = fn(&Repo) -> Vec<Finding>;
 /// All rules.
 const RULES: &[(&str, Rule)] = &[
     ("dependency arrows", arrows::check),
+    ("import cycles", cycles::check),
     ("forbidden dependencies", dependencies::check),
     ("pure crates", pure::check),
     ("file length", length::check),
