@@ -24,6 +24,11 @@ const ARROWS: &[Arrows] = &[
     Arrows { package: "esker-kv", normal: &["esker-metric"], dev: &[] },
     Arrows { package: "esker-metric", normal: &[], dev: &[] },
     Arrows { package: "esker-tls", normal: &["esker-env", "esker-types"], dev: &[] },
+    Arrows {
+        package: "esker-client",
+        normal: &["esker-env", "esker-s3", "esker-tls", "esker-types"],
+        dev: &[],
+    },
     Arrows { package: "esker-wal", normal: &["esker-env", "esker-metric"], dev: &["esker-types"] },
     Arrows {
         package: "esker-rpc",

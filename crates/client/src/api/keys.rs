@@ -1,0 +1,36 @@
+//! The key ring, as `esker admin key` sees it.
+
+use serde::{Deserialize, Serialize};
+
+/// The keys that the cluster knows. Fields are only ever added.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct KeyList {
+    /// The key for new objects; none until every gateway has one.
+    pub active: Option<String>,
+    /// In order of their names.
+    pub keys: Vec<KeyStatus>,
+}
+
+/// One key of the ring.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct KeyStatus {
+    /// Its name.
+    pub name: String,
+    /// Identifies the key, and reveals nothing of it.
+    pub fingerprint: String,
+    /// How many versions and unfinished uploads need it.
+    pub envelopes: u64,
+    /// The ids of the gateways that don't have it.
+    pub missing_on: Vec<String>,
+}
+
+/// What one bounded step of a longer task did.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct KeyStep {
+    /// How many versions and uploads it changed.
+    pub changed: u64,
+    /// The objects that it had to leave as they are, each with the reason.
+    pub failed: Vec<String>,
+    /// The parameter `after` of the next step; none after the last.
+    pub next: Option<String>,
+}

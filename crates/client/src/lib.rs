@@ -1,0 +1,39 @@
+//! The HTTP client of everything in Esker that sends requests: commands, the console, jobs, backups.
+//!
+//! A [`Client`] sends a [`Request`] over a [`Transport`]: pooled connections, or the gateway of the same process. It signs,
+//! enforces deadlines, retries and follows redirects, and turns every failure into one [`Error`]. Its methods for S3 and IAM
+//! parse the replies; [`api`] declares Esker's own JSON replies for both their writers and their readers.
+//!
+//! **Architecture Invariant:** a request that may have taken effect is sent again only if it is safe to repeat.
+//!
+//! **Architecture Invariant:** this crate knows nothing of the index or the gateway, so that both sides can use it.
+
+pub mod api;
+mod body;
+mod client;
+mod credentials;
+mod endpoint;
+mod error;
+mod iam;
+mod list;
+mod network;
+mod proxy;
+mod request;
+mod retry;
+mod s3;
+mod transport;
+mod xml;
+
+pub use body::{Body, BodyError};
+pub use client::Client;
+pub use credentials::{Credentials, Keys, Overrides, Target};
+pub use endpoint::Endpoint;
+pub use error::{Error, Refusal};
+pub use http::{Method, StatusCode};
+pub use list::{Cursor, Entry, EntryKind, ListKind, Listing, Page, Pages};
+pub use proxy::Proxies;
+pub use request::Request;
+pub use retry::Policy;
+pub use s3::{Undeleted, Versioning};
+pub use transport::{Transport, TransportError};
+pub use xml::Fields;
