@@ -1,12 +1,12 @@
 //! An account's quota. It is an operator's to set, so that an account's own administrator can't raise it.
 
-use crate::bucket_route::unexpected;
 use crate::core::Core;
 use crate::operator::OperatorAction;
-use crate::refusal::s3_error;
 use crate::reply::{Reply, json};
 use esker_index::command::PutAccountQuota;
 use esker_index::query::{Answer, Query};
+use esker_objects::metadata::unexpected;
+use esker_objects::refusal::s3_error;
 use esker_s3::request::query::Query as Parameters;
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::{FormatLevel, GroupId};

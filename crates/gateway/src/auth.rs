@@ -1,12 +1,12 @@
 //! Who signed a request.
 
-use crate::authorize::{Arrival, SignedBy};
-use crate::cache::Generations;
-use crate::identities::Identities;
-use crate::service::{Actor, Identity};
+use crate::arrival::Arrival;
 use crate::settings::{Settings, SignatureV2};
 use esker_access::{AuthType, SignatureVersion};
 use esker_iam::{Caller, IdentityKey, RootKey, SessionError};
+use esker_objects::authorize::{Actor, Authenticated, Identity, SignedBy};
+use esker_objects::cache::Generations;
+use esker_objects::identities::Identities;
 use esker_s3::auth::{
     CredentialScope, Payload, SignaturePlace, SignedForm, SignedRequest, SignedUrl, SigningKey, Verified,
 };
@@ -97,17 +97,6 @@ pub struct KeyHolder {
     pub secrets: Vec<SecretKey>,
     /// Seals what every gateway must be able to open.
     pub identity_key: Arc<IdentityKey>,
-}
-
-/// A request whose signature was verified.
-pub(crate) struct Authenticated {
-    /// Who signed it, with everything that limits or allows what they do.
-    pub(crate) caller: Arc<Caller>,
-    /// What the signature says about the body.
-    pub(crate) payload: Payload,
-    /// How it was signed.
-    pub(crate) signed: SignedBy,
-    pub(crate) access_key: String,
 }
 
 /// What an access key stands for.

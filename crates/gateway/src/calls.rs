@@ -3,13 +3,12 @@
 //! `esker_iam` decides each call by all identities as of one version, and says which rows change. They are committed only if
 //! the version is still the same, and the call is decided again otherwise.
 
-use crate::auth::{Authenticated, Authenticator};
-use crate::authorize::{Arrival, Sender, is_read};
+use crate::arrival::Arrival;
+use crate::auth::Authenticator;
 use crate::core::Core;
-use crate::data::RequestBody;
-use crate::identities::Changed;
 use crate::oidc::Providers;
 use crate::reply::{Reply, xml};
+use crate::request_body::RequestBody;
 use crate::request_trace;
 use crate::telemetry::count_error;
 use crate::throttle::Throttle;
@@ -17,6 +16,9 @@ use bytes::{Bytes, BytesMut};
 use esker_access::Action;
 use esker_iam::{Answer, ApiError, Call, CallContext, Directory, Entropy, ErrorCode, answer};
 use esker_index::command::ChangeIdentities;
+use esker_objects::authorize::{Authenticated, Sender, is_read};
+use esker_objects::identities::Changed;
+use esker_objects::observer;
 use esker_s3::request::target::Resource;
 use esker_s3::request::{Hosting, RequestHead};
 use esker_s3::{ErrorCode as S3ErrorCode, S3Error};
@@ -82,7 +84,7 @@ impl Calls {
             Err(error) => {
                 count_error(error.code.text());
                 request_trace::refused(error.code.text());
-                request_trace::audited(|notes| {
+                observer::audited(|notes| {
                     notes.is_bad_token = matches!(
                         error.code,
                         ErrorCode::InvalidIdentityToken | ErrorCode::ExpiredTokenException
@@ -136,7 +138,7 @@ impl Calls {
             request_trace::signed_by(&sender.caller.principal);
             let call = Call::parse(&body)?;
             if let Some(signed) = signed.as_ref().filter(|_| tries == 0) {
-                core.note_key_use(signed, call.service().name());
+                core.key_uses.note(signed, call.service().name());
                 count(throttle, signed, &call).map_err(|error| refusal(&error))?;
             }
             understood(&call, name);
@@ -145,14 +147,14 @@ impl Calls {
                 drop(room);
                 return self.assume_role_with_token(arrival, call, id).await;
             }
-            request_trace::audited(|notes| {
+            observer::audited(|notes| {
                 notes.access_key = signed.as_ref().map(|signed| signed.access_key.clone());
                 notes.is_change = !is_read(call.action());
             });
             let answer = decide(core, &sender, &directory, &call, id)?;
             if call.action() == Action::GetAccessKeyLastUsed && tries == 0 {
                 // The caller may ask, so the answer is made again with what this node has seen in the last minute.
-                core.record_key_uses().await;
+                core.key_uses.record().await;
                 continue;
             }
             if answer.changes.is_empty() {
@@ -184,7 +186,7 @@ impl Calls {
         let directory = identities.refreshed().await.map_err(|error| refusal(&error))?;
         let answer = decide(core, &arrival.sender(None), &directory, &call.with_keys(keys), id)?;
         // Only now, or strangers could fill the audit log.
-        request_trace::audited(|notes| {
+        observer::audited(|notes| {
             notes.is_change = true;
             notes.decision = answer.reason;
         });
@@ -195,7 +197,7 @@ impl Calls {
 fn understood(call: &Call, name: &mut &'static str) {
     *name = call.action().text();
     request_trace::understood(name, None);
-    request_trace::audited(|notes| notes.resource = call.subjects());
+    observer::audited(|notes| notes.resource = call.subjects());
 }
 
 fn decide(

@@ -1,24 +1,21 @@
 //! The gateway as a whole: what it is made of, and its life.
 
 use crate::auth::{Authenticator, Credentials};
-use crate::authorize::BucketAccesses;
 use crate::batch::BatchRunner;
-use crate::bucket_route::Routes;
 use crate::core::Core;
-use crate::data::Losses;
+use crate::document_room::DocumentRoom;
 use crate::health::{ConsoleContent, HealthService, Probe, health_limits};
-use crate::identities::{Identities, IdentityKeys};
 use crate::key_uses::KeyUses;
-use crate::metadata::MetadataClient;
 use crate::net::{Port, serve};
-use crate::ops::{DocumentRoom, UndoWorker};
+use crate::ops::UndoWorker;
 use crate::request_trace::{AuditLog, AuditSink};
 use crate::service::{LocalClient, S3Service};
 use crate::settings::{Limits, Settings};
 use crate::telemetry::RequestMeter;
 use crate::throttle::Throttle;
-use esker_access::Account;
 use esker_env::{Clock, Random};
+use esker_objects::Objects;
+use esker_objects::identities::IdentityKeys;
 use esker_rpc::{BlobStore, Control, Metadata};
 use esker_s3::request::Hosting;
 use esker_tls::ServerTls;
@@ -28,7 +25,6 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
-use tokio_util::task::TaskTracker;
 
 /// What a gateway works with.
 #[derive(Clone)]
@@ -71,11 +67,9 @@ pub struct Listeners {
 /// A gateway: speaks S3 to clients, and asks the other roles.
 pub struct Gateway {
     service: Arc<S3Service>,
-    identities: Arc<Identities>,
     console: Arc<HealthService>,
     limits: Limits,
     tls: Option<ServerTls>,
-    tasks: TaskTracker,
 }
 
 impl fmt::Debug for Gateway {
@@ -102,43 +96,29 @@ impl Gateway {
             probe,
             control,
         } = components;
-        let tasks = TaskTracker::new();
         let (limits, tls) = (settings.limits.clone(), settings.tls.clone());
-        let first = Account::first_of(settings.cluster);
-        let metadata = MetadataClient::new(
-            metadata,
-            Arc::clone(&clock),
-            Arc::clone(&random),
-            tasks.clone(),
-            limits.unavailable,
-        );
+        let components = esker_objects::Components { metadata, storage, identity_keys, clock, random };
+        let objects = Arc::new(Objects::new(components, settings.of_objects()));
         let hosting = Hosting { domains: settings.domains.clone() };
-        let identities = Identities::new(first, Arc::clone(&metadata), Arc::clone(&clock), identity_keys);
-        let identities = Arc::new(identities);
         let authenticator =
-            Authenticator::new(credentials, Arc::clone(&identities), &settings, hosting.clone());
-        let throttle = Arc::new(Throttle::new(Arc::clone(&clock), settings.request_limits));
+            Authenticator::new(credentials, Arc::clone(&objects.identities), &settings, hosting.clone());
         let core = Arc::new(Core {
-            settings,
-            losses: Losses::new(Arc::clone(&metadata)),
-            metadata,
-            storage,
-            identities: Arc::clone(&identities),
+            throttle: Arc::new(Throttle::new(Arc::clone(&objects.clock), settings.request_limits)),
             audit: audit.map(|sink| Arc::new(AuditLog::new(sink))),
-            key_uses: KeyUses::default(),
-            routes: Routes::new(),
-            accesses: BucketAccesses::new(),
-            digesters: Arc::default(),
+            key_uses: KeyUses::new(Arc::clone(&objects)),
             documents: DocumentRoom::default(),
             undo_worker: UndoWorker::default(),
-            throttle,
-            clock,
-            random,
-            tasks: tasks.clone(),
+            objects,
+            settings,
         });
         let service = Arc::new(S3Service::new(core, authenticator, hosting, RequestMeter::new(), control));
         let console = Arc::new(HealthService::new(ConsoleContent { probe: Some(probe), pages: None }));
-        Gateway { service, identities, console, limits, tls, tasks }
+        Gateway { service, console, limits, tls }
+    }
+
+    /// The gateway's handle on objects, for other parts of the process. Its identities stay current while the gateway runs.
+    pub fn objects(&self) -> Arc<Objects> {
+        Arc::clone(&self.service.core.objects)
     }
 
     /// A client for other parts of the process. It works while the gateway runs.
@@ -156,10 +136,11 @@ impl Gateway {
 
     async fn serve_until(self, listeners: Listeners, shutdown: CancellationToken) {
         let batch = shutdown.clone().run_until_cancelled_owned(BatchRunner::new(self.local_client()).run());
-        let Gateway { service, identities, console, limits, tls, tasks } = self;
+        let Gateway { service, console, limits, tls } = self;
         let health_end = CancellationToken::new();
         let core = Arc::clone(&service.core);
-        let key_uses = health_end.run_until_cancelled(core.keep_recording_key_uses());
+        let (identities, tasks) = (Arc::clone(&core.identities), &core.tasks);
+        let key_uses = health_end.run_until_cancelled(core.key_uses.keep_recording());
         let undo = shutdown.clone().run_until_cancelled_owned(UndoWorker::run(Arc::clone(&core)));
         let s3 = async {
             serve(listeners.s3, service, &limits, Port::new(tls.clone(), &limits), shutdown).await;

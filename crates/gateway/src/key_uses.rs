@@ -3,46 +3,50 @@
 //! A use is part of the key's row, so it goes with the key. Every change of identities makes all gateways copy their tables. So a key
 //! has at most one use recorded in an hour, and a gateway commits what it has seen once a minute.
 
-use crate::auth::Authenticated;
-use crate::core::Core;
-use crate::identities::Changed;
 use esker_access::Principal;
 use esker_iam::KeyUse;
 use esker_index::command::{ChangeIdentities, CommandBody};
+use esker_objects::Objects;
+use esker_objects::authorize::Authenticated;
+use esker_objects::identities::Changed;
 use esker_types::{FormatLevel, GroupId};
 use std::collections::HashMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 const PERIOD: Duration = Duration::from_secs(60);
 
 /// Uses that are not recorded yet: at most one for each key that exists.
-#[derive(Default)]
-pub(crate) struct KeyUses(Mutex<HashMap<String, KeyUse>>);
-
-impl KeyUses {
-    fn pending(&self) -> MutexGuard<'_, HashMap<String, KeyUse>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
+pub(crate) struct KeyUses {
+    objects: Arc<Objects>,
+    pending: Mutex<HashMap<String, KeyUse>>,
 }
 
-impl Core {
+impl KeyUses {
+    pub(crate) fn new(objects: Arc<Objects>) -> KeyUses {
+        KeyUses { objects, pending: Mutex::default() }
+    }
+
+    fn pending(&self) -> MutexGuard<'_, HashMap<String, KeyUse>> {
+        self.pending.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     /// Notes that a request for a service such as `s3` had a correct signature.
-    pub(crate) fn note_key_use(&self, signed: &Authenticated, service: &str) {
+    pub(crate) fn note(&self, signed: &Authenticated, service: &str) {
         if !matches!(signed.caller.principal, Principal::User(_)) {
             return;
         }
-        let (directory, now) = (self.identities.latest(), self.now());
+        let (directory, now) = (self.objects.identities.latest(), self.objects.now());
         if directory.access_key(&signed.access_key).is_some_and(|key| key.is_use_news(now)) {
-            self.key_uses.pending().insert(signed.access_key.clone(), KeyUse::new(now, service));
+            self.pending().insert(signed.access_key.clone(), KeyUse::new(now, service));
         }
     }
 
     /// Commits what was noted. What fails stays for the next time.
-    pub(crate) async fn record_key_uses(&self) {
+    pub(crate) async fn record(&self) {
         loop {
-            let (directory, mut changes) = (self.identities.latest(), Vec::new());
-            self.key_uses.pending().retain(|id, used| {
+            let (directory, mut changes) = (self.objects.identities.latest(), Vec::new());
+            self.pending().retain(|id, used| {
                 if changes.len() < CommandBody::IDENTITY_CHANGES_MAX {
                     let Some(change) = directory.access_key(id).and_then(|key| key.record(used)) else {
                         return false;
@@ -51,21 +55,21 @@ impl Core {
                 }
                 true
             });
-            if changes.is_empty() || self.metadata.level(GroupId::DIRECTORY) < FormatLevel::Four {
+            if changes.is_empty() || self.objects.metadata.level(GroupId::DIRECTORY) < FormatLevel::Four {
                 return;
             }
             let change = ChangeIdentities { known: directory.version(), changes };
-            if !matches!(self.identities.change(change).await, Ok(Changed::Yes)) {
+            if !matches!(self.objects.identities.change(change).await, Ok(Changed::Yes)) {
                 return;
             }
         }
     }
 
     /// Records uses until it is dropped.
-    pub(crate) async fn keep_recording_key_uses(&self) {
+    pub(crate) async fn keep_recording(&self) {
         loop {
             tokio::time::sleep(PERIOD).await;
-            self.record_key_uses().await;
+            self.record().await;
         }
     }
 }

@@ -1,25 +1,20 @@
 //! Replies: their bodies, and the headers that all of them carry.
 
 use bytes::Bytes;
-use esker_types::{ObjectChecksum, Timestamp, VersionId};
+use esker_objects::headers::{VERSION_ID, ascii};
+use esker_types::{ObjectChecksum, VersionId};
 use http_body::{Body, Frame, SizeHint};
 use hyper::http::{HeaderMap, HeaderName, HeaderValue, Response, StatusCode, header};
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 use tokio::sync::mpsc;
 
-/// `x-amz-version-id`
-pub(crate) const VERSION_ID: HeaderName = HeaderName::from_static("x-amz-version-id");
-/// `x-amz-delete-marker`
-pub(crate) const DELETE_MARKER: HeaderName = HeaderName::from_static("x-amz-delete-marker");
 /// `x-amz-copy-source-version-id`
 pub(crate) const COPY_SOURCE_VERSION_ID: HeaderName = HeaderName::from_static("x-amz-copy-source-version-id");
 /// `x-amz-checksum-type`
 pub(crate) const CHECKSUM_TYPE: HeaderName = HeaderName::from_static("x-amz-checksum-type");
 /// `x-amz-mp-parts-count`
 pub(crate) const PARTS_COUNT: HeaderName = HeaderName::from_static("x-amz-mp-parts-count");
-/// `x-amz-bucket-region`
-pub(crate) const BUCKET_REGION: HeaderName = HeaderName::from_static("x-amz-bucket-region");
 /// `x-amz-request-id`
 pub(crate) const REQUEST_ID: HeaderName = HeaderName::from_static("x-amz-request-id");
 
@@ -168,14 +163,7 @@ impl ReplyExt for Reply {
     }
 }
 
-/// A header value of a text that we made.
-pub(crate) fn ascii(text: &str) -> HeaderValue {
-    let value = HeaderValue::from_str(text);
-    debug_assert!(value.is_ok(), "{text:?} is no header value");
-    value.unwrap_or(HeaderValue::from_static(""))
-}
-
-/// A time as headers write it.
-pub(crate) fn http_date(time: Timestamp) -> HeaderValue {
-    ascii(&esker_s3::times::format_http_date(time))
+/// The version id that S3 shows for a write that is no copy: none while versioning is suspended.
+pub(crate) fn unless_null(shown: Option<VersionId>) -> Option<VersionId> {
+    shown.filter(|id| *id != VersionId::Null)
 }

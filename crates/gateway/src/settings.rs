@@ -111,22 +111,37 @@ pub struct Limits {
     pub unavailable: Duration,
 }
 
+impl Settings {
+    /// The part that concerns objects.
+    pub(crate) fn of_objects(&self) -> esker_objects::Settings {
+        esker_objects::Settings {
+            cluster: self.cluster,
+            region: self.region.clone(),
+            key_ring: self.key_ring.clone(),
+            data_groups: self.data_groups.clone(),
+            inline_bytes_max: self.inline_bytes_max,
+            unavailable: self.limits.unavailable,
+        }
+    }
+}
+
 impl Default for Settings {
     fn default() -> Settings {
+        let objects = esker_objects::Settings::default();
         Settings {
-            cluster: ClusterId::from_bytes([0; 16]),
-            region: "us-east-1".to_owned(),
+            cluster: objects.cluster,
+            region: objects.region,
             domains: Vec::new(),
             signature_v2: SignatureV2::Accepted,
             new_buckets: VersioningState::Unversioned,
             transitions: Transitions::Refused,
             calendar: Calendar::default(),
             acls: Acls::Refused,
-            key_ring: None,
+            key_ring: objects.key_ring,
             trusted_proxies: Vec::new(),
             tls: None,
-            data_groups: vec![GroupId::DIRECTORY],
-            inline_bytes_max: 16 << 10,
+            data_groups: objects.data_groups,
+            inline_bytes_max: objects.inline_bytes_max,
             slow_after: None,
             access_log: AccessLog::Off,
             request_limits: RequestLimits::default(),
@@ -146,7 +161,7 @@ impl Default for Limits {
             drain: Duration::from_secs(30),
             header_bytes_max: 64 << 10,
             headers_max: 128,
-            unavailable: Duration::from_secs(6),
+            unavailable: esker_objects::Settings::default().unavailable,
         }
     }
 }

@@ -1,9 +1,9 @@
 //! What clients are told while a node can't serve yet: it may wait long for its data or for other nodes, and whoever hears
 //! nothing waits with it.
 
-use crate::data::RequestBody;
 use crate::net::{Handler, Peer, Port, Wire, serve};
 use crate::reply::{Reply, ReplyBody, xml};
+use crate::request_body::RequestBody;
 use crate::settings::Limits;
 use crate::telemetry::Meter;
 use esker_s3::{ErrorCode, S3Error};

@@ -15,10 +15,6 @@ const ERRORS_TOTAL: &str = "esker_gateway_errors_total";
 const CONNECTIONS: &str = "esker_gateway_connections";
 const RECEIVED_BYTES_TOTAL: &str = "esker_gateway_received_bytes_total";
 const SENT_BYTES_TOTAL: &str = "esker_gateway_sent_bytes_total";
-/// Moved by `breaker`.
-pub(crate) const SILENT_GROUPS: &str = "esker_gateway_silent_groups";
-
-const UNOPENED_BLOCKS_TOTAL: &str = "esker_gateway_unopened_blocks_total";
 
 /// The metrics of a gateway.
 pub const METRICS: &[Metric] = &[
@@ -35,14 +31,6 @@ pub const METRICS: &[Metric] = &[
     Metric::gauge(CONNECTIONS, "Open client connections"),
     Metric::counter(RECEIVED_BYTES_TOTAL, "Bytes received from clients, including request heads"),
     Metric::counter(SENT_BYTES_TOTAL, "Bytes sent to clients, including reply heads"),
-    Metric::gauge(
-        SILENT_GROUPS,
-        "Metadata groups that don't answer this gateway, so that it refuses requests for them at once",
-    ),
-    Metric::counter(
-        UNOPENED_BLOCKS_TOTAL,
-        "Reads that failed because a block of encrypted data decrypts on no replica",
-    ),
 ];
 
 /// Counts requests. It keeps what counts them, since to look that up takes longer than to count.
@@ -117,11 +105,6 @@ impl Drop for InFlight<'_> {
 /// A reply is an error.
 pub(crate) fn count_error(code: &'static str) {
     metrics::counter!(ERRORS_TOTAL, "code" => code).increment(1);
-}
-
-/// A block of an encrypted object decrypts on no replica.
-pub(crate) fn count_unopened_block() {
-    metrics::counter!(UNOPENED_BLOCKS_TOTAL).increment(1);
 }
 
 /// Counts what goes through the connections of a listener.

@@ -1,7 +1,7 @@
 //! How much one access key and one address may ask for. Each gateway counts for itself.
 
-use crate::cache::Generations;
 use esker_env::Clock;
+use esker_objects::cache::Generations;
 use esker_s3::{ErrorCode, S3Error};
 use hyper::http::{HeaderValue, header};
 use std::hash::Hash;

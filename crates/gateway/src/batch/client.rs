@@ -1,11 +1,11 @@
 //! Sends a job's requests with its creator's permissions.
 
 use super::Stop;
-use crate::authorize::{Creator, Delegate};
 use crate::core::Core;
 use crate::service::LocalClient;
 use bytes::Bytes;
 use esker_index::records::BatchId;
+use esker_objects::authorize::{Creator, Delegate};
 use esker_s3::batch::{JobId, JobSpec};
 use esker_s3::xml::Element;
 use http_body_util::BodyExt as _;

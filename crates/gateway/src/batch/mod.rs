@@ -2,7 +2,7 @@
 //!
 //! Every gateway polls the queue and leases what nobody else holds. All progress is in the job's row, so a gateway may stop
 //! anywhere. Safety does not rest on the lease: a task's write and the record that it is settled are one command
-//! ([`BatchTask`]), which is refused the second time.
+//! (`BatchTask`), which is refused the second time.
 
 mod client;
 mod manifest;
@@ -13,7 +13,6 @@ mod tasks;
 
 use crate::core::Core;
 use crate::service::LocalClient;
-use esker_index::command::{BatchTask, CommandBody};
 use esker_index::query::BatchQuery;
 use esker_index::records::{BatchFailure, BatchId};
 use esker_s3::S3Error;
@@ -31,20 +30,6 @@ const JOBS_MAX: usize = 4;
 const QUEUE_PAGE: usize = 256;
 /// Most characters of an error message that are stored.
 const MESSAGE_CHARS_MAX: usize = 512;
-
-/// Marks a request as a job's task. It travels in the request's extensions, which no client can set.
-#[derive(Clone, Copy)]
-pub(crate) struct Task {
-    job: BatchId,
-    number: u64,
-}
-
-impl Task {
-    /// The request's write, as a command that also settles the task.
-    pub(crate) fn settling(self, command: CommandBody) -> CommandBody {
-        BatchTask { id: self.job, task: self.number, command: Box::new(command) }.into()
-    }
-}
 
 /// Why work on a job or a task stopped.
 enum Stop {

@@ -1,11 +1,10 @@
 //! Reads and changes the rows of batch jobs.
 
-use crate::bucket_route::unexpected;
 use crate::core::Core;
-use crate::metadata::ProposeError;
 use esker_index::command::{BatchChange, ChangeBatchJob};
 use esker_index::query::{Answer, BatchAnswer, BatchQuery, Query};
 use esker_index::records::{BatchDefinition, BatchFailure, BatchId, BatchJob};
+use esker_objects::metadata::{ProposeError, unexpected};
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::GroupId;
 

@@ -3,10 +3,10 @@
 use super::client::JobClient;
 use super::manifest::Manifest;
 use super::{BatchRunner, Stop, report, tasks};
-use crate::authorize::Creator;
-use crate::refusal::s3_error;
 use esker_index::command::BatchChange;
 use esker_index::records::{BatchDefinition, BatchId, BatchJob, BatchStatus};
+use esker_objects::authorize::Creator;
+use esker_objects::refusal::s3_error;
 use esker_s3::S3Error;
 use esker_s3::batch::{JobId, JobSpec};
 use std::time::Duration;

@@ -1,15 +1,15 @@
 //! Runs a job's tasks, a window at a time. Rows of one key share a lane, and a lane settles each task before it begins the
 //! next, so they take effect in the manifest's order (jobs-events 24).
 
+use super::Stop;
 use super::client::JobClient;
 use super::manifest::Manifest;
-use super::{Stop, Task};
-use crate::authorize::Delegate;
-use crate::metadata::ProposeError;
-use crate::refusal::s3_error;
 use esker_index::command::BatchChange;
 use esker_index::outcome::Refusal;
 use esker_index::records::BatchProgress;
+use esker_objects::authorize::{Delegate, Task};
+use esker_objects::metadata::ProposeError;
+use esker_objects::refusal::s3_error;
 use esker_s3::batch::Row;
 use futures::future::join_all;
 use std::collections::BTreeMap;

@@ -1,9 +1,10 @@
 //! How web pages share the console's port with probes.
 
-use crate::net::{IpRange, Peer, Scheme, Wire, client_address};
+use crate::net::{IpRange, Peer, Wire, client_address, client_scheme};
 use crate::reply::{Reply, ReplyExt as _, text};
 use crate::throttle::neighbours;
 use async_trait::async_trait;
+use esker_objects::authorize::Scheme;
 use hyper::body::Incoming;
 use hyper::http::{Request, StatusCode, header};
 use std::fmt;
@@ -83,7 +84,7 @@ impl PageSlot {
         }
         let visitor = Visitor {
             address: client_address(request.headers(), peer.address, &self.trusted_proxies),
-            scheme: Scheme::of(request.headers(), peer, &self.trusted_proxies),
+            scheme: client_scheme(request.headers(), peer, &self.trusted_proxies),
         };
         pages.answer(request, visitor).await
     }

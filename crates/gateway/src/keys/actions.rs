@@ -1,15 +1,16 @@
 //! What `esker admin key` asks of a gateway, and the JSON that it gets.
 
 use super::walk::Position;
-use super::{MasterKey, convert, no_key_ring, rewrap};
-use crate::bucket_route::unexpected;
+use super::{convert, rewrap};
 use crate::core::Core;
-use crate::identities::Changed;
 use crate::reply::{Reply, json};
 use esker_access::Action;
 use esker_iam::RingMark;
 use esker_index::command::ChangeIdentities;
 use esker_index::query::{Answer, Query};
+use esker_objects::identities::Changed;
+use esker_objects::key_ring::{MasterKey, no_key_ring};
+use esker_objects::metadata::unexpected;
 use esker_s3::request::query::Query as Parameters;
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::{FormatLevel, GroupId, NodeRole};

@@ -1,11 +1,12 @@
 //! Rotation: sealing data keys with the active key. No data is read or written.
 
+use super::KeyStep;
 use super::actions::{active_key, refused};
 use super::walk::{List, Page, Position};
-use super::{KeyStep, MasterKey};
 use crate::core::Core;
-use crate::refusal::s3_error;
 use esker_index::command::{EnvelopeHolder, NewEnvelope, Rewrap, Target};
+use esker_objects::key_ring::MasterKey;
+use esker_objects::refusal::s3_error;
 use esker_s3::{ErrorCode, S3Error};
 use esker_seal::{EncryptionMode, Envelope, Place};
 use esker_types::ObjectKey;

@@ -1,10 +1,11 @@
 //! Walking over uploads and versions a page at a time. The client carries the position, so any gateway can take the next step.
 
 use super::actions::refused;
-use crate::bucket_route::{Route, unexpected};
 use crate::core::Core;
 use esker_index::command::Rewrap;
 use esker_index::query::{Answer, KeyFilter, Query, UploadEntry, VersionEntry, VersionMarker};
+use esker_objects::metadata::unexpected;
+use esker_objects::route::Route;
 use esker_s3::S3Error;
 use esker_types::{BucketName, GroupId, UploadId, VersionId};
 use serde::{Deserialize, Serialize};

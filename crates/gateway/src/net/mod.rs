@@ -9,6 +9,5 @@ mod transport;
 
 pub(crate) use listen::{Handler, serve};
 pub(crate) use port::{Peer, Port, Wire};
-pub(crate) use proxies::client_address;
-pub use proxies::{InvalidIpRange, IpRange, Scheme};
-pub(crate) use transport::TlsVersion;
+pub use proxies::{InvalidIpRange, IpRange};
+pub(crate) use proxies::{client_address, client_scheme};

@@ -1,6 +1,7 @@
 //! The proxies whose word counts for who a client is, and how it was connected to them.
 
 use super::port::{Peer, Wire};
+use esker_objects::authorize::Scheme;
 use http::{HeaderMap, HeaderName};
 use std::fmt;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
@@ -88,40 +89,21 @@ fn forwarded_address(entry: &[u8]) -> Option<IpAddr> {
     bare.parse().ok().or_else(|| text.parse().ok().map(|address: SocketAddr| address.ip()))
 }
 
-/// How a client reached the first server that it talked to.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Scheme {
-    /// Without TLS.
-    Http,
-    /// With TLS.
-    Https,
-}
-
-impl Scheme {
-    /// What the last of the trusted proxies says. If nobody does who is trusted, the peer's own connection counts.
-    pub(crate) fn of(headers: &HeaderMap, peer: Peer, trusted: &[IpRange]) -> Scheme {
-        let own = match peer.wire {
-            Wire::Tls => Scheme::Https,
-            Wire::Plain | Wire::PlainToTls => Scheme::Http,
-        };
-        let address = peer.address.ip().to_canonical();
-        if !trusted.iter().any(|range| range.contains(address)) {
-            return own;
-        }
-        let Some(told) = headers.get_all(FORWARDED_PROTO).iter().next_back() else { return own };
-        let last = told.to_str().ok().and_then(|schemes| schemes.rsplit(',').next());
-        match last.is_some_and(|scheme| scheme.trim().eq_ignore_ascii_case("https")) {
-            true => Scheme::Https,
-            false => Scheme::Http,
-        }
+/// What the last of the trusted proxies says. If nobody does who is trusted, the peer's own connection counts.
+pub(crate) fn client_scheme(headers: &HeaderMap, peer: Peer, trusted: &[IpRange]) -> Scheme {
+    let own = match peer.wire {
+        Wire::Tls => Scheme::Https,
+        Wire::Plain | Wire::PlainToTls => Scheme::Http,
+    };
+    let address = peer.address.ip().to_canonical();
+    if !trusted.iter().any(|range| range.contains(address)) {
+        return own;
     }
-
-    /// As URLs begin.
-    pub fn name(self) -> &'static str {
-        match self {
-            Scheme::Http => "http",
-            Scheme::Https => "https",
-        }
+    let Some(told) = headers.get_all(FORWARDED_PROTO).iter().next_back() else { return own };
+    let last = told.to_str().ok().and_then(|schemes| schemes.rsplit(',').next());
+    match last.is_some_and(|scheme| scheme.trim().eq_ignore_ascii_case("https")) {
+        true => Scheme::Https,
+        false => Scheme::Http,
     }
 }
 
@@ -204,7 +186,7 @@ mod tests {
         let scheme_by = |wire, peer: &str, told: &[&'static str]| {
             let told = told.iter().map(|text| (FORWARDED_PROTO, HeaderValue::from_static(text)));
             let address = SocketAddr::new(peer.parse().expect(peer), 1);
-            Scheme::of(&told.collect(), Peer { address, wire }, &trusted)
+            client_scheme(&told.collect(), Peer { address, wire }, &trusted)
         };
         let scheme = |peer: &str, told: &[&'static str]| scheme_by(Wire::Plain, peer, told);
         assert_eq!(scheme("10.1.1.1", &["https"]), Scheme::Https);

@@ -1,6 +1,7 @@
 //! The bytes of a client, in clear or decrypted.
 
 use super::stall::StallGuard;
+use esker_objects::authorize::TlsVersion;
 use esker_tls::ServerStream;
 use std::io::{self, IoSlice};
 use std::pin::Pin;
@@ -12,10 +13,6 @@ pub(crate) enum Transport {
     Plain(StallGuard),
     Tls(Box<ServerStream<StallGuard>>),
 }
-
-/// An extension of requests that came by this node's own TLS: its version, such as `1.3`.
-#[derive(Clone, Copy)]
-pub(crate) struct TlsVersion(pub(crate) &'static str);
 
 impl Transport {
     pub(super) fn tls_version(&self) -> Option<TlsVersion> {

@@ -5,8 +5,8 @@
 
 mod fetch;
 
-use crate::cache::Generations;
 use esker_iam::{ApiError, ErrorCode, Issuer, ProviderKeys, WantedKey};
+use esker_objects::cache::Generations;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::time::{Instant, sleep_until, timeout};

@@ -1,13 +1,13 @@
 //! From access control lists as clients give them to those that are kept (access 35–43).
 
 use super::OpContext;
-use crate::authorize::BucketAccess;
-use crate::bucket_settings::encode_acl;
 use crate::settings::Acls;
 use bytes::Bytes;
 use esker_access::{
     Acl, CannedAcl, CanonicalId, Grant, Grantee, ObjectOwnership, Permission, UnknownCannedAcl,
 };
+use esker_objects::bucket_access::BucketAccess;
+use esker_objects::bucket_settings::encode_acl;
 use esker_s3::request::{AclGrant, AclGrantee, AclHeaders};
 use esker_s3::{ErrorCode, S3Error};
 

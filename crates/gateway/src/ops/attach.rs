@@ -1,10 +1,10 @@
 //! What new versions keep beside their bytes and headers: tags, and what keeps them from being removed.
 
 use super::{OpContext, acls};
-use crate::bucket_route::Route;
 use esker_access::Action;
 use esker_index::command::Governance;
 use esker_index::records::Attachments;
+use esker_objects::route::Route;
 use esker_s3::body::BodyPlan;
 use esker_s3::request::{AclHeaders, GovernanceBypass};
 use esker_s3::tags::TagSet;

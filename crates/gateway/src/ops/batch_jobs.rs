@@ -1,14 +1,14 @@
 //! CreateJob, DescribeJob, ListJobs, UpdateJobStatus, UpdateJobPriority and the tags of jobs. `crate::batch` runs the jobs.
 
 use super::{OpBody, OpContext};
-use crate::metadata::ProposeError;
-use crate::refusal::s3_error;
 use crate::reply::{Reply, xml};
 use bytes::Bytes;
 use esker_index::command::{BatchChange, CreateBatchJob};
 use esker_index::outcome::Refusal;
 use esker_index::query::BatchQuery;
 use esker_index::records::{BatchDefinition, BatchId, BatchJob, BatchStatus};
+use esker_objects::metadata::ProposeError;
+use esker_objects::refusal::s3_error;
 use esker_s3::batch::{JobId, JobSpec, NAMESPACE, job_tags};
 use esker_s3::request::operation::{BatchCall, BatchJobs};
 use esker_s3::times::format_iso8601;

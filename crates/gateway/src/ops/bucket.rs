@@ -2,16 +2,17 @@
 
 use super::new_bucket::{Beginnings, NewBucket};
 use super::{OpBody, OpContext};
-use crate::bucket_route::{Freshness, Route, unexpected};
-use crate::metadata::ProposeError;
-use crate::refusal::s3_error;
-use crate::reply::{BUCKET_REGION, Reply, ReplyExt as _, empty, xml};
+use crate::reply::{Reply, ReplyExt as _, empty, xml};
 use esker_index::command::{
     self, ActivateBucket, OpenBucket, PurgeBucket, PutVersioning, RemoveBucket, SealBucket,
 };
 use esker_index::outcome::{Done, Refusal, Step};
 use esker_index::query::{Answer, Query};
 use esker_index::records::DirectoryState;
+use esker_objects::headers::BUCKET_REGION;
+use esker_objects::metadata::{ProposeError, unexpected};
+use esker_objects::refusal::s3_error;
+use esker_objects::route::{Freshness, Route};
 use esker_s3::request::operation::{self, ListBuckets};
 use esker_s3::tags::TagSet;
 use esker_s3::xml::read;

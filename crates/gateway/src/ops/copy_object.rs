@@ -8,31 +8,28 @@
 //! No white space is sent to keep the connection open (s3-rules 18). A copy that stores its bytes again replies only at
 //! its end, so a large one can outlast the client's read timeout.
 
-use super::OpContext;
 use super::attach::attachments;
-use super::commit::{explain, written};
-use super::copy_source;
-use super::encryption::{NewEncryption, Opened, Shown};
-use super::put_object::DEFAULT_CHECKSUM;
-use crate::bucket_route::{Freshness, Route};
-use crate::data::{StoreTarget, store};
-use crate::metadata::ProposeError;
-use crate::refusal::s3_error;
+use super::encryption::{Opened, Shown};
+use super::{OpContext, copy_source};
 use crate::reply::{COPY_SOURCE_VERSION_ID, Reply, ReplyExt as _, xml};
-use esker_index::command::{self, CommandBody, CopyCondition, NewObject, PutObject, Target};
+use esker_index::command::{self, CommandBody, CopyCondition, Target};
 use esker_index::outcome::{Refusal, Written};
 use esker_index::query::Detail;
 use esker_index::records::{self, Attachments};
+use esker_objects::encryption::NewEncryption;
+use esker_objects::metadata::ProposeError;
+use esker_objects::refusal::s3_error;
+use esker_objects::route::{Freshness, Route};
+use esker_objects::write::{DEFAULT_CHECKSUM, NewVersion, explain, written};
 use esker_s3::request::operation::{CopyObject, MetadataDirective, TaggingDirective};
-use esker_s3::request::{CopySource, Encryption, ReadConditions};
+use esker_s3::request::{CopySource, Encryption, ObjectHeaders, ReadConditions};
 use esker_s3::tags::TagSet;
 use esker_s3::xml::results::CopyObjectResult;
 use esker_s3::{ErrorCode, S3Error};
 use esker_seal::{EncryptionMode, Place};
 use esker_types::limits::PUT_BYTES_MAX;
 use esker_types::{
-    BucketName, ByteRange, ChecksumAlgorithm, FormatLevel, ObjectChecksum, Timestamp, VersionId,
-    VersioningState,
+    BucketName, ByteRange, ChecksumAlgorithm, FormatLevel, Timestamp, VersionId, VersioningState,
 };
 
 /// How often the source is looked at again because somebody replaced it, and with it its data key.
@@ -188,7 +185,8 @@ async fn shared_envelope(
         }
         (Some(data), Some(new)) => {
             let encryption = new.of_shared(&data, Place { bucket: source.bucket, key: &source.key });
-            encryption.map(|sealed| SharedEnvelope { encryption: Some(sealed), shown: new.shown.clone() })
+            let shown = cx.shown_new(&input.encryption, Some(new));
+            encryption.map(|sealed| SharedEnvelope { encryption: Some(sealed), shown })
         }
     })
 }
@@ -225,7 +223,7 @@ fn share_command(
         },
         tagging,
     };
-    Ok(cx.guarded(copy.into()))
+    Ok(cx.allowed.guarded(copy.into()))
 }
 
 fn copy_condition(conditions: &ReadConditions, now: Timestamp) -> CopyCondition {
@@ -289,46 +287,26 @@ async fn stream(
     let kept = source.record.checksum.as_ref().map(|checksum| checksum.value.algorithm());
     let algorithm = algorithm.or(kept).unwrap_or(DEFAULT_CHECKSUM);
     let range = ByteRange::whole(source.record.size);
-    let (sealer, salt) = encryption.as_ref().map(|new| new.data.stream(&*cx.core.random)).unzip();
-    let pipeline = copy_source::read(cx, &mut source, input.source_key.as_ref(), range, algorithm).await?;
-    let mut pipeline = pipeline.sealed(sealer);
-    let target = StoreTarget { group: route.group, inline_bytes_max: cx.core.settings.inline_bytes_max };
-    let stored = store(cx.core, target, &mut pipeline).await?;
-    let (size, etag, checksum) = pipeline.digests()?;
-    let salt = salt.filter(|_| size > 0);
-    let etag = encryption.as_ref().map_or(etag.clone(), |new| new.data.etag(&*cx.core.random, etag));
-
+    let mut body = copy_source::read(cx, &mut source, input.source_key.as_ref(), range, algorithm).await?;
     let headers = match &input.metadata {
-        MetadataDirective::Copy => source.record.headers.clone(),
-        MetadataDirective::Replace(headers) => headers.to_pairs(),
+        MetadataDirective::Copy => ObjectHeaders::from_pairs(source.record.headers.iter().cloned()),
+        MetadataDirective::Replace(headers) => headers.clone(),
     };
     let tags = match &input.tags {
         TaggingDirective::Replace(tags) => tags.clone(),
         TaggingDirective::Copy => copy_source::tags(cx, &input.source, &source).await?,
     };
     let attachments = attachments(cx, route, &tags, input.lock, input.acl.as_ref())?;
-    let entropy = cx.core.random.u64();
-    let command = |bucket_id, data| {
-        let put = PutObject {
-            target: Target { bucket: bucket_id, key: input.key.clone() },
-            object: NewObject {
-                size,
-                etag: etag.clone(),
-                checksum: Some(ObjectChecksum { value: checksum.clone(), composite_of: None }),
-                headers: headers.clone(),
-                data,
-            },
-            condition: input.condition.clone(),
-            entropy,
-            attachments: Attachments {
-                encryption: encryption.as_ref().map(|new| new.of_body(bucket_id, &input.key, salt)),
-                ..attachments.clone()
-            },
-        };
-        cx.guarded(put.into())
+    let new = NewVersion {
+        bucket,
+        route,
+        key: &input.key,
+        headers: &headers,
+        condition: &input.condition,
+        attachments: &attachments,
+        encryption: encryption.as_ref(),
     };
-    let done = cx.core.commit_body(bucket, route, stored, command).await;
-    let mut written = written(done.map_err(|error| explain(error, &input.condition, &input.key))?)?;
+    let mut written = cx.core.put(new, &mut body, |put| cx.allowed.guarded(put)).await?;
     written.source_id = source.shown_version;
-    Ok((written, encryption.map(|new| new.shown).unwrap_or_default()))
+    Ok((written, cx.shown_new(&input.encryption, encryption.as_ref())))
 }

@@ -1,9 +1,9 @@
 //! The source of CopyObject and UploadPartCopy.
 
 use super::OpContext;
-use crate::data::{CopyDigests, Pipeline, VersionReader};
-use crate::find_version::{FoundObject, Wanted};
 use esker_index::query::Detail;
+use esker_objects::data::{CopyDigests, Pipeline, VersionReader};
+use esker_objects::find_version::{FoundObject, Wanted};
 use esker_s3::request::operation::{CopyObject, TaggingDirective};
 use esker_s3::request::{CopySource, CustomerKey, ReadConditions, embedded_version, evaluate_copy_source};
 use esker_s3::tags::{TagSet, Tagged};
@@ -92,19 +92,9 @@ pub(super) async fn read(
     range: Option<ByteRange>,
     algorithm: ChecksumAlgorithm,
 ) -> Result<Pipeline<Option<VersionReader>, CopyDigests>, S3Error> {
-    let opened = cx.open(object, key)?;
-    let reader = match (object.manifest.take(), range) {
-        (_, None) => None,
-        (None, Some(_)) => return Err(ErrorCode::DataLost.into()),
-        (Some(manifest), Some(range)) => {
-            let version = object.read_version();
-            match VersionReader::open(cx.core, &version, manifest, opened.data.as_ref(), range).await {
-                Ok(reader) => Some(reader),
-                Err(error) => return Err(cx.core.losses.explain(&version, error).await),
-            }
-        }
-    };
-    Ok(Pipeline::new(reader, CopyDigests::new(algorithm), &cx.core.digesters))
+    let key = cx.core.object_key(object, key)?;
+    let reader = cx.core.read(object, key.as_ref(), range).await?;
+    Ok(cx.core.pipeline(reader, CopyDigests::new(algorithm)))
 }
 
 fn wanted(source: &CopySource, detail: Detail) -> Wanted<'_> {

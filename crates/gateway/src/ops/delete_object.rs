@@ -2,13 +2,14 @@
 
 use super::OpContext;
 use super::attach::{author, check_bypass, governance};
-use super::commit::explain;
 use super::mfa_delete::{self, MfaCode};
-use crate::bucket_route::unexpected;
-use crate::reply::{DELETE_MARKER, Reply, ReplyExt as _, empty};
+use crate::reply::{Reply, ReplyExt as _, empty};
 use esker_access::Removal;
 use esker_index::command::{self, Governance, Target};
 use esker_index::outcome::{Done, Marker};
+use esker_objects::headers::DELETE_MARKER;
+use esker_objects::metadata::unexpected;
+use esker_objects::write::explain;
 use esker_s3::S3Error;
 use esker_s3::request::operation::DeleteObject;
 use esker_types::{BucketName, ETagCondition, MfaDelete, ObjectKey, VersionId, WriteCondition};
@@ -81,7 +82,7 @@ pub(super) async fn delete(
             author: author.clone(),
             governance: how.governance,
         };
-        cx.guarded_by(how.removal, how.mfa_code.attach(delete))
+        cx.allowed.guarded_by(how.removal, how.mfa_code.attach(delete))
     };
     let named = WriteCondition { if_match: condition.cloned(), if_none_match: None };
     match cx.core.command(bucket, command).await.map_err(|error| explain(error, &named, key))? {

@@ -3,11 +3,12 @@
 
 use super::OpContext;
 use super::delete_objects::{KeyEntries, effect};
-use crate::bucket_route::{Route, unexpected};
-use crate::refusal::refused;
 use esker_access::{Action, Removal};
 use esker_index::command::{CommandBody, Expected, KeyRemovals, RemoveVersions, VersionRemoval};
 use esker_index::outcome::{Done, Marker, Refusal};
+use esker_objects::metadata::unexpected;
+use esker_objects::refusal::refused;
+use esker_objects::route::Route;
 use esker_s3::S3Error;
 use esker_s3::xml::read::DeleteEntry;
 use esker_s3::xml::results::DeleteOutcome;

@@ -1,41 +1,11 @@
-//! Bodies that are read whole before they are understood, and the memory that all of them together may take.
+//! Bodies that are read whole before they are understood.
 
 use super::{OpBody, OpContext};
-use crate::data::Pipeline;
 use bytes::{Bytes, BytesMut};
+use esker_s3::S3Error;
 use esker_s3::body::BodyReader;
-use esker_s3::{ErrorCode, S3Error};
 use std::ops::Deref;
-use std::sync::Arc;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
-
-/// Bytes of documents that a gateway holds at a time: five of the largest, or thousands of ordinary ones.
-const BYTES_MAX: usize = 64 << 20;
-
-/// Room for documents. Bytes take it as they arrive, so that a client which announces many and sends none keeps nobody
-/// out.
-pub(crate) struct DocumentRoom(Arc<Semaphore>);
-
-impl Default for DocumentRoom {
-    fn default() -> DocumentRoom {
-        DocumentRoom::of(BYTES_MAX)
-    }
-}
-
-impl DocumentRoom {
-    fn of(bytes: usize) -> DocumentRoom {
-        DocumentRoom(Arc::new(Semaphore::new(bytes)))
-    }
-
-    /// Takes room until the permit is dropped.
-    ///
-    /// # Errors
-    /// `SlowDown`, which clients repeat.
-    fn take(&self, bytes: usize) -> Result<OwnedSemaphorePermit, S3Error> {
-        let bytes = u32::try_from(bytes).map_err(|_| ErrorCode::SlowDown)?;
-        Arc::clone(&self.0).try_acquire_many_owned(bytes).map_err(|_| ErrorCode::SlowDown.into())
-    }
-}
+use tokio::sync::OwnedSemaphorePermit;
 
 /// All bytes of a document, which have their room as long as it is there.
 pub(super) struct Document {
@@ -54,7 +24,7 @@ impl Deref for Document {
 impl OpBody {
     /// All of a document. Its length is bounded by what the plan allows for its kind.
     pub(super) async fn document(self, cx: OpContext<'_>) -> Result<Document, S3Error> {
-        let mut pipeline = Pipeline::new(self.body, BodyReader::new(self.plan), &cx.core.digesters);
+        let mut pipeline = cx.core.pipeline(self.body, BodyReader::new(self.plan));
         let mut bytes = BytesMut::new();
         let mut room = cx.core.documents.take(0)?;
         while let Some(piece) = pipeline.next().await? {
@@ -63,21 +33,5 @@ impl OpBody {
         }
         pipeline.summary()?;
         Ok(Document { bytes: bytes.freeze(), _room: room })
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn documents_share_their_room_and_give_it_back() {
-        let room = DocumentRoom::of(10);
-        let mut first = room.take(6).expect("there is room");
-        assert_eq!(room.take(5).expect_err("there is none").code, ErrorCode::SlowDown);
-        first.merge(room.take(4).expect("the rest"));
-        assert!(room.take(1).is_err());
-        drop(first);
-        assert!(room.take(10).is_ok());
     }
 }

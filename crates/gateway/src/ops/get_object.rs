@@ -1,12 +1,12 @@
 //! GetObject and HeadObject: one decision about status, headers and bytes, and for GET the bytes too.
 
-use super::OpContext;
 use super::encryption::Opened;
-use crate::data::VersionReader;
-use crate::find_version::{FoundObject, Wanted};
-use crate::reply::{PARTS_COUNT, Reply, ReplyExt as _, ascii, empty, http_date};
+use super::{OpContext, download};
+use crate::reply::{PARTS_COUNT, Reply, ReplyExt as _, empty};
 use esker_access::Action;
 use esker_index::query::Detail;
+use esker_objects::find_version::{FoundObject, Wanted};
+use esker_objects::headers::{ascii, http_date};
 use esker_rpc::StorageError;
 use esker_s3::request::operation::{ChecksumMode, ReadObject, Selection};
 use esker_s3::request::{ObjectHeaders, ReadVerdict, evaluate_read};
@@ -52,11 +52,10 @@ pub(super) async fn get(cx: OpContext<'_>, read: &ReadObject) -> Result<Reply, S
         let mut reply = with_expiration(cx, shown.on(reply), read, &object).await;
         let Some(range) = range else { return Ok(reply) };
         let manifest = object.manifest.take().ok_or(ErrorCode::DataLost)?;
-        let version = object.read_version();
-        match VersionReader::open(cx.core, &version, manifest, data.as_ref(), range).await {
+        match cx.core.try_read(&object, manifest, data.as_ref(), range).await {
             Ok(reader) => {
                 let patience = cx.core.settings.limits.idle * PIECE_IDLES;
-                *reply.body_mut() = reader.into_body(range.length(), patience);
+                *reply.body_mut() = download::body(reader, range.length(), patience);
                 return Ok(reply);
             }
             // The version may have been replaced, and its data deleted, since it was looked up. If nodes are away, to ask at
@@ -66,7 +65,7 @@ pub(super) async fn get(cx: OpContext<'_>, read: &ReadObject) -> Result<Reply, S
             }
             Err(error) => {
                 let cause = error.cause.to_string();
-                let error = cx.core.losses.explain(&version, error).await;
+                let error = cx.core.explain_read(&object, error).await;
                 let (key, version) = (&object.key, object.version);
                 match error.code {
                     ErrorCode::InternalError => {

@@ -4,8 +4,9 @@
 //! The rules came with what the bucket says of permissions, so a bucket without any costs nothing here.
 
 use super::OpContext;
-use crate::reply::{Reply, ReplyExt as _, ascii, http_date};
+use crate::reply::{Reply, ReplyExt as _};
 use esker_index::outcome::Written;
+use esker_objects::headers::{ascii, http_date};
 use esker_s3::encoding::encode;
 use esker_s3::lifecycle::{Action, Below, Content, Place, VersionFacts};
 use esker_types::{BucketName, ObjectKey, Timestamp, VersionLock};

@@ -3,11 +3,11 @@
 use super::OpContext;
 use super::list_objects::{checksum_kind, storage_class};
 use crate::reply::{Reply, xml};
-use crate::view::{Listed, Listing};
 use esker_index::query::{
     self, Answer, KeyFilter, PastEntry, PastMarker, PastPage, Query, VersionMarker, VersionsPage,
 };
 use esker_index::records::VersionBody;
+use esker_objects::view::{Listed, Listing};
 use esker_s3::S3Error;
 use esker_s3::request::operation::{ListObjectVersions, VersionsMarker};
 use esker_s3::xml::results::{ListVersionsResult, Owner, VersionEntry, VersionKind};

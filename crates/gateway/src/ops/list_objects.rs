@@ -2,8 +2,8 @@
 
 use super::OpContext;
 use crate::reply::{Reply, xml};
-use crate::view::{Listed, Listing};
 use esker_index::query::{Answer, CurrentPage, KeyFilter, PastEntry, PastMarker, PastPage, Query};
+use esker_objects::view::{Listed, Listing};
 use esker_s3::S3Error;
 use esker_s3::request::operation::{ListObjects, ListObjectsV2, OwnerField};
 use esker_s3::xml::results::{

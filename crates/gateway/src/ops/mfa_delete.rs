@@ -1,10 +1,10 @@
 //! MFA delete: codes that requests bring, each of which the whole cluster accepts for one thing only (object-api 13-18).
 
 use super::OpContext;
-use crate::identities::Changed;
-use crate::refusal::needs_mfa_code;
 use esker_access::Principal;
 use esker_index::command::{ChangeIdentities, CommandBody, WithMfaCode};
+use esker_objects::identities::Changed;
+use esker_objects::refusal::needs_mfa_code;
 use esker_s3::{ErrorCode, S3Error};
 
 /// How often a code is looked at anew because others changed identities meanwhile.

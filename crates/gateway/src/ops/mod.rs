@@ -4,7 +4,6 @@ mod acls;
 mod attach;
 mod batch_jobs;
 mod bucket;
-mod commit;
 mod configuration;
 mod copy_object;
 mod copy_source;
@@ -12,6 +11,7 @@ mod delete_object;
 mod delete_objects;
 mod delete_versions;
 mod document;
+mod download;
 mod encryption;
 mod get_object;
 mod lifecycle;
@@ -28,28 +28,23 @@ mod put_object;
 mod undo;
 mod versioning;
 
-pub(crate) use document::DocumentRoom;
 pub use post_object::FormPolicy;
 pub(crate) use post_object::{FormUpload, run as post_object};
 pub(crate) use undo::worker::UndoWorker;
 
-use crate::authorize::{Allowed, BucketAccess};
 use crate::core::Core;
-use crate::data::RequestBody;
-use crate::find_version::{Found, Wanted};
-use crate::net::Scheme;
 use crate::reply::Reply;
-use esker_access::{CanonicalId, Removal};
-use esker_index::command::{
-    CommandBody, CopyObject, GuardedCommand, IfUnchanged, KeepVersions, ObjectCommand, Target, UploadCommand,
-    VersionCommand,
-};
+use crate::request_body::RequestBody;
+use esker_access::CanonicalId;
 use esker_index::records::VersionRecord;
+use esker_objects::authorize::{Allowed, Scheme};
+use esker_objects::bucket_access::BucketAccess;
+use esker_objects::find_version::{Found, Wanted};
 use esker_s3::body::BodyPlan;
 use esker_s3::request::Operation;
 use esker_s3::xml::results::Owner;
 use esker_s3::{ErrorCode, S3Error};
-use esker_types::{Sequence, VersionId};
+use esker_types::Sequence;
 use std::sync::Arc;
 
 /// What every operation is given beside its input.
@@ -67,9 +62,9 @@ impl OpContext<'_> {
     /// Finds what a read names.
     pub(crate) async fn find(&self, wanted: Wanted<'_>) -> Result<Found, S3Error> {
         match self.at {
-            None => self.core.find(wanted, self.allowed).await,
+            None => self.allowed.find(wanted).await,
             // In a box, since every request would be larger for it.
-            Some(at) => Box::pin(self.core.find_at(wanted, self.allowed, at)).await,
+            Some(at) => Box::pin(self.allowed.find_at(wanted, at)).await,
         }
     }
 
@@ -103,44 +98,6 @@ impl OpContext<'_> {
         let directory = self.core.identities.latest();
         let name = directory.account_by_canonical(id).map(|account| account.display_name.clone());
         Owner { id: id.to_string(), display_name: name.unwrap_or_default() }
-    }
-
-    /// A write as the request may do it.
-    fn guarded(&self, command: CommandBody) -> CommandBody {
-        self.guarded_by(self.allowed.removal(), command)
-    }
-
-    /// A write by somebody who may perhaps only add versions, and never remove one for good, and whom the versions that it is
-    /// about may have to let in. `apply` checks both, since nobody knows before what will be the case then.
-    fn guarded_by(&self, removal: Removal, command: CommandBody) -> CommandBody {
-        let seen = self.allowed.seen(&named(&command));
-        let command = match removal {
-            Removal::Allowed => command,
-            Removal::Refused => KeepVersions { command: Box::new(command) }.into(),
-        };
-        let command = if seen.is_empty() { command } else { IfUnchanged::new(seen, command).into() };
-        match self.allowed.batch_task() {
-            Some(task) => task.settling(command),
-            None => command,
-        }
-    }
-}
-
-/// The versions that a write is about, as it names them.
-fn named(command: &CommandBody) -> Vec<(&Target, Option<VersionId>)> {
-    match command {
-        CommandBody::Object(ObjectCommand::PutObject(put)) => vec![(&put.target, None)],
-        CommandBody::Object(ObjectCommand::CopyObject(CopyObject { target, source, version, .. })) => {
-            vec![(target, None), (source, *version)]
-        }
-        CommandBody::Object(ObjectCommand::DeleteObject(delete)) => vec![(&delete.target, delete.version)],
-        CommandBody::Upload(UploadCommand::CompleteUpload(complete)) => vec![(&complete.target, None)],
-        CommandBody::Version(VersionCommand::PutTags(put)) => vec![(&put.target, put.version)],
-        CommandBody::Version(VersionCommand::PutAcl(put)) => vec![(&put.target, put.version)],
-        CommandBody::Version(VersionCommand::PutRetention(put)) => vec![(&put.target, put.version)],
-        CommandBody::Version(VersionCommand::PutLegalHold(put)) => vec![(&put.target, put.version)],
-        CommandBody::Guarded(GuardedCommand::WithMfaCode(with)) => named(with.command()),
-        _ => Vec::new(),
     }
 }
 

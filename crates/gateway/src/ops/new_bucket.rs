@@ -2,10 +2,10 @@
 
 use super::OpContext;
 use super::acls::{GivenAcl, blocked};
-use crate::bucket_settings::{BucketSetting, Revocable};
 use crate::settings::Acls;
 use esker_access::{Acl, ObjectOwnership, PublicAccessBlock};
 use esker_index::command::InitialSettings;
+use esker_objects::bucket_settings::{BucketSetting, Revocable};
 use esker_s3::request::operation::CreateBucket;
 use esker_s3::tags::TagSet;
 use esker_s3::{ErrorCode, S3Error};

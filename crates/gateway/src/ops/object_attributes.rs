@@ -1,10 +1,11 @@
 //! GetObjectAttributes.
 
 use super::OpContext;
-use crate::find_version::Wanted;
-use crate::reply::{Reply, ReplyExt as _, http_date, xml};
+use crate::reply::{Reply, ReplyExt as _, xml};
 use esker_index::query::Detail;
 use esker_index::records::{ManifestRecord, PartSummary};
+use esker_objects::find_version::Wanted;
+use esker_objects::headers::http_date;
 use esker_s3::S3Error;
 use esker_s3::request::operation::{GetObjectAttributes, ObjectAttribute};
 use esker_s3::xml::results::{ObjectAttributesResult, ObjectPart, ObjectPartsResult};

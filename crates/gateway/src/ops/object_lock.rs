@@ -3,11 +3,11 @@
 use super::attach::governance;
 use super::object_tagging::changed;
 use super::{OpBody, OpContext};
-use crate::authorize::Given;
-use crate::find_version::Wanted;
 use crate::reply::{Reply, ReplyExt as _, empty, xml};
 use esker_index::command::{CommandBody, PutLegalHold, PutRetention, Target};
 use esker_index::query::Detail;
+use esker_objects::authorize::Given;
+use esker_objects::find_version::Wanted;
 use esker_s3::request::operation::{LockAction, ObjectLock};
 use esker_s3::xml::{read, write};
 use esker_s3::{ErrorCode, S3Error};
@@ -78,7 +78,7 @@ async fn change(
 ) -> Result<Reply, S3Error> {
     let (route, _) = cx.core.route(&input.bucket).await?;
     cx.core.metadata.needs_level(route.group, FormatLevel::Three)?;
-    let command = |bucket: BucketId| cx.guarded(command(Target { bucket, key: input.key.clone() }));
+    let command = |bucket: BucketId| cx.allowed.guarded(command(Target { bucket, key: input.key.clone() }));
     let version = changed(cx.core.command(&input.bucket, command).await, &input.key, "PUT")?;
     Ok(empty(StatusCode::OK).with_version(version))
 }

@@ -1,14 +1,14 @@
 //! GetObjectTagging, PutObjectTagging, DeleteObjectTagging. They make no version, and leave its date and ETag alone.
 
-use super::commit::explain;
 use super::{OpBody, OpContext};
-use crate::authorize::Given;
-use crate::bucket_route::unexpected;
-use crate::find_version::Wanted;
 use crate::reply::{Reply, ReplyExt as _, empty, xml};
 use esker_index::command::{PutTags, Target};
 use esker_index::outcome::Done;
 use esker_index::query::Detail;
+use esker_objects::authorize::Given;
+use esker_objects::find_version::Wanted;
+use esker_objects::metadata::unexpected;
+use esker_objects::write::explain;
 use esker_s3::request::operation::{DeleteObjectTagging, GetObjectTagging, PutObjectTagging};
 use esker_s3::tags::{TagSet, Tagged};
 use esker_s3::xml::{read, write};
@@ -56,7 +56,7 @@ async fn replace(
     cx.core.metadata.needs_level(route.group, FormatLevel::Three)?;
     let command = |bucket| {
         let target = Target { bucket, key: key.clone() };
-        cx.guarded(PutTags { target, version, tags: tags.tags().to_vec() }.into())
+        cx.allowed.guarded(PutTags { target, version, tags: tags.tags().to_vec() }.into())
     };
     changed(cx.core.command(bucket, command).await, key, method)
 }

@@ -1,22 +1,16 @@
 //! PutObject.
 
 use super::attach::{attachments, check_digest};
-use super::commit::{explain, unless_null, written};
 use super::encryption::Shown;
 use super::{OpBody, OpContext};
-use crate::data::{Pipeline, Source, StoreTarget, store};
-use crate::reply::{Reply, ReplyExt as _, empty};
-use esker_index::command::{self, NewObject, Target};
+use crate::reply::{Reply, ReplyExt as _, empty, unless_null};
 use esker_index::outcome::Written;
-use esker_index::records::Attachments;
+use esker_objects::data::Source;
+use esker_objects::write::{DEFAULT_CHECKSUM, NewVersion};
 use esker_s3::S3Error;
 use esker_s3::body::{BodyPlan, BodyReader};
 use esker_s3::request::operation::PutObject;
-use esker_types::{ChecksumAlgorithm, ObjectChecksum};
 use hyper::http::{StatusCode, header};
-
-/// The checksum of objects whose writers chose none, as in S3.
-pub(super) const DEFAULT_CHECKSUM: ChecksumAlgorithm = ChecksumAlgorithm::Crc64Nvme;
 
 pub(super) async fn run(cx: OpContext<'_>, input: PutObject, body: OpBody) -> Result<Reply, S3Error> {
     let expiring = cx.expiring(&input.bucket, &input.key);
@@ -35,7 +29,7 @@ pub(super) async fn write(
     body: impl Source,
     plan: BodyPlan,
 ) -> Result<(Written, Shown), S3Error> {
-    let PutObject { bucket, key, headers, tags, lock, acl, condition, encryption } = input;
+    let PutObject { bucket, key, headers, tags, lock, acl, condition, encryption: asked } = input;
     let core = cx.core;
     let inline_bytes_max = core.settings.inline_bytes_max;
     // Before the body is read: a client that waits for permission is refused before it sends anything.
@@ -43,40 +37,19 @@ pub(super) async fn write(
     let route = if small { core.route(&bucket).await?.0 } else { core.confirmed_route(&bucket).await? };
     let attachments = attachments(cx, route, &tags, lock, acl.as_ref())?;
     check_digest(cx, &bucket, lock, &plan).await?;
-    let encryption = cx.new_encryption(route, &encryption).await?;
-    let (sealer, salt) = encryption.as_ref().map(|new| new.data.stream(&*core.random)).unzip();
+    let encryption = cx.new_encryption(route, &asked).await?;
+    let encryption = encryption.as_ref();
 
-    let reader = BodyReader::new(plan.or_compute(DEFAULT_CHECKSUM));
-    let mut pipeline = Pipeline::new(body, reader, &core.digesters).sealed(sealer);
-    let target = StoreTarget { group: route.group, inline_bytes_max };
-    let stored = store(core, target, &mut pipeline).await?;
-    let summary = pipeline.summary()?;
-    let salt = salt.filter(|_| summary.size > 0);
-    let etag = summary.etag();
-    let etag = encryption.as_ref().map_or(etag.clone(), |new| new.data.etag(&*core.random, etag));
-
-    let checksum = summary.checksum.clone().map(|value| ObjectChecksum { value, composite_of: None });
-    let entropy = core.random.u64();
-    let command = |bucket_id, data| {
-        let put = command::PutObject {
-            target: Target { bucket: bucket_id, key: key.clone() },
-            object: NewObject {
-                size: summary.size,
-                etag: etag.clone(),
-                checksum: checksum.clone(),
-                headers: headers.to_pairs(),
-                data,
-            },
-            condition: condition.clone(),
-            entropy,
-            attachments: Attachments {
-                encryption: encryption.as_ref().map(|new| new.of_body(bucket_id, &key, salt)),
-                ..attachments.clone()
-            },
-        };
-        cx.guarded(put.into())
+    let mut body = core.pipeline(body, BodyReader::new(plan.or_compute(DEFAULT_CHECKSUM)));
+    let new = NewVersion {
+        bucket: &bucket,
+        route,
+        key: &key,
+        headers: &headers,
+        condition: &condition,
+        attachments: &attachments,
+        encryption,
     };
-    let done = core.commit_body(&bucket, route, stored, command).await;
-    let written = written(done.map_err(|error| explain(error, &condition, &key))?)?;
-    Ok((written, encryption.map(|new| new.shown).unwrap_or_default()))
+    let written = core.put(new, &mut body, |put| cx.allowed.guarded(put)).await?;
+    Ok((written, cx.shown_new(&asked, encryption)))
 }

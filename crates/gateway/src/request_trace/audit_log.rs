@@ -3,8 +3,8 @@
 //! No line has a query, a header or a body, where secrets, signatures and tokens are.
 
 use super::Notes;
-use crate::cache::Generations;
 use crate::throttle::neighbours;
+use esker_objects::cache::Generations;
 use esker_s3::times::format_iso8601;
 use esker_types::{ObjectKey, Timestamp, VersionId};
 use serde::Serialize;
@@ -26,22 +26,6 @@ pub(crate) struct AuditLog {
     sink: Arc<dyn AuditSink>,
     /// The minute in which an address was refused last without having signed. One line for each tells enough.
     strangers: Mutex<Generations<IpAddr, u64>>,
-}
-
-/// What only the audit log wants to know of a request.
-#[derive(Default)]
-pub(crate) struct AuditNotes {
-    /// Whether the request would change something.
-    pub(crate) is_change: bool,
-    /// Whether the token of an identity provider was refused, which STS answers with 400.
-    pub(crate) is_bad_token: bool,
-    pub(crate) access_key: Option<String>,
-    /// What a call of IAM or STS is about.
-    pub(crate) resource: Option<String>,
-    pub(crate) key: Option<ObjectKey>,
-    pub(crate) version: Option<String>,
-    /// The statement or whatever else decided.
-    pub(crate) decision: Option<String>,
 }
 
 /// When a request came, and from where.
@@ -165,6 +149,7 @@ impl<'a> Line<'a> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use esker_objects::observer::AuditNotes;
     use hyper::http::StatusCode;
 
     #[derive(Default)]

@@ -16,27 +16,20 @@ pub(crate) use access_log::Client;
 pub use audit_log::AuditSink;
 pub(crate) use audit_log::{AuditLog, Origin};
 pub(crate) use span::{RequestId, request_span};
-pub(crate) use stage_times::Stage;
 
-use crate::reply::{Reply, VERSION_ID};
+use crate::reply::Reply;
 use crate::throttle::Permit;
-use audit_log::AuditNotes;
 use esker_access::Principal;
 use esker_env::Clock;
+use esker_objects::headers::VERSION_ID;
+use esker_objects::observer::{self, AuditNotes, Observer, Stage};
 use esker_rpc::trace;
 use esker_types::{BucketName, VersionId};
-use futures::FutureExt as _;
 use http_body::Body as _;
 use hyper::http::{StatusCode, Uri};
 use stage_times::StageTimes;
-use std::future::Future;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
-use tracing::Instrument as _;
-
-tokio::task_local! {
-    static CURRENT: Arc<RequestTrace>;
-}
 
 /// One request, from its head until all of its reply was handed to the connection.
 pub(crate) struct RequestTrace {
@@ -74,7 +67,7 @@ struct Notes {
 
 impl RequestTrace {
     /// Begins now.
-    pub(crate) fn begin(
+    pub(crate) fn new(
         clock: &Arc<dyn Clock>,
         slow_after: Option<Duration>,
         client: Option<Client>,
@@ -83,11 +76,6 @@ impl RequestTrace {
     ) -> Arc<RequestTrace> {
         let (began, clock, notes) = (clock.monotonic(), Arc::clone(clock), Mutex::default());
         Arc::new(RequestTrace { clock, began, slow_after, client, audit, uri: uri.clone(), notes })
-    }
-
-    /// Works for the request.
-    pub(crate) fn run<F: Future>(self: Arc<Self>, work: F) -> impl Future<Output = F::Output> {
-        CURRENT.scope(self, work)
     }
 
     fn notes(&self) -> MutexGuard<'_, Notes> {
@@ -120,6 +108,28 @@ impl RequestTrace {
     }
 }
 
+impl Observer for RequestTrace {
+    fn begin(&self, stage: Stage) {
+        let now = self.clock.monotonic();
+        self.notes().stage_times.begin(stage, now);
+    }
+
+    fn end(&self, stage: Stage) {
+        let now = self.clock.monotonic();
+        self.notes().stage_times.end(stage, now);
+    }
+
+    fn moved(&self, bytes: u64) {
+        self.notes().stage_times.moved(bytes);
+    }
+
+    fn audit(&self, note: &mut dyn FnMut(&mut AuditNotes)) {
+        if self.audit.is_some() {
+            note(&mut self.notes().audit);
+        }
+    }
+}
+
 impl Drop for RequestTrace {
     fn drop(&mut self) {
         let total = self.clock.monotonic().saturating_sub(self.began);
@@ -142,7 +152,7 @@ fn rounded(time: Duration) -> f64 {
 
 /// Who signed the request that is worked on.
 pub(crate) fn signed_by(principal: &Principal) {
-    let _ = CURRENT.try_with(|request_trace| {
+    observer::with(|request_trace: &RequestTrace| {
         if request_trace.client.is_some() || request_trace.audit.is_some() {
             let mut notes = request_trace.notes();
             notes.account = principal.account().map(|account| account.display_name.clone());
@@ -158,18 +168,9 @@ pub(crate) fn keep(permit: Option<Permit>) {
     }
 }
 
-/// What the audit log should know of the request that is worked on. Costs nothing if there is none.
-pub(crate) fn audited(note: impl FnOnce(&mut AuditNotes)) {
-    let _ = CURRENT.try_with(|request_trace| {
-        if request_trace.audit.is_some() {
-            note(&mut request_trace.notes().audit);
-        }
-    });
-}
-
 /// What became of one key of the batch that is worked on.
 pub(crate) fn deleted(key: &str, version: Option<VersionId>, error: Option<&'static str>) {
-    let _ = CURRENT.try_with(|request_trace| {
+    observer::with(|request_trace: &RequestTrace| {
         if let Some((audit, origin)) = &request_trace.audit {
             audit.entry(*origin, &request_trace.notes(), (key, version), error);
         }
@@ -191,69 +192,14 @@ pub(crate) fn understood(operation: &'static str, bucket: Option<&BucketName>) {
 pub(crate) fn answered(reply: &Reply) {
     let (status, sent) = (reply.status(), reply.body().size_hint().exact().unwrap_or(0));
     note(|notes| (notes.status, notes.sent) = (Some(status), sent));
-    audited(|notes| {
+    observer::audited(|notes| {
         let version = reply.headers().get(VERSION_ID).and_then(|version| version.to_str().ok());
         notes.version = version.map(str::to_owned).or(notes.version.take());
     });
     span::answered(status);
 }
 
-/// Bytes of a body went through.
-pub(crate) fn moved(bytes: usize) {
-    note(|notes| notes.stage_times.moved(bytes as u64));
-}
-
 fn note(change: impl FnOnce(&mut Notes)) {
     // Background work is no request's.
-    let _ = CURRENT.try_with(|request_trace| change(&mut request_trace.notes()));
-}
-
-/// That a request is in a stage, until this is dropped.
-struct StageTimer(Option<(Arc<RequestTrace>, Stage)>);
-
-impl StageTimer {
-    /// The request that is worked on, if any, enters a stage.
-    fn begin(stage: Stage) -> StageTimer {
-        StageTimer(CURRENT.try_with(Arc::clone).ok().map(|request_trace| {
-            let now = request_trace.clock.monotonic();
-            request_trace.notes().stage_times.begin(stage, now);
-            (request_trace, stage)
-        }))
-    }
-}
-
-impl Drop for StageTimer {
-    fn drop(&mut self) {
-        if let Some((request_trace, stage)) = &self.0 {
-            let now = request_trace.clock.monotonic();
-            request_trace.notes().stage_times.end(*stage, now);
-        }
-    }
-}
-
-/// Carries out a stage that waits for nothing, in a span of its own.
-pub(crate) fn stage_here<T>(stage: Stage, work: impl FnOnce() -> T) -> T {
-    let _timer = StageTimer::begin(stage);
-    span::stage_span(stage).in_scope(work)
-}
-
-/// Carries out a stage, in a span of its own.
-pub(crate) fn stage<F: Future>(stage: Stage, work: F) -> impl Future<Output = F::Output> {
-    timed(stage, work.instrument(span::stage_span(stage)))
-}
-
-/// Counts the time of some work to a stage, from now on. It makes no span: for what a request does again and again.
-pub(crate) fn timed<F: Future>(stage: Stage, work: F) -> impl Future<Output = F::Output> {
-    let timer = StageTimer::begin(stage);
-    // Not an async block: that would be twice as large as the work, and each one around it twice as large again.
-    work.inspect(move |_| drop(timer))
-}
-
-/// Sends the rest of a reply, in a task of its own.
-pub(crate) fn spawn_sending(work: impl Future<Output = ()> + Send + 'static) {
-    let work = work.instrument(span::stage_span(Stage::Send));
-    match CURRENT.try_with(Arc::clone) {
-        Ok(request_trace) => tokio::spawn(request_trace.run(work).in_current_span()),
-        Err(_) => tokio::spawn(work.in_current_span()),
-    };
+    observer::with(|request_trace: &RequestTrace| change(&mut request_trace.notes()));
 }

@@ -1,7 +1,6 @@
 //! The spans of a request, and what they say of it: names and attributes of OpenTelemetry's semantic conventions for HTTP
 //! servers and for S3. Paths are told, queries never: they may hold signatures.
 
-use super::Stage;
 use esker_rpc::trace::{self, TraceParent};
 use esker_types::{BucketName, Timestamp};
 use hyper::http::{Request, StatusCode};
@@ -59,22 +58,4 @@ pub(super) fn answered(status: StatusCode) {
             about.failed();
         }
     });
-}
-
-/// The span of a stage, which is disabled unless spans are exported. There are too many waits for a client's bytes.
-pub(super) fn stage_span(stage: Stage) -> Span {
-    macro_rules! span {
-        ($name:literal) => {
-            tracing::span!(target: trace::TARGET, Level::TRACE, $name)
-        };
-    }
-    match stage {
-        Stage::Auth => span!("authenticate"),
-        Stage::Find => span!("find"),
-        Stage::Receive => Span::none(),
-        Stage::Store => span!("store"),
-        Stage::Commit => span!("commit"),
-        Stage::Read => span!("read"),
-        Stage::Send => span!("send"),
-    }
 }

@@ -1,25 +1,7 @@
 //! What a request spent its time on, and whether that was slow: pure.
 
+use esker_objects::observer::Stage;
 use std::time::Duration;
-
-/// What a request spends its time on. Stages may overlap, when a request does several things at once.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Stage {
-    /// Checking the signature.
-    Auth,
-    /// Asking the index.
-    Find,
-    /// Waiting for bytes of the client.
-    Receive,
-    /// Taking the body, from its first byte until all of it is safe.
-    Store,
-    /// From proposing a command until it is applied.
-    Commit,
-    /// Reading an object's bytes.
-    Read,
-    /// Waiting for the client to take bytes.
-    Send,
-}
 
 const STAGES: usize = 7;
 

@@ -1,12 +1,13 @@
 //! What the head of a request decides, and carrying it out.
 
 use super::{Progress, S3Service};
-use crate::auth::Authenticated;
-use crate::authorize::{Allowed, Arrival, Knowledge};
-use crate::data::RequestBody;
+use crate::arrival::Arrival;
 use crate::ops::{self, OpBody, OpContext, SentTo};
 use crate::reply::{Reply, ReplyBody, ReplyExt as _};
-use crate::request_trace::{self, Stage};
+use crate::request_body::RequestBody;
+use crate::request_trace;
+use esker_objects::authorize::{Allowed, Authenticated, Knowledge};
+use esker_objects::observer::{self, Stage};
 use esker_s3::auth::Payload;
 use esker_s3::body::BodyPlan;
 use esker_s3::request::hoisted::effective_headers;
@@ -75,7 +76,7 @@ impl S3Service {
         self.check_size(arrival)?;
         let head = arrival.request_head();
         let authenticate = || self.authenticator.authenticate(arrival);
-        let signed = request_trace::stage_here(Stage::Auth, authenticate);
+        let signed = observer::stage_here(Stage::Auth, authenticate);
         let signed = signed.map_err(|error| self.throttle.failed(arrival.address(), error))?;
         let (caller, payload) = match &signed {
             Some(signed) => (Caller::Signed, signed.payload.clone()),
@@ -117,9 +118,9 @@ impl S3Service {
         progress: &mut Progress,
     ) -> Result<(), S3Error> {
         let Some(signed) = signed else { return Ok(()) };
-        request_trace::audited(|notes| notes.access_key = Some(signed.access_key.clone()));
+        observer::audited(|notes| notes.access_key = Some(signed.access_key.clone()));
         if !mem::replace(&mut progress.is_counted, true) {
-            self.core.note_key_use(signed, "s3");
+            self.core.key_uses.note(signed, "s3");
             request_trace::keep(self.throttle.signed(&signed.access_key)?);
         }
         Ok(())

@@ -2,11 +2,12 @@
 
 use super::admission::depends_on_identities;
 use super::{Progress, S3Service};
-use crate::authorize::{Allowed, Arrival};
-use crate::data::RequestBody;
+use crate::arrival::Arrival;
 use crate::ops::{self, FormUpload, OpContext, SentTo};
 use crate::reply::Reply;
+use crate::request_body::RequestBody;
 use crate::request_trace;
+use esker_objects::authorize::Allowed;
 use esker_s3::form::Delimiter;
 use esker_s3::request::operation::PutObject;
 use esker_s3::request::{Caller, Operation, Request as S3Request, RequestHead};

@@ -5,11 +5,11 @@
 
 use super::S3Service;
 use crate::auth::KeyHolder;
-use crate::data::BodySource;
-use crate::net::{Peer, Scheme, Wire};
+use crate::net::{Peer, Wire};
 use crate::reply::Reply;
+use crate::request_body::BodySource;
 use bytes::Bytes;
-use esker_iam::Caller;
+use esker_objects::authorize::{Actor, Scheme};
 use esker_s3::S3Error;
 use futures::future::BoxFuture;
 use http_body::Body as _;
@@ -17,33 +17,8 @@ use http_body_util::{Either, Full};
 use hyper::body::Incoming;
 use hyper::http::{HeaderValue, Method, Request, header};
 use std::fmt;
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
 use std::sync::Arc;
-
-/// Whom a local request is made for.
-#[derive(Clone, Debug)]
-pub struct Actor {
-    /// Whose permissions count.
-    pub identity: Identity,
-    /// The value of `aws:SourceIp`, also for limits and logs.
-    pub address: IpAddr,
-    /// Decides `aws:SecureTransport`.
-    pub scheme: Scheme,
-}
-
-/// Whose permissions count for a local request.
-#[derive(Clone, Debug)]
-pub enum Identity {
-    /// The holder of a long-term access key, which is looked up for every request.
-    AccessKey(String),
-    /// A principal that the sender has just looked up.
-    Caller {
-        /// The principal and its policies.
-        caller: Arc<Caller>,
-        /// Stands for the access key in request limits and in the audit log.
-        label: String,
-    },
-}
 
 /// Sends requests to the gateway of this process: S3 in path style, IAM, STS and operators' actions.
 #[derive(Clone)]

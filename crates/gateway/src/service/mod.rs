@@ -5,21 +5,24 @@ mod form;
 mod local;
 mod operate;
 
-pub use local::{Actor, Identity, LocalClient};
+pub use local::LocalClient;
 
+use crate::arrival::Arrival;
 use crate::auth::Authenticator;
-use crate::authorize::{Arrival, Knowledge};
 use crate::calls::{self, Calls, Doors};
 use crate::core::Core;
 use crate::cors::{Cors, Sender};
-use crate::data::{BodySource, RequestBody};
 use crate::error_reply::error_reply;
-use crate::net::{Handler, Peer, Scheme, Wire, client_address};
+use crate::net::{Handler, Peer, Wire, client_address, client_scheme};
 use crate::operator::OperatorAction;
-use crate::reply::{REQUEST_ID, Reply, ascii, http_date};
+use crate::reply::{REQUEST_ID, Reply};
+use crate::request_body::{BodySource, RequestBody};
 use crate::request_trace::{self, Client, Origin, RequestId, RequestTrace};
 use crate::telemetry::{Meter, RequestMeter};
 use crate::throttle::Throttle;
+use esker_objects::authorize::Knowledge;
+use esker_objects::headers::{ascii, http_date};
+use esker_objects::observer;
 use esker_rpc::Control;
 use esker_s3::request::{Hosting, RequestHead};
 use esker_s3::{ErrorCode, S3Error};
@@ -85,7 +88,7 @@ impl S3Service {
     }
 
     async fn receive(self: Arc<Self>, request: Request<BodySource>, peer: Peer) -> Reply {
-        let Core { clock, settings, .. } = &*self.core;
+        let (clock, settings) = (&self.core.clock, &self.core.settings);
         let (id, arrived_at) = (self.core.random.u64(), self.core.now());
         let span = request_trace::request_span(&request, id, arrived_at);
         let client = Client::of(request.headers(), peer.address, settings);
@@ -93,9 +96,9 @@ impl S3Service {
             let address = client_address(request.headers(), peer.address, &settings.trusted_proxies);
             (Arc::clone(audit), Origin { request: id, at: arrived_at, address })
         });
-        let request_trace = RequestTrace::begin(clock, settings.slow_after, client, audit, request.uri());
+        let request_trace = RequestTrace::new(clock, settings.slow_after, client, audit, request.uri());
         let answer = self.answer(request, peer, RequestId(id).to_string(), arrived_at);
-        request_trace.run(answer).instrument(span).await
+        observer::observed(request_trace, answer).instrument(span).await
     }
 
     async fn answer(
@@ -111,7 +114,7 @@ impl S3Service {
         let mut body = RequestBody::new(incoming, &head.headers, self.core.settings.limits.idle);
         let remainder = body.remainder();
         let mut progress = Progress { operation: UNKNOWN, is_counted: false };
-        let scheme = Scheme::of(&head.headers, peer, &self.core.settings.trusted_proxies);
+        let scheme = client_scheme(&head.headers, peer, &self.core.settings.trusted_proxies);
         let arrival = Arrival {
             core: &self.core,
             head: &head,

@@ -1,11 +1,12 @@
 //! What operators ask and command.
 
 use super::{Progress, S3Service};
-use crate::authorize::Arrival;
+use crate::arrival::Arrival;
 use crate::operator::OperatorAction;
 use crate::reply::Reply;
 use crate::request_trace;
 use esker_access::Principal;
+use esker_objects::observer;
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::{FormatLevel, GroupId};
 
@@ -30,7 +31,7 @@ impl S3Service {
         request_trace::signed_by(&signed.caller.principal);
         self.count(Some(&signed), progress)?;
         request_trace::understood(action.name(), None);
-        request_trace::audited(|notes| notes.is_change = action.is_change());
+        observer::audited(|notes| notes.is_change = action.is_change());
         let sender = arrival.sender(Some(&signed));
         sender.may_operate(action.permission())?;
         if action.is_for_root() && !matches!(sender.caller.principal, Principal::Root(_)) {

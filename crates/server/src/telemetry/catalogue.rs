@@ -28,6 +28,7 @@ pub(crate) struct Part {
 /// All of them, in the order of the documentation.
 pub(crate) const PARTS: &[Part] = &[
     Part { role: Some(NodeRole::Gateway), metrics: esker_gateway::METRICS },
+    Part { role: Some(NodeRole::Gateway), metrics: esker_objects::METRICS },
     Part { role: Some(NodeRole::Gateway), metrics: crate::audit_log::METRICS },
     Part { role: Some(NodeRole::Metadata), metrics: esker_metadata::METRICS },
     Part { role: Some(NodeRole::Metadata), metrics: esker_wal::METRICS },

@@ -54,6 +54,21 @@ const ARROWS: &[Arrows] = &[
         dev: &[],
     },
     Arrows {
+        package: "esker-objects",
+        normal: &[
+            "esker-access",
+            "esker-env",
+            "esker-iam",
+            "esker-index",
+            "esker-metric",
+            "esker-rpc",
+            "esker-s3",
+            "esker-seal",
+            "esker-types",
+        ],
+        dev: &[],
+    },
+    Arrows {
         package: "esker-gateway",
         normal: &[
             "esker-access",
@@ -61,6 +76,7 @@ const ARROWS: &[Arrows] = &[
             "esker-iam",
             "esker-index",
             "esker-metric",
+            "esker-objects",
             "esker-rpc",
             "esker-s3",
             "esker-seal",

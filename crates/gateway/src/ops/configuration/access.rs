@@ -1,9 +1,9 @@
 //! The public access block, and the ownership controls. Every bucket has both until somebody deletes them.
 
 use super::{OpBody, OpContext, absent};
-use crate::bucket_settings::{Revocable, Revoke};
 use crate::reply::{Reply, empty, xml};
 use esker_access::{Acl, ObjectOwnership, PublicAccessBlock};
+use esker_objects::bucket_settings::{Revocable, Revoke};
 use esker_s3::xml::results::PublicAccessBlockConfiguration;
 use esker_s3::xml::{read, write};
 use esker_s3::{ErrorCode, S3Error};

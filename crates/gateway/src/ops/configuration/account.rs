@@ -2,10 +2,10 @@
 
 use super::super::{OpBody, OpContext};
 use super::access::{block_of, shown_block};
-use crate::identities::Changed;
 use crate::reply::{Reply, empty};
 use esker_access::PublicAccessBlock;
 use esker_index::command::ChangeIdentities;
+use esker_objects::identities::Changed;
 use esker_s3::request::operation::{AccountBlock, BlockAction};
 use esker_s3::{ErrorCode, S3Error};
 use hyper::http::StatusCode;

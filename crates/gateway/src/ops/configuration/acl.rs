@@ -4,12 +4,12 @@
 use super::super::acls::{GivenAcl, accepted};
 use super::super::object_tagging::changed;
 use super::super::{OpBody, OpContext};
-use crate::bucket_settings::{decode_acl, encode_acl};
-use crate::find_version::{FoundObject, Wanted};
 use crate::reply::{Reply, ReplyExt as _, empty, xml};
 use esker_access::{Acl, CannedAcl, CanonicalId, Grant, Grantee};
 use esker_index::command::{PutAcl, Target};
 use esker_index::query::Detail;
+use esker_objects::bucket_settings::{decode_acl, encode_acl};
+use esker_objects::find_version::{FoundObject, Wanted};
 use esker_s3::request::AclHeaders;
 use esker_s3::request::operation::{GetObjectAcl, PutBucketAcl, PutObjectAcl};
 use esker_s3::xml::read::access_control_policy;
@@ -81,7 +81,7 @@ pub(in crate::ops) async fn put_object(
     let version = if object.key == key { version } else { Some(object.version) };
     let command = |bucket| {
         let target = Target { bucket, key: object.key.clone() };
-        cx.guarded(PutAcl { target, version, acl: acl.clone() }.into())
+        cx.allowed.guarded(PutAcl { target, version, acl: acl.clone() }.into())
     };
     let version = changed(cx.core.command(&name, command).await, &key, "PUT")?;
     Ok(empty(StatusCode::OK).with_version(version))

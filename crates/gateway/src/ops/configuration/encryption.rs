@@ -27,8 +27,8 @@ pub(super) async fn put(cx: OpContext<'_>, bucket: &BucketName, body: OpBody) ->
     // A default that no write could follow is refused now.
     match &encryption.default {
         None => {}
-        Some(DefaultEncryption::Managed) => drop(cx.named_key(None).await?),
-        Some(DefaultEncryption::Named(id)) => drop(cx.named_key(id.as_deref()).await?),
+        Some(DefaultEncryption::Managed) => drop(cx.core.named_key(None).await?),
+        Some(DefaultEncryption::Named(id)) => drop(cx.core.named_key(id.as_deref()).await?),
     }
     cx.core.set_bucket_setting(bucket, Some(&encryption)).await?;
     Ok(empty(StatusCode::OK))

@@ -2,10 +2,10 @@
 
 use super::super::{OpBody, OpContext};
 use super::absent;
-use crate::bucket_settings::BucketSetting as _;
 use crate::reply::{Reply, ReplyExt as _, empty, xml};
 use crate::settings::Transitions;
 use esker_index::command::CommandBody;
+use esker_objects::bucket_settings::BucketSetting as _;
 use esker_s3::lifecycle::{LifecycleConfiguration, TRANSITION_MINIMUM, TransitionMinimum};
 use esker_s3::request::operation::PutBucketLifecycleConfiguration;
 use esker_s3::xml::read::lifecycle_rules;

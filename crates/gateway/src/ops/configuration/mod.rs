@@ -17,9 +17,9 @@ pub(super) use lifecycle::put as put_bucket_lifecycle;
 pub(super) use resource_tags::run as resource_tags;
 
 use super::{OpBody, OpContext};
-use crate::bucket_settings::BucketSetting;
 use crate::reply::{Reply, empty, xml};
 use esker_index::command::PutBucketLock;
+use esker_objects::bucket_settings::BucketSetting;
 use esker_s3::bucket_encryption::BucketEncryption;
 use esker_s3::cors::CorsConfiguration;
 use esker_s3::lifecycle::LifecycleConfiguration;
@@ -83,7 +83,7 @@ pub(super) async fn run(
         Op::GetBucketEncryption => encryption::get(cx, bucket).await,
         Op::PutBucketEncryption => encryption::put(cx, bucket, body()?).await,
         Op::DeleteBucketEncryption => delete::<BucketEncryption>(cx, bucket).await,
-        Op::DeleteBucketPolicy => delete::<crate::bucket_settings::BucketPolicy>(cx, bucket).await,
+        Op::DeleteBucketPolicy => delete::<esker_objects::bucket_settings::BucketPolicy>(cx, bucket).await,
         Op::DeleteBucketTagging => delete::<TagSet>(cx, bucket).await,
         Op::DeleteBucketCors => delete::<CorsConfiguration>(cx, bucket).await,
         Op::DeleteBucketLifecycle => delete::<LifecycleConfiguration>(cx, bucket).await,

@@ -1,9 +1,9 @@
 //! GetBucketPolicy, PutBucketPolicy, GetBucketPolicyStatus.
 
 use super::{OpBody, OpContext, absent};
-use crate::bucket_settings::{BucketPolicy, Revocable};
 use crate::reply::{Reply, empty, json_document, xml};
 use esker_access::{PolicyKind, PublicAccessBlock};
+use esker_objects::bucket_settings::{BucketPolicy, Revocable};
 use esker_s3::xml::results::PolicyStatus;
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::BucketName;

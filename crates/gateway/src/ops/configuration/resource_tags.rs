@@ -1,8 +1,8 @@
 //! ListTagsForResource, TagResource, UntagResource: a bucket's tags by the S3 Control API.
 
 use super::super::{OpBody, OpContext};
-use crate::authorize::Given;
 use crate::reply::{Reply, empty, xml};
+use esker_objects::authorize::Given;
 use esker_s3::request::operation::{ResourceTags, TagsChange};
 use esker_s3::tags::{TagSet, Tagged};
 use esker_s3::xml::{read, write};

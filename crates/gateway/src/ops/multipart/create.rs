@@ -2,10 +2,9 @@
 
 use super::super::OpContext;
 use super::super::attach::attachments;
-use super::upload_id;
 use crate::reply::{CHECKSUM_TYPE, Reply, ReplyExt as _, xml};
-use esker_index::command::{CreateUpload, Target};
-use esker_index::records::{Attachments, UploadChecksum};
+use esker_index::records::UploadChecksum;
+use esker_objects::upload::NewUpload;
 use esker_s3::S3Error;
 use esker_s3::request::operation::CreateMultipartUpload;
 use esker_s3::xml::results::InitiateMultipartUploadResult;
@@ -14,26 +13,20 @@ use hyper::http::HeaderName;
 const CHECKSUM_ALGORITHM: HeaderName = HeaderName::from_static("x-amz-checksum-algorithm");
 
 pub(in crate::ops) async fn run(cx: OpContext<'_>, input: &CreateMultipartUpload) -> Result<Reply, S3Error> {
-    let CreateMultipartUpload { bucket, key, headers, tags, lock, acl, checksum, encryption } = input;
+    let CreateMultipartUpload { bucket, key, headers, tags, lock, acl, checksum, encryption: asked } = input;
     let (route, _) = cx.core.route(bucket).await?;
     let attachments = attachments(cx, route, tags, *lock, acl.as_ref())?;
-    let encryption = cx.new_encryption(route, encryption).await?;
-    let upload = upload_id::new(cx.core, key);
-    let command = |bucket| {
-        CreateUpload {
-            target: Target { bucket, key: key.clone() },
-            upload,
-            headers: headers.to_pairs(),
-            checksum: checksum.map(|(algorithm, kind)| UploadChecksum { algorithm, kind }),
-            attachments: Attachments {
-                encryption: encryption.as_ref().map(|new| new.of_upload(bucket, key)),
-                ..attachments.clone()
-            },
-        }
-        .into()
+    let encryption = cx.new_encryption(route, asked).await?;
+    let new = NewUpload {
+        bucket,
+        key,
+        headers,
+        checksum: checksum.map(|(algorithm, kind)| UploadChecksum { algorithm, kind }),
+        attachments: &attachments,
+        encryption: encryption.as_ref(),
     };
-    cx.core.command(bucket, command).await?;
-    let shown = encryption.map(|new| new.shown).unwrap_or_default();
+    let upload = cx.core.create_upload(new).await?;
+    let shown = cx.shown_new(asked, encryption.as_ref());
     let reply = shown.on(xml(InitiateMultipartUploadResult { bucket, key, upload }.to_xml()));
     let reply = cx.announce_abort(reply, key, cx.core.now());
     Ok(match checksum {

@@ -1,22 +1,17 @@
 //! ListParts.
 
 use super::super::OpContext;
-use super::{UploadParts, checksum_kind, parties, require};
+use super::{checksum_kind, parties};
 use crate::reply::{Reply, xml};
 use esker_index::records::PartRecord;
+use esker_objects::upload::Upload;
 use esker_s3::S3Error;
 use esker_s3::request::operation::ListParts;
 use esker_s3::xml::results::{ListPartsResult, PartEntry};
 
 pub(in crate::ops) async fn run(cx: OpContext<'_>, request: &ListParts) -> Result<Reply, S3Error> {
-    let wanted = UploadParts {
-        bucket: &request.bucket,
-        key: &request.key,
-        upload: request.upload,
-        after: request.part_number_marker,
-        limit: usize::from(request.max_parts),
-    };
-    let (_, page) = require(cx, wanted).await?;
+    let upload = Upload { bucket: &request.bucket, key: &request.key, id: request.upload };
+    let (_, page) = cx.core.parts(upload, request.part_number_marker, usize::from(request.max_parts)).await?;
     let initiated = page.upload.initiated;
     let result = ListPartsResult {
         request,

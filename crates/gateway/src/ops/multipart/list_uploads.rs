@@ -1,9 +1,10 @@
 //! ListMultipartUploads.
 
 use super::super::OpContext;
-use super::{checksum_kind, parties, upload_id};
+use super::{checksum_kind, parties};
 use crate::reply::{Reply, xml};
 use esker_index::query::{Answer, KeyFilter, Query, UploadsPage};
+use esker_objects::upload::may_be_of;
 use esker_s3::S3Error;
 use esker_s3::request::operation::{ListMultipartUploads, UploadsMarker};
 use esker_s3::xml::results::{ListMultipartUploadsResult, UploadEntry};
@@ -11,7 +12,7 @@ use esker_s3::xml::results::{ListMultipartUploadsResult, UploadEntry};
 pub(in crate::ops) async fn run(cx: OpContext<'_>, request: &ListMultipartUploads) -> Result<Reply, S3Error> {
     let ListMultipartUploads { bucket, prefix, delimiter, max_uploads, marker, .. } = request;
     if let Some(UploadsMarker { key, upload: Some(upload) }) = marker
-        && !upload_id::may_be_of(*upload, key)
+        && !may_be_of(*upload, key)
     {
         let message = "Invalid uploadId marker";
         return Err(S3Error::invalid_argument("upload-id-marker", upload.to_string(), message));

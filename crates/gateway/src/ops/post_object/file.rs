@@ -1,7 +1,8 @@
 //! The file of a form, as a body to store.
 
-use crate::data::{RequestBody, Source};
+use crate::request_body::RequestBody;
 use bytes::Bytes;
+use esker_objects::data::Source;
 use esker_s3::form::{Delimiter, FileReader};
 use esker_s3::{ErrorCode, S3Error};
 use std::ops::RangeInclusive;

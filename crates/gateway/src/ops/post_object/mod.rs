@@ -5,11 +5,10 @@ mod policy;
 
 pub use policy::FormPolicy;
 
-use super::commit::unless_null;
 use super::put_object::write;
 use super::{OpContext, SentTo};
-use crate::data::RequestBody;
-use crate::reply::{Reply, ReplyExt as _, empty, xml};
+use crate::reply::{Reply, ReplyExt as _, empty, unless_null, xml};
+use crate::request_body::RequestBody;
 use bytes::{Bytes, BytesMut};
 use esker_index::outcome::Written;
 use esker_s3::body::BodyPlan;

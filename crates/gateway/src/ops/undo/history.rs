@@ -1,13 +1,13 @@
 //! `?esker-history` and `?esker-timeline`: how far a bucket's past reaches, and when it changed how much.
 
 use super::{ask, reply};
-use crate::bucket_route::unexpected;
 use crate::core::Core;
 use crate::ops::OpContext;
 use crate::reply::Reply;
-use crate::view::no_past;
 use esker_index::command::PutHistory;
 use esker_index::query::{History, UndoAnswer, UndoQuery};
+use esker_objects::metadata::unexpected;
+use esker_objects::view::no_past;
 use esker_s3::request::operation::{GetBucketTimeline, PutBucketHistory};
 use esker_s3::times::format_iso8601;
 use esker_s3::{ErrorCode, S3Error};

@@ -1,9 +1,6 @@
 //! `?esker-jobs`: starting, watching and controlling undo jobs (undo 14).
 
 use super::{ask, effect_name, goal_and_base, refused, reply, shown_goal};
-use crate::authorize::Creator;
-use crate::bucket_route::{Route, unexpected};
-use crate::metadata::ProposeError;
 use crate::ops::OpContext;
 use crate::reply::Reply;
 use bytes::Bytes;
@@ -12,6 +9,9 @@ use esker_index::command::{SetUndoState, StartUndo};
 use esker_index::outcome::{Done, Refusal};
 use esker_index::query::{UndoAnswer, UndoQuery};
 use esker_index::records::{UndoEffect, UndoGoal, UndoJob, UndoSpec, UndoState};
+use esker_objects::authorize::Creator;
+use esker_objects::metadata::{ProposeError, unexpected};
+use esker_objects::route::Route;
 use esker_s3::request::operation::{UndoAction, UndoJobs};
 use esker_s3::times::format_iso8601;
 use esker_s3::{ErrorCode, S3Error};

@@ -9,10 +9,7 @@ pub(super) mod worker;
 
 use super::OpContext;
 use super::attach::author;
-use crate::bucket_route::unexpected;
 use crate::core::Core;
-use crate::metadata::ProposeError;
-use crate::refusal::s3_error;
 use crate::reply::{Reply, json};
 use esker_access::Action;
 use esker_index::command::{CommandBody, UndoKeys, UndoneKey};
@@ -22,6 +19,8 @@ use esker_index::query::{
     UndoQuery, UndoSource,
 };
 use esker_index::records::{UndoEffect, UndoGoal};
+use esker_objects::metadata::{ProposeError, unexpected};
+use esker_objects::refusal::s3_error;
 use esker_s3::request::operation::{DiffBucket, UndoBucket};
 use esker_s3::times::format_iso8601;
 use esker_s3::{ErrorCode, S3Error};

@@ -5,15 +5,14 @@
 //! only to the revision that it was planned from, so of two gateways one is refused, and steps back.
 
 use super::{permitted, refused};
-use crate::authorize::Creator;
-use crate::bucket_route::unexpected;
 use crate::core::Core;
-use crate::metadata::ProposeError;
 use crate::ops::OpContext;
 use esker_index::command::{SetUndoState, UndoBatch, UndoKeys};
 use esker_index::outcome::Refusal;
 use esker_index::query::{Answer, NextBatch, Query, RunningUndo, UndoAnswer, UndoQuery};
 use esker_index::records::UndoState;
+use esker_objects::authorize::Creator;
+use esker_objects::metadata::{ProposeError, unexpected};
 use esker_s3::request::operation::UndoBucket;
 use esker_s3::request::{Operation, Request};
 use esker_s3::{ErrorCode, S3Error};

@@ -1,0 +1,169 @@
+//! A request's body as it comes from the connection: deadlines, and what happens to bytes that nobody wants.
+//!
+//! A client that sent `Expect: 100-continue` is told to go on when the body is read for the first time, so
+//! everything that can be refused from the head alone is refused before. Other clients send their body whatever
+//! the head's fate, and many read no reply before they are done; if the connection were closed under them they
+//! would see a reset instead of the error. So what is left of a body is read and thrown away, up to a bound.
+//!
+//! While a client waits to be told, nobody knows whether its next bytes are the body or another request. So after a reply
+//! that comes first, hyper closes the connection, and the reply has to say so ([`Remainder`]): the next request would
+//! meet a connection that is being closed.
+
+use bytes::Bytes;
+use esker_objects::data::Source;
+use esker_objects::observer::{self, Stage};
+use esker_s3::{ErrorCode, S3Error};
+use http_body::Body as _;
+use http_body_util::{BodyExt as _, Either, Full};
+use hyper::body::Incoming;
+use hyper::http::{HeaderMap, header};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+use tokio::time::timeout;
+
+/// Most bytes of an unwanted body that are read, and the longest time for it.
+const DRAIN_BYTES_MAX: u64 = 8 << 20;
+const DRAIN_TIME_MAX: Duration = Duration::from_secs(10);
+
+/// Where a body comes from: a connection, or the memory of this process.
+pub(crate) type BodySource = Either<Incoming, Full<Bytes>>;
+
+/// The body of a request.
+pub(crate) struct RequestBody {
+    incoming: Option<BodySource>,
+    /// How long no byte may come.
+    idle: Duration,
+    state: BodyState,
+    remainder: Remainder,
+}
+
+/// Whether a connection can be used again after the reply, for whoever answers while somebody else reads the body.
+#[derive(Clone, Debug)]
+pub(crate) struct Remainder(Option<Arc<AtomicBool>>);
+
+impl Remainder {
+    /// Whether more of the body is left than is thrown away, or nobody knows whether any of it will come.
+    pub(crate) fn spoils_connection(&self) -> bool {
+        self.0.as_ref().is_some_and(|spoils| spoils.load(Ordering::Relaxed))
+    }
+
+    fn set(&self, spoils: bool) {
+        if let Some(remainder) = &self.0 {
+            remainder.store(spoils, Ordering::Relaxed);
+        }
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum BodyState {
+    /// The client waits for permission to send it.
+    Awaited,
+    /// It is coming.
+    Coming,
+    /// All of it came, or it never will.
+    Ended,
+}
+
+impl RequestBody {
+    pub(crate) fn new(incoming: BodySource, headers: &HeaderMap, idle: Duration) -> RequestBody {
+        let mut expectations = headers.get_all(header::EXPECT).iter();
+        let expects = expectations.any(|value| value.as_bytes().eq_ignore_ascii_case(b"100-continue"));
+        let state = match (incoming.is_end_stream(), expects) {
+            (true, _) => BodyState::Ended,
+            (false, true) => BodyState::Awaited,
+            (false, false) => BodyState::Coming,
+        };
+        let spoils = match state {
+            BodyState::Ended => None,
+            BodyState::Awaited => Some(true),
+            BodyState::Coming => Some(outlasts_drain(&incoming)),
+        };
+        let remainder = Remainder(spoils.map(|spoils| Arc::new(AtomicBool::new(spoils))));
+        RequestBody { incoming: Some(incoming), idle, state, remainder }
+    }
+
+    /// The body itself, for whoever reads it; what stays here has ended.
+    pub(crate) fn take(&mut self) -> RequestBody {
+        let state = std::mem::replace(&mut self.state, BodyState::Ended);
+        let remainder = self.remainder.clone();
+        RequestBody { incoming: self.incoming.take(), idle: self.idle, state, remainder }
+    }
+
+    /// What is left of it, now and later.
+    pub(crate) fn remainder(&self) -> Remainder {
+        self.remainder.clone()
+    }
+
+    /// The next bytes, never none of them; `None` at the end.
+    ///
+    /// # Errors
+    /// `RequestTimeout` if no byte came for the idle limit, `IncompleteBody` if the connection broke.
+    pub(crate) async fn next(&mut self) -> Result<Option<Bytes>, S3Error> {
+        loop {
+            let Some(incoming) = &mut self.incoming else { return Ok(None) };
+            if self.state == BodyState::Ended {
+                return Ok(None);
+            }
+            self.state = BodyState::Coming;
+            match observer::timed(Stage::Receive, timeout(self.idle, incoming.frame())).await {
+                Ok(Some(Ok(frame))) => {
+                    self.remainder.set(outlasts_drain(incoming));
+                    match frame.into_data() {
+                        Ok(data) if !data.is_empty() => return Ok(Some(data)),
+                        // HTTP trailers say nothing to S3; its own travel inside of the body.
+                        _ => {}
+                    }
+                }
+                Ok(None) => {
+                    self.state = BodyState::Ended;
+                    self.remainder.set(false);
+                    return Ok(None);
+                }
+                Ok(Some(Err(error))) => {
+                    tracing::debug!(%error, "a request body broke off");
+                    self.state = BodyState::Ended;
+                    self.remainder.set(true);
+                    return Err(ErrorCode::IncompleteBody.into());
+                }
+                Err(_) => {
+                    self.state = BodyState::Ended;
+                    self.remainder.set(true);
+                    return Err(ErrorCode::RequestTimeout.into());
+                }
+            }
+        }
+    }
+}
+
+impl Source for RequestBody {
+    async fn next(&mut self) -> Result<Option<Bytes>, S3Error> {
+        RequestBody::next(self).await
+    }
+}
+
+impl Drop for RequestBody {
+    fn drop(&mut self) {
+        let Some(incoming) = self.incoming.take() else { return };
+        let nothing_left = self.state != BodyState::Coming || incoming.is_end_stream();
+        if !nothing_left && tokio::runtime::Handle::try_current().is_ok() {
+            tokio::spawn(timeout(DRAIN_TIME_MAX, drain(incoming)));
+        }
+    }
+}
+
+/// Whether more may be left than is thrown away.
+fn outlasts_drain(incoming: &BodySource) -> bool {
+    incoming.size_hint().upper().is_none_or(|bytes| bytes > DRAIN_BYTES_MAX)
+}
+
+async fn drain(mut incoming: BodySource) {
+    let mut left = DRAIN_BYTES_MAX;
+    while let Some(Ok(frame)) = incoming.frame().await {
+        let length = frame.data_ref().map_or(0, |data| data.len() as u64);
+        match left.checked_sub(length) {
+            Some(rest) => left = rest,
+            None => return,
+        }
+    }
+}

@@ -1,0 +1,93 @@
+//! Reads a bucket's access configuration, or finds it in the cache.
+
+use crate::bucket_access::BucketAccess;
+use crate::bucket_settings::{BucketPolicy, Revocable, kind};
+use crate::handle::Objects;
+use crate::route::Route;
+use esker_access::ObjectOwnership;
+use esker_index::query::{Answer, Query};
+use esker_s3::{ErrorCode, S3Error};
+use esker_types::{BucketId, BucketName, FormatLevel};
+use std::sync::Arc;
+
+impl Objects {
+    /// What a bucket says now about who may use it.
+    ///
+    /// # Errors
+    /// `NoSuchBucket`.
+    pub async fn bucket_access(&self, name: &BucketName) -> Result<Arc<BucketAccess>, S3Error> {
+        let (route, settings) = self.settings_of(name).await?;
+        let kept = self.accesses.with(|kept| kept.get(&route.bucket));
+        if let Some(access) = kept.filter(|access| access.settings == settings) {
+            return Ok(access);
+        }
+        // In a box, since it is rare and every request would be larger for it.
+        let access = Arc::new(Box::pin(self.read_access(name, route.bucket, settings)).await?);
+        self.accesses.with(|kept| kept.insert(route.bucket, Arc::clone(&access)));
+        Ok(access)
+    }
+
+    /// How often a bucket's configuration was changed.
+    async fn settings_of(&self, name: &BucketName) -> Result<(Route, u64), S3Error> {
+        let (Route { group, .. }, _) = self.route(name).await?;
+        if self.metadata.level(group) < FormatLevel::Two {
+            // Such a group does not count, and its buckets have no configuration but the versioning.
+            return self.bucket(name).await.map(|(route, _)| (route, 0));
+        }
+        let question = |bucket| Query::BucketSetting { bucket, kind: kind::NONE };
+        let pick = |answer| match answer {
+            Answer::BucketSetting(setting) => Some(setting),
+            _ => None,
+        };
+        let (route, setting) = self.ask(name, question, pick).await?;
+        Ok((route, setting.settings))
+    }
+
+    /// What a bucket said when it was asked last, if that is known: whoever decides by it must see later that it still says
+    /// so, see [`BucketAccess::is_as_of`].
+    ///
+    /// # Errors
+    /// `NoSuchBucket`.
+    pub(crate) async fn presumed_access(
+        &self,
+        name: &BucketName,
+    ) -> Result<Option<Arc<BucketAccess>>, S3Error> {
+        let (Route { bucket, group }, _) = self.route(name).await?;
+        let tells = self.metadata.level(group) >= FormatLevel::Three;
+        Ok(if tells { self.accesses.with(|kept| kept.get(&bucket)) } else { None })
+    }
+
+    /// Reads what a bucket says. It may be newer than `settings`, and is read again then.
+    async fn read_access(
+        &self,
+        name: &BucketName,
+        id: BucketId,
+        settings: u64,
+    ) -> Result<BucketAccess, S3Error> {
+        let (_, summary) = self.bucket(name).await?;
+        let policy: Option<BucketPolicy> = self.bucket_setting(name).await?;
+        let lifecycle = match self.bucket_setting(name).await {
+            // Rules that this release can't read keep nobody out.
+            Err(error) if error.code == ErrorCode::InternalError => None,
+            lifecycle => lifecycle?,
+        };
+        let ownership = Revocable::in_force(self.bucket_setting(name).await?);
+        let acl = match ownership {
+            ObjectOwnership::BucketOwnerEnforced => None,
+            _ => self.bucket_setting(name).await?,
+        };
+        Ok(BucketAccess {
+            id,
+            name: name.clone(),
+            settings,
+            account: self.account_named(&summary.owner)?,
+            account_name: summary.owner,
+            policy: policy.map(|policy| policy.policy),
+            public_access: Revocable::in_force(self.bucket_setting(name).await?),
+            ownership,
+            acl,
+            lifecycle,
+            encryption: self.bucket_setting(name).await?.unwrap_or_default(),
+        })
+    }
+}

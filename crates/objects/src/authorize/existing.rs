@@ -1,0 +1,255 @@
+//! What decisions know of the version that an action is about: its tags, its owner and its access control list (access 14, 23).
+//!
+//! It is looked up only where a decision can depend on it. Whoever then reads the version checks that it is still what was seen,
+//! and whoever changes it lets the index check that, so that no change in between slips through.
+
+use super::{Allowed, BucketAccess, Owner, Sender};
+use crate::bucket_settings::decode_acl;
+use esker_access::{
+    Acl, Action, CannedAcl, CanonicalId, Context, Grant, Grantee, Key, KeyName, ObjectAccess, Permission,
+};
+use esker_index::command::{SeenVersion, Target};
+use esker_index::query::VersionAnswer;
+use esker_s3::{ErrorCode, S3Error};
+use esker_types::{BucketId, BucketName, Moment, ObjectKey, VersionId};
+use std::sync::{Arc, Mutex, PoisonError};
+
+/// A version as a request names it, perhaps as of a moment.
+pub(super) type Named<'q> = (&'q BucketName, &'q ObjectKey, Option<VersionId>, Option<Moment>);
+
+/// What is known of a version.
+#[derive(Debug, Default)]
+pub(super) struct Existing {
+    pub(super) tags: Vec<(String, String)>,
+    /// Where access control lists count.
+    access: Option<(CanonicalId, Acl)>,
+}
+
+/// What was looked up for a request.
+#[derive(Default)]
+pub(super) struct Seen(Mutex<Vec<(SeenVersion, Arc<Existing>)>>);
+
+impl Seen {
+    fn with<T>(&self, change: impl FnOnce(&mut Vec<(SeenVersion, Arc<Existing>)>) -> T) -> T {
+        // Every change leaves the list whole.
+        change(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner))
+    }
+
+    fn forget(&self, bucket: BucketId, key: &ObjectKey, version: Option<VersionId>) {
+        self.with(|all| {
+            all.retain(|(seen, _)| {
+                seen.target.bucket != bucket || seen.target.key != *key || seen.version != version
+            });
+        });
+    }
+
+    fn find(
+        &self,
+        bucket: BucketId,
+        key: &ObjectKey,
+        version: Option<VersionId>,
+    ) -> Option<(SeenVersion, Arc<Existing>)> {
+        let is_it = |(seen, _): &&(SeenVersion, _)| {
+            seen.target.bucket == bucket && seen.target.key == *key && seen.version == version
+        };
+        self.with(|all| all.iter().find(is_it).cloned())
+    }
+}
+
+/// Whether an action takes the version away that is there. Tags can't guard against that.
+fn replaces(action: Action) -> bool {
+    matches!(
+        action,
+        Action::PutObject
+            | Action::DeleteObject
+            | Action::DeleteObjectVersion
+            | Action::BypassGovernanceRetention
+    )
+}
+
+impl Existing {
+    /// Who may do what with it, where access control lists count.
+    pub(super) fn access(&self) -> Option<ObjectAccess<'_>> {
+        self.access.as_ref().map(|(owner, acl)| ObjectAccess { owner, acl })
+    }
+
+    /// Who may say what a new version of this bucket has: also those who may write to it by its list.
+    fn to_be(bucket: &BucketAccess, tags: Vec<(String, String)>) -> Existing {
+        let writes = |grant: &&Grant| matches!(grant.permission, Permission::Write | Permission::FullControl);
+        let grants = bucket.acl.iter().flat_map(Acl::grants).filter(writes);
+        let grants = grants.map(|Grant { grantee, .. }| Grant {
+            grantee: grantee.clone(),
+            permission: Permission::WriteAcp,
+        });
+        // It has no more grants than the bucket's list.
+        let acl = Acl::new(grants.collect()).unwrap_or_default();
+        let access = bucket.has_acls().then(|| (bucket.account.canonical.clone(), acl));
+        Existing { tags, access }
+    }
+
+    /// Adds its tags to what conditions know.
+    pub(super) fn describe(&self, action: Action, context: Context) -> Context {
+        let tags = if replaces(action) { &[] } else { &*self.tags };
+        tags.iter().fold(context, |context, (key, value)| {
+            context.with(Key::tag(KeyName::ExistingObjectTag, key), value.as_str())
+        })
+    }
+}
+
+impl Sender<'_> {
+    /// What a decision on this action needs to know of the version that it is about.
+    ///
+    /// # Errors
+    /// What the metadata layer's failures mean.
+    pub(super) async fn existing(
+        &self,
+        action: Action,
+        owner: Owner<'_>,
+        object: Option<Named<'_>>,
+    ) -> Result<Arc<Existing>, S3Error> {
+        match (owner, object) {
+            (Owner::Bucket(_), Some(object)) if self.depends_on_version(action, owner) => {
+                // In a box, since few policies ask for this and every request would be larger for it.
+                Box::pin(self.look_up(action, owner, object)).await
+            }
+            _ => Ok(Arc::default()),
+        }
+    }
+
+    /// The same for what a new version brings along. Of the one that it replaces only the tags have a say.
+    pub(super) async fn replaced(
+        &self,
+        action: Action,
+        bucket: &BucketAccess,
+        object: Option<Named<'_>>,
+    ) -> Result<Arc<Existing>, S3Error> {
+        let tags = match object.filter(|_| self.asks_for_tags(action, bucket)) {
+            Some(object) => Box::pin(self.look_up(action, Owner::Bucket(bucket), object)).await?.tags.clone(),
+            None if !bucket.has_acls() => return Ok(Arc::default()),
+            None => Vec::new(),
+        };
+        Ok(Arc::new(Existing::to_be(bucket, tags)))
+    }
+
+    /// Looks once more at what a request may change several times.
+    pub(super) async fn look_again(
+        &self,
+        action: Action,
+        owner: Owner<'_>,
+        (name, key, version): (&BucketName, &ObjectKey, Option<VersionId>),
+    ) -> Result<(), S3Error> {
+        if let Owner::Bucket(bucket) = owner {
+            self.seen.forget(bucket.id, key, version);
+        }
+        self.existing(action, owner, Some((name, key, version, None))).await.map(drop)
+    }
+
+    /// The same as far as it was looked up before.
+    ///
+    /// # Errors
+    /// `AccessDenied` if nobody looked.
+    pub(super) fn known(
+        &self,
+        action: Action,
+        owner: Owner<'_>,
+        (key, version): (&ObjectKey, Option<VersionId>),
+    ) -> Result<Arc<Existing>, S3Error> {
+        let Owner::Bucket(bucket) = owner else { return Ok(Arc::default()) };
+        if !self.depends_on_version(action, owner) {
+            return Ok(Arc::default());
+        }
+        let known = self.seen.find(bucket.id, key, version);
+        known.map(|(_, existing)| existing).ok_or(ErrorCode::AccessDenied.into())
+    }
+
+    /// Whether a decision may depend on what the version says.
+    fn depends_on_version(&self, action: Action, owner: Owner<'_>) -> bool {
+        let Owner::Bucket(bucket) = owner else { return false };
+        let is_own = self.caller.principal.account().is_some_and(|account| account.id == bucket.account.id);
+        // The bucket's account replaces and deletes whatever is there.
+        let by_access = bucket.has_acls() && !(replaces(action) && is_own);
+        by_access || !replaces(action) && self.asks_for_tags(action, bucket)
+    }
+
+    /// Looks it up, whether or not a decision depends on it.
+    pub(super) async fn look_up(
+        &self,
+        action: Action,
+        owner: Owner<'_>,
+        (name, key, version, at): Named<'_>,
+    ) -> Result<Arc<Existing>, S3Error> {
+        let Owner::Bucket(bucket) = owner else { return Ok(Arc::default()) };
+        let own = &bucket.account.canonical;
+        if let Some(moment) = at {
+            // Nothing changes it any more. The past has no lists, so it is its bucket's owner's alone.
+            let tags = self.objects.tags_at(name, key, version, moment).await?;
+            let access = bucket.has_acls().then(|| (own.clone(), CannedAcl::Private.for_object(own, own)));
+            return Ok(Arc::new(Existing { tags, access }));
+        }
+        if let Some((_, existing)) = self.seen.find(bucket.id, key, version) {
+            return Ok(existing);
+        }
+        let Some((id, answer)) = self.objects.attached(name, key, version).await? else {
+            return Ok(Arc::default());
+        };
+        let target = Target { bucket: id, key: key.clone() };
+        let state = answer.found.as_ref().map(|found| found.record.state(found.sequence));
+        let access = match &answer.found {
+            _ if !bucket.has_acls() => None,
+            None if replaces(action) => None,
+            // Nothing is there to be read or changed. Whether the sender is told so depends on the bucket (access 16).
+            None => Some((own.clone(), anybody()?)),
+            Some(found) => {
+                let owner = found.record.access.owner.as_deref().map(CanonicalId::parse);
+                let owner = owner.unwrap_or_else(|| Some(own.clone()));
+                let acl = match (&answer.acl, &owner) {
+                    (Some(stored), _) => decode_acl(stored),
+                    (None, Some(owner)) => Some(CannedAcl::Private.for_object(owner, own)),
+                    (None, None) => None,
+                };
+                Some(owner.zip(acl).ok_or_else(|| {
+                    tracing::error!(bucket = %name, %key, "the access control list of a version can't be read");
+                    S3Error::new(ErrorCode::InternalError)
+                })?)
+            }
+        };
+        let existing = Arc::new(Existing { tags: answer.tags, access });
+        self.seen.with(|all| all.push((SeenVersion { target, version, state }, Arc::clone(&existing))));
+        Ok(existing)
+    }
+}
+
+fn anybody() -> Result<Acl, S3Error> {
+    let grant = Grant { grantee: Grantee::AllUsers, permission: Permission::FullControl };
+    Acl::new(vec![grant]).map_err(|_| ErrorCode::InternalError.into())
+}
+
+impl Allowed<'_> {
+    /// Notices if a version is not what it was when the request was allowed by its tags, its owner or its list: the request must
+    /// be decided again, and nothing may be told before.
+    ///
+    /// # Errors
+    /// `OperationAborted`, for who asks [`Allowed::is_outdated`] then.
+    pub(crate) fn check_seen(
+        &self,
+        bucket: BucketId,
+        key: &ObjectKey,
+        version: Option<VersionId>,
+        answer: &VersionAnswer,
+    ) -> Result<(), S3Error> {
+        let now = answer.found.as_ref().map(|found| found.record.state(found.sequence));
+        let has_changed = |(seen, _): &(SeenVersion, _)| match (seen.state, now) {
+            _ if seen.target.bucket != bucket || seen.target.key != *key => false,
+            // However the two requests named it.
+            (Some(before), Some(now)) if before.sequence == now.sequence => before != now,
+            (before, now) => seen.version == version && before != now,
+        };
+        if self.sender.seen.with(|all| all.iter().any(has_changed)) { Err(self.outdated()) } else { Ok(()) }
+    }
+
+    /// What was seen of the versions that a write names, for the index to check.
+    pub(crate) fn seen(&self, named: &[(&Target, Option<VersionId>)]) -> Vec<SeenVersion> {
+        let is_about = |(seen, _): &&(SeenVersion, _)| named.contains(&(&seen.target, seen.version));
+        self.sender.seen.with(|all| all.iter().filter(is_about).map(|(seen, _)| seen.clone()).collect())
+    }
+}

@@ -1,0 +1,66 @@
+//! Wraps a command in the guards that its authorization depends on, so that the index checks them when it applies it.
+
+use super::Allowed;
+use esker_access::Removal;
+use esker_index::command::{
+    BatchTask, CommandBody, CopyObject, GuardedCommand, IfUnchanged, KeepVersions, ObjectCommand, Target,
+    UploadCommand, VersionCommand,
+};
+use esker_index::records::BatchId;
+use esker_types::VersionId;
+
+/// Marks a request as a job's task. It travels in the request's extensions, which no client can set.
+#[derive(Clone, Copy)]
+pub struct Task {
+    /// The job.
+    pub job: BatchId,
+    /// The number of the task in the job.
+    pub number: u64,
+}
+
+impl Task {
+    /// The request's write, as a command that also settles the task.
+    fn settling(self, command: CommandBody) -> CommandBody {
+        BatchTask { id: self.job, task: self.number, command: Box::new(command) }.into()
+    }
+}
+
+impl Allowed<'_> {
+    /// A write as the request may do it.
+    pub fn guarded(&self, command: CommandBody) -> CommandBody {
+        self.guarded_by(self.removal, command)
+    }
+
+    /// A write by somebody who may perhaps only add versions, and never remove one for good, and whom the versions that it is
+    /// about may have to let in. `apply` checks both, since nobody knows before what will be the case then.
+    pub fn guarded_by(&self, removal: Removal, command: CommandBody) -> CommandBody {
+        let seen = self.seen(&named(&command));
+        let command = match removal {
+            Removal::Allowed => command,
+            Removal::Refused => KeepVersions { command: Box::new(command) }.into(),
+        };
+        let command = if seen.is_empty() { command } else { IfUnchanged::new(seen, command).into() };
+        match self.sender.head.extensions.get::<Task>() {
+            Some(task) => task.settling(command),
+            None => command,
+        }
+    }
+}
+
+/// The versions that a write is about, as it names them.
+fn named(command: &CommandBody) -> Vec<(&Target, Option<VersionId>)> {
+    match command {
+        CommandBody::Object(ObjectCommand::PutObject(put)) => vec![(&put.target, None)],
+        CommandBody::Object(ObjectCommand::CopyObject(CopyObject { target, source, version, .. })) => {
+            vec![(target, None), (source, *version)]
+        }
+        CommandBody::Object(ObjectCommand::DeleteObject(delete)) => vec![(&delete.target, delete.version)],
+        CommandBody::Upload(UploadCommand::CompleteUpload(complete)) => vec![(&complete.target, None)],
+        CommandBody::Version(VersionCommand::PutTags(put)) => vec![(&put.target, put.version)],
+        CommandBody::Version(VersionCommand::PutAcl(put)) => vec![(&put.target, put.version)],
+        CommandBody::Version(VersionCommand::PutRetention(put)) => vec![(&put.target, put.version)],
+        CommandBody::Version(VersionCommand::PutLegalHold(put)) => vec![(&put.target, put.version)],
+        CommandBody::Guarded(GuardedCommand::WithMfaCode(with)) => named(with.command()),
+        _ => Vec::new(),
+    }
+}

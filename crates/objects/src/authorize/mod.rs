@@ -1,0 +1,285 @@
+//! Who may do what: everything that a request needs is decided before anything of it is done.
+//!
+//! [`Sender::authorize`] is called once for each request, with its parsed head. Operations whose body names further keys, or
+//! that find out later which version they are about, ask [`Allowed::may`] again for these.
+
+mod allowed;
+mod bucket;
+mod context;
+mod creator;
+mod existing;
+mod find;
+mod given;
+mod guard;
+mod operations;
+mod origin;
+mod sender;
+mod uploads;
+
+pub use creator::{Creator, Delegate};
+pub use given::Given;
+pub use guard::Task;
+pub use origin::{Actor, Authenticated, Identity, Scheme, SignedBy, TlsVersion};
+pub use sender::{Knowledge, Sender};
+
+use crate::bucket_access::BucketAccess;
+use crate::headers::{BUCKET_REGION, ascii};
+use crate::observer;
+use context::Lazy;
+use esker_access::{
+    Action, Asked, CanonicalId, Context, KeyName, On, Operation as Row, Principal, Removal,
+    Request as Question, Resource, Verdict, decide, decide_write,
+};
+use esker_s3::request::Request;
+use esker_s3::{ErrorCode, S3Error};
+use esker_types::{BucketName, FormatLevel, GroupId, ObjectKey};
+use existing::Existing;
+use http::HeaderMap;
+use operations::{Removes, is_change, makes_version, removes_versions};
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+
+/// A request that may be carried out.
+pub struct Allowed<'a> {
+    sender: Sender<'a>,
+    row: Row,
+    asked: Asked,
+    /// What the request's bucket says; none if it names no bucket that exists.
+    bucket: Option<Arc<BucketAccess>>,
+    /// The same of the bucket that it copies from.
+    source: Option<Arc<BucketAccess>>,
+    /// Whether a write may remove a version for good.
+    removal: Removal,
+    is_outdated: AtomicBool,
+}
+
+/// One thing that is asked for, and what decides about it.
+struct Need<'q> {
+    action: Action,
+    resource: Resource<'q>,
+    owner: Owner<'q>,
+    /// The version that it is about, where that counts.
+    existing: Option<&'q Existing>,
+}
+
+impl<'q> Need<'q> {
+    /// One that no version has a say in.
+    fn new(action: Action, resource: Resource<'q>, owner: Owner<'q>) -> Need<'q> {
+        Need { action, resource, owner, existing: None }
+    }
+}
+
+/// To whom a thing belongs.
+#[derive(Clone, Copy)]
+enum Owner<'q> {
+    /// To the owner of its bucket.
+    Bucket(&'q BucketAccess),
+    /// To who asks: a list of buckets, or one that is to be created.
+    Caller,
+    /// To the first account: the cluster itself.
+    Cluster,
+}
+
+impl<'q> Owner<'q> {
+    fn of(bucket: Option<&'q BucketAccess>) -> Owner<'q> {
+        bucket.map_or(Owner::Caller, Owner::Bucket)
+    }
+}
+
+impl<'a> Sender<'a> {
+    /// Decides about everything that a request's head asks for. `headers` are those that it means, with what a presigned URL
+    /// says in its query.
+    ///
+    /// # Errors
+    /// In this order (access 15): `NoSuchBucket`; `AccessDenied` and `InvalidBucketOwnerAWSAccountID` for another owner than
+    /// the client expects; `AccessDenied`, or `MethodNotAllowed` for another account's bucket policy.
+    pub async fn authorize(mut self, request: &Request, headers: &HeaderMap) -> Result<Allowed<'a>, S3Error> {
+        let facts = request.operation.facts();
+        let row = operations::row(&request.operation);
+        let asked = operations::asked(&request.operation, request.at, headers);
+        let of_bucket = facts.bucket.filter(|_| row != Row::CreateBucket);
+        let bucket = self.bucket(of_bucket, request.expected_bucket_owner.as_deref()).await;
+        let bucket = bucket.map_err(|error| match (error.code, row) {
+            (ErrorCode::NoSuchBucket, Row::ListTagsForResource | Row::TagResource | Row::UntagResource) => {
+                ErrorCode::NoSuchResource.into()
+            }
+            _ => error,
+        })?;
+        let source = facts.source.map(|source| &source.bucket);
+        let source = self.bucket(source, request.expected_source_owner.as_deref()).await?;
+
+        observer::audited(|notes| {
+            notes.is_change = is_change(row, &asked);
+            (notes.key, notes.version) =
+                (facts.key.cloned(), facts.version.map(|version| version.to_string()));
+        });
+        if matches!(row, Row::AbortMultipartUpload | Row::ListParts) {
+            // In a box, as all that few requests need.
+            self.has_begun_upload = Box::pin(self.has_begun(&request.operation)).await?;
+        }
+        let mut removal = Removal::Allowed;
+        for need in row.needs(&asked).iter() {
+            let on = need.on;
+            let (resource, bucket) = match (on, facts.bucket, facts.key, facts.source) {
+                (On::Bucket, Some(name), _, _) => (Resource::Bucket(name.as_str()), bucket.as_deref()),
+                (On::Object, Some(name), Some(key), _) => (object(name, key), bucket.as_deref()),
+                (On::Source, _, _, Some(from)) => (object(&from.bucket, &from.key), source.as_deref()),
+                _ => (Resource::Whole, None),
+            };
+            let about = match on {
+                On::Source => facts.source.map(|from| (&from.bucket, &from.key, from.version, from.at)),
+                _ => facts.bucket.zip(facts.key).map(|(name, key)| (name, key, facts.version, request.at)),
+            };
+            let need = Need::new(need.action, resource, Owner::of(bucket));
+            if self.waits_for_body(row, &need) {
+                continue;
+            }
+            let existing = match need.owner {
+                Owner::Bucket(bucket) if on == On::Object && makes_version(row, need.action) => {
+                    self.replaced(need.action, bucket, about).await?
+                }
+                _ => self.existing(need.action, need.owner, about).await?,
+            };
+            let need = Need { existing: Some(&existing), ..need };
+            let specific = |context| self.with_operation(context, &request.operation, on, headers);
+            if self.decide(&need, removes_versions(row), &specific)? == Removal::Refused {
+                removal = Removal::Refused;
+            }
+        }
+        self.refuse_strangers(row, bucket.as_deref())?;
+        if removal == Removal::Refused {
+            // Only groups of this level can carry out a write that must not remove anything.
+            self.objects.metadata.needs_level(GroupId::DIRECTORY, FormatLevel::Three)?;
+        }
+        Ok(Allowed { sender: self, row, asked, bucket, source, removal, is_outdated: AtomicBool::new(false) })
+    }
+
+    /// Decides about something that an operator does with the cluster.
+    ///
+    /// # Errors
+    /// `AccessDenied`.
+    pub fn may_operate(&self, action: Action) -> Result<(), S3Error> {
+        let need = Need::new(action, Resource::Whole, Owner::Cluster);
+        self.decide(&need, Removes::Never, &|context| context).map(drop)
+    }
+
+    /// What a bucket says, if the request names one, and if it belongs to whom the client believes.
+    async fn bucket(
+        &self,
+        name: Option<&BucketName>,
+        expected_owner: Option<&str>,
+    ) -> Result<Option<Arc<BucketAccess>>, S3Error> {
+        let Some(name) = name else { return Ok(None) };
+        let presumed = match self.knowledge {
+            Knowledge::Presumed => self.objects.presumed_access(name).await,
+            Knowledge::Current => Ok(None),
+        };
+        let bucket = match presumed {
+            Ok(None) => self.objects.bucket_access(name).await,
+            Ok(Some(presumed)) => Ok(presumed),
+            Err(error) => Err(error),
+        };
+        let bucket = bucket.map_err(|error| self.to_strangers(error))?;
+        if let Some(expected) = expected_owner {
+            bucket.check_owner(expected)?;
+        }
+        Ok(Some(bucket))
+    }
+
+    /// Decides about one thing. `specific` adds what only this operation's conditions can ask for.
+    fn decide(
+        &self,
+        need: &Need<'_>,
+        removes: Removes,
+        specific: &dyn Fn(Context) -> Context,
+    ) -> Result<Removal, S3Error> {
+        let first = &*self.objects.first_account();
+        let (owner, bucket) = match need.owner {
+            Owner::Bucket(bucket) => {
+                let object = need.existing.and_then(Existing::access);
+                let of_account = self.objects.public_access_of(&bucket.account);
+                (Some(&*bucket.account), Some(bucket.as_decided(of_account, object)))
+            }
+            Owner::Caller => (self.caller.principal.account(), None),
+            Owner::Cluster => (Some(first), None),
+        };
+        let policies = self.caller.policies(bucket.as_ref());
+        let make = || {
+            let circumstances = self.circumstances(owner.unwrap_or(first).id);
+            let context = specific(Context::for_policies(&circumstances, &policies));
+            match need.existing {
+                Some(existing) => existing.describe(need.action, context),
+                None => context,
+            }
+        };
+        let context = Lazy::new(make);
+        let question = Question {
+            principal: &self.caller.principal,
+            action: need.action,
+            resource: need.resource,
+            owner: owner.map_or(&CanonicalId::ANONYMOUS, |account| &account.canonical),
+            context: &context,
+            removes_version: None,
+        };
+        let (decision, removal) = match removes {
+            Removes::Perhaps => decide_write(&question, &policies),
+            Removes::Never => (decide(&question, &policies), Removal::Allowed),
+        };
+        observer::audited(|notes| notes.decision = Some(decision.reason.to_string()));
+        match decision.verdict {
+            Verdict::Allow => Ok(removal),
+            Verdict::ImplicitDeny if self.may_with_own_upload(&question) => {
+                observer::audited(|notes| {
+                    notes.decision = Some("the sender began the upload".to_owned());
+                });
+                Ok(removal)
+            }
+            Verdict::OwnAccountOnly => Err(ErrorCode::MethodNotAllowed.into()),
+            Verdict::ImplicitDeny | Verdict::ExplicitDeny => {
+                let error = match self.caller.principal {
+                    Principal::Anonymous => ErrorCode::AccessDenied.into(),
+                    _ => S3Error::message(ErrorCode::AccessDenied, decision.message(&question)),
+                };
+                Err(self.to_strangers(error))
+            }
+        }
+    }
+
+    /// Whether a decision may depend on an object's tags.
+    fn asks_for_tags(&self, action: Action, bucket: &BucketAccess) -> bool {
+        let bucket = bucket.as_policies();
+        self.caller.policies(Some(&bucket)).ask_for(KeyName::ExistingObjectTag, action)
+    }
+
+    /// Strangers learn by which region to sign (s3-rules 34).
+    fn to_strangers(&self, error: S3Error) -> S3Error {
+        match (&self.caller.principal, error.code) {
+            (Principal::Anonymous, ErrorCode::AccessDenied) => {
+                error.with_header(BUCKET_REGION, ascii(&self.objects.settings.region))
+            }
+            _ => error,
+        }
+    }
+
+    /// A batch is decided entry by entry. Its body is not even read for somebody whom no policy can allow any of them.
+    fn refuse_strangers(&self, row: Row, bucket: Option<&BucketAccess>) -> Result<(), S3Error> {
+        let is_hopeless = row == Row::DeleteObjects
+            && matches!(self.caller.principal, Principal::Anonymous)
+            && bucket.is_none_or(|bucket| bucket.policy.is_none());
+        if is_hopeless { Err(self.to_strangers(ErrorCode::AccessDenied.into())) } else { Ok(()) }
+    }
+
+    fn query(&self) -> &str {
+        self.head.uri.query().unwrap_or_default()
+    }
+}
+
+/// Whether an action changes nothing.
+pub fn is_read(action: Action) -> bool {
+    let name = action.text().split_once(':').map_or("", |(_, name)| name);
+    ["Describe", "Get", "List", "Simulate"].iter().any(|start| name.starts_with(start))
+}
+
+fn object<'q>(bucket: &'q BucketName, key: &'q ObjectKey) -> Resource<'q> {
+    Resource::Object { bucket: bucket.as_str(), key: key.as_str() }
+}

@@ -1,0 +1,71 @@
+//! Who sent a request, and under which circumstances.
+
+use super::existing::Seen;
+use super::{Authenticated, Scheme, SignedBy};
+use crate::handle::Objects;
+use esker_access::Principal;
+use esker_iam::Caller;
+use esker_s3::request::RequestHead;
+use esker_types::Timestamp;
+use http::request::Parts;
+use std::net::IpAddr;
+use std::sync::Arc;
+
+/// What is known of buckets when a request is decided.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Knowledge {
+    /// As of now.
+    Current,
+    /// As of some earlier request. Whoever goes on by it learns from the first answer of the index whether it is current.
+    Presumed,
+}
+
+/// Who sent a request, and under which circumstances.
+pub struct Sender<'a> {
+    pub(super) objects: &'a Objects,
+    /// The principal and its policies.
+    pub caller: Arc<Caller>,
+    pub(super) head: &'a Parts,
+    pub(super) arrived_at: Timestamp,
+    pub(super) source_ip: IpAddr,
+    pub(super) is_secure: bool,
+    /// None: nobody signed.
+    pub(super) signature: Option<SignedBy>,
+    /// Whether the decision may rest on a cached bucket configuration.
+    pub knowledge: Knowledge,
+    /// Whether the request is about an upload that the sender began.
+    pub(super) has_begun_upload: bool,
+    /// The versions that decisions depended on.
+    pub(super) seen: Seen,
+}
+
+impl<'a> Sender<'a> {
+    /// The sender of a request whose signature was verified, or who is anonymous without `signed`.
+    pub fn new(
+        objects: &'a Objects,
+        head: &'a Parts,
+        arrived_at: Timestamp,
+        source_ip: IpAddr,
+        scheme: Scheme,
+        signed: Option<&Authenticated>,
+    ) -> Sender<'a> {
+        let anonymous = || Arc::new(Caller::new(Principal::Anonymous));
+        Sender {
+            objects,
+            caller: signed.map_or_else(anonymous, |signed| Arc::clone(&signed.caller)),
+            head,
+            arrived_at,
+            source_ip,
+            is_secure: scheme == Scheme::Https,
+            signature: signed.map(|signed| signed.signed),
+            knowledge: Knowledge::Current,
+            has_begun_upload: false,
+            seen: Seen::default(),
+        }
+    }
+
+    /// The head as the S3 protocol reads it.
+    pub(super) fn request_head(&self) -> RequestHead<'_> {
+        RequestHead::new(&self.head.method, &self.head.uri, &self.head.headers)
+    }
+}

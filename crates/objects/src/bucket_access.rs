@@ -1,0 +1,109 @@
+//! What buckets say about who may use them, and of what each reply tells.
+//!
+//! It is kept here between requests, together with the number of changes that the bucket's configuration had seen then. Each
+//! request asks for that number, so a changed policy is obeyed by the next request on every node.
+
+use crate::cache::Generations;
+use esker_access::{
+    Account, AccountId, Acl, BucketAccess as Access, ObjectAccess, ObjectOwnership, Policy, PublicAccessBlock,
+};
+use esker_s3::bucket_encryption::BucketEncryption;
+use esker_s3::lifecycle::LifecycleConfiguration;
+use esker_s3::{ErrorCode, S3Error};
+use esker_types::{BucketId, BucketName};
+use std::sync::{Arc, Mutex, PoisonError};
+
+/// What rows call the first account.
+const FIRST_ACCOUNT: &str = "root";
+/// Most buckets that are kept. A policy has up to 20 KiB, and few buckets have one.
+const KEPT_MAX: usize = 20_000;
+
+/// What a bucket says.
+pub struct BucketAccess {
+    pub(crate) id: BucketId,
+    /// The bucket's name.
+    pub name: BucketName,
+    /// How often the bucket's configuration had been changed when this was read.
+    pub(crate) settings: u64,
+    /// The account that owns the bucket.
+    pub account: Arc<Account>,
+    /// Its name in the bucket's row, by which released clients know it, too.
+    pub(crate) account_name: String,
+    /// Its policy, if it has one.
+    pub policy: Option<Policy>,
+    /// Its own public access block.
+    pub public_access: PublicAccessBlock,
+    /// Its object ownership setting.
+    pub ownership: ObjectOwnership,
+    /// When objects expire, which replies announce.
+    pub(crate) lifecycle: Option<LifecycleConfiguration>,
+    /// Where lists count; none if it is its owner's alone.
+    pub acl: Option<Acl>,
+    /// How its new objects are encrypted.
+    pub encryption: BucketEncryption,
+}
+
+impl BucketAccess {
+    /// Whether it is what this bucket says after so many changes of its configuration.
+    pub(crate) fn is_as_of(&self, bucket: BucketId, settings: u64) -> bool {
+        self.id == bucket && self.settings == settings
+    }
+
+    /// Whether access control lists count in it.
+    pub fn has_acls(&self) -> bool {
+        self.ownership != ObjectOwnership::BucketOwnerEnforced
+    }
+
+    /// What decisions are made of.
+    pub(crate) fn as_policies(&self) -> Access<'_> {
+        Access {
+            policy: self.policy.as_ref(),
+            public_access: self.public_access,
+            ownership: self.ownership,
+            acl: self.acl.as_ref(),
+            object: None,
+        }
+    }
+
+    /// What decisions are made of, with what its account and the version in question say.
+    pub(crate) fn as_decided<'a>(
+        &'a self,
+        of_account: PublicAccessBlock,
+        object: Option<ObjectAccess<'a>>,
+    ) -> Access<'a> {
+        let public_access = self.public_access.and(of_account);
+        Access { public_access, object, ..self.as_policies() }
+    }
+
+    /// Checks whom a client believes to own the bucket (access 17).
+    ///
+    /// # Errors
+    /// `InvalidBucketOwnerAWSAccountID` for what is no account's id, `AccessDenied` for another account.
+    pub(crate) fn check_owner(&self, expected: &str) -> Result<(), S3Error> {
+        if expected == self.account_name {
+            return Ok(());
+        }
+        match AccountId::parse(expected) {
+            Some(id) if id == self.account.id => Ok(()),
+            None if expected != FIRST_ACCOUNT => Err(ErrorCode::InvalidBucketOwner.into()),
+            Some(_) | None => Err(ErrorCode::AccessDenied.into()),
+        }
+    }
+}
+
+/// What buckets said that were used lately.
+pub(crate) struct BucketAccesses(Mutex<Generations<BucketId, Arc<BucketAccess>>>);
+
+impl BucketAccesses {
+    pub(crate) fn new() -> BucketAccesses {
+        BucketAccesses(Mutex::new(Generations::new(KEPT_MAX)))
+    }
+
+    pub(crate) fn with<T>(
+        &self,
+        change: impl FnOnce(&mut Generations<BucketId, Arc<BucketAccess>>) -> T,
+    ) -> T {
+        // Every change leaves the cache whole, so a panic elsewhere does not make it unusable.
+        change(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner))
+    }
+}

@@ -1,0 +1,126 @@
+//! Finds a bucket's route, and queries or commands its group along it. A stale route is looked up again.
+
+use crate::handle::Objects;
+use crate::metadata::{ProposeError, unexpected};
+use crate::route::{Freshness, Route, no_such_bucket};
+use esker_index::command::CommandBody;
+use esker_index::outcome::{Done, Refusal};
+use esker_index::query::{Answer, BucketSummary, Query};
+use esker_index::records::{DirectoryEntry, DirectoryState};
+use esker_s3::{ErrorCode, S3Error};
+use esker_types::{BucketId, BucketName, GroupId};
+
+impl Objects {
+    /// The directory's entry of a name, visible to clients or not.
+    pub async fn directory_entry(&self, name: &BucketName) -> Result<Option<DirectoryEntry>, S3Error> {
+        let query = Query::Directory { name: name.clone() };
+        // In a box of its own, since what finds its route in the cache would otherwise be larger for it.
+        match Box::pin(self.metadata.query(GroupId::DIRECTORY, query)).await? {
+            Answer::Directory(entry) => Ok(entry),
+            other => Err(unexpected(&other)),
+        }
+    }
+
+    /// A bucket's route, from the cache or the directory.
+    pub async fn route(&self, name: &BucketName) -> Result<(Route, Freshness), S3Error> {
+        match self.routes.with(|routes| routes.get(name)) {
+            Some(route) => Ok((route, Freshness::Cached)),
+            None => Ok((self.fresh_route(name).await?, Freshness::Fresh)),
+        }
+    }
+
+    /// A bucket's route, from the directory.
+    pub async fn fresh_route(&self, name: &BucketName) -> Result<Route, S3Error> {
+        match self.directory_entry(name).await? {
+            Some(entry) if entry.state == DirectoryState::Active => {
+                let route = Route { bucket: entry.id, group: entry.group };
+                self.routes.with(|routes| routes.insert(name.clone(), route));
+                Ok(route)
+            }
+            _ => Err(no_such_bucket(name)),
+        }
+    }
+
+    /// The route to use after `route` led nowhere.
+    ///
+    /// # Errors
+    /// `NoSuchBucket` if there is no other.
+    pub async fn next_route(
+        &self,
+        name: &BucketName,
+        route: Route,
+        freshness: Freshness,
+    ) -> Result<Route, S3Error> {
+        self.routes.forget(name, route);
+        if freshness == Freshness::Fresh {
+            return Err(no_such_bucket(name));
+        }
+        let next = self.fresh_route(name).await?;
+        if next == route {
+            // The directory still has the name, but the incarnation is sealed: the bucket is being deleted.
+            self.routes.forget(name, route);
+            return Err(no_such_bucket(name));
+        }
+        Ok(next)
+    }
+
+    /// A route that was right when the request came, for a command that names stored data: a refusal settles
+    /// the data, so the command can't be tried again along another route.
+    pub async fn confirmed_route(&self, name: &BucketName) -> Result<Route, S3Error> {
+        let (route, freshness) = self.route(name).await?;
+        match freshness {
+            Freshness::Fresh => Ok(route),
+            Freshness::Cached => self.bucket(name).await.map(|(route, _)| route),
+        }
+    }
+
+    /// A bucket's state.
+    pub async fn bucket(&self, name: &BucketName) -> Result<(Route, BucketSummary), S3Error> {
+        let pick = |answer| match answer {
+            Answer::Bucket(summary) => Some(summary),
+            _ => None,
+        };
+        self.ask(name, |bucket| Query::Bucket { bucket }, pick).await
+    }
+
+    /// Asks a bucket's group. `pick` takes the expected answer apart: its outer `None` means another kind of
+    /// answer, its inner one that the incarnation is gone.
+    pub async fn ask<T>(
+        &self,
+        name: &BucketName,
+        question: impl Fn(BucketId) -> Query,
+        pick: fn(Answer) -> Option<Option<T>>,
+    ) -> Result<(Route, T), S3Error> {
+        let (mut route, mut freshness) = self.route(name).await?;
+        loop {
+            let query = question(route.bucket);
+            let answer = self.metadata.query(route.group, query).await?;
+            match pick(answer) {
+                Some(Some(answer)) => return Ok((route, answer)),
+                Some(None) => {
+                    route = self.next_route(name, route, freshness).await?;
+                    freshness = Freshness::Fresh;
+                }
+                None => return Err(ErrorCode::InternalError.into()),
+            }
+        }
+    }
+
+    /// Commits a command of a bucket; `command` must name no stored data, since a refusal settles that.
+    pub async fn command(
+        &self,
+        name: &BucketName,
+        command: impl Fn(BucketId) -> CommandBody,
+    ) -> Result<Done, S3Error> {
+        let (mut route, mut freshness) = self.route(name).await?;
+        loop {
+            match self.metadata.propose(route.group, command(route.bucket), None).await {
+                Err(ProposeError::Refused(Refusal::NoSuchBucket)) => {
+                    route = self.next_route(name, route, freshness).await?;
+                    freshness = Freshness::Fresh;
+                }
+                other => return other.map_err(crate::refusal::s3_error),
+            }
+        }
+    }
+}

@@ -1,0 +1,68 @@
+//! Reads a range of one version, and explains a failure.
+
+use super::DataStore;
+use super::cipher::DataKey;
+use super::errors::ReadError;
+use super::losses::{Losses, ReadVersion};
+use super::pipeline::Source;
+use super::read::ObjectReader;
+use bytes::Bytes;
+use esker_index::records::{ManifestBody, ManifestRecord};
+use esker_s3::{ErrorCode, S3Error};
+use esker_types::ByteRange;
+use std::sync::Arc;
+
+/// A range of a version as it is read.
+pub struct VersionReader {
+    reader: ObjectReader,
+    losses: Arc<Losses>,
+    version: ReadVersion,
+    /// The offset of the next byte in the object.
+    position: u64,
+}
+
+impl VersionReader {
+    /// Opens a range, which must lie within the object. [`Losses::explain`] turns an error into the client's.
+    pub(crate) async fn open(
+        data: &DataStore,
+        version: ReadVersion,
+        manifest: ManifestRecord,
+        key: Option<&DataKey>,
+        range: ByteRange,
+    ) -> Result<VersionReader, ReadError> {
+        // A reply that has begun can only be cut off, and clients retry that. So the retry tries the lost place first.
+        if matches!(manifest.body, ManifestBody::Extents(_))
+            && let Some(first) = data.losses.gap(&version)
+            && (range.first + 1..=range.last).contains(&first)
+        {
+            let rest = ByteRange { first, ..range };
+            Box::pin(ObjectReader::open(&data.storage, manifest.clone(), key, rest)).await?;
+            data.losses.set_gap(&version, None);
+        }
+        let reader = ObjectReader::open(&data.storage, manifest, key, range).await?;
+        Ok(VersionReader { reader, losses: Arc::clone(&data.losses), version, position: range.first })
+    }
+
+    /// All bytes of the range, if the object is kept in the index. Nothing is left to read then.
+    pub fn take_inline(&mut self) -> Option<Bytes> {
+        self.reader.take_inline()
+    }
+}
+
+impl Source for VersionReader {
+    async fn next(&mut self) -> Result<Option<Bytes>, S3Error> {
+        match self.reader.next().await {
+            Ok(piece) => {
+                self.position += piece.as_ref().map_or(0, |piece| piece.len() as u64);
+                Ok(piece)
+            }
+            Err(error) => {
+                let error = self.losses.explain(&self.version, error).await;
+                if error.code == ErrorCode::DataLost {
+                    self.losses.set_gap(&self.version, Some(self.position));
+                }
+                Err(error)
+            }
+        }
+    }
+}

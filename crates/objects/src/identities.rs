@@ -1,0 +1,345 @@
+//! Users, roles, policies and access keys, as the cluster has them.
+//!
+//! Each node holds all of them in memory and follows what changes. It reads at once, and not only once a second, when it
+//! would refuse somebody: an access key that was made a moment ago works everywhere.
+
+use crate::metadata::{MetadataClient, ProposeError};
+use crate::refusal;
+use esker_access::Account;
+use esker_env::Clock;
+use esker_iam::{Directory, IdentityKey};
+use esker_index::command::ChangeIdentities;
+use esker_index::outcome::{Done, Refusal};
+use esker_index::query::{Answer, Query};
+use esker_s3::{ErrorCode, S3Error};
+use esker_types::{FormatLevel, GroupId};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, PoisonError, RwLock};
+use std::time::Duration;
+use tokio::sync::Mutex;
+use tokio::time::{MissedTickBehavior, interval, sleep, timeout};
+use tokio_util::sync::CancellationToken;
+
+/// Between two looks at what has changed.
+const PERIOD: Duration = Duration::from_secs(1);
+/// Between two looks that refusals led to, so that strangers with invented keys don't keep the metadata layer busy.
+const PAUSE: Duration = Duration::from_millis(20);
+/// How long a request waits for the first look of all.
+const FIRST_LOOK_MAX: Duration = Duration::from_secs(1);
+/// Whoever could not read for so long may not know of a revocation, and decides nothing.
+const AGE_MAX: Duration = Duration::from_secs(5);
+
+/// Where the key is that opens secrets in rows. A node may get it only after it began to serve.
+pub trait IdentityKeys: Send + Sync + 'static {
+    /// The key; none until the node has it.
+    fn key(&self) -> Option<Arc<IdentityKey>>;
+
+    /// Whether the node looked for the key and did not get it, so that it may never come.
+    fn is_lost(&self) -> bool;
+}
+
+/// A node that will never have the key: nobody but root can sign.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct NoIdentityKey;
+
+impl IdentityKeys for NoIdentityKey {
+    fn key(&self) -> Option<Arc<IdentityKey>> {
+        None
+    }
+
+    fn is_lost(&self) -> bool {
+        true
+    }
+}
+
+impl IdentityKeys for Arc<IdentityKey> {
+    fn key(&self) -> Option<Arc<IdentityKey>> {
+        Some(Arc::clone(self))
+    }
+
+    fn is_lost(&self) -> bool {
+        false
+    }
+}
+
+/// What became of a change of identities.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Changed {
+    /// It is done, and known here.
+    Yes,
+    /// Somebody else changed something first, which is known here now.
+    NotYet,
+}
+
+struct Known {
+    directory: Directory,
+    /// When the last look began, by the monotonic clock; none before the first.
+    as_of: Option<Duration>,
+}
+
+/// All identities, followed.
+pub struct Identities {
+    /// The first account, as long as no row says otherwise.
+    first: Account,
+    metadata: Arc<MetadataClient>,
+    clock: Arc<dyn Clock>,
+    keys: Arc<dyn IdentityKeys>,
+    known: RwLock<Known>,
+    /// How many looks have begun.
+    begun: AtomicU64,
+    /// One look at a time. Holds the number of the last one that succeeded.
+    look: Mutex<u64>,
+}
+
+impl Identities {
+    pub(crate) fn new(
+        first: Account,
+        metadata: Arc<MetadataClient>,
+        clock: Arc<dyn Clock>,
+        keys: Arc<dyn IdentityKeys>,
+    ) -> Identities {
+        let known = RwLock::new(Known { directory: Directory::new(first.clone()), as_of: None });
+        Identities { first, metadata, clock, keys, known, begun: AtomicU64::new(0), look: Mutex::new(0) }
+    }
+
+    /// The first account. In a restored cluster a row gives it the ids that it had before.
+    pub fn first_account(&self) -> Arc<Account> {
+        Arc::clone(self.known.read().unwrap_or_else(PoisonError::into_inner).directory.first_account())
+    }
+
+    /// What is known, however old.
+    pub fn latest(&self) -> Directory {
+        self.known.read().unwrap_or_else(PoisonError::into_inner).directory.clone()
+    }
+
+    /// What is known, if that is new enough to decide by.
+    ///
+    /// # Errors
+    /// `ServiceUnavailable`.
+    pub fn current(&self) -> Result<Directory, S3Error> {
+        let known = self.known.read().unwrap_or_else(PoisonError::into_inner);
+        let now = self.clock.monotonic();
+        match known.as_of {
+            Some(as_of) if now.saturating_sub(as_of) <= AGE_MAX => Ok(known.directory.clone()),
+            _ => Err(unavailable("This node can't read at the moment which users there are.")),
+        }
+    }
+
+    /// The same, after one more look if what is known is too old, as right after the start.
+    ///
+    /// # Errors
+    /// `ServiceUnavailable`.
+    pub async fn refreshed(&self) -> Result<Directory, S3Error> {
+        if let Ok(directory) = self.current() {
+            return Ok(directory);
+        }
+        self.look_now().await;
+        self.current()
+    }
+
+    /// Waits for the first look of all, which tells whether root's keys are others than this node's settings say. Nobody can
+    /// read anything as long as that can't be read.
+    pub async fn await_first_look(&self) {
+        if self.known.read().unwrap_or_else(PoisonError::into_inner).as_of.is_none() {
+            // In a box, since every request would be larger for it.
+            let _ = Box::pin(timeout(FIRST_LOOK_MAX, self.look_now())).await;
+        }
+    }
+
+    /// Waits for the first look as long as any request waits for the metadata layer. Until then root's account is only a guess,
+    /// and a request that outlasted an election would act for the wrong one.
+    ///
+    /// # Errors
+    /// What the metadata layer's failures mean.
+    pub async fn require_first_look(&self) -> Result<(), S3Error> {
+        if self.known.read().unwrap_or_else(PoisonError::into_inner).as_of.is_none() {
+            Box::pin(self.metadata.query(GroupId::DIRECTORY, Query::Topology { newer_than: u64::MAX }))
+                .await?;
+            Box::pin(self.refreshed()).await?;
+        }
+        Ok(())
+    }
+
+    /// Whether the key that opens secrets may never come.
+    pub fn has_lost_key(&self) -> bool {
+        self.keys.is_lost()
+    }
+
+    /// The key that opens secrets.
+    ///
+    /// # Errors
+    /// `ServiceUnavailable`.
+    pub fn key(&self) -> Result<Arc<IdentityKey>, S3Error> {
+        self.keys.key().ok_or_else(|| unavailable("This node has not got the identity key yet."))
+    }
+
+    /// Looks once more before somebody is refused. Says whether there was anything new.
+    pub async fn has_changed_since(&self, version: u64) -> bool {
+        if self.latest().version() == version {
+            self.look_now().await;
+        }
+        self.latest().version() != version
+    }
+
+    /// Carries out what was decided by the directory of this version.
+    ///
+    /// # Errors
+    /// `NotImplemented` until an upgrade is finished; what the metadata layer's refusals mean.
+    pub async fn change(&self, command: ChangeIdentities) -> Result<Changed, S3Error> {
+        self.metadata.needs_level(GroupId::DIRECTORY, FormatLevel::Three)?;
+        let changed = match self.metadata.propose(GroupId::DIRECTORY, command.into(), None).await {
+            Ok(Done::IdentitiesChanged { .. }) => Changed::Yes,
+            Ok(other) => return Err(crate::metadata::unexpected(&other)),
+            Err(ProposeError::Refused(Refusal::IdentitiesMoved { .. })) => Changed::NotYet,
+            Err(error) => return Err(refusal::s3_error(error)),
+        };
+        self.look_now().await;
+        Ok(changed)
+    }
+
+    /// Follows what changes, until `stop`.
+    pub async fn follow(self: Arc<Self>, stop: CancellationToken) {
+        let mut ticks = interval(PERIOD);
+        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        while stop.run_until_cancelled(ticks.tick()).await.is_some() {
+            if stop.run_until_cancelled(self.look_now()).await.is_none() {
+                return;
+            }
+        }
+    }
+
+    /// Reads what has changed. Who comes while another look is under way waits for the next one, which serves all who wait.
+    pub async fn look_now(&self) {
+        let begun = self.begun.load(Ordering::Relaxed);
+        let mut succeeded = self.look.lock().await;
+        if *succeeded > begun {
+            return;
+        }
+        let last = self.known.read().unwrap_or_else(PoisonError::into_inner).as_of;
+        let since = last.map_or(PAUSE, |last| self.clock.monotonic().saturating_sub(last));
+        // Bounds how often strangers make it read; there is no event to wait for.
+        sleep(PAUSE.saturating_sub(since)).await;
+        let (number, now) = (self.begun.fetch_add(1, Ordering::Relaxed) + 1, self.clock.monotonic());
+        match self.read().await {
+            Ok(directory) => {
+                if last.is_none() {
+                    tracing::info!(account = %directory.first_account().id, "clients know the root account by this id");
+                }
+                let known = Known { directory, as_of: Some(now) };
+                *self.known.write().unwrap_or_else(PoisonError::into_inner) = known;
+                *succeeded = number;
+            }
+            Err(error) => tracing::debug!(%error, "can't read which users there are"),
+        }
+    }
+
+    async fn read(&self) -> Result<Directory, S3Error> {
+        let mut directory = self.latest();
+        if self.metadata.level(GroupId::DIRECTORY) < FormatLevel::Three {
+            // A node that has just started may not have heard of the level. Whoever answers this tells it, and before that
+            // nobody can say that there are no users.
+            self.metadata.query(GroupId::DIRECTORY, Query::Topology { newer_than: u64::MAX }).await?;
+            if self.metadata.level(GroupId::DIRECTORY) < FormatLevel::Three {
+                return Ok(directory);
+            }
+        }
+        loop {
+            let query = Query::IdentityChanges { since: directory.version() };
+            let changes = match self.metadata.query(GroupId::DIRECTORY, query).await? {
+                Answer::IdentityChanges(changes) => changes,
+                other => return Err(crate::metadata::unexpected(&other)),
+            };
+            let applied = match changes {
+                Some(changes) if changes.version == directory.version() => return Ok(directory),
+                // Part of what changed may contradict the rest, so everything is read then.
+                Some(changes) => directory.apply(changes.version, changes.changes).is_ok(),
+                None => false,
+            };
+            if !applied {
+                directory = self.read_all().await?;
+            }
+        }
+    }
+
+    /// Reads everything, as of the first page's version. What changes meanwhile is read afterwards.
+    async fn read_all(&self) -> Result<Directory, S3Error> {
+        let (mut entries, mut after, mut version) = (Vec::new(), None, None);
+        loop {
+            let query = Query::Identities { after };
+            let page = match self.metadata.query(GroupId::DIRECTORY, query).await? {
+                Answer::Identities(page) => page,
+                other => return Err(crate::metadata::unexpected(&other)),
+            };
+            let as_of = *version.get_or_insert(page.version);
+            after = page.entries.last().map(|(name, _)| name.clone());
+            entries.extend(page.entries.into_iter().map(|(name, value)| (name, Some(value))));
+            if !page.more {
+                let mut directory = Directory::new(self.first.clone());
+                return match directory.apply(as_of, entries) {
+                    Ok(()) => Ok(directory),
+                    Err(error) => {
+                        // To go on with what can be read could keep a permission that was taken away.
+                        tracing::error!(%error, "this node can't read which users there are");
+                        Err(ErrorCode::InternalError.into())
+                    }
+                };
+            }
+        }
+    }
+}
+
+fn unavailable(why: &'static str) -> S3Error {
+    S3Error::message(ErrorCode::ServiceUnavailable, why)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use async_trait::async_trait;
+    use esker_env::{SeededRandom, SystemClock};
+    use esker_index::outcome::Outcome;
+    use esker_rpc::{Metadata, MetadataError, Proposal};
+    use esker_types::ClusterId;
+    use tokio_util::task::TaskTracker;
+
+    /// A metadata layer that this node has not reached yet.
+    struct Silent;
+
+    impl Silent {
+        fn error<T>() -> Result<T, MetadataError> {
+            Err(MetadataError::Unavailable("nobody answers".to_owned()))
+        }
+    }
+
+    #[async_trait]
+    impl Metadata for Silent {
+        async fn propose(&self, _: GroupId, _: Proposal) -> Result<Outcome, MetadataError> {
+            Silent::error()
+        }
+
+        async fn query(&self, _: GroupId, _: Query) -> Result<Answer, MetadataError> {
+            Silent::error()
+        }
+
+        fn leads(&self, _: GroupId) -> bool {
+            false
+        }
+
+        fn level(&self, _: GroupId) -> FormatLevel {
+            FormatLevel::One
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_node_that_has_heard_nobody_does_not_claim_that_there_are_no_users() {
+        let clock: Arc<dyn Clock> = Arc::new(SystemClock::new());
+        let (random, tasks) = (Arc::new(SeededRandom::new(1)), TaskTracker::new());
+        let patience = Duration::from_secs(1);
+        let metadata = MetadataClient::new(Arc::new(Silent), Arc::clone(&clock), random, tasks, patience);
+        let first = Account::first_of(ClusterId::from_bytes([1; 16]));
+        let identities = Identities::new(first, metadata, clock, Arc::new(NoIdentityKey));
+        identities.look_now().await;
+        let known = identities.current().map(drop);
+        assert_eq!(known.map_err(|error| error.code), Err(ErrorCode::ServiceUnavailable));
+    }
+}

@@ -1,0 +1,130 @@
+//! Which key of the ring a node may seal with, and the envelopes that it makes and opens.
+
+use crate::data::{DataKey, draw};
+use crate::handle::Objects;
+use esker_env::Random;
+use esker_iam::{Directory, RingMark};
+use esker_index::records::Encryption;
+use esker_s3::{ErrorCode, S3Error};
+use esker_seal::{
+    CipherKey, DataIdentity, EncryptionMode, Envelope, Place, Salt, open_envelope, seal_envelope,
+};
+use esker_types::{FormatLevel, GroupId};
+
+/// A key that seals data keys, and what its envelopes say besides.
+#[derive(Clone)]
+pub struct MasterKey {
+    /// The key.
+    pub key: CipherKey,
+    /// SSE-S3, SSE-KMS or SSE-C.
+    pub mode: EncryptionMode,
+    /// Empty for a client's key.
+    pub name: String,
+    /// The encryption context of SSE-KMS; may be empty.
+    pub context: String,
+    /// Whether replies report an S3 bucket key.
+    pub bucket_key: bool,
+}
+
+impl MasterKey {
+    pub(crate) fn new(mode: EncryptionMode, name: &str, key: &CipherKey) -> MasterKey {
+        MasterKey { key: key.clone(), mode, name: name.to_owned(), context: String::new(), bucket_key: false }
+    }
+
+    /// A new envelope, with a salt of its own.
+    pub fn seal(&self, random: &dyn Random, data: &DataKey, place: Place<'_>) -> Envelope {
+        let envelope = Envelope {
+            mode: self.mode,
+            key_name: self.name.clone(),
+            context: self.context.clone(),
+            bucket_key: self.bucket_key,
+            identity: data.identity,
+            salt: Salt(draw(random)),
+            sealed_key: [0; Envelope::SEALED_KEY_BYTES],
+        };
+        seal_envelope(&data.key, &self.key, place, envelope)
+    }
+
+    /// What the index keeps of a body that was encrypted with this salt. An empty body has neither salt nor identity.
+    pub(crate) fn seal_body(
+        &self,
+        random: &dyn Random,
+        data: &DataKey,
+        place: Place<'_>,
+        salt: Option<Salt>,
+    ) -> Box<Encryption> {
+        let identity = salt.map_or(DataIdentity::default(), |_| data.identity);
+        let data = DataKey { key: data.key.clone(), identity, mode: data.mode };
+        Box::new(Encryption { envelope: self.seal(random, &data, place), salt })
+    }
+}
+
+impl Objects {
+    /// The ring's key of this name, or the active one, for SSE-S3. None as long as the cluster has no active key.
+    ///
+    /// # Errors
+    /// `KMS.NotFoundException`; `KMS.DisabledException` if not every gateway has the named key; `ServiceUnavailable` if this one
+    /// can't use it.
+    pub async fn master_key(&self, name: Option<&str>) -> Result<Option<MasterKey>, S3Error> {
+        if self.metadata.level(GroupId::DIRECTORY) < FormatLevel::Four {
+            return Ok(None);
+        }
+        let directory = self.identities.latest();
+        let chosen = self.choose_key(&directory, name);
+        if self.settings.key_ring.is_none() || matches!(chosen, Ok(Some(_))) {
+            return chosen;
+        }
+        // The last gateway may have registered a moment ago, and from then on nothing may be stored in clear.
+        Box::pin(self.identities.has_changed_since(directory.version())).await;
+        self.choose_key(&self.identities.current()?, name)
+    }
+
+    fn choose_key(&self, directory: &Directory, named: Option<&str>) -> Result<Option<MasterKey>, S3Error> {
+        let (mark, ring) = (directory.key_ring(), self.settings.key_ring.as_deref());
+        if mark.is_none() && ring.is_some() {
+            return Err(S3Error::message(
+                ErrorCode::ServiceUnavailable,
+                "This node has not registered its key ring yet.",
+            ));
+        }
+        let Some((mark, active)) = mark.zip(mark.and_then(RingMark::active)) else { return Ok(None) };
+        let name = named.unwrap_or(active);
+        let Some(fingerprint) = mark.fingerprint(name) else {
+            return Err(S3Error::message(ErrorCode::KmsNotFound, format!("The key ring has no key {name}.")));
+        };
+        if name != active && !mark.lacking(name).is_empty() {
+            let message = format!("The key {name} is not in the key ring of every gateway.");
+            return Err(S3Error::message(ErrorCode::KmsDisabled, message));
+        }
+        let key =
+            ring.filter(|ring| ring.fingerprint(name) == Some(fingerprint)).and_then(|ring| ring.get(name));
+        Ok(Some(MasterKey::new(EncryptionMode::Managed, name, key.ok_or_else(|| lacks_key(name))?)))
+    }
+
+    /// Opens an envelope that a key of the ring sealed.
+    ///
+    /// # Errors
+    /// `ServiceUnavailable` if this gateway lacks the key, which another may have; `InternalError` if the key does not open it.
+    pub fn data_key(&self, envelope: &Envelope, place: Place<'_>) -> Result<DataKey, S3Error> {
+        let name = &envelope.key_name;
+        let master = self.settings.key_ring.as_ref().and_then(|ring| ring.get(name));
+        let key = open_envelope(envelope, master.ok_or_else(|| lacks_key(name))?, place).map_err(|error| {
+            tracing::error!(%error, key_name = name, object = %place.key, "an object's data key can't be opened");
+            S3Error::message(ErrorCode::InternalError, format!("The key {name} does not open the object."))
+        })?;
+        Ok(DataKey { key, identity: envelope.identity, mode: envelope.mode })
+    }
+}
+
+fn lacks_key(name: &str) -> S3Error {
+    S3Error::message(
+        ErrorCode::ServiceUnavailable,
+        format!("The key ring of this node lacks the key {name}."),
+    )
+}
+
+/// For whoever asks for encryption with a key of the ring before there is an active one.
+pub fn no_key_ring() -> S3Error {
+    let message = "SSE-S3 and SSE-KMS need a key ring (--key-ring) on every gateway.";
+    S3Error::message(ErrorCode::NotImplemented, message).with_extra("Header", "x-amz-server-side-encryption")
+}

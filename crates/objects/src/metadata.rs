@@ -1,0 +1,310 @@
+//! Asking the metadata layer, with retries that keep a command's effect exact.
+//!
+//! Every command runs in a task of its own: it is settled even if the client goes away half-way. A retry
+//! carries the same request id, so it is applied at most once whatever became of the earlier tries.
+//!
+//! A full disk is answered with 507 `InsufficientStorage`, not with 503: admission opens again only when
+//! somebody deletes something or adds a disk, and SDKs answer a 503 by sending the whole body again, three to
+//! five times, to a cluster that has no room for it, and by then telling their user to reduce the request rate.
+
+use crate::breaker::Breakers;
+use crate::observer::{self, Stage};
+use esker_env::{Clock, Random};
+use esker_index::command::{CommandBody, Discard, StoredData};
+use esker_index::outcome::{Done, Outcome, Refusal};
+use esker_index::query::{Answer, Query};
+use esker_rpc::{Metadata, MetadataError, Proposal};
+use esker_s3::{ErrorCode, S3Error};
+use esker_types::{DataId, FormatLevel, GroupId, NodeId};
+use std::collections::BTreeSet;
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::{Instant, sleep};
+use tokio_util::task::TaskTracker;
+use tracing::Instrument as _;
+
+/// How long after it was made a command may still be applied, in milliseconds. A client whose write may have been
+/// applied waits as long, so that nothing is applied after it was answered: it should be little more than an election
+/// and the retries after it take.
+const LIFETIME_MILLIS: u64 = 10_000;
+/// The first pause before a retry; each further one is twice as long, up to the second number.
+const PAUSE: (Duration, Duration) = (Duration::from_millis(25), Duration::from_secs(1));
+
+/// Why a command did not do what was asked.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ProposeError {
+    /// It was applied, and refused. Data that it named is settled.
+    Refused(Refusal),
+    /// It was not applied and will not be. Data that it named is not settled.
+    NotApplied(ErrorCode),
+    /// Nobody knows whether it was applied.
+    Unknown,
+}
+
+/// The metadata layer as operations use it.
+pub struct MetadataClient {
+    metadata: Arc<dyn Metadata>,
+    clock: Arc<dyn Clock>,
+    random: Arc<dyn Random>,
+    tasks: TaskTracker,
+    breakers: Breakers,
+    /// How long a command that was certainly not applied is tried again.
+    patience: Duration,
+}
+
+impl MetadataClient {
+    pub(crate) fn new(
+        metadata: Arc<dyn Metadata>,
+        clock: Arc<dyn Clock>,
+        random: Arc<dyn Random>,
+        tasks: TaskTracker,
+        patience: Duration,
+    ) -> Arc<MetadataClient> {
+        let breakers = Breakers::new(Arc::clone(&metadata), patience);
+        Arc::new(MetadataClient { metadata, clock, random, tasks, breakers, patience })
+    }
+
+    /// Refuses a request that needs a later format level than the group has. Until an upgrade is finished, nothing may be
+    /// written that the release before could not read.
+    pub fn needs_level(&self, group: GroupId, level: FormatLevel) -> Result<(), S3Error> {
+        if self.level(group) >= level { Ok(()) } else { Err(unfinished_upgrade()) }
+    }
+
+    /// The format level of a group, as far as this node knows: it never falls.
+    pub fn level(&self, group: GroupId) -> FormatLevel {
+        self.metadata.level(group)
+    }
+
+    /// Answers a query linearizably.
+    pub async fn query(&self, group: GroupId, query: Query) -> Result<Answer, S3Error> {
+        let breaker = self.breakers.of(group);
+        let asked = pin!(async {
+            let mut retry = Retry::new();
+            loop {
+                match self.metadata.query(group, query.clone()).await {
+                    Err(MetadataError::Unavailable(_) | MetadataError::Unknown(_)) => retry.pause().await,
+                    settled => return settled,
+                }
+            }
+        });
+        match observer::stage(Stage::Find, breaker.patiently(asked)).await {
+            Ok(Ok(answer)) => {
+                breaker.heard();
+                return Ok(answer);
+            }
+            Ok(Err(error)) => tracing::info!(%error, ?group, "a query failed"),
+            // The silence itself is told once.
+            Err(circuit_open) => tracing::debug!(%circuit_open, ?group, "a query was given up"),
+        }
+        Err(ErrorCode::ServiceUnavailable.into())
+    }
+
+    /// Commits a command. It goes on when the returned future is dropped. `pending` is the stored data that the
+    /// command names: it is given up if, and only if, the command certainly was not applied.
+    pub async fn propose(
+        self: &Arc<Self>,
+        group: GroupId,
+        body: CommandBody,
+        pending: Option<Pending>,
+    ) -> Result<Done, ProposeError> {
+        if body.level() > self.level(group) {
+            return Err(ProposeError::NotApplied(ErrorCode::NotImplemented));
+        }
+        let this = Arc::clone(self);
+        // In a box, since whoever proposes would otherwise be as large as the task.
+        let task = Box::pin(async move {
+            let settled = this.settle(group, body).await;
+            match &settled {
+                Err(ProposeError::NotApplied(_)) => drop(pending),
+                // The outcome settled the data; or it may yet, and giving it up is not ours to decide.
+                Ok(_) | Err(ProposeError::Refused(_) | ProposeError::Unknown) => {
+                    if let Some(pending) = pending {
+                        pending.settled();
+                    }
+                }
+            }
+            settled
+        });
+        let settled =
+            observer::stage(Stage::Commit, async { self.tasks.spawn(task.in_current_span()).await });
+        // The task panics only if the metadata layer does; then nobody knows.
+        settled.await.unwrap_or(Err(ProposeError::Unknown))
+    }
+
+    /// Gives up stored data that will not be committed, in the background. If this fails, an orphan sweep
+    /// finds the data.
+    fn discard(self: &Arc<Self>, group: GroupId, data: Vec<(DataId, u64)>) {
+        let this = Arc::clone(self);
+        let task = async move {
+            if let Err(error) = this.settle(group, Discard { data }.into()).await {
+                tracing::info!(?error, "data was not discarded; a sweep will find it");
+            }
+        };
+        // None while the process ends, when there is nothing left to run the task.
+        if tokio::runtime::Handle::try_current().is_ok() {
+            self.tasks.spawn(task.in_current_span());
+        }
+    }
+
+    /// Proposes until the outcome is known, or will not be known any more.
+    async fn settle(&self, group: GroupId, body: CommandBody) -> Result<Done, ProposeError> {
+        let breaker = self.breakers.of(group);
+        match breaker.to_the_end(pin!(self.tries(group, body))).await {
+            Ok(settled) => {
+                match settled {
+                    // That it is late needs nobody else to see.
+                    Err(ProposeError::Refused(Refusal::Expired)) => {}
+                    Ok(_) | Err(ProposeError::Refused(_)) => breaker.heard(),
+                    Err(ProposeError::NotApplied(_) | ProposeError::Unknown) => {}
+                }
+                settled
+            }
+            Err(circuit_open) => {
+                tracing::debug!(%circuit_open, ?group, "a command was not proposed");
+                Err(ProposeError::NotApplied(ErrorCode::ServiceUnavailable))
+            }
+        }
+    }
+
+    async fn tries(&self, group: GroupId, body: CommandBody) -> Result<Done, ProposeError> {
+        let lifetime = Duration::from_millis(LIFETIME_MILLIS);
+        let proposal = Proposal::new(body, lifetime, &*self.clock, &*self.random);
+        let mut retry = Retry::new();
+        let mut uncertain = false;
+        loop {
+            let error = match self.metadata.propose(group, proposal.clone()).await {
+                Ok(outcome) => return judge(outcome, uncertain),
+                Err(error) => error,
+            };
+            // Once a try may have been applied, no later failure proves that it was not.
+            uncertain |= matches!(error, MetadataError::Unknown(_));
+            let (patience, failure) = match error {
+                _ if uncertain => (lifetime, ProposeError::Unknown),
+                MetadataError::Full => {
+                    (Duration::ZERO, ProposeError::NotApplied(ErrorCode::InsufficientStorage))
+                }
+                MetadataError::Failed(_) => {
+                    (Duration::ZERO, ProposeError::NotApplied(ErrorCode::InternalError))
+                }
+                _ => (self.patience, ProposeError::NotApplied(ErrorCode::ServiceUnavailable)),
+            };
+            if !retry.pause_within(patience).await {
+                tracing::info!(%error, ?group, request = %proposal.request, "a command failed");
+                return Err(failure);
+            }
+        }
+    }
+}
+
+/// Stored data that is discarded when this is dropped, unless a command settled it.
+pub struct Pending {
+    metadata: Arc<MetadataClient>,
+    pub(crate) data: DataId,
+    /// Bytes up to which blobs may exist: never less than what was stored.
+    pub(crate) length: u64,
+    /// Nodes that should have some of the blobs, and don't as far as is known.
+    pub(crate) late: BTreeSet<NodeId>,
+    settled: bool,
+}
+
+impl Pending {
+    /// Data of which nothing is stored yet.
+    pub(crate) fn new(metadata: Arc<MetadataClient>, data: DataId) -> Pending {
+        Pending { metadata, data, length: 0, late: BTreeSet::new(), settled: false }
+    }
+
+    /// The data and the nodes that have yet to get some of it, for the command.
+    pub(crate) fn data(&self) -> StoredData {
+        StoredData { data: self.data, late: self.late.iter().copied().collect() }
+    }
+
+    /// A command settled the data, or may still do so.
+    fn settled(mut self) {
+        self.settled = true;
+    }
+}
+
+impl Drop for Pending {
+    fn drop(&mut self) {
+        if !self.settled && self.length > 0 {
+            self.metadata.discard(self.data.group(), vec![(self.data, self.length)]);
+        }
+    }
+}
+
+/// The metadata layer answered another question than the one asked: a fault of ours.
+pub fn unexpected(answer: &dyn std::fmt::Debug) -> S3Error {
+    tracing::error!(?answer, "the metadata layer gave an answer of the wrong kind");
+    ErrorCode::InternalError.into()
+}
+
+/// For a request that needs a higher format level.
+pub(crate) fn unfinished_upgrade() -> S3Error {
+    S3Error::message(
+        ErrorCode::NotImplemented,
+        "This request needs an upgrade that is not finished. When all nodes run the new release, an operator ends it with \
+         `esker admin upgrade finish`, or starts a node that is alone without --hold-upgrade.",
+    )
+}
+
+/// What an outcome means, given whether an earlier try of the same command may have been applied.
+fn judge(outcome: Outcome, uncertain: bool) -> Result<Done, ProposeError> {
+    match outcome {
+        Ok(done) => Ok(done),
+        // Outcomes are kept until the deadline, so a late retry can't tell what became of the first try.
+        Err(Refusal::Expired) if uncertain => Err(ProposeError::Unknown),
+        Err(refusal) => Err(ProposeError::Refused(refusal)),
+    }
+}
+
+/// Pauses between tries of one request.
+struct Retry {
+    began: Instant,
+    pause: Duration,
+}
+
+impl Retry {
+    fn new() -> Retry {
+        Retry { began: Instant::now(), pause: PAUSE.0 }
+    }
+
+    /// Waits before the next try; false if that would be more than `patience` after the first.
+    async fn pause_within(&mut self, patience: Duration) -> bool {
+        if self.began.elapsed() + self.pause > patience {
+            return false;
+        }
+        self.pause().await;
+        true
+    }
+
+    /// Waits before the next try. What is waited for, an election or a free queue, can't be awaited through the trait.
+    async fn pause(&mut self) {
+        sleep(self.pause).await;
+        self.pause = (self.pause * 2).min(PAUSE.1);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use esker_env::{SeededRandom, SystemClock};
+    use esker_index::command::RaiseLevel;
+    use esker_rpc::testing::MemoryMetadata;
+
+    #[tokio::test]
+    async fn what_needs_a_later_format_level_is_refused_until_the_upgrade_is_finished() {
+        let clock: Arc<dyn Clock> = Arc::new(SystemClock::new());
+        let metadata = Arc::new(MemoryMetadata::new(Arc::clone(&clock)));
+        let (random, tasks) = (Arc::new(SeededRandom::new(1)), TaskTracker::new());
+        let client = MetadataClient::new(metadata, clock, random, tasks, Duration::from_secs(10));
+        let group = GroupId::DIRECTORY;
+        assert!(client.needs_level(group, FormatLevel::One).is_ok());
+        let refused = client.needs_level(group, FormatLevel::Two).expect_err("it is not finished");
+        assert_eq!(refused.code, ErrorCode::NotImplemented);
+        assert!(refused.to_string().contains("esker admin upgrade finish"), "{refused}");
+        let raise = RaiseLevel { level: FormatLevel::Two }.into();
+        client.propose(group, raise, None).await.expect("it is raised");
+        assert!(client.needs_level(group, FormatLevel::Two).is_ok());
+    }
+}

@@ -1,0 +1,129 @@
+//! One table from the state machine's refusals to S3 errors.
+
+use crate::metadata::{ProposeError, unfinished_upgrade};
+use crate::observer;
+use esker_index::outcome::{Refusal, SourceCondition};
+use esker_s3::{ErrorCode, S3Error};
+use esker_types::limits::PART_BYTES_MIN;
+
+/// What the client is told of a command that did not do what was asked.
+pub fn s3_error(error: ProposeError) -> S3Error {
+    match error {
+        ProposeError::Refused(refusal) => refused(refusal),
+        ProposeError::NotApplied(ErrorCode::NotImplemented) => unfinished_upgrade(),
+        ProposeError::NotApplied(code) => code.into(),
+        ProposeError::Unknown => S3Error::message(
+            ErrorCode::ServiceUnavailable,
+            "The request may or may not have been carried out: the outcome did not arrive in time.",
+        ),
+    }
+}
+
+/// What is answered to who gives no code of an MFA device, or one that does not count (object-api 15).
+pub fn needs_mfa_code() -> S3Error {
+    S3Error::message(ErrorCode::AccessDenied, "Mfa Authentication must be used for this request")
+}
+
+/// What the client is told of a refusal.
+pub fn refused(refusal: Refusal) -> S3Error {
+    let code = match refusal {
+        // It was not applied: the group was busy for the whole life of the command.
+        Refusal::Expired | Refusal::DeadlineTooLate => ErrorCode::ServiceUnavailable,
+        Refusal::NoSuchBucket => ErrorCode::NoSuchBucket,
+        Refusal::BucketAlreadyOwnedByYou { .. } => ErrorCode::BucketAlreadyOwnedByYou,
+        Refusal::BucketAlreadyExists => ErrorCode::BucketAlreadyExists,
+        Refusal::BucketNotEmpty => ErrorCode::BucketNotEmpty,
+        Refusal::NoSuchKey => ErrorCode::NoSuchKey,
+        Refusal::NoSuchVersion => ErrorCode::NoSuchVersion,
+        Refusal::SourceIsDeleteMarker => {
+            return S3Error::message(
+                ErrorCode::InvalidRequest,
+                "The source of a copy request may not specifically refer to a delete marker by version id.",
+            );
+        }
+        Refusal::IsDeleteMarker => ErrorCode::MethodNotAllowed,
+        Refusal::PreconditionFailed | Refusal::SourcePreconditionFailed { condition: None } => {
+            ErrorCode::PreconditionFailed
+        }
+        Refusal::SourcePreconditionFailed { condition: Some(condition) } => {
+            return S3Error::precondition_failed(match condition {
+                SourceCondition::IfMatch => "x-amz-copy-source-If-Match",
+                SourceCondition::IfNoneMatch => "x-amz-copy-source-If-None-Match",
+                SourceCondition::IfModifiedSince => "x-amz-copy-source-If-Modified-Since",
+                SourceCondition::IfUnmodifiedSince => "x-amz-copy-source-If-Unmodified-Since",
+            });
+        }
+        Refusal::NoSuchUpload => ErrorCode::NoSuchUpload,
+        Refusal::RemovesVersion => {
+            // It was allowed if it removed nothing, which only `apply` could know.
+            let why = "It would remove a version for good, which the policies of its user deny";
+            observer::audited(|notes| notes.decision = Some(why.to_owned()));
+            return S3Error::message(ErrorCode::AccessDenied, why);
+        }
+        Refusal::VersionMoved => {
+            let message = "The object has changed since the request was allowed. Please try again.";
+            return S3Error::message(ErrorCode::ServiceUnavailable, message);
+        }
+        Refusal::VersionLocked => {
+            let message = "Access Denied because object protected by object lock.";
+            return S3Error::message(ErrorCode::AccessDenied, message);
+        }
+        Refusal::NeedsMfaCode => return needs_mfa_code(),
+        Refusal::MfaDeleteOrLifecycle => {
+            // object-api 17
+            let message = "A bucket can't have both MFA delete and lifecycle rules.";
+            return S3Error::message(ErrorCode::InvalidBucketState, message);
+        }
+        Refusal::SettingsMoved => ErrorCode::OperationAborted,
+        Refusal::NoObjectLock => {
+            let message = "Bucket is missing Object Lock Configuration";
+            return S3Error::message(ErrorCode::InvalidRequest, message);
+        }
+        Refusal::InvalidBucketState => {
+            let message = "Object Lock needs a bucket whose versioning is enabled, and keeps it so.";
+            return S3Error::message(ErrorCode::InvalidBucketState, message);
+        }
+        Refusal::QuotaExceeded => ErrorCode::QuotaExceeded,
+        Refusal::AccountQuotaExceeded => {
+            let message = "The quota of the bucket's account has no room for this write.";
+            return S3Error::message(ErrorCode::QuotaExceeded, message);
+        }
+        Refusal::NoSuchBatchJob => ErrorCode::JobNotFound,
+        Refusal::BatchTokenReused => ErrorCode::Idempotency,
+        Refusal::WrongBatchStatus | Refusal::BatchTaskSettled => ErrorCode::JobStatus,
+        Refusal::InvalidPart { number } => {
+            return S3Error::new(ErrorCode::InvalidPart).with_extra("PartNumber", number.to_string());
+        }
+        Refusal::EntityTooSmall { number, size } => {
+            return S3Error::new(ErrorCode::EntityTooSmall)
+                .with_extra("ProposedSize", size.to_string())
+                .with_extra("MinSizeAllowed", PART_BYTES_MIN.to_string())
+                .with_extra("PartNumber", number.to_string());
+        }
+        Refusal::InvalidPartOrder => ErrorCode::InvalidPartOrder,
+        Refusal::EntityTooLarge => ErrorCode::EntityTooLarge,
+        Refusal::SizeMismatch { actual } => {
+            return S3Error::message(
+                ErrorCode::InvalidRequest,
+                format!(
+                    "The provided x-amz-mp-object-size does not match the object's size of {actual} bytes"
+                ),
+            );
+        }
+        // Somebody changed the version's encryption after it was read.
+        Refusal::SourceEncryption => ErrorCode::OperationAborted,
+        Refusal::SourceDataLost => ErrorCode::DataLost,
+        // The data was given up, by a sweep that found it orphaned, before the command came.
+        Refusal::DataSettled => ErrorCode::ServiceUnavailable,
+        // The others answer commands that no client's request leads to.
+        Refusal::TooEarly
+        | Refusal::Malformed
+        | Refusal::NodeGone
+        | Refusal::NoSuchNode
+        | Refusal::NodeInUse
+        | Refusal::UnfitNode { .. }
+        | Refusal::TooManyNodes
+        | Refusal::IdentitiesMoved { .. } => ErrorCode::InternalError,
+    };
+    code.into()
+}

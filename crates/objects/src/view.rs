@@ -1,0 +1,225 @@
+//! Reading a bucket as it was (undo 1 to 6).
+
+use crate::find_version::{Found, Naming, Wanted, found};
+use crate::handle::Objects;
+use esker_index::command::Discard;
+use esker_index::query::{
+    Answer, Detail, KeyFilter, MomentAnswer, PastAnswer, PastEntry, PastMarker, PastPage, PastQuery,
+    PastVersion, Query, VersionAnswer,
+};
+use esker_s3::request::{CopySource, ReadConditions};
+use esker_s3::times::format_iso8601;
+use esker_s3::{ErrorCode, S3Error};
+use esker_types::{
+    BucketId, BucketName, ETagCondition, FormatLevel, GroupId, Moment, ObjectKey, Sequence, Timestamp,
+    VersionId,
+};
+
+/// A list of the past.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Listed {
+    /// Of objects.
+    Current,
+    /// Of versions.
+    Versions,
+}
+
+/// What is listed, and from where.
+pub struct Listing<'a> {
+    /// The bucket.
+    pub bucket: &'a BucketName,
+    /// The prefix and the delimiter.
+    pub filter: KeyFilter,
+    /// Where the previous page ended.
+    pub after: Option<PastMarker>,
+    /// Most entries and common prefixes of the page.
+    pub limit: usize,
+}
+
+impl Objects {
+    /// The sequence that a moment of a bucket is. It is the same whenever this is asked.
+    ///
+    /// # Errors
+    /// `InvalidArgument` for a moment that is still to come, `InvalidRequest` for one before the bucket's past begins.
+    pub async fn moment(&self, bucket: &BucketName, moment: Moment) -> Result<Sequence, S3Error> {
+        let mut has_waited = false;
+        loop {
+            let (group, answer) = self.past(bucket, PastQuery::Moment(moment)).await?;
+            match answer {
+                PastAnswer::Moment(MomentAnswer::Exact(sequence)) => return Ok(sequence),
+                PastAnswer::Moment(MomentAnswer::TooEarly(from, since))
+                | PastAnswer::Forgotten(from, since) => {
+                    return Err(too_early(from, since));
+                }
+                PastAnswer::Moment(MomentAnswer::NoPast) => return Err(no_past()),
+                PastAnswer::Moment(MomentAnswer::NotYet) => {}
+                other => return Err(crate::metadata::unexpected(&other)),
+            }
+            let is_over = matches!(moment, Moment::Second(second) if second <= self.now().seconds());
+            if has_waited || !is_over {
+                let message = "The moment is still to come.";
+                return Err(S3Error::message(ErrorCode::InvalidArgument, message));
+            }
+            // Nothing happened in the group since then. Any command moves its time on, before which no change can be dated.
+            has_waited = true;
+            let nothing = Discard { data: Vec::new() };
+            self.metadata.propose(group, nothing.into(), None).await.map_err(crate::refusal::s3_error)?;
+        }
+    }
+
+    /// Asks about a bucket's past.
+    pub async fn past(
+        &self,
+        bucket: &BucketName,
+        query: PastQuery,
+    ) -> Result<(GroupId, PastAnswer), S3Error> {
+        let (route, _) = self.route(bucket).await?;
+        self.metadata.needs_level(route.group, FormatLevel::Three)?;
+        let question = |bucket| Query::Past { bucket, query: query.clone() };
+        let pick = |answer| match answer {
+            Answer::Past(answer) => Some(answer),
+            _ => None,
+        };
+        let (route, answer) = self.ask(bucket, question, pick).await?;
+        match answer {
+            PastAnswer::Forgotten(from, since) => Err(too_early(from, since)),
+            answer => Ok((route.group, answer)),
+        }
+    }
+
+    async fn past_version(
+        &self,
+        bucket: &BucketName,
+        key: &ObjectKey,
+        version: Option<VersionId>,
+        at: Sequence,
+    ) -> Result<PastVersion, S3Error> {
+        match self.past(bucket, PastQuery::Version { key: key.clone(), version, at }).await?.1 {
+            PastAnswer::Version(version) => Ok(*version),
+            other => Err(crate::metadata::unexpected(&other)),
+        }
+    }
+
+    /// Finds what a read names, as of a sequence. `check` is first given the bucket and the number of changes of its
+    /// configuration, and may refuse.
+    pub async fn find_at(
+        &self,
+        wanted: Wanted<'_>,
+        at: Sequence,
+        check: impl FnOnce(BucketId, u64) -> Result<(), S3Error>,
+    ) -> Result<Found, S3Error> {
+        let Wanted { bucket, key, version, detail } = wanted;
+        let (route, _) = self.route(bucket).await?;
+        let PastVersion { versioning, found: entry, manifest, tags, settings } =
+            self.past_version(bucket, key, version, at).await?;
+        check(route.bucket, settings)?;
+        let removed = entry.as_ref().and_then(|entry| entry.removed);
+        if let (Some(removed), Some(entry), Detail::Manifest) = (removed, &entry, detail)
+            && entry.entry.record.object().is_some()
+        {
+            return Err(is_gone(removed));
+        }
+        let found_entry = entry.map(|entry| entry.entry);
+        let answer = VersionAnswer {
+            versioning,
+            key_exists: found_entry.is_some(),
+            found: found_entry,
+            manifest,
+            tags,
+            acl: None,
+            settings,
+        };
+        let mut found = found(route.bucket, answer, Naming::of(version));
+        if let Found::Object(object) = &mut found {
+            object.is_gone = removed.is_some();
+        }
+        Ok(found)
+    }
+
+    /// The tags of a version as of a moment.
+    pub(crate) async fn tags_at(
+        &self,
+        bucket: &BucketName,
+        key: &ObjectKey,
+        version: Option<VersionId>,
+        moment: Moment,
+    ) -> Result<Vec<(String, String)>, S3Error> {
+        let at = self.moment(bucket, moment).await?;
+        Ok(self.past_version(bucket, key, version, at).await?.tags)
+    }
+
+    /// A page of a list as of a sequence. It has an entry unless there are no more, and does not end inside of a common prefix
+    /// that it does not show, since clients go on behind the last key.
+    pub async fn list_at(
+        &self,
+        listed: Listed,
+        listing: Listing<'_>,
+        at: Sequence,
+    ) -> Result<PastPage, S3Error> {
+        let Listing { bucket, filter, mut after, limit } = listing;
+        let mut all = PastPage::default();
+        loop {
+            let (filter, after_now) = (filter.clone(), after.take());
+            let limit = limit - all.entries.len() - all.common_prefixes.len();
+            let query = match listed {
+                Listed::Current => PastQuery::Current { filter, after: after_now, limit, at },
+                Listed::Versions => PastQuery::Versions { filter, after: after_now, limit, at },
+            };
+            let PastAnswer::Page(page) = self.past(bucket, query).await?.1 else {
+                return Err(ErrorCode::InternalError.into());
+            };
+            all.entries.extend(page.entries);
+            all.common_prefixes.extend(page.common_prefixes);
+            let is_empty = all.entries.is_empty() && all.common_prefixes.is_empty();
+            match page.next {
+                Some(next) if is_empty || next.is_inside => after = Some(next),
+                next => {
+                    all.next = next;
+                    return Ok(all);
+                }
+            }
+        }
+    }
+
+    /// Names the version that a copy's source was, if it is read as of a moment.
+    pub async fn pin(&self, source: &mut CopySource, conditions: &mut ReadConditions) -> Result<(), S3Error> {
+        let Some(moment) = source.at.take() else { return Ok(()) };
+        let at = self.moment(&source.bucket, moment).await?;
+        let found = self.past_version(&source.bucket, &source.key, source.version, at).await?.found;
+        let absent = || S3Error::new(ErrorCode::NoSuchKey).with_extra("Key", source.key.as_str());
+        let PastEntry { entry, removed } = found.ok_or_else(absent)?;
+        let object = entry.record.object().ok_or_else(absent)?;
+        if let Some(removed) = removed {
+            return Err(is_gone(removed));
+        }
+        source.version = Some(entry.record.id);
+        if entry.record.id == VersionId::Null && conditions.if_match.is_none() {
+            // Another null version may take its place before it is copied.
+            conditions.if_match = Some(ETagCondition::Tags(vec![object.etag.clone()]));
+        }
+        Ok(())
+    }
+}
+
+/// What can't be read, since the version was removed for good.
+fn is_gone(removed: Timestamp) -> S3Error {
+    let message = format!("The version was removed for good at {}.", format_iso8601(removed));
+    S3Error::message(ErrorCode::InvalidObjectState, message).with_extra("StorageClass", "GLACIER")
+}
+
+/// The error for a bucket that never kept versions.
+pub fn no_past() -> S3Error {
+    let message = "The bucket has no past that could be read: versioning was never enabled.";
+    S3Error::message(ErrorCode::InvalidRequest, message)
+}
+
+fn too_early(from: Sequence, since: Timestamp) -> S3Error {
+    let first = Timestamp((since.seconds() + 1) * 1_000_000);
+    let message = format!(
+        "What the bucket held then is not known exactly any more. The first moment that is: {}, or the change {}.",
+        // Without a fraction, so that it can be given as a moment.
+        format_iso8601(first).replace(".000", ""),
+        from.0
+    );
+    S3Error::message(ErrorCode::InvalidRequest, message)
+}
