@@ -1,9 +1,11 @@
 //! What the commands need of the binary that they are part of.
 
-use crate::admin::{ClusterCredentials, SecretArgs};
 use crate::replies::root_keys::MadeKeys;
+use clap::Args;
 use esker_env::Clock;
+use esker_rpc::transport::ClusterSecret;
 use esker_s3::lifecycle::Calendar;
+use esker_tls::PkiFiles;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -22,3 +24,49 @@ pub struct Host {
 }
 
 type ResetRootKeys = fn(&Path) -> Result<(MadeKeys, PathBuf), String>;
+
+/// The settings of a node that `esker admin` takes, too.
+#[derive(Args, Clone)]
+pub struct SecretArgs {
+    /// The cluster's secret; rather set it by environment or file
+    #[arg(long, global = true, env = "ESKER_CLUSTER_SECRET", value_name = "SECRET", hide_env_values = true)]
+    pub cluster_secret: Option<String>,
+
+    /// A file with the cluster's secret
+    #[arg(long, global = true, env = "ESKER_CLUSTER_SECRET_FILE", value_name = "FILE")]
+    pub cluster_secret_file: Option<PathBuf>,
+
+    /// A file with the secret that some nodes have while it is changed
+    #[arg(long, global = true, env = "ESKER_OLD_CLUSTER_SECRET_FILE", value_name = "FILE")]
+    pub old_cluster_secret_file: Option<PathBuf>,
+
+    /// A file with your certificate (PEM), if the nodes use certificates among themselves
+    #[arg(long, global = true, env = "ESKER_CLUSTER_TLS_CERT", value_name = "FILE")]
+    pub cluster_tls_cert: Option<PathBuf>,
+
+    /// A file with its private key (PEM)
+    #[arg(long, global = true, env = "ESKER_CLUSTER_TLS_KEY", value_name = "FILE")]
+    pub cluster_tls_key: Option<PathBuf>,
+
+    /// A file with the authorities (PEM) that sign the nodes' certificates
+    #[arg(long, global = true, env = "ESKER_CLUSTER_TLS_CA", value_name = "FILE")]
+    pub cluster_tls_ca: Option<PathBuf>,
+
+    /// The nodes' mode while they move to certificates: accept, use, require [default: require]
+    #[arg(long, global = true, env = "ESKER_CLUSTER_TLS_MODE", value_name = "MODE")]
+    pub cluster_tls_mode: Option<String>,
+
+    /// The node's configuration file, which may name both
+    #[arg(long, global = true, env = "ESKER_CONFIG", value_name = "FILE")]
+    pub config: Option<PathBuf>,
+}
+
+/// What those settings, and the files that they name, say about the cluster.
+pub struct ClusterCredentials {
+    /// The address of this machine's node.
+    pub address: Option<String>,
+    /// The cluster's secret.
+    pub secret: Option<ClusterSecret>,
+    /// The certificates, if the nodes use any among themselves.
+    pub pki: Option<PkiFiles>,
+}

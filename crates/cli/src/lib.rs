@@ -18,7 +18,7 @@ pub mod terminal;
 mod undo;
 mod usage;
 
-pub use host::Host;
+pub use host::{ClusterCredentials, Host, SecretArgs};
 
 use clap::Subcommand;
 use std::process::ExitCode;

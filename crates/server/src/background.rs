@@ -3,22 +3,18 @@
 use crate::forming::Settled;
 use crate::metadata_client::MetadataClient;
 use crate::open_stores::World;
+use crate::proposals::groups;
 use crate::settings::Settings;
 use esker_cluster::background::{Background, BackgroundComponents, BackgroundSettings};
 use esker_cluster::{Damage, DamageSink, ReplicatedStore, StorageNodes};
 use esker_jobs::{JobComponents, JobSettings, Jobs};
 use esker_storage::NodeStore;
-use esker_types::{BlobId, GroupId, NodeId, NodeRole};
+use esker_types::{BlobId, NodeId, NodeRole};
 use std::num::{NonZeroU64, NonZeroUsize};
 use std::sync::Arc;
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
-
-/// The Raft groups that own data.
-pub(crate) fn groups() -> Vec<GroupId> {
-    vec![GroupId::DIRECTORY]
-}
 
 /// What the background work needs.
 pub(crate) struct BackgroundParts<'a> {

@@ -59,11 +59,6 @@ pub(crate) fn ready(ready: &Ready<'_>) {
     let _ = std::io::stdout().flush();
 }
 
-/// Says that there was no data in a directory. Whoever expected some looks for a disk that is not mounted.
-pub(crate) fn new_store(data_dir: &Path) {
-    println!("New store in {}", data_dir.display());
-}
-
 /// Says whether new objects are encrypted, and what to back up.
 pub(crate) fn key_ring(state: Option<&RingState>) {
     match state.and_then(|state| state.active.as_ref()) {

@@ -11,10 +11,10 @@
 //! The only voter serves what it can read, or refuses to start, until its operator runs `esker recover` or `esker salvage`.
 
 use crate::address_book::AddressBook;
-use crate::control::status::Status;
 use crate::forming::{Answer, Peers, ask};
 use crate::settings::Settings;
 use crate::start_error::StartError;
+use esker_cli::replies::status::Status;
 use esker_kv::{Engine, Options};
 use esker_metadata::{MetadataHandle, Peer, Remedy};
 use esker_storage::DataDir;
@@ -67,7 +67,7 @@ pub(crate) fn open(
             let is_only_voter =
                 || others.is_empty() || Remedy::by_rows(&*engine, dir.node()) == Remedy::RestoreBackup;
             // Not at any start: after a power cut all nodes start, and each may know of one corrupt block.
-            let is_due = || crate::restart::is_restarted() && !(has_replica && is_only_voter());
+            let is_due = || is_restarted() && !(has_replica && is_only_voter());
             match engine.damage().filter(|_| is_due()) {
                 Some(damage) => {
                     drop(engine);
@@ -79,6 +79,14 @@ pub(crate) fn open(
     };
     let state = if esker_kv::is_aside(&path)? { IndexState::Begun } else { IndexState::Whole };
     Ok((engine, state))
+}
+
+/// Set in the environment of the process that replaces this one.
+pub(crate) const RESTARTED: &str = "_ESKER_RESTARTED";
+
+/// Whether this process has replaced one that found the index corrupt.
+pub(crate) fn is_restarted() -> bool {
+    std::env::var_os(RESTARTED).is_some()
 }
 
 /// What an operator does about a corrupt index of a running node.

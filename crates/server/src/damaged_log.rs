@@ -8,7 +8,6 @@
 //!
 //! If `wal` has no file at all, its disk may only not be mounted. That is left to the operator.
 
-use crate::open_stores::has_files;
 use crate::rejoin;
 use crate::start_error::StartError;
 use esker_env::{Disk, DiskResult};
@@ -17,7 +16,7 @@ use esker_metadata::{HistoryError, Remedy, StartError as MetadataError};
 use esker_storage::{DataDir, DataDirError};
 use esker_types::GroupId;
 use esker_wal::{Wal, WalOptions};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 fn aside(dir: &DataDir) -> PathBuf {
     dir.wal().join("damaged")
@@ -129,4 +128,10 @@ fn put_aside(disk: &dyn Disk, dir: &DataDir) -> DiskResult<()> {
     }
     disk.sync_dir(&aside)?;
     disk.sync_dir(&dir.wal())
+}
+
+/// Whether there is a file with an extension, readable or not.
+pub(crate) fn has_files(disk: &dyn Disk, dir: &Path, extension: &str) -> Result<bool, DataDirError> {
+    let entries = disk.list(dir).map_err(DataDirError::Disk)?;
+    Ok(entries.iter().any(|entry| Path::new(&entry.name).extension().is_some_and(|found| found == extension)))
 }

@@ -3,8 +3,8 @@
 //! It is in a file of each node, and in no row, log entry, snapshot or backup of the index. A row says which key it is, so that a
 //! cluster has one: the first node that writes the row has made the key, and all others ask for it.
 
-use crate::control::Proposals;
 use crate::forming::Peers;
+use crate::proposals::Proposals;
 use esker_cluster::ViewHandle;
 use esker_env::{Disk, DiskError, Permissions, Random, read_file, write_atomically};
 use esker_gateway::IdentityKeys;

@@ -1,9 +1,9 @@
 //! Compares this gateway's key ring with what the cluster needs, and registers it: names and fingerprints, never a key.
 
-use crate::background::groups;
-use crate::control::Proposals;
 use crate::metadata_client::MetadataClient;
-use crate::settings::Settings;
+use crate::proposals::Proposals;
+use crate::proposals::groups;
+use crate::settings::{MissingKeys, Settings};
 use esker_cluster::ViewHandle;
 use esker_iam::RingMark;
 use esker_index::command::ChangeIdentities;
@@ -25,13 +25,6 @@ const PERIOD: Duration = Duration::from_secs(30);
 const DEADLINE: Duration = Duration::from_secs(15);
 
 type AnyError = Box<dyn std::error::Error + Send + Sync>;
-
-/// Whether a gateway serves without keys that objects need.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum MissingKeys {
-    Refused,
-    Allowed,
-}
 
 /// How this gateway's ring fits the cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -4,6 +4,7 @@ mod address_book;
 mod audit_log;
 mod background;
 mod backup;
+mod backup_service;
 mod banner;
 mod certificates;
 mod clock;
@@ -29,6 +30,7 @@ mod node_network;
 mod open_stores;
 mod pending_services;
 mod probe;
+mod proposals;
 #[cfg(test)]
 mod reference;
 mod register;
@@ -43,6 +45,7 @@ mod stand_in;
 mod start_error;
 mod stop;
 mod telemetry;
+mod unfinished;
 mod unjoined_node;
 mod usage;
 

@@ -1,12 +1,12 @@
 //! A node's way to the metadata layer: its own replicas, or those of other nodes.
 
 use crate::address_book::AddressBook;
-use crate::background::groups;
 use crate::directory::Directory;
 use crate::forming::Settled;
 use crate::metadata;
 use crate::node_network::Others;
 use crate::open_stores::World;
+use crate::proposals::groups;
 use crate::unjoined_node::UnjoinedNode;
 use esker_cluster::{TopologyWatchOptions, TopologyWatcher, ViewHandle};
 use esker_env::Clock;

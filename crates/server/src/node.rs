@@ -1,8 +1,8 @@
 //! A node: its roles, started from the bottom up and stopped from the top down.
 
 use crate::background::{self, BackgroundWork};
-use crate::backup::BackupService;
-use crate::control::{Member, Proposals, Report, Sources, level, name_of, node_info};
+use crate::backup_service::BackupService;
+use crate::control::{Member, Report, Sources, level, name_of};
 use crate::damaged_index;
 use crate::forming::{Answer, Settled, ask};
 use crate::identity_key::{InForce, KeyKeeper};
@@ -12,6 +12,7 @@ use crate::metadata;
 use crate::metadata_client::MetadataClient;
 use crate::node_network::Others;
 use crate::open_stores::{self, Opened, Words, World};
+use crate::proposals::{Proposals, groups, node_info};
 use crate::register::Registrar;
 use crate::root::{Agreement, OwnKeys, RootRow, Settling};
 use crate::settings::{Settings, UpgradeEnd};
@@ -156,7 +157,7 @@ impl Node {
             metadata: access.metadata.clone(),
             replicas: access.replicas.clone(),
             engine: engine.clone(),
-            groups: background::groups(),
+            groups: groups(),
             background: background.background.clone(),
             clock: access.clock.clone(),
             address_book: unjoined_node.address_book.clone(),

@@ -1,10 +1,11 @@
 //! Opens what a node keeps on disk, from the bottom up.
 
-use crate::banner;
 use crate::damaged_index::{self, IndexState};
-use crate::damaged_log;
+use crate::damaged_log::{self, has_files};
 use crate::settings::{Settings, WithoutData};
 use crate::start_error::StartError;
+use crate::unfinished::{is_half_recovered, is_half_restored};
+use esker_cli::terminal;
 use esker_env::{Clock, Disk, DiskSpace, OsDisk, OsRandom, Random};
 use esker_kv::Engine;
 use esker_metadata::Remedy;
@@ -64,11 +65,12 @@ pub(crate) fn data_dir(settings: &Settings, world: &World) -> Result<Arc<DataDir
         return Err(StartError::NoData(system_dir.clone()));
     }
     let dir = Arc::new(DataDir::open(&*world.disk, system_dir, &*world.random).map_err(failed)?);
-    if crate::backup::is_unfinished(&*world.disk, system_dir).map_err(DataDirError::Disk)? {
+    if is_half_restored(&*world.disk, system_dir).map_err(DataDirError::Disk)? {
         return Err(StartError::HalfRestored(system_dir.clone()));
     }
     match dir.origin() {
-        Origin::Created => banner::new_store(system_dir),
+        // Whoever expected data looks for a disk that is not mounted.
+        Origin::Created => _ = terminal::answer(&format!("New store in {}\n", system_dir.display())),
         Origin::Found if esker_env::is_public(&dir.lock_file()) => tracing::warn!(
             "every user of this machine can read the data in {dir}, as earlier releases made it: chmod -R go= {dir}",
             dir = system_dir.display()
@@ -113,7 +115,7 @@ pub(crate) fn roles(
     let disk = &world.disk;
     let roles: NodeRoles = settings.cluster.roles;
     let (metadata, storage) = (roles.has(NodeRole::Metadata), roles.has(NodeRole::Storage));
-    if crate::backup::is_half_recovered(&**disk, dir.path()).map_err(DataDirError::Disk)? {
+    if is_half_recovered(&**disk, dir.path()).map_err(DataDirError::Disk)? {
         return Err(StartError::HalfRecovered(dir.path().to_owned()));
     }
     // Before anything is made anew in the place of what may come back.
@@ -257,12 +259,6 @@ pub(crate) fn disks(
         }
     }
     Ok(store)
-}
-
-/// Whether there is a file with an extension, readable or not.
-pub(crate) fn has_files(disk: &dyn Disk, dir: &Path, extension: &str) -> Result<bool, DataDirError> {
-    let entries = disk.list(dir).map_err(DataDirError::Disk)?;
-    Ok(entries.iter().any(|entry| Path::new(&entry.name).extension().is_some_and(|found| found == extension)))
 }
 
 #[cfg(test)]

@@ -3,14 +3,13 @@
 use crate::control::{host_majorities, name_of};
 use crate::forming::Waiting;
 use crate::key_ring::RingWatch;
-use crate::telemetry::Metrics;
+use crate::telemetry::{HOSTS_WITH_MAJORITY, Metrics};
 use crate::usage::BucketMetrics;
 use async_trait::async_trait;
 use esker_cluster::background::{Background, NodeLiveness, unwritable_groups};
 use esker_cluster::{ClusterView, ViewHandle};
 use esker_gateway::{Health, Probe};
 use esker_metadata::MetadataHandle;
-use esker_metric::Metric;
 use esker_storage::NodeStore;
 use esker_types::{GroupId, NodeId};
 use std::sync::{Arc, OnceLock};
@@ -22,13 +21,6 @@ use tokio_util::sync::CancellationToken;
 const SILENCE_MAX: Duration = Duration::from_secs(5);
 /// How long the metadata layer may take to show that a majority is there. Probes give up after a few seconds more.
 const QUORUM_TIMEOUT: Duration = Duration::from_secs(3);
-
-const HOSTS_WITH_MAJORITY: &str = "esker_cluster_hosts_with_majority";
-
-pub(crate) const METRICS: &[Metric] = &[Metric::gauge(
-    HOSTS_WITH_MAJORITY,
-    "Hosts that have a majority of several voters, or of a placement group's several replicas; only metadata nodes know the voters",
-)];
 
 /// What a node that has started knows of itself and its cluster.
 pub(crate) struct NodeProbe {

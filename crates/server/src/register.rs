@@ -2,8 +2,9 @@
 //! or weight. Notices when the cluster has given the node up.
 
 use crate::address_book::AddressBook;
-use crate::control::{Proposals, displaced};
+use crate::control::displaced;
 use crate::forming::{Answer, Peers, Waiting, ask};
+use crate::proposals::Proposals;
 use crate::start_error::StartError;
 use crate::stop::Dismissal;
 use esker_cluster::{ClusterView, ViewHandle};

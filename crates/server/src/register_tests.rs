@@ -1,8 +1,8 @@
 //! A node whose record changes without its doing, over a metadata layer in memory.
 
 use crate::address_book::AddressBook;
-use crate::control::Proposals;
 use crate::forming::{Peers, Waiting};
+use crate::proposals::Proposals;
 use crate::register::Registrar;
 use crate::stop::Dismissal;
 use esker_cluster::{TopologyWatchOptions, TopologyWatcher, ViewHandle};

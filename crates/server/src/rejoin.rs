@@ -4,14 +4,13 @@
 //! files could vote as if it had promised nothing; so the folder [`MOVING`] exists from before the first move until after the
 //! last one, and a start that finds it finishes the work.
 
-use crate::damaged_marker;
 use crate::settings::{Beginning, Settings, WithoutData};
 use crate::start_error::StartError;
 use esker_env::{Disk, DiskResult, read_file};
-use esker_storage::DataDirError;
 use esker_storage::datadir::{self, LOCK, REPLACED};
-use esker_storage::lost_marker::Owner;
-use esker_types::NodeId;
+use esker_storage::lost_marker::{self, Owner};
+use esker_storage::{DataDirError, Identity};
+use esker_types::{ClusterId, NodeId};
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
@@ -54,6 +53,17 @@ impl OldNode {
     }
 }
 
+/// The node that a data directory belongs to. Changes nothing.
+pub(crate) fn owner(disk: &dyn Disk, path: &Path) -> DiskResult<Owner> {
+    lost_marker::owner(disk, path, |wal| Ok(esker_wal::owners(disk, wal)?.iter().map(identity_of).collect()))
+}
+
+/// Reads the identity that a log was opened with: the cluster, then the node.
+fn identity_of(bytes: &[u8; 32]) -> Identity {
+    let cluster = ClusterId::from_bytes(std::array::from_fn(|at| bytes[at]));
+    Identity { cluster, node: NodeId(u64::from_be_bytes(std::array::from_fn(|at| bytes[16 + at]))) }
+}
+
 /// The flag that replaces a node.
 pub(crate) fn flag(node: Option<NodeId>) -> String {
     format!("--rejoin-as-new {}", node.map_or(UNKNOWN.to_owned(), |node| node.to_string()))
@@ -79,7 +89,7 @@ pub(crate) fn prepare(
     if !has_cluster(&settings) {
         return Err(StartError::NothingToRejoin);
     }
-    let found = match damaged_marker::owner(disk, &system).map_err(DataDirError::Disk)? {
+    let found = match owner(disk, &system).map_err(DataDirError::Disk)? {
         Owner::Marked(node) => Some(OldNode(Some(node))),
         Owner::Derived(identity) => Some(OldNode(Some(identity.node))),
         Owner::Unknown => Some(OldNode(None)),

@@ -2,20 +2,12 @@
 //!
 //! The process keeps its id, so that it needs no supervisor, and no supervisor takes the restart for a failure.
 
-use crate::damaged_index::advice;
+use crate::damaged_index::{RESTARTED, advice, is_restarted};
 use crate::settings::Settings;
 use crate::start_error::StartError;
 use std::os::unix::process::CommandExt as _;
 use std::path::PathBuf;
 use std::process::Command;
-
-/// Set in the environment of the process that replaces this one.
-const RESTARTED: &str = "_ESKER_RESTARTED";
-
-/// Whether this process has replaced one that found the index corrupt.
-pub(crate) fn is_restarted() -> bool {
-    std::env::var_os(RESTARTED).is_some()
-}
 
 /// What was known about the index when the process began.
 pub(crate) struct IndexAtStart {

@@ -388,7 +388,7 @@ fn gateway_settings(
         key_ring: settings.key_ring.clone(),
         trusted_proxies: settings.trusted_proxies.clone(),
         tls,
-        data_groups: crate::background::groups(),
+        data_groups: crate::proposals::groups(),
         inline_bytes_max: settings.inline_bytes,
         slow_after: settings.slow_after,
         access_log: settings.access_log,

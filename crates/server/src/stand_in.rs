@@ -1,12 +1,12 @@
 //! Serves clients while the node rebuilds its index, which can take hours: a gateway that gets metadata and data from other
 //! nodes, as on a node without these roles.
 
-use crate::control::Proposals;
 use crate::identity_key::{InForce, KeyKeeper};
 use crate::key_ring::RingKeeper;
 use crate::metadata_client::{MetadataClient, RemoteParts};
 use crate::node_network::Others;
 use crate::open_stores::World;
+use crate::proposals::Proposals;
 use crate::root;
 use crate::settings::Settings;
 use esker_cluster::{DamageSink, HealthOptions, ReplicatedStore, StorageNodes, StoreOptions};

@@ -3,16 +3,15 @@
 
 use super::s3_port::S3Port;
 use super::{AdminError, Output, Session};
-use crate::Host;
+use crate::host::{Host, SecretArgs};
 use crate::profile::Reach;
 use clap::Args;
 use esker_env::{OsDisk, SystemClock};
 use esker_rpc::Control;
 use esker_rpc::grpc::RemoteControl;
-use esker_rpc::transport::{ClusterCell, ClusterSecret, Identity, Network, NodeTls, TlsConnect};
-use esker_tls::{Pki, PkiFiles};
+use esker_rpc::transport::{ClusterCell, Identity, Network, NodeTls, TlsConnect};
+use esker_tls::Pki;
 use esker_types::NodeId;
-use std::path::PathBuf;
 use std::sync::Arc;
 use tokio::runtime::Handle;
 
@@ -38,52 +37,6 @@ pub struct ClusterAccess {
 
     #[command(flatten)]
     s3: Reach,
-}
-
-/// The settings of a node that `esker admin` takes, too.
-#[derive(Args, Clone)]
-pub struct SecretArgs {
-    /// The cluster's secret; rather set it by environment or file
-    #[arg(long, global = true, env = "ESKER_CLUSTER_SECRET", value_name = "SECRET", hide_env_values = true)]
-    pub cluster_secret: Option<String>,
-
-    /// A file with the cluster's secret
-    #[arg(long, global = true, env = "ESKER_CLUSTER_SECRET_FILE", value_name = "FILE")]
-    pub cluster_secret_file: Option<PathBuf>,
-
-    /// A file with the secret that some nodes have while it is changed
-    #[arg(long, global = true, env = "ESKER_OLD_CLUSTER_SECRET_FILE", value_name = "FILE")]
-    pub old_cluster_secret_file: Option<PathBuf>,
-
-    /// A file with your certificate (PEM), if the nodes use certificates among themselves
-    #[arg(long, global = true, env = "ESKER_CLUSTER_TLS_CERT", value_name = "FILE")]
-    pub cluster_tls_cert: Option<PathBuf>,
-
-    /// A file with its private key (PEM)
-    #[arg(long, global = true, env = "ESKER_CLUSTER_TLS_KEY", value_name = "FILE")]
-    pub cluster_tls_key: Option<PathBuf>,
-
-    /// A file with the authorities (PEM) that sign the nodes' certificates
-    #[arg(long, global = true, env = "ESKER_CLUSTER_TLS_CA", value_name = "FILE")]
-    pub cluster_tls_ca: Option<PathBuf>,
-
-    /// The nodes' mode while they move to certificates: accept, use, require [default: require]
-    #[arg(long, global = true, env = "ESKER_CLUSTER_TLS_MODE", value_name = "MODE")]
-    pub cluster_tls_mode: Option<String>,
-
-    /// The node's configuration file, which may name both
-    #[arg(long, global = true, env = "ESKER_CONFIG", value_name = "FILE")]
-    pub config: Option<PathBuf>,
-}
-
-/// What those settings, and the files that they name, say about the cluster.
-pub struct ClusterCredentials {
-    /// The address of this machine's node.
-    pub address: Option<String>,
-    /// The cluster's secret.
-    pub secret: Option<ClusterSecret>,
-    /// The certificates, if the nodes use any among themselves.
-    pub pki: Option<PkiFiles>,
 }
 
 impl ClusterAccess {

@@ -22,7 +22,7 @@ use std::process::ExitCode;
 use std::sync::Arc;
 use upgrade::UpgradeCommand;
 
-pub use cluster_access::{ClusterAccess, ClusterCredentials, SecretArgs};
+pub use cluster_access::ClusterAccess;
 pub use retire::{members_at, retire};
 
 /// What `esker admin` is given.

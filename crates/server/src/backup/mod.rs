@@ -1,4 +1,4 @@
-//! `esker backup`, `esker restore`, `esker salvage`, `esker recover` and `esker accept-loss`, and a node's side of them.
+//! `esker backup`, `esker restore`, `esker salvage`, `esker recover` and `esker accept-loss`.
 //! The format is in `esker_backup`.
 
 mod accept_loss;
@@ -11,22 +11,18 @@ mod recover;
 mod report;
 mod restore;
 mod salvage;
-mod serve;
 mod take;
 
 pub(crate) use accept_loss::AcceptLoss;
-pub(crate) use recover::{Recover, is_half_recovered};
-pub(crate) use restore::{Restore, is_unfinished};
+pub(crate) use recover::Recover;
+pub(crate) use restore::Restore;
 pub(crate) use salvage::Salvage;
-pub(crate) use serve::BackupService;
 pub(crate) use take::Backup;
 
 use crate::settings::{Settings, SettingsError, SettingsSource};
 use crate::start_error::StartError;
 use clap::Args;
-use esker_rpc::{BlobReader, StorageError};
-use futures::TryStreamExt as _;
-use hyper::body::Bytes;
+use esker_rpc::StorageError;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
@@ -87,14 +83,4 @@ pub(crate) fn with_short_help(command: clap::Command) -> clap::Command {
         let is_setting = settings.get_arguments().any(|setting| setting.get_id() == arg.get_id());
         if is_setting && arg.get_id() != "data_dir" { arg.hide(true) } else { arg }
     })
-}
-
-/// All bytes of a blob; none if it is lost or damaged.
-async fn read_whole(reader: Result<BlobReader, StorageError>) -> Result<Option<Bytes>, StorageError> {
-    let pieces: Result<Vec<Bytes>, StorageError> = async { reader?.try_collect().await }.await;
-    match pieces {
-        Ok(pieces) => Ok(Some(pieces.concat().into())),
-        Err(StorageError::NotFound | StorageError::Corrupt(_)) => Ok(None),
-        Err(error) => Err(error),
-    }
 }

@@ -1,6 +1,6 @@
 //! `esker restore`: fills the data directory of one node of a new cluster.
 //!
-//! The directory has the file [`UNFINISHED`] from before the first byte is restored until the last one is durable, and no
+//! The directory has the file [`RESTORING`] from before the first byte is restored until the last one is durable, and no
 //! server starts on it meanwhile.
 
 use super::location::Location;
@@ -9,11 +9,12 @@ use super::report::Report;
 use super::{BackupError, NodeArgs, keys};
 use crate::open_stores::{self, Opened, Words, World};
 use crate::settings::{Beginning, Settings};
+use crate::unfinished::{RESTORING, is_half_restored};
 use crate::{banner, identity_key};
 use clap::Args;
 use esker_backup::{Catalog, Check, Error, Origin, Repository, TRANSFERS};
 use esker_cli::dial;
-use esker_env::{Disk, DiskResult, Permissions, write_atomically};
+use esker_env::{Disk, Permissions, write_atomically};
 use esker_index::backup::is_accepted_loss;
 use esker_metadata::Seed;
 use esker_rpc::{DataLoss, Storage};
@@ -21,11 +22,10 @@ use esker_storage::{DataDir, IndexStart};
 use esker_types::{BlobId, DataId, Fence, FormatLevel, GroupId, NodeId, NodeRole, PlacementEpoch};
 use futures::stream::{self, StreamExt as _, TryStreamExt as _};
 use std::collections::BTreeSet;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-const UNFINISHED: &str = "restoring";
 /// How long it may take to find out whether a peer is running.
 const PEER_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -66,11 +66,6 @@ pub(crate) struct Restore {
     json: bool,
     #[command(flatten)]
     node: NodeArgs,
-}
-
-/// Whether a restore into this directory has begun and not ended.
-pub(crate) fn is_unfinished(disk: &dyn Disk, data_dir: &Path) -> DiskResult<bool> {
-    Ok(disk.metadata(&data_dir.join(UNFINISHED))?.is_some())
 }
 
 impl Restore {
@@ -204,7 +199,7 @@ impl<'a> Restoring<'a> {
         }
         dir.mark_member(disk)?;
         dir.mark_formed(disk)?;
-        disk.remove_file(&dir.path().join(UNFINISHED))?;
+        disk.remove_file(&dir.path().join(RESTORING))?;
         disk.sync_dir(dir.path())?;
         Ok(damaged)
     }
@@ -213,7 +208,7 @@ impl<'a> Restoring<'a> {
     fn claim_directory(&self, disk: &dyn Disk) -> Result<DataDir, BackupError> {
         let path = &self.settings.data_dirs.system;
         let dir = DataDir::open_as(disk, path, || self.node)?;
-        let is_unfinished = is_unfinished(disk, path)?;
+        let is_unfinished = is_half_restored(disk, path)?;
         if dir.node() != self.node || (dir.affiliation().cluster().is_some() && !is_unfinished) {
             let what = if is_unfinished { "a part of another restore" } else { "a node's data" };
             return Err(BackupError::Refused(format!(
@@ -221,7 +216,7 @@ impl<'a> Restoring<'a> {
                 path.display()
             )));
         }
-        write_atomically(disk, &path.join(UNFINISHED), b"", Permissions::Default)?;
+        write_atomically(disk, &path.join(RESTORING), b"", Permissions::Default)?;
         dir.adopt(disk, self.cluster.id)?;
         dir.mark_level(disk, FormatLevel::NEWEST)?;
         Ok(dir)

@@ -6,7 +6,8 @@
 use super::location::Location;
 use super::recover::Rebuilt;
 use super::report::Report;
-use super::{BackupError, NodeArgs, keys, read_whole};
+use super::{BackupError, NodeArgs, keys};
+use crate::backup_service::read_whole;
 use crate::open_stores::{self, Opened, Words, World};
 use crate::start_error::StartError;
 use async_trait::async_trait;

@@ -1,7 +1,7 @@
 //! Keeps older releases out of the data directory once the cluster writes what they can't read, and calls without TLS out of
 //! the cluster.
 
-use super::Proposals;
+use crate::proposals::Proposals;
 use esker_env::Disk;
 use esker_rpc::transport::PlainCalls;
 use esker_storage::{DataDir, Origin};

@@ -3,11 +3,12 @@
 use super::changes::{self, ALIVE, Presence, Verdict};
 use super::report::Report;
 use super::status::{FORMAT, Status};
-use super::{Proposals, address, agreed, status, upgrade};
+use super::{address, agreed, status, upgrade};
 use crate::address_book::AddressBook;
-use crate::backup::BackupService;
+use crate::backup_service::BackupService;
 use crate::forming::{Founding, Peers, Waiting};
 use crate::identity_key::KeyKeeper;
+use crate::proposals::Proposals;
 use crate::root::RootRow;
 use async_trait::async_trait;
 use esker_cluster::{ClusterView, ViewHandle};

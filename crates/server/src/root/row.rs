@@ -1,8 +1,8 @@
 //! The cluster's root keys, as a row that nodes and operators change.
 
 use super::local::random_keys;
-use crate::control::Proposals;
 use crate::identity_key::InForce;
+use crate::proposals::Proposals;
 use crate::settings::RootKeys as Keys;
 use esker_cli::replies::root_keys::{MadeKeys, Shown, ShownPair};
 use esker_env::{Clock, Random};

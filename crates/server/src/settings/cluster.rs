@@ -4,7 +4,7 @@ use super::addresses::{listen, peers, reachable, seeds};
 use super::files::read_text;
 use super::tls::pki;
 use super::{SettingsError, SettingsSource, invalid};
-use esker_cli::admin::SecretArgs;
+use esker_cli::SecretArgs;
 use esker_tls::PkiFiles;
 use esker_types::{ClusterSettings as Agreed, NodeRole, NodeRoles};
 use std::collections::BTreeSet;

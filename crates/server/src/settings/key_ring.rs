@@ -1,8 +1,8 @@
 //! The keys that objects are encrypted with.
 
+use super::MissingKeys;
 use super::files::read_text;
 use super::{SettingsError, invalid};
-use crate::key_ring::MissingKeys;
 use esker_seal::KeyRing;
 use std::path::Path;
 use std::sync::Arc;

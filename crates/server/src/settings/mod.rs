@@ -31,7 +31,6 @@ pub(crate) use requests::Collector;
 pub(crate) use source::SettingsSource;
 
 use crate::audit_log::AuditTarget;
-use crate::key_ring::MissingKeys;
 use clap::ValueEnum;
 use esker_gateway::{AccessLog, Acls, IpRange, RequestLimits, SignatureV2, Transitions};
 use esker_kv::EngineKind;
@@ -75,6 +74,13 @@ pub(crate) enum LifecycleTransitions {
     Refuse,
     /// They are kept, and do nothing.
     Keep,
+}
+
+/// Whether a gateway serves without keys that objects need.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum MissingKeys {
+    Refused,
+    Allowed,
 }
 
 /// What a start without data makes of it.

@@ -7,6 +7,13 @@ use esker_types::{NodeRole, NodeRoles};
 use metrics_exporter_prometheus::{BuildError, Matcher, PrometheusBuilder, PrometheusHandle};
 use std::time::Duration;
 
+pub(crate) const HOSTS_WITH_MAJORITY: &str = "esker_cluster_hosts_with_majority";
+
+const HOSTS: &[Metric] = &[Metric::gauge(
+    HOSTS_WITH_MAJORITY,
+    "Hosts that have a majority of several voters, or of a placement group's several replicas; only metadata nodes know the voters",
+)];
+
 /// How often observations are moved from their queues into histograms. Nobody else does it while nobody asks for the
 /// metrics, and the queues would grow.
 const UPKEEP_INTERVAL: Duration = Duration::from_secs(5);
@@ -36,7 +43,7 @@ pub(crate) const PARTS: &[Part] = &[
     Part { role: Some(NodeRole::Storage), metrics: esker_storage::METRICS },
     Part { role: None, metrics: esker_kv::METRICS },
     Part { role: None, metrics: esker_cluster::METRICS },
-    Part { role: None, metrics: crate::probe::METRICS },
+    Part { role: None, metrics: HOSTS },
     Part { role: None, metrics: esker_jobs::METRICS },
     Part { role: None, metrics: export::METRICS },
     Part { role: None, metrics: crate::certificates::METRICS },

@@ -3,7 +3,7 @@
 //! Spans wait in a bounded queue for a thread that sends them. If the collector is down or slow they are lost, and
 //! counted: neither a request nor the node's end waits for more than [`FLUSH_TIMEOUT`].
 
-use crate::control::host_of;
+use crate::proposals::host_of;
 use crate::settings::{Collector, Settings};
 use esker_metric::{Metric, label_of};
 use opentelemetry::trace::TracerProvider as _;

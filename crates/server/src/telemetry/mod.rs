@@ -4,9 +4,9 @@ mod catalogue;
 mod export;
 mod process;
 
-pub(crate) use catalogue::Metrics;
 #[cfg(test)]
 pub(crate) use catalogue::PARTS;
+pub(crate) use catalogue::{HOSTS_WITH_MAJORITY, Metrics};
 pub(crate) use export::Export;
 
 use crate::settings::{LogFormat, Settings};

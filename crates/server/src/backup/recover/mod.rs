@@ -5,13 +5,13 @@ mod report;
 mod swap;
 
 pub(super) use rebuild::Rebuilt;
-pub(crate) use swap::is_unfinished as is_half_recovered;
 
 use super::{BackupError, NodeArgs};
 use crate::address_book::AddressBook;
 use crate::banner;
 use crate::open_stores::{self, World};
 use crate::start_error::StartError;
+use crate::unfinished::is_half_recovered;
 use clap::Args;
 use esker_storage::DataDir;
 use esker_types::{BucketId, BucketName, FormatLevel};

@@ -151,7 +151,7 @@ impl Rebuilt {
 fn old_log(world: &World, dir: &DataDir) -> Result<Option<Wal>, BackupError> {
     // The empty log that a node of a cluster put in the place of a corrupt one says nothing.
     let is_replaced = crate::damaged_log::is_lost(&*world.disk, dir)?;
-    if is_replaced || !open_stores::has_files(&*world.disk, &dir.wal(), "wal")? {
+    if is_replaced || !crate::damaged_log::has_files(&*world.disk, &dir.wal(), "wal")? {
         return Ok(None);
     }
     match open_stores::open_log(world, dir, &dir.wal()) {

@@ -5,6 +5,7 @@
 
 use crate::backup::BackupError;
 use crate::open_stores::World;
+use crate::unfinished::RECOVERED;
 use esker_env::{Disk, DiskResult, Permissions, write_atomically};
 use esker_s3::times::format_amz_date;
 use std::os::unix::fs::MetadataExt as _;
@@ -12,12 +13,6 @@ use std::path::Path;
 
 pub(super) const BUILDING: &str = "recovering";
 pub(super) const NEW: &str = "new";
-const COMMITTED: &str = "recovered";
-
-/// Whether a recovery in this data directory was committed and has not ended.
-pub(crate) fn is_unfinished(disk: &dyn Disk, data_dir: &Path) -> DiskResult<bool> {
-    Ok(disk.metadata(&data_dir.join(COMMITTED))?.is_some())
-}
 
 /// Refuses to make files that the server could not read, as `sudo esker recover` would.
 pub(super) fn check_owner(data_dir: &Path) -> Result<(), BackupError> {
@@ -36,12 +31,12 @@ pub(super) fn check_owner(data_dir: &Path) -> Result<(), BackupError> {
 pub(super) fn begin(disk: &dyn Disk, building: &Path, report: &str) -> DiskResult<()> {
     disk.sync_dir(&building.join(NEW))?;
     write_atomically(disk, &building.join("report.txt"), report.as_bytes(), Permissions::Default)?;
-    rename(disk, building, &building.with_file_name(COMMITTED))
+    rename(disk, building, &building.with_file_name(RECOVERED))
 }
 
 /// Swaps the files of a committed recovery, and says what comes next.
 pub(super) fn finish(world: &World, data_dir: &Path) -> Result<String, BackupError> {
-    let (disk, folder) = (&*world.disk, data_dir.join(COMMITTED));
+    let (disk, folder) = (&*world.disk, data_dir.join(RECOVERED));
     let keep = |name: &str| match disk.metadata(&data_dir.join(name))? {
         Some(_) => rename(disk, &data_dir.join(name), &folder.join(name)),
         None => Ok(()),

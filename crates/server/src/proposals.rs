@@ -1,6 +1,5 @@
 //! Commands about the cluster's nodes, as this process proposes them.
 
-use crate::background::groups;
 use esker_index::command::{CommandBody, RaiseLevel, RegisterNode, SetClusterSettings, SetNodeState};
 use esker_index::outcome::Refusal;
 use esker_rpc::{ControlError, MetadataError, Proposer};
@@ -9,6 +8,11 @@ use std::time::Duration;
 
 /// How long a command about nodes may take: an election, and some more.
 const DEADLINE: Duration = Duration::from_secs(10);
+
+/// The Raft groups that own data.
+pub(crate) fn groups() -> Vec<GroupId> {
+    vec![GroupId::DIRECTORY]
+}
 
 /// Proposes to the directory group.
 #[derive(Clone)]

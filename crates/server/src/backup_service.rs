@@ -1,6 +1,5 @@
 //! A node's side of a backup. It keeps no state, so each request may go to another node.
 
-use super::read_whole;
 use crate::directory::metadata_nodes;
 use esker_backup::wire;
 use esker_cluster::background::report_unreadable;
@@ -11,10 +10,11 @@ use esker_index::records::LossState;
 use esker_metadata::{MetadataHandle, RowBatches};
 use esker_rpc::transport::Network;
 use esker_rpc::{
-    BackupReply, BackupRequest, BlobInfo, BlobStore, ControlError, LossStep, Proposer, UNREADABLE_BLOBS_TOTAL,
+    BackupReply, BackupRequest, BlobInfo, BlobReader, BlobStore, ControlError, LossStep, Proposer,
+    StorageError, UNREADABLE_BLOBS_TOTAL,
 };
 use esker_types::{ClusterId, GroupId};
-use futures::stream::{self, StreamExt as _};
+use futures::stream::{self, StreamExt as _, TryStreamExt as _};
 use hyper::body::Bytes;
 use std::sync::Arc;
 
@@ -103,4 +103,16 @@ fn frames(rows: RowBatches) -> BackupReply {
 
 fn unavailable(error: impl std::fmt::Display) -> ControlError {
     ControlError::Unavailable(error.to_string())
+}
+
+/// All bytes of a blob; none if it is lost or damaged.
+pub(crate) async fn read_whole(
+    reader: Result<BlobReader, StorageError>,
+) -> Result<Option<Bytes>, StorageError> {
+    let pieces: Result<Vec<Bytes>, StorageError> = async { reader?.try_collect().await }.await;
+    match pieces {
+        Ok(pieces) => Ok(Some(pieces.concat().into())),
+        Err(StorageError::NotFound | StorageError::Corrupt(_)) => Ok(None),
+        Err(error) => Err(error),
+    }
 }
