@@ -142,7 +142,7 @@ impl Client {
     }
 
     async fn run(&self, mut request: Request, reading: Reading) -> Result<Outcome, Error> {
-        let deadline = Instant::now() + request.timeout.unwrap_or(self.policy.total);
+        let mut deadline = Instant::now() + request.timeout.unwrap_or(self.policy.total);
         let (can_resend, is_repeatable) = (request.body.bytes().is_some(), request.is_repeatable());
         let payload = match request.body.bytes().filter(|_| self.credentials.is_some()) {
             Some(bytes) => hex::encode(Sha256::digest(bytes)),
@@ -152,7 +152,10 @@ impl Client {
         let mut route = Route { endpoint, target: request.target.clone(), region, redirects: 0 };
         let mut pauses = self.policy.pauses_millis.iter().copied().map(Duration::from_millis);
         loop {
+            let begun = Instant::now();
             let prepared = self.prepare(&mut request, &route, &payload).await?;
+            // Fetching keys has deadlines of its own, and may wait for a password.
+            deadline += begun.elapsed();
             let attempt = timeout_at(deadline, self.attempt(prepared, &request, reading)).await;
             let attempt = attempt.unwrap_or_else(|_| Err(timed_out()));
             let (should_retry, pause_min) = match &attempt {

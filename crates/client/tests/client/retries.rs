@@ -38,7 +38,8 @@ impl Transport for Script {
                 "slow-line" => {
                     let mut body = request.into_body();
                     while body.chunk().await.unwrap().is_some() {
-                        advance(Duration::from_secs(30)).await;
+                        // sleep: time is simulated, and is the event.
+                        tokio::time::sleep(Duration::from_secs(30)).await;
                     }
                     Ok(Response::default())
                 }
