@@ -17,6 +17,7 @@ pub mod compose;
 pub mod connection;
 pub mod contents;
 pub mod digest;
+pub mod faulty_bucket;
 pub mod http;
 pub mod index_files;
 pub mod kubernetes;

@@ -4,7 +4,7 @@ use crate::Row;
 use crate::piece::PieceId;
 use bytes::Bytes;
 use esker_index::codec::{Malformed, Reader, Writer};
-use esker_s3::times::format_amz_date;
+use esker_s3::times::{format_amz_date, parse_amz_date};
 use esker_types::{BucketName, ClusterId, FormatLevel, Sequence, Timestamp};
 use sha2::{Digest as _, Sha256};
 
@@ -53,6 +53,15 @@ impl Catalog {
         let (second, micros) = (format_amz_date(self.time.seconds()), self.time.0 % 1_000_000);
         let suffix = if self.origin == Origin::Live { "" } else { SALVAGED };
         format!("{second}-{micros:06}{}{suffix}", hex::encode(&Sha256::digest(self.encode())[..4]))
+    }
+
+    /// Whether a backup can have this name.
+    pub(crate) fn is_name(name: &str) -> bool {
+        name.strip_suffix(SALVAGED).unwrap_or(name).split_once('-').is_some_and(|(second, rest)| {
+            parse_amz_date(second).is_some()
+                && rest.len() == 14
+                && rest.bytes().all(|it| it.is_ascii_hexdigit())
+        })
     }
 
     pub(crate) fn encode(&self) -> Vec<u8> {

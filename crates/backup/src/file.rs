@@ -2,15 +2,19 @@
 //!
 //! The checksum also covers the file's name, so that a file in another one's place does not verify.
 
-use crate::Error;
+use crate::{Error, FileState};
 use bytes::Bytes;
 use crc_fast::{CrcAlgorithm, Digest};
 use esker_types::BlobId;
+use std::cmp::Ordering;
 
 const HEADER: &[u8] = b"ESKB\x01";
 const CHECKSUM_BYTES: usize = 8;
-/// How much longer a file is than its content.
-pub(crate) const OVERHEAD_BYTES: u64 = (HEADER.len() + CHECKSUM_BYTES) as u64;
+
+/// The state of a file with so many bytes of content.
+pub(crate) fn state_with(content_bytes: u64) -> FileState {
+    FileState::Present(content_bytes + (HEADER.len() + CHECKSUM_BYTES) as u64)
+}
 
 pub(crate) fn encode(name: &str, content: &[u8]) -> Bytes {
     [HEADER, content, &checksum(&[name.as_bytes(), HEADER, content])].concat().into()
@@ -36,4 +40,10 @@ fn checksum(parts: &[&[u8]]) -> [u8; CHECKSUM_BYTES] {
 pub(crate) fn blob_name(blob: BlobId) -> String {
     let id = blob.data.as_bytes();
     format!("blobs/{:02x}/{}-{}", id[15], hex::encode(id), blob.chunk)
+}
+
+/// The order of [`blob_name`], without building the names.
+pub(crate) fn by_name(a: BlobId, b: BlobId) -> Ordering {
+    let [first, second] = [a, b].map(|blob| (blob.data.as_bytes()[15], *blob.data.as_bytes()));
+    first.cmp(&second).then_with(|| a.chunk.to_string().cmp(&b.chunk.to_string()))
 }

@@ -26,7 +26,7 @@ mod write;
 
 pub use catalog::{Catalog, Origin};
 pub use repository::{Check, Repository};
-pub use store::{DirectoryStore, FILE_BYTES_MAX, Store};
+pub use store::{DirectoryStore, FILE_BYTES_MAX, FileState, Names, Store};
 pub use write::{BlobSource, Copied, IndexWriter};
 
 use bytes::Bytes;
@@ -55,6 +55,11 @@ pub enum Error {
         /// What is wrong with it.
         what: &'static str,
     },
+    /// A file is in a storage class that can't be read.
+    #[error(
+        "{0} is in an archive storage class, such as Glacier. Restore the repository's files from the archive, then try again"
+    )]
+    Archived(String),
     /// A file has a format that this release does not know.
     #[error("{0} was written by a later release of Esker: use that release")]
     Newer(String),

@@ -1,12 +1,16 @@
 //! Reads a backup, and finds out what it lacks.
 
 use crate::piece::{self, PieceId};
-use crate::{Catalog, Error, Repository, Row, file};
+use crate::{Catalog, Error, FileState, Repository, Row, file};
 use bytes::Bytes;
 use esker_index::backup::{Loss, LossFinder};
 use esker_types::{BlobId, DataId, blobs_of};
 use futures::stream::{self, LocalBoxStream, StreamExt as _, TryStreamExt as _};
 use std::collections::BTreeSet;
+
+/// How many blobs are looked for together. They take about 70 MiB, and can cost a list request for each of the 256 folders
+/// on top of one for each 1,000 files.
+const BATCH_BLOBS: usize = 1 << 20;
 
 impl Repository {
     /// A backup's rows in key order, a piece at a time.
@@ -19,7 +23,16 @@ impl Repository {
         &'a self,
         catalog: &'a Catalog,
     ) -> LocalBoxStream<'a, Result<Vec<(BlobId, u64)>, Error>> {
-        stream::iter(&catalog.data).then(|id| self.blobs_in(*id)).boxed_local()
+        stream::try_unfold(catalog.data.iter(), move |mut pieces| async move {
+            let mut batch = Vec::new();
+            while batch.len() < BATCH_BLOBS
+                && let Some(id) = pieces.next()
+            {
+                batch.extend(self.blobs_in(*id).await?);
+            }
+            Ok((!batch.is_empty()).then_some((batch, pieces)))
+        })
+        .boxed_local()
     }
 
     /// A blob's bytes, verified.
@@ -28,10 +41,19 @@ impl Repository {
     }
 
     /// The data that a backup uses and the repository lacks, wholly or in part.
+    ///
+    /// # Errors
+    /// Also if a blob is archived, so that nobody accepts the loss of data that can be brought back.
     pub async fn missing(&self, catalog: &Catalog) -> Result<BTreeSet<DataId>, Error> {
         let (mut missing, mut batches) = (BTreeSet::new(), self.blobs(catalog));
         while let Some(blobs) = batches.try_next().await? {
-            missing.extend(self.absent(&blobs).await?.iter().map(|(blob, _)| blob.data));
+            for ((blob, length), state) in blobs.iter().zip(self.states(&blobs).await?) {
+                if state == FileState::Archived {
+                    return Err(Error::Archived(file::blob_name(*blob)));
+                } else if state != file::state_with(*length) {
+                    missing.insert(blob.data);
+                }
+            }
         }
         Ok(missing)
     }
@@ -47,14 +69,6 @@ impl Repository {
             }
         }
         Ok(losses)
-    }
-
-    /// Those of these blobs that are not present.
-    pub(crate) async fn absent(&self, blobs: &[(BlobId, u64)]) -> Result<Vec<(BlobId, u64)>, Error> {
-        let lookups =
-            blobs.iter().map(|&(blob, length)| async move { self.has(&file::blob_name(blob), length).await });
-        let present: Vec<bool> = stream::iter(lookups).buffered(self.lookups()).try_collect().await?;
-        Ok(blobs.iter().zip(present).filter(|(_, present)| !present).map(|(blob, _)| *blob).collect())
     }
 
     async fn blobs_in(&self, id: PieceId) -> Result<Vec<(BlobId, u64)>, Error> {

@@ -1,11 +1,10 @@
 //! The files of a repository, and the backups in it.
 
 use crate::catalog::SALVAGED;
-use crate::{Catalog, Error, Origin, Store, file};
+use crate::{Catalog, Error, FileState, Origin, Store, file};
 use bytes::Bytes;
-
-/// How many files are looked for at a time.
-const LOOKUPS: usize = 32;
+use esker_types::BlobId;
+use futures::stream::{self, StreamExt as _, TryStreamExt as _};
 
 /// What it takes for a file to count as present.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -31,6 +30,8 @@ impl Repository {
     /// The names of the finished backups, oldest first.
     pub async fn names(&self) -> Result<Vec<String>, Error> {
         let mut names = self.store.list("backups").await?;
+        // File managers and sync tools leave files of their own.
+        names.retain(|name| Catalog::is_name(name));
         names.sort_unstable();
         Ok(names)
     }
@@ -82,20 +83,33 @@ impl Repository {
 
     /// Whether a file with so much content is present.
     pub(crate) async fn has(&self, name: &str, length: u64) -> Result<bool, Error> {
-        match self.check {
-            Check::Length => Ok(self.store.length(name).await? == Some(length + file::OVERHEAD_BYTES)),
-            Check::Content => match self.read(name).await {
-                Err(Error::Damaged { .. }) => Ok(false),
-                read => Ok(read?.len() as u64 == length),
-            },
-        }
+        let state = match self.check {
+            Check::Length => self.store.state(name).await?,
+            Check::Content => self.verify(name).await?,
+        };
+        Ok(state == file::state_with(length))
     }
 
-    /// How many calls of [`has`](Self::has) may run at a time.
-    pub(crate) fn lookups(&self) -> usize {
-        match self.check {
-            Check::Length => LOOKUPS,
-            Check::Content => crate::TRANSFERS,
+    /// What the repository has of each of these blobs.
+    pub(crate) async fn states(&self, blobs: &[(BlobId, u64)]) -> Result<Vec<FileState>, Error> {
+        if self.check == Check::Content {
+            let reads = blobs.iter().map(|(blob, _)| async { self.verify(&file::blob_name(*blob)).await });
+            return stream::iter(reads).buffered(crate::TRANSFERS).try_collect().await;
+        }
+        let mut order: Vec<usize> = (0..blobs.len()).collect();
+        order.sort_unstable_by(|a, b| file::by_name(blobs[*a].0, blobs[*b].0));
+        let found = self.store.states(&mut order.iter().map(|at| file::blob_name(blobs[*at].0))).await?;
+        let mut states = vec![FileState::Missing; blobs.len()];
+        order.into_iter().zip(found).for_each(|(at, state)| states[at] = state);
+        Ok(states)
+    }
+
+    /// Reads a file. A damaged one is as good as missing.
+    async fn verify(&self, name: &str) -> Result<FileState, Error> {
+        match self.read(name).await {
+            Err(Error::Damaged { .. }) => Ok(FileState::Missing),
+            Err(Error::Archived(_)) => Ok(FileState::Archived),
+            read => Ok(file::state_with(read?.len() as u64)),
         }
     }
 }

@@ -4,11 +4,29 @@ use crate::Error;
 use async_trait::async_trait;
 use bytes::Bytes;
 use esker_env::{Disk, DiskResult, OpenMode, Permissions, Random, read_file, spawn_blocking};
+use futures::stream::{self, StreamExt as _, TryStreamExt as _};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 /// No file is longer. The catalog of an index of a terabyte has half of this.
 pub const FILE_BYTES_MAX: usize = 256 << 20;
+
+/// How many files are looked for at a time.
+const LOOKUPS: usize = 32;
+
+/// What a store has under a name.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FileState {
+    /// Nothing.
+    Missing,
+    /// A file that can't be read until somebody restores it from an archive.
+    Archived,
+    /// A file of this length.
+    Present(u64),
+}
+
+/// Names of files of one top-level folder, in ascending order.
+pub type Names<'a> = &'a mut (dyn Iterator<Item = String> + Send);
 
 /// Files by name, with `/` between folders.
 #[async_trait]
@@ -22,8 +40,14 @@ pub trait Store: Send + Sync {
     /// Reads a file, if it exists.
     async fn get(&self, name: &str) -> Result<Option<Bytes>, Error>;
 
-    /// A file's length, if it exists.
-    async fn length(&self, name: &str) -> Result<Option<u64>, Error>;
+    /// Looks for a file.
+    async fn state(&self, name: &str) -> Result<FileState, Error>;
+
+    /// Looks for many files. A store where each request is slow or billed lists them instead.
+    async fn states(&self, names: Names<'_>) -> Result<Vec<FileState>, Error> {
+        let lookups = names.map(|name| async move { self.state(&name).await });
+        stream::iter(lookups).buffered(LOOKUPS).boxed().try_collect().await
+    }
 
     /// The names within a folder, in any order.
     async fn list(&self, folder: &str) -> Result<Vec<String>, Error>;
@@ -85,8 +109,9 @@ impl Store for DirectoryStore {
         self.at(name, |disk, path| Ok(read_file(disk, path, FILE_BYTES_MAX as u64)?.map(Bytes::from))).await
     }
 
-    async fn length(&self, name: &str) -> Result<Option<u64>, Error> {
-        self.at(name, |disk, path| Ok(disk.metadata(path)?.map(|file| file.len))).await
+    async fn state(&self, name: &str) -> Result<FileState, Error> {
+        let file = self.at(name, |disk, path| disk.metadata(path)).await?;
+        Ok(file.map_or(FileState::Missing, |file| FileState::Present(file.len)))
     }
 
     async fn list(&self, folder: &str) -> Result<Vec<String>, Error> {

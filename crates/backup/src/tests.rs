@@ -74,6 +74,25 @@ async fn of_two_survivors_the_later_term_wins_over_the_later_time() {
     assert_eq!(repository.newest().await.unwrap(), follower);
 }
 
+#[tokio::test]
+async fn stray_files_are_not_backups() {
+    let (repository, catalog) = (repository(&SimDisk::new()), catalog(1, Origin::Live));
+    repository.commit(&catalog).await.unwrap();
+    for stray in ["Thumbs.db".to_owned(), format!("{} (copy)", catalog.name())] {
+        repository.write(&format!("backups/{stray}"), b"").await.unwrap();
+    }
+    assert_eq!(repository.names().await.unwrap(), [catalog.name()]);
+}
+
+#[test]
+fn blobs_sort_as_their_names_do() {
+    let ids = [0x0100, 0x0001, 0x0200].map(|id: u128| DataId::from_bytes(id.to_be_bytes()));
+    let mut blobs: Vec<_> =
+        ids.iter().flat_map(|&data| [2, 10, 1].map(|chunk| BlobId { data, chunk })).collect();
+    blobs.sort_by(|a, b| file::by_name(*a, *b));
+    assert!(blobs.into_iter().map(file::blob_name).is_sorted());
+}
+
 #[test]
 fn a_file_that_is_changed_cut_short_or_renamed_is_damaged() {
     let whole = file::encode("name", b"content");

@@ -37,7 +37,9 @@ impl Repository {
         copied: &mut Copied,
     ) -> Result<(), Error> {
         copied.bytes += blobs.iter().map(|(_, length)| length).sum::<u64>();
-        let copies = self.absent(blobs).await?.into_iter().map(|(blob, length)| async move {
+        let states = blobs.iter().zip(self.states(blobs).await?);
+        let absent = states.filter(|((_, length), state)| *state != file::state_with(*length));
+        let copies = absent.map(|(&(blob, length), _)| async move {
             let Some(bytes) = source.blob(blob, length).await? else { return Ok((blob, None)) };
             let name = file::blob_name(blob);
             if bytes.len() as u64 != length {

@@ -81,6 +81,25 @@ impl Reach {
         self.profile.is_some() || self.endpoint_url.is_some()
     }
 
+    /// A client of the store that is meant.
+    pub fn client(self) -> Result<esker_client::Client, esker_client::Error> {
+        let overrides = esker_client::Overrides {
+            endpoint_url: self.endpoint_url,
+            profile: self.profile,
+            region: self.region,
+            ca_file: self.ca_file.map(PathBuf::from),
+            access_key: self.access_key,
+            secret_key: self.secret_key,
+            session_token: self.session_token,
+            root_access_key: self.root_access_key,
+            root_secret_key: self.root_secret_key,
+            credentials_file: self.credentials_file,
+            config_file: self.config_file,
+            home: self.home,
+        };
+        overrides.resolve()?.client()
+    }
+
     /// The store and the keys, from flags, `--profile`, variables and the default profile, in this order.
     ///
     /// # Errors

@@ -2,21 +2,15 @@
 
 use crate::settings::ConsoleReached;
 use clap::Args;
-use esker_cli::dial;
+use esker_client::{Client, Endpoint, Error, Method, Policy, Proxies, Request, StatusCode};
 use esker_env::OsDisk;
 use esker_gateway::{Check, HealthReport, HealthStatus};
 use esker_tls::ClientTls;
 use esker_types::units::parse_duration;
-use http_body_util::{BodyExt as _, Empty, Limited};
-use hyper::body::Bytes;
-use hyper::client::conn::http1;
-use hyper::{Request, StatusCode};
-use hyper_util::rt::TokioIo;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
 use tokio::time::timeout;
-use tokio_util::task::AbortOnDropHandle;
 
 /// An answer of more bytes is none of a console's.
 const ANSWER_BYTES_MAX: usize = 64 << 10;
@@ -113,9 +107,18 @@ pub(crate) async fn run(ask: Ask) -> Result<String, HealthError> {
     let tls = tls.map_err(|error| HealthError::Usage(error.to_string()))?;
     let patience = ask.timeout;
     let unreachable = |why: String| HealthError::Unreachable { address: address.clone(), why };
-    let answer = timeout(patience, get(&address, tls.as_ref(), check.path())).await;
+    let endpoint = Endpoint::parse(&format!("{}://{address}", if https { "https" } else { "http" }));
+    let endpoint = endpoint.map_err(|error| unreachable(error.to_string()))?;
+    // A probe is about this node now, so it uses no proxy and is not retried.
+    let client = Client::new(endpoint, tls, Proxies::default()).with_policy(Policy::once(patience * 2));
+    let request = Request::new(Method::GET, check.path()).reply_limit(ANSWER_BYTES_MAX);
+    let answer = timeout(patience, client.exchange(request)).await;
     let answer = answer.map_err(|_| unreachable(format!("not within {} s", patience.as_secs_f64())))?;
-    let (status, body) = answer.map_err(|error| unreachable(error.to_string()))?;
+    let answer = answer.map_err(|error| match error {
+        Error::Unreachable { reason, .. } => unreachable(reason),
+        error => unreachable(error.to_string()),
+    })?;
+    let (status, body) = (answer.status(), answer.into_body());
     let report: HealthReport = serde_json::from_slice(&body)
         .map_err(|_| unreachable(format!("what answers there with {status} is something else")))?;
     match (report.status, status) {
@@ -131,19 +134,4 @@ pub(crate) async fn run(ask: Ask) -> Result<String, HealthError> {
 fn probes_address(given: Option<String>) -> Option<String> {
     let is_own = given == std::env::var("ESKER_CONSOLE_ADDRESS").ok();
     std::env::var("ESKER_METRICS_ADDRESS").ok().filter(|_| is_own).or(given)
-}
-
-type AnyError = Box<dyn std::error::Error + Send + Sync>;
-
-/// One request on a connection of its own.
-async fn get(address: &str, tls: Option<&ClientTls>, path: &str) -> Result<(StatusCode, Bytes), AnyError> {
-    let stream = dial::open(address, tls).await?;
-    let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await?;
-    // Its errors reach the request that is under way.
-    let _driver = AbortOnDropHandle::new(tokio::spawn(async move { drop(connection.await) }));
-    let request = Request::get(path).header("host", address).body(Empty::<Bytes>::new())?;
-    let response = sender.send_request(request).await?;
-    let status = response.status();
-    let body = Limited::new(response.into_body(), ANSWER_BYTES_MAX).collect().await?;
-    Ok((status, body.to_bytes()))
 }

@@ -8,6 +8,7 @@
 )]
 
 mod absences;
+mod backup_bucket;
 mod clocks;
 mod damage;
 mod disks;

@@ -1,45 +1,76 @@
 //! A repository in a bucket of any S3 endpoint.
 
-use super::http::Http;
 use async_trait::async_trait;
-use esker_backup::{Error, Store};
-use esker_cli::s3_client::element;
-use esker_s3::encoding::{encode, encode_path};
+use esker_backup::{Error, FILE_BYTES_MAX, FileState, Names, Store, TRANSFERS};
+use esker_client::{Client, Entry, EntryKind, ListKind, Listing, Method, Page, Request};
+use futures::future::try_join_all;
 use hyper::body::Bytes;
-use hyper::header::CONTENT_LENGTH;
-use hyper::{Method, Response, StatusCode};
+
+/// The storage classes whose objects are listed as usual, but can't be read.
+const ARCHIVE_CLASSES: [&str; 2] = ["GLACIER", "DEEP_ARCHIVE"];
 
 pub(super) struct BucketStore {
-    pub(super) http: Http,
+    pub(super) client: Client,
     pub(super) bucket: String,
     /// Empty, or ends with a slash.
     pub(super) prefix: String,
 }
 
 impl BucketStore {
-    fn path(&self, name: &str) -> String {
-        encode_path(&format!("/{}/{}{name}", self.bucket, self.prefix))
+    fn key(&self, name: &str) -> String {
+        format!("{}{name}", self.prefix)
     }
 
-    async fn call(&self, method: Method, path: &str, body: Bytes) -> Result<Response<Bytes>, Error> {
-        self.http
-            .call(method, path, body)
-            .await
-            .and_then(|reply| self.http.success(reply))
-            .map_err(Error::Store)
+    fn request(&self, method: Method, name: &str) -> Request {
+        Request::object(method, &self.bucket, &self.key(name)).reply_limit(FILE_BYTES_MAX)
     }
 
-    async fn find(&self, method: Method, name: &str) -> Result<Option<Response<Bytes>>, Error> {
-        let reply = self.http.call(method, &self.path(name), Bytes::new()).await.map_err(Error::Store)?;
-        let exists = reply.status() != StatusCode::NOT_FOUND;
-        exists.then(|| self.http.success(reply)).transpose().map_err(Error::Store)
+    fn failed(&self, error: &esker_client::Error) -> Error {
+        Error::Store(super::describe(&self.client, error))
     }
+
+    /// The page that has this file, or would have it. `last` is the last entry of the page before.
+    async fn page_with(&self, name: &str, last: Option<&Entry>) -> Result<Page, Error> {
+        let (key, folder) = (self.key(name), name.split_inclusive('/').next().unwrap_or_default());
+        let mut listing = Listing::new(ListKind::Objects, &self.bucket, &self.key(folder));
+        // Starting just before the file skips the data that clients have deleted, which a repository keeps.
+        let mut before = key.clone();
+        before.pop();
+        listing.start_after = Some(before).max(last.map(|last| last.key.clone()));
+        loop {
+            let page = self.client.list_page(&listing).await.map_err(|error| self.failed(&error))?;
+            if !page.entries.is_sorted_by(|a, b| a.key < b.key) {
+                let endpoint = self.client.endpoint();
+                return Err(Error::Store(format!("{endpoint} does not list keys in order, as S3 does")));
+            }
+            if reaches(&page, &key) {
+                return Ok(page);
+            }
+            listing.cursor = page.next;
+        }
+    }
+
+    /// Asks about each of these archived files, since a list does not say whether it has been restored.
+    async fn recheck(
+        &self,
+        archived: &mut Vec<(usize, String)>,
+        states: &mut [FileState],
+    ) -> Result<(), Error> {
+        let found = try_join_all(archived.iter().map(|(_, name)| self.state(name))).await?;
+        archived.drain(..).zip(found).for_each(|((at, _), state)| states[at] = state);
+        Ok(())
+    }
+}
+
+/// Whether no later page can have this key.
+fn reaches(page: &Page, key: &str) -> bool {
+    page.next.is_none() || page.entries.last().is_some_and(|last| *last.key >= *key)
 }
 
 #[async_trait]
 impl Store for BucketStore {
     async fn put(&self, name: &str, file: Bytes) -> Result<(), Error> {
-        self.call(Method::PUT, &self.path(name), file).await.map(drop)
+        self.client.put_object(&self.bucket, &self.key(name), file).await.map_err(|error| self.failed(&error))
     }
 
     /// S3 acknowledges only what is durable.
@@ -48,30 +79,59 @@ impl Store for BucketStore {
     }
 
     async fn get(&self, name: &str) -> Result<Option<Bytes>, Error> {
-        Ok(self.find(Method::GET, name).await?.map(Response::into_body))
+        match self.client.find(self.request(Method::GET, name)).await {
+            Ok(reply) => Ok(reply.map(hyper::Response::into_body)),
+            Err(error) if error.is("InvalidObjectState") => Err(Error::Archived(name.to_owned())),
+            Err(error) => Err(self.failed(&error)),
+        }
     }
 
-    async fn length(&self, name: &str) -> Result<Option<u64>, Error> {
-        let reply = self.find(Method::HEAD, name).await?;
-        Ok(reply.and_then(|reply| reply.headers().get(CONTENT_LENGTH)?.to_str().ok()?.parse().ok()))
+    async fn state(&self, name: &str) -> Result<FileState, Error> {
+        let reply = self.client.find(self.request(Method::HEAD, name)).await;
+        let Some(reply) = reply.map_err(|error| self.failed(&error))? else { return Ok(FileState::Missing) };
+        let header =
+            |name: &str| reply.headers().get(name).and_then(|it| it.to_str().ok()).unwrap_or_default();
+        let is_archived = ARCHIVE_CLASSES.contains(&header("x-amz-storage-class"))
+            || !header("x-amz-archive-status").is_empty();
+        if is_archived && !header("x-amz-restore").contains(r#"ongoing-request="false""#) {
+            return Ok(FileState::Archived);
+        }
+        Ok(header("content-length").parse().map_or(FileState::Missing, FileState::Present))
+    }
+
+    /// Merges the names with the bucket's list, holding one page at a time.
+    async fn states(&self, names: Names<'_>) -> Result<Vec<FileState>, Error> {
+        let (mut states, mut archived, mut current) = (Vec::new(), Vec::new(), None::<Page>);
+        for name in names {
+            let key = self.key(&name);
+            let page = match current.take() {
+                Some(page) if reaches(&page, &key) => page,
+                passed => self.page_with(&name, passed.as_ref().and_then(|page| page.entries.last())).await?,
+            };
+            let found =
+                page.entries.binary_search_by(|entry| entry.key.cmp(&key)).ok().map(|at| &page.entries[at]);
+            if found.is_some_and(|entry| ARCHIVE_CLASSES.contains(&&*entry.storage_class)) {
+                archived.push((states.len(), name));
+            }
+            states.push(found.map_or(FileState::Missing, |entry| FileState::Present(entry.size)));
+            current = Some(page);
+            if archived.len() == TRANSFERS {
+                self.recheck(&mut archived, &mut states).await?;
+            }
+        }
+        self.recheck(&mut archived, &mut states).await?;
+        Ok(states)
     }
 
     async fn list(&self, folder: &str) -> Result<Vec<String>, Error> {
-        let prefix = encode(&format!("{}{folder}/", self.prefix));
-        let (mut names, mut resume) = (Vec::new(), String::new());
-        loop {
-            let path = format!("/{}?list-type=2&delimiter=%2F&prefix={prefix}{resume}", encode(&self.bucket));
-            let reply = self.call(Method::GET, &path, Bytes::new()).await?;
-            let page = String::from_utf8_lossy(reply.body());
-            // The names of our files have nothing that XML escapes.
-            let found =
-                page.split("<Contents>").filter_map(|entry| element(entry, "Key")?.rsplit('/').next());
-            names.extend(found.filter(|name| !name.is_empty()).map(str::to_owned));
-            match (element(&page, "IsTruncated"), element(&page, "NextContinuationToken")) {
-                (Some("false"), _) => return Ok(names),
-                (_, Some(token)) => resume = format!("&continuation-token={}", encode(token)),
-                _ => return Err(Error::Store("the endpoint's answer is not a list of objects".to_owned())),
-            }
+        let prefix = self.key(&format!("{folder}/"));
+        let listing =
+            Listing { delimiter: Some('/'), ..Listing::new(ListKind::Objects, &self.bucket, &prefix) };
+        let (mut names, mut pages) = (Vec::new(), self.client.list(listing));
+        while let Some(entries) = pages.next().await.map_err(|error| self.failed(&error))? {
+            let files = entries.iter().filter(|entry| entry.kind == EntryKind::Object);
+            names.extend(files.filter_map(|entry| entry.key.strip_prefix(&prefix)).map(str::to_owned));
         }
+        Ok(names)
     }
 }

@@ -2,10 +2,9 @@
 
 use super::BackupError;
 use super::bucket::BucketStore;
-use super::http::Http;
 use clap::Args;
 use esker_backup::{Check, DirectoryStore, Repository, Store};
-use esker_cli::s3_client::{Keys, S3Client};
+use esker_client::{Overrides, Policy, Target};
 use esker_env::{OsDisk, OsRandom};
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -19,9 +18,12 @@ pub(super) struct Location {
     /// The bucket's endpoint. Its keys are taken from ESKER_BACKUP_ACCESS_KEY and ESKER_BACKUP_SECRET_KEY
     #[arg(long, env = "ESKER_BACKUP_ENDPOINT", value_name = "URL", help_heading = BUCKET)]
     backup_endpoint: Option<String>,
-    /// The bucket's region
-    #[arg(long, env = "ESKER_BACKUP_REGION", value_name = "NAME", default_value = "us-east-1", help_heading = BUCKET)]
-    backup_region: String,
+    /// The bucket's region [default: us-east-1]
+    #[arg(long, env = "ESKER_BACKUP_REGION", value_name = "NAME", help_heading = BUCKET)]
+    backup_region: Option<String>,
+    /// The profile in ~/.aws with the bucket's credentials, which may be a role, and its endpoint and region
+    #[arg(long, env = "ESKER_BACKUP_PROFILE", value_name = "NAME", help_heading = BUCKET)]
+    backup_profile: Option<String>,
     /// Certificate authorities to trust at that endpoint
     #[arg(long, env = "ESKER_BACKUP_CA_FILE", value_name = "FILE", help_heading = BUCKET)]
     backup_ca_file: Option<PathBuf>,
@@ -52,22 +54,29 @@ impl Location {
         let bucket = folders.next().filter(|_| scheme == "s3").ok_or_else(unknown)?.to_owned();
         let prefix = folders.flat_map(|folder| [folder, "/"]).collect();
 
-        let endpoint = self.backup_endpoint.ok_or("say where the bucket is with --backup-endpoint URL")?;
-        let keys = self.backup_access_key.zip(self.backup_secret_key);
-        let (access_key, secret_key) =
-            keys.ok_or("set ESKER_BACKUP_ACCESS_KEY and ESKER_BACKUP_SECRET_KEY to the bucket's keys")?;
-        let keys = Keys {
-            access_key,
-            secret_key,
-            session_token: self.backup_session_token,
-            region: self.backup_region,
-        };
-        if esker_cli::s3_client::authority(&endpoint).is_none() {
-            return Err(format!(
-                "--backup-endpoint is {endpoint:?}, and has to be a URL such as https://HOST:PORT"
-            ));
+        if self.backup_profile.is_none() && self.backup_endpoint.is_none() {
+            return Err("say where the bucket is with --backup-endpoint URL".to_owned());
         }
-        let client = S3Client::new(&endpoint, self.backup_ca_file.as_deref(), keys)?;
-        Ok(Box::new(BucketStore { http: Http::new(client), bucket, prefix }))
+        let has_keys = self.backup_access_key.is_some();
+        if has_keys != self.backup_secret_key.is_some() || (!has_keys && self.backup_profile.is_none()) {
+            return Err(
+                "set ESKER_BACKUP_ACCESS_KEY and ESKER_BACKUP_SECRET_KEY to the bucket's keys, or name a \
+                        profile with --backup-profile"
+                    .to_owned(),
+            );
+        }
+        let given = Overrides {
+            endpoint_url: self.backup_endpoint,
+            profile: self.backup_profile,
+            region: self.backup_region,
+            ca_file: self.backup_ca_file,
+            access_key: self.backup_access_key,
+            secret_key: self.backup_secret_key,
+            session_token: self.backup_session_token,
+            ..Overrides::default()
+        };
+        let client = given.resolve_other().and_then(Target::client);
+        let client = client.map_err(|error| format!("the repository's bucket: {error}"))?;
+        Ok(Box::new(BucketStore { client: client.with_policy(Policy::BULK), bucket, prefix }))
     }
 }

@@ -3,10 +3,10 @@
 
 mod accept_loss;
 mod bucket;
-mod http;
 mod keys;
 mod location;
 mod new_cluster;
+mod read_ahead;
 mod recover;
 mod report;
 mod restore;
@@ -83,4 +83,15 @@ pub(crate) fn with_short_help(command: clap::Command) -> clap::Command {
         let is_setting = settings.get_arguments().any(|setting| setting.get_id() == arg.get_id());
         if is_setting && arg.get_id() != "data_dir" { arg.hide(true) } else { arg }
     })
+}
+
+/// A client's error, with the server that it came from: a backup talks to two.
+fn describe(client: &esker_client::Client, error: &esker_client::Error) -> String {
+    match error {
+        esker_client::Error::Refused(refusal) if !refusal.code.is_empty() => {
+            format!("{} answers {}: {refusal}", client.endpoint(), refusal.status)
+        }
+        esker_client::Error::Unreachable { .. } => error.to_string(),
+        _ => format!("{}: {error}", client.endpoint()),
+    }
 }

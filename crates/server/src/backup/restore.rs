@@ -13,7 +13,6 @@ use crate::unfinished::{RESTORING, is_half_restored};
 use crate::{banner, identity_key};
 use clap::Args;
 use esker_backup::{Catalog, Check, Error, Origin, Repository, TRANSFERS};
-use esker_cli::dial;
 use esker_env::{Disk, Permissions, write_atomically};
 use esker_index::backup::is_accepted_loss;
 use esker_metadata::Seed;
@@ -167,7 +166,9 @@ impl<'a> Restoring<'a> {
     /// A node that is restored while its cluster has gone on would have forgotten its votes and acknowledged writes.
     async fn refuse_running_peers(&self) -> Result<(), BackupError> {
         for (_, address) in self.cluster.members.iter().filter(|(node, _)| *node != self.node) {
-            if let Ok(Ok(_)) = tokio::time::timeout(PEER_TIMEOUT, dial::open(address, None)).await {
+            if let Ok(Ok(_)) =
+                tokio::time::timeout(PEER_TIMEOUT, tokio::net::TcpStream::connect(address)).await
+            {
                 return Err(BackupError::Refused(format!(
                     "the peer {address} is running, but all nodes must be restored before any is started. If its \
                      cluster is serving, start this node with an empty data directory instead"

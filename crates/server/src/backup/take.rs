@@ -1,21 +1,19 @@
 //! `esker backup`: holds garbage, copies the rows, copies the blobs that they use, and commits.
 
-use super::http::{Http, TIMEOUT};
 use super::location::Location;
+use super::read_ahead::ReadAhead;
 use super::report::Report;
-use super::{BackupError, keys};
+use super::{BackupError, describe, keys};
 use async_trait::async_trait;
 use clap::Args;
 use esker_backup::wire::{self, FrameReader};
-use esker_backup::{BlobSource, Check, Error, IndexWriter, Origin, Repository, Row};
-use esker_cli::profile::{Found, Reach};
-use esker_cli::s3_client::{Keys, S3Client};
+use esker_backup::{BlobSource, Check, Error, FILE_BYTES_MAX, IndexWriter, Origin, Repository, Row};
+use esker_cli::profile::Reach;
+use esker_client::{Client, Method, Policy, Request};
 use esker_env::{OsRandom, Random as _};
 use esker_index::command::HoldGarbage;
 use esker_types::{BlobId, ClusterId};
 use futures::TryStreamExt as _;
-use http_body_util::BodyExt as _;
-use hyper::Method;
 use hyper::body::Bytes;
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
@@ -23,6 +21,9 @@ use tokio::time::{sleep, timeout};
 const RENEWAL_INTERVAL: Duration = Duration::from_millis(HoldGarbage::LIFETIME_MILLIS / 10);
 /// A hold that can't be released in this time is left to expire.
 const RELEASE_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// A node may read many blobs before it answers.
+const NODE_POLICY: Policy = Policy { idle: Duration::from_secs(300), ..Policy::BULK };
 
 const HELP: &str = "\
 Reaches the store as the aws command does, and needs root's keys. Only what the repository lacks is copied, so an \
@@ -71,16 +72,14 @@ impl Backup {
 
 /// The cluster that is backed up.
 pub(super) struct Cluster {
-    http: Http,
+    client: Client,
     holder: u64,
 }
 
 impl Cluster {
     pub(super) fn new(reach: Reach) -> Result<Cluster, String> {
-        let Found { endpoint, region, ca_file, access_key, secret_key, session_token } = reach.find()?;
-        let keys = Keys { access_key, secret_key, session_token, region };
-        let client = S3Client::new(&endpoint, ca_file.as_deref(), keys)?;
-        Ok(Cluster { http: Http::new(client), holder: OsRandom.u64() })
+        let client = reach.client().map_err(|error| error.to_string())?;
+        Ok(Cluster { client: client.with_policy(NODE_POLICY), holder: OsRandom.u64() })
     }
 
     async fn copy(&self, id: ClusterId, repository: &Repository) -> Result<Report, Error> {
@@ -102,21 +101,21 @@ impl Cluster {
         &self,
         mut take: impl AsyncFnMut(Vec<Row>) -> Result<(), Error>,
     ) -> Result<(), Error> {
-        let mut body = self.http.download("/_esker/ReadBackup").await.map_err(Error::Source)?;
-        let mut frames = FrameReader::default();
+        let reply = self.client.open(Request::operator(Method::GET, "ReadBackup")).await;
+        let reply = reply.map_err(|error| Error::Source(describe(&self.client, &error)))?;
+        let (mut download, mut frames) = (ReadAhead::new(reply.into_body()), FrameReader::default());
+        let stopped = |reason: &str| {
+            Error::Source(format!("the download of the index ended early ({reason}). Run the command again"))
+        };
         loop {
             while let Some(rows) = frames.frame()? {
                 if rows.is_empty() {
                     return Ok(());
                 }
-                take(rows).await?;
+                download.during(take(rows)).await?;
             }
-            let Ok(Some(Ok(received))) = timeout(TIMEOUT, body.frame()).await else {
-                return Err(Error::Source(
-                    "the node stopped sending the index. Run the command again".to_owned(),
-                ));
-            };
-            frames.push(&received.into_data().unwrap_or_default());
+            let received = download.next().await.map_err(|error| stopped(&error.to_string()))?;
+            frames.push(&received.ok_or_else(|| stopped("the node closed it"))?);
         }
     }
 
@@ -138,9 +137,11 @@ impl Cluster {
         }
     }
 
+    /// Makes a request that is safe to repeat.
     pub(super) async fn ask(&self, method: Method, action: &str) -> Result<Bytes, Error> {
-        let reply = self.http.call(method, &format!("/_esker/{action}"), Bytes::new()).await;
-        Ok(reply.and_then(|reply| self.http.success(reply)).map_err(Error::Source)?.into_body())
+        let request = Request::operator(method, action).repeatable().reply_limit(FILE_BYTES_MAX);
+        let reply = self.client.send(request).await;
+        Ok(reply.map_err(|error| Error::Source(describe(&self.client, &error)))?.into_body())
     }
 }
 

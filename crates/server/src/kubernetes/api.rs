@@ -2,20 +2,12 @@
 
 use super::KubernetesError;
 use clap::Args;
-use esker_cli::dial;
+use esker_client::{Client, Endpoint, Method, Policy, Proxies, Request, StatusCode};
 use esker_env::{OsDisk, read_file};
 use esker_tls::ClientTls;
-use http_body_util::{BodyExt as _, Full, Limited};
-use hyper::body::Bytes;
-use hyper::client::conn::http1;
-use hyper::header::{AUTHORIZATION, CONTENT_TYPE, HOST};
-use hyper::{Method, Request, StatusCode};
-use hyper_util::rt::TokioIo;
 use serde_json::Value;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
-use tokio::time::timeout;
-use tokio_util::task::AbortOnDropHandle;
 
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(30);
 /// One object is far smaller.
@@ -41,9 +33,11 @@ impl Pod {
             false => self.api_host.clone(),
         };
         let tls = ClientTls::trusting(Some(&self.account.join("ca.crt")), &OsDisk);
+        let tls = tls.map_err(|error| KubernetesError::Usage(error.to_string()))?;
+        let endpoint = Endpoint::parse(&format!("https://{host}:{}", self.api_port))?;
         Ok(Api {
-            authority: format!("{host}:{}", self.api_port),
-            tls: tls.map_err(|error| KubernetesError::Usage(error.to_string()))?,
+            client: Client::new(endpoint, Some(tls), Proxies::default())
+                .with_policy(Policy::once(ANSWER_TIMEOUT)),
             token: text(&self.account.join("token"))?,
             namespace: text(&self.account.join("namespace"))?,
         })
@@ -61,13 +55,10 @@ fn text(path: &Path) -> Result<String, KubernetesError> {
 
 /// A client of the API server that sees the pod's own namespace.
 pub(super) struct Api {
-    authority: String,
-    tls: ClientTls,
+    client: Client,
     token: String,
     namespace: String,
 }
-
-type AnyError = Box<dyn std::error::Error + Send + Sync>;
 
 impl Api {
     /// Asks for something about a kind of objects in the namespace; `path` is such as `api/v1` and `secrets/NAME`.
@@ -78,32 +69,16 @@ impl Api {
         body: Option<&Value>,
     ) -> Result<(StatusCode, Value), KubernetesError> {
         let path = format!("/{version}/namespaces/{}/{path}", self.namespace);
-        let answer = timeout(ANSWER_TIMEOUT, self.exchange(method, &path, body)).await;
-        let answer = answer.unwrap_or_else(|_| Err("no answer in time".into()));
-        answer.map_err(|error| KubernetesError::Unreachable {
-            who: format!("Kubernetes' API server at {}", self.authority),
+        let request = Request::new(method, path)
+            .header("content-type", "application/json")
+            .header("authorization", &format!("Bearer {}", self.token))
+            .body(body.map(Value::to_string).unwrap_or_default());
+        let reply = self.client.exchange(request.reply_limit(ANSWER_BYTES_MAX)).await?;
+        let answer = serde_json::from_slice(reply.body()).map_err(|error| KubernetesError::Unreachable {
+            who: format!("Kubernetes' API server at {}", self.client.endpoint()),
             why: error.to_string(),
-        })
-    }
-
-    async fn exchange(
-        &self,
-        method: Method,
-        path: &str,
-        body: Option<&Value>,
-    ) -> Result<(StatusCode, Value), AnyError> {
-        let stream = dial::open(&self.authority, Some(&self.tls)).await?;
-        let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await?;
-        // Its errors reach the request that is under way.
-        let _driver = AbortOnDropHandle::new(tokio::spawn(async move { drop(connection.await) }));
-        let request = Request::builder().method(method).uri(path);
-        let request = request.header(HOST, &self.authority).header(CONTENT_TYPE, "application/json");
-        let request = request.header(AUTHORIZATION, format!("Bearer {}", self.token));
-        let body = body.map(Value::to_string).unwrap_or_default();
-        let response = sender.send_request(request.body(Full::<Bytes>::from(body))?).await?;
-        let status = response.status();
-        let body = Limited::new(response.into_body(), ANSWER_BYTES_MAX).collect().await?.to_bytes();
-        Ok((status, serde_json::from_slice(&body)?))
+        })?;
+        Ok((reply.status(), answer))
     }
 }
 

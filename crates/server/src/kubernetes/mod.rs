@@ -90,6 +90,18 @@ pub(crate) enum KubernetesError {
     Admin(#[from] AdminError),
 }
 
+impl From<esker_client::Error> for KubernetesError {
+    fn from(error: esker_client::Error) -> KubernetesError {
+        match error {
+            esker_client::Error::Config(why) => KubernetesError::Usage(why),
+            esker_client::Error::Unreachable { endpoint, reason } => {
+                KubernetesError::Unreachable { who: endpoint, why: reason }
+            }
+            error => KubernetesError::Failed(error.to_string()),
+        }
+    }
+}
+
 impl KubernetesError {
     pub(crate) fn exit_code(&self) -> ExitCode {
         match self {

@@ -123,6 +123,7 @@ const ARROWS: &[Arrows] = &[
         package: "esker-cli",
         normal: &[
             "esker-access",
+            "esker-client",
             "esker-env",
             "esker-gateway",
             "esker-load",
