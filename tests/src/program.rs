@@ -152,7 +152,7 @@ fn aws_environment<'a>(command: &'a mut Command, server: &impl Serves) -> &'a mu
 }
 
 /// A program of the Python environment.
-pub(crate) fn venv_program(name: &str) -> PathBuf {
+pub fn venv_program(name: &str) -> PathBuf {
     let venv =
         std::env::var_os("ESKER_E2E_VENV").map_or_else(|| target_dir().join("e2e-venv"), PathBuf::from);
     let program = venv.join("bin").join(name);

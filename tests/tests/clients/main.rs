@@ -11,4 +11,5 @@ mod aws_cli_files;
 mod backup_tools;
 mod boto3;
 mod browser;
+mod profiles;
 mod views;
