@@ -17,6 +17,7 @@ pub mod canned;
 mod condition;
 mod context;
 mod decide;
+mod ip_range;
 mod needs;
 mod operation;
 mod ownership;
@@ -37,6 +38,7 @@ pub use decide::{
     Attached, BucketAccess, Decision, ObjectAccess, Policies, Reason, Removal, Request, Source, Verdict,
     decide, decide_trust, decide_web_trust, decide_write,
 };
+pub use ip_range::{InvalidIpRange, IpRange};
 pub use needs::{Asked, Need, Needs, On};
 pub use operation::Operation;
 pub use ownership::{ObjectOwnership, PublicAccessBlock};

@@ -36,6 +36,7 @@ mod throttle;
 
 pub use auth::{Credential, Credentials, KeyHolder, RootCredentials, SecretKey};
 pub use bucket_usage::{BucketUsage, Held, HeldByKind, HeldByPrefix, HeldOnDay};
+pub use esker_access::{InvalidIpRange, IpRange};
 pub use esker_objects::authorize::{Actor, Identity, Scheme};
 pub use esker_objects::bucket_settings::{
     BUCKET_SETTINGS, POLICY_SETTING, SettingFacts, closed_policy, policy_text,
@@ -46,7 +47,6 @@ pub use health::{
     Check, ConsoleContent, Health, HealthReport, HealthStatus, PageSlot, Pages, Probe, Visitor, serve_console,
 };
 pub use keys::{KeyAction, KeyList, KeyStatus, KeyStep};
-pub use net::{InvalidIpRange, IpRange};
 pub use operator::OperatorAction;
 pub use ops::FormPolicy;
 pub use reply::{ReadAborted, Reply, ReplyBody};

@@ -1,7 +1,7 @@
 //! What an operator can choose about a gateway. Values only; what is injected is in [`crate::Components`].
 
-use crate::net::IpRange;
 use crate::throttle::RequestLimits;
+use esker_access::IpRange;
 use esker_s3::lifecycle::Calendar;
 use esker_seal::KeyRing;
 use esker_tls::ServerTls;

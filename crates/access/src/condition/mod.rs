@@ -1,7 +1,6 @@
 //! Conditions: what must be true of a request for a statement to count.
 
 mod key;
-mod network;
 mod operand;
 mod operator;
 

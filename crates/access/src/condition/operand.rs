@@ -1,10 +1,10 @@
 //! The values that a condition compares those of a request with.
 
-use super::network::Network;
 use super::operator::Comparison;
 use crate::arn;
 use crate::arn_pattern::{ArnPattern, InvalidArn};
 use crate::context::Keys;
+use crate::ip_range::IpRange;
 use crate::pattern::{InvalidVariable, Pattern, Variables, Wildcards};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -19,7 +19,7 @@ pub(crate) enum Operand {
     Time(OffsetDateTime),
     Bool(bool),
     Bytes(Vec<u8>),
-    Network(Network),
+    Network(IpRange),
     Arn(Box<ArnPattern>),
     /// The beginning of an ARN, such as `arn:aws:*`. AWS accepts it, and no ARN is like it, since no wildcard crosses a colon.
     ArnWithoutName,
@@ -70,7 +70,7 @@ impl Operand {
             Comparison::Date(_) => or(time(text).map(Operand::Time), InvalidValue::Date),
             Comparison::Bool | Comparison::Null => or(bool(text).map(Operand::Bool), InvalidValue::Bool),
             Comparison::Binary => or(STANDARD.decode(text).ok().map(Operand::Bytes), InvalidValue::Binary),
-            Comparison::Ip => or(Network::parse(text).map(Operand::Network), InvalidValue::Network),
+            Comparison::Ip => or(IpRange::parse(text).map(Operand::Network), InvalidValue::Network),
             Comparison::Arn => match ArnPattern::parse(text, variables) {
                 Err(InvalidArn::Parts(_)) if text.starts_with("arn:") => Ok(Operand::ArnWithoutName),
                 pattern => Ok(Operand::Arn(Box::new(pattern?))),

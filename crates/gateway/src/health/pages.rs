@@ -1,9 +1,10 @@
 //! How web pages share the console's port with probes.
 
-use crate::net::{IpRange, Peer, Wire, client_address, client_scheme};
+use crate::net::{Peer, Wire, client_address, client_scheme};
 use crate::reply::{Reply, ReplyExt as _, text};
 use crate::throttle::neighbours;
 use async_trait::async_trait;
+use esker_access::IpRange;
 use esker_objects::authorize::Scheme;
 use hyper::body::Incoming;
 use hyper::http::{Request, StatusCode, header};

@@ -9,5 +9,4 @@ mod transport;
 
 pub(crate) use listen::{Handler, serve};
 pub(crate) use port::{Peer, Port, Wire};
-pub use proxies::{InvalidIpRange, IpRange};
 pub(crate) use proxies::{client_address, client_scheme};

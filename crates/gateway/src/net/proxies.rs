@@ -1,67 +1,13 @@
 //! The proxies whose word counts for who a client is, and how it was connected to them.
 
 use super::port::{Peer, Wire};
+use esker_access::IpRange;
 use esker_objects::authorize::Scheme;
 use http::{HeaderMap, HeaderName};
-use std::fmt;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
-use std::str::FromStr;
 
 const FORWARDED_PROTO: HeaderName = HeaderName::from_static("x-forwarded-proto");
 const FORWARDED_FOR: HeaderName = HeaderName::from_static("x-forwarded-for");
-
-/// An address, or a range of them in CIDR notation.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct IpRange {
-    first: IpAddr,
-    /// How many bits all of them share.
-    prefix: u32,
-}
-
-/// The text is neither an address nor a range.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("neither an IP address nor a range like 10.0.0.0/8")]
-pub struct InvalidIpRange;
-
-impl FromStr for IpRange {
-    type Err = InvalidIpRange;
-
-    fn from_str(text: &str) -> Result<IpRange, InvalidIpRange> {
-        let (address, prefix) = match text.split_once('/') {
-            Some((address, prefix)) => (address, Some(prefix)),
-            None => (text, None),
-        };
-        let first: IpAddr = address.trim().parse().map_err(|_| InvalidIpRange)?;
-        let width = bits(first).1;
-        let prefix = prefix.map_or(Ok(width), |prefix| prefix.trim().parse()).map_err(|_| InvalidIpRange)?;
-        match prefix <= width {
-            true => Ok(IpRange { first, prefix }),
-            false => Err(InvalidIpRange),
-        }
-    }
-}
-
-impl fmt::Display for IpRange {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}/{}", self.first, self.prefix)
-    }
-}
-
-impl IpRange {
-    fn contains(&self, address: IpAddr) -> bool {
-        let ((first, width), (other, other_width)) = (bits(self.first), bits(address));
-        // A shift by all bits is no shift at all.
-        width == other_width && (first ^ other).checked_shr(width - self.prefix).unwrap_or(0) == 0
-    }
-}
-
-/// An address as a number, and how many bits it has.
-fn bits(address: IpAddr) -> (u128, u32) {
-    match address {
-        IpAddr::V4(address) => (u128::from(address.to_bits()), 32),
-        IpAddr::V6(address) => (address.to_bits(), 128),
-    }
-}
 
 /// Stands for a client whose proxy did not name it readably. It is in nobody's network, least of all in the proxy's.
 const UNKNOWN_CLIENT: IpAddr = IpAddr::V4(Ipv4Addr::UNSPECIFIED);
@@ -114,27 +60,6 @@ mod tests {
 
     fn range(text: &str) -> IpRange {
         text.parse().expect(text)
-    }
-
-    #[test]
-    fn ranges_hold_the_addresses_that_share_their_prefix() {
-        for (range, inside, outside) in [
-            ("10.1.2.3", "10.1.2.3", "10.1.2.2"),
-            ("10.1.2.3/8", "10.255.0.0", "11.0.0.0"),
-            ("192.168.4.0/22", "192.168.7.255", "192.168.8.0"),
-            ("0.0.0.0/0", "255.255.255.255", "::"),
-            ("::/0", "ffff::", "0.0.0.0"),
-            ("fd00::/8", "fdff::1", "fc00::1"),
-            ("::1", "::1", "::2"),
-        ] {
-            let holds = |address: &str| self::range(range).contains(address.parse().expect(address));
-            assert!(holds(inside) && !holds(outside), "{range}");
-        }
-        for text in
-            ["", "proxy", "10.0.0.0/33", "::/129", "10.0.0.0/", "10.0.0.0/x", "10.0.0/8", "10.0.0.1:80"]
-        {
-            assert_eq!(text.parse::<IpRange>(), Err(InvalidIpRange), "{text}");
-        }
     }
 
     #[test]
