@@ -32,7 +32,7 @@ impl AccountId {
     /// The canonical id that follows from this id, unless an import gave the account another.
     pub fn canonical(self) -> CanonicalId {
         let digest = Sha256::digest(format!("esker/canonical/{self}"));
-        CanonicalId(Cow::Owned(digest.iter().map(|byte| format!("{byte:02x}")).collect()))
+        CanonicalId(Cow::Owned(hex::encode(digest)))
     }
 }
 
