@@ -87,64 +87,16 @@ fn batch(call: &BatchCall) -> Row {
     }
 }
 
-fn configuration(operation: Op) -> Row {
-    match operation {
-        Op::GetBucketAbac => Row::GetBucketAbac,
-        Op::PutBucketAbac => Row::PutBucketAbac,
-        Op::GetBucketAccelerateConfiguration => Row::GetBucketAccelerateConfiguration,
-        Op::PutBucketAccelerateConfiguration => Row::PutBucketAccelerateConfiguration,
-        Op::GetBucketAnalyticsConfiguration => Row::GetBucketAnalyticsConfiguration,
-        Op::ListBucketAnalyticsConfigurations => Row::ListBucketAnalyticsConfigurations,
-        Op::DeleteBucketAnalyticsConfiguration => Row::DeleteBucketAnalyticsConfiguration,
-        Op::GetBucketCors => Row::GetBucketCors,
-        Op::PutBucketCors => Row::PutBucketCors,
-        Op::DeleteBucketCors => Row::DeleteBucketCors,
-        Op::GetBucketDefaultStorageClass => Row::GetBucketDefaultStorageClass,
-        Op::PutBucketDefaultStorageClass => Row::PutBucketDefaultStorageClass,
-        Op::GetBucketEncryption => Row::GetBucketEncryption,
-        Op::PutBucketEncryption => Row::PutBucketEncryption,
-        Op::DeleteBucketEncryption => Row::DeleteBucketEncryption,
-        Op::GetBucketIntelligentTieringConfiguration => Row::GetBucketIntelligentTieringConfiguration,
-        Op::ListBucketIntelligentTieringConfigurations => Row::ListBucketIntelligentTieringConfigurations,
-        Op::DeleteBucketIntelligentTieringConfiguration => Row::DeleteBucketIntelligentTieringConfiguration,
-        Op::GetBucketInventoryConfiguration => Row::GetBucketInventoryConfiguration,
-        Op::ListBucketInventoryConfigurations => Row::ListBucketInventoryConfigurations,
-        Op::DeleteBucketInventoryConfiguration => Row::DeleteBucketInventoryConfiguration,
-        Op::GetBucketLifecycleConfiguration => Row::GetBucketLifecycleConfiguration,
-        Op::DeleteBucketLifecycle => Row::DeleteBucketLifecycle,
-        Op::GetBucketLogging => Row::GetBucketLogging,
-        Op::PutBucketLogging => Row::PutBucketLogging,
-        Op::GetBucketMetricsConfiguration => Row::GetBucketMetricsConfiguration,
-        Op::ListBucketMetricsConfigurations => Row::ListBucketMetricsConfigurations,
-        Op::DeleteBucketMetricsConfiguration => Row::DeleteBucketMetricsConfiguration,
-        Op::GetBucketNotificationConfiguration => Row::GetBucketNotificationConfiguration,
-        Op::PutBucketNotificationConfiguration => Row::PutBucketNotificationConfiguration,
-        Op::GetObjectLockConfiguration => Row::GetObjectLockConfiguration,
-        Op::PutObjectLockConfiguration => Row::PutObjectLockConfiguration,
-        Op::GetBucketOwnershipControls => Row::GetBucketOwnershipControls,
-        Op::PutBucketOwnershipControls => Row::PutBucketOwnershipControls,
-        Op::DeleteBucketOwnershipControls => Row::DeleteBucketOwnershipControls,
-        Op::GetBucketPolicy => Row::GetBucketPolicy,
-        Op::PutBucketPolicy => Row::PutBucketPolicy,
-        Op::DeleteBucketPolicy => Row::DeleteBucketPolicy,
-        Op::GetBucketPolicyStatus => Row::GetBucketPolicyStatus,
-        Op::GetPublicAccessBlock => Row::GetPublicAccessBlock,
-        Op::PutPublicAccessBlock => Row::PutPublicAccessBlock,
-        Op::DeletePublicAccessBlock => Row::DeletePublicAccessBlock,
-        Op::GetBucketReplication => Row::GetBucketReplication,
-        Op::DeleteBucketReplication => Row::DeleteBucketReplication,
-        Op::GetBucketRequestPayment => Row::GetBucketRequestPayment,
-        Op::PutBucketRequestPayment => Row::PutBucketRequestPayment,
-        Op::GetBucketTagging => Row::GetBucketTagging,
-        Op::PutBucketTagging => Row::PutBucketTagging,
-        Op::DeleteBucketTagging => Row::DeleteBucketTagging,
-        Op::GetBucketUsage => Row::GetBucketUsage,
-        Op::PutBucketQuota => Row::PutBucketQuota,
-        Op::DeleteBucketQuota => Row::DeleteBucketQuota,
-        Op::GetBucketWebsite => Row::GetBucketWebsite,
-        Op::DeleteBucketWebsite => Row::DeleteBucketWebsite,
-    }
+macro_rules! rows_by_name {
+    ($($name:ident $method:ident $subresource:literal $which:ident $body:expr;)*) => {
+        /// The row of the same name. An operation without one does not compile.
+        fn configuration(operation: Op) -> Row {
+            match operation { $(Op::$name => Row::$name,)* }
+        }
+    };
 }
+
+esker_s3::with_configuration_operations!(rows_by_name);
 
 /// What a request asks for besides the operation itself. `headers` are those that it means, see `effective_headers`. As of a
 /// moment it is about older versions, so that it needs what these need.

@@ -3,21 +3,18 @@
 use super::{BucketSetting, kind};
 use bytes::Bytes;
 use esker_index::query::SettingKind;
-use esker_s3::bucket_encryption::BucketEncryption;
-use esker_s3::cors::CorsConfiguration;
 use esker_s3::lifecycle::LifecycleConfiguration;
 use esker_s3::tags::{TagSet, Tagged};
-use esker_s3::xml::read::{bucket_encryption, cors_configuration};
 use esker_types::{BucketName, FormatLevel};
 
 /// The version of the stored forms, which is their first byte; the text follows.
 const VERSION: u8 = 1;
 
-fn encode(text: &str) -> Bytes {
+pub(super) fn encode(text: &str) -> Bytes {
     [&[VERSION], text.as_bytes()].concat().into()
 }
 
-fn text(stored: &Bytes) -> Option<&str> {
+pub(super) fn text(stored: &Bytes) -> Option<&str> {
     let (&VERSION, text) = stored.split_first()? else { return None };
     std::str::from_utf8(text).ok()
 }
@@ -32,34 +29,6 @@ impl BucketSetting for TagSet {
 
     fn decode(_: &BucketName, stored: &Bytes) -> Option<TagSet> {
         TagSet::parse(text(stored)?, Tagged::Bucket).ok()
-    }
-}
-
-/// How a bucket's objects are encrypted, as XML.
-impl BucketSetting for BucketEncryption {
-    const KIND: SettingKind = kind::ENCRYPTION;
-    /// Gateways that stop at level 3 would not obey it.
-    const LEVEL: FormatLevel = FormatLevel::Four;
-
-    fn encode(&self) -> Bytes {
-        encode(&self.to_xml())
-    }
-
-    fn decode(_: &BucketName, stored: &Bytes) -> Option<BucketEncryption> {
-        bucket_encryption(text(stored)?.as_bytes()).ok()
-    }
-}
-
-/// A bucket's CORS rules, as XML.
-impl BucketSetting for CorsConfiguration {
-    const KIND: SettingKind = kind::CORS;
-
-    fn encode(&self) -> Bytes {
-        encode(&self.to_xml())
-    }
-
-    fn decode(_: &BucketName, stored: &Bytes) -> Option<CorsConfiguration> {
-        cors_configuration(text(stored)?.as_bytes()).ok()
     }
 }
 
@@ -81,6 +50,8 @@ impl BucketSetting for LifecycleConfiguration {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use esker_s3::cors::CorsConfiguration;
+    use esker_s3::xml::read::cors_configuration;
 
     #[test]
     fn stored_bytes_are_golden() {

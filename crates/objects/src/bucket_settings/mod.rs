@@ -5,13 +5,15 @@
 
 mod acl;
 mod documents;
+pub(crate) mod kind;
 mod policy;
 mod repair;
 mod revocable;
 
 pub use acl::{decode_acl, encode_acl};
+pub use kind::{BUCKET_SETTINGS, SettingFacts};
 pub use policy::BucketPolicy;
-pub use repair::{BUCKET_SETTINGS, POLICY_SETTING, SettingFacts, closed_policy, policy_text};
+pub use repair::{POLICY_SETTING, closed_policy, policy_text};
 pub use revocable::{Revocable, Revoke};
 
 use crate::handle::Objects;
@@ -24,31 +26,6 @@ use esker_types::{BucketName, FormatLevel};
 
 /// How often a change is made anew because others changed something meanwhile.
 const CHANGE_TRIES_MAX: usize = 20;
-
-/// Kinds of configuration, by the numbers under which the index keeps them. A number is never given out again.
-pub(crate) mod kind {
-    use super::SettingKind;
-
-    /// No configuration: whoever asks for it learns how often the others were changed.
-    pub(crate) const NONE: SettingKind = SettingKind(0);
-    /// [`BucketPolicy`](super::BucketPolicy)
-    pub(crate) const POLICY: SettingKind = SettingKind(1);
-    /// `Revocable<PublicAccessBlock>`
-    pub(crate) const PUBLIC_ACCESS_BLOCK: SettingKind = SettingKind(2);
-    /// `Revocable<ObjectOwnership>`
-    pub(crate) const OWNERSHIP: SettingKind = SettingKind(3);
-    /// `Acl`
-    pub(crate) const ACL: SettingKind = SettingKind(4);
-    /// `TagSet`
-    pub(crate) const TAGGING: SettingKind = SettingKind(5);
-    /// `CorsConfiguration`
-    pub(crate) const CORS: SettingKind = SettingKind(6);
-    /// `LifecycleConfiguration`, for which jobs look, too.
-    pub(crate) const LIFECYCLE: SettingKind = SettingKind::LIFECYCLE;
-    /// `BucketEncryption`
-    pub(crate) const ENCRYPTION: SettingKind = SettingKind(8);
-    // 9 is for the lock's default.
-}
 
 /// A configuration of one kind.
 pub trait BucketSetting: Sized {

@@ -5,31 +5,8 @@ use bytes::Bytes;
 use esker_index::query::SettingKind;
 use esker_types::BucketName;
 
-/// A kind of bucket configuration.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct SettingFacts {
-    /// Its number in the index.
-    pub kind: SettingKind,
-    /// What operators call it.
-    pub name: &'static str,
-    /// Whether it decides who has access.
-    pub controls_access: bool,
-}
-
 /// The kind of a bucket's policy.
 pub const POLICY_SETTING: SettingKind = kind::POLICY;
-
-/// All kinds of bucket configuration.
-pub const BUCKET_SETTINGS: [SettingFacts; 8] = [
-    SettingFacts { kind: kind::POLICY, name: "policy", controls_access: true },
-    SettingFacts { kind: kind::PUBLIC_ACCESS_BLOCK, name: "public access block", controls_access: true },
-    SettingFacts { kind: kind::OWNERSHIP, name: "object ownership", controls_access: true },
-    SettingFacts { kind: kind::ACL, name: "ACL", controls_access: true },
-    SettingFacts { kind: kind::TAGGING, name: "tags", controls_access: false },
-    SettingFacts { kind: kind::CORS, name: "CORS rules", controls_access: false },
-    SettingFacts { kind: kind::LIFECYCLE, name: "lifecycle rules", controls_access: false },
-    SettingFacts { kind: kind::ENCRYPTION, name: "default encryption", controls_access: false },
-];
 
 /// The stored form of a policy that denies everything to everybody but the root of the bucket's account.
 pub fn closed_policy(bucket: &BucketName) -> Bytes {

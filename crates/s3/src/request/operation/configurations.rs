@@ -59,62 +59,70 @@ const CHECKED: Option<BodyKind> = Some(BodyKind::Configuration);
 /// A body that needs none (object-api 1): S3 takes it without, and s3cmd and minio-go send it so.
 const PLAIN: Option<BodyKind> = Some(BodyKind::Document);
 
-operations! {
-    GetBucketAbac GET "abac" Only None;
-    PutBucketAbac PUT "abac" Only PLAIN;
-    GetBucketAccelerateConfiguration GET "accelerate" Only None;
-    PutBucketAccelerateConfiguration PUT "accelerate" Only PLAIN;
-    GetBucketAnalyticsConfiguration GET "analytics" Named None;
-    ListBucketAnalyticsConfigurations GET "analytics" Every None;
-    DeleteBucketAnalyticsConfiguration DELETE "analytics" Named None;
-    GetBucketCors GET "cors" Only None;
-    PutBucketCors PUT "cors" Only CHECKED;
-    DeleteBucketCors DELETE "cors" Only None;
-    GetBucketDefaultStorageClass GET "default-storage-class" Only None;
-    PutBucketDefaultStorageClass PUT "default-storage-class" Only CHECKED;
-    GetBucketEncryption GET "encryption" Only None;
-    PutBucketEncryption PUT "encryption" Only CHECKED;
-    DeleteBucketEncryption DELETE "encryption" Only None;
-    PutBucketQuota PUT "esker-quota" Only CHECKED;
-    DeleteBucketQuota DELETE "esker-quota" Only None;
-    GetBucketUsage GET "esker-usage" Only None;
-    GetBucketIntelligentTieringConfiguration GET "intelligent-tiering" Named None;
-    ListBucketIntelligentTieringConfigurations GET "intelligent-tiering" Every None;
-    DeleteBucketIntelligentTieringConfiguration DELETE "intelligent-tiering" Named None;
-    GetBucketInventoryConfiguration GET "inventory" Named None;
-    ListBucketInventoryConfigurations GET "inventory" Every None;
-    DeleteBucketInventoryConfiguration DELETE "inventory" Named None;
-    GetBucketLifecycleConfiguration GET "lifecycle" Only None;
-    DeleteBucketLifecycle DELETE "lifecycle" Only None;
-    GetBucketLogging GET "logging" Only None;
-    PutBucketLogging PUT "logging" Only PLAIN;
-    GetBucketMetricsConfiguration GET "metrics" Named None;
-    ListBucketMetricsConfigurations GET "metrics" Every None;
-    DeleteBucketMetricsConfiguration DELETE "metrics" Named None;
-    GetBucketNotificationConfiguration GET "notification" Only None;
-    PutBucketNotificationConfiguration PUT "notification" Only PLAIN;
-    GetObjectLockConfiguration GET "object-lock" Only None;
-    PutObjectLockConfiguration PUT "object-lock" Only CHECKED;
-    GetBucketOwnershipControls GET "ownershipControls" Only None;
-    PutBucketOwnershipControls PUT "ownershipControls" Only CHECKED;
-    DeleteBucketOwnershipControls DELETE "ownershipControls" Only None;
-    GetBucketPolicy GET "policy" Only None;
-    PutBucketPolicy PUT "policy" Only PLAIN;
-    DeleteBucketPolicy DELETE "policy" Only None;
-    GetBucketPolicyStatus GET "policyStatus" Only None;
-    GetPublicAccessBlock GET "publicAccessBlock" Only None;
-    PutPublicAccessBlock PUT "publicAccessBlock" Only CHECKED;
-    DeletePublicAccessBlock DELETE "publicAccessBlock" Only None;
-    GetBucketReplication GET "replication" Only None;
-    DeleteBucketReplication DELETE "replication" Only None;
-    GetBucketRequestPayment GET "requestPayment" Only None;
-    PutBucketRequestPayment PUT "requestPayment" Only CHECKED;
-    GetBucketTagging GET "tagging" Only None;
-    PutBucketTagging PUT "tagging" Only CHECKED;
-    DeleteBucketTagging DELETE "tagging" Only None;
-    GetBucketWebsite GET "website" Only None;
-    DeleteBucketWebsite DELETE "website" Only None;
+/// Calls the given macro with the table of operations on configurations, so that other crates derive their tables from it.
+#[macro_export]
+macro_rules! with_configuration_operations {
+    ($callback:ident) => {
+        $callback! {
+            GetBucketAbac GET "abac" Only None;
+            PutBucketAbac PUT "abac" Only PLAIN;
+            GetBucketAccelerateConfiguration GET "accelerate" Only None;
+            PutBucketAccelerateConfiguration PUT "accelerate" Only PLAIN;
+            GetBucketAnalyticsConfiguration GET "analytics" Named None;
+            ListBucketAnalyticsConfigurations GET "analytics" Every None;
+            DeleteBucketAnalyticsConfiguration DELETE "analytics" Named None;
+            GetBucketCors GET "cors" Only None;
+            PutBucketCors PUT "cors" Only CHECKED;
+            DeleteBucketCors DELETE "cors" Only None;
+            GetBucketDefaultStorageClass GET "default-storage-class" Only None;
+            PutBucketDefaultStorageClass PUT "default-storage-class" Only CHECKED;
+            GetBucketEncryption GET "encryption" Only None;
+            PutBucketEncryption PUT "encryption" Only CHECKED;
+            DeleteBucketEncryption DELETE "encryption" Only None;
+            PutBucketQuota PUT "esker-quota" Only CHECKED;
+            DeleteBucketQuota DELETE "esker-quota" Only None;
+            GetBucketUsage GET "esker-usage" Only None;
+            GetBucketIntelligentTieringConfiguration GET "intelligent-tiering" Named None;
+            ListBucketIntelligentTieringConfigurations GET "intelligent-tiering" Every None;
+            DeleteBucketIntelligentTieringConfiguration DELETE "intelligent-tiering" Named None;
+            GetBucketInventoryConfiguration GET "inventory" Named None;
+            ListBucketInventoryConfigurations GET "inventory" Every None;
+            DeleteBucketInventoryConfiguration DELETE "inventory" Named None;
+            GetBucketLifecycleConfiguration GET "lifecycle" Only None;
+            DeleteBucketLifecycle DELETE "lifecycle" Only None;
+            GetBucketLogging GET "logging" Only None;
+            PutBucketLogging PUT "logging" Only PLAIN;
+            GetBucketMetricsConfiguration GET "metrics" Named None;
+            ListBucketMetricsConfigurations GET "metrics" Every None;
+            DeleteBucketMetricsConfiguration DELETE "metrics" Named None;
+            GetBucketNotificationConfiguration GET "notification" Only None;
+            PutBucketNotificationConfiguration PUT "notification" Only PLAIN;
+            GetObjectLockConfiguration GET "object-lock" Only None;
+            PutObjectLockConfiguration PUT "object-lock" Only CHECKED;
+            GetBucketOwnershipControls GET "ownershipControls" Only None;
+            PutBucketOwnershipControls PUT "ownershipControls" Only CHECKED;
+            DeleteBucketOwnershipControls DELETE "ownershipControls" Only None;
+            GetBucketPolicy GET "policy" Only None;
+            PutBucketPolicy PUT "policy" Only PLAIN;
+            DeleteBucketPolicy DELETE "policy" Only None;
+            GetBucketPolicyStatus GET "policyStatus" Only None;
+            GetPublicAccessBlock GET "publicAccessBlock" Only None;
+            PutPublicAccessBlock PUT "publicAccessBlock" Only CHECKED;
+            DeletePublicAccessBlock DELETE "publicAccessBlock" Only None;
+            GetBucketReplication GET "replication" Only None;
+            DeleteBucketReplication DELETE "replication" Only None;
+            GetBucketRequestPayment GET "requestPayment" Only None;
+            PutBucketRequestPayment PUT "requestPayment" Only CHECKED;
+            GetBucketTagging GET "tagging" Only None;
+            PutBucketTagging PUT "tagging" Only CHECKED;
+            DeleteBucketTagging DELETE "tagging" Only None;
+            GetBucketWebsite GET "website" Only None;
+            DeleteBucketWebsite DELETE "website" Only None;
+        }
+    };
 }
+
+with_configuration_operations!(operations);
 
 impl ConfigurationOperation {
     /// The operation that a method and a sub-resource name.
