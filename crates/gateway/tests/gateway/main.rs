@@ -35,6 +35,7 @@ mod undo_jobs;
 mod uploads;
 mod usage;
 mod versions;
+mod without_request;
 
 /// Bytes that tell their place.
 fn bytes(length: usize) -> Vec<u8> {

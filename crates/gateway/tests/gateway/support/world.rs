@@ -6,6 +6,7 @@ use async_trait::async_trait;
 use esker_env::{Clock, ManualClock, OsRandom};
 use esker_gateway::{Components, Gateway, Health, Listeners, Probe, RootCredentials, SecretKey, Settings};
 use esker_iam::IdentityKey;
+use esker_objects::Objects;
 use esker_s3::checksum::{ChecksumState, to_text};
 use esker_types::{ChecksumAlgorithm, Timestamp};
 use std::net::SocketAddr;
@@ -37,6 +38,7 @@ impl Probe for FixedProbe {
 pub struct World {
     pub metadata: Arc<FakeMetadata>,
     pub storage: Arc<FakeStorage>,
+    pub objects: Arc<Objects>,
     pub clock: Arc<ManualClock>,
     pub address: SocketAddr,
     pub console: SocketAddr,
@@ -85,9 +87,10 @@ impl World {
         };
         let shutdown = CancellationToken::new();
         let gateway = Gateway::new(components, settings);
+        let objects = gateway.objects();
         let listeners = Listeners { s3, console: Some(console) };
         let running = tokio::spawn(gateway.run(listeners, shutdown.clone()));
-        World { metadata, storage, clock, address, console: console_address, shutdown, running }
+        World { metadata, storage, objects, clock, address, console: console_address, shutdown, running }
     }
 
     pub fn request(&self, method: &'static str, target: &str) -> RequestBuilder {
