@@ -1,16 +1,14 @@
 //! ListBuckets, CreateBucket, HeadBucket, DeleteBucket, GetBucketLocation.
 
-use super::new_bucket::{Beginnings, NewBucket};
+use super::new_bucket::NewBucket;
 use super::{OpBody, OpContext};
 use crate::reply::{Reply, ReplyExt as _, empty, xml};
-use esker_index::command::{
-    self, ActivateBucket, OpenBucket, PurgeBucket, PutVersioning, RemoveBucket, SealBucket,
-};
+use esker_index::command::{PurgeBucket, SealBucket};
 use esker_index::outcome::{Done, Refusal, Step};
 use esker_index::query::{Answer, Query};
-use esker_index::records::DirectoryState;
 use esker_objects::headers::BUCKET_REGION;
 use esker_objects::metadata::{ProposeError, unexpected};
+use esker_objects::new_bucket::{self, Creation};
 use esker_objects::refusal::s3_error;
 use esker_objects::route::{Freshness, Route};
 use esker_s3::request::operation::{self, ListBuckets};
@@ -19,13 +17,10 @@ use esker_s3::xml::read;
 use esker_s3::xml::results::{BucketEntry, ListBucketsResult, LocationResult};
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::limits::LIST_BUCKETS_MAX;
-use esker_types::{BucketName, FormatLevel, GroupId, VersioningState};
+use esker_types::{BucketName, GroupId};
 use hyper::http::{StatusCode, header};
 use tracing::Instrument as _;
 
-/// Tries to create a bucket whose name is being given back, or whose first creation was interrupted, before the
-/// client is asked to try again.
-const CREATE_TRIES: usize = 4;
 /// The region in which S3 takes the creation of a bucket that its caller has already as a success.
 const LENIENT_REGION: &str = "us-east-1";
 
@@ -63,8 +58,6 @@ pub(super) async fn location(cx: OpContext<'_>, bucket: &BucketName) -> Result<R
     Ok(xml(LocationResult { region: &cx.core.settings.region }.to_xml()))
 }
 
-/// Takes the name in the directory, opens the incarnation in the group that will order it, then shows it. A
-/// creation that stopped half-way is finished by the next one.
 pub(super) async fn create(
     cx: OpContext<'_>,
     input: &operation::CreateBucket,
@@ -83,33 +76,14 @@ pub(super) async fn create(
         Ok(new) => new,
         Err(error) => return Err(refuse_to_create(cx, name, error).await),
     };
-    let asked = &new.beginnings;
-    if *asked != Beginnings::default() {
-        cx.core.metadata.needs_level(GroupId::DIRECTORY, FormatLevel::Three)?;
+    let (owner, versioning) = (&cx.owner_name()?, cx.core.settings.new_buckets);
+    let bucket = new_bucket::NewBucket { name, owner, beginnings: &new.beginnings, versioning };
+    match cx.core.create_bucket(bucket).await? {
+        Creation::Created => Ok(created(name)),
+        // s3-rules 29: it has all that was asked for, since every bucket has.
+        Creation::Existed if region == LENIENT_REGION && !new.is_special => Ok(created(name)),
+        Creation::Existed => Err(already_owned(name)),
     }
-    for _ in 0..CREATE_TRIES {
-        match take_name(cx, name, asked).await? {
-            Taken::Now(route, begun) => {
-                let is_as_asked = begun == *asked;
-                let shown = open_and_show(cx, name, route, begun).await?;
-                if is_as_asked && shown == Shown::Yes {
-                    return Ok(created(name));
-                }
-                // Otherwise it was another's creation, which asked for something else. The next try finds what came of it.
-            }
-            Taken::Before(route) => match is_open(cx, route).await? {
-                // s3-rules 29: it has all that was asked for, since every bucket has.
-                true if region == LENIENT_REGION && !new.is_special => {
-                    return Ok(created(name));
-                }
-                true => return Err(already_owned(name)),
-                // Its deletion left the name taken.
-                false => remove_name(cx, name, route).await.map_err(s3_error)?,
-            },
-        }
-    }
-    // The name is being created and deleted by others faster than this request can follow.
-    Err(ErrorCode::OperationAborted.into())
 }
 
 fn created(name: &BucketName) -> Reply {
@@ -136,89 +110,6 @@ async fn refuse_to_create(cx: OpContext<'_>, name: &BucketName, error: S3Error) 
     }
 }
 
-enum Taken {
-    /// The name is this request's, to open with what the directory says.
-    Now(Route, Beginnings),
-    /// The account had it already, and it was shown.
-    Before(Route),
-}
-
-async fn take_name(cx: OpContext<'_>, name: &BucketName, asked: &Beginnings) -> Result<Taken, S3Error> {
-    let groups = &cx.core.settings.data_groups;
-    let at = usize::try_from(cx.core.random.below(groups.len().max(1) as u64)).unwrap_or(0);
-    let group = groups.get(at).copied().unwrap_or(GroupId::DIRECTORY);
-    let Beginnings { lock, settings } = asked.clone();
-    let command =
-        command::CreateBucket { name: name.clone(), owner: cx.owner_name()?, group, lock, settings }.into();
-    match cx.core.metadata.propose(GroupId::DIRECTORY, command, None).await {
-        Ok(Done::BucketCreating { bucket, group }) => Ok(Taken::Now(Route { bucket, group }, asked.clone())),
-        Ok(other) => Err(unexpected(&other)),
-        Err(ProposeError::Refused(Refusal::BucketAlreadyOwnedByYou { bucket, group })) => {
-            let route = Route { bucket, group };
-            match cx.core.directory_entry(name).await? {
-                // Another's creation stopped half-way, or is under way. Finishing it twice is harmless, as long as both
-                // give the bucket the same lock and settings: whoever asked for them is told that they are there.
-                Some(entry) if entry.id == bucket && entry.state == DirectoryState::Creating => {
-                    let begun = Beginnings { lock: entry.lock, settings: entry.settings };
-                    Ok(Taken::Now(route, begun))
-                }
-                // It was shown, and may be deleted by now.
-                _ => Ok(Taken::Before(route)),
-            }
-        }
-        Err(error) => Err(s3_error(error)),
-    }
-}
-
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Shown {
-    Yes,
-    /// The name was given back meanwhile.
-    No,
-}
-
-async fn open_and_show(
-    cx: OpContext<'_>,
-    name: &BucketName,
-    route: Route,
-    Beginnings { lock, settings }: Beginnings,
-) -> Result<Shown, S3Error> {
-    let Route { bucket, group } = route;
-    let open = OpenBucket { bucket, name: name.clone(), owner: cx.owner_name()?, lock, settings }.into();
-    cx.core.metadata.propose(group, open, None).await.map_err(s3_error)?;
-    // Before anybody sees the bucket, so that no write to it goes without a version.
-    let state = cx.core.settings.new_buckets;
-    if state != VersioningState::Unversioned {
-        let keep = PutVersioning { bucket, state, mfa_delete: None }.into();
-        match cx.core.metadata.propose(group, keep, None).await {
-            Ok(_) => {}
-            Err(ProposeError::Refused(Refusal::NoSuchBucket)) => return Ok(Shown::No),
-            Err(error) => return Err(s3_error(error)),
-        }
-    }
-    let show = ActivateBucket { name: name.clone(), bucket }.into();
-    match cx.core.metadata.propose(GroupId::DIRECTORY, show, None).await {
-        Ok(_) => Ok(Shown::Yes),
-        Err(ProposeError::Refused(Refusal::NoSuchBucket)) => Ok(Shown::No),
-        Err(error) => Err(s3_error(error)),
-    }
-}
-
-/// Whether the incarnation is there, and not sealed by a deletion.
-async fn is_open(cx: OpContext<'_>, route: Route) -> Result<bool, S3Error> {
-    let query = Query::Bucket { bucket: route.bucket };
-    match cx.core.metadata.query(route.group, query).await? {
-        Answer::Bucket(summary) => Ok(summary.is_some()),
-        other => Err(unexpected(&other)),
-    }
-}
-
-async fn remove_name(cx: OpContext<'_>, name: &BucketName, route: Route) -> Result<(), ProposeError> {
-    cx.core.routes.forget(name, route);
-    let remove = RemoveBucket { name: name.clone(), bucket: route.bucket }.into();
-    cx.core.metadata.propose(GroupId::DIRECTORY, remove, None).await.map(|_| ())
-}
-
 /// Seals the incarnation, which is when the bucket is gone; then gives back the name, and cleans up behind.
 pub(super) async fn delete(cx: OpContext<'_>, name: &BucketName) -> Result<Reply, S3Error> {
     let (mut route, mut freshness) = cx.core.route(name).await?;
@@ -236,7 +127,7 @@ pub(super) async fn delete(cx: OpContext<'_>, name: &BucketName) -> Result<Reply
             Err(error) => return Err(s3_error(error)),
         }
     }
-    if let Err(error) = remove_name(cx, name, route).await {
+    if let Err(error) = cx.core.free_bucket_name(name, route).await {
         // A sealed bucket is gone for every client; creating it again, or a background job, frees the name.
         tracing::warn!(bucket = %name, ?error, "a deleted bucket's name is not free yet");
     }

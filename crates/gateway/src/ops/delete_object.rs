@@ -5,14 +5,13 @@ use super::attach::{author, check_bypass, governance};
 use super::mfa_delete::{self, MfaCode};
 use crate::reply::{Reply, ReplyExt as _, empty};
 use esker_access::Removal;
-use esker_index::command::{self, Governance, Target};
-use esker_index::outcome::{Done, Marker};
+use esker_index::command::Governance;
+use esker_index::outcome::Marker;
+use esker_objects::delete;
 use esker_objects::headers::DELETE_MARKER;
-use esker_objects::metadata::unexpected;
-use esker_objects::write::explain;
 use esker_s3::S3Error;
 use esker_s3::request::operation::DeleteObject;
-use esker_types::{BucketName, ETagCondition, MfaDelete, ObjectKey, VersionId, WriteCondition};
+use esker_types::{BucketName, ETagCondition, MfaDelete, ObjectKey, VersionId};
 use hyper::http::StatusCode;
 
 pub(super) async fn run(cx: OpContext<'_>, input: &DeleteObject) -> Result<Reply, S3Error> {
@@ -70,23 +69,9 @@ pub(super) async fn delete(
     version: Option<VersionId>,
     condition: Option<&ETagCondition>,
 ) -> Result<(Option<VersionId>, Marker), S3Error> {
-    let entropy = cx.core.random.u64();
     let (route, _) = cx.core.route(bucket).await?;
-    let author = author(cx, route.group);
-    let command = |bucket| {
-        let delete = command::DeleteObject {
-            target: Target { bucket, key: key.clone() },
-            version,
-            condition: condition.cloned(),
-            entropy,
-            author: author.clone(),
-            governance: how.governance,
-        };
-        cx.allowed.guarded_by(how.removal, how.mfa_code.attach(delete))
-    };
-    let named = WriteCondition { if_match: condition.cloned(), if_none_match: None };
-    match cx.core.command(bucket, command).await.map_err(|error| explain(error, &named, key))? {
-        Done::Deleted { version, marker } => Ok((version, marker)),
-        other => Err(unexpected(&other)),
-    }
+    let (author, governance) = (author(cx, route.group), how.governance);
+    let deletion =
+        delete::Deletion { bucket, key, version, condition, author: author.as_deref(), governance };
+    cx.core.delete(deletion, |delete| cx.allowed.guarded_by(how.removal, how.mfa_code.attach(delete))).await
 }

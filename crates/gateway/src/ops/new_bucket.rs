@@ -6,18 +6,11 @@ use crate::settings::Acls;
 use esker_access::{Acl, ObjectOwnership, PublicAccessBlock};
 use esker_index::command::InitialSettings;
 use esker_objects::bucket_settings::{BucketSetting, Revocable};
+use esker_objects::new_bucket::Beginnings;
 use esker_s3::request::operation::CreateBucket;
 use esker_s3::tags::TagSet;
 use esker_s3::{ErrorCode, S3Error};
-use esker_types::{BucketLock, FormatLevel, GroupId};
-
-/// What a bucket has from its first moment.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Beginnings {
-    pub(super) lock: Option<BucketLock>,
-    /// Its configurations, but for those that every bucket has.
-    pub(super) settings: InitialSettings,
-}
+use esker_types::{FormatLevel, GroupId};
 
 /// A bucket to be.
 pub(super) struct NewBucket {

@@ -8,6 +8,7 @@
 
 use super::digesters::Digesters;
 use bytes::Bytes;
+use esker_env::spawn_blocking;
 use esker_s3::body::{BodyReader, BodySummary};
 use esker_s3::checksum::ChecksumState;
 use esker_s3::md5::Md5;
@@ -17,7 +18,6 @@ use esker_types::{Checksum, ChecksumAlgorithm};
 use std::collections::VecDeque;
 use std::future::Future;
 use std::sync::Arc;
-use tokio::task::spawn_blocking;
 
 /// Bytes that are collected before they are worked on.
 const BATCH_BYTES: usize = 512 << 10;
