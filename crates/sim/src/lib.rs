@@ -13,6 +13,7 @@
 //! own clock. A run that fails prints its last events.
 
 pub mod clients;
+pub mod coverage;
 pub mod determinism;
 pub mod faults;
 pub mod invariants;
@@ -20,6 +21,7 @@ pub mod liveness;
 pub mod mutants;
 pub mod oracle;
 pub mod run;
+pub mod scenarios;
 pub mod trace;
 pub mod watch;
 pub mod world;

@@ -1,13 +1,17 @@
 //! When nothing fails any more, all becomes well: in bounded time, and nothing is missing.
 
-use crate::clients::{Remembered, Session, Unread, bucket, key_name};
+use crate::clients::content::value_of;
+use crate::clients::{Portion, Remembered, Session, Unread, key};
 use crate::oracle::{Attempt, Oracle, Told};
+use crate::scenarios::expiry;
 use crate::world::clock::SimTime;
 use crate::world::gateway::Reach;
 use crate::world::plan::{Ending, Scale, Versioning};
-use esker_checker::{Condition, Entry, ReadOutcome, WriteOutcome};
-use esker_index::query::{Answer, GroupSummary, Query};
-use esker_types::{BlobId, FormatLevel, GroupId, ObjectKey, VersionId};
+use esker_checker::ReadOutcome;
+use esker_index::query::{Answer, GroupSummary, Query, VersionEntry};
+use esker_objects::upload::Upload;
+use esker_types::{BlobId, FormatLevel, GroupId, ObjectKey};
+use futures::{StreamExt as _, TryStreamExt as _};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
@@ -16,6 +20,8 @@ use tokio::time::{Instant, sleep, timeout};
 const WRITE_LIMIT: Duration = Duration::from_secs(40);
 /// Moves and repairs end within this time.
 const REST_LIMIT: Duration = Duration::from_secs(150);
+/// The last version that can expire does so within this time.
+const EXPIRY_LIMIT: Duration = Duration::from_secs(60);
 /// Data that nobody uses is gone within this time: uploads that were given up are looked for last.
 const CLEAN_LIMIT: Duration = Duration::from_secs(400);
 const PAUSE: Duration = Duration::from_millis(250);
@@ -24,6 +30,8 @@ const CLEAN_PAUSE: Duration = Duration::from_secs(2);
 const KEY: &str = "liveness";
 /// The number of the client that looks at the end.
 const AUDITOR: u32 = u32::MAX;
+/// Versions that are read at a time.
+const READERS: usize = 8;
 /// More blobs than a node has.
 const BLOBS_MAX: usize = 100_000;
 
@@ -33,15 +41,19 @@ const BLOBS_MAX: usize = 100_000;
 /// What is not well in time, or missing.
 pub async fn check(reach: &Reach, end: &End<'_>) -> Result<(), String> {
     writes_succeed(&reach.session, end.oracle).await?;
-    work_ends(reach).await?;
-    if end.scale.versioning == Versioning::Kept {
-        removals_are_remembered(&reach.session, end.oracle).await?;
+    eventually(REST_LIMIT, PAUSE, async || work_left(reach).await).await?;
+    if end.scale.features.lifecycle {
+        eventually(EXPIRY_LIMIT, PAUSE, async || expiry::unexpired(&reach.session).await).await?;
     }
+    if end.scale.versioning == Versioning::Kept {
+        removals_are_remembered(&reach.session).await?;
+    }
+    abort_uploads(reach).await?;
     let blobs = nothing_is_missing(reach, end).await?;
     match end.scale.ending {
         Ending::Complete => Ok(()),
         Ending::Clean => {
-            nothing_is_left_over(reach, &blobs).await?;
+            eventually(CLEAN_LIMIT, CLEAN_PAUSE, async || left_over(reach, &blobs).await).await?;
             every_replica_has(reach, &blobs).await
         }
     }
@@ -58,10 +70,6 @@ pub struct End<'a> {
 }
 
 impl End<'_> {
-    fn keys(&self) -> impl Iterator<Item = String> {
-        (0..self.scale.keys).map(key_name)
-    }
-
     fn nanos(&self) -> u64 {
         u64::try_from(self.time.elapsed().as_nanos()).unwrap_or(u64::MAX)
     }
@@ -72,13 +80,8 @@ async fn writes_succeed(session: &Session, oracle: &Oracle) -> Result<(), String
     let key = ObjectKey::parse(KEY).expect("a good key");
     loop {
         let value = oracle.new_value();
-        if let Ok(WriteOutcome::Done(_)) = timeout(
-            WRITE_LIMIT,
-            session.put(&key, value, Condition::Always, session.author(AUDITOR), Duration::ZERO),
-        )
-        .await
-        {
-            let read = timeout(WRITE_LIMIT, session.get(&key, None)).await;
+        if let Ok(Ok(_)) = timeout(WRITE_LIMIT, session.put(&key, value, &session.options(AUDITOR))).await {
+            let read = timeout(WRITE_LIMIT, session.get(&key, None, Portion::Whole)).await;
             return match read {
                 Ok(Ok(ReadOutcome::Found(found, _))) if found == value => Ok(()),
                 other => Err(format!("{value} was written when all was well, and read as {other:?}")),
@@ -92,10 +95,10 @@ async fn writes_succeed(session: &Session, oracle: &Oracle) -> Result<(), String
 }
 
 /// During the trouble a full disk excuses a removal without a trace; now nothing does.
-async fn removals_are_remembered(session: &Session, oracle: &Oracle) -> Result<(), String> {
+async fn removals_are_remembered(session: &Session) -> Result<(), String> {
     let begin = Instant::now();
     loop {
-        match session.write_and_remove(oracle.new_value()).await {
+        match session.write_and_remove(AUDITOR).await {
             Ok(Remembered::Exactly) => return Ok(()),
             Err(Unread::Failed(_)) if begin.elapsed() < WRITE_LIMIT => sleep(PAUSE).await,
             other => return Err(format!("a removal when all was well is not remembered: {other:?}")),
@@ -103,18 +106,19 @@ async fn removals_are_remembered(session: &Session, oracle: &Oracle) -> Result<(
     }
 }
 
-async fn work_ends(reach: &Reach) -> Result<(), String> {
+/// Waits until `left` finds nothing more.
+async fn eventually(
+    limit: Duration,
+    pause: Duration,
+    left: impl AsyncFn() -> Result<Option<String>, String>,
+) -> Result<(), String> {
     let begin = Instant::now();
     loop {
-        let left = match work_left(reach).await {
-            Ok(None) => return Ok(()),
-            Ok(Some(left)) => left,
-            Err(error) => error,
-        };
-        if begin.elapsed() >= REST_LIMIT {
-            return Err(format!("after {} s there is still work: {left}", REST_LIMIT.as_secs()));
+        let Some(left) = left().await.unwrap_or_else(Some) else { return Ok(()) };
+        if begin.elapsed() >= limit {
+            return Err(format!("after {} s there is still this: {left}", limit.as_secs()));
         }
-        sleep(PAUSE).await;
+        sleep(pause).await;
     }
 }
 
@@ -129,8 +133,9 @@ async fn work_left(reach: &Reach) -> Result<Option<String>, String> {
     {
         return Ok(Some(format!("a lost node is named: {state:?}")));
     }
-    let metadata = &reach.session.metadata;
-    let usage = metadata.query(GroupId::DIRECTORY, Query::Usage { bucket: bucket(), limit: 0 }).await;
+    let Session { objects, bucket, .. } = &reach.session;
+    let (metadata, bucket) = (&objects.metadata, objects.route(bucket).await.map_err(text)?.0.bucket);
+    let usage = metadata.query(GroupId::DIRECTORY, Query::Usage { bucket, limit: 0 }).await;
     let level = metadata.level(GroupId::DIRECTORY);
     if level < FormatLevel::NEWEST || !matches!(&usage, Ok(Answer::Usage(Some(usage))) if usage.is_complete) {
         return Ok(Some(format!("the upgrade: level {level}, {usage:?}")));
@@ -143,33 +148,56 @@ async fn work_left(reach: &Reach) -> Result<Option<String>, String> {
     }
 }
 
+/// The parts of abandoned uploads are on every node that should have them. Then they become garbage.
+async fn abort_uploads(reach: &Reach) -> Result<(), String> {
+    let session = &reach.session;
+    for (key, id) in session.open_uploads().await.map_err(text)? {
+        let blobs = session.blobs_of_upload(&key, id).await.map_err(text)?;
+        every_replica_has(reach, &blobs.into_iter().collect()).await?;
+        session
+            .objects
+            .abort_upload(Upload { bucket: &session.bucket, key: &key, id })
+            .await
+            .map_err(text)?;
+        session.oracle.saw("upload abandoned");
+    }
+    Ok(())
+}
+
 /// Every acknowledged version is there and can be read, and every blob of it is on every node that should have it.
 /// Returns the blobs.
 async fn nothing_is_missing(reach: &Reach, end: &End<'_>) -> Result<BTreeMap<BlobId, u64>, String> {
     let session = &reach.session;
-    let listed = session.list().await.map_err(|error| error.to_string())?;
-    end.oracle.check_versions(&listed)?;
-    let mut blobs = BTreeMap::new();
-    for version in listed.iter().filter(|found| found.entry != Entry::DeleteMarker) {
-        let key = ObjectKey::parse(&version.key).map_err(|error| format!("{error:?}"))?;
-        let id = Some(VersionId::Id(version.version));
-        match session.get(&key, id).await {
-            Ok(ReadOutcome::Found(value, _)) if Entry::Object(value) == version.entry => {}
-            other => return Err(format!("{version:?} was read as {other:?}")),
-        }
-        blobs.extend(session.blobs_of(&key, id).await.map_err(|error| format!("{error:?}"))?);
-    }
-    for name in end.keys() {
-        let key = ObjectKey::parse(&name).expect("a good key");
-        let ticket = end.oracle.begin(AUDITOR, &name, Attempt::Get, end.nanos());
-        let found = session.get(&key, None).await.map_err(|error| format!("{name}: {error:?}"))?;
+    end.oracle.check_versions(&session.list().await.map_err(text)?)?;
+    for key in (0..end.scale.keys as u64).map(key) {
+        let ticket = end.oracle.begin(AUDITOR, key.as_str(), Attempt::Get, end.nanos());
+        let found =
+            session.get(&key, None, Portion::Any).await.map_err(|error| format!("{key}: {error:?}"))?;
         end.oracle.end(ticket, Told::Read(found), end.nanos());
-        blobs.extend(session.blobs_of(&key, None).await.map_err(|error| format!("{error:?}"))?);
     }
-    let key = ObjectKey::parse(KEY).expect("a good key");
-    blobs.extend(session.blobs_of(&key, None).await.map_err(|error| format!("{error:?}"))?);
+    let mut blobs = BTreeMap::new();
+    for name in end.scale.features.buckets() {
+        let session = &session.in_bucket(name);
+        let versions = session.versions().await.map_err(text)?;
+        let reads = futures::stream::iter(&versions).map(|version| read(session, version));
+        blobs.extend(reads.buffered(READERS).try_concat().await?);
+    }
     every_replica_has(reach, &blobs).await?;
     Ok(blobs)
+}
+
+/// Reads all of a version, and returns its blobs.
+async fn read(session: &Session, version: &VersionEntry) -> Result<Vec<(BlobId, u64)>, String> {
+    let Some(object) = version.record.object() else { return Ok(Vec::new()) };
+    match session.get(&version.key, Some(version.record.id), Portion::Whole).await {
+        Ok(ReadOutcome::Found(value, _)) if value == value_of(object) => {}
+        other => return Err(format!("{version:?} was read as {other:?}")),
+    }
+    session.blobs_of(&version.key, version.record.id).await.map_err(text)
+}
+
+fn text(error: impl std::fmt::Display) -> String {
+    error.to_string()
 }
 
 async fn every_replica_has(reach: &Reach, blobs: &BTreeMap<BlobId, u64>) -> Result<(), String> {
@@ -187,24 +215,9 @@ async fn every_replica_has(reach: &Reach, blobs: &BTreeMap<BlobId, u64>) -> Resu
     Ok(())
 }
 
-/// In time there is no garbage, and no node has a blob that it should not have.
-async fn nothing_is_left_over(reach: &Reach, blobs: &BTreeMap<BlobId, u64>) -> Result<(), String> {
-    let begin = Instant::now();
-    loop {
-        let left = match left_over(reach, blobs).await {
-            Ok(None) => return Ok(()),
-            Ok(Some(left)) => left,
-            Err(error) => error,
-        };
-        if begin.elapsed() >= CLEAN_LIMIT {
-            return Err(format!("after {} s there is still something: {left}", CLEAN_LIMIT.as_secs()));
-        }
-        sleep(CLEAN_PAUSE).await;
-    }
-}
-
+/// Garbage, or a blob on a node that should not have it, if there is any.
 async fn left_over(reach: &Reach, blobs: &BTreeMap<BlobId, u64>) -> Result<Option<String>, String> {
-    match reach.session.metadata.query(GroupId::DIRECTORY, Query::GroupSummary).await {
+    match reach.session.objects.metadata.query(GroupId::DIRECTORY, Query::GroupSummary).await {
         Ok(Answer::GroupSummary(summary)) if summary.garbage_entries == 0 && summary.garbage_bytes == 0 => {}
         other => return Ok(Some(format!("{other:?}"))),
     }

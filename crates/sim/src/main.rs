@@ -6,6 +6,7 @@
 )]
 
 use clap::{Parser, ValueEnum as _};
+use esker_sim::coverage::Coverage;
 use esker_sim::mutants::Mutant;
 use esker_sim::run::{Report, run};
 use std::process::{Command, ExitCode, Stdio};
@@ -25,6 +26,9 @@ struct Cli {
     /// Stop after so many seconds, however many seeds are left.
     #[arg(long, value_name = "SECONDS")]
     within: Option<u64>,
+    /// Fail unless the seeds together reach every feature. Until they have, --within does not stop them.
+    #[arg(long, conflicts_with = "seed")]
+    coverage: bool,
     /// Run each seed twice, and fail if the runs differ.
     #[arg(long)]
     twice: bool,
@@ -125,13 +129,15 @@ fn many(seeds: std::ops::Range<u64>, cli: &Cli) -> ExitCode {
     let limit = cli.within.map(Duration::from_secs);
     let next = AtomicU64::new(seeds.start);
     let failed = Mutex::new(Vec::new());
+    let coverage = Coverage::default();
+    let lacks_coverage = || cli.coverage && !coverage.missing().is_empty();
     let worker = || {
-        while limit.is_none_or(|limit| began.elapsed() < limit) {
+        while limit.is_none_or(|limit| began.elapsed() < limit) || lacks_coverage() {
             let seed = next.fetch_add(1, Ordering::Relaxed);
             if seed >= seeds.end {
                 return;
             }
-            if !seed_passes(seed, cli) {
+            if !seed_passes(seed, cli, &coverage) {
                 failed.lock().unwrap_or_else(PoisonError::into_inner).push(seed);
                 if cli.first {
                     return;
@@ -143,12 +149,19 @@ fn many(seeds: std::ops::Range<u64>, cli: &Cli) -> ExitCode {
     let ran = next.into_inner().min(seeds.end) - seeds.start;
     let failed = failed.into_inner().unwrap_or_else(PoisonError::into_inner);
     println!("{ran} seeds in {:.1} s, failed: {failed:?}", began.elapsed().as_secs_f64());
-    if failed.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+    if cli.coverage {
+        println!("in all: {coverage}");
+    }
+    if lacks_coverage() {
+        println!("FAILED: no seed reached {:?}", coverage.missing());
+    }
+    if failed.is_empty() && !lacks_coverage() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
-fn seed_passes(seed: u64, cli: &Cli) -> bool {
+fn seed_passes(seed: u64, cli: &Cli, coverage: &Coverage) -> bool {
     let (text, good) = child(seed, cli);
     print!("{text}");
+    coverage.add(&text);
     let same = !cli.twice || hash_of(&child(seed, cli).0) == hash_of(&text);
     if !same {
         println!("seed {seed}: the second run differed");

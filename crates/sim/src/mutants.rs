@@ -9,7 +9,7 @@ use esker_rpc::testing::Delegate;
 use esker_rpc::{
     BlobBody, BlobReader, BlobStore, Metadata, MetadataError, Proposal, Storage, StorageError, StoredBlob,
 };
-use esker_types::{BlobId, ByteRange, Fence, FormatLevel, GroupId};
+use esker_types::{BlobId, ByteRange, Fence, FormatLevel, GroupId, VersionLock};
 use futures::StreamExt as _;
 use std::sync::Arc;
 
@@ -33,6 +33,12 @@ pub enum Mutant {
     ForgetAuthors,
     /// Removals leave no traces in the past, although the disks have room.
     ForgetRemovals,
+    /// Objects are stored without their locks.
+    ForgetLocks,
+    /// Lifecycle rules count days of half the length.
+    ExpireEarly,
+    /// Lifecycle rules count days that outlast the run.
+    ExpireNever,
 }
 
 /// Blobs whose late replicas are kept secret.
@@ -127,6 +133,9 @@ impl Metadata for Forgetful {
         match (self.mutant, &mut proposal.body) {
             (Mutant::ForgetAuthors, CommandBody::Object(ObjectCommand::PutObject(put))) => {
                 put.attachments.author = None;
+            }
+            (Mutant::ForgetLocks, CommandBody::Object(ObjectCommand::PutObject(put))) => {
+                put.attachments.lock = VersionLock::default();
             }
             (Mutant::ForgetRemovals, body @ CommandBody::Object(ObjectCommand::DeleteObject(_)))
                 if self.level(group) >= FormatLevel::Four =>

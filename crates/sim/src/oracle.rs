@@ -1,10 +1,11 @@
 //! What clients were promised. *Unknown* is not *absent*: what was not answered may be there or not.
 
+use crate::clients::content::serial;
 use esker_checker::{
     Action, Condition, Entry, History, Listed, Listing, Moment, Operation, Pages, ReadOutcome,
 };
 use esker_checker::{Value, WriteOutcome};
-use esker_types::VersionUuid;
+use esker_types::{ETag, VersionLock, VersionUuid};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -23,6 +24,12 @@ struct State {
     history: History,
     /// The authors that acknowledged versions were written with.
     authors: BTreeMap<VersionUuid, Option<String>>,
+    /// The entity tags that writes of values were answered with.
+    tags: BTreeMap<Value, ETag>,
+    /// The locks that values are written with.
+    locks: BTreeMap<Value, VersionLock>,
+    /// The last value that was drawn before a key of the ring was known to be active.
+    last_in_clear: Option<u64>,
     /// What is certainly wrong.
     wrong: Vec<String>,
     /// How often an operation ended how.
@@ -108,6 +115,37 @@ impl Oracle {
         self.lock().authors.get(&version).cloned()
     }
 
+    /// Notes the entity tag of an acknowledged write.
+    pub fn tagged(&self, value: Value, tag: ETag) {
+        self.lock().tags.insert(value, tag);
+    }
+
+    /// A value's entity tag, if its write was acknowledged.
+    pub fn tag_of(&self, value: Value) -> Option<ETag> {
+        self.lock().tags.get(&value).cloned()
+    }
+
+    /// Notes the lock that a value is about to be written with.
+    pub fn locked(&self, value: Value, lock: VersionLock) {
+        self.lock().locks.insert(value, lock);
+    }
+
+    /// The lock that a value was written with.
+    pub fn lock_of(&self, value: Value) -> VersionLock {
+        self.lock().locks.get(&value).copied().unwrap_or_default()
+    }
+
+    /// Notes that the cluster has an active key.
+    pub fn key_is_active(&self) {
+        let mut state = self.lock();
+        state.last_in_clear = Some(state.next);
+    }
+
+    /// Whether the write of a value began when the cluster had an active key.
+    pub fn must_be_encrypted(&self, value: Value) -> bool {
+        self.lock().last_in_clear.is_some_and(|last| serial(value) > last)
+    }
+
     /// What is wrong whatever else happened.
     pub fn wrong(&self, what: String) {
         self.lock().wrong.push(what);
@@ -130,13 +168,6 @@ impl Oracle {
         state.history.list(Listing { invoked, returned, pages: Pages::One, versions });
     }
 
-    /// Nobody will get an answer any more.
-    pub fn close(&self, nanos: u64) {
-        let mut state = self.lock();
-        let open = std::mem::take(&mut state.open);
-        state.give_up(open, nanos);
-    }
-
     /// Clients are gone, and nobody will get their answers. Their numbers are in this range.
     pub fn abandon(&self, clients: Range<u32>, nanos: u64) {
         let mut state = self.lock();
@@ -144,11 +175,6 @@ impl Oracle {
         let (gone, open) = std::mem::take(&mut state.open).into_iter().partition(|(_, begun)| gone(begun));
         state.open = open;
         state.give_up(gone, nanos);
-    }
-
-    /// How many operations have no answer yet.
-    pub fn open(&self) -> usize {
-        self.lock().open.len()
     }
 
     /// The versions that were acknowledged, by key, with what they are.

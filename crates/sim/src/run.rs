@@ -20,7 +20,7 @@ use std::time::Duration;
 const FORM_LIMIT: Duration = Duration::from_secs(60);
 /// Clients go on for so long after the last fault, and have so long to end.
 const CALM: Duration = Duration::from_secs(3);
-const END_LIMIT: Duration = Duration::from_secs(15);
+const END_LIMIT: Duration = Duration::from_secs(90);
 /// The look at the end takes no longer.
 const AUDIT_LIMIT: Duration = Duration::from_secs(800);
 /// Replicas agree within this time when nobody writes.
@@ -55,7 +55,7 @@ pub fn run(seed: u64, mutant: Option<Mutant>) -> Report {
         PANICS.lock().unwrap_or_else(PoisonError::into_inner).push(panic.to_string());
     }));
     let random = SeededRandom::new(seed);
-    let scale = Scale::draw(&random.fork());
+    let scale = Scale::draw(seed, &random.fork());
     let pace = DiskPace::new(scale.disk_delay_max);
     let (delays, of_disks) = (random.fork(), pace.clone());
     let _one = OneThread::begin(move || of_disks.next(&delays));
@@ -100,9 +100,7 @@ impl Run {
         trouble.heal(&mut self.cluster);
         self.pass(CALM)?;
         self.cluster.end_clients();
-        self.until(END_LIMIT, "all clients have ended", |cluster| cluster.oracle.open() == 0)?;
-        let nanos = u64::try_from(self.cluster.elapsed().as_nanos()).unwrap_or(u64::MAX);
-        self.cluster.oracle.close(nanos);
+        self.until(END_LIMIT, "all clients and jobs have ended", Cluster::is_done)?;
         self.audit()?;
         let agreed = |cluster: &Cluster| EqualStates::default().all_equal(cluster).is_ok();
         self.until(AGREE_LIMIT, "all machines have applied the same entries", agreed)?;
@@ -139,7 +137,7 @@ impl Run {
 
     /// Looks at the cluster from a machine of its own.
     fn audit(&mut self) -> Result<(), String> {
-        let (gateway, oracle) = (self.cluster.gateways[0].clone(), self.cluster.oracle.clone());
+        let (gateway, oracle) = (self.cluster.steady.clone(), self.cluster.oracle.clone());
         let (scale, time) = (self.cluster.scale.clone(), self.cluster.time.clone());
         let verdict = Rc::new(RefCell::new(None));
         let place = verdict.clone();

@@ -55,28 +55,24 @@ fn removals_that_the_past_forgets_are_found() {
     found("forget-removals", "2..14");
 }
 
-/// Seeds are tried until all of it was seen, those first that showed much when they were chosen.
 #[test]
-fn what_is_to_go_wrong_does() {
-    let mut missing = vec![
-        "stale put",
-        "put overtaken by a fence",
-        "stop because of a disk",
-        "snapshot received",
-        "deleted blob",
-        "upgrade during a fault",
-        "author kept",
-        "past exact",
-        "removal remembered",
-        "usage sampled",
-    ];
-    for seed in [5, 4, 1].into_iter().chain(6..18) {
-        let (good, text) = simulate(&["--seed", &seed.to_string()]);
-        assert!(good, "{text}");
-        missing.retain(|event| !text.contains(event));
-        if missing.is_empty() {
-            return;
-        }
-    }
-    panic!("{missing:?} never happened");
+fn locked_versions_that_expire_are_found() {
+    found("forget-locks", "0..24");
+}
+
+#[test]
+fn versions_that_expire_early_are_found() {
+    found("expire-early", "0..24");
+}
+
+#[test]
+fn versions_that_never_expire_are_found() {
+    found("expire-never", "0..24");
+}
+
+/// That enough seeds do reach everything is checked by the sweep of `cargo xtask verify`.
+#[test]
+fn a_sweep_that_misses_a_feature_fails() {
+    let (good, text) = simulate(&["--seeds", "0..1", "--coverage"]);
+    assert!(!good && text.contains("failed: []") && text.contains("no seed reached"), "{text}");
 }

@@ -119,14 +119,15 @@ fn documentation(context: &Context<'_>, _: Duration) -> Result<(), TaskError> {
     run(command.env("RUSTDOCFLAGS", "-D warnings"))
 }
 
-/// Simulated clusters in which things fail: up to 240 seeds, as many as fit into 40 seconds, or thousands.
+/// Simulated clusters in which things fail: up to 240 seeds, as many as fit into 40 seconds, or thousands. They must
+/// reach every feature.
 fn simulation(context: &Context<'_>, _: Duration) -> Result<(), TaskError> {
     let seeds: &[&str] = match context.length {
         Length::Short => &["--seeds", "0..240", "--within", "40"],
         Length::Long => &["--seeds", "0..5000"],
     };
     let mut simulator = Command::new(context.build()?.program("esker-sim")?);
-    run(simulator.current_dir(context.workspace.root()).args(["--jobs", "2"]).args(seeds))
+    run(simulator.current_dir(context.workspace.root()).args(["--jobs", "2", "--coverage"]).args(seeds))
 }
 
 fn fuzzing(context: &Context<'_>, _: Duration) -> Result<(), TaskError> {

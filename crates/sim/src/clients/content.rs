@@ -2,30 +2,59 @@
 
 use bytes::Bytes;
 use esker_checker::Value;
-use esker_types::ETag;
+use esker_env::{Random as _, SeededRandom};
+use esker_index::records::ObjectRecord;
+use esker_types::limits::PART_BYTES_MIN;
 use esker_types::placement::mix;
+use std::sync::LazyLock;
 
-/// Objects of at most so many bytes are kept in the index, as gateways do.
-pub const INLINE_BYTES_MAX: u64 = 1024;
+/// The gateways keep objects of at most so many bytes in the index.
+pub const INLINE_BYTES_MAX: usize = 1024;
+/// The header that stores an object's value.
+const HEADER: &str = "x-amz-meta-value";
+/// Values from this one on are long enough for an upload of two parts.
+const LARGE: u64 = 1_000_000_000;
+/// A prime, so that no block, fragment or part is a copy of another.
+const NOISE_BYTES: usize = 65_537;
 
-/// The tag of what a value stands for; each has its own.
-pub fn tag(value: Value) -> ETag {
-    let mut md5 = [0x51; 16];
-    md5[..8].copy_from_slice(&value.0.to_be_bytes());
-    ETag::of_body(md5)
+/// Bodies are copied from here: generating each byte would take much of a run's time.
+static NOISE: LazyLock<Vec<u8>> = LazyLock::new(|| {
+    let mut noise = vec![0; NOISE_BYTES];
+    SeededRandom::new(0).fill(&mut noise);
+    noise
+});
+
+/// The headers of an object with this value.
+pub fn headers(value: Value) -> Vec<(String, String)> {
+    vec![(HEADER.to_owned(), value.0.to_string())]
 }
 
-/// The value whose tag this is.
-pub fn value_of(tag: &ETag) -> Value {
-    let mut number = [0; 8];
-    number.copy_from_slice(&tag.md5()[..8]);
-    Value(u64::from_be_bytes(number))
+/// The value that an object was written with. No client writes 0, so an object that lost its header fails every check.
+pub fn value_of(object: &ObjectRecord) -> Value {
+    let header = object.headers.iter().find(|(name, _)| name == HEADER);
+    Value(header.and_then(|(_, text)| text.parse().ok()).unwrap_or(0))
 }
 
-/// How many bytes a value has: none to a few fragments.
-pub fn length(value: Value) -> u64 {
-    let random = mix(value.0);
+/// A value that is as unique as this one, and longer than the smallest part that S3 accepts before the last.
+pub fn large(value: Value) -> Value {
+    Value(value.0 + LARGE)
+}
+
+/// Whether a value is [`large`].
+pub fn is_large(value: Value) -> bool {
+    value.0 >= LARGE
+}
+
+/// Values are drawn in the order of these numbers.
+pub fn serial(value: Value) -> u64 {
+    value.0 % LARGE
+}
+
+/// How many bytes a value has: none to a few fragments, unless it is [`large`].
+pub fn length(value: Value) -> usize {
+    let random = usize::try_from(mix(value.0) >> 32).unwrap_or(0);
     match random % 8 {
+        _ if is_large(value) => usize::try_from(PART_BYTES_MIN).unwrap_or(0) + 1 + random % (80 << 10),
         0 => 0,
         1..=3 => random / 8 % INLINE_BYTES_MAX + 1,
         4..=6 => INLINE_BYTES_MAX + 1 + random / 8 % (16 << 10),
@@ -33,16 +62,20 @@ pub fn length(value: Value) -> u64 {
     }
 }
 
-/// The bytes of a value.
+/// Whether no other value has the same bytes, and thus the same entity tag.
+pub fn has_own_tag(value: Value) -> bool {
+    length(value) >= size_of::<u64>()
+}
+
+/// The bytes of a value: its number, and then noise.
 pub fn bytes(value: Value) -> Bytes {
-    let mut state = value.0;
-    let words = length(value).div_ceil(8);
-    let mut all: Vec<u8> = (0..words)
-        .flat_map(|_| {
-            state = mix(state);
-            state.to_le_bytes()
-        })
-        .collect();
-    all.truncate(usize::try_from(length(value)).unwrap_or(usize::MAX));
+    let mut all = value.0.to_le_bytes().to_vec();
+    let mut start = usize::try_from(mix(value.0) >> 32).unwrap_or(0) % NOISE_BYTES;
+    let length = length(value);
+    while all.len() < length {
+        all.extend_from_slice(&NOISE[start..NOISE_BYTES.min(start + length - all.len())]);
+        start = 0;
+    }
+    all.truncate(length);
     Bytes::from(all)
 }

@@ -1,10 +1,13 @@
 //! Clients of the cluster, and what they do.
 
 pub mod content;
+mod read;
 mod removal;
 mod session;
+mod upload;
 mod work;
 
+pub use read::{Portion, Unread};
 pub use removal::Remembered;
-pub use session::{Session, Unread, bucket, make_bucket};
-pub use work::{Work, key_name, work};
+pub use session::{BUCKET, LISTED_MAX, Session, WriteOptions, key};
+pub use work::{Work, work};

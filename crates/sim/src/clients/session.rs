@@ -1,335 +1,185 @@
-//! S3's operations as the gateway does them, on the traits that it uses.
+//! A client's calls to [`Objects`], which the gateway makes for the requests of real ones.
 
-use super::content::{INLINE_BYTES_MAX, bytes, tag, value_of};
+use super::content::{bytes, headers, length, value_of};
 use super::removal;
-use crate::world::plan::Versioning;
-use bytes::{Bytes, BytesMut};
-use esker_checker::{Condition, Entry, Listed, ReadOutcome, Value, WriteOutcome};
-use esker_env::{Clock, Random};
-use esker_index::command::{
-    ActivateBucket, CommandBody, CreateBucket, DeleteObject, Discard, NewData, NewObject, OpenBucket,
-    PutObject, PutVersioning, StoredData, Target,
-};
-use esker_index::outcome::{Done, Outcome, Refusal};
-use esker_index::query::{Answer, Detail, KeyFilter, Query, VersionAnswer};
-use esker_index::records::{Attachments, ManifestBody, VersionBody};
-use esker_rpc::{BlobBody, BlobStore, Metadata, MetadataError, Proposal, StorageError};
+use crate::oracle::Oracle;
+use bytes::Bytes;
+use esker_checker::{Entry, Listed, Value};
+use esker_index::command::{Governance, PutVersioning};
+use esker_index::outcome::Written;
+use esker_index::query::{Answer, KeyFilter, Query, VersionEntry};
+use esker_index::records::Attachments;
+use esker_objects::Objects;
+use esker_objects::data::{CopyDigests, Pipeline};
+use esker_objects::delete::Deletion;
+use esker_objects::encryption::NewEncryption;
+use esker_objects::new_bucket::{Beginnings, NewBucket};
+use esker_objects::route::Route;
+use esker_objects::write::{DEFAULT_CHECKSUM, NewVersion};
+use esker_s3::S3Error;
+use esker_s3::bucket_encryption::BucketEncryption;
+use esker_s3::request::{Encryption, ObjectHeaders};
 use esker_types::{
-    BlobId, BucketId, BucketName, ByteRange, CHUNK_BYTES, DataId, ETagCondition, FormatLevel, GroupId,
-    NodeId, ObjectKey, RequestId, VersionId, VersionUuid, VersioningState, WriteCondition, blobs_of,
+    BucketLock, BucketName, FormatLevel, GroupId, ObjectKey, VersionId, VersionLock, VersioningState,
+    WriteCondition,
 };
-use futures::{StreamExt as _, TryStreamExt as _};
-use std::collections::BTreeSet;
+use std::convert::identity;
 use std::sync::Arc;
-use std::time::Duration;
-use tokio::time::sleep;
 
-const GROUP: GroupId = GroupId::DIRECTORY;
-/// How long a command may take, in milliseconds.
-const DEADLINE_MILLIS: u64 = 8_000;
-/// Largest piece of a body, in bytes.
-const PIECE_BYTES: usize = 64 << 10;
-/// A slow body comes in so many pieces.
-const SLOW_PIECES: usize = 6;
-/// More versions than any simulation makes.
-const VERSIONS_MAX: usize = 100_000;
+/// The bucket whose history the checker sees.
+pub const BUCKET: &str = "bucket";
+/// The authors of clients' versions begin with this.
+const AUTHOR: &str = "client-";
+/// More versions or uploads than any simulation makes.
+pub const LISTED_MAX: usize = 100_000;
 
-/// The bucket of all clients.
-pub fn bucket() -> BucketId {
-    BucketId(1)
+/// One of the keys that clients share.
+pub fn key(number: u64) -> ObjectKey {
+    ObjectKey::parse(format!("key-{number}")).expect("a good key")
 }
 
-/// What an operation works with.
+/// Access to one bucket.
 #[derive(Clone)]
 pub struct Session {
-    /// The index.
-    pub metadata: Arc<dyn Metadata>,
-    /// The data.
-    pub blobs: Arc<dyn BlobStore>,
-    /// The cluster's time.
-    pub clock: Arc<dyn Clock>,
-    /// For ids.
-    pub random: Arc<dyn Random>,
+    /// The product.
+    pub objects: Arc<Objects>,
+    /// The bucket.
+    pub bucket: BucketName,
+    /// Knows what reads must find.
+    pub oracle: Oracle,
 }
 
-/// Why nothing can be said of a read.
-#[derive(Debug)]
-pub enum Unread {
-    /// Somebody did not answer.
-    Failed(String),
-    /// What is there can't be.
-    Wrong(String),
+/// What a write states besides its key and its value.
+#[derive(Clone, Debug)]
+pub struct WriteOptions {
+    /// The condition on the current version.
+    pub condition: WriteCondition,
+    /// From [`Session::author`].
+    pub author: Option<String>,
+    /// The lock of a new object.
+    pub lock: VersionLock,
+}
+
+impl WriteOptions {
+    pub(super) fn attachments(&self) -> Attachments {
+        Attachments { lock: self.lock, ..Attachments::by(self.author.clone()) }
+    }
 }
 
 impl Session {
-    /// Whether the cluster is known to keep authors and pasts.
-    pub(super) fn has_level_3(&self) -> bool {
-        self.metadata.level(GROUP) >= FormatLevel::Three
+    /// Access to another bucket.
+    pub fn in_bucket(&self, name: &str) -> Session {
+        Session { bucket: BucketName::parse(name).expect("a good name"), ..self.clone() }
     }
 
-    /// The author of a client's next write; as in the gateway, none until the format level allows one.
-    pub fn author(&self, client: u32) -> Option<String> {
-        self.has_level_3().then(|| format!("client-{client}"))
+    /// The format level, as far as this process knows.
+    pub fn level(&self) -> FormatLevel {
+        self.objects.metadata.level(GroupId::DIRECTORY)
     }
 
-    pub(super) async fn propose(&self, body: CommandBody) -> Result<Outcome, MetadataError> {
-        let proposal = Proposal {
-            request: RequestId(self.random.uuid_v4()),
-            deadline: self.clock.now().plus_millis(DEADLINE_MILLIS),
-            body,
-        };
-        let outcome = self.metadata.propose(GROUP, proposal).await?;
-        assert_ne!(outcome, Err(Refusal::Malformed), "the group is below the level that it reported");
-        Ok(outcome)
+    /// The options of a client's plain write. It has no author until the format level allows one.
+    pub fn options(&self, client: u32) -> WriteOptions {
+        let author = (self.level() >= FormatLevel::Three).then(|| format!("{AUTHOR}{client}"));
+        WriteOptions { condition: WriteCondition::NONE, author, lock: VersionLock::default() }
     }
 
-    pub(super) async fn query(&self, query: Query) -> Result<Answer, MetadataError> {
-        self.metadata.query(GROUP, query).await
+    /// A new value of at most so many bytes.
+    pub fn small_value(&self, bytes_max: usize) -> Value {
+        loop {
+            let value = self.oracle.new_value();
+            if length(value) <= bytes_max {
+                return value;
+            }
+        }
     }
 
-    /// Puts a value. `pause` is what the client takes for each of a few pieces of the body.
+    /// Creates the bucket, unless it exists.
+    pub async fn create(&self, lock: Option<BucketLock>) -> Result<(), S3Error> {
+        let beginnings = &Beginnings { lock, ..Beginnings::default() };
+        let versioning = VersioningState::Unversioned;
+        let new = NewBucket { name: &self.bucket, owner: "root", beginnings, versioning };
+        self.objects.create_bucket(new).await.map(drop)
+    }
+
+    /// Makes the bucket keep versions.
+    pub async fn enable_versioning(&self) -> Result<(), S3Error> {
+        let enable =
+            |bucket| PutVersioning { bucket, state: VersioningState::Enabled, mfa_delete: None }.into();
+        self.objects.command(&self.bucket, enable).await.map(drop)
+    }
+
+    /// Puts a value.
     pub async fn put(
         &self,
         key: &ObjectKey,
         value: Value,
-        condition: Condition,
-        author: Option<String>,
-        pause: Duration,
-    ) -> WriteOutcome {
-        let body = bytes(value);
-        let size = body.len() as u64;
-        let data = match size {
-            0 => NewData::Empty,
-            1..=INLINE_BYTES_MAX => NewData::Inline(body),
-            _ => match self.store(body, pause).await {
-                Ok(stored) => NewData::Stored(stored),
-                // It was not committed and won't be.
-                Err(_) => return WriteOutcome::Failed,
-            },
+        options: &WriteOptions,
+    ) -> Result<Written, S3Error> {
+        let (route, encryption) = self.destination().await?;
+        let new = NewVersion {
+            bucket: &self.bucket,
+            route,
+            key,
+            headers: &ObjectHeaders::from_pairs(headers(value)),
+            condition: &options.condition,
+            attachments: &options.attachments(),
+            encryption: encryption.as_ref(),
         };
-        let object = NewObject { size, etag: tag(value), checksum: None, headers: Vec::new(), data };
-        let target = Target { bucket: bucket(), key: key.clone() };
-        let command = PutObject {
-            target,
-            object,
-            condition: write_condition(condition),
-            entropy: self.random.u64(),
-            attachments: Attachments::by(author),
-        }
-        .into();
-        written(self.propose(command).await)
+        self.objects.put(new, &mut self.body(bytes(value)), identity).await
     }
 
-    /// Hides a key behind a delete marker.
+    /// The route and the encryption of a new object: SSE-S3 once the cluster has an active key.
+    pub(super) async fn destination(&self) -> Result<(Route, Option<NewEncryption>), S3Error> {
+        // No bucket is ever deleted, so a cached route is as good as a confirmed one.
+        let (route, _) = self.objects.route(&self.bucket).await?;
+        Ok((
+            route,
+            self.objects.new_encryption(route, &Encryption::Unsaid, &BucketEncryption::default()).await?,
+        ))
+    }
+
+    pub(super) fn body(&self, bytes: Bytes) -> Pipeline<Bytes, CopyDigests> {
+        self.objects.pipeline(bytes, CopyDigests::new(DEFAULT_CHECKSUM))
+    }
+
+    /// Deletes a key, or removes one of its versions. Returns the id of the delete marker or of that version.
     pub async fn delete(
         &self,
         key: &ObjectKey,
-        condition: Condition,
-        author: Option<String>,
-    ) -> WriteOutcome {
-        let condition = match condition {
-            Condition::IfMatch(value) => Some(ETagCondition::Tags(vec![tag(value)])),
-            Condition::Always | Condition::IfAbsent => None,
-        };
-        let target = Target { bucket: bucket(), key: key.clone() };
-        let command = DeleteObject {
-            target,
-            version: None,
-            condition,
-            entropy: self.random.u64(),
-            author,
-            governance: Default::default(),
-        }
-        .into();
-        written(self.propose(command).await)
-    }
-
-    async fn store(&self, body: Bytes, pause: Duration) -> Result<StoredData, StorageError> {
-        let length = body.len() as u64;
-        let data = DataId::new(self.clock.now().millis(), GROUP, self.random.u64());
-        let mut late: BTreeSet<NodeId> = BTreeSet::new();
-        for (blob, bytes) in blobs_of(data, length) {
-            let start = usize::try_from(u64::from(blob.chunk) * CHUNK_BYTES).unwrap_or(0);
-            let chunk = body.slice(start..start + usize::try_from(bytes).unwrap_or(0));
-            match self.blobs.put(blob, paced(&chunk, pause)).await {
-                Ok(stored) => late.extend(stored.late),
-                Err(error) => {
-                    // If this is lost, too, the sweep for orphans finds it.
-                    let _ = self.propose(Discard { data: vec![(data, length)] }.into()).await;
-                    return Err(error);
-                }
-            }
-        }
-        Ok(StoredData { data, late: late.into_iter().collect() })
-    }
-
-    /// Reads the key, or one of its versions.
-    pub async fn get(&self, key: &ObjectKey, version: Option<VersionId>) -> Result<ReadOutcome, Unread> {
-        let answer = self.resolve(key, version).await?;
-        let Some((value, id)) = current(&answer) else { return Ok(ReadOutcome::NotFound) };
-        match self.data(&answer).await {
-            Ok(found) if found == bytes(value) => Ok(ReadOutcome::Found(value, id)),
-            Ok(_) => Err(Unread::Wrong(format!("{value} of {key:?} was read with other bytes"))),
-            // What is not a version any more may be gone.
-            Err(Unread::Wrong(what)) => match current(&self.resolve(key, version).await?) {
-                Some((same, _)) if same == value => Err(Unread::Wrong(what)),
-                _ => Err(Unread::Failed(what)),
-            },
-            Err(error) => Err(error),
-        }
-    }
-
-    async fn resolve(&self, key: &ObjectKey, version: Option<VersionId>) -> Result<VersionAnswer, Unread> {
-        let query = Query::Version { bucket: bucket(), key: key.clone(), version, detail: Detail::Manifest };
-        match self.query(query).await {
-            Ok(Answer::Version(Some(answer))) => Ok(answer),
-            Ok(other) => Err(Unread::Wrong(format!("the bucket is not there: {other:?}"))),
-            Err(error) => Err(Unread::Failed(error.to_string())),
-        }
-    }
-
-    /// The blobs of the key's current version, or of another, with their lengths.
-    pub async fn blobs_of(
-        &self,
-        key: &ObjectKey,
         version: Option<VersionId>,
-    ) -> Result<Vec<(BlobId, u64)>, Unread> {
-        let answer = self.resolve(key, version).await?;
-        let Some(ManifestBody::Extents(extents)) = answer.manifest.map(|manifest| manifest.body) else {
-            return Ok(Vec::new());
+        options: &WriteOptions,
+    ) -> Result<Option<VersionId>, S3Error> {
+        let deletion = Deletion {
+            bucket: &self.bucket,
+            key,
+            version,
+            condition: options.condition.if_match.as_ref(),
+            author: options.author.as_deref(),
+            governance: Governance::Respected,
         };
-        Ok(extents.iter().flat_map(|extent| blobs_of(extent.data, extent.length)).collect())
+        Ok(self.objects.delete(deletion, Into::into).await?.0)
     }
 
-    async fn data(&self, answer: &VersionAnswer) -> Result<Bytes, Unread> {
-        let Some(manifest) = &answer.manifest else { return Ok(Bytes::new()) };
-        let extents = match &manifest.body {
-            ManifestBody::Inline(bytes) => return Ok(bytes.clone()),
-            ManifestBody::Extents(extents) => extents,
+    /// All versions in one page: by key, and newest first.
+    pub async fn versions(&self) -> Result<Vec<VersionEntry>, S3Error> {
+        let all =
+            |bucket| Query::Versions { bucket, filter: KeyFilter::default(), after: None, limit: LISTED_MAX };
+        let pick = |answer| match answer {
+            Answer::Versions(page) => Some(page),
+            _ => None,
         };
-        let mut all = BytesMut::new();
-        for extent in extents {
-            for (blob, length) in blobs_of(extent.data, extent.length) {
-                all.extend_from_slice(&self.blob(blob, length).await?);
-            }
-        }
-        Ok(all.freeze())
+        Ok(self.objects.ask(&self.bucket, all, pick).await?.1.entries)
     }
 
-    async fn blob(&self, blob: BlobId, length: u64) -> Result<Bytes, Unread> {
-        let unread = |error: StorageError| match error {
-            // Whatever a version points to must be there.
-            StorageError::NotFound | StorageError::Corrupt(_) | StorageError::OutOfRange => {
-                Unread::Wrong(format!("{blob:?}, which a version points to: {error}"))
-            }
-            error => Unread::Failed(error.to_string()),
-        };
-        let range = ByteRange { first: 0, last: length - 1 };
-        let reader = self.blobs.get(blob, range).await.map_err(unread)?;
-        let pieces: Vec<Bytes> = reader.try_collect().await.map_err(unread)?;
-        Ok(Bytes::from(pieces.concat()))
-    }
-
-    /// All versions that the checker knows of, in one page, in the list's order.
-    pub async fn list(&self) -> Result<Vec<Listed>, MetadataError> {
-        let query = Query::Versions {
-            bucket: bucket(),
-            filter: KeyFilter::default(),
-            after: None,
-            limit: VERSIONS_MAX,
-        };
-        let Answer::Versions(Some(page)) = self.query(query).await? else {
-            return Err(MetadataError::Failed("the bucket is not there".to_owned()));
-        };
-        let listed =
-            page.entries.into_iter().filter(|entry| entry.key.as_str() != removal::KEY).filter_map(|entry| {
-                let VersionId::Id(version) = entry.record.id else { return None };
-                let found = match &entry.record.body {
-                    VersionBody::DeleteMarker => Entry::DeleteMarker,
-                    VersionBody::Object(object) => Entry::Object(value_of(&object.etag)),
-                };
-                Some(Listed { key: entry.key.as_str().to_owned(), version, entry: found })
-            });
+    /// The versions that the checker knows of.
+    pub async fn list(&self) -> Result<Vec<Listed>, S3Error> {
+        let versions = self.versions().await?.into_iter().filter(|entry| entry.key.as_str() != removal::KEY);
+        let listed = versions.filter_map(|entry| {
+            let VersionId::Id(version) = entry.record.id else { return None };
+            let found =
+                entry.record.object().map_or(Entry::DeleteMarker, |object| Entry::Object(value_of(object)));
+            Some(Listed { key: entry.key.as_str().to_owned(), version, entry: found })
+        });
         Ok(listed.collect())
     }
-}
-
-/// The pieces of a body, each after a pause.
-fn paced(body: &Bytes, pause: Duration) -> BlobBody {
-    let piece_bytes = if pause.is_zero() { PIECE_BYTES } else { body.len().div_ceil(SLOW_PIECES).max(1) };
-    let pieces: Vec<Bytes> = body.chunks(piece_bytes).map(|piece| body.slice_ref(piece)).collect();
-    let paced = futures::stream::iter(pieces).then(move |piece| async move {
-        if !pause.is_zero() {
-            sleep(pause).await;
-        }
-        Ok(piece)
-    });
-    paced.boxed()
-}
-
-/// The object that an answer shows: its value and its version.
-fn current(answer: &VersionAnswer) -> Option<(Value, Option<VersionUuid>)> {
-    let entry = answer.found.as_ref()?;
-    let object = entry.record.object()?;
-    let id = match entry.record.id {
-        VersionId::Id(id) => Some(id),
-        VersionId::Null => None,
-    };
-    Some((value_of(&object.etag), id))
-}
-
-fn write_condition(condition: Condition) -> WriteCondition {
-    match condition {
-        Condition::Always => WriteCondition::NONE,
-        Condition::IfAbsent => {
-            WriteCondition { if_none_match: Some(ETagCondition::Any), ..WriteCondition::NONE }
-        }
-        Condition::IfMatch(value) => {
-            WriteCondition { if_match: Some(ETagCondition::Tags(vec![tag(value)])), ..WriteCondition::NONE }
-        }
-    }
-}
-
-/// What a client is told of a write.
-fn written(result: Result<Outcome, MetadataError>) -> WriteOutcome {
-    let id = |version: Option<VersionId>| match version {
-        Some(VersionId::Id(id)) => Some(id),
-        Some(VersionId::Null) | None => None,
-    };
-    match result {
-        Ok(Ok(Done::Written(written))) => WriteOutcome::Done(id(written.shown_id)),
-        Ok(Ok(Done::Deleted { version, .. })) => WriteOutcome::Done(id(version)),
-        Ok(Ok(_)) => WriteOutcome::Unknown,
-        Ok(Err(Refusal::PreconditionFailed | Refusal::NoSuchKey)) => WriteOutcome::Refused,
-        Ok(Err(_)) | Err(MetadataError::Unavailable(_) | MetadataError::Full) => WriteOutcome::Failed,
-        Err(MetadataError::Unknown(_) | MetadataError::Failed(_)) => WriteOutcome::Unknown,
-    }
-}
-
-/// Makes the bucket of all clients; again if it is there.
-///
-/// # Errors
-/// Nobody answered.
-pub async fn make_bucket(session: &Session, versioning: Versioning) -> Result<(), MetadataError> {
-    let name = BucketName::parse("bucket").expect("a good name");
-    let owner = || "root".to_owned();
-    let mut commands = vec![
-        CreateBucket { name: name.clone(), owner: owner(), group: GROUP, lock: None, settings: vec![] }
-            .into(),
-        OpenBucket { bucket: bucket(), name: name.clone(), owner: owner(), lock: None, settings: vec![] }
-            .into(),
-        ActivateBucket { name, bucket: bucket() }.into(),
-    ];
-    if versioning == Versioning::Kept {
-        commands.push(
-            PutVersioning { bucket: bucket(), state: VersioningState::Enabled, mfa_delete: None }.into(),
-        );
-    }
-    for body in commands {
-        match session.propose(body).await? {
-            Ok(_) | Err(Refusal::BucketAlreadyOwnedByYou { .. }) => {}
-            Err(refusal) => return Err(MetadataError::Failed(refusal.to_string())),
-        }
-    }
-    Ok(())
 }

@@ -1,55 +1,43 @@
 //! One client: does one thing after another, and tells the oracle.
 
+use super::content::{has_own_tag, large};
+use super::read::{Portion, Unread};
 use super::removal::Remembered;
-use super::session::{Session, Unread};
+use super::session::{Session, WriteOptions, key};
+use super::upload::{Prepared, is_loss};
 use crate::oracle::{Attempt, Oracle, Told};
-use crate::trace::Trace;
-use crate::world::clock::SimTime;
+use crate::world::gateway::Gateway;
 use crate::world::plan::Versioning;
 use esker_checker::{Condition, ReadOutcome, Value, WriteOutcome};
 use esker_env::{Random as _, SeededRandom};
-use esker_types::ObjectKey;
+use esker_index::outcome::Written;
+use esker_objects::metadata::ProposeError;
+use esker_objects::refusal::s3_error;
+use esker_s3::{ErrorCode, S3Error};
+use esker_types::{ETagCondition, ObjectKey, VersionId, WriteCondition};
+use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
 /// A client has no more patience than this.
 const PATIENCE: Duration = Duration::from_secs(12);
 
-/// The longest pause before each piece of a body.
-const SLOW_PAUSE_MILLIS: u64 = 1_000;
-
 /// What a client is given.
 pub struct Work {
     /// Its number.
     pub client: u32,
-    /// How many keys there are.
-    pub keys: usize,
-    /// Whether their bucket keeps versions.
-    pub versioning: Versioning,
+    /// Its process.
+    pub gateway: Arc<Gateway>,
     /// Its way to the cluster.
     pub session: Session,
-    /// Whom it tells.
-    pub oracle: Oracle,
-    /// The simulation's time.
-    pub time: SimTime,
-    /// What it notes.
-    pub trace: Trace,
     /// Its choices.
     pub random: SeededRandom,
-    /// False once it is to stop.
-    pub go_on: watch::Receiver<bool>,
-}
-
-/// The name of one of the keys.
-pub fn key_name(at: usize) -> String {
-    format!("key-{at}")
 }
 
 /// Works until it is told to stop.
-pub async fn work(mut work: Work) {
-    let mut seen: Vec<Option<Value>> = vec![None; work.keys];
-    while *work.go_on.borrow_and_update() {
+pub async fn work(work: Work) {
+    let mut seen = vec![None; work.gateway.plan.scale.keys];
+    while *work.gateway.go_on.borrow() {
         work.turn(&mut seen).await;
         let pause = Duration::from_millis(work.random.below(200));
         sleep(pause).await;
@@ -57,91 +45,155 @@ pub async fn work(mut work: Work) {
 }
 
 impl Work {
+    fn oracle(&self) -> &Oracle {
+        &self.gateway.oracle
+    }
+
     fn nanos(&self) -> u64 {
-        u64::try_from(self.time.elapsed().as_nanos()).unwrap_or(u64::MAX)
+        u64::try_from(self.gateway.time.elapsed().as_nanos()).unwrap_or(u64::MAX)
+    }
+
+    fn note(&self, event: impl std::fmt::Display) {
+        self.gateway.note(format_args!("client {}: {event}", self.client));
     }
 
     /// One operation. `seen` is what the client last read or wrote at each key.
     async fn turn(&self, seen: &mut [Option<Value>]) {
-        let at = usize::try_from(self.random.below(self.keys as u64)).unwrap_or(0);
-        let name = key_name(at);
-        let key = ObjectKey::parse(&name).expect("a good key");
-        if self.random.chance(1, 20) && self.versioning == Versioning::Kept {
+        let number = self.random.below(seen.len() as u64);
+        let (key, seen) = (key(number), &mut seen[usize::try_from(number).unwrap_or(0)]);
+        let keeps_versions = self.gateway.plan.scale.versioning == Versioning::Kept;
+        if self.random.chance(1, 20) && keeps_versions {
             return self.list().await;
         }
-        if self.random.chance(1, 20) && self.versioning == Versioning::Kept {
+        if self.random.chance(1, 20) && keeps_versions {
             return self.write_and_remove().await;
         }
-        let condition = match (self.random.below(4), seen[at]) {
-            (0, Some(value)) => Condition::IfMatch(value),
-            (1, _) => Condition::IfAbsent,
-            _ => Condition::Always,
-        };
-        let attempt = match self.random.below(10) {
-            0..4 => Attempt::Put(self.oracle.new_value(), condition),
-            4 if condition != Condition::IfAbsent => Attempt::Delete(condition),
-            _ => Attempt::Get,
-        };
-        // Some send so slowly that places change meanwhile.
-        let slow = self.random.chance(1, 4);
-        let pause = Duration::from_millis(if slow { self.random.below(SLOW_PAUSE_MILLIS) } else { 0 });
-        let ticket = self.oracle.begin(self.client, &name, attempt, self.nanos());
-        let author = self.session.author(self.client);
-        let doing = async {
-            match attempt {
-                Attempt::Put(value, condition) => {
-                    Told::Write(self.session.put(&key, value, condition, author.clone(), pause).await)
-                }
-                Attempt::Delete(condition) => {
-                    Told::Write(self.session.delete(&key, condition, author.clone()).await)
-                }
-                Attempt::Get => Told::Read(self.get(&key).await),
+        let options = self.session.options(self.client);
+        let tagged = seen
+            .filter(|value| has_own_tag(*value))
+            .and_then(|value| Some((value, self.oracle().tag_of(value)?)));
+        let (condition, stated) = match (self.random.below(4), tagged) {
+            (0, Some((value, tag))) => {
+                let if_match = Some(ETagCondition::Tags(vec![tag]));
+                (Condition::IfMatch(value), WriteCondition { if_match, ..WriteCondition::NONE })
             }
+            (1, _) => (
+                Condition::IfAbsent,
+                WriteCondition { if_none_match: Some(ETagCondition::Any), ..WriteCondition::NONE },
+            ),
+            _ => (Condition::Always, WriteCondition::NONE),
         };
-        let told = timeout(PATIENCE, doing).await.unwrap_or(match attempt {
-            Attempt::Get => Told::Read(ReadOutcome::Failed),
-            Attempt::Put(..) | Attempt::Delete(..) => Told::Write(WriteOutcome::Unknown),
-        });
-        self.oracle.end(ticket, told, self.nanos());
-        if let Told::Write(WriteOutcome::Done(Some(version))) = told {
-            self.oracle.written_by(version, author);
+        let options = WriteOptions { condition: stated, ..options };
+        let value = match self.random.below(20) {
+            0..7 => {
+                let value = self.oracle().new_value();
+                let put = async { self.written(value, self.session.put(&key, value, &options).await) };
+                self.write(&key, Attempt::Put(value, condition), &options, put).await.then_some(value)
+            }
+            7 => self.upload(&key, condition, &options).await,
+            8 | 9 if condition != Condition::IfAbsent => {
+                let delete = self.session.delete(&key, None, &options);
+                self.write(&key, Attempt::Delete(condition), &options, delete).await;
+                None
+            }
+            _ => self.get(&key).await,
+        };
+        *seen = value.or(*seen);
+    }
+
+    /// Records a write, and returns whether it is known to have succeeded.
+    async fn write(
+        &self,
+        key: &ObjectKey,
+        attempt: Attempt,
+        options: &WriteOptions,
+        write: impl Future<Output = Result<Option<VersionId>, S3Error>>,
+    ) -> bool {
+        let ticket = self.oracle().begin(self.client, key.as_str(), attempt, self.nanos());
+        let outcome = timeout(PATIENCE, write).await.map_or(WriteOutcome::Unknown, |result| outcome(&result));
+        self.oracle().end(ticket, Told::Write(outcome), self.nanos());
+        if let WriteOutcome::Done(Some(version)) = outcome {
+            self.oracle().written_by(version, options.author.clone());
         }
-        self.trace
-            .note(self.time.elapsed(), format_args!("client {}: {name} {attempt:?}: {told:?}", self.client));
-        match (attempt, told) {
-            (_, Told::Read(ReadOutcome::Found(value, _))) => seen[at] = Some(value),
-            (Attempt::Put(value, _), Told::Write(WriteOutcome::Done(_))) => seen[at] = Some(value),
-            _ => {}
+        self.note(format_args!("{key} {attempt:?}: {outcome:?}"));
+        matches!(outcome, WriteOutcome::Done(_))
+    }
+
+    fn written(&self, value: Value, result: Result<Written, S3Error>) -> Result<Option<VersionId>, S3Error> {
+        let written = result.inspect_err(|error| self.check_for_loss(value, error))?;
+        self.oracle().tagged(value, written.etag);
+        Ok(written.shown_id)
+    }
+
+    fn check_for_loss(&self, value: Value, error: &S3Error) {
+        if is_loss(error) {
+            self.oracle().wrong(format!("the upload of {value} lost what was acknowledged: {error}"));
         }
     }
 
-    async fn get(&self, key: &ObjectKey) -> ReadOutcome {
-        match self.session.get(key, None).await {
-            Ok(outcome) => outcome,
-            Err(Unread::Failed(_)) => ReadOutcome::Failed,
-            Err(Unread::Wrong(what)) => {
-                self.oracle.wrong(what);
+    /// Uploads a value in parts. To the checker only its completion is a write. Returns the value if that succeeded.
+    async fn upload(&self, key: &ObjectKey, condition: Condition, options: &WriteOptions) -> Option<Value> {
+        let is_large = condition == Condition::Always && self.gateway.plan.take_large_upload();
+        let value = if is_large { large(self.oracle().new_value()) } else { self.oracle().new_value() };
+        let prepared = timeout(PATIENCE, self.session.prepare(key, value, options)).await.ok()?;
+        self.note(format_args!("{key} has an upload of {value}: {:?}", prepared.as_ref().map(drop)));
+        let upload = prepared.inspect_err(|error| self.check_for_loss(value, error)).ok()?;
+        if !is_large && self.random.chance(1, 4) {
+            self.abort(&upload).await;
+            return None;
+        }
+        let complete = async { self.written(value, self.session.complete(&upload, options).await) };
+        self.write(key, Attempt::Put(value, condition), options, complete).await.then_some(value)
+    }
+
+    async fn abort(&self, upload: &Prepared) {
+        let options = self.session.options(self.client);
+        if let Ok(Err(Unread::Wrong(what))) = timeout(PATIENCE, self.session.abort(upload, &options)).await {
+            self.oracle().wrong(what);
+        }
+    }
+
+    async fn get(&self, key: &ObjectKey) -> Option<Value> {
+        let ticket = self.oracle().begin(self.client, key.as_str(), Attempt::Get, self.nanos());
+        let outcome = match timeout(PATIENCE, self.session.get(key, None, Portion::Any)).await {
+            Ok(Ok(outcome)) => outcome,
+            Ok(Err(Unread::Wrong(what))) => {
+                self.oracle().wrong(what);
                 ReadOutcome::Failed
             }
-        }
+            Ok(Err(Unread::Failed(_))) | Err(_) => ReadOutcome::Failed,
+        };
+        self.oracle().end(ticket, Told::Read(outcome), self.nanos());
+        self.note(format_args!("{key} Get: {outcome:?}"));
+        if let ReadOutcome::Found(value, _) = outcome { Some(value) } else { None }
     }
 
     async fn write_and_remove(&self) {
-        match timeout(PATIENCE, self.session.write_and_remove(self.oracle.new_value())).await {
-            Ok(Ok(Remembered::Exactly)) => self.oracle.saw("removal remembered"),
-            Ok(Err(Unread::Wrong(what))) => self.oracle.wrong(what),
+        match timeout(PATIENCE, self.session.write_and_remove(self.client)).await {
+            Ok(Ok(Remembered::Exactly)) => self.oracle().saw("removal remembered"),
+            Ok(Err(Unread::Wrong(what))) => self.oracle().wrong(what),
             Ok(Ok(Remembered::Not) | Err(Unread::Failed(_))) | Err(_) => {}
         }
     }
 
     async fn list(&self) {
-        let invoked = self.oracle.moment(self.nanos());
+        let invoked = self.oracle().moment(self.nanos());
         if let Ok(Ok(versions)) = timeout(PATIENCE, self.session.list()).await {
-            self.trace.note(
-                self.time.elapsed(),
-                format_args!("client {}: {} versions", self.client, versions.len()),
-            );
-            self.oracle.list(invoked, versions, self.nanos());
+            self.note(format_args!("{} versions", versions.len()));
+            self.oracle().list(invoked, versions, self.nanos());
         }
+    }
+}
+
+/// What a reply promises. Every error but one says that the write has no effect, now or later.
+fn outcome(result: &Result<Option<VersionId>, S3Error>) -> WriteOutcome {
+    match result {
+        Ok(Some(VersionId::Id(id))) => WriteOutcome::Done(Some(*id)),
+        Ok(Some(VersionId::Null) | None) => WriteOutcome::Done(None),
+        Err(error) if matches!(error.code, ErrorCode::PreconditionFailed | ErrorCode::NoSuchKey) => {
+            WriteOutcome::Refused
+        }
+        Err(error) if *error == s3_error(ProposeError::Unknown) => WriteOutcome::Unknown,
+        Err(_) => WriteOutcome::Failed,
     }
 }

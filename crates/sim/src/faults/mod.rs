@@ -2,9 +2,11 @@
 
 mod disks;
 mod kinds;
+mod slow_bodies;
 
 pub use disks::Illness;
 pub use kinds::{Fault, Harm, draw};
+pub use slow_bodies::SlowBodies;
 
 use crate::world::{Cluster, End};
 use esker_env::{Random as _, SeededRandom};

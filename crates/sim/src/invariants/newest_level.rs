@@ -3,10 +3,10 @@
 //! The index's own invariants compare these rows with one another, which they also pass if the rows are missing.
 
 use super::rows::MachineRows;
-use crate::clients::bucket;
+use crate::clients::BUCKET;
 use crate::world::Cluster;
-use esker_index::query::{Answer, KeyFilter, MomentAnswer, PastAnswer, PastQuery, Query, VersionEntry};
-use esker_types::{FormatLevel, GroupId, Moment, VersionId};
+use esker_index::query::{Answer, MomentAnswer, PastAnswer, PastQuery, Query, VersionEntry};
+use esker_types::{BucketId, FormatLevel, GroupId, Moment, VersionId};
 
 /// Checks a cluster whose machines have applied the same entries.
 ///
@@ -23,10 +23,9 @@ pub(super) fn check(cluster: &Cluster) -> Result<(), String> {
             return Err(format!("{} has rows of level {stored}, and reports {cached:?}", machine.name));
         }
     }
-    let all = Query::Versions { bucket: bucket(), filter: KeyFilter::default(), after: None, limit: 100_000 };
-    let Answer::Versions(Some(page)) = ask(&rows, &all)? else { return Err("the bucket is gone".to_owned()) };
-    usage(cluster, &rows, &page.entries)?;
-    for version in &page.entries {
+    let (bucket, versions) = rows.versions(BUCKET)?.ok_or("the bucket is gone")?;
+    usage(cluster, &rows, bucket, &versions)?;
+    for version in &versions {
         let VersionId::Id(id) = version.record.id else { continue };
         let Some(author) = cluster.oracle.author_of(id) else { continue };
         if version.record.author != author {
@@ -35,24 +34,29 @@ pub(super) fn check(cluster: &Cluster) -> Result<(), String> {
         // Authors and pasts begin with the same level.
         if author.is_some() {
             cluster.oracle.saw("author kept");
-            past(cluster, &rows, version)?;
+            past(cluster, &rows, bucket, version)?;
         }
     }
     Ok(())
 }
 
 /// All versions are counted, including those from before the level was raised.
-fn usage(cluster: &Cluster, rows: &MachineRows, versions: &[VersionEntry]) -> Result<(), String> {
+fn usage(
+    cluster: &Cluster,
+    rows: &MachineRows,
+    bucket: BucketId,
+    versions: &[VersionEntry],
+) -> Result<(), String> {
     let objects = versions.iter().filter_map(|version| version.record.object());
     let listed = (versions.len() as u64, objects.map(|object| object.size).sum::<u64>());
-    let answer = ask(rows, &Query::Usage { bucket: bucket(), limit: 0 })?;
+    let answer = rows.ask(&Query::Usage { bucket, limit: 0 })?;
     let Answer::Usage(Some(report)) = &answer else { return Err(format!("usage is {answer:?}")) };
     let total = report.total;
     let counted = (total.current.count + total.noncurrent.count + total.markers, total.bytes());
     if !report.is_complete || counted != listed {
         return Err(format!("the bucket has {listed:?} versions and bytes, and counts {report:?}"));
     }
-    let history = ask(rows, &Query::UsageHistory { bucket: bucket() })?;
+    let history = rows.ask(&Query::UsageHistory { bucket })?;
     if matches!(history, Answer::UsageHistory(samples) if !samples.0.is_empty()) {
         cluster.oracle.saw("usage sampled");
     }
@@ -60,8 +64,13 @@ fn usage(cluster: &Cluster, rows: &MachineRows, versions: &[VersionEntry]) -> Re
 }
 
 /// A version was current as of its own sequence, which lies within the second that it is dated.
-fn past(cluster: &Cluster, rows: &MachineRows, version: &VersionEntry) -> Result<(), String> {
-    let ask = |query| match ask(rows, &Query::Past { bucket: bucket(), query })? {
+fn past(
+    cluster: &Cluster,
+    rows: &MachineRows,
+    bucket: BucketId,
+    version: &VersionEntry,
+) -> Result<(), String> {
+    let ask = |query| match rows.ask(&Query::Past { bucket, query })? {
         Answer::Past(Some(answer)) => Ok(answer),
         other => Err(format!("the past is {other:?}")),
     };
@@ -84,8 +93,4 @@ fn past(cluster: &Cluster, rows: &MachineRows, version: &VersionEntry) -> Result
         }
     }
     Ok(())
-}
-
-fn ask(rows: &MachineRows, query: &Query) -> Result<Answer, String> {
-    esker_index::answer(rows, query).map_err(|error| error.to_string())
 }

@@ -1,9 +1,15 @@
 //! A machine's rows of the index, read from below the process that uses them.
 
+use crate::clients::LISTED_MAX;
 use crate::world::machine::Machine;
 use bytes::Bytes;
+use esker_index::keys;
+use esker_index::query::{Answer, KeyFilter, Query, VersionEntry};
+use esker_index::records::{GroupRecord, Record};
 use esker_index::rows::{ReadRows, RowsError, Visit};
 use esker_metadata::StoredRows;
+use esker_types::{BucketId, BucketName, Timestamp};
+use std::sync::Arc;
 
 /// What the names of the directory group's keyspaces begin with.
 const KEYSPACES: &str = "sm-0-";
@@ -32,6 +38,46 @@ impl MachineRows {
             let applied = rows.mark().ok()??;
             Some(MachineRows { rows, snapshots, applied })
         })
+    }
+
+    /// The rows of the machine that has applied the most.
+    pub fn newest(machines: &[Arc<Machine>]) -> Option<MachineRows> {
+        machines.iter().filter_map(|machine| MachineRows::of(machine)).max_by_key(MachineRows::time)
+    }
+
+    /// The group's time: that of the last command.
+    pub fn time(&self) -> Timestamp {
+        self.load::<GroupRecord>(&keys::group()).unwrap_or_default().time
+    }
+
+    /// One row.
+    pub fn load<T: Record>(&self, key: &[u8]) -> Option<T> {
+        T::decode(self.get(key).ok()??).ok()
+    }
+
+    /// Answers a query.
+    ///
+    /// # Errors
+    /// A row is corrupt.
+    pub fn ask(&self, query: &Query) -> Result<Answer, String> {
+        esker_index::answer(self, query).map_err(|error| error.to_string())
+    }
+
+    /// A bucket's id and all its versions, if it exists.
+    ///
+    /// # Errors
+    /// A row is corrupt.
+    pub fn versions(&self, name: &str) -> Result<Option<(BucketId, Vec<VersionEntry>)>, String> {
+        let name = BucketName::parse(name).expect("a good name");
+        let Answer::Directory(Some(entry)) = self.ask(&Query::Directory { name })? else { return Ok(None) };
+        let all = Query::Versions {
+            bucket: entry.id,
+            filter: KeyFilter::default(),
+            after: None,
+            limit: LISTED_MAX,
+        };
+        let Answer::Versions(Some(page)) = self.ask(&all)? else { return Ok(None) };
+        Ok(Some((entry.id, page.entries)))
     }
 }
 

@@ -1,10 +1,10 @@
-//! Deletions: no blob is deleted that a version refers to, from a node that has to have it.
+//! Deletions: no blob is deleted that a version or an upload refers to, from a node that has to have it.
 
 use super::{State, Watch};
 use crate::invariants::MachineRows;
 use esker_index::keys::{self, RowKind};
 use esker_index::records::{
-    GarbageItem, GarbageRecord, GroupRecord, ManifestBody, ManifestRecord, PlacementState, Record,
+    GarbageItem, GarbageRecord, ManifestBody, ManifestRecord, PartPage, PlacementState, Record,
     TopologyRecord,
 };
 use esker_index::rows::{ReadRows as _, RowsError};
@@ -58,7 +58,9 @@ impl Watch {
             .iter()
             .find(|one| known.needs(one.node, one.blob).is_some_and(|now| now.epoch == one.state.epoch));
         wrong.map_or(Ok(()), |Suspicion { node, blob, .. }| {
-            Err(format!("{node} has deleted {blob:?}, which it has to have and a version refers to"))
+            Err(format!(
+                "{node} has deleted {blob:?}, which it has to have and a version or an upload refers to"
+            ))
         })
     }
 }
@@ -82,10 +84,11 @@ impl Known {
 impl Known {
     fn read(rows: &MachineRows) -> Result<Known, RowsError> {
         let mut known = Known {
-            time: load::<GroupRecord>(rows, &keys::group()).unwrap_or_default().time,
+            time: rows.time(),
             referenced: BTreeSet::new(),
             placements: BTreeMap::new(),
-            groups: load::<TopologyRecord>(rows, &keys::topology())
+            groups: rows
+                .load::<TopologyRecord>(&keys::topology())
                 .and_then(|record| NonZeroU16::new(record.placements)),
         };
         let mut garbage = BTreeSet::new();
@@ -101,6 +104,9 @@ impl Known {
             {
                 known.referenced.extend(extents.iter().map(|extent| extent.data));
             }
+        })?;
+        each::<PartPage>(rows, RowKind::Parts.tag(), |_, page| {
+            known.referenced.extend(page.parts.iter().filter_map(|part| part.data));
         })?;
         each::<PlacementState>(rows, RowKind::Placement.tag(), |_, state| {
             known.placements.insert(state.group, state);
@@ -127,11 +133,5 @@ fn each<T: Record>(rows: &MachineRows, tag: &[u8], mut take: impl FnMut(&[u8], T
 
 /// The newest rows of all machines.
 fn newest(state: &State) -> Option<Known> {
-    let all = state.machines.iter().filter_map(|machine| MachineRows::of(machine));
-    let newest = all.max_by_key(|rows| load::<GroupRecord>(rows, &keys::group()).map(|group| group.time));
-    Known::read(&newest?).ok()
-}
-
-fn load<T: Record>(rows: &MachineRows, key: &[u8]) -> Option<T> {
-    T::decode(rows.get(key).ok()??).ok()
+    Known::read(&MachineRows::newest(&state.machines)?).ok()
 }

@@ -1,7 +1,7 @@
 //! All machines and gateways of a simulation, and what can be done to them between two steps of time.
 
 use super::clock::SimTime;
-use super::gateway::{self, CLIENTS_MAX, Gateway};
+use super::gateway::{self, CLIENTS_MAX, Gateway, Phase};
 use super::machine::{Failure, Machine};
 use super::node;
 use super::operator;
@@ -30,6 +30,8 @@ pub struct Cluster {
     pub machines: Vec<Arc<Machine>>,
     /// The gateways.
     pub gateways: Vec<Arc<Gateway>>,
+    /// The gateway that never fails.
+    pub steady: Arc<Gateway>,
     /// What processes are told.
     pub plan: Arc<Plan>,
     /// The time.
@@ -65,32 +67,33 @@ impl Cluster {
             scale: scale.clone(),
             watch,
             members: seen,
+            large_upload: scale.features.large_upload.into(),
         });
         let (go_on, goes_on) = watch::channel(true);
-        let gateways: Vec<Arc<Gateway>> = (0..scale.gateways)
-            .map(|number| {
-                Arc::new(Gateway {
-                    number: u32::try_from(number).unwrap_or(0),
-                    clients: u32::try_from(scale.clients).unwrap_or(1),
-                    plan: plan.clone(),
-                    time: time.clone(),
-                    trace: trace.clone(),
-                    oracle: oracle.clone(),
-                    random: random.fork(),
-                    go_on: goes_on.clone(),
-                    session: Arc::new(Mutex::new(None)),
-                })
+        let gateway = |number, clients| {
+            Arc::new(Gateway {
+                number: u32::try_from(number).unwrap_or(0),
+                clients: u32::try_from(clients).unwrap_or(1),
+                plan: plan.clone(),
+                time: time.clone(),
+                trace: trace.clone(),
+                oracle: oracle.clone(),
+                random: random.fork(),
+                go_on: goes_on.clone(),
+                phase: Mutex::new(Phase::Starting),
             })
-            .collect();
+        };
+        let gateways = (0..scale.gateways).map(|number| gateway(number, scale.clients)).collect();
+        let steady = gateway(scale.gateways, 0);
         let mut sim = network(seed, &scale);
         let (orders, given) = mpsc::unbounded_channel();
-        let operator = operator::run(given, plan.clone(), time.clone(), trace.clone(), random.fork());
-        sim.client("operator", operator);
+        sim.client("operator", operator::run(given, steady.clone()));
         let random = random.fork();
         let mut cluster = Cluster {
             sim,
             machines,
             gateways,
+            steady,
             plan,
             time,
             trace,
@@ -224,8 +227,12 @@ impl Cluster {
 
     /// Whether all gateways have reached the cluster once.
     pub fn is_ready(&self) -> bool {
-        let ready = |gateway: &Arc<Gateway>| gateway.session.lock().is_ok_and(|session| session.is_some());
-        self.gateways.iter().all(ready)
+        self.gateways.iter().all(|gateway| gateway.phase() >= Phase::Working)
+    }
+
+    /// Whether all clients and scenarios have ended.
+    pub fn is_done(&self) -> bool {
+        self.gateways.iter().chain([&self.steady]).all(|gateway| gateway.phase() == Phase::Done)
     }
 
     /// Notes an event.

@@ -1,33 +1,43 @@
-//! A gateway: a process without replicas and data, with its clients.
+//! A gateway: a process without replicas and data, whose clients call [`Objects`] as requests over HTTP would.
 
 use super::clock::{SimClock, SimTime};
 use super::link::{Others, network};
-use super::plan::Plan;
-use crate::clients::{Session, Work, make_bucket, work};
+use super::machine::cluster;
+use super::plan::{Plan, Versioning};
+use crate::clients::content::INLINE_BYTES_MAX;
+use crate::clients::{BUCKET, Session, Work, work};
+use crate::faults::SlowBodies;
 use crate::mutants::{ForgetLate, Forgetful, Mutant};
 use crate::oracle::Oracle;
+use crate::scenarios::encryption;
 use crate::trace::Trace;
 use esker_cluster::{
     DamageSink, HealthOptions, ReplicatedStore, StorageNodes, StoreOptions, TopologyWatchOptions,
     TopologyWatcher, ViewHandle,
 };
 use esker_env::{Random as _, SeededRandom};
+use esker_objects::identities::NoIdentityKey;
+use esker_objects::{Components, Objects, Settings};
 use esker_rpc::{BlobStore, Metadata};
-use esker_types::{GroupId, NodeId};
+use esker_s3::S3Error;
+use esker_types::{BucketName, FormatLevel, NodeId};
 use futures::future::join_all;
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::sync::watch;
+use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
 /// More than a gateway has clients: their numbers are a multiple of this and their own.
 pub const CLIENTS_MAX: u32 = 100;
+/// Between two attempts, and between two looks at what is awaited.
+pub const PAUSE: Duration = Duration::from_millis(200);
 
-/// What a gateway is given.
+/// What a gateway is given. It outlives the gateway's processes.
 pub struct Gateway {
     /// Its number, from 0.
     pub number: u32,
-    /// How many clients it has.
+    /// How many clients it has. The one without any runs the scenarios and the final checks, and never fails.
     pub clients: u32,
     /// The cluster.
     pub plan: Arc<Plan>,
@@ -41,39 +51,78 @@ pub struct Gateway {
     pub random: SeededRandom,
     /// False once clients are to stop.
     pub go_on: watch::Receiver<bool>,
-    /// The way to the cluster, for those who look at it from outside.
-    pub session: Arc<Mutex<Option<Session>>>,
+    /// How far it has come.
+    pub phase: Mutex<Phase>,
+}
+
+/// How far a gateway has come.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Phase {
+    /// It has not reached the cluster yet.
+    Starting,
+    /// Its clients work.
+    Working,
+    /// They have stopped.
+    Done,
+}
+
+impl Gateway {
+    /// How far it has come.
+    pub fn phase(&self) -> Phase {
+        *self.phase.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// It has come further.
+    pub fn enter(&self, phase: Phase) {
+        *self.phase.lock().unwrap_or_else(PoisonError::into_inner) = phase;
+    }
+
+    /// Notes an event.
+    pub fn note(&self, event: impl std::fmt::Display) {
+        self.trace.note(self.time.elapsed(), event);
+    }
+
+    /// Retries until it succeeds. The run fails if that takes too long after the last fault.
+    pub async fn retry<T>(&self, attempt: impl AsyncFn() -> Result<T, S3Error>) -> T {
+        loop {
+            match attempt().await {
+                Ok(done) => return done,
+                Err(error) => self.note(format_args!("gateway {} retries: {error}", self.number)),
+            }
+            sleep(PAUSE).await;
+        }
+    }
 }
 
 /// Runs the gateway until the simulation ends.
 pub async fn run(gateway: Arc<Gateway>) -> turmoil::Result {
     let Reach { session, .. } = reach(&gateway)?;
-    // The replies to the topology watcher carry the level.
-    while session.metadata.level(GroupId::DIRECTORY) < gateway.plan.scale.first_level {
-        tokio::time::sleep(Duration::from_millis(100)).await;
-    }
-    while let Err(error) = make_bucket(&session, gateway.plan.scale.versioning).await {
-        tracing::debug!(%error, "no bucket yet");
-        tokio::time::sleep(Duration::from_millis(100)).await;
-    }
-    if let Ok(mut place) = gateway.session.lock() {
-        *place = Some(session.clone());
+    if gateway.phase() == Phase::Starting {
+        await_level(&session, gateway.plan.scale.first_level).await;
+        gateway.retry(async || session.create(None).await).await;
+        if gateway.plan.scale.versioning == Versioning::Kept {
+            gateway.retry(async || session.enable_versioning().await).await;
+        }
+        gateway.enter(Phase::Working);
     }
     let clients = (0..gateway.clients).map(|client| {
         work(Work {
             client: gateway.number * CLIENTS_MAX + client,
-            keys: gateway.plan.scale.keys,
-            versioning: gateway.plan.scale.versioning,
+            gateway: gateway.clone(),
             session: session.clone(),
-            oracle: gateway.oracle.clone(),
-            time: gateway.time.clone(),
-            trace: gateway.trace.clone(),
             random: gateway.random.fork(),
-            go_on: gateway.go_on.clone(),
         })
     });
-    join_all(clients).await;
+    tokio::join!(join_all(clients), encryption::register(&gateway, &session));
+    gateway.enter(Phase::Done);
     std::future::pending().await
+}
+
+/// Waits until the process has heard of a format level. The replies to its topology watcher carry it.
+pub async fn await_level(session: &Session, level: FormatLevel) {
+    while session.level() < level {
+        sleep(PAUSE).await;
+    }
 }
 
 /// A process's way to the cluster.
@@ -91,7 +140,7 @@ pub struct Reach {
 ///
 /// # Errors
 /// Never, in a simulation whose secret is long enough.
-pub fn reach(gateway: &Gateway) -> turmoil::Result<Reach> {
+pub fn reach(gateway: &Arc<Gateway>) -> turmoil::Result<Reach> {
     let clock = Arc::new(SimClock::new(gateway.time.clone()));
     let random = Arc::new(gateway.random.fork());
     let network = network(NodeId(random.u64()), clock)?;
@@ -103,13 +152,30 @@ pub fn reach(gateway: &Gateway) -> turmoil::Result<Reach> {
     let nodes = Arc::new(StorageNodes::new(None, dial, HealthOptions::default()));
     let options = StoreOptions::default();
     let store = ReplicatedStore::new(views.clone(), nodes.clone(), DamageSink::none(), options);
-    let mut blobs: Arc<dyn BlobStore> = Arc::new(store);
-    if gateway.plan.mutant == Some(Mutant::ForgetLate) {
-        blobs = Arc::new(ForgetLate(blobs));
+    let mut storage: Arc<dyn BlobStore> = Arc::new(store);
+    let mut metadata: Arc<dyn Metadata> = metadata;
+    if let Some(mutant) = gateway.plan.mutant {
+        metadata = Arc::new(Forgetful { metadata, mutant });
+        if mutant == Mutant::ForgetLate {
+            storage = Arc::new(ForgetLate(storage));
+        }
     }
-    let metadata: Arc<dyn Metadata> = match gateway.plan.mutant {
-        Some(mutant) => Arc::new(Forgetful { metadata, mutant }),
-        None => metadata,
+    if gateway.clients > 0 {
+        storage = Arc::new(SlowBodies { blobs: storage, gateway: gateway.clone() });
+    }
+    let settings = Settings {
+        cluster: cluster(),
+        key_ring: gateway.plan.scale.features.key_percent.map(|_| encryption::key_ring()),
+        inline_bytes_max: INLINE_BYTES_MAX,
+        ..Settings::default()
     };
-    Ok(Reach { session: Session { metadata, blobs, clock, random }, views, nodes })
+    let components = Components { metadata, storage, identity_keys: Arc::new(NoIdentityKey), clock, random };
+    let objects = Arc::new(Objects::new(components, settings));
+    tokio::spawn(objects.identities.clone().follow(CancellationToken::new()));
+    let session = Session {
+        objects,
+        bucket: BucketName::parse(BUCKET).expect("a good name"),
+        oracle: gateway.oracle.clone(),
+    };
+    Ok(Reach { session, views, nodes })
 }

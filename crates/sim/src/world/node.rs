@@ -5,6 +5,7 @@ use super::machine::{DIR, Machine, ProcessParts, cluster};
 use super::net;
 use super::plan::Plan;
 use crate::mutants::{Careless, Mutant, StaleReads, SweepHeld};
+use crate::scenarios::expiry::DAY_SECONDS;
 use crate::watch::Watched;
 use esker_cluster::background::{Background, BackgroundComponents, BackgroundSettings};
 use esker_cluster::{
@@ -42,8 +43,6 @@ const PAUSE: Duration = Duration::from_millis(300);
 const ENTRIES_PER_SNAPSHOT: u64 = 100;
 /// Longer than clients are patient, so that their uploads mostly succeed.
 const ORPHAN_AGE: Duration = Duration::from_secs(20);
-/// Short, so that usage is sampled several times in a run.
-const DAY_SECONDS: NonZeroU32 = NonZeroU32::new(12).expect("not zero");
 /// What of a disk is left to those who free space.
 const DISK_RESERVE_BYTES: u64 = 1 << 20;
 
@@ -227,13 +226,18 @@ fn background_settings() -> BackgroundSettings {
 }
 
 fn job_settings(plan: &Plan) -> JobSettings {
+    let calendar = match plan.mutant {
+        Some(Mutant::ExpireEarly) => Calendar::with_days_of(NonZeroU32::MIN),
+        Some(Mutant::ExpireNever) => Calendar::default(),
+        _ => Calendar::with_days_of(DAY_SECONDS),
+    };
     JobSettings {
         upkeep_interval: Duration::from_secs(1),
         garbage_grace: Duration::from_secs(1),
         placement_groups: NonZeroU16::new(16).expect("not zero"),
         nodes_expected: NonZeroUsize::new(plan.founders.len()).expect("there are machines"),
         lost_after: None,
-        calendar: Calendar::with_days_of(DAY_SECONDS),
+        calendar,
         ..JobSettings::default()
     }
 }

@@ -1,12 +1,15 @@
 //! What a simulation is made of, as its seed decides it.
 
+use crate::clients;
 use crate::mutants::Mutant;
+use crate::scenarios::expiry;
 use crate::watch::Watch;
 use esker_env::{Random, SeededRandom};
 use esker_rpc::grpc::RemoteMetadata;
 use esker_rpc::transport::Network;
 use esker_types::{FormatLevel, NodeId};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tokio::sync::watch;
 
@@ -26,6 +29,33 @@ pub enum Ending {
     Complete,
     /// Also that nothing is left over.
     Clean,
+}
+
+/// What a simulation does besides its clients' operations. Each seed has some of it, which keeps runs short.
+#[derive(Clone, Debug)]
+pub struct Features {
+    /// After how many percent of the trouble the last gateway registers its key ring; none if there is no ring.
+    pub key_percent: Option<u32>,
+    /// Whether one upload is long enough for two parts.
+    pub large_upload: bool,
+    /// Whether a bucket has lifecycle rules.
+    pub lifecycle: bool,
+}
+
+impl Features {
+    /// They take turns, so that a few seeds in a row have them all.
+    fn draw(seed: u64, random: &SeededRandom) -> Features {
+        Features {
+            key_percent: (seed % 2 == 1).then(|| u32::try_from(random.below(70)).unwrap_or(0)),
+            large_upload: seed % 7 == 2,
+            lifecycle: seed % 3 == 2,
+        }
+    }
+
+    /// The names of all buckets.
+    pub fn buckets(&self) -> impl Iterator<Item = &'static str> {
+        [Some(clients::BUCKET), self.lifecycle.then_some(expiry::BUCKET)].into_iter().flatten()
+    }
 }
 
 /// How large a simulation is and how fast its network and disks are.
@@ -57,11 +87,13 @@ pub struct Scale {
     pub first_level: FormatLevel,
     /// If that is not the newest, it is raised after so many percent of the trouble.
     pub upgrade_percent: u32,
+    /// What else happens.
+    pub features: Features,
 }
 
 impl Scale {
     /// What the seed says.
-    pub fn draw(random: &SeededRandom) -> Scale {
+    pub fn draw(seed: u64, random: &SeededRandom) -> Scale {
         let pick =
             |choices: &[u64]| choices[usize::try_from(random.below(choices.len() as u64)).unwrap_or(0)];
         let count = |choices: &[u64]| usize::try_from(pick(choices)).unwrap_or(1);
@@ -80,6 +112,7 @@ impl Scale {
             disk_delay_max: Duration::from_millis(pick(&[0, 1, 5])),
             first_level: first_level(random),
             upgrade_percent: u32::try_from(10 + random.below(70)).unwrap_or(0),
+            features: Features::draw(seed, random),
         }
     }
 
@@ -112,9 +145,16 @@ pub struct Plan {
     pub watch: Arc<Watch>,
     /// The nodes that may be asked, as they are now.
     pub members: watch::Receiver<Vec<(NodeId, String)>>,
+    /// Whether the large upload is still to come.
+    pub large_upload: AtomicBool,
 }
 
 impl Plan {
+    /// True for at most one client of a run, who then makes the large upload.
+    pub fn take_large_upload(&self) -> bool {
+        self.large_upload.swap(false, Ordering::Relaxed)
+    }
+
     /// The metadata layer as somebody reaches it who has no replica.
     pub fn remote(&self, network: &Network) -> Arc<RemoteMetadata> {
         Arc::new(RemoteMetadata::new(network.clone(), self.members.clone()))

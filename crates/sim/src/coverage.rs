@@ -1,0 +1,58 @@
+//! What a sweep of seeds must bring about. Checks pass trivially for a feature that never runs.
+
+use std::fmt;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+/// Events that runs count with [`Oracle::saw`](crate::oracle::Oracle::saw), each of which some seed must reach.
+const REQUIRED: &[&str] = &[
+    "stale put",
+    "put overtaken by a fence",
+    "stop because of a disk",
+    "snapshot received",
+    "deleted blob",
+    "upgrade during a fault",
+    "author kept",
+    "past exact",
+    "removal remembered",
+    "usage sampled",
+    "upload completed",
+    "upload of two parts completed",
+    "upload aborted",
+    "upload abandoned",
+    "part replaced",
+    "encrypted read",
+    "encrypted upload read",
+    "version expired",
+    "version expired after its retention",
+    "version kept by a legal hold",
+];
+
+/// How often the runs of a sweep reached each required event.
+#[derive(Debug, Default)]
+pub struct Coverage([AtomicU64; REQUIRED.len()]);
+
+impl Coverage {
+    /// Adds the counts in what a run printed.
+    pub fn add(&self, output: &str) {
+        for (event, total) in REQUIRED.iter().zip(&self.0) {
+            let rest = output.split_once(&format!("{event:?}: ")).map_or("", |(_, rest)| rest);
+            let count = rest.split([',', '}']).next().and_then(|count| count.parse().ok());
+            total.fetch_add(count.unwrap_or(0), Ordering::Relaxed);
+        }
+    }
+
+    /// The events that no run has reached.
+    pub fn missing(&self) -> Vec<&'static str> {
+        self.totals().filter(|(_, total)| *total == 0).map(|(event, _)| event).collect()
+    }
+
+    fn totals(&self) -> impl Iterator<Item = (&'static str, u64)> {
+        REQUIRED.iter().zip(&self.0).map(|(event, total)| (*event, total.load(Ordering::Relaxed)))
+    }
+}
+
+impl fmt::Display for Coverage {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_map().entries(self.totals()).finish()
+    }
+}

@@ -1,0 +1,73 @@
+//! Lifecycle rules remove no version that is current, locked, or not yet due.
+//!
+//! The dates are computed here and not by the product's calendar, and locks are those that the client asked for.
+
+use super::rows::MachineRows;
+use crate::clients::content::value_of;
+use crate::oracle::Oracle;
+use crate::scenarios::expiry::{BUCKET, DAY_SECONDS};
+use crate::world::Cluster;
+use esker_index::query::VersionEntry;
+use esker_types::{LegalHold, Sequence, Timestamp};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The past of the bucket that has rules.
+#[derive(Debug, Default)]
+pub struct Expiry {
+    /// The group's time at the last look.
+    time: Timestamp,
+    /// Every version that it ever had.
+    seen: BTreeMap<Sequence, VersionEntry>,
+    /// Those that it had at the last look.
+    present: BTreeSet<Sequence>,
+}
+
+impl Expiry {
+    /// Checks the versions that are gone since the last look.
+    ///
+    /// # Errors
+    /// One of them should have stayed.
+    pub fn look(&mut self, cluster: &Cluster) -> Result<(), String> {
+        // Rows go back in time when the machine with the newest ones loses power.
+        let Some(rows) = MachineRows::newest(&cluster.machines).filter(|rows| rows.time() > self.time) else {
+            return Ok(());
+        };
+        let Some((_, versions)) = rows.versions(BUCKET)? else { return Ok(()) };
+        self.time = rows.time();
+        let before = std::mem::replace(&mut self.present, versions.iter().map(|it| it.sequence).collect());
+        self.seen.extend(versions.into_iter().map(|version| (version.sequence, version)));
+        before.difference(&self.present).try_for_each(|gone| self.judge(&self.seen[gone], &cluster.oracle))
+    }
+
+    fn judge(&self, gone: &VersionEntry, oracle: &Oracle) -> Result<(), String> {
+        let wrong = |why: String| Err(format!("{gone:?} was removed by {:?}, although {why}", self.time));
+        let Some(due) = self.due(gone) else { return wrong("it was current".to_owned()) };
+        if self.time < due {
+            return wrong(format!("it is due at {due:?}"));
+        }
+        let lock = gone.record.object().map(|object| oracle.lock_of(value_of(object))).unwrap_or_default();
+        if lock.legal_hold == Some(LegalHold::On) || lock.retention.is_some_and(|it| it.until > self.time) {
+            return wrong(format!("it was written with {lock:?}"));
+        }
+        oracle.saw("version expired");
+        if lock.retention.is_some_and(|retention| retention.until > due) {
+            oracle.saw("version expired after its retention");
+        }
+        Ok(())
+    }
+
+    /// The first midnight that is a day or more after the version was replaced; none if it never was.
+    fn due(&self, version: &VersionEntry) -> Option<Timestamp> {
+        let mut newer = self.seen.range(version.sequence..).skip(1).map(|(_, newer)| newer);
+        let replaced = newer.find(|newer| newer.key == version.key)?.record.last_modified;
+        let day = u64::from(DAY_SECONDS.get()) * 1_000_000;
+        Some(Timestamp((replaced.0 + day).next_multiple_of(day)))
+    }
+
+    /// Counts the versions that are left although they are due. Once all else has expired, those are the held ones.
+    pub fn count_held(&self, oracle: &Oracle) {
+        let overdue =
+            |sequence: &&Sequence| self.due(&self.seen[*sequence]).is_some_and(|due| due < self.time);
+        self.present.iter().filter(overdue).for_each(|_| oracle.saw("version kept by a legal hold"));
+    }
+}

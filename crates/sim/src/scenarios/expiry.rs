@@ -1,0 +1,85 @@
+//! A bucket whose noncurrent versions expire after a day, and some of whose versions are locked.
+//!
+//! Nothing but the rule removes a version here. [`Expiry`](crate::invariants::Expiry) checks each removal.
+
+use super::CLIENT;
+use crate::clients::{Session, WriteOptions, key};
+use crate::world::gateway::{Gateway, await_level};
+use esker_env::{Random as _, SeededRandom};
+use esker_index::query::VersionEntry;
+use esker_s3::lifecycle::{LifecycleConfiguration, TransitionMinimum};
+use esker_s3::xml::read::lifecycle_rules;
+use esker_types::{BucketLock, FormatLevel, LegalHold, Retention, RetentionMode, Timestamp, VersionLock};
+use std::num::NonZeroU32;
+use std::time::Duration;
+use tokio::time::sleep;
+
+/// The bucket's name.
+pub const BUCKET: &str = "expiring";
+/// Short, so that versions expire while things fail.
+pub const DAY_SECONDS: NonZeroU32 = NonZeroU32::new(2).expect("not zero");
+const RULES: &str = "<LifecycleConfiguration><Rule><Filter/><Status>Enabled</Status><NoncurrentVersionExpiration>\
+    <NoncurrentDays>1</NoncurrentDays></NoncurrentVersionExpiration></Rule></LifecycleConfiguration>";
+const KEYS: u64 = 3;
+const VALUE_BYTES_MAX: usize = 32 << 10;
+/// Retentions end before a version is due, or up to some days after.
+const RETENTION_MILLIS: std::ops::Range<u64> = 2_000..6_000;
+/// Longer than the invariant takes between two looks, so that it sees each version.
+const PAUSE_MILLIS: std::ops::Range<u64> = 200..800;
+
+pub(super) async fn run(host: &Gateway, session: &Session) {
+    if !host.plan.scale.features.lifecycle {
+        return;
+    }
+    await_level(session, FormatLevel::Three).await;
+    let (session, random) = (session.in_bucket(BUCKET), &host.random);
+    host.retry(async || session.create(Some(BucketLock::default())).await).await;
+    let rules = lifecycle_rules(RULES.as_bytes()).expect("good rules");
+    let rules = LifecycleConfiguration { rules, transition_minimum: TransitionMinimum::default() };
+    host.retry(async || session.objects.set_bucket_setting(&session.bucket, Some(&rules)).await).await;
+    // Retentions count from a date of the bucket, since the time that a node reports may be off by an hour.
+    let mut last_written = None;
+    while *host.go_on.borrow() {
+        let (key, options) = (key(random.below(KEYS)), session.options(CLIENT));
+        if random.chance(1, 5) {
+            let deleted = session.delete(&key, None, &options).await;
+            host.note(format_args!("{BUCKET}: {key} is deleted: {deleted:?}"));
+        } else {
+            let (value, lock) = (session.small_value(VALUE_BYTES_MAX), draw_lock(random, last_written));
+            host.oracle.locked(value, lock);
+            let written = session.put(&key, value, &WriteOptions { lock, ..options }).await;
+            let date = written.map(|written| written.last_modified);
+            host.note(format_args!("{BUCKET}: {key} is {value} with {lock:?}: {date:?}"));
+            last_written = date.ok();
+        }
+        sleep(Duration::from_millis(within(random, PAUSE_MILLIS))).await;
+    }
+}
+
+fn draw_lock(random: &SeededRandom, now: Option<Timestamp>) -> VersionLock {
+    let retention =
+        |mode| now.map(|now| Retention { mode, until: now.plus_millis(within(random, RETENTION_MILLIS)) });
+    match random.below(8) {
+        0 => VersionLock { retention: None, legal_hold: Some(LegalHold::On) },
+        1 => VersionLock { retention: retention(RetentionMode::Compliance), legal_hold: None },
+        2 => VersionLock { retention: retention(RetentionMode::Governance), legal_hold: None },
+        _ => VersionLock::default(),
+    }
+}
+
+fn within(random: &SeededRandom, range: std::ops::Range<u64>) -> u64 {
+    range.start + random.below(range.end - range.start)
+}
+
+/// A version that the rule has yet to remove, if there is one. In the end only current and held versions are left.
+///
+/// # Errors
+/// The bucket can't be listed.
+pub async fn unexpired(session: &Session) -> Result<Option<String>, String> {
+    let is_held = |version: &VersionEntry| {
+        version.record.object().is_some_and(|object| object.lock.legal_hold == Some(LegalHold::On))
+    };
+    let versions = session.in_bucket(BUCKET).versions().await.map_err(|error| error.to_string())?;
+    let left = versions.iter().find(|version| !version.latest && !is_held(version));
+    Ok(left.map(|version| format!("{version:?} has not expired")))
+}

@@ -1,0 +1,19 @@
+//! What the linearizability checker can't express, each with an oracle of its own.
+//!
+//! A scenario begins once the format level allows it. It runs on the gateway that never fails, so that it can follow a job to
+//! its end. The jobs themselves run on the other processes, under the same faults as everything else.
+
+pub mod encryption;
+pub mod expiry;
+
+use crate::clients::Session;
+use crate::world::gateway::{Gateway, Phase};
+
+/// The client number of the scenarios' own writes.
+const CLIENT: u32 = u32::MAX - 1;
+
+/// Runs the scenarios that the seed chose, until clients are told to stop and the last job has ended.
+pub async fn run(host: &Gateway, session: &Session) {
+    tokio::join!(encryption::run(host, session), expiry::run(host, session));
+    host.enter(Phase::Done);
+}
