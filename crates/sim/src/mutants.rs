@@ -2,7 +2,7 @@
 
 use async_trait::async_trait;
 use clap::ValueEnum;
-use esker_index::command::{CommandBody, DataCommand, ObjectCommand, WithoutTraces};
+use esker_index::command::{CommandBody, DataCommand, Guard, ObjectCommand};
 use esker_index::outcome::{Done, Outcome};
 use esker_index::query::{Answer, Query};
 use esker_rpc::testing::Delegate;
@@ -140,7 +140,7 @@ impl Metadata for Forgetful {
             (Mutant::ForgetRemovals, body @ CommandBody::Object(ObjectCommand::DeleteObject(_)))
                 if self.level(group) >= FormatLevel::Four =>
             {
-                *body = WithoutTraces::new(body.clone()).into();
+                *body = body.clone().with(Guard::WithoutTraces);
             }
             _ => {}
         }

@@ -2,7 +2,7 @@
 
 use super::OpContext;
 use esker_access::Principal;
-use esker_index::command::{ChangeIdentities, CommandBody, WithMfaCode};
+use esker_index::command::{ChangeIdentities, CommandBody, Guard};
 use esker_objects::identities::Changed;
 use esker_objects::refusal::needs_mfa_code;
 use esker_s3::{ErrorCode, S3Error};
@@ -21,14 +21,10 @@ pub(super) enum MfaCode {
 
 impl MfaCode {
     /// A command with what this says. It is refused without a code if it needs one.
-    pub(super) fn attach<C>(self, command: C) -> CommandBody
-    where
-        CommandBody: From<C>,
-        WithMfaCode: From<C>,
-    {
+    pub(super) fn attach(self, command: impl Into<CommandBody>) -> CommandBody {
         match self {
             MfaCode::Unused => command.into(),
-            MfaCode::Accepted => WithMfaCode::from(command).into(),
+            MfaCode::Accepted => command.into().with(Guard::MfaVerified),
         }
     }
 }

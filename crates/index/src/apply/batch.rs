@@ -2,13 +2,15 @@
 
 use super::{Applied, Context, done, or_refuse, refuse};
 use crate::answer::batch::failures;
-use crate::command::{BatchChange, BatchTask, ChangeBatchJob, CreateBatchJob};
+use crate::command::{BatchChange, ChangeBatchJob, CreateBatchJob};
 use crate::keys;
 use crate::outcome::Refusal;
-use crate::records::{BatchDefinition, BatchFailure, BatchJob, BatchProgress, BatchStatus as Status};
+use crate::records::{
+    BatchDefinition, BatchFailure, BatchId, BatchJob, BatchProgress, BatchStatus as Status,
+};
 use crate::rows::{Rows, RowsError};
 use crate::store::load;
-use esker_types::Timestamp;
+use esker_types::{GroupId, Timestamp};
 
 /// Once this many tasks are settled, a job fails if more than half of them did.
 const FAILURE_SAMPLE: u64 = 1_000;
@@ -43,12 +45,21 @@ pub(crate) fn create<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &C
     done()
 }
 
-pub(crate) fn task<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &BatchTask) -> Applied {
-    let row = keys::batch_job(command.id);
+/// Applies a task's command, and settles the task if it succeeds.
+pub(crate) fn task<R: Rows + ?Sized>(
+    context: &mut Context<'_, R>,
+    id: BatchId,
+    task: u64,
+    command: impl FnOnce(&mut Context<'_, R>) -> Applied,
+) -> Applied {
+    if context.group_id != GroupId::DIRECTORY {
+        refuse!(Refusal::Malformed);
+    }
+    let row = keys::batch_job(id);
     let Some(before) = load::<BatchJob, _>(context.rows, &row)? else { refuse!(Refusal::NoSuchBatchJob) };
     let mut job = before.clone();
-    or_refuse!(settle(&mut job, command.task));
-    let outcome = command.command.apply(context)?;
+    or_refuse!(settle(&mut job, task));
+    let outcome = command(context)?;
     if outcome.is_ok() {
         save(context, &before, job);
     }

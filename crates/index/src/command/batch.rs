@@ -1,16 +1,16 @@
 //! Commands of batch jobs.
 
+use super::CommandBody;
 use super::family::{Payload, Scope, family};
-use super::{CommandBody, GuardedCommand};
 use crate::apply::{Applied, Context, batch};
 use crate::codec::{Malformed, Reader, Writer};
 use crate::records::{BatchDefinition, BatchFailure, BatchId, Record as _};
 use crate::rows::Rows;
-use esker_types::{DataId, FormatLevel};
+use esker_types::FormatLevel;
 
 family! {
-    /// Batch jobs. No other command can contain one of these.
-    Batch(BatchCommand): CreateBatchJob, ChangeBatchJob, BatchTask,
+    /// Batch jobs.
+    Batch(BatchCommand): CreateBatchJob, ChangeBatchJob,
 }
 
 /// Creates a job. Repeating it with the same document changes nothing.
@@ -154,49 +154,5 @@ impl Payload for ChangeBatchJob {
 
     fn level(&self) -> FormatLevel {
         FormatLevel::Four
-    }
-}
-
-/// Carries out a task's write and settles the task in the same commit, unless it is settled already or its job is not active.
-/// If the write is refused, the task stays open.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct BatchTask {
-    /// The job.
-    pub id: BatchId,
-    /// The task's number.
-    pub task: u64,
-    /// The write; never a [`BatchCommand`].
-    pub command: Box<CommandBody>,
-}
-
-impl Payload for BatchTask {
-    const NUMBER: u8 = 142;
-    const SCOPE: Scope = Scope::DirectoryGroup;
-    const ADDS_DATA: bool = true;
-
-    fn write(&self, w: &mut Writer) {
-        self.id.write(w);
-        self.command.write(w.u64(self.task));
-    }
-
-    fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        let (id, task, number) = (BatchId::read(r)?, r.u64()?, r.u8()?);
-        let command = match GuardedCommand::read(r, number)? {
-            None => CommandBody::read_unguarded(r, number)?.ok_or(r.malformed())?,
-            Some(guarded) => guarded,
-        };
-        Ok(BatchTask { id, task, command: Box::new(command) })
-    }
-
-    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
-        batch::task(context, self)
-    }
-
-    fn level(&self) -> FormatLevel {
-        self.command.level().max(FormatLevel::Four)
-    }
-
-    fn new_data(&self) -> Vec<(DataId, u64)> {
-        self.command.new_data()
     }
 }

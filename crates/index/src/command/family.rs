@@ -2,7 +2,7 @@
 //!
 //! A new kind is a payload with its `impl`, a line in its family and a handler in `apply`; nothing else has to know it.
 
-use super::CommandBody;
+use super::{CommandBody, Fields};
 use crate::apply::{Applied, Context, refuse};
 use crate::codec::{Malformed, Reader, Writer};
 use crate::outcome::Refusal;
@@ -56,6 +56,16 @@ pub(crate) trait Payload: Sized + Into<CommandBody> {
     /// Whether it needs its fields about encryption.
     fn is_encrypted(&self) -> bool {
         false
+    }
+
+    /// Its optional fields that are set. New fields go here, not under another number; a command with any needs level 5.
+    fn fields(&self) -> Fields {
+        Fields::default()
+    }
+
+    /// Sets the optional field with this tag. An unknown tag is an error.
+    fn read_field(&mut self, _tag: u8, r: &mut Reader) -> Result<(), Malformed> {
+        Err(r.malformed())
     }
 
     /// Does what it says.
@@ -147,6 +157,18 @@ macro_rules! family {
                         payload.write(w.u8($payload::EXTENDED_NUMBER));
                     })+
                     $($family::$payload(payload) => payload.write(w.u8($payload::NUMBER)),)+
+                }
+            }
+
+            pub(super) fn fields(&self) -> $crate::command::Fields {
+                match self {
+                    $($family::$payload(payload) => payload.fields(),)+
+                }
+            }
+
+            pub(super) fn read_field(&mut self, tag: u8, r: &mut Reader) -> Result<(), Malformed> {
+                match self {
+                    $($family::$payload(payload) => payload.read_field(tag, r),)+
                 }
             }
 

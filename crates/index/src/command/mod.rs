@@ -3,18 +3,16 @@
 //! A command carries everything that is not determined by the rows: times, ids and entropy are chosen before it
 //! is proposed. Its encoding is what the Raft log stores, so it is versioned like every stored format.
 
-mod as_configured;
 mod batch;
 mod buckets;
 mod cluster;
 mod data;
 mod encryption;
 mod family;
-mod guarded;
+mod fields;
+mod guards;
 mod identities;
-mod if_unchanged;
 mod lifecycle;
-mod low_space;
 mod objects;
 mod removal;
 mod undo;
@@ -27,8 +25,7 @@ mod versions;
 use crate::apply::{Applied, Context};
 use crate::codec::{Malformed, Reader, Writer};
 use crate::rows::Rows;
-pub use as_configured::AsConfigured;
-pub use batch::{BatchChange, BatchCommand, BatchTask, ChangeBatchJob, CreateBatchJob};
+pub use batch::{BatchChange, BatchCommand, ChangeBatchJob, CreateBatchJob};
 pub use buckets::{
     ActivateBucket, BucketCommand, CreateBucket, OpenBucket, PurgeBucket, PutBucketLock, PutBucketSetting,
     PutVersioning, RemoveBucket, SealBucket,
@@ -45,12 +42,11 @@ pub use data::{
 pub(crate) use data::{read_blobs, write_blobs};
 pub use encryption::{EncryptVersion, EncryptionCommand, EnvelopeHolder, NewEnvelope, Rewrap};
 use esker_types::{DataId, FormatLevel, RequestId, Timestamp};
-pub use guarded::{GuardedCommand, KeepVersions, WithMfaCode};
+use fields::{Extensible, Fields};
+pub use guards::{Guard, Guarded, SeenVersion};
 pub use identities::{ChangeIdentities, IdentityCommand};
 pub(crate) use identities::{read_changes, write_changes};
-pub use if_unchanged::{IfUnchanged, SeenVersion};
 pub use lifecycle::{LifecycleCommand, PutLifecycleWalk};
-pub use low_space::{LowSpaceCommand, WithoutTraces};
 pub use objects::{CopyObject, DeleteObject, ObjectCommand, PutObject};
 pub use removal::{Expected, ExpireObjects, KeyRemovals, RemoveVersions, VersionRemoval};
 use std::ops::Range;
@@ -94,8 +90,6 @@ pub enum CommandBody {
     Object(ObjectCommand),
     /// Undo jobs.
     Undo(UndoCommand),
-    /// Any other, on a disk that is nearly full.
-    LowSpace(LowSpaceCommand),
     /// Multipart uploads.
     Upload(UploadCommand),
     /// Stored data.
@@ -112,18 +106,17 @@ pub enum CommandBody {
     Version(VersionCommand),
     /// Lifecycle rules.
     Lifecycle(LifecycleCommand),
-    /// Others, under a condition, or with what their sender may not, or has proven.
-    Guarded(GuardedCommand),
+    /// Any other, with guards. See [`CommandBody::with`].
+    Guarded(Guarded),
 }
 
 /// Does the same with a command of any family.
 macro_rules! each_family {
-    ($body:expr, $command:ident => $value:expr) => {
+    ($body:expr, $command:ident => $value:expr, $guarded:pat => $of_guarded:expr) => {
         match $body {
             CommandBody::Bucket($command) => $value,
             CommandBody::Object($command) => $value,
             CommandBody::Undo($command) => $value,
-            CommandBody::LowSpace($command) => $value,
             CommandBody::Upload($command) => $value,
             CommandBody::Data($command) => $value,
             CommandBody::Encryption($command) => $value,
@@ -132,7 +125,7 @@ macro_rules! each_family {
             CommandBody::Identity($command) => $value,
             CommandBody::Version($command) => $value,
             CommandBody::Lifecycle($command) => $value,
-            CommandBody::Guarded($command) => $value,
+            CommandBody::Guarded($guarded) => $of_guarded,
         }
     };
 }
@@ -167,49 +160,35 @@ impl CommandBody {
 
     /// Whether the index grows by it as far as a client decides, so that a nearly full disk refuses it.
     pub fn adds_data(&self) -> bool {
-        each_family!(self, command => command.adds_data())
+        each_family!(self, command => command.adds_data(), guarded => guarded.adds_data())
     }
 
     /// The lowest level of a group that takes it: a replica of an earlier release could not read it in the log.
     pub fn level(&self) -> FormatLevel {
-        each_family!(self, command => command.level())
+        let level = each_family!(self, command => command.level(), guarded => guarded.level());
+        if self.fields().is_empty() { level } else { level.max(FormatLevel::Five) }
     }
 
     /// Stored data that is garbage if the command is refused, with its length in bytes.
     pub(crate) fn new_data(&self) -> Vec<(DataId, u64)> {
-        each_family!(self, command => command.new_data())
+        each_family!(self, command => command.new_data(), guarded => guarded.command.new_data())
     }
 
     pub(crate) fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
-        each_family!(self, command => command.apply(context))
+        each_family!(self, command => command.apply(context), guarded => guarded.apply(context))
     }
 
     fn write(&self, w: &mut Writer) {
-        each_family!(self, command => command.write(w));
+        self.fields().write(w);
+        each_family!(self, command => command.write(w), guarded => guarded.write(w));
     }
 
-    fn read(r: &mut Reader) -> Result<CommandBody, Malformed> {
-        let number = r.u8()?;
-        match LowSpaceCommand::read(r, number)? {
-            Some(command) => Ok(command),
-            None => CommandBody::read_as_proposed(r, number),
-        }
+    /// The command that begins with this number, which is not a guard's.
+    fn read_unguarded(r: &mut Reader, number: u8) -> Result<CommandBody, Malformed> {
+        Fields::read(r, number, CommandBody::read_payload)
     }
 
-    /// The command with this number, unless it is one that only leaders make.
-    fn read_as_proposed(r: &mut Reader, number: u8) -> Result<CommandBody, Malformed> {
-        if let Some(command) = BatchCommand::read(r, number)? {
-            return Ok(command);
-        }
-        let command = match GuardedCommand::read(r, number)? {
-            None => CommandBody::read_unguarded(r, number)?,
-            guarded => guarded,
-        };
-        command.ok_or(r.malformed())
-    }
-
-    /// The command with this number, unless it has another one in it.
-    fn read_unguarded(r: &mut Reader, number: u8) -> Result<Option<CommandBody>, Malformed> {
+    fn read_payload(r: &mut Reader, number: u8) -> Result<CommandBody, Malformed> {
         let families = [
             BucketCommand::read,
             ObjectCommand::read,
@@ -221,13 +200,25 @@ impl CommandBody {
             IdentityCommand::read,
             VersionCommand::read,
             LifecycleCommand::read,
+            BatchCommand::read,
         ];
         for read in families {
             if let Some(command) = read(r, number)? {
-                return Ok(Some(command));
+                return Ok(command);
             }
         }
-        Ok(None)
+        Err(r.malformed())
+    }
+}
+
+impl Extensible for CommandBody {
+    fn fields(&self) -> Fields {
+        // The fields of a guarded command follow its guards.
+        each_family!(self, command => command.fields(), _ => Fields::default())
+    }
+
+    fn read_field(&mut self, tag: u8, r: &mut Reader) -> Result<(), Malformed> {
+        each_family!(self, command => command.read_field(tag, r), _ => Err(r.malformed()))
     }
 }
 
@@ -261,7 +252,7 @@ impl Command {
             request: RequestId::from_bytes(r.array()?),
             deadline: r.time()?,
             proposed_at: r.time()?,
-            body: CommandBody::read(&mut r)?,
+            body: Guarded::read(&mut r)?,
         };
         r.finish()?;
         Ok(command)

@@ -4,7 +4,7 @@ use crate::support::golden::{self, pinned, record_at};
 use crate::support::requests::{BUCKET, copy, group_at, put};
 use crate::support::rows::Group;
 use esker_index::command::BatchChange::{self, *};
-use esker_index::command::{BatchTask, ChangeBatchJob, CommandBody, CreateBatchJob, NewData};
+use esker_index::command::{ChangeBatchJob, CommandBody, CreateBatchJob, Guard, NewData};
 use esker_index::outcome::{Outcome, OutcomeRecord, Refusal};
 use esker_index::query::{Answer, BatchAnswer, BatchQuery, Query};
 use esker_index::records::{BatchDefinition, BatchFailure, BatchId, BatchJob, BatchProgress, BatchStatus};
@@ -27,7 +27,7 @@ fn failure() -> BatchFailure {
 }
 
 fn task(task: u64, source: &str) -> CommandBody {
-    BatchTask { id: ID, task, command: Box::new(copy(source, "copy").into()) }.into()
+    CommandBody::from(copy(source, "copy")).with(Guard::BatchTask { id: ID, task })
 }
 
 fn change(group: &mut Group, change: BatchChange) -> Outcome {

@@ -6,9 +6,7 @@ use crate::support::requests::{
     version,
 };
 use crate::support::rows::Group;
-use esker_index::command::{
-    CommandBody, IfUnchanged, KeepVersions, NewData, PutTags, SealBucket, SeenVersion, StoredData,
-};
+use esker_index::command::{CommandBody, Guard, NewData, PutTags, SealBucket, SeenVersion, StoredData};
 use esker_index::outcome::{Done, Outcome, OutcomeRecord, Refusal};
 use esker_index::query::{Answer, Query};
 use esker_index::records::VersionState;
@@ -29,7 +27,7 @@ fn group() -> Group {
 }
 
 fn keep(group: &mut Group, command: impl Into<CommandBody>) -> Outcome {
-    group.run(KeepVersions { command: Box::new(command.into()) }.into())
+    group.run(command.into().with(Guard::KeepVersions))
 }
 
 #[test]
@@ -81,7 +79,7 @@ fn what_removes_nothing_is_done_in_every_bucket() {
 fn only_writes_of_objects_and_uploads_can_be_asked_for_so() {
     let mut group = group();
     assert_eq!(keep(&mut group, SealBucket { bucket: BUCKET }), Err(Refusal::Malformed));
-    let once = KeepVersions { command: Box::new(put("a", stored(9)).into()) };
+    let once = CommandBody::from(put("a", stored(9))).with(Guard::KeepVersions);
     assert_eq!(keep(&mut group, once), Err(Refusal::RemovesVersion), "twice is as good as once");
 }
 
@@ -93,7 +91,7 @@ fn what_was_allowed_by_a_version_s_tags_is_refused_once_they_have_changed() {
         SeenVersion { target: target("a"), version: None, state: Some(found.record.state(found.sequence)) };
     let if_same = |group: &mut Group, seen: &SeenVersion| {
         let tag = PutTags { target: target("a"), version: None, tags: vec![("a".into(), "1".into())] };
-        group.run(IfUnchanged::new(vec![seen.clone()], tag.into()).into())
+        group.run(CommandBody::from(tag).with(Guard::IfUnchanged(vec![seen.clone()])))
     };
     assert!(if_same(&mut group, &seen).is_ok());
     assert_eq!(if_same(&mut group, &seen), Err(Refusal::VersionMoved), "it has got tags");
@@ -105,15 +103,15 @@ fn what_was_allowed_by_a_version_s_tags_is_refused_once_they_have_changed() {
 
 #[test]
 fn writes_that_keep_versions_are_golden() {
-    let keep = KeepVersions { command: Box::new(delete("a", None).into()) };
+    let keep = CommandBody::from(delete("a", None)).with(Guard::KeepVersions);
     let state = Some(VersionState { sequence: Sequence(1), changes: 2 });
     let seen = SeenVersion { target: target("a"), version: Some(VersionId::Null), state };
-    let unchanged = IfUnchanged::new(vec![seen], delete("a", None).into());
+    let unchanged = CommandBody::from(delete("a", None)).with(Guard::IfUnchanged(vec![seen]));
     let refusal = OutcomeRecord(Err(Refusal::RemovesVersion));
     let all = [
-        ("keep versions", golden::command(keep.into())),
+        ("keep versions", golden::command(keep)),
         ("removes version", record_at(FormatLevel::Three, refusal)),
-        ("if a version is unchanged", golden::command(unchanged.into())),
+        ("if a version is unchanged", golden::command(unchanged)),
         ("version moved", record_at(FormatLevel::Three, OutcomeRecord(Err(Refusal::VersionMoved)))),
     ];
     pinned(&all, &expect_file!["../golden/level-3-guarded.txt"]);

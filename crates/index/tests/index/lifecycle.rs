@@ -6,8 +6,8 @@ use crate::support::requests::{BUCKET, UPLOAD, create_upload, group_at, put, tar
 use crate::support::rows::Group;
 use bytes::Bytes;
 use esker_index::command::{
-    AbortUpload, AsConfigured, CommandBody, NewData, OpenBucket, PurgeBucket, PutBucketSetting,
-    PutLifecycleWalk, SealBucket,
+    AbortUpload, CommandBody, Guard, NewData, OpenBucket, PurgeBucket, PutBucketSetting, PutLifecycleWalk,
+    SealBucket,
 };
 use esker_index::outcome::{Done, Outcome, Refusal, Step};
 use esker_index::query::{Answer, LifecycleBucket, Query};
@@ -83,7 +83,7 @@ fn a_walk_goes_with_its_bucket() {
 fn a_changed_configuration_voids_what_was_decided_by_the_old_one() {
     let mut group = group_at(FormatLevel::Three, VersioningState::Unversioned);
     let as_configured = |group: &mut Group, settings: u64, command: CommandBody| -> Outcome {
-        group.run(AsConfigured { bucket: BUCKET, settings, command: Box::new(command) }.into())
+        group.run(command.with(Guard::AsConfigured { bucket: BUCKET, settings }))
     };
     let abort = || AbortUpload { target: target("a"), upload: UPLOAD }.into();
     group.run(create_upload("a").into()).expect("it begins");
@@ -98,13 +98,13 @@ fn a_changed_configuration_voids_what_was_decided_by_the_old_one() {
 #[test]
 fn walks_are_golden() {
     let abort = AbortUpload { target: target("a"), upload: UPLOAD }.into();
-    let guarded = AsConfigured { bucket: BUCKET, settings: 7, command: Box::new(abort) };
+    let guarded = CommandBody::with(abort, Guard::AsConfigured { bucket: BUCKET, settings: 7 });
     let without = LifecycleWalk { next_due: None, position: None, ..walk() };
     let all = [
         ("walk", record_at(FormatLevel::Three, walk())),
         ("finished walk", record_at(FormatLevel::Three, without)),
         ("put walk", golden::command(PutLifecycleWalk { bucket: BUCKET, walk: walk() }.into())),
-        ("as configured", golden::command(guarded.into())),
+        ("as configured", golden::command(guarded)),
     ];
     pinned(&all, &expect_file!["../golden/level-3-lifecycle.txt"]);
 }

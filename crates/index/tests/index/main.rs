@@ -9,6 +9,7 @@ mod encryption;
 mod formats;
 mod garbage;
 mod guarded;
+mod guards;
 mod identities;
 mod levels;
 mod lifecycle;

@@ -4,7 +4,7 @@ use crate::support::golden::{self, pinned, record_at};
 use crate::support::requests::{BUCKET, delete, group_at, put};
 use crate::support::rows::Group;
 use esker_index::command::{
-    CreateBucket, DeleteObject, NewData, OpenBucket, PutBucketSetting, PutVersioning, WithMfaCode,
+    CommandBody, CreateBucket, DeleteObject, Guard, NewData, OpenBucket, PutBucketSetting, PutVersioning,
 };
 use esker_index::outcome::{Done, Marker, Outcome, OutcomeRecord, Refusal};
 use esker_index::query::{Answer, Query, SettingKind};
@@ -15,8 +15,8 @@ fn switch(mfa_delete: MfaDelete) -> PutVersioning {
     PutVersioning { bucket: BUCKET, state: VersioningState::Suspended, mfa_delete: Some(mfa_delete) }
 }
 
-fn with_code(group: &mut Group, command: impl Into<WithMfaCode>) -> Outcome {
-    group.run(command.into().into())
+fn with_code(group: &mut Group, command: impl Into<CommandBody>) -> Outcome {
+    group.run(command.into().with(Guard::MfaVerified))
 }
 
 fn mfa_delete(group: &Group) -> Option<MfaDelete> {
@@ -93,9 +93,9 @@ fn what_mfa_delete_and_first_settings_add_is_golden() {
     let by_id = delete("a", Some(VersionId::Null));
     let all = [
         ("put versioning with mfa delete", golden::command(switch(MfaDelete::Enabled).into())),
-        ("delete with code", golden::command(WithMfaCode::from(by_id).into())),
+        ("delete with code", golden::command(CommandBody::from(by_id).with(Guard::MfaVerified))),
         ("put versioning with code", {
-            golden::command(WithMfaCode::from(switch(MfaDelete::Disabled)).into())
+            golden::command(CommandBody::from(switch(MfaDelete::Disabled)).with(Guard::MfaVerified))
         }),
         ("bucket", group.answer(&Query::Bucket { bucket: BUCKET }).encode(FormatLevel::Three).to_vec()),
         ("create bucket with settings", golden::command(create.into())),

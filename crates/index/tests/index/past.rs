@@ -5,8 +5,8 @@ mod jobs;
 
 use crate::support::rows::Group;
 use esker_index::command::{
-    CommandBody, DeleteObject, Expected, KeyRemovals, NewData, NewObject, OpenBucket, PutObject,
-    PutVersioning, RaiseLevel, RemoveVersions, Target, UndoKeys, UndoneKey, VersionRemoval, WithoutTraces,
+    CommandBody, DeleteObject, Expected, Guard, KeyRemovals, NewData, NewObject, OpenBucket, PutObject,
+    PutVersioning, RaiseLevel, RemoveVersions, Target, UndoKeys, UndoneKey, VersionRemoval,
 };
 use esker_index::outcome::{Done, Outcome, Refusal};
 use esker_index::query::{
@@ -108,7 +108,7 @@ impl Bucket {
     }
 
     fn run(&mut self, body: CommandBody) -> Outcome {
-        self.group.run(if self.is_disk_full { WithoutTraces::new(body).into() } else { body })
+        self.group.run(if self.is_disk_full { body.with(Guard::WithoutTraces) } else { body })
     }
 
     fn present(&self) -> Vec<Line> {

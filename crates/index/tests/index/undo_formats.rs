@@ -2,7 +2,7 @@
 
 use crate::support::golden::{answer_at, command, cut_short, pinned, query, record_at};
 use esker_index::command::{
-    PutHistory, SetUndoState, StartUndo, UndoBatch, UndoKeys, UndoneKey, WithoutTraces,
+    CommandBody, Guard, PutHistory, SetUndoState, StartUndo, UndoBatch, UndoKeys, UndoneKey,
 };
 use esker_index::keys;
 use esker_index::outcome::{Done, OutcomeRecord};
@@ -89,7 +89,7 @@ fn commands() -> Samples {
             command(SetUndoState { bucket: BUCKET, job: 7, revision: Some(8), state, creator }.into()),
         ),
         ("put history", command(history.clone().into())),
-        ("without traces", command(WithoutTraces::new(history.into()).into())),
+        ("without traces", command(CommandBody::from(history).with(Guard::WithoutTraces))),
     ]
 }
 

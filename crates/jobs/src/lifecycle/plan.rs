@@ -1,7 +1,7 @@
 //! What becomes of versions that were read: which commands are proposed, and when to look again. Pure.
 
 use esker_index::command::{
-    CommandBody, Expected, ExpireObjects, IfUnchanged, KeyRemovals, RemoveVersions, SeenVersion, Target,
+    CommandBody, Expected, ExpireObjects, Guard, KeyRemovals, RemoveVersions, SeenVersion, Target,
     VersionRemoval,
 };
 use esker_index::query::VersionEntry;
@@ -137,11 +137,8 @@ impl Plan {
         bucket: BucketId,
         mut entropy: impl FnMut() -> u64,
     ) -> Vec<(CommandBody, Vec<SeenVersion>)> {
-        let most = if self.by_tags.is_empty() {
-            CommandBody::REMOVALS_PROPOSED_MAX
-        } else {
-            IfUnchanged::VERSIONS_MAX
-        };
+        let most =
+            if self.by_tags.is_empty() { CommandBody::REMOVALS_PROPOSED_MAX } else { Guard::VERSIONS_MAX };
         let seen = |sequence: &Sequence| {
             let (key, id, state) = self.by_tags.get(sequence)?.clone();
             Some(SeenVersion { target: Target { bucket, key }, version: Some(id), state: Some(state) })

@@ -5,8 +5,7 @@ use super::plan::{Above, Judge, Plan, Tagged};
 use crate::telemetry::{LIFECYCLE_ABORTED, LIFECYCLE_EXPIRED, LIFECYCLE_REMOVED, LIFECYCLE_SEEN};
 use esker_cluster::Interrupted;
 use esker_index::command::{
-    AbortUpload, AsConfigured, CommandBody, IfUnchanged, PutLifecycleWalk, SeenVersion, Target,
-    VersionCommand,
+    AbortUpload, CommandBody, Guard, PutLifecycleWalk, SeenVersion, Target, VersionCommand,
 };
 use esker_index::outcome::{Done, Outcome, Refusal};
 use esker_index::query::{
@@ -279,10 +278,8 @@ impl<'a> Walk<'a> {
     /// alone is looked at again after midnight.
     async fn act(&mut self, command: CommandBody, unchanged: Vec<SeenVersion>) -> Result<usize, Ended> {
         let (bucket, settings) = (self.bucket.bucket, self.state.settings);
-        let mut command = AsConfigured { bucket, settings, command: Box::new(command) }.into();
-        if !unchanged.is_empty() {
-            command = IfUnchanged::new(unchanged, command).into();
-        }
+        let command =
+            command.with(Guard::AsConfigured { bucket, settings }).with(Guard::IfUnchanged(unchanged));
         match self.propose(command).await? {
             Ok(Done::Batch { outcomes }) => {
                 if outcomes.iter().any(Result::is_err) {

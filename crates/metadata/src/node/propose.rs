@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use esker_env::Clock;
-use esker_index::command::{Command, WithoutTraces};
+use esker_index::command::{Command, Guard};
 use esker_index::outcome::{Outcome, Refusal};
 use esker_rpc::metadata::MetadataError;
 use esker_types::{FormatLevel, Timestamp};
@@ -64,7 +64,7 @@ impl Group {
         if self.has_room_for_data() || self.rows().level() < FormatLevel::Four {
             return None;
         }
-        let body = WithoutTraces::new(command.body.clone()).into();
+        let body = command.body.clone().with(Guard::WithoutTraces);
         Some(Command { body, ..*command }.encode()).filter(|bytes| bytes.len() <= CommandBytes::BYTES_MAX)
     }
 

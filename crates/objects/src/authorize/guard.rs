@@ -1,10 +1,9 @@
-//! Wraps a command in the guards that its authorization depends on, so that the index checks them when it applies it.
+//! Gives a command the guards that its authorization depends on, so that the index checks them when it applies it.
 
 use super::Allowed;
 use esker_access::Removal;
 use esker_index::command::{
-    BatchTask, CommandBody, CopyObject, GuardedCommand, IfUnchanged, KeepVersions, ObjectCommand, Target,
-    UploadCommand, VersionCommand,
+    CommandBody, CopyObject, Guard, ObjectCommand, Target, UploadCommand, VersionCommand,
 };
 use esker_index::records::BatchId;
 use esker_types::VersionId;
@@ -18,13 +17,6 @@ pub struct Task {
     pub number: u64,
 }
 
-impl Task {
-    /// The request's write, as a command that also settles the task.
-    fn settling(self, command: CommandBody) -> CommandBody {
-        BatchTask { id: self.job, task: self.number, command: Box::new(command) }.into()
-    }
-}
-
 impl Allowed<'_> {
     /// A write as the request may do it.
     pub fn guarded(&self, command: CommandBody) -> CommandBody {
@@ -35,21 +27,16 @@ impl Allowed<'_> {
     /// about may have to let in. `apply` checks both, since nobody knows before what will be the case then.
     pub fn guarded_by(&self, removal: Removal, command: CommandBody) -> CommandBody {
         let seen = self.seen(&named(&command));
-        let command = match removal {
-            Removal::Allowed => command,
-            Removal::Refused => KeepVersions { command: Box::new(command) }.into(),
-        };
-        let command = if seen.is_empty() { command } else { IfUnchanged::new(seen, command).into() };
-        match self.sender.head.extensions.get::<Task>() {
-            Some(task) => task.settling(command),
-            None => command,
-        }
+        let keep = (removal == Removal::Refused).then_some(Guard::KeepVersions);
+        let task = self.sender.head.extensions.get::<Task>();
+        let task = task.map(|task| Guard::BatchTask { id: task.job, task: task.number });
+        keep.into_iter().chain(task).fold(command.with(Guard::IfUnchanged(seen)), CommandBody::with)
     }
 }
 
 /// The versions that a write is about, as it names them.
 fn named(command: &CommandBody) -> Vec<(&Target, Option<VersionId>)> {
-    match command {
+    match command.unguarded() {
         CommandBody::Object(ObjectCommand::PutObject(put)) => vec![(&put.target, None)],
         CommandBody::Object(ObjectCommand::CopyObject(CopyObject { target, source, version, .. })) => {
             vec![(target, None), (source, *version)]
@@ -60,7 +47,6 @@ fn named(command: &CommandBody) -> Vec<(&Target, Option<VersionId>)> {
         CommandBody::Version(VersionCommand::PutAcl(put)) => vec![(&put.target, put.version)],
         CommandBody::Version(VersionCommand::PutRetention(put)) => vec![(&put.target, put.version)],
         CommandBody::Version(VersionCommand::PutLegalHold(put)) => vec![(&put.target, put.version)],
-        CommandBody::Guarded(GuardedCommand::WithMfaCode(with)) => named(with.command()),
         _ => Vec::new(),
     }
 }

@@ -9,9 +9,9 @@ use super::locks;
 use super::model::Model;
 use super::{losses, removals, settings, usage};
 use esker_index::command::{
-    AbortUpload, ActivateBucket, AsConfigured, Command, CommandBody, CompletePart, CompleteUpload, Condemn,
-    CopyCondition, CopyObject, CreateBucket, CreateUpload, DeleteObject, Discard, KeepVersions, NewData,
-    NewObject, OpenBucket, PutObject, PutPart, RaiseLevel, SealBucket, TaggingDirective, Target,
+    AbortUpload, ActivateBucket, Command, CommandBody, CompletePart, CompleteUpload, Condemn, CopyCondition,
+    CopyObject, CreateBucket, CreateUpload, DeleteObject, Discard, Guard, NewData, NewObject, OpenBucket,
+    PutObject, PutPart, RaiseLevel, SealBucket, TaggingDirective, Target,
 };
 use esker_index::query::SettingKind;
 use esker_types::{
@@ -104,9 +104,9 @@ fn build(model: &Model, last: Option<&Command>, dice: Dice) -> Command {
         11..=19 => {
             RaiseLevel { level: FormatLevel::ALL[usize::from(dice.other) % FormatLevel::ALL.len()] }.into()
         }
-        200..=217 => KeepVersions { command: Box::new(body(model, dice)) }.into(),
+        200..=217 => body(model, dice).with(Guard::KeepVersions),
         218..=224 => if_unchanged(model, dice, body(model, dice)),
-        225..=234 => as_configured(model, dice).into(),
+        225..=234 => as_configured(model, dice),
         235..=249 => settings::with_code(body(model, dice)),
         _ => body(model, dice),
     };
@@ -118,11 +118,11 @@ fn build(model: &Model, last: Option<&Command>, dice: Dice) -> Command {
 }
 
 /// Decided by the configuration that the bucket has, or by another one.
-fn as_configured(model: &Model, dice: Dice) -> AsConfigured {
+fn as_configured(model: &Model, dice: Dice) -> CommandBody {
     let bucket = target(dice, dice.key).bucket;
     let settings = model.buckets.get(&bucket).map_or(0, |bucket| bucket.changes);
     let settings = settings + u64::from(dice.pick.is_multiple_of(4));
-    AsConfigured { bucket, settings, command: Box::new(body(model, dice)) }
+    body(model, dice).with(Guard::AsConfigured { bucket, settings })
 }
 
 fn choose<T: Clone>(of: &[T], pick: u16) -> Option<T> {

@@ -1,10 +1,8 @@
-//! The contract of commands within others: do it, look what it did, and take that back if it was too much.
+//! The contract of guards: do it, look what it did, and take that back if it was too much.
 
 use super::commands::{Dice, target, version_id};
 use super::model::Model;
-use esker_index::command::{
-    AsConfigured, Command, CommandBody, GuardedCommand, IfUnchanged, KeepVersions, SeenVersion, Target,
-};
+use esker_index::command::{Command, CommandBody, Guard, SeenVersion, Target};
 use esker_index::outcome::{Outcome, Refusal};
 use esker_index::records::VersionState;
 use esker_types::{BucketId, FormatLevel, Sequence, VersionId};
@@ -20,37 +18,55 @@ pub(crate) fn if_unchanged(model: &Model, dice: Dice, command: CommandBody) -> C
     {
         state.changes += 1;
     }
-    IfUnchanged::new(vec![SeenVersion { target, version, state }], command).into()
+    command.with(Guard::IfUnchanged(vec![SeenVersion { target, version, state }]))
 }
 
 impl Model {
-    pub(super) fn guarded(&mut self, command: &Command, guarded: &GuardedCommand) -> Outcome {
-        let inner = match guarded {
-            GuardedCommand::KeepVersions(KeepVersions { command }) => command,
-            GuardedCommand::AsConfigured(given) => return self.as_configured(command, given),
-            GuardedCommand::IfUnchanged(given) => return self.if_unchanged(command, given),
-            GuardedCommand::WithMfaCode(with) => {
-                self.is_at_level_3()?;
-                self.has_code = true;
-                let outcome = self.execute(&Command { body: with.command().clone(), ..command.clone() });
-                self.has_code = false;
-                return outcome;
-            }
-        };
-        let is_write = matches!(**inner, CommandBody::Object(_) | CommandBody::Upload(_));
-        if self.cluster.level < FormatLevel::Three || !is_write {
+    /// The model's commands have one guard each; `guards` tests lists of them.
+    pub(super) fn guarded(&mut self, command: &Command) -> Outcome {
+        let inner = Command { body: command.body.unguarded().clone(), ..command.clone() };
+        if inner.body.level().max(FormatLevel::Three) > self.cluster.level {
             return Err(Refusal::Malformed);
         }
-        let inner = Command { body: (**inner).clone(), ..command.clone() };
+        match (command.body.guards(), &inner.body) {
+            ([Guard::KeepVersions], CommandBody::Object(_) | CommandBody::Upload(_)) => {
+                self.keep_versions(&inner)
+            }
+            ([Guard::AsConfigured { bucket, settings }], body) => {
+                if self.open(*bucket)?.changes != *settings {
+                    return Err(Refusal::PreconditionFailed);
+                }
+                match body {
+                    CommandBody::Upload(_) | CommandBody::Version(_) => self.execute(&inner),
+                    _ => Err(Refusal::Malformed),
+                }
+            }
+            ([Guard::IfUnchanged(versions)], _) => {
+                if versions.iter().any(|seen| self.state(&seen.target, seen.version) != seen.state) {
+                    return Err(Refusal::VersionMoved);
+                }
+                self.execute(&inner)
+            }
+            ([Guard::MfaVerified], _) => {
+                self.has_code = true;
+                let outcome = self.execute(&inner);
+                self.has_code = false;
+                outcome
+            }
+            _ => Err(Refusal::Malformed),
+        }
+    }
+
+    fn keep_versions(&mut self, inner: &Command) -> Outcome {
         let mut after = self.clone();
-        let mut outcome = after.execute(&inner);
+        let mut outcome = after.execute(inner);
         if matches!(outcome, Err(Refusal::DataSettled | Refusal::QuotaExceeded)) {
             // Whether a version would go is asked first.
             let mut unsettled = self.clone();
             unsettled.settled.clear();
             unsettled.condemned.clear();
             unsettled.buckets.values_mut().for_each(|bucket| bucket.quota = None);
-            if unsettled.execute(&inner).is_ok() && unsettled.lacks_version_of(self) {
+            if unsettled.execute(inner).is_ok() && unsettled.lacks_version_of(self) {
                 outcome = Err(Refusal::RemovesVersion);
             }
         } else if after.lacks_version_of(self) {
@@ -60,31 +76,6 @@ impl Model {
             *self = after;
         }
         outcome
-    }
-
-    fn as_configured(&mut self, command: &Command, given: &AsConfigured) -> Outcome {
-        if given.command.level().max(FormatLevel::Three) > self.cluster.level {
-            return Err(Refusal::Malformed);
-        }
-        if self.open(given.bucket)?.changes != given.settings {
-            return Err(Refusal::PreconditionFailed);
-        }
-        match &*given.command {
-            body @ (CommandBody::Upload(_) | CommandBody::Version(_)) => {
-                self.execute(&Command { body: body.clone(), ..command.clone() })
-            }
-            _ => Err(Refusal::Malformed),
-        }
-    }
-
-    fn if_unchanged(&mut self, command: &Command, given: &IfUnchanged) -> Outcome {
-        if given.command().level().max(FormatLevel::Three) > self.cluster.level {
-            return Err(Refusal::Malformed);
-        }
-        if given.versions().iter().any(|seen| self.state(&seen.target, seen.version) != seen.state) {
-            return Err(Refusal::VersionMoved);
-        }
-        self.execute(&Command { body: given.command().clone(), ..command.clone() })
     }
 
     fn state(&self, target: &Target, named: Option<VersionId>) -> Option<VersionState> {

@@ -9,7 +9,7 @@ use super::identities::Identities;
 use bytes::Bytes;
 use esker_index::command::{
     Attachments, BucketCommand, Command, CommandBody, CompleteUpload, CreateBucket, DataCommand, Discard,
-    GuardedCommand, LifecycleCommand, NewData, ObjectCommand, StoredData, UploadCommand,
+    LifecycleCommand, NewData, ObjectCommand, StoredData, UploadCommand,
 };
 use esker_index::outcome::{Done, Outcome, Refusal, Step};
 use esker_index::query::SettingKind;
@@ -176,16 +176,13 @@ impl Model {
 
     /// Whatever the outcome, named data is settled.
     fn settle(&mut self, body: &CommandBody) {
-        let named: Vec<DataId> = match body {
+        let named: Vec<DataId> = match body.unguarded() {
             CommandBody::Object(ObjectCommand::PutObject(put)) => match &put.object.data {
                 NewData::Stored(stored) => vec![stored.data],
                 NewData::Inline(_) | NewData::Empty => vec![],
             },
             CommandBody::Upload(UploadCommand::PutPart(put)) => put.data.iter().map(|d| d.data).collect(),
             CommandBody::Data(DataCommand::Discard(Discard { data })) => data.iter().map(|d| d.0).collect(),
-            CommandBody::Guarded(GuardedCommand::KeepVersions(keep)) => return self.settle(&keep.command),
-            CommandBody::Guarded(GuardedCommand::AsConfigured(given)) => return self.settle(&given.command),
-            CommandBody::Guarded(GuardedCommand::IfUnchanged(given)) => return self.settle(given.command()),
             _ => vec![],
         };
         self.settled.extend(named.into_iter().filter(|data| !self.condemned.contains(data)));
@@ -211,7 +208,7 @@ impl Model {
             CommandBody::Object(ObjectCommand::DeleteObject(delete)) => self.delete(delete, now),
             // Tested on its own, in `past`.
             CommandBody::Object(ObjectCommand::UndoKeys(_)) => Err(Refusal::Malformed),
-            CommandBody::Undo(_) | CommandBody::LowSpace(_) => Err(Refusal::Malformed),
+            CommandBody::Undo(_) => Err(Refusal::Malformed),
             CommandBody::Upload(command) => self.upload_command(command, now),
             CommandBody::Data(command) => self.data_command(command),
             // Tested on their own, in `encryption`.
@@ -226,7 +223,7 @@ impl Model {
             CommandBody::Lifecycle(LifecycleCommand::PutLifecycleWalk(put)) => {
                 self.open(put.bucket).map(|_| Done::Nothing)
             }
-            CommandBody::Guarded(guarded) => self.guarded(command, guarded),
+            CommandBody::Guarded(_) => self.guarded(command),
         }
     }
 

@@ -4,7 +4,7 @@ use super::commands::{Dice, SETTINGS};
 use super::model::Model;
 use bytes::Bytes;
 use esker_index::command::{
-    BucketCommand, CommandBody, ObjectCommand, PutBucketSetting, PutVersioning, WithMfaCode,
+    BucketCommand, CommandBody, Guard, ObjectCommand, PutBucketSetting, PutVersioning,
 };
 use esker_index::outcome::{Done, Outcome, Refusal};
 use esker_index::query::SettingKind;
@@ -36,8 +36,8 @@ pub(crate) fn put_setting(model: &Model, bucket: BucketId, dice: Dice) -> Comman
 /// The same with a code, if that can help.
 pub(crate) fn with_code(command: CommandBody) -> CommandBody {
     match command {
-        CommandBody::Object(ObjectCommand::DeleteObject(delete)) => WithMfaCode::from(delete).into(),
-        CommandBody::Bucket(BucketCommand::PutVersioning(put)) => WithMfaCode::from(put).into(),
+        CommandBody::Object(ObjectCommand::DeleteObject(_))
+        | CommandBody::Bucket(BucketCommand::PutVersioning(_)) => command.with(Guard::MfaVerified),
         other => other,
     }
 }

@@ -1,0 +1,274 @@
+//! Guards on a command: conditions that must still hold when it is applied, and facts about its sender or its leader.
+//!
+//! Each guard is encoded as its number and its fields, ahead of the command and in the order of evaluation. Levels 3 and 4
+//! released the same bytes as commands that wrap others, so one encoding serves all levels.
+
+use super::{BucketCommand, CommandBody, ObjectCommand, Target};
+use crate::apply::past::Traces;
+use crate::apply::{Applied, Context, MfaCode, Removals, batch, refuse};
+use crate::codec::{Malformed, Reader, Writer};
+use crate::outcome::Refusal;
+use crate::records::{BatchId, Record as _, VersionState, read_version_id, write_version_id};
+use crate::rows::Rows;
+use crate::store::state_of;
+use esker_types::{BucketId, FormatLevel, Sequence, VersionId};
+
+/// A condition or a mode of a command. Add one with [`CommandBody::with`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Guard {
+    /// The leader's disk is below its reserve: removed versions leave no traces, so that deleting frees space (undo 3).
+    /// Replicas can't look at their own disks while they apply, or their rows would differ.
+    WithoutTraces,
+    /// Settles a task of an active batch job in the same commit. If the command is refused, the task stays open.
+    BatchTask {
+        /// The job.
+        id: BatchId,
+        /// The task's number.
+        task: u64,
+    },
+    /// The versions whose tags, owner or ACL allowed the command are unchanged. At most [`Guard::VERSIONS_MAX`].
+    IfUnchanged(Vec<SeenVersion>),
+    /// The bucket's configuration is unchanged, so that a deleted lifecycle rule removes nothing more. Only for commands on
+    /// versions and uploads.
+    AsConfigured {
+        /// The incarnation.
+        bucket: BucketId,
+        /// How often its configuration had been changed.
+        settings: u64,
+    },
+    /// The command removes no version: by its id, by a plain delete while versioning is off, or by replacing the version
+    /// `null`. Only for commands on objects and uploads.
+    KeepVersions,
+    /// The proposer has verified the sender's MFA code and used it up.
+    MfaVerified,
+}
+
+// Guards and commands share one space of numbers.
+const WITHOUT_TRACES: u8 = 124;
+const BATCH_TASK: u8 = 142;
+const IF_UNCHANGED: u8 = 63;
+const AS_CONFIGURED: u8 = 62;
+const KEEP_VERSIONS: u8 = 60;
+const MFA_VERIFIED: u8 = 61;
+
+/// The order of evaluation, and so the precedence of refusals. A new guard may go anywhere, but these never swap.
+const ORDER: &[u8] = &[WITHOUT_TRACES, BATCH_TASK, IF_UNCHANGED, AS_CONFIGURED, KEEP_VERSIONS, MFA_VERIFIED];
+
+impl Guard {
+    /// Most versions that a command can depend on.
+    pub const VERSIONS_MAX: usize = 8;
+
+    /// Its number, and the level that introduced it.
+    fn format(&self) -> (u8, FormatLevel) {
+        match self {
+            Guard::WithoutTraces => (WITHOUT_TRACES, FormatLevel::Four),
+            Guard::BatchTask { .. } => (BATCH_TASK, FormatLevel::Four),
+            Guard::IfUnchanged(_) => (IF_UNCHANGED, FormatLevel::Three),
+            Guard::AsConfigured { .. } => (AS_CONFIGURED, FormatLevel::Three),
+            Guard::KeepVersions => (KEEP_VERSIONS, FormatLevel::Three),
+            Guard::MfaVerified => (MFA_VERIFIED, FormatLevel::Three),
+        }
+    }
+
+    fn place(&self) -> usize {
+        ORDER.iter().position(|number| *number == self.format().0).expect("every guard is in the order")
+    }
+
+    fn write(&self, w: &mut Writer) {
+        w.u8(self.format().0);
+        match self {
+            Guard::WithoutTraces | Guard::KeepVersions | Guard::MfaVerified => w,
+            Guard::BatchTask { id, task } => {
+                id.write(w);
+                w.u64(*task)
+            }
+            Guard::IfUnchanged(versions) => w.list(versions, |w, seen| seen.write(w)),
+            Guard::AsConfigured { bucket, settings } => w.u64(bucket.0).u64(*settings),
+        };
+    }
+
+    /// The guard with this number; none if the number is a command's.
+    fn read(r: &mut Reader, number: u8) -> Result<Option<Guard>, Malformed> {
+        Ok(Some(match number {
+            WITHOUT_TRACES => Guard::WithoutTraces,
+            BATCH_TASK => Guard::BatchTask { id: BatchId::read(r)?, task: r.u64()? },
+            IF_UNCHANGED => Guard::IfUnchanged(r.list(SeenVersion::read)?),
+            AS_CONFIGURED => Guard::AsConfigured { bucket: BucketId(r.u64()?), settings: r.u64()? },
+            KEEP_VERSIONS => Guard::KeepVersions,
+            MFA_VERIFIED => Guard::MfaVerified,
+            _ => return Ok(None),
+        }))
+    }
+}
+
+/// Evaluates the guards in order, and then applies the command.
+fn apply<R: Rows + ?Sized>(context: &mut Context<'_, R>, guards: &[Guard], command: &CommandBody) -> Applied {
+    let Some((guard, rest)) = guards.split_first() else { return command.apply(context) };
+    let next = |context: &mut Context<'_, R>| apply(context, rest, command);
+    match guard {
+        Guard::WithoutTraces => context.traces = Traces::Omitted,
+        // The task's progress would overwrite what such a command did to its job.
+        Guard::BatchTask { .. } if matches!(command, CommandBody::Batch(_)) => refuse!(Refusal::Malformed),
+        Guard::BatchTask { id, task } => return batch::task(context, *id, *task, next),
+        Guard::IfUnchanged(versions) if versions.len() > Guard::VERSIONS_MAX => refuse!(Refusal::Malformed),
+        Guard::IfUnchanged(versions) => {
+            for SeenVersion { target, version, state } in versions {
+                if state_of(context.rows, target.bucket, &target.key, *version)? != *state {
+                    refuse!(Refusal::VersionMoved);
+                }
+            }
+        }
+        Guard::AsConfigured { bucket, settings } => {
+            let Some(bucket) = context.bucket(*bucket)? else { refuse!(Refusal::NoSuchBucket) };
+            if bucket.settings != *settings {
+                refuse!(Refusal::PreconditionFailed);
+            }
+            if !matches!(command, CommandBody::Upload(_) | CommandBody::Version(_)) {
+                refuse!(Refusal::Malformed);
+            }
+        }
+        Guard::KeepVersions => match command {
+            CommandBody::Object(_) | CommandBody::Upload(_) => context.removals = Removals::Refused,
+            _ => refuse!(Refusal::Malformed),
+        },
+        Guard::MfaVerified => context.mfa_code = MfaCode::Given,
+    }
+    next(context)
+}
+
+/// A command with at least one guard.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Guarded {
+    /// In the order of evaluation, one of each kind at most.
+    guards: Vec<Guard>,
+    /// Never `Guarded` itself.
+    pub(super) command: Box<CommandBody>,
+}
+
+impl CommandBody {
+    /// The command with one more guard. The order of calls does not matter, except within the list of `IfUnchanged`.
+    ///
+    /// # Panics
+    /// If it has a different guard of the same kind already, unless that is `IfUnchanged`.
+    #[must_use]
+    pub fn with(self, guard: Guard) -> CommandBody {
+        if matches!(&guard, Guard::IfUnchanged(versions) if versions.is_empty()) {
+            return self;
+        }
+        let Guarded { mut guards, command } = match self {
+            CommandBody::Guarded(guarded) => guarded,
+            command => Guarded { guards: Vec::new(), command: Box::new(command) },
+        };
+        match guards.binary_search_by_key(&guard.place(), Guard::place) {
+            Err(at) => guards.insert(at, guard),
+            Ok(at) => match (&mut guards[at], guard) {
+                (Guard::IfUnchanged(versions), Guard::IfUnchanged(more)) => versions.extend(more),
+                (first, second) => assert_eq!(*first, second, "a command has one guard of each kind"),
+            },
+        }
+        // No code permits a removal that `KeepVersions` refuses, and released nodes can't read both.
+        if guards.contains(&Guard::KeepVersions) {
+            guards.retain(|guard| *guard != Guard::MfaVerified);
+        }
+        CommandBody::Guarded(Guarded { guards, command })
+    }
+
+    /// Its guards, in the order of evaluation.
+    pub fn guards(&self) -> &[Guard] {
+        match self {
+            CommandBody::Guarded(guarded) => &guarded.guards,
+            _ => &[],
+        }
+    }
+
+    /// The command without its guards.
+    pub fn unguarded(&self) -> &CommandBody {
+        match self {
+            CommandBody::Guarded(guarded) => &guarded.command,
+            command => command,
+        }
+    }
+}
+
+impl Guarded {
+    /// Reads any guards and the command after them.
+    pub(super) fn read(r: &mut Reader) -> Result<CommandBody, Malformed> {
+        let (mut guards, mut number) = (Vec::<Guard>::new(), r.u8()?);
+        while let Some(guard) = Guard::read(r, number)? {
+            let is_redundant = guard == Guard::MfaVerified && guards.contains(&Guard::KeepVersions);
+            if is_redundant || guards.last().is_some_and(|last| last.place() >= guard.place()) {
+                return Err(r.malformed());
+            }
+            guards.push(guard);
+            number = r.u8()?;
+        }
+        let command = CommandBody::read_unguarded(r, number)?;
+        if guards.is_empty() {
+            return Ok(command);
+        }
+        Ok(CommandBody::Guarded(Guarded { guards, command: Box::new(command) }))
+    }
+
+    pub(super) fn write(&self, w: &mut Writer) {
+        self.guards.iter().for_each(|guard| guard.write(w));
+        self.command.write(w);
+    }
+
+    pub(super) fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+        apply(context, &self.guards, &self.command)
+    }
+
+    pub(super) fn adds_data(&self) -> bool {
+        self.command.adds_data() || self.guards.iter().any(|guard| matches!(guard, Guard::BatchTask { .. }))
+    }
+
+    pub(super) fn level(&self) -> FormatLevel {
+        let levels = self.guards.iter().map(|guard| guard.format().1);
+        let combined = if self.has_released_nesting() { FormatLevel::One } else { FormatLevel::Five };
+        levels.fold(self.command.level().max(combined), FormatLevel::max)
+    }
+
+    /// Whether nodes below level 5 can read it: their wrapping commands nest only in some ways.
+    fn has_released_nesting(&self) -> bool {
+        use {BucketCommand::PutVersioning, ObjectCommand::DeleteObject};
+        match (self.guards.as_slice(), &*self.command) {
+            (guards, CommandBody::Batch(_)) => guards == [Guard::WithoutTraces],
+            ([.., Guard::AsConfigured { .. }, _], _) => false,
+            ([.., Guard::MfaVerified], command) => {
+                matches!(
+                    command,
+                    CommandBody::Object(DeleteObject(_)) | CommandBody::Bucket(PutVersioning(_))
+                )
+            }
+            _ => true,
+        }
+    }
+}
+
+/// What a request named, and what was there when it was allowed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SeenVersion {
+    /// Where.
+    pub target: Target,
+    /// Which version; none for the current one.
+    pub version: Option<VersionId>,
+    /// What was there; none if nothing was.
+    pub state: Option<VersionState>,
+}
+
+impl SeenVersion {
+    fn write(&self, w: &mut Writer) {
+        self.target.write(w);
+        w.option(self.version, write_version_id).option(self.state, |w, state| {
+            w.u64(state.sequence.0).u32(state.changes);
+        });
+    }
+
+    fn read(r: &mut Reader) -> Result<SeenVersion, Malformed> {
+        Ok(SeenVersion {
+            target: Target::read(r)?,
+            version: r.option(read_version_id)?,
+            state: r.option(|r| Ok(VersionState { sequence: Sequence(r.u64()?), changes: r.u32()? }))?,
+        })
+    }
+}
