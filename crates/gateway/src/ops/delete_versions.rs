@@ -1,4 +1,4 @@
-//! Versions that DeleteObjects names by their ids, removed with a command for a hundred of them: so every S3 client empties
+//! Versions that DeleteObjects names by their ids, removed with one command for many of them: so every S3 client empties
 //! buckets that keep versions as fast as one of ours could.
 
 use super::OpContext;
@@ -16,7 +16,7 @@ use esker_types::{BucketName, FormatLevel, ObjectKey, VersionId};
 use futures::StreamExt as _;
 
 /// Commands that are under way at a time for one request.
-const COMMANDS_IN_FLIGHT: usize = 4;
+const COMMANDS_IN_FLIGHT: usize = 12;
 
 /// An entry that names a version, with its place in the request.
 pub(super) struct Named {
@@ -69,7 +69,8 @@ pub(super) async fn remove(
     bucket: &BucketName,
     versions: &[Named],
 ) -> Vec<(usize, DeleteOutcome)> {
-    let commands = versions.chunks(CommandBody::REMOVALS_MAX).map(|some| remove_some(cx, bucket, some));
+    let commands =
+        versions.chunks(CommandBody::REMOVALS_PROPOSED_MAX).map(|some| remove_some(cx, bucket, some));
     let commands: Vec<_> = commands.collect();
     futures::stream::iter(commands).buffered(COMMANDS_IN_FLIGHT).concat().await
 }
