@@ -15,6 +15,7 @@ use clap::Args;
 use esker_backup::{Catalog, Check, Error, Origin, Repository, TRANSFERS};
 use esker_env::{Disk, Permissions, write_atomically};
 use esker_index::backup::is_accepted_loss;
+use esker_index::keys::RowKind;
 use esker_metadata::Seed;
 use esker_rpc::{DataLoss, Storage};
 use esker_storage::{DataDir, IndexStart};
@@ -226,6 +227,7 @@ impl<'a> Restoring<'a> {
     async fn write_rows(&self, seed: Seed) -> Result<Seed, BackupError> {
         let mut pieces = self.repository.rows(self.catalog);
         while let Some(mut rows) = pieces.try_next().await? {
+            rows.iter().try_for_each(|(key, _)| RowKind::of(key).map(drop)).map_err(Error::Row)?;
             rows.retain(|(key, value)| !is_accepted_loss(key, value));
             seed.put(rows)?;
         }
