@@ -1,7 +1,7 @@
 //! The signing keys of OpenID Connect providers: fetched when a token needs them, and kept for a while.
 //!
 //! Anybody can send tokens that name unknown keys. So each provider is asked at most once a second, and one answer serves all who
-//! waited for it. Tokens with known keys never wait.
+//! waited for it. Tokens with known keys wait only once those are stale.
 
 mod fetch;
 
@@ -11,8 +11,16 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::time::{Instant, sleep_until, timeout};
 
-/// How long a key may still count after its provider has withdrawn it.
-const AGE_MAX: Duration = Duration::from_secs(300);
+/// How long keys are used without asking again, if the provider does not say.
+const FRESH_USUAL: Duration = Duration::from_secs(300);
+/// The bounds on what it says. The upper one is how long a key may still count after a reachable provider has withdrawn it.
+const FRESH_MIN: Duration = Duration::from_secs(60);
+const FRESH_MAX: Duration = Duration::from_secs(3600);
+/// How long stale keys are used while they can't be fetched. A provider that allows more gets up to [`AGE_MAX`] in all.
+const GRACE: Duration = Duration::from_secs(3600);
+const AGE_MAX: Duration = Duration::from_secs(24 * 3600);
+/// After a failed fetch, tokens with stale keys don't wait for another one for this long.
+const OUTAGE_PAUSE: Duration = Duration::from_secs(30);
 /// Between the beginnings of two fetches from one provider.
 const PAUSE: Duration = Duration::from_secs(1);
 /// For both requests of a fetch together.
@@ -24,10 +32,29 @@ pub(crate) struct Providers(Mutex<Generations<Issuer, Arc<Provider>>>);
 
 #[derive(Default)]
 struct Provider {
-    /// The keys, and when they were asked for.
-    known: Mutex<Option<(Arc<ProviderKeys>, Instant)>>,
+    known: Mutex<Option<Known>>,
     /// One fetch at a time.
     turn: tokio::sync::Mutex<Fetches>,
+}
+
+#[derive(Clone)]
+struct Known {
+    keys: Arc<ProviderKeys>,
+    /// When they were asked for.
+    as_of: Instant,
+    /// Until then they are used without asking.
+    fresh_until: Instant,
+    /// Failed fetches extend that up to here.
+    usable_until: Instant,
+}
+
+impl Known {
+    fn new(keys: ProviderKeys, lifetime: Option<Duration>, as_of: Instant) -> Known {
+        let lifetime = lifetime.unwrap_or(FRESH_USUAL);
+        let fresh = lifetime.clamp(FRESH_MIN, FRESH_MAX);
+        let usable = lifetime.clamp(fresh + GRACE, AGE_MAX);
+        Known { keys: Arc::new(keys), as_of, fresh_until: as_of + fresh, usable_until: as_of + usable }
+    }
 }
 
 /// When the latest fetches began. They differ if a client hung up during its own.
@@ -75,12 +102,12 @@ impl Provider {
     async fn keys(
         &self,
         id: Option<&str>,
-        fetch: impl Future<Output = Option<ProviderKeys>>,
+        fetch: impl Future<Output = Option<(ProviderKeys, Option<Duration>)>>,
     ) -> Option<Arc<ProviderKeys>> {
         let arrived = Instant::now();
         let usable = || {
-            let (keys, as_of) = lock(&self.known).clone()?;
-            (as_of >= arrived || keys.has(id) && arrived < as_of + AGE_MAX).then_some(keys)
+            let Known { keys, as_of, fresh_until, .. } = lock(&self.known).clone()?;
+            (as_of >= arrived || keys.has(id) && arrived < fresh_until).then_some(keys)
         };
         if let Some(keys) = usable() {
             return Some(keys);
@@ -91,8 +118,11 @@ impl Provider {
                 sleep_until(last + PAUSE).await;
             }
             let now = *fetches.begun.insert(Instant::now());
-            if let Some(keys) = fetch.await {
-                *lock(&self.known) = Some((Arc::new(keys), now));
+            if let Some((keys, lifetime)) = fetch.await {
+                *lock(&self.known) = Some(Known::new(keys, lifetime, now));
+            } else if let Some(known) = lock(&self.known).as_mut() {
+                known.fresh_until =
+                    (Instant::now() + OUTAGE_PAUSE).clamp(known.fresh_until, known.usable_until);
             }
             fetches.completed = Some(now);
         }
@@ -119,7 +149,7 @@ mod tests {
         let ask = |id: &'static str| {
             provider.keys(Some(id), async {
                 fetches.set(fetches.get() + 1);
-                ProviderKeys::parse(document.get().as_bytes())
+                ProviderKeys::parse(document.get().as_bytes()).map(|keys| (keys, None))
             })
         };
         let start = Instant::now();
@@ -130,7 +160,31 @@ mod tests {
         assert!(ask("a").await.is_some(), "a failure forgets nothing");
         assert!(start.elapsed() >= PAUSE);
         assert_eq!(fetches.get(), 2);
-        advance(AGE_MAX).await;
+        advance(FRESH_USUAL).await;
+        assert!(ask("a").await.is_some() && ask("a").await.is_some(), "stale keys bridge an outage");
+        assert_eq!(fetches.get(), 3);
+        advance(GRACE).await;
         assert!(ask("a").await.is_none());
+    }
+
+    // access 56
+    #[tokio::test(start_paused = true)]
+    async fn a_provider_sets_the_lifetime_of_its_keys_within_bounds() {
+        let set = |id: &str| ProviderKeys::parse(format!(r#"{{"keys":[{{"kid":"{id}"}}]}}"#).as_bytes());
+        // What it allows, when a withdrawn key stops counting, and when one does during an outage; in minutes.
+        for (allowed, withdrawn, down) in [(0, 1, 61), (20, 20, 80), (600, 60, 600), (100_000, 60, 1440)] {
+            for (later, limit) in [(Some("b"), withdrawn), (None, down)] {
+                let (provider, lifetime) = (Provider::default(), Some(Duration::from_secs(allowed * 60)));
+                provider.keys(Some("a"), async { Some((set("a")?, lifetime)) }).await;
+                let counts = async || {
+                    let keys = provider.keys(Some("a"), async { Some((set(later?)?, lifetime)) }).await;
+                    keys.is_some_and(|keys| keys.has(Some("a")))
+                };
+                advance(Duration::from_secs(limit * 60 - 2)).await;
+                assert!(counts().await, "{allowed} {later:?}");
+                advance(Duration::from_secs(4)).await;
+                assert!(!counts().await, "{allowed} {later:?}");
+            }
+        }
     }
 }
