@@ -4,7 +4,7 @@ use crate::format::{align_right, bytes, table};
 use crate::iam::{Iam, IamError, child, text_of};
 use crate::profile::Reach;
 use clap::Args;
-use esker_gateway::{BucketUsage, Held, HeldByKind};
+use esker_client::api::{BucketUsage, Held, HeldByKind};
 use esker_s3::encoding::encode;
 use esker_s3::printable::printable;
 use esker_s3::xml::Element;

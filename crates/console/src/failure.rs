@@ -1,8 +1,7 @@
 //! Why a page can't be shown, or a change was not made.
 
-use crate::store::Fields as _;
+use esker_client::{Error, Refusal};
 use esker_s3::S3Error;
-use esker_s3::xml::Element;
 use hyper::StatusCode;
 
 pub(crate) type Result<T> = std::result::Result<T, Failure>;
@@ -36,15 +35,6 @@ impl Failure {
         )
     }
 
-    /// Reads an error reply of S3 or IAM. Replies to HEAD have no body.
-    pub(crate) fn from_reply(status: StatusCode, body: &[u8]) -> Failure {
-        let root =
-            Element::parse_reply(body, "Error").or_else(|_| Element::parse_reply(body, "ErrorResponse"));
-        let Ok(root) = root else { return Failure::new(status, format!("The store answered {status}.")) };
-        let error = root.all("Error").next().unwrap_or(&root);
-        Failure { status, code: error.field("Code").to_owned(), message: error.field("Message").to_owned() }
-    }
-
     /// Says first what was done before the failure.
     pub(crate) fn after(self, done: &str) -> Failure {
         Failure { message: format!("{done} {}", self.message), ..self }
@@ -70,6 +60,16 @@ impl From<S3Error> for Failure {
             status: error.status(),
             code: error.code.text().to_owned(),
             message: error.message.into_owned(),
+        }
+    }
+}
+
+impl From<Error> for Failure {
+    fn from(error: Error) -> Failure {
+        match error {
+            Error::Refused(Refusal { status, code, message }) => Failure { status, code, message },
+            Error::Config(why) => Failure::invalid(format!("The request is not valid: {why}.")),
+            Error::Unreachable { reason: why, .. } | Error::Unreadable(why) => Failure::internal(why),
         }
     }
 }

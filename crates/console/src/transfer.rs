@@ -7,10 +7,11 @@ use crate::context::{Context, Params};
 use crate::failure::{Failure, Result};
 use crate::reply;
 use crate::security::header_text;
-use crate::store::{Call, Store};
+use crate::store::{Store, call};
 use crate::url::{Url, split_key};
 use esker_gateway::Reply;
 use esker_s3::encoding::encode;
+use esker_s3::request::view::AT;
 use hyper::body::Incoming;
 use hyper::http::request::Parts;
 use hyper::http::{Method, StatusCode, header};
@@ -30,18 +31,18 @@ pub(crate) async fn upload(store: &Store, head: &Parts, body: Incoming) -> Resul
     for name in UPLOAD_PARAMETERS {
         url = url.with_some(name, params.has(name).then(|| params.text(name)));
     }
-    let mut call = Call::new(head.method.clone(), &url);
+    let mut request = call::new(head.method.clone(), &url);
     for name in UPLOAD_HEADERS {
-        call = call.header(name, header_text(&head.headers, name));
+        request = request.header(name, header_text(&head.headers, name));
     }
-    Ok(attachment(store.forward(call, body).await?, "reply"))
+    Ok(attachment(store.forward(request, body).await?, "reply"))
 }
 
 /// Sends an object: the current version, the one named by `version`, or the one that was current `at` a moment.
 pub(crate) async fn download(cx: &Context<'_>) -> Result<Reply> {
     let key = cx.params.required("key")?;
     let url = Url::s3_object(cx.params.bucket()?, key).with_some("versionId", cx.params.get("version"));
-    let whole = || Call::get(&url).at(cx.params.get("at"));
+    let whole = || call::get(&url).header(AT, cx.params.get("at").unwrap_or_default());
     let given = |name| header_text(&cx.head.headers, name);
     // S3 has no If-Range. Without it, a resumed download could join the halves of two versions.
     let resumed = whole().header("range", given("range")).header("if-match", given("if-range"));

@@ -2,7 +2,7 @@
 //!
 //! Pages name keys in the query, because browsers would rewrite `a/../b` in a path.
 
-use esker_s3::encoding::{encode, encode_path};
+use esker_s3::encoding::encode_path;
 use maud::Render;
 use std::fmt::Display;
 
@@ -62,12 +62,6 @@ impl Render for Url {
     fn render_to(&self, buffer: &mut String) {
         self.0.render_to(buffer);
     }
-}
-
-/// Encodes the body of a form.
-pub(crate) fn form_body(fields: &[(&str, &str)]) -> String {
-    let fields = fields.iter().map(|(name, value)| format!("{}={}", encode(name), encode(value)));
-    fields.collect::<Vec<_>>().join("&")
 }
 
 /// Splits a key into its folder, with the last slash, and its name.

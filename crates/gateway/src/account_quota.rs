@@ -3,6 +3,7 @@
 use crate::core::Core;
 use crate::operator::OperatorAction;
 use crate::reply::{Reply, json};
+use esker_client::api;
 use esker_index::command::PutAccountQuota;
 use esker_index::query::{Answer, Query};
 use esker_objects::metadata::unexpected;
@@ -30,7 +31,7 @@ pub(crate) async fn answer(core: &Core, action: OperatorAction, query: &str) -> 
     match core.metadata.query(group, Query::AccountUsage { owner }).await? {
         Answer::AccountUsage(usage) => Ok(json(
             StatusCode::OK,
-            serde_json::json!({ "bytes": usage.bytes, "quota": usage.quota }).to_string(),
+            api::sorted(&api::AccountUsage { bytes: usage.bytes, quota: usage.quota }).to_string(),
         )),
         other => Err(unexpected(&other)),
     }

@@ -11,7 +11,6 @@ mod account_quota;
 mod arrival;
 pub mod auth;
 mod batch;
-mod bucket_usage;
 mod calls;
 mod core;
 mod cors;
@@ -35,7 +34,6 @@ mod telemetry;
 mod throttle;
 
 pub use auth::{Credential, Credentials, KeyHolder, RootCredentials, SecretKey};
-pub use bucket_usage::{BucketUsage, Held, HeldByKind, HeldByPrefix, HeldOnDay};
 pub use esker_access::{InvalidIpRange, IpRange};
 pub use esker_objects::authorize::{Actor, Identity, Scheme};
 pub use esker_objects::bucket_settings::{
@@ -46,7 +44,7 @@ pub use gateway::{Components, Gateway, Listeners};
 pub use health::{
     Check, ConsoleContent, Health, HealthReport, HealthStatus, PageSlot, Pages, Probe, Visitor, serve_console,
 };
-pub use keys::{KeyAction, KeyList, KeyStatus, KeyStep};
+pub use keys::KeyAction;
 pub use operator::OperatorAction;
 pub use ops::FormPolicy;
 pub use reply::{ReadAborted, Reply, ReplyBody};

@@ -14,7 +14,7 @@ use esker_objects::data::Source;
 use esker_objects::observer::{self, Stage};
 use esker_s3::{ErrorCode, S3Error};
 use http_body::Body as _;
-use http_body_util::{BodyExt as _, Either, Full};
+use http_body_util::{BodyExt as _, Either};
 use hyper::body::Incoming;
 use hyper::http::{HeaderMap, header};
 use std::sync::Arc;
@@ -27,7 +27,7 @@ const DRAIN_BYTES_MAX: u64 = 8 << 20;
 const DRAIN_TIME_MAX: Duration = Duration::from_secs(10);
 
 /// Where a body comes from: a connection, or the memory of this process.
-pub(crate) type BodySource = Either<Incoming, Full<Bytes>>;
+pub(crate) type BodySource = Either<Incoming, esker_client::Body>;
 
 /// The body of a request.
 pub(crate) struct RequestBody {

@@ -4,7 +4,7 @@ use super::Outcome;
 use super::buckets::versioning_badge;
 use crate::context::Context;
 use crate::failure::{Failure, Result};
-use crate::store::{Call, Versioning};
+use crate::store::{Versioning, call};
 use crate::url::Url;
 use crate::view::format::{exact_bytes, indented};
 use crate::view::layout::Page;
@@ -123,7 +123,7 @@ pub(super) async fn change(cx: &Context<'_>, action: &str) -> Result<Outcome> {
         }
         "delete" => {
             cx.params.confirm(bucket)?;
-            cx.store.send(Call::delete(&Url::s3(bucket))).await?;
+            cx.store.send(call::delete(&Url::s3(bucket))).await?;
             return Ok(Outcome::Go(Url::page("")));
         }
         "quota" => {
@@ -137,6 +137,6 @@ pub(super) async fn change(cx: &Context<'_>, action: &str) -> Result<Outcome> {
         _ => return Err(Failure::unknown_action()),
     };
     let url = Url::s3(bucket).flag(name);
-    cx.store.send(if document.is_empty() { Call::delete(&url) } else { Call::put(&url, document) }).await?;
+    cx.store.send(if document.is_empty() { call::delete(&url) } else { call::put(&url, document) }).await?;
     Ok(Outcome::done("Saved."))
 }

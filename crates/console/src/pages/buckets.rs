@@ -3,7 +3,7 @@
 use super::Outcome;
 use crate::context::Context;
 use crate::failure::{Failure, Result};
-use crate::store::{Bucket, Call, Versioning};
+use crate::store::{Bucket, Versioning, call};
 use crate::url::Url;
 use crate::view::format::{bytes, count};
 use crate::view::layout::Page;
@@ -89,12 +89,12 @@ pub(super) fn versioning_badge(versioning: Versioning) -> Markup {
 pub(super) async fn create(cx: &Context<'_>) -> Result<Outcome> {
     let bucket = cx.params.bucket()?;
     // S3 lets an owner create a bucket twice, and the second time would change its versioning.
-    if cx.store.send(Call::new(Method::HEAD, &Url::s3(bucket))).await.is_ok() {
+    if cx.store.send(call::new(Method::HEAD, &Url::s3(bucket))).await.is_ok() {
         return Err(Failure::new(StatusCode::CONFLICT, format!("A bucket named {bucket} already exists.")));
     }
     let lock = if cx.params.has("lock") { "true" } else { "" };
     cx.store
-        .send(Call::new(Method::PUT, &Url::s3(bucket)).header("x-amz-bucket-object-lock-enabled", lock))
+        .send(call::new(Method::PUT, &Url::s3(bucket)).header("x-amz-bucket-object-lock-enabled", lock))
         .await?;
     if cx.params.has("versioning") && cx.store.versioning(bucket).await != Versioning::Enabled {
         let enabled = cx.store.set_versioning(bucket, "Enabled").await;

@@ -3,7 +3,7 @@
 use super::Outcome;
 use crate::context::Context;
 use crate::failure::{Failure, Result};
-use crate::store::Call;
+use crate::store::call;
 use crate::url::Url;
 use crate::view::format::{bytes, count};
 use crate::view::layout::Page;
@@ -111,7 +111,7 @@ impl Node {
 }
 
 async fn status(cx: &Context<'_>) -> Result<Status> {
-    let mut status: Status = cx.store.json(Call::get(&Url::s3("_esker/Status"))).await?;
+    let mut status: Status = cx.store.json(call::get(&Url::s3("_esker/Status"))).await?;
     status.nodes.retain(|node| node.state != "removed");
     status.nodes.sort_by(|a, b| a.address.cmp(&b.address));
     Ok(status)
@@ -289,6 +289,6 @@ pub(super) async fn change(cx: &Context<'_>, action: &str) -> Result<Outcome> {
         "undrain" => ("_esker/UndrainNode", "The node takes data again."),
         _ => return Err(Failure::unknown_action()),
     };
-    cx.store.send(Call::post(&Url::s3(path).with("node", cx.params.required("target")?))).await?;
+    cx.store.send(call::post(&Url::s3(path).with("node", cx.params.required("target")?))).await?;
     Ok(Outcome::done(done))
 }

@@ -63,11 +63,11 @@ pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
 fn options(versions: &[Entry], chosen: &str) -> Markup {
     html! {
         @for entry in versions.iter().filter(|entry| entry.kind == Kind::Object) {
-            option value=(entry.version) selected[entry.version == chosen] data-time=(moment(entry.modified)) {
+            option value=(entry.id) selected[entry.id == chosen] data-time=(moment(entry.modified)) {
                 (moment(entry.modified))
             }
         }
-        @if !chosen.is_empty() && versions.iter().all(|entry| entry.version != chosen) { option selected { (chosen) } }
+        @if !chosen.is_empty() && versions.iter().all(|entry| entry.id != chosen) { option selected { (chosen) } }
     }
 }
 

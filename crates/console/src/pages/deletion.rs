@@ -5,10 +5,11 @@
 use super::Outcome;
 use crate::context::Context;
 use crate::failure::{Failure, Result};
-use crate::store::{CONCURRENCY, Call, Versioning};
+use crate::store::{CONCURRENCY, Versioning, call};
 use crate::url::Url;
 use crate::view::format::plural;
 use crate::view::{self, hidden};
+use esker_client::{ListKind, Listing};
 use esker_s3::encoding::{Plus, decode, encode_path};
 use futures::future::join_all;
 use maud::{Markup, html};
@@ -42,7 +43,7 @@ pub(super) async fn delete(cx: &Context<'_>, here: &Url) -> Result<Outcome> {
     let mut deleted = 0;
     for keys in keys.chunks(CONCURRENCY) {
         let results =
-            join_all(keys.iter().map(|key| cx.store.send(Call::delete(&Url::s3_object(bucket, key))))).await;
+            join_all(keys.iter().map(|key| cx.store.send(call::delete(&Url::s3_object(bucket, key))))).await;
         tally(results, &mut deleted, "Deleted")?;
     }
     let undo = html! { @for key in &keys { (hidden("object", &encode_path(key))) } button { "Undo" } };
@@ -82,7 +83,7 @@ fn tally<T>(results: Vec<Result<T>>, done: &mut u64, verb: &str) -> Result<()> {
 async fn chosen(cx: &Context<'_>, bucket: &str) -> Result<Vec<String>> {
     let mut keys = decoded(cx, "object")?;
     for folder in decoded(cx, "folder")? {
-        let listing = cx.store.list_objects(&Url::s3(bucket).with("prefix", folder), None).await?;
+        let listing = cx.store.list(&Listing::new(ListKind::Objects, bucket, &folder)).await?;
         keys.extend(listing.entries.into_iter().map(|entry| entry.key));
         if listing.next.is_some() || keys.len() > KEYS_MAX {
             return Err(too_many());

@@ -3,12 +3,13 @@
 use super::Outcome;
 use crate::context::Context;
 use crate::failure::{Failure, Result};
-use crate::store::past::{Job, JobState, SkippedPage, jobs_url};
-use crate::store::{CONCURRENCY, Call, PAGE_ENTRIES};
+use crate::store::past::jobs_url;
+use crate::store::{CONCURRENCY, PAGE_ENTRIES, call};
 use crate::url::Url;
 use crate::view::format::{count, time};
 use crate::view::layout::Page;
 use crate::view::{self, Tone, badge};
+use esker_client::api::{Effect, JobState, SkippedPage, UndoJob};
 use futures::future::join_all;
 use maud::{Markup, html};
 use std::cmp::Reverse;
@@ -45,7 +46,7 @@ pub(super) async fn list(cx: &Context<'_>) -> Result<Page> {
     Ok(Page::new("Undo", content))
 }
 
-fn table(jobs: &[(&str, Job)]) -> Markup {
+fn table(jobs: &[(&str, UndoJob)]) -> Markup {
     if jobs.is_empty() {
         return view::empty(
             "No restores yet",
@@ -64,8 +65,8 @@ fn table(jobs: &[(&str, Job)]) -> Markup {
                             a href=(url(bucket, job.id)) { (title(job)) } " " span.muted { (bucket) "/" (job.prefix) }
                         }
                         td { (state(job)) }
-                        td.number.wide { (count(job.done())) }
-                        td.wide.muted { (time(job.created)) }
+                        td.number.wide { (count(job.undone())) }
+                        td.wide.muted { (time(job.created.0)) }
                         td.wide.muted { (creator(job)) }
                     }
                 }
@@ -77,14 +78,14 @@ fn table(jobs: &[(&str, Job)]) -> Markup {
 pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
     let bucket = cx.params.bucket()?;
     let request = jobs_url(bucket).with("id", cx.params.required("id")?);
-    let job: Job = cx.store.json(Call::get(&request)).await?;
+    let job: UndoJob = cx.store.json(call::get(&request)).await?;
     let here = url(bucket, job.id);
     let is_running = job.state == JobState::Running;
     let mut skipped = Markup::default();
     if job.skipped() > 0 && !is_running {
         let page = cx
             .store
-            .json(Call::get(&request.flag("skipped").with_some("after", cx.params.get("next"))))
+            .json(call::get(&request.flag("skipped").with_some("after", cx.params.get("next"))))
             .await?;
         skipped = skipped_keys(&page, &here);
     }
@@ -99,11 +100,11 @@ pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
     };
     let content = html! {
         (view::breadcrumbs(bucket, &job.prefix, None))
-        (view::heading(title(&job), html! { "Started by " (creator(&job)) " on " (time(job.created)) }, actions))
+        (view::heading(title(&job), html! { "Started by " (creator(&job)) " on " (time(job.created.0)) }, actions))
         div.card.body.stack data-poll[is_running] {
             p data-announce { (state(&job)) " " (job.reason.as_deref().unwrap_or(advice(job.state))) }
             @if is_running {
-                progress aria-label="Progress" max=[job.planned] value=[job.planned.map(|_| job.done() + job.skipped())] {
+                progress aria-label="Progress" max=[job.planned] value=[job.planned.map(|_| job.undone() + job.skipped())] {
 
                 }
             }
@@ -120,30 +121,30 @@ pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
 }
 
 fn skipped_keys(page: &SkippedPage, here: &Url) -> Markup {
-    let why = |why: &str| match why {
-        "gone" => "Its old version was removed for good",
-        "denied" => "Not permitted",
+    let why = |why: Effect| match why {
+        Effect::Gone => "Its old version was removed for good",
+        Effect::Denied => "Not permitted",
         _ => "It was changed again meanwhile",
     };
     let content = html! {
         table {
             thead { tr { th { "Key" } th { "Reason" } } }
-            tbody { @for skipped in &page.skipped { tr { td.name { (skipped.key) } td.text { (why(&skipped.why)) } } } }
+            tbody { @for skipped in &page.skipped { tr { td.name { (skipped.key) } td.text { (why(skipped.why)) } } } }
         }
         (view::next_page(page.next.as_ref().map(|next| here.with("next", next))))
     };
     view::card("Left alone", "", &content)
 }
 
-fn title(job: &Job) -> String {
+fn title(job: &UndoJob) -> String {
     job.reverses.map_or_else(|| format!("Restore {}", job.id), |other| format!("Reversal of restore {other}"))
 }
 
-fn creator(job: &Job) -> &str {
+fn creator(job: &UndoJob) -> &str {
     job.creator.rsplit([':', '/']).next().unwrap_or_default()
 }
 
-fn state(job: &Job) -> Markup {
+fn state(job: &UndoJob) -> Markup {
     match job.state {
         JobState::Running => badge(Tone::Plain, "Running"),
         JobState::Paused => badge(Tone::Warning, "Paused"),
@@ -167,5 +168,5 @@ pub(super) async fn change(cx: &Context<'_>, action: &str) -> Result<Outcome> {
     }
     let bucket = cx.params.bucket()?;
     let request = jobs_url(bucket).with("action", action).with("id", cx.params.required("id")?);
-    Ok(Outcome::Go(url(bucket, cx.store.json::<Job>(Call::post(&request)).await?.id)))
+    Ok(Outcome::Go(url(bucket, cx.store.json::<UndoJob>(call::post(&request)).await?.id)))
 }

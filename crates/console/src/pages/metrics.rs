@@ -3,7 +3,7 @@
 use crate::context::Context;
 use crate::failure::Result;
 use crate::history::Sample;
-use crate::store::Call;
+use crate::store::call;
 use crate::url::Url;
 use crate::view::format::size;
 use crate::view::layout::Page;
@@ -48,7 +48,7 @@ pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
     let node = cx.params.get("node").or(nodes.first().map(|(id, _)| id.as_str())).unwrap_or_default();
     let (tab, hours) = if cx.params.has("day") { ("Last day", 24) } else { ("Last hour", 1) };
     let history =
-        cx.store.json::<Vec<Sample>>(Call::get(&Url::s3("_esker/MetricHistory").with("node", node))).await;
+        cx.store.json::<Vec<Sample>>(call::get(&Url::s3("_esker/MetricHistory").with("node", node))).await;
     let chooser = html! {
         @if nodes.len() > 1 {
             form.inline action="/ui/metrics" {

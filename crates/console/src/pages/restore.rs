@@ -3,13 +3,14 @@
 use super::{Outcome, jobs};
 use crate::context::Context;
 use crate::failure::{Failure, Result};
-use crate::store::past::{Diff, Difference, Job, Undo, diff_url, jobs_url};
-use crate::store::{Call, PAGE_ENTRIES};
+use crate::store::past::{diff_url, jobs_url};
+use crate::store::{PAGE_ENTRIES, call};
 use crate::url::Url;
 use crate::view::format::{count, plural, time, time_text};
 use crate::view::layout::Page;
 use crate::view::{self, Tone, badge, hidden};
 use crate::{reply, transfer};
+use esker_client::api::{Diff, Difference, Effect, UndoJob};
 use esker_gateway::Reply;
 use esker_s3::printable::printable;
 use hyper::StatusCode;
@@ -32,7 +33,7 @@ pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
     };
     let number = |undo| plan.differences.iter().filter(|difference| difference.undo == undo).count() as u64;
     let (total, is_whole) = (plan.differences.len() as u64, plan.next.is_none());
-    let possible = total - number(Undo::Gone);
+    let possible = total - number(Effect::Gone);
     let start = html! {
         @if is_whole { (hidden("planned", &total.to_string())) }
         button.primary { "Restore " @if is_whole { (plural(possible, "object")) } @else { "everything" } }
@@ -56,10 +57,10 @@ pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
             }
         }
         (view::figures(&[
-            ("Come back", count(number(Undo::Restored))),
-            ("Return to an older version", count(number(Undo::Returned))),
-            ("Are new, and get deleted", count(number(Undo::Deleted))),
-            ("Can’t: removed for good", count(number(Undo::Gone))),
+            ("Come back", count(number(Effect::Restored))),
+            ("Return to an older version", count(number(Effect::Returned))),
+            ("Are new, and get deleted", count(number(Effect::Deleted))),
+            ("Can’t: removed for good", count(number(Effect::Gone))),
         ]))
         @if total > 0 { (view::card("What will change", list, &table(bucket, prefix, &plan.differences))) }
         @else if is_whole {
@@ -85,8 +86,8 @@ fn table(bucket: &str, prefix: &str, differences: &[Difference]) -> Markup {
                         }
                         td { (badge(tone, text)) }
                         td.wide.muted {
-                            @if let (Undo::Restored | Undo::Returned, Some(before)) = (difference.undo, &difference.before) {
-                                (time(before.last_modified))
+                            @if let (Effect::Restored | Effect::Returned, Some(before)) = (difference.undo, &difference.before) {
+                                (time(before.last_modified.0))
                             }
                         }
                     }
@@ -99,12 +100,12 @@ fn table(bucket: &str, prefix: &str, differences: &[Difference]) -> Markup {
     }
 }
 
-fn effect(undo: Undo) -> (Tone, &'static str) {
+fn effect(undo: Effect) -> (Tone, &'static str) {
     match undo {
-        Undo::Restored => (Tone::Good, "Comes back"),
-        Undo::Returned => (Tone::Warning, "Older version"),
-        Undo::Deleted => (Tone::Bad, "Gets deleted"),
-        Undo::Gone => (Tone::Plain, "Removed for good"),
+        Effect::Restored => (Tone::Good, "Comes back"),
+        Effect::Returned => (Tone::Warning, "Older version"),
+        Effect::Deleted => (Tone::Bad, "Gets deleted"),
+        Effect::Gone | Effect::Changed | Effect::Denied => (Tone::Plain, "Removed for good"),
     }
 }
 
@@ -129,6 +130,6 @@ pub(super) async fn start(cx: &Context<'_>) -> Result<Outcome> {
         .with("to", params.required("at")?)
         .with("base", params.required("base")?);
     let url = url.with("prefix", params.text("prefix")).with_some("planned", params.get("planned"));
-    let job: Job = cx.store.json(Call::post(&url)).await?;
+    let job: UndoJob = cx.store.json(call::post(&url)).await?;
     Ok(Outcome::Go(jobs::url(bucket, job.id)))
 }

@@ -7,7 +7,8 @@ use crate::url::Url;
 use crate::view::format::{bytes, count, plural, size};
 use crate::view::layout::Page;
 use crate::view::{self, card, chart};
-use esker_gateway::HeldByKind;
+use esker_client::api::HeldByKind;
+use esker_client::{ListKind, Listing};
 use esker_s3::lifecycle::{
     Action, Below, Content, KeyHistory, LifecycleConfiguration, TransitionMinimum, VersionFacts,
 };
@@ -135,15 +136,14 @@ async fn lifecycle(cx: &Context<'_>, bucket: &str) -> Result<Markup> {
         Versioning::Off => Action::ExpireCurrent,
         _ => Action::RemoveNoncurrent,
     };
-    let mut listing = cx.store.list_versions(&Url::s3(bucket)).await?;
-    let mut versions = std::mem::take(&mut listing.entries);
-    for _ in 1..ESTIMATE_PAGES_MAX {
-        let Some(key) = &listing.next else { break };
-        let url = Url::s3(bucket)
-            .with("key-marker", key)
-            .with_some("version-id-marker", listing.next_version.as_ref());
-        listing = cx.store.list_versions(&url).await?;
-        versions.append(&mut listing.entries);
+    let (mut listing, mut versions) = (Listing::new(ListKind::Versions, bucket, ""), Vec::new());
+    for _ in 0..ESTIMATE_PAGES_MAX {
+        let page = cx.store.list(&listing).await?;
+        versions.extend(page.entries);
+        listing.cursor = page.next;
+        if listing.cursor.is_none() {
+            break;
+        }
     }
     let due = removals(cx, &rules, freeing, &versions);
     let within = |days: u64| {
@@ -161,7 +161,7 @@ async fn lifecycle(cx: &Context<'_>, bucket: &str) -> Result<Markup> {
             }
         }
         p.card-foot.muted {
-            "Estimated from " @if listing.next.is_some() { "the first " } (plural(versions.len() as u64, "version"))
+            "Estimated from " @if listing.cursor.is_some() { "the first " } (plural(versions.len() as u64, "version"))
             ", without regard to tags and locks. " code { "esker lifecycle simulate" } " tells more."
         }
     })

@@ -1,10 +1,9 @@
 //! Requests about buckets.
 
-use super::{CONCURRENCY, Call, Fields as _, PAGE_ENTRIES, Store};
+use super::{CONCURRENCY, PAGE_ENTRIES, Store, call};
 use crate::failure::Result;
 use crate::url::Url;
-use esker_gateway::{BucketUsage, HeldByKind};
-use esker_s3::xml::Writer;
+use esker_client::api::{BucketUsage, HeldByKind};
 use futures::future::join_all;
 
 /// Whether a bucket keeps versions.
@@ -28,12 +27,7 @@ pub(crate) struct Bucket {
 impl Store {
     /// A page of bucket names, and the token of the next.
     pub(crate) async fn bucket_names(&self, token: Option<&str>) -> Result<(Vec<String>, Option<String>)> {
-        let url = Url::s3("").with("max-buckets", PAGE_ENTRIES).with_some("continuation-token", token);
-        let page = self.xml(Call::get(&url), "ListAllMyBucketsResult").await?;
-        let next = page.optional("ContinuationToken");
-        let names =
-            page.into_child("Buckets").all("Bucket").filter_map(|bucket| bucket.optional("Name")).collect();
-        Ok((names, next))
+        Ok(self.client.bucket_names(Some(PAGE_ENTRIES), token).await?)
     }
 
     /// A page of buckets, and the token of the next.
@@ -52,21 +46,19 @@ impl Store {
     }
 
     pub(crate) async fn usage(&self, bucket: &str) -> Result<BucketUsage> {
-        self.json(Call::get(&Url::s3(bucket).flag("esker-usage"))).await
+        self.json(call::get(&Url::s3(bucket).flag("esker-usage"))).await
     }
 
     pub(crate) async fn versioning(&self, bucket: &str) -> Versioning {
-        let reply = self.xml(Call::get(&Url::s3(bucket).flag("versioning")), "VersioningConfiguration").await;
-        match reply.as_ref().map(|configuration| configuration.field("Status")) {
-            Ok("Enabled") => Versioning::Enabled,
-            Ok("Suspended") => Versioning::Suspended,
-            Ok(_) => Versioning::Off,
+        match self.client.versioning(bucket).await {
+            Ok(esker_client::Versioning::Enabled) => Versioning::Enabled,
+            Ok(esker_client::Versioning::Suspended) => Versioning::Suspended,
+            Ok(esker_client::Versioning::Off) => Versioning::Off,
             Err(_) => Versioning::Unknown,
         }
     }
 
     pub(crate) async fn set_versioning(&self, bucket: &str, status: &str) -> Result<()> {
-        let document = Writer::document("VersioningConfiguration", None, |w| w.text("Status", status));
-        self.send(Call::put(&Url::s3(bucket).flag("versioning"), document)).await.map(drop)
+        Ok(self.client.set_versioning(bucket, status).await?)
     }
 }

@@ -1,13 +1,12 @@
 //! Requests about objects and their versions.
 
-use super::{Call, Fields as _, Store};
+use super::{Kind, ListPage, Store, call};
 use crate::failure::{Failure, Result};
 use crate::security::header_text;
 use crate::url::Url;
 use bytes::Bytes;
-use esker_s3::times::parse_iso8601;
-use esker_s3::xml::Element;
-use esker_types::Timestamp;
+use esker_client::{Cursor, ListKind, Listing};
+use esker_s3::request::view::AT;
 use hyper::http::{HeaderMap, Method, StatusCode};
 
 /// Entries on one page of a list.
@@ -20,90 +19,31 @@ const NOT_COPIED: [&str; 3] = [
     "x-amz-website-redirect-location",
 ];
 
-/// What a list shows under a key.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Kind {
-    Folder,
-    Object,
-    DeleteMarker,
-}
-
-/// An entry of a list of objects or of versions.
-pub(crate) struct Entry {
-    pub(crate) kind: Kind,
-    pub(crate) key: String,
-    /// Empty in a list of objects.
-    pub(crate) version: String,
-    pub(crate) is_current: bool,
-    pub(crate) size: u64,
-    pub(crate) modified: Timestamp,
-}
-
-/// A page of a list.
-pub(crate) struct Listing {
-    pub(crate) entries: Vec<Entry>,
-    /// The continuation token or key marker of the next page.
-    pub(crate) next: Option<String>,
-    pub(crate) next_version: Option<String>,
-}
-
-impl Listing {
-    fn read(page: &Element) -> Listing {
-        let entry = |element: &Element| {
-            let (kind, key) = match element.name.as_str() {
-                "CommonPrefixes" => (Kind::Folder, "Prefix"),
-                "Contents" | "Version" => (Kind::Object, "Key"),
-                "DeleteMarker" => (Kind::DeleteMarker, "Key"),
-                _ => return None,
-            };
-            Some(Entry {
-                kind,
-                key: element.field(key).to_owned(),
-                version: element.field("VersionId").to_owned(),
-                is_current: element.field("IsLatest") != "false",
-                size: element.field("Size").parse().unwrap_or(0),
-                modified: parse_iso8601(element.field("LastModified")).unwrap_or(Timestamp(0)),
-            })
-        };
-        Listing {
-            entries: page.children.iter().filter_map(entry).collect(),
-            next: page.optional("NextContinuationToken").or_else(|| page.optional("NextKeyMarker")),
-            next_version: page.optional("NextVersionIdMarker"),
-        }
-    }
-}
-
 impl Store {
-    /// ListObjectsV2 with the parameters of `url`.
-    pub(crate) async fn list_objects(&self, url: &Url, at: Option<&str>) -> Result<Listing> {
-        Ok(Listing::read(&self.xml(Call::get(&url.with("list-type", 2)).at(at), "ListBucketResult").await?))
-    }
-
-    /// ListObjectVersions with the parameters of `url`.
-    pub(crate) async fn list_versions(&self, url: &Url) -> Result<Listing> {
-        Ok(Listing::read(&self.xml(Call::get(&url.flag("versions")), "ListVersionsResult").await?))
+    pub(crate) async fn list(&self, listing: &Listing) -> Result<ListPage> {
+        Ok(self.client.list_page(listing).await?)
     }
 
     /// A page of one key's versions, newest first.
-    pub(crate) async fn versions(&self, bucket: &str, key: &str, after: Option<&str>) -> Result<Listing> {
-        let url = Url::s3(bucket).with("prefix", key).with("max-keys", PAGE_ENTRIES);
-        let url = url.with_some("key-marker", after.and(Some(key))).with_some("version-id-marker", after);
-        let mut listing = self.list_versions(&url).await?;
-        listing.entries.retain(|entry| entry.key == key);
-        if listing.next.as_deref() != Some(key) {
-            (listing.next, listing.next_version) = (None, None);
-        }
-        Ok(listing)
+    pub(crate) async fn versions(&self, bucket: &str, key: &str, after: Option<&str>) -> Result<ListPage> {
+        let cursor = after.map(|id| Cursor { marker: key.to_owned(), id: Some(id.to_owned()) });
+        let all = Listing::new(ListKind::Versions, bucket, key);
+        let mut page = self.list(&Listing { page_entries: Some(PAGE_ENTRIES), cursor, ..all }).await?;
+        page.entries.retain(|entry| entry.key == key);
+        page.next = page.next.filter(|next| next.marker == key);
+        Ok(page)
     }
 
     pub(crate) async fn head(&self, object: &Url, at: Option<&str>) -> Result<HeaderMap> {
-        let call = Call::new(Method::HEAD, object).at(at).header("x-amz-checksum-mode", "ENABLED");
-        Ok(self.open(call).await?.into_parts().0.headers)
+        let head = call::new(Method::HEAD, object)
+            .header(AT, at.unwrap_or_default())
+            .header("x-amz-checksum-mode", "ENABLED");
+        Ok(self.client.send(head).await?.into_parts().0.headers)
     }
 
     /// The first bytes of an object.
     pub(crate) async fn beginning(&self, object: &Url, bytes: u64) -> Result<Bytes> {
-        match self.send(Call::get(object).header("range", &format!("bytes=0-{}", bytes - 1))).await {
+        match self.send(call::get(object).header("range", &format!("bytes=0-{}", bytes - 1))).await {
             // An empty object has no first byte.
             Err(Failure { status: StatusCode::RANGE_NOT_SATISFIABLE, .. }) => Ok(Bytes::new()),
             beginning => beginning,
@@ -120,7 +60,7 @@ impl Store {
         let object = Url::s3_object(bucket, key);
         let source = object.with("versionId", version);
         let stored = self.head(&source, None).await?;
-        let mut copy = Call::new(Method::PUT, &object).header("x-amz-copy-source", source.as_str());
+        let mut copy = call::new(Method::PUT, &object).header("x-amz-copy-source", source.as_str());
         for name in NOT_COPIED {
             copy = copy.header(name, header_text(&stored, name));
         }
@@ -137,13 +77,10 @@ impl Store {
             ));
         };
         for marker in &versions[..markers] {
-            match self
-                .send(Call::delete(&Url::s3_object(bucket, key).with("versionId", &marker.version)))
-                .await
-            {
+            match self.send(call::delete(&Url::s3_object(bucket, key).with("versionId", &marker.id))).await {
                 // Append-only users may not remove markers, but they may add a copy.
                 Err(failure) if failure.is_denied() => {
-                    return self.restore(bucket, key, &versions[markers].version).await;
+                    return self.restore(bucket, key, &versions[markers].id).await;
                 }
                 removed => drop(removed?),
             }

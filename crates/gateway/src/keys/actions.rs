@@ -5,6 +5,7 @@ use super::{convert, rewrap};
 use crate::core::Core;
 use crate::reply::{Reply, json};
 use esker_access::Action;
+use esker_client::api::{KeyList, KeyStatus};
 use esker_iam::RingMark;
 use esker_index::command::ChangeIdentities;
 use esker_index::query::{Answer, Query};
@@ -15,7 +16,6 @@ use esker_s3::request::query::Query as Parameters;
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::{FormatLevel, GroupId, NodeRole};
 use hyper::http::StatusCode;
-use serde::{Deserialize, Serialize};
 
 /// How often an activation is tried while others change identities.
 const TRIES_MAX: usize = 10;
@@ -27,43 +27,10 @@ pub enum KeyAction {
     List,
     /// Makes `key` the one for new objects. Answered by a [`KeyList`].
     Activate,
-    /// Seals some envelopes with the active key: those of SSE-S3, or all of the key `from`. Answered by a [`KeyStep`].
+    /// Seals some envelopes with the active key: those of SSE-S3, or all of the key `from`. Answered by a `KeyStep`.
     Rewrap,
-    /// Encrypts some of the unencrypted versions of `bucket`. Answered by a [`KeyStep`].
+    /// Encrypts some of the unencrypted versions of `bucket`. Answered by a `KeyStep`.
     EncryptBucket,
-}
-
-/// The keys that the cluster knows. Fields are only ever added.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct KeyList {
-    /// The key for new objects; none until every gateway has one.
-    pub active: Option<String>,
-    /// In order of their names.
-    pub keys: Vec<KeyStatus>,
-}
-
-/// One key of the ring.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct KeyStatus {
-    /// Its name.
-    pub name: String,
-    /// Identifies the key, and reveals nothing of it.
-    pub fingerprint: String,
-    /// How many versions and unfinished uploads need it.
-    pub envelopes: u64,
-    /// The ids of the gateways that don't have it.
-    pub missing_on: Vec<String>,
-}
-
-/// What one bounded step of a longer task did.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub struct KeyStep {
-    /// How many versions and uploads it changed.
-    pub changed: u64,
-    /// The objects that it had to leave as they are, each with the reason.
-    pub failed: Vec<String>,
-    /// The parameter `after` of the next step; none after the last.
-    pub next: Option<String>,
 }
 
 impl KeyAction {

@@ -1,9 +1,9 @@
 //! Encrypting the versions that a bucket has already, in place: ids, dates, ETags, parts and locks stay as they are.
 
-use super::KeyStep;
 use super::actions::active_key;
 use super::walk::{List, Position};
 use crate::core::Core;
+use esker_client::api::KeyStep;
 use esker_s3::{ErrorCode, S3Error};
 use futures::{FutureExt as _, StreamExt as _};
 

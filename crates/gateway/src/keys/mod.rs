@@ -5,4 +5,4 @@ mod convert;
 mod rewrap;
 mod walk;
 
-pub use actions::{KeyAction, KeyList, KeyStatus, KeyStep};
+pub use actions::KeyAction;

@@ -1,9 +1,9 @@
 //! Rotation: sealing data keys with the active key. No data is read or written.
 
-use super::KeyStep;
 use super::actions::{active_key, refused};
 use super::walk::{List, Page, Position};
 use crate::core::Core;
+use esker_client::api::KeyStep;
 use esker_index::command::{EnvelopeHolder, NewEnvelope, Rewrap, Target};
 use esker_objects::key_ring::MasterKey;
 use esker_objects::refusal::s3_error;

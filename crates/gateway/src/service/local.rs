@@ -8,14 +8,13 @@ use crate::auth::KeyHolder;
 use crate::net::{Peer, Wire};
 use crate::reply::Reply;
 use crate::request_body::BodySource;
-use bytes::Bytes;
+use esker_client::{Body, Transport, TransportError};
 use esker_objects::authorize::{Actor, Scheme};
 use esker_s3::S3Error;
 use futures::future::BoxFuture;
 use http_body::Body as _;
-use http_body_util::{Either, Full};
-use hyper::body::Incoming;
-use hyper::http::{HeaderValue, Method, Request, header};
+use http_body_util::Either;
+use hyper::http::{HeaderValue, Method, Request, Response, header};
 use std::fmt;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -33,16 +32,6 @@ impl fmt::Debug for LocalClient {
 }
 
 impl LocalClient {
-    /// Answers a request whose body is in memory. Errors are replies, as on the network.
-    pub fn send(&self, actor: Actor, request: Request<Bytes>) -> BoxFuture<'static, Reply> {
-        self.answer(actor, request.map(|body| Either::Right(Full::new(body))))
-    }
-
-    /// Answers a request whose body is still arriving on a connection.
-    pub fn forward(&self, actor: Actor, request: Request<Incoming>) -> BoxFuture<'static, Reply> {
-        self.answer(actor, request.map(Either::Left))
-    }
-
     /// Looks up a long-term access key.
     ///
     /// # Errors
@@ -58,7 +47,9 @@ impl LocalClient {
         holder
     }
 
-    fn answer(&self, actor: Actor, mut request: Request<BodySource>) -> BoxFuture<'static, Reply> {
+    /// Answers a request. Errors are replies, as on the network.
+    pub fn send(&self, actor: Actor, request: Request<impl Into<Body>>) -> BoxFuture<'static, Reply> {
+        let mut request: Request<BodySource> = request.map(|body| Either::Right(body.into()));
         let has_body = matches!(*request.method(), Method::PUT | Method::POST);
         if let Some(length) = request.body().size_hint().exact().filter(|_| has_body) {
             request.headers_mut().insert(header::CONTENT_LENGTH, length.into());
@@ -72,5 +63,18 @@ impl LocalClient {
         let peer = Peer { address: SocketAddr::new(actor.address, 0), wire };
         request.extensions_mut().insert(actor);
         Box::pin(Arc::clone(&self.service).receive(request, peer))
+    }
+}
+
+/// For requests that carry their [`Actor`] in their extensions.
+impl Transport for LocalClient {
+    fn send(&self, mut request: Request<Body>) -> BoxFuture<'static, Result<Response<Body>, TransportError>> {
+        let reply =
+            request.extensions_mut().remove::<Actor>().map(|actor| LocalClient::send(self, actor, request));
+        Box::pin(async move {
+            let reply =
+                reply.ok_or_else(|| TransportError::Permanent("the request names no actor".to_owned()))?;
+            Ok(reply.await.map(Body::stream))
+        })
     }
 }

@@ -72,6 +72,7 @@ const ARROWS: &[Arrows] = &[
         package: "esker-gateway",
         normal: &[
             "esker-access",
+            "esker-client",
             "esker-env",
             "esker-iam",
             "esker-index",
@@ -87,7 +88,7 @@ const ARROWS: &[Arrows] = &[
     },
     Arrows {
         package: "esker-console",
-        normal: &["esker-access", "esker-env", "esker-gateway", "esker-s3", "esker-types"],
+        normal: &["esker-access", "esker-client", "esker-env", "esker-gateway", "esker-s3", "esker-types"],
         dev: &["esker-iam", "esker-rpc"],
     },
     Arrows {

@@ -7,11 +7,12 @@ mod timeline;
 use super::{Outcome, deletion};
 use crate::context::Context;
 use crate::failure::{Failure, Result};
-use crate::store::{Call, Entry, Kind, Listing, PAGE_ENTRIES, Versioning};
+use crate::store::{Entry, Kind, ListPage, PAGE_ENTRIES, Versioning, call};
 use crate::url::{Url, split_key};
 use crate::view::format::{bytes, moment, parse_moment, time};
 use crate::view::layout::Page;
 use crate::view::{self, hidden};
+use esker_client::{Cursor, ListKind, Listing};
 use esker_types::Timestamp;
 use maud::{Markup, html};
 
@@ -66,20 +67,16 @@ impl<'a> Folder<'a> {
     }
 
     /// One page of entries, folders first.
-    async fn list(&self, cx: &Context<'_>) -> Result<Listing> {
-        let url = Url::s3(self.bucket)
-            .with("prefix", self.listed_prefix())
-            .with("delimiter", "/")
-            .with("max-keys", PAGE_ENTRIES);
-        let next = cx.params.get("next");
-        let mut listing = match self.with_deleted {
-            true => cx.store.list_versions(&url.with_some("key-marker", next)).await?,
-            false => {
-                cx.store
-                    .list_objects(&url.with_some("continuation-token", next), self.moment().as_deref())
-                    .await?
-            }
+    async fn list(&self, cx: &Context<'_>) -> Result<ListPage> {
+        let kind = if self.with_deleted { ListKind::Versions } else { ListKind::Objects };
+        let request = Listing {
+            delimiter: Some('/'),
+            page_entries: Some(PAGE_ENTRIES),
+            cursor: cx.params.get("next").map(|next| Cursor { marker: next.to_owned(), id: None }),
+            at: self.moment().filter(|_| !self.with_deleted),
+            ..Listing::new(kind, self.bucket, &self.listed_prefix())
         };
+        let mut listing = cx.store.list(&request).await?;
         // An empty object with the folder's own name only marks the folder.
         listing.entries.retain(|entry| entry.is_current && (entry.key != self.prefix || entry.size > 0));
         listing.entries.sort_by_key(|entry| entry.kind != Kind::Folder);
@@ -91,7 +88,7 @@ impl<'a> Folder<'a> {
         let object = Url::of_key("object", self.bucket, &entry.key).with_some("at", self.moment());
         let (class, url) = match entry.kind {
             Kind::Folder => ("folder", self.url_of(&entry.key)),
-            Kind::Object => ("file", object),
+            Kind::Object | Kind::Upload => ("file", object),
             Kind::DeleteMarker => ("file deleted", object),
         };
         html! {
@@ -115,11 +112,11 @@ impl<'a> Folder<'a> {
         }
     }
 
-    fn next_page(&self, listing: &Listing) -> Markup {
+    fn next_page(&self, listing: &ListPage) -> Markup {
         // `after` is where the next page's differences begin.
         let after = listing.entries.iter().map(|entry| &entry.key).max().filter(|_| self.at.is_some());
         view::next_page(
-            listing.next.as_ref().map(|next| self.url().with("next", next).with_some("after", after)),
+            listing.next.as_ref().map(|next| self.url().with("next", &next.marker).with_some("after", after)),
         )
     }
 }
@@ -177,12 +174,12 @@ pub(super) async fn change(cx: &Context<'_>, action: &str) -> Result<Outcome> {
         "abort" => {
             let upload = Url::s3_object(folder.bucket, cx.params.required("target")?)
                 .with("uploadId", cx.params.required("upload")?);
-            cx.store.send(Call::delete(&upload)).await?;
+            cx.store.send(call::delete(&upload)).await?;
             Ok(Outcome::done("The unfinished upload was discarded."))
         }
         "folder" => {
             let prefix = format!("{}{}/", folder.prefix, cx.params.required("name")?.trim_matches('/'));
-            let marker = Call::put(&Url::s3_object(folder.bucket, &prefix), String::new())
+            let marker = call::put(&Url::s3_object(folder.bucket, &prefix), String::new())
                 .header("if-none-match", "*");
             match cx.store.send(marker).await {
                 Err(failure) if failure.code != "PreconditionFailed" => Err(failure),

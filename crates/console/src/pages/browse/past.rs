@@ -2,11 +2,12 @@
 
 use super::Folder;
 use crate::context::Context;
-use crate::store::past::{Diff, Undo, diff_url};
-use crate::store::{Entry, Kind, Listing};
+use crate::store::past::diff_url;
+use crate::store::{Entry, Kind, ListPage};
 use crate::url::Url;
 use crate::view::format::{moment, time};
 use crate::view::{self, Tone, badge, untitled};
+use esker_client::api::{Diff, Effect};
 use esker_types::Timestamp;
 use maud::{Markup, html};
 
@@ -31,7 +32,7 @@ pub(super) fn actions(folder: &Folder<'_>) -> Markup {
 pub(super) async fn entries(
     cx: &Context<'_>,
     folder: &Folder<'_>,
-    listing: &Listing,
+    listing: &ListPage,
     at: Timestamp,
 ) -> Markup {
     let url = diff_url(folder.bucket, &folder.listed_prefix(), &moment(at));
@@ -82,15 +83,15 @@ fn since(folder: &Folder<'_>, entry: &Entry, diff: Option<&Diff>) -> Markup {
         return html! { td { (badge(Tone::Warning, "Changed")) } td {} };
     };
     let state = match difference.undo {
-        Undo::Gone => return html! { td { (badge(Tone::Plain, "Removed for good")) } td {} },
-        Undo::Restored => badge(Tone::Bad, "Deleted"),
-        Undo::Returned | Undo::Deleted => badge(Tone::Warning, "Overwritten"),
+        Effect::Gone => return html! { td { (badge(Tone::Plain, "Removed for good")) } td {} },
+        Effect::Restored => badge(Tone::Bad, "Deleted"),
+        _ => badge(Tone::Warning, "Overwritten"),
     };
     let compare = Url::of_key("compare", folder.bucket, &entry.key).with("old", &before.version_id);
     html! {
-        td { (state) @if let Some(after) = &difference.after { " " span.wide.muted { (time(after.last_modified)) } } }
+        td { (state) @if let Some(after) = &difference.after { " " span.wide.muted { (time(after.last_modified.0)) } } }
         td.row-actions {
-            @if let (Undo::Returned, Some(after)) = (difference.undo, &difference.after) {
+            @if let (Effect::Returned, Some(after)) = (difference.undo, &difference.after) {
                 a.wide href=(compare.with("new", &after.version_id)) { "Compare" }
             }
             button name="version" value=(before.version_id) formaction=(folder.url().action("restore").with("target", &entry.key)) {

@@ -3,10 +3,11 @@
 use super::Folder;
 use crate::context::Context;
 use crate::pages::deletion;
-use crate::store::{Call, Entry, Fields as _, Kind, Listing, PAGE_ENTRIES, Versioning};
+use crate::store::{Entry, Kind, ListPage, PAGE_ENTRIES, Versioning};
 use crate::url::Url;
-use crate::view::format::time_text;
+use crate::view::format::time;
 use crate::view::{self, untitled};
+use esker_client::{ListKind, Listing};
 use esker_s3::encoding::encode_path;
 use maud::{Markup, html};
 
@@ -26,7 +27,7 @@ pub(super) fn actions(cx: &Context<'_>, folder: &Folder<'_>, versioning: Version
 pub(super) async fn entries(
     cx: &Context<'_>,
     folder: &Folder<'_>,
-    listing: &Listing,
+    listing: &ListPage,
     versioning: Versioning,
 ) -> Markup {
     let uploads = unfinished_uploads(cx, folder).await;
@@ -88,24 +89,23 @@ fn row(folder: &Folder<'_>, entry: &Entry) -> Markup {
 
 /// The folder's open multipart uploads; nothing for those who may not list them.
 async fn unfinished_uploads(cx: &Context<'_>, folder: &Folder<'_>) -> Markup {
-    let url = Url::s3(folder.bucket)
-        .flag("uploads")
-        .with("prefix", folder.prefix)
-        .with("delimiter", "/")
-        .with("max-uploads", PAGE_ENTRIES);
-    let page = cx.store.xml(Call::get(&url), "ListMultipartUploadsResult").await.unwrap_or_default();
-    if page.all("Upload").next().is_none() {
+    let all = Listing::new(ListKind::Uploads, folder.bucket, folder.prefix);
+    let page =
+        cx.store.list(&Listing { delimiter: Some('/'), page_entries: Some(PAGE_ENTRIES), ..all }).await;
+    let mut uploads = page.unwrap_or_default().entries;
+    uploads.retain(|entry| entry.kind == Kind::Upload);
+    if uploads.is_empty() {
         return Markup::default();
     }
     let table = html! {
         table {
             thead { tr { th { "Name" } th.wide { "Started" } (untitled("Actions")) } }
             tbody {
-                @for upload in page.all("Upload") {
-                    @let (key, id) = (upload.field("Key"), upload.field("UploadId"));
+                @for upload in &uploads {
+                    @let (key, id) = (&upload.key, &upload.id);
                     tr {
                         td.name { (folder.name_of(key)) }
-                        td.wide.muted { (time_text(upload.field("Initiated"))) }
+                        td.wide.muted { (time(upload.modified)) }
                         td.row-actions {
                             label.button.scripted {
                                 "Resume…" input.unseen type="file" data-key=(encode_path(key)) data-upload=(id);

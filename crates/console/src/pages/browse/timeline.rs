@@ -2,10 +2,11 @@
 
 use super::Folder;
 use crate::context::Context;
-use crate::store::past::Step;
 use crate::url::Url;
 use crate::view::format::{moment, time, time_field};
 use crate::view::{chart, hidden};
+use esker_client::api::TimelineStep;
+use esker_client::{ListKind, Listing};
 use esker_types::Timestamp;
 use maud::{Markup, html};
 
@@ -16,7 +17,8 @@ type Period = (u64, u64);
 
 /// The seconds in which the folder's versions were made, if one list has them all.
 pub(super) async fn own_changes(cx: &Context<'_>, folder: &Folder<'_>) -> Option<Vec<u64>> {
-    let listing = cx.store.list_versions(&Url::s3(folder.bucket).with("prefix", folder.prefix)).await.ok()?;
+    let listing =
+        cx.store.list(&Listing::new(ListKind::Versions, folder.bucket, folder.prefix)).await.ok()?;
     listing.next.is_none().then(|| listing.entries.iter().map(|entry| entry.modified.seconds()).collect())
 }
 
@@ -27,7 +29,7 @@ pub(super) async fn show(cx: &Context<'_>, folder: &Folder<'_>, own: Option<Vec<
         return Markup::default();
     };
     let (Some(first), Some(last)) = (steps.first(), steps.last()) else { return Markup::default() };
-    let (begins, ends, now) = (first.from, last.to, cx.now.seconds());
+    let (begins, ends, now) = (first.from.0, last.to.0, cx.now.seconds());
     let periods = periods(&mut steps, own.as_deref());
     let (earlier, later) = neighbours(&periods, folder.at.map(Timestamp::seconds));
     let present = Url::folder(folder.bucket, folder.prefix);
@@ -41,7 +43,7 @@ pub(super) async fn show(cx: &Context<'_>, folder: &Folder<'_>, own: Option<Vec<
         folder.url().with("from", at_second(centre.saturating_sub(radius))).with_some("to", to)
     };
     let stops: Vec<u64> =
-        steps.iter().map(|step| step.from.seconds()).chain(to.map(|_| ends.seconds())).collect();
+        steps.iter().map(|step| step.from.0.seconds()).chain(to.map(|_| ends.seconds())).collect();
     let nearest = |at: Timestamp| (0..stops.len()).min_by_key(|stop| stops[*stop].abs_diff(at.seconds()));
     html! {
         section.card.timeline aria-label="Go back in time" {
@@ -75,16 +77,16 @@ pub(super) async fn show(cx: &Context<'_>, folder: &Folder<'_>, own: Option<Vec<
 }
 
 /// When something changed. With the folder's `own` changes, the steps count those instead of the bucket's.
-fn periods(steps: &mut [Step], own: Option<&[u64]>) -> Vec<Period> {
+fn periods(steps: &mut [TimelineStep], own: Option<&[u64]>) -> Vec<Period> {
     let Some(seconds) = own else {
         return steps
             .iter()
             .filter(|step| step.changes > 0)
-            .map(|step| (step.from.seconds(), step.to.seconds()))
+            .map(|step| (step.from.0.seconds(), step.to.0.seconds()))
             .collect();
     };
     for step in steps {
-        let period = step.from.seconds()..step.to.seconds();
+        let period = step.from.0.seconds()..step.to.0.seconds();
         step.changes = seconds.iter().filter(|second| period.contains(*second)).count() as u64;
     }
     seconds.iter().map(|second| (*second, second + 1)).collect()

@@ -8,7 +8,7 @@ use super::{Outcome, deletion};
 use crate::context::Context;
 use crate::failure::Result;
 use crate::security::header_text;
-use crate::store::{Call, Entry, Kind, Listing, Versioning};
+use crate::store::{Entry, Kind, ListPage, Versioning, call};
 use crate::url::{Url, split_key};
 use crate::view::format::{bytes, time};
 use crate::view::layout::Page;
@@ -67,12 +67,12 @@ pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
         Err(failure) if entries.is_empty() => {
             return Err(failure.clone().after(&format!("“{}” can’t be opened.", asked.key)));
         }
-        Err(_) => asked.version.or(current.filter(|_| at.is_none()).map(|entry| entry.version.as_str())),
+        Err(_) => asked.version.or(current.filter(|_| at.is_none()).map(|entry| entry.id.as_str())),
     };
     let is_current = (asked.version.is_none() && at.is_none())
-        || current.is_some_and(|entry| Some(entry.version.as_str()) == id);
+        || current.is_some_and(|entry| Some(entry.id.as_str()) == id);
     let object = Object { version: id.filter(|_| !is_current), ..asked };
-    let is_shown = |entry: &Entry| Some(entry.version.as_str()) == id;
+    let is_shown = |entry: &Entry| Some(entry.id.as_str()) == id;
     let is_marker = entries.iter().any(|entry| entry.kind == Kind::DeleteMarker && is_shown(entry));
     let (actions, preview, properties) = match &head {
         Ok(headers) => (
@@ -139,13 +139,12 @@ fn actions(cx: &Context<'_>, object: Object<'_>, versioning: Versioning) -> Mark
     }
 }
 
-fn history(cx: &Context<'_>, object: Object<'_>, shown: Option<&str>, listing: &Listing) -> Markup {
-    let newest = listing.entries.iter().find(|entry| entry.kind == Kind::Object).map(|entry| &entry.version);
+fn history(cx: &Context<'_>, object: Object<'_>, shown: Option<&str>, listing: &ListPage) -> Markup {
+    let newest = listing.entries.iter().find(|entry| entry.kind == Kind::Object).map(|entry| &entry.id);
     let row = |entry: &Entry| {
-        let version = Object { version: Some(&entry.version), ..object };
-        let compare = Url::of_key("compare", object.bucket, object.key)
-            .with("old", &entry.version)
-            .with_some("new", newest);
+        let version = Object { version: Some(&entry.id), ..object };
+        let compare =
+            Url::of_key("compare", object.bucket, object.key).with("old", &entry.id).with_some("new", newest);
         html! {
             tr aria-current=[(version.version == shown).then_some("true")] {
                 td.name {
@@ -157,8 +156,8 @@ fn history(cx: &Context<'_>, object: Object<'_>, shown: Option<&str>, listing: &
                 td.number.wide { @if entry.kind == Kind::Object { (bytes(entry.size)) } }
                 td.row-actions {
                     @if entry.kind == Kind::Object && !entry.is_current {
-                        @if newest != Some(&entry.version) { a href=(compare) { "Compare" } }
-                        button name="target" value=(entry.version) { "Restore" }
+                        @if newest != Some(&entry.id) { a href=(compare) { "Compare" } }
+                        button name="target" value=(entry.id) { "Restore" }
                     }
                 }
             }
@@ -172,7 +171,7 @@ fn history(cx: &Context<'_>, object: Object<'_>, shown: Option<&str>, listing: &
     };
     html! {
         div.scroll { (cx.form(&object.home().action("restore"), &table)) }
-        (view::next_page(listing.next_version.as_ref().map(|next| object.url("object").with("next", next))))
+        (view::next_page(listing.next.as_ref().and_then(|next| next.id.as_ref()).map(|next| object.url("object").with("next", next))))
     }
 }
 
@@ -202,7 +201,7 @@ pub(super) async fn change(cx: &Context<'_>, action: &str) -> Result<Outcome> {
         "remove" => {
             cx.params.confirm(key)?;
             cx.store
-                .send(Call::delete(&Object { version: Some(cx.params.required("target")?), ..object }.s3()))
+                .send(call::delete(&Object { version: Some(cx.params.required("target")?), ..object }.s3()))
                 .await?;
             Ok(match cx.store.versions(bucket, key, None).await {
                 Ok(left) if left.entries.is_empty() => Outcome::Go(Url::folder(bucket, split_key(key).0)),

@@ -5,7 +5,7 @@ use crate::context::Context;
 use crate::failure::{Failure, Result};
 use crate::pages::Outcome;
 use crate::security::header_text;
-use crate::store::{Call, Fields as _};
+use crate::store::{Fields as _, call};
 use crate::view::format::{bytes, moment, parse_moment, plural, time, time_field, time_text};
 use crate::view::{self, card};
 use esker_s3::times::parse_http_date;
@@ -28,7 +28,7 @@ const HEADERS: [(&str, &str); 9] = [
 ];
 
 pub(super) async fn show(cx: &Context<'_>, object: Object<'_>, headers: &HeaderMap) -> Markup {
-    let tagging = cx.store.xml(Call::get(&object.s3().flag("tagging")), "Tagging").await;
+    let tagging = cx.store.xml(call::get(&object.s3().flag("tagging")), "Tagging").await;
     let can_lock = matches!(cx.store.configuration(object.bucket, "object-lock").await, Ok(Some(_)));
     html! {
         (card("Details", "", &details(headers)))
@@ -142,6 +142,6 @@ pub(super) async fn change(cx: &Context<'_>, object: Object<'_>, action: &str) -
         }
         _ => return Err(Failure::unknown_action()),
     };
-    cx.store.send(Call::put(&object.s3().flag(action), document)).await?;
+    cx.store.send(call::put(&object.s3().flag(action), document)).await?;
     Ok(Outcome::done("Saved."))
 }

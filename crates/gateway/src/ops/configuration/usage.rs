@@ -1,10 +1,10 @@
 //! What a bucket holds, and how much it may: `?esker-usage` and `?esker-quota`, ours and not S3's.
 
 use super::super::{OpBody, OpContext};
-use crate::bucket_usage::{BucketQuota, BucketUsage, HeldOnDay};
 use crate::reply::{Reply, empty, json};
+use esker_client::api::{BucketQuota, BucketUsage, Held, HeldByKind, HeldByPrefix, HeldOnDay};
 use esker_index::command::PutBucketQuota;
-use esker_index::query::{Answer, Query};
+use esker_index::query::{Amount, Answer, Query, Usage, UsageReport};
 use esker_s3::times::format_iso8601;
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::{BucketName, FormatLevel};
@@ -21,12 +21,37 @@ pub(super) async fn get(cx: OpContext<'_>, bucket: &BucketName) -> Result<Reply,
     };
     let question = |bucket| Query::Usage { bucket, limit: PREFIXES_MAX };
     let (route, report) = cx.core.ask(bucket, question, pick).await?;
-    let mut usage = BucketUsage::from(report);
+    let mut usage = shown(report);
     if cx.core.metadata.level(route.group) >= FormatLevel::Four {
         usage.history = history(cx, bucket).await?;
     }
     let text = serde_json::to_string(&usage);
     text.map(|text| json(StatusCode::OK, text)).map_err(|_| ErrorCode::InternalError.into())
+}
+
+fn shown(report: UsageReport) -> BucketUsage {
+    let UsageReport { total, is_complete, quota, prefixes } = report;
+    let others = prefixes.iter().fold(total, |rest, (_, usage)| rest - *usage);
+    let prefixes = prefixes.into_iter().map(|(prefix, usage)| HeldByPrefix { prefix, held: by_kind(usage) });
+    BucketUsage {
+        counting: !is_complete,
+        quota,
+        total: by_kind(total),
+        prefixes: prefixes.collect(),
+        other_prefixes: by_kind(others),
+        history: Vec::new(),
+    }
+}
+
+fn by_kind(usage: Usage) -> HeldByKind {
+    let held = |amount: Amount| Held { count: amount.count, bytes: amount.bytes };
+    HeldByKind {
+        bytes: usage.bytes(),
+        current: held(usage.current),
+        noncurrent: held(usage.noncurrent),
+        delete_markers: usage.markers,
+        uploads: held(usage.uploads),
+    }
 }
 
 async fn history(cx: OpContext<'_>, bucket: &BucketName) -> Result<Vec<HeldOnDay>, S3Error> {

@@ -4,15 +4,14 @@ use super::{ask, reply};
 use crate::core::Core;
 use crate::ops::OpContext;
 use crate::reply::Reply;
+use esker_client::api::{self, LifecycleState, Second, Timeline, TimelineStep, sorted};
 use esker_index::command::PutHistory;
 use esker_index::query::{History, UndoAnswer, UndoQuery};
 use esker_objects::metadata::unexpected;
 use esker_objects::view::no_past;
 use esker_s3::request::operation::{GetBucketTimeline, PutBucketHistory};
-use esker_s3::times::format_iso8601;
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::{BucketName, FormatLevel, Timestamp};
-use serde_json::{Value, json};
 
 pub(super) async fn read(core: &Core, bucket: &BucketName) -> Result<History, S3Error> {
     match ask(core, bucket, UndoQuery::History).await? {
@@ -23,13 +22,17 @@ pub(super) async fn read(core: &Core, bucket: &BucketName) -> Result<History, S3
 
 pub(in crate::ops) async fn get(cx: OpContext<'_>, bucket: &BucketName) -> Result<Reply, S3Error> {
     let History { settings, past, sequence, last_modified } = read(cx.core, bucket).await?;
-    reply(&json!({
-        "days": settings.days,
-        "lifecycle": if settings.is_lifecycle_paused { "paused" } else { "running" },
-        "exactFrom": past.map(|past| past.exact_from.0),
-        "exactSince": past.map(|past| moment(past.exact_since.seconds() + 1)),
-        "sequence": sequence.0,
-        "secondsAhead": last_modified.seconds().saturating_sub(cx.core.clock.local_now().seconds()),
+    reply(&sorted(&api::History {
+        days: settings.days,
+        lifecycle: if settings.is_lifecycle_paused {
+            LifecycleState::Paused
+        } else {
+            LifecycleState::Running
+        },
+        exact_from: past.map(|past| past.exact_from.0),
+        exact_since: past.map(|past| moment(past.exact_since.seconds() + 1)),
+        sequence: sequence.0,
+        seconds_ahead: last_modified.seconds().saturating_sub(cx.core.clock.local_now().seconds()),
     }))
 }
 
@@ -53,15 +56,13 @@ pub(in crate::ops) async fn timeline(cx: OpContext<'_>, input: &GetBucketTimelin
         UndoAnswer::Sequences(sequences) => sequences,
         other => return Err(unexpected(&other)),
     };
-    let steps = seconds.windows(2).zip(sequences.windows(2)).map(|(seconds, sequences)| {
-        json!({
-            "from": moment(seconds[0]),
-            "to": moment(seconds[1]),
-            "changes": sequences[1].0.saturating_sub(sequences[0].0),
-            "sequence": sequences[1].0,
-        })
+    let steps = seconds.windows(2).zip(sequences.windows(2)).map(|(seconds, sequences)| TimelineStep {
+        from: moment(seconds[0]),
+        to: moment(seconds[1]),
+        changes: sequences[1].0.saturating_sub(sequences[0].0),
+        sequence: sequences[1].0,
     });
-    reply(&json!({ "steps": steps.collect::<Vec<Value>>() }))
+    reply(&sorted(&Timeline { steps: steps.collect() }))
 }
 
 /// Where at most so many steps begin and end. All but the last are equally long, so that their counts can be compared.
@@ -70,9 +71,8 @@ fn edges(from: u64, to: u64, steps: u64) -> Vec<u64> {
     (0..steps).map(|step| from + step * width).take_while(|edge| *edge < to).chain([to]).collect()
 }
 
-/// A second as a moment, which has no fraction.
-fn moment(second: u64) -> String {
-    format_iso8601(Timestamp::from_millis(second * 1000)).replace(".000", "")
+fn moment(second: u64) -> Second {
+    Second(Timestamp::from_millis(second * 1000))
 }
 
 #[cfg(test)]

@@ -1,22 +1,21 @@
 //! `?esker-jobs`: starting, watching and controlling undo jobs (undo 14).
 
-use super::{ask, effect_name, goal_and_base, refused, reply, shown_goal};
+use super::{ask, goal_and_base, refused, reply, shown_effect, shown_goal};
 use crate::ops::OpContext;
 use crate::reply::Reply;
 use bytes::Bytes;
 use esker_access::Operation as Row;
+use esker_client::api::{self, Hold, Holds, JobState, Skipped, SkippedPage, Time, sorted};
 use esker_index::command::{SetUndoState, StartUndo};
 use esker_index::outcome::{Done, Refusal};
 use esker_index::query::{UndoAnswer, UndoQuery};
-use esker_index::records::{UndoEffect, UndoGoal, UndoJob, UndoSpec, UndoState};
+use esker_index::records::{UndoGoal, UndoJob, UndoSpec, UndoState};
 use esker_objects::authorize::Creator;
 use esker_objects::metadata::{ProposeError, unexpected};
 use esker_objects::route::Route;
 use esker_s3::request::operation::{UndoAction, UndoJobs};
-use esker_s3::times::format_iso8601;
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::{FormatLevel, Moment, ObjectKey};
-use serde_json::{Value, json};
 
 /// The jobs that a request may see: those of its bucket, within the prefix for which it was allowed.
 struct Jobs<'a> {
@@ -31,8 +30,8 @@ pub(in crate::ops) async fn run(cx: OpContext<'_>, input: &UndoJobs) -> Result<R
     let jobs = Jobs { cx, input, route };
     let id = match input.action {
         UndoAction::List => {
-            let all: Result<Vec<Value>, S3Error> = jobs.read(None).await?.iter().rev().map(shown).collect();
-            return reply(&json!({ "jobs": all? }));
+            let all: Result<_, S3Error> = jobs.read(None).await?.iter().rev().map(shown).collect();
+            return reply(&sorted(&api::UndoJobs { jobs: all? }));
         }
         UndoAction::Skipped(id, ref after) => return jobs.skipped(id, after.clone()).await,
         UndoAction::Holds => return jobs.holds().await,
@@ -48,7 +47,7 @@ pub(in crate::ops) async fn run(cx: OpContext<'_>, input: &UndoJobs) -> Result<R
         UndoAction::Resume(id) => jobs.set_state(id, UndoState::Running).await?,
         UndoAction::Cancel(id) => jobs.set_state(id, UndoState::Cancelled).await?,
     };
-    reply(&shown(&jobs.one(id).await?)?)
+    reply(&sorted(&shown(&jobs.one(id).await?)?))
 }
 
 impl Jobs<'_> {
@@ -74,8 +73,8 @@ impl Jobs<'_> {
                 let keys = page
                     .0
                     .iter()
-                    .map(|entry| json!({ "key": entry.key.as_str(), "why": effect_name(entry.effect) }));
-                reply(&json!({ "skipped": keys.collect::<Vec<Value>>(), "next": next }))
+                    .map(|entry| Skipped { key: entry.key.to_string(), why: shown_effect(entry.effect) });
+                reply(&sorted(&SkippedPage { skipped: keys.collect(), next }))
             }
             other => Err(unexpected(&other)),
         }
@@ -92,15 +91,13 @@ impl Jobs<'_> {
             UndoAnswer::Holds(holds) => holds,
             other => return Err(unexpected(&other)),
         };
-        let holds = holds.iter().filter(|(job, _)| job.holds_at(core.now())).map(|(job, versions)| {
-            json!({
-                "job": job.id,
-                "state": state_name(&job.state),
-                "until": job.held_until().map(format_iso8601),
-                "versions": versions.iter().map(ToString::to_string).collect::<Vec<_>>(),
-            })
+        let holds = holds.iter().filter(|(job, _)| job.holds_at(core.now())).map(|(job, versions)| Hold {
+            job: job.id,
+            state: shown_state(&job.state),
+            until: job.held_until().map(Time),
+            versions: versions.iter().map(ToString::to_string).collect(),
         });
-        reply(&json!({ "holds": holds.collect::<Vec<Value>>() }))
+        reply(&sorted(&Holds { holds: holds.collect() }))
     }
 
     fn has_owners(&self) -> bool {
@@ -182,35 +179,38 @@ impl Jobs<'_> {
     }
 }
 
-fn state_name(state: &UndoState) -> &'static str {
+fn shown_state(state: &UndoState) -> JobState {
     match state {
-        UndoState::Running => "running",
-        UndoState::Paused(_) => "paused",
-        UndoState::Done | UndoState::Forgotten => "done",
-        UndoState::Cancelled => "cancelled",
+        UndoState::Running => JobState::Running,
+        UndoState::Paused(_) => JobState::Paused,
+        UndoState::Done | UndoState::Forgotten => JobState::Done,
+        UndoState::Cancelled => JobState::Cancelled,
     }
 }
 
-fn shown(job: &UndoJob) -> Result<Value, S3Error> {
-    let reason = if let UndoState::Paused(reason) = &job.state { reason.as_deref() } else { None };
+fn shown(job: &UndoJob) -> Result<api::UndoJob, S3Error> {
+    let reason = if let UndoState::Paused(reason) = &job.state { reason.clone() } else { None };
     let UndoSpec { prefix, goal, base, planned, creator } = &job.spec;
-    let mut shown = json!({
-        "id": job.id,
-        "state": state_name(&job.state),
-        "reason": reason,
-        "prefix": prefix,
-        "to": shown_goal(*goal),
-        "base": base.0,
-        "incomplete": matches!(goal, UndoGoal::Incomplete(_)),
-        "reverses": goal.reverses(),
-        "creator": Creator::decode(creator)?.arn,
-        "created": format_iso8601(job.created),
-        "updated": format_iso8601(job.updated),
-        "planned": planned,
-        "position": job.position,
-    });
-    for (effect, count) in UndoEffect::ALL.into_iter().zip(job.counts) {
-        shown[effect_name(effect)] = count.into();
-    }
-    Ok(shown)
+    let [restored, returned, deleted, gone, changed, denied] = job.counts;
+    Ok(api::UndoJob {
+        id: job.id,
+        state: shown_state(&job.state),
+        reason,
+        prefix: prefix.clone(),
+        to: shown_goal(*goal),
+        base: base.0,
+        incomplete: matches!(goal, UndoGoal::Incomplete(_)),
+        reverses: goal.reverses(),
+        creator: Creator::decode(creator)?.arn,
+        created: Time(job.created),
+        updated: Time(job.updated),
+        planned: *planned,
+        position: job.position.clone(),
+        restored,
+        returned,
+        deleted,
+        gone,
+        changed,
+        denied,
+    })
 }

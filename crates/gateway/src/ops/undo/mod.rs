@@ -12,6 +12,7 @@ use super::attach::author;
 use crate::core::Core;
 use crate::reply::{Reply, json};
 use esker_access::Action;
+use esker_client::api::{self, Effect, Time, UndoStep};
 use esker_index::command::{CommandBody, UndoKeys, UndoneKey};
 use esker_index::outcome::{Done, Refusal};
 use esker_index::query::{
@@ -22,7 +23,6 @@ use esker_index::records::{UndoEffect, UndoGoal};
 use esker_objects::metadata::{ProposeError, unexpected};
 use esker_objects::refusal::s3_error;
 use esker_s3::request::operation::{DiffBucket, UndoBucket};
-use esker_s3::times::format_iso8601;
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::{BucketName, FormatLevel, Moment, ObjectKey, Sequence};
 use hyper::http::StatusCode;
@@ -31,78 +31,18 @@ use serde::Serialize;
 /// Most differences that one reply shows.
 const DIFFERENCES_MAX: usize = 1_000;
 
-/// The reply to a question for differences.
-#[derive(Serialize)]
-#[serde(rename_all = "camelCase")]
-struct DiffReply {
-    from: u64,
-    to: u64,
-    differences: Vec<ShownDifference>,
-    /// Where the next page goes on, if there may be one.
-    next: Option<String>,
-    /// Whether the earlier moment is no longer known exactly.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    incomplete: bool,
-}
-
-#[derive(Serialize)]
-#[serde(rename_all = "camelCase")]
-struct ShownDifference {
-    key: String,
-    before: Option<ShownVersion>,
-    after: Option<ShownVersion>,
-    undo: &'static str,
-}
-
-#[derive(Serialize)]
-#[serde(rename_all = "camelCase")]
-struct ShownVersion {
-    version_id: String,
-    sequence: u64,
-    last_modified: String,
-    /// None: it is a delete marker.
-    size: Option<u64>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    etag: Option<String>,
-    /// When it was removed for good.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    removed: Option<String>,
-    /// Who made it.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    written_by: Option<String>,
-}
-
-/// The reply to one step of an undo.
-#[derive(Default, Serialize)]
-#[serde(rename_all = "camelCase")]
-struct UndoReply {
-    to: u64,
-    base: u64,
-    restored: usize,
-    returned: usize,
-    deleted: usize,
-    /// Their old versions were removed for good.
-    gone: Vec<String>,
-    /// They were written after the base.
-    changed: Vec<String>,
-    /// The sender may not change them.
-    denied: Vec<String>,
-    /// Where the next step goes on, if there may be one.
-    next: Option<String>,
-}
-
 pub(super) async fn diff(cx: OpContext<'_>, input: &DiffBucket) -> Result<Reply, S3Error> {
     let DiffBucket { bucket, from, to, prefix, after, accepts_incomplete } = input;
     let (from, to) = goal_and_base(cx, bucket, (*from, *to), *accepts_incomplete).await?;
     let page = differences(cx, bucket, (from, to), prefix, after.as_ref(), DIFFERENCES_MAX).await?;
     let differences = page.entries.into_iter().map(|difference| {
-        let undo = effect_name(difference.plan().effect);
+        let undo = shown_effect(difference.plan().effect);
         let Difference { key, before, after } = difference;
         let shown = |entry| shown(cx, entry);
-        ShownDifference { key: key.to_string(), before: before.map(shown), after: after.map(shown), undo }
+        api::Difference { key: key.to_string(), before: before.map(shown), after: after.map(shown), undo }
     });
     let (differences, incomplete) = (differences.collect(), matches!(from, UndoGoal::Incomplete(_)));
-    reply(&DiffReply { from: shown_goal(from), to: to.0, differences, next: page.next, incomplete })
+    reply(&api::Diff { from: shown_goal(from), to: to.0, differences, next: page.next, incomplete })
 }
 
 pub(super) async fn undo(cx: OpContext<'_>, input: &UndoBucket) -> Result<Reply, S3Error> {
@@ -110,7 +50,7 @@ pub(super) async fn undo(cx: OpContext<'_>, input: &UndoBucket) -> Result<Reply,
     let (to, base) = span(cx, bucket, *to, base.map(Moment::Sequence)).await?;
     let limit = CommandBody::UNDO_KEYS_MAX;
     let page = differences(cx, bucket, (UndoGoal::Exact(to), base), prefix, after.as_ref(), limit).await?;
-    let mut told = UndoReply { to: to.0, base: base.0, next: page.next, ..UndoReply::default() };
+    let mut told = UndoStep { to: to.0, base: base.0, next: page.next, ..UndoStep::default() };
     let keys = permitted(cx, bucket, page.entries.iter().map(Difference::plan).collect()).await?;
     let (tried, left): (Vec<_>, Vec<_>) = keys.into_iter().partition(|(_, effect)| effect.adds_version());
     let skipped = match tried.is_empty() {
@@ -130,14 +70,14 @@ pub(super) async fn undo(cx: OpContext<'_>, input: &UndoBucket) -> Result<Reply,
     reply(&told)
 }
 
-fn effect_name(effect: UndoEffect) -> &'static str {
+fn shown_effect(effect: UndoEffect) -> Effect {
     match effect {
-        UndoEffect::Restored => "restored",
-        UndoEffect::Returned => "returned",
-        UndoEffect::Deleted => "deleted",
-        UndoEffect::Gone => "gone",
-        UndoEffect::Changed => "changed",
-        UndoEffect::Denied => "denied",
+        UndoEffect::Restored => Effect::Restored,
+        UndoEffect::Returned => Effect::Returned,
+        UndoEffect::Deleted => Effect::Deleted,
+        UndoEffect::Gone => Effect::Gone,
+        UndoEffect::Changed => Effect::Changed,
+        UndoEffect::Denied => Effect::Denied,
     }
 }
 
@@ -219,20 +159,20 @@ async fn differences(
     }
 }
 
-fn shown(cx: OpContext<'_>, entry: PastEntry) -> ShownVersion {
+fn shown(cx: OpContext<'_>, entry: PastEntry) -> api::Version {
     let PastEntry { entry, removed } = entry;
     let object = entry.record.object();
     // Colleagues may know who wrote a version.
     let is_own =
         cx.allowed.account().map(|account| account.id) == cx.allowed.owner().map(|account| account.id);
     let author = entry.record.author.as_ref().filter(|_| is_own);
-    ShownVersion {
+    api::Version {
         version_id: entry.record.id.to_string(),
         sequence: entry.sequence.0,
-        last_modified: format_iso8601(entry.record.last_modified),
+        last_modified: Time(entry.record.last_modified),
         size: object.map(|object| object.size),
         etag: object.map(|object| object.etag.to_string()),
-        removed: removed.map(format_iso8601),
+        removed: removed.map(Time),
         written_by: author.map(|author| cx.core.identities.latest().name_of(author)),
     }
 }
