@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 /// Supplied by the server, which alone knows a node's settings and files.
+#[derive(Clone)]
 pub struct Host {
     /// The product's version.
     pub version: &'static str,

@@ -1,38 +1,50 @@
 //! `esker usage`, `esker bucket quota` and `esker account quota`: what takes the space, and how much of it they may take.
 
+use crate::Error;
+use crate::context::Context;
 use crate::format::{align_right, bytes, table};
-use crate::iam::{Iam, IamError, child, text_of};
-use crate::profile::Reach;
+use crate::location::{LOCATION, Location};
+use crate::report::Report;
 use clap::Args;
-use esker_client::api::{BucketUsage, Held, HeldByKind};
-use esker_s3::encoding::encode;
+use esker_client::api::{AccountUsage, BucketQuota, BucketUsage, Held, HeldByKind};
+use esker_client::{Client, Method, Request};
 use esker_s3::printable::printable;
-use esker_s3::xml::Element;
-use hyper::Method;
-use serde_json::json;
+use futures::{StreamExt as _, stream};
+use serde_json::{Value, json};
 
-/// What `esker usage` is given.
+/// How many buckets are asked about at once.
+const REQUESTS_MAX: usize = 16;
+
 #[derive(Args)]
-pub struct Usage {
-    #[command(flatten)]
-    reach: Reach,
-    /// Shows the folders of this bucket instead of all buckets
-    bucket: Option<String>,
+pub(crate) struct Usage {
+    /// Shows the top-level folders of this bucket, or those that begin with a prefix, instead of all buckets
+    #[arg(value_name = LOCATION)]
+    location: Option<Location>,
 }
 
-/// Carries out `esker usage`, and returns what to print.
-pub(crate) async fn run(given: Usage) -> Result<String, IamError> {
-    show(&Iam::new(given.reach)?, given.bucket.as_deref()).await
-}
-
-fn unreadable(text: &str) -> IamError {
-    IamError::Unreadable(text.chars().take(200).collect())
+/// Carries out `esker usage`.
+pub(crate) async fn run(cx: &Context, given: Usage) -> Result<Report, Error> {
+    let Some(Location { bucket, prefix }) = given.location else { return all(&cx.client).await };
+    if prefix.strip_suffix('/').unwrap_or(&prefix).contains('/') {
+        return Err(Error::Usage(
+            "usage is counted only for top-level folders; shorten the prefix".to_owned(),
+        ));
+    }
+    let mut usage = of(&cx.client, &bucket).await?;
+    usage.prefixes.retain(|folder| folder.prefix.starts_with(&prefix));
+    Ok(Report::new(folders(&bucket, &usage), &document(&bucket, &usage)))
 }
 
 /// What a bucket holds.
-pub(crate) async fn of(iam: &Iam, bucket: &str) -> Result<BucketUsage, IamError> {
-    let text = iam.request(Method::GET, &format!("/{}?esker-usage", encode(bucket)), None).await?;
-    serde_json::from_str(&text).map_err(|_| unreadable(&text))
+pub(crate) async fn of(client: &Client, bucket: &str) -> Result<BucketUsage, Error> {
+    Ok(client.json(Request::bucket(Method::GET, bucket).flag("esker-usage")).await?)
+}
+
+/// The store's reply, with the bucket's name.
+fn document(bucket: &str, usage: &BucketUsage) -> Value {
+    let mut document = json!(usage);
+    document["bucket"] = bucket.into();
+    document
 }
 
 const HEADER: [&str; 5] = ["CURRENT", "OLDER VERSIONS", "DELETE MARKERS", "UNFINISHED UPLOADS", "TOTAL"];
@@ -48,35 +60,26 @@ fn cells(held: &HeldByKind) -> Vec<String> {
     ]
 }
 
-/// Shows all buckets, or the folders of one.
-pub(crate) async fn show(iam: &Iam, bucket: Option<&str>) -> Result<String, IamError> {
-    match bucket {
-        Some(bucket) => Ok(folders(bucket, &of(iam, bucket).await?)),
-        None => all(iam).await,
-    }
-}
-
-async fn all(iam: &Iam) -> Result<String, IamError> {
-    let text = iam.request(Method::GET, "/", None).await?;
-    let list =
-        Element::parse_reply(text.as_bytes(), "ListAllMyBucketsResult").map_err(|_| unreadable(&text))?;
-    let buckets = child(&list, "Buckets").map(|buckets| buckets.children.as_slice()).unwrap_or_default();
-    let mut shown = table(&[&["BUCKET"][..], &HEADER, &["QUOTA"]].concat());
-    for bucket in buckets {
-        let name = text_of(bucket, "Name");
-        let usage = match of(iam, &name).await {
-            Ok(usage) => usage,
+async fn all(client: &Client) -> Result<Report, Error> {
+    let (names, _) = client.bucket_names(None, None).await?;
+    let mut replies =
+        stream::iter(&names).map(async |name| (name, of(client, name).await)).buffered(REQUESTS_MAX);
+    let (mut shown, mut buckets) = (table(&[&["BUCKET"][..], &HEADER, &["QUOTA"]].concat()), Vec::new());
+    while let Some((name, usage)) = replies.next().await {
+        let usage = match usage {
             // It was removed just now.
             Err(error) if error.is("NoSuchBucket") => continue,
-            Err(error) => return Err(error),
+            usage => usage?,
         };
-        let mut row = vec![name];
-        row.extend(cells(&usage.total));
-        row.push(quota(&usage));
-        shown.add_row(row);
+        shown.add_row([vec![name.clone()], cells(&usage.total), vec![quota(&usage)]].concat());
+        let mut totals = json!(usage.total);
+        totals["bucket"] = name.as_str().into();
+        totals["quota"] = usage.quota.into();
+        totals["counting"] = usage.counting.into();
+        buckets.push(totals);
     }
     align_right(&mut shown, &[1, 2, 3, 4, 5, 6]);
-    Ok(format!("{shown}\n"))
+    Ok(Report::new(format!("{shown}\n"), &json!({ "buckets": buckets })))
 }
 
 fn quota(usage: &BucketUsage) -> String {
@@ -110,38 +113,38 @@ fn folders(bucket: &str, usage: &BucketUsage) -> String {
 }
 
 /// Limits a bucket, ends its limit, or shows it.
-pub(crate) async fn limit(iam: &Iam, bucket: &str, wanted: Wanted) -> Result<String, IamError> {
-    let document = match wanted {
+pub(crate) async fn limit(client: &Client, bucket: &str, wanted: Wanted) -> Result<Report, Error> {
+    let (limit, text) = match wanted {
         Wanted::Shown => {
-            let usage = of(iam, bucket).await?;
-            return Ok(format!(
-                "{bucket} holds {}, its quota: {}\n",
-                bytes(usage.total.bytes),
-                quota(&usage)
+            let usage = of(client, bucket).await?;
+            let text = format!("{bucket} holds {}, its quota: {}\n", bytes(usage.total.bytes), quota(&usage));
+            return Ok(Report::new(
+                text,
+                &json!({ "bucket": bucket, "bytes": usage.total.bytes, "quota": usage.quota }),
             ));
         }
-        Wanted::Bytes(limit) => Some(json!({ "bytes": limit }).to_string()),
-        Wanted::None => None,
+        Wanted::Bytes(limit) => {
+            (Some(limit), format!("{bucket} can hold {}, older versions included\n", bytes(limit)))
+        }
+        Wanted::None => (None, format!("{bucket} has no quota\n")),
     };
-    iam.configure(bucket, "esker-quota", document).await?;
-    Ok(match wanted {
-        Wanted::Bytes(limit) => format!("{bucket} can hold {}, older versions included\n", bytes(limit)),
-        _ => format!("{bucket} has no quota\n"),
-    })
+    client
+        .configure(bucket, "esker-quota", limit.map(|bytes| json!(BucketQuota { bytes }).to_string()))
+        .await?;
+    Ok(Report::new(text, &json!({ "bucket": bucket, "quota": limit })))
 }
 
 /// Limits an account, ends its limit, or shows it.
-pub(crate) async fn limit_account(iam: &Iam, account: &str, wanted: Wanted) -> Result<String, IamError> {
-    let (method, action) = match wanted {
-        Wanted::Shown => (Method::GET, "GetAccountQuota?".to_owned()),
-        Wanted::Bytes(limit) => (Method::POST, format!("PutAccountQuota?bytes={limit}&")),
-        Wanted::None => (Method::POST, "PutAccountQuota?bytes=none&".to_owned()),
+pub(crate) async fn limit_account(client: &Client, account: &str, wanted: Wanted) -> Result<Report, Error> {
+    let request = match wanted {
+        Wanted::Shown => Request::operator(Method::GET, "GetAccountQuota"),
+        Wanted::Bytes(limit) => Request::operator(Method::POST, "PutAccountQuota").query("bytes", limit),
+        Wanted::None => Request::operator(Method::POST, "PutAccountQuota").query("bytes", "none"),
     };
-    let text = iam.request(method, &format!("/_esker/{action}account={}", encode(account)), None).await?;
-    let usage: serde_json::Value = serde_json::from_str(&text).map_err(|_| unreadable(&text))?;
-    let held = bytes(usage["bytes"].as_u64().ok_or_else(|| unreadable(&text))?);
-    let quota = usage["quota"].as_u64().map_or("none".to_owned(), bytes);
-    Ok(format!("{account} holds {held}, its quota: {quota}\n"))
+    let usage: AccountUsage = client.json(request.query("account", account)).await?;
+    let (held, quota) = (bytes(usage.bytes), usage.quota.map_or("none".to_owned(), bytes));
+    let text = format!("{account} holds {held}, its quota: {quota}\n");
+    Ok(Report::new(text, &json!({ "account": account, "bytes": usage.bytes, "quota": usage.quota })))
 }
 
 /// What is to become of a quota.

@@ -1,10 +1,11 @@
 //! How an operator's command reaches the cluster: the address of a node and the cluster's secret; or, without a secret, the S3
 //! port and an account's keys.
 
+use super::Session;
 use super::s3_port::S3Port;
-use super::{AdminError, Output, Session};
+use crate::Error;
+use crate::context::CommonArgs;
 use crate::host::{Host, SecretArgs};
-use crate::profile::Reach;
 use clap::Args;
 use esker_env::{OsDisk, SystemClock};
 use esker_rpc::Control;
@@ -31,39 +32,37 @@ pub struct ClusterAccess {
     #[command(flatten)]
     secrets: SecretArgs,
 
-    /// Prints JSON
-    #[arg(long, global = true)]
-    json: bool,
-
     #[command(flatten)]
-    s3: Reach,
+    pub(super) common: CommonArgs,
 }
 
 impl ClusterAccess {
     /// The S3 port, for what only a gateway can do.
-    pub(super) fn gateway(self) -> Result<(S3Port, Output), AdminError> {
+    pub(super) fn gateway(self) -> Result<S3Port, Error> {
         if self.endpoint.is_some() {
             let why = "this command asks a gateway's S3 port (AWS_ENDPOINT_URL): leave out --endpoint and ESKER_ENDPOINT";
-            return Err(AdminError::Usage(why.to_owned()));
+            return Err(Error::Usage(why.to_owned()));
         }
-        let output = if self.json { Output::Json } else { Output::Table };
-        Ok((S3Port::new(self.s3).map_err(AdminError::Usage)?, output))
+        Ok(S3Port(self.common.connection.client()?))
     }
 
-    pub(super) fn connect(self, host: &Host) -> Result<Session, AdminError> {
-        let usage = |error: &dyn std::fmt::Display| AdminError::Usage(error.to_string());
-        let found = (host.cluster_credentials)(self.secrets).map_err(AdminError::Usage)?;
-        let output = if self.json { Output::Json } else { Output::Table };
-        if self.s3.names_store() && self.endpoint.is_some() {
+    pub(super) fn connect(self, host: &Host) -> Result<Session, Error> {
+        let usage = |error: &dyn std::fmt::Display| Error::Usage(error.to_string());
+        let found = (host.cluster_credentials)(self.secrets).map_err(Error::Usage)?;
+        if self.common.connection.names_store() && self.endpoint.is_some() {
             return Err(usage(
                 &"--profile and --endpoint-url can't be combined with --endpoint or ESKER_ENDPOINT",
             ));
         }
-        if self.s3.names_store() || (found.secret.is_none() && self.endpoint.is_none()) {
-            let port =
-                S3Port::new(self.s3).map_err(|why| AdminError::Usage(format!("{why}. {BY_SECRET}")))?;
-            let endpoint = port.endpoint();
-            return Ok(Session { endpoint, output, control: Arc::new(port), others: None });
+        if self.common.connection.names_store() || (found.secret.is_none() && self.endpoint.is_none()) {
+            let port = self
+                .common
+                .connection
+                .client()
+                .map(S3Port)
+                .map_err(|why| Error::Usage(format!("{why}. {BY_SECRET}")))?;
+            let endpoint = port.0.endpoint();
+            return Ok(Session { endpoint, control: Arc::new(port), others: None });
         }
         let endpoint = self.endpoint.clone().or(self.cluster_address.clone()).or(found.address);
         let endpoint =
@@ -83,8 +82,8 @@ impl ClusterAccess {
             clock: Arc::new(SystemClock::new()),
         };
         let others = Network::new(identity, Arc::new(connect), Handle::current());
-        let control = control_at(&others, &endpoint).map_err(AdminError::Usage)?;
-        Ok(Session { endpoint, output, control, others: Some(others) })
+        let control = control_at(&others, &endpoint).map_err(Error::Usage)?;
+        Ok(Session { endpoint, control, others: Some(others) })
     }
 }
 

@@ -1,18 +1,19 @@
 //! `esker admin key`: the keys that encrypt stored data.
 
-use super::s3_port::S3Port;
-use super::{AdminError, ClusterAccess, Output, pretty};
+use super::s3_port::{self, S3Port, question};
+use super::{ClusterAccess, read};
 use crate::format::table;
+use crate::location::whole_bucket;
+use crate::report::Report;
+use crate::{Error, terminal};
 use clap::Subcommand;
+use esker_client::Request;
 use esker_client::api::{KeyList, KeyStatus, KeyStep};
 use esker_env::{OsRandom, Random as _};
-use esker_gateway::{KeyAction, OperatorAction};
-use esker_rpc::ControlError;
 use esker_s3::printable::printable;
 use esker_seal::{CipherKey, KeyRing};
-use indicatif::ProgressBar;
 use serde::Serialize;
-use serde::de::DeserializeOwned;
+use serde_json::json;
 use std::time::Duration;
 
 /// How long a step may take that changes only envelopes.
@@ -45,13 +46,14 @@ pub(super) enum KeyCommand {
     /// Encrypts every unencrypted version in a bucket; ids, dates, ETags and locks stay as they are
     Encrypt {
         /// The bucket's name
+        #[arg(value_parser = whole_bucket)]
         bucket: String,
     },
 }
 
 /// What a command prints.
 #[derive(Serialize)]
-struct Report {
+struct Ring {
     /// Versions and uploads that were rewrapped or encrypted.
     #[serde(skip_serializing_if = "Option::is_none")]
     changed: Option<u64>,
@@ -59,73 +61,62 @@ struct Report {
     list: KeyList,
 }
 
-pub(super) async fn run(reach: ClusterAccess, command: KeyCommand) -> Result<String, AdminError> {
+pub(super) async fn run(reach: ClusterAccess, command: KeyCommand) -> Result<Report, Error> {
     if let KeyCommand::New { name } = &command {
         return new_line(name);
     }
-    let (port, output) = reach.gateway()?;
+    let port = reach.gateway()?;
     let changed = match command {
         KeyCommand::New { .. } | KeyCommand::List => None,
         KeyCommand::Activate { name } => {
-            let answer = port.command(OperatorAction::Key(KeyAction::Activate), &[("key", name)]).await;
-            read::<KeyList>(&port, answer).map(|_| None)?
+            let answer = port.send(s3_port::command("ActivateEncryptionKey").query("key", name)).await;
+            read::<KeyList>(&port.0.endpoint(), answer).map(|_| None)?
         }
         KeyCommand::Rewrap { from } => {
-            Some(all_steps(&port, KeyAction::Rewrap, from.map(|name| ("from", name)), REWRAP_LIMIT).await?)
+            let step = || {
+                s3_port::command("RewrapEnvelopes").query_some("from", from.as_ref()).timeout(REWRAP_LIMIT)
+            };
+            Some(all_steps(&port, step).await?)
         }
         KeyCommand::Encrypt { bucket } => {
-            Some(all_steps(&port, KeyAction::EncryptBucket, Some(("bucket", bucket)), ENCRYPT_LIMIT).await?)
+            let step = || s3_port::command("EncryptBucket").query("bucket", &bucket).timeout(ENCRYPT_LIMIT);
+            Some(all_steps(&port, step).await?)
         }
     };
-    let report = Report { changed, list: read(&port, port.ask(OperatorAction::Key(KeyAction::List)).await)? };
-    match output {
-        Output::Table => Ok(report.text()),
-        Output::Json => pretty(&report),
-    }
+    let ring =
+        Ring { changed, list: read(&port.0.endpoint(), port.send(question("ListEncryptionKeys")).await)? };
+    Ok(Report::indented(ring.text(), &ring))
 }
 
-fn new_line(name: &str) -> Result<String, AdminError> {
+fn new_line(name: &str) -> Result<Report, Error> {
     let mut key = [0; CipherKey::BYTES];
     OsRandom.fill(&mut key);
-    let usage = || AdminError::Usage("a name has 1 to 64 letters, digits, dashes and underscores".to_owned());
-    KeyRing::line(name, &CipherKey::new(key)).map(|line| line + "\n").ok_or_else(usage)
+    let usage = || Error::Usage("a name has 1 to 64 letters, digits, dashes and underscores".to_owned());
+    let line = KeyRing::line(name, &CipherKey::new(key)).ok_or_else(usage)?;
+    Ok(Report::indented(format!("{line}\n"), &json!({ "name": name, "line": line })))
 }
 
 /// Takes steps until the last one. Returns how many versions and uploads they changed.
-async fn all_steps(
-    port: &S3Port,
-    action: KeyAction,
-    parameter: Option<(&str, String)>,
-    limit: Duration,
-) -> Result<u64, AdminError> {
-    let progress = ProgressBar::new_spinner();
+async fn all_steps(port: &S3Port, request: impl Fn() -> Request) -> Result<u64, Error> {
+    let progress = terminal::progress(None, "changed");
     let (mut changed, mut failures, mut named, mut after) = (0, 0, Vec::new(), None);
     loop {
-        let parameters: Vec<_> = parameter.clone().into_iter().chain(after).collect();
-        let step: KeyStep =
-            read(port, port.command_within(limit, OperatorAction::Key(action), &parameters).await)?;
+        let step: KeyStep = read(&port.0.endpoint(), port.send(request().query_some("after", after)).await)?;
         changed += step.changed;
         failures += step.failed.len();
         named.extend(step.failed.iter().map(|failure| printable(failure).into_owned()));
         named.truncate(FAILURES_SHOWN);
-        progress.set_message(format!("{changed} changed"));
+        progress.set_position(changed);
         let Some(next) = step.next else { break };
-        after = Some(("after", next));
+        after = Some(next);
     }
     match failures {
         0 => Ok(changed),
-        _ => Err(AdminError::Refused(format!("{changed} changed, {failures} failed:\n{}", named.join("\n")))),
+        _ => Err(Error::Failed(format!("{changed} changed, {failures} failed:\n{}", named.join("\n")))),
     }
 }
 
-fn read<T: DeserializeOwned>(port: &S3Port, answer: Result<String, ControlError>) -> Result<T, AdminError> {
-    let endpoint = port.endpoint();
-    let json = answer.map_err(|error| AdminError::of(&endpoint, error))?;
-    serde_json::from_str(&json)
-        .map_err(|error| AdminError::Refused(format!("{endpoint} answers nonsense: {error}")))
-}
-
-impl Report {
+impl Ring {
     fn text(&self) -> String {
         if self.list.keys.is_empty() {
             return "no gateway has a key ring (--key-ring); esker admin key new NAME prints a line for one\n".to_owned();

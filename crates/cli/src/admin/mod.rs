@@ -10,15 +10,17 @@ mod table;
 mod upgrade;
 mod wrong_port;
 
-use crate::Host;
 use crate::replies::status::Status;
+use crate::report::Report;
+use crate::{Error, Host};
 use clap::{Args, Subcommand};
 use esker_rpc::transport::Network;
 use esker_rpc::{Control, ControlError, DataLoss, SettingsChange};
 use esker_types::NodeId;
 use root_keys::RootKeys;
+use serde::de::DeserializeOwned;
+use serde_json::json;
 use std::num::NonZeroU8;
-use std::process::ExitCode;
 use std::sync::Arc;
 use upgrade::UpgradeCommand;
 
@@ -27,7 +29,7 @@ pub use retire::{members_at, retire};
 
 /// What `esker admin` is given.
 #[derive(Args)]
-pub struct Admin {
+pub(crate) struct Admin {
     #[command(flatten)]
     reach: ClusterAccess,
 
@@ -151,86 +153,54 @@ struct Wanted {
     voters: Option<NonZeroU8>,
 }
 
-/// Why a command failed.
-#[derive(Debug, thiserror::Error)]
-#[expect(missing_docs, reason = "the messages describe the variants")]
-pub enum AdminError {
-    #[error("{0}")]
-    Usage(String),
-    #[error("{endpoint} does not answer: {why}")]
-    Unreachable { endpoint: String, why: String },
-    #[error(
-        "{0} is not the port for nodes and operators, but one for clients or probes: name the --cluster-address of a node \
-         (mostly port 9100)"
-    )]
-    WrongPort(String),
-    #[error("{endpoint} does not let this command in: {why}")]
-    Denied { endpoint: String, why: String },
-    #[error("there is no node {0:?}; esker admin node list shows all")]
-    NoSuchNode(String),
-    #[error("{0}")]
-    Refused(String),
-}
-
-impl AdminError {
-    /// The exit code of the process.
-    pub fn exit_code(&self) -> ExitCode {
-        ExitCode::from(match self {
-            AdminError::Refused(_) => 1,
-            AdminError::Usage(_) => 2,
-            AdminError::Unreachable { .. } | AdminError::WrongPort(_) => 3,
-            AdminError::Denied { .. } => 4,
-            AdminError::NoSuchNode(_) => 5,
-        })
-    }
-
-    /// What a node at `endpoint` answered.
-    fn of(endpoint: &str, error: ControlError) -> AdminError {
-        let endpoint = endpoint.to_owned();
-        match error {
-            ControlError::Refused(why) => AdminError::Refused(why),
-            ControlError::NoSuchNode(node) => AdminError::NoSuchNode(node.to_string()),
-            ControlError::Unavailable(why) => AdminError::Unreachable { endpoint, why },
-            ControlError::Denied(why) => AdminError::Denied { endpoint, why },
-        }
+/// The error for what the node at `endpoint` answered.
+fn control_error(endpoint: &str, error: ControlError) -> Error {
+    let endpoint = endpoint.to_owned();
+    match error {
+        ControlError::Refused(why) => Error::Failed(why),
+        ControlError::NoSuchNode(node) => Error::NoSuchNode(node.to_string()),
+        ControlError::Unavailable(why) => Error::Unreachable { endpoint, why },
+        ControlError::Denied(why) => Error::Denied { endpoint, why },
     }
 }
 
-/// How answers are shown.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Output {
-    Table,
-    Json,
+/// Reads what the node at `endpoint` answered.
+fn read<T: DeserializeOwned>(endpoint: &str, answer: Result<String, ControlError>) -> Result<T, Error> {
+    let json = answer.map_err(|error| control_error(endpoint, error))?;
+    serde_json::from_str(&json)
+        .map_err(|error| Error::Failed(format!("unexpected reply from {endpoint}: {error}")))
 }
 
 /// A member of the cluster, asked over the network.
 struct Session {
     endpoint: String,
-    output: Output,
     control: Arc<dyn Control>,
     /// None for who has only an account's keys: other nodes answer by the cluster's secret alone.
     others: Option<Network>,
 }
 
 impl Session {
-    fn failed(&self) -> impl Fn(ControlError) -> AdminError + '_ {
-        |error| AdminError::of(&self.endpoint, error)
+    fn failed(&self) -> impl Fn(ControlError) -> Error + '_ {
+        |error| control_error(&self.endpoint, error)
     }
 
-    async fn status(&self) -> Result<Status, AdminError> {
-        let json = self.control.status().await.map_err(self.failed())?;
-        let malformed = |error| AdminError::Refused(format!("{} answers nonsense: {error}", self.endpoint));
-        serde_json::from_str(&json).map_err(malformed)
+    async fn status(&self) -> Result<Status, Error> {
+        read(&self.endpoint, self.control.status().await)
     }
 
     /// The node that an operator means.
-    async fn node(&self, name: &str) -> Result<NodeId, AdminError> {
+    async fn node(&self, name: &str) -> Result<NodeId, Error> {
         nodes::find(&self.status().await?, name)
     }
 }
 
 /// Carries out a command and returns what to print.
-pub(crate) async fn run(admin: Admin, host: &Host) -> Result<String, AdminError> {
+pub(crate) async fn run(admin: Admin, host: &Host) -> Result<String, Error> {
+    let format = admin.reach.common.format();
+    report(admin, host).await?.render(format)
+}
+
+async fn report(admin: Admin, host: &Host) -> Result<Report, Error> {
     let Admin { reach, command } = admin;
     let command = match command {
         AnyCommand::Key(command) => return keys::run(reach, command).await,
@@ -243,16 +213,16 @@ pub(crate) async fn run(admin: Admin, host: &Host) -> Result<String, AdminError>
     }
     let session = reach.connect(host)?;
     let result = carry_out(&session, command).await;
-    if let Err(AdminError::Unreachable { endpoint, .. }) = &result
+    if let Err(Error::Unreachable { endpoint, .. }) = &result
         && *endpoint == session.endpoint
         && wrong_port::speaks_http(endpoint).await
     {
-        return Err(AdminError::WrongPort(endpoint.clone()));
+        return Err(Error::WrongPort(endpoint.clone()));
     }
     result
 }
 
-async fn carry_out(session: &Session, command: Command) -> Result<String, AdminError> {
+async fn carry_out(session: &Session, command: Command) -> Result<Report, Error> {
     match command {
         Command::Status(shown) => show(session, shown, table::status).await,
         Command::Node(command) => change_nodes(session, command).await,
@@ -260,37 +230,41 @@ async fn carry_out(session: &Session, command: Command) -> Result<String, AdminE
         Command::RootKey(keys) => root_keys::run(session, keys).await,
         Command::IdentityKey(IdentityKeyCommand::Replace) => {
             session.control.replace_identity_key().await.map_err(session.failed())?;
-            Ok("the cluster has a new identity key. All secrets that were sealed with the old one are lost: remove the access keys \
-                and MFA devices of users, and make new ones. esker admin root-key shows root's keys\n"
-                .to_owned())
+            let text = "the cluster has a new identity key. All secrets that were sealed with the old one are lost: remove the access keys \
+                and MFA devices of users, and make new ones. esker admin root-key shows root's keys\n";
+            Ok(Report::indented(text, &json!({ "replaced": true })))
         }
         Command::Cluster(ClusterCommand::Set(Wanted { replicas, voters })) => {
             let change = SettingsChange { replicas, voters };
             session.control.change_settings(change).await.map_err(session.failed())?;
-            Ok("the settings are changed; esker admin status shows when data and votes are where they belong\n"
-                .to_owned())
+            let text = "the settings are changed; esker admin status shows when data and votes are where they belong\n";
+            Ok(Report::indented(text, &json!({ "replicas": replicas, "voters": voters })))
         }
     }
 }
 
-async fn change_nodes(session: &Session, command: NodeCommand) -> Result<String, AdminError> {
+async fn change_nodes(session: &Session, command: NodeCommand) -> Result<Report, Error> {
     match command {
         NodeCommand::List(shown) => show(session, shown, table::nodes).await,
         NodeCommand::Add { address } => nodes::add(session, &address).await,
         NodeCommand::Drain { node } => {
             let node = session.node(&node).await?;
             session.control.drain(node).await.map_err(session.failed())?;
-            Ok(format!("node {node} is draining; when it is empty, esker admin node remove {node}\n"))
+            Ok(changed(
+                node,
+                "draining",
+                format!("node {node} is draining; when it is empty, esker admin node remove {node}\n"),
+            ))
         }
         NodeCommand::Undrain { node } => {
             let node = session.node(&node).await?;
             session.control.undrain(node).await.map_err(session.failed())?;
-            Ok(format!("node {node} stays, and gets its share of the data again\n"))
+            Ok(changed(node, "active", format!("node {node} stays, and gets its share of the data again\n")))
         }
         NodeCommand::Remove { node } => {
             let node = session.node(&node).await?;
             session.control.remove(node).await.map_err(session.failed())?;
-            Ok(format!("node {node} is removed\n"))
+            Ok(changed(node, "removed", format!("node {node} is removed\n")))
         }
         NodeCommand::Replace { node, with, accept_data_loss } => {
             let old = session.node(&node).await?;
@@ -300,23 +274,23 @@ async fn change_nodes(session: &Session, command: NodeCommand) -> Result<String,
             };
             let loss = if accept_data_loss { DataLoss::Accepted } else { DataLoss::Refused };
             session.control.replace(old, new, loss).await.map_err(session.failed())?;
-            Ok(format!("node {old} is declared lost; what it held is being rebuilt elsewhere\n"))
+            Ok(changed(
+                old,
+                "lost",
+                format!("node {old} is declared lost; what it held is being rebuilt elsewhere\n"),
+            ))
         }
     }
 }
 
-async fn show(session: &Session, shown: Shown, table: fn(&Status) -> String) -> Result<String, AdminError> {
-    let mut status = session.status().await?;
-    match session.output {
-        Output::Table => {
-            status.nodes.retain(|node| shown.all || node.state != "removed");
-            Ok(table(&status))
-        }
-        Output::Json => pretty(&status),
-    }
+/// The report of a change of a node.
+fn changed(node: NodeId, state: &str, text: String) -> Report {
+    Report::indented(text, &json!({ "node": node.to_string(), "state": state }))
 }
 
-fn pretty(told: &impl serde::Serialize) -> Result<String, AdminError> {
-    let text = serde_json::to_string_pretty(told);
-    text.map(|text| text + "\n").map_err(|error| AdminError::Refused(error.to_string()))
+async fn show(session: &Session, shown: Shown, table: fn(&Status) -> String) -> Result<Report, Error> {
+    let status = session.status().await?;
+    let mut listed = status.clone();
+    listed.nodes.retain(|node| shown.all || node.state != "removed");
+    Ok(Report::indented(table(&listed), &status))
 }

@@ -1,8 +1,10 @@
 //! Naming nodes, and adding one.
 
 use super::cluster_access::control_at;
-use super::{AdminError, Session};
+use super::{Session, changed, control_error};
+use crate::Error;
 use crate::replies::status::Status;
+use crate::report::Report;
 use esker_rpc::transport::Network;
 use esker_rpc::{ControlError, JoinStage};
 use esker_types::NodeId;
@@ -14,10 +16,10 @@ const JOIN_TIMEOUT: Duration = Duration::from_secs(60);
 const PAUSE: Duration = Duration::from_millis(250);
 
 /// The node that a name means: its id, the beginning of it, or its address.
-pub(super) fn find(status: &Status, name: &str) -> Result<NodeId, AdminError> {
+pub(super) fn find(status: &Status, name: &str) -> Result<NodeId, Error> {
     let wanted = name.trim().to_ascii_lowercase();
     if wanted.is_empty() {
-        return Err(AdminError::NoSuchNode(name.to_owned()));
+        return Err(Error::NoSuchNode(name.to_owned()));
     }
     let exact = status.nodes.iter().find(|node| node.id == wanted);
     let found: Vec<&str> = match exact {
@@ -38,50 +40,48 @@ pub(super) fn find(status: &Status, name: &str) -> Result<NodeId, AdminError> {
         }
     };
     match found[..] {
-        [] => Err(AdminError::NoSuchNode(name.to_owned())),
+        [] => Err(Error::NoSuchNode(name.to_owned())),
         [one] => {
             let id = u64::from_str_radix(one, 16);
-            id.map(NodeId).map_err(|_| AdminError::Refused(format!("{one:?} is not the id of a node")))
+            id.map(NodeId).map_err(|_| Error::Failed(format!("{one:?} is not the id of a node")))
         }
-        _ => {
-            Err(AdminError::Refused(format!("{name:?} may be any of {}: name more of it", found.join(", "))))
-        }
+        _ => Err(Error::Failed(format!("{name:?} may be any of {}: name more of it", found.join(", ")))),
     }
 }
 
 /// Invites a node that waits, and waits until it is a member.
-pub(super) async fn add(session: &Session, address: &str) -> Result<String, AdminError> {
-    let id = match &session.others {
+pub(super) async fn add(session: &Session, address: &str) -> Result<Report, Error> {
+    let added = match &session.others {
         Some(others) => invite(session, others, address).await?,
         None => session.control.add(address.to_owned()).await.map_err(session.failed())?,
     };
-    let id = id.to_string();
+    let id = added.to_string();
     let joined = async {
         loop {
             let status = session.status().await?;
             match status.nodes.iter().find(|node| node.id == id) {
                 Some(node) if node.state == "active" => return Ok(()),
-                Some(node) => return Err(AdminError::Refused(format!("node {id} is {}", node.state))),
+                Some(node) => return Err(Error::Failed(format!("node {id} is {}", node.state))),
                 None => sleep(PAUSE).await,
             }
         }
     };
     match timeout(JOIN_TIMEOUT, joined).await {
-        Ok(joined) => joined.map(|()| format!("node {id} has joined\n")),
-        Err(_) => Err(AdminError::Refused(format!(
+        Ok(joined) => joined.map(|()| changed(added, "active", format!("node {id} has joined\n"))),
+        Err(_) => Err(Error::Failed(format!(
             "node {id} at {address} was invited, but has not joined yet: see its log"
         ))),
     }
 }
 
 /// Invites a node itself, as members of earlier releases can't.
-async fn invite(session: &Session, others: &Network, address: &str) -> Result<NodeId, AdminError> {
+async fn invite(session: &Session, others: &Network, address: &str) -> Result<NodeId, Error> {
     let member = session.control.hello().await.map_err(session.failed())?;
     if member.stage != JoinStage::Member {
-        return Err(AdminError::Refused(format!("{} is not a member of a cluster", session.endpoint)));
+        return Err(Error::Failed(format!("{} is not a member of a cluster", session.endpoint)));
     }
-    let unjoined_node = control_at(others, address).map_err(AdminError::Usage)?;
-    let failed = |error: ControlError| AdminError::of(address, error);
+    let unjoined_node = control_at(others, address).map_err(Error::Usage)?;
+    let failed = |error: ControlError| control_error(address, error);
     let hello = unjoined_node.hello().await.map_err(failed)?;
     if hello.cluster.is_none() || hello.cluster != member.cluster {
         unjoined_node.invite(member.address).await.map_err(failed)?;
@@ -126,8 +126,8 @@ mod tests {
 
     #[test]
     fn an_unknown_name_and_an_ambiguous_one_are_told_apart() {
-        assert!(matches!(find(&status(), "77"), Err(AdminError::NoSuchNode(name)) if name == "77"));
-        let Err(AdminError::Refused(why)) = find(&status(), "0000") else { panic!("ambiguous") };
+        assert!(matches!(find(&status(), "77"), Err(Error::NoSuchNode(name)) if name == "77"));
+        let Err(Error::Failed(why)) = find(&status(), "0000") else { panic!("ambiguous") };
         assert!(why.contains("00000000000000aa, 00000000000000ab"), "{why}");
     }
 }

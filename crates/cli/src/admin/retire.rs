@@ -1,9 +1,9 @@
 //! Taking nodes out of a cluster for good, in one go: they are drained, and removed once they are empty.
 
-use super::{AdminError, ClusterAccess, Session};
-use crate::Host;
+use super::{ClusterAccess, Session, control_error};
 use crate::replies::status::Node;
 use crate::terminal;
+use crate::{Error, Host};
 use esker_rpc::ControlError;
 use esker_types::NodeId;
 use std::time::Duration;
@@ -18,7 +18,7 @@ pub async fn members_at(
     reach: ClusterAccess,
     host: &Host,
     addresses: &[String],
-) -> Result<Vec<String>, AdminError> {
+) -> Result<Vec<String>, Error> {
     let nodes = reach.connect(host)?.status().await?.nodes;
     let members = nodes.into_iter().filter(|node| node.state != "removed").map(|node| node.address);
     Ok(members.filter(|address| addresses.contains(address)).collect())
@@ -28,11 +28,7 @@ pub async fn members_at(
 ///
 /// # Errors
 /// A node may not be drained: then none is. Whatever takes longer is waited for.
-pub async fn retire(
-    reach: ClusterAccess,
-    host: &Host,
-    addresses: &[String],
-) -> Result<Vec<String>, AdminError> {
+pub async fn retire(reach: ClusterAccess, host: &Host, addresses: &[String]) -> Result<Vec<String>, Error> {
     let session = reach.connect(host)?;
     let status = session.status().await?;
     let known: Vec<&Node> = status.nodes.iter().filter(|node| addresses.contains(&node.address)).collect();
@@ -43,7 +39,7 @@ pub async fn retire(
         if node.state == "active" {
             if let Err(error) = session.control.drain(id).await {
                 undrain(&session, &drained).await;
-                return Err(AdminError::of(&session.endpoint, error));
+                return Err(control_error(&session.endpoint, error));
             }
             drained.push(id);
         }
@@ -60,13 +56,13 @@ pub async fn retire(
 async fn undrain(session: &Session, nodes: &[NodeId]) {
     for node in nodes {
         if let Err(error) = session.control.undrain(*node).await {
-            terminal::failure(&AdminError::of(&session.endpoint, error));
+            terminal::failure(&control_error(&session.endpoint, error));
         }
     }
 }
 
 /// Removes nodes as soon as each may be.
-async fn await_removed(session: &Session, mut nodes: Vec<NodeId>) -> Result<(), AdminError> {
+async fn await_removed(session: &Session, mut nodes: Vec<NodeId>) -> Result<(), Error> {
     let mut told = Instant::now();
     loop {
         let mut reasons = Vec::new();
@@ -79,7 +75,7 @@ async fn await_removed(session: &Session, mut nodes: Vec<NodeId>) -> Result<(), 
                     reasons.push(why);
                     left.push(node);
                 }
-                Err(error) => return Err(AdminError::of(&session.endpoint, error)),
+                Err(error) => return Err(control_error(&session.endpoint, error)),
             }
         }
         if left.is_empty() {

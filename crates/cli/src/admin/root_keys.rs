@@ -1,11 +1,13 @@
 //! `esker admin root-key`: which keys root has, and how to change them.
 
-use super::{AdminError, Output, Session};
-use crate::Host;
+use super::{Session, read};
 use crate::format::table;
 use crate::replies::root_keys::{MadeKeys, Shown, ShownPair};
+use crate::report::Report;
+use crate::{Error, Host};
 use clap::{Args, Subcommand};
 use esker_rpc::RootKeysRequest;
+use serde_json::json;
 use std::path::{Path, PathBuf};
 
 #[derive(Args)]
@@ -39,30 +41,26 @@ impl RootKeys {
     }
 }
 
-pub(super) async fn run(session: &Session, RootKeys { command }: RootKeys) -> Result<String, AdminError> {
+pub(super) async fn run(session: &Session, RootKeys { command }: RootKeys) -> Result<Report, Error> {
     let request = match command {
         None => RootKeysRequest::Show,
         Some(Command::Retire { key }) => RootKeysRequest::Retire(key),
         Some(Command::Reset { .. }) => RootKeysRequest::Reset,
     };
-    let json = session.control.root_keys(request).await.map_err(session.failed())?;
-    let malformed = |error| AdminError::Refused(format!("{} answers nonsense: {error}", session.endpoint));
-    let shown: Shown = serde_json::from_str(&json).map_err(malformed)?;
-    match session.output {
-        Output::Table => Ok(told(&shown)),
-        Output::Json => super::pretty(&shown),
-    }
+    let shown: Shown = read(&session.endpoint, session.control.root_keys(request).await)?;
+    Ok(Report::indented(told(&shown), &shown))
 }
 
 /// Makes new keys for a node on its own, which must not run.
-pub(super) fn reset_stopped(data_dir: &Path, host: &Host) -> Result<String, AdminError> {
-    let (made, file) = (host.reset_root_keys)(data_dir).map_err(AdminError::Refused)?;
-    Ok(format!(
+pub(super) fn reset_stopped(data_dir: &Path, host: &Host) -> Result<Report, Error> {
+    let (made, file) = (host.reset_root_keys)(data_dir).map_err(Error::Failed)?;
+    let text = format!(
         "{}\nThey are in {}, and count from the next start on, unless its settings give others. In a cluster they don't: there, ask \
          a running node (esker admin root-key reset).\n",
         exports(&made),
         file.display()
-    ))
+    );
+    Ok(Report::indented(text, &json!({ "made": made, "file": file.display().to_string() })))
 }
 
 fn exports(MadeKeys { access_key, secret_key }: &MadeKeys) -> String {

@@ -1,12 +1,15 @@
 //! `esker admin upgrade`: how far an upgrade has come, when the next node may be restarted, and the last step.
 
 use super::cluster_access::control_at;
-use super::{AdminError, Output, Session, table};
+use super::{Session, read, table};
+use crate::Error;
 use crate::replies::status::{Group, Node, Status, UNREADABLE};
 use crate::replies::upgrade::{Upgrade, Upgraded};
+use crate::report::Report;
 use crate::terminal;
 use clap::Subcommand;
 use esker_types::units::parse_duration;
+use serde_json::json;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
@@ -40,55 +43,52 @@ fn patience(text: &str) -> Result<Duration, String> {
     parse_duration(text).map_err(|error| error.to_string())
 }
 
-pub(super) async fn run(session: &Session, command: UpgradeCommand) -> Result<String, AdminError> {
+pub(super) async fn run(session: &Session, command: UpgradeCommand) -> Result<Report, Error> {
     match command {
-        UpgradeCommand::Status => status(session).await,
-        UpgradeCommand::Check { wait: false, .. } => match reasons_to_wait(session).await? {
-            reasons if reasons.is_empty() => Ok(MAY_RESTART.to_owned()),
-            reasons => Err(AdminError::Refused(reasons.join("; "))),
-        },
+        UpgradeCommand::Status => {
+            upgrade(session).await.map(|upgrade| Report::indented(table::upgrade(&upgrade), &upgrade))
+        }
+        UpgradeCommand::Check { wait: false, .. } => Ok(verdict(&reasons_to_wait(session).await?)),
         UpgradeCommand::Check { wait: true, timeout } => {
             await_restart(session, timeout.unwrap_or(Duration::MAX)).await
         }
         UpgradeCommand::Finish => {
             session.control.finish_upgrade().await.map_err(session.failed())?;
-            Ok("the upgrade is finished: older releases can't take part any more\n".to_owned())
+            let text = "the upgrade is finished: older releases can't take part any more\n";
+            Ok(Report::indented(text, &json!({ "finished": true })))
         }
     }
 }
 
 const MAY_RESTART: &str = "every node answers and has all its data: the next one may be restarted\n";
 
-async fn upgrade(session: &Session) -> Result<Upgrade, AdminError> {
-    let json = session.control.upgrade().await.map_err(session.failed())?;
-    let malformed = |error| AdminError::Refused(format!("{} answers nonsense: {error}", session.endpoint));
-    serde_json::from_str(&json).map_err(malformed)
-}
-
-async fn status(session: &Session) -> Result<String, AdminError> {
-    let upgrade = upgrade(session).await?;
-    match session.output {
-        Output::Table => Ok(table::upgrade(&upgrade)),
-        Output::Json => super::pretty(&upgrade),
+/// Whether the next node may be restarted. The command fails if there are reasons to wait.
+fn verdict(reasons: &[String]) -> Report {
+    let document = json!({ "ready": reasons.is_empty(), "reasons": reasons });
+    match reasons {
+        [] => Report::indented(MAY_RESTART, &document),
+        _ => Report::indented("", &document).failing(Error::Failed(reasons.join("; "))),
     }
 }
 
+async fn upgrade(session: &Session) -> Result<Upgrade, Error> {
+    read(&session.endpoint, session.control.upgrade().await)
+}
+
 /// Returns once the next node may be restarted. The node that is asked may itself be restarting.
-async fn await_restart(session: &Session, patience: Duration) -> Result<String, AdminError> {
+async fn await_restart(session: &Session, patience: Duration) -> Result<Report, Error> {
     let begun = Instant::now();
     let mut told = begun;
     loop {
         let reasons = match reasons_to_wait(session).await {
-            Ok(reasons) if reasons.is_empty() => return Ok(MAY_RESTART.to_owned()),
-            Ok(reasons) => reasons.join("; "),
-            Err(error @ AdminError::Unreachable { .. }) => error.to_string(),
-            Err(error) => return Err(error),
+            Err(error @ Error::Unreachable { .. }) => vec![error.to_string()],
+            reasons => reasons?,
         };
-        if begun.elapsed() >= patience {
-            return Err(AdminError::Refused(reasons));
+        if reasons.is_empty() || begun.elapsed() >= patience {
+            return Ok(verdict(&reasons));
         }
         if told.elapsed() >= TELL_INTERVAL {
-            terminal::waits(&reasons);
+            terminal::waits(&reasons.join("; "));
             told = Instant::now();
         }
         sleep(PAUSE).await;
@@ -97,7 +97,7 @@ async fn await_restart(session: &Session, patience: Duration) -> Result<String, 
 
 /// Why no node should be restarted now. Each node is asked itself: what others heard of it may be from before its restart.
 /// Released nodes answer this, too.
-async fn reasons_to_wait(session: &Session) -> Result<Vec<String>, AdminError> {
+async fn reasons_to_wait(session: &Session) -> Result<Vec<String>, Error> {
     let status = session.status().await?;
     let mut reasons = owed(&status);
     let Some(peers) = &session.others else {

@@ -1,29 +1,32 @@
 //! From a command line to a job.
 
-use super::control::{Control, text};
-use super::{BatchError, show};
-use crate::iam::IamError;
+use super::control::Control;
+use super::show;
+use crate::Error;
+use crate::location::{LOCATION, Location};
+use crate::report::Report;
 use clap::{Args, Subcommand};
+use esker_client::{Fields as _, Method};
 use esker_env::{OsDisk, OsRandom, Random as _, read_file};
 use esker_s3::batch::{ManifestParser, NAMESPACE, ReportSpec};
 use esker_s3::times::{format_iso8601, parse_iso8601};
 use esker_s3::xml::Writer;
 use esker_types::BucketName;
-use hyper::Method;
+use serde_json::json;
 use std::path::Path;
 
 /// The largest local manifest; a larger one has to be in the store already.
 const UPLOAD_BYTES_MAX: u64 = 256 << 20;
 
 #[derive(Subcommand)]
-pub(super) enum NewJob {
+pub(crate) enum NewJob {
     /// Makes the listed versions current again, or copies them elsewhere
     Copy {
         #[command(flatten)]
         job: Common,
         /// Where the copies go; without it each version is copied over its own key
-        #[arg(long, value_name = "s3://BUCKET/PREFIX", value_parser = Place::parse)]
-        to: Option<Place>,
+        #[arg(long, value_name = LOCATION, value_parser = place)]
+        to: Option<Location>,
     },
     /// Replaces all tags of the listed objects
     Tag {
@@ -61,40 +64,31 @@ pub(super) enum NewJob {
 }
 
 #[derive(Args)]
-pub(super) struct Common {
+pub(crate) struct Common {
     /// The list of objects: s3://BUCKET/KEY, or a local file, which is uploaded next to the report
     manifest: String,
     /// Where the report goes; by default next to the manifest
-    #[arg(long, value_name = "s3://BUCKET/PREFIX", value_parser = Place::parse)]
-    report: Option<Place>,
+    #[arg(long, value_name = LOCATION, value_parser = place)]
+    report: Option<Location>,
     /// Jobs with higher numbers start first
     #[arg(long, value_name = "NUMBER", default_value_t = 10)]
     priority: u32,
     /// Prints the job's id instead of waiting for it to end
-    #[arg(long)]
-    no_wait: bool,
+    #[arg(long, visible_alias = "no-wait")]
+    detach: bool,
 }
 
-/// A bucket, and a key or a prefix in it.
-#[derive(Clone)]
-pub(super) struct Place {
-    bucket: String,
-    path: String,
+/// A location as S3 Control takes it: it adds the slash after a prefix itself.
+fn place(text: &str) -> Result<Location, String> {
+    let Location { bucket, prefix } = text.parse()?;
+    BucketName::parse(&bucket).map_err(|_| format!("{bucket:?} is not a bucket name"))?;
+    Ok(Location { bucket, prefix: prefix.trim_end_matches('/').to_owned() })
 }
 
-impl Place {
-    fn parse(text: &str) -> Result<Place, String> {
-        let text = text.strip_prefix("s3://").ok_or("it must begin with s3://")?;
-        let (bucket, path) = text.split_once('/').unwrap_or((text, ""));
-        BucketName::parse(bucket).map_err(|_| format!("{bucket:?} is not a bucket name"))?;
-        Ok(Place { bucket: bucket.to_owned(), path: path.trim_end_matches('/').to_owned() })
-    }
-
-    fn write(&self, w: &mut Writer, bucket: &str, prefix: &str) {
-        w.text(bucket, format!("arn:aws:s3:::{}", self.bucket));
-        if !self.path.is_empty() {
-            w.text(prefix, &self.path);
-        }
+fn write_place(w: &mut Writer, place: &Location, bucket: &str, prefix: &str) {
+    w.text(bucket, format!("arn:aws:s3:::{}", place.bucket));
+    if !place.prefix.is_empty() {
+        w.text(prefix, &place.prefix);
     }
 }
 
@@ -107,16 +101,16 @@ fn date(text: &str) -> Result<String, &'static str> {
     date.map(format_iso8601).ok_or("a date is like 2040-01-01 or 2040-01-01T12:00:00Z")
 }
 
-pub(super) async fn run(control: &Control, new: &NewJob) -> Result<String, BatchError> {
+pub(super) async fn run(control: &Control, new: &NewJob) -> Result<Report, Error> {
     let (NewJob::Copy { job, .. }
     | NewJob::Tag { job, .. }
     | NewJob::Retain { job, .. }
     | NewJob::Hold { job, .. }) = new;
     let token = format!("{:016x}{:016x}", OsRandom.u64(), OsRandom.u64());
     let manifest = stored_manifest(control, job, &token).await?;
-    let etag = control.etag(&manifest.bucket, &manifest.path).await?;
-    let folder = manifest.path.rsplit_once('/').map_or("", |(folder, _)| folder).to_owned();
-    let report = job.report.clone().unwrap_or(Place { bucket: manifest.bucket.clone(), path: folder });
+    let etag = control.etag(&manifest.bucket, &manifest.prefix).await?;
+    let folder = manifest.prefix.rsplit_once('/').map_or("", |(folder, _)| folder).to_owned();
+    let report = job.report.clone().unwrap_or(Location { bucket: manifest.bucket.clone(), prefix: folder });
     let document = Writer::document("CreateJobRequest", Some(NAMESPACE), |w| {
         w.text("ClientRequestToken", &token);
         w.plain("ConfirmationRequired", false);
@@ -126,7 +120,7 @@ pub(super) async fn run(control: &Control, new: &NewJob) -> Result<String, Batch
         w.element("Manifest", |w| {
             w.element("Spec", |w| w.text("Format", "S3BatchOperations_CSV_20180820"));
             w.element("Location", |w| {
-                w.text("ObjectArn", format!("arn:aws:s3:::{}/{}", manifest.bucket, manifest.path));
+                w.text("ObjectArn", format!("arn:aws:s3:::{}/{}", manifest.bucket, manifest.prefix));
                 w.text("ETag", &etag);
             });
         });
@@ -134,20 +128,30 @@ pub(super) async fn run(control: &Control, new: &NewJob) -> Result<String, Batch
             w.plain("Enabled", true);
             w.text("Format", ReportSpec::FORMAT);
             w.text("ReportScope", "AllTasks");
-            report.write(w, "Bucket", "Prefix");
+            write_place(w, &report, "Bucket", "Prefix");
         });
     });
-    let created = control.call(Method::POST, "", document, "CreateJobResult").await?;
-    let id = text(&created, "JobId");
-    if job.no_wait { Ok(format!("{id}\n")) } else { show::follow(control, id).await }
+    // The token makes a repeated request create no second job.
+    let request = control.request(Method::POST, "").body(document).repeatable();
+    let created = control.client.xml(request, "CreateJobResult").await?;
+    let id = created.field("JobId");
+    if job.detach {
+        Ok(Report::new(format!("{id}\n"), &json!({ "id": id })))
+    } else {
+        show::follow(control, id).await
+    }
 }
 
 /// Where the manifest is in the store. A local file is checked, then uploaded under a name of its own.
-async fn stored_manifest(control: &Control, job: &Common, token: &str) -> Result<Place, IamError> {
-    let wrong = |why: &str| IamError::Usage(format!("{}: {why}", job.manifest));
+async fn stored_manifest(control: &Control, job: &Common, token: &str) -> Result<Location, Error> {
+    let wrong = |why: &str| Error::Usage(format!("{}: {why}", job.manifest));
     if job.manifest.starts_with("s3://") {
-        let place = Place::parse(&job.manifest).map_err(|why| wrong(&why))?;
-        return if place.path.is_empty() { Err(wrong("the manifest's key is missing")) } else { Ok(place) };
+        let stored = place(&job.manifest).map_err(|why| wrong(&why))?;
+        return if stored.prefix.is_empty() {
+            Err(wrong("the manifest's key is missing"))
+        } else {
+            Ok(stored)
+        };
     }
     let bytes = read_file(&OsDisk, Path::new(&job.manifest), UPLOAD_BYTES_MAX);
     let bytes =
@@ -155,19 +159,19 @@ async fn stored_manifest(control: &Control, job: &Common, token: &str) -> Result
     let mut parser = ManifestParser::new(None);
     let checked = bytes.chunks(1 << 20).try_for_each(|piece| parser.feed(piece).map(drop));
     checked.and_then(|()| parser.finish()).map_err(|why| wrong(&why))?;
-    let Some(Place { bucket, path }) = job.report.clone() else {
+    let Some(Location { bucket, prefix: path }) = job.report.clone() else {
         return Err(wrong("a local manifest needs --report s3://BUCKET/PREFIX, where it is uploaded"));
     };
     let path = format!("{path}/manifest-{token}.csv").trim_start_matches('/').to_owned();
-    control.upload(&bucket, &path, bytes.into()).await?;
-    Ok(Place { bucket, path })
+    control.client.put_object(&bucket, &path, bytes.into()).await?;
+    Ok(Location { bucket, prefix: path })
 }
 
 fn write_operation(w: &mut Writer, new: &NewJob) {
     match new {
         NewJob::Copy { to, .. } => w.element("S3PutObjectCopy", |w| {
             if let Some(to) = to {
-                to.write(w, "TargetResource", "TargetKeyPrefix");
+                write_place(w, to, "TargetResource", "TargetKeyPrefix");
             }
         }),
         NewJob::Tag { clear: true, .. } => w.element("S3DeleteObjectTagging", |_| {}),

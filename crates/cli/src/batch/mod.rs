@@ -4,14 +4,14 @@ mod control;
 mod create;
 mod show;
 
-use crate::iam::IamError;
-use crate::profile::Reach;
-use clap::{Args, Subcommand};
+use crate::Error;
+use crate::context::Context;
+use crate::report::Report;
+use clap::Subcommand;
 use control::Control;
 use create::NewJob;
+use esker_client::Method;
 use esker_s3::encoding::encode;
-use hyper::Method;
-use std::process::ExitCode;
 
 pub(crate) const HELP: &str = "\
 A manifest is a CSV file without a header. Each line is BUCKET,KEY or BUCKET,KEY,VERSION-ID,
@@ -27,17 +27,8 @@ Examples:
   esker batch tag s3://admin/scans.csv project=atlas
   esker batch retain s3://admin/scans.csv --mode governance --until 2040-01-01";
 
-/// What `esker batch` is given.
-#[derive(Args)]
-pub struct Batch {
-    #[command(flatten)]
-    reach: Reach,
-    #[command(subcommand)]
-    command: BatchCommand,
-}
-
 #[derive(Subcommand)]
-enum BatchCommand {
+pub(crate) enum BatchCommand {
     #[command(flatten)]
     Create(NewJob),
     /// Lists the jobs of the last 90 days
@@ -54,37 +45,21 @@ enum BatchCommand {
     },
 }
 
-/// Why the command failed.
-#[derive(Debug, thiserror::Error)]
-pub(crate) enum BatchError {
-    #[error(transparent)]
-    Request(#[from] IamError),
-    #[error("{error}\nThe job goes on in the store; see `esker batch show {job}`.")]
-    Lost { job: String, error: IamError },
-    #[error("the job did not do all that was asked\n{}", .0.trim_end())]
-    Incomplete(String),
-}
-
-impl BatchError {
-    pub(crate) fn exit_code(&self) -> ExitCode {
-        match self {
-            BatchError::Request(error) | BatchError::Lost { error, .. } => error.exit_code(),
-            BatchError::Incomplete(_) => ExitCode::FAILURE,
-        }
-    }
-}
-
-/// Carries out the command, and returns what to print.
-pub(crate) async fn run(given: Batch) -> Result<String, BatchError> {
-    let control = Control::connect(given.reach).await?;
-    match given.command {
-        BatchCommand::Create(new) => create::run(&control, &new).await,
-        BatchCommand::List => Ok(show::list(&control).await?),
-        BatchCommand::Show { job } => Ok(show::summary(&control.describe(&job).await?)),
+/// Carries out the command.
+pub(crate) async fn run(cx: &Context, command: BatchCommand) -> Result<Report, Error> {
+    let control = Control::connect(&cx.client).await?;
+    let job = match command {
+        BatchCommand::Create(new) => return create::run(&control, &new).await,
+        BatchCommand::List => return show::list(&control).await,
+        BatchCommand::Show { job } => job,
         BatchCommand::Cancel { job } => {
-            let path = format!("/{}/status?requestedJobStatus=Cancelled", encode(&job));
-            control.call(Method::POST, &path, String::new(), "UpdateJobStatusResult").await?;
-            Ok(show::summary(&control.describe(&job).await?))
+            let request = control.request(Method::POST, &format!("/{}/status", encode(&job)));
+            control
+                .client
+                .xml(request.query("requestedJobStatus", "Cancelled"), "UpdateJobStatusResult")
+                .await?;
+            job
         }
-    }
+    };
+    Ok(show::report(&control.describe(&job).await?))
 }

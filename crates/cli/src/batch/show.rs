@@ -1,77 +1,135 @@
 //! Jobs as people read them.
 
-use super::BatchError;
-use super::control::{Control, children, text};
+use super::control::Control;
 use crate::format::{align_right, table};
-use crate::iam::IamError;
+use crate::report::Report;
+use crate::{Error, terminal};
+use esker_client::{Fields as _, Method};
 use esker_s3::printable::printable;
 use esker_s3::xml::Element;
-use hyper::Method;
-use indicatif::ProgressBar;
+use serde::Serialize;
+use serde_json::json;
+use std::fmt;
 use std::time::Duration;
 
 const POLL: Duration = Duration::from_millis(250);
 
-/// All tasks, those that succeeded, and those that failed.
-fn counts(job: &Element) -> [u64; 3] {
-    ["TotalNumberOfTasks", "NumberOfTasksSucceeded", "NumberOfTasksFailed"]
-        .map(|name| text(job, &format!("ProgressSummary/{name}")).parse().unwrap_or(0))
+/// A job as a list shows it. Lists are sorted by its first fields.
+#[derive(Serialize, PartialEq, Eq, PartialOrd, Ord)]
+struct Job {
+    created: String,
+    id: String,
+    operation: String,
+    status: String,
+    tasks: u64,
+    succeeded: u64,
+    failed: u64,
 }
 
-pub(super) async fn list(control: &Control) -> Result<String, IamError> {
-    let (mut rows, mut query) = (Vec::new(), String::new());
+/// All about a job.
+#[derive(Serialize)]
+struct Details {
+    #[serde(flatten)]
+    job: Job,
+    manifest: String,
+    problems: Vec<String>,
+    /// Its folder; none until a task has ended.
+    report: Option<String>,
+}
+
+impl Job {
+    fn read(job: &Element) -> Job {
+        let [created, id, status] =
+            ["CreationTime", "JobId", "Status"].map(|name| job.field(name).to_owned());
+        let [tasks, succeeded, failed] =
+            ["TotalNumberOfTasks", "NumberOfTasksSucceeded", "NumberOfTasksFailed"]
+                .map(|name| job.field(&format!("ProgressSummary/{name}")).parse().unwrap_or(0));
+        // A list names the operation, and a description has it as an element.
+        let described = job.find("Operation").and_then(|operation| operation.children.first());
+        let operation = described.map_or(job.field("Operation"), |operation| &operation.name).to_owned();
+        Job { created, id, operation, status, tasks, succeeded, failed }
+    }
+}
+
+impl Details {
+    fn read(described: &Element) -> Details {
+        let (job, url) =
+            (Job::read(described), |path| described.field(path).replacen("arn:aws:s3:::", "s3://", 1));
+        let failures = described.all("FailureReasons").flat_map(|list| &list.children);
+        let problems = failures.map(|failure| failure.field("FailureReason").to_owned()).collect();
+        let report =
+            (described.field("Report/Enabled") == "true" && job.succeeded + job.failed > 0).then(|| {
+                let folder = format!("{}/{}", url("Report/Bucket"), described.field("Report/Prefix"));
+                format!("{}/job-{}/", folder.trim_end_matches('/'), job.id)
+            });
+        Details { job, manifest: url("Manifest/Location/ObjectArn"), problems, report }
+    }
+}
+
+impl fmt::Display for Details {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Job { id, operation, status, tasks, succeeded, failed, .. } = &self.job;
+        writeln!(f, "job        {id}\noperation  {operation}\nmanifest   {}", printable(&self.manifest))?;
+        writeln!(f, "status     {status}\ntasks      {succeeded} of {tasks} succeeded, {failed} failed")?;
+        self.problems.iter().try_for_each(|problem| writeln!(f, "problem    {}", printable(problem)))?;
+        self.report.iter().try_for_each(|folder| writeln!(f, "report     {}", printable(folder)))
+    }
+}
+
+pub(super) async fn list(control: &Control) -> Result<Report, Error> {
+    let (mut jobs, mut token) = (Vec::new(), None);
     loop {
-        let page = control.call(Method::GET, &query, String::new(), "ListJobsResult").await?;
-        for job in children(&page, "Jobs") {
-            let texts =
-                ["CreationTime", "JobId", "Operation", "Status"].map(|name| text(job, name).to_owned());
-            rows.push([&texts[..], &counts(job).map(|count| count.to_string())].concat());
+        let request = control.request(Method::GET, "").query_some("nextToken", token);
+        let page = control.client.xml(request, "ListJobsResult").await?;
+        jobs.extend(page.all("Jobs").flat_map(|list| &list.children).map(Job::read));
+        token = page.optional("NextToken");
+        if token.is_none() {
+            break;
         }
-        query = match text(&page, "NextToken") {
-            "" => break,
-            token => format!("?nextToken={token}"),
-        };
     }
-    rows.sort();
+    jobs.sort();
     let mut shown = table(&["CREATED", "JOB", "OPERATION", "STATUS", "TASKS", "SUCCEEDED", "FAILED"]);
-    shown.add_rows(rows);
+    for Job { created, id, operation, status, tasks, succeeded, failed } in &jobs {
+        shown.add_row([
+            created,
+            id,
+            operation,
+            status,
+            &tasks.to_string(),
+            &succeeded.to_string(),
+            &failed.to_string(),
+        ]);
+    }
     align_right(&mut shown, &[4, 5, 6]);
-    Ok(format!("{shown}\n"))
+    Ok(Report::new(format!("{shown}\n"), &json!({ "jobs": jobs })))
 }
 
-pub(super) fn summary(job: &Element) -> String {
-    let (id, [total, succeeded, failed]) = (text(job, "JobId"), counts(job));
-    let url = |path| text(job, path).replacen("arn:aws:s3:::", "s3://", 1);
-    let mut shown = format!(
-        "job        {id}\noperation  {}\nmanifest   {}\nstatus     {}\ntasks      {succeeded} of {total} succeeded, {failed} failed\n",
-        children(job, "Operation").first().map_or("", |operation| &operation.name),
-        printable(&url("Manifest/Location/ObjectArn")),
-        text(job, "Status"),
-    );
-    for failure in children(job, "FailureReasons") {
-        shown += &format!("problem    {}\n", printable(text(failure, "FailureReason")));
-    }
-    if text(job, "Report/Enabled") == "true" && succeeded + failed > 0 {
-        let folder = format!("{}/{}", url("Report/Bucket"), text(job, "Report/Prefix"));
-        let folder = format!("{}/job-{id}/", folder.trim_end_matches('/'));
-        shown += &format!("report     {}\n", printable(&folder));
-    }
-    shown
+pub(super) fn report(described: &Element) -> Report {
+    let details = Details::read(described);
+    Report::new(details.to_string(), &details)
 }
 
 /// Shows a job's progress until it ends. It is an error unless every task succeeded.
-pub(super) async fn follow(control: &Control, id: &str) -> Result<String, BatchError> {
-    let bar = ProgressBar::no_length();
+pub(super) async fn follow(control: &Control, id: &str) -> Result<Report, Error> {
+    let mut bar = None;
     loop {
-        let job =
-            control.describe(id).await.map_err(|error| BatchError::Lost { job: id.to_owned(), error })?;
-        let [total, succeeded, failed] = counts(&job);
-        match text(&job, "Status") {
-            "Complete" if failed == 0 => return Ok(summary(&job)),
-            "Complete" | "Cancelled" | "Failed" => return Err(BatchError::Incomplete(summary(&job))),
-            _ if total == 0 => {}
+        let described = control.describe(id).await.map_err(|error| Error::WithHint {
+            error: Box::new(error),
+            hint: format!("The job goes on in the store; see `esker batch show {id}`."),
+        })?;
+        let details = Details::read(&described);
+        let Job { tasks, succeeded, failed, .. } = details.job;
+        match details.job.status.as_str() {
+            "Complete" if failed == 0 => return Ok(report(&described)),
+            "Complete" | "Cancelled" | "Failed" => {
+                let why =
+                    format!("the job did not do all that was asked\n{}", details.to_string().trim_end());
+                return Ok(Report::new("", &details).failing(Error::Failed(why)));
+            }
+            _ if tasks == 0 => {}
             _ => {
-                bar.set_length(total);
+                let bar = bar.get_or_insert_with(|| terminal::progress(Some(tasks), "tasks"));
+                bar.set_length(tasks);
                 bar.set_position(succeeded + failed);
             }
         }

@@ -1,45 +1,44 @@
 //! `esker account`
 
+use super::keys::NewKey;
+use crate::Error;
 use crate::format::table;
-use crate::iam::{Iam, IamError, child, text_of};
+use crate::report::Report;
+use esker_client::{Client, Fields as _};
 use esker_s3::printable::printable;
+use serde_json::json;
 
 /// Adds an account, and shows how its administrator signs.
-pub(super) async fn add(iam: &Iam, name: &str, email: Option<&str>) -> Result<String, IamError> {
+pub(super) async fn add(client: &Client, name: &str, email: Option<&str>) -> Result<Report, Error> {
     let mut parameters = vec![("AccountName", name)];
     parameters.extend(email.map(|email| ("Email", email)));
-    let reply = iam.call("CreateAccount", &parameters).await?;
-    let part = |name| child(&reply, name).unwrap_or(&reply);
-    let (account, key) = (part("Account"), part("AccessKey"));
-    Ok(format!(
-        "account {name} is added: {}\nIts user {} may do everything in it. {}",
-        text_of(account, "AccountId"),
-        text_of(key, "UserName"),
-        iam.usage(key)
-    ))
+    let reply = client.iam("CreateAccount", &parameters).await?;
+    let (id, user) = (reply.field("Account/AccountId"), reply.field("AccessKey/UserName"));
+    let key = NewKey::read(client, &reply, "AccessKey");
+    let text = format!("account {name} is added: {id}\nIts user {user} may do everything in it. {key}");
+    Ok(Report::new(text, &json!({ "account": name, "id": id, "user": user, "key": key })))
 }
 
-pub(super) async fn list(iam: &Iam) -> Result<String, IamError> {
-    let mut rows = table(&["ACCOUNT", "NAME", "E-MAIL", "CANONICAL ID"]);
-    for account in iam.list("ListAccounts", &[], "Accounts").await? {
-        rows.add_row(
-            ["AccountId", "AccountName", "Email", "CanonicalId"]
-                .map(|name| printable(&text_of(&account, name)).into_owned()),
-        );
+pub(super) async fn list(client: &Client) -> Result<Report, Error> {
+    let (mut rows, mut accounts) = (table(&["ACCOUNT", "NAME", "E-MAIL", "CANONICAL ID"]), Vec::new());
+    for account in client.iam_list("ListAccounts", &[], "Accounts").await? {
+        let fields = ["AccountId", "AccountName", "Email", "CanonicalId"].map(|name| account.field(name));
+        rows.add_row(fields.map(printable));
+        let ([id, name, _, canonical], email) = (fields, account.optional("Email"));
+        accounts.push(json!({ "account": name, "id": id, "email": email, "canonicalId": canonical }));
     }
-    Ok(format!("{rows}\n"))
+    Ok(Report::new(format!("{rows}\n"), &json!({ "accounts": accounts })))
 }
 
 /// Shows temporary keys of an account's root, and what is usually done with them.
-pub(super) async fn recover(iam: &Iam, name: &str) -> Result<String, IamError> {
-    let reply = iam.call("RecoverAccount", &[("AccountName", name)]).await?;
-    let key = child(&reply, "Credentials").unwrap_or(&reply);
-    Ok(format!(
-        "These keys act as the root of {name} until {}. {}  export AWS_SESSION_TOKEN={}\n\n\
+pub(super) async fn recover(client: &Client, name: &str) -> Result<Report, Error> {
+    let reply = client.iam("RecoverAccount", &[("AccountName", name)]).await?;
+    let key = NewKey::read(client, &reply, "Credentials");
+    let text = format!(
+        "These keys act as the root of {name} until {}. {key}\n\
          With them, `esker user add NAME --policy admin` makes a new administrator, and\n\
          `aws s3api delete-bucket-policy --bucket BUCKET` removes a policy that locks everybody out.\n",
-        text_of(key, "Expiration"),
-        iam.usage(key),
-        text_of(key, "SessionToken")
-    ))
+        reply.field("Credentials/Expiration"),
+    );
+    Ok(Report::new(text, &json!({ "account": name, "key": key })))
 }

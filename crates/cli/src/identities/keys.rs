@@ -1,10 +1,16 @@
 //! `esker key`
 
 use super::WantedPolicy;
+use super::grants;
 use super::policies::{self, Chosen};
+use crate::Error;
 use crate::format::table;
-use crate::iam::{Iam, IamError, child, text_of};
+use crate::report::Report;
+use esker_client::{Client, Fields as _};
 use esker_s3::xml::Element;
+use serde::Serialize;
+use serde_json::{Value, json};
+use std::fmt;
 use std::time::Duration;
 
 /// Whether requests with a key are accepted.
@@ -14,64 +20,116 @@ pub(super) enum Status {
     Inactive,
 }
 
+/// A key that was just made, and where it is valid. It is displayed as lines to paste into a shell.
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct NewKey {
+    access_key: String,
+    secret_key: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    session_token: Option<String>,
+    expires: Option<String>,
+    region: String,
+    endpoint: String,
+}
+
+impl NewKey {
+    /// The key in this child of a reply.
+    pub(super) fn read(client: &Client, reply: &Element, name: &str) -> NewKey {
+        let key = reply.find(name).unwrap_or(reply);
+        NewKey {
+            access_key: key.field("AccessKeyId").to_owned(),
+            secret_key: key.field("SecretAccessKey").to_owned(),
+            session_token: key.optional("SessionToken"),
+            expires: key.optional("ExpirationDate").or_else(|| key.optional("Expiration")),
+            region: client.region().to_owned(),
+            endpoint: client.endpoint(),
+        }
+    }
+}
+
+impl fmt::Display for NewKey {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let NewKey { access_key, secret_key, region, endpoint, .. } = self;
+        write!(
+            f,
+            "The secret key is shown only now:\n\n  export AWS_ACCESS_KEY_ID={access_key}\n  export \
+             AWS_SECRET_ACCESS_KEY={secret_key}\n  export AWS_DEFAULT_REGION={region}\n  export AWS_ENDPOINT_URL={endpoint}\n"
+        )?;
+        self.session_token.iter().try_for_each(|token| writeln!(f, "  export AWS_SESSION_TOKEN={token}"))
+    }
+}
+
 /// A user's keys.
-pub(super) async fn of(iam: &Iam, user: &str) -> Result<Vec<Element>, IamError> {
-    iam.list("ListAccessKeys", &[("UserName", user)], "AccessKeyMetadata").await
+pub(super) async fn of(client: &Client, user: &str) -> Result<Vec<Element>, Error> {
+    Ok(client.iam_list("ListAccessKeys", &[("UserName", user)], "AccessKeyMetadata").await?)
 }
 
 pub(super) async fn add(
-    iam: &Iam,
+    client: &Client,
     user: &str,
     wanted: &WantedPolicy,
     expires: Option<Duration>,
-) -> Result<String, IamError> {
+) -> Result<Report, Error> {
     let mut parameters = vec![("UserName", user.to_owned())];
     if let Some(policy) = &wanted.policy {
-        let document = match policies::choose(iam, policy, &wanted.bucket).await? {
-            Chosen::Limited(grant) => grant.document(),
-            Chosen::Whole(arn) => policies::document(iam, &arn).await?,
+        let document = match policies::choose(client, policy, &wanted.bucket).await? {
+            Chosen::Limited(grant) => {
+                grants::warn_of_missing_buckets(client, &grant).await;
+                grant.document()
+            }
+            Chosen::Whole(arn) => policies::document(client, &arn).await?,
         };
         parameters.push(("Policy", document));
     }
     parameters.extend(expires.map(|time| ("DurationSeconds", time.as_secs().to_string())));
     let parameters: Vec<_> = parameters.iter().map(|(name, value)| (*name, value.as_str())).collect();
-    let reply = iam.call("CreateAccessKey", &parameters).await?;
-    let key = child(&reply, "AccessKey").unwrap_or(&reply);
-    let until = match text_of(key, "ExpirationDate") {
-        end if end.is_empty() => String::new(),
-        end => format!("The key ends at {end}. "),
-    };
-    Ok(until + &iam.usage(key))
+    let key = NewKey::read(client, &client.iam("CreateAccessKey", &parameters).await?, "AccessKey");
+    let until = key.expires.as_ref().map(|end| format!("The key ends at {end}. ")).unwrap_or_default();
+    Ok(Report::new(format!("{until}{key}"), &json!({ "user": user, "key": key })))
 }
 
-pub(super) async fn list(iam: &Iam, user: &str) -> Result<String, IamError> {
-    let mut rows = table(&["KEY", "STATUS", "CREATED", "ENDS", "LIMITED"]);
-    for key in of(iam, user).await? {
-        let [id, status, created, ends] =
-            ["AccessKeyId", "Status", "CreateDate", "ExpirationDate"].map(|name| text_of(&key, name));
-        let ends = if ends.is_empty() { "-".to_owned() } else { ends };
-        let is_limited = if child(&key, "Policy").is_some() { "yes" } else { "no" };
-        rows.add_row([id, status, created, ends, is_limited.to_owned()]);
+pub(super) async fn list(client: &Client, user: &str) -> Result<Report, Error> {
+    let (text, keys) = describe(client, user).await?;
+    Ok(Report::new(text, &json!({ "user": user, "keys": keys })))
+}
+
+/// A user's keys as a table and as JSON.
+pub(super) async fn describe(client: &Client, user: &str) -> Result<(String, Vec<Value>), Error> {
+    let (mut rows, mut keys) = (table(&["KEY", "STATUS", "CREATED", "ENDS", "LIMITED"]), Vec::new());
+    for key in of(client, user).await? {
+        let [id, status, created] = ["AccessKeyId", "Status", "CreateDate"].map(|name| key.field(name));
+        let (ends, limited) = (key.optional("ExpirationDate"), key.find("Policy").is_some());
+        rows.add_row([
+            id,
+            status,
+            created,
+            ends.as_deref().unwrap_or("-"),
+            if limited { "yes" } else { "no" },
+        ]);
+        keys.push(json!({ "accessKey": id, "status": status, "created": created, "expires": ends, "limited": limited }));
     }
-    Ok(format!("{rows}\n"))
+    Ok((format!("{rows}\n"), keys))
 }
 
 /// The name of a key's user, which calls about a key need.
-async fn user_of(iam: &Iam, key: &str) -> Result<String, IamError> {
-    Ok(text_of(&iam.call("GetAccessKeyLastUsed", &[("AccessKeyId", key)]).await?, "UserName"))
+async fn user_of(client: &Client, key: &str) -> Result<String, Error> {
+    Ok(client.iam("GetAccessKeyLastUsed", &[("AccessKeyId", key)]).await?.field("UserName").to_owned())
 }
 
-pub(super) async fn set_status(iam: &Iam, key: &str, status: Status) -> Result<String, IamError> {
+pub(super) async fn set_status(client: &Client, key: &str, status: Status) -> Result<Report, Error> {
     let (user, status, told) = match status {
-        Status::Active => (user_of(iam, key).await?, "Active", "enabled"),
-        Status::Inactive => (user_of(iam, key).await?, "Inactive", "disabled"),
+        Status::Active => (user_of(client, key).await?, "Active", "enabled"),
+        Status::Inactive => (user_of(client, key).await?, "Inactive", "disabled"),
     };
-    iam.call("UpdateAccessKey", &[("UserName", &user), ("AccessKeyId", key), ("Status", status)]).await?;
-    Ok(format!("key {key} of {user} is {told}\n"))
+    client.iam("UpdateAccessKey", &[("UserName", &user), ("AccessKeyId", key), ("Status", status)]).await?;
+    let document = json!({ "user": user, "accessKey": key, "status": status });
+    Ok(Report::new(format!("key {key} of {user} is {told}\n"), &document))
 }
 
-pub(super) async fn remove(iam: &Iam, key: &str) -> Result<String, IamError> {
-    let user = user_of(iam, key).await?;
-    iam.call("DeleteAccessKey", &[("UserName", &user), ("AccessKeyId", key)]).await?;
-    Ok(format!("key {key} of {user} is removed\n"))
+pub(super) async fn remove(client: &Client, key: &str) -> Result<Report, Error> {
+    let user = user_of(client, key).await?;
+    client.iam("DeleteAccessKey", &[("UserName", &user), ("AccessKeyId", key)]).await?;
+    let document = json!({ "user": user, "accessKey": key, "removed": true });
+    Ok(Report::new(format!("key {key} of {user} is removed\n"), &document))
 }

@@ -12,10 +12,13 @@ mod users;
 
 use clap::{Args, Subcommand};
 use esker_types::units::parse_duration;
+use std::convert::Infallible;
 use std::time::Duration;
 
-use crate::iam::{Iam, IamError};
-use crate::profile::Reach;
+use crate::Error;
+use crate::context::Context;
+use crate::location::whole_bucket;
+use crate::report::Report;
 use crate::usage::{self, Wanted};
 
 pub(crate) const HELP: &str = "\
@@ -35,17 +38,8 @@ Examples:
   esker key add anna --policy append-only --bucket backups --expires 90d
   esker policy explain --user anna --action s3:PutObject --resource photos/a.jpg";
 
-/// What `esker user` is given.
-#[derive(Args)]
-pub struct Users {
-    #[command(flatten)]
-    reach: Reach,
-    #[command(subcommand)]
-    command: UserCommand,
-}
-
 #[derive(Subcommand)]
-enum UserCommand {
+pub(crate) enum UserCommand {
     /// Adds a user with a key, or gives an existing one another policy
     Add {
         /// The user's name
@@ -69,26 +63,17 @@ enum UserCommand {
 
 /// A policy, perhaps for some buckets only.
 #[derive(Args)]
-struct WantedPolicy {
+pub(crate) struct WantedPolicy {
     /// What is allowed, such as read-only
     #[arg(long, value_name = "POLICY")]
     policy: Option<String>,
     /// Only in this bucket; may be given several times
-    #[arg(long, value_name = "BUCKET", requires = "policy")]
+    #[arg(long, value_name = "BUCKET", value_parser = granted_bucket, requires = "policy")]
     bucket: Vec<String>,
 }
 
-/// What `esker key` is given.
-#[derive(Args)]
-pub struct Keys {
-    #[command(flatten)]
-    reach: Reach,
-    #[command(subcommand)]
-    command: KeyCommand,
-}
-
 #[derive(Subcommand)]
-enum KeyCommand {
+pub(crate) enum KeyCommand {
     /// Makes another key for a user; with a policy it never does more than that, whatever the user may do
     Add {
         /// The user's name
@@ -121,21 +106,17 @@ enum KeyCommand {
     },
 }
 
+/// A grant's bucket becomes part of an ARN, so it may also be a pattern or a folder.
+fn granted_bucket(text: &str) -> Result<String, Infallible> {
+    Ok(whole_bucket(text).unwrap_or_else(|_| text.trim_start_matches("s3://").to_owned()))
+}
+
 fn lifetime(text: &str) -> Result<Duration, String> {
     parse_duration(text).map_err(|error| error.to_string())
 }
 
-/// What `esker policy` is given.
-#[derive(Args)]
-pub struct Policies {
-    #[command(flatten)]
-    reach: Reach,
-    #[command(subcommand)]
-    command: PolicyCommand,
-}
-
 #[derive(Subcommand)]
-enum PolicyCommand {
+pub(crate) enum PolicyCommand {
     /// Lists the policies that users can have
     List,
     /// Gives a user a policy
@@ -145,7 +126,7 @@ enum PolicyCommand {
         /// The policy
         policy: String,
         /// Only in this bucket; may be given several times
-        #[arg(long, value_name = "BUCKET")]
+        #[arg(long, value_name = "BUCKET", value_parser = granted_bucket)]
         bucket: Vec<String>,
     },
     /// Takes a policy away from a user, grants for single buckets included
@@ -155,7 +136,7 @@ enum PolicyCommand {
         /// The policy
         policy: String,
         /// Revokes only the grant for this bucket; may be given several times
-        #[arg(long, value_name = "BUCKET")]
+        #[arg(long, value_name = "BUCKET", value_parser = granted_bucket)]
         bucket: Vec<String>,
     },
     /// Says whether a user may do something, and which policy decides
@@ -166,23 +147,14 @@ enum PolicyCommand {
         /// What the user wants to do, such as s3:GetObject
         #[arg(long, value_name = "ACTION")]
         action: String,
-        /// With what: a bucket, BUCKET/KEY, or any ARN
+        /// With what: [s3://]BUCKET[/KEY], or any ARN
         #[arg(long, value_name = "RESOURCE", default_value = "*")]
         resource: String,
     },
 }
 
-/// What `esker account` is given.
-#[derive(Args)]
-pub struct Accounts {
-    #[command(flatten)]
-    reach: Reach,
-    #[command(subcommand)]
-    command: AccountCommand,
-}
-
 #[derive(Subcommand)]
-enum AccountCommand {
+pub(crate) enum AccountCommand {
     /// Adds an account, with a user who may do everything in it
     Add {
         /// The account's name
@@ -208,30 +180,21 @@ enum AccountCommand {
     },
 }
 
-/// Carries out `esker account`, and returns what to print.
-pub(crate) async fn run_account(given: Accounts) -> Result<String, IamError> {
-    let iam = Iam::new(given.reach)?;
-    match given.command {
-        AccountCommand::Add { name, email } => accounts::add(&iam, &name, email.as_deref()).await,
+/// Carries out `esker account`.
+pub(crate) async fn run_account(cx: &Context, command: AccountCommand) -> Result<Report, Error> {
+    let client = &cx.client;
+    match command {
+        AccountCommand::Add { name, email } => accounts::add(client, &name, email.as_deref()).await,
         AccountCommand::Quota { account, quota } => {
-            usage::limit_account(&iam, &account, quota.unwrap_or(Wanted::Shown)).await
+            usage::limit_account(client, &account, quota.unwrap_or(Wanted::Shown)).await
         }
-        AccountCommand::List => accounts::list(&iam).await,
-        AccountCommand::Recover { name } => accounts::recover(&iam, &name).await,
+        AccountCommand::List => accounts::list(client).await,
+        AccountCommand::Recover { name } => accounts::recover(client, &name).await,
     }
 }
 
-/// What `esker mfa` is given.
-#[derive(Args)]
-pub struct MfaDevices {
-    #[command(flatten)]
-    reach: Reach,
-    #[command(subcommand)]
-    command: MfaCommand,
-}
-
 #[derive(Subcommand)]
-enum MfaCommand {
+pub(crate) enum MfaCommand {
     /// Makes a device, and shows its secret as text and as a QR code for an authenticator app
     Add {
         /// The device's name, such as phone
@@ -258,51 +221,55 @@ enum MfaCommand {
     },
 }
 
-/// Carries out `esker mfa`, and returns what to print.
-pub(crate) async fn run_mfa(given: MfaDevices) -> Result<String, IamError> {
-    let iam = Iam::new(given.reach)?;
-    match given.command {
-        MfaCommand::Add { name } => mfa::add(&iam, &name).await,
+/// Carries out `esker mfa`.
+pub(crate) async fn run_mfa(cx: &Context, command: MfaCommand) -> Result<Report, Error> {
+    let client = &cx.client;
+    match command {
+        MfaCommand::Add { name } => mfa::add(cx, &name).await,
         MfaCommand::Enable { name, first, second, user } => {
-            mfa::enable(&iam, &name, [&first, &second], user.as_deref()).await
+            mfa::enable(client, &name, [&first, &second], user.as_deref()).await
         }
-        MfaCommand::List => mfa::list(&iam).await,
-        MfaCommand::Remove { name } => mfa::remove(&iam, &name).await,
+        MfaCommand::List => mfa::list(client).await,
+        MfaCommand::Remove { name } => mfa::remove(client, &name).await,
     }
 }
 
-/// Carries out `esker user`, and returns what to print.
-pub(crate) async fn run_user(given: Users) -> Result<String, IamError> {
-    let iam = Iam::new(given.reach)?;
-    match given.command {
-        UserCommand::Add { name, wanted } => users::add(&iam, &name, &wanted).await,
-        UserCommand::List => users::list(&iam).await,
-        UserCommand::Show { name } => users::show(&iam, &name).await,
-        UserCommand::Remove { name } => users::remove(&iam, &name).await,
+/// Carries out `esker user`.
+pub(crate) async fn run_user(cx: &Context, command: UserCommand) -> Result<Report, Error> {
+    let client = &cx.client;
+    match command {
+        UserCommand::Add { name, wanted } => users::add(client, &name, &wanted).await,
+        UserCommand::List => users::list(client).await,
+        UserCommand::Show { name } => users::show(client, &name).await,
+        UserCommand::Remove { name } => users::remove(client, &name).await,
     }
 }
 
-/// Carries out `esker key`, and returns what to print.
-pub(crate) async fn run_key(given: Keys) -> Result<String, IamError> {
-    let iam = Iam::new(given.reach)?;
-    match given.command {
-        KeyCommand::Add { user, wanted, expires } => keys::add(&iam, &user, &wanted, expires).await,
-        KeyCommand::List { user } => keys::list(&iam, &user).await,
-        KeyCommand::Disable { key } => keys::set_status(&iam, &key, keys::Status::Inactive).await,
-        KeyCommand::Enable { key } => keys::set_status(&iam, &key, keys::Status::Active).await,
-        KeyCommand::Remove { key } => keys::remove(&iam, &key).await,
+/// Carries out `esker key`.
+pub(crate) async fn run_key(cx: &Context, command: KeyCommand) -> Result<Report, Error> {
+    let client = &cx.client;
+    match command {
+        KeyCommand::Add { user, wanted, expires } => keys::add(client, &user, &wanted, expires).await,
+        KeyCommand::List { user } => keys::list(client, &user).await,
+        KeyCommand::Disable { key } => keys::set_status(client, &key, keys::Status::Inactive).await,
+        KeyCommand::Enable { key } => keys::set_status(client, &key, keys::Status::Active).await,
+        KeyCommand::Remove { key } => keys::remove(client, &key).await,
     }
 }
 
-/// Carries out `esker policy`, and returns what to print.
-pub(crate) async fn run_policy(given: Policies) -> Result<String, IamError> {
-    let iam = Iam::new(given.reach)?;
-    match given.command {
-        PolicyCommand::List => policies::list(&iam).await,
-        PolicyCommand::Attach { user, policy, bucket } => grants::attach(&iam, &user, &policy, &bucket).await,
-        PolicyCommand::Detach { user, policy, bucket } => grants::detach(&iam, &user, &policy, &bucket).await,
+/// Carries out `esker policy`.
+pub(crate) async fn run_policy(cx: &Context, command: PolicyCommand) -> Result<Report, Error> {
+    let client = &cx.client;
+    match command {
+        PolicyCommand::List => policies::list(client).await,
+        PolicyCommand::Attach { user, policy, bucket } => {
+            grants::attach(client, &user, &policy, &bucket).await
+        }
+        PolicyCommand::Detach { user, policy, bucket } => {
+            grants::detach(client, &user, &policy, &bucket).await
+        }
         PolicyCommand::Explain { user, action, resource } => {
-            policies::explain(&iam, &user, &action, &resource).await
+            policies::explain(client, &user, &action, &resource).await
         }
     }
 }

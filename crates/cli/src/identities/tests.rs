@@ -1,6 +1,8 @@
 //! The commands against a store that has nothing but identities.
 
-use crate::Command;
+use crate::context::Context;
+use crate::report::Report;
+use crate::{Command, Host};
 use clap::Parser;
 use esker_access::{Account, AccountId, Circumstances};
 use esker_iam::{Call, CallContext, Caller, Directory, Entropy, IdentityKey, answer};
@@ -20,6 +22,16 @@ use tokio_util::task::AbortOnDropHandle;
 struct Cli {
     #[command(subcommand)]
     command: Command,
+}
+
+fn host() -> Host {
+    Host {
+        version: "0",
+        clock: Arc::new(esker_env::SystemClock::new()),
+        calendar: esker_s3::lifecycle::Calendar::default(),
+        cluster_credentials: |_| Err("there is no node".to_owned()),
+        reset_root_keys: |_| Err("there is no node".to_owned()),
+    }
 }
 
 /// Answers calls of IAM as the account's root makes them, whoever signs.
@@ -43,7 +55,8 @@ impl Store {
                     async move { Ok::<_, Infallible>(store.answer(request).await) }
                 });
                 let connection = hyper::server::conn::http1::Builder::new();
-                connection.serve_connection(TokioIo::new(stream), service).await.expect("one exchange");
+                // A command keeps its connection until it ends.
+                tokio::spawn(connection.serve_connection(TokioIo::new(stream), service));
             }
         });
         (store, AbortOnDropHandle::new(server))
@@ -51,7 +64,7 @@ impl Store {
 
     async fn answer(&self, request: Request<Incoming>) -> Response<Full<Bytes>> {
         if request.method() == Method::GET {
-            assert!(request.uri().query() == Some("policy"), "{}", request.uri());
+            assert!(matches!(request.uri().query(), Some("policy" | "location")), "{}", request.uri());
             return Response::builder().status(404).body(Full::default()).expect("a response");
         }
         let scope = request.headers()["authorization"].to_str().expect("ASCII").to_owned();
@@ -106,16 +119,20 @@ impl Store {
     /// Makes a call that no command makes.
     async fn call(&self, action: &str, parameters: &[(&str, &str)]) {
         let Command::User(given) = self.parse("user list") else { panic!("another command") };
-        super::Iam::new(given.reach).expect("it has keys").call(action, parameters).await.expect(action);
+        let call = async |cx: &Context, _| {
+            cx.client.iam(action, parameters).await?;
+            Ok(Report::default())
+        };
+        given.dispatch(&host(), call).await.expect(action);
     }
 
     /// Runs a command line, and returns what it prints, or why it failed.
     async fn run(&self, line: &str) -> String {
         let result = match self.parse(line) {
-            Command::User(given) => super::run_user(*given).await,
-            Command::Key(given) => super::run_key(*given).await,
-            Command::Policy(given) => super::run_policy(*given).await,
-            Command::Mfa(given) => super::run_mfa(*given).await,
+            Command::User(given) => given.dispatch(&host(), super::run_user).await,
+            Command::Key(given) => given.dispatch(&host(), super::run_key).await,
+            Command::Policy(given) => given.dispatch(&host(), super::run_policy).await,
+            Command::Mfa(given) => given.dispatch(&host(), super::run_mfa).await,
             _ => panic!("another command: {line}"),
         };
         result.unwrap_or_else(|error| error.to_string())

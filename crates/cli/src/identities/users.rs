@@ -1,114 +1,139 @@
 //! `esker user`
 
+use super::keys::NewKey;
 use super::policies::{self, Chosen};
 use super::{WantedPolicy, grants, keys};
+use crate::Error;
 use crate::format::table;
-use crate::iam::{Iam, IamError, child, text_of};
+use crate::report::Report;
 use esker_access::canned;
+use esker_client::{Client, Fields as _};
 use esker_s3::printable::printable;
 use esker_s3::xml::Element;
+use serde_json::json;
 
 /// Adds a user, or gives one that is there another policy. Repeated after a failure, it goes on where it stopped.
-pub(super) async fn add(iam: &Iam, name: &str, wanted: &WantedPolicy) -> Result<String, IamError> {
+pub(super) async fn add(client: &Client, name: &str, wanted: &WantedPolicy) -> Result<Report, Error> {
     // First everything that may be wrong with the command.
     let policy = match &wanted.policy {
-        Some(policy) => Some(policies::choose(iam, policy, &wanted.bucket).await?),
+        Some(policy) => Some(policies::choose(client, policy, &wanted.bucket).await?),
         None => None,
     };
-    let mut told = match iam.call("CreateUser", &[("UserName", name)]).await {
-        Ok(_) => format!("user {name} is added\n"),
-        Err(error) if error.is("EntityAlreadyExists") && policy.is_some() => String::new(),
-        Err(error) => return Err(error),
+    let created = match client.iam("CreateUser", &[("UserName", name)]).await {
+        Ok(_) => true,
+        Err(error) if error.is("EntityAlreadyExists") && policy.is_some() => false,
+        Err(error) => return Err(error.into()),
     };
+    let mut told = if created { format!("user {name} is added\n") } else { String::new() };
     if let Some(policy) = policy {
-        grants::give(iam, name, &policy).await?;
+        grants::give(client, name, &policy).await?;
         told += &match policy {
             Chosen::Whole(arn) => format!("{name} has the policy {arn}\n"),
             Chosen::Limited(grant) => format!("{name} has the policy {grant}\n"),
         };
     }
-    if keys::of(iam, name).await?.is_empty() {
-        let key = iam.call("CreateAccessKey", &[("UserName", name)]).await?;
-        told += &iam.usage(child(&key, "AccessKey").unwrap_or(&key));
+    let mut key = None;
+    if keys::of(client, name).await?.is_empty() {
+        let reply = client.iam("CreateAccessKey", &[("UserName", name)]).await?;
+        told += &key.insert(NewKey::read(client, &reply, "AccessKey")).to_string();
     }
-    Ok(told)
+    let WantedPolicy { policy, bucket } = wanted;
+    Ok(Report::new(
+        told,
+        &json!({ "user": name, "added": created, "policy": policy, "buckets": bucket, "key": key }),
+    ))
 }
 
-pub(super) async fn list(iam: &Iam) -> Result<String, IamError> {
-    let users = iam.list("ListUsers", &[], "Users").await?;
-    let mut rows = table(&["USER", "CREATED", "ARN"]);
-    for user in users {
-        rows.add_row(["UserName", "CreateDate", "Arn"].map(|name| text_of(&user, name)));
+pub(super) async fn list(client: &Client) -> Result<Report, Error> {
+    let (mut rows, mut users) = (table(&["USER", "CREATED", "ARN"]), Vec::new());
+    for user in client.iam_list("ListUsers", &[], "Users").await? {
+        let [name, created, arn] = ["UserName", "CreateDate", "Arn"].map(|name| user.field(name));
+        rows.add_row([name, created, arn]);
+        users.push(json!({ "user": name, "created": created, "arn": arn }));
     }
-    Ok(format!("{rows}\n"))
+    Ok(Report::new(format!("{rows}\n"), &json!({ "users": users })))
 }
 
 /// The names of a user's groups and policies, by the calls that list them.
-async fn names(iam: &Iam, user: &str, call: &str, list: &str, name: &str) -> Result<Vec<String>, IamError> {
-    let members = iam.list(call, &[("UserName", user)], list).await?;
-    let of = |member: &Element| if name.is_empty() { member.text.clone() } else { text_of(member, name) };
+async fn names(
+    client: &Client,
+    user: &str,
+    call: &str,
+    list: &str,
+    name: &str,
+) -> Result<Vec<String>, Error> {
+    let members = client.iam_list(call, &[("UserName", user)], list).await?;
+    let of =
+        |member: &Element| if name.is_empty() { member.text.clone() } else { member.field(name).to_owned() };
     Ok(members.iter().map(of).collect())
 }
 
-async fn attached(iam: &Iam, user: &str) -> Result<Vec<String>, IamError> {
-    names(iam, user, "ListAttachedUserPolicies", "AttachedPolicies", "PolicyArn").await
+async fn attached(client: &Client, user: &str) -> Result<Vec<String>, Error> {
+    names(client, user, "ListAttachedUserPolicies", "AttachedPolicies", "PolicyArn").await
 }
 
-async fn inline(iam: &Iam, user: &str) -> Result<Vec<String>, IamError> {
-    names(iam, user, "ListUserPolicies", "PolicyNames", "").await
+async fn inline(client: &Client, user: &str) -> Result<Vec<String>, Error> {
+    names(client, user, "ListUserPolicies", "PolicyNames", "").await
 }
 
-async fn groups(iam: &Iam, user: &str) -> Result<Vec<String>, IamError> {
-    names(iam, user, "ListGroupsForUser", "Groups", "GroupName").await
+async fn groups(client: &Client, user: &str) -> Result<Vec<String>, Error> {
+    names(client, user, "ListGroupsForUser", "Groups", "GroupName").await
 }
 
-pub(super) async fn show(iam: &Iam, name: &str) -> Result<String, IamError> {
-    let reply = iam.call("GetUser", &[("UserName", name)]).await?;
-    let user = child(&reply, "User").unwrap_or(&reply);
+pub(super) async fn show(client: &Client, name: &str) -> Result<Report, Error> {
+    let reply = client.iam("GetUser", &[("UserName", name)]).await?;
+    let (arn, created) = (reply.field("User/Arn"), reply.field("User/CreateDate"));
     let or_none = |names: Vec<String>| if names.is_empty() { "none".to_owned() } else { names.join(", ") };
-    let mut policies = attached(iam, name).await?;
+    let mut policies = attached(client, name).await?;
     let mut limited = Vec::new();
-    for policy in inline(iam, name).await? {
+    for policy in inline(client, name).await? {
         let grant = match canned::named(&policy) {
-            Some(_) => grants::read(iam, name, &policy).await,
+            Some(_) => grants::read(client, name, &policy).await,
             None => Ok(None),
         };
         match grant {
-            Ok(Some(grant)) => limited.push(printable(&grant.to_string()).into_owned()),
+            Ok(Some(grant)) => limited.push(grant),
             Err(error) if !error.is("AccessDenied") => return Err(error),
             _ => policies.push(policy),
         }
     }
+    let groups = groups(client, name).await?;
+    let (key_table, keys) = keys::describe(client, name).await?;
+    let grants: Vec<_> = limited.iter().map(|grant| grants::document(name, grant)).collect();
+    let document = json!({
+        "user": name, "arn": arn, "created": created, "groups": groups, "policies": policies, "grants": grants, "keys": keys,
+    });
     if !limited.is_empty() {
         // A grant has commas of its own.
         let whole = Some(policies.join(", ")).filter(|whole| !whole.is_empty());
+        let limited = limited.iter().map(|grant| printable(&grant.to_string()).into_owned());
         policies = vec![whole.into_iter().chain(limited).collect::<Vec<_>>().join("; ")];
     }
-    Ok(format!(
-        "user      {}\ncreated   {}\ngroups    {}\npolicies  {}\n\n{}",
-        text_of(user, "Arn"),
-        text_of(user, "CreateDate"),
-        or_none(groups(iam, name).await?),
-        or_none(policies),
-        keys::list(iam, name).await?
-    ))
+    let (groups, policies) = (or_none(groups), or_none(policies));
+    let text = format!(
+        "user      {arn}\ncreated   {created}\ngroups    {groups}\npolicies  {policies}\n\n{key_table}"
+    );
+    Ok(Report::new(text, &document))
 }
 
 /// Removes a user and all that belongs to it, keys first.
-pub(super) async fn remove(iam: &Iam, name: &str) -> Result<String, IamError> {
+pub(super) async fn remove(client: &Client, name: &str) -> Result<Report, Error> {
     let user = ("UserName", name);
-    for key in keys::of(iam, name).await? {
-        iam.call("DeleteAccessKey", &[user, ("AccessKeyId", &text_of(&key, "AccessKeyId"))]).await?;
+    for key in keys::of(client, name).await? {
+        client.iam("DeleteAccessKey", &[user, ("AccessKeyId", key.field("AccessKeyId"))]).await?;
     }
-    for policy in inline(iam, name).await? {
-        iam.call("DeleteUserPolicy", &[user, ("PolicyName", &policy)]).await?;
+    for policy in inline(client, name).await? {
+        client.iam("DeleteUserPolicy", &[user, ("PolicyName", &policy)]).await?;
     }
-    for policy in attached(iam, name).await? {
-        iam.call("DetachUserPolicy", &[user, ("PolicyArn", &policy)]).await?;
+    for policy in attached(client, name).await? {
+        client.iam("DetachUserPolicy", &[user, ("PolicyArn", &policy)]).await?;
     }
-    for group in groups(iam, name).await? {
-        iam.call("RemoveUserFromGroup", &[user, ("GroupName", &group)]).await?;
+    for group in groups(client, name).await? {
+        client.iam("RemoveUserFromGroup", &[user, ("GroupName", &group)]).await?;
     }
-    iam.call("DeleteUser", &[user]).await?;
-    Ok(format!("user {name} and all keys are removed\n"))
+    client.iam("DeleteUser", &[user]).await?;
+    Ok(Report::new(
+        format!("user {name} and all keys are removed\n"),
+        &json!({ "user": name, "removed": true }),
+    ))
 }

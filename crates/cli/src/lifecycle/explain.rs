@@ -1,82 +1,130 @@
 //! `esker lifecycle explain`
 
-use super::store::{BucketState, Hold, Store, Version};
-use super::{Present, day};
-use crate::iam::IamError;
+use super::bucket::{BucketState, Versions, object_size};
+use super::{Present, action_name, day};
+use crate::Error;
+use crate::report::Report;
+use esker_client::api::{History, Hold, Holds, LifecycleState, Time};
+use esker_client::{Client, Entry, Method, Request};
 use esker_s3::lifecycle::{
     Action, Content, Due, Expiration, LifecycleConfiguration, Lock, Place, Rule, RuleStatus, Stays,
-    VersionFacts,
+    TransitionMinimum, VersionFacts,
 };
+use esker_s3::xml::read::lifecycle_rules;
 use esker_types::VersionLock;
+use serde_json::{Value, json};
 use std::fmt::Write as _;
 
 /// Most versions that are explained.
 const VERSIONS_MAX: usize = 1000;
 
 pub(super) async fn explain(
-    store: &Store,
+    client: &Client,
     bucket: &str,
     key: &str,
     present: Present,
-) -> Result<String, IamError> {
-    let Some(rules) = store.rules(bucket).await? else {
-        return Ok(format!("{bucket} has no lifecycle rules: nothing is removed by itself\n"));
+) -> Result<Report, Error> {
+    let mut document = json!({ "bucket": bucket, "key": key, "hasRules": false, "paused": false, "versions": [], "truncated": false });
+    let Some(xml) = client.configuration(bucket, "lifecycle").await? else {
+        return Ok(Report::new(
+            format!("{bucket} has no lifecycle rules: nothing is removed by itself\n"),
+            &document,
+        ));
     };
-    let state = store.state(bucket).await?;
-    let holds = store.holds(bucket, key).await?;
-    let (mut versions, mut told, mut count) = (store.versions(bucket, key), String::new(), 0);
-    if store.is_paused(bucket).await {
-        told += &super::paused(bucket);
+    document["hasRules"] = true.into();
+    let rules = lifecycle_rules(xml.as_bytes()).map_err(|_| Error::unreadable(&xml))?;
+    let rules = LifecycleConfiguration { rules, transition_minimum: TransitionMinimum::default() };
+    let (state, holds) = (BucketState::read(client, bucket).await?, holds(client, bucket, key).await?);
+    let explainer = Explainer { client, bucket, rules, state, holds, present };
+    let (mut versions, mut text, mut explained) =
+        (Versions::new(client, bucket, key), String::new(), Vec::new());
+    // A store that can't say whether rules are paused can't pause them.
+    let history = client.json::<History>(Request::bucket(Method::GET, bucket).flag("esker-history")).await;
+    if history.is_ok_and(|history| history.lifecycle == LifecycleState::Paused) {
+        text += &super::paused(bucket);
+        document["paused"] = true.into();
     }
-    while let Some((version, place)) = versions.next().await? {
-        // Longer keys with this beginning come later.
-        if version.key != key {
+    // Longer keys with this beginning come later.
+    while let Some((version, place)) = versions.next().await?.filter(|(version, _)| version.key == key) {
+        if explained.len() == VERSIONS_MAX {
+            text += "… and older versions\n";
+            document["truncated"] = true.into();
             break;
         }
-        count += 1;
-        if count > VERSIONS_MAX {
-            told += "… and older versions\n";
-            break;
-        }
-        let tags = match version.size.is_some() && rules.asks_for_tags(key) {
-            true => store.tags(bucket, &version).await?,
-            false => Vec::new(),
-        };
-        let mut lock = VersionLock::default();
-        if state.has_lock && version.size.is_some() {
-            lock = store.lock(bucket, &version).await?;
-        }
-        let content =
-            version.size.map_or(Content::Marker, |size| Content::Object { size, tags: &tags, lock });
-        let facts = VersionFacts { key, last_modified: version.made, content, place };
-        told += &heading(&version, place);
-        match rules.due(&facts, present.calendar) {
-            Some(due) => {
-                told += &format!("    {}\n", what_happens(&due, state, present));
-                for hold in holds.iter().filter(|hold| hold.versions.contains(&version.id)) {
-                    let _ = writeln!(told, "      {}", held(hold, bucket));
-                }
-            }
-            None => {
-                told += "    stays\n";
-                for (rule, why) in rules.without_effect(&facts) {
-                    let _ = writeln!(told, "      {}", why_not(rule, why));
-                }
-            }
-        }
+        explained.push(explainer.explain(&version, place, &mut text).await?);
     }
-    if count == 0 {
-        return Ok(format!("{bucket} has no version of {key}\n"));
+    if explained.is_empty() {
+        return Ok(Report::new(format!("{bucket} has no version of {key}\n"), &document));
     }
-    for hint in hints(&rules, state) {
-        told += &format!("\n{hint}\n");
+    for hint in hints(&explainer.rules, state) {
+        text += &format!("\n{hint}\n");
     }
-    Ok(told)
+    document["versions"] = explained.into();
+    Ok(Report::new(text, &document))
 }
 
-fn heading(version: &Version, place: Place) -> String {
-    let what = version.size.map_or("delete marker".to_owned(), crate::format::bytes);
-    let made = esker_s3::times::format_iso8601(version.made);
+/// The undo jobs that hold versions of a key; none if the store is too old to report them.
+async fn holds(client: &Client, bucket: &str, key: &str) -> Result<Vec<Hold>, Error> {
+    let request = Request::bucket(Method::GET, bucket).flag("esker-jobs").flag("holds").query("prefix", key);
+    match client.json::<Holds>(request).await {
+        // The first releases answer with a list of objects.
+        Err(error) if error.is("NotImplemented") || matches!(error, esker_client::Error::Unreadable(_)) => {
+            Ok(Vec::new())
+        }
+        reply => Ok(reply?.holds),
+    }
+}
+
+/// What decides the fate of a key's versions.
+struct Explainer<'a> {
+    client: &'a Client,
+    bucket: &'a str,
+    rules: LifecycleConfiguration,
+    state: BucketState,
+    holds: Vec<Hold>,
+    present: Present,
+}
+
+impl Explainer<'_> {
+    /// Adds a version to the text, and returns it as JSON.
+    async fn explain(&self, version: &Entry, place: Place, text: &mut String) -> Result<Value, Error> {
+        let Explainer { client, bucket, state, present, ref rules, .. } = *self;
+        let (Entry { key, id, modified, .. }, size) = (version, object_size(version));
+        let (mut tags, mut lock) = (Vec::new(), VersionLock::default());
+        if size.is_some() && rules.asks_for_tags(key) {
+            tags = client.version_tags(bucket, key, id).await?;
+        }
+        if size.is_some() && state.has_lock {
+            lock = client.version_lock(bucket, key, id).await?;
+        }
+        let content = size.map_or(Content::Marker, |size| Content::Object { size, tags: &tags, lock });
+        let facts = VersionFacts { key, last_modified: *modified, content, place };
+        let due = rules.due(&facts, present.calendar);
+        let holds: Vec<_> = self.holds.iter().filter(|hold| hold.versions.contains(id)).collect();
+        let (fate, reasons): (String, Vec<String>) = match &due {
+            Some(due) => {
+                (what_happens(due, state, present), holds.iter().map(|hold| held(hold, bucket)).collect())
+            }
+            None => (
+                "stays".to_owned(),
+                rules.without_effect(&facts).map(|(rule, why)| why_not(rule, why)).collect(),
+            ),
+        };
+        let _ = writeln!(text, "{}    {fate}", heading(version, place));
+        text.extend(reasons.iter().map(|reason| format!("      {reason}\n")));
+        let due = due.map(|due| {
+            json!({ "rule": due.rule.id, "action": action_name(due.action), "at": Time(due.at), "locked": due.lock.is_some() })
+        });
+        Ok(json!({
+            "versionId": id, "current": version.is_current, "size": size, "lastModified": Time(*modified), "due": due,
+            "heldByJobs": holds.iter().map(|hold| hold.job).collect::<Vec<_>>(), "reasons": reasons,
+        }))
+    }
+}
+
+fn heading(version: &Entry, place: Place) -> String {
+    let what = object_size(version).map_or("delete marker".to_owned(), crate::format::bytes);
+    let made = esker_s3::times::format_iso8601(version.modified);
     match place {
         Place::Current(_) => format!("{}  current, {what}, of {made}\n", version.id),
         Place::Noncurrent { since, .. } => {

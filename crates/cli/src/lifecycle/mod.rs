@@ -1,19 +1,22 @@
 //! `esker lifecycle`: what rules do to versions, before they do it. It asks as any S3 client does, and decides by the same code as
 //! the server.
 
+mod bucket;
 mod explain;
 mod rules_file;
 mod simulate;
-mod store;
 
-use crate::Host;
-use crate::iam::IamError;
-use crate::profile::Reach;
-use clap::{Args, Subcommand};
-use esker_s3::lifecycle::Calendar;
+use crate::Error;
+use crate::context::Context;
+use crate::location::{Location, whole_bucket};
+use crate::report::Report;
+use clap::Subcommand;
+use esker_client::api::LifecycleState;
+use esker_client::{Client, Method, Request};
+use esker_s3::lifecycle::{Action, Calendar};
 use esker_types::Timestamp;
+use serde_json::json;
 use std::path::PathBuf;
-use store::Store;
 
 pub(crate) const HELP: &str = "\
 The store and your keys are found as the aws command finds them: by AWS_ENDPOINT_URL,
@@ -26,26 +29,18 @@ Examples:
   esker lifecycle simulate photos --rules rules.json
   aws s3api put-bucket-lifecycle-configuration --bucket photos --lifecycle-configuration file://rules.json";
 
-/// What `esker lifecycle` is given.
-#[derive(Args)]
-pub struct Lifecycle {
-    #[command(flatten)]
-    reach: Reach,
-    #[command(subcommand)]
-    command: LifecycleCommand,
-}
-
 #[derive(Subcommand)]
-enum LifecycleCommand {
+pub(crate) enum LifecycleCommand {
     /// Says for each version of a key which rule removes it and when, or why none does
     Explain {
         /// The object
         #[arg(value_name = "BUCKET/KEY")]
-        object: String,
+        object: Location,
     },
     /// Says what rules would remove from a bucket, and changes nothing
     Simulate {
         /// The bucket
+        #[arg(value_parser = whole_bucket)]
         bucket: String,
         /// The rules, as XML or as the JSON that the aws command takes
         #[arg(long, value_name = "FILE")]
@@ -54,37 +49,45 @@ enum LifecycleCommand {
     /// Stops a bucket's rules at once, and keeps them for later
     Pause {
         /// The bucket
+        #[arg(value_parser = whole_bucket)]
         bucket: String,
     },
     /// Lets a bucket's rules go on; they catch up on what became due meanwhile
     Resume {
         /// The bucket
+        #[arg(value_parser = whole_bucket)]
         bucket: String,
     },
 }
 
-/// Carries out the command, and returns what to print.
-pub(crate) async fn run(given: Lifecycle, host: &Host) -> Result<String, IamError> {
-    let store = Store::new(given.reach)?;
-    let present = Present { now: host.clock.now(), calendar: host.calendar };
-    match given.command {
-        LifecycleCommand::Explain { object } => match object.split_once('/') {
-            Some((bucket, key)) if !key.is_empty() => explain::explain(&store, bucket, key, present).await,
-            _ => Err(IamError::Usage(format!("{object:?} is no BUCKET/KEY"))),
-        },
-        LifecycleCommand::Pause { bucket } => {
-            store.set_lifecycle(&bucket, "paused").await?;
-            Ok(paused(&bucket))
+/// Carries out the command.
+pub(crate) async fn run(cx: &Context, command: LifecycleCommand) -> Result<Report, Error> {
+    let (client, present) = (&cx.client, Present { now: cx.host.clock.now(), calendar: cx.host.calendar });
+    match command {
+        LifecycleCommand::Explain { object } if object.prefix.is_empty() => {
+            Err(Error::Usage(format!("the key is missing; write {object}/KEY")))
         }
-        LifecycleCommand::Resume { bucket } => {
-            store.set_lifecycle(&bucket, "running").await?;
-            Ok(format!("the lifecycle rules of {bucket} apply again\n"))
+        LifecycleCommand::Explain { object } => {
+            explain::explain(client, &object.bucket, &object.prefix, present).await
         }
+        LifecycleCommand::Pause { bucket } => set_state(client, &bucket, LifecycleState::Paused).await,
+        LifecycleCommand::Resume { bucket } => set_state(client, &bucket, LifecycleState::Running).await,
         LifecycleCommand::Simulate { bucket, rules } => {
-            let rules = rules_file::read(&rules).map_err(IamError::Usage)?;
-            simulate::simulate(&store, &bucket, &rules, present).await
+            let rules = rules_file::read(&rules).map_err(Error::Usage)?;
+            simulate::simulate(client, &bucket, &rules, present).await
         }
     }
+}
+
+async fn set_state(client: &Client, bucket: &str, state: LifecycleState) -> Result<Report, Error> {
+    let (rules, text) = match state {
+        LifecycleState::Paused => ("paused", paused(bucket)),
+        LifecycleState::Running => ("running", format!("the lifecycle rules of {bucket} apply again\n")),
+    };
+    client
+        .send(Request::bucket(Method::POST, bucket).flag("esker-history").query("rules", rules).repeatable())
+        .await?;
+    Ok(Report::new(text, &json!({ "bucket": bucket, "lifecycle": state })))
 }
 
 fn paused(bucket: &str) -> String {
@@ -98,6 +101,16 @@ fn paused(bucket: &str) -> String {
 struct Present {
     now: Timestamp,
     calendar: Calendar,
+}
+
+/// What a rule does, in JSON output.
+fn action_name(action: Action) -> &'static str {
+    match action {
+        Action::ExpireCurrent => "expire-current",
+        Action::RemoveNoncurrent => "remove-noncurrent",
+        Action::RemoveMarker => "remove-marker",
+        Action::AbortUpload => "abort-upload",
+    }
 }
 
 /// A midnight as its day, and any other time in full.

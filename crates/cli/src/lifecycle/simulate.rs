@@ -1,24 +1,30 @@
 //! `esker lifecycle simulate`
 
-use super::store::{BucketState, Store};
-use super::{Present, day};
+use super::bucket::{BucketState, Versions, object_size};
+use super::{Present, action_name, day};
+use crate::Error;
 use crate::format::{bytes, table};
-use crate::iam::IamError;
+use crate::report::Report;
+use esker_client::Client;
+use esker_client::api::Time;
 use esker_s3::lifecycle::{Action, Content, Due, LifecycleConfiguration, VersionFacts};
 use esker_s3::printable::printable;
 use esker_types::{Timestamp, VersionLock};
+use serde::Serialize;
+use serde_json::json;
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 /// What one rule does in one way.
 #[derive(Default)]
 struct Effect {
+    action: &'static str,
     now: Total,
     later: Total,
     first_later: Option<Timestamp>,
 }
 
-#[derive(Default)]
+#[derive(Default, Serialize)]
 struct Total {
     versions: u64,
     bytes: u64,
@@ -36,29 +42,30 @@ impl Total {
 }
 
 pub(super) async fn simulate(
-    store: &Store,
+    client: &Client,
     bucket: &str,
     rules: &LifecycleConfiguration,
     present: Present,
-) -> Result<String, IamError> {
-    let state = store.state(bucket).await?;
+) -> Result<Report, Error> {
+    let state = BucketState::read(client, bucket).await?;
     let mut effects: BTreeMap<(&str, &'static str), Effect> = BTreeMap::new();
     let (mut all, mut gone, mut sample) = (Total::default(), 0_u64, Vec::new());
-    let mut versions = store.versions(bucket, "");
+    let mut versions = Versions::new(client, bucket, "");
     while let Some((version, place)) = versions.next().await? {
-        let size = version.size.unwrap_or(0);
+        let size = version.size;
         all.add(size);
-        let tags = match version.size.is_some() && rules.asks_for_tags(&version.key) {
-            true => store.tags(bucket, &version).await?,
+        let tags = match object_size(&version).is_some() && rules.asks_for_tags(&version.key) {
+            true => client.version_tags(bucket, &version.key, &version.id).await?,
             false => Vec::new(),
         };
-        let content = match version.size {
+        let content = match object_size(&version) {
             Some(size) => Content::Object { size, tags: &tags, lock: VersionLock::default() },
             None => Content::Marker,
         };
-        let facts = VersionFacts { key: &version.key, last_modified: version.made, content, place };
+        let facts = VersionFacts { key: &version.key, last_modified: version.modified, content, place };
         let Some(due) = rules.due(&facts, present.calendar) else { continue };
         let effect = effects.entry((due.rule.id.as_str(), what(&due, state))).or_default();
+        effect.action = action_name(due.action);
         if due.at > present.now {
             effect.later.add(size);
             effect.first_later = effect.first_later.into_iter().chain([due.at]).min();
@@ -71,7 +78,11 @@ pub(super) async fn simulate(
             sample.push(format!("{}  {}", version.id, printable(&version.key)));
         }
     }
-    Ok(report(bucket, &all, &effects, &sample, state))
+    let listed = effects.iter().map(|((rule, _), Effect { action, now, later, first_later })| {
+        json!({ "rule": rule, "action": action, "now": now, "later": later, "laterFrom": first_later.map(Time) })
+    });
+    let document = json!({ "bucket": bucket, "total": all, "effects": listed.collect::<Vec<_>>() });
+    Ok(Report::new(describe(bucket, &all, &effects, &sample, state), &document))
 }
 
 fn what(due: &Due<'_>, state: BucketState) -> &'static str {
@@ -83,7 +94,7 @@ fn what(due: &Due<'_>, state: BucketState) -> &'static str {
     }
 }
 
-fn report(
+fn describe(
     bucket: &str,
     all: &Total,
     effects: &BTreeMap<(&str, &'static str), Effect>,

@@ -1,11 +1,17 @@
 //! Undo jobs: following one to its end, and `esker undo list`, `watch`, `pause`, `resume`, `cancel` and `reverse`.
 
-use super::store::{Store, UndoStep};
-use super::{Undo, UndoError, ask, note, place, progress_bar, report};
+use super::plan::{self, Outcome};
+use super::requests::{ask, classify, get, post};
+use super::{Undo, confirm};
+use crate::context::Context;
+use crate::location::Location;
+use crate::report::{Format, Report};
+use crate::{Error, terminal};
 use clap::ValueEnum;
 use comfy_table::{Table, presets::NOTHING};
+use esker_client::Client;
+use esker_client::api::{Effect, JobState, Skipped, SkippedPage, UndoJob, UndoJobs, UndoStep};
 use esker_s3::printable::printable;
-use serde::{Deserialize, Serialize};
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
@@ -24,188 +30,135 @@ pub(super) enum Verb {
     Reverse,
 }
 
-/// A job as the store shows it.
-#[derive(Debug, Deserialize, Serialize)]
-pub(super) struct Job {
-    id: u64,
-    state: String,
-    reason: Option<String>,
-    prefix: String,
-    to: u64,
-    base: u64,
-    incomplete: bool,
-    reverses: Option<u64>,
-    creator: String,
-    created: String,
-    updated: String,
-    planned: Option<u64>,
-    position: Option<String>,
-    restored: u64,
-    returned: u64,
-    deleted: u64,
-    gone: u64,
-    changed: u64,
-    denied: u64,
+fn progress(job: &UndoJob) -> String {
+    let of = job.planned.map_or(String::new(), |planned| format!(" of {planned}"));
+    format!("{}{of}", job.undone() + job.skipped())
 }
 
-#[derive(Deserialize, Serialize)]
-struct Listed {
-    jobs: Vec<Job>,
+fn summary(job: &UndoJob) -> String {
+    let reason = job.reason.as_ref().map_or(String::new(), |reason| format!(": {}", printable(reason)));
+    format!("job {} is {} after {} keys{reason}", job.id, job.state, progress(job))
 }
 
-#[derive(Deserialize)]
-struct SkippedPage {
-    skipped: Vec<Skipped>,
-    next: Option<String>,
-}
-
-#[derive(Deserialize)]
-struct Skipped {
-    key: String,
-    why: String,
-}
-
-impl Job {
-    fn taken_back(&self) -> u64 {
-        self.restored + self.returned + self.deleted
-    }
-
-    fn skipped(&self) -> u64 {
-        self.gone + self.changed + self.denied
-    }
-
-    fn progress(&self) -> String {
-        let of = self.planned.map_or(String::new(), |planned| format!(" of {planned}"));
-        format!("{}{of}", self.taken_back() + self.skipped())
-    }
-
-    fn summary(&self) -> String {
-        let reason = self.reason.as_ref().map_or(String::new(), |reason| format!(": {}", printable(reason)));
-        format!("job {} is {} after {} keys{reason}", self.id, self.state, self.progress())
-    }
+fn shown(job: &UndoJob) -> Report {
+    Report::new(summary(job) + "\n", job)
 }
 
 /// Whether the store has jobs. It has none until its upgrade is finished, and an earlier release answers with a list of objects.
-pub(super) async fn are_supported(store: &Store) -> Result<bool, UndoError> {
-    match store.get::<Listed>("esker-jobs", &[]).await {
+pub(super) async fn are_supported(client: &Client, location: &Location) -> Result<bool, Error> {
+    match client.json::<UndoJobs>(get(location, "esker-jobs")).await {
         Ok(_) => Ok(true),
-        Err(error) if error.is("NotImplemented") || matches!(error, UndoError::Unreadable(_)) => Ok(false),
-        Err(error) => Err(error),
+        Err(error) if error.is("NotImplemented") || matches!(error, esker_client::Error::Unreadable(_)) => {
+            Ok(false)
+        }
+        Err(error) => Err(classify(client, error)),
     }
 }
 
-/// Carries out a command about jobs that exist, and returns what is left to print.
-pub(super) async fn run(verb: Verb, given: &Undo) -> Result<String, UndoError> {
+/// Carries out a command about jobs that exist.
+pub(super) async fn run(cx: &Context, verb: Verb, given: &Undo) -> Result<Report, Error> {
     let is_complete = given.job.is_some() != (verb == Verb::List);
-    let Some(named) = given.bucket.as_deref().filter(|_| is_complete) else {
+    let Some(location) = given.bucket.as_ref().filter(|_| is_complete) else {
         let job = if verb == Verb::List { "" } else { " JOB" };
-        return Err(UndoError::Usage(format!("usage: esker undo {} BUCKET{job}", given.place)));
+        return Err(Error::Usage(format!("usage: esker undo {} BUCKET{job}", given.place)));
     };
-    let (bucket, prefix) = place(named);
-    let store = Store::new(given.reach.clone(), bucket, prefix)?;
-    let id = given.job.unwrap_or_default().to_string();
-    let change = [("id", Some(&*id)), ("action", Some(&*given.place))];
-    match verb {
+    let (client, id) = (&cx.client, given.job.unwrap_or_default());
+    let change = post(location, "esker-jobs").query("id", id).query("action", &given.place);
+    let job = match verb {
         Verb::List => {
-            let listed: Listed = store.get("esker-jobs", &[]).await?;
-            Ok(if given.json { json_line(&listed) } else { table(&listed.jobs) })
+            let listed: UndoJobs = ask(client, get(location, "esker-jobs")).await?;
+            return Ok(Report::new(table(&listed.jobs), &listed));
         }
-        Verb::Watch => follow(&store, read(&store, &id).await?, given).await,
-        Verb::Pause | Verb::Cancel => Ok(shown(&store.post("esker-jobs", &change).await?, given)),
-        Verb::Resume => follow(&store, store.post("esker-jobs", &change).await?, given).await,
+        Verb::Pause | Verb::Cancel => return Ok(shown(&ask(client, change).await?)),
+        Verb::Watch => read(client, location, id).await?,
+        Verb::Resume => ask(client, change).await?,
         Verb::Reverse => {
             if !given.yes {
-                let keys = read(&store, &id).await?.taken_back();
-                ask(&format!("The {keys} keys that job {id} changed return to what they were before it.\n"))?;
+                let keys = read(client, location, id).await?.undone();
+                confirm(&format!(
+                    "The {keys} keys that job {id} changed return to what they were before it.\n"
+                ))?;
             }
-            follow(&store, store.post("esker-jobs", &change).await?, given).await
+            ask(client, change).await?
         }
-    }
+    };
+    follow(cx, location, job, given).await
 }
 
 /// Reads a job, and sits out a restart or an election.
-async fn read(store: &Store, id: &str) -> Result<Job, UndoError> {
+async fn read(client: &Client, location: &Location, id: u64) -> Result<UndoJob, Error> {
     let (begun, mut has_said) = (Instant::now(), false);
     loop {
-        match store.get("esker-jobs", &[("id", Some(id))]).await {
+        match client.json(get(location, "esker-jobs").query("id", id)).await {
             Err(error) if error.is_transient() && begun.elapsed() < OUTAGE_MAX => {
                 if !std::mem::replace(&mut has_said, true) {
-                    note(&format!("{error}; trying again"));
+                    terminal::note(&format!("{error}; trying again"));
                 }
                 sleep(POLL).await;
             }
-            answer => return answer,
+            answer => return answer.map_err(|error| classify(client, error)),
         }
     }
 }
 
 /// Waits for a job to end and reports what it did, unless the user does not want to wait.
-pub(super) async fn follow(store: &Store, job: Job, given: &Undo) -> Result<String, UndoError> {
+pub(super) async fn follow(
+    cx: &Context,
+    location: &Location,
+    mut job: UndoJob,
+    given: &Undo,
+) -> Result<Report, Error> {
     if given.detach {
-        return Ok(shown(&job, given));
+        return Ok(shown(&job));
     }
-    let named = format!("'{}' {}", store.place(), job.id);
-    if job.state == "running" && !given.json {
-        note(&format!(
+    let named = format!("'{location}' {}", job.id);
+    if job.state == JobState::Running && cx.format == Format::Text {
+        terminal::note(&format!(
             "Job {} runs on the server, even if you close this. To stop it: esker undo pause {named}",
             job.id
         ));
     }
-    let job = wait(store, job).await?;
-    if job.state != "done" {
-        if given.json {
-            super::print(&json_line(&job))?;
-        }
-        let hint = if job.state == "paused" {
-            format!("\nTo go on: esker undo resume {named}")
-        } else {
-            String::new()
-        };
-        return Err(UndoError::Stopped(job.summary() + &hint));
-    }
-    report(&result(store, &job).await?, &format!("esker undo reverse {named}"), given)
-}
-
-async fn wait(store: &Store, mut job: Job) -> Result<Job, UndoError> {
-    let (bar, id) = (progress_bar(job.planned), job.id.to_string());
-    while job.state == "running" {
-        bar.set_position(job.taken_back() + job.skipped());
+    let bar = terminal::progress(job.planned, "keys");
+    while job.state == JobState::Running {
+        bar.set_position(job.undone() + job.skipped());
         sleep(POLL).await;
-        job = read(store, &id).await?;
+        job = read(&cx.client, location, job.id).await?;
     }
-    Ok(job)
+    let hint = match job.state {
+        JobState::Done => {
+            return Ok(plan::result(
+                &outcome(&cx.client, location, &job).await?,
+                &format!("esker undo reverse {named}"),
+            ));
+        }
+        JobState::Paused => format!("\nTo go on: esker undo resume {named}"),
+        _ => String::new(),
+    };
+    Ok(Report::new("", &job).failing(Error::Failed(summary(&job) + &hint)))
 }
 
 /// What a job did, with the keys that it left alone.
-async fn result(store: &Store, job: &Job) -> Result<UndoStep, UndoError> {
-    let Job { id, to, base, restored, returned, deleted, incomplete, .. } = *job;
-    let mut done =
-        UndoStep { job: Some(id), incomplete, to, base, restored, returned, deleted, ..UndoStep::default() };
-    let (id, mut after) = (id.to_string(), Some(String::new()));
-    while after.is_some() && done.keys() < job.taken_back() + job.skipped() {
-        let parameters = [("id", Some(&*id)), ("skipped", Some("")), ("after", after.as_deref())];
-        let page: SkippedPage = store.get("esker-jobs", &parameters).await?;
+async fn outcome(client: &Client, location: &Location, job: &UndoJob) -> Result<Outcome, Error> {
+    let UndoJob { id, to, base, restored, returned, deleted, incomplete, .. } = *job;
+    let mut done = UndoStep { to, base, restored, returned, deleted, ..UndoStep::default() };
+    let mut after = Some(String::new());
+    while after.is_some() && plan::skipped(&done) < job.skipped() {
+        let request =
+            get(location, "esker-jobs").query("id", id).query("skipped", "").query_some("after", after);
+        let page: SkippedPage = ask(client, request).await?;
         for Skipped { key, why } in page.skipped {
-            match why.as_str() {
-                "gone" => done.gone.push(key),
-                "changed" => done.changed.push(key),
+            match why {
+                Effect::Gone => done.gone.push(key),
+                Effect::Changed => done.changed.push(key),
                 _ => done.denied.push(key),
             }
         }
         after = page.next;
     }
-    Ok(done)
+    Ok(Outcome { done, job: Some(id), incomplete })
 }
 
-fn shown(job: &Job, given: &Undo) -> String {
-    if given.json { json_line(job) } else { job.summary() + "\n" }
-}
-
-pub(super) fn json_line(document: &impl Serialize) -> String {
-    serde_json::to_string(document).unwrap_or_default() + "\n"
-}
-
-fn table(jobs: &[Job]) -> String {
+fn table(jobs: &[UndoJob]) -> String {
     if jobs.is_empty() {
         return "no undo jobs\n".to_owned();
     }
@@ -221,8 +174,17 @@ fn table(jobs: &[Job]) -> String {
         let by = printable(job.creator.rsplit(':').next().unwrap_or_default()).into_owned();
         let prefix = printable(&job.prefix).into_owned();
         let (id, skipped) = (job.id.to_string(), job.skipped().to_string());
-        table.add_row([&id, &job.state, &prefix, &goal, &job.progress(), &skipped, &job.created, &by]);
+        table.add_row([
+            id,
+            job.state.to_string(),
+            prefix,
+            goal,
+            progress(job),
+            skipped,
+            job.created.to_string(),
+            by,
+        ]);
     }
     let stuck = jobs.iter().filter(|job| job.reason.is_some());
-    stuck.fold(table.trim_fmt() + "\n", |text, job| text + &job.summary() + "\n")
+    stuck.fold(table.trim_fmt() + "\n", |text, job| text + &summary(job) + "\n")
 }

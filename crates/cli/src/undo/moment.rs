@@ -25,7 +25,7 @@ pub(super) fn parse(text: &str, now: Timestamp) -> Result<String, String> {
             format!("clocks were changed around {text}: give the offset, as in 2026-10-25T02:30:00+02:00")
         })?;
         let moment = format_amz_date(second);
-        super::note(&format!("{text} {zone} is {moment}"));
+        crate::terminal::note(&format!("{text} {zone} is {moment}"));
         return Ok(moment);
     }
     parse_moment(text).map(|_| text.to_owned()).map_err(|error| error.message.into_owned())

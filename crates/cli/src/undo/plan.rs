@@ -1,8 +1,10 @@
 //! Plans and results for people.
 
-use super::store::{Change, Difference, UndoStep, Version};
+use crate::Error;
 use crate::format::counted;
 use crate::prefix_matches::PrefixMatches;
+use crate::report::Report;
+use esker_client::api::{Difference, Effect, Time, UndoStep, Version};
 use esker_s3::printable::printable;
 use serde_json::json;
 use std::fmt::Write as _;
@@ -49,10 +51,10 @@ pub(super) struct Counts {
 impl Counts {
     pub(super) fn add(&mut self, difference: &Difference) {
         *match difference.undo {
-            Change::Restored => &mut self.restored,
-            Change::Returned => &mut self.returned,
-            Change::Deleted => &mut self.deleted,
-            Change::Gone => &mut self.gone,
+            Effect::Restored => &mut self.restored,
+            Effect::Returned => &mut self.returned,
+            Effect::Deleted => &mut self.deleted,
+            Effect::Gone | Effect::Changed | Effect::Denied => &mut self.gone,
         } += 1;
     }
 
@@ -73,9 +75,9 @@ impl Counts {
 pub(super) struct Plan {
     pub(super) counts: Counts,
     /// The first change that it takes back: its number, its date and its key.
-    first: Option<(u64, String, String)>,
+    first: Option<(u64, Time, String)>,
     /// The last change of these keys that it keeps.
-    kept: Option<(u64, String, String)>,
+    kept: Option<(u64, Time, String)>,
     gone: Vec<String>,
     matches: Option<PrefixMatches>,
 }
@@ -95,18 +97,18 @@ impl Plan {
                 .find_map(|version| version.size);
             matches.add(&difference.key, size.unwrap_or(0));
         }
-        if difference.undo == Change::Gone && self.gone.len() < NAMED_MAX {
+        if difference.undo == Effect::Gone && self.gone.len() < NAMED_MAX {
             self.gone.push(difference.key.clone());
         }
         if let Some(Version { sequence, last_modified, .. }) = &difference.before
             && self.kept.as_ref().is_none_or(|(kept, ..)| sequence > kept)
         {
-            self.kept = Some((*sequence, last_modified.clone(), difference.key.clone()));
+            self.kept = Some((*sequence, *last_modified, difference.key.clone()));
         }
         if let Some(Version { sequence, last_modified, .. }) = &difference.after
             && self.first.as_ref().is_none_or(|(first, ..)| sequence < first)
         {
-            self.first = Some((*sequence, last_modified.clone(), difference.key.clone()));
+            self.first = Some((*sequence, *last_modified, difference.key.clone()));
         }
     }
 
@@ -149,7 +151,7 @@ impl Plan {
         text + "No version is removed, so that this can be undone as well.\n"
     }
 
-    pub(super) fn as_json(&self, span: &Span) -> String {
+    pub(super) fn report(&self, span: &Span) -> Report {
         let (to, base) = (span.from, span.to);
         let Counts { restored, returned, deleted, gone } = self.counts;
         let mut plan = json!({
@@ -158,7 +160,7 @@ impl Plan {
         if span.is_incomplete {
             plan["incomplete"] = true.into();
         }
-        format!("{plan}\n")
+        Report::new(self.describe(span), &plan)
     }
 }
 
@@ -171,22 +173,43 @@ pub(super) fn line(difference: &Difference) -> String {
         (true, true) => "overwritten",
         (false, _) => "new",
     };
-    let date = after.as_ref().map_or("", |version| &version.last_modified);
+    let date = after.as_ref().map_or(String::new(), |version| version.last_modified.to_string());
     let by = after.as_ref().and_then(|version| version.written_by.as_deref());
     let by = by.map_or(String::new(), |by| format!("  by {}", printable(by)));
     format!("{what:<11}  {date:<27}  {}{by}\n", printable(key))
 }
 
-/// What an undo did, and the command that reverses it.
-pub(super) fn result(done: &UndoStep, reversal: &str) -> String {
-    let UndoStep { restored, returned, deleted, .. } = done;
+/// What an undo did.
+pub(super) struct Outcome {
+    /// The sum of its steps.
+    pub(super) done: UndoStep,
+    /// None on a store that has no jobs yet.
+    pub(super) job: Option<u64>,
+    pub(super) incomplete: bool,
+}
+
+/// How many keys an undo has left alone.
+pub(super) fn skipped(done: &UndoStep) -> u64 {
+    (done.gone.len() + done.changed.len() + done.denied.len()) as u64
+}
+
+/// Reports what an undo did, with the command that reverses it. It fails if keys were left alone.
+pub(super) fn result(Outcome { done, job, incomplete }: &Outcome, reversal: &str) -> Report {
+    let UndoStep { to, base, restored, returned, deleted, gone, changed, denied, .. } = done;
+    let mut document = json!({
+        "to": to, "base": base, "restored": restored, "returned": returned, "deleted": deleted, "gone": gone,
+        "changed": changed, "denied": denied,
+    });
+    if let Some(job) = *job {
+        document["job"] = job.into();
+    }
     let (restored, deleted) = (counted(*restored, "object", "objects"), counted(*deleted, "was", "were"));
     let mut text =
         format!("{restored} came back, {returned} returned to an older version, {deleted} deleted\n");
     for (keys, one, several) in [
-        (&done.gone, "key has lost its old version for good", "keys have lost their old versions for good"),
-        (&done.changed, "key was written meanwhile, and stays", "keys were written meanwhile, and stay"),
-        (&done.denied, "key you may not change", "keys you may not change"),
+        (gone, "key has lost its old version for good", "keys have lost their old versions for good"),
+        (changed, "key was written meanwhile, and stays", "keys were written meanwhile, and stay"),
+        (denied, "key you may not change", "keys you may not change"),
     ] {
         if !keys.is_empty() {
             let named: Vec<_> = keys.iter().take(NAMED_MAX).map(|key| printable(key)).collect();
@@ -195,8 +218,15 @@ pub(super) fn result(done: &UndoStep, reversal: &str) -> String {
                 writeln!(text, "{}: {}{more}", counted(keys.len() as u64, one, several), named.join(", "));
         }
     }
-    if done.incomplete {
+    if *incomplete {
+        document["incomplete"] = true.into();
         text += INCOMPLETE;
     }
-    text + &format!("To take this back: {reversal}\n")
+    let report = Report::new(format!("{text}To take this back: {reversal}\n"), &document);
+    match skipped(done) {
+        0 => report,
+        keys => {
+            report.failing(Error::Failed(format!("{} could not be taken back", counted(keys, "key", "keys"))))
+        }
+    }
 }

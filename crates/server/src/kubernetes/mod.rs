@@ -7,7 +7,7 @@ mod trial;
 
 use api::Pod;
 use clap::{Args, Subcommand};
-use esker_cli::admin::{AdminError, ClusterAccess};
+use esker_cli::admin::ClusterAccess;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
@@ -87,7 +87,7 @@ pub(crate) enum KubernetesError {
     #[error("{who} does not answer: {why}")]
     Unreachable { who: String, why: String },
     #[error(transparent)]
-    Admin(#[from] AdminError),
+    Admin(#[from] esker_cli::Error),
 }
 
 impl From<esker_client::Error> for KubernetesError {

@@ -126,7 +126,6 @@ const ARROWS: &[Arrows] = &[
             "esker-access",
             "esker-client",
             "esker-env",
-            "esker-gateway",
             "esker-load",
             "esker-rpc",
             "esker-s3",

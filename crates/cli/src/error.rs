@@ -1,0 +1,66 @@
+//! Why a command failed, and the exit code that says so to scripts.
+
+use esker_client::Refusal;
+use std::process::ExitCode;
+
+/// Why a command failed.
+#[derive(Debug, thiserror::Error)]
+#[expect(missing_docs, reason = "the messages describe the variants")]
+pub enum Error {
+    #[error("{0}")]
+    Failed(String),
+    #[error("{0}")]
+    Refused(Refusal),
+    #[error("{0}")]
+    Usage(String),
+    #[error("{endpoint} does not answer: {why}")]
+    Unreachable { endpoint: String, why: String },
+    #[error(
+        "{0} is not the port for nodes and operators, but one for clients or probes: name the --cluster-address of a node \
+         (mostly port 9100)"
+    )]
+    WrongPort(String),
+    #[error("{endpoint} does not let this command in: {why}")]
+    Denied { endpoint: String, why: String },
+    #[error("there is no node {0:?}; esker admin node list shows all")]
+    NoSuchNode(String),
+    #[error("{error}\n{hint}")]
+    WithHint { error: Box<Error>, hint: String },
+}
+
+impl Error {
+    /// The exit code of the process. Only `esker admin` has codes above 3.
+    pub fn exit_code(&self) -> ExitCode {
+        ExitCode::from(match self {
+            Error::Failed(_) | Error::Refused(_) => 1,
+            Error::Usage(_) => 2,
+            Error::Unreachable { .. } | Error::WrongPort(_) => 3,
+            Error::Denied { .. } => 4,
+            Error::NoSuchNode(_) => 5,
+            Error::WithHint { error, .. } => return error.exit_code(),
+        })
+    }
+
+    /// Whether the store replied with this error code.
+    pub(crate) fn is(&self, code: &str) -> bool {
+        matches!(self, Error::Refused(refusal) if refusal.code == code)
+    }
+
+    /// The error for a reply that can't be parsed.
+    pub(crate) fn unreadable(reply: &str) -> Error {
+        esker_client::Error::unreadable(reply).into()
+    }
+}
+
+impl From<esker_client::Error> for Error {
+    fn from(error: esker_client::Error) -> Error {
+        match error {
+            esker_client::Error::Config(why) => Error::Usage(why),
+            esker_client::Error::Unreachable { endpoint, reason } => {
+                Error::Unreachable { endpoint, why: reason }
+            }
+            esker_client::Error::Refused(refusal) => Error::Refused(refusal),
+            esker_client::Error::Unreadable(_) => Error::Failed(error.to_string()),
+        }
+    }
+}
