@@ -21,9 +21,9 @@ use requests::{ask, get, post};
 
 pub(crate) const HELP: &str = "\
 A moment is one of these:
-  '10m ago', '3h ago'          by this machine's clock
+  '10m ago', '2 days ago'      by this machine's clock
   2026-11-20T12:00:00Z         a time; with an offset such as +01:00 in place of Z, one of another zone
-  '2026-11-20 14:03'           a time in this machine's zone
+  '2026-11-20 14:03'           a time in this machine's zone; also 2026-11-20, 14:03, 'yesterday 14:03'
   before:VERSION-ID            just before this version was written
   1234                         the number of a change, as diff and undo print it
 

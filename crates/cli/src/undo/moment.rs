@@ -1,41 +1,113 @@
 //! Moments as people write them, turned into what the store is asked.
 
+use crate::terminal;
+use esker_s3::printable::printable;
 use esker_s3::request::view::parse_moment;
-use esker_s3::times::{format_amz_date, parse_iso8601};
+use esker_s3::times::{format_amz_date, format_iso8601, parse_http_date, parse_iso8601};
 use esker_types::units::parse_duration;
 use esker_types::{Timestamp, VersionId};
+use std::time::Duration;
 use tz::TimeZone;
 
-/// Understands `10m ago`, local times and `before:VERSION-ID` here, and leaves the rest to the store.
+const DAY_SECONDS: i64 = 24 * 3600;
+
+/// Returns a whole second or the number of a change, which are all that the store takes. A time with a fraction becomes the
+/// start of its second, so that a time from `esker diff` is a moment before that change.
 pub(super) fn parse(text: &str, now: Timestamp) -> Result<String, String> {
     let text = text.trim();
-    if let Some(age) = text.strip_suffix("ago") {
-        let age = parse_duration(&age.replace(' ', "")).map_err(|error| error.to_string())?;
-        return Ok(format_amz_date(now.seconds().saturating_sub(age.as_secs())));
+    if parse_moment(text).is_ok() {
+        return Ok(text.to_owned());
     }
     if let Some(id) = text.strip_prefix("before:") {
         return match VersionId::parse(id) {
             // Its id tells which change made it.
             Ok(VersionId::Id(id)) => Ok(id.sequence().0.saturating_sub(1).to_string()),
-            _ => Err(format!("{id} is no version id that tells when it was made")),
+            _ => Err(format!("version ID {id} can't be used with before:")),
         };
     }
-    if let Some(wall) = wall_clock(text) {
-        let (second, zone) = in_zone(wall, &local_zone()?).ok_or_else(|| {
-            format!("clocks were changed around {text}: give the offset, as in 2026-10-25T02:30:00+02:00")
-        })?;
-        let moment = format_amz_date(second);
-        crate::terminal::note(&format!("{text} {zone} is {moment}"));
-        return Ok(moment);
+    if let Some(age) = age(text) {
+        return Ok(format_amz_date(now.seconds().saturating_sub(age.as_secs())));
     }
-    parse_moment(text).map(|_| text.to_owned()).map_err(|error| error.message.into_owned())
+    let (second, zone) = match with_zone(text) {
+        Some(second) => (second, String::new()),
+        None => local(text, now, &local_zone()?).map(|(second, zone)| (second, format!(" {zone}")))?,
+    };
+    let moment = format_amz_date(second);
+    terminal::note(&format!("{text}{zone} is {moment}"));
+    Ok(moment)
 }
 
-/// A date and time without a zone, in seconds as if it were UTC.
-fn wall_clock(text: &str) -> Option<i64> {
-    let text = text.replacen(' ', "T", 1);
-    let time = ["Z", ":00Z"].iter().find_map(|rest| parse_iso8601(&format!("{text}{rest}")));
-    i64::try_from(time.filter(|_| !text.contains('.'))?.seconds()).ok()
+/// `10m ago`, `1h30m`, `2 days ago`. Every number needs a unit.
+fn age(text: &str) -> Option<Duration> {
+    let text = text.strip_suffix("ago").unwrap_or(text).replace(' ', "");
+    let (mut rest, mut total) = (text.as_str(), None::<Duration>);
+    while !rest.is_empty() {
+        let (number, after) = rest.split_at(rest.find(char::is_alphabetic)?);
+        let (unit, after) = after.split_at(after.find(|c: char| !c.is_alphabetic()).unwrap_or(after.len()));
+        let unit = match unit {
+            "sec" | "secs" | "second" | "seconds" => "s",
+            "min" | "mins" | "minute" | "minutes" => "m",
+            "hour" | "hours" => "h",
+            "day" | "days" => "d",
+            unit => unit,
+        };
+        total =
+            Some(total.unwrap_or_default().checked_add(parse_duration(&format!("{number}{unit}")).ok()?)?);
+        rest = after;
+    }
+    total
+}
+
+/// A date and time that says which zone it is in.
+fn with_zone(text: &str) -> Option<u64> {
+    if text.ends_with(" GMT") && text.contains(',') {
+        return parse_http_date(text);
+    }
+    let (time, offset) = match ["Z", "UTC", "GMT"].iter().find_map(|name| text.strip_suffix(name)) {
+        Some(time) => (time, "Z".to_owned()),
+        None => {
+            let (time, offset) =
+                text.split_at(text.rfind(['+', '-']).filter(|at| text[..*at].contains(':'))?);
+            let (hours, minutes) = offset.split_at_checked(3)?;
+            (time, format!("{hours}:{}", minutes.trim_start_matches(':')))
+        }
+    };
+    let (date, clock) = time.trim_end().split_once([' ', 'T'])?;
+    date_and_clock(date, clock, &offset)
+}
+
+/// A date, a time of day or both, in this zone. Returns the second, and the zone's name then.
+fn local(text: &str, now: Timestamp, zone: &TimeZone) -> Result<(u64, String), String> {
+    let day = |days_ago: i64| {
+        let now = i64::try_from(now.seconds()).ok()?;
+        let wall = now + i64::from(zone.find_local_time_type(now).ok()?.ut_offset()) - days_ago * DAY_SECONDS;
+        format_iso8601(Timestamp::from_millis(u64::try_from(wall).ok()? * 1000)).get(..10).map(str::to_owned)
+    };
+    let alone = if text.contains(':') { ("today", text) } else { (text, "00:00") };
+    // In seconds as if it were UTC.
+    let wall = match text.split_once([' ', 'T']).unwrap_or(alone) {
+        // As the console shows it: `20 Nov 2026, 13:41:07`. The weekday is not checked.
+        _ if text.contains(", ") => parse_http_date(&format!("Mon, {} GMT", text.replace("Sept ", "Sep "))),
+        ("today", clock) => day(0).and_then(|date| date_and_clock(&date, clock, "Z")),
+        ("yesterday", clock) => day(1).and_then(|date| date_and_clock(&date, clock, "Z")),
+        (date, clock) => date_and_clock(date, clock, "Z"),
+    };
+    let wall = wall.and_then(|wall| i64::try_from(wall).ok()).ok_or_else(|| {
+        format!(
+            "{} is not a moment; write '10m ago', '2026-11-20 14:03', or the number of a change",
+            printable(text)
+        )
+    })?;
+    in_zone(wall, zone).ok_or_else(|| {
+        format!("clocks were changed around {text}: give the offset, as in 2026-10-25T02:30:00+02:00")
+    })
+}
+
+/// The hour may have one digit, and the seconds may be missing.
+fn date_and_clock(date: &str, clock: &str, offset: &str) -> Option<u64> {
+    let (hour, rest) = clock.split_once(':').filter(|(hour, _)| !hour.is_empty())?;
+    let seconds = if rest.contains(':') { "" } else { ":00" };
+    parse_iso8601(&format!("{date}T{hour:0>2}:{rest}{seconds}{offset}")).map(Timestamp::seconds)
 }
 
 fn local_zone() -> Result<TimeZone, String> {
@@ -49,7 +121,6 @@ fn local_zone() -> Result<TimeZone, String> {
 
 /// When the clocks of a zone showed this, and the zone's name then; none if they skipped it, or showed it twice.
 fn in_zone(wall: i64, zone: &TimeZone) -> Option<(u64, String)> {
-    const DAY_SECONDS: i64 = 24 * 3600;
     let with_offset_of = |near: i64| {
         let offset = zone.find_local_time_type(near).ok()?.ut_offset();
         let second = wall - i64::from(offset);
@@ -68,27 +139,71 @@ mod tests {
     use super::*;
     use esker_types::{Sequence, VersionUuid};
 
-    #[test]
-    fn a_local_time_counts_only_if_clocks_showed_it_once() {
+    /// Half past midnight on the 21st in Central Europe.
+    fn now() -> Timestamp {
+        parse_iso8601("2026-11-20T23:30:00Z").expect("a time")
+    }
+
+    fn in_europe(text: &str) -> Result<String, String> {
         let zone = TimeZone::from_posix_tz("CET-1CEST,M3.5.0,M10.5.0/3").expect("a zone");
-        let utc = |text| {
-            let (second, name) = in_zone(wall_clock(text).expect("a time"), &zone)?;
-            Some(format!("{} {name}", format_amz_date(second)))
-        };
-        assert_eq!(utc("2026-11-20 14:03").as_deref(), Some("20261120T130300Z CET"));
-        assert_eq!(utc("2026-03-29T03:00:05").as_deref(), Some("20260329T010005Z CEST"));
-        assert_eq!((utc("2026-03-29 02:30"), utc("2026-10-25 02:30")), (None, None));
-        assert_eq!(wall_clock("2026-11-20T14:03:00+01:00"), None);
+        local(text, now(), &zone).map(|(second, name)| format!("{} {name}", format_amz_date(second)))
     }
 
     #[test]
-    fn ages_and_versions_become_what_the_store_understands() {
-        let parse = |text: &str| parse(text, Timestamp::from_millis(1_780_315_200_000));
-        let version = VersionUuid::new(Sequence(77), 5);
-        assert_eq!(parse(&format!("before:{version}")), Ok("76".to_owned()));
-        assert_eq!(parse("2026-11-20T12:00:00Z"), Ok("2026-11-20T12:00:00Z".to_owned()));
-        let (hour, minutes) = (parse("1h ago").expect("an age"), parse("60 m ago").expect("an age"));
-        assert_eq!((hour.len(), &hour[..8]), (16, &minutes[..8]));
-        assert!(parse("before:null").is_err() && parse("yesterday").is_err() && parse("x ago").is_err());
+    fn a_local_time_counts_only_if_clocks_showed_it_once() {
+        for (text, expected) in [
+            ("2026-11-20 14:03", "20261120T130300Z CET"),
+            ("2026-03-29T03:00:05", "20260329T010005Z CEST"),
+            ("2026-11-20 9:05", "20261120T080500Z CET"),
+            ("2026-11-20", "20261119T230000Z CET"),
+            ("0:15", "20261120T231500Z CET"),
+            ("yesterday 14:00", "20261120T130000Z CET"),
+            ("yesterday", "20261119T230000Z CET"),
+            ("20 Nov 2026, 13:41:07", "20261120T124107Z CET"),
+            ("5 Sept 2026, 13:41:07", "20260905T114107Z CEST"),
+        ] {
+            assert_eq!(in_europe(text).as_deref(), Ok(expected), "{text}");
+        }
+        for text in ["2026-03-29 02:30", "2026-10-25 02:30"] {
+            assert!(in_europe(text).is_err_and(|why| why.contains("clocks were changed")), "{text}");
+        }
+    }
+
+    #[test]
+    fn ages_zones_and_versions_become_what_the_store_understands() {
+        let version = format!("before:{}", VersionUuid::new(Sequence(77), 5));
+        for (texts, expected) in [
+            (&[&*version, "76"][..], "76"),
+            (&["2026-11-20T12:00:00+01:00"], "2026-11-20T12:00:00+01:00"),
+            (&["90 m ago", "1.5h ago", "1h30m ago", "1 hour 30 minutes ago", "90m"], "20261120T220000Z"),
+            (
+                &["2026-11-20T13:41:07.920Z", "2026-11-20 13:41:07 UTC", "Fri, 20 Nov 2026 13:41:07 GMT"],
+                "20261120T134107Z",
+            ),
+            (&["2026-11-20T13:41:07.120000+00:00", "2026-11-20 8:41:07 -0500"], "20261120T134107Z"),
+        ] {
+            for text in texts {
+                assert_eq!(parse(text, now()).as_deref(), Ok(expected), "{text}");
+            }
+        }
+    }
+
+    #[test]
+    fn what_is_unclear_is_refused_with_examples() {
+        assert!(parse("before:null", now()).is_err());
+        for text in [
+            "",
+            "ago",
+            "2 ago",
+            "x ago",
+            "1h30 ago",
+            "1M ago",
+            "20.11.2026 14:03",
+            "11/12/2026",
+            ":30",
+            "1:00+é€",
+        ] {
+            assert!(parse(text, now()).is_err_and(|why| why.contains("'10m ago'")), "{text}");
+        }
     }
 }
