@@ -14,6 +14,7 @@ mod bodies;
 mod buckets;
 mod chunked;
 mod collect;
+mod command_line;
 mod conditional_reads;
 mod conditions;
 mod corrupt_index;

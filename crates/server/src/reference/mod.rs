@@ -1,5 +1,6 @@
 //! Pages of the documentation that follow from the code. They are written here, and compared with those in `docs/`.
 
+mod commands;
 mod configuration;
 mod metrics;
 
@@ -12,7 +13,9 @@ const WRITE: &str = "ESKER_WRITE_DOCS";
 #[track_caller]
 #[expect(clippy::disallowed_methods, reason = "a page of the repository, not data")]
 fn check(name: &str, page: &str) {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs").join(name);
+    // Read when the test runs: checkouts that share a target directory also share this program.
+    let package = std::env::var_os("CARGO_MANIFEST_DIR").expect("cargo sets it");
+    let path = Path::new(&package).join("../../docs").join(name);
     if std::env::var_os(WRITE).is_some() {
         std::fs::write(&path, page).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
         return;

@@ -1,0 +1,110 @@
+//! `docs/commands.md`: every command and its arguments.
+
+use super::check;
+use crate::settings::SettingsSource;
+use clap::{Arg, ArgAction, Args as _, Command};
+use std::fmt::Write as _;
+
+const HEAD: &str = "\
+# Commands
+
+All commands of `esker`. `cargo xtask docs` writes this page from the program's help; `esker COMMAND --help` adds examples.
+
+- **The store and your keys** are found [as the `aws` command finds them](users.md). `--endpoint-url URL` and `--profile NAME`
+  override the environment.
+- **A bucket** is `BUCKET` or `s3://BUCKET`, and a part of one is `[s3://]BUCKET/PREFIX`. A command that acts on a whole bucket
+  refuses a prefix. End a prefix with `/` to select one folder.
+- **`--json`** prints the result as one JSON document on standard output; `esker diff` prints one line for each difference.
+  Prompts, progress and errors go to standard error. A command that fails prints a document only if it has a result, such as
+  the keys that an undo skipped. Later releases only add members.
+- **`--yes`** skips the confirmation, and is required without a terminal. **`--detach`** returns once a job has started.
+- **Exit codes** are 0 done, 1 refused or failed, 2 wrong usage, 3 no answer. `esker admin` adds 4 for a wrong secret or
+  cluster, and 5 for an unknown node. Commands that differ say so in their help.
+";
+
+/// The flags that the head of the page describes.
+const SHARED: [&str; 3] = ["endpoint_url", "profile", "json"];
+
+fn values(arg: &Arg) -> String {
+    let names = arg.get_value_names().filter(|_| arg.get_action().takes_values()).into_iter().flatten();
+    let repeats = if matches!(arg.get_action(), ArgAction::Append) { "…" } else { "" };
+    names.map(|name| format!("{name}{repeats}")).collect()
+}
+
+/// An argument as it is typed.
+fn spelling(arg: &Arg) -> String {
+    let flag = arg.get_long().map(|long| format!("--{long} ")).unwrap_or_default();
+    format!("{flag}{}", values(arg)).trim_end().to_owned()
+}
+
+fn meaning(arg: &Arg) -> String {
+    let mut text = arg.get_help().map(ToString::to_string).unwrap_or_default();
+    if arg.get_action().takes_values() {
+        let choices: Vec<_> =
+            arg.get_possible_values().iter().map(|value| value.get_name().to_owned()).collect();
+        text.extend((!choices.is_empty()).then(|| format!(" [{}]", choices.join(", "))));
+        text.extend(
+            arg.get_default_values().iter().map(|value| format!(" [default: `{}`]", value.display())),
+        );
+    }
+    text.extend(arg.get_env().map(|name| format!(" [env: `{}`]", name.display())));
+    text.extend(arg.get_visible_aliases().into_iter().flatten().map(|alias| format!(" [also `--{alias}`]")));
+    text
+}
+
+/// The ways to call a command, with its positional arguments and required flags.
+fn synopsis(name: &str, command: &Command, args: &[&Arg]) -> String {
+    if let Some(usage) = command.get_overridden_usage() {
+        let usage = usage.to_string().replace("[OPTIONS] ", "").replace(['<', '>'], "");
+        return usage.lines().map(|line| format!("**`{}`**", line.trim())).collect::<Vec<_>>().join(", ");
+    }
+    let words = args.iter().filter_map(|arg| match arg.is_required_set() {
+        true => arg.get_env().is_none().then(|| format!(" {}", spelling(arg))),
+        false => arg.is_positional().then(|| format!(" [{}]", spelling(arg))),
+    });
+    format!("**`{name}{}`**", words.collect::<String>())
+}
+
+/// Lists a command and those below it. A command that only groups others is left out, unless it has flags of its own.
+fn describe(page: &mut String, name: &str, command: &Command, settings: &Command) {
+    let is_setting = |arg: &Arg| settings.get_arguments().any(|setting| setting.get_id() == arg.get_id());
+    let takes_settings =
+        command.get_arguments().filter(|arg| is_setting(arg)).count() == settings.get_arguments().count();
+    let is_elsewhere = |arg: &Arg| {
+        (arg.is_global_set() && SHARED.contains(&arg.get_id().as_str()))
+            || (takes_settings && is_setting(arg))
+    };
+    let args: Vec<&Arg> =
+        command.get_arguments().filter(|arg| !arg.is_hide_set() && !is_elsewhere(arg)).collect();
+    if !command.is_subcommand_required_set() || !args.is_empty() {
+        let about = command.get_about().map(ToString::to_string).unwrap_or_default();
+        let more = if takes_settings { " Takes all [settings](configuration.md)." } else { "" };
+        let _ = writeln!(page, "- {}: {about}.{more}", synopsis(name, command, &args));
+    }
+    for arg in args {
+        // "The bucket" adds nothing to `BUCKET`.
+        let meaning = meaning(arg);
+        if !arg.is_positional() || meaning.split(' ').count() > 3 {
+            let _ = writeln!(page, "  - `{}`: {}", spelling(arg), meaning.trim());
+        }
+    }
+    for below in command.get_subcommands().filter(|below| !below.is_hide_set()) {
+        describe(page, &format!("{name} {}", below.get_name()), below, settings);
+    }
+}
+
+#[test]
+fn the_page_of_commands_is_what_the_program_takes() {
+    let (mut page, settings) = (HEAD.to_owned(), SettingsSource::augment_args(Command::new("settings")));
+    for command in crate::command().get_subcommands().filter(|command| !command.is_hide_set()) {
+        let name = format!("esker {}", command.get_name());
+        let _ = writeln!(page, "\n## {name}\n");
+        describe(&mut page, &name, command, &settings);
+    }
+    check("commands.md", &page);
+}
+
+#[test]
+fn the_command_line_is_consistent() {
+    crate::command().debug_assert();
+}

@@ -1,0 +1,336 @@
+//! What all of the operators' commands share: `--json`, and one grammar with the released spellings as aliases.
+
+use e2e::digest::base64;
+use e2e::http::send;
+use e2e::program::{Finished, esker_aws, run};
+use e2e::request::Request;
+use e2e::server::{Options, Server, esker, scratch_dir};
+use e2e::undo::last_change;
+use e2e::wait::eventually;
+use hmac::{Hmac, KeyInit as _, Mac as _};
+use serde_json::{Value, json};
+use std::cell::RefCell;
+use std::time::{Duration, SystemTime};
+
+/// The commands that run or repair a node, or that have tests of their own output.
+const NOT_COVERED: [&str; 9] =
+    ["server", "backup", "restore", "salvage", "accept-loss", "recover", "health", "bench", "completions"];
+
+/// A node with the versioned bucket `photos`, and the command lines that were run against it with `--json`.
+struct Terminal {
+    server: Server,
+    lines: RefCell<Vec<String>>,
+}
+
+impl Terminal {
+    fn start() -> Terminal {
+        let ring = format!("one = {}\n", base64(&[7; 32]));
+        let server = Server::start_with(Options::default().env("ESKER_KEY_RING", &ring));
+        send(&server, Request::new("PUT", "/photos").header("x-amz-bucket-object-lock-enabled", "true"))
+            .expect_status(200);
+        Terminal { server, lines: RefCell::default() }
+    }
+
+    fn put(&self, key: &str, body: &str) {
+        send(&self.server, Request::new("PUT", &format!("/photos/{key}")).body(body)).expect_status(200);
+    }
+
+    fn run(&self, line: &str) -> Finished {
+        esker_aws(&self.server, &line.split(' ').collect::<Vec<_>>())
+    }
+
+    /// The one document that a command prints when it ends with this exit code; null if it prints nothing.
+    #[track_caller]
+    fn document(&self, line: &str, code: i32) -> Value {
+        self.lines.borrow_mut().push(format!("{line} "));
+        let finished = self.run(&format!("{line} --json"));
+        assert_eq!(finished.code, Some(code), "{line}: {finished:?}");
+        if finished.stdout.is_empty() {
+            return Value::Null;
+        }
+        serde_json::from_str(&finished.stdout).unwrap_or_else(|error| panic!("{line}: {error}: {finished:?}"))
+    }
+
+    /// The member at a JSON pointer, in the result of a command that succeeds.
+    #[track_caller]
+    fn get(&self, line: &str, pointer: &str) -> Value {
+        let document = self.document(line, 0);
+        document.pointer(pointer).unwrap_or_else(|| panic!("{line}: no {pointer} in {document}")).clone()
+    }
+
+    #[track_caller]
+    fn text(&self, line: &str, pointer: &str) -> String {
+        self.get(line, pointer).as_str().expect("a string").to_owned()
+    }
+
+    /// Runs commands in order, each with a member that its result must have.
+    #[track_caller]
+    fn check(&self, cases: &[(&str, &str, Value)]) {
+        for (line, pointer, expected) in cases {
+            assert_eq!(&self.get(line, pointer), expected, "{line}: {pointer}");
+        }
+    }
+}
+
+/// The commands without subcommands at and below this one, as the help lists them.
+fn leaves(command: &[&str]) -> Vec<String> {
+    let help = run(esker().args(command).arg("--help")).success();
+    let listed =
+        help.lines().skip_while(|line| *line != "Commands:").skip(1).take_while(|line| !line.is_empty());
+    let names = listed.filter_map(|line| line.strip_prefix("  ")?.split(' ').next());
+    let below: Vec<_> = names.filter(|name| !name.is_empty() && *name != "help").collect();
+    match below.is_empty() {
+        true => vec![command.join(" ")],
+        false => below.into_iter().flat_map(|name| leaves(&[command, &[name]].concat())).collect(),
+    }
+}
+
+#[test]
+fn every_command_prints_one_json_document() {
+    let terminal = Terminal::start();
+    for part in [users, accounts_and_devices, history, lifecycle, batch, buckets, admin] {
+        part(&terminal);
+    }
+    let was_run =
+        |command: &str| terminal.lines.borrow().iter().any(|line| line.starts_with(&format!("{command} ")));
+    let mut missing = leaves(&[]);
+    assert!(missing.len() > 60, "{missing:?}");
+    missing
+        .retain(|command| !was_run(command) && !NOT_COVERED.iter().any(|other| command.starts_with(other)));
+    assert!(missing.is_empty(), "add these commands to this test: {missing:?}");
+}
+
+fn users(terminal: &Terminal) {
+    assert_eq!(terminal.text("user add anna --policy read-only --bucket photos", "/key/secretKey").len(), 40);
+    let key = terminal.text("key add anna --policy read-only --expires 1d", "/key/accessKey");
+    let explain = "policy explain --user anna --action PutObject --resource photos/a";
+    terminal.check(&[
+        ("user list", "/users/0/user", json!("anna")),
+        ("user show anna", "/grants/0/buckets", json!(["photos"])),
+        (&format!("key disable {key}"), "/status", json!("Inactive")),
+        (&format!("key enable {key}"), "/status", json!("Active")),
+        (&format!("key remove {key}"), "/removed", json!(true)),
+        ("key list anna", "/keys/0/limited", json!(false)),
+        (explain, "/allowed", json!(false)),
+        ("policy attach anna read-write", "/policy", json!("read-write")),
+        (explain, "/allowed", json!(true)),
+        ("policy list", "/grants/0/policy", json!("read-only")),
+        ("policy detach anna read-write", "/remaining", json!([])),
+        ("user remove anna", "/removed", json!(true)),
+    ]);
+    assert_eq!(terminal.document("user show anna", 1), Value::Null);
+}
+
+/// The code that an authenticator app shows for a secret in base 32, in this period of 30 seconds (RFC 6238).
+fn code(secret: &str, period: u64) -> String {
+    let digit = |c| "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567".find(c).expect("base 32") as u64;
+    let bytes =
+        |eight: &[u8]| eight.iter().fold(0, |bits, c| bits << 5 | digit(char::from(*c))).to_be_bytes();
+    let key: Vec<u8> =
+        secret.as_bytes().chunks(8).flat_map(|eight| bytes(eight).into_iter().skip(3)).collect();
+    let mac = Hmac::<sha1::Sha1>::new_from_slice(&key).expect("any length");
+    let hash = mac.chain_update(period.to_be_bytes()).finalize().into_bytes();
+    let number = u32::from_be_bytes(std::array::from_fn(|at| hash[usize::from(hash[19] & 15) + at]));
+    format!("{:06}", (number & 0x7fff_ffff) % 1_000_000)
+}
+
+fn accounts_and_devices(terminal: &Terminal) {
+    let id = terminal.get("account add lab", "/id");
+    let accounts = terminal.get("account list", "/accounts");
+    assert!(accounts.as_array().expect("a list").iter().any(|account| account["id"] == id), "{accounts}");
+    assert!(terminal.get("account recover lab", "/key/sessionToken").is_string());
+    let secret = terminal.text("mfa add phone", "/secret");
+    let period = SystemTime::UNIX_EPOCH.elapsed().expect("after 1970").as_secs() / 30;
+    terminal.check(&[
+        (
+            &format!("mfa enable phone {} {}", code(&secret, period - 1), code(&secret, period)),
+            "/enabled",
+            json!(true),
+        ),
+        ("mfa list", "/devices/0/user", json!("root")),
+        ("mfa remove phone", "/removed", json!(true)),
+        ("account quota lab 2kB", "/quota", json!(2000)),
+    ]);
+}
+
+fn history(terminal: &Terminal) {
+    terminal.put("a", "old");
+    let start = last_change(&terminal.server, "photos");
+    terminal.put("a", "newer");
+    terminal.check(&[
+        ("history photos --days 9", "/days", json!(9)),
+        (&format!("diff photos {start}"), "/undo", json!("returned")),
+        (&format!("undo photos --to {start} --dry-run"), "/returned", json!(1)),
+        (&format!("undo photos --to {start} --yes"), "/job", json!(1)),
+        ("undo watch photos 1", "/returned", json!(1)),
+        ("undo list photos", "/jobs/0/state", json!("done")),
+        ("undo reverse photos 1 --yes", "/job", json!(2)),
+    ]);
+    // The plan in place of the prompt goes to standard error.
+    assert_eq!(terminal.document("undo reverse photos 2", 2), Value::Null);
+}
+
+fn lifecycle(terminal: &Terminal) {
+    let (dir, rule) = (
+        scratch_dir(),
+        "<ID>old</ID><Status>Enabled</Status><Filter/><Expiration><Days>9</Days></Expiration>",
+    );
+    let (file, rules) = (
+        dir.path().join("rules"),
+        format!("<LifecycleConfiguration><Rule>{rule}</Rule></LifecycleConfiguration>"),
+    );
+    std::fs::write(&file, &rules).expect("the directory is ours");
+    terminal.check(&[("lifecycle explain photos/a", "/hasRules", json!(false))]);
+    let digest = e2e::digest::md5_base64(rules.as_bytes());
+    send(
+        &terminal.server,
+        Request::new("PUT", "/photos?lifecycle").header("content-md5", &digest).body(rules),
+    )
+    .expect_status(200);
+    terminal.check(&[
+        (
+            &format!("lifecycle simulate photos --rules {}", file.display()),
+            "/effects/0/later/versions",
+            json!(1),
+        ),
+        ("lifecycle pause photos", "/lifecycle", json!("paused")),
+        ("lifecycle explain photos/a", "/paused", json!(true)),
+        ("lifecycle resume photos", "/lifecycle", json!("running")),
+        ("lifecycle explain photos/a", "/versions/0/due/rule", json!("old")),
+    ]);
+}
+
+fn batch(terminal: &Terminal) {
+    terminal.put("jobs/one.csv", "photos,a");
+    terminal.put("jobs/two.csv", "photos,a\nphotos,missing");
+    let id = terminal.text("batch copy s3://photos/jobs/one.csv --to photos/copies", "/id");
+    terminal.check(&[
+        (&format!("batch show {id}"), "/report", json!(format!("s3://photos/jobs/job-{id}/"))),
+        ("batch list", "/jobs/0/operation", json!("S3PutObjectCopy")),
+        ("batch tag s3://photos/jobs/one.csv k=v", "/succeeded", json!(1)),
+        (
+            "batch retain s3://photos/jobs/one.csv --mode governance --until 2099-01-01",
+            "/status",
+            json!("Complete"),
+        ),
+    ]);
+    assert_eq!(terminal.document("batch hold s3://photos/jobs/two.csv", 1)["failed"], 1);
+    assert_eq!(terminal.document(&format!("batch cancel {id}"), 1), Value::Null, "it has ended");
+}
+
+fn buckets(terminal: &Terminal) {
+    send(&terminal.server, Request::new("PUT", "/spare")).expect_status(200);
+    terminal.check(&[
+        ("bucket quota photos 1GB", "/quota", json!(1_000_000_000)),
+        ("usage", "/buckets/0/quota", json!(1_000_000_000)),
+        ("usage photos/copies/", "/prefixes/0/current/count", json!(1)),
+        ("bucket publish photos/copies/", "/published", json!(true)),
+        ("bucket unpublish photos", "/published", json!(false)),
+        ("bucket empty photos/copies/ --yes", "/versionsRemoved", json!(1)),
+        ("bucket remove spare", "/bucketRemoved", json!(true)),
+    ]);
+    let locked = terminal.document("bucket remove photos --with-all-versions --yes", 1);
+    assert_eq!((&locked["left"][0]["keys"], &locked["bucketRemoved"]), (&json!(["a"]), &json!(false)));
+}
+
+fn admin(terminal: &Terminal) {
+    let node = terminal.text("admin status", "/node");
+    let ready = eventually("the node may be restarted", Duration::from_secs(30), || {
+        let finished = terminal.run("admin upgrade check --json");
+        let verdict: Value = serde_json::from_str(&finished.stdout).expect("a verdict, also while it is no");
+        if finished.code == Some(0) { Ok(verdict) } else { Err(verdict.to_string()) }
+    });
+    assert_eq!(ready, Ok(json!({ "ready": true, "reasons": [] })));
+    terminal.check(&[
+        ("admin node list", "/nodes/0/id", json!(node)),
+        ("admin cluster set --replicas 2", "/replicas", json!(2)),
+        ("admin upgrade status", "/hindrances", json!([])),
+        ("admin upgrade check --wait", "/ready", json!(true)),
+        ("admin upgrade finish", "/finished", json!(true)),
+        ("admin key new two", "/name", json!("two")),
+        ("admin key activate one", "/active", json!("one")),
+        ("admin key list", "/keys/0/name", json!("one")),
+        ("admin key rewrap", "/changed", json!(0)),
+        ("admin key encrypt s3://photos", "/changed", json!(0)),
+    ]);
+    assert!(terminal.get("admin root-key", "/pairs/0/id").is_string());
+    // A lone node refuses these.
+    let changes = ["drain", "remove", "replace"].map(|verb| format!("node {verb} {node}"));
+    let others = [
+        format!("node add {}", terminal.server.s3()),
+        "root-key retire none".to_owned(), "root-key reset".to_owned(),
+        "identity-key replace".to_owned(),
+    ];
+    for line in changes.iter().chain(&others) {
+        assert_eq!(terminal.document(&format!("admin {line}"), 1), Value::Null);
+    }
+    terminal.check(&[(&format!("admin node undrain {node}"), "/state", json!("active"))]);
+}
+
+#[test]
+fn all_spellings_of_a_location_mean_the_same() {
+    let terminal = Terminal::start();
+    let start = last_change(&terminal.server, "photos");
+    terminal.put("keep/a", "x");
+    for location in
+        ["photos/logs/", "s3://photos/logs/", "photos --prefix logs/", "s3://photos/ --prefix logs/"]
+    {
+        terminal.put("logs/a", "x");
+        terminal.check(&[
+            (&format!("bucket publish {location}"), "/prefix", json!("logs/")),
+            (&format!("bucket empty {location} --yes"), "/versionsRemoved", json!(1)),
+        ]);
+    }
+    let output = |line: &str, bucket: &str| terminal.run(&line.replace('@', bucket)).success();
+    output("user add anna --policy read-only --bucket @", "s3://photos/");
+    assert!(
+        output("policy explain --user anna --action GetObject --resource @/a", "s3://photos")
+            .starts_with("anna may do")
+    );
+    let diff = format!("diff @/keep/ {start}");
+    for line in [
+        "usage @",
+        "usage @/keep/",
+        "history @",
+        "bucket quota @",
+        "lifecycle explain @/keep/a",
+        "undo list @",
+        &diff,
+    ] {
+        assert_eq!(output(line, "photos"), output(line, "s3://photos"), "{line}");
+    }
+    for line in [
+        "bucket empty photos/keep/ --prefix keep/ --yes",
+        "bucket publish photos/keep/ --prefix logs/",
+        "bucket remove photos/keep/ --with-all-versions --yes",
+        "bucket empty /photos --yes",
+        "bucket empty photos/keep/",
+        "bucket quota photos/keep/ 1",
+        "lifecycle pause photos/keep/",
+        "usage photos/keep/deeper/",
+    ] {
+        assert_eq!(terminal.run(line).code, Some(2), "{line}");
+    }
+    send(&terminal.server, Request::new("GET", "/photos/keep/a")).expect_status(200);
+}
+
+#[test]
+fn a_batch_job_is_detached_by_either_flag_and_a_grant_for_a_missing_bucket_warns() {
+    let terminal = Terminal::start();
+    terminal.put("m.csv", "photos,m.csv");
+    for flags in ["--detach --report photos/jobs", "--no-wait --report s3://photos/jobs/"] {
+        let id = terminal.run(&format!("batch tag s3://photos/m.csv k=v {flags}")).success();
+        terminal.check(&[(&format!("batch show {}", id.trim_end()), "/id", json!(id.trim_end()))]);
+    }
+    for line in [
+        "user add anna --policy read-only",
+        "policy attach anna read-write",
+        "key add anna --policy read-only",
+    ] {
+        let finished = terminal.run(&format!("{line} --bucket photos --bucket fotos --bucket logs-*"));
+        assert_eq!(
+            (finished.code, &*finished.stderr),
+            (Some(0), "esker: warning: the bucket fotos does not exist\n")
+        );
+    }
+}
