@@ -3,13 +3,13 @@
 #![allow(
     clippy::print_stdout,
     clippy::print_stderr,
-    reason = "this is the one place that talks to the terminal"
+    reason = "this is the server's one place that talks to the terminal"
 )]
 
 use crate::key_ring::RingState;
 use crate::root::{Agreement, OwnKeys, Source};
 use crate::settings::RootKeys;
-pub(crate) use esker_cli::terminal::{answer, failure};
+use esker_cli::terminal::answer;
 use esker_storage::Origin;
 use std::io::{IsTerminal as _, Write};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};

@@ -50,7 +50,7 @@ mod unjoined_node;
 mod usage;
 
 use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
-use esker_cli::terminal::run_brief;
+use esker_cli::terminal::{failure, run_brief};
 use esker_env::OsDisk;
 use esker_storage::IndexStart;
 use open_stores::Words;
@@ -163,7 +163,7 @@ fn main() -> ExitCode {
             match check_config(*given, config.as_deref()) {
                 Ok(settings) => banner::settings_are_valid(&settings.remarks),
                 Err(error) => {
-                    banner::failure(&error);
+                    failure(&error);
                     ExitCode::FAILURE
                 }
             }
@@ -208,7 +208,7 @@ fn server(
     match outcome {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            banner::failure(&error);
+            failure(&error);
             ExitCode::FAILURE
         }
     }

@@ -1,8 +1,8 @@
 //! What packages install beside the binary: completions for shells, and man pages.
 
-use crate::banner;
 use clap::Args;
 use clap_complete::Shell;
+use esker_cli::terminal;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
@@ -24,7 +24,7 @@ pub(crate) struct Man {
 pub(crate) fn completions(given: &Completions, mut command: clap::Command) -> ExitCode {
     let mut script = Vec::new();
     clap_complete::generate(given.shell, &mut command, "esker", &mut script);
-    banner::answer(&String::from_utf8_lossy(&script))
+    terminal::answer(&String::from_utf8_lossy(&script))
 }
 
 /// Writes a man page for each command.
@@ -32,7 +32,7 @@ pub(crate) fn man(given: &Man, command: clap::Command) -> ExitCode {
     match clap_mangen::generate_to(command, &given.folder) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            banner::failure(&error);
+            terminal::failure(&error);
             ExitCode::FAILURE
         }
     }

@@ -258,7 +258,8 @@ fn admin(terminal: &Terminal) {
     let changes = ["drain", "remove", "replace"].map(|verb| format!("node {verb} {node}"));
     let others = [
         format!("node add {}", terminal.server.s3()),
-        "root-key retire none".to_owned(), "root-key reset".to_owned(),
+        "root-key retire none".to_owned(),
+        "root-key reset".to_owned(),
         "identity-key replace".to_owned(),
     ];
     for line in changes.iter().chain(&others) {

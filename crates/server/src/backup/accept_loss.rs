@@ -6,18 +6,17 @@
 use super::BackupError;
 use super::report::{Lost, list};
 use super::take::Cluster;
-use crate::banner;
 use clap::Args;
 use esker_backup::Error;
+use esker_cli::ConnectionArgs;
 use esker_cli::format::counted;
-use esker_cli::profile::Reach;
+use esker_cli::terminal;
 use esker_index::backup::{Inventory, LossFinder};
 use esker_index::keys;
 use esker_rpc::LossStep;
 use esker_types::{BlobId, blobs_of};
 use hyper::Method;
 use std::collections::BTreeSet;
-use std::io::{IsTerminal as _, Write as _};
 
 const HELP: &str = "\
 Reaches the store as the aws command does, and needs root's keys. Every storage node and disk must be reachable.
@@ -39,7 +38,7 @@ pub(crate) struct AcceptLoss {
     #[arg(long)]
     yes: bool,
     #[command(flatten)]
-    reach: Reach,
+    connection: ConnectionArgs,
 }
 
 /// A blob and its length.
@@ -47,7 +46,7 @@ type Blob = (BlobId, u64);
 
 impl AcceptLoss {
     pub(crate) async fn run(self) -> Result<String, BackupError> {
-        let cluster = Cluster::new(self.reach).map_err(BackupError::Usage)?;
+        let cluster = Cluster::new(self.connection).map_err(BackupError::Usage)?;
         let refused = |error| match error {
             Error::Source(why) => BackupError::Refused(why),
             error => error.into(),
@@ -55,15 +54,16 @@ impl AcceptLoss {
         let step = if self.read_all { LossStep::Read } else { LossStep::Find };
         let blobs = find(&cluster, step).await.map_err(refused)?;
         let lost = users_of(&cluster, &blobs).await.map_err(refused)?;
-        banner::answer(&list(&lost));
+        terminal::answer(&list(&lost));
         let new = lost.iter().filter(|lost| !lost.accepted).count() as u64;
         if new == 0 {
             let hint = if self.read_all { "" } else { " --read-all also looks for unnoticed corruption." };
             return Ok(format!("No new loss was found.{hint}\n"));
         }
         let what = counted(new, "version or upload", "versions and uploads");
-        if !self.yes {
-            confirm(&what)?;
+        let confirm = || terminal::confirm("", &format!("Accept the loss of {what}?"));
+        if !self.yes && !confirm().map_err(|error| BackupError::Usage(error.to_string()))? {
+            return Err(BackupError::Refused("nothing was accepted".to_owned()));
         }
         let accepted = check(&cluster, LossStep::Accept, blobs.iter().copied()).await.map_err(refused)?;
         Ok(match accepted.len() == blobs.len() {
@@ -135,17 +135,4 @@ async fn users_of(cluster: &Cluster, blobs: &[Blob]) -> Result<Vec<Lost>, Error>
         })
         .await?;
     Ok(lost)
-}
-
-fn confirm(what: &str) -> Result<(), BackupError> {
-    if !std::io::stdin().is_terminal() {
-        return Err(BackupError::Usage("not a terminal; pass --yes to accept the loss".to_owned()));
-    }
-    let mut answer = String::new();
-    let _ = write!(std::io::stderr(), "Accept the loss of {what}? [y/N] ");
-    let _ = std::io::stdin().read_line(&mut answer);
-    match answer.trim() {
-        "y" | "Y" | "yes" => Ok(()),
-        _ => Err(BackupError::Refused("nothing was accepted".to_owned())),
-    }
 }

@@ -7,12 +7,13 @@ use super::location::Location;
 use super::new_cluster::{NewCluster, Secrets};
 use super::report::Report;
 use super::{BackupError, NodeArgs, keys};
+use crate::identity_key;
 use crate::open_stores::{self, Opened, Words, World};
 use crate::settings::{Beginning, Settings};
 use crate::unfinished::{RESTORING, is_half_restored};
-use crate::{banner, identity_key};
 use clap::Args;
 use esker_backup::{Catalog, Check, Error, Origin, Repository, TRANSFERS};
+use esker_cli::terminal;
 use esker_env::{Disk, Permissions, write_atomically};
 use esker_index::backup::is_accepted_loss;
 use esker_index::keys::RowKind;
@@ -126,7 +127,7 @@ async fn choose(repository: &Repository, name: Option<String>) -> Result<Catalog
 }
 
 fn refuse(report: &str, why: &str) -> BackupError {
-    banner::answer(report);
+    terminal::answer(report);
     BackupError::Refused(why.to_owned())
 }
 

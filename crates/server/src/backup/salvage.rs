@@ -131,6 +131,6 @@ impl BlobSource for OwnBlobs<'_> {
         let Some(range) = ByteRange::whole(length) else { return Ok(None) };
         // A bad sector must not keep the rest from being saved. The restore lists what it cost.
         let read = read_whole(self.0.get(blob, range).await).await;
-        Ok(read.inspect_err(|error| crate::banner::failure(error)).unwrap_or_default())
+        Ok(read.inspect_err(|error| esker_cli::terminal::failure(error)).unwrap_or_default())
     }
 }

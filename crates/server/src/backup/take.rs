@@ -8,7 +8,7 @@ use async_trait::async_trait;
 use clap::Args;
 use esker_backup::wire::{self, FrameReader};
 use esker_backup::{BlobSource, Check, Error, FILE_BYTES_MAX, IndexWriter, Origin, Repository, Row};
-use esker_cli::profile::Reach;
+use esker_cli::ConnectionArgs;
 use esker_client::{Client, Method, Policy, Request};
 use esker_env::{OsRandom, Random as _};
 use esker_index::command::HoldGarbage;
@@ -45,12 +45,12 @@ pub(crate) struct Backup {
     #[arg(long)]
     json: bool,
     #[command(flatten)]
-    reach: Reach,
+    connection: ConnectionArgs,
 }
 
 impl Backup {
     pub(crate) async fn run(self) -> Result<String, BackupError> {
-        let cluster = Cluster::new(self.reach).map_err(BackupError::Usage)?;
+        let cluster = Cluster::new(self.connection).map_err(BackupError::Usage)?;
         let repository = self.location.open(if self.repair { Check::Content } else { Check::Length }).await?;
         let id = cluster.hold("take").await?;
         let report = tokio::select! {
@@ -61,7 +61,7 @@ impl Backup {
         let report = report?;
         let text = report.render(self.json);
         if report.has_new_losses() {
-            crate::banner::answer(&text);
+            esker_cli::terminal::answer(&text);
             return Err(BackupError::Refused(
                 "the backup is incomplete: the cluster no longer has the data of what is listed. All else was saved. If the data is gone for good, run `esker accept-loss`".to_owned(),
             ));
@@ -77,8 +77,8 @@ pub(super) struct Cluster {
 }
 
 impl Cluster {
-    pub(super) fn new(reach: Reach) -> Result<Cluster, String> {
-        let client = reach.client().map_err(|error| error.to_string())?;
+    pub(super) fn new(connection: ConnectionArgs) -> Result<Cluster, String> {
+        let client = connection.client().map_err(|error| error.to_string())?;
         Ok(Cluster { client: client.with_policy(NODE_POLICY), holder: OsRandom.u64() })
     }
 

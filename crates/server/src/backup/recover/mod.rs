@@ -8,11 +8,11 @@ pub(super) use rebuild::Rebuilt;
 
 use super::{BackupError, NodeArgs};
 use crate::address_book::AddressBook;
-use crate::banner;
 use crate::open_stores::{self, World};
 use crate::start_error::StartError;
 use crate::unfinished::is_half_recovered;
 use clap::Args;
+use esker_cli::terminal;
 use esker_storage::DataDir;
 use esker_types::{BucketId, BucketName, FormatLevel};
 
@@ -82,7 +82,7 @@ impl Recover {
         } else {
             None
         };
-        banner::answer(&report);
+        terminal::answer(&report);
         if let Some(refusal) = refusal {
             rebuilt.discard(&world).await?;
             return Err(BackupError::Refused(refusal));
