@@ -1,7 +1,7 @@
 //! What the commands need of the binary that they are part of.
 
-use crate::replies::root_keys::MadeKeys;
 use clap::Args;
+use esker_client::api::cluster::root_keys::MadeKeys;
 use esker_env::Clock;
 use esker_rpc::transport::ClusterSecret;
 use esker_s3::lifecycle::Calendar;

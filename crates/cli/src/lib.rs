@@ -15,7 +15,6 @@ mod identities;
 mod lifecycle;
 mod location;
 mod prefix_matches;
-pub mod replies;
 mod report;
 pub mod terminal;
 mod undo;

@@ -14,7 +14,7 @@ use crate::address_book::AddressBook;
 use crate::forming::{Answer, Peers, ask};
 use crate::settings::Settings;
 use crate::start_error::StartError;
-use esker_cli::replies::status::Status;
+use esker_client::api::cluster::status::Status;
 use esker_kv::{Engine, Options};
 use esker_metadata::{MetadataHandle, Peer, Remedy};
 use esker_storage::DataDir;

@@ -2,8 +2,8 @@
 
 use crate::settings::Reached;
 use crate::{clock, node_network, root};
-use esker_cli::replies::root_keys::MadeKeys;
 use esker_cli::{ClusterCredentials, Host, SecretArgs};
+use esker_client::api::cluster::root_keys::MadeKeys;
 use esker_env::{OsDisk, OsRandom};
 use esker_storage::DataDir;
 use std::path::{Path, PathBuf};

@@ -19,7 +19,7 @@ use crate::settings::{Settings, UpgradeEnd};
 use crate::start_error::StartError;
 use crate::stop::{Dismissal, Ends};
 use crate::unjoined_node::UnjoinedNode;
-use esker_cli::replies::upgrade::COMMAND;
+use esker_client::api::cluster::upgrade::COMMAND;
 use esker_cluster::background::Background;
 use esker_cluster::{DamageSink, HealthOptions, OwnStorage, ReplicatedStore, StorageNodes, StoreOptions};
 use esker_index::command::{CommandBody, SetClusterSettings};

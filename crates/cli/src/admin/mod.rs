@@ -10,10 +10,10 @@ mod table;
 mod upgrade;
 mod wrong_port;
 
-use crate::replies::status::Status;
 use crate::report::Report;
 use crate::{Error, Host};
 use clap::{Args, Subcommand};
+use esker_client::api::cluster::status::Status;
 use esker_rpc::transport::Network;
 use esker_rpc::{Control, ControlError, DataLoss, SettingsChange};
 use esker_types::NodeId;

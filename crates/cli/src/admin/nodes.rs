@@ -3,8 +3,8 @@
 use super::cluster_access::control_at;
 use super::{Session, changed, control_error};
 use crate::Error;
-use crate::replies::status::Status;
 use crate::report::Report;
+use esker_client::api::cluster::status::Status;
 use esker_rpc::transport::Network;
 use esker_rpc::{ControlError, JoinStage};
 use esker_types::NodeId;
@@ -92,7 +92,7 @@ async fn invite(session: &Session, others: &Network, address: &str) -> Result<No
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::replies::status::Node;
+    use esker_client::api::cluster::status::Node;
 
     fn status() -> Status {
         let node = |id: &str, address: &str, state: &str| Node {

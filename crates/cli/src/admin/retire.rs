@@ -1,9 +1,9 @@
 //! Taking nodes out of a cluster for good, in one go: they are drained, and removed once they are empty.
 
 use super::{ClusterAccess, Session, control_error};
-use crate::replies::status::Node;
 use crate::terminal;
 use crate::{Error, Host};
+use esker_client::api::cluster::status::Node;
 use esker_rpc::ControlError;
 use esker_types::NodeId;
 use std::time::Duration;

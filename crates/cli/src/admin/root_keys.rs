@@ -2,10 +2,10 @@
 
 use super::{Session, read};
 use crate::format::table;
-use crate::replies::root_keys::{MadeKeys, Shown, ShownPair};
 use crate::report::Report;
 use crate::{Error, Host};
 use clap::{Args, Subcommand};
+use esker_client::api::cluster::root_keys::{MadeKeys, Shown, ShownPair};
 use esker_rpc::RootKeysRequest;
 use serde_json::json;
 use std::path::{Path, PathBuf};

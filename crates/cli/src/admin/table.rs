@@ -1,8 +1,8 @@
 //! The state of a cluster as people read it.
 
 use crate::format::{align_right, bytes, counted, table};
-use crate::replies::status::{Group, Margin, Node, Redundancy, Status};
-use crate::replies::upgrade::{COMMAND, Upgrade, Upgraded};
+use esker_client::api::cluster::status::{Group, Margin, Node, Redundancy, Status};
+use esker_client::api::cluster::upgrade::{COMMAND, Upgrade, Upgraded};
 
 /// All of it.
 pub(super) fn status(status: &Status) -> String {
@@ -146,7 +146,7 @@ fn node_row(node: &Node) -> Vec<String> {
         Some(_) if !node.is_silent() => "now".to_owned(),
         Some(silent) => format!("{silent:.0} s ago"),
     };
-    let size = |of: fn(&crate::replies::status::Disk) -> u64| match &node.disk {
+    let size = |of: fn(&esker_client::api::cluster::status::Disk) -> u64| match &node.disk {
         None => "-".to_owned(),
         Some(_) if node.is_silent() => "?".to_owned(),
         Some(disk) => bytes(of(disk)),
@@ -275,7 +275,7 @@ fn data(status: &Status) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::replies::status::{Data, DataDir, Disk, Follower, Scrub, Settings};
+    use esker_client::api::cluster::status::{Data, DataDir, Disk, Follower, Scrub, Settings};
 
     #[test]
     fn a_status_without_redundancy_claims_nothing_about_silent_nodes() {

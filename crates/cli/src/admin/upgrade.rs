@@ -3,11 +3,11 @@
 use super::cluster_access::control_at;
 use super::{Session, read, table};
 use crate::Error;
-use crate::replies::status::{Group, Node, Status, UNREADABLE};
-use crate::replies::upgrade::{Upgrade, Upgraded};
 use crate::report::Report;
 use crate::terminal;
 use clap::Subcommand;
+use esker_client::api::cluster::status::{Group, Node, Status, UNREADABLE};
+use esker_client::api::cluster::upgrade::{Upgrade, Upgraded};
 use esker_types::units::parse_duration;
 use serde_json::json;
 use std::time::Duration;
@@ -157,7 +157,7 @@ fn late_members(group: &Group) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::replies::status::{Data, Follower};
+    use esker_client::api::cluster::status::{Data, Follower};
 
     #[test]
     fn a_blob_that_was_once_unreadable_holds_no_restart_back() {

@@ -4,6 +4,7 @@
 //! fields in the order of their declaration. The gateway sends the replies that are marked *sorted* through [`sorted`], as
 //! it always has.
 
+pub mod cluster;
 mod keys;
 mod past;
 mod time;

@@ -16,7 +16,7 @@ mod unreadable;
 pub(crate) mod upgrade;
 
 pub(crate) use changes::displaced;
-pub(crate) use esker_cli::replies::status;
+pub(crate) use esker_client::api::cluster::status;
 pub(crate) use node::{Member, NodeControl};
 pub(crate) use problems::name_of;
 pub(crate) use redundancy::host_majorities;

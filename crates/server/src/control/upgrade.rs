@@ -5,7 +5,7 @@
 
 use super::status::Status;
 use crate::forming::{Answer, Peers, ask};
-use esker_cli::replies::upgrade::{Upgrade, Upgraded};
+use esker_client::api::cluster::upgrade::{Upgrade, Upgraded};
 use esker_cluster::ClusterView;
 use esker_rpc::{ControlError, Hello};
 use esker_types::{FormatLevel, NodeId};

@@ -4,7 +4,7 @@ use super::local::random_keys;
 use crate::identity_key::InForce;
 use crate::proposals::Proposals;
 use crate::settings::RootKeys as Keys;
-use esker_cli::replies::root_keys::{MadeKeys, Shown, ShownPair};
+use esker_client::api::cluster::root_keys::{MadeKeys, Shown, ShownPair};
 use esker_env::{Clock, Random};
 use esker_gateway::IdentityKeys as _;
 use esker_iam::{IdentityKey, RootKey, RootKeys};
