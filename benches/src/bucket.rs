@@ -6,7 +6,7 @@ use esker_index::command::{
     ActivateBucket, Command, CommandBody, CreateBucket, DeleteObject, NewData, NewObject, OpenBucket,
     PutObject, PutVersioning, Target,
 };
-use esker_index::query::{Answer, KeyFilter, Query};
+use esker_index::query::{KeyFilter, ListCurrent, ListVersions};
 use esker_kv::Engine;
 use esker_types::{
     BucketId, BucketName, ETag, GroupId, ObjectKey, RequestId, Timestamp, VersioningState, WriteCondition,
@@ -106,16 +106,15 @@ impl Bucket {
 
     /// Lists the first 1,000 versions. Returns how many there were.
     pub fn page_of_versions(&self) -> usize {
-        let query =
-            Query::Versions { bucket: BUCKET, filter: KeyFilter::default(), after: None, limit: 1000 };
-        let Answer::Versions(Some(page)) = self.rows.answer(&query) else { panic!("no page") };
+        let query = ListVersions { bucket: BUCKET, filter: KeyFilter::default(), after: None, limit: 1000 };
+        let page = self.rows.answer(&query).expect("it exists");
         page.entries.len()
     }
 
     /// Lists the first 1,000 current objects. Returns how many there were.
     pub fn page_of_objects(&self) -> usize {
-        let query = Query::Current { bucket: BUCKET, filter: KeyFilter::default(), after: None, limit: 1000 };
-        let Answer::Current(Some(page)) = self.rows.answer(&query) else { panic!("no page") };
+        let query = ListCurrent { bucket: BUCKET, filter: KeyFilter::default(), after: None, limit: 1000 };
+        let page = self.rows.answer(&query).expect("it exists");
         page.entries.len()
     }
 }

@@ -4,7 +4,7 @@
 use bytes::Bytes;
 use esker_index::command::Command;
 use esker_index::outcome::Outcome;
-use esker_index::query::{Answer, Query};
+use esker_index::query::QuerySpec;
 use esker_index::rows::{Overlay, ReadRows, RowsError, Visit};
 use esker_kv::{Batch, Direction, Durability, Engine, KeyRange, Keyspace, View};
 use esker_types::GroupId;
@@ -85,7 +85,7 @@ impl EngineRows {
     }
 
     /// Answers a query.
-    pub fn answer(&self, query: &Query) -> Answer {
-        esker_index::answer(&self.view(), query).expect("rows are read")
+    pub fn answer<Q: QuerySpec>(&self, query: &Q) -> Q::Answer {
+        query.answer(&self.view()).expect("rows are read")
     }
 }

@@ -5,8 +5,7 @@ use crate::operator::OperatorAction;
 use crate::reply::{Reply, json};
 use esker_client::api;
 use esker_index::command::PutAccountQuota;
-use esker_index::query::{Answer, Query};
-use esker_objects::metadata::unexpected;
+use esker_index::query::GetAccountUsage;
 use esker_objects::refusal::s3_error;
 use esker_s3::request::query::Query as Parameters;
 use esker_s3::{ErrorCode, S3Error};
@@ -28,13 +27,11 @@ pub(crate) async fn answer(core: &Core, action: OperatorAction, query: &str) -> 
         let put = PutAccountQuota { owner: owner.clone(), quota };
         core.metadata.propose(group, put.into(), None).await.map_err(s3_error)?;
     }
-    match core.metadata.query(group, Query::AccountUsage { owner }).await? {
-        Answer::AccountUsage(usage) => Ok(json(
-            StatusCode::OK,
-            api::sorted(&api::AccountUsage { bytes: usage.bytes, quota: usage.quota }).to_string(),
-        )),
-        other => Err(unexpected(&other)),
-    }
+    let usage = core.metadata.ask(group, GetAccountUsage { owner }).await?;
+    Ok(json(
+        StatusCode::OK,
+        api::sorted(&api::AccountUsage { bytes: usage.bytes, quota: usage.quota }).to_string(),
+    ))
 }
 
 /// What buckets call the account with this id or name.

@@ -180,7 +180,7 @@ pub fn algorithm_number(algorithm: ChecksumAlgorithm) -> u8 {
 }
 
 /// Takes values off the front of bytes.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Reader {
     rest: Bytes,
     what: &'static str,

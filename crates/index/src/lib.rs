@@ -5,7 +5,6 @@
 //! **Architecture Invariant:** no clock, no randomness, no IO, no async. Equal rows and equal commands give equal
 //! rows, on every replica and in every version that speaks the same formats.
 
-mod answer;
 mod apply;
 pub mod backup;
 pub mod change;
@@ -23,7 +22,7 @@ pub mod repair;
 pub mod rows;
 mod store;
 
-pub use answer::answer;
 pub use apply::{apply, apply_observed};
 pub use hash::state_hash;
+pub use query::answer;
 pub use store::level;

@@ -1,4 +1,4 @@
-//! Typed access to rows: records by key, and the few lookups that both `apply` and `answer` need.
+//! Typed access to rows: records by key, and the few lookups that both `apply` and `query` need.
 
 use crate::keys;
 use crate::records::{

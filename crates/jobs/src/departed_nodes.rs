@@ -7,7 +7,7 @@ use async_trait::async_trait;
 use esker_cluster::{ClusterView, Interrupted, planning};
 use esker_index::command::{ForgetRepairs, SetNodeState};
 use esker_index::outcome::{Done, Step};
-use esker_index::query::{Answer, Query};
+use esker_index::query::ListRepairs;
 use esker_rpc::Proposer;
 use esker_types::{GroupId, NodeId, NodeState};
 use std::collections::BTreeSet;
@@ -72,10 +72,8 @@ impl DepartedNodes {
     /// Deletes the repairs that are recorded for a node, since it will never do them.
     async fn forget_repairs(&self, node: NodeId) -> Result<(), Interrupted> {
         for group in &self.settings.groups {
-            let query = Query::Repairs { node, after: None, limit: 1 };
-            let Answer::Repairs(rows) = self.proposer.query(*group, query).await? else {
-                return Err(Interrupted::UnexpectedAnswer);
-            };
+            let query = ListRepairs { node, after: None, limit: 1 };
+            let rows = self.proposer.ask(*group, query).await?;
             if rows.is_empty() {
                 continue;
             }

@@ -5,7 +5,7 @@ use async_trait::async_trait;
 use esker_cluster::{ClusterView, Interrupted};
 use esker_index::command::{ActivateBucket, OpenBucket, PurgeBucket, PutVersioning, RemoveBucket};
 use esker_index::outcome::{Done, Refusal, Step};
-use esker_index::query::{Answer, Query, Unfinished};
+use esker_index::query::{GetDirectoryEntry, ListUnfinished, Unfinished};
 use esker_index::records::DirectoryEntry;
 use esker_rpc::Proposer;
 use esker_types::{BucketId, BucketName, GroupId, VersioningState};
@@ -37,11 +37,8 @@ impl LeaderJob for UnfinishedBuckets {
     }
 
     async fn round(&mut self, _view: &ClusterView) -> Result<(), Interrupted> {
-        let query = Query::Unfinished { limit: BUCKETS_PER_ROUND };
-        let Answer::Unfinished(found) = self.proposer.query(self.group, query).await? else {
-            return Err(Interrupted::UnexpectedAnswer);
-        };
-        for bucket in found {
+        let query = ListUnfinished { limit: BUCKETS_PER_ROUND };
+        for bucket in self.proposer.ask(self.group, query).await? {
             match bucket {
                 Unfinished::Creating { name, entry } => self.open(name, entry).await?,
                 Unfinished::Sealed { name, bucket } => self.remove(name, bucket).await?,
@@ -55,12 +52,10 @@ impl UnfinishedBuckets {
     /// The client may have got no answer, or that the outcome is unknown. Either way the name is taken, so the bucket
     /// behind it must exist.
     async fn open(&self, name: BucketName, entry: DirectoryEntry) -> Result<(), Interrupted> {
-        let query = Query::Directory { name: name.clone() };
-        match self.proposer.query(GroupId::DIRECTORY, query).await? {
-            Answer::Directory(now) if now.as_ref() == Some(&entry) => {}
+        let query = GetDirectoryEntry { name: name.clone() };
+        if self.proposer.ask(GroupId::DIRECTORY, query).await?.as_ref() != Some(&entry) {
             // Since the list was read its client has finished it, and may have chosen another versioning by now.
-            Answer::Directory(_) => return Ok(()),
-            _ => return Err(Interrupted::UnexpectedAnswer),
+            return Ok(());
         }
         let DirectoryEntry { id: bucket, group, owner, lock, settings, .. } = entry;
         let open = OpenBucket { bucket, name: name.clone(), owner, lock, settings }.into();
@@ -107,7 +102,7 @@ mod tests {
     use esker_cluster::topology::Topology;
     use esker_env::{Clock, ManualClock, SeededRandom};
     use esker_index::command::{CreateBucket, RaiseLevel, SealBucket};
-    use esker_index::query::SettingKind;
+    use esker_index::query::{GetBucket, GetBucketSetting, SettingKind};
     use esker_index::records::DirectoryState;
     use esker_rpc::testing::MemoryMetadata;
     use esker_types::{FormatLevel, Timestamp};
@@ -117,17 +112,16 @@ mod tests {
     const GROUP: GroupId = GroupId::DIRECTORY;
 
     async fn entry(proposer: &Proposer, name: &BucketName) -> Option<DirectoryEntry> {
-        match proposer.query(GROUP, Query::Directory { name: name.clone() }).await {
-            Ok(Answer::Directory(entry)) => entry,
-            other => panic!("no entry: {other:?}"),
-        }
+        proposer.ask(GROUP, GetDirectoryEntry { name: name.clone() }).await.expect("it is answered")
     }
 
     async fn versioning(proposer: &Proposer, bucket: BucketId) -> VersioningState {
-        match proposer.query(GROUP, Query::Bucket { bucket }).await {
-            Ok(Answer::Bucket(Some(bucket))) => bucket.versioning,
-            other => panic!("no bucket: {other:?}"),
-        }
+        proposer
+            .ask(GROUP, GetBucket { bucket })
+            .await
+            .expect("it is answered")
+            .expect("it exists")
+            .versioning
     }
 
     #[tokio::test]
@@ -155,8 +149,8 @@ mod tests {
         let created = entry(&job.proposer, &name).await.expect("the bucket is there");
         assert_eq!(created.state, DirectoryState::Active);
         assert_eq!(versioning(&job.proposer, created.id).await, VersioningState::Enabled);
-        let asked = job.proposer.query(GROUP, Query::BucketSetting { bucket: created.id, kind }).await;
-        let Ok(Answer::BucketSetting(Some(setting))) = asked else { panic!("no setting: {asked:?}") };
+        let asked = job.proposer.ask(GROUP, GetBucketSetting { bucket: created.id, kind }).await;
+        let Ok(Some(setting)) = asked else { panic!("no setting: {asked:?}") };
         assert_eq!(setting.value, Some(tags), "what its client asked for is not lost");
 
         let suspend =
@@ -174,8 +168,8 @@ mod tests {
         job.proposer.propose(GROUP, seal).await.expect("it answers").expect("the bucket is empty");
         job.round(&view).await.expect("it removes the bucket");
         assert_eq!(entry(&job.proposer, &name).await, None);
-        let left = job.proposer.query(GROUP, Query::Unfinished { limit: 9 }).await;
-        assert_eq!(left, Ok(Answer::Unfinished(Vec::new())));
+        let left = job.proposer.ask(GROUP, ListUnfinished { limit: 9 }).await;
+        assert_eq!(left, Ok(Vec::new()));
     }
 
     /// Shows a time that is long past when it is read for the `late`-th time, so that one command is refused.

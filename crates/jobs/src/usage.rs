@@ -5,7 +5,7 @@ use async_trait::async_trait;
 use esker_cluster::{ClusterView, Interrupted};
 use esker_index::command::CountUsage;
 use esker_index::outcome::{Done, Refusal, Step};
-use esker_index::query::{Answer, Query};
+use esker_index::query::ListUsages;
 use esker_rpc::Proposer;
 use esker_types::{BucketId, FormatLevel, GroupId};
 use std::time::Duration;
@@ -42,10 +42,8 @@ impl LeaderJob for Usage {
         }
         let mut after = None;
         loop {
-            let query = Query::Usages { after, limit: BUCKETS_PER_PAGE };
-            let Answer::Usages(buckets) = self.proposer.query(self.group, query).await? else {
-                return Err(Interrupted::UnexpectedAnswer);
-            };
+            let query = ListUsages { after, limit: BUCKETS_PER_PAGE };
+            let buckets = self.proposer.ask(self.group, query).await?;
             for (bucket, ..) in buckets.iter().filter(|(.., report)| !report.is_complete) {
                 self.count(*bucket).await?;
             }

@@ -5,7 +5,7 @@ use async_trait::async_trait;
 use esker_cluster::{ClusterView, Interrupted};
 use esker_index::command::SampleUsage;
 use esker_index::outcome::Refusal;
-use esker_index::query::{Answer, Query};
+use esker_index::query::ListUsages;
 use esker_rpc::Proposer;
 use esker_s3::lifecycle::Calendar;
 use esker_types::{FormatLevel, GroupId, Timestamp};
@@ -48,10 +48,8 @@ impl LeaderJob for UsageHistory {
         let day = Timestamp(now.0 - now.0 % day_micros);
         let mut after = None;
         loop {
-            let query = Query::Usages { after, limit: BUCKETS_PER_PAGE };
-            let Answer::Usages(buckets) = self.proposer.query(self.group, query).await? else {
-                return Err(Interrupted::UnexpectedAnswer);
-            };
+            let query = ListUsages { after, limit: BUCKETS_PER_PAGE };
+            let buckets = self.proposer.ask(self.group, query).await?;
             let Some((last, ..)) = buckets.last() else { break };
             after = Some(*last);
             for (bucket, ..) in buckets.iter().filter(|(.., report)| report.is_complete) {

@@ -11,9 +11,10 @@ use bytes::Bytes;
 use esker_env::{Clock, OsDisk, OsRandom, Random, SystemClock};
 use esker_index::command::{CommandBody, CreateBucket, NewData, NewObject, OpenBucket, PutObject, Target};
 use esker_index::outcome::Done;
-use esker_index::query::{Detail, Query};
+use esker_index::query::{Detail, GetVersion};
 use esker_kv::{EngineKind, Options};
 use esker_metadata::{Components, MetadataHandle, MetadataNode, Settings};
+use esker_rpc::MetadataExt as _;
 use esker_rpc::metadata::{Metadata, Proposal};
 use esker_types::{BucketId, BucketName, ETag, GroupId, NodeId, ObjectKey, RequestId, WriteCondition};
 use esker_wal::{Wal, WalOptions};
@@ -64,8 +65,8 @@ impl Load {
     async fn get(&self, key: String) -> Result<Duration, Failure> {
         let started = self.clock.monotonic();
         let key = ObjectKey::parse(key)?;
-        let query = Query::Version { bucket: self.bucket, key, version: None, detail: Detail::Manifest };
-        self.handle.query(GROUP, query).await?;
+        let query = GetVersion { bucket: self.bucket, key, version: None, detail: Detail::Manifest };
+        self.handle.ask(GROUP, query).await?;
         Ok(self.clock.monotonic() - started)
     }
 }

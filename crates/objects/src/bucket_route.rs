@@ -1,24 +1,21 @@
 //! Finds a bucket's route, and queries or commands its group along it. A stale route is looked up again.
 
 use crate::handle::Objects;
-use crate::metadata::{ProposeError, unexpected};
+use crate::metadata::ProposeError;
 use crate::route::{Freshness, Route, no_such_bucket};
 use esker_index::command::CommandBody;
 use esker_index::outcome::{Done, Refusal};
-use esker_index::query::{Answer, BucketSummary, Query};
+use esker_index::query::{BucketSummary, GetBucket, GetDirectoryEntry, TypedQuery};
 use esker_index::records::{DirectoryEntry, DirectoryState};
-use esker_s3::{ErrorCode, S3Error};
-use esker_types::{BucketId, BucketName, GroupId};
+use esker_s3::S3Error;
+use esker_types::{BucketId, BucketName, FormatLevel, GroupId};
 
 impl Objects {
     /// The directory's entry of a name, visible to clients or not.
     pub async fn directory_entry(&self, name: &BucketName) -> Result<Option<DirectoryEntry>, S3Error> {
-        let query = Query::Directory { name: name.clone() };
+        let query = GetDirectoryEntry { name: name.clone() };
         // In a box of its own, since what finds its route in the cache would otherwise be larger for it.
-        match Box::pin(self.metadata.query(GroupId::DIRECTORY, query)).await? {
-            Answer::Directory(entry) => Ok(entry),
-            other => Err(unexpected(&other)),
-        }
+        Box::pin(self.metadata.ask(GroupId::DIRECTORY, query)).await
     }
 
     /// A bucket's route, from the cache or the directory.
@@ -76,33 +73,28 @@ impl Objects {
 
     /// A bucket's state.
     pub async fn bucket(&self, name: &BucketName) -> Result<(Route, BucketSummary), S3Error> {
-        let pick = |answer| match answer {
-            Answer::Bucket(summary) => Some(summary),
-            _ => None,
-        };
-        self.ask(name, |bucket| Query::Bucket { bucket }, pick).await
+        self.ask(name, |bucket| GetBucket { bucket }).await
     }
 
-    /// Asks a bucket's group. `pick` takes the expected answer apart: its outer `None` means another kind of
-    /// answer, its inner one that the incarnation is gone.
-    pub async fn ask<T>(
+    /// Asks a bucket's group a query whose answer is none if the incarnation is gone.
+    ///
+    /// # Errors
+    /// `NoSuchBucket`, and `NotImplemented` if the group's format level is too low for the query.
+    pub async fn ask<T, Q: TypedQuery<Answer = Option<T>>>(
         &self,
         name: &BucketName,
-        question: impl Fn(BucketId) -> Query,
-        pick: fn(Answer) -> Option<Option<T>>,
+        query: impl Fn(BucketId) -> Q,
     ) -> Result<(Route, T), S3Error> {
         let (mut route, mut freshness) = self.route(name).await?;
         loop {
-            let query = question(route.bucket);
-            let answer = self.metadata.query(route.group, query).await?;
-            match pick(answer) {
-                Some(Some(answer)) => return Ok((route, answer)),
-                Some(None) => {
-                    route = self.next_route(name, route, freshness).await?;
-                    freshness = Freshness::Fresh;
-                }
-                None => return Err(ErrorCode::InternalError.into()),
+            if Q::LEVEL > FormatLevel::One {
+                self.metadata.needs_level(route.group, Q::LEVEL)?;
             }
+            if let Some(answer) = self.metadata.ask(route.group, query(route.bucket)).await? {
+                return Ok((route, answer));
+            }
+            route = self.next_route(name, route, freshness).await?;
+            freshness = Freshness::Fresh;
         }
     }
 

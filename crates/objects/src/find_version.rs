@@ -4,7 +4,7 @@ use crate::data::ReadVersion;
 use crate::handle::Objects;
 use crate::headers::{DELETE_MARKER, VERSION_ID, ascii, http_date};
 use bytes::Bytes;
-use esker_index::query::{Answer, Detail, Query, VersionAnswer, VersionEntry};
+use esker_index::query::{Detail, GetVersion, VersionAnswer, VersionEntry};
 use esker_index::records::{ManifestRecord, ObjectRecord, VersionBody};
 use esker_s3::request::Permanence;
 use esker_s3::{ErrorCode, S3Error};
@@ -189,12 +189,8 @@ impl Objects {
         key: &ObjectKey,
         version: Option<VersionId>,
     ) -> Result<(BucketId, VersionAnswer), S3Error> {
-        let question = |bucket| Query::Version { bucket, key: key.clone(), version, detail: wanted.detail };
-        let pick = |answer| match answer {
-            Answer::Version(answer) => Some(answer),
-            _ => None,
-        };
-        let (route, answer) = self.ask(wanted.bucket, question, pick).await?;
+        let question = |bucket| GetVersion { bucket, key: key.clone(), version, detail: wanted.detail };
+        let (route, answer) = self.ask(wanted.bucket, question).await?;
         Ok((route.bucket, answer))
     }
 }

@@ -10,7 +10,7 @@ use esker_env::Clock;
 use esker_iam::{Directory, IdentityKey};
 use esker_index::command::ChangeIdentities;
 use esker_index::outcome::{Done, Refusal};
-use esker_index::query::{Answer, Query};
+use esker_index::query::{GetIdentityChanges, GetTopology, ListIdentities};
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::{FormatLevel, GroupId};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -153,8 +153,7 @@ impl Identities {
     /// What the metadata layer's failures mean.
     pub async fn require_first_look(&self) -> Result<(), S3Error> {
         if self.known.read().unwrap_or_else(PoisonError::into_inner).as_of.is_none() {
-            Box::pin(self.metadata.query(GroupId::DIRECTORY, Query::Topology { newer_than: u64::MAX }))
-                .await?;
+            Box::pin(self.metadata.ask(GroupId::DIRECTORY, GetTopology { newer_than: u64::MAX })).await?;
             Box::pin(self.refreshed()).await?;
         }
         Ok(())
@@ -238,17 +237,14 @@ impl Identities {
         if self.metadata.level(GroupId::DIRECTORY) < FormatLevel::Three {
             // A node that has just started may not have heard of the level. Whoever answers this tells it, and before that
             // nobody can say that there are no users.
-            self.metadata.query(GroupId::DIRECTORY, Query::Topology { newer_than: u64::MAX }).await?;
+            self.metadata.ask(GroupId::DIRECTORY, GetTopology { newer_than: u64::MAX }).await?;
             if self.metadata.level(GroupId::DIRECTORY) < FormatLevel::Three {
                 return Ok(directory);
             }
         }
         loop {
-            let query = Query::IdentityChanges { since: directory.version() };
-            let changes = match self.metadata.query(GroupId::DIRECTORY, query).await? {
-                Answer::IdentityChanges(changes) => changes,
-                other => return Err(crate::metadata::unexpected(&other)),
-            };
+            let query = GetIdentityChanges { since: directory.version() };
+            let changes = self.metadata.ask(GroupId::DIRECTORY, query).await?;
             let applied = match changes {
                 Some(changes) if changes.version == directory.version() => return Ok(directory),
                 // Part of what changed may contradict the rest, so everything is read then.
@@ -265,11 +261,8 @@ impl Identities {
     async fn read_all(&self) -> Result<Directory, S3Error> {
         let (mut entries, mut after, mut version) = (Vec::new(), None, None);
         loop {
-            let query = Query::Identities { after };
-            let page = match self.metadata.query(GroupId::DIRECTORY, query).await? {
-                Answer::Identities(page) => page,
-                other => return Err(crate::metadata::unexpected(&other)),
-            };
+            let query = ListIdentities { after };
+            let page = self.metadata.ask(GroupId::DIRECTORY, query).await?;
             let as_of = *version.get_or_insert(page.version);
             after = page.entries.last().map(|(name, _)| name.clone());
             entries.extend(page.entries.into_iter().map(|(name, value)| (name, Some(value))));
@@ -298,6 +291,7 @@ mod tests {
     use async_trait::async_trait;
     use esker_env::{SeededRandom, SystemClock};
     use esker_index::outcome::Outcome;
+    use esker_index::query::{Answer, Query};
     use esker_rpc::{Metadata, MetadataError, Proposal};
     use esker_types::ClusterId;
     use tokio_util::task::TaskTracker;

@@ -12,8 +12,8 @@ use crate::observer::{self, Stage};
 use esker_env::{Clock, Random};
 use esker_index::command::{CommandBody, Discard, StoredData};
 use esker_index::outcome::{Done, Outcome, Refusal};
-use esker_index::query::{Answer, Query};
-use esker_rpc::{Metadata, MetadataError, Proposal};
+use esker_index::query::TypedQuery;
+use esker_rpc::{Metadata, MetadataError, MetadataExt as _, Proposal};
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::{DataId, FormatLevel, GroupId, NodeId};
 use std::collections::BTreeSet;
@@ -77,12 +77,12 @@ impl MetadataClient {
     }
 
     /// Answers a query linearizably.
-    pub async fn query(&self, group: GroupId, query: Query) -> Result<Answer, S3Error> {
+    pub async fn ask<Q: TypedQuery>(&self, group: GroupId, query: Q) -> Result<Q::Answer, S3Error> {
         let breaker = self.breakers.of(group);
         let asked = pin!(async {
             let mut retry = Retry::new();
             loop {
-                match self.metadata.query(group, query.clone()).await {
+                match self.metadata.ask(group, query.clone()).await {
                     Err(MetadataError::Unavailable(_) | MetadataError::Unknown(_)) => retry.pause().await,
                     settled => return settled,
                 }
@@ -233,7 +233,7 @@ impl Drop for Pending {
     }
 }
 
-/// The metadata layer answered another question than the one asked: a fault of ours.
+/// The metadata layer gave the outcome of another kind of command: a fault of ours.
 pub fn unexpected(answer: &dyn std::fmt::Debug) -> S3Error {
     tracing::error!(?answer, "the metadata layer gave an answer of the wrong kind");
     ErrorCode::InternalError.into()

@@ -8,7 +8,7 @@ use esker_index::command::{
     ActivateBucket, CreateBucket, InitialSettings, OpenBucket, PutVersioning, RemoveBucket,
 };
 use esker_index::outcome::{Done, Refusal};
-use esker_index::query::{Answer, Query};
+use esker_index::query::GetBucket;
 use esker_index::records::DirectoryState;
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::{BucketLock, BucketName, FormatLevel, GroupId, VersioningState};
@@ -153,9 +153,6 @@ async fn open_and_show(
 
 /// Whether the incarnation is there, and not sealed by a deletion.
 async fn is_open(objects: &Objects, route: Route) -> Result<bool, S3Error> {
-    let query = Query::Bucket { bucket: route.bucket };
-    match objects.metadata.query(route.group, query).await? {
-        Answer::Bucket(summary) => Ok(summary.is_some()),
-        other => Err(unexpected(&other)),
-    }
+    let query = GetBucket { bucket: route.bucket };
+    Ok(objects.metadata.ask(route.group, query).await?.is_some())
 }

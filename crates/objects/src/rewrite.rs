@@ -4,12 +4,11 @@ use crate::data::{CopyDigests, DataKey, Transform};
 use crate::find_version::{Found, FoundObject, Naming, found};
 use crate::handle::Objects;
 use crate::key_ring::MasterKey;
-use crate::metadata::unexpected;
 use crate::route::Route;
 use crate::write::{Content, DEFAULT_CHECKSUM, Destination};
 use bytes::Bytes;
 use esker_index::command::{EncryptVersion, Target};
-use esker_index::query::{Answer, Detail, Query, VersionEntry};
+use esker_index::query::{Detail, GetVersion, VersionEntry};
 use esker_s3::body::BodySummary;
 use esker_s3::{ErrorCode, S3Error};
 use esker_seal::Place;
@@ -49,11 +48,8 @@ impl Objects {
     /// The version with its manifest, if it still exists and is unencrypted.
     async fn unencrypted(&self, route: Route, entry: &VersionEntry) -> Result<Box<FoundObject>, S3Error> {
         let (key, version) = (entry.key.clone(), Some(entry.record.id));
-        let query = Query::Version { bucket: route.bucket, key, version, detail: Detail::Manifest };
-        let answer = match self.metadata.query(route.group, query).await? {
-            Answer::Version(answer) => answer,
-            other => return Err(unexpected(&other)),
-        };
+        let query = GetVersion { bucket: route.bucket, key, version, detail: Detail::Manifest };
+        let answer = self.metadata.ask(route.group, query).await?;
         let is_same =
             |found: &VersionEntry| found.sequence == entry.sequence && found.record.envelope().is_none();
         let answer = answer.filter(|answer| answer.found.as_ref().is_some_and(is_same));

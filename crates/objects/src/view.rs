@@ -4,25 +4,13 @@ use crate::find_version::{Found, Naming, Wanted, found};
 use crate::handle::Objects;
 use esker_index::command::Discard;
 use esker_index::query::{
-    Answer, Detail, KeyFilter, MomentAnswer, PastAnswer, PastEntry, PastMarker, PastPage, PastQuery,
-    PastVersion, Query, VersionAnswer,
+    Detail, GetPastVersion, KeyFilter, ListPast, Listed, MomentAnswer, PastEntry, PastError, PastMarker,
+    PastPage, PastVersion, ResolveMoment, TypedQuery, VersionAnswer,
 };
 use esker_s3::request::{CopySource, ReadConditions};
 use esker_s3::times::format_iso8601;
 use esker_s3::{ErrorCode, S3Error};
-use esker_types::{
-    BucketId, BucketName, ETagCondition, FormatLevel, GroupId, Moment, ObjectKey, Sequence, Timestamp,
-    VersionId,
-};
-
-/// A list of the past.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Listed {
-    /// Of objects.
-    Current,
-    /// Of versions.
-    Versions,
-}
+use esker_types::{BucketId, BucketName, ETagCondition, Moment, ObjectKey, Sequence, Timestamp, VersionId};
 
 /// What is listed, and from where.
 pub struct Listing<'a> {
@@ -44,16 +32,12 @@ impl Objects {
     pub async fn moment(&self, bucket: &BucketName, moment: Moment) -> Result<Sequence, S3Error> {
         let mut has_waited = false;
         loop {
-            let (group, answer) = self.past(bucket, PastQuery::Moment(moment)).await?;
+            let (route, answer) = self.ask(bucket, |bucket| ResolveMoment { bucket, moment }).await?;
             match answer {
-                PastAnswer::Moment(MomentAnswer::Exact(sequence)) => return Ok(sequence),
-                PastAnswer::Moment(MomentAnswer::TooEarly(from, since))
-                | PastAnswer::Forgotten(from, since) => {
-                    return Err(too_early(from, since));
-                }
-                PastAnswer::Moment(MomentAnswer::NoPast) => return Err(no_past()),
-                PastAnswer::Moment(MomentAnswer::NotYet) => {}
-                other => return Err(crate::metadata::unexpected(&other)),
+                MomentAnswer::Exact(sequence) => return Ok(sequence),
+                MomentAnswer::TooEarly(from, since) => return Err(too_early(from, since)),
+                MomentAnswer::NoPast => return Err(no_past()),
+                MomentAnswer::NotYet => {}
             }
             let is_over = matches!(moment, Moment::Second(second) if second <= self.now().seconds());
             if has_waited || !is_over {
@@ -63,28 +47,23 @@ impl Objects {
             // Nothing happened in the group since then. Any command moves its time on, before which no change can be dated.
             has_waited = true;
             let nothing = Discard { data: Vec::new() };
-            self.metadata.propose(group, nothing.into(), None).await.map_err(crate::refusal::s3_error)?;
+            self.metadata
+                .propose(route.group, nothing.into(), None)
+                .await
+                .map_err(crate::refusal::s3_error)?;
         }
     }
 
     /// Asks about a bucket's past.
-    pub async fn past(
+    pub async fn past<T, Q: TypedQuery<Answer = Option<Result<T, PastError>>>>(
         &self,
-        bucket: &BucketName,
-        query: PastQuery,
-    ) -> Result<(GroupId, PastAnswer), S3Error> {
-        let (route, _) = self.route(bucket).await?;
-        self.metadata.needs_level(route.group, FormatLevel::Three)?;
-        let question = |bucket| Query::Past { bucket, query: query.clone() };
-        let pick = |answer| match answer {
-            Answer::Past(answer) => Some(answer),
-            _ => None,
-        };
-        let (route, answer) = self.ask(bucket, question, pick).await?;
-        match answer {
-            PastAnswer::Forgotten(from, since) => Err(too_early(from, since)),
-            answer => Ok((route.group, answer)),
-        }
+        name: &BucketName,
+        query: impl Fn(BucketId) -> Q,
+    ) -> Result<T, S3Error> {
+        self.ask(name, query).await?.1.map_err(|error| match error {
+            PastError::NoPast => no_past(),
+            PastError::Forgotten(from, since) => too_early(from, since),
+        })
     }
 
     async fn past_version(
@@ -94,10 +73,7 @@ impl Objects {
         version: Option<VersionId>,
         at: Sequence,
     ) -> Result<PastVersion, S3Error> {
-        match self.past(bucket, PastQuery::Version { key: key.clone(), version, at }).await?.1 {
-            PastAnswer::Version(version) => Ok(*version),
-            other => Err(crate::metadata::unexpected(&other)),
-        }
+        Ok(*self.past(bucket, |bucket| GetPastVersion { bucket, key: key.clone(), version, at }).await?)
     }
 
     /// Finds what a read names, as of a sequence. `check` is first given the bucket and the number of changes of its
@@ -159,15 +135,10 @@ impl Objects {
         let Listing { bucket, filter, mut after, limit } = listing;
         let mut all = PastPage::default();
         loop {
-            let (filter, after_now) = (filter.clone(), after.take());
             let limit = limit - all.entries.len() - all.common_prefixes.len();
-            let query = match listed {
-                Listed::Current => PastQuery::Current { filter, after: after_now, limit, at },
-                Listed::Versions => PastQuery::Versions { filter, after: after_now, limit, at },
-            };
-            let PastAnswer::Page(page) = self.past(bucket, query).await?.1 else {
-                return Err(ErrorCode::InternalError.into());
-            };
+            let query =
+                |bucket| ListPast { bucket, listed, filter: filter.clone(), after: after.clone(), limit, at };
+            let page = self.past(bucket, query).await?;
             all.entries.extend(page.entries);
             all.common_prefixes.extend(page.common_prefixes);
             let is_empty = all.entries.is_empty() && all.common_prefixes.is_empty();

@@ -19,7 +19,7 @@ pub use control::{
     JoinStage, Levels, LossStep, RootKeysRequest, SettingsChange,
 };
 pub use losses::{Loss, Losses, NoLosses};
-pub use metadata::{Metadata, MetadataError, Proposal};
+pub use metadata::{Metadata, MetadataError, MetadataExt, Proposal};
 pub use proposer::Proposer;
 pub use storage::{
     BlobBody, BlobInfo, BlobPage, BlobReader, BodyAborted, DiskCondition, DiskState, DiskUsage, GroupFilter,

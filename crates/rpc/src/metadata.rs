@@ -4,8 +4,9 @@ use async_trait::async_trait;
 use esker_env::{Clock, Random};
 use esker_index::command::CommandBody;
 use esker_index::outcome::Outcome;
-use esker_index::query::{Answer, Query};
+use esker_index::query::{Answer, Query, TypedQuery};
 use esker_types::{FormatLevel, GroupId, RequestId, Timestamp};
+use futures::FutureExt as _;
 use std::time::Duration;
 
 /// A command before the leader dates it.
@@ -53,7 +54,7 @@ pub trait Metadata: Send + Sync + 'static {
     async fn propose(&self, group: GroupId, proposal: Proposal) -> Result<Outcome, MetadataError>;
 
     /// Answers a query linearizably: from rows that hold every command that was acknowledged before the call.
-    /// Bounded by the implementation's read deadline.
+    /// Bounded by the implementation's read deadline. Callers use [`MetadataExt::ask`].
     async fn query(&self, group: GroupId, query: Query) -> Result<Answer, MetadataError>;
 
     /// Whether this process has the group's leader, as far as it knows: upkeep that one node does for all is done
@@ -64,3 +65,20 @@ pub trait Metadata: Send + Sync + 'static {
     /// now, never lower. Whoever wants to use what a level adds asks here first.
     fn level(&self, group: GroupId) -> FormatLevel;
 }
+
+/// Typed queries, for every [`Metadata`].
+pub trait MetadataExt: Metadata {
+    /// [`Metadata::query`] with the query's own type of answer.
+    fn ask<Q: TypedQuery>(
+        &self,
+        group: GroupId,
+        query: Q,
+    ) -> impl Future<Output = Result<Q::Answer, MetadataError>> + Send {
+        self.query(group, query.into()).map(|answer| {
+            Q::take_answer(answer?)
+                .ok_or_else(|| MetadataError::Failed("it answered another kind of query".to_owned()))
+        })
+    }
+}
+
+impl<M: Metadata + ?Sized> MetadataExt for M {}

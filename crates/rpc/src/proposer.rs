@@ -1,10 +1,10 @@
 //! The metadata layer as background work uses it: no client waits, and no retry follows.
 
-use crate::metadata::{Metadata, MetadataError, Proposal};
+use crate::metadata::{Metadata, MetadataError, MetadataExt as _, Proposal};
 use esker_env::{Clock, Random};
 use esker_index::command::CommandBody;
 use esker_index::outcome::Outcome;
-use esker_index::query::{Answer, Query};
+use esker_index::query::TypedQuery;
 use esker_types::{FormatLevel, GroupId, Timestamp};
 use std::fmt;
 use std::sync::Arc;
@@ -51,8 +51,8 @@ impl Proposer {
     }
 
     /// Answers a query linearizably.
-    pub async fn query(&self, group: GroupId, query: Query) -> Result<Answer, MetadataError> {
-        self.metadata.query(group, query).await
+    pub async fn ask<Q: TypedQuery>(&self, group: GroupId, query: Q) -> Result<Q::Answer, MetadataError> {
+        self.metadata.ask(group, query).await
     }
 
     /// Random bits, for the ids of versions that a command makes.

@@ -10,9 +10,9 @@ use esker_env::{Disk, DiskError, Permissions, Random, read_file, write_atomicall
 use esker_gateway::IdentityKeys;
 use esker_iam::{IdentityKey, KeyMark, RootKeys};
 use esker_index::command::ChangeIdentities;
-use esker_index::query::{Answer, Query};
+use esker_index::query::ListIdentities;
 use esker_rpc::transport::PlainCalls;
-use esker_rpc::{ControlError, IdentityKeyBytes, Metadata, MetadataError};
+use esker_rpc::{ControlError, IdentityKeyBytes, Metadata, MetadataError, MetadataExt as _};
 use esker_types::{FormatLevel, GroupId, NodeId};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -270,18 +270,14 @@ impl KeyKeeper {
 
     /// Which key is in force, and the version of the identities that says so.
     async fn mark(&self) -> Result<(u64, Option<KeyMark>), KeyError> {
-        let query = Query::Identities { after: Some(KeyMark::BEFORE.to_owned()) };
-        match self.metadata.query(GroupId::DIRECTORY, query).await? {
-            Answer::Identities(page) => {
-                let mark = match page.entries.iter().find(|(name, _)| name == KeyMark::ROW) {
-                    // To take it for none would replace the cluster's key.
-                    Some((_, value)) => Some(KeyMark::read(value).ok_or(KeyError::Unreadable)?),
-                    None => None,
-                };
-                Ok((page.version, mark))
-            }
-            other => Err(MetadataError::Failed(format!("answered {other:?}")).into()),
-        }
+        let query = ListIdentities { after: Some(KeyMark::BEFORE.to_owned()) };
+        let page = self.metadata.ask(GroupId::DIRECTORY, query).await?;
+        let mark = match page.entries.iter().find(|(name, _)| name == KeyMark::ROW) {
+            // To take it for none would replace the cluster's key.
+            Some((_, value)) => Some(KeyMark::read(value).ok_or(KeyError::Unreadable)?),
+            None => None,
+        };
+        Ok((page.version, mark))
     }
 
     /// Asks the other nodes for the key in force.

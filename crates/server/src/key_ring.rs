@@ -7,8 +7,8 @@ use crate::settings::{MissingKeys, Settings};
 use esker_cluster::ViewHandle;
 use esker_iam::RingMark;
 use esker_index::command::ChangeIdentities;
-use esker_index::query::{Answer, Query};
-use esker_rpc::Metadata;
+use esker_index::query::{CountEnvelopes, ListIdentities};
+use esker_rpc::{Metadata, MetadataExt as _};
 use esker_seal::KeyRing;
 use esker_types::{FormatLevel, GroupId, NodeId, NodeRole};
 use std::collections::BTreeMap;
@@ -129,10 +129,7 @@ impl RingKeeper {
         let mut needed: BTreeMap<String, u64> =
             mark.active().map(|name| (name.to_owned(), 0)).into_iter().collect();
         for group in groups() {
-            let Answer::EnvelopeCounts(counts) = self.metadata.query(group, Query::EnvelopeCounts).await?
-            else {
-                return Err("another question was answered".into());
-            };
+            let counts = self.metadata.ask(group, CountEnvelopes).await?;
             counts.into_iter().for_each(|(name, count)| *needed.entry(name).or_default() += count);
         }
         needed.retain(|name, _| self.ring.as_ref().is_none_or(|ring| ring.get(name).is_none()));
@@ -146,10 +143,8 @@ impl RingKeeper {
 
     /// What the cluster knows, and the version of the identities that says so.
     async fn mark(&self) -> Result<(u64, RingMark), AnyError> {
-        let query = Query::Identities { after: Some(RingMark::BEFORE.to_owned()) };
-        let Answer::Identities(page) = self.metadata.query(GroupId::DIRECTORY, query).await? else {
-            return Err("another question was answered".into());
-        };
+        let query = ListIdentities { after: Some(RingMark::BEFORE.to_owned()) };
+        let page = self.metadata.ask(GroupId::DIRECTORY, query).await?;
         let row = page.entries.iter().find(|(name, _)| name == RingMark::ROW);
         let mark = row.map(|(_, value)| RingMark::read(value).ok_or("its row can't be read"));
         Ok((page.version, mark.transpose()?.unwrap_or_default()))

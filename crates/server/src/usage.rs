@@ -3,9 +3,9 @@
 //!
 //! They are read when they are asked for and not kept by the recorder, which would show a bucket for ever that is gone.
 
-use esker_index::query::{Answer, Query, Usage, UsageReport};
+use esker_index::query::{ListUsages, Usage, UsageReport};
 use esker_metric::{Metric, label, label_of};
-use esker_rpc::Metadata;
+use esker_rpc::{Metadata, MetadataExt as _};
 use esker_types::{BucketId, BucketName, FormatLevel, GroupId};
 use std::fmt::Write as _;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -80,8 +80,8 @@ async fn look(metadata: &dyn Metadata) -> String {
 async fn read(metadata: &dyn Metadata) -> Option<Vec<(BucketName, UsageReport)>> {
     let (mut buckets, mut after): (Vec<(BucketName, UsageReport)>, Option<BucketId>) = (Vec::new(), None);
     loop {
-        let page = Query::Usages { after, limit: BUCKETS_PER_PAGE };
-        let Ok(Answer::Usages(page)) = metadata.query(GroupId::DIRECTORY, page).await else { return None };
+        let page = ListUsages { after, limit: BUCKETS_PER_PAGE };
+        let page = metadata.ask(GroupId::DIRECTORY, page).await.ok()?;
         let Some((last, ..)) = page.last() else { return Some(buckets) };
         after = Some(*last);
         buckets.extend(page.into_iter().map(|(_, name, report)| (name, report)));

@@ -8,7 +8,7 @@ use crate::world::clock::SimTime;
 use crate::world::gateway::Reach;
 use crate::world::plan::{Ending, Scale, Versioning};
 use esker_checker::ReadOutcome;
-use esker_index::query::{Answer, GroupSummary, Query, VersionEntry};
+use esker_index::query::{GetGroupSummary, GetUsage, GroupSummary, VersionEntry};
 use esker_objects::upload::Upload;
 use esker_types::{BlobId, FormatLevel, GroupId, ObjectKey};
 use futures::{StreamExt as _, TryStreamExt as _};
@@ -135,15 +135,14 @@ async fn work_left(reach: &Reach) -> Result<Option<String>, String> {
     }
     let Session { objects, bucket, .. } = &reach.session;
     let (metadata, bucket) = (&objects.metadata, objects.route(bucket).await.map_err(text)?.0.bucket);
-    let usage = metadata.query(GroupId::DIRECTORY, Query::Usage { bucket, limit: 0 }).await;
+    let usage = metadata.ask(GroupId::DIRECTORY, GetUsage { bucket, limit: 0 }).await;
     let level = metadata.level(GroupId::DIRECTORY);
-    if level < FormatLevel::NEWEST || !matches!(&usage, Ok(Answer::Usage(Some(usage))) if usage.is_complete) {
+    if level < FormatLevel::NEWEST || !matches!(&usage, Ok(Some(usage)) if usage.is_complete) {
         return Ok(Some(format!("the upgrade: level {level}, {usage:?}")));
     }
-    match metadata.query(GroupId::DIRECTORY, Query::GroupSummary).await {
-        Ok(Answer::GroupSummary(GroupSummary { repairs: 0, .. })) => Ok(None),
-        Ok(Answer::GroupSummary(summary)) => Ok(Some(format!("{summary:?}"))),
-        Ok(other) => Err(format!("{other:?}")),
+    match metadata.ask(GroupId::DIRECTORY, GetGroupSummary).await {
+        Ok(GroupSummary { repairs: 0, .. }) => Ok(None),
+        Ok(summary) => Ok(Some(format!("{summary:?}"))),
         Err(error) => Err(error.to_string()),
     }
 }
@@ -217,8 +216,8 @@ async fn every_replica_has(reach: &Reach, blobs: &BTreeMap<BlobId, u64>) -> Resu
 
 /// Garbage, or a blob on a node that should not have it, if there is any.
 async fn left_over(reach: &Reach, blobs: &BTreeMap<BlobId, u64>) -> Result<Option<String>, String> {
-    match reach.session.objects.metadata.query(GroupId::DIRECTORY, Query::GroupSummary).await {
-        Ok(Answer::GroupSummary(summary)) if summary.garbage_entries == 0 && summary.garbage_bytes == 0 => {}
+    match reach.session.objects.metadata.ask(GroupId::DIRECTORY, GetGroupSummary).await {
+        Ok(summary) if summary.garbage_entries == 0 && summary.garbage_bytes == 0 => {}
         other => return Ok(Some(format!("{other:?}"))),
     }
     let view = reach.views.refresh().await.map_err(|error| error.to_string())?;

@@ -4,7 +4,7 @@ use async_trait::async_trait;
 use clap::ValueEnum;
 use esker_index::command::{CommandBody, DataCommand, Guard, ObjectCommand};
 use esker_index::outcome::{Done, Outcome};
-use esker_index::query::{Answer, Query};
+use esker_index::query::{Answer, FindUnheld, Query};
 use esker_rpc::testing::Delegate;
 use esker_rpc::{
     BlobBody, BlobReader, BlobStore, Metadata, MetadataError, Proposal, Storage, StorageError, StoredBlob,
@@ -76,7 +76,7 @@ impl Metadata for StaleReads {
 
     async fn query(&self, group: GroupId, query: Query) -> Result<Answer, MetadataError> {
         match MachineRows::of(&self.machine) {
-            Some(rows) if matches!(query, Query::Version { .. }) => {
+            Some(rows) if matches!(query, Query::GetVersion(_)) => {
                 esker_index::answer(&rows, &query).map_err(|error| MetadataError::Failed(error.to_string()))
             }
             _ => self.metadata.query(group, query).await,
@@ -105,7 +105,7 @@ impl Metadata for SweepHeld {
 
     async fn query(&self, group: GroupId, query: Query) -> Result<Answer, MetadataError> {
         match query {
-            Query::Unheld { data } => Ok(Answer::Unheld(data)),
+            Query::FindUnheld(FindUnheld { data }) => Ok(Answer::FindUnheld(data)),
             query => self.0.query(group, query).await,
         }
     }

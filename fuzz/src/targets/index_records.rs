@@ -4,7 +4,7 @@
 use bytes::Bytes;
 use esker_index::command::Command;
 use esker_index::outcome::OutcomeRecord;
-use esker_index::query::{Answer, Query};
+use esker_index::query::{Answer, Query, QueryKind};
 use esker_index::records::{
     AclRecord, BucketRecord, CompletedRecord, DataRecord, DirectoryEntry, GarbageRecord, GroupRecord,
     IdentitiesRecord, IdentityChangeRecord, IdentityRecord, ManifestRecord, NodeRecord, PartPage,
@@ -52,9 +52,9 @@ pub fn run(data: &[u8]) {
     if let Ok(query) = Query::decode(data.clone()) {
         assert_eq!(query.encode(), data, "a query has one encoding");
     }
-    if let Ok(answer) = Answer::decode(data.clone()) {
+    for answer in QueryKind::ALL.iter().filter_map(|kind| Answer::decode(*kind, data.clone()).ok()) {
         // An older version of a record in it is written in the newest.
-        assert_eq!(Answer::decode(answer.encode(FormatLevel::NEWEST)), Ok(answer));
+        assert_eq!(Answer::decode(answer.kind(), answer.encode(FormatLevel::NEWEST)), Ok(answer));
     }
     record::<OutcomeRecord>(&data);
     record::<GroupRecord>(&data);

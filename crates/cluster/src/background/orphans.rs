@@ -9,7 +9,7 @@ use crate::interrupted::Interrupted;
 use esker_durability::{Activity, StoredData, candidates};
 use esker_index::command::{CommandBody, Condemn};
 use esker_index::outcome::Done;
-use esker_index::query::{Answer, Query};
+use esker_index::query::FindUnheld;
 use esker_rpc::BlobInfo;
 use esker_types::{BlobId, DataId, GroupId, Timestamp};
 use std::collections::BTreeSet;
@@ -55,9 +55,7 @@ impl TaskContext {
 
     /// Condemns what the group does not hold of this data, and returns it.
     async fn condemn(&self, group: GroupId, data: Vec<DataId>) -> Result<BTreeSet<DataId>, Interrupted> {
-        let Answer::Unheld(unheld) = self.proposer.query(group, Query::Unheld { data }).await? else {
-            return Err(Interrupted::UnexpectedAnswer);
-        };
+        let unheld = self.proposer.ask(group, FindUnheld { data }).await?;
         if unheld.is_empty() {
             return Ok(BTreeSet::new());
         }

@@ -4,7 +4,7 @@ use super::fetch::{FetchError, Fetched};
 use super::task_context::TaskContext;
 use crate::interrupted::Interrupted;
 use esker_index::command::{CommandBody, Repaired};
-use esker_index::query::{Answer, Query};
+use esker_index::query::{FindUnheld, ListRepairs};
 use esker_rpc::{BlobInfo, STAT_MAX, StorageError};
 use esker_types::{BlobId, DataId, GroupId, blobs_of};
 use futures::StreamExt as _;
@@ -49,10 +49,8 @@ impl TaskContext {
     async fn repair_group(&self, group: GroupId) -> Result<u64, Interrupted> {
         let (mut after, mut pending) = (None, 0);
         loop {
-            let query = Query::Repairs { node: self.node, after, limit: ROWS_PER_PAGE };
-            let Answer::Repairs(rows) = self.proposer.query(group, query).await? else {
-                return Err(Interrupted::UnexpectedAnswer);
-            };
+            let query = ListRepairs { node: self.node, after, limit: ROWS_PER_PAGE };
+            let rows = self.proposer.ask(group, query).await?;
             let Some((last, _)) = rows.last() else { return Ok(pending) };
             after = Some(*last);
             let listed = rows.len();
@@ -129,11 +127,7 @@ impl TaskContext {
 
     /// Whether data of which no node has anything was deleted, according to its group. Then nothing needs repair.
     async fn is_unheld(&self, data: DataId, missing: usize) -> Result<bool, Interrupted> {
-        let Answer::Unheld(unheld) =
-            self.proposer.query(data.group(), Query::Unheld { data: vec![data] }).await?
-        else {
-            return Err(Interrupted::UnexpectedAnswer);
-        };
+        let unheld = self.proposer.ask(data.group(), FindUnheld { data: vec![data] }).await?;
         let deleted = unheld.contains(&data);
         if !deleted {
             // This also happens while the data is being deleted. Its row goes with the garbage entry then.

@@ -5,7 +5,7 @@ use super::task_context::TaskContext;
 use crate::interrupted::Interrupted;
 use crate::view::ClusterView;
 use esker_index::command::RecordLoss;
-use esker_index::query::{Answer, Query};
+use esker_index::query::{GetLoss, ListUnreadable};
 use esker_index::records::LossState;
 use esker_rpc::Proposer;
 use esker_types::{BlobId, FormatLevel, GroupId};
@@ -15,9 +15,9 @@ use esker_types::{BlobId, FormatLevel, GroupId};
 pub async fn report_unreadable(proposer: &Proposer, blob: BlobId) -> bool {
     let group = blob.data.group();
     if proposer.level(group) >= FormatLevel::Five {
-        match proposer.query(group, Query::Loss { data: blob.data }).await {
-            Ok(Answer::Loss(LossState::Accepted)) => return false,
-            Ok(Answer::Loss(LossState::Found)) => {}
+        match proposer.ask(group, GetLoss { data: blob.data }).await {
+            Ok(LossState::Accepted) => return false,
+            Ok(LossState::Found) => {}
             _ => {
                 let record = RecordLoss { state: LossState::Found, blobs: vec![blob] };
                 if let Err(error) = proposer.propose(group, record.into()).await {
@@ -78,10 +78,8 @@ impl TaskContext {
     async fn clear_readable(&self, group: GroupId) -> Result<(), Interrupted> {
         let mut after = None;
         loop {
-            let query = Query::Unreadable { after, limit: RecordLoss::BLOBS_MAX };
-            let Answer::Unreadable(page) = self.proposer.query(group, query).await? else {
-                return Err(Interrupted::UnexpectedAnswer);
-            };
+            let query = ListUnreadable { after, limit: RecordLoss::BLOBS_MAX };
+            let page = self.proposer.ask(group, query).await?;
             let Some(last) = page.last() else { return Ok(()) };
             after = Some(last.data);
             let (lengths, mut blobs) = (self.local.stat(&page).await?, Vec::new());

@@ -13,7 +13,7 @@ mod tasks;
 
 use crate::core::Core;
 use crate::service::LocalClient;
-use esker_index::query::BatchQuery;
+use esker_index::query::ListDueBatchJobs;
 use esker_index::records::{BatchFailure, BatchId};
 use esker_s3::S3Error;
 use esker_types::{FormatLevel, GroupId};
@@ -89,7 +89,9 @@ impl BatchRunner {
             }
             let now = self.core.now();
             // The metadata client has logged why a query failed.
-            let Ok(due) = self.core.batch_jobs(BatchQuery::Due { now, limit: QUEUE_PAGE }).await else {
+            let Ok(due) =
+                self.core.metadata.ask(GroupId::DIRECTORY, ListDueBatchJobs { now, limit: QUEUE_PAGE }).await
+            else {
                 continue;
             };
             for job in due {

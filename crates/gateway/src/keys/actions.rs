@@ -8,10 +8,9 @@ use esker_access::Action;
 use esker_client::api::{KeyList, KeyStatus};
 use esker_iam::RingMark;
 use esker_index::command::ChangeIdentities;
-use esker_index::query::{Answer, Query};
+use esker_index::query::{CountEnvelopes, GetTopology};
 use esker_objects::identities::Changed;
 use esker_objects::key_ring::{MasterKey, no_key_ring};
-use esker_objects::metadata::unexpected;
 use esker_s3::request::query::Query as Parameters;
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::{FormatLevel, GroupId, NodeRole};
@@ -78,17 +77,14 @@ pub(super) async fn active_key(core: &Core) -> Result<MasterKey, S3Error> {
 async fn mark(core: &Core) -> Result<(u64, RingMark), S3Error> {
     let directory = core.identities.refreshed().await?;
     let mut mark = directory.key_ring().cloned().unwrap_or_default();
-    match core.metadata.query(GroupId::DIRECTORY, Query::Topology { newer_than: 0 }).await? {
-        Answer::Topology(Some(topology)) => {
-            let gateways = topology
-                .nodes
-                .iter()
-                .filter(|(_, node)| node.takes_part() && node.info.roles.has(NodeRole::Gateway));
-            mark.set_gateways(gateways.map(|(id, _)| id.to_string()));
-        }
-        Answer::Topology(None) => {}
-        other => return Err(unexpected(&other)),
+    if let Some(topology) = core.metadata.ask(GroupId::DIRECTORY, GetTopology { newer_than: 0 }).await? {
+        let gateways = topology
+            .nodes
+            .iter()
+            .filter(|(_, node)| node.takes_part() && node.info.roles.has(NodeRole::Gateway));
+        mark.set_gateways(gateways.map(|(id, _)| id.to_string()));
     }
+
     Ok((directory.version(), mark))
 }
 
@@ -96,10 +92,7 @@ async fn list(core: &Core) -> Result<KeyList, S3Error> {
     let (_, mark) = mark(core).await?;
     let mut counts = Vec::new();
     for group in &core.settings.data_groups {
-        match core.metadata.query(*group, Query::EnvelopeCounts).await? {
-            Answer::EnvelopeCounts(of_group) => counts.extend(of_group),
-            other => return Err(unexpected(&other)),
-        }
+        counts.extend(core.metadata.ask(*group, CountEnvelopes).await?);
     }
     let keys = mark.keys().map(|(name, fingerprint)| KeyStatus {
         name: name.to_owned(),

@@ -3,8 +3,9 @@
 use super::actions::refused;
 use crate::core::Core;
 use esker_index::command::Rewrap;
-use esker_index::query::{Answer, KeyFilter, Query, UploadEntry, VersionEntry, VersionMarker};
-use esker_objects::metadata::unexpected;
+use esker_index::query::{
+    KeyFilter, ListDirectory, ListUploads, ListVersions, UploadEntry, VersionEntry, VersionMarker,
+};
 use esker_objects::route::Route;
 use esker_s3::S3Error;
 use esker_types::{BucketName, GroupId, UploadId, VersionId};
@@ -46,13 +47,9 @@ impl Position {
         core: &Core,
         after: Option<String>,
     ) -> Result<Option<Position>, S3Error> {
-        let query = Query::Directories { prefix: String::new(), after, limit: 1 };
-        match core.metadata.query(GroupId::DIRECTORY, query).await? {
-            Answer::Directories { entries, .. } => {
-                Ok(entries.first().map(|(name, _)| Position::start(name.as_str(), List::Uploads)))
-            }
-            other => Err(unexpected(&other)),
-        }
+        let query = ListDirectory { prefix: String::new(), after, limit: 1 };
+        let page = core.metadata.ask(GroupId::DIRECTORY, query).await?;
+        Ok(page.entries.first().map(|(name, _)| Position::start(name.as_str(), List::Uploads)))
     }
 
     pub(super) fn parse(text: &str) -> Result<Position, S3Error> {
@@ -70,17 +67,9 @@ impl Position {
 
     pub(super) async fn uploads(&self, core: &Core) -> Result<Page<UploadEntry>, S3Error> {
         let after = self.after.clone().map(|(key, id)| (key, id.as_deref().and_then(UploadId::parse)));
-        let question = |bucket| Query::Uploads {
-            bucket,
-            filter: KeyFilter::default(),
-            after: after.clone(),
-            limit: PAGE,
-        };
-        let pick = |answer| match answer {
-            Answer::Uploads(page) => Some(page),
-            _ => None,
-        };
-        let (route, page) = core.ask(&self.bucket_name()?, question, pick).await?;
+        let question =
+            |bucket| ListUploads { bucket, filter: KeyFilter::default(), after: after.clone(), limit: PAGE };
+        let (route, page) = core.ask(&self.bucket_name()?, question).await?;
         Ok(Page { route, entries: page.entries, next: page.next.map(|(key, id)| self.behind(key, id)) })
     }
 
@@ -89,17 +78,9 @@ impl Position {
             .after
             .clone()
             .map(|(key, id)| VersionMarker { key, version: id.and_then(|id| VersionId::parse(&id).ok()) });
-        let question = |bucket| Query::Versions {
-            bucket,
-            filter: KeyFilter::default(),
-            after: after.clone(),
-            limit: PAGE,
-        };
-        let pick = |answer| match answer {
-            Answer::Versions(page) => Some(page),
-            _ => None,
-        };
-        let (route, page) = core.ask(&self.bucket_name()?, question, pick).await?;
+        let question =
+            |bucket| ListVersions { bucket, filter: KeyFilter::default(), after: after.clone(), limit: PAGE };
+        let (route, page) = core.ask(&self.bucket_name()?, question).await?;
         Ok(Page {
             route,
             entries: page.entries,

@@ -5,7 +5,7 @@ use crate::reply::{Reply, xml};
 use bytes::Bytes;
 use esker_index::command::{BatchChange, CreateBatchJob};
 use esker_index::outcome::Refusal;
-use esker_index::query::BatchQuery;
+use esker_index::query::ListBatchJobs;
 use esker_index::records::{BatchDefinition, BatchId, BatchJob, BatchStatus};
 use esker_objects::metadata::ProposeError;
 use esker_objects::refusal::s3_error;
@@ -101,7 +101,8 @@ async fn list(cx: OpContext<'_>, from: BatchId, names: &[String], limit: usize) 
     if names.is_empty() {
         statuses.extend(BatchStatus::ALL.map(|(status, _)| status));
     }
-    let jobs = cx.core.batch_jobs(BatchQuery::List { from, statuses, limit: limit + 1 }).await?;
+    let jobs =
+        cx.core.metadata.ask(GroupId::DIRECTORY, ListBatchJobs { from, statuses, limit: limit + 1 }).await?;
     Ok(result("ListJobsResult", |w| {
         if let Some(next) = jobs.get(limit) {
             w.plain("NextToken", JobId(next.id.number));

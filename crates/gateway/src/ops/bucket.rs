@@ -5,9 +5,9 @@ use super::{OpBody, OpContext};
 use crate::reply::{Reply, ReplyExt as _, empty, xml};
 use esker_index::command::{PurgeBucket, SealBucket};
 use esker_index::outcome::{Done, Refusal, Step};
-use esker_index::query::{Answer, Query};
+use esker_index::query::ListDirectory;
 use esker_objects::headers::BUCKET_REGION;
-use esker_objects::metadata::{ProposeError, unexpected};
+use esker_objects::metadata::ProposeError;
 use esker_objects::new_bucket::{self, Creation};
 use esker_objects::refusal::s3_error;
 use esker_objects::route::{Freshness, Route};
@@ -27,16 +27,13 @@ const LENIENT_REGION: &str = "us-east-1";
 pub(super) async fn list(cx: OpContext<'_>, input: &ListBuckets) -> Result<Reply, S3Error> {
     let region = &cx.core.settings.region;
     let elsewhere = input.bucket_region.as_ref().is_some_and(|wanted| wanted != region);
-    let query = Query::Directories {
+    let query = ListDirectory {
         prefix: input.prefix.clone(),
         after: input.resume_after.clone(),
         limit: input.max_buckets.map_or(LIST_BUCKETS_MAX, usize::from),
     };
-    let (entries, more) = match cx.core.metadata.query(GroupId::DIRECTORY, query).await? {
-        _ if elsewhere => (Vec::new(), false),
-        Answer::Directories { entries, more } => (entries, more),
-        other => return Err(unexpected(&other)),
-    };
+    let page = cx.core.metadata.ask(GroupId::DIRECTORY, query).await?;
+    let (entries, more) = if elsewhere { (Vec::new(), false) } else { (page.entries, page.more) };
     let next = entries.last().map(|(name, _)| name.clone()).filter(|_| more);
     let account = cx.owner_name()?;
     let buckets = entries

@@ -4,10 +4,10 @@ use super::OpContext;
 use super::list_objects::{checksum_kind, storage_class};
 use crate::reply::{Reply, xml};
 use esker_index::query::{
-    self, Answer, KeyFilter, PastEntry, PastMarker, PastPage, Query, VersionMarker, VersionsPage,
+    self, KeyFilter, ListVersions, Listed, PastEntry, PastMarker, PastPage, VersionMarker, VersionsPage,
 };
 use esker_index::records::VersionBody;
-use esker_objects::view::{Listed, Listing};
+use esker_objects::view::Listing;
 use esker_s3::S3Error;
 use esker_s3::request::operation::{ListObjectVersions, VersionsMarker};
 use esker_s3::xml::results::{ListVersionsResult, Owner, VersionEntry, VersionKind};
@@ -20,17 +20,13 @@ pub(super) async fn run(cx: OpContext<'_>, request: &ListObjectVersions) -> Resu
         return Box::pin(run_at(cx, request, filter, at)).await;
     }
     let after = marker.clone().map(|marker| VersionMarker { key: marker.key, version: marker.version });
-    let query = |bucket| Query::Versions {
+    let query = |bucket| ListVersions {
         bucket,
         filter: filter.clone(),
         after: after.clone(),
         limit: usize::from(*max_keys),
     };
-    let pick = |answer| match answer {
-        Answer::Versions(page) => Some(page),
-        _ => None,
-    };
-    let (_, page) = cx.core.ask(bucket, query, pick).await?;
+    let (_, page) = cx.core.ask(bucket, query).await?;
     let VersionsPage { entries, common_prefixes, next } = page;
     let owner = cx.owner()?;
     let present = |entry| shown(cx, PastEntry { entry, removed: None }, &owner);

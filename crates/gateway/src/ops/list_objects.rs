@@ -2,8 +2,8 @@
 
 use super::OpContext;
 use crate::reply::{Reply, xml};
-use esker_index::query::{Answer, CurrentPage, KeyFilter, PastEntry, PastMarker, PastPage, Query};
-use esker_objects::view::{Listed, Listing};
+use esker_index::query::{CurrentPage, KeyFilter, ListCurrent, Listed, PastEntry, PastMarker, PastPage};
+use esker_objects::view::Listing;
 use esker_s3::S3Error;
 use esker_s3::request::operation::{ListObjects, ListObjectsV2, OwnerField};
 use esker_s3::xml::results::{
@@ -63,12 +63,8 @@ async fn page(
         let PastPage { entries, common_prefixes, next } = page;
         return Ok(Page { entries, common_prefixes, next: next.map(|next| next.key) });
     }
-    let query = |bucket| Query::Current { bucket, filter: filter.clone(), after: after.clone(), limit };
-    let pick = |answer| match answer {
-        Answer::Current(page) => Some(page),
-        _ => None,
-    };
-    let (_, CurrentPage { entries, common_prefixes, next }) = cx.core.ask(bucket, query, pick).await?;
+    let query = |bucket| ListCurrent { bucket, filter: filter.clone(), after: after.clone(), limit };
+    let (_, CurrentPage { entries, common_prefixes, next }) = cx.core.ask(bucket, query).await?;
     let entries = entries.into_iter().map(|entry| PastEntry { entry, removed: None }).collect();
     Ok(Page { entries, common_prefixes, next })
 }

@@ -1,9 +1,9 @@
 //! Keeps accounts within their quotas. Only an account that has one has a row, so that others' writes have none to update.
 
 use super::{Applied, Context, done};
-use crate::answer::usage::of_account;
 use crate::command::PutAccountQuota;
 use crate::keys;
+use crate::query::usage::of_account;
 use crate::records::AccountUsage;
 use crate::rows::{Rows, RowsError};
 use crate::store::load;

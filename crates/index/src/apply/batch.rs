@@ -1,10 +1,10 @@
 //! The life of a batch job (jobs-events 19, 20, 25).
 
 use super::{Applied, Context, done, or_refuse, refuse};
-use crate::answer::batch::failures;
 use crate::command::{BatchChange, ChangeBatchJob, CreateBatchJob};
 use crate::keys;
 use crate::outcome::Refusal;
+use crate::query::batch::failures;
 use crate::records::{
     BatchDefinition, BatchFailure, BatchId, BatchJob, BatchProgress, BatchStatus as Status,
 };

@@ -299,13 +299,13 @@ impl Payload for RecordLoss {
     }
 }
 
-pub(crate) fn write_blobs<'w>(w: &'w mut Writer, blobs: &[BlobId]) -> &'w mut Writer {
+fn write_blobs<'w>(w: &'w mut Writer, blobs: &[BlobId]) -> &'w mut Writer {
     w.list(blobs, |w, blob| {
         w.raw(blob.data.as_bytes()).u32(blob.chunk);
     })
 }
 
-pub(crate) fn read_blobs(r: &mut Reader) -> Result<Vec<BlobId>, Malformed> {
+fn read_blobs(r: &mut Reader) -> Result<Vec<BlobId>, Malformed> {
     r.list(|r| Ok(BlobId { data: read_data(r)?, chunk: r.u32()? }))
 }
 

@@ -49,7 +49,7 @@ impl Payload for ChangeIdentities {
     }
 }
 
-pub(crate) fn write_changes(w: &mut Writer, changes: &[(String, Option<Bytes>)]) {
+fn write_changes(w: &mut Writer, changes: &[(String, Option<Bytes>)]) {
     w.list(changes, |w, (name, value)| {
         w.text(name).option(value.as_ref(), |w, value| {
             w.bytes(value);
@@ -57,6 +57,6 @@ pub(crate) fn write_changes(w: &mut Writer, changes: &[(String, Option<Bytes>)])
     });
 }
 
-pub(crate) fn read_changes(r: &mut Reader) -> Result<Vec<(String, Option<Bytes>)>, Malformed> {
+fn read_changes(r: &mut Reader) -> Result<Vec<(String, Option<Bytes>)>, Malformed> {
     r.list(|r| Ok((r.text()?, r.option(Reader::bytes)?)))
 }

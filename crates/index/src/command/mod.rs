@@ -39,13 +39,11 @@ pub use data::{
     Condemn, DataCommand, Discard, ForgetRepairs, HoldGarbage, Reclaim, ReclaimSteps, RecordLoss,
     ReleaseGarbage, RenewGarbageHold, Repaired,
 };
-pub(crate) use data::{read_blobs, write_blobs};
 pub use encryption::{EncryptVersion, EncryptionCommand, EnvelopeHolder, NewEnvelope, Rewrap};
 use esker_types::{DataId, FormatLevel, RequestId, Timestamp};
 use fields::{Extensible, Fields};
 pub use guards::{Guard, Guarded, SeenVersion};
 pub use identities::{ChangeIdentities, IdentityCommand};
-pub(crate) use identities::{read_changes, write_changes};
 pub use lifecycle::{LifecycleCommand, PutLifecycleWalk};
 pub use objects::{CopyObject, DeleteObject, ObjectCommand, PutObject};
 pub use removal::{Expected, ExpireObjects, KeyRemovals, RemoveVersions, VersionRemoval};

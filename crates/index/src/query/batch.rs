@@ -1,110 +1,126 @@
-//! Queries about batch jobs, and their answers.
+//! Batch jobs (group 0).
 
-use crate::codec::{Malformed, Reader, Writer};
-use crate::records::{BatchDefinition, BatchFailure, BatchId, BatchJob, BatchStatus, Record as _};
-use esker_types::Timestamp;
+use super::QuerySpec;
+use super::scan::{collect, decode};
+use super::spec::BATCH;
+use super::wire::{wire, wire_records};
+use crate::keys;
+use crate::records::{BatchDefinition, BatchFailure, BatchId, BatchJob, BatchStatus};
+use crate::rows::{ReadRows, RowsError};
+use crate::store::load;
+use esker_types::{FormatLevel, Timestamp};
 
-/// A query about batch jobs.
+wire_records! { inline: BatchId, BatchJob, BatchDefinition, BatchFailure }
+wire! { BatchStatus: |status, w| w.u8(*status as u8), |r| BatchStatus::read(r); }
+
+/// One job.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum BatchQuery {
-    /// One job. Answered by [`BatchAnswer::Job`].
-    Job(BatchId),
-    /// An account's jobs in order of their ids. Answered by [`BatchAnswer::Jobs`].
-    List {
-        /// The account, and the lowest number.
-        from: BatchId,
-        /// Only jobs with one of these.
-        statuses: Vec<BatchStatus>,
-        /// Most jobs.
-        limit: usize,
-    },
-    /// The jobs that need a gateway, most urgent first. Answered by [`BatchAnswer::Jobs`].
-    Due {
-        /// The asker's time.
-        now: Timestamp,
-        /// Most jobs.
-        limit: usize,
-    },
-    /// A job's failed tasks in order. Answered by [`BatchAnswer::Failures`].
-    Failures {
-        /// The job.
-        id: BatchId,
-        /// The lowest task.
-        from: u64,
-        /// Most tasks.
-        limit: usize,
-    },
+pub struct GetBatchJob {
+    /// The job.
+    pub id: BatchId,
 }
+wire! { GetBatchJob { [1] id } }
 
-/// The answer to a [`BatchQuery`].
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum BatchAnswer {
-    /// The job, if it exists.
-    Job(Option<Box<(BatchJob, BatchDefinition)>>),
-    /// Jobs.
-    Jobs(Vec<BatchJob>),
-    /// Failed tasks by number; none once the job has ended, since their rows are then removed.
-    Failures(Option<Vec<(u64, BatchFailure)>>),
-}
+impl QuerySpec for GetBatchJob {
+    const NUMBER: u8 = BATCH;
+    const ANSWER_TAG: &'static [u8] = &[BATCH, 1];
+    const LEVEL: FormatLevel = FormatLevel::Four;
+    type Answer = Option<Box<(BatchJob, BatchDefinition)>>;
 
-impl BatchQuery {
-    pub(super) fn write<'w>(&self, w: &'w mut Writer) -> &'w mut Writer {
-        match self {
-            BatchQuery::Job(id) => id.write(w.u8(1)),
-            BatchQuery::List { from, statuses, limit } => {
-                from.write(w.u8(2));
-                w.count(*limit).list(statuses, |w, status| {
-                    w.u8(*status as u8);
-                });
-            }
-            BatchQuery::Due { now, limit } => {
-                w.u8(3).time(*now).count(*limit);
-            }
-            BatchQuery::Failures { id, from, limit } => {
-                id.write(w.u8(4));
-                w.u64(*from).count(*limit);
-            }
-        }
-        w
+    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+        Ok(job(rows, self.id)?.zip(load(rows, &keys::batch_definition(self.id))?).map(Box::new))
     }
+}
 
-    pub(super) fn read(r: &mut Reader) -> Result<BatchQuery, Malformed> {
-        Ok(match r.u8()? {
-            1 => BatchQuery::Job(BatchId::read(r)?),
-            2 => BatchQuery::List {
-                from: BatchId::read(r)?,
-                limit: r.count()?,
-                statuses: r.list(BatchStatus::read)?,
-            },
-            3 => BatchQuery::Due { now: r.time()?, limit: r.count()? },
-            4 => BatchQuery::Failures { id: BatchId::read(r)?, from: r.u64()?, limit: r.count()? },
-            _ => return Err(r.malformed()),
+/// An account's jobs in order of their ids.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ListBatchJobs {
+    /// The account, and the lowest number.
+    pub from: BatchId,
+    /// Only jobs with one of these.
+    pub statuses: Vec<BatchStatus>,
+    /// Most jobs.
+    pub limit: usize,
+}
+wire! { ListBatchJobs { [2] from, limit, statuses } }
+
+impl QuerySpec for ListBatchJobs {
+    const NUMBER: u8 = BATCH;
+    const ANSWER_TAG: &'static [u8] = &[BATCH, 2];
+    const LEVEL: FormatLevel = FormatLevel::Four;
+    type Answer = Vec<BatchJob>;
+
+    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+        let end = keys::prefix_end(&keys::batch_jobs(self.from.account));
+        collect(rows, &keys::batch_job(self.from), &end, self.limit, &mut |row, value| {
+            let job: BatchJob = decode(row, value.clone())?;
+            Ok(self.statuses.contains(&job.status).then_some(job))
         })
     }
 }
 
-impl BatchAnswer {
-    pub(super) fn write<'w>(&self, w: &'w mut Writer) -> &'w mut Writer {
-        match self {
-            BatchAnswer::Job(found) => w.u8(1).option(found.as_deref(), |w, (job, definition)| {
-                job.write(w);
-                definition.write(w);
-            }),
-            BatchAnswer::Jobs(jobs) => w.u8(2).list(jobs, |w, job| job.write(w)),
-            BatchAnswer::Failures(failures) => w.u8(3).option(failures.as_deref(), |w, failures| {
-                w.list(failures, |w, (task, failure)| failure.write(w.u64(*task)));
-            }),
-        }
-    }
+/// The jobs that need a gateway, most urgent first.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ListDueBatchJobs {
+    /// The asker's time.
+    pub now: Timestamp,
+    /// Most jobs.
+    pub limit: usize,
+}
+wire! { ListDueBatchJobs { [3] now, limit } }
 
-    pub(super) fn read(r: &mut Reader) -> Result<BatchAnswer, Malformed> {
-        Ok(match r.u8()? {
-            1 => {
-                BatchAnswer::Job(r.option(|r| Ok(Box::new((BatchJob::read(r)?, BatchDefinition::read(r)?))))?)
-            }
-            2 => BatchAnswer::Jobs(r.list(BatchJob::read)?),
-            3 => BatchAnswer::Failures(r.option(|r| r.list(|r| Ok((r.u64()?, BatchFailure::read(r)?))))?),
-            _ => return Err(r.malformed()),
-        })
+impl QuerySpec for ListDueBatchJobs {
+    const NUMBER: u8 = BATCH;
+    const ANSWER_TAG: &'static [u8] = &[BATCH, 2];
+    const LEVEL: FormatLevel = FormatLevel::Four;
+    type Answer = Vec<BatchJob>;
+
+    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+        let (start, end) = (keys::batch_queue_from(Timestamp(0)), keys::batch_queue_from(self.now));
+        let ids = collect(rows, &start, &end, self.limit, &mut |row, id| decode(row, id.clone()).map(Some))?;
+        ids.into_iter().filter_map(|id| job(rows, id).transpose()).collect()
     }
+}
+
+/// A job's failed tasks in order of their numbers.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ListBatchFailures {
+    /// The job.
+    pub id: BatchId,
+    /// The lowest task.
+    pub from: u64,
+    /// Most tasks.
+    pub limit: usize,
+}
+wire! { ListBatchFailures { [4] id, from, limit } }
+
+impl QuerySpec for ListBatchFailures {
+    const NUMBER: u8 = BATCH;
+    const ANSWER_TAG: &'static [u8] = &[BATCH, 3];
+    const LEVEL: FormatLevel = FormatLevel::Four;
+    /// None once the job has ended, since their rows are then removed.
+    type Answer = Option<Vec<(u64, BatchFailure)>>;
+
+    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+        let open = job(rows, self.id)?.filter(|job| !job.status.is_final());
+        open.map(|_| failures(rows, self.id, self.from, self.limit)).transpose()
+    }
+}
+
+fn job<R: ReadRows + ?Sized>(rows: &R, id: BatchId) -> Result<Option<BatchJob>, RowsError> {
+    load(rows, &keys::batch_job(id))
+}
+
+/// Up to `limit` of a job's failed tasks, from task `from` on.
+pub(crate) fn failures<R: ReadRows + ?Sized>(
+    rows: &R,
+    id: BatchId,
+    from: u64,
+    limit: usize,
+) -> Result<Vec<(u64, BatchFailure)>, RowsError> {
+    let end = keys::prefix_end(&keys::batch_definition(id));
+    collect(rows, &keys::batch_failure(id, from), &end, limit, &mut |row, value| {
+        let task = keys::split_batch_failure(row).ok_or_else(|| RowsError::corrupt(row, "malformed key"))?;
+        Ok(Some((task, decode(row, value.clone())?)))
+    })
 }

@@ -1,7 +1,49 @@
-//! What a cluster's nodes see of it.
+//! The topology, repair work and counters.
 
-use crate::records::{NodeRecord, PlacementState};
-use esker_types::{ClusterSettings, NodeId, Timestamp};
+use super::QuerySpec;
+use super::scan::{collect, decode};
+use super::wire::{wire, wire_records};
+use crate::keys;
+use crate::records::{
+    GroupRecord, NodeRecord, PlacementState, RepairRecord, TopologyRecord, read_settings, write_settings,
+};
+use crate::rows::{ReadRows, RowsError};
+use crate::store::{envelope_counts, load, records_under};
+use esker_types::{ClusterSettings, DataId, FormatLevel, NodeId, Timestamp};
+
+wire_records! { versioned: NodeRecord, PlacementState }
+wire! { ClusterSettings: |settings, w| write_settings(w, *settings), |r| read_settings(r); }
+
+/// The nodes and where blobs belong (group 0).
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct GetTopology {
+    /// The version that the asker knows; 0 if none.
+    pub newer_than: u64,
+}
+wire! { GetTopology { newer_than } }
+
+impl QuerySpec for GetTopology {
+    const NUMBER: u8 = 12;
+    /// None if there is no newer one.
+    type Answer = Option<Topology>;
+
+    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+        let record: TopologyRecord = load(rows, &keys::topology())?.unwrap_or_default();
+        if record.version <= self.newer_than {
+            return Ok(None);
+        }
+        let mut nodes: Vec<(NodeId, NodeRecord)> = records_under(rows, &keys::nodes(), keys::split_node)?;
+        nodes.extend(records_under::<NodeRecord, _, _>(rows, &keys::removed_nodes(), keys::split_node)?);
+        nodes.sort_by_key(|(node, _)| *node);
+        let placements: Vec<((), PlacementState)> = records_under(rows, &keys::placements(), |_| Some(()))?;
+        Ok(Some(Topology {
+            version: record.version,
+            settings: record.settings,
+            nodes,
+            placements: placements.into_iter().map(|(_, placement)| placement).collect(),
+        }))
+    }
+}
 
 /// All nodes, and where all blobs belong, as of one moment.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
@@ -15,6 +57,61 @@ pub struct Topology {
     /// The placement groups, each at the place of its number; empty before they are made.
     pub placements: Vec<PlacementState>,
 }
+wire! { Topology { version, settings, nodes, placements } }
+
+/// The data that a node has to repair, in order of the ids.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ListRepairs {
+    /// The node.
+    pub node: NodeId,
+    /// Data ids are greater than this.
+    pub after: Option<DataId>,
+    /// Most entries.
+    pub limit: usize,
+}
+wire! { ListRepairs { node, after, limit } }
+
+impl QuerySpec for ListRepairs {
+    const NUMBER: u8 = 13;
+    /// Data ids and their lengths in bytes.
+    type Answer = Vec<(DataId, u64)>;
+
+    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+        let Self { node, after, limit } = *self;
+        let prefix = keys::node_repairs(node);
+        let start = match after {
+            None => prefix.clone(),
+            Some(after) => [keys::repair(node, after), vec![0]].concat(),
+        };
+        collect(rows, &start, &keys::prefix_end(&prefix), limit, &mut |row, value| {
+            let (_, data) =
+                keys::split_repair(row).ok_or_else(|| RowsError::corrupt(row, "malformed key"))?;
+            let record: RepairRecord = decode(row, value.clone())?;
+            Ok(Some((data, record.length)))
+        })
+    }
+}
+
+/// What the group counts.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct GetGroupSummary;
+wire! { GetGroupSummary {} }
+
+impl QuerySpec for GetGroupSummary {
+    const NUMBER: u8 = 14;
+    const IS_LOOKUP: bool = true;
+    type Answer = GroupSummary;
+
+    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+        let group: GroupRecord = load(rows, &keys::group())?.unwrap_or_default();
+        Ok(GroupSummary {
+            time: group.time,
+            repairs: group.repairs,
+            garbage_entries: group.garbage_entries,
+            garbage_bytes: group.garbage_bytes,
+        })
+    }
+}
 
 /// What a group counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
@@ -27,4 +124,21 @@ pub struct GroupSummary {
     pub garbage_entries: u64,
     /// Bytes of data that the entries have left to reclaim.
     pub garbage_bytes: u64,
+}
+wire! { GroupSummary { time, repairs, garbage_entries, garbage_bytes } }
+
+/// How many envelopes need each key of the ring.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct CountEnvelopes;
+wire! { CountEnvelopes {} }
+
+impl QuerySpec for CountEnvelopes {
+    const NUMBER: u8 = 60;
+    const LEVEL: FormatLevel = FormatLevel::Four;
+    /// Names of keys, in order, with counts above 0.
+    type Answer = Vec<(String, u64)>;
+
+    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+        envelope_counts(rows)
+    }
 }

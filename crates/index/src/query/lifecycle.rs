@@ -1,9 +1,70 @@
-//! The buckets that have lifecycle rules.
+//! Finds the buckets that have lifecycle rules, unless these are paused.
 
-use crate::codec::{Malformed, Reader, Writer};
-use crate::records::{LifecycleWalk, Record as _, read_versioning, versioning_number};
+use super::QuerySpec;
+use super::scan::collect;
+use super::wire::{wire, wire_records};
+use crate::keys;
+use crate::records::{LifecycleWalk, SettingKind, SettingRecord};
+use crate::rows::{ReadRows, RowsError};
+use crate::store::{history, load, open_bucket};
 use bytes::Bytes;
-use esker_types::{BucketId, BucketName, Sequence, VersioningState};
+use esker_types::{BucketId, BucketName, FormatLevel, Sequence, VersioningState};
+
+/// An answer ends with the bucket whose rules take it past so many bytes.
+const RULES_BYTES_MAX: usize = 1 << 20;
+
+wire_records! { inline: LifecycleWalk }
+
+/// The buckets that have lifecycle rules, in order of their ids.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ListLifecycleBuckets {
+    /// Ids are greater than this.
+    pub after: Option<BucketId>,
+    /// Most buckets.
+    pub limit: usize,
+}
+wire! { ListLifecycleBuckets { after, limit } }
+
+impl QuerySpec for ListLifecycleBuckets {
+    const NUMBER: u8 = 30;
+    const LEVEL: FormatLevel = FormatLevel::Three;
+    /// Empty if there are no more.
+    type Answer = Vec<LifecycleBucket>;
+
+    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+        let Self { after, limit } = *self;
+        let (mut found, mut bytes) = (Vec::new(), 0);
+        let mut from = after.map_or(Some(0), |after| after.0.checked_add(1));
+        while let Some(next) = from
+            && found.len() < limit
+            && bytes < RULES_BYTES_MAX
+        {
+            let Some((bucket, kind)) = first_setting(rows, BucketId(next))? else { break };
+            from = bucket.0.checked_add(1);
+            if kind > SettingKind::LIFECYCLE {
+                continue;
+            }
+            let setting: Option<SettingRecord> =
+                load(rows, &keys::bucket_setting(bucket, SettingKind::LIFECYCLE))?;
+            let (Some(setting), Some(record)) = (setting, open_bucket(rows, bucket)?) else { continue };
+            if history(rows, bucket)?.is_lifecycle_paused {
+                continue;
+            }
+            bytes += setting.value.len();
+            found.push(LifecycleBucket {
+                bucket,
+                name: record.name,
+                versioning: record.versioning,
+                sequence: record.sequence,
+                versions: record.versions,
+                settings: record.settings,
+                rules: setting.value,
+                walk: load(rows, &keys::lifecycle_walk(bucket))?,
+            });
+        }
+        Ok(found)
+    }
+}
 
 /// A bucket with lifecycle rules, and all that decides whether to look through it now.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -25,22 +86,17 @@ pub struct LifecycleBucket {
     /// The last walk over it.
     pub walk: Option<LifecycleWalk>,
 }
+wire! { LifecycleBucket { bucket, name, versioning, sequence, versions, settings, rules, walk } }
 
-pub(super) fn write(w: &mut Writer, bucket: &LifecycleBucket) {
-    w.u64(bucket.bucket.0).text(bucket.name.as_str()).u8(versioning_number(bucket.versioning));
-    w.u64(bucket.sequence.0).u64(bucket.versions).u64(bucket.settings).bytes(&bucket.rules);
-    w.option(bucket.walk.as_ref(), |w, walk| walk.write(w));
-}
-
-pub(super) fn read(r: &mut Reader) -> Result<LifecycleBucket, Malformed> {
-    Ok(LifecycleBucket {
-        bucket: BucketId(r.u64()?),
-        name: BucketName::parse(&r.text()?).map_err(|_| r.malformed())?,
-        versioning: read_versioning(r)?,
-        sequence: Sequence(r.u64()?),
-        versions: r.u64()?,
-        settings: r.u64()?,
-        rules: r.bytes()?,
-        walk: r.option(LifecycleWalk::read)?,
-    })
+/// The first setting of this bucket or of the next one that has any.
+fn first_setting<R: ReadRows + ?Sized>(
+    rows: &R,
+    from: BucketId,
+) -> Result<Option<(BucketId, SettingKind)>, RowsError> {
+    let first = collect(rows, &keys::bucket_settings(from), &keys::settings_end(), 1, &mut |row, _| {
+        keys::split_bucket_setting(row)
+            .map(Some)
+            .ok_or_else(|| RowsError::corrupt(row, "bad key of a setting"))
+    });
+    Ok(first?.pop())
 }

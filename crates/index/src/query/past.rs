@@ -1,99 +1,74 @@
-//! Questions about the past of a bucket, which groups of level 3 keep, and their answers.
+//! The past of buckets. An answer is none if the bucket does not exist or is sealed.
 
-use super::encode::{read_key, write_text_option};
-use super::{KeyFilter, VersionEntry};
+mod differences;
+mod lists;
+mod view;
+
+use self::differences::Earlier;
+use self::view::View;
+use super::spec::PAST;
+use super::wire::wire;
+use super::{KeyFilter, QuerySpec, VersionEntry, Wire};
 use crate::codec::{Malformed, Reader, Writer};
+use crate::keys;
+use crate::past;
 use crate::records::undo::{read_moment, write_moment};
-use crate::records::{
-    ManifestRecord, Record as _, read_version_id, read_versioning, versioning_number, write_version_id,
+use crate::records::{BucketRecord, GroupRecord, ManifestRecord};
+use crate::rows::{ReadRows, RowsError};
+use crate::store::{load, open_bucket};
+use esker_types::{
+    BucketId, FormatLevel, Moment, ObjectKey, Sequence, Timestamp, VersionId, VersioningState,
 };
-use esker_types::{Moment, ObjectKey, Sequence, Timestamp, VersionId, VersioningState};
 
-/// A question about a bucket's past.
+/// Which sequence a moment is.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum PastQuery {
-    /// Which sequence a moment is. Answered by [`PastAnswer::Moment`].
-    Moment(Moment),
-    /// One version as of a sequence. Answered by [`PastAnswer::Version`].
-    Version {
-        /// The key.
-        key: ObjectKey,
-        /// Which version; none for the one that was current.
-        version: Option<VersionId>,
-        /// As of here.
-        at: Sequence,
-    },
-    /// The objects that were current. Answered by [`PastAnswer::Page`].
-    Current {
-        /// Which keys.
-        filter: KeyFilter,
-        /// Resume after this.
-        after: Option<PastMarker>,
-        /// Most entries and common prefixes together.
-        limit: usize,
-        /// As of here.
-        at: Sequence,
-    },
-    /// All versions that were there. Answered by [`PastAnswer::Page`].
-    Versions {
-        /// Which keys.
-        filter: KeyFilter,
-        /// Resume after this.
-        after: Option<PastMarker>,
-        /// Most entries and common prefixes together.
-        limit: usize,
-        /// As of here.
-        at: Sequence,
-    },
-    /// The keys whose object differs between two sequences. Answered by [`PastAnswer::Differences`].
-    Differences {
-        /// Keys start with this.
-        prefix: String,
-        /// Keys are greater than this.
-        after: Option<String>,
-        /// Most entries.
-        limit: usize,
-        /// The earlier sequence.
-        from: Sequence,
-        /// The later one.
-        to: Sequence,
-    },
-    /// The same for a moment that is no longer known exactly (from level 4 on): the keys that still have an object from before
-    /// it, and hold something else at the later one.
-    Recoverable {
-        /// Keys start with this.
-        prefix: String,
-        /// Keys are greater than this.
-        after: Option<String>,
-        /// Most entries.
-        limit: usize,
-        /// The earlier moment.
-        from: Moment,
-        /// The later one, which must be known exactly.
-        to: Sequence,
-    },
+pub struct ResolveMoment {
+    /// The incarnation.
+    pub bucket: BucketId,
+    /// The moment.
+    pub moment: Moment,
 }
+wire! { ResolveMoment { bucket, moment } }
 
-impl PastQuery {
-    /// Whether the answer takes a few rows. A null version that was replaced has to be searched for.
-    pub(super) fn is_lookup(&self) -> bool {
-        matches!(
-            self,
-            PastQuery::Moment(_) | PastQuery::Version { version: None | Some(VersionId::Id(_)), .. }
-        )
+impl QuerySpec for ResolveMoment {
+    const NUMBER: u8 = PAST;
+    const LEVEL: FormatLevel = FormatLevel::Three;
+    const IS_LOOKUP: bool = true;
+    type Answer = Option<MomentAnswer>;
+
+    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+        let Self { bucket, moment } = *self;
+        let Some(record) = open_bucket(rows, bucket)? else { return Ok(None) };
+        let Some(past) = past::begins(rows, bucket, &record)? else { return Ok(Some(MomentAnswer::NoPast)) };
+        Ok(Some(match which(rows, bucket, &record, moment)? {
+            // Before the bucket kept versions, nothing changed that would tell the moments apart.
+            Some(sequence) if sequence < past.exact_from || past.begins_after(moment) => {
+                MomentAnswer::TooEarly(past.exact_from, past.exact_since)
+            }
+            Some(sequence) => MomentAnswer::Exact(sequence),
+            None => MomentAnswer::NotYet,
+        }))
     }
 }
 
-/// Where a list of the past resumes.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct PastMarker {
-    /// A key or a common prefix; need not exist.
-    pub key: String,
-    /// Which of the key's versions was the last one shown; none for all of them.
-    pub version: Option<Sequence>,
-    /// Whether a common prefix that the key belongs to is still to be shown. Then the list ended because it had looked at many
-    /// keys that held nothing.
-    pub is_inside: bool,
+/// The sequence of a moment; none if it is still to come.
+fn which<R: ReadRows + ?Sized>(
+    rows: &R,
+    bucket: BucketId,
+    record: &BucketRecord,
+    moment: Moment,
+) -> Result<Option<Sequence>, RowsError> {
+    match moment {
+        Moment::Sequence(sequence) => Ok((sequence <= record.sequence).then_some(sequence)),
+        Moment::Second(second) => {
+            // Later changes are not dated before the group's time, so that a second which has begun is as it will be.
+            let group: GroupRecord = load(rows, &keys::group())?.unwrap_or_default();
+            if group.time.seconds() < second {
+                return Ok(None);
+            }
+            past::at_time(rows, bucket, record, second).map(Some)
+        }
+    }
 }
 
 /// Which sequence a moment is.
@@ -109,13 +84,86 @@ pub enum MomentAnswer {
     NoPast,
 }
 
-/// A version as it was.
+wire! {
+    Moment: |moment, w| write_moment(w, *moment), |r| read_moment(r);
+    MomentAnswer: |answer, w| match answer {
+        MomentAnswer::Exact(sequence) => w.u8(0).u64(sequence.0),
+        MomentAnswer::NotYet => w.u8(1),
+        MomentAnswer::TooEarly(from, since) => w.u8(2).u64(from.0).time(*since),
+        MomentAnswer::NoPast => w.u8(NO_PAST),
+    }, |r| match r.u8()? {
+        0 => r.u64().map(Sequence).map(MomentAnswer::Exact),
+        1 => Ok(MomentAnswer::NotYet),
+        2 => Ok(MomentAnswer::TooEarly(Sequence(r.u64()?), r.time()?)),
+        NO_PAST => Ok(MomentAnswer::NoPast),
+        _ => Err(r.malformed()),
+    };
+}
+
+/// Why a bucket can't be read as of a sequence.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum PastError {
+    /// The bucket never kept versions.
+    NoPast,
+    /// The past as of the sequence has been forgotten: it is exact from this one on, and for times after this one.
+    Forgotten(Sequence, Timestamp),
+}
+
+const NO_PAST: u8 = 3;
+const FORGOTTEN: u8 = 7;
+
+/// `T` begins with a constant byte that is neither of the errors'.
+impl<T: Wire> Wire for Result<T, PastError> {
+    fn write_to(&self, w: &mut Writer) {
+        match self {
+            Ok(value) => value.write_to(w),
+            Err(PastError::NoPast) => _ = w.u8(NO_PAST),
+            Err(PastError::Forgotten(from, since)) => since.write_to(w.u8(FORGOTTEN).u64(from.0)),
+        }
+    }
+
+    fn read_from(r: &mut Reader) -> Result<Self, Malformed> {
+        let start = r.clone();
+        match r.u8()? {
+            NO_PAST => Ok(Err(PastError::NoPast)),
+            FORGOTTEN => Ok(Err(PastError::Forgotten(Sequence(r.u64()?), r.time()?))),
+            _ => {
+                *r = start;
+                T::read_from(r).map(Ok)
+            }
+        }
+    }
+}
+
+/// One version as of a sequence.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct PastEntry {
-    /// What is known of it. One that was removed has no headers, no data and no checksum.
-    pub entry: VersionEntry,
-    /// When it was removed, if it is not there any more.
-    pub removed: Option<Timestamp>,
+pub struct GetPastVersion {
+    /// The incarnation.
+    pub bucket: BucketId,
+    /// The key.
+    pub key: ObjectKey,
+    /// Which version; none for the one that was current.
+    pub version: Option<VersionId>,
+    /// As of here.
+    pub at: Sequence,
+}
+wire! { GetPastVersion { bucket [2] key, version, at } }
+
+impl QuerySpec for GetPastVersion {
+    const NUMBER: u8 = PAST;
+    const LEVEL: FormatLevel = FormatLevel::Three;
+    type Answer = Option<Result<Box<PastVersion>, PastError>>;
+
+    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+        View::read(rows, self.bucket, self.at, self.at, |view| {
+            view.version(&self.key, self.version).map(Box::new)
+        })
+    }
+
+    fn is_lookup(&self) -> bool {
+        // A null version that was replaced has to be searched for.
+        self.version != Some(VersionId::Null)
+    }
 }
 
 /// One version as of a sequence, or that there was none.
@@ -132,6 +180,76 @@ pub struct PastVersion {
     /// How often the bucket's configuration was changed.
     pub settings: u64,
 }
+wire! { PastVersion { [4] versioning, found, manifest, tags, settings } }
+
+/// A version as it was.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PastEntry {
+    /// What is known of it. One that was removed has no headers, no data and no checksum.
+    pub entry: VersionEntry,
+    /// When it was removed, if it is not there any more.
+    pub removed: Option<Timestamp>,
+}
+wire! { PastEntry { entry, removed } }
+
+/// The objects or versions that a bucket held as of a sequence.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ListPast {
+    /// The incarnation.
+    pub bucket: BucketId,
+    /// Which of the two.
+    pub listed: Listed,
+    /// Which keys.
+    pub filter: KeyFilter,
+    /// Resume after this.
+    pub after: Option<PastMarker>,
+    /// Most entries and common prefixes together.
+    pub limit: usize,
+    /// As of here.
+    pub at: Sequence,
+}
+wire! { ListPast { bucket, listed, filter, after, limit, at } }
+
+impl QuerySpec for ListPast {
+    const NUMBER: u8 = PAST;
+    const LEVEL: FormatLevel = FormatLevel::Three;
+    type Answer = Option<Result<PastPage, PastError>>;
+
+    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+        let Self { bucket, listed, ref filter, ref after, limit, at } = *self;
+        View::read(rows, bucket, at, at, |view| view.page(listed, filter, after.as_ref(), limit))
+    }
+}
+
+/// What a list is of.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Listed {
+    /// Objects that were current.
+    Current = 3,
+    /// All versions and markers.
+    Versions = 4,
+}
+
+wire! {
+    Listed: |listed, w| w.u8(*listed as u8), |r| match r.u8()? {
+        3 => Ok(Listed::Current),
+        4 => Ok(Listed::Versions),
+        _ => Err(r.malformed()),
+    };
+}
+
+/// Where a list of the past resumes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PastMarker {
+    /// A key or a common prefix; need not exist.
+    pub key: String,
+    /// Which of the key's versions was the last one shown; none for all of them.
+    pub version: Option<Sequence>,
+    /// Whether a common prefix that the key belongs to is still to be shown. Then the list ended because it had looked at many
+    /// keys that held nothing.
+    pub is_inside: bool,
+}
+wire! { PastMarker { key, version, is_inside } }
 
 /// A page of a list of the past.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
@@ -143,6 +261,80 @@ pub struct PastPage {
     /// Where the next page resumes, if there may be one.
     pub next: Option<PastMarker>,
 }
+wire! { PastPage { [5] entries, common_prefixes, next } }
+
+/// The keys whose object differs between two sequences.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ListDifferences {
+    /// The incarnation.
+    pub bucket: BucketId,
+    /// Keys start with this.
+    pub prefix: String,
+    /// Keys are greater than this.
+    pub after: Option<String>,
+    /// Most entries.
+    pub limit: usize,
+    /// The earlier sequence.
+    pub from: Sequence,
+    /// The later one.
+    pub to: Sequence,
+}
+wire! { ListDifferences { bucket [5] prefix, after, limit, from, to } }
+
+impl QuerySpec for ListDifferences {
+    const NUMBER: u8 = PAST;
+    const LEVEL: FormatLevel = FormatLevel::Three;
+    type Answer = Option<Result<DifferencesPage, PastError>>;
+
+    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+        let Self { bucket, ref prefix, ref after, limit, from, to } = *self;
+        View::read(rows, bucket, from, to, |view| {
+            view.differences(Earlier::Exact(from), prefix, after.as_deref(), limit)
+        })
+    }
+}
+
+/// [`ListDifferences`] for a moment that is no longer known exactly: the keys that still have an object from before it, and
+/// hold something else at the later one.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ListRecoverable {
+    /// The incarnation.
+    pub bucket: BucketId,
+    /// Keys start with this.
+    pub prefix: String,
+    /// Keys are greater than this.
+    pub after: Option<String>,
+    /// Most entries.
+    pub limit: usize,
+    /// The earlier moment.
+    pub from: Moment,
+    /// The later one, which must be known exactly.
+    pub to: Sequence,
+}
+wire! { ListRecoverable { bucket [6] prefix, after, limit, from, to } }
+
+impl QuerySpec for ListRecoverable {
+    const NUMBER: u8 = PAST;
+    const LEVEL: FormatLevel = FormatLevel::Four;
+    type Answer = Option<Result<DifferencesPage, PastError>>;
+
+    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+        let Self { bucket, ref prefix, ref after, limit, from, to } = *self;
+        View::read(rows, bucket, to, to, |view| {
+            view.differences(Earlier::Forgotten(from), prefix, after.as_deref(), limit)
+        })
+    }
+}
+
+/// A page of differences.
+#[derive(Clone, Debug, PartialEq, Eq, Default)]
+pub struct DifferencesPage {
+    /// Keys ascending.
+    pub entries: Vec<Difference>,
+    /// The last key that was looked at, if there may be more.
+    pub next: Option<String>,
+}
+wire! { DifferencesPage { [6] entries, next } }
 
 /// A key whose object differs.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -154,176 +346,4 @@ pub struct Difference {
     /// Its newest version at the later one.
     pub after: Option<PastEntry>,
 }
-
-/// A page of differences.
-#[derive(Clone, Debug, PartialEq, Eq, Default)]
-pub struct DifferencesPage {
-    /// Keys ascending.
-    pub entries: Vec<Difference>,
-    /// The last key that was looked at, if there may be more.
-    pub next: Option<String>,
-}
-
-/// An answer about a bucket's past.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum PastAnswer {
-    /// See [`PastQuery::Moment`].
-    Moment(MomentAnswer),
-    /// See [`PastQuery::Version`].
-    Version(Box<PastVersion>),
-    /// See [`PastQuery::Current`] and [`PastQuery::Versions`].
-    Page(PastPage),
-    /// See [`PastQuery::Differences`].
-    Differences(DifferencesPage),
-    /// The past as of the sequence has been forgotten: it is exact from another one on.
-    Forgotten(Sequence, Timestamp),
-}
-
-pub(super) fn write_query(w: &mut Writer, query: &PastQuery) {
-    match query {
-        PastQuery::Moment(Moment::Second(second)) => w.u8(0).u64(*second),
-        PastQuery::Moment(Moment::Sequence(sequence)) => w.u8(1).u64(sequence.0),
-        PastQuery::Version { key, version, at } => {
-            w.u8(2).text(key.as_str()).option(*version, write_version_id).u64(at.0)
-        }
-        PastQuery::Current { filter, after, limit, at } => {
-            write_page(w.u8(3), filter, after.as_ref()).count(*limit).u64(at.0)
-        }
-        PastQuery::Versions { filter, after, limit, at } => {
-            write_page(w.u8(4), filter, after.as_ref()).count(*limit).u64(at.0)
-        }
-        PastQuery::Recoverable { prefix, after, limit, from, to } => {
-            write_text_option(w.u8(6).text(prefix), after.as_deref()).count(*limit);
-            write_moment(w, *from).u64(to.0)
-        }
-        PastQuery::Differences { prefix, after, limit, from, to } => {
-            write_text_option(w.u8(5).text(prefix), after.as_deref()).count(*limit).u64(from.0).u64(to.0)
-        }
-    };
-}
-
-pub(super) fn read_query(r: &mut Reader) -> Result<PastQuery, Malformed> {
-    Ok(match r.u8()? {
-        0 => PastQuery::Moment(Moment::Second(r.u64()?)),
-        1 => PastQuery::Moment(Moment::Sequence(Sequence(r.u64()?))),
-        2 => PastQuery::Version {
-            key: read_key(r)?,
-            version: r.option(read_version_id)?,
-            at: Sequence(r.u64()?),
-        },
-        3 => PastQuery::Current {
-            filter: super::encode::read_filter(r)?,
-            after: r.option(read_marker)?,
-            limit: r.count()?,
-            at: Sequence(r.u64()?),
-        },
-        4 => PastQuery::Versions {
-            filter: super::encode::read_filter(r)?,
-            after: r.option(read_marker)?,
-            limit: r.count()?,
-            at: Sequence(r.u64()?),
-        },
-        5 => PastQuery::Differences {
-            prefix: r.text()?,
-            after: r.option(Reader::text)?,
-            limit: r.count()?,
-            from: Sequence(r.u64()?),
-            to: Sequence(r.u64()?),
-        },
-        6 => PastQuery::Recoverable {
-            prefix: r.text()?,
-            after: r.option(Reader::text)?,
-            limit: r.count()?,
-            from: read_moment(r)?,
-            to: Sequence(r.u64()?),
-        },
-        _ => return Err(r.malformed()),
-    })
-}
-
-fn write_page<'w>(w: &'w mut Writer, filter: &KeyFilter, after: Option<&PastMarker>) -> &'w mut Writer {
-    super::encode::write_filter(w, filter);
-    w.option(after, write_marker)
-}
-
-fn write_marker(w: &mut Writer, marker: &PastMarker) {
-    w.text(&marker.key).option(marker.version, |w, version| {
-        w.u64(version.0);
-    });
-    w.flag(marker.is_inside);
-}
-
-fn read_marker(r: &mut Reader) -> Result<PastMarker, Malformed> {
-    Ok(PastMarker { key: r.text()?, version: r.option(|r| Ok(Sequence(r.u64()?)))?, is_inside: r.flag()? })
-}
-
-pub(super) fn write_answer(w: &mut Writer, answer: &PastAnswer) {
-    match answer {
-        PastAnswer::Moment(MomentAnswer::Exact(sequence)) => w.u8(0).u64(sequence.0),
-        PastAnswer::Moment(MomentAnswer::NotYet) => w.u8(1),
-        PastAnswer::Moment(MomentAnswer::TooEarly(from, since)) => w.u8(2).u64(from.0).time(*since),
-        PastAnswer::Moment(MomentAnswer::NoPast) => w.u8(3),
-        PastAnswer::Version(version) => {
-            w.u8(4).u8(versioning_number(version.versioning)).option(version.found.as_ref(), write_entry);
-            w.option(version.manifest.as_ref(), |w, manifest| {
-                w.bytes(&manifest.encode(w.level()));
-            });
-            w.pairs(&version.tags).u64(version.settings)
-        }
-        PastAnswer::Page(page) => {
-            w.u8(5).list(&page.entries, write_entry).list(&page.common_prefixes, |w, text| {
-                w.text(text);
-            });
-            w.option(page.next.as_ref(), write_marker)
-        }
-        PastAnswer::Differences(page) => {
-            w.u8(6).list(&page.entries, |w, difference| {
-                w.text(difference.key.as_str()).option(difference.before.as_ref(), write_entry);
-                w.option(difference.after.as_ref(), write_entry);
-            });
-            write_text_option(w, page.next.as_deref())
-        }
-        PastAnswer::Forgotten(from, since) => w.u8(7).u64(from.0).time(*since),
-    };
-}
-
-pub(super) fn read_answer(r: &mut Reader) -> Result<PastAnswer, Malformed> {
-    Ok(match r.u8()? {
-        0 => PastAnswer::Moment(MomentAnswer::Exact(Sequence(r.u64()?))),
-        1 => PastAnswer::Moment(MomentAnswer::NotYet),
-        2 => PastAnswer::Moment(MomentAnswer::TooEarly(Sequence(r.u64()?), r.time()?)),
-        3 => PastAnswer::Moment(MomentAnswer::NoPast),
-        4 => PastAnswer::Version(Box::new(PastVersion {
-            versioning: read_versioning(r)?,
-            found: r.option(read_entry)?,
-            manifest: r.option(|r| ManifestRecord::decode(r.bytes()?))?,
-            tags: r.pairs()?,
-            settings: r.u64()?,
-        })),
-        5 => PastAnswer::Page(PastPage {
-            entries: r.list(read_entry)?,
-            common_prefixes: r.list(Reader::text)?,
-            next: r.option(read_marker)?,
-        }),
-        6 => PastAnswer::Differences(DifferencesPage {
-            entries: r.list(|r| {
-                let (key, before) = (read_key(r)?, r.option(read_entry)?);
-                Ok(Difference { key, before, after: r.option(read_entry)? })
-            })?,
-            next: r.option(Reader::text)?,
-        }),
-        7 => PastAnswer::Forgotten(Sequence(r.u64()?), r.time()?),
-        _ => return Err(r.malformed()),
-    })
-}
-
-fn write_entry(w: &mut Writer, entry: &PastEntry) {
-    super::encode_answer::write_entry(w, &entry.entry);
-    w.option(entry.removed, |w, removed| {
-        w.time(removed);
-    });
-}
-
-fn read_entry(r: &mut Reader) -> Result<PastEntry, Malformed> {
-    Ok(PastEntry { entry: super::encode_answer::read_entry(r)?, removed: r.option(Reader::time)? })
-}
+wire! { Difference { key, before, after } }

@@ -1,87 +1,162 @@
-//! Questions about undo jobs and the history of buckets, which groups answer from level 4 on.
+//! Undo jobs and the history of buckets. An answer is none if the bucket does not exist or is sealed.
 
-use super::encode::read_key;
-use super::{Difference, PastEntry};
+mod plan;
+
+pub use plan::{NextBatch, PlannedKey, UndoSource};
+
+use self::plan::{journal, next_batch};
+use super::spec::UNDO;
+use super::wire::{expect, wire, wire_records};
+use super::{QuerySpec, Wire};
+use crate::apply::undo_jobs::held_versions;
 use crate::codec::{Malformed, Reader, Writer};
-use crate::records::undo::{read_sequence, write_number, write_sequence, write_text};
-use crate::records::{
-    HistoryRecord, JournalPage, PastRecord, Record as _, UndoEffect, UndoJob, VersionRecord, read_version_id,
-    write_version_id,
-};
-use esker_types::{BucketId, BucketName, ObjectKey, Sequence, Timestamp, VersionId};
+use crate::keys;
+use crate::past;
+use crate::records::{BucketRecord, HistoryRecord, JournalPage, PastRecord, UndoJob, UndoState};
+use crate::rows::{ReadRows, RowsError};
+use crate::store::{history, load, open_bucket, rows_under, undo_jobs};
+use esker_types::{BucketId, BucketName, FormatLevel, ObjectKey, Sequence, Timestamp, VersionId};
 
-/// A question about a bucket's undo jobs or history, answered by the [`UndoAnswer`] of the same name.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum UndoQuery {
-    /// The job with this number, or all of them.
-    Jobs(Option<u64>),
-    /// What the job with this number has to do next.
-    NextBatch(u64),
-    /// The keys that a job left alone.
-    Skipped {
-        /// The job.
-        job: u64,
-        /// Keys are greater than this.
-        after: Option<String>,
-    },
-    /// How the bucket keeps its history.
-    History,
-    /// The last sequence before each of these seconds.
-    Sequences(Vec<u64>),
-    /// The versions of this key that jobs keep from lifecycle rules. From level 5 on.
-    Holds(ObjectKey),
+/// Most running jobs that an answer names. The others come up as these end.
+const RUNNING_MAX: usize = 256;
+/// Pages of a journal that one answer looks through for skipped keys.
+const SKIPPED_PAGES: usize = 10;
+
+wire_records! { inline: UndoJob, JournalPage, HistoryRecord, PastRecord }
+
+/// The bytes of an answer whose second number is present only if the bucket exists.
+macro_rules! undo_answer {
+    ($tag:literal) => {
+        fn write_answer(answer: &Self::Answer, w: &mut Writer) {
+            w.u8(UNDO).option(answer.as_ref(), |w, answer| answer.write_to(w.u8($tag)));
+        }
+
+        fn read_answer(r: &mut Reader) -> Result<Self::Answer, Malformed> {
+            expect(r, UNDO)?;
+            r.option(|r| expect(r, $tag).and_then(|()| Wire::read_from(r)))
+        }
+    };
 }
 
-/// An answer to an [`UndoQuery`].
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum UndoAnswer {
-    /// Oldest first.
-    Jobs(Vec<UndoJob>),
-    /// None unless the job is running.
-    NextBatch(Option<Box<NextBatch>>),
-    /// The keys, and the last one that was looked at if there may be more.
-    Skipped(JournalPage, Option<String>),
-    /// See [`History`].
-    History(History),
-    /// One for each second.
-    Sequences(Vec<Sequence>),
-    /// Jobs and their versions. The caller has the clock, and asks [`UndoJob::holds_at`].
-    Holds(Vec<(UndoJob, Vec<VersionId>)>),
+fn if_open<R: ReadRows + ?Sized, T>(
+    rows: &R,
+    bucket: BucketId,
+    answer: impl FnOnce(BucketRecord) -> Result<T, RowsError>,
+) -> Result<Option<T>, RowsError> {
+    open_bucket(rows, bucket)?.map(answer).transpose()
 }
 
-/// A running job, and what it has to do next.
+/// A bucket's jobs, oldest first.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct NextBatch {
+pub struct ListUndoJobs {
+    /// The incarnation.
+    pub bucket: BucketId,
+    /// Only the job with this number.
+    pub job: Option<u64>,
+}
+wire! { ListUndoJobs { bucket [0] job } }
+
+impl QuerySpec for ListUndoJobs {
+    const NUMBER: u8 = UNDO;
+    const LEVEL: FormatLevel = FormatLevel::Four;
+    type Answer = Option<Vec<UndoJob>>;
+
+    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+        if_open(rows, self.bucket, |_| {
+            let mut jobs = match self.job {
+                Some(job) => Vec::from_iter(load::<UndoJob, _>(rows, &keys::undo_job(self.bucket, job))?),
+                None => undo_jobs(rows, self.bucket)?,
+            };
+            jobs.retain(|job| job.state != UndoState::Forgotten);
+            Ok(jobs)
+        })
+    }
+
+    undo_answer!(0);
+}
+
+/// What a job has to do next.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct GetNextBatch {
+    /// The incarnation.
+    pub bucket: BucketId,
     /// The job.
-    pub job: UndoJob,
-    /// The keys, ascending; none if the past that the job needs has been forgotten.
-    pub keys: Option<Vec<PlannedKey>>,
-    /// Its position afterwards; none if it is done then.
-    pub next: Option<String>,
+    pub job: u64,
+}
+wire! { GetNextBatch { bucket [1] job } }
+
+impl QuerySpec for GetNextBatch {
+    const NUMBER: u8 = UNDO;
+    const LEVEL: FormatLevel = FormatLevel::Four;
+    /// The inner value is none unless the job is running.
+    type Answer = Option<Option<Box<NextBatch>>>;
+
+    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+        if_open(rows, self.bucket, |_| {
+            let job: Option<UndoJob> = load(rows, &keys::undo_job(self.bucket, self.job))?;
+            let running = job.filter(|job| job.state == UndoState::Running);
+            running.map(|job| next_batch(rows, self.bucket, job).map(Box::new)).transpose()
+        })
+    }
+
+    undo_answer!(1);
 }
 
-/// What an undo means to do about a key (undo 11).
+/// The keys that a job left alone.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct PlannedKey {
-    /// The key.
-    pub key: ObjectKey,
-    /// What is to become of it.
-    pub effect: UndoEffect,
-    /// The version that must still be current.
-    pub expected: Option<Sequence>,
-    /// The version that comes back.
-    pub source: Option<UndoSource>,
+pub struct ListSkippedKeys {
+    /// The incarnation.
+    pub bucket: BucketId,
+    /// The job.
+    pub job: u64,
+    /// Keys are greater than this.
+    pub after: Option<String>,
+}
+wire! { ListSkippedKeys { bucket [2] job, after } }
+
+impl QuerySpec for ListSkippedKeys {
+    const NUMBER: u8 = UNDO;
+    const LEVEL: FormatLevel = FormatLevel::Four;
+    /// The keys, and the last one that was looked at if there may be more.
+    type Answer = Option<(JournalPage, Option<String>)>;
+
+    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+        if_open(rows, self.bucket, |_| {
+            let (mut entries, next) =
+                journal(rows, self.bucket, self.job, self.after.as_deref(), SKIPPED_PAGES)?;
+            entries.retain(|entry| !entry.effect.adds_version());
+            Ok((JournalPage(entries), next))
+        })
+    }
+
+    undo_answer!(2);
 }
 
-/// A version that comes back, with what decides which permissions that takes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct UndoSource {
-    /// Its place in the order.
-    pub sequence: Sequence,
-    /// Its id.
-    pub id: VersionId,
-    /// Whether it has tags.
-    pub has_tags: bool,
+/// How a bucket keeps its history.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct GetHistory {
+    /// The incarnation.
+    pub bucket: BucketId,
+}
+wire! { GetHistory { bucket [3] } }
+
+impl QuerySpec for GetHistory {
+    const NUMBER: u8 = UNDO;
+    const LEVEL: FormatLevel = FormatLevel::Four;
+    type Answer = Option<History>;
+
+    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+        if_open(rows, self.bucket, |record| {
+            Ok(History {
+                settings: history(rows, self.bucket)?,
+                past: past::begins(rows, self.bucket, &record)?,
+                sequence: record.sequence,
+                last_modified: record.last_modified,
+            })
+        })
+    }
+
+    undo_answer!(3);
 }
 
 /// How a bucket keeps its history, and how far that reaches.
@@ -96,6 +171,86 @@ pub struct History {
     /// The date of that change.
     pub last_modified: Timestamp,
 }
+wire! { History { settings, past, sequence, last_modified } }
+
+/// A bucket's last sequence before each of some seconds.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct GetSequences {
+    /// The incarnation.
+    pub bucket: BucketId,
+    /// Since the epoch.
+    pub seconds: Vec<u64>,
+}
+wire! { GetSequences { bucket [4] seconds } }
+
+impl QuerySpec for GetSequences {
+    const NUMBER: u8 = UNDO;
+    const LEVEL: FormatLevel = FormatLevel::Four;
+    type Answer = Option<Vec<Sequence>>;
+
+    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+        if_open(rows, self.bucket, |record| {
+            self.seconds.iter().map(|second| past::at_time(rows, self.bucket, &record, *second)).collect()
+        })
+    }
+
+    undo_answer!(4);
+}
+
+/// The versions of a key that jobs keep from lifecycle rules.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ListHolds {
+    /// The incarnation.
+    pub bucket: BucketId,
+    /// The key.
+    pub key: ObjectKey,
+}
+wire! { ListHolds { bucket [5] key } }
+
+impl QuerySpec for ListHolds {
+    const NUMBER: u8 = UNDO;
+    const LEVEL: FormatLevel = FormatLevel::Five;
+    /// Jobs and their versions. The caller has the clock, and asks [`UndoJob::holds_at`].
+    type Answer = Option<Vec<(UndoJob, Vec<VersionId>)>>;
+
+    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+        if_open(rows, self.bucket, |_| {
+            let mut holds = Vec::new();
+            for job in undo_jobs(rows, self.bucket)? {
+                let held = held_versions(rows, self.bucket, &self.key, &job.spec)?;
+                if !held.is_empty() {
+                    holds.push((job, held.into_iter().map(|(_, version)| version.id).collect()));
+                }
+            }
+            Ok(holds)
+        })
+    }
+
+    undo_answer!(5);
+}
+
+/// The group's running jobs, by bucket and number.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ListRunningUndos;
+wire! { ListRunningUndos {} }
+
+impl QuerySpec for ListRunningUndos {
+    const NUMBER: u8 = 68;
+    const LEVEL: FormatLevel = FormatLevel::Four;
+    type Answer = Vec<RunningUndo>;
+
+    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+        let mut running = Vec::new();
+        for (row, _) in rows_under(rows, &keys::running_undos(), RUNNING_MAX)? {
+            let corrupt = || RowsError::corrupt(&row, "the running job is unknown");
+            let (bucket, job) = keys::split_running_undo(&row).ok_or_else(corrupt)?;
+            let Some(record) = open_bucket(rows, bucket)? else { continue };
+            let UndoJob { revision, .. } = load(rows, &keys::undo_job(bucket, job))?.ok_or_else(corrupt)?;
+            running.push(RunningUndo { bucket, name: record.name, job, revision });
+        }
+        Ok(running)
+    }
+}
 
 /// A job that some gateway has to work on.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -109,141 +264,4 @@ pub struct RunningUndo {
     /// Its revision, which rises as long as somebody does.
     pub revision: u64,
 }
-
-impl UndoSource {
-    pub(crate) fn of(sequence: Sequence, record: &VersionRecord) -> UndoSource {
-        UndoSource {
-            sequence,
-            id: record.id,
-            has_tags: record.object().is_some_and(|object| object.tags > 0),
-        }
-    }
-}
-
-impl Difference {
-    /// What an undo does about it. Previews and jobs both ask this, so they can't disagree.
-    pub fn plan(&self) -> PlannedKey {
-        let is_object = |version: &&PastEntry| version.entry.record.object().is_some();
-        let before = self.before.as_ref().filter(is_object);
-        let effect = match (before, self.after.as_ref().filter(is_object)) {
-            (Some(PastEntry { removed: Some(_), .. }), _) => UndoEffect::Gone,
-            (Some(_), None) => UndoEffect::Restored,
-            (Some(_), Some(_)) => UndoEffect::Returned,
-            (None, _) => UndoEffect::Deleted,
-        };
-        PlannedKey {
-            key: self.key.clone(),
-            effect,
-            expected: self.after.as_ref().map(|after| after.entry.sequence),
-            source: before.map(|PastEntry { entry, .. }| UndoSource::of(entry.sequence, &entry.record)),
-        }
-    }
-}
-
-impl UndoQuery {
-    pub(super) fn write<'w>(&self, w: &'w mut Writer) -> &'w mut Writer {
-        match self {
-            UndoQuery::Jobs(job) => write_number(w.u8(0), *job),
-            UndoQuery::NextBatch(job) => w.u8(1).u64(*job),
-            UndoQuery::Skipped { job, after } => write_text(w.u8(2).u64(*job), after.as_deref()),
-            UndoQuery::History => w.u8(3),
-            UndoQuery::Sequences(seconds) => w.u8(4).list(seconds, |w, second| {
-                w.u64(*second);
-            }),
-            UndoQuery::Holds(key) => w.u8(5).text(key.as_str()),
-        }
-    }
-
-    pub(super) fn read(r: &mut Reader) -> Result<UndoQuery, Malformed> {
-        Ok(match r.u8()? {
-            0 => UndoQuery::Jobs(r.option(Reader::u64)?),
-            1 => UndoQuery::NextBatch(r.u64()?),
-            2 => UndoQuery::Skipped { job: r.u64()?, after: r.option(Reader::text)? },
-            3 => UndoQuery::History,
-            4 => UndoQuery::Sequences(r.list(Reader::u64)?),
-            5 => UndoQuery::Holds(read_key(r)?),
-            _ => return Err(r.malformed()),
-        })
-    }
-}
-
-pub(super) fn write_answer(w: &mut Writer, answer: &UndoAnswer) {
-    match answer {
-        UndoAnswer::Jobs(jobs) => w.u8(0).list(jobs, |w, job| job.write(w)),
-        UndoAnswer::NextBatch(batch) => w.u8(1).option(batch.as_ref(), |w, batch| {
-            batch.job.write(w);
-            w.option(batch.keys.as_ref(), |w, keys| {
-                w.list(keys, write_planned);
-            });
-            write_text(w, batch.next.as_deref());
-        }),
-        UndoAnswer::Skipped(page, next) => {
-            page.write(w.u8(2));
-            write_text(w, next.as_deref())
-        }
-        UndoAnswer::History(History { settings, past, sequence, last_modified }) => {
-            settings.write(w.u8(3));
-            w.option(*past, |w, past| past.write(w)).u64(sequence.0).time(*last_modified)
-        }
-        UndoAnswer::Sequences(sequences) => w.u8(4).list(sequences, |w, sequence| {
-            w.u64(sequence.0);
-        }),
-        UndoAnswer::Holds(holds) => w.u8(5).list(holds, |w, (job, versions)| {
-            job.write(w);
-            w.list(versions, |w, id| {
-                write_version_id(w, *id);
-            });
-        }),
-    };
-}
-
-pub(super) fn read_answer(r: &mut Reader) -> Result<UndoAnswer, Malformed> {
-    Ok(match r.u8()? {
-        0 => UndoAnswer::Jobs(r.list(UndoJob::read)?),
-        1 => UndoAnswer::NextBatch(r.option(|r| {
-            let (job, keys) = (UndoJob::read(r)?, r.option(|r| r.list(read_planned))?);
-            Ok(Box::new(NextBatch { job, keys, next: r.option(Reader::text)? }))
-        })?),
-        2 => UndoAnswer::Skipped(JournalPage::read(r)?, r.option(Reader::text)?),
-        3 => UndoAnswer::History(History {
-            settings: HistoryRecord::read(r)?,
-            past: r.option(PastRecord::read)?,
-            sequence: Sequence(r.u64()?),
-            last_modified: r.time()?,
-        }),
-        4 => UndoAnswer::Sequences(r.list(|r| r.u64().map(Sequence))?),
-        5 => UndoAnswer::Holds(r.list(|r| Ok((UndoJob::read(r)?, r.list(read_version_id)?)))?),
-        _ => return Err(r.malformed()),
-    })
-}
-
-fn write_planned(w: &mut Writer, key: &PlannedKey) {
-    write_sequence(w.text(key.key.as_str()).u8(key.effect as u8), key.expected);
-    w.option(key.source, |w, source| {
-        write_version_id(w.u64(source.sequence.0).flag(source.has_tags), source.id);
-    });
-}
-
-fn read_planned(r: &mut Reader) -> Result<PlannedKey, Malformed> {
-    Ok(PlannedKey {
-        key: read_key(r)?,
-        effect: UndoEffect::read(r)?,
-        expected: read_sequence(r)?,
-        source: r.option(|r| {
-            Ok(UndoSource { sequence: Sequence(r.u64()?), has_tags: r.flag()?, id: read_version_id(r)? })
-        })?,
-    })
-}
-
-pub(super) fn write_running(w: &mut Writer, running: &RunningUndo) {
-    w.u64(running.bucket.0).text(running.name.as_str()).u64(running.job).u64(running.revision);
-}
-
-pub(super) fn read_running(r: &mut Reader) -> Result<RunningUndo, Malformed> {
-    Ok(RunningUndo {
-        bucket: BucketId(r.u64()?),
-        name: BucketName::parse(&r.text()?).map_err(|_| r.malformed())?,
-        job: r.u64()?,
-        revision: r.u64()?,
-    })
-}
+wire! { RunningUndo { bucket, name, job, revision } }

@@ -181,7 +181,7 @@ fn attachments_are_golden() {
     let changed = Done::VersionChanged { version: Some(VersionId::Null) };
     let mut group = group_at(at_3, VersioningState::Unversioned);
     group.run(put.clone().into()).expect("it is stored");
-    let answer = Answer::Version(Some(self::version(&group, "a", None)));
+    let answer = Answer::GetVersion(Some(self::version(&group, "a", None)));
     let all = [
         ("object", record_at(at_3, version(VersionBody::Object(object)))),
         ("delete marker", record_at(at_3, version(VersionBody::DeleteMarker))),

@@ -6,7 +6,7 @@ use crate::support::rows::Group;
 use esker_index::backup::{Inventory, LossFinder, LostItem, portable};
 use esker_index::command::{Discard, HoldGarbage, NewData, ReleaseGarbage, RenewGarbageHold, StoredData};
 use esker_index::outcome::Refusal;
-use esker_index::query::{Answer, Query};
+use esker_index::query::ListGarbage;
 use esker_index::records::GarbageHold;
 use esker_index::rows::{MemoryRows, Rows as _};
 use esker_types::{FormatLevel, NodeId, Timestamp, VersionId, VersioningState};
@@ -27,10 +27,7 @@ fn hold(group: &mut Group, holder: u64) {
 /// How many entries the collector is given after a while.
 fn collectable_after(group: &mut Group, minutes: u64) -> usize {
     group.now = group.now.plus_millis(minutes * 60_000);
-    match group.answer(&Query::Garbage { before: group.now, after: None, limit: 10 }) {
-        Answer::Garbage(work) => work.len(),
-        other => panic!("{other:?}"),
-    }
+    group.answer(&ListGarbage { before: group.now, limit: 10 }).len()
 }
 
 #[test]

@@ -6,7 +6,7 @@ use crate::support::rows::Group;
 use esker_index::command::BatchChange::{self, *};
 use esker_index::command::{ChangeBatchJob, CommandBody, CreateBatchJob, Guard, NewData};
 use esker_index::outcome::{Outcome, OutcomeRecord, Refusal};
-use esker_index::query::{Answer, BatchAnswer, BatchQuery, Query};
+use esker_index::query::{GetBatchJob, GetBucket, ListBatchFailures, ListBatchJobs, ListDueBatchJobs, Query};
 use esker_index::records::{BatchDefinition, BatchFailure, BatchId, BatchJob, BatchProgress, BatchStatus};
 use esker_types::{FormatLevel, Timestamp, VersioningState};
 use expect_test::expect_file;
@@ -35,17 +35,11 @@ fn change(group: &mut Group, change: BatchChange) -> Outcome {
 }
 
 fn job(group: &Group) -> BatchJob {
-    match group.answer(&Query::Batch(BatchQuery::Job(ID))) {
-        Answer::Batch(BatchAnswer::Job(Some(found))) => found.0,
-        other => panic!("{other:?}"),
-    }
+    group.answer(&GetBatchJob { id: ID }).expect("it exists").0
 }
 
 fn due(group: &Group) -> Vec<BatchId> {
-    match group.answer(&Query::Batch(BatchQuery::Due { now: group.now, limit: 10 })) {
-        Answer::Batch(BatchAnswer::Jobs(jobs)) => jobs.iter().map(|job| job.id).collect(),
-        other => panic!("{other:?}"),
-    }
+    group.answer(&ListDueBatchJobs { now: group.now, limit: 10 }).iter().map(|job| job.id).collect()
 }
 
 fn suspended(total: u64) -> Group {
@@ -93,7 +87,7 @@ proptest! {
                 copies += u64::from(kind > 1);
             }
         }
-        let Answer::Bucket(Some(bucket)) = group.answer(&Query::Bucket { bucket: BUCKET }) else { panic!("no bucket") };
+        let bucket = group.answer(&GetBucket { bucket: BUCKET }).expect("it exists");
         let BatchJob { status, progress, .. } = job(&group);
         prop_assert_eq!((status, progress.failed, bucket.versions), (BatchStatus::Completing, 150 - copies, 1 + copies));
     }
@@ -147,11 +141,8 @@ fn a_job_whose_tasks_fail_stops_and_leaves_no_row_after_90_days() {
         change(&mut group, TaskFailed(number, failure())).expect("it is active");
     }
     change(&mut group, Finish(None)).expect("it was failing");
-    let failures = group.answer(&Query::Batch(BatchQuery::Failures { id: ID, from: 0, limit: 1 }));
-    assert_eq!(
-        (job(&group).status, failures),
-        (BatchStatus::Failed, Answer::Batch(BatchAnswer::Failures(None)))
-    );
+    let failures = group.answer(&ListBatchFailures { id: ID, from: 0, limit: 1 });
+    assert_eq!((job(&group).status, failures), (BatchStatus::Failed, None));
     for (days, rows) in [(89, 3), (2, 0)] {
         group.now = group.now.plus_millis(days * DAY_MILLIS);
         while due(&group) == [ID] {
@@ -186,21 +177,15 @@ fn batch_jobs_need_level_4_and_are_golden() {
         Expire,
     ];
     all.extend(changes.map(|change| ("change", golden::command(ChangeBatchJob { id: ID, change }.into()))));
-    let queries = [
-        BatchQuery::Job(ID),
-        BatchQuery::List {
-            from: ID,
-            statuses: BatchStatus::ALL.map(|(status, _)| status).to_vec(),
-            limit: 1,
-        },
-        BatchQuery::Due { now: Timestamp(1), limit: 2 },
-        BatchQuery::Failures { id: ID, from: 1, limit: 2 },
+    let statuses = BatchStatus::ALL.map(|(status, _)| status).to_vec();
+    let queries: [Query; 4] = [
+        GetBatchJob { id: ID }.into(),
+        ListBatchJobs { from: ID, statuses, limit: 1 }.into(),
+        ListDueBatchJobs { now: Timestamp(1), limit: 2 }.into(),
+        ListBatchFailures { id: ID, from: 1, limit: 2 }.into(),
     ];
-    for query in queries.map(Query::Batch) {
-        all.extend([
-            ("query", query.encode().to_vec()),
-            ("answer", group.answer(&query).encode(level).to_vec()),
-        ]);
+    for query in queries {
+        all.extend([("query", golden::query(query.clone())), ("answer", group.answer_bytes(query))]);
     }
     let refusals = [
         Refusal::NoSuchBatchJob,

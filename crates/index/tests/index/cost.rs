@@ -12,7 +12,7 @@ use esker_index::command::{
 };
 use esker_index::keys;
 use esker_index::outcome::{Done, Marker, Outcome};
-use esker_index::query::{Answer, KeyFilter, Query};
+use esker_index::query::{KeyFilter, ListCurrent, ListVersions, TypedQuery};
 use esker_index::rows::{MemoryRows, Overlay, ReadRows, RowsError, Visit};
 use esker_kv::{MemoryEngine, Tombstones};
 use esker_types::{
@@ -83,7 +83,7 @@ impl Bucket {
     }
 
     /// What the engine stepped over to answer.
-    fn cost(&self, query: &Query) -> (Answer, u64) {
+    fn cost<Q: TypedQuery>(&self, query: &Q) -> (Q::Answer, u64) {
         let before = self.engine.steps();
         (self.host.answer(query), self.engine.steps() - before)
     }
@@ -93,12 +93,12 @@ fn target(key: &str) -> Target {
     Target { bucket: BUCKET, key: ObjectKey::parse(key).expect("a key") }
 }
 
-fn versions_page(limit: usize) -> Query {
-    Query::Versions { bucket: BUCKET, filter: KeyFilter::default(), after: None, limit }
+fn versions_page(limit: usize) -> ListVersions {
+    ListVersions { bucket: BUCKET, filter: KeyFilter::default(), after: None, limit }
 }
 
-fn current_page(limit: usize) -> Query {
-    Query::Current { bucket: BUCKET, filter: KeyFilter::default(), after: None, limit }
+fn current_page(limit: usize) -> ListCurrent {
+    ListCurrent { bucket: BUCKET, filter: KeyFilter::default(), after: None, limit }
 }
 
 const FEW: usize = 1_000;
@@ -117,7 +117,7 @@ fn a_page_of_one_keys_versions_costs_the_same_with_many_versions() {
             bucket.put("key");
         });
         let (answer, cost) = bucket.cost(&versions_page(500));
-        let Answer::Versions(Some(page)) = answer else { panic!("no page") };
+        let page = answer.expect("it exists");
         assert_eq!(page.entries.len(), 500);
         cost
     };
@@ -138,7 +138,7 @@ fn cost_behind_deleted_keys(deleted: usize, versioned: bool) -> u64 {
     });
     (0..deleted).for_each(|i| bucket.delete(&format!("deleted/{i:08}"), None));
     let (answer, cost) = bucket.cost(&current_page(1000));
-    let Answer::Current(Some(page)) = answer else { panic!("no page") };
+    let page = answer.expect("it exists");
     assert_eq!(page.entries.len(), 10);
     cost
 }
@@ -163,7 +163,7 @@ fn a_page_of_versions_costs_what_it_holds_of_many_deleted_keys() {
             bucket.delete(&format!("{i:08}"), None);
         });
         let (answer, cost) = bucket.cost(&versions_page(1000));
-        let Answer::Versions(Some(page)) = answer else { panic!("no page") };
+        let page = answer.expect("it exists");
         assert_eq!(page.entries.len(), 1000);
         cost
     };
@@ -201,9 +201,9 @@ fn common_prefixes_are_jumped_over() {
         });
     }
     let filter = KeyFilter { prefix: String::new(), delimiter: Some("/".into()) };
-    let query = Query::Versions { bucket: BUCKET, filter, after: None, limit: 1000 };
+    let query = ListVersions { bucket: BUCKET, filter, after: None, limit: 1000 };
     let (answer, cost) = bucket.cost(&query);
-    let Answer::Versions(Some(page)) = answer else { panic!("no page") };
+    let page = answer.expect("it exists");
     assert_eq!(page.common_prefixes.len(), 20);
     assert!(cost < 50, "20 prefixes cost {cost} steps");
 }

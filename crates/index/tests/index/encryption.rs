@@ -11,7 +11,7 @@ use esker_index::command::{
     NewEnvelope, PurgeBucket, PutObject, PutPart, Rewrap, SealBucket, StoredData, UndoKeys, UndoneKey,
 };
 use esker_index::outcome::{OutcomeRecord, Refusal};
-use esker_index::query::{Answer, Detail, Query};
+use esker_index::query::{CountEnvelopes, Detail, GetVersion};
 use esker_index::records::{
     DataEncryption, Encryption, EnvelopeCount, ManifestBody, ManifestRecord, PartPage, PartRecord,
     Record as _, UploadRecord, VersionBody,
@@ -42,8 +42,8 @@ fn encrypted(mode: EncryptionMode, identity: u8, salt: Option<Salt>) -> Attachme
 /// The envelope of a key's current version, and where its data is.
 fn found(group: &Group, key: &str) -> (Option<Envelope>, ManifestRecord) {
     let key = target(key).key;
-    let query = Query::Version { bucket: BUCKET, key, version: None, detail: Detail::Manifest };
-    let Answer::Version(Some(answer)) = group.answer(&query) else { panic!("no version") };
+    let query = GetVersion { bucket: BUCKET, key, version: None, detail: Detail::Manifest };
+    let answer = group.answer(&query).expect("it exists");
     let VersionBody::Object(object) = answer.found.expect("it is there").record.body else {
         panic!("a marker")
     };
@@ -173,8 +173,8 @@ fn envelopes_are_counted_by_key_whatever_happens_to_them() {
     ];
     for (command, counts) in steps {
         group.run(command.clone()).expect("it is done");
-        let counts = counts.iter().map(|(name, count)| ((*name).to_owned(), *count)).collect();
-        assert_eq!(group.answer(&Query::EnvelopeCounts), Answer::EnvelopeCounts(counts), "{command:?}");
+        let counts: Vec<_> = counts.iter().map(|(name, count)| ((*name).to_owned(), *count)).collect();
+        assert_eq!(group.answer(&CountEnvelopes), counts, "{command:?}");
     }
 }
 
@@ -229,9 +229,6 @@ fn what_encryption_adds_is_golden() {
     let named = || encrypted(EncryptionMode::Named, 4, None);
     let upload =
         UploadRecord { initiated: Timestamp(3), headers: vec![], checksum: None, attachments: named() };
-    let (query, answer) = (Query::EnvelopeCounts, group.answer(&Query::EnvelopeCounts));
-    assert_eq!(Query::decode(query.encode()).as_ref(), Ok(&query));
-    assert_eq!(Answer::decode(answer.encode(at_4)).as_ref(), Ok(&answer));
     let command = |body: CommandBody| {
         assert_eq!(body.level(), at_4, "{body:?}");
         golden::command(body)
@@ -240,8 +237,8 @@ fn what_encryption_adds_is_golden() {
         ("version", record_at(at_4, record)),
         ("upload", record_at(at_4, upload)),
         ("count", record_at(at_4, EnvelopeCount(7))),
-        ("query", query.encode().to_vec()),
-        ("answer", answer.encode(at_4).to_vec()),
+        ("query", golden::query(CountEnvelopes)),
+        ("answer", group.answer_bytes(CountEnvelopes)),
         ("copy", command(CopyObject { attachments: named(), ..copy("a", "b") }.into())),
         ("create upload", command(CreateUpload { attachments: named(), ..create_upload("a") }.into())),
         ("rewrap", command(rewrap(Sequence(1), SALT, 4).into())),

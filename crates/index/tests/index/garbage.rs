@@ -3,7 +3,7 @@
 use crate::support::rows::Group;
 use esker_index::command::{Command, CommandBody, Discard, ReclaimStep, ReclaimSteps};
 use esker_index::outcome::{Done, Outcome, Refusal, Step};
-use esker_index::query::{Answer, GarbageWork, Query};
+use esker_index::query::{GarbageWork, ListGarbage, ListGarbageAfter};
 use esker_types::{DataId, GroupId, Timestamp};
 
 fn data(n: u64) -> DataId {
@@ -26,9 +26,10 @@ fn wait(group: &mut Group) {
 }
 
 fn work(group: &Group, after: Option<u64>, limit: usize) -> Vec<GarbageWork> {
-    match group.answer(&Query::Garbage { before: Timestamp(u64::MAX), after, limit }) {
-        Answer::Garbage(work) => work,
-        other => panic!("no garbage answer: {other:?}"),
+    let before = Timestamp(u64::MAX);
+    match after {
+        None => group.answer(&ListGarbage { before, limit }),
+        Some(after) => group.answer(&ListGarbageAfter { before, after, limit }),
     }
 }
 
@@ -92,7 +93,7 @@ fn garbage_is_listed_from_an_entry_on_and_up_to_a_time() {
     assert_eq!(numbers(&group, Some(1), 2), [2, 3]);
     assert_eq!(numbers(&group, Some(3), 2), [0; 0]);
     assert_eq!(numbers(&group, Some(u64::MAX), 2), [0; 0]);
-    let before = Query::Garbage { before: young, after: Some(0), limit: 10 };
-    let Answer::Garbage(work) = group.answer(&before) else { panic!("no garbage answer") };
+    let before = ListGarbageAfter { before: young, after: 0, limit: 10 };
+    let work = group.answer(&before);
     assert_eq!(work.iter().map(|work| work.entry).collect::<Vec<_>>(), [1, 2]);
 }

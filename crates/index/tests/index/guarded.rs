@@ -8,7 +8,7 @@ use crate::support::requests::{
 use crate::support::rows::Group;
 use esker_index::command::{CommandBody, Guard, NewData, PutTags, SealBucket, SeenVersion, StoredData};
 use esker_index::outcome::{Done, Outcome, OutcomeRecord, Refusal};
-use esker_index::query::{Answer, Query};
+use esker_index::query::FindUnheld;
 use esker_index::records::VersionState;
 use esker_types::{FormatLevel, Sequence, VersionId, VersioningState};
 use expect_test::expect_file;
@@ -50,7 +50,7 @@ fn nothing_goes_by_a_plain_delete_by_its_id_or_by_being_replaced() {
             assert_eq!(refused, Err(Refusal::RemovesVersion), "{state:?}: {command:?}");
         }
     }
-    assert_eq!(group.answer(&Query::Unheld { data: vec![data(9)] }), Answer::Unheld(vec![]));
+    assert_eq!(group.answer(&FindUnheld { data: vec![data(9)] }), vec![]);
     assert_eq!(group.summary().garbage_entries, 1, "what the refused write brought");
 
     set_versioning(&mut group, VersioningState::Enabled);

@@ -6,7 +6,7 @@ use crate::support::rows::Group;
 use bytes::Bytes;
 use esker_index::command::{ChangeIdentities, CommandBody, PutBucketSetting, RaiseLevel};
 use esker_index::outcome::{Done, Outcome, OutcomeRecord, Refusal};
-use esker_index::query::{Answer, IdentityChanges, IdentityPage, Query};
+use esker_index::query::{Answer, GetIdentityChanges, IdentityChanges, IdentityPage, ListIdentities};
 use esker_index::records::{IdentitiesRecord, IdentityChangeRecord, IdentityRecord, SettingKind};
 use esker_types::{BucketId, FormatLevel, GroupId};
 use expect_test::expect_file;
@@ -29,17 +29,11 @@ fn set(name: &str, value: &'static str) -> (String, Option<Bytes>) {
 }
 
 fn changes(group: &Group, since: u64) -> Option<IdentityChanges> {
-    match group.answer(&Query::IdentityChanges { since }) {
-        Answer::IdentityChanges(changes) => changes,
-        other => panic!("{other:?}"),
-    }
+    group.answer(&GetIdentityChanges { since })
 }
 
 fn page(group: &Group, after: Option<String>) -> IdentityPage {
-    match group.answer(&Query::Identities { after }) {
-        Answer::Identities(page) => page,
-        other => panic!("{other:?}"),
-    }
+    group.answer(&ListIdentities { after })
 }
 
 #[test]
@@ -146,9 +140,8 @@ fn who_is_too_far_behind_has_to_read_everything() {
 #[test]
 fn identities_are_golden() {
     let changed = vec![set("user/anna", "a"), ("user/bob".into(), None)];
-    let sent = |answer: Answer| answer.encode(FormatLevel::Three).to_vec();
+    let sent = |answer| golden::answer_at(FormatLevel::Three, answer);
     let entries = vec![("user/anna".to_owned(), Bytes::from("a"))];
-    let query = |query: Query| query.encode().to_vec();
     let outcome = |outcome| record_at(FormatLevel::Three, OutcomeRecord(outcome));
     let change = IdentityChanges { version: 2, changes: changed.clone() };
     let all = [
@@ -164,11 +157,11 @@ fn identities_are_golden() {
         ("change identities", golden::command(ChangeIdentities { known: 2, changes: changed }.into())),
         ("identities changed", outcome(Ok(Done::IdentitiesChanged { version: 3 }))),
         ("identities moved", outcome(Err(Refusal::IdentitiesMoved { version: 3 }))),
-        ("query of changes", query(Query::IdentityChanges { since: 3 })),
-        ("query of identities", query(Query::Identities { after: Some("user/a".into()) })),
-        ("answer of changes", sent(Answer::IdentityChanges(Some(change)))),
+        ("query of changes", golden::query(GetIdentityChanges { since: 3 })),
+        ("query of identities", golden::query(ListIdentities { after: Some("user/a".into()) })),
+        ("answer of changes", sent(Answer::GetIdentityChanges(Some(change)))),
         ("answer of identities", {
-            sent(Answer::Identities(IdentityPage { version: 3, entries, more: true }))
+            sent(Answer::ListIdentities(IdentityPage { version: 3, entries, more: true }))
         }),
     ];
     pinned(&all, &expect_file!["../golden/level-3-identities.txt"]);

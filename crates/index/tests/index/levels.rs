@@ -14,7 +14,7 @@ use esker_index::command::{
     StoredData, Target,
 };
 use esker_index::outcome::{Done, OutcomeRecord, Refusal, SourceCondition};
-use esker_index::query::{Answer, Detail, Query};
+use esker_index::query::{Detail, GetVersion, ListUploadParts};
 use esker_index::records::{
     BucketPhase, BucketRecord, BucketUsage, GroupRecord, PartPage, PartRecord, SettingKind, SettingRecord,
 };
@@ -250,8 +250,8 @@ fn a_part_has_several_checksums_from_level_2_on_and_the_object_keeps_that_of_its
     let twice = vec![crc32.clone(), crc32.clone()];
     assert_eq!(group.run(part(twice, 1)), Err(Refusal::Malformed), "of one algorithm");
     group.run(part(both(), 2)).expect("it is stored");
-    let query = Query::Parts { bucket: BUCKET, key: target("b").key, upload, after: 0, limit: 9 };
-    let Answer::Parts(Some(page)) = group.answer(&query) else { panic!("no parts") };
+    let query = ListUploadParts { bucket: BUCKET, key: target("b").key, upload, after: 0, limit: 9 };
+    let page = group.answer(&query).expect("it exists");
     assert_eq!(page.parts[0].checksums, both());
 
     let complete = CompleteUpload {
@@ -265,9 +265,8 @@ fn a_part_has_several_checksums_from_level_2_on_and_the_object_keeps_that_of_its
         entropy: 0,
     };
     group.run(complete.into()).expect("it completes");
-    let query =
-        Query::Version { bucket: BUCKET, key: target("b").key, version: None, detail: Detail::Manifest };
-    let Answer::Version(Some(answer)) = group.answer(&query) else { panic!("no version") };
+    let query = GetVersion { bucket: BUCKET, key: target("b").key, version: None, detail: Detail::Manifest };
+    let answer = group.answer(&query).expect("it exists");
     let manifest = answer.manifest.expect("it has data");
     assert_eq!(manifest.parts[0].checksum, Some(crc64));
 }

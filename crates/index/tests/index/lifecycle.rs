@@ -10,7 +10,7 @@ use esker_index::command::{
     SealBucket,
 };
 use esker_index::outcome::{Done, Outcome, Refusal, Step};
-use esker_index::query::{Answer, LifecycleBucket, Query};
+use esker_index::query::{LifecycleBucket, ListLifecycleBuckets};
 use esker_index::records::{LifecycleWalk, SettingKind};
 use esker_types::{BucketId, BucketName, FormatLevel, Sequence, Timestamp, VersioningState};
 use expect_test::expect_file;
@@ -32,10 +32,7 @@ fn walk() -> LifecycleWalk {
 }
 
 fn buckets(group: &Group, after: Option<BucketId>, limit: usize) -> Vec<LifecycleBucket> {
-    match group.answer(&Query::LifecycleBuckets { after, limit }) {
-        Answer::LifecycleBuckets(buckets) => buckets,
-        other => panic!("{other:?}"),
-    }
+    group.answer(&ListLifecycleBuckets { after, limit })
 }
 
 #[test]

@@ -11,7 +11,7 @@ use esker_index::command::{
     PutBucketLock, PutLegalHold, PutObject, PutRetention, PutVersioning, SealBucket,
 };
 use esker_index::outcome::{Done, Outcome, OutcomeRecord, Refusal};
-use esker_index::query::{Answer, Query};
+use esker_index::query::{GetBucket, GetDirectoryEntry};
 use esker_index::records::{DirectoryEntry, DirectoryState};
 use esker_types::{
     BucketId, BucketLock, BucketName, DefaultRetention, FormatLevel, GroupId, LegalHold, Retention,
@@ -67,7 +67,7 @@ fn a_bucket_that_keeps_versions_gets_lock_for_good() {
         assert_eq!(group.run(put_lock(Some(default))), Err(Refusal::Malformed), "{period:?}");
     }
     group.run(put_lock(None)).expect("it has lock now");
-    let Answer::Bucket(Some(summary)) = group.answer(&Query::Bucket { bucket: BUCKET }) else { panic!() };
+    let summary = group.answer(&GetBucket { bucket: BUCKET }).expect("it exists");
     assert_eq!(summary.lock, Some(BucketLock { default: None }));
     let suspend = PutVersioning { bucket: BUCKET, state: VersioningState::Suspended, mfa_delete: None };
     assert_eq!(group.run(suspend.into()), Err(Refusal::InvalidBucketState));
@@ -91,15 +91,13 @@ fn a_bucket_has_lock_and_versioning_from_its_first_moment() {
         settings: vec![],
     };
     group.run(create.into()).expect("the name is free");
-    let Answer::Directory(Some(entry)) = group.answer(&Query::Directory { name: name.clone() }) else {
-        panic!("no entry")
-    };
+    let entry = group.answer(&GetDirectoryEntry { name: name.clone() }).expect("it exists");
     assert_eq!(entry.lock, lock);
     let bucket = BucketId(2);
     group
         .run(OpenBucket { bucket, name, owner, lock: entry.lock, settings: vec![] }.into())
         .expect("it opens");
-    let Answer::Bucket(Some(summary)) = group.answer(&Query::Bucket { bucket }) else { panic!("no bucket") };
+    let summary = group.answer(&GetBucket { bucket }).expect("it exists");
     assert_eq!((summary.lock, summary.versioning), (lock, VersioningState::Enabled));
 }
 
@@ -252,7 +250,7 @@ fn locks_are_golden() {
         ("put legal hold", {
             golden::command(PutLegalHold { target: target("a"), version: id, hold: LegalHold::On }.into())
         }),
-        ("bucket", group.answer(&Query::Bucket { bucket: BUCKET }).encode(FormatLevel::Three).to_vec()),
+        ("bucket", group.answer_bytes(GetBucket { bucket: BUCKET })),
         ("version locked", refusal(Refusal::VersionLocked)),
         ("no object lock", refusal(Refusal::NoObjectLock)),
         ("invalid bucket state", refusal(Refusal::InvalidBucketState)),

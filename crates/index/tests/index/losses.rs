@@ -1,6 +1,6 @@
 //! Lost data: what its records change, what backups make of them, and when they go away.
 
-use crate::support::golden::{self, cut_short, pinned, record_at};
+use crate::support::golden::{self, pinned, record_at};
 use crate::support::requests::{
     BUCKET, complete, copy, create_upload, data, delete, group_at, put, put_part, target,
 };
@@ -8,7 +8,7 @@ use crate::support::rows::Group;
 use esker_index::backup::{LossFinder, is_accepted_loss, portable};
 use esker_index::command::{Command, Discard, NewData, Reclaim, RecordLoss, StoredData};
 use esker_index::outcome::{Done, OutcomeRecord, Refusal, Step};
-use esker_index::query::{Answer, Detail, Query};
+use esker_index::query::{Answer, Detail, GetLoss, GetVersion, ListUnreadable, QuerySpec as _};
 use esker_index::records::{LossRecord, LossState, Record as _, UnreadableRecord};
 use esker_index::rows::Rows as _;
 use esker_index::{invariants, keys};
@@ -90,11 +90,11 @@ fn versions_whose_manifest_is_lost_are_found_listed_and_deleted() {
         let manifest = ManifestId::from_bytes(row[1..].try_into().expect("an id"));
         group.rows.delete(row);
         let query =
-            Query::Version { bucket: BUCKET, key: target("a").key, version: None, detail: Detail::Manifest };
-        assert!(invariants::check(&group.rows).is_err() && esker_index::answer(&group.rows, &query).is_err());
+            GetVersion { bucket: BUCKET, key: target("a").key, version: None, detail: Detail::Manifest };
+        assert!(invariants::check(&group.rows).is_err() && query.answer(&group.rows).is_err());
 
         group.rows.put(keys::lost_manifest(manifest), LossRecord::ManifestLost.encode(LEVEL));
-        let Answer::Version(Some(answer)) = group.answer(&query) else { panic!("no version") };
+        let answer = group.answer(&query).expect("it exists");
         assert!(answer.found.is_some() && answer.manifest.is_none());
         assert_eq!(listed(&group, 0..0), [("a".to_owned(), true), ("b".to_owned(), true)]);
         assert_eq!(group.run(copy("a", "c").into()), Err(Refusal::SourceDataLost));
@@ -107,18 +107,7 @@ fn versions_whose_manifest_is_lost_are_found_listed_and_deleted() {
 
 #[test]
 fn what_losses_add_is_golden() {
-    let query = |query: Query| {
-        let bytes = query.encode();
-        assert_eq!(Query::decode(bytes.clone()), Ok(query));
-        cut_short(&bytes, |cut| Query::decode(cut).is_err());
-        bytes.to_vec()
-    };
-    let answer = |answer: Answer| {
-        let bytes = answer.encode(LEVEL);
-        assert_eq!(Answer::decode(bytes.clone()), Ok(answer));
-        cut_short(&bytes, |cut| Answer::decode(cut).is_err());
-        bytes.to_vec()
-    };
+    let answer = |answer| golden::answer_at(LEVEL, answer);
     let all = [
         ("key: unreadable", keys::unreadable(data(1))),
         ("key: loss", keys::loss(data(1))),
@@ -129,10 +118,10 @@ fn what_losses_add_is_golden() {
         ("command: readable", golden::command(record(LossState::None, 1..2).into())),
         ("command: found", golden::command(record(LossState::Found, 1..2).into())),
         ("command: accepted", golden::command(record(LossState::Accepted, 1..3).into())),
-        ("query: loss", query(Query::Loss { data: data(1) })),
-        ("query: unreadable", query(Query::Unreadable { after: Some(data(1)), limit: 2 })),
-        ("answer: loss", answer(Answer::Loss(LossState::Accepted))),
-        ("answer: unreadable", answer(Answer::Unreadable(record(LossState::Found, 1..2).blobs))),
+        ("query: loss", golden::query(GetLoss { data: data(1) })),
+        ("query: unreadable", golden::query(ListUnreadable { after: Some(data(1)), limit: 2 })),
+        ("answer: loss", answer(Answer::GetLoss(LossState::Accepted))),
+        ("answer: unreadable", answer(Answer::ListUnreadable(record(LossState::Found, 1..2).blobs))),
     ];
     pinned(&all, &expect_file!["../golden/level-5-losses.txt"]);
 }

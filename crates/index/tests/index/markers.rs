@@ -8,7 +8,10 @@ use esker_index::command::{
     SealBucket, StoredData, Target,
 };
 use esker_index::outcome::{Done, Outcome, Refusal, Step};
-use esker_index::query::{Answer, KeyFilter, Query, SettingKind, Unfinished, VersionMarker, VersionsPage};
+use esker_index::query::{
+    FindUnheld, GetBucket, KeyFilter, ListUnfinished, ListUploadParts, ListUploads, ListVersions,
+    SettingKind, Unfinished, VersionMarker, VersionsPage,
+};
 use esker_index::records::UploadRecord;
 use esker_types::{
     BucketId, BucketName, DataId, ETag, FormatLevel, GroupId, ObjectKey, RequestId, Timestamp, UploadId,
@@ -89,10 +92,7 @@ impl Bucket {
     }
 
     fn page(&self, filter: KeyFilter, after: Option<VersionMarker>, limit: usize) -> VersionsPage {
-        match self.host.answer(&Query::Versions { bucket: BUCKET, filter, after, limit }) {
-            Answer::Versions(Some(page)) => page,
-            other => panic!("{other:?}"),
-        }
+        self.host.answer(&ListVersions { bucket: BUCKET, filter, after, limit }).expect("it exists")
     }
 
     fn after(&self, key: &str, version: Option<VersionId>) -> Vec<VersionId> {
@@ -204,15 +204,15 @@ fn a_sealed_bucket_is_gone_and_is_cleaned_up_in_steps() {
     assert_eq!(bucket.run(SealBucket { bucket: BUCKET }.into()), Err(Refusal::BucketNotEmpty));
     bucket.delete("key", VersionId::Null);
     assert_eq!(bucket.run(SealBucket { bucket: BUCKET }.into()), Ok(Done::Nothing));
-    assert_eq!(bucket.host.answer(&Query::Bucket { bucket: BUCKET }), Answer::Bucket(None));
+    assert_eq!(bucket.host.answer(&GetBucket { bucket: BUCKET }), None);
     let unfinished = Unfinished::Sealed { name: name.clone(), bucket: BUCKET };
-    assert_eq!(bucket.host.answer(&Query::Unfinished { limit: 9 }), Answer::Unfinished(vec![unfinished]));
+    assert_eq!(bucket.host.answer(&ListUnfinished { limit: 9 }), vec![unfinished]);
     let remove = RemoveBucket { name: name.clone(), bucket: BUCKET }.into();
     assert_eq!(bucket.run(remove), Ok(Done::Nothing));
     let steps = (0..100)
         .take_while(|_| bucket.run(PurgeBucket { bucket: BUCKET }.into()) == Ok(Done::Step(Step::More)));
     assert_eq!(steps.count(), 4, "three uploads and the settings");
-    assert_eq!(bucket.host.answer(&Query::Unfinished { limit: 9 }), Answer::Unfinished(vec![]));
+    assert_eq!(bucket.host.answer(&ListUnfinished { limit: 9 }), vec![]);
     // The name is free again, and stands for another incarnation.
     let create =
         CreateBucket { name, owner: "other".into(), group: GroupId(0), lock: None, settings: vec![] }.into();
@@ -239,8 +239,8 @@ fn a_command_whose_deadline_is_out_of_bounds_changes_nothing_and_its_data_can_be
     };
     assert_eq!(bucket.host.apply(&command), Err(Refusal::DeadlineTooLate));
     bucket.host.check().expect("all invariants hold");
-    let unheld = bucket.host.answer(&Query::Unheld { data: vec![data] });
-    assert_eq!(unheld, Answer::Unheld(vec![data]));
+    let unheld = bucket.host.answer(&FindUnheld { data: vec![data] });
+    assert_eq!(unheld, vec![data]);
     // Condemned, it stays out even when its command comes again within bounds.
     assert_eq!(bucket.run(Condemn { data: vec![data] }.into()), Ok(Done::Condemned { held: vec![] }));
     command.proposed_at = Timestamp::from_millis(1_002);
@@ -283,10 +283,7 @@ fn uploads_are_listed_by_key_then_by_id_and_parts_by_number() {
     }
     let list = |after, limit| {
         let filter = KeyFilter::default();
-        match bucket.host.answer(&Query::Uploads { bucket: BUCKET, filter, after, limit }) {
-            Answer::Uploads(Some(page)) => page,
-            other => panic!("{other:?}"),
-        }
+        bucket.host.answer(&ListUploads { bucket: BUCKET, filter, after, limit }).expect("it exists")
     };
     let first = list(None, 2);
     assert_eq!(first.entries.iter().map(|entry| entry.upload).collect::<Vec<_>>(), [upload(2), upload(3)]);
@@ -307,14 +304,14 @@ fn uploads_are_listed_by_key_then_by_id_and_parts_by_number() {
         .into();
         assert!(matches!(bucket.run(body), Ok(Done::PartWritten { .. })));
     }
-    let query = Query::Parts {
+    let query = ListUploadParts {
         bucket: BUCKET,
         key: ObjectKey::parse("a").expect("a key"),
         upload: upload(2),
         after: 1,
         limit: 1,
     };
-    let Answer::Parts(Some(page)) = bucket.host.answer(&query) else { panic!("no parts") };
+    let page = bucket.host.answer(&query).expect("it exists");
     assert_eq!((page.parts[0].number, page.next), (64, Some(64)));
     let UploadRecord { initiated, .. } = page.upload;
     assert_eq!(initiated, Timestamp::from_millis(1_000));

@@ -7,7 +7,7 @@ use esker_index::command::{
     CommandBody, CreateBucket, DeleteObject, Guard, NewData, OpenBucket, PutBucketSetting, PutVersioning,
 };
 use esker_index::outcome::{Done, Marker, Outcome, OutcomeRecord, Refusal};
-use esker_index::query::{Answer, Query, SettingKind};
+use esker_index::query::{GetBucket, SettingKind};
 use esker_types::{BucketName, FormatLevel, GroupId, MfaDelete, VersionId, VersioningState};
 use expect_test::expect_file;
 
@@ -20,10 +20,7 @@ fn with_code(group: &mut Group, command: impl Into<CommandBody>) -> Outcome {
 }
 
 fn mfa_delete(group: &Group) -> Option<MfaDelete> {
-    match group.answer(&Query::Bucket { bucket: BUCKET }) {
-        Answer::Bucket(Some(summary)) => summary.mfa_delete,
-        other => panic!("no bucket: {other:?}"),
-    }
+    group.answer(&GetBucket { bucket: BUCKET }).expect("it exists").mfa_delete
 }
 
 /// object-api 14, 15, 16
@@ -97,7 +94,7 @@ fn what_mfa_delete_and_first_settings_add_is_golden() {
         ("put versioning with code", {
             golden::command(CommandBody::from(switch(MfaDelete::Disabled)).with(Guard::MfaVerified))
         }),
-        ("bucket", group.answer(&Query::Bucket { bucket: BUCKET }).encode(FormatLevel::Three).to_vec()),
+        ("bucket", group.answer_bytes(GetBucket { bucket: BUCKET })),
         ("create bucket with settings", golden::command(create.into())),
         ("open bucket with settings", golden::command(open.into())),
         ("put bucket setting on condition", golden::command(conditional.into())),

@@ -7,7 +7,7 @@ use crate::support::engines::Host;
 use crate::support::model::Model;
 use esker_index::command::{ClusterCommand, Command, CommandBody, Reclaim};
 use esker_index::outcome::{Done, Step};
-use esker_index::query::{Answer, Query};
+use esker_index::query::ListGarbage;
 use esker_types::{NodeState, RequestId, Timestamp};
 use proptest::prelude::*;
 use proptest::test_runner::Config;
@@ -47,11 +47,7 @@ fn collects_to_nothing(host: &Host, model: &Model) {
     let mut number = 0u128;
     let now = model.time.plus_millis(Command::LIFETIME_MILLIS_MAX + 1);
     loop {
-        let Answer::Garbage(work) =
-            host.answer(&Query::Garbage { before: Timestamp(u64::MAX), after: None, limit: 3 })
-        else {
-            panic!("no garbage answer")
-        };
+        let work = host.answer(&ListGarbage { before: Timestamp(u64::MAX), limit: 3 });
         if work.is_empty() {
             break;
         }

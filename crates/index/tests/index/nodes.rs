@@ -6,7 +6,7 @@ use esker_index::command::{
     SetNodeState,
 };
 use esker_index::outcome::{Done, Outcome, Refusal};
-use esker_index::query::{Answer, Query};
+use esker_index::query::GetTopology;
 use esker_types::{ClusterSettings, GroupId, NodeId, NodeInfo, NodeRole, NodeRoles, NodeState};
 use std::num::NonZeroU8;
 
@@ -146,9 +146,9 @@ fn what_changes_nothing_gives_no_new_version() {
         assert_eq!(group.run(body), DONE);
         assert_eq!(group.topology(), before);
     }
-    let newer = |newer_than| group.answer(&Query::Topology { newer_than });
-    assert_eq!(newer(before.version), Answer::Topology(None));
-    assert_eq!(newer(before.version - 1), Answer::Topology(Some(before)));
+    let newer = |newer_than| group.answer(&GetTopology { newer_than });
+    assert_eq!(newer(before.version), None);
+    assert_eq!(newer(before.version - 1), Some(before));
 }
 
 #[test]

@@ -10,7 +10,8 @@ use esker_index::command::{
 };
 use esker_index::outcome::{Done, Outcome, Refusal};
 use esker_index::query::{
-    Answer, KeyFilter, MomentAnswer, PastAnswer, PastEntry, PastMarker, PastPage, PastQuery, Query,
+    GetBucket, GetPastVersion, KeyFilter, ListDifferences, ListPast, ListVersions, Listed, MomentAnswer,
+    PastEntry, PastError, PastPage, ResolveMoment, TypedQuery,
 };
 use esker_types::{
     BucketId, BucketName, ETag, FormatLevel, GroupId, Moment, ObjectKey, Sequence, Timestamp, VersionId,
@@ -112,17 +113,13 @@ impl Bucket {
     }
 
     fn present(&self) -> Vec<Line> {
-        let query =
-            Query::Versions { bucket: BUCKET, filter: KeyFilter::default(), after: None, limit: 1000 };
-        let Answer::Versions(Some(page)) = self.group.answer(&query) else { panic!("no versions") };
+        let query = ListVersions { bucket: BUCKET, filter: KeyFilter::default(), after: None, limit: 1000 };
+        let page = self.group.answer(&query).expect("it exists");
         page.entries.into_iter().map(|entry| line(&PastEntry { entry, removed: None })).collect()
     }
 
     fn sequence(&self) -> Sequence {
-        match self.group.answer(&Query::Bucket { bucket: BUCKET }) {
-            Answer::Bucket(Some(summary)) => summary.sequence,
-            other => panic!("no bucket: {other:?}"),
-        }
+        self.group.answer(&GetBucket { bucket: BUCKET }).expect("it exists").sequence
     }
 
     fn keep_copy(&mut self) {
@@ -191,18 +188,20 @@ impl Bucket {
         self.keep_copy();
     }
 
-    fn past(&self, query: PastQuery) -> PastAnswer {
-        match self.group.answer(&Query::Past { bucket: BUCKET, query }) {
-            Answer::Past(Some(answer)) => answer,
-            other => panic!("no answer: {other:?}"),
-        }
+    fn ask<T>(&self, query: &impl TypedQuery<Answer = Option<T>>) -> T {
+        self.group.answer(query).expect("the bucket exists")
+    }
+
+    fn moment(&self, moment: Moment) -> MomentAnswer {
+        self.ask(&ResolveMoment { bucket: BUCKET, moment })
     }
 
     /// A whole list, page by page.
-    fn pages(&self, limit: usize, query: impl Fn(Option<PastMarker>, usize) -> PastQuery) -> PastPage {
+    fn pages(&self, listed: Listed, filter: &KeyFilter, limit: usize, at: Sequence) -> PastPage {
         let (mut all, mut after) = (PastPage::default(), None);
         loop {
-            let PastAnswer::Page(page) = self.past(query(after, limit)) else { panic!("no page") };
+            let query = ListPast { bucket: BUCKET, listed, filter: filter.clone(), after, limit, at };
+            let page = self.ask(&query).expect("the past is known");
             assert!(page.entries.len() + page.common_prefixes.len() <= limit);
             all.entries.extend(page.entries);
             all.common_prefixes.extend(page.common_prefixes);
@@ -217,13 +216,13 @@ impl Bucket {
     fn agrees(&self) -> usize {
         let mut exact = 0;
         for (&at, copy) in &self.copies {
-            match self.past(PastQuery::Moment(Moment::Sequence(at))) {
-                PastAnswer::Moment(MomentAnswer::Exact(sequence)) => assert_eq!(sequence, at),
-                PastAnswer::Moment(MomentAnswer::TooEarly(from, _)) => {
+            match self.moment(Moment::Sequence(at)) {
+                MomentAnswer::Exact(sequence) => assert_eq!(sequence, at),
+                MomentAnswer::TooEarly(from, _) => {
                     assert!(at < from && exact == 0, "{at:?} is forgotten, but an earlier moment is not");
                     let (key, version) = (target(0).key, None);
-                    let read = self.past(PastQuery::Version { key, version, at });
-                    assert!(matches!(read, PastAnswer::Forgotten(..)), "{read:?}");
+                    let read = self.ask(&GetPastVersion { bucket: BUCKET, key, version, at });
+                    assert!(matches!(read, Err(PastError::Forgotten(..))), "{read:?}");
                     continue;
                 }
                 other => panic!("{other:?}"),
@@ -236,12 +235,8 @@ impl Bucket {
 
     fn is_as_it_was(&self, at: Sequence, copy: &[Line]) {
         let everything = KeyFilter::default();
-        let versions = |filter: &KeyFilter, limit| {
-            self.pages(limit, |after, limit| PastQuery::Versions { filter: filter.clone(), after, limit, at })
-        };
-        let current = |filter: &KeyFilter, limit| {
-            self.pages(limit, |after, limit| PastQuery::Current { filter: filter.clone(), after, limit, at })
-        };
+        let versions = |filter: &KeyFilter, limit| self.pages(Listed::Versions, filter, limit, at);
+        let current = |filter: &KeyFilter, limit| self.pages(Listed::Current, filter, limit, at);
         for limit in [1, 3, 1000] {
             let listed: Vec<Line> = versions(&everything, limit).entries.iter().map(line).collect();
             assert_eq!(listed, copy, "versions as of {at:?}, {limit} at a time");
@@ -258,11 +253,8 @@ impl Bucket {
 
         for (key, name) in KEYS.iter().enumerate() {
             let read = |version| {
-                let key = target(key).key;
-                match self.past(PastQuery::Version { key, version, at }) {
-                    PastAnswer::Version(version) => version.found.as_ref().map(line),
-                    other => panic!("{other:?}"),
-                }
+                let query = GetPastVersion { bucket: BUCKET, key: target(key).key, version, at };
+                self.ask(&query).expect("the past is known").found.as_ref().map(line)
             };
             let mut versions = copy.iter().filter(|line| line.0 == *name);
             assert_eq!(read(None), versions.clone().find(|line| line.5).cloned(), "{name} at {at:?}");
@@ -283,11 +275,11 @@ proptest! {
         }
         for (second, sequence) in &bucket.seconds {
             let moment = Moment::Second(second + 1);
-            match bucket.past(PastQuery::Moment(moment)) {
-                PastAnswer::Moment(MomentAnswer::Exact(found)) => prop_assert_eq!(found, *sequence),
-                PastAnswer::Moment(MomentAnswer::TooEarly(..)) => {}
+            match bucket.moment(moment) {
+                MomentAnswer::Exact(found) => prop_assert_eq!(found, *sequence),
+                MomentAnswer::TooEarly(..) => {}
                 // The second in which the last command came has not passed.
-                PastAnswer::Moment(MomentAnswer::NotYet) => prop_assert!(*second >= bucket.group.now.seconds()
+                MomentAnswer::NotYet => prop_assert!(*second >= bucket.group.now.seconds()
                     || bucket.group.summary().time.seconds() <= *second),
                 other => panic!("{other:?}"),
             }
@@ -302,8 +294,8 @@ proptest! {
         let last = objects(last);
         for (&from, copy) in &bucket.copies {
             let (prefix, limit) = (String::new(), 1000);
-            let query = PastQuery::Differences { prefix, after: None, limit, from, to };
-            let PastAnswer::Differences(page) = bucket.past(query) else { continue };
+            let query = ListDifferences { bucket: BUCKET, prefix, after: None, limit, from, to };
+            let Ok(page) = bucket.ask(&query) else { continue };
             let changed = page.entries.iter().map(|difference| difference.key.as_str().to_owned());
             let first = objects(copy);
             let expected = KEYS.iter().map(|key| (*key).to_owned()).filter(|key| first.get(key) != last.get(key));
@@ -337,12 +329,12 @@ fn removals_are_forgotten_after_35_days_and_the_past_begins_later() {
 fn a_bucket_that_never_kept_versions_has_no_past() {
     let mut bucket = Bucket::new(VersioningState::Unversioned);
     bucket.put(0);
-    let ask = |bucket: &Bucket, at| bucket.past(PastQuery::Moment(Moment::Sequence(Sequence(at))));
-    assert_eq!(ask(&bucket, 1), PastAnswer::Moment(MomentAnswer::NoPast));
+    let ask = |bucket: &Bucket, at| bucket.moment(Moment::Sequence(Sequence(at)));
+    assert_eq!(ask(&bucket, 1), MomentAnswer::NoPast);
     bucket.step(Step::Versioning(VersioningState::Enabled));
-    assert!(matches!(ask(&bucket, 1), PastAnswer::Moment(MomentAnswer::TooEarly(Sequence(2), _))));
-    assert_eq!(ask(&bucket, 2), PastAnswer::Moment(MomentAnswer::Exact(Sequence(2))));
-    assert_eq!(ask(&bucket, 3), PastAnswer::Moment(MomentAnswer::NotYet));
+    assert!(matches!(ask(&bucket, 1), MomentAnswer::TooEarly(Sequence(2), _)));
+    assert_eq!(ask(&bucket, 2), MomentAnswer::Exact(Sequence(2)));
+    assert_eq!(ask(&bucket, 3), MomentAnswer::NotYet);
 }
 
 fn undone(group: &mut Group, key: usize, expected: Option<Sequence>, restored: Option<Sequence>) -> Outcome {

@@ -1,7 +1,7 @@
 //! The bytes that pasts add to rows, logs and messages, and what reading a past costs.
 
 use crate::support::engines::Host;
-use crate::support::golden::{command, cut_short, pinned, record_at};
+use crate::support::golden::{answer_at, command, pinned, query, record_at};
 use bytes::Bytes;
 use esker_index::command::{
     Command, CommandBody, NewData, NewObject, OpenBucket, PutObject, PutVersioning, RaiseLevel, Target,
@@ -9,8 +9,9 @@ use esker_index::command::{
 };
 use esker_index::outcome::{Done, OutcomeRecord};
 use esker_index::query::{
-    Answer, Difference, DifferencesPage, KeyFilter, MomentAnswer, PastAnswer, PastEntry, PastMarker,
-    PastPage, PastQuery, PastVersion, Query, VersionEntry,
+    Answer, Difference, DifferencesPage, GetPastVersion, KeyFilter, ListCurrent, ListDifferences, ListPast,
+    Listed, MomentAnswer, PastEntry, PastError, PastMarker, PastPage, PastVersion, ResolveMoment, TypedQuery,
+    VersionEntry,
 };
 use esker_index::records::{
     PastRecord, RemovalRecord, RemovedVersion, TraceRecord, VersionBody, VersionRecord,
@@ -31,20 +32,8 @@ fn key(text: &str) -> ObjectKey {
     ObjectKey::parse(text).expect("a key")
 }
 
-fn query(query: PastQuery) -> Vec<u8> {
-    let query = Query::Past { bucket: BUCKET, query };
-    let bytes = query.encode();
-    assert_eq!(Query::decode(bytes.clone()), Ok(query));
-    cut_short(&bytes, |cut| Query::decode(cut).is_err());
-    bytes.to_vec()
-}
-
-fn answer(answer: PastAnswer) -> Vec<u8> {
-    let answer = Answer::Past(Some(answer));
-    let bytes = answer.encode(LEVEL);
-    assert_eq!(Answer::decode(bytes.clone()), Ok(answer));
-    cut_short(&bytes, |cut| Answer::decode(cut).is_err());
-    bytes.to_vec()
+fn answer(answer: Answer) -> Vec<u8> {
+    answer_at(LEVEL, answer)
 }
 
 fn entry() -> PastEntry {
@@ -89,6 +78,12 @@ fn what_pasts_add_is_golden() {
         settings: 4,
     };
     let page = PastPage { entries: vec![entry()], common_prefixes: vec!["b/".into()], next: after() };
+    let bucket = BUCKET;
+    let list = |listed| ListPast { bucket, listed, filter: filter(), after: after(), limit: 5, at: one };
+    let differences = DifferencesPage { entries: vec![difference], next: Some("a".into()) };
+    let moment = |moment| answer(Answer::ResolveMoment(Some(moment)));
+    let no_past = moment(MomentAnswer::NoPast);
+    assert_eq!(answer(Answer::ListPast(Some(Err(PastError::NoPast)))), no_past);
     let all = [
         ("past of a bucket", record_at(LEVEL, past)),
         ("what a version was", record_at(LEVEL, TraceRecord::Was(was))),
@@ -96,20 +91,18 @@ fn what_pasts_add_is_golden() {
         ("removal", record_at(LEVEL, removal)),
         ("undo keys", command(undo.into())),
         ("undone", record_at(LEVEL, OutcomeRecord(Ok(Done::Undone { skipped: vec![1] })))),
-        ("query: second", query(PastQuery::Moment(Moment::Second(8)))),
-        ("query: sequence", query(PastQuery::Moment(Moment::Sequence(one)))),
+        ("query: second", query(ResolveMoment { bucket, moment: Moment::Second(8) })),
+        ("query: sequence", query(ResolveMoment { bucket, moment: Moment::Sequence(one) })),
         (
             "query: version",
-            query(PastQuery::Version { key: key("a"), version: Some(VersionId::Null), at: one }),
+            query(GetPastVersion { bucket, key: key("a"), version: Some(VersionId::Null), at: one }),
         ),
-        ("query: current", query(PastQuery::Current { filter: filter(), after: after(), limit: 5, at: one })),
-        (
-            "query: versions",
-            query(PastQuery::Versions { filter: filter(), after: after(), limit: 5, at: one }),
-        ),
+        ("query: current", query(list(Listed::Current))),
+        ("query: versions", query(list(Listed::Versions))),
         (
             "query: differences",
-            query(PastQuery::Differences {
+            query(ListDifferences {
+                bucket,
                 prefix: "p".into(),
                 after: Some("k".into()),
                 limit: 5,
@@ -117,20 +110,14 @@ fn what_pasts_add_is_golden() {
                 to: two,
             }),
         ),
-        ("answer: exact", answer(PastAnswer::Moment(MomentAnswer::Exact(one)))),
-        ("answer: not yet", answer(PastAnswer::Moment(MomentAnswer::NotYet))),
-        ("answer: too early", answer(PastAnswer::Moment(MomentAnswer::TooEarly(one, removed_at)))),
-        ("answer: no past", answer(PastAnswer::Moment(MomentAnswer::NoPast))),
-        ("answer: version", answer(PastAnswer::Version(Box::new(version)))),
-        ("answer: page", answer(PastAnswer::Page(page))),
-        (
-            "answer: differences",
-            answer(PastAnswer::Differences(DifferencesPage {
-                entries: vec![difference],
-                next: Some("a".into()),
-            })),
-        ),
-        ("answer: forgotten", answer(PastAnswer::Forgotten(one, removed_at))),
+        ("answer: exact", moment(MomentAnswer::Exact(one))),
+        ("answer: not yet", moment(MomentAnswer::NotYet)),
+        ("answer: too early", moment(MomentAnswer::TooEarly(one, removed_at))),
+        ("answer: no past", no_past),
+        ("answer: version", answer(Answer::GetPastVersion(Some(Ok(Box::new(version)))))),
+        ("answer: page", answer(Answer::ListPast(Some(Ok(page))))),
+        ("answer: differences", answer(Answer::ListDifferences(Some(Ok(differences))))),
+        ("answer: forgotten", answer(Answer::ListPast(Some(Err(PastError::Forgotten(one, removed_at)))))),
     ];
     pinned(&all, &expect_file!["../golden/level-3-past.txt"]);
 }
@@ -170,7 +157,7 @@ impl Store {
         self.run(put.into());
     }
 
-    fn cost(&self, query: &Query) -> u64 {
+    fn cost(&self, query: &impl TypedQuery) -> u64 {
         let before = self.engine.steps();
         self.host.answer(query);
         self.engine.steps() - before
@@ -182,8 +169,7 @@ fn a_version_as_of_any_moment_costs_the_same_with_many_versions() {
     let mut store = Store::new();
     (0..2_000).for_each(|_| store.put("key"));
     for at in [2, 1_000, 2_001].map(Sequence) {
-        let query = PastQuery::Version { key: key("key"), version: None, at };
-        let cost = store.cost(&Query::Past { bucket: BUCKET, query });
+        let cost = store.cost(&GetPastVersion { bucket: BUCKET, key: key("key"), version: None, at });
         assert!(cost < 10, "{cost} steps as of {at:?}");
     }
 }
@@ -192,9 +178,9 @@ fn a_version_as_of_any_moment_costs_the_same_with_many_versions() {
 fn a_page_of_the_past_costs_little_more_than_one_of_the_present() {
     let mut store = Store::new();
     (0..1_000).for_each(|number| store.put(&format!("{number:04}")));
-    let present = Query::Current { bucket: BUCKET, filter: KeyFilter::default(), after: None, limit: 1_000 };
+    let present = ListCurrent { bucket: BUCKET, filter: KeyFilter::default(), after: None, limit: 1_000 };
     let (filter, after, at) = (KeyFilter::default(), None, Sequence(1_001));
-    let past = PastQuery::Current { filter, after, limit: 1_000, at };
-    let (present, past) = (store.cost(&present), store.cost(&Query::Past { bucket: BUCKET, query: past }));
+    let past = ListPast { bucket: BUCKET, listed: Listed::Current, filter, after, limit: 1_000, at };
+    let (present, past) = (store.cost(&present), store.cost(&past));
     assert!(past <= 3 * present, "{past} steps instead of {present}");
 }

@@ -3,8 +3,8 @@
 use crate::support::golden::{answer_at, pinned, query};
 use bytes::Bytes;
 use esker_index::query::{
-    Answer, BatchAnswer, BucketSetting, Detail, LifecycleBucket, Query, SettingKind, UndoAnswer, Usage,
-    UsageReport,
+    Answer, BucketSetting, Detail, GetBucketSetting, GetVersion, LifecycleBucket, ListLifecycleBuckets,
+    ListUsages, Query, QueryKind, SettingKind, Usage, UsageReport,
 };
 use esker_index::records::LifecycleWalk;
 use esker_types::{BucketId, BucketName, FormatLevel, ObjectKey, Sequence, Timestamp, VersioningState};
@@ -37,23 +37,64 @@ fn the_remaining_queries_and_answers_are_golden() {
     };
     let answer = |answer| answer_at(FormatLevel::Four, answer);
     let all = [
-        (
-            "query: attachments",
-            query(Query::Version { bucket, key, version: None, detail: Detail::Attachments }),
-        ),
-        ("query: setting", query(Query::BucketSetting { bucket, kind: SettingKind::LIFECYCLE })),
-        ("query: usages", query(Query::Usages { after, limit })),
-        ("query: lifecycle buckets", query(Query::LifecycleBuckets { after, limit })),
-        ("answer: setting", answer(Answer::BucketSetting(Some(setting)))),
-        ("answer: usages", answer(Answer::Usages(vec![(bucket, name, report)]))),
-        ("answer: lifecycle buckets", answer(Answer::LifecycleBuckets(vec![with_rules]))),
-        ("answer: no bucket", answer(Answer::Bucket(None))),
-        ("answer: no bucket for a version", answer(Answer::Version(None))),
-        ("answer: no bucket for the past", answer(Answer::Past(None))),
-        ("answer: no bucket for an undo", answer(Answer::Undo(None))),
-        ("answer: no next batch", answer(Answer::Undo(Some(UndoAnswer::NextBatch(None))))),
-        ("answer: no batch job", answer(Answer::Batch(BatchAnswer::Job(None)))),
-        ("answer: no batch failures", answer(Answer::Batch(BatchAnswer::Failures(None)))),
+        ("query: attachments", query(GetVersion { bucket, key, version: None, detail: Detail::Attachments })),
+        ("query: setting", query(GetBucketSetting { bucket, kind: SettingKind::LIFECYCLE })),
+        ("query: usages", query(ListUsages { after, limit })),
+        ("query: lifecycle buckets", query(ListLifecycleBuckets { after, limit })),
+        ("answer: setting", answer(Answer::GetBucketSetting(Some(setting)))),
+        ("answer: usages", answer(Answer::ListUsages(vec![(bucket, name, report)]))),
+        ("answer: lifecycle buckets", answer(Answer::ListLifecycleBuckets(vec![with_rules]))),
+        ("answer: no bucket", answer(Answer::GetBucket(None))),
+        ("answer: no bucket for a version", answer(Answer::GetVersion(None))),
+        ("answer: no bucket for the past", answer(Answer::ListPast(None))),
+        ("answer: no bucket for an undo", answer(Answer::ListUndoJobs(None))),
+        ("answer: no next batch", answer(Answer::GetNextBatch(Some(None)))),
+        ("answer: no batch job", answer(Answer::GetBatchJob(None))),
+        ("answer: no batch failures", answer(Answer::ListBatchFailures(None))),
     ];
     pinned(&all, &expect_file!["../golden/level-4-queries.txt"]);
+}
+
+/// The values in the golden files whose name, or whose file's name, contains `word`.
+fn golden_values(word: &str) -> Vec<Bytes> {
+    let mut values = Vec::new();
+    for file in std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/golden")).expect("it exists") {
+        let file = file.expect("it is listed");
+        let file_name = file.file_name().into_string().expect("UTF-8");
+        if !file_name.ends_with(".txt") {
+            continue;
+        }
+        let text = std::fs::read_to_string(file.path()).expect("it is text");
+        for (name, hex) in text.split("# ").skip(1).filter_map(|section| section.split_once('\n')) {
+            if name.contains(word) || file_name.starts_with(word) {
+                let hex = hex.replace('\n', "");
+                let byte = |at| u8::from_str_radix(&hex[at..at + 2], 16).expect("hex");
+                values.push((0..hex.len()).step_by(2).map(byte).collect());
+            }
+        }
+    }
+    values
+}
+
+#[test]
+fn every_kind_of_query_and_its_answer_have_golden_bytes() {
+    let (queries, answers) = (golden_values("quer"), golden_values("answer"));
+    for &kind in QueryKind::ALL {
+        let is_query = |bytes: &Bytes| Query::decode(bytes.clone()).is_ok_and(|query| query.kind() == kind);
+        assert!(queries.iter().any(is_query), "pin the bytes of {kind:?}, under a name with \"query\"");
+        let is_answer = |bytes: &Bytes| Answer::decode(kind, bytes.clone()).is_ok();
+        assert!(answers.iter().any(is_answer), "pin the answer to {kind:?}, under a name with \"answer\"");
+    }
+}
+
+#[test]
+fn the_answer_to_another_query_is_malformed() {
+    let sequences = Answer::GetSequences(Some(vec![])).encode(FormatLevel::NEWEST);
+    for &kind in QueryKind::ALL {
+        assert_eq!(
+            Answer::decode(kind, sequences.clone()).is_ok(),
+            kind == QueryKind::GetSequences,
+            "{kind:?}"
+        );
+    }
 }

@@ -8,14 +8,14 @@ use esker_index::command::{
     RemoveVersions, StoredData, VersionRemoval,
 };
 use esker_index::outcome::{Done, Marker, Outcome, OutcomeRecord, Refusal};
-use esker_index::query::{Answer, KeyFilter, Query};
+use esker_index::query::{KeyFilter, ListVersions};
 use esker_types::{BucketLock, FormatLevel, LegalHold, Sequence, VersionId, VersionLock, VersioningState};
 use expect_test::expect_file;
 
 /// All versions of the bucket, newest first.
 fn places(group: &Group) -> Vec<(Sequence, VersionId)> {
-    let query = Query::Versions { bucket: BUCKET, filter: KeyFilter::default(), after: None, limit: 1000 };
-    let Answer::Versions(Some(page)) = group.answer(&query) else { panic!("no page") };
+    let query = ListVersions { bucket: BUCKET, filter: KeyFilter::default(), after: None, limit: 1000 };
+    let page = group.answer(&query).expect("it exists");
     page.entries.iter().map(|entry| (entry.sequence, entry.record.id)).collect()
 }
 

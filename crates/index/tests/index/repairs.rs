@@ -8,7 +8,7 @@ use esker_index::command::{
     StoredData, Target,
 };
 use esker_index::outcome::{Done, Outcome, Refusal, Step};
-use esker_index::query::{Answer, GroupSummary, Query};
+use esker_index::query::{GroupSummary, ListGarbage};
 use esker_index::records::{GroupRecord, Record};
 use esker_index::rows::{ReadRows, Rows};
 use esker_types::{
@@ -259,9 +259,7 @@ fn garbage(group: &Group) -> (u64, u64) {
 /// Reclaims one step of the oldest entry.
 fn reclaim(group: &mut Group) -> Outcome {
     let before = Timestamp(u64::MAX);
-    let Answer::Garbage(mut work) = group.answer(&Query::Garbage { before, after: None, limit: 1 }) else {
-        panic!("no garbage answer")
-    };
+    let mut work = group.answer(&ListGarbage { before, limit: 1 });
     let work = work.pop().expect("there is garbage");
     group.run(Reclaim { entry: work.entry, reclaimed: work.reclaimed }.into())
 }

@@ -1,13 +1,14 @@
 //! The bytes that undo jobs and history settings add to rows, logs and messages.
 
-use crate::support::golden::{answer_at, command, cut_short, pinned, query, record_at};
+use crate::support::golden::{answer_at, command, pinned, query, record_at};
 use esker_index::command::{
     CommandBody, Guard, PutHistory, SetUndoState, StartUndo, UndoBatch, UndoKeys, UndoneKey,
 };
 use esker_index::keys;
 use esker_index::outcome::{Done, OutcomeRecord};
 use esker_index::query::{
-    Answer, History, NextBatch, PastQuery, PlannedKey, Query, RunningUndo, UndoAnswer, UndoQuery, UndoSource,
+    Answer, GetHistory, GetNextBatch, GetSequences, History, ListHolds, ListRecoverable, ListRunningUndos,
+    ListSkippedKeys, ListUndoJobs, NextBatch, PlannedKey, RunningUndo, UndoSource,
 };
 use esker_index::records::{
     HistoryRecord, JournalEntry, JournalPage, PastRecord, RemovalRecord, UndoEffect, UndoGoal, UndoJob,
@@ -94,33 +95,22 @@ fn commands() -> Samples {
 }
 
 fn queries() -> Samples {
-    let undo = |query| Query::Undo { bucket: BUCKET, query };
-    let query = PastQuery::Recoverable {
-        prefix: "p".into(),
-        after: None,
-        limit: 5,
-        from: Moment::Second(6),
-        to: NEW,
-    };
-    let all = [
-        ("query: jobs", undo(UndoQuery::Jobs(Some(7)))),
-        ("query: next batch", undo(UndoQuery::NextBatch(7))),
-        ("query: skipped", undo(UndoQuery::Skipped { job: 7, after: Some("k".into()) })),
-        ("query: history", undo(UndoQuery::History)),
-        ("query: sequences", undo(UndoQuery::Sequences(vec![6]))),
-        ("query: running", Query::RunningUndos),
-        ("query: recoverable", Query::Past { bucket: BUCKET, query }),
-    ];
-    Vec::from(all.map(|(name, query)| {
-        let bytes = query.encode();
-        assert_eq!(Query::decode(bytes.clone()), Ok(query));
-        cut_short(&bytes, |cut| Query::decode(cut).is_err());
-        (name, bytes.to_vec())
-    }))
+    let (bucket, prefix, from) = (BUCKET, "p".into(), Moment::Second(6));
+    vec![
+        ("query: jobs", query(ListUndoJobs { bucket, job: Some(7) })),
+        ("query: next batch", query(GetNextBatch { bucket, job: 7 })),
+        ("query: skipped", query(ListSkippedKeys { bucket, job: 7, after: Some("k".into()) })),
+        ("query: history", query(GetHistory { bucket })),
+        ("query: sequences", query(GetSequences { bucket, seconds: vec![6] })),
+        ("query: running", query(ListRunningUndos)),
+        (
+            "query: recoverable",
+            query(ListRecoverable { bucket, prefix, after: None, limit: 5, from, to: NEW }),
+        ),
+    ]
 }
 
 fn answers() -> Samples {
-    let undo = |answer| Answer::Undo(Some(answer));
     let source = Some(UndoSource { sequence: OLD, id: VersionId::Null, has_tags: true });
     let keys =
         Some(vec![PlannedKey { key: key(), effect: UndoEffect::Returned, expected: Some(NEW), source }]);
@@ -129,22 +119,17 @@ fn answers() -> Samples {
     let history = History { settings: SETTINGS, past, sequence: NEW, last_modified: DATE };
     let name = BucketName::parse("bucket").expect("a name");
     let all = [
-        ("answer: jobs", undo(UndoAnswer::Jobs(vec![running()]))),
-        ("answer: next batch", undo(UndoAnswer::NextBatch(Some(batch)))),
-        ("answer: skipped", undo(UndoAnswer::Skipped(journal(), Some("k".into())))),
-        ("answer: history", undo(UndoAnswer::History(history))),
-        ("answer: sequences", undo(UndoAnswer::Sequences(vec![OLD]))),
+        ("answer: jobs", Answer::ListUndoJobs(Some(vec![running()]))),
+        ("answer: next batch", Answer::GetNextBatch(Some(Some(batch)))),
+        ("answer: skipped", Answer::ListSkippedKeys(Some((journal(), Some("k".into()))))),
+        ("answer: history", Answer::GetHistory(Some(history))),
+        ("answer: sequences", Answer::GetSequences(Some(vec![OLD]))),
         (
             "answer: running",
-            Answer::RunningUndos(vec![RunningUndo { bucket: BUCKET, name, job: 7, revision: 8 }]),
+            Answer::ListRunningUndos(vec![RunningUndo { bucket: BUCKET, name, job: 7, revision: 8 }]),
         ),
     ];
-    Vec::from(all.map(|(name, answer)| {
-        let bytes = answer.encode(LEVEL);
-        assert_eq!(Answer::decode(bytes.clone()), Ok(answer));
-        cut_short(&bytes, |cut| Answer::decode(cut).is_err());
-        (name, bytes.to_vec())
-    }))
+    Vec::from(all.map(|(name, answer)| (name, answer_at(LEVEL, answer))))
 }
 
 #[test]
@@ -154,9 +139,9 @@ fn what_undo_jobs_add_is_golden() {
 
 #[test]
 fn the_query_for_holds_is_golden() {
-    let holds = Answer::Undo(Some(UndoAnswer::Holds(vec![(running(), vec![VersionId::Null])])));
+    let holds = Answer::ListHolds(Some(vec![(running(), vec![VersionId::Null])]));
     let all = [
-        ("query: holds", query(Query::Undo { bucket: BUCKET, query: UndoQuery::Holds(key()) })),
+        ("query: holds", query(ListHolds { bucket: BUCKET, key: key() })),
         ("answer: holds", answer_at(FormatLevel::Five, holds)),
     ];
     pinned(&all, &expect_file!["../golden/level-5-holds.txt"]);

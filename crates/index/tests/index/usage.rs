@@ -12,7 +12,9 @@ use esker_index::command::{
     PutBucketQuota, PutObject, PutPart, RaiseLevel, SampleUsage, SealBucket, StoredData,
 };
 use esker_index::outcome::{Done, OutcomeRecord, Refusal, Step};
-use esker_index::query::{Amount, Answer, Query, Usage, UsageReport};
+use esker_index::query::{
+    Amount, Answer, FindUnheld, GetAccountUsage, GetUsage, GetUsageHistory, Usage, UsageReport,
+};
 use esker_index::records::{AccountUsage, BucketPhase, BucketRecord, BucketUsage, UsageHistory};
 use esker_types::{
     BucketId, BucketName, FormatLevel, RequestId, Sequence, Timestamp, VersionId, VersioningState,
@@ -21,15 +23,12 @@ use expect_test::expect_file;
 use std::sync::Arc;
 use uuid::Uuid;
 
-fn ask(limit: usize) -> Query {
-    Query::Usage { bucket: BUCKET, limit }
+fn ask(limit: usize) -> GetUsage {
+    GetUsage { bucket: BUCKET, limit }
 }
 
 fn report(group: &Group) -> UsageReport {
-    match group.answer(&ask(10)) {
-        Answer::Usage(Some(report)) => report,
-        other => panic!("{other:?}"),
-    }
+    group.answer(&ask(10)).expect("it exists")
 }
 
 /// An object of so many bytes.
@@ -69,7 +68,7 @@ fn a_bucket_knows_what_is_under_each_of_its_folders() {
 
     group.run(complete("b/x").into()).expect("it completes");
     assert_eq!(report(&group).prefixes[2].1, Usage { current: of(1, 5), ..usage });
-    let Answer::Usage(Some(short)) = group.answer(&ask(0)) else { panic!("no usage") };
+    let short = group.answer(&ask(0)).expect("it exists");
     assert_eq!((short.prefixes, short.total), (vec![], report(&group).total));
 }
 
@@ -131,7 +130,7 @@ fn later_prefixes_are_counted_together_until_none_of_them_is_left() {
     let name = |number: usize| format!("{number:04}/x");
     let listed = || {
         host.check().expect("all invariants hold");
-        let Answer::Usage(Some(report)) = host.answer(&ask(2_000)) else { panic!("no usage") };
+        let report = host.answer(&ask(2_000)).expect("it exists");
         report.prefixes.len()
     };
     (0..1_002).for_each(|number| run(put(&name(number), NewData::Empty).into()));
@@ -150,8 +149,8 @@ fn a_bucket_never_holds_more_than_its_quota() {
     group.run(PutBucketQuota { bucket: BUCKET, quota: Some(100) }.into()).expect("it has a quota");
     group.run(sized("a", 60, 1).into()).expect("there is room");
     assert_eq!(group.run(sized("b", 41, 2).into()), Err(Refusal::QuotaExceeded));
-    let settled = group.answer(&Query::Unheld { data: vec![data(2)] });
-    assert_eq!(settled, Answer::Unheld(vec![]), "its data is garbage");
+    let settled = group.answer(&FindUnheld { data: vec![data(2)] });
+    assert_eq!(settled, vec![], "its data is garbage");
     group.run(sized("a", 100, 3).into()).expect("it replaces what is there");
     assert_eq!(group.run(copy("a", "b").into()), Err(Refusal::QuotaExceeded), "a copy counts in full");
     group.run(sized("b", 0, 4).into()).expect("no bytes need no room");
@@ -206,8 +205,8 @@ fn usage_is_golden() {
         ("count usage", golden::command(CountUsage { bucket: BUCKET }.into())),
         ("put bucket quota", golden::command(PutBucketQuota { bucket: BUCKET, quota: Some(3) }.into())),
         ("quota exceeded", record_at(at_3, OutcomeRecord(Err(Refusal::QuotaExceeded)))),
-        ("query", ask(10).encode().to_vec()),
-        ("answer", Answer::Usage(Some(report)).encode(at_3).to_vec()),
+        ("query", golden::query(ask(10))),
+        ("answer", Answer::GetUsage(Some(report)).encode(at_3).to_vec()),
     ];
     pinned(&all, &expect_file!["../golden/level-3-usage.txt"]);
 }
@@ -220,8 +219,8 @@ fn a_bucket_keeps_the_first_sample_of_each_day_for_a_year() {
         group.run(command).expect("it is done");
     }
     let expected = (36..=400).map(|day| (Timestamp(day), 0)).chain([(Timestamp(401), 7)]).collect();
-    let history = group.answer(&Query::UsageHistory { bucket: BUCKET });
-    assert_eq!(history, Answer::UsageHistory(UsageHistory(expected)));
+    let history = group.answer(&GetUsageHistory { bucket: BUCKET });
+    assert_eq!(history, UsageHistory(expected));
 }
 
 #[test]
@@ -230,8 +229,8 @@ fn the_history_of_usage_keeps_its_bytes() {
     let all = [
         ("history", record_at(FormatLevel::Four, history.clone())),
         ("sample usage", golden::command(SampleUsage { bucket: BUCKET, day: Timestamp(3) }.into())),
-        ("query", Query::UsageHistory { bucket: BUCKET }.encode().to_vec()),
-        ("answer", Answer::UsageHistory(history).encode(FormatLevel::Four).to_vec()),
+        ("query", golden::query(GetUsageHistory { bucket: BUCKET })),
+        ("answer", Answer::GetUsageHistory(history).encode(FormatLevel::Four).to_vec()),
     ];
     pinned(&all, &expect_file!["../golden/level-4-usage.txt"]);
 }
@@ -264,16 +263,16 @@ fn an_accounts_buckets_share_its_quota() {
     group.run(SealBucket { bucket: BUCKET }.into()).expect("it has only an upload");
     group.run(put_in(2, 100, 7)).expect("the upload went with its bucket");
 
-    let (level, query) = (FormatLevel::Four, Query::AccountUsage { owner: "root".into() });
+    let (level, query) = (FormatLevel::Four, GetAccountUsage { owner: "root".into() });
     let all = [
         ("row", record_at(level, AccountUsage { bytes: 1, quota: Some(2) })),
         ("put account quota", golden::command(limit(Some(3)))),
         ("quota exceeded", record_at(level, OutcomeRecord(Err(Refusal::AccountQuotaExceeded)))),
-        ("query", query.encode().to_vec()),
-        ("answer", group.answer(&query).encode(level).to_vec()),
+        ("query", golden::query(query.clone())),
+        ("answer", group.answer_bytes(query.clone())),
     ];
     pinned(&all, &expect_file!["../golden/level-4-account-quota.txt"]);
     group.run(limit(None)).expect("it has none any more");
     group.run(put_in(2, 101, 8)).expect("nothing limits it");
-    assert_eq!(group.answer(&query), Answer::AccountUsage(AccountUsage { bytes: 101, quota: None }));
+    assert_eq!(group.answer(&query), AccountUsage { bytes: 101, quota: None });
 }

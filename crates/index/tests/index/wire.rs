@@ -1,7 +1,7 @@
 //! What nodes of a cluster send one another about the index: the bytes of queries and answers, of the cluster's
 //! commands and of its rows. They are never changed, only added to.
 
-use crate::support::golden::{command, cut_short, pinned, record};
+use crate::support::golden::{answer_at, command, pinned, query, record};
 use bytes::Bytes;
 use esker_index::command::{
     Command, CreatePlacement, ForgetRepairs, MovePlacement, NewData, NewObject, PlacementProgress,
@@ -10,9 +10,11 @@ use esker_index::command::{
 };
 use esker_index::outcome::{OutcomeRecord, Refusal};
 use esker_index::query::{
-    Answer, BucketSummary, CurrentPage, Detail, GarbageWork, GroupSummary, KeyFilter, NodeRecord, PartsPage,
-    PlacementState, Query, Topology, Unfinished, UploadEntry, UploadsPage, VersionAnswer, VersionEntry,
-    VersionMarker, VersionsPage,
+    Answer, BucketSummary, CurrentPage, Detail, DirectoryPage, FindUnheld, GarbageWork, GetBucket,
+    GetDirectoryEntry, GetGroupSummary, GetTopology, GetVersion, GroupSummary, KeyFilter, ListCurrent,
+    ListDirectory, ListGarbage, ListGarbageAfter, ListRepairs, ListUnfinished, ListUploadParts, ListUploads,
+    ListVersions, NodeRecord, PartsPage, PlacementState, Query, QueryKind, Topology, Unfinished, UploadEntry,
+    UploadsPage, VersionAnswer, VersionEntry, VersionMarker, VersionsPage,
 };
 use esker_index::records::{
     DirectoryEntry, DirectoryState, GroupRecord, ManifestBody, ManifestRecord, ObjectRecord, PartRecord,
@@ -121,20 +123,6 @@ fn version_entry() -> VersionEntry {
 
 fn upload_record() -> UploadRecord {
     UploadRecord { initiated: Timestamp(4), headers: vec![], checksum: None, attachments: Default::default() }
-}
-
-fn sent_query(query: &Query) -> Vec<u8> {
-    let bytes = query.encode();
-    assert_eq!(Query::decode(bytes.clone()).as_ref(), Ok(query));
-    cut_short(&bytes, |cut| Query::decode(cut).is_err());
-    bytes.to_vec()
-}
-
-fn sent_answer(answer: &Answer) -> Vec<u8> {
-    let bytes = answer.encode(FormatLevel::One);
-    assert_eq!(Answer::decode(bytes.clone()).as_ref(), Ok(answer));
-    cut_short(&bytes, |cut| Answer::decode(cut).is_err());
-    bytes.to_vec()
 }
 
 /// Version 2 of the group record, which ended before the time of the newest inline manifest.
@@ -249,29 +237,32 @@ fn the_clusters_commands_are_golden() {
 fn queries_are_golden() {
     let (bucket, limit) = (BucketId(5), 1000);
     let after = || Some(VersionMarker { key: "a".into(), version: Some(version_id()) });
-    let version = |version, detail| Query::Version { bucket, key: key(), version, detail };
+    let version = |version, detail| GetVersion { bucket, key: key(), version, detail };
     let all = [
-        ("directory", Query::Directory { name: name() }),
-        ("directories", Query::Directories { prefix: "p".into(), after: Some("q".into()), limit }),
-        ("bucket", Query::Bucket { bucket }),
-        ("current version", version(None, Detail::Record)),
-        ("null version", version(Some(VersionId::Null), Detail::Manifest)),
-        ("versions", Query::Versions { bucket, filter: filter(), after: after(), limit }),
-        ("current", Query::Current { bucket, filter: KeyFilter::default(), after: Some("b".into()), limit }),
+        ("directory", query(GetDirectoryEntry { name: name() })),
+        ("directories", query(ListDirectory { prefix: "p".into(), after: Some("q".into()), limit })),
+        ("bucket", query(GetBucket { bucket })),
+        ("current version", query(version(None, Detail::Record))),
+        ("null version", query(version(Some(VersionId::Null), Detail::Manifest))),
+        ("versions", query(ListVersions { bucket, filter: filter(), after: after(), limit })),
+        (
+            "current",
+            query(ListCurrent { bucket, filter: KeyFilter::default(), after: Some("b".into()), limit }),
+        ),
         (
             "uploads",
-            Query::Uploads { bucket, filter: filter(), after: Some(("a".into(), Some(upload()))), limit },
+            query(ListUploads { bucket, filter: filter(), after: Some(("a".into(), Some(upload()))), limit }),
         ),
-        ("parts", Query::Parts { bucket, key: key(), upload: upload(), after: 7, limit }),
-        ("garbage", Query::Garbage { before: Timestamp(9), after: None, limit }),
-        ("more garbage", Query::Garbage { before: Timestamp(9), after: Some(8), limit }),
-        ("unheld", Query::Unheld { data: vec![data(1), data(2)] }),
-        ("unfinished", Query::Unfinished { limit }),
-        ("topology", Query::Topology { newer_than: 3 }),
-        ("repairs", Query::Repairs { node: NodeId(7), after: Some(data(1)), limit }),
-        ("group summary", Query::GroupSummary),
+        ("parts", query(ListUploadParts { bucket, key: key(), upload: upload(), after: 7, limit })),
+        ("garbage", query(ListGarbage { before: Timestamp(9), limit })),
+        ("more garbage", query(ListGarbageAfter { before: Timestamp(9), after: 8, limit })),
+        ("unheld", query(FindUnheld { data: vec![data(1), data(2)] })),
+        ("unfinished", query(ListUnfinished { limit })),
+        ("topology", query(GetTopology { newer_than: 3 })),
+        ("repairs", query(ListRepairs { node: NodeId(7), after: Some(data(1)), limit })),
+        ("group summary", query(GetGroupSummary)),
     ];
-    let all = all.map(|(name, query)| (name, sent_query(&query)));
+
     pinned(&all, &expect_file!["../golden/queries-v1.txt"]);
 }
 
@@ -334,28 +325,31 @@ fn answers() -> Vec<(&'static str, Answer)> {
     let summary = GroupSummary { time: Timestamp(1), repairs: 2, garbage_entries: 3, garbage_bytes: 4 };
     let garbage = GarbageWork { entry: 1, reclaimed: 2, data: vec![(data(1), 5)] };
     vec![
-        ("directory", Answer::Directory(Some(directory_entry()))),
-        ("no directory", Answer::Directory(None)),
-        ("directories", Answer::Directories { entries: vec![(name(), directory_entry())], more: true }),
-        ("bucket", Answer::Bucket(Some(bucket))),
-        ("version", Answer::Version(Some(version))),
-        ("versions", Answer::Versions(Some(versions))),
-        ("current", Answer::Current(Some(current))),
-        ("uploads", Answer::Uploads(Some(uploads))),
-        ("parts", Answer::Parts(Some(parts))),
-        ("garbage", Answer::Garbage(vec![garbage])),
-        ("unheld", Answer::Unheld(vec![data(1)])),
-        ("unfinished", Answer::Unfinished(vec![creating, sealed])),
-        ("topology", Answer::Topology(Some(topology))),
-        ("repairs", Answer::Repairs(vec![(data(1), 5)])),
-        ("group summary", Answer::GroupSummary(summary)),
+        ("directory", Answer::GetDirectoryEntry(Some(directory_entry()))),
+        ("no directory", Answer::GetDirectoryEntry(None)),
+        (
+            "directories",
+            Answer::ListDirectory(DirectoryPage { entries: vec![(name(), directory_entry())], more: true }),
+        ),
+        ("bucket", Answer::GetBucket(Some(bucket))),
+        ("version", Answer::GetVersion(Some(version))),
+        ("versions", Answer::ListVersions(Some(versions))),
+        ("current", Answer::ListCurrent(Some(current))),
+        ("uploads", Answer::ListUploads(Some(uploads))),
+        ("parts", Answer::ListUploadParts(Some(parts))),
+        ("garbage", Answer::ListGarbage(vec![garbage])),
+        ("unheld", Answer::FindUnheld(vec![data(1)])),
+        ("unfinished", Answer::ListUnfinished(vec![creating, sealed])),
+        ("topology", Answer::GetTopology(Some(topology))),
+        ("repairs", Answer::ListRepairs(vec![(data(1), 5)])),
+        ("group summary", Answer::GetGroupSummary(summary)),
     ]
 }
 
 #[test]
 fn answers_are_golden() {
     let all: Vec<(&str, Vec<u8>)> =
-        answers().into_iter().map(|(name, answer)| (name, sent_answer(&answer))).collect();
+        answers().into_iter().map(|(name, answer)| (name, answer_at(FormatLevel::One, answer))).collect();
     pinned(&all, &expect_file!["../golden/answers-v1.txt"]);
 }
 
@@ -390,7 +384,7 @@ fn data_with_an_empty_list_of_late_nodes_is_malformed() {
 fn a_list_that_claims_more_than_there_is_is_malformed() {
     for kind in [7, 8, 9, 10, 11, 13] {
         let bytes = [&[1, kind][..], &[0xff; 40]].concat();
-        assert!(Answer::decode(Bytes::from(bytes)).is_err());
+        assert!(QueryKind::ALL.iter().all(|kind| Answer::decode(*kind, bytes.clone().into()).is_err()));
     }
 }
 
@@ -413,13 +407,14 @@ mod random {
         let bucket = any::<u64>().prop_map(BucketId);
         prop_oneof![
             (any::<String>(), text_option(), any::<usize>())
-                .prop_map(|(prefix, after, limit)| Query::Directories { prefix, after, limit }),
-            (bucket, filter, text_option(), any::<usize>())
-                .prop_map(|(bucket, filter, after, limit)| Query::Current { bucket, filter, after, limit }),
+                .prop_map(|(prefix, after, limit)| ListDirectory { prefix, after, limit }.into()),
+            (bucket, filter, text_option(), any::<usize>()).prop_map(|(bucket, filter, after, limit)| {
+                ListCurrent { bucket, filter, after, limit }.into()
+            }),
             (any::<u64>(), prop::option::of(data.clone()), any::<usize>())
-                .prop_map(|(node, after, limit)| Query::Repairs { node: NodeId(node), after, limit }),
-            prop::collection::vec(data, 0..5).prop_map(|data| Query::Unheld { data }),
-            any::<u64>().prop_map(|newer_than| Query::Topology { newer_than }),
+                .prop_map(|(node, after, limit)| ListRepairs { node: NodeId(node), after, limit }.into()),
+            prop::collection::vec(data, 0..5).prop_map(|data| FindUnheld { data }.into()),
+            any::<u64>().prop_map(|newer_than| GetTopology { newer_than }.into()),
         ]
     }
 
@@ -457,15 +452,17 @@ mod random {
 
         #[test]
         fn topologies_arrive_as_they_were_sent(topology in topology()) {
-            let answer = Answer::Topology(Some(topology));
-            prop_assert_eq!(Answer::decode(answer.encode(FormatLevel::One)), Ok(answer));
+            let answer = Answer::GetTopology(Some(topology));
+            prop_assert_eq!(Answer::decode(answer.kind(), answer.encode(FormatLevel::One)), Ok(answer));
         }
 
         #[test]
-        fn no_bytes_make_the_decoders_panic(kind in 0u8..60, bytes: Vec<u8>) {
+        fn no_bytes_make_the_decoders_panic(kind in 0u8..128, bytes: Vec<u8>) {
             let bytes = Bytes::from([&[1, kind][..], &bytes].concat());
             let _ = Query::decode(bytes.clone());
-            let _ = Answer::decode(bytes);
+            for kind in QueryKind::ALL {
+                let _ = Answer::decode(*kind, bytes.clone());
+            }
         }
 
         /// What decodes is what its bytes say, and nothing else.
@@ -473,10 +470,11 @@ mod random {
         fn a_changed_answer_is_malformed_or_encodes_as_it_came(
             which in 0..answers().len(), at: prop::sample::Index, byte: u8,
         ) {
-            let mut bytes = answers()[which].1.encode(FormatLevel::One).to_vec();
+            let (_, sent) = answers().swap_remove(which);
+            let mut bytes = sent.encode(FormatLevel::One).to_vec();
             let at = at.index(bytes.len());
             bytes[at] = byte;
-            if let Ok(answer) = Answer::decode(Bytes::from(bytes.clone())) {
+            if let Ok(answer) = Answer::decode(sent.kind(), Bytes::from(bytes.clone())) {
                 prop_assert_eq!(answer.encode(FormatLevel::One), Bytes::from(bytes));
             }
         }

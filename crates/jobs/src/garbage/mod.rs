@@ -18,7 +18,7 @@ use batches::{Batch, batches};
 use esker_cluster::{ClusterView, Interrupted};
 use esker_index::command::{CommandBody, ReclaimSteps};
 use esker_index::outcome::{Done, Refusal};
-use esker_index::query::{Answer, Query};
+use esker_index::query::{ListGarbage, ListGarbageAfter};
 use esker_rpc::{BlobStore, Proposer};
 use esker_types::{GroupId, Timestamp};
 use std::sync::Arc;
@@ -73,9 +73,12 @@ impl Garbage {
         let before = Timestamp(self.proposer.now().0.saturating_sub(grace));
         let mut waiting = Vec::new();
         loop {
-            let query = Query::Garbage { before, after: self.resume, limit: ENTRIES_PER_PAGE };
-            let Answer::Garbage(work) = self.proposer.query(self.group, query).await? else {
-                return Err(Interrupted::UnexpectedAnswer);
+            let limit = ENTRIES_PER_PAGE;
+            let work = match self.resume {
+                None => self.proposer.ask(self.group, ListGarbage { before, limit }).await?,
+                Some(after) => {
+                    self.proposer.ask(self.group, ListGarbageAfter { before, after, limit }).await?
+                }
             };
             let mut early = work.is_empty();
             for batch in batches(work) {

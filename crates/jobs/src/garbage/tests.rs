@@ -5,10 +5,11 @@ use async_trait::async_trait;
 use esker_env::{Clock as _, ManualClock, SeededRandom};
 use esker_index::command::{Command, CommandBody, Discard};
 use esker_index::outcome::Outcome;
-use esker_index::query::{Answer, GroupSummary, Query};
+use esker_index::query::{Answer, GetGroupSummary, Query};
 use esker_rpc::testing::MemoryMetadata;
 use esker_rpc::{
-    BlobBody, BlobReader, BlobStore, Metadata, MetadataError, Proposal, Proposer, StorageError, StoredBlob,
+    BlobBody, BlobReader, BlobStore, Metadata, MetadataError, MetadataExt as _, Proposal, Proposer,
+    StorageError, StoredBlob,
 };
 use esker_types::{BlobId, ByteRange, CHUNK_BYTES, DataId, FormatLevel, GroupId, RequestId, Timestamp};
 use std::collections::BTreeSet;
@@ -124,10 +125,7 @@ impl World {
     }
 
     async fn entries(&self) -> u64 {
-        match self.group.memory.query(GROUP, Query::GroupSummary).await {
-            Ok(Answer::GroupSummary(GroupSummary { garbage_entries, .. })) => garbage_entries,
-            other => panic!("no summary: {other:?}"),
-        }
+        self.group.memory.ask(GROUP, GetGroupSummary).await.expect("it is answered").garbage_entries
     }
 
     fn counts(&self) -> (usize, usize) {

@@ -17,7 +17,7 @@ mod tests;
 use crate::job::{LeaderJob, Pause};
 use async_trait::async_trait;
 use esker_cluster::{ClusterView, Interrupted};
-use esker_index::query::{Answer, LifecycleBucket, Query};
+use esker_index::query::{LifecycleBucket, ListLifecycleBuckets};
 use esker_rpc::Proposer;
 use esker_s3::lifecycle::{Calendar, LifecycleConfiguration};
 use esker_types::{FormatLevel, GroupId};
@@ -77,10 +77,8 @@ impl LeaderJob for Lifecycle {
         }
         let (mut after, mut failed) = (None, None);
         loop {
-            let query = Query::LifecycleBuckets { after, limit: BUCKETS_PER_QUERY };
-            let Answer::LifecycleBuckets(buckets) = self.proposer.query(self.group, query).await? else {
-                return Err(Interrupted::UnexpectedAnswer);
-            };
+            let query = ListLifecycleBuckets { after, limit: BUCKETS_PER_QUERY };
+            let buckets = self.proposer.ask(self.group, query).await?;
             let Some(last) = buckets.last() else { return failed.map_or(Ok(()), Err) };
             after = Some(last.bucket);
             for bucket in buckets {

@@ -10,7 +10,9 @@ use esker_index::command::{
     PutTags, PutVersioning, RaiseLevel, Target,
 };
 use esker_index::outcome::Outcome;
-use esker_index::query::{Detail, KeyFilter, SettingKind, UploadsPage, VersionEntry, VersionsPage};
+use esker_index::query::{
+    Answer, Detail, GetVersion, KeyFilter, ListUploads, ListVersions, Query, SettingKind, VersionEntry,
+};
 use esker_rpc::testing::MemoryMetadata;
 use esker_rpc::{Metadata, MetadataError, Proposal};
 use esker_s3::lifecycle::{Action, Below, Content, KeyHistory, TransitionMinimum, VersionFacts};
@@ -64,6 +66,7 @@ fn configuration(chosen: &[usize]) -> LifecycleConfiguration {
 /// A group with one bucket, and the job that looks after it.
 struct World {
     clock: Arc<ManualClock>,
+    metadata: Arc<MemoryMetadata>,
     job: Lifecycle,
     versioning: VersioningState,
     uploads: u128,
@@ -73,8 +76,14 @@ impl World {
     async fn new() -> World {
         let clock = Arc::new(ManualClock::new(Timestamp(100 * DAY + 1_000)));
         let metadata = Arc::new(MemoryMetadata::new(clock.clone()));
-        let proposer = Proposer::new(metadata, clock.clone(), Arc::new(SeededRandom::new(1)));
-        let world = World { job: job(proposer), clock, versioning: VersioningState::Unversioned, uploads: 0 };
+        let proposer = Proposer::new(metadata.clone(), clock.clone(), Arc::new(SeededRandom::new(1)));
+        let world = World {
+            job: job(proposer),
+            clock,
+            metadata,
+            versioning: VersioningState::Unversioned,
+            uploads: 0,
+        };
         let name = BucketName::parse("bucket").expect("a name");
         world.run(RaiseLevel { level: FormatLevel::Three }).await;
         world
@@ -104,31 +113,20 @@ impl World {
     }
 
     async fn versions(&self) -> Vec<VersionEntry> {
-        let query =
-            Query::Versions { bucket: BUCKET, filter: KeyFilter::default(), after: None, limit: 9_999 };
-        match self.job.proposer.query(GROUP, query).await {
-            Ok(Answer::Versions(Some(VersionsPage { entries, .. }))) => entries,
-            other => panic!("no versions: {other:?}"),
-        }
+        let query = ListVersions { bucket: BUCKET, filter: KeyFilter::default(), after: None, limit: 9_999 };
+        self.job.proposer.ask(GROUP, query).await.expect("it is answered").expect("it exists").entries
     }
 
     async fn uploads(&self) -> Vec<Timestamp> {
-        let query = Query::Uploads { bucket: BUCKET, filter: KeyFilter::default(), after: None, limit: 999 };
-        match self.job.proposer.query(GROUP, query).await {
-            Ok(Answer::Uploads(Some(UploadsPage { entries, .. }))) => {
-                entries.into_iter().map(|entry| entry.record.initiated).collect()
-            }
-            other => panic!("no uploads: {other:?}"),
-        }
+        let query = ListUploads { bucket: BUCKET, filter: KeyFilter::default(), after: None, limit: 999 };
+        let page = self.job.proposer.ask(GROUP, query).await.expect("it is answered").expect("it exists");
+        page.entries.into_iter().map(|entry| entry.record.initiated).collect()
     }
 
     async fn tags(&self, entry: &VersionEntry) -> Vec<(String, String)> {
         let (key, version) = (entry.key.clone(), Some(entry.record.id));
-        let query = Query::Version { bucket: BUCKET, key, version, detail: Detail::Attachments };
-        match self.job.proposer.query(GROUP, query).await {
-            Ok(Answer::Version(Some(version))) => version.tags,
-            other => panic!("no version: {other:?}"),
-        }
+        let query = GetVersion { bucket: BUCKET, key, version, detail: Detail::Attachments };
+        self.job.proposer.ask(GROUP, query).await.expect("it is answered").expect("it exists").tags
     }
 
     /// Rounds until there is nothing to go on with. Between two of them another node takes over.
@@ -285,7 +283,7 @@ async fn live(chosen: Vec<usize>, days: Vec<Vec<Step>>) -> Result<(), TestCaseEr
 }
 
 /// A group in which a client takes the tags off the key `a` just before each command.
-struct Untagging(Proposer);
+struct Untagging(Proposer, Arc<MemoryMetadata>);
 
 #[async_trait::async_trait]
 impl Metadata for Untagging {
@@ -296,7 +294,7 @@ impl Metadata for Untagging {
     }
 
     async fn query(&self, group: GroupId, query: Query) -> Result<Answer, MetadataError> {
-        self.0.query(group, query).await
+        self.1.query(group, query).await
     }
 
     fn leads(&self, group: GroupId) -> bool {
@@ -316,7 +314,7 @@ async fn an_object_that_loses_its_tag_at_the_last_moment_stays() {
         world.put(&"a".repeat(at + 1), 0).await;
         take(&mut world, Step::Tag(at), &mut by_tag).await;
     }
-    let group = Arc::new(Untagging(world.job.proposer.clone()));
+    let group = Arc::new(Untagging(world.job.proposer.clone(), world.metadata.clone()));
     world.job = job(Proposer::new(group, world.clock.clone(), Arc::new(SeededRandom::new(2))));
     world.job.steps.page = 100;
     for day in [103, 104] {

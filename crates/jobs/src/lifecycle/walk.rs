@@ -9,8 +9,8 @@ use esker_index::command::{
 };
 use esker_index::outcome::{Done, Outcome, Refusal};
 use esker_index::query::{
-    Answer, Detail, KeyFilter, LifecycleBucket, Query, UploadEntry, UploadsPage, VersionEntry, VersionMarker,
-    VersionsPage,
+    Detail, GetVersion, KeyFilter, LifecycleBucket, ListUploads, ListVersions, TypedQuery, UploadEntry,
+    UploadsPage, VersionEntry, VersionMarker, VersionsPage,
 };
 use esker_index::records::LifecycleWalk;
 use esker_s3::lifecycle::{Below, LifecycleConfiguration};
@@ -126,8 +126,8 @@ impl<'a> Walk<'a> {
         }
     }
 
-    async fn ask(&self, query: Query) -> Result<Answer, Ended> {
-        Ok(self.job.proposer.query(self.job.group, query).await.map_err(Interrupted::from)?)
+    async fn ask<Q: TypedQuery>(&self, query: Q) -> Result<Q::Answer, Ended> {
+        Ok(self.job.proposer.ask(self.job.group, query).await.map_err(Interrupted::from)?)
     }
 
     async fn propose(&self, command: CommandBody) -> Result<Outcome, Ended> {
@@ -149,11 +149,8 @@ impl<'a> Walk<'a> {
         loop {
             let bucket = self.bucket.bucket;
             let query =
-                Query::Uploads { bucket, filter: KeyFilter::default(), after, limit: self.job.steps.page };
-            let Answer::Uploads(page) = self.ask(query).await? else {
-                return Err(Interrupted::UnexpectedAnswer.into());
-            };
-            let UploadsPage { entries, next, .. } = page.ok_or(Ended::Gone)?;
+                ListUploads { bucket, filter: KeyFilter::default(), after, limit: self.job.steps.page };
+            let UploadsPage { entries, next, .. } = self.ask(query).await?.ok_or(Ended::Gone)?;
             for UploadEntry { key, upload, record } in entries {
                 let due = self.rules.upload_due(key.as_str(), record.initiated, self.job.calendar);
                 match due.map(|due| due.at) {
@@ -227,11 +224,8 @@ impl<'a> Walk<'a> {
 
     async fn page(&self, after: Option<VersionMarker>) -> Result<VersionsPage, Ended> {
         let (bucket, filter) = (self.bucket.bucket, KeyFilter::default());
-        let query = Query::Versions { bucket, filter, after, limit: self.job.steps.page };
-        let Answer::Versions(page) = self.ask(query).await? else {
-            return Err(Interrupted::UnexpectedAnswer.into());
-        };
-        let page = page.ok_or(Ended::Gone)?;
+        let query = ListVersions { bucket, filter, after, limit: self.job.steps.page };
+        let page = self.ask(query).await?.ok_or(Ended::Gone)?;
         metrics::counter!(LIFECYCLE_SEEN).increment(page.entries.len() as u64);
         Ok(page)
     }
@@ -252,10 +246,8 @@ impl<'a> Walk<'a> {
             return Ok(Vec::new());
         }
         let (bucket, key, version) = (self.bucket.bucket, entry.key.clone(), Some(entry.record.id));
-        match self.ask(Query::Version { bucket, key, version, detail: Detail::Attachments }).await? {
-            Answer::Version(answer) => Ok(answer.map(|version| version.tags).unwrap_or_default()),
-            _ => Err(Interrupted::UnexpectedAnswer.into()),
-        }
+        let answer = self.ask(GetVersion { bucket, key, version, detail: Detail::Attachments }).await?;
+        Ok(answer.map(|version| version.tags).unwrap_or_default())
     }
 
     async fn carry_out(&mut self, plan: Plan) -> Result<(), Ended> {

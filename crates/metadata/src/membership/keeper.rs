@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use esker_index::query::{Answer, Query, Topology};
+use esker_index::query::{GetGroupSummary, GetTopology, QuerySpec as _, Topology};
 use esker_types::{NodeId, Timestamp};
 use openraft::ChangeMembers;
 
@@ -46,10 +46,10 @@ async fn show_rows(group: &Arc<Group>) {
     let rows = Arc::clone(group.rows());
     let read = esker_env::spawn_blocking(move || {
         rows.renew().map_err(|error| error.to_string())?;
-        esker_index::answer(&*rows.view(), &Query::GroupSummary).map_err(|error| error.to_string())
+        GetGroupSummary.answer(&*rows.view()).map_err(|error| error.to_string())
     });
     match read.await {
-        Ok(Ok(Answer::GroupSummary(summary))) => show_summary(group, &summary),
+        Ok(Ok(summary)) => show_summary(group, &summary),
         // A replica that can't read its rows says so where it applies to them.
         failed => tracing::debug!(group = group.id().0, ?failed, "what the rows count can't be shown"),
     }
@@ -124,14 +124,10 @@ impl Keeper {
     async fn refresh(&self, known: &mut Topology) -> Result<(), Interrupted> {
         let (rows, version) = (Arc::clone(self.directory.rows()), known.version);
         let read = esker_env::spawn_blocking(move || {
-            let query = Query::Topology { newer_than: version };
-            esker_index::answer(&*rows.view(), &query).map_err(|error| error.to_string())
+            GetTopology { newer_than: version }.answer(&*rows.view()).map_err(|error| error.to_string())
         });
         let answer = read.await.map_err(|error| Interrupted::Topology(error.to_string()))?;
-        let Answer::Topology(newer) = answer.map_err(Interrupted::Topology)? else {
-            return Err(Interrupted::Topology("an answer of another kind".to_owned()));
-        };
-        if let Some(newer) = newer {
+        if let Some(newer) = answer.map_err(Interrupted::Topology)? {
             for (node, record) in &newer.nodes {
                 if record.takes_part() {
                     self.group.peers().learn(*node, &record.info.address);

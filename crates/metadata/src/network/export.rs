@@ -3,8 +3,8 @@
 use std::io;
 use std::time::Duration;
 
-use esker_index::query::Query;
-use esker_rpc::Metadata as _;
+use esker_index::query::GetGroupSummary;
+use esker_rpc::MetadataExt as _;
 use esker_rpc::grpc::RemoteMetadata;
 use esker_rpc::transport::Network;
 use esker_types::{GroupId, NodeId};
@@ -28,10 +28,7 @@ pub async fn export_from(
 ) -> io::Result<RowBatches> {
     // A replica catches up with its leader before it answers a query.
     let (_members, only) = watch::channel(vec![(node, address.clone())]);
-    RemoteMetadata::new(network.clone(), only)
-        .query(group, Query::GroupSummary)
-        .await
-        .map_err(io::Error::other)?;
+    RemoteMetadata::new(network.clone(), only).ask(group, GetGroupSummary).await.map_err(io::Error::other)?;
 
     let mut client =
         Peers::new(Some(network)).client(group, node, &address, Link::Snapshot).map_err(io::Error::other)?;

@@ -9,8 +9,9 @@ use esker_index::command::{
     CommandBody, DeleteObject, PutBucketSetting, PutVersioning, RaiseLevel, SealBucket, Target,
 };
 use esker_index::outcome::Refusal;
-use esker_index::query::{Answer, Query, SettingKind, UndoAnswer, UndoQuery};
+use esker_index::query::{GetHistory, SettingKind};
 use esker_kv::{MemoryEngine, Tombstones};
+use esker_rpc::MetadataExt as _;
 use esker_rpc::metadata::{Metadata, MetadataError, Proposal};
 use esker_types::{FormatLevel, GroupId, NodeId, VersioningState};
 use esker_wal::{Wal, WalOptions};
@@ -232,8 +233,7 @@ async fn a_nearly_full_disk_refuses_what_adds_data_and_lets_deletes_through() {
     assert!(client.propose(delete).await.unwrap().is_ok());
     assert!(!client.exists(bucket, "first").await);
     // undo 3
-    let history = client.0.query(GROUP, Query::Undo { bucket, query: UndoQuery::History }).await;
-    let Ok(Answer::Undo(Some(UndoAnswer::History(history)))) = history else { panic!("{history:?}") };
+    let history = client.0.ask(GROUP, GetHistory { bucket }).await.unwrap().unwrap();
     let past = history.past.unwrap();
     assert_eq!((past.removals, past.exact_from), (0, history.sequence), "the removal left no rows");
     node.shutdown().await.unwrap();

@@ -11,8 +11,9 @@ use esker_index::command::{
     ActivateBucket, Command, CommandBody, CreateBucket, NewData, NewObject, OpenBucket, PutObject, Target,
 };
 use esker_index::outcome::{Done, Outcome, Written};
-use esker_index::query::{Answer, Detail, Query};
+use esker_index::query::{Detail, GetBucket, GetVersion};
 use esker_kv::{Engine, EngineKind, Options};
+use esker_rpc::MetadataExt as _;
 use esker_rpc::metadata::{Metadata, MetadataError, Proposal};
 use esker_rpc::transport::{ClusterCell, ClusterSecret, Connect, Identity, Listener, Network};
 use esker_types::{
@@ -226,11 +227,8 @@ impl Client {
     }
 
     pub(super) async fn try_exists(&self, bucket: BucketId, name: &str) -> Result<bool, MetadataError> {
-        let query = Query::Version { bucket, key: key(name), version: None, detail: Detail::Record };
-        match self.0.query(GROUP, query).await? {
-            Answer::Version(answer) => Ok(answer.is_some_and(|answer| answer.found.is_some())),
-            other => panic!("{other:?}"),
-        }
+        let query = GetVersion { bucket, key: key(name), version: None, detail: Detail::Record };
+        Ok(self.0.ask(GROUP, query).await?.is_some_and(|answer| answer.found.is_some()))
     }
 
     pub(super) async fn exists(&self, bucket: BucketId, name: &str) -> bool {
@@ -239,10 +237,7 @@ impl Client {
 
     /// How many versions the bucket holds.
     pub(super) async fn versions(&self, bucket: BucketId) -> u64 {
-        match self.0.query(GROUP, Query::Bucket { bucket }).await.unwrap() {
-            Answer::Bucket(Some(summary)) => summary.versions,
-            other => panic!("{other:?}"),
-        }
+        self.0.ask(GROUP, GetBucket { bucket }).await.unwrap().unwrap().versions
     }
 
     pub(super) async fn wait_applied(&self, index: u64) {

@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use esker_env::{Clock, SystemClock};
-use esker_index::query::{Answer, Query};
+use esker_index::query::GetGroupSummary;
+use esker_rpc::MetadataExt as _;
 use esker_rpc::metadata::{Metadata, Proposal};
 use esker_types::{BucketId, Timestamp};
 use tokio::time::Instant;
@@ -17,10 +18,7 @@ const HOUR_MILLIS: i64 = 3_600_000;
 const GAP_MAX: Duration = Duration::from_secs(15);
 
 async fn group_time(client: &Client) -> Timestamp {
-    match client.0.query(GROUP, Query::GroupSummary).await.unwrap() {
-        Answer::GroupSummary(summary) => summary.time,
-        other => panic!("{other:?}"),
-    }
+    client.0.ask(GROUP, GetGroupSummary).await.unwrap().time
 }
 
 /// Writes as a gateway at this node does, by the group's clock.

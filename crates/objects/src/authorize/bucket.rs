@@ -5,7 +5,7 @@ use crate::bucket_settings::{BucketPolicy, Revocable, kind};
 use crate::handle::Objects;
 use crate::route::Route;
 use esker_access::ObjectOwnership;
-use esker_index::query::{Answer, Query};
+use esker_index::query::GetBucketSetting;
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::{BucketId, BucketName, FormatLevel};
 use std::sync::Arc;
@@ -34,12 +34,8 @@ impl Objects {
             // Such a group does not count, and its buckets have no configuration but the versioning.
             return self.bucket(name).await.map(|(route, _)| (route, 0));
         }
-        let question = |bucket| Query::BucketSetting { bucket, kind: kind::NONE };
-        let pick = |answer| match answer {
-            Answer::BucketSetting(setting) => Some(setting),
-            _ => None,
-        };
-        let (route, setting) = self.ask(name, question, pick).await?;
+        let question = |bucket| GetBucketSetting { bucket, kind: kind::NONE };
+        let (route, setting) = self.ask(name, question).await?;
         Ok((route, setting.settings))
     }
 

@@ -2,7 +2,7 @@
 
 use super::{Allowed, Sender};
 use esker_access::{Action, Policies, Principal, Request as Question, decide};
-use esker_index::query::{Answer, Query};
+use esker_index::query::ListUploadParts;
 use esker_index::records::Attachments;
 use esker_s3::S3Error;
 use esker_s3::request::Operation;
@@ -20,12 +20,9 @@ impl Sender<'_> {
         };
         let is_person = matches!(self.caller.principal, Principal::User(_) | Principal::Session(_));
         let Some(sender) = self.author().filter(|_| is_person) else { return Ok(false) };
-        let query = |bucket| Query::Parts { bucket, key: key.clone(), upload, after: 0, limit: 0 };
-        let pick = |answer| match answer {
-            Answer::Parts(page) => Some(Some(page)),
-            _ => None,
-        };
-        let (_, page) = self.objects.ask(bucket, query, pick).await?;
+        let (route, _) = self.objects.route(bucket).await?;
+        let query = ListUploadParts { bucket: route.bucket, key: key.clone(), upload, after: 0, limit: 0 };
+        let page = self.objects.metadata.ask(route.group, query).await?;
         Ok(page.is_some_and(|page| page.upload.attachments.author == Some(sender)))
     }
 

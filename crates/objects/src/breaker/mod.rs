@@ -3,8 +3,8 @@
 mod silence;
 
 use crate::telemetry::SILENT_GROUPS;
-use esker_index::query::Query;
-use esker_rpc::Metadata;
+use esker_index::query::GetTopology;
+use esker_rpc::{Metadata, MetadataExt as _};
 use esker_types::GroupId;
 use silence::Silence;
 use std::collections::BTreeMap;
@@ -164,7 +164,7 @@ async fn listen(breaker: std::sync::Weak<Breaker>) {
             return;
         };
         // Cheap to answer, and takes a leader that a majority follows.
-        let asked = breaker.metadata.query(breaker.group, Query::Topology { newer_than: u64::MAX });
+        let asked = breaker.metadata.ask(breaker.group, GetTopology { newer_than: u64::MAX });
         if let Ok(Ok(_)) = timeout(QUESTION_TIMEOUT, asked).await {
             breaker.heard();
             return;

@@ -3,7 +3,7 @@
 use super::*;
 use async_trait::async_trait;
 use esker_index::outcome::Outcome;
-use esker_index::query::Answer;
+use esker_index::query::{Answer, Query};
 use esker_rpc::{MetadataError, Proposal};
 use esker_types::FormatLevel;
 use std::future::ready;
@@ -28,7 +28,7 @@ impl Metadata for Hanging {
         self.asked.fetch_add(1, Ordering::Relaxed);
         let mended = self.works.subscribe().wait_for(|works| *works).await.map(drop);
         mended.map_err(|error| MetadataError::Failed(error.to_string()))?;
-        Ok(Answer::Topology(None))
+        Ok(Answer::GetTopology(None))
     }
 
     fn leads(&self, _: GroupId) -> bool {

@@ -20,7 +20,7 @@ use crate::handle::Objects;
 use crate::route::Route;
 use bytes::Bytes;
 use esker_index::command::PutBucketSetting;
-use esker_index::query::{Answer, Query, SettingKind};
+use esker_index::query::{GetBucketSetting, SettingKind};
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::{BucketName, FormatLevel};
 
@@ -60,12 +60,8 @@ impl Objects {
             // Such a group has none, and may not know the question.
             return self.bucket(name).await.map(|_| (0, None));
         }
-        let question = |bucket| Query::BucketSetting { bucket, kind: S::KIND };
-        let pick = |answer| match answer {
-            Answer::BucketSetting(setting) => Some(setting),
-            _ => None,
-        };
-        let (_, setting) = self.ask(name, question, pick).await?;
+        let question = |bucket| GetBucketSetting { bucket, kind: S::KIND };
+        let (_, setting) = self.ask(name, question).await?;
         let Some(stored) = setting.value else { return Ok((setting.settings, None)) };
         let value = S::decode(name, &stored).ok_or_else(|| {
             tracing::error!(bucket = %name, kind = S::KIND.0, "a bucket's configuration can't be read");

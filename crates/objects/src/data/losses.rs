@@ -4,9 +4,9 @@
 
 use super::errors::{ReadError, read_error};
 use crate::cache::Generations;
-use crate::metadata::{MetadataClient, unexpected};
+use crate::metadata::MetadataClient;
 use esker_index::command::RecordLoss;
-use esker_index::query::{Answer, Detail, Query};
+use esker_index::query::{Detail, GetLoss, GetVersion};
 use esker_index::records::{LossState, ObjectRecord};
 use esker_rpc::{StorageError, UNREADABLE_BLOBS_TOTAL};
 use esker_s3::{ErrorCode, S3Error};
@@ -65,10 +65,7 @@ impl Losses {
         let has_records = self.metadata.level(group) >= FormatLevel::Five;
         let mut known = LossState::None;
         if has_records {
-            known = match self.metadata.query(group, Query::Loss { data: blob.data }).await? {
-                Answer::Loss(state) => state,
-                other => return Err(unexpected(&other)),
-            };
+            known = self.metadata.ask(group, GetLoss { data: blob.data }).await?;
         }
         if known == LossState::Accepted || !self.still_has_its_data(group, version).await? {
             return Ok(known);
@@ -86,11 +83,8 @@ impl Losses {
     /// False if the version was deleted, replaced or encrypted since the read began.
     async fn still_has_its_data(&self, group: GroupId, version: &ReadVersion) -> Result<bool, S3Error> {
         let ReadVersion { bucket, key, id, manifest } = version.clone();
-        let query = Query::Version { bucket, key, version: Some(id), detail: Detail::Record };
-        let found = match self.metadata.query(group, query).await? {
-            Answer::Version(answer) => answer.and_then(|answer| answer.found),
-            other => return Err(unexpected(&other)),
-        };
+        let query = GetVersion { bucket, key, version: Some(id), detail: Detail::Record };
+        let found = self.metadata.ask(group, query).await?.and_then(|answer| answer.found);
         Ok(found.is_some_and(|found| found.record.object().is_some_and(|object| object.manifest == manifest)))
     }
 

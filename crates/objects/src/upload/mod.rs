@@ -14,7 +14,7 @@ use crate::route::Route;
 use crate::write::{Content, Destination};
 use esker_index::command::{AbortUpload, CreateUpload, NewData, PutPart, Target};
 use esker_index::outcome::Done;
-use esker_index::query::{Answer, PartsPage, Query};
+use esker_index::query::{ListUploadParts, PartsPage};
 use esker_index::records::{Attachments, UploadChecksum};
 use esker_s3::request::ObjectHeaders;
 use esker_s3::{ErrorCode, S3Error};
@@ -109,21 +109,20 @@ impl Objects {
         limit: usize,
     ) -> Result<(Route, Option<PartsPage>), S3Error> {
         let Upload { bucket: name, key, id: upload } = of;
-        let query = |bucket| Query::Parts { bucket, key: key.clone(), upload, after, limit };
-        // The answer does not tell a missing upload from a missing bucket.
-        let pick = |answer| match answer {
-            Answer::Parts(page) => Some(Some(page)),
-            _ => None,
+        let ask = |Route { bucket, group }| {
+            self.metadata.ask(group, ListUploadParts { bucket, key: key.clone(), upload, after, limit })
         };
-        let (route, page) = self.ask(name, query, pick).await?;
+        let (route, _) = self.route(name).await?;
+        let page = ask(route).await?;
         if page.is_some() {
             return Ok((route, page));
         }
+        // The answer does not tell a missing upload from a missing bucket.
         let (live, _) = self.bucket(name).await?;
         if live == route {
             return Ok((route, None));
         }
-        self.ask(name, query, pick).await
+        Ok((live, ask(live).await?))
     }
 
     /// Writes a body as a part. Returns its digests, and when it was committed.

@@ -3,11 +3,11 @@
 use esker_env::{Clock, ManualClock, SystemClock};
 use esker_index::command::{CreateBucket, RaiseLevel};
 use esker_index::outcome::{Done, Outcome, Refusal};
-use esker_index::query::{Answer, Query};
+use esker_index::query::{Answer, GetDirectoryEntry, GetGroupSummary, Query};
 use esker_rpc::grpc::{RemoteMetadata, with_metadata};
 use esker_rpc::testing::{MemoryMetadata, TestNode, identity, network};
 use esker_rpc::transport::{Identity, Routes};
-use esker_rpc::{Metadata, MetadataError, Proposal};
+use esker_rpc::{Metadata, MetadataError, MetadataExt as _, Proposal};
 use esker_types::{BucketName, FormatLevel, GroupId, NodeId, RequestId, Timestamp};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -34,9 +34,8 @@ fn is_created(outcome: &Result<Outcome, MetadataError>) -> bool {
 /// Every implementation answers like this.
 async fn commands_apply_once_and_queries_see_them(metadata: &dyn Metadata, clock: &dyn Clock) {
     let name = BucketName::parse("bucket").unwrap();
-    let directory =
-        || async { metadata.query(GROUP, Query::Directory { name: name.clone() }).await.unwrap() };
-    assert_eq!(directory().await, Answer::Directory(None));
+    let directory = || async { metadata.ask(GROUP, GetDirectoryEntry { name: name.clone() }).await.unwrap() };
+    assert_eq!(directory().await, None);
     let proposal = create(clock, 1, 30_000);
     let first = metadata.propose(GROUP, proposal.clone()).await;
     assert!(is_created(&first), "{first:?}");
@@ -45,9 +44,9 @@ async fn commands_apply_once_and_queries_see_them(metadata: &dyn Metadata, clock
     assert!(matches!(again, Ok(Err(Refusal::BucketAlreadyOwnedByYou { .. }))), "{again:?}");
     let late = Proposal { deadline: Timestamp::from_millis(1), ..create(clock, 3, 0) };
     assert_eq!(metadata.propose(GROUP, late).await, Ok(Err(Refusal::Expired)));
-    assert!(matches!(directory().await, Answer::Directory(Some(_))));
-    let elsewhere = metadata.query(GroupId(9), Query::GroupSummary).await.unwrap();
-    assert!(matches!(elsewhere, Answer::GroupSummary(_)));
+    assert!(directory().await.is_some());
+    let elsewhere = metadata.ask(GroupId(9), GetGroupSummary).await.unwrap();
+    assert_eq!(elsewhere.repairs, 0);
 
     assert_eq!(metadata.level(GROUP), FormatLevel::One);
     let raise = RaiseLevel { level: FormatLevel::NEWEST }.into();
@@ -171,8 +170,8 @@ async fn the_metadata_layer_answers_the_same_near_and_far() {
 async fn another_node_is_asked_when_one_is_gone_or_has_no_leader_and_the_one_that_answered_comes_first() {
     let cluster = Cluster::start(&[Way::Unavailable, Way::Failed, Way::Works]).await;
     cluster.members.send_modify(|members| members.insert(0, (NodeId(9), "127.0.0.1:1".to_owned())));
-    let answer = cluster.client.query(GROUP, Query::GroupSummary).await;
-    assert!(matches!(answer, Ok(Answer::GroupSummary(_))), "{answer:?}");
+    let answer = cluster.client.ask(GROUP, GetGroupSummary).await;
+    assert!(answer.is_ok(), "{answer:?}");
     assert_eq!(cluster.calls(), [1, 1, 1]);
     let outcome = cluster.create(30_000).await;
     assert!(is_created(&outcome), "{outcome:?}");
@@ -232,8 +231,8 @@ async fn a_node_that_hangs_is_left_for_another_one() {
 #[tokio::test]
 async fn a_query_reaches_the_third_node_while_two_hang() {
     let cluster = Cluster::start(&[Way::Hangs, Way::Hangs, Way::Works]).await;
-    let answer = cluster.client.query(GROUP, Query::GroupSummary).await;
-    assert!(matches!(answer, Ok(Answer::GroupSummary(_))), "{answer:?}");
+    let answer = cluster.client.ask(GROUP, GetGroupSummary).await;
+    assert!(answer.is_ok(), "{answer:?}");
     assert_eq!(cluster.calls(), [1, 1, 1]);
 }
 
@@ -241,10 +240,10 @@ async fn a_query_reaches_the_third_node_while_two_hang() {
 async fn a_node_that_joins_while_a_query_waits_is_asked() {
     let cluster = Cluster::start(&[Way::Works]).await;
     let known = cluster.members.send_replace(Vec::new());
-    let query = cluster.client.query(GROUP, Query::GroupSummary);
+    let query = cluster.client.ask(GROUP, GetGroupSummary);
     let join = async { cluster.members.send_replace(known) };
     let (answer, _) = futures::join!(query, join);
-    assert!(matches!(answer, Ok(Answer::GroupSummary(_))), "{answer:?}");
+    assert!(answer.is_ok(), "{answer:?}");
     drop(cluster.nodes);
 }
 
@@ -256,7 +255,7 @@ async fn deadlines_are_given_by_the_clock_that_judges_them() {
     let own = Arc::new(ManualClock::new(SystemClock::new().now().plus_millis(3_600_000)));
     let caller = Identity { clock: own, ..identity(1, 7) };
     let client = RemoteMetadata::new(network(caller), cluster.members.subscribe());
-    client.query(GROUP, Query::GroupSummary).await.unwrap();
+    client.ask(GROUP, GetGroupSummary).await.unwrap();
     assert_eq!(client.clock().now(), Timestamp::from_millis(5_000_000));
     let outcome = client.propose(GROUP, create(&*client.clock(), 1, 30_000)).await;
     assert!(is_created(&outcome), "{outcome:?}");

@@ -2,12 +2,12 @@
 
 use esker_env::SystemClock;
 use esker_index::outcome::{Outcome, Refusal};
-use esker_index::query::{Answer, Query};
+use esker_index::query::{Answer, GetGroupSummary, Query};
 use esker_rpc::grpc::{RemoteMetadata, with_metadata};
 use esker_rpc::testing::{TestNode, identity, network};
 use esker_rpc::trace::{self, TraceParent};
 use esker_rpc::transport::Routes;
-use esker_rpc::{Metadata, MetadataError, Proposal};
+use esker_rpc::{Metadata, MetadataError, MetadataExt as _, Proposal};
 use esker_types::{FormatLevel, GroupId, NodeId};
 use std::sync::{Arc, Mutex};
 use tokio::sync::watch;
@@ -27,7 +27,7 @@ impl Metadata for Asked {
 
     async fn query(&self, _: GroupId, _: Query) -> Result<Answer, MetadataError> {
         self.0.lock().unwrap().push(trace::current());
-        Ok(Answer::Directory(None))
+        Ok(Answer::GetGroupSummary(Default::default()))
     }
 
     fn leads(&self, _: GroupId) -> bool {
@@ -49,7 +49,7 @@ async fn a_node_knows_for_which_request_it_is_asked_and_for_its_own_calls_none()
     let node = TestNode::start(identity(2, 7), routes).await;
     let members = watch::Sender::new(vec![(NodeId(2), node.address.to_string())]);
     let remote = RemoteMetadata::new(network(identity(1, 7)), members.subscribe());
-    let ask = || async { remote.query(GroupId::DIRECTORY, Query::GroupSummary).await.unwrap() };
+    let ask = || async { remote.ask(GroupId::DIRECTORY, GetGroupSummary).await.unwrap() };
 
     let place = TraceParent::unrecorded(7, 8);
     let span = tracing::span!(

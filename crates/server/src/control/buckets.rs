@@ -1,7 +1,7 @@
 //! The buckets that keep no versions, which operators are told of: what is overwritten or deleted there is gone.
 
-use esker_index::query::{Answer, Query};
-use esker_rpc::Metadata;
+use esker_index::query::{DirectoryPage, GetBucket, ListDirectory};
+use esker_rpc::{Metadata, MetadataExt as _};
 use esker_types::{GroupId, VersioningState};
 use futures::stream::{self, StreamExt as _};
 use std::time::Duration;
@@ -22,13 +22,12 @@ pub(super) async fn without_versions(metadata: &dyn Metadata) -> Vec<String> {
 }
 
 async fn look(metadata: &dyn Metadata) -> Vec<String> {
-    let all = Query::Directories { prefix: String::new(), after: None, limit: BUCKETS_MAX };
-    let Ok(Answer::Directories { entries, .. }) = metadata.query(GroupId::DIRECTORY, all).await else {
+    let all = ListDirectory { prefix: String::new(), after: None, limit: BUCKETS_MAX };
+    let Ok(DirectoryPage { entries, .. }) = metadata.ask(GroupId::DIRECTORY, all).await else {
         return Vec::new();
     };
     let looks = entries.into_iter().map(|(name, entry)| async move {
-        let answer = metadata.query(entry.group, Query::Bucket { bucket: entry.id }).await;
-        let Ok(Answer::Bucket(Some(bucket))) = answer else { return None };
+        let bucket = metadata.ask(entry.group, GetBucket { bucket: entry.id }).await.ok()??;
         (bucket.versioning != VersioningState::Enabled).then(|| name.to_string())
     });
     let names = stream::iter(looks).buffered(TOGETHER).filter_map(std::future::ready);

@@ -12,10 +12,12 @@ use esker_cluster::background::{
 };
 use esker_cluster::{ClusterView, ViewHandle};
 use esker_env::Clock;
-use esker_index::query::{Answer, GroupSummary, Query};
+use esker_index::query::{GetGroupSummary, GroupSummary, ListRepairs};
 use esker_kv::Engine;
 use esker_metadata::{GroupStatus, MetadataHandle};
-use esker_rpc::{DiskCondition, DiskState, DiskUsage, Metadata, Scrubbed, StorageUsage, Wholeness};
+use esker_rpc::{
+    DiskCondition, DiskState, DiskUsage, Metadata, MetadataExt as _, Scrubbed, StorageUsage, Wholeness,
+};
 use esker_types::{ClusterId, GroupId, NodeId, NodeRole, NodeState, Timestamp};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -151,9 +153,9 @@ impl Report {
     /// The storage nodes that have late replicas. One that can't be checked counts as late.
     async fn late_nodes(&self, view: &ClusterView, groups: &[Group]) -> BTreeSet<NodeId> {
         let check = |group: GroupId, node: NodeId| async move {
-            let asked = self.sources.metadata.query(group, Query::Repairs { node, after: None, limit: 1 });
+            let asked = self.sources.metadata.ask(group, ListRepairs { node, after: None, limit: 1 });
             match timeout(SUMMARY_TIMEOUT, asked).await {
-                Ok(Ok(Answer::Repairs(rows))) if rows.is_empty() => None,
+                Ok(Ok(rows)) if rows.is_empty() => None,
                 _ => Some(node),
             }
         };
@@ -167,11 +169,8 @@ impl Report {
     }
 
     async fn group(&self, group: GroupId) -> Group {
-        let asked = self.sources.metadata.query(group, Query::GroupSummary);
-        let summary = match timeout(SUMMARY_TIMEOUT, asked).await {
-            Ok(Ok(Answer::GroupSummary(summary))) => Some(summary),
-            _ => None,
-        };
+        let asked = self.sources.metadata.ask(group, GetGroupSummary);
+        let summary = timeout(SUMMARY_TIMEOUT, asked).await.ok().and_then(Result::ok);
         let status = self.sources.replicas.as_ref().and_then(|replicas| replicas.status(group).ok());
         told_group(group, status.as_ref(), summary.as_ref())
     }

@@ -1,7 +1,7 @@
 //! How much data was found unreadable, for the status.
 
-use esker_index::query::{Answer, Query};
-use esker_rpc::Metadata;
+use esker_index::query::ListUnreadable;
+use esker_rpc::{Metadata, MetadataExt as _};
 use esker_types::{FormatLevel, GroupId};
 use std::time::Duration;
 use tokio::time::timeout;
@@ -17,10 +17,8 @@ pub(super) async fn count(metadata: &dyn Metadata, groups: &[GroupId]) -> Option
         if metadata.level(group) < FormatLevel::Five {
             return None;
         }
-        let query = Query::Unreadable { after: None, limit: COUNT_MAX };
-        let Ok(Ok(Answer::Unreadable(blobs))) = timeout(TIMEOUT, metadata.query(group, query)).await else {
-            return None;
-        };
+        let query = ListUnreadable { after: None, limit: COUNT_MAX };
+        let blobs = timeout(TIMEOUT, metadata.ask(group, query)).await.ok()?.ok()?;
         count += blobs.len() as u64;
     }
     Some(count)

@@ -10,8 +10,8 @@ use esker_gateway::IdentityKeys as _;
 use esker_iam::{IdentityKey, RootKey, RootKeys};
 use esker_index::command::ChangeIdentities;
 use esker_index::outcome::Refusal;
-use esker_index::query::{Answer, Query};
-use esker_rpc::{ControlError, Metadata, MetadataError, RootKeysRequest};
+use esker_index::query::ListIdentities;
+use esker_rpc::{ControlError, Metadata, MetadataError, MetadataExt as _, RootKeysRequest};
 use esker_types::{FormatLevel, GroupId, Timestamp};
 use std::sync::Arc;
 
@@ -41,16 +41,12 @@ pub(crate) async fn read_row(metadata: &dyn Metadata) -> Result<(u64, Option<Roo
     if metadata.level(GroupId::DIRECTORY) < FormatLevel::Three {
         return Ok((0, None));
     }
-    let query = Query::Identities { after: Some(RootKeys::BEFORE.to_owned()) };
-    match metadata.query(GroupId::DIRECTORY, query).await? {
-        Answer::Identities(page) => {
-            let row = page.entries.iter().find(|(name, _)| name == RootKeys::ROW);
-            let unreadable = || MetadataError::Failed("the row of the root keys can't be read".to_owned());
-            let keys = row.map(|(_, value)| RootKeys::read(value).ok_or_else(unreadable)).transpose()?;
-            Ok((page.version, keys))
-        }
-        other => Err(MetadataError::Failed(format!("answered {other:?}"))),
-    }
+    let query = ListIdentities { after: Some(RootKeys::BEFORE.to_owned()) };
+    let page = metadata.ask(GroupId::DIRECTORY, query).await?;
+    let row = page.entries.iter().find(|(name, _)| name == RootKeys::ROW);
+    let unreadable = || MetadataError::Failed("the row of the root keys can't be read".to_owned());
+    let keys = row.map(|(_, value)| RootKeys::read(value).ok_or_else(unreadable)).transpose()?;
+    Ok((page.version, keys))
 }
 
 /// The row, as a node reaches it.

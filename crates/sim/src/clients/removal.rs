@@ -6,7 +6,7 @@ use super::content::INLINE_BYTES_MAX;
 use super::read::Unread;
 use super::session::Session;
 use esker_index::outcome::Written;
-use esker_index::query::{Answer, PastAnswer, PastQuery, Query};
+use esker_index::query::{GetPastVersion, PastError, PastVersion};
 use esker_types::{FormatLevel, ObjectKey};
 
 /// In a folder, so that usage has a second row to keep.
@@ -36,26 +36,23 @@ impl Session {
         if !keeps_past {
             return Ok(Remembered::Not);
         }
-        let query = |bucket| Query::Past {
-            bucket,
-            query: PastQuery::Version { key: key.clone(), version: None, at },
-        };
-        let (_, answer) = self.objects.ask(&self.bucket, query, |answer| Some(Some(answer))).await?;
+        let query = |bucket| GetPastVersion { bucket, key: key.clone(), version: None, at };
+        let (_, answer) = self.objects.ask(&self.bucket, query).await?;
         remembered(&answer, &written)
             .ok_or_else(|| Unread::Wrong(format!("{id:?} was removed, and the past says {answer:?}")))
     }
 }
 
 /// None if the answer is wrong.
-fn remembered(answer: &Answer, written: &Written) -> Option<Remembered> {
+fn remembered(answer: &Result<Box<PastVersion>, PastError>, written: &Written) -> Option<Remembered> {
     match answer {
-        Answer::Past(Some(PastAnswer::Version(version))) => {
+        Ok(version) => {
             let found = version.found.as_ref()?;
             let record = &found.entry.record;
             let is_same = Some(record.id) == written.shown_id && record.object()?.etag == written.etag;
             (is_same && found.removed.is_some()).then_some(Remembered::Exactly)
         }
-        Answer::Past(Some(PastAnswer::Forgotten(..))) => Some(Remembered::Not),
-        _ => None,
+        Err(PastError::Forgotten(..)) => Some(Remembered::Not),
+        Err(PastError::NoPast) => None,
     }
 }

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use esker_checker::{Entry, Listed, Value};
 use esker_index::command::{Governance, PutVersioning};
 use esker_index::outcome::Written;
-use esker_index::query::{Answer, KeyFilter, Query, VersionEntry};
+use esker_index::query::{KeyFilter, ListVersions, VersionEntry};
 use esker_index::records::Attachments;
 use esker_objects::Objects;
 use esker_objects::data::{CopyDigests, Pipeline};
@@ -163,12 +163,8 @@ impl Session {
     /// All versions in one page: by key, and newest first.
     pub async fn versions(&self) -> Result<Vec<VersionEntry>, S3Error> {
         let all =
-            |bucket| Query::Versions { bucket, filter: KeyFilter::default(), after: None, limit: LISTED_MAX };
-        let pick = |answer| match answer {
-            Answer::Versions(page) => Some(page),
-            _ => None,
-        };
-        Ok(self.objects.ask(&self.bucket, all, pick).await?.1.entries)
+            |bucket| ListVersions { bucket, filter: KeyFilter::default(), after: None, limit: LISTED_MAX };
+        Ok(self.objects.ask(&self.bucket, all).await?.1.entries)
     }
 
     /// The versions that the checker knows of.

@@ -9,7 +9,7 @@ use super::session::{LISTED_MAX, Session, WriteOptions};
 use bytes::Bytes;
 use esker_checker::Value;
 use esker_index::outcome::Written;
-use esker_index::query::{Answer, KeyFilter, Query};
+use esker_index::query::{KeyFilter, ListUploads};
 use esker_index::records::PartRecord;
 use esker_objects::upload::{NewPart, NewUpload, Upload};
 use esker_objects::write::DEFAULT_CHECKSUM;
@@ -126,12 +126,8 @@ impl Session {
     /// The uploads that were neither completed nor aborted.
     pub async fn open_uploads(&self) -> Result<Vec<(ObjectKey, UploadId)>, S3Error> {
         let all =
-            |bucket| Query::Uploads { bucket, filter: KeyFilter::default(), after: None, limit: LISTED_MAX };
-        let pick = |answer| match answer {
-            Answer::Uploads(page) => Some(page),
-            _ => None,
-        };
-        let (_, page) = self.objects.ask(&self.bucket, all, pick).await?;
+            |bucket| ListUploads { bucket, filter: KeyFilter::default(), after: None, limit: LISTED_MAX };
+        let (_, page) = self.objects.ask(&self.bucket, all).await?;
         Ok(page.entries.into_iter().map(|entry| (entry.key, entry.upload)).collect())
     }
 

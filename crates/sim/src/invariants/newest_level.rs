@@ -5,7 +5,9 @@
 use super::rows::MachineRows;
 use crate::clients::BUCKET;
 use crate::world::Cluster;
-use esker_index::query::{Answer, MomentAnswer, PastAnswer, PastQuery, Query, VersionEntry};
+use esker_index::query::{
+    GetPastVersion, GetUsage, GetUsageHistory, MomentAnswer, PastError, ResolveMoment, VersionEntry,
+};
 use esker_types::{BucketId, FormatLevel, GroupId, Moment, VersionId};
 
 /// Checks a cluster whose machines have applied the same entries.
@@ -49,15 +51,15 @@ fn usage(
 ) -> Result<(), String> {
     let objects = versions.iter().filter_map(|version| version.record.object());
     let listed = (versions.len() as u64, objects.map(|object| object.size).sum::<u64>());
-    let answer = rows.ask(&Query::Usage { bucket, limit: 0 })?;
-    let Answer::Usage(Some(report)) = &answer else { return Err(format!("usage is {answer:?}")) };
+    let answer = rows.ask(&GetUsage { bucket, limit: 0 })?;
+    let Some(report) = &answer else { return Err(format!("usage is {answer:?}")) };
     let total = report.total;
     let counted = (total.current.count + total.noncurrent.count + total.markers, total.bytes());
     if !report.is_complete || counted != listed {
         return Err(format!("the bucket has {listed:?} versions and bytes, and counts {report:?}"));
     }
-    let history = rows.ask(&Query::UsageHistory { bucket })?;
-    if matches!(history, Answer::UsageHistory(samples) if !samples.0.is_empty()) {
+    let history = rows.ask(&GetUsageHistory { bucket })?;
+    if !history.0.is_empty() {
         cluster.oracle.saw("usage sampled");
     }
     Ok(())
@@ -70,23 +72,18 @@ fn past(
     bucket: BucketId,
     version: &VersionEntry,
 ) -> Result<(), String> {
-    let ask = |query| match rows.ask(&Query::Past { bucket, query })? {
-        Answer::Past(Some(answer)) => Ok(answer),
-        other => Err(format!("the past is {other:?}")),
-    };
     let at = version.sequence;
-    match ask(PastQuery::Version { key: version.key.clone(), version: None, at })? {
-        PastAnswer::Version(then)
-            if then.found.as_ref().is_some_and(|it| it.entry.record == version.record) =>
-        {
+    match rows.ask(&GetPastVersion { bucket, key: version.key.clone(), version: None, at })? {
+        Some(Ok(then)) if then.found.as_ref().is_some_and(|it| it.entry.record == version.record) => {
             cluster.oracle.saw("past exact");
         }
-        PastAnswer::Forgotten(from, _) if from > at => return Ok(()),
+        Some(Err(PastError::Forgotten(from, _))) if from > at => return Ok(()),
         other => return Err(format!("as of {version:?} the key held {other:?}")),
     }
     let second = version.record.last_modified.seconds();
     for (edge, includes) in [(second, false), (second + 1, true)] {
-        if let PastAnswer::Moment(MomentAnswer::Exact(last)) = ask(PastQuery::Moment(Moment::Second(edge)))?
+        if let Some(MomentAnswer::Exact(last)) =
+            rows.ask(&ResolveMoment { bucket, moment: Moment::Second(edge) })?
             && (last >= at) != includes
         {
             return Err(format!("the last change before second {edge} is {last:?}, despite {version:?}"));

@@ -4,7 +4,7 @@ use crate::clients::LISTED_MAX;
 use crate::world::machine::Machine;
 use bytes::Bytes;
 use esker_index::keys;
-use esker_index::query::{Answer, KeyFilter, Query, VersionEntry};
+use esker_index::query::{GetDirectoryEntry, KeyFilter, ListVersions, QuerySpec, VersionEntry};
 use esker_index::records::{GroupRecord, Record};
 use esker_index::rows::{ReadRows, RowsError, Visit};
 use esker_metadata::StoredRows;
@@ -59,8 +59,8 @@ impl MachineRows {
     ///
     /// # Errors
     /// A row is corrupt.
-    pub fn ask(&self, query: &Query) -> Result<Answer, String> {
-        esker_index::answer(self, query).map_err(|error| error.to_string())
+    pub fn ask<Q: QuerySpec>(&self, query: &Q) -> Result<Q::Answer, String> {
+        query.answer(self).map_err(|error| error.to_string())
     }
 
     /// A bucket's id and all its versions, if it exists.
@@ -69,15 +69,10 @@ impl MachineRows {
     /// A row is corrupt.
     pub fn versions(&self, name: &str) -> Result<Option<(BucketId, Vec<VersionEntry>)>, String> {
         let name = BucketName::parse(name).expect("a good name");
-        let Answer::Directory(Some(entry)) = self.ask(&Query::Directory { name })? else { return Ok(None) };
-        let all = Query::Versions {
-            bucket: entry.id,
-            filter: KeyFilter::default(),
-            after: None,
-            limit: LISTED_MAX,
-        };
-        let Answer::Versions(Some(page)) = self.ask(&all)? else { return Ok(None) };
-        Ok(Some((entry.id, page.entries)))
+        let Some(entry) = self.ask(&GetDirectoryEntry { name })? else { return Ok(None) };
+        let all =
+            ListVersions { bucket: entry.id, filter: KeyFilter::default(), after: None, limit: LISTED_MAX };
+        Ok(self.ask(&all)?.map(|page| (entry.id, page.entries)))
     }
 }
 

@@ -10,7 +10,7 @@ use esker_cluster::{
 };
 use esker_env::{Random as _, SeededRandom};
 use esker_index::outcome::Outcome;
-use esker_index::query::{Answer, Query};
+use esker_index::query::{Answer, GetTopology, Query};
 use esker_rpc::{
     BlobBody, BlobStore as _, Metadata, MetadataError, Proposal, Storage, StorageError, StoredBlob,
 };
@@ -102,9 +102,9 @@ impl Metadata for FakeTopology {
         if let Some(error) = self.faults.lock().unwrap().pop_front().flatten() {
             return Err(error);
         }
-        let Query::Topology { newer_than } = query else { panic!("asked {query:?}") };
+        let Query::GetTopology(GetTopology { newer_than }) = query else { panic!("asked {query:?}") };
         let topology = self.topology.lock().unwrap().clone();
-        Ok(Answer::Topology(Some(topology).filter(|topology| topology.version > newer_than)))
+        Ok(Answer::GetTopology(Some(topology).filter(|topology| topology.version > newer_than)))
     }
 
     fn leads(&self, _: GroupId) -> bool {

@@ -4,7 +4,7 @@ use super::super::{OpBody, OpContext};
 use crate::reply::{Reply, empty, json};
 use esker_client::api::{BucketQuota, BucketUsage, Held, HeldByKind, HeldByPrefix, HeldOnDay};
 use esker_index::command::PutBucketQuota;
-use esker_index::query::{Amount, Answer, Query, Usage, UsageReport};
+use esker_index::query::{Amount, GetUsage, GetUsageHistory, Usage, UsageReport};
 use esker_s3::times::format_iso8601;
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::{BucketName, FormatLevel};
@@ -14,16 +14,12 @@ use hyper::http::StatusCode;
 const PREFIXES_MAX: usize = 1_000;
 
 pub(super) async fn get(cx: OpContext<'_>, bucket: &BucketName) -> Result<Reply, S3Error> {
-    needs_level(cx, bucket).await?;
-    let pick = |answer| match answer {
-        Answer::Usage(report) => Some(report),
-        _ => None,
-    };
-    let question = |bucket| Query::Usage { bucket, limit: PREFIXES_MAX };
-    let (route, report) = cx.core.ask(bucket, question, pick).await?;
+    let (route, report) = cx.core.ask(bucket, |bucket| GetUsage { bucket, limit: PREFIXES_MAX }).await?;
     let mut usage = shown(report);
     if cx.core.metadata.level(route.group) >= FormatLevel::Four {
-        usage.history = history(cx, bucket).await?;
+        let samples = cx.core.metadata.ask(route.group, GetUsageHistory { bucket: route.bucket }).await?.0;
+        usage.history =
+            samples.into_iter().map(|(day, bytes)| HeldOnDay { day: format_iso8601(day), bytes }).collect();
     }
     let text = serde_json::to_string(&usage);
     text.map(|text| json(StatusCode::OK, text)).map_err(|_| ErrorCode::InternalError.into())
@@ -52,15 +48,6 @@ fn by_kind(usage: Usage) -> HeldByKind {
         delete_markers: usage.markers,
         uploads: held(usage.uploads),
     }
-}
-
-async fn history(cx: OpContext<'_>, bucket: &BucketName) -> Result<Vec<HeldOnDay>, S3Error> {
-    let pick = |answer| match answer {
-        Answer::UsageHistory(history) => Some(Some(history.0)),
-        _ => None,
-    };
-    let (_, samples) = cx.core.ask(bucket, |bucket| Query::UsageHistory { bucket }, pick).await?;
-    Ok(samples.into_iter().map(|(day, bytes)| HeldOnDay { day: format_iso8601(day), bytes }).collect())
 }
 
 pub(super) async fn put_quota(

@@ -3,7 +3,7 @@
 use super::super::OpContext;
 use super::{checksum_kind, parties};
 use crate::reply::{Reply, xml};
-use esker_index::query::{Answer, KeyFilter, Query, UploadsPage};
+use esker_index::query::{KeyFilter, ListUploads, UploadsPage};
 use esker_objects::upload::may_be_of;
 use esker_s3::S3Error;
 use esker_s3::request::operation::{ListMultipartUploads, UploadsMarker};
@@ -19,17 +19,13 @@ pub(in crate::ops) async fn run(cx: OpContext<'_>, request: &ListMultipartUpload
     }
     let filter = KeyFilter { prefix: prefix.clone(), delimiter: delimiter.clone() };
     let after = marker.clone().map(|marker| (marker.key, marker.upload));
-    let query = |bucket| Query::Uploads {
+    let query = |bucket| ListUploads {
         bucket,
         filter: filter.clone(),
         after: after.clone(),
         limit: usize::from(*max_uploads),
     };
-    let pick = |answer| match answer {
-        Answer::Uploads(page) => Some(page),
-        _ => None,
-    };
-    let (_, UploadsPage { entries, common_prefixes, next }) = cx.core.ask(bucket, query, pick).await?;
+    let (_, UploadsPage { entries, common_prefixes, next }) = cx.core.ask(bucket, query).await?;
     let uploads = entries.into_iter().map(|entry| {
         Ok(UploadEntry {
             key: entry.key,

@@ -1,23 +1,19 @@
 //! `?esker-history` and `?esker-timeline`: how far a bucket's past reaches, and when it changed how much.
 
-use super::{ask, reply};
+use super::reply;
 use crate::core::Core;
 use crate::ops::OpContext;
 use crate::reply::Reply;
 use esker_client::api::{self, LifecycleState, Second, Timeline, TimelineStep, sorted};
 use esker_index::command::PutHistory;
-use esker_index::query::{History, UndoAnswer, UndoQuery};
-use esker_objects::metadata::unexpected;
+use esker_index::query::{GetHistory, GetSequences, History};
 use esker_objects::view::no_past;
 use esker_s3::request::operation::{GetBucketTimeline, PutBucketHistory};
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::{BucketName, FormatLevel, Timestamp};
 
 pub(super) async fn read(core: &Core, bucket: &BucketName) -> Result<History, S3Error> {
-    match ask(core, bucket, UndoQuery::History).await? {
-        UndoAnswer::History(history) => Ok(history),
-        other => Err(unexpected(&other)),
-    }
+    Ok(core.ask(bucket, |bucket| GetHistory { bucket }).await?.1)
 }
 
 pub(in crate::ops) async fn get(cx: OpContext<'_>, bucket: &BucketName) -> Result<Reply, S3Error> {
@@ -52,10 +48,8 @@ pub(in crate::ops) async fn timeline(cx: OpContext<'_>, input: &GetBucketTimelin
     let end = cx.core.now().max(history.last_modified).seconds() + 1;
     let seconds =
         edges(input.from.unwrap_or(first).max(first), input.to.unwrap_or(end).min(end), input.steps);
-    let sequences = match ask(cx.core, &input.bucket, UndoQuery::Sequences(seconds.clone())).await? {
-        UndoAnswer::Sequences(sequences) => sequences,
-        other => return Err(unexpected(&other)),
-    };
+    let (_, sequences) =
+        cx.core.ask(&input.bucket, |bucket| GetSequences { bucket, seconds: seconds.clone() }).await?;
     let steps = seconds.windows(2).zip(sequences.windows(2)).map(|(seconds, sequences)| TimelineStep {
         from: moment(seconds[0]),
         to: moment(seconds[1]),

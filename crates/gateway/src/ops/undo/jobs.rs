@@ -1,6 +1,6 @@
 //! `?esker-jobs`: starting, watching and controlling undo jobs (undo 14).
 
-use super::{ask, goal_and_base, refused, reply, shown_effect, shown_goal};
+use super::{goal_and_base, refused, reply, shown_effect, shown_goal};
 use crate::ops::OpContext;
 use crate::reply::Reply;
 use bytes::Bytes;
@@ -8,7 +8,7 @@ use esker_access::Operation as Row;
 use esker_client::api::{self, Hold, Holds, JobState, Skipped, SkippedPage, Time, sorted};
 use esker_index::command::{SetUndoState, StartUndo};
 use esker_index::outcome::{Done, Refusal};
-use esker_index::query::{UndoAnswer, UndoQuery};
+use esker_index::query::{ListHolds, ListSkippedKeys, ListUndoJobs};
 use esker_index::records::{UndoGoal, UndoJob, UndoSpec, UndoState};
 use esker_objects::authorize::Creator;
 use esker_objects::metadata::{ProposeError, unexpected};
@@ -52,13 +52,10 @@ pub(in crate::ops) async fn run(cx: OpContext<'_>, input: &UndoJobs) -> Result<R
 
 impl Jobs<'_> {
     async fn read(&self, id: Option<u64>) -> Result<Vec<UndoJob>, S3Error> {
-        match ask(self.cx.core, &self.input.bucket, UndoQuery::Jobs(id)).await? {
-            UndoAnswer::Jobs(mut jobs) => {
-                jobs.retain(|job| job.spec.prefix.starts_with(&self.input.prefix));
-                Ok(jobs)
-            }
-            other => Err(unexpected(&other)),
-        }
+        let (_, mut jobs) =
+            self.cx.core.ask(&self.input.bucket, |bucket| ListUndoJobs { bucket, job: id }).await?;
+        jobs.retain(|job| job.spec.prefix.starts_with(&self.input.prefix));
+        Ok(jobs)
     }
 
     async fn one(&self, id: u64) -> Result<UndoJob, S3Error> {
@@ -67,30 +64,24 @@ impl Jobs<'_> {
     }
 
     async fn skipped(&self, id: u64, after: Option<String>) -> Result<Reply, S3Error> {
-        let query = UndoQuery::Skipped { job: self.one(id).await?.id, after };
-        match ask(self.cx.core, &self.input.bucket, query).await? {
-            UndoAnswer::Skipped(page, next) => {
-                let keys = page
-                    .0
-                    .iter()
-                    .map(|entry| Skipped { key: entry.key.to_string(), why: shown_effect(entry.effect) });
-                reply(&sorted(&SkippedPage { skipped: keys.collect(), next }))
-            }
-            other => Err(unexpected(&other)),
-        }
+        let job = self.one(id).await?.id;
+        let query = |bucket| ListSkippedKeys { bucket, job, after: after.clone() };
+        let (_, (page, next)) = self.cx.core.ask(&self.input.bucket, query).await?;
+        let keys = page
+            .0
+            .iter()
+            .map(|entry| Skipped { key: entry.key.to_string(), why: shown_effect(entry.effect) });
+        reply(&sorted(&SkippedPage { skipped: keys.collect(), next }))
     }
 
     /// The jobs that hold versions of the key that the prefix names, also those with a shorter prefix.
     async fn holds(&self) -> Result<Reply, S3Error> {
         let (core, prefix) = (self.cx.core, &self.input.prefix);
-        core.metadata.needs_level(self.route.group, FormatLevel::Five)?;
         let key = ObjectKey::parse(prefix.clone()).map_err(|_| {
             S3Error::invalid_argument("prefix", prefix, "With holds, the prefix must be a whole key")
         })?;
-        let holds = match ask(core, &self.input.bucket, UndoQuery::Holds(key)).await? {
-            UndoAnswer::Holds(holds) => holds,
-            other => return Err(unexpected(&other)),
-        };
+        let (_, holds) =
+            core.ask(&self.input.bucket, |bucket| ListHolds { bucket, key: key.clone() }).await?;
         let holds = holds.iter().filter(|(job, _)| job.holds_at(core.now())).map(|(job, versions)| Hold {
             job: job.id,
             state: shown_state(&job.state),

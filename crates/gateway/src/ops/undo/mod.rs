@@ -9,22 +9,21 @@ pub(super) mod worker;
 
 use super::OpContext;
 use super::attach::author;
-use crate::core::Core;
+
 use crate::reply::{Reply, json};
 use esker_access::Action;
 use esker_client::api::{self, Effect, Time, UndoStep};
 use esker_index::command::{CommandBody, UndoKeys, UndoneKey};
 use esker_index::outcome::{Done, Refusal};
 use esker_index::query::{
-    Answer, Difference, DifferencesPage, PastAnswer, PastEntry, PastQuery, PlannedKey, Query, UndoAnswer,
-    UndoQuery, UndoSource,
+    Difference, DifferencesPage, ListDifferences, ListRecoverable, PastEntry, PlannedKey, UndoSource,
 };
 use esker_index::records::{UndoEffect, UndoGoal};
 use esker_objects::metadata::{ProposeError, unexpected};
 use esker_objects::refusal::s3_error;
 use esker_s3::request::operation::{DiffBucket, UndoBucket};
 use esker_s3::{ErrorCode, S3Error};
-use esker_types::{BucketName, FormatLevel, Moment, ObjectKey, Sequence};
+use esker_types::{BucketName, Moment, ObjectKey, Sequence};
 use hyper::http::StatusCode;
 use serde::Serialize;
 
@@ -89,15 +88,6 @@ fn shown_goal(goal: UndoGoal) -> u64 {
     }
 }
 
-async fn ask(core: &Core, bucket: &BucketName, query: UndoQuery) -> Result<UndoAnswer, S3Error> {
-    core.metadata.needs_level(core.route(bucket).await?.0.group, FormatLevel::Four)?;
-    let pick = |answer| match answer {
-        Answer::Undo(answer) => Some(answer),
-        _ => None,
-    };
-    Ok(core.ask(bucket, |bucket| Query::Undo { bucket, query: query.clone() }, pick).await?.1)
-}
-
 fn reply(document: &impl Serialize) -> Result<Reply, S3Error> {
     let text = serde_json::to_string(document).map_err(|_| ErrorCode::InternalError)?;
     Ok(json(StatusCode::OK, text))
@@ -148,15 +138,15 @@ async fn differences(
     after: Option<&String>,
     limit: usize,
 ) -> Result<DifferencesPage, S3Error> {
-    let (prefix, after) = (prefix.to_owned(), after.cloned());
-    let query = match goal {
-        UndoGoal::Exact(from) => PastQuery::Differences { prefix, after, limit, from, to },
-        _ => PastQuery::Recoverable { prefix, after, limit, from: goal.moment(), to },
-    };
-    match cx.core.past(bucket, query).await?.1 {
-        PastAnswer::Differences(page) => Ok(page),
-        other => Err(unexpected(&other)),
+    let (prefix, after) = (|| prefix.to_owned(), || after.cloned());
+    if let UndoGoal::Exact(from) = goal {
+        let query = |bucket| ListDifferences { bucket, prefix: prefix(), after: after(), limit, from, to };
+        return cx.core.past(bucket, query).await;
     }
+    let from = goal.moment();
+    cx.core
+        .past(bucket, |bucket| ListRecoverable { bucket, prefix: prefix(), after: after(), limit, from, to })
+        .await
 }
 
 fn shown(cx: OpContext<'_>, entry: PastEntry) -> api::Version {

@@ -9,10 +9,10 @@ use crate::core::Core;
 use crate::ops::OpContext;
 use esker_index::command::{SetUndoState, UndoBatch, UndoKeys};
 use esker_index::outcome::Refusal;
-use esker_index::query::{Answer, NextBatch, Query, RunningUndo, UndoAnswer, UndoQuery};
+use esker_index::query::{GetNextBatch, ListRunningUndos, NextBatch, RunningUndo};
 use esker_index::records::UndoState;
 use esker_objects::authorize::Creator;
-use esker_objects::metadata::{ProposeError, unexpected};
+use esker_objects::metadata::ProposeError;
 use esker_s3::request::operation::UndoBucket;
 use esker_s3::request::{Operation, Request};
 use esker_s3::{ErrorCode, S3Error};
@@ -81,7 +81,7 @@ async fn running(core: &Core) -> Vec<(GroupId, RunningUndo)> {
     let mut running = Vec::new();
     for &group in &core.settings.data_groups {
         if core.metadata.level(group) >= FormatLevel::Four
-            && let Ok(Answer::RunningUndos(jobs)) = core.metadata.query(group, Query::RunningUndos).await
+            && let Ok(jobs) = core.metadata.ask(group, ListRunningUndos).await
         {
             running.extend(jobs.into_iter().map(|job| (group, job)));
         }
@@ -107,12 +107,9 @@ async fn work(core: Arc<Core>, group: GroupId, running: RunningUndo) {
 /// Does a job's next batch. Pauses the job if trying again would not help.
 async fn step(core: &Arc<Core>, group: GroupId, running: &RunningUndo) -> Result<ControlFlow<()>, S3Error> {
     let RunningUndo { bucket, job, ref name, .. } = *running;
-    let batch =
-        match core.metadata.query(group, Query::Undo { bucket, query: UndoQuery::NextBatch(job) }).await? {
-            Answer::Undo(Some(UndoAnswer::NextBatch(Some(batch)))) => batch,
-            Answer::Undo(None | Some(UndoAnswer::NextBatch(None))) => return Ok(ControlFlow::Break(())),
-            other => return Err(unexpected(&other)),
-        };
+    let Some(batch) = core.metadata.ask(group, GetNextBatch { bucket, job }).await?.flatten() else {
+        return Ok(ControlFlow::Break(()));
+    };
     let revision = Some(batch.job.revision);
     match commit(core, group, running, *batch).await {
         Err(error) if error.code != ErrorCode::ServiceUnavailable => {

@@ -4,7 +4,7 @@ use async_trait::async_trait;
 use esker_env::Clock;
 use esker_index::command::{Command, CommandBody, RaiseLevel};
 use esker_index::outcome::Outcome;
-use esker_index::query::{Answer, Detail, Query};
+use esker_index::query::{Answer, Detail, GetVersion, Query};
 use esker_index::rows::MemoryRows;
 use esker_rpc::{Metadata, MetadataError, Proposal};
 use esker_types::{FormatLevel, GroupId, RequestId};
@@ -151,11 +151,11 @@ impl Metadata for FakeMetadata {
     }
 
     async fn query(&self, group: GroupId, query: Query) -> Result<Answer, MetadataError> {
-        let asked =
-            usize::from(!matches!(query, Query::Topology { .. } | Query::RunningUndos | Query::Batch(_)));
-        self.questions.fetch_add(asked, Ordering::Relaxed);
+        let is_upkeep =
+            matches!(query, Query::GetTopology(_) | Query::ListRunningUndos(_) | Query::ListDueBatchJobs(_));
+        self.questions.fetch_add(usize::from(!is_upkeep), Ordering::Relaxed);
         self.reached().await;
-        if matches!(query, Query::Version { detail: Detail::Manifest, .. })
+        if matches!(query, Query::GetVersion(GetVersion { detail: Detail::Manifest, .. }))
             && let Some(body) = self.before_read.lock().unwrap().take()
         {
             let request = RequestId::from_bytes([0xbe; 16]);

@@ -4,7 +4,7 @@ use super::*;
 use esker_index::command::{
     ExpireObjects, PurgeBucket, PutHistory, SealBucket, SetUndoState, StartUndo, UndoBatch,
 };
-use esker_index::query::{NextBatch, UndoAnswer, UndoQuery};
+use esker_index::query::{GetNextBatch, ListRunningUndos, ListUndoJobs, NextBatch};
 use esker_index::records::{UndoGoal, UndoJob, UndoSpec, UndoState};
 use esker_index::rows::ReadRows as _;
 
@@ -13,16 +13,8 @@ fn bucket() -> Bucket {
 }
 
 impl Bucket {
-    fn ask(&self, query: UndoQuery) -> UndoAnswer {
-        match self.group.answer(&Query::Undo { bucket: BUCKET, query }) {
-            Answer::Undo(Some(answer)) => answer,
-            other => panic!("{other:?}"),
-        }
-    }
-
     fn jobs(&self) -> Vec<UndoJob> {
-        let UndoAnswer::Jobs(jobs) = self.ask(UndoQuery::Jobs(None)) else { panic!("no jobs") };
-        jobs
+        self.ask(&ListUndoJobs { bucket: BUCKET, job: None })
     }
 
     fn start(&mut self, prefix: &str, goal: UndoGoal) -> Result<u64, Refusal> {
@@ -40,7 +32,7 @@ impl Bucket {
 
     /// The next batch, of two keys at most so that jobs take several.
     fn batch(&self, job: u64) -> Option<CommandBody> {
-        let UndoAnswer::NextBatch(batch) = self.ask(UndoQuery::NextBatch(job)) else { panic!("no batch") };
+        let batch = self.ask(&GetNextBatch { bucket: BUCKET, job });
         let NextBatch { job: UndoJob { revision, .. }, keys, next } = *batch?;
         let planned = keys.expect("the past is known");
         let next = planned.get(1).map(|last| last.key.to_string()).or(next);
@@ -71,7 +63,7 @@ impl Bucket {
     }
 
     fn is_exact(&self, at: Sequence) -> bool {
-        self.past(PastQuery::Moment(Moment::Sequence(at))) == PastAnswer::Moment(MomentAnswer::Exact(at))
+        self.moment(Moment::Sequence(at)) == MomentAnswer::Exact(at)
     }
 
     fn put_at(&mut self, key: usize) -> Sequence {
@@ -136,8 +128,8 @@ proptest! {
             bucket.step(step);
             prop_assert!(bucket.is_exact(bucket.sequence()));
             for (&at, copy) in bucket.copies.iter().filter(|(at, _)| bucket.is_exact(**at)) {
-                let list = |after, limit| PastQuery::Current { filter: KeyFilter::default(), after, limit, at };
-                let listed: Vec<Line> = bucket.pages(10, list).entries.iter().map(line).collect();
+                let page = bucket.pages(Listed::Current, &KeyFilter::default(), 10, at);
+                let listed: Vec<Line> = page.entries.iter().map(line).collect();
                 prop_assert_eq!(objects(&listed), objects(copy));
             }
         }
@@ -270,7 +262,7 @@ fn jobs_are_bounded_and_end_with_their_bucket() {
 
     bucket.step(Step::RemoveOldest(0, 4));
     bucket.run(SealBucket { bucket: BUCKET }.into()).expect("it is empty");
-    assert_eq!(bucket.group.answer(&Query::RunningUndos), Answer::RunningUndos(vec![]));
+    assert_eq!(bucket.group.answer(&ListRunningUndos), vec![]);
     while bucket.run(PurgeBucket { bucket: BUCKET }.into())
         == Ok(Done::Step(esker_index::outcome::Step::More))
     {}

@@ -10,7 +10,10 @@ use super::losses::losses_agree;
 use super::model::{Bucket, Model};
 use super::usage::usage_agrees;
 use esker_index::command::Target;
-use esker_index::query::{Answer, BucketSetting, Detail, KeyFilter, Query, VersionEntry};
+use esker_index::query::{
+    BucketSetting, Detail, GetBucket, GetBucketSetting, GetGroupSummary, GetTopology, GetVersion, KeyFilter,
+    ListCurrent, ListRepairs, ListVersions, VersionEntry,
+};
 use esker_types::{BucketId, DataId, NodeId, ObjectKey};
 
 fn shows(entry: &VersionEntry, line: &Line) {
@@ -34,10 +37,8 @@ fn versions_agree(host: &Host, id: BucketId, bucket: &Bucket) {
     for key in KEYS {
         let ask = |version| {
             let key = ObjectKey::parse(key).expect("a key");
-            match host.answer(&Query::Version { bucket: id, key, version, detail: Detail::Manifest }) {
-                Answer::Version(Some(answer)) => answer,
-                other => panic!("no answer: {other:?}"),
-            }
+            host.answer(&GetVersion { bucket: id, key, version, detail: Detail::Manifest })
+                .expect("it exists")
         };
         let versions = bucket.keys.get(key).cloned().unwrap_or_default();
         let current = ask(None);
@@ -64,8 +65,8 @@ fn versions_agree(host: &Host, id: BucketId, bucket: &Bucket) {
 fn settings_agree(host: &Host, id: BucketId, bucket: &Bucket) {
     for kind in SETTINGS {
         let setting = BucketSetting { settings: bucket.changes, value: bucket.settings.get(&kind).cloned() };
-        let answer = host.answer(&Query::BucketSetting { bucket: id, kind });
-        assert_eq!(answer, Answer::BucketSetting(Some(setting)));
+        let answer = host.answer(&GetBucketSetting { bucket: id, kind });
+        assert_eq!(answer, Some(setting));
     }
 }
 
@@ -105,19 +106,17 @@ fn pages_agree<M>(expected: &[Line], limit: usize, mut page: impl FnMut(Option<M
 
 fn version_lists_agree(host: &Host, bucket: BucketId, model: &Bucket, filter: &KeyFilter, limit: usize) {
     pages_agree(&lists::versions(model, filter), limit, |after| {
-        match host.answer(&Query::Versions { bucket, filter: filter.clone(), after, limit }) {
-            Answer::Versions(Some(page)) => (page.entries, page.common_prefixes, page.next),
-            other => panic!("no page: {other:?}"),
-        }
+        let page =
+            host.answer(&ListVersions { bucket, filter: filter.clone(), after, limit }).expect("it exists");
+        (page.entries, page.common_prefixes, page.next)
     });
 }
 
 fn current_lists_agree(host: &Host, bucket: BucketId, model: &Bucket, filter: &KeyFilter, limit: usize) {
     pages_agree(&lists::current(model, filter), limit, |after| {
-        match host.answer(&Query::Current { bucket, filter: filter.clone(), after, limit }) {
-            Answer::Current(Some(page)) => (page.entries, page.common_prefixes, page.next),
-            other => panic!("no page: {other:?}"),
-        }
+        let page =
+            host.answer(&ListCurrent { bucket, filter: filter.clone(), after, limit }).expect("it exists");
+        (page.entries, page.common_prefixes, page.next)
     });
 }
 
@@ -134,9 +133,9 @@ fn agree(expected: &[Line], entries: &[VersionEntry], prefixes: &[String]) {
 fn cluster_agrees(host: &Host, model: &Model) {
     let version = model.cluster.version;
     let topology = Some(model.cluster.topology()).filter(|topology| topology.version > 0);
-    assert_eq!(host.answer(&Query::Topology { newer_than: 0 }), Answer::Topology(topology));
-    assert_eq!(host.answer(&Query::Topology { newer_than: version }), Answer::Topology(None));
-    let Answer::GroupSummary(summary) = host.answer(&Query::GroupSummary) else { panic!("no summary") };
+    assert_eq!(host.answer(&GetTopology { newer_than: 0 }), topology);
+    assert_eq!(host.answer(&GetTopology { newer_than: version }), None);
+    let summary = host.answer(&GetGroupSummary);
     assert_eq!((summary.time, summary.repairs), (model.time, model.repairs.len() as u64));
     for node in (0..NODES).map(NodeId) {
         let expected = model.repairs.iter().filter(|((of, _), _)| *of == node);
@@ -144,9 +143,7 @@ fn cluster_agrees(host: &Host, model: &Model) {
         let mut found = Vec::new();
         loop {
             let after = found.last().map(|(data, _)| *data);
-            let Answer::Repairs(page) = host.answer(&Query::Repairs { node, after, limit: 2 }) else {
-                panic!("no repairs")
-            };
+            let page = host.answer(&ListRepairs { node, after, limit: 2 });
             if page.is_empty() {
                 break;
             }
@@ -165,15 +162,13 @@ pub(crate) fn everything_agrees(host: &Host, model: &Model) {
     identities_agree(host, &model.identities);
     for (id, bucket) in &model.buckets {
         if bucket.sealed {
-            assert_eq!(host.answer(&Query::Bucket { bucket: *id }), Answer::Bucket(None));
+            assert_eq!(host.answer(&GetBucket { bucket: *id }), None);
             continue;
         }
         versions_agree(host, *id, bucket);
         settings_agree(host, *id, bucket);
         usage_agrees(host, *id, bucket);
-        let Answer::Bucket(Some(summary)) = host.answer(&Query::Bucket { bucket: *id }) else {
-            panic!("no bucket")
-        };
+        let summary = host.answer(&GetBucket { bucket: *id }).expect("it exists");
         assert_eq!((summary.versioning, summary.lock), (bucket.state, bucket.lock));
         let limit = usize::try_from(model.steps % 3).expect("below 3") + 1;
         for filter in filters() {

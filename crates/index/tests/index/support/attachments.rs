@@ -7,7 +7,7 @@ use super::model::{Model, Version};
 use bytes::Bytes;
 use esker_index::command::{Attachments, CommandBody, PutAcl, PutTags, Target, VersionCommand};
 use esker_index::outcome::{Done, Outcome, Refusal};
-use esker_index::query::{Answer, Detail, Query, VersionEntry};
+use esker_index::query::{Detail, GetVersion, VersionEntry};
 use esker_index::records::VersionAccess;
 use esker_types::{FormatLevel, Timestamp, VersionId, VersioningState};
 
@@ -130,8 +130,8 @@ pub(crate) fn shows_attachments(entry: &VersionEntry, version: &Version) {
 /// The tags and the access control list of a version, asked for by its id.
 pub(crate) fn attachments_agree(host: &Host, target: &Target, version: &Version) {
     let (bucket, key) = (target.bucket, target.key.clone());
-    let query = Query::Version { bucket, key, version: Some(version.id), detail: Detail::Attachments };
-    let Answer::Version(Some(answer)) = host.answer(&query) else { panic!("no answer") };
+    let query = GetVersion { bucket, key, version: Some(version.id), detail: Detail::Attachments };
+    let answer = host.answer(&query).expect("it exists");
     let Attachments { tags, acl, .. } = version.attachments.clone();
     assert_eq!((answer.tags, answer.acl, answer.manifest), (tags, acl, None));
 }

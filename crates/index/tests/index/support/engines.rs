@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use esker_index::command::Command;
 use esker_index::outcome::Outcome;
-use esker_index::query::{Answer, Query};
+use esker_index::query::{Answer, Query, TypedQuery};
 use esker_index::rows::{ReadRows, RowsError, Visit};
 use esker_kv::{Batch, Direction, Durability, Engine, KeyRange, Keyspace};
 use esker_types::{FormatLevel, GroupId};
@@ -63,11 +63,13 @@ impl Host {
         outcome
     }
 
-    pub(crate) fn answer(&self, query: &Query) -> Answer {
+    pub(crate) fn answer<Q: TypedQuery>(&self, query: &Q) -> Q::Answer {
         // Through the bytes that nodes send, so that what is asked and answered is what arrives.
-        let query = Query::decode(query.encode()).expect("a query round-trips");
+        let query = Query::decode(query.clone().into().encode()).expect("a query round-trips");
         let answer = esker_index::answer(&EngineRows(self), &query).expect("rows can be read");
-        Answer::decode(answer.encode(self.level())).expect("an answer round-trips")
+        let answer =
+            Answer::decode(query.kind(), answer.encode(self.level())).expect("an answer round-trips");
+        Q::take_answer(answer).expect("it answers this query")
     }
 
     pub(crate) fn level(&self) -> FormatLevel {

@@ -56,7 +56,8 @@ pub(crate) fn command(body: CommandBody) -> Vec<u8> {
 }
 
 /// Decodes the query that it encodes, and gives the bytes.
-pub(crate) fn query(query: Query) -> Vec<u8> {
+pub(crate) fn query(query: impl Into<Query>) -> Vec<u8> {
+    let query = query.into();
     let bytes = query.encode();
     assert_eq!(Query::decode(bytes.clone()), Ok(query));
     cut_short(&bytes, |cut| Query::decode(cut).is_err());
@@ -65,8 +66,8 @@ pub(crate) fn query(query: Query) -> Vec<u8> {
 
 /// Decodes the answer that it encodes at this level, and gives the bytes.
 pub(crate) fn answer_at(level: FormatLevel, answer: Answer) -> Vec<u8> {
-    let bytes = answer.encode(level);
-    assert_eq!(Answer::decode(bytes.clone()), Ok(answer));
-    cut_short(&bytes, |cut| Answer::decode(cut).is_err());
+    let (kind, bytes) = (answer.kind(), answer.encode(level));
+    assert_eq!(Answer::decode(kind, bytes.clone()), Ok(answer));
+    cut_short(&bytes, |cut| Answer::decode(kind, cut).is_err());
     bytes.to_vec()
 }

@@ -5,7 +5,7 @@ use super::engines::Host;
 use bytes::Bytes;
 use esker_index::command::{ChangeIdentities, IdentityCommand};
 use esker_index::outcome::{Done, Outcome, Refusal};
-use esker_index::query::{Answer, Query};
+use esker_index::query::{GetIdentityChanges, ListIdentities};
 use std::collections::BTreeMap;
 
 /// All identities at one version.
@@ -70,16 +70,14 @@ pub(crate) fn identities_agree(host: &Host, model: &Identities) {
     let newest = model.history.last().expect("there is one");
     for (since, known) in model.history.iter().enumerate().rev().take(4) {
         let since = since as u64;
-        let Answer::IdentityChanges(Some(answer)) = host.answer(&Query::IdentityChanges { since }) else {
-            panic!("no changes since {since}")
-        };
+        let answer = host.answer(&GetIdentityChanges { since }).expect("it exists");
         let mut names = known.clone();
         change_names(&mut names, &answer.changes);
         assert_eq!((answer.version, &names), (model.version(), newest), "since {since}");
     }
-    let ahead = Query::IdentityChanges { since: model.version() + 1 };
-    assert_eq!(host.answer(&ahead), Answer::IdentityChanges(None));
-    let Answer::Identities(page) = host.answer(&Query::Identities { after: None }) else { panic!("no page") };
+    let ahead = GetIdentityChanges { since: model.version() + 1 };
+    assert_eq!(host.answer(&ahead), None);
+    let page = host.answer(&ListIdentities { after: None });
     assert_eq!((page.version, page.more), (model.version(), false));
     assert!(page.entries.iter().map(|(name, value)| (name, value)).eq(newest), "{page:?}");
 }

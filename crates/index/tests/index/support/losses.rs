@@ -5,7 +5,7 @@ use super::engines::Host;
 use super::model::Model;
 use esker_index::command::RecordLoss;
 use esker_index::outcome::{Done, Outcome, Refusal};
-use esker_index::query::{Answer, Query};
+use esker_index::query::{GetLoss, ListUnreadable};
 use esker_index::records::LossState;
 use esker_types::{BlobId, FormatLevel};
 
@@ -47,15 +47,15 @@ pub(super) fn losses_agree(host: &Host, model: &Model) {
             (false, true) => LossState::Found,
             (false, false) => LossState::None,
         };
-        assert_eq!(host.answer(&Query::Loss { data }), Answer::Loss(state));
+        assert_eq!(host.answer(&GetLoss { data }), state);
     }
     let mut found: Vec<BlobId> = Vec::new();
     loop {
-        match host.answer(&Query::Unreadable { after: found.last().map(|blob| blob.data), limit: 2 }) {
-            Answer::Unreadable(page) if page.is_empty() => break,
-            Answer::Unreadable(page) => found.extend(page),
-            other => panic!("{other:?}"),
+        let page = host.answer(&ListUnreadable { after: found.last().map(|blob| blob.data), limit: 2 });
+        if page.is_empty() {
+            break;
         }
+        found.extend(page);
     }
     assert!(found.iter().eq(&model.unreadable), "{found:?}");
 }

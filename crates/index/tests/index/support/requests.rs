@@ -5,7 +5,7 @@ use esker_index::command::{
     CompletePart, CompleteUpload, CopyObject, CreateUpload, DeleteObject, NewData, NewObject, OpenBucket,
     PutObject, PutPart, PutVersioning, RaiseLevel, StoredData, Target,
 };
-use esker_index::query::{Answer, Detail, Query, VersionAnswer};
+use esker_index::query::{Detail, GetVersion, VersionAnswer};
 use esker_types::{
     BucketId, BucketName, DataId, ETag, FormatLevel, GroupId, ObjectKey, UploadId, VersionId,
     VersioningState, WriteCondition,
@@ -116,9 +116,6 @@ pub(crate) fn complete(key: &str) -> CompleteUpload {
 
 /// A version with its tags.
 pub(crate) fn version(group: &Group, key: &str, version: Option<VersionId>) -> VersionAnswer {
-    let query = Query::Version { bucket: BUCKET, key: target(key).key, version, detail: Detail::Attachments };
-    match group.answer(&query) {
-        Answer::Version(Some(answer)) => answer,
-        other => panic!("{other:?}"),
-    }
+    let query = GetVersion { bucket: BUCKET, key: target(key).key, version, detail: Detail::Attachments };
+    group.answer(&query).expect("it exists")
 }

@@ -3,7 +3,9 @@
 
 use esker_index::command::{Command, CommandBody};
 use esker_index::outcome::Outcome;
-use esker_index::query::{Answer, GroupSummary, Query, Topology};
+use esker_index::query::{
+    Answer, GetGroupSummary, GetTopology, GroupSummary, ListRepairs, Query, Topology, TypedQuery,
+};
 use esker_index::rows::MemoryRows;
 use esker_types::{DataId, FormatLevel, GroupId, NodeId, RequestId, Timestamp};
 use uuid::Uuid;
@@ -50,36 +52,36 @@ impl Group {
     }
 
     /// Through the bytes that nodes send.
-    pub(crate) fn answer(&self, query: &Query) -> Answer {
-        let query = Query::decode(query.encode()).expect("a query round-trips");
+    pub(crate) fn answer<Q: TypedQuery>(&self, query: &Q) -> Q::Answer {
+        let query = Query::decode(query.clone().into().encode()).expect("a query round-trips");
         let answer = esker_index::answer(&self.rows, &query).expect("rows can be read");
         let level = esker_index::level(&self.rows).expect("rows can be read");
         let mut sent = answer.clone();
-        if let (true, Answer::Version(Some(version))) = (level < FormatLevel::Three, &mut sent) {
+        if let (true, Answer::GetVersion(Some(version))) = (level < FormatLevel::Three, &mut sent) {
             version.settings = 0;
         }
-        assert_eq!(Answer::decode(answer.encode(level)), Ok(sent));
-        answer
+        assert_eq!(Answer::decode(query.kind(), answer.encode(level)), Ok(sent));
+        Q::take_answer(answer).expect("it answers this query")
+    }
+
+    /// The bytes of a query's answer.
+    pub(crate) fn answer_bytes(&self, query: impl Into<Query>) -> Vec<u8> {
+        let level = esker_index::level(&self.rows).expect("rows can be read");
+        super::golden::answer_at(
+            level,
+            esker_index::answer(&self.rows, &query.into()).expect("rows can be read"),
+        )
     }
 
     pub(crate) fn topology(&self) -> Topology {
-        match self.answer(&Query::Topology { newer_than: 0 }) {
-            Answer::Topology(topology) => topology.unwrap_or_default(),
-            other => panic!("no topology: {other:?}"),
-        }
+        self.answer(&GetTopology { newer_than: 0 }).unwrap_or_default()
     }
 
     pub(crate) fn repairs(&self, node: NodeId, after: Option<DataId>, limit: usize) -> Vec<(DataId, u64)> {
-        match self.answer(&Query::Repairs { node, after, limit }) {
-            Answer::Repairs(repairs) => repairs,
-            other => panic!("no repairs: {other:?}"),
-        }
+        self.answer(&ListRepairs { node, after, limit })
     }
 
     pub(crate) fn summary(&self) -> GroupSummary {
-        match self.answer(&Query::GroupSummary) {
-            Answer::GroupSummary(summary) => summary,
-            other => panic!("no summary: {other:?}"),
-        }
+        self.answer(&GetGroupSummary)
     }
 }

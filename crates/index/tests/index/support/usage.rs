@@ -5,7 +5,7 @@ use super::engines::Host;
 use super::model::{Bucket, Model};
 use esker_index::command::{CommandBody, CountUsage, PutBucketQuota};
 use esker_index::outcome::{Done, Outcome, Refusal, Step};
-use esker_index::query::{Amount, Answer, Query, Usage};
+use esker_index::query::{Amount, GetUsage, Usage};
 use esker_types::{BucketId, VersionId, VersioningState};
 use std::collections::BTreeMap;
 
@@ -53,9 +53,7 @@ pub(crate) fn bytes(bucket: &Bucket) -> u64 {
 
 /// A bucket is counted as soon as its group counts and has been asked to, if it is an older one.
 pub(crate) fn usage_agrees(host: &Host, id: BucketId, bucket: &Bucket) {
-    let Answer::Usage(Some(report)) = host.answer(&Query::Usage { bucket: id, limit: 100 }) else {
-        panic!("no usage")
-    };
+    let report = host.answer(&GetUsage { bucket: id, limit: 100 }).expect("it exists");
     assert_eq!((report.is_complete, report.quota), (bucket.is_counted, bucket.quota));
     if bucket.is_counted {
         assert_eq!(report.prefixes, count(bucket).into_iter().collect::<Vec<_>>());

@@ -13,7 +13,7 @@ use esker_index::command::{
     StoredData, Target,
 };
 use esker_index::outcome::{Done, Written};
-use esker_index::query::{Answer, PastAnswer, PastQuery, Query, UsageReport};
+use esker_index::query::{GetPastVersion, GetUsage, UsageReport};
 use esker_index::records::Attachments;
 use esker_rpc::{BlobStore, StorageError};
 use esker_types::{
@@ -162,10 +162,7 @@ impl Client {
     }
 
     pub fn usage(&self) -> UsageReport {
-        match self.index.ask(&Query::Usage { bucket: BUCKET, limit: 0 }) {
-            Answer::Usage(Some(usage)) => usage,
-            other => panic!("no usage: {other:?}"),
-        }
+        self.index.ask(&GetUsage { bucket: BUCKET, limit: 0 }).expect("it exists")
     }
 
     /// Compares the rows of newer format levels with what was acknowledged: usage, the past, and authors.
@@ -175,11 +172,9 @@ impl Client {
         assert_eq!((total.current.count, total.bytes()), (kept.len() as u64, bytes));
         let all = kept.values().map(|version| (version, false)).chain(removed.iter().map(|it| (it, true)));
         for (Version { key, written, author }, is_removed) in all.filter(|(it, _)| it.author.is_some()) {
-            let query = PastQuery::Version { key: key.clone(), version: None, at: written.sequence };
-            let then = match self.index.ask(&Query::Past { bucket: BUCKET, query }) {
-                Answer::Past(Some(PastAnswer::Version(then))) => then.found.unwrap(),
-                other => panic!("{key:?} has no past: {other:?}"),
-            };
+            let query =
+                GetPastVersion { bucket: BUCKET, key: key.clone(), version: None, at: written.sequence };
+            let then = self.index.ask(&query).unwrap().expect("the past is known").found.unwrap();
             assert_eq!((then.entry.sequence, then.removed.is_some()), (written.sequence, is_removed));
             assert!(is_removed || then.entry.record.author == *author, "{then:?}");
         }

@@ -5,7 +5,7 @@ use esker_env::Clock;
 use esker_index::command::{Command, CommandBody, RaiseLevel};
 use esker_index::invariants;
 use esker_index::outcome::Outcome;
-use esker_index::query::{Answer, GroupSummary, Query, Topology};
+use esker_index::query::{Answer, GetGroupSummary, GetTopology, GroupSummary, Query, QuerySpec, Topology};
 use esker_index::rows::MemoryRows;
 use esker_rpc::{Metadata, MetadataError, Proposal};
 use esker_types::{FormatLevel, GroupId, NodeId, RequestId};
@@ -56,23 +56,17 @@ impl Index {
         esker_index::apply(groups.entry(group).or_default(), group, &command).unwrap()
     }
 
-    pub fn ask(&self, query: &Query) -> Answer {
+    pub fn ask<Q: QuerySpec>(&self, query: &Q) -> Q::Answer {
         let mut groups = self.groups.lock().unwrap();
-        esker_index::answer(groups.entry(GroupId::DIRECTORY).or_default(), query).unwrap()
+        query.answer(groups.entry(GroupId::DIRECTORY).or_default()).unwrap()
     }
 
     pub fn topology(&self) -> Topology {
-        match self.ask(&Query::Topology { newer_than: 0 }) {
-            Answer::Topology(Some(topology)) => topology,
-            other => panic!("no topology: {other:?}"),
-        }
+        self.ask(&GetTopology { newer_than: 0 }).expect("it exists")
     }
 
     pub fn summary(&self) -> GroupSummary {
-        match self.ask(&Query::GroupSummary) {
-            Answer::GroupSummary(summary) => summary,
-            other => panic!("no summary: {other:?}"),
-        }
+        self.ask(&GetGroupSummary)
     }
 
     pub fn level(&self, group: GroupId) -> FormatLevel {

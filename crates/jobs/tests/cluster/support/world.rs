@@ -11,7 +11,7 @@ use esker_cluster::{
 use esker_env::{Clock, OsRandom};
 use esker_index::command::{Reclaim, RegisterNode, SetNodeState};
 use esker_index::outcome::{Done, Step};
-use esker_index::query::{Answer, GarbageWork, PlacementState, Query};
+use esker_index::query::{GarbageWork, ListGarbage, PlacementState};
 use esker_jobs::{JobComponents, JobSettings, Jobs, Pacer, RaftMembers};
 use esker_rpc::{Proposer, Storage};
 use esker_types::{
@@ -319,8 +319,8 @@ impl World {
 
     /// Reclaims all garbage, whose data must be deleted already.
     pub fn reclaim_garbage(&self) {
-        let query = Query::Garbage { before: self.now(), after: None, limit: 100 };
-        let Answer::Garbage(work) = self.index.ask(&query) else { panic!("no garbage") };
+        let query = ListGarbage { before: self.now(), limit: 100 };
+        let work = self.index.ask(&query);
         for GarbageWork { entry, reclaimed, .. } in work {
             let done = self.index.apply(GroupId::DIRECTORY, Reclaim { entry, reclaimed }.into());
             assert_eq!(done, Ok(Done::Step(Step::Finished)));

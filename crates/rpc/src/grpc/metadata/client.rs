@@ -12,7 +12,7 @@ use async_trait::async_trait;
 use esker_env::Clock;
 use esker_index::command::Command;
 use esker_index::outcome::{Outcome, OutcomeRecord, Refusal};
-use esker_index::query::{Answer, Query};
+use esker_index::query::{Answer, Query, QueryKind};
 use esker_index::records::Record as _;
 use esker_types::{FormatLevel, GroupId, NodeId, Timestamp};
 use std::future::Future;
@@ -79,7 +79,7 @@ impl RemoteMetadata {
 
     /// Asks the members in turn, each for `attempt_limit`, round after round, until one of them settles it or `limit` is
     /// over.
-    async fn ask<T, F>(
+    async fn try_members<T, F>(
         &self,
         limit: Duration,
         attempt_limit: Duration,
@@ -153,7 +153,12 @@ impl RemoteMetadata {
     }
 
     /// A query changes nothing, so whatever happens to it, nothing was done.
-    fn answer(&self, group: GroupId, reply: Result<proto::QueryReply, Lost>) -> Attempt<Answer> {
+    fn answer(
+        &self,
+        group: GroupId,
+        kind: QueryKind,
+        reply: Result<proto::QueryReply, Lost>,
+    ) -> Attempt<Answer> {
         let reply = match reply {
             Ok(reply) => reply,
             Err(lost) => return Attempt::Undone(lost.why()),
@@ -161,7 +166,7 @@ impl RemoteMetadata {
         self.clock.follow(Timestamp(reply.now_micros));
         self.levels.follow(group, reply.format_level);
         match reply.result {
-            Some(query_reply::Result::Answer(bytes)) => match Answer::decode(bytes) {
+            Some(query_reply::Result::Answer(bytes)) => match Answer::decode(kind, bytes) {
                 Ok(answer) => Attempt::Answered(answer),
                 Err(error) => Attempt::Undone(error.to_string()),
             },
@@ -187,7 +192,7 @@ impl Metadata for RemoteMetadata {
     async fn propose(&self, group: GroupId, proposal: Proposal) -> Result<Outcome, MetadataError> {
         let Some(left) = self.time_left(proposal.deadline) else { return Ok(Err(Refusal::Expired)) };
         let command = convert::command(proposal);
-        self.ask(left, PROPOSE_ATTEMPT_LIMIT, |mut client, limit, unclear| {
+        self.try_members(left, PROPOSE_ATTEMPT_LIMIT, |mut client, limit, unclear| {
             let request = proto::ProposeRequest { group: group.0.into(), command: command.clone() };
             async move {
                 let reply =
@@ -199,13 +204,13 @@ impl Metadata for RemoteMetadata {
     }
 
     async fn query(&self, group: GroupId, query: Query) -> Result<Answer, MetadataError> {
-        let query = query.encode();
-        self.ask(QUERY_LIMIT, QUERY_ATTEMPT_LIMIT, |mut client, limit, _| {
+        let (kind, query) = (query.kind(), query.encode());
+        self.try_members(QUERY_LIMIT, QUERY_ATTEMPT_LIMIT, |mut client, limit, _| {
             let request = proto::QueryRequest { group: group.0.into(), query: query.clone() };
             async move {
                 let reply =
                     within(limit, request, |request| async move { client.query(request).await }).await;
-                self.answer(group, reply)
+                self.answer(group, kind, reply)
             }
         })
         .await

@@ -2,11 +2,33 @@
 //!
 //! A group is jumped over by seeking behind it, so a page costs what it holds, however many keys a group hides.
 
+use super::Wire;
+use crate::codec::{Malformed, Reader, Writer};
 use crate::keys::{prefix_end, split_object_key};
-use crate::query::KeyFilter;
 use crate::rows::{ReadRows, RowsError};
 use bytes::Bytes;
 use std::ops::ControlFlow;
+
+/// Which keys a list shows, and how it groups them.
+#[derive(Clone, Debug, PartialEq, Eq, Default)]
+pub struct KeyFilter {
+    /// Keys start with this; may be empty.
+    pub prefix: String,
+    /// Keys that have this after the prefix are grouped up to its first place there; not empty.
+    pub delimiter: Option<String>,
+}
+
+impl Wire for KeyFilter {
+    fn write_to(&self, w: &mut Writer) {
+        self.delimiter.write_to(w.text(&self.prefix));
+    }
+
+    /// A delimiter that is there is not empty, as its type says.
+    fn read_from(r: &mut Reader) -> Result<Self, Malformed> {
+        let filter = KeyFilter { prefix: r.text()?, delimiter: r.option(Reader::text)? };
+        if filter.delimiter.as_deref() == Some("") { Err(r.malformed()) } else { Ok(filter) }
+    }
+}
 
 /// What a walk meets.
 pub(super) enum Item<'a> {

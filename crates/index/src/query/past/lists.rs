@@ -1,11 +1,11 @@
 //! Lists as of a sequence (undo 9).
 
 use super::View;
-use crate::answer::decode;
-use crate::answer::grouped::group_of;
 use crate::keys;
 use crate::past::{Next, Version, Walk};
-use crate::query::{KeyFilter, PastMarker, PastPage};
+use crate::query::grouped::group_of;
+use crate::query::scan::{collect, decode};
+use crate::query::{KeyFilter, Listed, PastMarker, PastPage};
 use crate::records::{TraceRecord, VersionRecord};
 use crate::rows::{ReadRows, RowsError};
 use esker_types::Sequence;
@@ -14,15 +14,6 @@ use std::ops::ControlFlow;
 
 /// Most keys that one page looks at, and most rows of removed versions of one key.
 pub(super) const LOOKED_AT_MAX: usize = 10_000;
-
-/// What a list is of.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Listed {
-    /// Objects that were current.
-    Current,
-    /// All versions and markers.
-    Versions,
-}
 
 /// Versions of one key that were removed later.
 pub(super) struct Removed {
@@ -147,7 +138,7 @@ impl<R: ReadRows + ?Sized> View<'_, R> {
     ) -> Result<Vec<(Sequence, Version)>, RowsError> {
         let end = keys::prefix_end(&keys::key_versions(self.bucket, key));
         let start = keys::version(self.bucket, key, newest);
-        crate::answer::collect(self.rows, &start, &end, most, &mut |row, value| {
+        collect(self.rows, &start, &end, most, &mut |row, value| {
             let (_, sequence) = split(row)?;
             let record: VersionRecord = decode(row, value.clone())?;
             Ok(Some((sequence, Version::Kept(record))))

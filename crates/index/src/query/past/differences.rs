@@ -2,8 +2,8 @@
 
 use super::View;
 use super::lists::{LOOKED_AT_MAX, text};
-use crate::answer::key_of;
 use crate::past::{self, Next, Version, Walk};
+use crate::query::scan::key_of;
 use crate::query::{Difference, DifferencesPage};
 use crate::records::{ObjectRecord, VersionRecord};
 use crate::rows::{ReadRows, RowsError};

@@ -1,106 +1,46 @@
-//! Answers about the past of buckets.
+//! A bucket as of a sequence, and its versions then.
 
-mod differences;
-mod lists;
-
-use self::differences::Earlier;
-use self::lists::{Listed, Removed};
-use super::key_of;
+use super::lists::Removed;
+use super::{PastEntry, PastError, PastVersion};
 use crate::keys;
 use crate::past::{self, Version};
-use crate::query::{MomentAnswer, PastAnswer, PastEntry, PastQuery, PastVersion, VersionEntry};
+use crate::query::VersionEntry;
+use crate::query::scan::key_of;
 use crate::records::{
-    BucketRecord, GroupRecord, ObjectRecord, RemovedVersion, TraceRecord, VersionAccess, VersionBody,
-    VersionRecord,
+    BucketRecord, ObjectRecord, RemovedVersion, TraceRecord, VersionAccess, VersionBody, VersionRecord,
 };
 use crate::rows::{ReadRows, RowsError};
 use crate::store::{load, manifest_of, null_sequence, open_bucket, tags_of};
-use esker_types::{BucketId, Moment, ObjectKey, Sequence, VersionId, VersionLock};
+use esker_types::{BucketId, ObjectKey, Sequence, VersionId, VersionLock};
 
 /// A bucket as of a sequence.
 pub(super) struct View<'a, R: ReadRows + ?Sized> {
-    rows: &'a R,
-    bucket: BucketId,
+    pub(super) rows: &'a R,
+    pub(super) bucket: BucketId,
     record: BucketRecord,
-    at: Sequence,
+    pub(super) at: Sequence,
 }
 
-pub(super) fn answer<R: ReadRows + ?Sized>(
-    rows: &R,
-    bucket: BucketId,
-    query: &PastQuery,
-) -> Result<Option<PastAnswer>, RowsError> {
-    let Some(record) = open_bucket(rows, bucket)? else { return Ok(None) };
-    let Some(past) = past::begins(rows, bucket, &record)? else {
-        return Ok(Some(PastAnswer::Moment(MomentAnswer::NoPast)));
-    };
-    let (earliest, at) = match query {
-        PastQuery::Moment(moment) => {
-            let answer = match which(rows, bucket, &record, *moment)? {
-                Some(sequence) if sequence < past.exact_from => {
-                    MomentAnswer::TooEarly(past.exact_from, past.exact_since)
-                }
-                // Before the bucket kept versions, nothing changed that would tell the moments apart.
-                Some(_) if past.begins_after(*moment) => {
-                    MomentAnswer::TooEarly(past.exact_from, past.exact_since)
-                }
-                Some(sequence) => MomentAnswer::Exact(sequence),
-                None => MomentAnswer::NotYet,
-            };
-            return Ok(Some(PastAnswer::Moment(answer)));
-        }
-        PastQuery::Version { at, .. } | PastQuery::Current { at, .. } | PastQuery::Versions { at, .. } => {
-            (*at, *at)
-        }
-        PastQuery::Differences { from, to, .. } => (*from, *to),
-        PastQuery::Recoverable { to, .. } => (*to, *to),
-    };
-    if earliest < past.exact_from {
-        return Ok(Some(PastAnswer::Forgotten(past.exact_from, past.exact_since)));
-    }
-    let view = View { rows, bucket, record, at };
-    Ok(Some(match query {
-        PastQuery::Version { key, version, .. } => {
-            PastAnswer::Version(Box::new(view.version(key, *version)?))
-        }
-        PastQuery::Current { filter, after, limit, .. } => {
-            PastAnswer::Page(view.page(Listed::Current, filter, after.as_ref(), *limit)?)
-        }
-        PastQuery::Versions { filter, after, limit, .. } => {
-            PastAnswer::Page(view.page(Listed::Versions, filter, after.as_ref(), *limit)?)
-        }
-        PastQuery::Differences { prefix, after, limit, from, .. } => PastAnswer::Differences(
-            view.differences(Earlier::Exact(*from), prefix, after.as_deref(), *limit)?,
-        ),
-        PastQuery::Recoverable { prefix, after, limit, from, .. } => PastAnswer::Differences(
-            view.differences(Earlier::Forgotten(*from), prefix, after.as_deref(), *limit)?,
-        ),
-        PastQuery::Moment(_) => PastAnswer::Moment(MomentAnswer::NotYet),
-    }))
-}
-
-/// The sequence of a moment; none if it is still to come.
-fn which<R: ReadRows + ?Sized>(
-    rows: &R,
-    bucket: BucketId,
-    record: &BucketRecord,
-    moment: Moment,
-) -> Result<Option<Sequence>, RowsError> {
-    match moment {
-        Moment::Sequence(sequence) => Ok((sequence <= record.sequence).then_some(sequence)),
-        Moment::Second(second) => {
-            // Later changes are not dated before the group's time, so that a second which has begun is as it will be.
-            let group: GroupRecord = load(rows, &keys::group())?.unwrap_or_default();
-            if group.time.seconds() < second {
-                return Ok(None);
+impl<'a, R: ReadRows + ?Sized> View<'a, R> {
+    /// Reads a bucket as of `at`, if its past is exact from `earliest` on.
+    pub(super) fn read<T>(
+        rows: &'a R,
+        bucket: BucketId,
+        earliest: Sequence,
+        at: Sequence,
+        read: impl FnOnce(Self) -> Result<T, RowsError>,
+    ) -> Result<Option<Result<T, PastError>>, RowsError> {
+        let Some(record) = open_bucket(rows, bucket)? else { return Ok(None) };
+        Ok(Some(match past::begins(rows, bucket, &record)? {
+            None => Err(PastError::NoPast),
+            Some(past) if earliest < past.exact_from => {
+                Err(PastError::Forgotten(past.exact_from, past.exact_since))
             }
-            past::at_time(rows, bucket, record, second).map(Some)
-        }
+            Some(_) => Ok(read(View { rows, bucket, record, at })?),
+        }))
     }
-}
 
-impl<R: ReadRows + ?Sized> View<'_, R> {
-    fn entry(
+    pub(super) fn entry(
         &self,
         key: &[u8],
         (sequence, version): (Sequence, Version),
@@ -117,7 +57,11 @@ impl<R: ReadRows + ?Sized> View<'_, R> {
         Ok(PastEntry { entry: VersionEntry { key, sequence, record, latest }, removed })
     }
 
-    fn version(&self, key: &ObjectKey, named: Option<VersionId>) -> Result<PastVersion, RowsError> {
+    pub(super) fn version(
+        &self,
+        key: &ObjectKey,
+        named: Option<VersionId>,
+    ) -> Result<PastVersion, RowsError> {
         let bytes = key.as_bytes();
         let current = past::state(self.rows, self.bucket, bytes, self.at)?.and_then(|key| key.current);
         let current_sequence = current.as_ref().map(|(sequence, _)| *sequence);
@@ -165,9 +109,7 @@ impl<R: ReadRows + ?Sized> View<'_, R> {
             _ => None,
         })
     }
-}
 
-impl<R: ReadRows + ?Sized> View<'_, R> {
     /// The key's null version, of which there was at most one at a time.
     fn null_version(
         &self,

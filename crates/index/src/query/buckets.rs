@@ -1,0 +1,264 @@
+//! The directory of bucket names, and the state and settings of buckets.
+
+use super::scan::{bucket_of, collect, decode};
+use super::wire::{wire, wire_records};
+use super::{QuerySpec, Wire};
+use crate::codec::{Malformed, Reader, Writer};
+use crate::keys;
+use crate::records::{
+    BucketPhase, BucketRecord, DirectoryEntry, DirectoryState, SettingKind, SettingRecord, read_bucket_lock,
+    read_mfa_delete, write_bucket_lock, write_mfa_delete,
+};
+use crate::rows::{ReadRows, RowsError};
+use crate::store::{load, open_bucket};
+use bytes::Bytes;
+use esker_types::{BucketId, BucketLock, BucketName, FormatLevel, MfaDelete, Sequence, VersioningState};
+
+wire_records! { versioned: DirectoryEntry }
+
+/// What a bucket's name stands for (group 0).
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct GetDirectoryEntry {
+    /// The name.
+    pub name: BucketName,
+}
+wire! { GetDirectoryEntry { name } }
+
+impl QuerySpec for GetDirectoryEntry {
+    const NUMBER: u8 = 1;
+    const IS_LOOKUP: bool = true;
+    /// None if the name is free. Entries in state `Creating` are included.
+    type Answer = Option<DirectoryEntry>;
+
+    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+        load(rows, &keys::directory(self.name.as_str()))
+    }
+}
+
+/// The visible buckets in order of their names (group 0).
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ListDirectory {
+    /// Names start with this.
+    pub prefix: String,
+    /// Names are greater than this.
+    pub after: Option<String>,
+    /// Most entries.
+    pub limit: usize,
+}
+wire! { ListDirectory { prefix, after, limit } }
+
+impl QuerySpec for ListDirectory {
+    const NUMBER: u8 = 2;
+    type Answer = DirectoryPage;
+
+    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+        let Self { ref prefix, ref after, limit } = *self;
+        let first = keys::directory(prefix);
+        let end = keys::prefix_end(&first);
+        // A name's successor is the name and a NUL, which no name holds.
+        let start = after
+            .as_deref()
+            .map_or(first.clone(), |name| first.max([keys::directory(name), vec![0]].concat()));
+        let mut entries = collect(rows, &start, &end, limit.saturating_add(1), &mut |row, value| {
+            let entry: DirectoryEntry = decode(row, value.clone())?;
+            let name = directory_name(row)?;
+            Ok((entry.state == DirectoryState::Active).then_some((name, entry)))
+        })?;
+        let more = entries.len() > limit;
+        entries.truncate(limit);
+        Ok(DirectoryPage { entries, more })
+    }
+}
+
+/// A page of buckets.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct DirectoryPage {
+    /// In order.
+    pub entries: Vec<(BucketName, DirectoryEntry)>,
+    /// Whether there are more.
+    pub more: bool,
+}
+wire! { DirectoryPage { entries, more } }
+
+fn directory_name(row: &[u8]) -> Result<BucketName, RowsError> {
+    let text = row.get(1..).and_then(|name| std::str::from_utf8(name).ok()).unwrap_or_default();
+    BucketName::parse(text).map_err(|e| RowsError::corrupt(row, e.to_string()))
+}
+
+/// An incarnation's state.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct GetBucket {
+    /// The incarnation.
+    pub bucket: BucketId,
+}
+wire! { GetBucket { bucket } }
+
+impl QuerySpec for GetBucket {
+    const NUMBER: u8 = 3;
+    const IS_LOOKUP: bool = true;
+    /// None if the bucket does not exist or is sealed.
+    type Answer = Option<BucketSummary>;
+
+    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+        Ok(open_bucket(rows, self.bucket)?.map(|record| BucketSummary {
+            versioning: record.versioning,
+            sequence: record.sequence,
+            versions: record.versions,
+            objects: record.live.len(),
+            lock: record.lock,
+            mfa_delete: record.mfa_delete,
+            name: record.name,
+            owner: record.owner,
+        }))
+    }
+
+    fn write_answer(answer: &Self::Answer, w: &mut Writer) {
+        match answer {
+            Some(summary) if summary.lock.is_some() || summary.mfa_delete.is_some() => {
+                summary.write_to(w.u8(GUARDED_BUCKET));
+                write_bucket_lock(w, summary.lock);
+                w.option(summary.mfa_delete, write_mfa_delete);
+            }
+            _ => answer.write_to(w.u8(Self::NUMBER)),
+        }
+    }
+
+    fn read_answer(r: &mut Reader) -> Result<Self::Answer, Malformed> {
+        match r.u8()? {
+            Self::NUMBER => Wire::read_from(r),
+            GUARDED_BUCKET => {
+                let summary = BucketSummary::read_from(r)?;
+                let (lock, mfa_delete) = (read_bucket_lock(r)?, r.option(read_mfa_delete)?);
+                Ok(Some(BucketSummary { lock, mfa_delete, ..summary }))
+            }
+            _ => Err(r.malformed()),
+        }
+    }
+}
+
+/// The tag of a summary that is followed by the Object Lock and MFA delete, which level 3 added.
+const GUARDED_BUCKET: u8 = 19;
+
+/// What clients can see of an incarnation.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct BucketSummary {
+    /// Its name.
+    pub name: BucketName,
+    /// Its owner.
+    pub owner: String,
+    /// Whether it keeps versions.
+    pub versioning: VersioningState,
+    /// The sequence of the last mutation.
+    pub sequence: Sequence,
+    /// How many versions and markers it holds.
+    pub versions: u64,
+    /// How many keys have a current object.
+    pub objects: u64,
+    /// Its Object Lock, if it has that.
+    pub lock: Option<BucketLock>,
+    /// Its MFA delete, if that was ever set.
+    pub mfa_delete: Option<MfaDelete>,
+}
+wire! { BucketSummary { name, owner, versioning, sequence, versions, objects } without { lock, mfa_delete } }
+
+/// One setting of a bucket.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct GetBucketSetting {
+    /// The incarnation.
+    pub bucket: BucketId,
+    /// Which setting.
+    pub kind: SettingKind,
+}
+wire! { GetBucketSetting { bucket, kind } }
+
+impl QuerySpec for GetBucketSetting {
+    const NUMBER: u8 = 16;
+    const ANSWER_TAG: &'static [u8] = &[15];
+    const LEVEL: FormatLevel = FormatLevel::Two;
+    const IS_LOOKUP: bool = true;
+    /// None if the bucket does not exist or is sealed.
+    type Answer = Option<BucketSetting>;
+
+    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+        let Self { bucket, kind } = *self;
+        let Some(record) = open_bucket(rows, bucket)? else { return Ok(None) };
+        let setting: Option<SettingRecord> = load(rows, &keys::bucket_setting(bucket, kind))?;
+        Ok(Some(BucketSetting { settings: record.settings, value: setting.map(|setting| setting.value) }))
+    }
+}
+
+/// One setting of a bucket.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct BucketSetting {
+    /// How often the bucket's configuration was changed: with the same number it is the same.
+    pub settings: u64,
+    /// The setting's value, if it is set.
+    pub value: Option<Bytes>,
+}
+wire! { BucketSetting { settings, value } }
+
+/// Buckets whose creation or deletion stopped half-way.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ListUnfinished {
+    /// Most entries.
+    pub limit: usize,
+}
+wire! { ListUnfinished { limit } }
+
+impl QuerySpec for ListUnfinished {
+    const NUMBER: u8 = 11;
+    type Answer = Vec<Unfinished>;
+
+    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+        let prefix = keys::directories();
+        let mut found = collect(rows, &prefix, &keys::prefix_end(&prefix), self.limit, &mut |row, value| {
+            let entry: DirectoryEntry = decode(row, value.clone())?;
+            let name = directory_name(row)?;
+            Ok((entry.state == DirectoryState::Creating).then_some(Unfinished::Creating { name, entry }))
+        })?;
+        let prefix = keys::buckets();
+        let left = self.limit - found.len();
+        found.extend(collect(rows, &prefix, &keys::prefix_end(&prefix), left, &mut |row, value| {
+            let record: BucketRecord = decode(row, value.clone())?;
+            let (bucket, name) = (bucket_of(row)?, record.name);
+            Ok((record.phase == BucketPhase::Sealed).then_some(Unfinished::Sealed { name, bucket }))
+        })?);
+        Ok(found)
+    }
+}
+
+/// A bucket whose creation or deletion stopped half-way.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Unfinished {
+    /// Created in the directory, not yet visible.
+    Creating {
+        /// Its name.
+        name: BucketName,
+        /// Its entry.
+        entry: DirectoryEntry,
+    },
+    /// Sealed, not yet cleaned up.
+    Sealed {
+        /// Its name.
+        name: BucketName,
+        /// The incarnation.
+        bucket: BucketId,
+    },
+}
+
+impl Wire for Unfinished {
+    fn write_to(&self, w: &mut Writer) {
+        match self {
+            Unfinished::Creating { name, entry } => entry.write_to(w.u8(0).text(name.as_str())),
+            Unfinished::Sealed { name, bucket } => bucket.write_to(w.u8(1).text(name.as_str())),
+        }
+    }
+
+    fn read_from(r: &mut Reader) -> Result<Self, Malformed> {
+        match r.u8()? {
+            0 => Wire::read_from(r).map(|(name, entry)| Unfinished::Creating { name, entry }),
+            1 => Wire::read_from(r).map(|(name, bucket)| Unfinished::Sealed { name, bucket }),
+            _ => Err(r.malformed()),
+        }
+    }
+}

@@ -1,0 +1,122 @@
+//! Data that is no longer used.
+
+use super::QuerySpec;
+use super::wire::wire;
+use crate::apply::data::{decode_entry, entry_data};
+use crate::apply::holds::first_held;
+use crate::command::CommandBody;
+use crate::keys;
+use crate::records::{DataRecord, GroupRecord};
+use crate::rows::{ReadRows, RowsError};
+use crate::store::load;
+use esker_types::{DataId, Timestamp};
+use std::ops::ControlFlow;
+
+/// Garbage whose last user went before a time, oldest first.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ListGarbage {
+    /// By the group's logical time.
+    pub before: Timestamp,
+    /// Most entries.
+    pub limit: usize,
+}
+wire! { ListGarbage { before, limit } }
+
+impl QuerySpec for ListGarbage {
+    const NUMBER: u8 = 9;
+    type Answer = Vec<GarbageWork>;
+
+    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+        garbage(rows, self.before, None, self.limit)
+    }
+}
+
+/// Continues a [`ListGarbage`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ListGarbageAfter {
+    /// By the group's logical time.
+    pub before: Timestamp,
+    /// The number of an entry: only later ones are asked for.
+    pub after: u64,
+    /// Most entries.
+    pub limit: usize,
+}
+wire! { ListGarbageAfter { before, after, limit } }
+
+impl QuerySpec for ListGarbageAfter {
+    const NUMBER: u8 = 15;
+    const ANSWER_TAG: &'static [u8] = &[ListGarbage::NUMBER];
+    type Answer = Vec<GarbageWork>;
+
+    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+        garbage(rows, self.before, Some(self.after), self.limit)
+    }
+}
+
+/// Data of one garbage entry that is to be deleted before the entry's next step is reclaimed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct GarbageWork {
+    /// The entry's number.
+    pub entry: u64,
+    /// For the `Reclaim` command.
+    pub reclaimed: u32,
+    /// Data ids and their lengths in bytes; may be empty, for inline data.
+    pub data: Vec<(DataId, u64)>,
+}
+wire! { GarbageWork { entry, reclaimed, data } }
+
+fn garbage<R: ReadRows + ?Sized>(
+    rows: &R,
+    before: Timestamp,
+    after: Option<u64>,
+    limit: usize,
+) -> Result<Vec<GarbageWork>, RowsError> {
+    let group: GroupRecord = load(rows, &keys::group())?.unwrap_or_default();
+    let first = group.first_garbage.max(after.map_or(0, |after| after.saturating_add(1)));
+    // The group's time stands still while nothing is written, and a hold must expire then, too.
+    let end = first_held(rows, group.time.max(before))?.unwrap_or(group.next_garbage);
+    if first >= end || limit == 0 {
+        return Ok(Vec::new());
+    }
+    let (mut due, mut failed) = (Vec::new(), None);
+    rows.scan(&keys::garbage(first), &keys::garbage(end), &mut |row, value| {
+        match decode_entry(row, value.clone()) {
+            // Entries are numbered in order of the group's time, so the first that is too young ends the search.
+            Ok((_, entry)) if entry.since >= before => return ControlFlow::Break(()),
+            Ok(found) => due.push(found),
+            Err(error) => failed = Some(error),
+        }
+        if due.len() < limit && failed.is_none() { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
+    })?;
+    failed.map_or(Ok(()), Err)?;
+    due.into_iter()
+        .map(|(number, entry)| {
+            let data = entry_data(rows, &entry)?.into_iter().skip(entry.reclaimed as usize);
+            let data = data.take(CommandBody::DATA_IDS_MAX).collect();
+            Ok(GarbageWork { entry: number, reclaimed: entry.reclaimed, data })
+        })
+        .collect()
+}
+
+/// Which of these the group does not hold. A hint: only `Condemn` decides.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct FindUnheld {
+    /// At most [`CommandBody::DATA_IDS_MAX`].
+    pub data: Vec<DataId>,
+}
+wire! { FindUnheld { data } }
+
+impl QuerySpec for FindUnheld {
+    const NUMBER: u8 = 10;
+    type Answer = Vec<DataId>;
+
+    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+        let mut unheld = Vec::new();
+        for id in self.data.iter().take(CommandBody::DATA_IDS_MAX) {
+            if load::<DataRecord, _>(rows, &keys::data(*id))? != Some(DataRecord::Held) {
+                unheld.push(*id);
+            }
+        }
+        Ok(unheld)
+    }
+}

@@ -1,0 +1,165 @@
+//! ListMultipartUploads and ListParts.
+
+use super::grouped::{Item, walk};
+use super::scan::{decode, key_of};
+use super::wire::{wire, wire_records};
+use super::{KeyFilter, QuerySpec, Wire};
+use crate::apply::uploads::all_parts;
+use crate::codec::{Malformed, Reader, Writer};
+use crate::keys;
+use crate::records::{PartPage, PartRecord, UploadRecord};
+use crate::rows::{ReadRows, RowsError};
+use crate::store::{load, open_bucket};
+use esker_types::{BucketId, ObjectKey, UploadId};
+use std::ops::ControlFlow;
+
+wire_records! { versioned: UploadRecord, PartPage }
+
+/// ListMultipartUploads.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ListUploads {
+    /// The incarnation.
+    pub bucket: BucketId,
+    /// Which keys.
+    pub filter: KeyFilter,
+    /// Resume after this key or, with an upload id, after this upload of it.
+    pub after: Option<(String, Option<UploadId>)>,
+    /// Most entries and common prefixes together.
+    pub limit: usize,
+}
+wire! { ListUploads { bucket, filter, after, limit } }
+
+impl QuerySpec for ListUploads {
+    const NUMBER: u8 = 7;
+    /// None if the bucket does not exist or is sealed.
+    type Answer = Option<UploadsPage>;
+
+    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+        let Self { bucket, ref filter, ref after, limit } = *self;
+        if open_bucket(rows, bucket)?.is_none() {
+            return Ok(None);
+        }
+        let mut page = UploadsPage::default();
+        if limit == 0 {
+            return Ok(Some(page));
+        }
+        let start = match after {
+            None => keys::bucket_uploads(bucket),
+            Some((key, None)) => keys::prefix_end(&keys::key_uploads(bucket, key.as_bytes())),
+            Some((key, Some(upload))) => [keys::upload(bucket, key.as_bytes(), *upload), vec![0]].concat(),
+        };
+        let mut last = None;
+        let after_key = after.as_ref().map(|(key, _)| key.as_str());
+        let from = |text: &[u8]| keys::uploads_from(bucket, text);
+        walk(rows, filter, start, after_key, &from, &mut |item| {
+            if page.entries.len() + page.common_prefixes.len() == limit {
+                page.next = last.take();
+                return Ok(ControlFlow::Break(()));
+            }
+            match item {
+                Item::Group(group) => {
+                    let text = String::from_utf8_lossy(group).into_owned();
+                    last = Some((text.clone(), None));
+                    page.common_prefixes.push(text);
+                }
+                Item::Row { row, key, rest, value } => {
+                    let upload =
+                        keys::upload_rest(rest).ok_or_else(|| RowsError::corrupt(row, "bad upload key"))?;
+                    let key = key_of(row, key.to_vec())?;
+                    last = Some((key.as_str().to_owned(), Some(upload)));
+                    let mut record: UploadRecord = decode(row, value.clone())?;
+                    record.attachments.tags.clear();
+                    page.entries.push(UploadEntry { key, upload, record });
+                }
+            }
+            Ok(ControlFlow::Continue(()))
+        })?;
+        Ok(Some(page))
+    }
+}
+
+/// A page of uploads.
+#[derive(Clone, Debug, PartialEq, Eq, Default)]
+pub struct UploadsPage {
+    /// Keys ascending, within a key by upload id, which is by time.
+    pub entries: Vec<UploadEntry>,
+    /// Ascending.
+    pub common_prefixes: Vec<String>,
+    /// Where the next page resumes, if there is one.
+    pub next: Option<(String, Option<UploadId>)>,
+}
+wire! { UploadsPage { entries, common_prefixes, next } }
+
+/// An upload as a list shows it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct UploadEntry {
+    /// The key.
+    pub key: ObjectKey,
+    /// The upload.
+    pub upload: UploadId,
+    /// What was said when it was initiated, but for its tags: they could make a page far longer.
+    pub record: UploadRecord,
+}
+wire! { UploadEntry { key, upload, record } }
+
+/// ListParts.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ListUploadParts {
+    /// The incarnation.
+    pub bucket: BucketId,
+    /// The key.
+    pub key: ObjectKey,
+    /// The upload.
+    pub upload: UploadId,
+    /// Part numbers are greater than this.
+    pub after: u16,
+    /// Most entries.
+    pub limit: usize,
+}
+wire! { ListUploadParts { bucket, key, upload, after, limit } }
+
+impl QuerySpec for ListUploadParts {
+    const NUMBER: u8 = 8;
+    /// None if the bucket or the upload does not exist.
+    type Answer = Option<PartsPage>;
+
+    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+        let Self { bucket, ref key, upload, after, limit } = *self;
+        if open_bucket(rows, bucket)?.is_none() {
+            return Ok(None);
+        }
+        let Some(record) = load(rows, &keys::upload(bucket, key.as_bytes(), upload))? else {
+            return Ok(None);
+        };
+        let mut parts = all_parts(rows, bucket, upload)?;
+        parts.retain(|part| part.number > after);
+        let more = parts.len() > limit;
+        parts.truncate(limit);
+        let next = parts.last().map(|part| part.number).filter(|_| more);
+        Ok(Some(PartsPage { upload: record, parts, next }))
+    }
+}
+
+/// A page of parts.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PartsPage {
+    /// What was said when the upload was initiated.
+    pub upload: UploadRecord,
+    /// In order of their numbers.
+    pub parts: Vec<PartRecord>,
+    /// The last number of this page, if there are more.
+    pub next: Option<u16>,
+}
+
+impl Wire for PartsPage {
+    fn write_to(&self, w: &mut Writer) {
+        self.upload.write_to(w);
+        PartPage { parts: self.parts.clone() }.write_to(w);
+        self.next.write_to(w);
+    }
+
+    fn read_from(r: &mut Reader) -> Result<Self, Malformed> {
+        let (upload, PartPage { parts }, next) = Wire::read_from(r)?;
+        Ok(PartsPage { upload, parts, next })
+    }
+}
