@@ -100,6 +100,12 @@ impl Situation {
         (!name.is_empty()).then_some(name)
     }
 
+    /// Whether a member has nearly all of the log. One that has lost entries may still look caught up, since the leader
+    /// remembers what it acknowledged.
+    fn is_ready(&self, member: NodeId) -> bool {
+        self.caught_up.contains(&member) && !self.incomplete.contains(&member)
+    }
+
     /// How many of `chosen` share a place with a node.
     fn neighbours(&self, node: NodeId, chosen: &[NodeId], level: usize) -> usize {
         let place = self.domain(node, level);
@@ -121,12 +127,17 @@ fn hand_over(now: &Situation) -> Option<NodeId> {
     if now.role(now.own) == ReplicaRole::Stays {
         return None;
     }
-    let able = |node: &&NodeId| now.caught_up.contains(node) && now.role(**node) == ReplicaRole::Stays;
+    let able = |node: &&NodeId| now.is_ready(**node) && now.role(**node) == ReplicaRole::Stays;
     now.voters.iter().find(able).copied()
 }
 
 /// The voters as they should be, if they are others and can be made so now.
 fn voters(now: &Situation) -> Option<BTreeSet<NodeId>> {
+    // Two voters commit nothing without each other, and a member is not refilled while a change is pending. `refill.rs` says
+    // why it may keep its vote until it is complete.
+    if now.voters.len() == 2 && !now.voters.is_disjoint(&now.incomplete) {
+        return None;
+    }
     let classes = candidates(now);
     let count: usize = classes.iter().map(BTreeSet::len).sum();
     let size = seats(count.min(now.voters_max.max(1)));
@@ -145,18 +156,15 @@ fn voters(now: &Situation) -> Option<BTreeSet<NodeId>> {
 }
 
 /// Who may have a seat, in order of preference: voters that stay, members that can take over, voters that leave, and
-/// voters that are lost. A voter that has lost log entries has no seat until it has them again, unless there are two voters:
-/// they can change nothing without each other, and `refill.rs` says why it may keep its vote then.
+/// voters that are lost. A voter that has lost log entries has no seat until it has them again.
 fn candidates(now: &Situation) -> [BTreeSet<NodeId>; 4] {
-    let complete = |node: &NodeId| !now.incomplete.contains(node);
-    let may_vote = |node: &NodeId| complete(node) || now.voters.len() == 2;
     let voters = |role| {
-        let voters = now.voters.iter().copied().filter(may_vote);
+        let voters = now.voters.iter().copied().filter(|node| !now.incomplete.contains(node));
         voters.filter(|node| now.role(*node) == role).collect::<BTreeSet<_>>()
     };
     let able = now.members.keys().copied().filter(|node| {
         let stays = now.nodes.get(node).is_some_and(|listed| listed.role == ReplicaRole::Stays);
-        stays && !now.voters.contains(node) && now.caught_up.contains(node) && complete(node)
+        stays && !now.voters.contains(node) && now.is_ready(*node)
     });
     [voters(ReplicaRole::Stays), able.collect(), voters(ReplicaRole::Leaves), voters(ReplicaRole::Lost)]
 }

@@ -135,6 +135,22 @@ fn a_voter_that_lost_log_entries_has_no_vote_until_it_has_them_again() {
 }
 
 #[test]
+fn two_voters_stay_as_they_are_while_one_has_lost_log_entries() {
+    let mut now = situation(&[1, 2, 3], &[1, 2], &[(1, Stays), (2, Stays), (3, Stays)]);
+    now.incomplete = ids(&[2]);
+    assert_eq!(plan(&now), None);
+    now.incomplete = ids(&[]);
+    assert_eq!(plan(&now), Some(Step::SetVoters(ids(&[1, 2, 3]))));
+}
+
+#[test]
+fn a_leader_that_leaves_does_not_hand_over_to_a_voter_that_lost_log_entries() {
+    let mut now = situation(&[1, 2, 3], &[1, 2, 3], &[(1, Leaves), (2, Stays), (3, Stays)]);
+    now.incomplete = ids(&[2]);
+    assert_eq!(plan(&now), Some(Step::HandOver(NodeId(3))));
+}
+
+#[test]
 fn a_removed_voter_leaves_even_if_nobody_replaces_it() {
     let mut now = situation(&[1, 2, 3], &[1, 2, 3], &[(1, Stays), (2, Stays), (3, Gone)]);
     settle(&mut now);
@@ -176,6 +192,7 @@ prop_compose! {
         members in prop::collection::btree_set(1..10u64, 0..8),
         voters in prop::collection::btree_set(1..10u64, 0..6),
         heard in prop::collection::btree_set(1..10u64, 0..9),
+        lost_entries in prop::collection::btree_set(1..10u64, 0..4),
         own in 1..10u64,
         joint: bool,
         voters_max in 1..6usize,
@@ -184,6 +201,8 @@ prop_compose! {
         let members: BTreeMap<NodeId, String> =
             members.into_iter().map(NodeId).chain(voters.iter().copied()).map(|id| (id, String::new())).collect();
         let caught_up = heard.into_iter().chain([own]).map(NodeId);
+        // Only followers are found to have lost entries, and they may still look caught up.
+        let incomplete = lost_entries.into_iter().filter(|node| *node != own).map(NodeId);
         let nodes = nodes.into_iter().map(|(node, (role, zone))| {
             (NodeId(node), Listed { domain: [format!("zone-{zone}"), String::new()], ..listed(role) })
         });
@@ -191,9 +210,9 @@ prop_compose! {
             own: NodeId(own),
             nodes: nodes.collect(),
             caught_up: caught_up.filter(|node| members.contains_key(node)).collect(),
+            incomplete: incomplete.filter(|node| members.contains_key(node)).collect(),
             members,
             voters,
-            incomplete: BTreeSet::new(),
             progress: if joint { Progress::Joint } else { Progress::Settled },
             voters_max,
         }
@@ -213,11 +232,37 @@ proptest! {
     }
 
     #[test]
+    fn a_member_that_lost_log_entries_is_chosen_neither_to_vote_nor_to_lead(now in any_situation()) {
+        match plan(&Situation { progress: Progress::Settled, ..now.clone() }) {
+            Some(Step::SetVoters(voters)) => prop_assert!(voters.is_disjoint(&now.incomplete)),
+            Some(Step::HandOver(node)) => prop_assert!(!now.incomplete.contains(&node)),
+            _ => {}
+        }
+    }
+
+    #[test]
+    fn a_member_that_lost_log_entries_can_be_refilled_if_the_other_voters_are_there(mut now in any_situation()) {
+        now.caught_up = now.members.keys().copied().collect();
+        now.nodes.insert(now.own, listed(Stays));
+        settle(&mut now);
+        // The conditions of `refill.rs`.
+        prop_assert!(now.voters.is_disjoint(&now.incomplete) || now.voters.len() == 2);
+    }
+
+    #[test]
+    fn departed_learners_leave_even_without_a_majority(mut now in any_situation()) {
+        settle(&mut now);
+        let mut learners = now.members.keys().filter(|node| !now.voters.contains(node));
+        prop_assert!(learners.all(|node| matches!(now.role(*node), Stays | Leaves)), "{:?}", now);
+    }
+
+    #[test]
     fn a_voter_that_stays_is_dropped_only_if_there_are_to_be_fewer(now in any_situation()) {
         prop_assume!(now.progress == Progress::Settled);
         let Some(Step::SetVoters(voters)) = plan(&now) else { return Ok(()) };
-        let dropped = now.voters.difference(&voters).any(|node| now.role(*node) == Stays);
-        let staying = now.voters.iter().filter(|node| now.role(**node) == Stays).count();
+        let stays = |node: &&NodeId| now.role(**node) == Stays && !now.incomplete.contains(node);
+        let dropped = now.voters.difference(&voters).any(|node| stays(&node));
+        let staying = now.voters.iter().filter(stays).count();
         prop_assert!(!dropped || voters.len() < staying);
     }
 
@@ -226,6 +271,8 @@ proptest! {
         // Whoever is not lost is there.
         let there = |now: &Situation, node: &NodeId| matches!(now.role(*node), Stays | Leaves);
         now.caught_up = now.members.keys().copied().filter(|node| there(&now, node)).chain([now.own]).collect();
+        settle(&mut now);
+        now.incomplete.clear();
         settle(&mut now);
         let stays = |node: &NodeId| now.role(*node) == Stays;
         prop_assert!(now.nodes.keys().filter(|node| stays(node)).all(|node| now.members.contains_key(node)));
