@@ -2,7 +2,6 @@
 
 use crate::document_room::DocumentRoom;
 use crate::key_uses::KeyUses;
-use crate::ops::UndoWorker;
 use crate::request_trace::AuditLog;
 use crate::settings::Settings;
 use crate::throttle::Throttle;
@@ -19,7 +18,6 @@ pub(crate) struct Core {
     pub(crate) audit: Option<Arc<AuditLog>>,
     pub(crate) key_uses: KeyUses,
     pub(crate) documents: DocumentRoom,
-    pub(crate) undo_worker: UndoWorker,
     pub(crate) throttle: Arc<Throttle>,
 }
 

@@ -1,13 +1,11 @@
 //! The gateway as a whole: what it is made of, and its life.
 
 use crate::auth::{Authenticator, Credentials};
-use crate::batch::BatchRunner;
 use crate::core::Core;
 use crate::document_room::DocumentRoom;
 use crate::health::{ConsoleContent, HealthService, Probe, health_limits};
 use crate::key_uses::KeyUses;
 use crate::net::{Port, serve};
-use crate::ops::UndoWorker;
 use crate::request_trace::{AuditLog, AuditSink};
 use crate::service::{LocalClient, S3Service};
 use crate::settings::{Limits, Settings};
@@ -107,7 +105,6 @@ impl Gateway {
             audit: audit.map(|sink| Arc::new(AuditLog::new(sink))),
             key_uses: KeyUses::new(Arc::clone(&objects)),
             documents: DocumentRoom::default(),
-            undo_worker: UndoWorker::default(),
             objects,
             settings,
         });
@@ -135,13 +132,11 @@ impl Gateway {
     }
 
     async fn serve_until(self, listeners: Listeners, shutdown: CancellationToken) {
-        let batch = shutdown.clone().run_until_cancelled_owned(BatchRunner::new(self.local_client()).run());
         let Gateway { service, console, limits, tls } = self;
         let health_end = CancellationToken::new();
         let core = Arc::clone(&service.core);
         let (identities, tasks) = (Arc::clone(&core.identities), &core.tasks);
         let key_uses = health_end.run_until_cancelled(core.key_uses.keep_recording());
-        let undo = shutdown.clone().run_until_cancelled_owned(UndoWorker::run(Arc::clone(&core)));
         let s3 = async {
             serve(listeners.s3, service, &limits, Port::new(tls.clone(), &limits), shutdown).await;
             tasks.close();
@@ -157,6 +152,6 @@ impl Gateway {
                 serve(listener, console, &health_limits, port, health_end.clone()).await;
             }
         };
-        tokio::join!(s3, console, key_uses, undo, batch, identities.follow(health_end.clone()));
+        tokio::join!(s3, console, key_uses, identities.follow(health_end.clone()));
     }
 }

@@ -10,7 +10,6 @@
 mod account_quota;
 mod arrival;
 pub mod auth;
-mod batch;
 mod calls;
 mod core;
 mod cors;

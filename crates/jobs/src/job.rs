@@ -2,6 +2,7 @@
 
 use async_trait::async_trait;
 use esker_cluster::{ClusterView, Interrupted};
+use esker_s3::{ErrorCode, S3Error};
 use esker_types::GroupId;
 use std::time::Duration;
 use tokio::sync::broadcast::Receiver;
@@ -39,9 +40,9 @@ pub(crate) enum Pause {
 /// A kind of job that any node may run. Its jobs are rows, which hold all progress: a step commits its effect together with
 /// the job's cursor, and is refused if the job has changed. So a node may stop anywhere, and two nodes on one job do no harm.
 #[async_trait]
-pub trait SharedKind: Send + Sync + 'static {
+pub(crate) trait SharedKind: Send + Sync + 'static {
     /// Identifies a job.
-    type Id: Copy + Ord + Send + Sync + 'static;
+    type Id: Clone + Ord + Send + Sync + 'static;
     /// What a node keeps from step to step. It is dropped after any error.
     type Job: Send + Sync;
     /// Most jobs that one node works on at a time.
@@ -78,22 +79,22 @@ pub trait SharedKind: Send + Sync + 'static {
 
 /// A job that has work to do.
 #[derive(Clone, Debug)]
-pub struct Found<Id> {
+pub(crate) struct Found<Id> {
     /// Which one.
-    pub id: Id,
+    pub(crate) id: Id,
     /// Its kind, in metrics.
-    pub kind: &'static str,
+    pub(crate) kind: &'static str,
     /// Its name in logs.
-    pub name: String,
+    pub(crate) name: String,
     /// The group that it writes to.
-    pub group: GroupId,
+    pub(crate) group: GroupId,
     /// Changes while any node works on it.
-    pub heartbeat: u64,
+    pub(crate) heartbeat: u64,
 }
 
 /// What follows a step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Step {
+pub(crate) enum Step {
     /// Another step.
     More {
         /// How many commands this one proposed, which pacing must not mistake for load.
@@ -105,11 +106,21 @@ pub enum Step {
 
 /// Why a step failed.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum StepError {
+pub(crate) enum StepError {
     /// It may work later: the job is retried with backoff.
     Transient(String),
     /// Retrying would not help: the job is paused with this reason.
     Permanent(String),
     /// The job was paused or cancelled, or another node was faster.
     Superseded,
+}
+
+impl From<S3Error> for StepError {
+    fn from(error: S3Error) -> StepError {
+        match error.code {
+            ErrorCode::OperationAborted => StepError::Superseded,
+            _ if error.status().as_u16() == 503 => StepError::Transient(error.message.into_owned()),
+            _ => StepError::Permanent(error.message.into_owned()),
+        }
+    }
 }

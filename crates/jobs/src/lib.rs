@@ -8,6 +8,7 @@
 //!
 //! To add a kind, implement a trait of `job.rs` in a file of its own and list it in `start.rs`.
 
+mod batch;
 mod departed_nodes;
 mod garbage;
 mod job;
@@ -18,13 +19,13 @@ mod runner;
 mod settings;
 mod start;
 mod telemetry;
+mod undo;
 mod unfinished_buckets;
 mod usage;
 mod usage_history;
 
 pub use departed_nodes::RaftMembers;
-pub use job::{Found, SharedKind, Step, StepError};
 pub use runner::{Jobs, Pacer};
 pub use settings::JobSettings;
-pub use start::JobComponents;
+pub use start::{JobComponents, UserJobComponents};
 pub use telemetry::METRICS;

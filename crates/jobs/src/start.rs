@@ -1,5 +1,6 @@
 //! All jobs of a process.
 
+use crate::batch::Batch;
 use crate::departed_nodes::{DepartedNodes, RaftMembers};
 use crate::garbage::Garbage;
 use crate::job::LeaderJob;
@@ -8,11 +9,14 @@ use crate::lost_nodes::LostNodes;
 use crate::placement::Placement;
 use crate::runner::{Jobs, Pacer};
 use crate::settings::JobSettings;
+use crate::undo::Undo;
 use crate::unfinished_buckets::UnfinishedBuckets;
 use crate::usage::Usage;
 use crate::usage_history::UsageHistory;
+use esker_client::Transport;
 use esker_cluster::ViewHandle;
 use esker_cluster::background::Liveness;
+use esker_objects::Objects;
 use esker_rpc::{BlobStore, Proposer};
 use std::collections::BTreeSet;
 use std::fmt;
@@ -42,7 +46,26 @@ impl fmt::Debug for JobComponents {
     }
 }
 
+/// What the jobs that act for users work with.
+pub struct UserJobComponents {
+    /// The objects, with the key ring and current identities.
+    pub objects: Arc<Objects>,
+    /// The gateway of this process. Without one, batch jobs are left to other nodes.
+    pub local: Option<Arc<dyn Transport>>,
+    /// Slows bulk work down while clients write.
+    pub pacer: Pacer,
+}
+
 impl Jobs {
+    /// Starts to run this process's share of the jobs that act for users.
+    pub fn start_for_users(&self, components: UserJobComponents) {
+        let UserJobComponents { objects, local, pacer } = components;
+        self.share(Undo(Arc::clone(&objects)), pacer.clone());
+        if let Some(local) = local {
+            self.share(Batch::new(Arc::clone(&objects), local), pacer.clone());
+        }
+    }
+
     /// Starts the cluster's own jobs on the current runtime. They run until `stop` is cancelled.
     pub fn start(components: &JobComponents, settings: JobSettings, stop: &CancellationToken) -> Jobs {
         let jobs = Jobs::new(stop);
@@ -53,7 +76,7 @@ impl Jobs {
     }
 }
 
-/// Every job there is: one of each kind for the cluster, or one for each group that owns data.
+/// Every job of a leader: one of each kind for the cluster, or one for each group that owns data.
 fn all(components: &JobComponents, settings: &Arc<JobSettings>) -> Vec<Box<dyn LeaderJob>> {
     let JobComponents { proposer, pacer, blobs, views, liveness, members } = components.clone();
     let mut jobs: Vec<Box<dyn LeaderJob>> = vec![

@@ -1,19 +1,8 @@
 //! The metrics of the jobs. Their names say to which layer the numbers belong, and stay as they were released.
 
-use esker_metric::{Label, Metric, label_of};
+use esker_metric::{Label, Metric, label};
 
-/// The kinds of jobs that the leader of a group runs.
-pub(crate) const LEADER_KINDS: &[&str] = &[
-    "placement",
-    "lost-nodes",
-    "departed-nodes",
-    "unfinished-buckets",
-    "usage-history",
-    "usage",
-    "lifecycle",
-    "garbage",
-];
-const BY_KIND: &[Label] = &[label_of("kind", LEADER_KINDS)];
+const BY_KIND: &[Label] = &[label("kind")];
 
 pub(crate) const RUNNING: &str = "esker_jobs_running";
 pub(crate) const STEPS_TOTAL: &str = "esker_jobs_steps_total";

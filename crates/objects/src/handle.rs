@@ -10,10 +10,25 @@ use esker_env::{Clock, Random};
 use esker_rpc::{BlobStore, Metadata};
 use esker_s3::{ErrorCode, S3Error};
 use esker_seal::KeyRing;
-use esker_types::{ClusterId, GroupId, Timestamp};
+use esker_types::{BucketId, BucketName, ClusterId, GroupId, Timestamp};
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::sync::broadcast;
 use tokio_util::task::TaskTracker;
+
+/// Handovers that may wait for the runner. Any more are found by polling.
+const HANDOVERS_MAX: usize = 64;
+
+/// Identifies an undo job.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct UndoId {
+    /// The incarnation of its bucket.
+    pub bucket: BucketId,
+    /// Its number in the bucket.
+    pub job: u64,
+    /// The bucket's name.
+    pub name: BucketName,
+}
 
 /// The dependencies of [`Objects`].
 #[derive(Clone)]
@@ -76,6 +91,8 @@ pub struct Objects {
     pub random: Arc<dyn Random>,
     /// Work that continues after its caller has returned. A clean shutdown waits for it.
     pub tasks: TaskTracker,
+    /// Announces the undo jobs that were started or resumed through this handle.
+    pub undo_handovers: broadcast::Sender<UndoId>,
     pub(crate) accesses: BucketAccesses,
     pub(crate) data: DataStore,
 }
@@ -110,6 +127,7 @@ impl Objects {
             clock,
             random,
             tasks,
+            undo_handovers: broadcast::Sender::new(HANDOVERS_MAX),
             accesses: BucketAccesses::new(),
             data,
         }

@@ -11,6 +11,7 @@
 //! not committed are given up explicitly ([`metadata::Pending`]), however the write ends.
 
 pub mod authorize;
+mod batch_rows;
 mod breaker;
 pub mod bucket_access;
 mod bucket_route;
@@ -32,6 +33,7 @@ pub mod refusal;
 mod rewrite;
 pub mod route;
 mod telemetry;
+pub mod undo;
 pub mod upload;
 pub mod view;
 pub mod write;

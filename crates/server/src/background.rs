@@ -7,7 +7,8 @@ use crate::proposals::groups;
 use crate::settings::Settings;
 use esker_cluster::background::{Background, BackgroundComponents, BackgroundSettings};
 use esker_cluster::{Damage, DamageSink, ReplicatedStore, StorageNodes};
-use esker_jobs::{JobComponents, JobSettings, Jobs};
+use esker_gateway::Gateway;
+use esker_jobs::{JobComponents, JobSettings, Jobs, Pacer, UserJobComponents};
 use esker_storage::NodeStore;
 use esker_types::{BlobId, NodeId, NodeRole};
 use std::num::{NonZeroU64, NonZeroUsize};
@@ -80,6 +81,12 @@ impl BackgroundWork {
         self.jobs.stopped().await;
         self.background.stopped().await;
     }
+}
+
+/// Runs the jobs that act for users beside a gateway, until `stop` is cancelled.
+pub(crate) fn start_user_jobs(gateway: &Gateway, pacer: Pacer, stop: &CancellationToken) {
+    let (objects, local) = (gateway.objects(), Some(Arc::new(gateway.local_client()) as _));
+    Jobs::new(stop).start_for_users(UserJobComponents { objects, local, pacer });
 }
 
 fn background_settings(settings: &Settings) -> BackgroundSettings {

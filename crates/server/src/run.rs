@@ -197,6 +197,7 @@ async fn start(settings: &Settings, words: &Words) -> Result<Running, StartError
     let components = components(&world, &node, own_keys.as_ref(), audit, probe.clone());
     let serving = s3.zip(addresses.0).map(|(s3, address)| {
         let gateway = Gateway::new(components, gateway);
+        crate::background::start_user_jobs(&gateway, node.access().pacer(), &ways.stop);
         console_ports.open_pages(gateway.local_client(), address.port(), settings, &world);
         // The console has its own listener, which was there before the gateway and stays longer.
         tokio::spawn(gateway.run(Listeners { s3, console: None }, ways.stop.clone()))

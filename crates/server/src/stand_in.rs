@@ -58,7 +58,9 @@ impl StandIn {
             tracing::info!("answering clients from other nodes while the index is rebuilt");
             self.starting.cancel();
             let listeners = Listeners { s3: self.listener, console: None };
-            Gateway::new(components, self.gateway).run(listeners, started).await;
+            let gateway = Gateway::new(components, self.gateway);
+            crate::background::start_user_jobs(&gateway, access.pacer(), &started);
+            gateway.run(listeners, started).await;
         }
         // Its tasks only read, and end with the process at the latest.
         let _ = access.stop().await;

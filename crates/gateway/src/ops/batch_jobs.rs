@@ -1,4 +1,4 @@
-//! CreateJob, DescribeJob, ListJobs, UpdateJobStatus, UpdateJobPriority and the tags of jobs. `crate::batch` runs the jobs.
+//! CreateJob, DescribeJob, ListJobs, UpdateJobStatus, UpdateJobPriority and the tags of jobs. The crate `jobs` runs them.
 
 use super::{OpBody, OpContext};
 use crate::reply::{Reply, xml};

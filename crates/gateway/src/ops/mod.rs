@@ -30,7 +30,6 @@ mod versioning;
 
 pub use post_object::FormPolicy;
 pub(crate) use post_object::{FormUpload, run as post_object};
-pub(crate) use undo::worker::UndoWorker;
 
 use crate::core::Core;
 use crate::reply::Reply;

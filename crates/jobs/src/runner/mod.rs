@@ -22,7 +22,7 @@ pub struct Jobs {
 
 impl Jobs {
     /// A runner without jobs, which ends when `stop` is cancelled.
-    pub(crate) fn new(stop: &CancellationToken) -> Jobs {
+    pub fn new(stop: &CancellationToken) -> Jobs {
         let tasks = TaskTracker::new();
         // A closed tracker still takes tasks, and can be waited for.
         tasks.close();
@@ -35,7 +35,7 @@ impl Jobs {
     }
 
     /// Runs this process's share of the jobs of a kind.
-    pub fn share(&self, kind: impl SharedKind, pacer: Pacer) {
+    pub(crate) fn share(&self, kind: impl SharedKind, pacer: Pacer) {
         self.tasks.spawn(self.stop.clone().run_until_cancelled_owned(shared::run(kind, pacer)));
     }
 

@@ -20,6 +20,10 @@ pub(super) struct Monitor {
 
 impl Monitor {
     pub(super) fn new(kind: &'static str, job: String) -> Monitor {
+        // A counter that appears with its first event would hide that event.
+        for name in [FAILURES_TOTAL, PAUSES_TOTAL] {
+            metrics::counter!(name, "kind" => kind).increment(0);
+        }
         Monitor { kind, job, error: None, failures: 0 }
     }
 

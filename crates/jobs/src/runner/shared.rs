@@ -52,12 +52,12 @@ pub(super) async fn run<K: SharedKind>(kind: K, pacer: Pacer) {
     let (mut known, mut handed_over) = (BTreeMap::<K::Id, Known>::new(), BTreeSet::new());
     loop {
         let found = kind.find().await;
-        let ids: BTreeSet<K::Id> = found.iter().map(|job| job.id).collect();
+        let ids: BTreeSet<K::Id> = found.iter().map(|job| job.id.clone()).collect();
         known.retain(|id, job| job.is_running() || ids.contains(id));
         let mut running = known.values().filter(|job| job.attempt.is_some()).count();
         let now = Instant::now();
         for found in found {
-            let job = known.entry(found.id).or_insert_with(|| Known {
+            let job = known.entry(found.id.clone()).or_insert_with(|| Known {
                 heartbeat: found.heartbeat,
                 stale_at: now + K::TAKEOVER,
                 retry_at: now,
@@ -81,7 +81,7 @@ pub(super) async fn run<K: SharedKind>(kind: K, pacer: Pacer) {
 }
 
 /// Waits until jobs are handed over. One that is missed is taken over like any other.
-async fn next_handovers<Id: Copy + Ord>(handovers: Option<&mut Receiver<Id>>) -> BTreeSet<Id> {
+async fn next_handovers<Id: Clone + Ord>(handovers: Option<&mut Receiver<Id>>) -> BTreeSet<Id> {
     if let Some(handovers) = handovers
         && let Ok(first) = handovers.recv().await
     {

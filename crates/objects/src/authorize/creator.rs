@@ -7,7 +7,7 @@ use super::existing::Seen;
 use super::{Actor, Allowed, Identity, Knowledge, Scheme, Sender, SignedBy, TlsVersion};
 use crate::handle::Objects;
 use bytes::Bytes;
-use esker_access::{AuthType, SignatureVersion};
+use esker_access::{AuthType, Operation as Row, SignatureVersion};
 use esker_iam::{Caller, Signer};
 use esker_s3::request::Request;
 use esker_s3::{ErrorCode, S3Error};
@@ -49,6 +49,18 @@ pub struct Delegate<'a> {
 }
 
 impl Allowed<'_> {
+    /// Decides whether the sender may pause, resume or cancel a job of the request's bucket. Returns whether it is their own.
+    ///
+    /// # Errors
+    /// `AccessDenied`.
+    pub fn may_steer(&self, creator: &Creator) -> Result<bool, S3Error> {
+        let is_creator = creator.user_id == self.principal().user_id();
+        if !is_creator {
+            self.may_on_bucket(Row::ControlBucketJob)?;
+        }
+        Ok(is_creator)
+    }
+
     /// The sender, as the creator of a job.
     ///
     /// # Errors

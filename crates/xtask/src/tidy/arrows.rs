@@ -84,7 +84,7 @@ const ARROWS: &[Arrows] = &[
             "esker-tls",
             "esker-types",
         ],
-        dev: &["esker-kv"],
+        dev: &["esker-jobs", "esker-kv"],
     },
     Arrows {
         package: "esker-console",
@@ -99,11 +99,13 @@ const ARROWS: &[Arrows] = &[
     Arrows {
         package: "esker-jobs",
         normal: &[
+            "esker-client",
             "esker-cluster",
             "esker-durability",
             "esker-env",
             "esker-index",
             "esker-metric",
+            "esker-objects",
             "esker-rpc",
             "esker-s3",
             "esker-types",

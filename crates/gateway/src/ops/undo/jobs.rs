@@ -1,18 +1,18 @@
 //! `?esker-jobs`: starting, watching and controlling undo jobs (undo 14).
 
-use super::{goal_and_base, refused, reply, shown_effect, shown_goal};
+use super::{goal_and_base, reply, shown_effect, shown_goal};
 use crate::ops::OpContext;
 use crate::reply::Reply;
 use bytes::Bytes;
-use esker_access::Operation as Row;
 use esker_client::api::{self, Hold, Holds, JobState, Skipped, SkippedPage, Time, sorted};
-use esker_index::command::{SetUndoState, StartUndo};
+use esker_index::command::StartUndo;
 use esker_index::outcome::{Done, Refusal};
 use esker_index::query::{ListHolds, ListSkippedKeys, ListUndoJobs};
 use esker_index::records::{UndoGoal, UndoJob, UndoSpec, UndoState};
 use esker_objects::authorize::Creator;
 use esker_objects::metadata::{ProposeError, unexpected};
 use esker_objects::route::Route;
+use esker_objects::undo::{UndoId, undo_error};
 use esker_s3::request::operation::{UndoAction, UndoJobs};
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::{FormatLevel, Moment, ObjectKey};
@@ -97,8 +97,7 @@ impl Jobs<'_> {
 
     /// The sender, as a job's row stores its creator.
     fn creator(&self) -> Result<Bytes, S3Error> {
-        let creator = self.cx.allowed.creator()?;
-        Ok(if self.has_owners() { creator.encode_with_owner() } else { creator.encode() })
+        self.cx.core.undo_creator(self.cx.allowed, self.route.group)
     }
 
     async fn start(&self, spec: UndoSpec) -> Result<u64, S3Error> {
@@ -113,7 +112,7 @@ impl Jobs<'_> {
             .await
         {
             Ok(Done::UndoStarted { job }) => {
-                self.cx.core.undo_worker.hand_over(bucket, job);
+                self.cx.core.hand_over_undo(UndoId { bucket, job, name: self.input.bucket.clone() });
                 return Ok(job);
             }
             Ok(other) => return Err(unexpected(&other)),
@@ -129,7 +128,7 @@ impl Jobs<'_> {
             Err(ProposeError::Refused(Refusal::PreconditionFailed)) => {
                 "Only a job that has ended can be reversed. Wait for it, or cancel it.".to_owned()
             }
-            Err(error) => return Err(refused(error)),
+            Err(error) => return Err(undo_error(error)),
         };
         Err(S3Error::message(ErrorCode::OperationAborted, conflict))
     }
@@ -147,25 +146,7 @@ impl Jobs<'_> {
     }
 
     async fn set_state(&self, id: u64, state: UndoState) -> Result<u64, S3Error> {
-        let OpContext { core, allowed, .. } = self.cx;
-        let creator = Creator::decode(&self.one(id).await?.spec.creator)?;
-        let is_creator = creator.user_id == allowed.principal().user_id();
-        if !is_creator {
-            allowed.may_on_bucket(Row::ControlBucketJob)?;
-        }
-        let resumes = state == UndoState::Running;
-        // The key that created the job may have been replaced since.
-        let creator = if is_creator && resumes { Some(self.creator()?) } else { None };
-        let command = SetUndoState { bucket: self.route.bucket, job: id, revision: None, state, creator };
-        core.metadata.propose(self.route.group, command.into(), None).await.map_err(|error| match error {
-            ProposeError::Refused(Refusal::PreconditionFailed) => {
-                S3Error::message(ErrorCode::OperationAborted, format!("Job {id} has already ended."))
-            }
-            error => refused(error),
-        })?;
-        if resumes {
-            core.undo_worker.hand_over(self.route.bucket, id);
-        }
+        self.cx.core.set_undo_state(self.cx.allowed, self.route, &self.one(id).await?, state).await?;
         Ok(id)
     }
 }

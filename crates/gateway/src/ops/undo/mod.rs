@@ -1,29 +1,25 @@
 //! What changed since a moment, and taking it back (undo 11 to 13).
 //!
 //! One plan says what is to be done about each key. `?esker-diff` shows it, and a job carries it out in batches of up to 100 keys
-//! ([`jobs`], [`worker`]). `?esker-undo` does a single batch without a job, for clients that drive the undo themselves.
+//! ([`jobs`] starts one). `?esker-undo` does a single batch without a job, for clients that drive the undo themselves.
 
 pub(super) mod history;
 pub(super) mod jobs;
-pub(super) mod worker;
 
 use super::OpContext;
 use super::attach::author;
 
 use crate::reply::{Reply, json};
-use esker_access::Action;
 use esker_client::api::{self, Effect, Time, UndoStep};
 use esker_index::command::{CommandBody, UndoKeys, UndoneKey};
-use esker_index::outcome::{Done, Refusal};
-use esker_index::query::{
-    Difference, DifferencesPage, ListDifferences, ListRecoverable, PastEntry, PlannedKey, UndoSource,
-};
+use esker_index::outcome::Done;
+use esker_index::query::{Difference, DifferencesPage, ListDifferences, ListRecoverable, PastEntry};
 use esker_index::records::{UndoEffect, UndoGoal};
-use esker_objects::metadata::{ProposeError, unexpected};
-use esker_objects::refusal::s3_error;
+use esker_objects::metadata::unexpected;
+use esker_objects::undo::undo_error;
 use esker_s3::request::operation::{DiffBucket, UndoBucket};
 use esker_s3::{ErrorCode, S3Error};
-use esker_types::{BucketName, Moment, ObjectKey, Sequence};
+use esker_types::{BucketName, Moment, Sequence};
 use hyper::http::StatusCode;
 use serde::Serialize;
 
@@ -50,7 +46,7 @@ pub(super) async fn undo(cx: OpContext<'_>, input: &UndoBucket) -> Result<Reply,
     let limit = CommandBody::UNDO_KEYS_MAX;
     let page = differences(cx, bucket, (UndoGoal::Exact(to), base), prefix, after.as_ref(), limit).await?;
     let mut told = UndoStep { to: to.0, base: base.0, next: page.next, ..UndoStep::default() };
-    let keys = permitted(cx, bucket, page.entries.iter().map(Difference::plan).collect()).await?;
+    let keys = cx.allowed.permitted_undo(bucket, page.entries.iter().map(Difference::plan).collect()).await?;
     let (tried, left): (Vec<_>, Vec<_>) = keys.into_iter().partition(|(_, effect)| effect.adds_version());
     let skipped = match tried.is_empty() {
         true => Vec::new(),
@@ -167,50 +163,6 @@ fn shown(cx: OpContext<'_>, entry: PastEntry) -> api::Version {
     }
 }
 
-/// The keys as a command names them, with what the sender's permissions leave of the plan (undo 15).
-async fn permitted(
-    cx: OpContext<'_>,
-    bucket: &BucketName,
-    planned: Vec<PlannedKey>,
-) -> Result<Vec<(UndoneKey, UndoEffect)>, S3Error> {
-    let mut keys = Vec::with_capacity(planned.len());
-    for PlannedKey { key, mut effect, expected, source } in planned {
-        if effect.adds_version() {
-            match may_change(cx, bucket, &key, source).await {
-                Err(error) if error.code == ErrorCode::AccessDenied => effect = UndoEffect::Denied,
-                // A lookup that failed is no denial: the batch has to be tried again.
-                decided => decided?,
-            }
-        }
-        keys.push((UndoneKey { key, expected, restored: source.map(|source| source.sequence) }, effect));
-    }
-    Ok(keys)
-}
-
-/// Whether the sender may do the same by S3: copy an older version, or delete the key.
-async fn may_change(
-    cx: OpContext<'_>,
-    bucket: &BucketName,
-    key: &ObjectKey,
-    restored: Option<UndoSource>,
-) -> Result<(), S3Error> {
-    let needs = match restored {
-        None => vec![(Action::DeleteObject, None)],
-        Some(source) => {
-            let id = Some(source.id);
-            let mut needs = vec![(Action::GetObjectVersion, id), (Action::PutObject, None)];
-            if source.has_tags {
-                needs.extend([(Action::GetObjectVersionTagging, id), (Action::PutObjectTagging, None)]);
-            }
-            needs
-        }
-    };
-    for (action, version) in needs {
-        cx.allowed.may(action, bucket, key, version).await?;
-    }
-    Ok(())
-}
-
 /// Takes keys back. Returns the positions of those that were written meanwhile.
 async fn commit(cx: OpContext<'_>, bucket: &BucketName, keys: Vec<UndoneKey>) -> Result<Vec<u32>, S3Error> {
     let route = cx.core.confirmed_route(bucket).await?;
@@ -219,16 +171,6 @@ async fn commit(cx: OpContext<'_>, bucket: &BucketName, keys: Vec<UndoneKey>) ->
     match cx.core.metadata.propose(route.group, command.into(), None).await {
         Ok(Done::Undone { skipped }) => Ok(skipped),
         Ok(other) => Err(unexpected(&other)),
-        Err(error) => Err(refused(error)),
-    }
-}
-
-fn refused(error: ProposeError) -> S3Error {
-    match error {
-        ProposeError::Refused(Refusal::InvalidBucketState) => {
-            let message = "Versioning must be enabled, since an undo adds versions.";
-            S3Error::message(ErrorCode::InvalidBucketState, message)
-        }
-        error => s3_error(error),
+        Err(error) => Err(undo_error(error)),
     }
 }

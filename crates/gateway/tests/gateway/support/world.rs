@@ -6,6 +6,7 @@ use async_trait::async_trait;
 use esker_env::{Clock, ManualClock, OsRandom};
 use esker_gateway::{Components, Gateway, Health, Listeners, Probe, RootCredentials, SecretKey, Settings};
 use esker_iam::IdentityKey;
+use esker_jobs::{Jobs, Pacer, UserJobComponents};
 use esker_objects::Objects;
 use esker_s3::checksum::{ChecksumState, to_text};
 use esker_types::{ChecksumAlgorithm, Timestamp};
@@ -88,6 +89,9 @@ impl World {
         let shutdown = CancellationToken::new();
         let gateway = Gateway::new(components, settings);
         let objects = gateway.objects();
+        let components =
+            UserJobComponents { objects: gateway.objects(), local: None, pacer: Pacer::default() };
+        Jobs::new(&shutdown).start_for_users(components);
         let listeners = Listeners { s3, console: Some(console) };
         let running = tokio::spawn(gateway.run(listeners, shutdown.clone()));
         World { metadata, storage, objects, clock, address, console: console_address, shutdown, running }

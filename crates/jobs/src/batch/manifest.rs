@@ -8,8 +8,7 @@ use std::collections::VecDeque;
 const RANGE_BYTES: u64 = 256 << 10;
 
 /// A manifest, read from its start.
-pub(super) struct Manifest<'a> {
-    client: &'a JobClient<'a>,
+pub(super) struct Manifest {
     parser: ManifestParser,
     rows: VecDeque<Row>,
     /// Where the next range begins; none at the end.
@@ -22,23 +21,27 @@ fn invalid(why: impl AsRef<str>) -> Stop {
     Stop::of(400, "InvalidManifestContent", why.as_ref())
 }
 
-impl<'a> Manifest<'a> {
-    pub(super) fn new(client: &'a JobClient<'a>) -> Manifest<'a> {
+impl Manifest {
+    pub(super) fn new(client: &JobClient<'_>) -> Manifest {
         let parser = ManifestParser::new(client.spec.manifest.columns);
-        Manifest { client, parser, rows: VecDeque::new(), offset: Some(0), taken: 0 }
+        Manifest { parser, rows: VecDeque::new(), offset: Some(0), taken: 0 }
     }
 
     /// Checks every line, and counts the rows.
-    pub(super) async fn count(mut self) -> Result<u64, Stop> {
-        while self.next(1_000).await?.is_some() {}
+    pub(super) async fn count(mut self, client: &JobClient<'_>) -> Result<u64, Stop> {
+        while self.next(client, 1_000).await?.is_some() {}
         if self.taken == 0 { Err(invalid("The manifest is empty.")) } else { Ok(self.taken) }
     }
 
     /// Between one and `most` more rows, each with its task's number; none at the end.
-    pub(super) async fn next(&mut self, most: u64) -> Result<Option<Vec<(u64, Row)>>, Stop> {
+    pub(super) async fn next(
+        &mut self,
+        client: &JobClient<'_>,
+        most: u64,
+    ) -> Result<Option<Vec<(u64, Row)>>, Stop> {
         while self.rows.is_empty() {
             let Some(offset) = self.offset else { return Ok(None) };
-            self.read(offset).await?;
+            self.read(client, offset).await?;
         }
         let numbers = self.taken..self.taken + most;
         let rows: Vec<_> = numbers.map_while(|number| Some((number, self.rows.pop_front()?))).collect();
@@ -46,9 +49,9 @@ impl<'a> Manifest<'a> {
         Ok(Some(rows))
     }
 
-    async fn read(&mut self, offset: u64) -> Result<(), Stop> {
-        let request = self.client.spec.manifest.read(&(offset..=offset + RANGE_BYTES - 1))?;
-        let bytes = match self.client.send(request).await {
+    async fn read(&mut self, client: &JobClient<'_>, offset: u64) -> Result<(), Stop> {
+        let request = client.spec.manifest.read(&(offset..=offset + RANGE_BYTES - 1))?;
+        let bytes = match client.send(request).await {
             Ok(bytes) => bytes,
             // It is empty, or ended with the last range.
             Err(Stop::Failed(failure)) if failure.status == 416 => bytes::Bytes::new(),

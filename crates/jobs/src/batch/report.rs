@@ -4,10 +4,13 @@
 use super::Stop;
 use super::client::JobClient;
 use super::manifest::Manifest;
+use crate::job::StepError;
+use esker_index::query::ListBatchFailures;
 use esker_index::records::BatchJob;
 use esker_s3::batch::{JobId, ReportScope, ReportSpec, TaskStatus, report_line};
 use esker_s3::md5::Md5;
 use esker_s3::times::format_iso8601;
+use esker_types::GroupId;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
@@ -20,8 +23,11 @@ pub(super) async fn write(client: &JobClient<'_>, job: &BatchJob) -> Result<(), 
     let results = |status| Results { client, spec, status, text: String::new(), files: Vec::new() };
     let (mut succeeded, mut failed) = (results(TaskStatus::Succeeded), results(TaskStatus::Failed));
     let mut manifest = Manifest::new(client);
-    while let Some(rows) = manifest.next(ROWS_PER_PAGE).await? {
-        let failures = BTreeMap::from_iter(client.core.batch_failures(job.id, rows[0].0, rows.len()).await?);
+    while let Some(rows) = manifest.next(client, ROWS_PER_PAGE).await? {
+        let query = ListBatchFailures { id: job.id, from: rows[0].0, limit: rows.len() };
+        // None once the job has ended, so that a gateway that lost its lease unawares can't report failed tasks as succeeded.
+        let failures = client.objects.metadata.ask(GroupId::DIRECTORY, query).await?;
+        let failures = BTreeMap::from_iter(failures.ok_or(Stop::Interrupted(StepError::Superseded))?);
         for (number, row) in rows {
             if let Some(why) = failures.get(&number) {
                 failed

@@ -4,6 +4,8 @@
 use super::Stop;
 use super::client::JobClient;
 use super::manifest::Manifest;
+use super::run::step_error;
+use crate::job::StepError;
 use esker_index::command::BatchChange;
 use esker_index::outcome::Refusal;
 use esker_index::records::BatchProgress;
@@ -19,20 +21,26 @@ const LANES: usize = 16;
 
 type Lane = Vec<(u64, Row)>;
 
-/// Settles every task that `progress` does not have, unless the job stops first.
-pub(super) async fn run(client: &JobClient<'_>, progress: BatchProgress) -> Result<(), Stop> {
-    let mut manifest = Manifest::new(client);
-    while let Some(mut rows) = manifest.next(BatchProgress::WINDOW).await? {
+/// Settles the next window of tasks that `progress` does not have, and returns how many that were.
+pub(super) async fn run_window(
+    client: &JobClient<'_>,
+    manifest: &mut Manifest,
+    progress: BatchProgress,
+) -> Result<u64, Stop> {
+    while let Some(mut rows) = manifest.next(client, BatchProgress::WINDOW).await? {
         rows.retain(|(number, _)| !progress.is_settled(*number));
         if rows.is_empty() {
             continue;
         }
-        let delegate = client.creator.delegate(client.core).await?;
+        let (delegate, tasks) = (client.creator.delegate(client.objects).await?, rows.len() as u64);
         // No request is dropped half-way, so that each one gets into the audit log.
         let ended = join_all(lanes(rows).into_iter().map(|lane| run_lane(client, &delegate, lane))).await;
-        ended.into_iter().collect::<Result<(), Stop>>()?;
+        return ended.into_iter().collect::<Result<(), Stop>>().map(|()| tasks);
     }
-    Ok(())
+    // The last task would have ended the job's status, so one is still open. The next attempt reads from the start.
+    Err(Stop::Interrupted(StepError::Transient(
+        "the manifest ended before all tasks were settled".to_owned(),
+    )))
 }
 
 /// By key alone, since copies from several buckets may have one target.
@@ -53,9 +61,9 @@ async fn run_lane(client: &JobClient<'_>, delegate: &Delegate<'_>, lane: Lane) -
             Err(interrupted) => return Err(interrupted),
         };
         // The request also fails if an earlier attempt succeeded, or the job has stopped. Only the job's row can tell.
-        match client.core.change_batch_job(client.id, BatchChange::TaskFailed(number, failure)).await {
+        match client.objects.change_batch_job(client.id, BatchChange::TaskFailed(number, failure)).await {
             Ok(()) | Err(ProposeError::Refused(Refusal::BatchTaskSettled)) => {}
-            Err(error) => return Err(Stop::Interrupted(s3_error(error).to_string())),
+            Err(error) => return Err(Stop::Interrupted(step_error(s3_error(error)))),
         }
     }
     Ok(())
