@@ -3,12 +3,12 @@
 use crate::apply::data::decode_entry;
 use crate::keys::{self, Keeps, Owner, RowKind};
 use crate::records::{
-    BucketPhase, BucketRecord, GarbageItem, GroupRecord, LossRecord, ManifestBody, ManifestRecord, PartPage,
-    PartRecord, Record, VersionRecord,
+    BucketPhase, BucketRecord, GarbageItem, GroupRecord, JobRecord, LossRecord, ManifestBody, ManifestRecord,
+    PartPage, PartRecord, Record, VersionRecord,
 };
 use crate::rows::RowsError;
 use bytes::Bytes;
-use esker_types::{BucketName, DataId, ManifestId, Sequence, UploadId, VersionId};
+use esker_types::{BucketName, DataId, FormatLevel, ManifestId, Sequence, UploadId, VersionId};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A row's value as another cluster should have it. None for rows that only mean something to this cluster.
@@ -19,6 +19,9 @@ pub fn portable(key: &[u8], value: Bytes) -> Result<Option<Bytes>, RowsError> {
         Owner::Group if kind == RowKind::Group => {
             let group = GroupRecord { repairs: 0, ..decode(key, &value)? };
             Some(group.encode(group.level).into())
+        }
+        Owner::Group if kind == RowKind::Job => {
+            Some(decode::<JobRecord>(key, &value)?.restored().encode(FormatLevel::Five).into())
         }
         Owner::Group | Owner::Bucket(_) => Some(value),
     })

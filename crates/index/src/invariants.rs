@@ -5,6 +5,7 @@
 mod cluster;
 mod encryption;
 mod identities;
+mod jobs;
 mod losses;
 mod past;
 mod undo;
@@ -48,6 +49,7 @@ pub fn check<R: ReadRows + ?Sized>(rows: &R) -> Result<(), String> {
     manifests_are_counted(&state, rows, &lost_manifests)?;
     data_is_held_exactly_once(&state, rows, &lost_manifests)?;
     identities::check(rows)?;
+    jobs::check(rows)?;
     let cluster = Cluster::read(rows).map_err(|e| e.to_string())?;
     cluster.check()?;
     cluster.counters_agree(rows, &state.group, &state.garbage)
@@ -160,7 +162,11 @@ impl State {
             RowKind::Directory | RowKind::Outcome | RowKind::GarbageHold => {}
             RowKind::Completed | RowKind::CompletedUntil | RowKind::UsageHistory => {}
             RowKind::PastStart | RowKind::Second | RowKind::History | RowKind::LifecycleWalk => {}
-            RowKind::BatchJob | RowKind::BatchDetail | RowKind::BatchQueue => {}
+            RowKind::BatchJob
+            | RowKind::BatchDetail
+            | RowKind::BatchQueue
+            | RowKind::Job
+            | RowKind::EndedJob => {}
         }
         Ok(())
     }

@@ -6,6 +6,7 @@
 mod batch;
 mod cluster;
 mod identities;
+mod jobs;
 mod kinds;
 mod losses;
 mod past;
@@ -14,6 +15,7 @@ mod undo;
 pub use batch::*;
 pub use cluster::*;
 pub use identities::*;
+pub use jobs::*;
 pub(crate) use kinds::{Keeps, Remedy};
 pub use kinds::{Owner, Purge, RowKind};
 pub use losses::*;

@@ -88,6 +88,9 @@ pub fn refused(refusal: Refusal) -> S3Error {
             let message = "The quota of the bucket's account has no room for this write.";
             return S3Error::message(ErrorCode::QuotaExceeded, message);
         }
+        Refusal::JobChanged => {
+            return S3Error::message(ErrorCode::OperationAborted, "The job has changed meanwhile.");
+        }
         Refusal::NoSuchBatchJob => ErrorCode::JobNotFound,
         Refusal::BatchTokenReused => ErrorCode::Idempotency,
         Refusal::WrongBatchStatus | Refusal::BatchTaskSettled => ErrorCode::JobStatus,

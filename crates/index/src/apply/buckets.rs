@@ -16,7 +16,7 @@ use crate::records::{
 };
 use crate::rows::{Rows, RowsError};
 use crate::store::{load, rows_under};
-use esker_types::{BucketId, MfaDelete, Sequence, Timestamp, VersioningState};
+use esker_types::{BucketId, FormatLevel, MfaDelete, Sequence, Timestamp, VersioningState};
 
 fn check_initial(settings: &InitialSettings) -> Result<(), Refusal> {
     let bytes: usize = settings.iter().map(|(_, value)| value.len()).sum();
@@ -134,6 +134,9 @@ pub(crate) fn purge<R: Rows + ?Sized>(context: &mut Context<'_, R>, bucket: Buck
             found.into_iter().for_each(|(row, _)| context.rows.delete(row));
             return Ok(Ok(Done::Step(Step::More)));
         }
+    }
+    if context.group.level >= FormatLevel::Five {
+        super::jobs::cancel_all(context, bucket)?;
     }
     RowKind::purged(Purge::Last).for_each(|kind| context.rows.delete(kind.of_bucket(bucket)));
     Ok(Ok(Done::Step(Step::Finished)))

@@ -15,6 +15,7 @@ pub(crate) mod encryption;
 mod expiry;
 pub(crate) mod holds;
 pub(crate) mod identities;
+pub(crate) mod jobs;
 pub(crate) mod lifecycle;
 pub(crate) mod locks;
 pub(crate) mod losses;

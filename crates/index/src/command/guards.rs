@@ -3,9 +3,9 @@
 //! Each guard is encoded as its number and its fields, ahead of the command and in the order of evaluation. Levels 3 and 4
 //! released the same bytes as commands that wrap others, so one encoding serves all levels.
 
-use super::{BucketCommand, CommandBody, ObjectCommand, Target};
+use super::{BucketCommand, CommandBody, JobStep, ObjectCommand, Target};
 use crate::apply::past::Traces;
-use crate::apply::{Applied, Context, MfaCode, Removals, batch, refuse};
+use crate::apply::{Applied, Context, MfaCode, Removals, batch, jobs, refuse};
 use crate::codec::{Malformed, Reader, Writer};
 use crate::outcome::Refusal;
 use crate::records::{BatchId, Record as _, VersionState, read_version_id, write_version_id};
@@ -26,6 +26,8 @@ pub enum Guard {
         /// The task's number.
         task: u64,
     },
+    /// A stored job is running and has this revision. Its progress commits with the command, unless that is refused.
+    Job(JobStep),
     /// The versions whose tags, owner or ACL allowed the command are unchanged. At most [`Guard::VERSIONS_MAX`].
     IfUnchanged(Vec<SeenVersion>),
     /// The bucket's configuration is unchanged, so that a deleted lifecycle rule removes nothing more. Only for commands on
@@ -46,13 +48,15 @@ pub enum Guard {
 // Guards and commands share one space of numbers.
 const WITHOUT_TRACES: u8 = 124;
 const BATCH_TASK: u8 = 142;
+const JOB: u8 = 212;
 const IF_UNCHANGED: u8 = 63;
 const AS_CONFIGURED: u8 = 62;
 const KEEP_VERSIONS: u8 = 60;
 const MFA_VERIFIED: u8 = 61;
 
 /// The order of evaluation, and so the precedence of refusals. A new guard may go anywhere, but these never swap.
-const ORDER: &[u8] = &[WITHOUT_TRACES, BATCH_TASK, IF_UNCHANGED, AS_CONFIGURED, KEEP_VERSIONS, MFA_VERIFIED];
+const ORDER: &[u8] =
+    &[WITHOUT_TRACES, BATCH_TASK, JOB, IF_UNCHANGED, AS_CONFIGURED, KEEP_VERSIONS, MFA_VERIFIED];
 
 impl Guard {
     /// Most versions that a command can depend on.
@@ -63,6 +67,7 @@ impl Guard {
         match self {
             Guard::WithoutTraces => (WITHOUT_TRACES, FormatLevel::Four),
             Guard::BatchTask { .. } => (BATCH_TASK, FormatLevel::Four),
+            Guard::Job(_) => (JOB, FormatLevel::Five),
             Guard::IfUnchanged(_) => (IF_UNCHANGED, FormatLevel::Three),
             Guard::AsConfigured { .. } => (AS_CONFIGURED, FormatLevel::Three),
             Guard::KeepVersions => (KEEP_VERSIONS, FormatLevel::Three),
@@ -82,6 +87,10 @@ impl Guard {
                 id.write(w);
                 w.u64(*task)
             }
+            Guard::Job(step) => {
+                step.write(w);
+                w
+            }
             Guard::IfUnchanged(versions) => w.list(versions, |w, seen| seen.write(w)),
             Guard::AsConfigured { bucket, settings } => w.u64(bucket.0).u64(*settings),
         };
@@ -92,6 +101,7 @@ impl Guard {
         Ok(Some(match number {
             WITHOUT_TRACES => Guard::WithoutTraces,
             BATCH_TASK => Guard::BatchTask { id: BatchId::read(r)?, task: r.u64()? },
+            JOB => Guard::Job(JobStep::read(r)?),
             IF_UNCHANGED => Guard::IfUnchanged(r.list(SeenVersion::read)?),
             AS_CONFIGURED => Guard::AsConfigured { bucket: BucketId(r.u64()?), settings: r.u64()? },
             KEEP_VERSIONS => Guard::KeepVersions,
@@ -110,6 +120,11 @@ fn apply<R: Rows + ?Sized>(context: &mut Context<'_, R>, guards: &[Guard], comma
         // The task's progress would overwrite what such a command did to its job.
         Guard::BatchTask { .. } if matches!(command, CommandBody::Batch(_)) => refuse!(Refusal::Malformed),
         Guard::BatchTask { id, task } => return batch::task(context, *id, *task, next),
+        // As for a task. Purging a bucket changes jobs, too.
+        Guard::Job(_) if matches!(command, CommandBody::Job(_) | CommandBody::Bucket(_)) => {
+            refuse!(Refusal::Malformed)
+        }
+        Guard::Job(step) => return jobs::step(context, step, next),
         Guard::IfUnchanged(versions) if versions.len() > Guard::VERSIONS_MAX => refuse!(Refusal::Malformed),
         Guard::IfUnchanged(versions) => {
             for SeenVersion { target, version, state } in versions {

@@ -12,6 +12,7 @@ mod family;
 mod fields;
 mod guards;
 mod identities;
+mod jobs;
 mod lifecycle;
 mod objects;
 mod removal;
@@ -44,6 +45,7 @@ use esker_types::{DataId, FormatLevel, RequestId, Timestamp};
 use fields::{Extensible, Fields};
 pub use guards::{Guard, Guarded, SeenVersion};
 pub use identities::{ChangeIdentities, IdentityCommand};
+pub use jobs::{ChangeJob, JobCommand, JobStep, StartJob, StepEnd};
 pub use lifecycle::{LifecycleCommand, PutLifecycleWalk};
 pub use objects::{CopyObject, DeleteObject, ObjectCommand, PutObject};
 pub use removal::{Expected, ExpireObjects, KeyRemovals, RemoveVersions, VersionRemoval};
@@ -96,6 +98,8 @@ pub enum CommandBody {
     Encryption(EncryptionCommand),
     /// Batch jobs.
     Batch(BatchCommand),
+    /// About stored jobs.
+    Job(JobCommand),
     /// Nodes, settings and placement.
     Cluster(ClusterCommand),
     /// Accounts, users, policies and keys.
@@ -119,6 +123,7 @@ macro_rules! each_family {
             CommandBody::Data($command) => $value,
             CommandBody::Encryption($command) => $value,
             CommandBody::Batch($command) => $value,
+            CommandBody::Job($command) => $value,
             CommandBody::Cluster($command) => $value,
             CommandBody::Identity($command) => $value,
             CommandBody::Version($command) => $value,
@@ -199,6 +204,7 @@ impl CommandBody {
             VersionCommand::read,
             LifecycleCommand::read,
             BatchCommand::read,
+            JobCommand::read,
         ];
         for read in families {
             if let Some(command) = read(r, number)? {

@@ -154,6 +154,10 @@ row_kinds! {
     BatchQueue = [b'd'], Group, Nothing, DropBatchJobs;
     /// Owner: `AccountUsage` of an account with a quota.
     AccountUsage = [b'f'], Group, Nothing, Reconcile;
+    /// Job id: `JobRecord` of a job that is running or paused.
+    Job = [b'j', 0], Group, Nothing, Reconcile;
+    /// Job id: `JobRecord` of a job that is done or cancelled.
+    EndedJob = [b'j', 1], Group, Nothing, Reconcile;
     /// Name of a key of the ring: `EnvelopeCount`.
     EnvelopeCount = [b'k'], Group, Nothing, Reconcile;
     /// No fields: when the group began to keep pasts.

@@ -152,6 +152,9 @@ pub enum Refusal {
     /// The bucket would hold more bytes than its quota.
     #[error("the bucket's quota is exceeded")]
     QuotaExceeded,
+    /// The job is not in the state or at the revision that the command expects.
+    #[error("the job has changed")]
+    JobChanged,
     /// A version is not what it was when somebody decided by it that the command is allowed.
     #[error("a version has changed since the command was allowed")]
     VersionMoved,
@@ -227,6 +230,7 @@ pub(super) fn write_refusal(w: &mut Writer, refusal: &Refusal) {
         Refusal::WrongBatchStatus => w.u8(183),
         Refusal::BatchTaskSettled => w.u8(184),
         Refusal::SourceDataLost => w.u8(200),
+        Refusal::JobChanged => w.u8(210),
     };
 }
 
@@ -287,6 +291,7 @@ pub(super) fn read_refusal(r: &mut Reader, number: u8) -> Result<Refusal, Malfor
         183 => Refusal::WrongBatchStatus,
         184 => Refusal::BatchTaskSettled,
         200 => Refusal::SourceDataLost,
+        210 => Refusal::JobChanged,
         _ => return Err(r.malformed()),
     })
 }

@@ -9,6 +9,7 @@ mod current;
 mod garbage;
 mod grouped;
 mod identities;
+mod jobs;
 mod lifecycle;
 mod losses;
 mod past;
@@ -28,6 +29,7 @@ pub use current::*;
 pub use garbage::*;
 pub use grouped::KeyFilter;
 pub use identities::*;
+pub use jobs::{GetJob, ListJobs};
 pub use lifecycle::*;
 pub use losses::*;
 pub use past::*;
@@ -50,5 +52,6 @@ spec::queries! {
     ResolveMoment, GetPastVersion, ListPast, ListDifferences, ListRecoverable,
     ListUndoJobs, GetNextBatch, ListSkippedKeys, GetHistory, GetSequences, ListHolds, ListRunningUndos,
     GetBatchJob, ListBatchJobs, ListDueBatchJobs, ListBatchFailures,
+    ListJobs, GetJob,
     GetLoss, ListUnreadable,
 }

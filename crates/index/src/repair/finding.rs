@@ -57,6 +57,8 @@ pub enum Finding {
     AccountQuotas,
     /// All batch jobs were removed.
     BatchJobs,
+    /// All stored jobs were removed, and some may have been unfinished.
+    Jobs,
     /// The bucket has the data that no version names.
     LostAndFound { bucket: BucketName, objects: u64 },
 }

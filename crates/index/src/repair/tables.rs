@@ -4,7 +4,7 @@ use super::{Finding, Repair, decode, malformed};
 use crate::keys::{self, Remedy, RowKind};
 use crate::records::{AccountUsage, BucketPhase, BucketRecord, IdentitiesRecord, IdentityRecord};
 use crate::rows::RowsError;
-use crate::store::load;
+use crate::store::{load, rows_under};
 use std::collections::{BTreeMap, BTreeSet};
 
 impl Repair<'_> {
@@ -59,6 +59,12 @@ impl Repair<'_> {
             Ok(())
         })?;
         self.drop_damaged_tables()?;
+        // A stale row could revive a cancelled job, and a repaired bucket may count its sequences anew.
+        if self.is_damaged(RowKind::Job.tag()) || !rows_under(self.rows, RowKind::Job.tag(), 1)?.is_empty() {
+            (self.report)(Finding::Jobs);
+        }
+        self.delete_under(RowKind::Job.tag())?;
+        self.delete_under(RowKind::EndedJob.tag())?;
         let mut repairs = 0;
         self.each(&keys::repairs(), |_, _, _| {
             repairs += 1;

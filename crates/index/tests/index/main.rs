@@ -11,6 +11,7 @@ mod garbage;
 mod guarded;
 mod guards;
 mod identities;
+mod jobs;
 mod levels;
 mod lifecycle;
 mod live_tree;

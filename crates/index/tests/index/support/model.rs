@@ -214,7 +214,7 @@ impl Model {
             // Tested on their own, in `encryption`.
             CommandBody::Encryption(_) => Err(Refusal::Malformed),
             // Tested on their own, in `batch`.
-            CommandBody::Batch(_) => Err(Refusal::Malformed),
+            CommandBody::Batch(_) | CommandBody::Job(_) => Err(Refusal::Malformed),
             CommandBody::Cluster(command) => self.cluster.execute(command),
             CommandBody::Identity(_) if self.cluster.level < FormatLevel::Three => Err(Refusal::Malformed),
             CommandBody::Identity(command) => self.identities.execute(command),

@@ -125,6 +125,7 @@ fn line(finding: &Finding) -> String {
         }
         Finding::AccountQuotas => "in doubt: quotas of accounts, if there were any".to_owned(),
         Finding::BatchJobs => "lost: all batch jobs, if there were any".to_owned(),
+        Finding::Jobs => "lost: unfinished encrypt, rewrap and empty jobs, if there were any".to_owned(),
         Finding::LostAndFound { bucket, objects } => {
             format!(
                 "found: the data of {} without a name, now in the bucket {bucket}; encrypted data stays unreadable",

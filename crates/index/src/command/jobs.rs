@@ -1,0 +1,159 @@
+//! Jobs: starting and steering them, and committing their steps.
+
+use super::CommandBody;
+use super::family::{Payload, family};
+use crate::apply::{Applied, Context, done, jobs};
+use crate::codec::{Malformed, Reader, Writer};
+use crate::records::undo::{write_number, write_text};
+use crate::records::{JobId, JobSpec, JobState};
+use crate::rows::Rows;
+use bytes::Bytes;
+use esker_types::FormatLevel;
+
+family! {
+    /// Commands about jobs.
+    Job(JobCommand): StartJob, ChangeJob,
+}
+
+/// Creates a running job. `QuotaExceeded` if its owner or the group has too many unfinished ones, `JobChanged` if the id is
+/// taken.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct StartJob {
+    /// Its id.
+    pub job: JobId,
+    /// What it is to do.
+    pub spec: JobSpec,
+}
+
+/// A job's progress. As a guard, it commits together with the command or not at all. `JobChanged` unless the job is running
+/// and has this revision.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct JobStep {
+    /// The job.
+    pub job: JobId,
+    /// Its revision when the step was planned.
+    pub revision: u64,
+    /// How many items the command changes. Those that it refuses one by one are not counted.
+    pub changed: u64,
+    /// None: the step has further commands, so the cursor and the revision stay.
+    pub end: Option<StepEnd>,
+}
+
+/// The end of a step.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct StepEnd {
+    /// The next cursor; none if the job is done.
+    pub next: Option<String>,
+    /// The items that the step had to leave, each with the reason.
+    pub failures: Vec<(String, String)>,
+}
+
+impl JobStep {
+    pub(crate) fn write(&self, w: &mut Writer) {
+        w.u32(self.job.0).u64(self.revision).u64(self.changed).option(self.end.as_ref(), |w, end| {
+            write_text(w, end.next.as_deref());
+            w.pairs(&end.failures);
+        });
+    }
+
+    pub(crate) fn read(r: &mut Reader) -> Result<JobStep, Malformed> {
+        Ok(JobStep {
+            job: JobId(r.u32()?),
+            revision: r.u64()?,
+            changed: r.u64()?,
+            end: r.option(|r| Ok(StepEnd { next: r.option(Reader::text)?, failures: r.pairs()? }))?,
+        })
+    }
+}
+
+/// Changes a job and nothing else. `JobChanged` if it has ended.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ChangeJob {
+    /// Commits progress without a command.
+    Step(JobStep),
+    /// Shows that a node is still working on the job. `JobChanged` unless it is running.
+    Renew(JobId),
+    /// Pauses, resumes or cancels the job.
+    State {
+        /// The job.
+        job: JobId,
+        /// The revision that it must have, if that matters.
+        revision: Option<u64>,
+        /// Running, paused or cancelled.
+        state: JobState,
+        /// Newer credentials of its creator.
+        creator: Option<Bytes>,
+    },
+}
+
+impl Payload for StartJob {
+    const NUMBER: u8 = 210;
+    // A job may be the way to free space.
+    const ADDS_DATA: bool = false;
+
+    fn write(&self, w: &mut Writer) {
+        self.spec.write(w.u32(self.job.0));
+    }
+
+    fn read(r: &mut Reader) -> Result<Self, Malformed> {
+        Ok(StartJob { job: JobId(r.u32()?), spec: JobSpec::read(r)? })
+    }
+
+    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+        jobs::start(context, self)
+    }
+
+    fn level(&self) -> FormatLevel {
+        FormatLevel::Five
+    }
+}
+
+impl Payload for ChangeJob {
+    const NUMBER: u8 = 211;
+    const ADDS_DATA: bool = false;
+
+    fn write(&self, w: &mut Writer) {
+        match self {
+            ChangeJob::Step(step) => step.write(w.u8(0)),
+            ChangeJob::Renew(job) => {
+                w.u8(1).u32(job.0);
+            }
+            ChangeJob::State { job, revision, state, creator } => {
+                state.write(write_number(w.u8(2).u32(job.0), *revision)).option(
+                    creator.as_ref(),
+                    |w, creator| {
+                        w.bytes(creator);
+                    },
+                );
+            }
+        }
+    }
+
+    fn read(r: &mut Reader) -> Result<Self, Malformed> {
+        Ok(match r.u8()? {
+            0 => ChangeJob::Step(JobStep::read(r)?),
+            1 => ChangeJob::Renew(JobId(r.u32()?)),
+            2 => ChangeJob::State {
+                job: JobId(r.u32()?),
+                revision: r.option(Reader::u64)?,
+                state: JobState::read(r)?,
+                creator: r.option(Reader::bytes)?,
+            },
+            _ => return Err(r.malformed()),
+        })
+    }
+
+    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+        match self {
+            ChangeJob::Step(step) => jobs::step(context, step, |_| done()),
+            ChangeJob::Renew(job) => jobs::renew(context, *job),
+            ChangeJob::State { job, revision, state, creator } => {
+                jobs::set_state(context, *job, *revision, state, creator.as_ref())
+            }
+        }
+    }
+
+    fn level(&self) -> FormatLevel {
+        FormatLevel::Five
+    }
+}

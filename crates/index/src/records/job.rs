@@ -1,0 +1,202 @@
+//! Rows of jobs. The index keeps a job's state and progress; what its kind, parameters and cursor mean is up to the runner.
+
+use super::Record;
+use super::undo::{write_number, write_text};
+use crate::codec::{Malformed, Reader, Writer};
+use bytes::Bytes;
+use esker_types::{BucketId, Timestamp};
+
+/// Identifies a job. Random, so that it reveals nothing about other jobs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct JobId(pub u32);
+
+/// What a job is to do, and for whom.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct JobSpec {
+    /// The name of its kind.
+    pub kind: String,
+    /// The incarnation that it works on, if only one. Removing that bucket cancels the job.
+    pub bucket: Option<BucketId>,
+    /// Opaque to the index.
+    pub parameters: String,
+    /// The user or role whose limit it counts against.
+    pub owner: String,
+    /// Whose permissions it has; opaque to the index.
+    pub creator: Bytes,
+}
+
+impl JobSpec {
+    pub(crate) fn write<'w>(&self, w: &'w mut Writer) -> &'w mut Writer {
+        write_number(w.text(&self.kind), self.bucket.map(|bucket| bucket.0));
+        w.text(&self.parameters).text(&self.owner).bytes(&self.creator)
+    }
+
+    pub(crate) fn read(r: &mut Reader) -> Result<JobSpec, Malformed> {
+        Ok(JobSpec {
+            kind: r.text()?,
+            bucket: r.option(Reader::u64)?.map(BucketId),
+            parameters: r.text()?,
+            owner: r.text()?,
+            creator: r.bytes()?,
+        })
+    }
+}
+
+/// The state of a job.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum JobState {
+    /// Its steps take effect in no other state.
+    Running,
+    /// It waits to be resumed. It has a reason unless a user paused it.
+    Paused(Option<String>),
+    /// It reached its end, though some items may have failed.
+    Done,
+    /// It was cancelled.
+    Cancelled,
+}
+
+impl JobState {
+    /// Whether it will never change again.
+    pub fn has_ended(&self) -> bool {
+        matches!(self, JobState::Done | JobState::Cancelled)
+    }
+
+    pub(crate) fn write<'w>(&self, w: &'w mut Writer) -> &'w mut Writer {
+        match self {
+            JobState::Running => w.u8(0),
+            JobState::Paused(reason) => {
+                write_text(w.u8(1), reason.as_deref());
+                w
+            }
+            JobState::Done => w.u8(2),
+            JobState::Cancelled => w.u8(3),
+        }
+    }
+
+    pub(crate) fn read(r: &mut Reader) -> Result<JobState, Malformed> {
+        Ok(match r.u8()? {
+            0 => JobState::Running,
+            1 => JobState::Paused(r.option(Reader::text)?),
+            2 => JobState::Done,
+            3 => JobState::Cancelled,
+            _ => return Err(r.malformed()),
+        })
+    }
+}
+
+/// The items that a job had to leave for the same reason.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct JobFailure {
+    /// The reason.
+    pub reason: String,
+    /// How many there are.
+    pub count: u64,
+    /// The first few of them.
+    pub items: Vec<String>,
+}
+
+/// A job.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct JobRecord {
+    /// Its id.
+    pub id: JobId,
+    /// What it is to do.
+    pub spec: JobSpec,
+    /// Its state.
+    pub state: JobState,
+    /// Rises whenever its state or cursor is set.
+    pub revision: u64,
+    /// When it was started.
+    pub created: Timestamp,
+    /// When it was last worked on or changed.
+    pub updated: Timestamp,
+    /// Where its next step begins; empty at first.
+    pub cursor: String,
+    /// How many items it changed.
+    pub changed: u64,
+    /// How many it had to leave.
+    pub failed: u64,
+    /// Those, by their first few reasons.
+    pub failures: Vec<JobFailure>,
+}
+
+impl JobRecord {
+    /// Most running or paused jobs of one owner in a group.
+    pub const OWN_UNFINISHED_MAX: usize = 16;
+    /// Most running or paused jobs in a group.
+    pub const UNFINISHED_MAX: usize = 128;
+    /// Most ended jobs that a group keeps.
+    pub const ENDED_MAX: usize = 200;
+    const KEPT_MILLIS: u64 = 30 * 86_400_000;
+    const REASONS_MAX: usize = 8;
+    /// A job names this many items in all, and beyond that only [`Self::ITEMS_PER_REASON`] for each reason.
+    const ITEMS_MAX: usize = 20;
+    const ITEMS_PER_REASON: usize = 5;
+
+    /// Whether it ended so long ago that it is no longer shown. The next job that ends deletes it.
+    pub fn has_expired(&self, now: Timestamp) -> bool {
+        self.state.has_ended() && self.updated.plus_millis(Self::KEPT_MILLIS) < now
+    }
+
+    /// Pauses it, if it is running, after its rows were restored from a backup: the operator decides whether it still applies.
+    pub(crate) fn restored(mut self) -> JobRecord {
+        if self.state == JobState::Running {
+            self.state = JobState::Paused(Some("The cluster was restored from a backup.".to_owned()));
+        }
+        self
+    }
+
+    pub(crate) fn add_failure(&mut self, item: &str, reason: &str) {
+        self.failed += 1;
+        let named: usize = self.failures.iter().map(|failure| failure.items.len()).sum();
+        let has_room = self.failures.len() < Self::REASONS_MAX;
+        match self.failures.iter_mut().find(|failure| failure.reason == reason) {
+            Some(JobFailure { count, items, .. }) => {
+                *count += 1;
+                let has_room = named < Self::ITEMS_MAX || items.len() < Self::ITEMS_PER_REASON;
+                if has_room && items.iter().all(|known| known != item) {
+                    items.push(item.to_owned());
+                }
+            }
+            None if has_room => {
+                self.failures.push(JobFailure {
+                    reason: reason.to_owned(),
+                    count: 1,
+                    items: vec![item.to_owned()],
+                });
+            }
+            None => {}
+        }
+    }
+}
+
+impl Record for JobRecord {
+    const NAME: &'static str = "job";
+
+    fn write(&self, w: &mut Writer) {
+        self.state.write(self.spec.write(w.u32(self.id.0)));
+        w.u64(self.revision).time(self.created).time(self.updated).text(&self.cursor);
+        w.u64(self.changed).u64(self.failed).list(&self.failures, |w, failure| {
+            w.text(&failure.reason).u64(failure.count).list(&failure.items, |w, item| {
+                w.text(item);
+            });
+        });
+    }
+
+    fn read(r: &mut Reader) -> Result<Self, Malformed> {
+        Ok(JobRecord {
+            id: JobId(r.u32()?),
+            spec: JobSpec::read(r)?,
+            state: JobState::read(r)?,
+            revision: r.u64()?,
+            created: r.time()?,
+            updated: r.time()?,
+            cursor: r.text()?,
+            changed: r.u64()?,
+            failed: r.u64()?,
+            failures: r.list(|r| {
+                Ok(JobFailure { reason: r.text()?, count: r.u64()?, items: r.list(Reader::text)? })
+            })?,
+        })
+    }
+}
