@@ -14,6 +14,7 @@ use crate::throttle::Throttle;
 use esker_env::{Clock, Random};
 use esker_objects::Objects;
 use esker_objects::identities::IdentityKeys;
+use esker_objects::jobs::{JobApi, RemovalLog};
 use esker_rpc::{BlobStore, Control, Metadata};
 use esker_s3::request::Hosting;
 use esker_tls::ServerTls;
@@ -116,6 +117,16 @@ impl Gateway {
     /// The gateway's handle on objects, for other parts of the process. Its identities stay current while the gateway runs.
     pub fn objects(&self) -> Arc<Objects> {
         Arc::clone(&self.service.core.objects)
+    }
+
+    /// The audit log, for jobs that remove versions. None if there is no audit log.
+    pub fn removal_log(&self) -> Option<Arc<dyn RemovalLog>> {
+        self.service.core.audit.clone().map(|log| log as _)
+    }
+
+    /// Has `/_esker/Jobs` answered by the runner of this process. Only the first call counts.
+    pub fn serve_jobs(&self, api: Arc<dyn JobApi>) {
+        self.service.jobs.get_or_init(|| api);
     }
 
     /// A client for other parts of the process. It works while the gateway runs.

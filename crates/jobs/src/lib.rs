@@ -6,24 +6,29 @@
 //! A job reads what is left to do from the topology or from rows, so it may stop at any point, and two nodes that run it at
 //! once do no harm: a command names what it expects, and the group applies it only if that still holds.
 //!
-//! To add a kind, implement a trait of `job.rs` in a file of its own and list it in `start.rs`.
+//! `docs/internals/jobs.md` describes the runner, and how to add a kind.
 
+mod api;
 mod batch;
+mod cluster_jobs;
 mod departed_nodes;
 mod garbage;
 mod job;
 mod lifecycle;
 mod lost_nodes;
 mod placement;
+mod request;
 mod runner;
 mod settings;
 mod start;
+mod stored;
 mod telemetry;
 mod undo;
 mod unfinished_buckets;
 mod usage;
 mod usage_history;
 
+pub use api::UserJobs;
 pub use departed_nodes::RaftMembers;
 pub use runner::{Jobs, Pacer};
 pub use settings::JobSettings;

@@ -1,5 +1,6 @@
 //! All jobs of a process.
 
+use crate::api::UserJobs;
 use crate::batch::Batch;
 use crate::departed_nodes::{DepartedNodes, RaftMembers};
 use crate::garbage::Garbage;
@@ -9,6 +10,7 @@ use crate::lost_nodes::LostNodes;
 use crate::placement::Placement;
 use crate::runner::{Jobs, Pacer};
 use crate::settings::JobSettings;
+use crate::stored::StoredJobs;
 use crate::undo::Undo;
 use crate::unfinished_buckets::UnfinishedBuckets;
 use crate::usage::Usage;
@@ -17,6 +19,7 @@ use esker_client::Transport;
 use esker_cluster::ViewHandle;
 use esker_cluster::background::Liveness;
 use esker_objects::Objects;
+use esker_objects::jobs::RemovalLog;
 use esker_rpc::{BlobStore, Proposer};
 use std::collections::BTreeSet;
 use std::fmt;
@@ -52,18 +55,23 @@ pub struct UserJobComponents {
     pub objects: Arc<Objects>,
     /// The gateway of this process. Without one, batch jobs are left to other nodes.
     pub local: Option<Arc<dyn Transport>>,
+    /// The audit log, if there is one.
+    pub removal_log: Option<Arc<dyn RemovalLog>>,
     /// Slows bulk work down while clients write.
     pub pacer: Pacer,
 }
 
 impl Jobs {
     /// Starts to run this process's share of the jobs that act for users.
-    pub fn start_for_users(&self, components: UserJobComponents) {
-        let UserJobComponents { objects, local, pacer } = components;
+    pub fn start_for_users(&self, components: UserJobComponents) -> UserJobs {
+        let UserJobComponents { objects, local, removal_log, pacer } = components;
         self.share(Undo(Arc::clone(&objects)), pacer.clone());
         if let Some(local) = local {
             self.share(Batch::new(Arc::clone(&objects), local), pacer.clone());
         }
+        let stored = StoredJobs::new(Arc::clone(&objects), removal_log);
+        self.share(stored.clone(), pacer);
+        UserJobs { objects, stored }
     }
 
     /// Starts the cluster's own jobs on the current runtime. They run until `stop` is cancelled.

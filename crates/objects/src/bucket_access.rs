@@ -20,7 +20,8 @@ const KEPT_MAX: usize = 20_000;
 
 /// What a bucket says.
 pub struct BucketAccess {
-    pub(crate) id: BucketId,
+    /// The incarnation.
+    pub id: BucketId,
     /// The bucket's name.
     pub name: BucketName,
     /// How often the bucket's configuration had been changed when this was read.

@@ -60,6 +60,14 @@ impl MasterKey {
 }
 
 impl Objects {
+    /// The key for new objects.
+    ///
+    /// # Errors
+    /// As [`Objects::master_key`], and [`no_key_ring`] if there is none.
+    pub async fn active_key(&self) -> Result<MasterKey, S3Error> {
+        self.master_key(None).await?.ok_or_else(no_key_ring)
+    }
+
     /// The ring's key of this name, or the active one, for SSE-S3. None as long as the cluster has no active key.
     ///
     /// # Errors

@@ -24,6 +24,7 @@ pub mod find_version;
 mod handle;
 pub mod headers;
 pub mod identities;
+pub mod jobs;
 pub mod key_ring;
 pub mod metadata;
 pub mod new_bucket;
@@ -36,6 +37,7 @@ mod telemetry;
 pub mod undo;
 pub mod upload;
 pub mod view;
+pub mod walk;
 pub mod write;
 
 pub use handle::{Components, Objects, Settings};

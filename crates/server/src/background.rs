@@ -86,7 +86,8 @@ impl BackgroundWork {
 /// Runs the jobs that act for users beside a gateway, until `stop` is cancelled.
 pub(crate) fn start_user_jobs(gateway: &Gateway, pacer: Pacer, stop: &CancellationToken) {
     let (objects, local) = (gateway.objects(), Some(Arc::new(gateway.local_client()) as _));
-    Jobs::new(stop).start_for_users(UserJobComponents { objects, local, pacer });
+    let components = UserJobComponents { objects, local, removal_log: gateway.removal_log(), pacer };
+    gateway.serve_jobs(Arc::new(Jobs::new(stop).start_for_users(components)));
 }
 
 fn background_settings(settings: &Settings) -> BackgroundSettings {

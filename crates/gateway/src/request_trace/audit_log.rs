@@ -5,6 +5,8 @@
 use super::Notes;
 use crate::throttle::neighbours;
 use esker_objects::cache::Generations;
+use esker_objects::jobs::{JobRemoval, RemovalLog};
+use esker_s3::ErrorCode;
 use esker_s3::times::format_iso8601;
 use esker_types::{ObjectKey, Timestamp, VersionId};
 use serde::Serialize;
@@ -122,6 +124,27 @@ impl AuditLog {
             Ok(line) => self.sink.write(line),
             Err(error) => tracing::error!(%error, "a line of the audit log can't be written"),
         }
+    }
+}
+
+impl RemovalLog for AuditLog {
+    fn write_removal(&self, removal: &JobRemoval<'_>) {
+        self.write(&Line {
+            time: format_iso8601(removal.at),
+            request: removal.job.to_owned(),
+            source: removal.creator.source_ip,
+            account: removal.creator.account(),
+            principal: Some(&removal.creator.arn),
+            access_key: None,
+            operation: "DeleteObject",
+            resource: None,
+            bucket: Some(removal.bucket.as_str()),
+            key: Some(removal.key.as_str()),
+            version: Some(&removal.version.to_string()),
+            status: None,
+            error: removal.error.map(ErrorCode::text),
+            decision: None,
+        });
     }
 }
 

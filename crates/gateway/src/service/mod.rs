@@ -22,6 +22,7 @@ use crate::telemetry::{Meter, RequestMeter};
 use crate::throttle::Throttle;
 use esker_objects::authorize::Knowledge;
 use esker_objects::headers::{ascii, http_date};
+use esker_objects::jobs::JobApi;
 use esker_objects::observer;
 use esker_rpc::Control;
 use esker_s3::request::{Hosting, RequestHead};
@@ -31,7 +32,7 @@ use http_body_util::Either;
 use hyper::body::Incoming;
 use hyper::http::request::Parts;
 use hyper::http::{HeaderValue, Method, Request, StatusCode, Version, header};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use tracing::Instrument as _;
 
 /// What a request is called that was not understood.
@@ -47,6 +48,7 @@ pub(crate) struct S3Service {
     hosting: Hosting,
     requests: RequestMeter,
     control: Option<Arc<dyn Control>>,
+    pub(crate) jobs: OnceLock<Arc<dyn JobApi>>,
 }
 
 /// How far a request was understood, for metrics and logs.
@@ -84,6 +86,7 @@ impl S3Service {
             hosting,
             requests,
             control,
+            jobs: OnceLock::new(),
         }
     }
 
@@ -172,6 +175,7 @@ impl S3Service {
         match destination {
             // In boxes, since every request would be larger for them.
             Destination::Operator(action) => Box::pin(self.operate(arrival, action, progress)).await,
+            Destination::Jobs => Box::pin(self.answer_jobs(arrival, progress)).await,
             Destination::Call => {
                 let doors = Doors { authenticator: &self.authenticator, throttle: &self.throttle };
                 let call = self.calls.answer(doors, arrival, body, id, &mut progress.operation);
@@ -203,6 +207,7 @@ impl S3Service {
         match OperatorAction::of(&head, &self.hosting) {
             Some(action) => Destination::Operator(action),
             None if *head.method == Method::OPTIONS => Destination::Preflight,
+            None if head.path == "/_esker/Jobs" && self.hosting.resolve(&head).is_err() => Destination::Jobs,
             None if calls::is_call(&head, &self.hosting) => Destination::Call,
             None if self.is_form_upload(&head) => Destination::Form,
             None => Destination::S3,
@@ -221,6 +226,7 @@ fn finish(id: &str, now: Timestamp, reply: &mut Reply) {
 /// Who answers a request.
 enum Destination {
     Operator(OperatorAction),
+    Jobs,
     /// A browser asks whether a page may send a request.
     Preflight,
     /// IAM or STS.

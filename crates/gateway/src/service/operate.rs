@@ -3,12 +3,14 @@
 use super::{Progress, S3Service};
 use crate::arrival::Arrival;
 use crate::operator::OperatorAction;
-use crate::reply::Reply;
+use crate::reply::{Reply, json};
 use crate::request_trace;
 use esker_access::Principal;
+use esker_objects::authorize::Authenticated;
 use esker_objects::observer;
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::{FormatLevel, GroupId};
+use hyper::http::{Method, StatusCode};
 
 impl S3Service {
     /// Answers an operator.
@@ -18,18 +20,7 @@ impl S3Service {
         action: OperatorAction,
         progress: &mut Progress,
     ) -> Result<Reply, S3Error> {
-        let authenticate = || self.authenticator.authenticate(arrival);
-        let known = self.core.identities.latest().version();
-        let mut signed = authenticate();
-        if signed.as_ref().is_err_and(|error| error.code == ErrorCode::InvalidAccessKeyId)
-            && self.core.identities.has_changed_since(known).await
-        {
-            signed = authenticate();
-        }
-        let signed = signed.map_err(|error| self.throttle.failed(arrival.address(), error))?;
-        let signed = signed.ok_or(ErrorCode::AccessDenied)?;
-        request_trace::signed_by(&signed.caller.principal);
-        self.count(Some(&signed), progress)?;
+        let signed = self.signer(arrival, progress).await?;
         request_trace::understood(action.name(), None);
         observer::audited(|notes| notes.is_change = action.is_change());
         let sender = arrival.sender(Some(&signed));
@@ -51,5 +42,41 @@ impl S3Service {
             return crate::account_quota::answer(&self.core, action, arrival.request_head().query).await;
         }
         action.answer(arrival.request_head().query, self.control.as_deref()).await
+    }
+
+    /// Answers `/_esker/Jobs`, where each kind of job authorizes for itself.
+    pub(super) async fn answer_jobs(
+        &self,
+        arrival: Arrival<'_>,
+        progress: &mut Progress,
+    ) -> Result<Reply, S3Error> {
+        let signed = self.signer(arrival, progress).await?;
+        let is_change = arrival.head.method != Method::GET;
+        progress.operation = if is_change { "ChangeJob" } else { "ReadJobs" };
+        request_trace::understood(progress.operation, None);
+        observer::audited(|notes| notes.is_change = is_change);
+        let api = self.jobs.get().ok_or_else(|| S3Error::not_implemented("Jobs"))?;
+        let sender = arrival.sender(Some(&signed));
+        Ok(json(
+            StatusCode::OK,
+            api.answer(&sender, &arrival.head.method, arrival.request_head().query).await?,
+        ))
+    }
+
+    /// Who signed a request. Nobody may be anonymous here.
+    async fn signer(&self, arrival: Arrival<'_>, progress: &mut Progress) -> Result<Authenticated, S3Error> {
+        let authenticate = || self.authenticator.authenticate(arrival);
+        let known = self.core.identities.latest().version();
+        let mut signed = authenticate();
+        if signed.as_ref().is_err_and(|error| error.code == ErrorCode::InvalidAccessKeyId)
+            && self.core.identities.has_changed_since(known).await
+        {
+            signed = authenticate();
+        }
+        let signed = signed.map_err(|error| self.throttle.failed(arrival.address(), error))?;
+        let signed = signed.ok_or(ErrorCode::AccessDenied)?;
+        request_trace::signed_by(&signed.caller.principal);
+        self.count(Some(&signed), progress)?;
+        Ok(signed)
     }
 }

@@ -15,6 +15,7 @@ mod copy;
 mod deletes;
 mod encryption;
 mod forms;
+mod jobs;
 mod lists;
 mod locks;
 mod losses;

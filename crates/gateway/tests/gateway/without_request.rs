@@ -71,7 +71,7 @@ async fn a_version_is_encrypted_in_place_only_if_its_data_matches_its_digests() 
         context: String::new(),
         bucket_key: false,
     };
-    let encrypt = || objects.encrypt_version(&bucket, route, &entry, &master);
+    let encrypt = || objects.encrypt_version(&bucket, route, &entry, &master, &std::convert::identity);
     let (blob, _) = world.storage.blobs()[0];
     let flip_a_bit = || world.storage.change(blob, |bytes| bytes[7] ^= 1);
 

@@ -4,6 +4,7 @@
 //! anywhere. Safety does not rest on the lease: a task's write and the record that it is settled are one command
 //! (`BatchTask`), which is refused the second time.
 
+pub(crate) mod api;
 mod client;
 mod manifest;
 mod report;
@@ -17,7 +18,7 @@ use esker_objects::Objects;
 use esker_s3::S3Error;
 use std::sync::Arc;
 
-const KIND: &str = "batch";
+pub(crate) const KIND: &str = "batch";
 /// Most characters of an error message that are stored.
 const MESSAGE_CHARS_MAX: usize = 512;
 

@@ -3,6 +3,8 @@
 //! They run on gateways, which alone can decide what a job's creator may do. A batch is applied only to the revision that it
 //! was planned from, so of two nodes one is refused, and steps back.
 
+pub(crate) mod api;
+
 use crate::job::{Found, SharedKind, Step, StepError};
 use async_trait::async_trait;
 use esker_index::command::{SetUndoState, UndoBatch, UndoKeys};
@@ -21,7 +23,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::broadcast::Receiver;
 
-const KIND: &str = "undo";
+pub(crate) const KIND: &str = "undo";
 
 pub(crate) struct Undo(pub(crate) Arc<Objects>);
 

@@ -104,13 +104,18 @@ impl Allowed<'_> {
     /// # Errors
     /// `AccessDenied`.
     pub fn may_change_under(&self, prefix: &str) -> Result<(), S3Error> {
+        self.may_under(Action::DeleteObject, prefix).or_else(|_| self.may_under(Action::PutObject, prefix))
+    }
+
+    /// Refuses a sender who may do this to no key under a prefix of the request's bucket.
+    ///
+    /// # Errors
+    /// `AccessDenied`.
+    pub fn may_under(&self, action: Action, prefix: &str) -> Result<(), S3Error> {
         let bucket = self.bucket()?;
-        let may = |action| {
-            let resource = Resource::Prefix { bucket: bucket.name.as_str(), prefix };
-            let need = Need::new(action, resource, Owner::Bucket(bucket));
-            self.sender.decide(&need, Removes::Perhaps, &|context| context)
-        };
-        may(Action::DeleteObject).or_else(|_| may(Action::PutObject)).map(drop)
+        let resource = Resource::Prefix { bucket: bucket.name.as_str(), prefix };
+        let need = Need::new(action, resource, Owner::Bucket(bucket));
+        self.sender.decide(&need, Removes::Perhaps, &|context| context).map(drop)
     }
 
     /// Whether the sender may do something more, without which the request is carried out all the same. What decided about

@@ -32,7 +32,8 @@ pub struct Creator {
     /// What `aws:userid` says, which a later namesake does not share.
     pub user_id: String,
     signer: Signer,
-    source_ip: IpAddr,
+    /// Where the request came from.
+    pub source_ip: IpAddr,
     is_secure: bool,
     tls_version: Option<String>,
     is_signature_v2: bool,
@@ -61,12 +62,19 @@ impl Allowed<'_> {
         Ok(is_creator)
     }
 
+    /// See [`Sender::creator`].
+    pub fn creator(&self) -> Result<Creator, S3Error> {
+        self.sender.creator()
+    }
+}
+
+impl Sender<'_> {
     /// The sender, as the creator of a job.
     ///
     /// # Errors
     /// `AccessDenied` if nobody signed.
     pub fn creator(&self) -> Result<Creator, S3Error> {
-        let Sender { caller, head, source_ip, is_secure, signature, .. } = &self.sender;
+        let Sender { caller, head, source_ip, is_secure, signature, .. } = self;
         let (Some(signer), Some(signature)) = (Signer::of(caller), signature) else {
             return Err(S3Error::message(ErrorCode::AccessDenied, "Anonymous users can't create jobs."));
         };
@@ -93,11 +101,20 @@ impl Creator {
         serde_json::to_vec(self).unwrap_or_default().into()
     }
 
-    /// The bytes for an undo job from level 5 on: first a line with the user or role whose limits it counts against. The
-    /// sessions of a role count together, since each chooses its own name.
+    /// The user or role whose limits a job counts against. The sessions of a role count together, since each chooses its own
+    /// name.
+    pub fn owner(&self) -> &str {
+        self.user_id.split(':').next().unwrap_or_default()
+    }
+
+    /// The bytes for an undo job from level 5 on: first a line with its owner.
     pub fn encode_with_owner(&self) -> Bytes {
-        let owner = self.user_id.split(':').next().unwrap_or_default();
-        [owner.as_bytes(), b"\n", &self.encode()].concat().into()
+        [self.owner().as_bytes(), b"\n", &self.encode()].concat().into()
+    }
+
+    /// The id of the creator's account.
+    pub fn account(&self) -> Option<&str> {
+        self.arn.split(':').nth(4)
     }
 
     /// Reads what [`Creator::encode`] or [`Creator::encode_with_owner`] wrote.
@@ -157,13 +174,18 @@ impl Delegate<'_> {
     /// # Errors
     /// As [`Sender::authorize`].
     pub async fn authorize(&self, request: &Request, headers: &HeaderMap) -> Result<Allowed<'_>, S3Error> {
+        self.sender().authorize(request, headers).await
+    }
+
+    /// The creator as the sender of a request now.
+    pub fn sender(&self) -> Sender<'_> {
         let (creator, now) = (self.creator, self.objects.now());
         let signature = SignedBy {
             version: if creator.is_signature_v2 { SignatureVersion::V2 } else { SignatureVersion::V4 },
             auth_type: if creator.is_presigned { AuthType::Query } else { AuthType::Header },
             time: Some(now),
         };
-        let sender = Sender {
+        Sender {
             objects: self.objects,
             caller: Arc::clone(&self.caller),
             head: &self.head,
@@ -174,8 +196,7 @@ impl Delegate<'_> {
             knowledge: Knowledge::Current,
             has_begun_upload: false,
             seen: Seen::default(),
-        };
-        sender.authorize(request, headers).await
+        }
     }
 }
 

@@ -64,6 +64,12 @@ impl<'a> Sender<'a> {
         }
     }
 
+    /// The same sender, for a further decision that starts afresh.
+    pub fn again(&self) -> Sender<'a> {
+        let (caller, knowledge) = (Arc::clone(&self.caller), Knowledge::Current);
+        Sender { caller, knowledge, has_begun_upload: false, seen: Seen::default(), ..*self }
+    }
+
     /// The head as the S3 protocol reads it.
     pub(super) fn request_head(&self) -> RequestHead<'_> {
         RequestHead::new(&self.head.method, &self.head.uri, &self.head.headers)

@@ -99,6 +99,7 @@ const ARROWS: &[Arrows] = &[
     Arrows {
         package: "esker-jobs",
         normal: &[
+            "esker-access",
             "esker-client",
             "esker-cluster",
             "esker-durability",

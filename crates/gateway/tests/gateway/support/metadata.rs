@@ -151,8 +151,13 @@ impl Metadata for FakeMetadata {
     }
 
     async fn query(&self, group: GroupId, query: Query) -> Result<Answer, MetadataError> {
-        let is_upkeep =
-            matches!(query, Query::GetTopology(_) | Query::ListRunningUndos(_) | Query::ListDueBatchJobs(_));
+        let is_upkeep = matches!(
+            query,
+            Query::GetTopology(_)
+                | Query::ListRunningUndos(_)
+                | Query::ListJobs(_)
+                | Query::ListDueBatchJobs(_)
+        );
         self.questions.fetch_add(usize::from(!is_upkeep), Ordering::Relaxed);
         self.reached().await;
         if matches!(query, Query::GetVersion(GetVersion { detail: Detail::Manifest, .. }))

@@ -89,9 +89,13 @@ impl World {
         let shutdown = CancellationToken::new();
         let gateway = Gateway::new(components, settings);
         let objects = gateway.objects();
-        let components =
-            UserJobComponents { objects: gateway.objects(), local: None, pacer: Pacer::default() };
-        Jobs::new(&shutdown).start_for_users(components);
+        let components = UserJobComponents {
+            objects: gateway.objects(),
+            local: None,
+            removal_log: None,
+            pacer: Pacer::default(),
+        };
+        gateway.serve_jobs(Arc::new(Jobs::new(&shutdown).start_for_users(components)));
         let listeners = Listeners { s3, console: Some(console) };
         let running = tokio::spawn(gateway.run(listeners, shutdown.clone()));
         World { metadata, storage, objects, clock, address, console: console_address, shutdown, running }

@@ -1,16 +1,15 @@
 //! What `esker admin key` asks of a gateway, and the JSON that it gets.
 
-use super::walk::Position;
-use super::{convert, rewrap};
 use crate::core::Core;
 use crate::reply::{Reply, json};
 use esker_access::Action;
-use esker_client::api::{KeyList, KeyStatus};
+use esker_client::api::{KeyList, KeyStatus, KeyStep};
 use esker_iam::RingMark;
-use esker_index::command::ChangeIdentities;
+use esker_index::command::{ChangeIdentities, StepEnd};
 use esker_index::query::{CountEnvelopes, GetTopology};
 use esker_objects::identities::Changed;
-use esker_objects::key_ring::{MasterKey, no_key_ring};
+use esker_objects::refusal::s3_error;
+use esker_objects::walk::{List, Position};
 use esker_s3::request::query::Query as Parameters;
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::{FormatLevel, GroupId, NodeRole};
@@ -56,21 +55,43 @@ impl KeyAction {
         let text = match self {
             KeyAction::List => serde_json::to_string(&list(core).await?),
             KeyAction::Activate => serde_json::to_string(&activate(core, required("key")?).await?),
-            KeyAction::Rewrap => serde_json::to_string(&rewrap::step(core, given.get("from"), after).await?),
+            KeyAction::Rewrap => serde_json::to_string(&rewrap_step(core, given.get("from"), after).await?),
             KeyAction::EncryptBucket => {
-                serde_json::to_string(&convert::step(core, required("bucket")?, after).await?)
+                serde_json::to_string(&encrypt_step(core, required("bucket")?, after).await?)
             }
         };
         text.map(|text| json(StatusCode::OK, text)).map_err(|_| ErrorCode::InternalError.into())
     }
 }
 
-pub(super) fn refused(why: String) -> S3Error {
+fn refused(why: String) -> S3Error {
     S3Error::message(ErrorCode::InvalidRequest, why)
 }
 
-pub(super) async fn active_key(core: &Core) -> Result<MasterKey, S3Error> {
-    core.master_key(None).await?.ok_or_else(no_key_ring)
+/// A step for a terminal that carries the position, as below format level 5 and for released commands.
+async fn rewrap_step(core: &Core, from: Option<&str>, after: Option<Position>) -> Result<KeyStep, S3Error> {
+    let (planned, end) = core.plan_rewrap(from, after).await?;
+    let Some((group, rewrap)) = planned else { return Ok(key_step(0, end)) };
+    let changed = rewrap.envelopes.len() as u64;
+    core.metadata.propose(group, rewrap.into(), None).await.map_err(s3_error)?;
+    Ok(key_step(changed, end))
+}
+
+async fn encrypt_step(core: &Core, bucket: &str, after: Option<Position>) -> Result<KeyStep, S3Error> {
+    core.active_key().await?;
+    let position = after.filter(|after| after.bucket == bucket);
+    let position = position.unwrap_or_else(|| Position::start(bucket, List::Versions));
+    let route = core.fresh_route(&position.bucket_name()?).await?;
+    let (changed, end) = core.encrypt_page(route, &position, &|command| command).await?;
+    Ok(key_step(changed, end))
+}
+
+fn key_step(changed: u64, StepEnd { next, failures }: StepEnd) -> KeyStep {
+    KeyStep {
+        changed,
+        failed: failures.iter().map(|(item, reason)| format!("{item}: {reason}")).collect(),
+        next,
+    }
 }
 
 /// The cluster's mark with today's gateways, and the version of the identities that has it.

@@ -1,5 +1,8 @@
 //! Encrypts an existing version in place: its id, date, ETag, parts and lock stay as they are.
 
+mod convert;
+mod rewrap;
+
 use crate::data::{CopyDigests, DataKey, Transform};
 use crate::find_version::{Found, FoundObject, Naming, found};
 use crate::handle::Objects;
@@ -7,7 +10,7 @@ use crate::key_ring::MasterKey;
 use crate::route::Route;
 use crate::write::{Content, DEFAULT_CHECKSUM, Destination};
 use bytes::Bytes;
-use esker_index::command::{EncryptVersion, Target};
+use esker_index::command::{CommandBody, EncryptVersion, Target};
 use esker_index::query::{Detail, GetVersion, VersionEntry};
 use esker_s3::body::BodySummary;
 use esker_s3::{ErrorCode, S3Error};
@@ -27,6 +30,7 @@ impl Objects {
         route: Route,
         entry: &VersionEntry,
         master: &MasterKey,
+        guard: &(dyn Fn(CommandBody) -> CommandBody + Sync),
     ) -> Result<(), S3Error> {
         let mut object = self.unencrypted(route, entry).await?;
         let whole = ByteRange::whole(object.record.size);
@@ -39,7 +43,10 @@ impl Objects {
         let command = |content: &Content, _, data| {
             let target = Target { bucket: route.bucket, key: entry.key.clone() };
             let encryption = master.seal_body(&*self.random, &key, place, content.salt);
-            EncryptVersion { target, sequence: entry.sequence, size: content.size, data, encryption }.into()
+            guard(
+                EncryptVersion { target, sequence: entry.sequence, size: content.size, data, encryption }
+                    .into(),
+            )
         };
         let to = Destination { bucket, route, inline_bytes_max, key: Some(&key) };
         self.write(to, &mut body, command).await.map(drop)

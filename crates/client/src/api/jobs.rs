@@ -1,0 +1,145 @@
+//! `/_esker/Jobs`: the jobs of every kind.
+
+use crate::{Client, Error, Method, Request};
+use serde::{Deserialize, Serialize};
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::fmt;
+
+/// A job. Fields are only ever added.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Job {
+    /// Its kind, then what tells it from others of that kind: `undo:photos:7`, `encrypt:3fa9c2d1`, `garbage`.
+    pub id: String,
+    /// The first part of its id.
+    pub kind: String,
+    /// Its state.
+    pub state: JobStatus,
+    /// Why it paused itself, or failed.
+    pub reason: Option<String>,
+    /// What it works on, such as `bucket` and `prefix`.
+    pub parameters: BTreeMap<String, String>,
+    /// The ARN of the user it acts as, if the kind shows that.
+    pub creator: Option<String>,
+    /// When it was started, in ISO 8601. None for the cluster's own jobs, which never end.
+    pub created: Option<String>,
+    /// How many items it has changed.
+    pub changed: u64,
+    /// How many it had to leave.
+    pub failed: u64,
+    /// How many are left to do, if that is known.
+    pub remaining: Option<u64>,
+    /// Some of the items that it had to leave.
+    pub failures: Vec<JobFailure>,
+    /// The actions that its kind and state allow, of `pause`, `resume` and `cancel`.
+    pub actions: Vec<String>,
+}
+
+/// The state of a job.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum JobStatus {
+    /// A node works on it, or is about to.
+    #[default]
+    Running,
+    /// It waits to be resumed.
+    Paused,
+    /// It reached its end, though some items may have failed.
+    Done,
+    /// It was cancelled.
+    Cancelled,
+    /// It gave up. Only batch jobs do.
+    Failed,
+}
+
+impl JobStatus {
+    /// Whether it will never change again.
+    pub fn has_ended(self) -> bool {
+        !matches!(self, JobStatus::Running | JobStatus::Paused)
+    }
+}
+
+impl fmt::Display for JobStatus {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.serialize(f)
+    }
+}
+
+/// The items that a job had to leave for the same reason.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct JobFailure {
+    /// The reason.
+    pub reason: String,
+    /// How many there are.
+    pub count: u64,
+    /// The first few of them, if the kind names any.
+    pub items: Vec<String>,
+}
+
+/// A page of jobs.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct JobPage {
+    /// In no particular order.
+    pub jobs: Vec<Job>,
+    /// The parameter `after` of the next page, if there may be one.
+    pub next: Option<String>,
+}
+
+impl Job {
+    /// What it works on, in a few words. Users' text is not yet safe to print.
+    pub fn subject(&self) -> String {
+        let get = |name: &str| self.parameters.get(name).map(String::as_str);
+        match (get("bucket"), get("prefix").unwrap_or_default()) {
+            (Some(bucket), "") => bucket.to_owned(),
+            (Some(bucket), prefix) => format!("{bucket}/{prefix}"),
+            (None, _) => {
+                let pairs: Vec<_> =
+                    self.parameters.iter().map(|(name, value)| format!("{name}={value}")).collect();
+                pairs.join(" ")
+            }
+        }
+    }
+}
+
+impl JobPage {
+    /// Sorts unfinished jobs before ended ones, each newest first, and the cluster's own jobs last.
+    pub fn sort(&mut self) {
+        self.jobs.sort_by_cached_key(|job| {
+            (job.created.is_none(), job.state.has_ended(), Reverse(job.created.clone()))
+        });
+    }
+}
+
+fn request(method: Method, action: &str) -> Request {
+    Request::operator(method, "Jobs").query("action", action)
+}
+
+impl Client {
+    /// A page of the jobs that the caller may see, of one bucket or of all.
+    pub async fn jobs(
+        &self,
+        bucket: Option<&str>,
+        with_ended: bool,
+        after: Option<&str>,
+    ) -> Result<JobPage, Error> {
+        let request = request(Method::GET, "list").query_some("bucket", bucket).query("ended", with_ended);
+        self.json(request.query_some("after", after)).await
+    }
+
+    /// One job.
+    pub async fn job(&self, id: &str) -> Result<Job, Error> {
+        self.json(request(Method::GET, "show").query("id", id)).await
+    }
+
+    /// Starts a job of the kind `encrypt`, `rewrap` or `empty`.
+    pub async fn start_job(&self, kind: &str, parameters: &[(&str, &str)]) -> Result<Job, Error> {
+        let start = request(Method::POST, "start").query("kind", kind);
+        self.json(parameters.iter().fold(start, |start, (name, value)| start.query(name, value))).await
+    }
+
+    /// Carries out one of a job's [`actions`](Job::actions).
+    pub async fn steer_job(&self, id: &str, action: &str) -> Result<Job, Error> {
+        self.json(request(Method::POST, action).query("id", id)).await
+    }
+}

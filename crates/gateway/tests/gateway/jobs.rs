@@ -1,0 +1,188 @@
+//! `/_esker/Jobs`: who sees and steers which jobs, and what emptying a bucket leaves alone.
+
+use crate::support::people::{call, put_policy, user};
+use crate::support::{Fault, Keys, Reply, World};
+use esker_types::FormatLevel;
+use serde_json::{Value, json};
+use std::time::Duration;
+
+async fn world(versioning: Option<&str>, keys: &[&str]) -> World {
+    let world = World::start().await;
+    world.metadata.raise_level();
+    world.bucket("bucket", versioning).await;
+    for key in keys {
+        world.put(&format!("/bucket/{key}"), "old").send().await.expect(200);
+    }
+    world
+}
+
+async fn ask(world: &World, keys: &Keys, method: &'static str, query: &str) -> Reply {
+    let target = format!("/_esker/Jobs?action={}", query.replace(':', "%3A").replace('/', "%2F"));
+    world.request(method, &target).signed_by(keys).send().await
+}
+
+fn parsed(reply: Reply) -> Value {
+    serde_json::from_str(reply.expect(200).text()).unwrap()
+}
+
+async fn listed(world: &World, keys: &Keys, query: &str) -> Vec<String> {
+    let page = parsed(ask(world, keys, "GET", &format!("list{query}")).await);
+    page["jobs"].as_array().unwrap().iter().map(|job| job["id"].as_str().unwrap().to_owned()).collect()
+}
+
+/// A job, once it has stopped running.
+async fn stopped(world: &World, id: &str) -> Value {
+    let poll = async {
+        loop {
+            let job = parsed(ask(world, &Keys::root(), "GET", &format!("show&id={id}")).await);
+            if job["state"] != "running" {
+                return job;
+            }
+            // sleep: clients learn of a job's end only by asking
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+    };
+    tokio::time::timeout(Duration::from_secs(60), poll).await.unwrap()
+}
+
+/// Starts to empty a prefix. A full disk pauses the job after it was claimed, before it removes anything.
+async fn start_paused(world: &World, keys: &Keys, prefix: &str) -> String {
+    world.metadata.after(2, Fault::Full);
+    let job =
+        parsed(ask(world, keys, "POST", &format!("start&kind=empty&bucket=bucket&prefix={prefix}")).await);
+    let id = job["id"].as_str().unwrap().to_owned();
+    let job = stopped(world, &id).await;
+    assert!(job["state"] == "paused" && job["reason"].is_string() && job["changed"] == 0, "{job}");
+    id
+}
+
+async fn resume(world: &World, id: &str) -> Value {
+    ask(world, &Keys::root(), "POST", &format!("resume&id={id}")).await.expect(200);
+    stopped(world, id).await
+}
+
+/// A user who may do everything in the folder of that name, except to the keys that match `denied`.
+async fn tenant(world: &World, name: &str, denied: &str) -> Keys {
+    let keys = user(world, name).await;
+    let policy = json!({ "Version": "2012-10-17", "Statement": [
+        { "Effect": "Allow", "Action": "s3:*", "Resource": format!("arn:aws:s3:::bucket/{name}/*") },
+        { "Effect": "Deny", "Action": "s3:*", "Resource": format!("arn:aws:s3:::bucket/{denied}") },
+        { "Effect": "Allow", "Action": "s3:ListBucketMultipartUploads", "Resource": "*" },
+        { "Effect": "Allow", "Action": "s3:ListBucketVersions", "Resource": "*",
+          "Condition": { "StringLike": { "s3:prefix": format!("{name}/*") } } },
+    ]});
+    let form = format!("Action=PutUserPolicy&UserName={name}&PolicyName=p&PolicyDocument={policy}");
+    call(world, &form, Some(&Keys::root())).await.expect(200);
+    keys
+}
+
+#[tokio::test]
+async fn emptying_leaves_what_was_written_after_it_started() {
+    for versioning in [None, Some("Enabled")] {
+        let world = world(versioning, &["a", "b"]).await;
+        world.request("POST", "/bucket/early?uploads=").send().await.expect(200);
+        let id = start_paused(&world, &Keys::root(), "").await;
+        world.clock.advance(Duration::from_secs(1));
+        world.put("/bucket/a", "new").send().await.expect(200);
+        world.request("POST", "/bucket/late?uploads=").send().await.expect(200);
+        let job = resume(&world, &id).await;
+        assert!(job["state"] == "done" && job["changed"] == 1 + u64::from(versioning.is_some()), "{job}");
+        assert_eq!(world.get("/bucket/a").send().await.text(), "new");
+        world.get("/bucket/b").send().await.expect(404);
+        let uploads = world.get("/bucket?uploads=").send().await;
+        assert!(uploads.text().contains("<Key>late<") && !uploads.text().contains("<Key>early<"));
+    }
+}
+
+#[tokio::test]
+async fn emptying_never_touches_a_later_bucket_of_the_same_name() {
+    let world = world(None, &["a"]).await;
+    let id = start_paused(&world, &Keys::root(), "").await;
+    world.request("DELETE", "/bucket/a").send().await.expect(204);
+    world.request("DELETE", "/bucket").send().await.expect(204);
+    world.bucket("bucket", None).await;
+    world.put("/bucket/a", "new").send().await.expect(200);
+    ask(&world, &Keys::root(), "POST", &format!("resume&id={id}")).await.expect(404);
+    assert_eq!(listed(&world, &Keys::root(), "&bucket=bucket&ended=true").await, Vec::<String>::new());
+    world.get("/bucket/a").send().await.expect(200);
+}
+
+#[tokio::test]
+async fn a_job_has_the_permissions_that_its_creator_has_at_each_step() {
+    let world = world(Some("Enabled"), &["anna/a", "anna/kept", "anna/kept"]).await;
+    let anna = tenant(&world, "anna", "anna/kept").await;
+    let job = resume(&world, &start_paused(&world, &anna, "anna/").await).await;
+    assert!(
+        job["changed"] == 1 && job["failed"] == 2 && job["failures"][0]["items"] == json!(["anna/kept"]),
+        "{job}"
+    );
+
+    world.put("/bucket/anna/a", "new").send().await.expect(200);
+    let id = start_paused(&world, &anna, "anna/").await;
+    put_policy(&world, "anna", "Deny", "s3:*").await;
+    assert_eq!(resume(&world, &id).await["state"], "paused", "root resumed it, but it is still anna's");
+    world.get("/bucket/anna/a").send().await.expect(200);
+}
+
+#[tokio::test]
+async fn a_user_sees_and_steers_only_the_jobs_that_a_policy_allows() {
+    let (world, root) = (world(Some("Enabled"), &["anna/a", "ben/b"]).await, Keys::root());
+    let (anna, ben) = (tenant(&world, "anna", "-").await, tenant(&world, "ben", "-").await);
+    let (annas, roots) =
+        (start_paused(&world, &anna, "anna/").await, start_paused(&world, &root, "anna/").await);
+    world.metadata.after(1, Fault::Full);
+    world
+        .request("POST", "/bucket?esker-jobs=&action=start&to=1&prefix=ben%2F")
+        .signed_by(&ben)
+        .send()
+        .await
+        .expect(200);
+    let bens = "undo:bucket:1";
+    stopped(&world, bens).await;
+
+    let all = listed(&world, &root, "").await;
+    assert!(
+        [&*annas, &*roots, bens, "garbage", "repair"].iter().all(|id| all.iter().any(|it| it == id)),
+        "{all:?}"
+    );
+    assert_eq!(listed(&world, &anna, "&bucket=bucket").await.len(), 2);
+    assert_eq!(listed(&world, &ben, "&bucket=bucket").await, [bens]);
+    assert_eq!(listed(&world, &ben, "").await, Vec::<String>::new(), "he may not list buckets");
+    for (keys, id) in
+        [(&ben, &*annas), (&anna, bens), (&anna, "garbage"), (&root, "empty:0"), (&root, "undo:x")]
+    {
+        assert_eq!(ask(&world, keys, "GET", &format!("show&id={id}")).await.error().0, 404, "{id}");
+        assert_eq!(ask(&world, keys, "POST", &format!("cancel&id={id}")).await.error().0, 404, "{id}");
+    }
+    ask(&world, &anna, "POST", &format!("cancel&id={roots}")).await.expect(403);
+    for start in ["empty&bucket=bucket", "empty&bucket=bucket&prefix=ben/", "encrypt&bucket=bucket", "rewrap"]
+    {
+        ask(&world, &anna, "POST", &format!("start&kind={start}")).await.expect(403);
+    }
+    for (keys, id) in [(&anna, &*annas), (&anna, &*annas), (&ben, bens)] {
+        assert_eq!(parsed(ask(&world, keys, "POST", &format!("cancel&id={id}")).await)["state"], "cancelled");
+    }
+    ask(&world, &anna, "POST", &format!("resume&id={annas}")).await.expect(409);
+    world.get("/_esker/Jobs?action=list").send_anonymously().await.expect(403);
+}
+
+#[tokio::test]
+async fn what_is_wrong_or_too_new_is_refused() {
+    let (world, root) = (World::start().await, Keys::root());
+    world.metadata.raise_level_to(FormatLevel::Four);
+    world.bucket("bucket", None).await;
+    ask(&world, &root, "POST", "start&kind=empty&bucket=bucket").await.expect(501);
+    assert!(listed(&world, &root, "").await.contains(&"lifecycle".to_owned()));
+    world.metadata.raise_level();
+    for (method, query, status) in [
+        ("GET", "start&kind=empty&bucket=bucket", 400),
+        ("POST", "start&kind=other", 400),
+        ("POST", "start&kind=empty", 400),
+        ("POST", "start&kind=empty&bucket=other", 404),
+        ("POST", "cancel&id=garbage", 400),
+        ("GET", "show", 400),
+    ] {
+        assert_eq!(ask(&world, &root, method, query).await.error().0, status, "{query}");
+    }
+    assert_eq!(listed(&world, &root, "&bucket=bucket&ended=true").await, Vec::<String>::new());
+}

@@ -1,0 +1,124 @@
+//! `/_esker/Jobs`: lists and steers the jobs of every kind. Each kind decides who may see and steer its own.
+//!
+//! A job that the caller may not see does not exist: its id gets the same answer as an unknown one.
+
+use crate::request::{Filter, Steer, bucket_name, no_such_job, required, visible};
+use crate::stored::StoredJobs;
+use crate::{batch, cluster_jobs, undo};
+use esker_client::api::jobs::{Job, JobPage, JobStatus};
+use esker_objects::Objects;
+use esker_objects::authorize::Sender;
+use esker_objects::jobs::JobApi;
+use esker_objects::observer::audited;
+use esker_s3::request::query::Query;
+use esker_s3::{ErrorCode, S3Error};
+use futures::future::BoxFuture;
+use http::Method;
+use std::sync::Arc;
+
+/// Starts, lists and steers jobs for users.
+#[derive(Clone)]
+pub struct UserJobs {
+    pub(crate) objects: Arc<Objects>,
+    pub(crate) stored: StoredJobs,
+}
+
+impl JobApi for UserJobs {
+    fn answer<'a>(
+        &'a self,
+        sender: &'a Sender<'a>,
+        method: &'a Method,
+        query: &'a str,
+    ) -> BoxFuture<'a, Result<String, S3Error>> {
+        Box::pin(async move {
+            let given = Query::parse(query)?;
+            let action = required(&given, "action")?;
+            let steer = match (method.as_str(), action) {
+                ("GET", "list") => return json(&self.list(sender, &given).await?),
+                ("GET", "show") => return json(&self.show(sender, required(&given, "id")?).await?),
+                ("POST", "start") => {
+                    return json(&self.start(sender, required(&given, "kind")?, &given).await?);
+                }
+                ("POST", "pause") => Steer::Pause,
+                ("POST", "resume") => Steer::Resume,
+                ("POST", "cancel") => Steer::Cancel,
+                _ => {
+                    let message = "The action must be list or show with GET, or start, pause, resume or cancel with POST.";
+                    return Err(S3Error::invalid_argument("action", action, message));
+                }
+            };
+            json(&self.steer(sender, required(&given, "id")?, action, steer).await?)
+        })
+    }
+}
+
+impl UserJobs {
+    async fn list(&self, sender: &Sender<'_>, given: &Query) -> Result<JobPage, S3Error> {
+        let (objects, after) = (&*self.objects, given.get("after"));
+        let bucket = given.get("bucket").map(bucket_name).transpose()?;
+        let filter = Filter { bucket, with_ended: given.get("ended") == Some("true") };
+        // Only undo jobs, which are kept by bucket, need more than one page.
+        let mut page = undo::api::list(objects, sender, &filter, after).await?;
+        if after.is_none() {
+            page.jobs.extend(self.stored.list(sender, &filter).await?);
+            if filter.bucket.is_none() {
+                page.jobs.extend(batch::api::list(objects, sender, &filter).await?);
+                page.jobs.extend(cluster_jobs::list(objects, sender).await?);
+            }
+        }
+        Ok(page)
+    }
+
+    async fn show(&self, sender: &Sender<'_>, id: &str) -> Result<Job, S3Error> {
+        let job = match id.split_once(':') {
+            Some((undo::KIND, name)) => undo::api::show(&self.objects, sender, name).await,
+            Some((batch::KIND, name)) => batch::api::show(&self.objects, sender, name).await,
+            Some(_) => self.stored.show(sender, id).await,
+            None => Ok(cluster_jobs::list(&self.objects, sender).await?.into_iter().find(|job| job.id == id)),
+        };
+        visible(job)?.flatten().ok_or_else(no_such_job)
+    }
+
+    /// Starts a stored job that acts as the sender. `given` has the kind's parameters.
+    ///
+    /// # Errors
+    /// The kind's refusals; `NotImplemented` below format level 5; `OperationAborted` if there are too many jobs.
+    pub async fn start(&self, sender: &Sender<'_>, kind: &str, given: &Query) -> Result<Job, S3Error> {
+        audited(|notes| notes.resource = Some(format!("start {kind}")));
+        let job = self.stored.start(sender, kind, given).await?;
+        audited(|notes| notes.resource = Some(format!("start {} {}", job.id, job.subject())));
+        Ok(job)
+    }
+
+    async fn steer(&self, sender: &Sender<'_>, id: &str, action: &str, steer: Steer) -> Result<Job, S3Error> {
+        audited(|notes| notes.resource = Some(format!("{action} {id}")));
+        let job = self.show(sender, id).await?;
+        let has_state = matches!(
+            (steer, job.state),
+            (Steer::Pause, JobStatus::Paused)
+                | (Steer::Resume, JobStatus::Running)
+                | (Steer::Cancel, JobStatus::Cancelled)
+        );
+        match id.split_once(':') {
+            None => {
+                return Err(S3Error::message(
+                    ErrorCode::InvalidRequest,
+                    "The cluster's own jobs can't be paused or cancelled.",
+                ));
+            }
+            // Repeating a request is no error.
+            Some(_) if has_state => return Ok(job),
+            Some(_) if job.state.has_ended() => {
+                return Err(S3Error::message(ErrorCode::OperationAborted, "The job has already ended."));
+            }
+            Some((undo::KIND, name)) => undo::api::steer(&self.objects, sender, name, steer).await?,
+            Some((batch::KIND, name)) => batch::api::steer(&self.objects, sender, name, steer).await?,
+            Some(_) => self.stored.steer(sender, id, steer).await?,
+        }
+        self.show(sender, id).await
+    }
+}
+
+fn json(reply: &impl serde::Serialize) -> Result<String, S3Error> {
+    serde_json::to_string(reply).map_err(|_| ErrorCode::InternalError.into())
+}

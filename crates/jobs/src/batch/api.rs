@@ -1,0 +1,111 @@
+//! Batch jobs in the API for all jobs, with the permissions of ListJobs, DescribeJob and UpdateJobStatus.
+
+use super::KIND;
+use crate::request::{Filter, Steer, authorize, no_such_job, visible};
+use esker_client::api::jobs::{Job, JobStatus};
+use esker_index::command::BatchChange;
+use esker_index::query::{GetBatchJob, ListBatchJobs};
+use esker_index::records::{BatchId, BatchJob, BatchStatus};
+use esker_objects::Objects;
+use esker_objects::authorize::Sender;
+use esker_objects::refusal::s3_error;
+use esker_s3::batch::JobId;
+use esker_s3::request::Operation;
+use esker_s3::request::operation::{BatchCall, BatchJobs};
+use esker_s3::times::format_iso8601;
+use esker_s3::{ErrorCode, S3Error};
+use esker_types::{FormatLevel, GroupId};
+
+/// Most unfinished jobs in a list, and most ended ones. ListJobs pages through all.
+const LISTED_MAX: usize = 1_000;
+
+/// The id of a job in the sender's own account, if the sender may make this call.
+async fn own(
+    objects: &Objects,
+    sender: &Sender<'_>,
+    job: JobId,
+    call: BatchCall,
+) -> Result<Option<BatchId>, S3Error> {
+    let account = sender.caller.principal.account().map(|account| account.id.to_string()).unwrap_or_default();
+    let id = account.parse().ok().map(|account| BatchId { account, number: job.0 });
+    authorize(sender, Operation::BatchJobs(BatchJobs { account, call })).await?;
+    Ok(id.filter(|_| objects.metadata.level(GroupId::DIRECTORY) >= FormatLevel::Four))
+}
+
+pub(crate) async fn list(
+    objects: &Objects,
+    sender: &Sender<'_>,
+    filter: &Filter,
+) -> Result<Vec<Job>, S3Error> {
+    let call = BatchCall::List { statuses: Vec::new(), from: JobId(0), limit: LISTED_MAX };
+    let Some(from) = visible(own(objects, sender, JobId(0), call).await)?.flatten() else {
+        return Ok(Vec::new());
+    };
+    let (ended, unfinished) =
+        BatchStatus::ALL.map(|(status, _)| status).into_iter().partition(|status| status.is_final());
+    let mut jobs = Vec::new();
+    for statuses in [Some(unfinished), filter.with_ended.then_some(ended)].into_iter().flatten() {
+        let query = ListBatchJobs { from, statuses, limit: LISTED_MAX };
+        jobs.extend(objects.metadata.ask(GroupId::DIRECTORY, query).await?.iter().map(summary));
+    }
+    Ok(jobs)
+}
+
+pub(crate) async fn show(objects: &Objects, sender: &Sender<'_>, name: &str) -> Result<Option<Job>, S3Error> {
+    let Some(job) = JobId::parse(name) else { return Ok(None) };
+    let Some(id) = own(objects, sender, job, BatchCall::Describe(job)).await? else { return Ok(None) };
+    Ok(objects.metadata.ask(GroupId::DIRECTORY, GetBatchJob { id }).await?.map(|found| {
+        let summary = summary(&found.0);
+        Job { reason: found.0.failures.first().map(|why| why.message.clone()).or(summary.reason), ..summary }
+    }))
+}
+
+pub(crate) async fn steer(
+    objects: &Objects,
+    sender: &Sender<'_>,
+    name: &str,
+    steer: Steer,
+) -> Result<(), S3Error> {
+    let job = JobId::parse(name).ok_or_else(no_such_job)?;
+    let (call, change) = match steer {
+        Steer::Resume => (BatchCall::Confirm(job, String::new()), BatchChange::Confirm(String::new())),
+        Steer::Cancel => (BatchCall::Cancel(job, String::new()), BatchChange::Cancel(String::new())),
+        Steer::Pause => {
+            return Err(S3Error::message(
+                ErrorCode::InvalidRequest,
+                "A batch job can't be paused, only cancelled.",
+            ));
+        }
+    };
+    let id = own(objects, sender, job, call).await?.ok_or_else(no_such_job)?;
+    objects.change_batch_job(id, change).await.map_err(s3_error)
+}
+
+/// No more than ListJobs shows.
+fn summary(job: &BatchJob) -> Job {
+    use BatchStatus::*;
+    let (state, actions): (_, &[&str]) = match job.status {
+        New | Preparing | Ready | Active => (JobStatus::Running, &["cancel"]),
+        Completing | Cancelling | Failing => (JobStatus::Running, &[]),
+        Suspended => (JobStatus::Paused, &["resume", "cancel"]),
+        Complete => (JobStatus::Done, &[]),
+        Cancelled => (JobStatus::Cancelled, &[]),
+        Failed => (JobStatus::Failed, &[]),
+    };
+    let progress = job.progress;
+    let parameters = [("operation", &job.operation), ("description", &job.description)];
+    let parameters = parameters.into_iter().filter(|(_, value)| !value.is_empty());
+    Job {
+        id: format!("{KIND}:{}", JobId(job.id.number)),
+        kind: KIND.to_owned(),
+        state,
+        reason: (job.status == Suspended).then(|| "It awaits confirmation; resume it to confirm.".to_owned()),
+        parameters: parameters.map(|(name, value)| (name.to_owned(), value.clone())).collect(),
+        created: Some(format_iso8601(job.created)),
+        changed: progress.settled() - progress.failed,
+        failed: progress.failed,
+        remaining: (progress.total > 0 && !state.has_ended()).then(|| progress.total - progress.settled()),
+        actions: actions.iter().map(|action| (*action).to_owned()).collect(),
+        ..Job::default()
+    }
+}

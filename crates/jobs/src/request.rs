@@ -1,0 +1,78 @@
+//! What every kind needs to answer a request of the API: its parameters, and decisions about its sender.
+
+use esker_client::api::jobs::JobStatus;
+use esker_objects::authorize::{Allowed, Sender};
+use esker_objects::observer::audited;
+use esker_s3::request::operation::{UndoAction, UndoJobs};
+use esker_s3::request::query::Query;
+use esker_s3::request::{Operation, Request};
+use esker_s3::{ErrorCode, S3Error};
+use esker_types::BucketName;
+use http::HeaderMap;
+
+/// A change of a job's state.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Steer {
+    Pause,
+    Resume,
+    Cancel,
+}
+
+/// Which jobs a list has.
+pub(crate) struct Filter {
+    pub(crate) bucket: Option<BucketName>,
+    pub(crate) with_ended: bool,
+}
+
+pub(crate) fn required<'a>(given: &'a Query, name: &'static str) -> Result<&'a str, S3Error> {
+    let missing =
+        || S3Error::message(ErrorCode::InvalidArgument, format!("The parameter {name} is missing."));
+    given.get(name).ok_or_else(missing)
+}
+
+pub(crate) fn bucket_name(name: &str) -> Result<BucketName, S3Error> {
+    BucketName::parse(name)
+        .map_err(|error| S3Error::message(ErrorCode::InvalidBucketName, format!("{name}: {error}")))
+}
+
+pub(crate) fn no_such_job() -> S3Error {
+    S3Error::message(ErrorCode::NoSuchResource, "There is no such job, or you may not see it.")
+}
+
+/// None if the caller may not know. Any other error is no denial, and must not hide a job.
+pub(crate) fn visible<T>(decided: Result<T, S3Error>) -> Result<Option<T>, S3Error> {
+    match decided {
+        Err(error) if matches!(error.code, ErrorCode::AccessDenied | ErrorCode::NoSuchBucket) => Ok(None),
+        decided => decided.map(Some),
+    }
+}
+
+/// Decides as if the sender had asked for this operation.
+pub(crate) async fn authorize<'a>(sender: &Sender<'a>, operation: Operation) -> Result<Allowed<'a>, S3Error> {
+    let request = Request { operation, expected_bucket_owner: None, expected_source_owner: None, at: None };
+    // Whether the audit log gets a line depends on the actual request.
+    let mut is_change = false;
+    audited(|notes| is_change = notes.is_change);
+    let allowed = sender.again().authorize(&request, &HeaderMap::new()).await;
+    audited(|notes| notes.is_change = is_change);
+    allowed
+}
+
+/// Decides whether the sender may see the jobs under a prefix of a bucket, by listing its versions.
+pub(crate) async fn authorize_prefix<'a>(
+    sender: &Sender<'a>,
+    bucket: &BucketName,
+    prefix: &str,
+) -> Result<Allowed<'a>, S3Error> {
+    let jobs = UndoJobs { bucket: bucket.clone(), prefix: prefix.to_owned(), action: UndoAction::List };
+    authorize(sender, Operation::UndoJobs(jobs)).await
+}
+
+/// The actions for a job that can be paused.
+pub(crate) fn actions(state: JobStatus) -> Vec<String> {
+    match state {
+        JobStatus::Running => vec!["pause".to_owned(), "cancel".to_owned()],
+        JobStatus::Paused => vec!["resume".to_owned(), "cancel".to_owned()],
+        _ => Vec::new(),
+    }
+}

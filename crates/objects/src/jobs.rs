@@ -1,0 +1,42 @@
+//! What a gateway and the job runner offer each other, so that neither depends on the other.
+
+use crate::authorize::{Creator, Sender};
+use esker_s3::{ErrorCode, S3Error};
+use esker_types::{BucketName, ObjectKey, Timestamp, VersionId};
+use futures::future::BoxFuture;
+use http::Method;
+
+/// Answers `/_esker/Jobs`.
+pub trait JobApi: Send + Sync {
+    /// Returns the JSON reply. The sender is authenticated, but not yet authorized for anything.
+    fn answer<'a>(
+        &'a self,
+        sender: &'a Sender<'a>,
+        method: &'a Method,
+        query: &'a str,
+    ) -> BoxFuture<'a, Result<String, S3Error>>;
+}
+
+/// The audit log, which has a line for each version that a user removes for good.
+pub trait RemovalLog: Send + Sync {
+    /// Writes that line.
+    fn write_removal(&self, removal: &JobRemoval<'_>);
+}
+
+/// A version that a job removed, or tried to.
+pub struct JobRemoval<'a> {
+    /// When.
+    pub at: Timestamp,
+    /// The job's id.
+    pub job: &'a str,
+    /// The user that it acts as.
+    pub creator: &'a Creator,
+    /// The bucket.
+    pub bucket: &'a BucketName,
+    /// The key.
+    pub key: &'a ObjectKey,
+    /// The version.
+    pub version: VersionId,
+    /// Why it was refused.
+    pub error: Option<ErrorCode>,
+}
