@@ -12,6 +12,7 @@ mod error;
 pub mod format;
 mod host;
 mod identities;
+mod job;
 mod lifecycle;
 mod location;
 mod prefix_matches;
@@ -65,6 +66,8 @@ pub enum Command {
     /// Restores, copies, tags or locks the objects of a list
     #[command(after_help = batch::HELP)]
     Batch(Box<Group<batch::BatchCommand>>),
+    /// Lists, watches, pauses and cancels jobs of every kind
+    Job(Box<Group<job::JobCommand>>),
     /// Explains, simulates and pauses lifecycle rules
     #[command(after_help = lifecycle::HELP)]
     Lifecycle(Box<Group<lifecycle::LifecycleCommand>>),
@@ -85,6 +88,7 @@ impl Command {
             Command::Mfa(given) => finish(given.dispatch(host, identities::run_mfa)),
             Command::Bucket(given) => finish(given.dispatch(host, bucket::run)),
             Command::Batch(given) => finish(given.dispatch(host, batch::run)),
+            Command::Job(given) => finish(given.dispatch(host, job::run)),
             Command::Lifecycle(given) => finish(given.dispatch(host, lifecycle::run)),
             Command::Diff(given) => finish(given.run(host, undo::run_diff)),
             Command::Undo(given) => finish(given.run(host, undo::run_undo)),

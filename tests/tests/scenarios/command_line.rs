@@ -88,7 +88,7 @@ fn leaves(command: &[&str]) -> Vec<String> {
 #[test]
 fn every_command_prints_one_json_document() {
     let terminal = Terminal::start();
-    for part in [users, accounts_and_devices, history, lifecycle, batch, buckets, admin] {
+    for part in [users, accounts_and_devices, history, lifecycle, batch, jobs, buckets, admin] {
         part(&terminal);
     }
     let was_run =
@@ -216,6 +216,18 @@ fn batch(terminal: &Terminal) {
     ]);
     assert_eq!(terminal.document("batch hold s3://photos/jobs/two.csv", 1)["failed"], 1);
     assert_eq!(terminal.document(&format!("batch cancel {id}"), 1), Value::Null, "it has ended");
+}
+
+fn jobs(terminal: &Terminal) {
+    let id = terminal.text("bucket empty photos/none/ --yes --detach", "/id");
+    terminal.check(&[
+        (&format!("job watch {id}"), "/state", json!("done")),
+        (&format!("job show {id}"), "/parameters/prefix", json!("none/")),
+        ("job list --bucket photos --all", "/jobs/0/id", json!(id)),
+    ]);
+    for verb in ["pause", "resume", "cancel"] {
+        assert_eq!(terminal.document(&format!("job {verb} {id}"), 1), Value::Null, "it has ended");
+    }
 }
 
 fn buckets(terminal: &Terminal) {

@@ -5,9 +5,10 @@ use super::{ClusterAccess, read};
 use crate::format::table;
 use crate::location::whole_bucket;
 use crate::report::Report;
-use crate::{Error, terminal};
+use crate::{Error, job, terminal};
 use clap::Subcommand;
 use esker_client::Request;
+use esker_client::api::jobs::Job;
 use esker_client::api::{KeyList, KeyStatus, KeyStep};
 use esker_env::{OsRandom, Random as _};
 use esker_s3::printable::printable;
@@ -42,12 +43,18 @@ pub(super) enum KeyCommand {
         /// Move everything that needs this key instead, including SSE-KMS objects
         #[arg(long, value_name = "NAME")]
         from: Option<String>,
+        /// Starts the job, prints its id, and does not wait
+        #[arg(long)]
+        detach: bool,
     },
     /// Encrypts every unencrypted version in a bucket; ids, dates, ETags and locks stay as they are
     Encrypt {
         /// The bucket's name
         #[arg(value_parser = whole_bucket)]
         bucket: String,
+        /// Starts the job, prints its id, and does not wait
+        #[arg(long)]
+        detach: bool,
     },
 }
 
@@ -72,15 +79,24 @@ pub(super) async fn run(reach: ClusterAccess, command: KeyCommand) -> Result<Rep
             let answer = port.send(s3_port::command("ActivateEncryptionKey").query("key", name)).await;
             read::<KeyList>(&port.0.endpoint(), answer).map(|_| None)?
         }
-        KeyCommand::Rewrap { from } => {
+        KeyCommand::Rewrap { from, detach } => {
+            let given: Vec<_> = from.iter().map(|key| ("from", key.as_str())).collect();
             let step = || {
                 s3_port::command("RewrapEnvelopes").query_some("from", from.as_ref()).timeout(REWRAP_LIMIT)
             };
-            Some(all_steps(&port, step).await?)
+            match job::start(&port.0, "rewrap", &given, detach).await? {
+                Some(job) if detach => return Ok(job::detached(&job)),
+                Some(job) => Some(as_job(&port, job).await?),
+                None => Some(all_steps(&port, step).await?),
+            }
         }
-        KeyCommand::Encrypt { bucket } => {
+        KeyCommand::Encrypt { bucket, detach } => {
             let step = || s3_port::command("EncryptBucket").query("bucket", &bucket).timeout(ENCRYPT_LIMIT);
-            Some(all_steps(&port, step).await?)
+            match job::start(&port.0, "encrypt", &[("bucket", &bucket)], detach).await? {
+                Some(job) if detach => return Ok(job::detached(&job)),
+                Some(job) => Some(as_job(&port, job).await?),
+                None => Some(all_steps(&port, step).await?),
+            }
         }
     };
     let ring =
@@ -96,20 +112,33 @@ fn new_line(name: &str) -> Result<Report, Error> {
     Ok(Report::indented(format!("{line}\n"), &json!({ "name": name, "line": line })))
 }
 
-/// Takes steps until the last one. Returns how many versions and uploads they changed.
+/// Waits for a job. Returns how many versions and uploads it changed.
+async fn as_job(port: &S3Port, job: Job) -> Result<u64, Error> {
+    let job = job::finish(&port.0, job).await?;
+    let named = job.failures.iter().flat_map(|failure| {
+        failure.items.iter().map(|item| printable(&format!("{item}: {}", failure.reason)).into_owned())
+    });
+    outcome(job.changed, job.failed, &named.take(FAILURES_SHOWN).collect::<Vec<_>>())
+}
+
+/// Takes the job's steps from here, until the last one. Returns how many versions and uploads they changed.
 async fn all_steps(port: &S3Port, request: impl Fn() -> Request) -> Result<u64, Error> {
     let progress = terminal::progress(None, "changed");
     let (mut changed, mut failures, mut named, mut after) = (0, 0, Vec::new(), None);
     loop {
         let step: KeyStep = read(&port.0.endpoint(), port.send(request().query_some("after", after)).await)?;
         changed += step.changed;
-        failures += step.failed.len();
+        failures += step.failed.len() as u64;
         named.extend(step.failed.iter().map(|failure| printable(failure).into_owned()));
         named.truncate(FAILURES_SHOWN);
         progress.set_position(changed);
         let Some(next) = step.next else { break };
         after = Some(next);
     }
+    outcome(changed, failures, &named)
+}
+
+fn outcome(changed: u64, failures: u64, named: &[String]) -> Result<u64, Error> {
     match failures {
         0 => Ok(changed),
         _ => Err(Error::Failed(format!("{changed} changed, {failures} failed:\n{}", named.join("\n")))),

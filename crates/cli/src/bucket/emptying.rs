@@ -1,16 +1,17 @@
-//! Removes all versions of a bucket, by ListObjectVersions and DeleteObjects: gateways remove a hundred versions with one
-//! command, so a request of our own would be no faster, and every policy and lock counts as it does for other clients.
+//! Removes all versions of a bucket: by a job, or by ListObjectVersions and DeleteObjects if the server starts none.
 
 use crate::format::counted;
 use crate::location::Location;
 use crate::prefix_matches::PrefixMatches;
 use crate::report::Report;
-use crate::{Error, terminal};
+use crate::{Error, job, terminal};
+use esker_client::api::jobs::Job;
 use esker_client::{Client, ListKind, Listing, Method, Policy, Request, Undeleted};
 use esker_s3::printable::printable;
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
+use tokio::signal::unix::{SignalKind, signal};
 
 /// Most versions that DeleteObjects takes.
 const VERSIONS_PER_REQUEST: usize = 1_000;
@@ -47,6 +48,11 @@ pub(super) async fn survey(client: &Client, Location { bucket, prefix }: &Locati
     Ok(matches.describe("VERSIONS"))
 }
 
+/// Starts the job; see [`job::start`].
+pub(super) async fn start(client: &Client, location: &Location, detach: bool) -> Result<Option<Job>, Error> {
+    job::start(client, "empty", &[("bucket", &location.bucket), ("prefix", &location.prefix)], detach).await
+}
+
 impl Emptied {
     pub(super) fn new(location: Location) -> Emptied {
         Emptied { location, is_bucket_removed: false, removed: 0, left: BTreeMap::new() }
@@ -54,6 +60,39 @@ impl Emptied {
 
     /// Removes all versions and delete markers at the location, and ends its unfinished uploads.
     pub(super) async fn empty(&mut self, client: &Client) -> Result<(), Error> {
+        // Somebody who notices a mistake presses Ctrl-C, and that has to stop the removal.
+        let mut interrupt =
+            signal(SignalKind::interrupt()).map_err(|error| Error::Failed(error.to_string()))?;
+        let Some(job) = start(client, &self.location, false).await? else {
+            return tokio::select! {
+                done = self.empty_from_here(client) => done,
+                _ = interrupt.recv() => Err(Error::Failed("interrupted".to_owned())),
+            };
+        };
+        let id = job.id.clone();
+        let job = tokio::select! {
+            done = job::finish(client, job) => done?,
+            _ = interrupt.recv() => {
+                let cancelled = client.steer_job(&id, "cancel").await.map_err(|error| Error::WithHint {
+                    error: Box::new(error.into()),
+                    hint: format!("the job may still be running; end it with esker job cancel {id}"),
+                })?;
+                job::finish(client, cancelled).await?
+            }
+        };
+        self.removed = job.changed;
+        let unnamed = job.failed.saturating_sub(job.failures.iter().map(|failure| failure.count).sum());
+        for mut failure in job.failures {
+            failure.items.truncate(KEYS_SHOWN);
+            self.left.insert(failure.reason, Left { count: failure.count, keys: failure.items });
+        }
+        if unnamed > 0 {
+            self.left.insert("other reasons".to_owned(), Left { count: unnamed, keys: Vec::new() });
+        }
+        Ok(())
+    }
+
+    async fn empty_from_here(&mut self, client: &Client) -> Result<(), Error> {
         let (client, Location { bucket, prefix }) =
             (client.clone().with_policy(Policy::BULK), self.location.clone());
         let progress = terminal::progress(None, "versions removed");
@@ -111,7 +150,11 @@ impl Emptied {
     pub(super) fn report(&self, text: &str) -> Report {
         let (mut message, mut left) = (format!("{} removed, but not all:", self.versions()), Vec::new());
         for (why, Left { count, keys }) in &self.left {
-            let more = if *count > keys.len() as u64 { ", …" } else { "" };
+            let more = match keys.len() as u64 {
+                0 => "other keys",
+                named if *count > named => ", …",
+                _ => "",
+            };
             let named = keys.iter().map(|key| printable(key)).collect::<Vec<_>>().join(", ");
             let _ = write!(
                 message,

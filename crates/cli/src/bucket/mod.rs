@@ -8,7 +8,7 @@ use crate::format::{bytes, counted};
 use crate::location::{Location, LocationArgs, whole_bucket};
 use crate::report::Report;
 use crate::usage::{self, Wanted};
-use crate::{Error, terminal};
+use crate::{Error, job, terminal};
 use clap::Subcommand;
 use emptying::Emptied;
 use esker_client::{Client, Method, Request};
@@ -47,6 +47,9 @@ pub(crate) enum BucketCommand {
         /// Does not ask before versions are removed
         #[arg(long)]
         yes: bool,
+        /// Starts the job, prints its id, and does not wait
+        #[arg(long)]
+        detach: bool,
     },
     /// Limits how much a bucket may hold, older versions and unfinished uploads included
     Quota {
@@ -82,10 +85,13 @@ pub(crate) async fn run(cx: &Context, command: BucketCommand) -> Result<Report, 
             }
             Ok(emptied.report(&text))
         }
-        BucketCommand::Empty { location, yes } => {
+        BucketCommand::Empty { location, yes, detach } => {
             let mut emptied = Emptied::new(location.resolve()?);
             if !yes && !confirm(client, &emptied.location).await? {
                 return Ok(emptied.report(UNCHANGED));
+            }
+            if detach && let Some(job) = emptying::start(client, &emptied.location, detach).await? {
+                return Ok(job::detached(&job));
             }
             emptied.empty(client).await?;
             Ok(emptied.report(&format!("{} of {} removed\n", emptied.versions(), emptied.location.bucket)))

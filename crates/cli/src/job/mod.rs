@@ -1,0 +1,201 @@
+//! `esker job`: lists, watches and steers jobs of every kind. Commands that start one use [`start`] and [`finish`].
+
+use crate::context::Context;
+use crate::format::{align_right, table};
+use crate::location::whole_bucket;
+use crate::report::Report;
+use crate::{Error, terminal};
+use clap::Subcommand;
+use esker_client::api::jobs::{Job, JobPage, JobStatus};
+use esker_client::{Client, Policy};
+use esker_s3::printable::printable;
+use serde_json::json;
+use std::fmt::Write as _;
+use std::io::IsTerminal as _;
+use std::time::Duration;
+
+/// A watch asks again after the first pause, and doubles it up to the second.
+const POLL: (Duration, Duration) = (Duration::from_millis(10), Duration::from_millis(500));
+
+#[derive(Subcommand)]
+pub(crate) enum JobCommand {
+    /// Lists the running and paused jobs that you may see
+    List {
+        /// Only the jobs of this bucket
+        #[arg(long, value_parser = whole_bucket)]
+        bucket: Option<String>,
+        /// Also lists jobs that have ended
+        #[arg(long)]
+        all: bool,
+    },
+    /// Shows a job's state, its counts, and what it had to leave
+    Show {
+        /// The job's id
+        id: String,
+    },
+    /// Waits until a job stops; fails unless it is done and left nothing
+    Watch {
+        /// The job's id
+        id: String,
+    },
+    /// Stops a job until it is resumed
+    Pause {
+        /// The job's id
+        id: String,
+    },
+    /// Lets a paused job continue
+    Resume {
+        /// The job's id
+        id: String,
+    },
+    /// Ends a job; what it has changed stays changed
+    Cancel {
+        /// The job's id
+        id: String,
+    },
+}
+
+/// Carries out `esker job`.
+pub(crate) async fn run(cx: &Context, command: JobCommand) -> Result<Report, Error> {
+    let client = &cx.client;
+    let job = match command {
+        JobCommand::List { bucket, all } => return list(client, bucket.as_deref(), all).await,
+        JobCommand::Show { id } => client.job(&id).await?,
+        JobCommand::Pause { id } => client.steer_job(&id, "pause").await?,
+        JobCommand::Resume { id } => client.steer_job(&id, "resume").await?,
+        JobCommand::Cancel { id } => client.steer_job(&id, "cancel").await?,
+        JobCommand::Watch { id } => {
+            let job = watch(client, client.job(&id).await?).await?;
+            let report = Report::new(details(&job), &job);
+            return Ok(match (job.state, job.failed) {
+                (JobStatus::Done, 0) => report,
+                (JobStatus::Done, failed) => {
+                    report.failing(Error::Failed(format!("{id} had to leave {failed}")))
+                }
+                _ => report.failing(unfinished(&job)),
+            });
+        }
+    };
+    Ok(Report::new(details(&job), &job))
+}
+
+/// Starts a job. None: the server refused, so the caller takes the steps itself, and gets any error as it always did. That
+/// covers earlier releases and unfinished upgrades. A command that is to detach can't do that, and fails.
+pub(crate) async fn start(
+    client: &Client,
+    kind: &str,
+    parameters: &[(&str, &str)],
+    detach: bool,
+) -> Result<Option<Job>, Error> {
+    let (job, note) = match client.start_job(kind, parameters).await {
+        Ok(job) => {
+            let note = format!("running as the job {}, which continues if this terminal closes", job.id);
+            (Some(job), note)
+        }
+        Err(esker_client::Error::Refused(_)) if !detach => {
+            (None, "the server started no job, so this runs in the terminal".to_owned())
+        }
+        Err(error) => return Err(error.into()),
+    };
+    if !detach && std::io::stderr().is_terminal() {
+        terminal::note(&format!("esker: {note}"));
+    }
+    Ok(job)
+}
+
+/// What a command prints that leaves its job running.
+pub(crate) fn detached(job: &Job) -> Report {
+    Report::new(format!("{}\n", job.id), job)
+}
+
+/// Waits until a job is done. It may have left some items.
+pub(crate) async fn finish(client: &Client, job: Job) -> Result<Job, Error> {
+    let job = watch(client, job).await?;
+    if job.state == JobStatus::Done { Ok(job) } else { Err(unfinished(&job)) }
+}
+
+/// Waits until a job stops running, across elections and restarts.
+async fn watch(client: &Client, mut job: Job) -> Result<Job, Error> {
+    if job.created.is_none() {
+        return Err(Error::Usage(format!("{} is one of the cluster's own jobs, which never end", job.id)));
+    }
+    let (client, mut pause) = (client.clone().with_policy(Policy::BULK), POLL.0);
+    let progress = terminal::progress(job.remaining.map(|left| left + job.changed + job.failed), "done");
+    while job.state == JobStatus::Running {
+        progress.set_position(job.changed + job.failed);
+        tokio::time::sleep(pause).await;
+        pause = (pause * 2).min(POLL.1);
+        job = client.job(&job.id).await.map_err(|error| Error::WithHint {
+            error: Box::new(error.into()),
+            hint: format!("the job may still be running; see esker job show {}", job.id),
+        })?;
+    }
+    Ok(job)
+}
+
+fn unfinished(job: &Job) -> Error {
+    let Job { id, state, changed, .. } = job;
+    let mut message = format!("{id} stopped after {changed} changes, and its state is {state}");
+    if let Some(reason) = &job.reason {
+        let _ = write!(message, ": {}", printable(reason));
+    }
+    if *state == JobStatus::Paused {
+        let _ =
+            write!(message, "\ncontinue with esker job resume {id}, or end it with esker job cancel {id}");
+    }
+    Error::Failed(message)
+}
+
+async fn list(client: &Client, bucket: Option<&str>, with_ended: bool) -> Result<Report, Error> {
+    let mut all = client.jobs(bucket, with_ended, None).await?;
+    while let Some(after) = all.next {
+        let JobPage { jobs, next } = client.jobs(bucket, with_ended, Some(&after)).await?;
+        all.jobs.extend(jobs);
+        all.next = next;
+    }
+    all.sort();
+    let mut rows = table(&["JOB", "STATE", "CHANGED", "FAILED", "REMAINING", "STARTED", "SUBJECT"]);
+    align_right(&mut rows, &[2, 3, 4]);
+    for job in &all.jobs {
+        // The cluster's own jobs keep no counts.
+        let count = |count: u64| job.created.as_ref().map(|_| count.to_string());
+        let cells = [
+            Some(job.id.clone()),
+            Some(job.state.to_string()),
+            count(job.changed),
+            count(job.failed),
+            job.remaining.map(|left| left.to_string()),
+            job.created.clone(),
+            Some(printable(&job.subject()).into_owned()),
+        ];
+        rows.add_row(cells.map(|cell| cell.unwrap_or_else(|| "-".to_owned())));
+    }
+    let text = if all.jobs.is_empty() { "no jobs\n".to_owned() } else { rows.trim_fmt() + "\n" };
+    Ok(Report::new(text, &json!({ "jobs": all.jobs })))
+}
+
+fn details(job: &Job) -> String {
+    let mut text = format!("{}: {}\n", job.id, job.state);
+    let count = |count: u64| job.created.as_ref().map(|_| count.to_string());
+    let lines = [
+        ("reason", job.reason.clone()),
+        ("subject", Some(job.subject()).filter(|subject| !subject.is_empty())),
+        ("started", job.created.clone()),
+        ("by", job.creator.clone()),
+        ("changed", count(job.changed)),
+        ("remaining", job.remaining.map(|left| left.to_string())),
+        ("failed", count(job.failed)),
+    ];
+    for (name, value) in lines {
+        if let Some(value) = value {
+            let _ = writeln!(text, "  {name:<10} {}", printable(&value));
+        }
+    }
+    for failure in &job.failures {
+        let _ = writeln!(text, "    {}: {}", failure.count, printable(&failure.reason));
+        for item in &failure.items {
+            let _ = writeln!(text, "      {}", printable(item));
+        }
+    }
+    text
+}
