@@ -127,8 +127,9 @@ if __name__ == "__main__":
         chromium.press("Restore 3 objects")
         chromium.sees("Done")
         examine(chromium, "job")
-        follow(chromium, "undo")
-        examine(chromium, "undo")
+        follow(chromium, "jobs")
+        chromium.sees("undo:")
+        examine(chromium, "jobs")
         # The server's days last a few seconds.
         chromium.until(lambda: chromium.open(pages["usage"]) or chromium.find_elements("css selector", ".chart"))
         chromium.sees("Within a day\n2.1 MiB")

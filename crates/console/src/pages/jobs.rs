@@ -1,52 +1,29 @@
-//! Undo jobs: the restores of all buckets or of one, and the progress of each.
+//! Undo jobs: the restores of a bucket, and the progress of each.
 
 use super::Outcome;
 use crate::context::Context;
 use crate::failure::{Failure, Result};
+use crate::store::call;
 use crate::store::past::jobs_url;
-use crate::store::{CONCURRENCY, PAGE_ENTRIES, call};
 use crate::url::Url;
 use crate::view::format::{count, time};
 use crate::view::layout::Page;
 use crate::view::{self, Tone, badge};
 use esker_client::api::{Effect, JobState, SkippedPage, UndoJob};
-use futures::future::join_all;
 use maud::{Markup, html};
-use std::cmp::Reverse;
 
 pub(super) fn url(bucket: &str, id: u64) -> Url {
     Url::page("job").with("bucket", bucket).with("id", id)
 }
 
 pub(super) async fn list(cx: &Context<'_>) -> Result<Page> {
-    if cx.params.has("bucket") {
-        let bucket = cx.params.bucket()?;
-        let jobs: Vec<_> = cx.store.jobs(bucket).await?.into_iter().map(|job| (bucket, job)).collect();
-        let content = html! { (view::bucket_heading(bucket, "Restores")) div.card { (table(&jobs)) } };
-        return Ok(Page::new(&format!("Restores of {bucket}"), content));
-    }
-    let (buckets, next) = cx.store.bucket_names(cx.params.get("next")).await?;
-    let mut jobs = Vec::new();
-    for buckets in buckets.chunks(CONCURRENCY) {
-        let lists = join_all(buckets.iter().map(|bucket| cx.store.jobs(bucket))).await;
-        for (bucket, list) in buckets.iter().zip(lists) {
-            match list {
-                // Not this user's to see, or deleted meanwhile.
-                Err(failure) if failure.status.is_client_error() => {}
-                list => jobs.extend(list?.into_iter().map(|job| (bucket.as_str(), job))),
-            }
-        }
-    }
-    jobs.sort_by_key(|(_, job)| Reverse(job.created));
-    jobs.truncate(PAGE_ENTRIES);
-    let content = html! {
-        (view::heading("Undo", "Restores of folders and buckets. Open one to pause, cancel or reverse it.", ""))
-        div.card { (table(&jobs)) (view::next_page(next.map(|next| Url::page("undo").with("next", next)))) }
-    };
-    Ok(Page::new("Undo", content))
+    let bucket = cx.params.bucket()?;
+    let jobs = cx.store.jobs(bucket).await?;
+    let content = html! { (view::bucket_heading(bucket, "Restores")) div.card { (table(bucket, &jobs)) } };
+    Ok(Page::new(&format!("Restores of {bucket}"), content))
 }
 
-fn table(jobs: &[(&str, UndoJob)]) -> Markup {
+fn table(bucket: &str, jobs: &[UndoJob]) -> Markup {
     if jobs.is_empty() {
         return view::empty(
             "No restores yet",
@@ -59,7 +36,7 @@ fn table(jobs: &[(&str, UndoJob)]) -> Markup {
                 tr { th { "Job" } th { "State" } th.number.wide { "Objects" } th.wide { "Started" } th.wide { "By" } }
             }
             tbody {
-                @for (bucket, job) in jobs {
+                @for job in jobs {
                     tr {
                         td.name {
                             a href=(url(bucket, job.id)) { (title(job)) } " " span.muted { (bucket) "/" (job.prefix) }

@@ -6,6 +6,7 @@ mod buckets;
 mod cluster;
 mod compare;
 mod deletion;
+mod job_list;
 mod jobs;
 mod metrics;
 mod object;
@@ -69,7 +70,8 @@ async fn show(name: &str, cx: &Context<'_>) -> Result<Page> {
         "object" => object::show(cx).await,
         "compare" => compare::show(cx).await,
         "restore" => restore::show(cx).await,
-        "undo" => jobs::list(cx).await,
+        "undo" if cx.params.has("bucket") => jobs::list(cx).await,
+        "jobs" | "undo" => job_list::show(cx).await,
         "job" => jobs::show(cx).await,
         "usage" => usage::show(cx).await,
         "users" => users::list(cx).await,
@@ -90,6 +92,7 @@ async fn change(name: &str, cx: &Context<'_>) -> Result<Outcome> {
         "browse" => browse::change(cx, action).await,
         "object" => object::change(cx, action).await,
         "restore" => restore::start(cx).await,
+        "jobs" => job_list::change(cx, action).await,
         "job" => jobs::change(cx, action).await,
         "users" | "user" | "group" | "policy" => users::change(cx, action).await,
         "cluster" => cluster::change(cx, action).await,
@@ -101,7 +104,7 @@ async fn change(name: &str, cx: &Context<'_>) -> Result<Outcome> {
 fn section<'a>(name: &'a str, cx: &Context<'_>) -> &'a str {
     match name {
         "user" | "group" | "policy" => "users",
-        "job" => "undo",
+        "job" => "jobs",
         _ if cx.params.has("bucket") => "",
         _ => name,
     }

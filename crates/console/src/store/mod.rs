@@ -33,7 +33,7 @@ const POLICY: Policy = Policy::once(Duration::from_secs(3600));
 /// The gateway, as one session sees it.
 pub(crate) struct Store {
     transport: Arc<SessionTransport>,
-    client: Client,
+    pub(crate) client: Client,
 }
 
 struct SessionTransport {

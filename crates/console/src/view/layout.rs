@@ -9,7 +9,7 @@ use maud::{DOCTYPE, Markup, html};
 /// The main navigation: labels and pages.
 const SECTIONS: [(&str, &str); 6] = [
     ("Buckets", ""),
-    ("Undo", "undo"),
+    ("Jobs", "jobs"),
     ("Usage", "usage"),
     ("Users", "users"),
     ("Cluster", "cluster"),

@@ -1,0 +1,113 @@
+//! The jobs of every kind that the user may see.
+
+use super::{Outcome, jobs};
+use crate::context::Context;
+use crate::failure::{Failure, Result};
+use crate::store::PAGE_ENTRIES;
+use crate::url::Url;
+use crate::view::format::{count, time_text};
+use crate::view::layout::Page;
+use crate::view::{self, Tone, badge};
+use esker_client::api::jobs::{Job, JobStatus};
+use maud::{Markup, html};
+
+const ACTIONS: [(&str, &str); 3] = [("pause", "Pause"), ("resume", "Resume"), ("cancel", "Cancel")];
+
+pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
+    let mut page = cx.store.client.jobs(None, true, cx.params.get("next")).await?;
+    page.sort();
+    let (mut users, cluster): (Vec<&Job>, Vec<&Job>) =
+        page.jobs.iter().partition(|job| job.created.is_some());
+    users.truncate(PAGE_ENTRIES);
+    let is_running = users.iter().any(|job| job.state == JobStatus::Running);
+    let content = html! {
+        (view::heading("Jobs", "Long work on the server. It continues if you close this page.", ""))
+        div.card data-poll[is_running] {
+            (table(cx, &users))
+            (view::next_page(page.next.as_ref().map(|next| Url::page("jobs").with("next", next))))
+        }
+        @if !cluster.is_empty() { (view::card("The cluster’s own jobs", "", &cluster_table(&cluster))) }
+    };
+    Ok(Page::new("Jobs", content))
+}
+
+fn table(cx: &Context<'_>, jobs: &[&Job]) -> Markup {
+    if jobs.is_empty() {
+        return view::empty(
+            "No jobs",
+            "Restoring a folder, emptying or encrypting a bucket, and batch operations run as jobs.",
+        );
+    }
+    html! {
+        table {
+            thead {
+                tr {
+                    th { "Job" } th { "State" } th.number.wide { "Changed" } th.wide { "Started" } th.wide { "By" }
+                    (view::untitled("Actions"))
+                }
+            }
+            tbody {
+                @for job in jobs {
+                    tr {
+                        td.name { (name(job)) " " span.muted { (job.subject()) } }
+                        td.text { (state(job)) (problems(job)) }
+                        td.number.wide { (count(job.changed)) }
+                        td.wide.muted { (time_text(job.created.as_deref().unwrap_or_default())) }
+                        td.wide.muted { (job.creator.as_deref().and_then(|arn| arn.rsplit([':', '/']).next()).unwrap_or_default()) }
+                        td {
+                            @for (action, label) in ACTIONS {
+                                @if job.actions.iter().any(|allowed| allowed == action) {
+                                    (cx.button(&Url::page("jobs").with("id", &job.id).action(action), label))
+                                }
+                            }
+                        }
+                    }
+                }
+            }
+        }
+    }
+}
+
+fn cluster_table(jobs: &[&Job]) -> Markup {
+    html! {
+        table {
+            thead { tr { th { "Job" } th.number { "Waiting" } } }
+            tbody { @for job in jobs { tr { td.name { (job.id) } td.number { (job.remaining.map(count).unwrap_or_default()) } } } }
+        }
+    }
+}
+
+/// An undo job has a page of its own, where it can also be reversed.
+fn name(job: &Job) -> Markup {
+    let undo = job.id.strip_prefix("undo:").and_then(|name| name.split_once(':'));
+    match undo.and_then(|(bucket, number)| Some(jobs::url(bucket, number.parse().ok()?))) {
+        Some(url) => html! { a href=(url) { (job.id) } },
+        None => html! { (job.id) },
+    }
+}
+
+fn state(job: &Job) -> Markup {
+    match job.state {
+        JobStatus::Running => badge(Tone::Plain, "Running"),
+        JobStatus::Paused => badge(Tone::Warning, "Paused"),
+        JobStatus::Done if job.failed > 0 => badge(Tone::Warning, "Done in part"),
+        JobStatus::Done => badge(Tone::Good, "Done"),
+        JobStatus::Cancelled => badge(Tone::Plain, "Cancelled"),
+        JobStatus::Failed => badge(Tone::Warning, "Failed"),
+    }
+}
+
+fn problems(job: &Job) -> Markup {
+    html! {
+        @if let Some(reason) = &job.reason { div.muted { (reason) } }
+        @for failure in &job.failures { div.muted { (count(failure.count)) " left: " (failure.reason) } }
+    }
+}
+
+pub(super) async fn change(cx: &Context<'_>, action: &str) -> Result<Outcome> {
+    if ACTIONS.iter().all(|(known, _)| *known != action) {
+        return Err(Failure::unknown_action());
+    }
+    let job = cx.store.client.steer_job(cx.params.required("id")?, action).await?;
+    Ok(Outcome::done(&format!("The job {} is {}.", job.id, job.state)))
+}
