@@ -26,6 +26,7 @@ mod encryption;
 mod engine_sled;
 mod floods;
 mod health;
+mod jobs;
 mod keys;
 mod large;
 mod lifecycle;
