@@ -7,7 +7,7 @@ use crate::{
     Body, Credentials, Endpoint, Error, Policy, Proxies, Refusal, Request, Transport, TransportError,
 };
 use bytes::Bytes;
-use esker_env::OsDisk;
+use esker_env::{Clock as _, OsDisk, SystemClock};
 use esker_s3::xml::Element;
 use esker_tls::ClientTls;
 use http::header::{HOST, LOCATION, USER_AGENT};
@@ -219,7 +219,12 @@ impl Client {
         let mut prepared = request.attempt(&format!("{endpoint}{}", route.target))?;
         prepared.headers_mut().extend(HeaderValue::try_from(endpoint.authority()).map(|host| (HOST, host)));
         if let Some(credentials) = &self.credentials {
-            credentials.keys().await?.sign(&mut prepared, request.service, &route.region, payload)?;
+            credentials.keys_at(SystemClock::new().now()).await?.sign(
+                &mut prepared,
+                request.service,
+                &route.region,
+                payload,
+            )?;
         }
         // Not signed, because proxies may change it.
         prepared.headers_mut().entry(USER_AGENT).or_insert(HeaderValue::from_static("Esker"));

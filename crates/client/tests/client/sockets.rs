@@ -148,7 +148,7 @@ async fn a_role_is_assumed_again_with_the_current_token_when_its_keys_have_expir
     let (config_file, credentials_file) = (Some(write("config", &config)), Some(write("credentials", "")));
     let flags =
         Overrides { profile: Some("pod".into()), config_file, credentials_file, ..Overrides::default() };
-    let client = flags.resolve_other().unwrap().client().unwrap();
+    let client = flags.resolve_other("--profile").unwrap().client().unwrap();
 
     client.send(get()).await.unwrap();
     write("token", "new\n");

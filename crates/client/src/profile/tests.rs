@@ -71,18 +71,19 @@ fn found(line: &str, default: &str) -> String {
         ..Overrides::default()
     };
     let files = [CONFIG.to_owned(), format!("{CREDENTIALS}{default}")];
-    let target = match (Resolver { flags: &flags, files, environment: &value }).target(Some(LOCAL)) {
-        Ok(target) => target,
+    let resolver = Resolver { flags: &flags, profile_flag: "--profile", files, environment: &value };
+    let (endpoint, sts, source) = match resolver.find(Some(LOCAL)) {
+        Ok(found) => found,
         Err(error) => return error.to_string(),
     };
-    let source = match &target.credentials.0.source {
+    let source = match &source {
         Source::Fixed(Keys { access_key, secret_key, session_token }) => {
             format!("{access_key} {secret_key} {}", session_token.as_deref().unwrap_or("-"))
         }
         Source::Process(line) => format!("`{line}`"),
         Source::Role(role) => format!("{} by {:?} at {}", role.arn, role.token_file, role.sts.endpoint()),
     };
-    format!("{source} {} {}", target.endpoint, target.region)
+    format!("{source} {endpoint} {}", sts.region)
 }
 
 fn check(cases: &[(&str, &str, &str)]) {

@@ -1,9 +1,13 @@
 //! Finds a store and its credentials where the `aws` command finds them. `docs/users.md` gives the order.
 
-use super::config_file::{Section, read_text, section};
-use super::source::{Role, Source};
-use super::{Credentials, Keys};
-use crate::{Client, Endpoint, Error, Policy};
+mod config_file;
+mod source;
+#[cfg(test)]
+mod tests;
+
+use crate::{Client, Credentials, Endpoint, Error, Keys, Policy};
+use config_file::{Section, read_text, section};
+use source::{Role, Source};
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -79,14 +83,15 @@ impl Overrides {
     /// There are no keys, a profile is unknown or incomplete, or a file can't be read. No program is run and no role is
     /// assumed until the first request.
     pub fn resolve(self) -> Result<Target, Error> {
-        let files = self.files()?;
-        Resolver { flags: &self, files, environment: &|name| std::env::var(name).ok() }.target(Some(LOCAL))
+        let (files, environment) = (self.files()?, &|name: &str| std::env::var(name).ok());
+        Resolver { flags: &self, profile_flag: "--profile", files, environment }.target(Some(LOCAL))
     }
 
     /// A second store, such as a backup's. The environment describes the first, so only flags and the profile count.
-    pub fn resolve_other(self) -> Result<Target, Error> {
+    /// `profile_flag` is the flag that names the profile, for messages.
+    pub fn resolve_other(self, profile_flag: &str) -> Result<Target, Error> {
         let files = if self.profile.is_some() { self.files()? } else { Default::default() };
-        Resolver { flags: &self, files, environment: &|_| None }.target(None)
+        Resolver { flags: &self, profile_flag, files, environment: &|_| None }.target(None)
     }
 
     /// The texts of the files of configurations and of credentials.
@@ -107,11 +112,12 @@ impl Overrides {
 
 struct Resolver<'a> {
     flags: &'a Overrides,
+    profile_flag: &'a str,
     files: [String; 2],
     environment: Environment<'a>,
 }
 
-/// Where roles are assumed.
+/// Where roles are assumed. The region and the CAs are the store's.
 struct Sts {
     url: String,
     region: String,
@@ -134,11 +140,16 @@ impl Resolver<'_> {
     }
 
     fn target(&self, default_endpoint: Option<&str>) -> Result<Target, Error> {
+        let (endpoint, Sts { region, ca_file, .. }, source) = self.find(default_endpoint)?;
+        Ok(Target { endpoint, region, ca_file, credentials: Credentials::new(source) })
+    }
+
+    fn find(&self, default_endpoint: Option<&str>) -> Result<(Endpoint, Sts, Source), Error> {
         let flags = self.flags;
         let chosen = flags.profile.clone().or_else(|| self.variable("AWS_PROFILE"));
         let mut profile = match &chosen {
             Some(name) => {
-                self.profile(name, if flags.profile.is_some() { "--profile" } else { "AWS_PROFILE" })?
+                self.profile(name, if flags.profile.is_some() { self.profile_flag } else { "AWS_PROFILE" })?
             }
             None => self.profile("default", "").unwrap_or_default(),
         };
@@ -167,9 +178,9 @@ impl Resolver<'_> {
 
         let sts_url = setting(&["AWS_ENDPOINT_URL_STS"], &["services.sts.endpoint_url"]);
         let url = sts_url.unwrap_or_else(|| sts_of(&endpoint, &region));
-        let sts = Sts { url, region: region.clone(), ca_file: ca_file.clone() };
-        let credentials = Credentials::new(self.source(chosen.as_deref(), &profile, &sts)?);
-        Ok(Target { endpoint, region, ca_file, credentials })
+        let sts = Sts { url, region, ca_file };
+        let source = self.source(chosen.as_deref(), &profile, &sts)?;
+        Ok((endpoint, sts, source))
     }
 
     /// A key, its secret and their token come from the same place. Naming a profile never means the node's root.
@@ -313,7 +324,3 @@ fn sts_of(store: &Endpoint, region: &str) -> String {
 fn incomplete(name: &str) -> Error {
     Error::Config(format!("the profile {name:?} needs both aws_access_key_id and aws_secret_access_key"))
 }
-
-#[cfg(test)]
-#[path = "profile_tests.rs"]
-mod tests;

@@ -1,11 +1,5 @@
 //! The keys that sign requests, and their renewal before they expire.
 
-mod config_file;
-mod profile;
-mod source;
-
-pub use profile::{Overrides, Target};
-
 use crate::{Body, Error};
 use esker_env::{Clock as _, SystemClock};
 use esker_s3::auth::{Service, Signer};
@@ -15,7 +9,6 @@ use esker_types::Timestamp;
 use futures::future::BoxFuture;
 use http::HeaderValue;
 use http::header::CONTENT_LENGTH;
-use source::Source;
 use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -76,13 +69,34 @@ impl fmt::Debug for Keys {
     }
 }
 
+/// Keys, and when they expire.
+pub(crate) type Issued = (Keys, Option<Timestamp>);
+
+/// Where keys come from.
+pub(crate) trait KeySource: fmt::Debug + Send + Sync {
+    fn fetch(&self) -> BoxFuture<'_, Result<Issued, Error>>;
+
+    /// Whether fetching again can return other keys.
+    fn can_renew(&self) -> bool;
+}
+
+impl KeySource for Keys {
+    fn fetch(&self) -> BoxFuture<'_, Result<Issued, Error>> {
+        Box::pin(async { Ok((self.clone(), None)) })
+    }
+
+    fn can_renew(&self) -> bool {
+        false
+    }
+}
+
 /// Fixed keys, or a source of temporary ones. Clones share what was fetched.
 #[derive(Clone, Debug)]
 pub struct Credentials(Arc<Shared>);
 
 #[derive(Debug)]
 struct Shared {
-    source: Source,
+    source: Box<dyn KeySource>,
     /// Locked during a renewal, so that one serves all who wait.
     cached: Mutex<Option<Cached>>,
     /// The server has called the cached keys expired, whatever our clock says.
@@ -98,21 +112,18 @@ struct Cached {
 
 impl From<Keys> for Credentials {
     fn from(keys: Keys) -> Credentials {
-        Credentials::new(Source::Fixed(keys))
+        Credentials::new(keys)
     }
 }
 
 impl Credentials {
-    fn new(source: Source) -> Credentials {
+    pub(crate) fn new(source: impl KeySource + 'static) -> Credentials {
+        let source = Box::new(source);
         Credentials(Arc::new(Shared { source, cached: Mutex::default(), is_invalid: AtomicBool::new(false) }))
     }
 
-    /// Keys that are valid now. Boxed, because a role's keys are fetched by a client with credentials of its own.
-    pub(crate) fn keys(&self) -> BoxFuture<'_, Result<Keys, Error>> {
-        Box::pin(self.keys_at(SystemClock::new().now()))
-    }
-
-    async fn keys_at(&self, now: Timestamp) -> Result<Keys, Error> {
+    /// Keys that are valid at this time.
+    pub(crate) async fn keys_at(&self, now: Timestamp) -> Result<Keys, Error> {
         let mut cached = self.0.cached.lock().await;
         if self.0.is_invalid.swap(false, Ordering::Relaxed) {
             *cached = None;
@@ -139,43 +150,6 @@ impl Credentials {
     /// Drops the cached keys, and returns whether others can be fetched.
     pub(crate) fn invalidate(&self) -> bool {
         self.0.is_invalid.store(true, Ordering::Relaxed);
-        !matches!(self.0.source, Source::Fixed(_))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use esker_s3::times::format_iso8601;
-
-    fn minute(number: u64) -> Timestamp {
-        Timestamp::from_millis(1_800_000_000_000 + number * 60_000)
-    }
-
-    #[tokio::test]
-    async fn keys_are_renewed_before_they_expire_and_outlast_a_failed_renewal() {
-        let dir = tempfile::tempdir().unwrap();
-        let file = dir.path().join("the keys");
-        let write = |text: &str| {
-            let mode = esker_env::Permissions::OwnerOnly;
-            esker_env::write_atomically(&esker_env::OsDisk, &file, text.as_bytes(), mode).unwrap();
-        };
-        let issue = |key: &str, until| {
-            let until = format_iso8601(minute(until));
-            write(&format!(
-                r#"{{"Version":1,"AccessKeyId":"{key}","SecretAccessKey":"s","Expiration":"{until}"}}"#
-            ));
-        };
-        let credentials = Credentials::new(Source::Process(format!("cat '{}'", file.display())));
-        let key_at = async |now| credentials.keys_at(minute(now)).await.map(|keys| keys.access_key).ok();
-
-        issue("first", 60);
-        assert_eq!(key_at(0).await.as_deref(), Some("first"));
-        issue("second", 120);
-        assert_eq!(key_at(54).await.as_deref(), Some("first"));
-        assert_eq!(key_at(56).await.as_deref(), Some("second"));
-        write("out of order");
-        assert_eq!(key_at(119).await.as_deref(), Some("second"));
-        assert_eq!(key_at(120).await, None);
+        self.0.source.can_renew()
     }
 }

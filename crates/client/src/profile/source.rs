@@ -1,10 +1,10 @@
 //! Where keys come from: settings, a program, or a role that STS lets us assume.
 
-use super::Keys;
 use super::config_file::read_text;
-use crate::{Client, Error, Fields as _};
+use crate::credentials::{Issued, KeySource};
+use crate::{Client, Error, Fields as _, Keys};
 use esker_s3::times::parse_iso8601;
-use esker_types::Timestamp;
+use futures::future::BoxFuture;
 use serde::Deserialize;
 use std::path::PathBuf;
 use std::process::Stdio;
@@ -46,9 +46,18 @@ struct ProcessOutput {
     expiration: Option<String>,
 }
 
+impl KeySource for Source {
+    fn fetch(&self) -> BoxFuture<'_, Result<Issued, Error>> {
+        Box::pin(self.issue())
+    }
+
+    fn can_renew(&self) -> bool {
+        !matches!(self, Source::Fixed(_))
+    }
+}
+
 impl Source {
-    /// Keys, and when they expire.
-    pub(super) async fn fetch(&self) -> Result<(Keys, Option<Timestamp>), Error> {
+    async fn issue(&self) -> Result<Issued, Error> {
         match self {
             Source::Fixed(keys) => Ok((keys.clone(), None)),
             Source::Process(line) => {
@@ -73,7 +82,7 @@ impl Source {
 }
 
 impl Role {
-    async fn assume(&self) -> Result<(Keys, Option<Timestamp>), Error> {
+    async fn assume(&self) -> Result<Issued, Error> {
         let token = self.token_file.as_deref().map(|file| {
             read_text(file)?.ok_or_else(|| Error::Config(format!("{} does not exist", file.display())))
         });
@@ -91,7 +100,7 @@ impl Role {
 }
 
 /// Runs a `credential_process`. It shares the terminal, and its output never appears in an error.
-async fn run(line: &str) -> Result<(Keys, Option<Timestamp>), Box<dyn std::error::Error + Send + Sync>> {
+async fn run(line: &str) -> Result<Issued, Box<dyn std::error::Error + Send + Sync>> {
     let words = words(line);
     let (program, arguments) = words.split_first().ok_or("it names no program")?;
     let mut child =
@@ -134,11 +143,44 @@ fn words(line: &str) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
+    use super::*;
+    use crate::Credentials;
+    use esker_s3::times::format_iso8601;
+    use esker_types::Timestamp;
+
+    fn minute(number: u64) -> Timestamp {
+        Timestamp::from_millis(1_800_000_000_000 + number * 60_000)
+    }
+
+    #[tokio::test]
+    async fn keys_are_renewed_before_they_expire_and_outlast_a_failed_renewal() {
+        let dir = tempfile::tempdir().unwrap();
+        let file = dir.path().join("the keys");
+        let write = |text: &str| {
+            let mode = esker_env::Permissions::OwnerOnly;
+            esker_env::write_atomically(&esker_env::OsDisk, &file, text.as_bytes(), mode).unwrap();
+        };
+        let issue = |key: &str, until| {
+            let until = format_iso8601(minute(until));
+            write(&format!(
+                r#"{{"Version":1,"AccessKeyId":"{key}","SecretAccessKey":"s","Expiration":"{until}"}}"#
+            ));
+        };
+        let credentials = Credentials::new(Source::Process(format!("cat '{}'", file.display())));
+        let key_at = async |now| credentials.keys_at(minute(now)).await.map(|keys| keys.access_key).ok();
+
+        issue("first", 60);
+        assert_eq!(key_at(0).await.as_deref(), Some("first"));
+        issue("second", 120);
+        assert_eq!(key_at(54).await.as_deref(), Some("first"));
+        assert_eq!(key_at(56).await.as_deref(), Some("second"));
+        write("out of order");
+        assert_eq!(key_at(119).await.as_deref(), Some("second"));
+        assert_eq!(key_at(120).await, None);
+    }
+
     #[test]
     fn a_command_line_is_split_without_expansion() {
-        assert_eq!(
-            super::words(r#" "/a b/c"  d\ e '' '$f\' "\"\g" "#),
-            ["/a b/c", "d e", "", r"$f\", r#""\g"#]
-        );
+        assert_eq!(words(r#" "/a b/c"  d\ e '' '$f\' "\"\g" "#), ["/a b/c", "d e", "", r"$f\", r#""\g"#]);
     }
 }
