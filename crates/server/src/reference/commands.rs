@@ -16,7 +16,8 @@ All commands of `esker`. `cargo xtask docs` writes this page from the program's 
   refuses a prefix. End a prefix with `/` to select one folder.
 - **`--json`** prints the result as one JSON document on standard output; `esker diff` prints one line for each difference.
   Prompts, progress and errors go to standard error. A command that fails prints a document only if it has a result, such as
-  the keys that an undo skipped. Later releases only add members.
+  the keys that an undo skipped. Later releases only add members. The commands from `admin` to `lifecycle` all take it; the
+  others list it if they do.
 - **`--yes`** skips the confirmation, and is required without a terminal. **`--detach`** returns once a job has started.
 - **Exit codes** are 0 done, 1 refused or failed, 2 wrong usage, 3 no answer. `esker admin` adds 4 for a wrong secret or
   cluster, and 5 for an unknown node. Commands that differ say so in their help.
