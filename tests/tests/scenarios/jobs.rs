@@ -49,7 +49,7 @@ async fn encrypting_a_bucket_survives_a_killed_terminal_and_a_killed_node() {
         command(&server, ROOT, &format!("admin key encrypt {name}")).spawn().expect("it starts");
     let begun = eventually("the job begins", Duration::from_secs(60), || {
         let page = send(&server, Request::new("GET", &format!("/_esker/Jobs?action=list&bucket={name}")));
-        let job = serde_json::from_slice::<Value>(&page.body).map_err(|_| page.text())?["jobs"][0].take();
+        let job = serde_json::from_slice::<Value>(&page.body).map_err(|_| page.text())?["jobs"][0].clone();
         if job["changed"].as_u64() > Some(0) { Ok(job) } else { Err(job.to_string()) }
     });
     terminal.kill().and_then(|()| terminal.wait()).expect("it is ours");
