@@ -25,6 +25,11 @@ const REQUIRED: &[&str] = &[
     "version expired",
     "version expired after its retention",
     "version kept by a legal hold",
+    "undo done",
+    "undo of several batches",
+    "undo overtaken by a write",
+    "gateway killed in a job",
+    "version encrypted by a job",
 ];
 
 /// How often the runs of a sweep reached each required event.

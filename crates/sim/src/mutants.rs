@@ -2,8 +2,8 @@
 
 use async_trait::async_trait;
 use clap::ValueEnum;
-use esker_index::command::{CommandBody, DataCommand, Guard, ObjectCommand};
-use esker_index::outcome::{Done, Outcome};
+use esker_index::command::{CommandBody, DataCommand, Guard, ObjectCommand, UndoCommand};
+use esker_index::outcome::{Done, Outcome, Refusal};
 use esker_index::query::{Answer, FindUnheld, Query};
 use esker_rpc::testing::Delegate;
 use esker_rpc::{
@@ -39,6 +39,10 @@ pub enum Mutant {
     ExpireEarly,
     /// Lifecycle rules count days that outlast the run.
     ExpireNever,
+    /// Each batch of an undo job leaves out its last key.
+    SkipUndoKeys,
+    /// The job that encrypts a bucket takes versions for removed that are not.
+    SkipEncryption,
 }
 
 /// Blobs whose late replicas are kept secret.
@@ -119,7 +123,7 @@ impl Metadata for SweepHeld {
     }
 }
 
-/// A metadata layer that drops part of what newer format levels keep.
+/// A metadata layer that drops part of what gateways propose.
 pub struct Forgetful {
     /// The right one.
     pub metadata: Arc<dyn Metadata>,
@@ -136,6 +140,13 @@ impl Metadata for Forgetful {
             }
             (Mutant::ForgetLocks, CommandBody::Object(ObjectCommand::PutObject(put))) => {
                 put.attachments.lock = VersionLock::default();
+            }
+            (Mutant::SkipUndoKeys, CommandBody::Undo(UndoCommand::UndoBatch(batch))) => {
+                batch.undo.keys.pop();
+                batch.effects.pop();
+            }
+            (Mutant::SkipEncryption, body) if matches!(body.unguarded(), CommandBody::Encryption(_)) => {
+                return Ok(Err(Refusal::NoSuchVersion));
             }
             (Mutant::ForgetRemovals, body @ CommandBody::Object(ObjectCommand::DeleteObject(_)))
                 if self.level(group) >= FormatLevel::Four =>

@@ -9,5 +9,5 @@ mod work;
 
 pub use read::{Portion, Unread};
 pub use removal::Remembered;
-pub use session::{BUCKET, LISTED_MAX, Session, WriteOptions, key};
+pub use session::{BUCKET, LISTED_MAX, Session, WriteOptions, is_client, key};
 pub use work::{Work, work};

@@ -38,6 +38,11 @@ pub fn key(number: u64) -> ObjectKey {
     ObjectKey::parse(format!("key-{number}")).expect("a good key")
 }
 
+/// Whether a client wrote a version, and not a job. Versions have authors from format level 3 on.
+pub fn is_client(version: &VersionEntry) -> bool {
+    version.record.author.as_ref().is_some_and(|author| author.starts_with(AUTHOR))
+}
+
 /// Access to one bucket.
 #[derive(Clone)]
 pub struct Session {

@@ -1,9 +1,11 @@
 //! What goes wrong: chosen by the seed, one fault after the other, several at a time, each of which ends.
 
+mod ambush;
 mod disks;
 mod kinds;
 mod slow_bodies;
 
+pub use ambush::Ambush;
 pub use disks::Illness;
 pub use kinds::{Fault, Harm, draw};
 pub use slow_bodies::SlowBodies;
@@ -13,6 +15,7 @@ use esker_env::{Random as _, SeededRandom};
 use esker_types::NodeState;
 use std::cell::Cell;
 use std::rc::Rc;
+use std::sync::PoisonError;
 use std::time::Duration;
 
 /// A drain takes so many times as long as another fault, since data has to move.
@@ -69,6 +72,16 @@ impl Trouble {
         let over: Vec<(Duration, Fault)> = over;
         for (_, fault) in over {
             self.end(cluster, &fault);
+        }
+        for at in 0..cluster.gateways.len() {
+            let kill_at = &cluster.gateways[at].kill_at;
+            let is_due =
+                kill_at.lock().unwrap_or_else(PoisonError::into_inner).take_if(|due| *due <= now).is_some();
+            if is_due {
+                cluster.note(format_args!("--- gateway {at} is killed in a job"));
+                cluster.oracle.saw("gateway killed in a job");
+                cluster.bounce_gateway(at);
+            }
         }
         if now < self.next {
             return;

@@ -1,12 +1,19 @@
-//! A key ring whose key becomes active while clients write. From then on every new object must be encrypted.
+//! A key ring whose key becomes active while clients write. From then on every new object must be encrypted, and
+//! a job encrypts the earlier ones.
 
-use crate::clients::Session;
+use super::job_client::JobClient;
+use super::undo;
+use crate::clients::{self, Session};
 use crate::world::gateway::{Gateway, PAUSE, await_level};
+use esker_client::api::jobs::Job;
 use esker_index::command::ChangeIdentities;
+use esker_index::query::VersionEntry;
+use esker_index::records::{VersionBody, VersionRecord};
 use esker_objects::identities::Changed;
 use esker_s3::S3Error;
 use esker_seal::{CipherKey, KeyRing};
 use esker_types::FormatLevel;
+use futures::future::join_all;
 use std::sync::Arc;
 use tokio::time::sleep;
 
@@ -42,4 +49,43 @@ pub(super) async fn run(host: &Gateway, session: &Session) {
     }
     host.note("the key is active");
     host.oracle.key_is_active();
+    await_level(session, FormatLevel::Five).await;
+    // Versions that an undo restores share their data. Hundreds of them would take too long.
+    let has_few_undone = scale.features.undo_keys.is_some_and(|keys| keys == undo::FEW_KEYS);
+    let buckets = [Some(clients::BUCKET), has_few_undone.then_some(undo::BUCKET)].into_iter().flatten();
+    join_all(buckets.map(async |name| encrypt(host, &session.in_bucket(name)).await)).await;
+}
+
+/// Encrypts a bucket by a job. Afterwards every version that it had is encrypted, and otherwise the same. That the versions
+/// still have their bytes shows whenever they are read.
+async fn encrypt(host: &Gateway, session: &Session) {
+    let (bucket, jobs) = (&session.bucket, JobClient::new(host, session));
+    let before = host.retry(async || session.versions().await).await;
+    loop {
+        let Job { id, changed, failed, failures, .. } = jobs.run("encrypt").await;
+        host.note(format_args!("{id} of {bucket} has ended: {changed} changed, failed: {failures:?}"));
+        // It reports the versions that no replica delivered, and an operator then runs it again.
+        if failed == 0 {
+            break;
+        }
+        host.oracle.saw("encryption repeated");
+    }
+    let after = host.retry(async || session.versions().await).await;
+    for was in before.iter().filter(|version| version.record.object().is_some()) {
+        let Some(is) = after.iter().find(|version| version.sequence == was.sequence) else { continue };
+        if is.record.envelope().is_none() || without_data(is) != without_data(was) {
+            host.oracle.wrong(format!("{bucket} was encrypted, and {was:?} became {is:?}"));
+        } else if was.record.envelope().is_none() {
+            host.oracle.saw("version encrypted by a job");
+        }
+    }
+}
+
+/// What encryption must leave as it is.
+fn without_data(version: &VersionEntry) -> VersionRecord {
+    let mut record = version.record.clone();
+    if let VersionBody::Object(object) = &mut record.body {
+        (object.manifest, object.envelope) = (None, None);
+    }
+    record
 }

@@ -5,6 +5,8 @@
 
 pub mod encryption;
 pub mod expiry;
+mod job_client;
+pub mod undo;
 
 use crate::clients::Session;
 use crate::world::gateway::{Gateway, Phase};
@@ -14,6 +16,6 @@ const CLIENT: u32 = u32::MAX - 1;
 
 /// Runs the scenarios that the seed chose, until clients are told to stop and the last job has ended.
 pub async fn run(host: &Gateway, session: &Session) {
-    tokio::join!(encryption::run(host, session), expiry::run(host, session));
+    tokio::join!(encryption::run(host, session), expiry::run(host, session), undo::run(host, session));
     host.enter(Phase::Done);
 }

@@ -81,6 +81,7 @@ impl Cluster {
                 random: random.fork(),
                 go_on: goes_on.clone(),
                 phase: Mutex::new(Phase::Starting),
+                kill_at: Mutex::new(None),
             })
         };
         let gateways = (0..scale.gateways).map(|number| gateway(number, scale.clients)).collect();

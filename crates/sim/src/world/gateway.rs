@@ -6,7 +6,7 @@ use super::machine::cluster;
 use super::plan::{Plan, Versioning};
 use crate::clients::content::INLINE_BYTES_MAX;
 use crate::clients::{BUCKET, Session, Work, work};
-use crate::faults::SlowBodies;
+use crate::faults::{Ambush, SlowBodies};
 use crate::mutants::{ForgetLate, Forgetful, Mutant};
 use crate::oracle::Oracle;
 use crate::scenarios::encryption;
@@ -16,6 +16,7 @@ use esker_cluster::{
     TopologyWatcher, ViewHandle,
 };
 use esker_env::{Random as _, SeededRandom};
+use esker_jobs::{Jobs, Pacer, UserJobComponents};
 use esker_objects::identities::NoIdentityKey;
 use esker_objects::{Components, Objects, Settings};
 use esker_rpc::{BlobStore, Metadata};
@@ -53,6 +54,8 @@ pub struct Gateway {
     pub go_on: watch::Receiver<bool>,
     /// How far it has come.
     pub phase: Mutex<Phase>,
+    /// When an [`Ambush`] wants it killed.
+    pub kill_at: Mutex<Option<Duration>>,
 }
 
 /// How far a gateway has come.
@@ -97,6 +100,9 @@ impl Gateway {
 /// Runs the gateway until the simulation ends.
 pub async fn run(gateway: Arc<Gateway>) -> turmoil::Result {
     let Reach { session, .. } = reach(&gateway)?;
+    if gateway.plan.scale.features.has_jobs() {
+        Jobs::new(&CancellationToken::new()).start_for_users(job_components(&session));
+    }
     if gateway.phase() == Phase::Starting {
         await_level(&session, gateway.plan.scale.first_level).await;
         gateway.retry(async || session.create(None).await).await;
@@ -116,6 +122,16 @@ pub async fn run(gateway: Arc<Gateway>) -> turmoil::Result {
     tokio::join!(join_all(clients), encryption::register(&gateway, &session));
     gateway.enter(Phase::Done);
     std::future::pending().await
+}
+
+/// What a gateway's jobs work with. Batch jobs would need its HTTP service.
+pub fn job_components(session: &Session) -> UserJobComponents {
+    UserJobComponents {
+        objects: session.objects.clone(),
+        local: None,
+        removal_log: None,
+        pacer: Pacer::default(),
+    }
 }
 
 /// Waits until the process has heard of a format level. The replies to its topology watcher carry it.
@@ -161,6 +177,7 @@ pub fn reach(gateway: &Arc<Gateway>) -> turmoil::Result<Reach> {
         }
     }
     if gateway.clients > 0 {
+        metadata = Arc::new(Ambush { metadata, gateway: gateway.clone() });
         storage = Arc::new(SlowBodies { blobs: storage, gateway: gateway.clone() });
     }
     let settings = Settings {

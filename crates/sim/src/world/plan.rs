@@ -2,7 +2,7 @@
 
 use crate::clients;
 use crate::mutants::Mutant;
-use crate::scenarios::expiry;
+use crate::scenarios::{expiry, undo};
 use crate::watch::Watch;
 use esker_env::{Random, SeededRandom};
 use esker_rpc::grpc::RemoteMetadata;
@@ -40,6 +40,8 @@ pub struct Features {
     pub large_upload: bool,
     /// Whether a bucket has lifecycle rules.
     pub lifecycle: bool,
+    /// How many keys the bucket has that undo jobs take back; none if there is no such bucket.
+    pub undo_keys: Option<u64>,
 }
 
 impl Features {
@@ -49,12 +51,28 @@ impl Features {
             key_percent: (seed % 2 == 1).then(|| u32::try_from(random.below(70)).unwrap_or(0)),
             large_upload: seed % 7 == 2,
             lifecycle: seed % 3 == 2,
+            undo_keys: (seed % 3 == 1).then_some(if seed % 12 == 4 {
+                undo::MANY_KEYS
+            } else {
+                undo::FEW_KEYS
+            }),
         }
+    }
+
+    /// Whether any job runs on gateways.
+    pub fn has_jobs(&self) -> bool {
+        self.key_percent.is_some() || self.undo_keys.is_some()
     }
 
     /// The names of all buckets.
     pub fn buckets(&self) -> impl Iterator<Item = &'static str> {
-        [Some(clients::BUCKET), self.lifecycle.then_some(expiry::BUCKET)].into_iter().flatten()
+        [
+            Some(clients::BUCKET),
+            self.lifecycle.then_some(expiry::BUCKET),
+            self.undo_keys.map(|_| undo::BUCKET),
+        ]
+        .into_iter()
+        .flatten()
     }
 }
 

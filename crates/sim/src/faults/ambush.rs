@@ -1,0 +1,52 @@
+//! Kills gateways while they commit a step of a job. A step takes milliseconds, so random faults rarely hit one.
+
+use crate::world::gateway::Gateway;
+use async_trait::async_trait;
+use esker_env::Random as _;
+use esker_index::command::{CommandBody, UndoCommand};
+use esker_index::outcome::Outcome;
+use esker_index::query::{Answer, Query};
+use esker_rpc::{Metadata, MetadataError, Proposal};
+use esker_types::{FormatLevel, GroupId};
+use std::sync::{Arc, PoisonError};
+use std::time::Duration;
+
+/// The kill comes up to so long after the proposal: before it is sent, while it is replicated, or in the next step.
+const DELAY_MILLIS_MAX: u64 = 30;
+
+/// The metadata layer of a gateway whose jobs are watched.
+pub struct Ambush {
+    /// The real one.
+    pub metadata: Arc<dyn Metadata>,
+    /// The gateway to kill.
+    pub gateway: Arc<Gateway>,
+}
+
+#[async_trait]
+impl Metadata for Ambush {
+    async fn propose(&self, group: GroupId, proposal: Proposal) -> Result<Outcome, MetadataError> {
+        let Gateway { random, time, kill_at, .. } = &*self.gateway;
+        let strikes = match proposal.body.unguarded() {
+            CommandBody::Undo(UndoCommand::UndoBatch(_)) => random.chance(1, 3),
+            CommandBody::Encryption(_) => random.chance(1, 30),
+            _ => false,
+        };
+        if strikes {
+            let at = time.elapsed() + Duration::from_millis(random.below(DELAY_MILLIS_MAX));
+            kill_at.lock().unwrap_or_else(PoisonError::into_inner).get_or_insert(at);
+        }
+        self.metadata.propose(group, proposal).await
+    }
+
+    async fn query(&self, group: GroupId, query: Query) -> Result<Answer, MetadataError> {
+        self.metadata.query(group, query).await
+    }
+
+    fn leads(&self, group: GroupId) -> bool {
+        self.metadata.leads(group)
+    }
+
+    fn level(&self, group: GroupId) -> FormatLevel {
+        self.metadata.level(group)
+    }
+}

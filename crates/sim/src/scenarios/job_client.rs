@@ -1,0 +1,86 @@
+//! Starts jobs and follows them to their end, as root does with `esker job`.
+
+use crate::clients::Session;
+use crate::world::gateway::{Gateway, PAUSE, job_components};
+use esker_access::{AuthType, SignatureVersion};
+use esker_client::api::jobs::{Job, JobPage, JobStatus};
+use esker_iam::Caller;
+use esker_jobs::{Jobs, UserJobs};
+use esker_objects::Objects;
+use esker_objects::authorize::{Authenticated, Scheme, Sender, SignedBy};
+use esker_objects::jobs::JobApi as _;
+use esker_s3::S3Error;
+use esker_s3::auth::Payload;
+use http::Method;
+use http::request::Parts;
+use std::net::Ipv4Addr;
+use std::sync::{Arc, LazyLock};
+use tokio::time::sleep;
+use tokio_util::sync::CancellationToken;
+
+/// No policy asks for a header.
+static HEAD: LazyLock<Parts> = LazyLock::new(|| http::Request::new(()).into_parts().0);
+
+/// Root, as the sender of a request whose signature was verified just now.
+pub(super) fn root(objects: &Objects) -> Sender<'_> {
+    let now = objects.now();
+    let signed = Authenticated {
+        caller: Arc::new(Caller::root(objects.first_account())),
+        payload: Payload::Unsigned,
+        signed: SignedBy { version: SignatureVersion::V4, auth_type: AuthType::Header, time: Some(now) },
+        access_key: "root".to_owned(),
+    };
+    Sender::new(objects, &HEAD, now, Ipv4Addr::LOCALHOST.into(), Scheme::Https, Some(&signed))
+}
+
+/// The API for the jobs of one bucket.
+pub(super) struct JobClient<'a> {
+    host: &'a Gateway,
+    session: &'a Session,
+    api: UserJobs,
+}
+
+impl<'a> JobClient<'a> {
+    pub(super) fn new(host: &'a Gateway, session: &'a Session) -> JobClient<'a> {
+        // The runner is stopped from the start, so that jobs are left to the gateways that fail.
+        let stopped = CancellationToken::new();
+        stopped.cancel();
+        JobClient { host, session, api: Jobs::new(&stopped).start_for_users(job_components(session)) }
+    }
+
+    async fn call(&self, method: Method, query: &str) -> Result<String, S3Error> {
+        self.api.answer(&root(&self.session.objects), &method, query).await
+    }
+
+    /// Starts a job, and returns it once it has ended.
+    pub(super) async fn run(&self, kind: &str) -> Job {
+        let job = async |method: Method, query: String| -> Job {
+            let reply = self.host.retry(async || self.call(method.clone(), &query).await).await;
+            serde_json::from_str(&reply).expect("the API replies with a job")
+        };
+        let started =
+            job(Method::POST, format!("action=start&kind={kind}&bucket={}", self.session.bucket)).await;
+        self.await_end(kind).await;
+        job(Method::GET, format!("action=show&id={}", started.id)).await
+    }
+
+    /// Waits until all jobs of a kind have ended. There are several if the outcome of a start was unknown.
+    pub(super) async fn await_end(&self, kind: &str) {
+        let list = format!("action=list&bucket={}", self.session.bucket);
+        loop {
+            sleep(2 * PAUSE).await;
+            let reply = self.host.retry(async || self.call(Method::GET, &list).await).await;
+            let JobPage { mut jobs, .. } = serde_json::from_str(&reply).expect("the API replies with a page");
+            jobs.retain(|job| job.kind == kind);
+            if jobs.is_empty() {
+                return;
+            }
+            // A job pauses itself when a disk is full or fails.
+            for Job { id, reason, .. } in jobs.iter().filter(|job| job.state == JobStatus::Paused) {
+                let resumed = self.call(Method::POST, &format!("action=resume&id={id}")).await.map(drop);
+                self.host.note(format_args!("{id} is resumed after {reason:?}: {resumed:?}"));
+                self.host.oracle.saw("job resumed");
+            }
+        }
+    }
+}
