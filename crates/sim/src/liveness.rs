@@ -1,6 +1,6 @@
 //! When nothing fails any more, all becomes well: in bounded time, and nothing is missing.
 
-use crate::clients::content::value_of;
+use crate::clients::content::{INLINE_BYTES_MAX, value_of};
 use crate::clients::{Portion, Remembered, Session, Unread, key};
 use crate::oracle::{Attempt, Oracle, Told};
 use crate::scenarios::expiry;
@@ -191,6 +191,9 @@ async fn read(session: &Session, version: &VersionEntry) -> Result<Vec<(BlobId, 
     match session.get(&version.key, Some(version.record.id), Portion::Whole).await {
         Ok(ReadOutcome::Found(value, _)) if value == value_of(object) => {}
         other => return Err(format!("{version:?} was read as {other:?}")),
+    }
+    if object.parts.is_none() && object.size <= INLINE_BYTES_MAX as u64 {
+        return Ok(Vec::new());
     }
     session.blobs_of(&version.key, version.record.id).await.map_err(text)
 }
