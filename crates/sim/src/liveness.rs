@@ -8,9 +8,9 @@ use crate::world::clock::SimTime;
 use crate::world::gateway::Reach;
 use crate::world::plan::{Ending, Scale, Versioning};
 use esker_checker::ReadOutcome;
-use esker_index::query::{GetGroupSummary, GetUsage, GroupSummary, VersionEntry};
+use esker_index::query::{GetGroupSummary, GetUsage, VersionEntry};
 use esker_objects::upload::Upload;
-use esker_types::{BlobId, FormatLevel, GroupId, ObjectKey};
+use esker_types::{BlobId, FormatLevel, GroupId, NodeId, ObjectKey};
 use futures::{StreamExt as _, TryStreamExt as _};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -122,7 +122,7 @@ async fn eventually(
     }
 }
 
-/// What moves or is to be repaired, upgraded or counted, if anything.
+/// What moves or is to be upgraded or counted, if anything.
 async fn work_left(reach: &Reach) -> Result<Option<String>, String> {
     let view = reach.views.refresh().await.map_err(|error| error.to_string())?;
     if let Some(state) = view.placements().iter().find(|state| state.moves()) {
@@ -140,11 +140,7 @@ async fn work_left(reach: &Reach) -> Result<Option<String>, String> {
     if level < FormatLevel::NEWEST || !matches!(&usage, Ok(Some(usage)) if usage.is_complete) {
         return Ok(Some(format!("the upgrade: level {level}, {usage:?}")));
     }
-    match metadata.ask(GroupId::DIRECTORY, GetGroupSummary).await {
-        Ok(GroupSummary { repairs: 0, .. }) => Ok(None),
-        Ok(summary) => Ok(Some(format!("{summary:?}"))),
-        Err(error) => Err(error.to_string()),
-    }
+    Ok(None)
 }
 
 /// The parts of abandoned uploads are on every node that should have them. Then they become garbage.
@@ -202,25 +198,47 @@ fn text(error: impl std::fmt::Display) -> String {
     error.to_string()
 }
 
+/// Waits for repairs only while one of these blobs is missing. A repair of garbage stays listed for a minute, until the garbage
+/// is reclaimed, and to wait for that would triple the length of a run.
 async fn every_replica_has(reach: &Reach, blobs: &BTreeMap<BlobId, u64>) -> Result<(), String> {
-    let view = reach.views.refresh().await.map_err(|error| error.to_string())?;
-    for (blob, length) in blobs {
-        let state = view.placement_of(*blob).ok_or("blobs have no places")?;
-        for node in &state.replicas {
-            let storage = reach.nodes.get(&view, *node).map_err(|error| error.to_string())?;
-            let stat = storage.stat(&[*blob]).await.map_err(|error| format!("{node}: {error}"))?;
-            if stat != [Some(*length)] {
-                return Err(format!("node {node} should have {blob:?} of {length} bytes, and has {stat:?}"));
-            }
+    let begin = Instant::now();
+    loop {
+        let summary =
+            reach.session.objects.metadata.ask(GroupId::DIRECTORY, GetGroupSummary).await.map_err(text)?;
+        let Some(missing) = missing_replica(reach, blobs).await? else { return Ok(()) };
+        if summary.repairs == 0 || begin.elapsed() >= REST_LIMIT {
+            return Err(format!("{missing}; {} repairs are listed", summary.repairs));
         }
+        sleep(4 * PAUSE).await;
     }
-    Ok(())
 }
 
-/// Garbage, or a blob on a node that should not have it, if there is any.
+async fn missing_replica(reach: &Reach, blobs: &BTreeMap<BlobId, u64>) -> Result<Option<String>, String> {
+    let view = reach.views.refresh().await.map_err(text)?;
+    let mut wanted = BTreeMap::<NodeId, Vec<BlobId>>::new();
+    for blob in blobs.keys() {
+        let state = view.placement_of(*blob).ok_or("blobs have no places")?;
+        state.replicas.iter().for_each(|node| wanted.entry(*node).or_default().push(*blob));
+    }
+    for (node, wanted) in wanted {
+        let storage = reach.nodes.get(&view, node).map_err(text)?;
+        let lengths = storage.stat(&wanted).await.map_err(|error| format!("{node}: {error}"))?;
+        if let Some((blob, found)) =
+            wanted.iter().zip(lengths).find(|(blob, found)| *found != Some(blobs[blob]))
+        {
+            return Ok(Some(format!(
+                "node {node} should have {blob:?} of {} bytes, and has {found:?}",
+                blobs[blob]
+            )));
+        }
+    }
+    Ok(None)
+}
+
+/// Garbage, a repair, or a blob on a node that should not have it, if there is any.
 async fn left_over(reach: &Reach, blobs: &BTreeMap<BlobId, u64>) -> Result<Option<String>, String> {
     match reach.session.objects.metadata.ask(GroupId::DIRECTORY, GetGroupSummary).await {
-        Ok(summary) if summary.garbage_entries == 0 && summary.garbage_bytes == 0 => {}
+        Ok(summary) if (summary.garbage_entries, summary.garbage_bytes, summary.repairs) == (0, 0, 0) => {}
         other => return Ok(Some(format!("{other:?}"))),
     }
     let view = reach.views.refresh().await.map_err(|error| error.to_string())?;

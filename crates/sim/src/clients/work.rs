@@ -137,6 +137,9 @@ impl Work {
         let value = if is_large { large(self.oracle().new_value()) } else { self.oracle().new_value() };
         let prepared = timeout(PATIENCE, self.session.prepare(key, value, options)).await.ok()?;
         self.note(format_args!("{key} has an upload of {value}: {:?}", prepared.as_ref().map(drop)));
+        if is_large && prepared.is_err() {
+            self.gateway.plan.return_large_upload();
+        }
         let upload = prepared.inspect_err(|error| self.check_for_loss(value, error)).ok()?;
         if !is_large && self.random.chance(1, 4) {
             self.abort(&upload).await;

@@ -168,9 +168,14 @@ pub struct Plan {
 }
 
 impl Plan {
-    /// True for at most one client of a run, who then makes the large upload.
+    /// True for one client at a time, who then makes the large upload.
     pub fn take_large_upload(&self) -> bool {
         self.large_upload.swap(false, Ordering::Relaxed)
+    }
+
+    /// The large upload failed, and is left to the next client.
+    pub fn return_large_upload(&self) {
+        self.large_upload.store(true, Ordering::Relaxed);
     }
 
     /// The metadata layer as somebody reaches it who has no replica.
