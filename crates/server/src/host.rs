@@ -32,5 +32,6 @@ fn reset_root_keys(data_dir: &Path) -> Result<(MadeKeys, PathBuf), String> {
     // Held until the end, so that the node can't start meanwhile.
     let _lock = DataDir::open(&OsDisk, data_dir, &OsRandom).map_err(|error| error.to_string())?;
     let keys = root::generate(&OsDisk, data_dir, &OsRandom).map_err(|error| error.to_string())?.keys;
+    root::clear_corrupt_record(&OsDisk, data_dir).map_err(|error| error.to_string())?;
     Ok((MadeKeys { access_key: keys.access_key, secret_key: keys.secret_key }, root::path(data_dir)))
 }

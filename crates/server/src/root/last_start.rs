@@ -83,6 +83,14 @@ impl LastStart {
     }
 }
 
+/// Replaces a corrupt record, so that the next start takes its keys as newly set.
+pub(crate) fn clear_corrupt_record(disk: &dyn Disk, data_dir: &Path) -> Result<(), DiskError> {
+    match LastStart::read(disk, data_dir)? {
+        LastStart::Corrupt => write_atomically(disk, &data_dir.join(FILE), &[], Permissions::OwnerOnly),
+        LastStart::Unknown | LastStart::Gave(_) => Ok(()),
+    }
+}
+
 fn checksum(bytes: &[u8]) -> [u8; CHECKSUM_BYTES] {
     let digest = Sha256::digest(bytes);
     std::array::from_fn(|at| digest[at])

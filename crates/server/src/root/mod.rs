@@ -11,6 +11,7 @@ mod settle;
 #[cfg(test)]
 mod tests;
 
+pub(crate) use last_start::clear_corrupt_record;
 pub(crate) use local::{OwnKeys, RootError, Source, generate, own, path};
 pub(crate) use row::{RootRow, read_row};
 pub(crate) use settle::{Agreement, Settling};

@@ -107,6 +107,11 @@ impl Settling {
                 _ => Agreement::Cluster(access_keys()),
             },
             Decision::Ignored => {
+                if last == LastStart::Corrupt {
+                    tracing::error!(
+                        "root-keys.given is corrupt, so changed root keys can't be told from retired ones"
+                    );
+                }
                 tracing::warn!(
                     in_force = access_keys().join(", "),
                     "the root keys in this node's settings are ignored: the cluster has others since they were set. To make them \

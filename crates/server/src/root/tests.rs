@@ -111,4 +111,7 @@ fn a_corrupt_record_of_the_last_start_revives_no_retired_keys() {
         assert_eq!(after("a", "", &last, Some("b")), "ignored", "{bytes:?}");
         assert_eq!(after("b", "", &last, Some("b")), "b");
     }
+    super::clear_corrupt_record(&disk, dir).unwrap();
+    let last = LastStart::read(&disk, dir).unwrap();
+    assert_eq!(after("c", "", &last, Some("b")), "b- c", "a reset takes effect");
 }
