@@ -4,7 +4,7 @@
 //! A node that lost a disk does not know by itself what was on it. What belongs on the node is on others, as far as its
 //! acknowledgement was not the only one that counted; so it compares itself with all of them, and says when it has.
 
-use crate::storage::StorageError;
+use crate::storage::{GroupFilter, StorageError};
 use async_trait::async_trait;
 use esker_types::BlobId;
 use std::fmt::Debug;
@@ -24,8 +24,8 @@ pub trait Losses: Debug + Send + Sync + 'static {
     /// known. Durable on return. A later loss is not touched.
     async fn made_up(&self, loss: Loss) -> Result<(), StorageError>;
 
-    /// Up to `limit` blobs that this node has only on disks that are out of use.
-    async fn stranded(&self, _limit: usize) -> Result<Vec<BlobId>, StorageError> {
+    /// Up to `limit` blobs of these groups that this node has only on disks that are out of use.
+    async fn stranded(&self, _groups: GroupFilter, _limit: usize) -> Result<Vec<BlobId>, StorageError> {
         Ok(Vec::new())
     }
 }

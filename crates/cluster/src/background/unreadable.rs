@@ -7,7 +7,7 @@ use crate::view::ClusterView;
 use esker_index::command::RecordLoss;
 use esker_index::query::{GetLoss, ListUnreadable};
 use esker_index::records::LossState;
-use esker_rpc::Proposer;
+use esker_rpc::{GroupFilter, Proposer};
 use esker_types::{BlobId, FormatLevel, GroupId};
 
 /// Records a blob of which every replica is missing or corrupt. Returns whether that needs attention, which it does unless
@@ -59,10 +59,11 @@ impl TaskContext {
     /// Records blobs that went with a disk and that no peer could deliver. The node forgets the disk later, and the status
     /// must not turn healthy by that. A sample is enough, since `esker accept-loss` makes the complete list.
     pub(super) async fn record_stranded(&self, view: &ClusterView) -> Result<(), Interrupted> {
-        let mut stranded = self.losses.stranded(RecordLoss::BLOBS_MAX).await?;
+        let Some(of) = view.group_count() else { return Ok(()) };
         // Blobs of placement groups that have moved away were not fetched, and are not missed.
-        stranded
-            .retain(|blob| view.placement_of(*blob).is_some_and(|state| state.replicas.contains(&self.node)));
+        let own = view.placements().iter().filter(|state| state.replicas.contains(&self.node));
+        let groups = GroupFilter { of, groups: own.map(|state| state.group).collect() };
+        let stranded = self.losses.stranded(groups, RecordLoss::BLOBS_MAX).await?;
         for &group in &self.settings.groups {
             let blobs: Vec<BlobId> =
                 stranded.iter().copied().filter(|blob| blob.data.group() == group).collect();

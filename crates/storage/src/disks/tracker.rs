@@ -8,7 +8,7 @@ use super::roster::RosterFile;
 use crate::put::blocking;
 use crate::telemetry;
 use async_trait::async_trait;
-use esker_rpc::{Loss, Losses, StorageError, Wholeness};
+use esker_rpc::{GroupFilter, Loss, Losses, StorageError, Wholeness};
 use esker_types::BlobId;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::watch;
@@ -126,14 +126,20 @@ impl Losses for super::NodeStore {
         Ok(())
     }
 
-    async fn stranded(&self, limit: usize) -> Result<Vec<BlobId>, StorageError> {
+    async fn stranded(&self, groups: GroupFilter, limit: usize) -> Result<Vec<BlobId>, StorageError> {
         self.look(move |units| {
             let mut stranded = Vec::new();
             for unit in units.0.iter().filter(|unit| unit.store().is_none()) {
-                for info in unit.index().list(None, None, limit - stranded.len())?.blobs {
-                    if units.holders(info.blob)?.readable.is_empty() {
-                        stranded.push(info.blob);
+                let mut after = None;
+                while stranded.len() < limit {
+                    let page = unit.index().list(Some(&groups), after, limit - stranded.len())?;
+                    for info in page.blobs {
+                        if units.holders(info.blob)?.readable.is_empty() {
+                            stranded.push(info.blob);
+                        }
                     }
+                    let Some(next) = page.next else { break };
+                    after = Some(next);
                 }
             }
             Ok(stranded)
