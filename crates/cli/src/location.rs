@@ -35,9 +35,20 @@ impl fmt::Display for Location {
     }
 }
 
+/// Parses a location where `BUCKET/$DIR` with an empty variable must not come to mean the whole bucket.
+pub(crate) fn explicit(text: &str) -> Result<Location, String> {
+    let location: Location = text.parse()?;
+    match location.prefix.is_empty() && text.ends_with('/') {
+        true => {
+            Err("the prefix after the slash is empty; for the whole bucket, leave the slash out".to_owned())
+        }
+        false => Ok(location),
+    }
+}
+
 /// Parses the argument of a command that acts on a whole bucket. Ignoring a prefix would widen what the user asked for.
 pub(crate) fn whole_bucket(text: &str) -> Result<String, String> {
-    match text.parse()? {
+    match explicit(text)? {
         Location { bucket, prefix } if prefix.is_empty() => Ok(bucket),
         _ => Err("this command acts on a whole bucket, and takes no prefix".to_owned()),
     }
@@ -47,7 +58,7 @@ pub(crate) fn whole_bucket(text: &str) -> Result<String, String> {
 #[derive(Args)]
 pub(crate) struct LocationArgs {
     /// The bucket, or the keys in it that begin with a prefix
-    #[arg(value_name = LOCATION)]
+    #[arg(value_name = LOCATION, value_parser = explicit)]
     location: Location,
     /// Another way to give the prefix
     #[arg(long, value_name = "PREFIX")]
@@ -80,7 +91,7 @@ mod tests {
             ("photos//s3://x", "/s3://x"),
         ] {
             assert_eq!(text.parse(), Ok(Location { bucket: "photos".to_owned(), prefix: prefix.to_owned() }));
-            assert_eq!(whole_bucket(text).is_ok(), prefix.is_empty(), "{text}");
+            assert_eq!(whole_bucket(text).is_ok(), text == "photos", "{text}");
         }
         for text in ["", "s3://", "/photos", "s3:///photos"] {
             assert!(text.parse::<Location>().is_err(), "{text}");

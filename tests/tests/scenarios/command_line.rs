@@ -286,7 +286,7 @@ fn all_spellings_of_a_location_mean_the_same() {
     let start = last_change(&terminal.server, "photos");
     terminal.put("keep/a", "x");
     for location in
-        ["photos/logs/", "s3://photos/logs/", "photos --prefix logs/", "s3://photos/ --prefix logs/"]
+        ["photos/logs/", "s3://photos/logs/", "photos --prefix logs/", "s3://photos --prefix logs/"]
     {
         terminal.put("logs/a", "x");
         terminal.check(&[
@@ -295,7 +295,7 @@ fn all_spellings_of_a_location_mean_the_same() {
         ]);
     }
     let output = |line: &str, bucket: &str| terminal.run(&line.replace('@', bucket)).success();
-    output("user add anna --policy read-only --bucket @", "s3://photos/");
+    output("user add anna --policy read-only --bucket @", "s3://photos");
     assert!(
         output("policy explain --user anna --action GetObject --resource @/a", "s3://photos")
             .starts_with("anna may do")
@@ -317,6 +317,10 @@ fn all_spellings_of_a_location_mean_the_same() {
         "bucket publish photos/keep/ --prefix logs/",
         "bucket remove photos/keep/ --with-all-versions --yes",
         "bucket empty /photos --yes",
+        "bucket empty photos/ --yes",
+        "bucket remove photos/ --with-all-versions --yes",
+        "bucket publish photos/",
+        "user add ben --policy read-only --bucket photos/",
         "bucket empty photos/keep/",
         "bucket quota photos/keep/ 1",
         "lifecycle pause photos/keep/",

@@ -12,12 +12,11 @@ mod users;
 
 use clap::{Args, Subcommand};
 use esker_types::units::parse_duration;
-use std::convert::Infallible;
 use std::time::Duration;
 
 use crate::Error;
 use crate::context::Context;
-use crate::location::whole_bucket;
+use crate::location::explicit;
 use crate::report::Report;
 use crate::usage::{self, Wanted};
 
@@ -107,8 +106,8 @@ pub(crate) enum KeyCommand {
 }
 
 /// A grant's bucket becomes part of an ARN, so it may also be a pattern or a folder.
-fn granted_bucket(text: &str) -> Result<String, Infallible> {
-    Ok(whole_bucket(text).unwrap_or_else(|_| text.trim_start_matches("s3://").to_owned()))
+fn granted_bucket(text: &str) -> Result<String, String> {
+    explicit(text).map(|location| location.to_string())
 }
 
 fn lifetime(text: &str) -> Result<Duration, String> {
