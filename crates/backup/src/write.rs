@@ -1,7 +1,7 @@
 //! Copies rows and blobs into a repository, skipping what it already has.
 
 use crate::piece::{Cutter, PieceId};
-use crate::{Catalog, Error, Origin, Repository, Row, TRANSFERS, file};
+use crate::{Catalog, Error, FileState, Origin, Repository, Row, TRANSFERS, file};
 use async_trait::async_trait;
 use bytes::Bytes;
 use esker_index::backup::{Inventory, portable};
@@ -39,8 +39,11 @@ impl Repository {
         copied.bytes += blobs.iter().map(|(_, length)| length).sum::<u64>();
         let states = blobs.iter().zip(self.states(blobs).await?);
         let absent = states.filter(|((_, length), state)| *state != file::state_with(*length));
-        let copies = absent.map(|(&(blob, length), _)| async move {
-            let Some(bytes) = source.blob(blob, length).await? else { return Ok((blob, None)) };
+        let copies = absent.map(|(&(blob, length), state)| async move {
+            let Some(bytes) = source.blob(blob, length).await? else {
+                // An archived file is the last copy, not a loss.
+                return Ok((blob, (state == FileState::Archived).then_some(0)));
+            };
             let name = file::blob_name(blob);
             if bytes.len() as u64 != length {
                 return Err(Error::Source(format!("{name} has {} bytes instead of {length}", bytes.len())));
