@@ -163,7 +163,7 @@ fn absent(naming: Naming, key: &ObjectKey) -> S3Error {
 
 impl Objects {
     /// Finds a version, or the current one, without checking any permission.
-    pub async fn find(&self, wanted: Wanted<'_>) -> Result<Found, S3Error> {
+    pub async fn find_unchecked(&self, wanted: Wanted<'_>) -> Result<Found, S3Error> {
         let (bucket, answer) = self.version(&wanted, wanted.key, wanted.version).await?;
         Ok(found(bucket, answer, Naming::of(wanted.version)))
     }

@@ -21,7 +21,7 @@ fn names() -> (BucketName, ObjectKey) {
 async fn current(world: &World) -> Box<FoundObject> {
     let (bucket, key) = names();
     let wanted = Wanted { bucket: &bucket, key: &key, version: None, detail: Detail::Manifest };
-    world.objects.find(wanted).await.unwrap().for_read(&key).unwrap()
+    world.objects.find_unchecked(wanted).await.unwrap().for_read(&key).unwrap()
 }
 
 #[tokio::test]

@@ -88,7 +88,7 @@ impl Session {
         version: Option<VersionId>,
     ) -> Result<Option<Box<FoundObject>>, S3Error> {
         let wanted = Wanted { bucket: &self.bucket, key, version, detail: Detail::Manifest };
-        Ok(match self.objects.find(wanted).await? {
+        Ok(match self.objects.find_unchecked(wanted).await? {
             Found::Object(object) => Some(object),
             Found::Marker(_) | Found::Nothing(_) => None,
         })
