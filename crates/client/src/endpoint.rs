@@ -4,7 +4,6 @@ use crate::Error;
 use http::Uri;
 use http::uri::PathAndQuery;
 use std::fmt;
-use std::net::IpAddr;
 
 /// A server's address. It is shown as a URL without the scheme's default port.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -48,6 +47,8 @@ impl Endpoint {
             Some((Endpoint { is_https, host: host.to_ascii_lowercase(), port }, target))
         };
         split().ok_or_else(|| {
+            // What precedes an @ may be a secret key.
+            let url = url.rsplit_once('@').map_or(url.to_owned(), |(_, rest)| format!("…@{rest}"));
             Error::Config(format!(
                 "the endpoint {url:?} is not a URL such as https://HOST or http://HOST:PORT"
             ))
@@ -71,13 +72,21 @@ impl Endpoint {
         }
     }
 
-    /// Whether a redirect may send a signed request there: by the same scheme, to the same host or within its parent domain.
+    /// Whether a redirect may send a signed request there: by the same scheme, to the same host, a subdomain of it, or from
+    /// one host of Amazon S3 to another. The body and the session token go along.
     pub(crate) fn may_redirect_to(&self, other: &Endpoint) -> bool {
-        let is_name = self.host.trim_matches(['[', ']']).parse::<IpAddr>().is_err();
-        let parent = self.host.find('.').map(|dot| &self.host[dot..]);
-        let parent = parent.filter(|parent| is_name && parent.trim_matches('.').contains('.'));
-        self.is_https == other.is_https
-            && (self.host == other.host || parent.is_some_and(|parent| other.host.ends_with(parent)))
+        let is_within =
+            other.host.strip_suffix(&self.host).is_some_and(|rest| rest.is_empty() || rest.ends_with('.'));
+        self.is_https == other.is_https && (is_within || (self.is_amazon_s3() && other.is_amazon_s3()))
+    }
+
+    /// Other hosts below amazonaws.com belong to its customers.
+    fn is_amazon_s3(&self) -> bool {
+        let Some(rest) = self.host.strip_suffix(".amazonaws.com") else { return false };
+        let mut labels = rest.rsplit('.');
+        let last = labels.next().unwrap_or_default();
+        let is_region = last.ends_with(|c: char| c.is_ascii_digit()) && last.matches('-').count() >= 2;
+        last == "s3" || last.starts_with("s3-") || (is_region && labels.next() == Some("s3"))
     }
 }
 
@@ -116,7 +125,11 @@ mod tests {
     #[test]
     fn redirects_stay_in_the_domain_and_keep_tls() {
         for (from, to, is_allowed) in [
-            ("https://s3.example.net", "https://bucket.s3-eu.example.net", true),
+            ("https://s3.example.net", "https://bucket.s3.example.net", true),
+            ("https://s3.amazonaws.com", "https://bucket.s3-eu-west-1.amazonaws.com", true),
+            ("https://s3.amazonaws.com", "https://bucket.s3.eu-west-1.amazonaws.com", true),
+            ("https://s3.amazonaws.com", "https://s3-1.eu-west-1.elb.amazonaws.com", false),
+            ("https://example.co.uk", "https://other.co.uk", false),
             ("http://10.0.0.1:9000", "http://10.0.0.1:9002", true),
             ("https://s3.example.net", "http://s3.example.net", false),
             ("https://s3.example.net", "https://notexample.net", false),

@@ -39,7 +39,10 @@ impl Proxies {
 fn is_local(host: &str) -> bool {
     match host.trim_matches(['[', ']']).parse::<IpAddr>().map(|ip| ip.to_canonical()) {
         Ok(ip) if ip.is_loopback() || ip.is_unspecified() => true,
-        Ok(IpAddr::V4(ip)) => ip.is_private() || ip.is_link_local(),
+        // The last range is the shared address space (RFC 6598), which pod networks and VPNs use.
+        Ok(IpAddr::V4(ip)) => {
+            ip.is_private() || ip.is_link_local() || matches!(ip.octets(), [100, 64..128, ..])
+        }
         Ok(IpAddr::V6(ip)) => ip.is_unique_local() || ip.is_unicast_link_local(),
         Err(_) => {
             let name = host.trim_end_matches('.');

@@ -166,6 +166,23 @@ impl Resolver<'_> {
             &["AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL"],
             &["services.s3.endpoint_url", "endpoint_url"],
         );
+        let general = setting(&["AWS_ENDPOINT_URL"], &["endpoint_url"]);
+        // Commands call both S3 and IAM. A second store is only asked for S3, and its flag may be an exported variable.
+        let rival = match (default_endpoint, &flags.endpoint_url) {
+            (Some(_), None) => general.as_ref(),
+            (None, flag) => flag.as_ref(),
+            (Some(_), Some(_)) => None,
+        };
+        if let Some((url, rival)) = url.as_ref().zip(rival) {
+            let (one, other) = (Endpoint::parse(url)?, Endpoint::parse(rival)?);
+            if one != other {
+                let remedy =
+                    if default_endpoint.is_some() { "choose one with --endpoint-url" } else { "remove one" };
+                return Err(Error::Config(format!(
+                    "the settings name two endpoints, {one} and {other}; {remedy}"
+                )));
+            }
+        }
         let url = flags.endpoint_url.clone().or(url).or(default_endpoint.map(str::to_owned));
         let endpoint =
             Endpoint::parse(&url.ok_or_else(|| Error::Config("the profile has no endpoint_url".into()))?)?;
@@ -176,7 +193,10 @@ impl Resolver<'_> {
         let ca_file =
             flags.ca_file.clone().or_else(|| setting(&["AWS_CA_BUNDLE"], &["ca_bundle"]).map(PathBuf::from));
 
-        let sts_url = setting(&["AWS_ENDPOINT_URL_STS"], &["services.sts.endpoint_url"]);
+        // A named profile's token must not go to an STS that was exported for another store.
+        let has_own_store = flags.profile.is_some() && profile.contains_key("endpoint_url");
+        let variables: &[&str] = if has_own_store { &[] } else { &["AWS_ENDPOINT_URL_STS"] };
+        let sts_url = setting(variables, &["services.sts.endpoint_url"]);
         let url = sts_url.unwrap_or_else(|| sts_of(&endpoint, &region));
         let sts = Sts { url, region, ca_file };
         let source = self.source(chosen.as_deref(), &profile, &sts)?;
@@ -191,15 +211,15 @@ impl Resolver<'_> {
             return Ok(Source::Fixed(keys));
         }
         let root = flags.root_access_key.clone().zip(flags.root_secret_key.clone());
-        // In a node's pod, an exported token is what its cloud has injected, and is not meant for the store.
+        let name = chosen.unwrap_or("default");
+        let source = self.profile_source(name, profile, sts, 0)?;
+        // Clouds inject their own token into pods, so it is sent to the store only if there are no other credentials.
         let token = exported("AWS_WEB_IDENTITY_TOKEN_FILE").zip(exported("AWS_ROLE_ARN"));
-        if let Some((file, arn)) = token.filter(|_| root.is_none() && !profile.contains_key("source_profile"))
-        {
+        if let Some((file, arn)) = token.filter(|_| source.is_none() && root.is_none()) {
             let name = exported("AWS_ROLE_SESSION_NAME").map(|name| ("role_session_name".to_owned(), name));
             return sts.role(arn, &name.into_iter().collect(), Proof::Token(file.into()));
         }
-        let name = chosen.unwrap_or("default");
-        match (self.profile_source(name, profile, sts, 0)?, root) {
+        match (source, root) {
             (Some(source), _) => Ok(source),
             (None, _) if chosen.is_some() => Err(incomplete(name)),
             (None, Some((access_key, secret_key))) => {

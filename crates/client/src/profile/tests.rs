@@ -101,7 +101,9 @@ fn flags_rank_above_the_named_profile_then_variables_then_the_default_profile_th
         ("", DEFAULT, "D d - http://127.0.0.1:9000 us-east-1"),
         ("AWS_PROFILE= AWS_ACCESS_KEY_ID=", DEFAULT, "D d - http://127.0.0.1:9000 us-east-1"),
         ("EXPORTED ESKER_REGION=own", DEFAULT, "E e et http://exported ap"),
-        ("EXPORTED AWS_REGION=sa AWS_ENDPOINT_URL_S3=http://s3", "", "E e et http://s3 sa"),
+        ("AWS_REGION=sa AWS_DEFAULT_REGION=ap AWS_ENDPOINT_URL_S3=http://s3", DEFAULT, "D d - http://s3 sa"),
+        ("EXPORTED AWS_ENDPOINT_URL_S3=http://s3", "", "the settings name two endpoints"),
+        ("profile=staging AWS_ENDPOINT_URL_S3=http://s3", "", "S s=/+ - http://staging eu"),
         ("AWS_PROFILE=staging", DEFAULT, "S s=/+ - http://staging eu"),
         ("AWS_PROFILE=staging EXPORTED", "", "E e et http://exported ap"),
         ("AWS_PROFILE=keyless EXPORTED", "", "E e et http://exported ap"),
@@ -117,11 +119,13 @@ fn flags_rank_above_the_named_profile_then_variables_then_the_default_profile_th
 #[test]
 fn programs_roles_and_tokens_supply_keys() {
     check(&[
-        ("profile=served", "", "`vault keys` http://s3"),
+        ("profile=served", "", "the settings name two endpoints, http://s3 and http://general"),
+        ("profile=served endpoint=http://s3", "", "`vault keys` http://s3"),
         ("profile=role EXPORTED", "", "R by None at http://exported "),
         ("profile=itself AWS_ENDPOINT_URL_STS=http://sts", "", "R by None at http://sts "),
         ("profile=pod INJECTED", "", "R by Some(\"/token\")"),
-        ("INJECTED root=no", DEFAULT, "W by Some(\"/injected\") at http://127.0.0.1:9000 "),
+        ("INJECTED root=no", DEFAULT, "D d - "),
+        ("INJECTED root=no", "", "W by Some(\"/injected\") at http://127.0.0.1:9000 "),
         ("INJECTED EXPORTED root=no", "", "E e et"),
         ("INJECTED", "", "ROOT root"),
     ]);

@@ -65,6 +65,12 @@ impl Location {
                     .to_owned(),
             );
         }
+        if has_keys && self.backup_profile.is_some() {
+            return Err(
+                "both --backup-profile and ESKER_BACKUP_ACCESS_KEY name the bucket's keys; remove one"
+                    .to_owned(),
+            );
+        }
         let given = Overrides {
             endpoint_url: self.backup_endpoint,
             profile: self.backup_profile,
