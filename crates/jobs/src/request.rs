@@ -32,7 +32,7 @@ pub(crate) fn required<'a>(given: &'a Query, name: &'static str) -> Result<&'a s
 
 pub(crate) fn bucket_name(name: &str) -> Result<BucketName, S3Error> {
     BucketName::parse(name)
-        .map_err(|error| S3Error::message(ErrorCode::InvalidBucketName, format!("{name}: {error}")))
+        .map_err(|error| S3Error::message(ErrorCode::InvalidArgument, format!("{name}: {error}")))
 }
 
 pub(crate) fn no_such_job() -> S3Error {

@@ -1,6 +1,7 @@
 //! `/_esker/Jobs`: the jobs of every kind.
 
-use crate::{Client, Error, Method, Request};
+use crate::{Client, Error, Method, Refusal, Request};
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -116,6 +117,18 @@ fn request(method: Method, action: &str) -> Request {
 }
 
 impl Client {
+    async fn job_call<T: DeserializeOwned>(&self, request: Request) -> Result<T, Error> {
+        self.json(request).await.map_err(|error| match error {
+            // A release without this API takes its path for a bucket's.
+            Error::Refused(refusal) if refusal.code == "InvalidBucketName" => Error::Refused(Refusal {
+                code: "NotImplemented".to_owned(),
+                message: "The server has no API for jobs; upgrade it to use this.".to_owned(),
+                ..refusal
+            }),
+            error => error,
+        })
+    }
+
     /// A page of the jobs that the caller may see, of one bucket or of all.
     pub async fn jobs(
         &self,
@@ -124,22 +137,22 @@ impl Client {
         after: Option<&str>,
     ) -> Result<JobPage, Error> {
         let request = request(Method::GET, "list").query_some("bucket", bucket).query("ended", with_ended);
-        self.json(request.query_some("after", after)).await
+        self.job_call(request.query_some("after", after)).await
     }
 
     /// One job.
     pub async fn job(&self, id: &str) -> Result<Job, Error> {
-        self.json(request(Method::GET, "show").query("id", id)).await
+        self.job_call(request(Method::GET, "show").query("id", id)).await
     }
 
     /// Starts a job of the kind `encrypt`, `rewrap` or `empty`.
     pub async fn start_job(&self, kind: &str, parameters: &[(&str, &str)]) -> Result<Job, Error> {
         let start = request(Method::POST, "start").query("kind", kind);
-        self.json(parameters.iter().fold(start, |start, (name, value)| start.query(name, value))).await
+        self.job_call(parameters.iter().fold(start, |start, (name, value)| start.query(name, value))).await
     }
 
     /// Carries out one of a job's [`actions`](Job::actions).
     pub async fn steer_job(&self, id: &str, action: &str) -> Result<Job, Error> {
-        self.json(request(Method::POST, action).query("id", id)).await
+        self.job_call(request(Method::POST, action).query("id", id)).await
     }
 }
