@@ -84,6 +84,7 @@ impl SharedKind for Counting {
         let began = Began { node: self.node, job: *id, millis: self.start.elapsed().as_millis() };
         self.steps.send(began).unwrap();
         self.row(*id, |row| row.errors.pop_front()).map_or(Ok(()), Err)?;
+        // sleep: a step takes time on the paused clock.
         sleep(self.step_time).await;
         self.row(*id, |row| {
             if row.revision != *revision {
