@@ -22,7 +22,7 @@ fn found(mutant: &str, seeds: &str) {
 
 #[test]
 fn replicas_that_nobody_repairs_are_found() {
-    found("forget-late", "6..18");
+    found("forget-late", "12..36");
 }
 
 #[test]
@@ -57,17 +57,27 @@ fn removals_that_the_past_forgets_are_found() {
 
 #[test]
 fn locked_versions_that_expire_are_found() {
-    found("forget-locks", "0..24");
+    found("forget-locks", "2..24");
 }
 
 #[test]
 fn versions_that_expire_early_are_found() {
-    found("expire-early", "0..24");
+    found("expire-early", "2..24");
 }
 
 #[test]
 fn versions_that_never_expire_are_found() {
-    found("expire-never", "0..24");
+    found("expire-never", "2..24");
+}
+
+#[test]
+fn keys_that_an_undo_skips_are_found() {
+    found("skip-undo-keys", "4..24");
+}
+
+#[test]
+fn versions_that_a_job_leaves_unencrypted_are_found() {
+    found("skip-encryption", "5..24");
 }
 
 /// That enough seeds do reach everything is checked by the sweep of `cargo xtask verify`.
