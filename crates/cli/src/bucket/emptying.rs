@@ -11,7 +11,7 @@ use esker_s3::printable::printable;
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
-use tokio::signal::unix::{SignalKind, signal};
+use tokio::signal::unix::{Signal, SignalKind, signal};
 
 /// Most versions that DeleteObjects takes.
 const VERSIONS_PER_REQUEST: usize = 1_000;
@@ -60,9 +60,20 @@ impl Emptied {
 
     /// Removes all versions and delete markers at the location, and ends its unfinished uploads.
     pub(super) async fn empty(&mut self, client: &Client) -> Result<(), Error> {
-        // Somebody who notices a mistake presses Ctrl-C, and that has to stop the removal.
-        let mut interrupt =
-            signal(SignalKind::interrupt()).map_err(|error| Error::Failed(error.to_string()))?;
+        let listen = || signal(SignalKind::interrupt()).map_err(|error| Error::Failed(error.to_string()));
+        let (first, mut all) = (listen()?, listen()?);
+        let second = async {
+            all.recv().await;
+            all.recv().await
+        };
+        tokio::select! {
+            done = self.empty_until(client, first) => done,
+            _ = second => Err(Error::Failed("interrupted; a job may still be running; see esker job list".to_owned())),
+        }
+    }
+
+    /// Somebody who notices a mistake presses Ctrl-C, and that has to stop the removal.
+    async fn empty_until(&mut self, client: &Client, mut interrupt: Signal) -> Result<(), Error> {
         let Some(job) = start(client, &self.location, false).await? else {
             return tokio::select! {
                 done = self.empty_from_here(client) => done,

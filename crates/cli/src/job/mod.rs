@@ -79,8 +79,8 @@ pub(crate) async fn run(cx: &Context, command: JobCommand) -> Result<Report, Err
     Ok(Report::new(details(&job), &job))
 }
 
-/// Starts a job. None: the server refused, so the caller takes the steps itself, and gets any error as it always did. That
-/// covers earlier releases and unfinished upgrades. A command that is to detach can't do that, and fails.
+/// Starts a job. None: the server has no such job for this caller, who takes the steps itself, and gets any error as it always
+/// did. A command that is to detach can't do that, and fails.
 pub(crate) async fn start(
     client: &Client,
     kind: &str,
@@ -92,15 +92,34 @@ pub(crate) async fn start(
             let note = format!("running as the job {}, which continues if this terminal closes", job.id);
             (Some(job), note)
         }
-        Err(esker_client::Error::Refused(_)) if !detach => {
+        Err(error) if !detach && allows_fallback(&error) => {
             (None, "the server started no job, so this runs in the terminal".to_owned())
         }
-        Err(error) => return Err(error.into()),
+        Err(error) => return Err(failed_start(error)),
     };
     if !detach && std::io::stderr().is_terminal() {
         terminal::note(&format!("esker: {note}"));
     }
     Ok(job)
+}
+
+/// Whether the reply proves that no job started, and that asking again would not help: an earlier release, another store, an
+/// unfinished upgrade, a caller without the job's permissions, or a full disk, which emptying a bucket is the remedy for.
+fn allows_fallback(error: &esker_client::Error) -> bool {
+    let status = error.status().map(|status| status.as_u16());
+    matches!(status, Some(400 | 403..=405 | 501 | 507)) && !error.is_transient()
+}
+
+/// Warns of a job that nobody watches, unless the error proves that there is none.
+fn failed_start(error: esker_client::Error) -> Error {
+    let is_definite = matches!(error, esker_client::Error::Config(_))
+        || error.is("SlowDown")
+        || error.status().is_some_and(|status| matches!(status.as_u16(), 300..=499 | 501 | 507));
+    if is_definite {
+        return error.into();
+    }
+    let hint = "a job may have started; see esker job list".to_owned();
+    Error::WithHint { error: Box::new(error.into()), hint }
 }
 
 /// What a command prints that leaves its job running.
@@ -198,4 +217,42 @@ fn details(job: &Job) -> String {
         }
     }
     text
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use esker_client::Refusal;
+
+    fn refused(status: u16, code: &str) -> esker_client::Error {
+        let status = status.try_into().unwrap();
+        esker_client::Error::Refused(Refusal { status, code: code.to_owned(), message: String::new() })
+    }
+
+    fn warns(error: esker_client::Error) -> bool {
+        failed_start(error).to_string().contains("a job may have started")
+    }
+
+    #[test]
+    fn the_terminal_does_the_work_if_the_server_has_no_such_job() {
+        for (status, code) in [(400, "InvalidBucketName"), (403, "AccessDenied"), (501, "NotImplemented")] {
+            assert!(allows_fallback(&refused(status, code)) && !warns(refused(status, code)), "{code}");
+        }
+    }
+
+    #[test]
+    fn a_start_with_an_unknown_outcome_fails_with_a_warning() {
+        let silent = esker_client::Error::Unreachable { endpoint: String::new(), reason: String::new() };
+        let replies = [(500, "InternalError"), (502, ""), (503, "ServiceUnavailable"), (504, "")];
+        for error in replies.into_iter().map(|(status, code)| refused(status, code)).chain([silent]) {
+            assert!(!allows_fallback(&error) && warns(error.clone()), "{error:?}");
+        }
+    }
+
+    #[test]
+    fn a_busy_server_or_too_many_jobs_is_an_error() {
+        for (status, code) in [(503, "SlowDown"), (409, "OperationAborted"), (400, "RequestTimeout")] {
+            assert!(!allows_fallback(&refused(status, code)) && !warns(refused(status, code)), "{code}");
+        }
+    }
 }

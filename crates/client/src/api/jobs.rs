@@ -153,6 +153,6 @@ impl Client {
 
     /// Carries out one of a job's [`actions`](Job::actions).
     pub async fn steer_job(&self, id: &str, action: &str) -> Result<Job, Error> {
-        self.job_call(request(Method::POST, action).query("id", id)).await
+        self.job_call(request(Method::POST, action).query("id", id).repeatable()).await
     }
 }
