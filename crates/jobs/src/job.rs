@@ -51,6 +51,8 @@ pub(crate) trait SharedKind: Send + Sync + 'static {
     const TAKEOVER: Duration;
     /// Whether its jobs slow down while clients write.
     const IS_PACED: bool;
+    /// How long a job keeps its place while others wait for one. None: to its end, so that the most urgent go first.
+    const TURN: Option<Duration> = None;
 
     /// Announces jobs that were started or resumed on this node, which takes them at once.
     fn handovers(&self) -> Option<Receiver<Self::Id>> {

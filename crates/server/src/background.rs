@@ -87,7 +87,10 @@ impl BackgroundWork {
 pub(crate) fn start_user_jobs(gateway: &Gateway, pacer: Pacer, stop: &CancellationToken) {
     let (objects, local) = (gateway.objects(), Some(Arc::new(gateway.local_client()) as _));
     let components = UserJobComponents { objects, local, removal_log: gateway.removal_log(), pacer };
-    gateway.serve_jobs(Arc::new(Jobs::new(stop).start_for_users(components)));
+    let jobs = Jobs::new(stop);
+    gateway.serve_jobs(Arc::new(jobs.start_for_users(components)));
+    // A gateway that stops waits for these tasks, among which are the removals that jobs have under way.
+    gateway.objects().tasks.spawn(async move { jobs.stopped().await });
 }
 
 fn background_settings(settings: &Settings) -> BackgroundSettings {

@@ -2,7 +2,9 @@
 
 use crate::support::people::{call, put_policy, user};
 use crate::support::{Fault, Keys, Reply, World};
-use esker_types::FormatLevel;
+use esker_index::command::StartJob;
+use esker_index::records::{JobId, JobSpec};
+use esker_types::{BucketName, FormatLevel};
 use serde_json::{Value, json};
 use std::time::Duration;
 
@@ -122,6 +124,72 @@ async fn a_job_has_the_permissions_that_its_creator_has_at_each_step() {
     put_policy(&world, "anna", "Deny", "s3:*").await;
     assert_eq!(resume(&world, &id).await["state"], "paused", "root resumed it, but it is still anna's");
     world.get("/bucket/anna/a").send().await.expect(200);
+}
+
+#[tokio::test]
+async fn resuming_needs_the_permission_to_start_and_never_lends_another_key() {
+    let (world, root) = (world(Some("Enabled"), &["anna/a"]).await, Keys::root());
+    let first = tenant(&world, "anna", "-").await;
+    let id = start_paused(&world, &first, "anna/").await;
+    put_policy(&world, "anna", "Allow", "s3:List*").await;
+    ask(&world, &first, "POST", &format!("resume&id={id}")).await.expect(403);
+
+    put_policy(&world, "anna", "Allow", "s3:*").await;
+    let key = call(&world, "Action=CreateAccessKey&UserName=anna", Some(&root)).await.expect(200);
+    let text = |element| key.element(element).unwrap().to_owned();
+    let second = Keys { access_key: text("AccessKeyId"), secret_key: text("SecretAccessKey") };
+    let form = format!("Action=DeleteAccessKey&UserName=anna&AccessKeyId={}", first.access_key);
+    call(&world, &form, Some(&root)).await.expect(200);
+    ask(&world, &second, "POST", &format!("resume&id={id}")).await.expect(200);
+    let job = stopped(&world, &id).await;
+    assert!(job["state"] == "paused" && job["reason"].as_str().unwrap().contains("start it again"), "{job}");
+    world.get("/bucket/anna/a").send().await.expect(200);
+}
+
+#[tokio::test]
+async fn denied_keys_share_one_reason() {
+    let world = world(Some("Enabled"), &["anna/kept1", "anna/kept2"]).await;
+    let anna = tenant(&world, "anna", "anna/kept*").await;
+    let job = resume(&world, &start_paused(&world, &anna, "anna/").await).await;
+    assert_eq!(job["failures"][0]["items"], json!(["anna/kept1", "anna/kept2"]), "{job}");
+}
+
+#[tokio::test]
+async fn a_creator_that_is_too_large_to_store_is_refused() {
+    let world = world(None, &[]).await;
+    let start = |bytes| {
+        let request = world.request("POST", "/_esker/Jobs?action=start&kind=empty&bucket=bucket");
+        request.header("referer", "r".repeat(bytes))
+    };
+    start(2_000).send().await.expect(200);
+    assert!(start(8_000).send().await.expect(400).text().contains("too large to store"));
+}
+
+#[tokio::test]
+async fn operators_have_room_for_their_jobs_and_can_cancel_unreadable_ones() {
+    let (world, root) = (world(None, &[]).await, Keys::root());
+    let anna = tenant(&world, "anna", "-").await;
+    let group = world.objects.fresh_route(&BucketName::parse("bucket").unwrap()).await.unwrap().group;
+    for number in 0..112 {
+        let spec = JobSpec {
+            kind: if number == 0 { "empty" } else { "later" }.to_owned(),
+            bucket: None,
+            parameters: "?".to_owned(),
+            owner: number.to_string(),
+            creator: "?".into(),
+        };
+        let start = StartJob { job: JobId(number), spec };
+        world.objects.metadata.propose(group, start.into(), None).await.unwrap();
+    }
+    let (start, unreadable) = ("start&kind=empty&bucket=bucket&prefix=anna/", "empty:00000000");
+    ask(&world, &anna, "POST", start).await.expect(409);
+    let roots = parsed(ask(&world, &root, "POST", start).await);
+    assert_eq!(stopped(&world, roots["id"].as_str().unwrap()).await["state"], "done");
+
+    assert_eq!(stopped(&world, unreadable).await["state"], "paused");
+    ask(&world, &anna, "POST", &format!("cancel&id={unreadable}")).await.expect(404);
+    ask(&world, &root, "POST", &format!("cancel&id={unreadable}")).await.expect(200);
+    ask(&world, &anna, "POST", start).await.expect(200);
 }
 
 #[tokio::test]

@@ -9,6 +9,7 @@ use crate::job::{Found, SharedKind, Step, StepError};
 use futures::FutureExt;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tokio::sync::broadcast::Receiver;
 use tokio::time::{Instant, sleep, timeout};
@@ -24,6 +25,7 @@ struct Known {
     heartbeat: u64,
     /// When this node may take it, if its heartbeat stays the same.
     stale_at: Instant,
+    /// When it may be tried again, which is also its place in the queue for a turn.
     retry_at: Instant,
     monitor: Monitor,
     attempt: Option<AbortOnDropHandle<(Monitor, Instant)>>,
@@ -50,12 +52,17 @@ impl Known {
 pub(super) async fn run<K: SharedKind>(kind: K, pacer: Pacer) {
     let (mut handovers, kind) = (kind.handovers(), Arc::new(kind));
     let (mut known, mut handed_over) = (BTreeMap::<K::Id, Known>::new(), BTreeSet::new());
+    let has_queue = Arc::new(AtomicBool::new(false));
     loop {
-        let found = kind.find().await;
+        let mut found = kind.find().await;
         let ids: BTreeSet<K::Id> = found.iter().map(|job| job.id.clone()).collect();
         known.retain(|id, job| job.is_running() || ids.contains(id));
         let mut running = known.values().filter(|job| job.attempt.is_some()).count();
         let now = Instant::now();
+        if K::TURN.is_some() {
+            found.sort_by_key(|found| known.get(&found.id).map_or(now, |job| job.retry_at));
+        }
+        let mut is_any_waiting = false;
         for found in found {
             let job = known.entry(found.id.clone()).or_insert_with(|| Known {
                 heartbeat: found.heartbeat,
@@ -70,12 +77,22 @@ pub(super) async fn run<K: SharedKind>(kind: K, pacer: Pacer) {
             if handed_over.contains(&found.id) {
                 (job.stale_at, job.retry_at) = (now, now);
             }
-            if job.attempt.is_none() && running < K::CONCURRENCY && job.stale_at.max(job.retry_at) <= now {
-                let attempt = attempt(Arc::clone(&kind), found, pacer.clone(), job.monitor.clone());
+            let is_due = job.attempt.is_none() && job.stale_at.max(job.retry_at) <= now;
+            if is_due && running < K::CONCURRENCY {
+                let attempt = attempt(
+                    Arc::clone(&kind),
+                    found,
+                    pacer.clone(),
+                    job.monitor.clone(),
+                    Arc::clone(&has_queue),
+                );
                 job.attempt = Some(AbortOnDropHandle::new(tokio::spawn(attempt)));
                 running += 1;
+            } else {
+                is_any_waiting |= is_due;
             }
         }
+        has_queue.store(is_any_waiting, Ordering::Relaxed);
         handed_over = timeout(POLL, next_handovers(handovers.as_mut())).await.unwrap_or_default();
     }
 }
@@ -90,18 +107,19 @@ async fn next_handovers<Id: Clone + Ord>(handovers: Option<&mut Receiver<Id>>) -
     std::future::pending().await
 }
 
-/// Works on a job until it ends, fails, or is no longer this node's. Returns when that was.
+/// Works on a job until it ends, fails, has had its turn, or is no longer this node's. Returns when that was.
 async fn attempt<K: SharedKind>(
     kind: Arc<K>,
     found: Found<K::Id>,
     pacer: Pacer,
     mut monitor: Monitor,
+    has_queue: Arc<AtomicBool>,
 ) -> (Monitor, Instant) {
     let _running = Running::new(found.kind);
     let pace = Pace::new(if K::IS_PACED { pacer } else { Pacer::default() }, found.group);
     let ended = tokio::select! {
         biased;
-        ended = steps(&*kind, &found, &pace, &mut monitor) => ended,
+        ended = steps(&*kind, &found, &pace, &mut monitor, &has_queue) => ended,
         lost = renewals(&*kind, &found, &pace) => lost,
     };
     if let Err(StepError::Transient(error) | StepError::Permanent(error)) = ended {
@@ -123,13 +141,19 @@ async fn steps<K: SharedKind>(
     found: &Found<K::Id>,
     pace: &Pace,
     monitor: &mut Monitor,
+    has_queue: &AtomicBool,
 ) -> Result<(), StepError> {
     let mut job = kind.claim(found).await?;
+    let claimed = Instant::now();
     loop {
         let began = pace.begin();
         match kind.step(&mut job).await {
             Ok(Step::More { commands }) => {
                 monitor.succeeded();
+                if has_queue.load(Ordering::Relaxed) && K::TURN.is_some_and(|turn| claimed.elapsed() >= turn)
+                {
+                    return Ok(());
+                }
                 pace.expect(commands);
                 pace.rest(began).await;
                 // A step may finish without ever waiting, and requests need this thread too.

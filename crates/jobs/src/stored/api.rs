@@ -1,19 +1,23 @@
 //! Stored jobs in the API for all jobs.
 
-use super::{KINDS, Stored, StoredJobs, kind_named, name};
+use super::{CREATOR_BYTES_MAX, KINDS, PARAMETERS_BYTES_MAX, Stored, StoredJobs, kind_named, name};
 use crate::request::{Filter, Steer, actions, no_such_job, visible};
+use esker_access::Action;
 use esker_client::api::jobs::{self as reply, Job, JobFailure};
 use esker_index::command::{ChangeJob, StartJob};
 use esker_index::outcome::Refusal;
 use esker_index::query::{GetJob, ListJobs};
 use esker_index::records::{JobId, JobRecord, JobSpec, JobState};
-use esker_objects::authorize::Sender;
+use esker_objects::authorize::{Creator, Sender};
 use esker_objects::metadata::ProposeError;
 use esker_objects::refusal::s3_error;
 use esker_s3::request::query::Query;
 use esker_s3::times::format_iso8601;
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::{FormatLevel, GroupId};
+
+/// How many of a group's places only operators can take.
+const RESERVED: usize = JobRecord::OWN_UNFINISHED_MAX;
 
 impl StoredJobs {
     pub(crate) async fn start(&self, sender: &Sender<'_>, kind: &str, given: &Query) -> Result<Job, S3Error> {
@@ -37,19 +41,47 @@ impl StoredJobs {
             owner: creator.owner().to_owned(),
             creator: creator.encode(),
         };
-        let job = JobId(u32::try_from(objects.random.u64() >> 32).unwrap_or_default());
-        objects.metadata.propose(group, StartJob { job, spec }.into(), None).await.map_err(|error| match error {
-            ProposeError::Refused(Refusal::QuotaExceeded) => {
-                let (own, all) = (JobRecord::OWN_UNFINISHED_MAX, JobRecord::UNFINISHED_MAX);
-                let message = format!("Each user or role can have {own} running or paused jobs, and all together {all}. Cancel one first.");
-                S3Error::message(ErrorCode::OperationAborted, message)
-            }
-            error => s3_error(error),
-        })?;
+        if spec.creator.len() > CREATOR_BYTES_MAX || spec.parameters.len() > PARAMETERS_BYTES_MAX {
+            let message = "The request is too large to store with a job. Shorten its User-Agent and Referer headers, or its parameters.";
+            return Err(S3Error::message(ErrorCode::InvalidArgument, message));
+        }
+        let id = JobId(u32::try_from(objects.random.u64() >> 32).unwrap_or_default());
+        self.add(sender, group, StartJob { job: id, spec: spec.clone() }).await?;
         // Without a runner here, another node takes it.
-        let _ = self.handovers.send((group, job));
-        let record = objects.metadata.ask(group, GetJob { job }).await?.ok_or_else(no_such_job)?;
-        Ok(Stored::decode(group, record)?.describe())
+        let _ = self.handovers.send((group, id));
+        // Nothing may fail from here on: the sender would not learn of the job.
+        Ok(describe(JobRecord {
+            id,
+            spec,
+            state: JobState::Running,
+            revision: 0,
+            created: objects.now(),
+            updated: objects.now(),
+            cursor: String::new(),
+            changed: 0,
+            failed: 0,
+            failures: Vec::new(),
+        }))
+    }
+
+    /// Adds a job's row if there is room. The index enforces the limits; the reserve is kept here, so gateways that start jobs
+    /// at the same moment can each take one of its places.
+    async fn add(&self, sender: &Sender<'_>, group: GroupId, start: StartJob) -> Result<(), S3Error> {
+        let (own, all) = (JobRecord::OWN_UNFINISHED_MAX, JobRecord::UNFINISHED_MAX - RESERVED);
+        let no_room = || {
+            let message = format!(
+                "Each user or role can have {own} running or paused jobs, and all together {all}, with {RESERVED} more for operators. Cancel one first."
+            );
+            S3Error::message(ErrorCode::OperationAborted, message)
+        };
+        let (metadata, _starting) = (&self.objects.metadata, self.starting.lock().await);
+        if metadata.ask(group, ListJobs { with_ended: false }).await?.len() >= all {
+            admit_operator(sender).map_err(|_| no_room())?;
+        }
+        metadata.propose(group, start.into(), None).await.map(drop).map_err(|error| match error {
+            ProposeError::Refused(Refusal::QuotaExceeded) => no_room(),
+            error => s3_error(error),
+        })
     }
 
     pub(crate) async fn list(&self, sender: &Sender<'_>, filter: &Filter) -> Result<Vec<Job>, S3Error> {
@@ -58,18 +90,16 @@ impl StoredJobs {
         for group in self.groups() {
             let records =
                 self.objects.metadata.ask(group, ListJobs { with_ended: filter.with_ended }).await?;
-            for record in records {
-                let Some(job) = Stored::decode(group, record).ok().filter(|job| !job.record.has_expired(now))
-                else {
-                    continue;
-                };
-                let is_wanted = match &filter.bucket {
-                    Some(bucket) => job.parameter("bucket") == bucket.as_str(),
+            for record in records.into_iter().filter(|record| !record.has_expired(now)) {
+                let job = Stored::decode(group, record.clone()).ok();
+                let is_wanted = match (&filter.bucket, &job) {
+                    (Some(bucket), Some(job)) => job.parameter("bucket") == bucket.as_str(),
                     // A bucket's policy may admit other accounts, which must not learn its name here.
-                    None => job.creator.account() == account.as_deref(),
+                    (None, Some(job)) => job.creator.account() == account.as_deref(),
+                    (bucket, None) => bucket.is_none(),
                 };
-                if is_wanted && visible(job.kind.may_see(sender, &job).await)?.is_some() {
-                    shown.push(job.describe());
+                if is_wanted && visible(may_see(sender, job.as_ref()).await)?.is_some() {
+                    shown.push(describe(record));
                 }
             }
         }
@@ -77,35 +107,33 @@ impl StoredJobs {
     }
 
     pub(crate) async fn show(&self, sender: &Sender<'_>, id: &str) -> Result<Option<Job>, S3Error> {
-        let Some(job) = self.get(id).await? else { return Ok(None) };
-        job.kind.may_see(sender, &job).await?;
-        Ok(Some(job.describe()))
+        let Some((group, record)) = self.get(id).await? else { return Ok(None) };
+        may_see(sender, Stored::decode(group, record.clone()).ok().as_ref()).await?;
+        Ok(Some(describe(record)))
     }
 
     /// The caller has checked that the sender may see the job.
     pub(crate) async fn steer(&self, sender: &Sender<'_>, id: &str, steer: Steer) -> Result<(), S3Error> {
-        let job = self.get(id).await?.ok_or_else(no_such_job)?;
-        job.kind.may_steer(sender, &job).await?;
+        let (group, record) = self.get(id).await?.ok_or_else(no_such_job)?;
+        let job = record.id;
+        match Stored::decode(group, record) {
+            Ok(stored) => stored.kind.may_steer(sender, &stored, steer).await?,
+            Err(_) => admit_operator(sender)?,
+        }
         let state = match steer {
             Steer::Pause => JobState::Paused(None),
             Steer::Resume => JobState::Running,
             Steer::Cancel => JobState::Cancelled,
         };
-        // The key that created the job may have been replaced since.
-        let own = sender.creator()?;
-        let creator = (steer == Steer::Resume && own.user_id == job.creator.user_id).then(|| own.encode());
-        self.commit(
-            job.group,
-            ChangeJob::State { job: job.record.id, revision: None, state, creator }.into(),
-        )
-        .await?;
+        // The creator always stays: another key or session of the same user may have wider permissions.
+        self.commit(group, ChangeJob::State { job, revision: None, state, creator: None }.into()).await?;
         if steer == Steer::Resume {
-            let _ = self.handovers.send((job.group, job.record.id));
+            let _ = self.handovers.send((group, job));
         }
         Ok(())
     }
 
-    async fn get(&self, id: &str) -> Result<Option<Stored>, S3Error> {
+    async fn get(&self, id: &str) -> Result<Option<(GroupId, JobRecord)>, S3Error> {
         let number = id.split_once(':').and_then(|(_, number)| u32::from_str_radix(number, 16).ok());
         let Some(job) = number.map(JobId) else { return Ok(None) };
         for group in self.groups() {
@@ -113,38 +141,49 @@ impl StoredJobs {
                 && name(&record) == id
                 && !record.has_expired(self.objects.now())
             {
-                return Ok(Stored::decode(group, record).ok());
+                return Ok(Some((group, record)));
             }
         }
         Ok(None)
     }
 }
 
-impl Stored {
-    fn describe(self) -> Job {
-        let (id, Stored { record, parameters, creator, .. }) = (name(&self.record), self);
-        let (state, reason) = match record.state {
-            JobState::Running => (reply::JobStatus::Running, None),
-            JobState::Paused(reason) => (reply::JobStatus::Paused, reason),
-            JobState::Done => (reply::JobStatus::Done, None),
-            JobState::Cancelled => (reply::JobStatus::Cancelled, None),
-        };
-        let failures = record.failures.into_iter();
-        Job {
-            id,
-            kind: record.spec.kind,
-            state,
-            reason,
-            parameters,
-            creator: Some(creator.arn),
-            created: Some(format_iso8601(record.created)),
-            changed: record.changed,
-            failed: record.failed,
-            remaining: None,
-            failures: failures
-                .map(|it| JobFailure { reason: it.reason, count: it.count, items: it.items })
-                .collect(),
-            actions: actions(state),
-        }
+/// Admits a sender who may start one of the operators' kinds of job.
+fn admit_operator(sender: &Sender<'_>) -> Result<(), S3Error> {
+    sender.may_operate(Action::RewrapEnvelopes).or_else(|_| sender.may_operate(Action::EncryptBucket))
+}
+
+/// `job` is none if it can't be decoded. Operators see such a job, so that they can cancel it.
+async fn may_see(sender: &Sender<'_>, job: Option<&Stored>) -> Result<(), S3Error> {
+    match job {
+        Some(job) => job.kind.may_see(sender, job).await,
+        None => admit_operator(sender),
+    }
+}
+
+fn describe(record: JobRecord) -> Job {
+    let id = name(&record);
+    let (state, reason) = match record.state {
+        JobState::Running => (reply::JobStatus::Running, None),
+        JobState::Paused(reason) => (reply::JobStatus::Paused, reason),
+        JobState::Done => (reply::JobStatus::Done, None),
+        JobState::Cancelled => (reply::JobStatus::Cancelled, None),
+    };
+    let failures = record.failures.into_iter();
+    Job {
+        id,
+        kind: record.spec.kind,
+        state,
+        reason,
+        parameters: serde_json::from_str(&record.spec.parameters).unwrap_or_default(),
+        creator: Creator::decode(&record.spec.creator).ok().map(|creator| creator.arn),
+        created: Some(format_iso8601(record.created)),
+        changed: record.changed,
+        failed: record.failed,
+        remaining: None,
+        failures: failures
+            .map(|it| JobFailure { reason: it.reason, count: it.count, items: it.items })
+            .collect(),
+        actions: actions(state),
     }
 }

@@ -7,7 +7,7 @@
 //! as the current one.
 
 use super::{Kind, Parameters, Progress, Stored, StoredJobs, name};
-use crate::request::{authorize, authorize_prefix, bucket_name, required};
+use crate::request::{Steer, authorize, authorize_prefix, bucket_name, required};
 use async_trait::async_trait;
 use esker_access::{Action, Operation as Row, Removal};
 use esker_index::command::{
@@ -16,7 +16,7 @@ use esker_index::command::{
 use esker_index::outcome::{Done, Refusal};
 use esker_index::query::{UploadEntry, VersionEntry};
 use esker_objects::Objects;
-use esker_objects::authorize::{Allowed, Sender};
+use esker_objects::authorize::{Allowed, Creator, Sender};
 use esker_objects::jobs::JobRemoval;
 use esker_objects::refusal::{needs_mfa_code, refused, s3_error};
 use esker_objects::route::Route;
@@ -27,6 +27,7 @@ use esker_s3::request::query::Query;
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::{BucketName, MfaDelete, ObjectKey, Sequence};
 use futures::future::join_all;
+use std::sync::Arc;
 
 /// Ten commands, which are in flight together.
 const VERSIONS_PER_STEP: usize = 10 * CommandBody::REMOVALS_PROPOSED_MAX;
@@ -51,16 +52,7 @@ impl Kind for Empty {
             return Err(S3Error::message(ErrorCode::InvalidArgument, "The prefix is longer than any key."));
         }
         let allowed = authorize_prefix(sender, &bucket, prefix).await?;
-        // For other accounts, each removal can depend on the version's ACL, which a command for many can't check again.
-        if allowed.account().map(|account| account.id) != allowed.owner().map(|account| account.id) {
-            return Err(S3Error::message(
-                ErrorCode::AccessDenied,
-                "Only users of the bucket's account can start this job.",
-            ));
-        }
-        // Even a job that removes nothing takes a place.
-        allowed.may_under(Action::DeleteObjectVersion, prefix)?;
-        allowed.may_on_bucket(Row::ListMultipartUploads)?;
+        may_start(&allowed, prefix)?;
         let (route, summary) = objects.bucket(&bucket).await?;
         if summary.mfa_delete == Some(MfaDelete::Enabled) {
             return Err(needs_mfa_code());
@@ -77,17 +69,26 @@ impl Kind for Empty {
         admit(sender, job).await.map(drop)
     }
 
-    async fn may_steer(&self, sender: &Sender<'_>, job: &Stored) -> Result<(), S3Error> {
-        admit(sender, job).await?.may_steer(&job.creator).map(drop)
+    async fn may_steer(&self, sender: &Sender<'_>, job: &Stored, steer: Steer) -> Result<(), S3Error> {
+        let allowed = admit(sender, job).await?;
+        allowed.may_steer(&job.creator)?;
+        if steer == Steer::Resume { may_start(&allowed, job.parameter("prefix")) } else { Ok(()) }
     }
 
     async fn step(&self, jobs: &StoredJobs, creator: &Sender<'_>, job: &Stored) -> Result<Progress, S3Error> {
         let position =
             job.position()?.unwrap_or_else(|| Position::start(job.parameter("bucket"), List::Noncurrent));
         let (allowed, bucket) = (admit(creator, job).await?, position.bucket_name()?);
-        let step = Emptying { jobs, job, allowed: &allowed, bucket: &bucket, route: job.route()? };
+        let reporter = Arc::new(Reporter {
+            jobs: jobs.clone(),
+            job: name(&job.record),
+            creator: job.creator.clone(),
+            bucket: bucket.clone(),
+            is_first_pass: position.list == List::Noncurrent,
+        });
+        let step = Emptying { jobs, job, allowed: &allowed, bucket: &bucket, route: job.route()?, reporter };
         let walk = |limit| Walk { route: step.route, prefix: job.parameter("prefix"), limit };
-        let ((commands, mut failures), next) = if position.list == List::Uploads {
+        let ((commands, failures), next) = if position.list == List::Uploads {
             allowed.may_on_bucket(Row::ListMultipartUploads)?;
             let (uploads, next) = walk(UPLOADS_PER_STEP).uploads(&jobs.objects, &position).await?;
             (step.abort(creator, uploads).await?, next)
@@ -96,11 +97,7 @@ impl Kind for Empty {
             (step.remove(versions).await?, next)
         };
         let following = match position.list {
-            List::Noncurrent => {
-                // The next pass meets them again.
-                failures.clear();
-                Some(List::Versions)
-            }
+            List::Noncurrent => Some(List::Versions),
             List::Versions => Some(List::Uploads),
             List::Uploads => None,
         };
@@ -111,6 +108,18 @@ impl Kind for Empty {
             end: StepEnd { next: next.as_ref().map(Position::to_text), failures },
         })
     }
+}
+
+/// Refuses a sender who may list the prefix, but not have it emptied.
+fn may_start(allowed: &Allowed<'_>, prefix: &str) -> Result<(), S3Error> {
+    // For other accounts, each removal can depend on the version's ACL, which a command for many can't check again.
+    if allowed.account().map(|account| account.id) != allowed.owner().map(|account| account.id) {
+        let message = "Only users of the bucket's account can start or resume this job.";
+        return Err(S3Error::message(ErrorCode::AccessDenied, message));
+    }
+    // Even a job that removes nothing takes a place.
+    allowed.may_under(Action::DeleteObjectVersion, prefix)?;
+    allowed.may_on_bucket(Row::ListMultipartUploads)
 }
 
 /// Admits a sender who may list the job's versions, by the policy of the job's own bucket and not of a later namesake.
@@ -128,6 +137,7 @@ struct Emptying<'a> {
     allowed: &'a Allowed<'a>,
     bucket: &'a BucketName,
     route: Route,
+    reporter: Arc<Reporter>,
 }
 
 impl Emptying<'_> {
@@ -146,10 +156,10 @@ impl Emptying<'_> {
             ) {
                 Ok(Removal::Allowed) => permitted.push(entry),
                 Ok(Removal::Refused) => {
-                    failures.extend(self.report(&entry, Some(refused(Refusal::RemovesVersion))));
+                    failures.extend(self.reporter.leave(&entry, refused(Refusal::RemovesVersion)));
                 }
                 Err(error) if error.code == ErrorCode::AccessDenied => {
-                    failures.extend(self.report(&entry, Some(error)));
+                    failures.extend(self.reporter.leave(&entry, self.denial(Action::DeleteObjectVersion)));
                 }
                 Err(error) => return Err(error),
             }
@@ -159,7 +169,6 @@ impl Emptying<'_> {
         let commands: Vec<_> =
             permitted.chunks(CommandBody::REMOVALS_PROPOSED_MAX).map(|some| self.remove_some(some)).collect();
         let count = commands.len() as u64;
-        // None is dropped half-way, so that each removal gets into the audit log.
         for left in join_all(commands).await.into_iter().rev() {
             failures.extend(left?.into_iter().rev());
         }
@@ -178,36 +187,20 @@ impl Emptying<'_> {
         });
         let command = RemoveVersions { bucket: self.route.bucket, keys: keys.collect() }.into();
         let command = self.job.guarded(command, versions.len() as u64);
-        let done =
-            self.jobs.objects.metadata.propose(self.route.group, command, None).await.map_err(s3_error)?;
-        let Done::Batch { outcomes } = done else { return Err(ErrorCode::InternalError.into()) };
-        let mut failures = Vec::new();
-        for (entry, outcome) in versions.iter().zip(outcomes) {
-            match outcome {
-                // It was turned on meanwhile, and would refuse every version.
-                Err(Refusal::NeedsMfaCode) => return Err(needs_mfa_code()),
-                // Somebody else was faster.
-                Err(Refusal::NoSuchVersion) => {}
-                outcome => failures.extend(self.report(entry, outcome.err().map(refused))),
-            }
-        }
-        Ok(failures)
+        let (reporter, versions, group) = (Arc::clone(&self.reporter), versions.to_vec(), self.route.group);
+        // The command commits even if the step is dropped, and its removals still belong in the audit log.
+        let task = self.jobs.objects.tasks.spawn(async move {
+            let done = reporter.jobs.objects.metadata.propose(group, command, None).await;
+            reporter.report(&versions, done.map_err(s3_error))
+        });
+        task.await.map_err(|_| ErrorCode::InternalError)?
     }
 
-    /// Writes a version's line of the audit log, and returns its failure if it has one.
-    fn report(&self, entry: &VersionEntry, error: Option<S3Error>) -> Option<(String, String)> {
-        if let Some(log) = &self.jobs.removal_log {
-            log.write_removal(&JobRemoval {
-                at: self.jobs.objects.now(),
-                job: &name(&self.job.record),
-                creator: &self.job.creator,
-                bucket: self.bucket,
-                key: &entry.key,
-                version: entry.record.id,
-                error: error.as_ref().map(|error| error.code),
-            });
-        }
-        error.map(|error| (entry.key.to_string(), error.message.into_owned()))
+    /// A denial without its resource, which would make each key a reason of its own and crowd out the other reasons.
+    fn denial(&self, action: Action) -> S3Error {
+        let message =
+            format!("User: {} is not authorized to perform: {}", self.job.creator.arn, action.text());
+        S3Error::message(ErrorCode::AccessDenied, message)
     }
 
     async fn abort(
@@ -229,12 +222,74 @@ impl Emptying<'_> {
             };
             match aborted.await {
                 Err(error) if error.code == ErrorCode::AccessDenied => {
-                    failures.push((key.to_string(), error.message.into_owned()));
+                    // Not its key: seeing the job does not need the permission to list uploads.
+                    let reason = self.denial(Action::AbortMultipartUpload).message.into_owned();
+                    failures.push(("unfinished uploads".to_owned(), reason));
                 }
                 Err(error) if error.code != ErrorCode::NoSuchUpload => return Err(error),
                 _ => commands += 1,
             }
         }
         Ok((commands, failures))
+    }
+}
+
+/// Reports what became of versions, to the audit log and as failures. It can outlive its step.
+struct Reporter {
+    jobs: StoredJobs,
+    job: String,
+    creator: Creator,
+    bucket: BucketName,
+    /// The next pass meets again what this one leaves, and reports it.
+    is_first_pass: bool,
+}
+
+impl Reporter {
+    fn report(&self, versions: &[VersionEntry], done: Result<Done, S3Error>) -> Result<Failures, S3Error> {
+        let outcomes = match done {
+            Ok(Done::Batch { outcomes }) => outcomes,
+            Ok(_) => return Err(ErrorCode::InternalError.into()),
+            // If the outcome is unknown, these lines are the only trace of the versions.
+            Err(error) => {
+                for entry in versions {
+                    self.log(entry, Some(error.code));
+                }
+                return Err(error);
+            }
+        };
+        let mut failures = Vec::new();
+        for (entry, outcome) in versions.iter().zip(outcomes) {
+            match outcome {
+                Ok(_) => self.log(entry, None),
+                // It was turned on meanwhile, and would refuse every version.
+                Err(Refusal::NeedsMfaCode) => return Err(needs_mfa_code()),
+                // Somebody else was faster.
+                Err(Refusal::NoSuchVersion) => {}
+                Err(refusal) => failures.extend(self.leave(entry, refused(refusal))),
+            }
+        }
+        Ok(failures)
+    }
+
+    fn leave(&self, entry: &VersionEntry, error: S3Error) -> Option<(String, String)> {
+        if self.is_first_pass {
+            return None;
+        }
+        self.log(entry, Some(error.code));
+        Some((entry.key.to_string(), error.message.into_owned()))
+    }
+
+    fn log(&self, entry: &VersionEntry, error: Option<ErrorCode>) {
+        if let Some(log) = &self.jobs.removal_log {
+            log.write_removal(&JobRemoval {
+                at: self.jobs.objects.now(),
+                job: &self.job,
+                creator: &self.creator,
+                bucket: &self.bucket,
+                key: &entry.key,
+                version: entry.record.id,
+                error,
+            });
+        }
     }
 }

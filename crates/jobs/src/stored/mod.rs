@@ -7,6 +7,7 @@ mod encrypt;
 mod rewrap;
 
 use crate::job::{Found, SharedKind, Step, StepError};
+use crate::request::Steer;
 use async_trait::async_trait;
 use esker_index::command::{ChangeJob, CommandBody, Guard, JobStep, StepEnd};
 use esker_index::query::{GetJob, ListJobs};
@@ -23,11 +24,20 @@ use esker_types::{FormatLevel, GroupId};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::broadcast;
+use tokio::sync::{Mutex, broadcast};
 
 /// Every kind, by the name that its rows store.
 pub(crate) const KINDS: &[(&str, &dyn Kind)] =
     &[("encrypt", &encrypt::Encrypt), ("rewrap", &rewrap::Rewrap), ("empty", &empty::Empty)];
+
+// All jobs of a group are read in one message of at most 16 MiB, so a row has to stay below 48 KiB.
+/// A session with its policies and tags takes up to 5 KiB of this.
+const CREATOR_BYTES_MAX: usize = 8 * 1024;
+/// The longest prefix takes 6 KiB if every byte is escaped.
+const PARAMETERS_BYTES_MAX: usize = 7 * 1024;
+/// For each item that a job had to leave, and each reason for that.
+const FAILURE_BYTES_MAX: usize = 384;
+const PAUSE_REASON_BYTES_MAX: usize = 1024;
 
 /// A job's parameters by name. `bucket` and `prefix` mean the same for all kinds.
 pub(crate) type Parameters = BTreeMap<String, String>;
@@ -46,8 +56,8 @@ pub(crate) trait Kind: Sync {
     /// Refuses a sender who may not see the job.
     async fn may_see(&self, sender: &Sender<'_>, job: &Stored) -> Result<(), S3Error>;
 
-    /// Refuses a sender who may see the job, but not pause, resume or cancel it.
-    async fn may_steer(&self, _sender: &Sender<'_>, _job: &Stored) -> Result<(), S3Error> {
+    /// Refuses a sender who may see the job, but not do this to it. Resuming needs what starting needs.
+    async fn may_steer(&self, _sender: &Sender<'_>, _job: &Stored, _steer: Steer) -> Result<(), S3Error> {
         Ok(())
     }
 
@@ -119,6 +129,16 @@ fn name(job: &JobRecord) -> String {
     format!("{}:{:08x}", job.spec.kind, job.id.0)
 }
 
+/// Leaves out the middle of a text that is longer than `bytes_max`.
+fn shorten(text: &mut String, bytes_max: usize) {
+    if text.len() > bytes_max {
+        let kept = (bytes_max - '…'.len_utf8()) / 2;
+        let from = (0..=kept).rfind(|at| text.is_char_boundary(*at)).unwrap_or(0);
+        let to = (text.len() - kept..text.len()).find(|at| text.is_char_boundary(*at)).unwrap_or(text.len());
+        text.replace_range(from..to, "…");
+    }
+}
+
 /// Steps raise the revision, and renewals the time.
 fn heartbeat(job: &JobRecord) -> u64 {
     job.updated.0.wrapping_add(job.revision)
@@ -130,12 +150,19 @@ pub(crate) struct StoredJobs {
     objects: Arc<Objects>,
     removal_log: Option<Arc<dyn RemovalLog>>,
     handovers: broadcast::Sender<(GroupId, JobId)>,
+    /// Held from counting a group's jobs until one is added.
+    starting: Arc<Mutex<()>>,
 }
 
 impl StoredJobs {
     /// `removal_log` is the audit log, if there is one.
     pub(crate) fn new(objects: Arc<Objects>, removal_log: Option<Arc<dyn RemovalLog>>) -> StoredJobs {
-        StoredJobs { objects, removal_log, handovers: broadcast::Sender::new(JobRecord::UNFINISHED_MAX) }
+        StoredJobs {
+            objects,
+            removal_log,
+            handovers: broadcast::Sender::new(JobRecord::UNFINISHED_MAX),
+            starting: Arc::default(),
+        }
     }
 
     /// The groups that can have jobs.
@@ -148,13 +175,24 @@ impl StoredJobs {
         self.objects.metadata.propose(group, command, None).await.map(drop).map_err(s3_error)
     }
 
+    async fn pause_row(&self, group: GroupId, job: &JobRecord, reason: &str) -> Result<(), S3Error> {
+        let mut reason = reason.to_owned();
+        shorten(&mut reason, PAUSE_REASON_BYTES_MAX);
+        let (revision, state) = (Some(job.revision), JobState::Paused(Some(reason)));
+        self.commit(group, ChangeJob::State { job: job.id, revision, state, creator: None }.into()).await
+    }
+
     /// Moves the job's cursor, and raises its revision.
     async fn end_step(
         &self,
         job: &mut Stored,
         last: Option<(CommandBody, u64)>,
-        end: StepEnd,
+        mut end: StepEnd,
     ) -> Result<(), S3Error> {
+        for (item, reason) in &mut end.failures {
+            shorten(item, FAILURE_BYTES_MAX);
+            shorten(reason, FAILURE_BYTES_MAX);
+        }
         let cursor = end.next.clone().unwrap_or_default();
         let command = match last {
             Some((command, changed)) => command.with(Guard::Job(job.step(changed, Some(end)))),
@@ -173,6 +211,7 @@ impl SharedKind for StoredJobs {
     const CONCURRENCY: usize = 8;
     const TAKEOVER: Duration = Duration::from_secs(4);
     const IS_PACED: bool = true;
+    const TURN: Option<Duration> = Some(Duration::from_secs(30));
 
     fn handovers(&self) -> Option<broadcast::Receiver<Self::Id>> {
         Some(self.handovers.subscribe())
@@ -199,7 +238,14 @@ impl SharedKind for StoredJobs {
         let record = self.objects.metadata.ask(group, GetJob { job: id }).await?;
         let record = record.filter(|job| heartbeat(job) == found.heartbeat).ok_or(StepError::Superseded)?;
         let end = StepEnd { next: Some(record.cursor.clone()), failures: Vec::new() };
-        let mut job = Stored::decode(group, record)?;
+        let mut job = match Stored::decode(group, record.clone()) {
+            Ok(job) => job,
+            Err(error) => {
+                self.pause_row(group, &record, &error.message).await?;
+                tracing::warn!(job = found.name, "a job can't be read, and was paused");
+                return Err(StepError::Superseded);
+            }
+        };
         self.end_step(&mut job, None, end).await?;
         // A key or a policy may have been changed through another gateway a moment ago.
         self.objects.identities.has_changed_since(self.objects.identities.latest().version()).await;
@@ -208,7 +254,12 @@ impl SharedKind for StoredJobs {
 
     async fn step(&self, job: &mut Stored) -> Result<Step, StepError> {
         let Progress { commands, last, end } = {
-            let delegate = job.creator.delegate(&self.objects).await?;
+            let delegate = job.creator.delegate(&self.objects).await.map_err(|mut error| {
+                if error.code == ErrorCode::AccessDenied {
+                    error.message.to_mut().push_str(" Cancel the job and start it again.");
+                }
+                error
+            })?;
             job.kind.step(self, &delegate.sender(), job).await?
         };
         let is_last = end.next.is_none();
@@ -224,8 +275,21 @@ impl SharedKind for StoredJobs {
     }
 
     async fn pause(&self, job: &Stored, reason: &str) -> Result<(), StepError> {
-        let (revision, state) = (Some(job.record.revision), JobState::Paused(Some(reason.to_owned())));
-        let pause = ChangeJob::State { job: job.record.id, revision, state, creator: None };
-        Ok(self.commit(job.group, pause.into()).await?)
+        Ok(self.pause_row(job.group, &job.record, reason).await?)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::shorten;
+
+    #[test]
+    fn long_texts_lose_their_middle_between_characters() {
+        for (text, expected) in [("123456789", "123456789"), ("1234567890", "123…890"), ("äöüäöü", "ä…ü")]
+        {
+            let mut text = text.to_owned();
+            shorten(&mut text, 9);
+            assert_eq!(text, expected);
+        }
     }
 }

@@ -1,9 +1,11 @@
 //! Encrypts the versions that a bucket has already, a page at a time.
 
 use crate::handle::Objects;
+use crate::refusal::refused;
 use crate::route::Route;
 use crate::walk::{Position, Walk};
 use esker_index::command::{CommandBody, StepEnd};
+use esker_index::outcome::Refusal;
 use esker_s3::{ErrorCode, S3Error};
 use futures::{FutureExt as _, StreamExt as _};
 
@@ -35,7 +37,9 @@ impl Objects {
         while let Some((entry, result)) = results.next().await {
             match result {
                 Ok(()) => changed += 1,
-                // Somebody else removed or encrypted it meanwhile. If the guard refused, it also refuses the step's end.
+                // The guard would refuse the rest of the page too.
+                Err(error) if error == refused(Refusal::JobChanged) => return Err(error),
+                // Somebody else removed or encrypted it meanwhile.
                 Err(error)
                     if matches!(error.code, ErrorCode::NoSuchVersion | ErrorCode::OperationAborted) => {}
                 Err(error) if matches!(error.code, ErrorCode::InternalError | ErrorCode::DataLost) => {

@@ -58,6 +58,7 @@ impl SharedKind for Counting {
     const CONCURRENCY: usize = 2;
     const TAKEOVER: Duration = Duration::from_secs(3);
     const IS_PACED: bool = true;
+    const TURN: Option<Duration> = Some(Duration::from_secs(10));
 
     fn handovers(&self) -> Option<Receiver<u8>> {
         Some(self.handovers.subscribe())
@@ -182,6 +183,16 @@ async fn jobs_beyond_the_limit_wait_for_their_turn() {
     let (kind, mut began) = jobs(&[1, 1, 1], Duration::from_millis(9_500));
     let _node = kind.spawn('a', Pacer::default());
     assert_eq!(times(&all(&mut began).await), [3_000, 3_000, 13_000]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn long_jobs_take_turns_with_all_that_wait() {
+    let (kind, mut began) = jobs(&[100, 100, 100, 100, 100, 1], Duration::from_millis(1_100));
+    let _node = kind.spawn('a', Pacer::default());
+    let steps = all(&mut began).await;
+    let last = steps.iter().find(|step| step.job == 5).unwrap();
+    assert!((23_000..30_000).contains(&last.millis), "it waits for two rounds: {last:?}");
+    assert_eq!(steps.len(), 501, "no step is lost or repeated");
 }
 
 #[tokio::test(start_paused = true)]
