@@ -70,3 +70,14 @@ async fn an_unchanged_store_costs_a_list_request_for_each_thousand_blobs_and_unr
     assert_eq!(back_up().0, [3, 11, 11 + 4]);
     run(&source, &bucket, "restore --check").success();
 }
+
+#[test]
+fn a_mistyped_bucket_does_not_become_a_local_directory() {
+    let dir = e2e::server::scratch_dir();
+    for args in ["s3:/backups/esker", "backups/esker --backup-profile cloud"] {
+        let mut program = e2e::server::esker();
+        program.arg("restore").args(args.split(' ')).arg("--list").current_dir(dir.path());
+        let refused = e2e::program::run(&mut program);
+        assert!(refused.code == Some(2) && refused.stderr.contains("s3://BUCKET/PREFIX"), "{refused:?}");
+    }
+}

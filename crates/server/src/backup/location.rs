@@ -47,6 +47,15 @@ impl Location {
     fn store(self) -> Result<Box<dyn Store>, String> {
         let unknown = || format!("{:?} is neither a directory nor s3://BUCKET/PREFIX", self.repository);
         let Some((scheme, path)) = self.repository.split_once("://") else {
+            // A backup that silently stays on this machine is worse than none.
+            if self.repository.starts_with("s3:") {
+                return Err(unknown());
+            } else if self.backup_profile.is_some() {
+                return Err(format!(
+                    "--backup-profile is for a bucket, but {:?} is a directory; write s3://BUCKET/PREFIX",
+                    self.repository
+                ));
+            }
             let root = std::path::absolute(&self.repository).map_err(|_| unknown())?;
             return Ok(Box::new(DirectoryStore { disk: Arc::new(OsDisk), root, random: Arc::new(OsRandom) }));
         };
