@@ -51,8 +51,9 @@ pub(crate) async fn run(cx: &Context, command: BatchCommand) -> Result<Report, E
     let job = match command {
         BatchCommand::Create(new) => return create::run(&control, &new).await,
         BatchCommand::List => return show::list(&control).await,
-        BatchCommand::Show { job } => job,
+        BatchCommand::Show { job } => job.trim_start_matches("batch:").to_owned(),
         BatchCommand::Cancel { job } => {
+            let job = job.trim_start_matches("batch:").to_owned();
             let request = control.request(Method::POST, &format!("/{}/status", encode(&job)));
             control
                 .client

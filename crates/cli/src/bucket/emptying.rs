@@ -84,7 +84,12 @@ impl Emptied {
         let job = tokio::select! {
             done = job::finish(client, job) => done?,
             _ = interrupt.recv() => {
-                let cancelled = client.steer_job(&id, "cancel").await.map_err(|error| Error::WithHint {
+                let cancelled = match client.steer_job(&id, "cancel").await {
+                    // It has just ended.
+                    Err(error) if error.is("OperationAborted") => client.job(&id).await,
+                    cancelled => cancelled,
+                };
+                let cancelled = cancelled.map_err(|error| Error::WithHint {
                     error: Box::new(error.into()),
                     hint: format!("the job may still be running; end it with esker job cancel {id}"),
                 })?;

@@ -10,6 +10,7 @@ use esker_client::api::jobs::{Job, JobPage, JobStatus};
 use esker_client::{Client, Policy};
 use esker_s3::printable::printable;
 use serde_json::json;
+use std::convert::Infallible;
 use std::fmt::Write as _;
 use std::io::IsTerminal as _;
 use std::time::Duration;
@@ -31,28 +32,39 @@ pub(crate) enum JobCommand {
     /// Shows a job's state, its counts, and what it had to leave
     Show {
         /// The job's id
+        #[arg(value_parser = job_id)]
         id: String,
     },
     /// Waits until a job stops; fails unless it is done and left nothing
     Watch {
         /// The job's id
+        #[arg(value_parser = job_id)]
         id: String,
     },
     /// Stops a job until it is resumed
     Pause {
         /// The job's id
+        #[arg(value_parser = job_id)]
         id: String,
     },
     /// Lets a paused job continue
     Resume {
         /// The job's id
+        #[arg(value_parser = job_id)]
         id: String,
     },
     /// Ends a job; what it has changed stays changed
     Cancel {
         /// The job's id
+        #[arg(value_parser = job_id)]
         id: String,
     },
+}
+
+/// `esker batch` prints ids without their kind, as S3 Control does.
+fn job_id(text: &str) -> Result<String, Infallible> {
+    let is_uuid = text.len() == 36 && text.matches('-').count() == 4 && !text.contains(':');
+    Ok(if is_uuid { format!("batch:{text}") } else { text.to_owned() })
 }
 
 /// Carries out `esker job`.
