@@ -212,6 +212,9 @@ mod tests {
                 for step in life {
                     number += 1;
                     take(step, number, &space, &mut model);
+                    // Compaction looks only at the first run of each level below zero.
+                    let version = space.tree.current_version();
+                    prop_assert!(version.iter_levels().skip(1).all(|level| level.run_count() <= 1), "step {}", number);
                     let rows = space.iter().map(|row| row.into_inner().unwrap());
                     let scanned: BTreeMap<_, _> = rows.map(|(key, value)| (key.to_vec(), value.to_vec())).collect();
                     prop_assert_eq!(&scanned, &model, "step {}", number);
