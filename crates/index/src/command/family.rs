@@ -115,7 +115,7 @@ macro_rules! family {
         #[derive(Clone, Debug, PartialEq, Eq)]
         pub enum $family {
             $(
-                #[doc = concat!("See [`", stringify!($payload), "`](struct@", stringify!($payload), ").")]
+                #[doc = concat!("See [`", stringify!($payload), "`](type@", stringify!($payload), ").")]
                 $payload($payload),
             )+
         }

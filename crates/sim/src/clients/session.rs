@@ -59,7 +59,7 @@ pub struct Session {
 pub struct WriteOptions {
     /// The condition on the current version.
     pub condition: WriteCondition,
-    /// From [`Session::author`].
+    /// The author that its versions name.
     pub author: Option<String>,
     /// The lock of a new object.
     pub lock: VersionLock,
