@@ -32,6 +32,8 @@ const QUERY_ATTEMPT_LIMIT: Duration = Duration::from_millis(1500);
 const QUERY_LIMIT: Duration = Duration::from_secs(6);
 /// How long to wait when no node could help.
 const PAUSE: Duration = Duration::from_millis(50);
+/// The least time that a further round of attempts gets.
+const ROUND_MIN: Duration = Duration::from_millis(100);
 
 /// The nodes to ask: those that have replicas.
 pub type Members = watch::Receiver<Vec<(NodeId, String)>>;
@@ -111,12 +113,14 @@ impl RemoteMetadata {
                 }
             }
             let left = deadline.saturating_duration_since(Instant::now());
-            if left.is_zero() {
+            // A round without time for a reply would only turn a command that nobody took into an unknown outcome.
+            if left < PAUSE + ROUND_MIN {
+                tokio::time::sleep(left).await;
                 return Err(tried.give_up());
             }
             // Either way the list is looked at again. If nobody will ever change it, only time passes.
-            if let Ok(Err(_)) = timeout(PAUSE.min(left), members.changed()).await {
-                tokio::time::sleep(PAUSE.min(left)).await;
+            if let Ok(Err(_)) = timeout(PAUSE, members.changed()).await {
+                tokio::time::sleep(PAUSE).await;
             }
         }
     }
