@@ -2,8 +2,9 @@
 
 use super::BenchError;
 use clap::Args;
-use esker_env::{DiskError, DiskOperation, OsDisk, Permissions, read_file, write_atomically};
-use esker_load::report::{NotReport, Past, page, table};
+use esker_client::text_file;
+use esker_env::{OsDisk, Permissions, write_atomically};
+use esker_load::report::{Past, page, table};
 use std::path::{Path, PathBuf};
 
 /// A report of a day, a line for each second, is less.
@@ -39,12 +40,9 @@ impl Compare {
 }
 
 fn read(path: &Path) -> Result<Past, BenchError> {
-    let absent = || DiskError::new(DiskOperation::Open, path, std::io::ErrorKind::NotFound.into());
-    let bytes = read_file(&OsDisk, path, REPORT_BYTES_MAX)?.ok_or_else(absent)?;
-    let failed = |error| BenchError::Report { path: path.to_owned(), error };
-    let text = String::from_utf8(bytes).map_err(|_| failed(NotReport::NoHeader))?;
+    let text = text_file::read(path, REPORT_BYTES_MAX)?;
     let name = path.file_stem().unwrap_or_default().to_string_lossy();
-    Past::parse(&name, &text).map_err(failed)
+    Past::parse(&name, &text).map_err(|error| BenchError::Report { path: path.to_owned(), error })
 }
 
 fn write(path: &Path, text: &str) -> Result<(), BenchError> {

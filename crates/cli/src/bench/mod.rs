@@ -9,6 +9,7 @@ mod table;
 use crate::terminal;
 use clap::{Args, Subcommand};
 use compare::Compare;
+use esker_client::text_file::TextFileError;
 use esker_env::{DiskError, OsRandom, SystemClock, process_cpu_time};
 use esker_load::report::End;
 use esker_load::report::NotReport;
@@ -60,6 +61,8 @@ pub(crate) enum BenchError {
     Run(#[from] RunError),
     #[error(transparent)]
     File(#[from] DiskError),
+    #[error(transparent)]
+    Text(#[from] TextFileError),
     #[error("{}: {error}", path.display())]
     Report { path: PathBuf, error: NotReport },
     #[error("the runtime: {0}")]

@@ -1,7 +1,7 @@
 //! Reads `~/.aws/config` and `~/.aws/credentials`.
 
 use crate::Error;
-use esker_env::{OsDisk, read_file};
+use crate::text_file::{self, TextFileError};
 use std::collections::BTreeMap;
 use std::path::Path;
 
@@ -12,11 +12,10 @@ pub(super) type Section = BTreeMap<String, String>;
 
 /// A small file's text; `None` if it does not exist.
 pub(super) fn read_text(path: &Path) -> Result<Option<String>, Error> {
-    let bytes = read_file(&OsDisk, path, FILE_BYTES_MAX).map_err(|error| Error::Config(error.to_string()))?;
-    bytes
-        .map(String::from_utf8)
-        .transpose()
-        .map_err(|_| Error::Config(format!("{} is not text", path.display())))
+    match text_file::read(path, FILE_BYTES_MAX) {
+        Err(TextFileError::Missing(_)) => Ok(None),
+        text => text.map(Some).map_err(|error| Error::Config(error.to_string())),
+    }
 }
 
 /// The section `[NAME]` or `[profile NAME]`; `None` if the file lacks it.

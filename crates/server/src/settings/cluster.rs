@@ -1,10 +1,10 @@
 //! The settings that are about other nodes, and which of them contradict each other.
 
 use super::addresses::{listen, peers, reachable, seeds};
-use super::files::read_text;
 use super::tls::pki;
 use super::{SettingsError, SettingsSource, invalid};
 use esker_cli::SecretArgs;
+use esker_client::text_file;
 use esker_tls::PkiFiles;
 use esker_types::{ClusterSettings as Agreed, NodeRole, NodeRoles};
 use std::collections::BTreeSet;
@@ -224,8 +224,7 @@ fn endpoint(given: &SettingsSource) -> Result<Option<Endpoint>, SettingsError> {
 
 /// The cluster's secret from a file; spaces and line ends around it don't count.
 fn read_secret(setting: &'static str, file: &Path) -> Result<String, SettingsError> {
-    let text = read_text(file, SECRET_BYTES_MAX)
-        .map_err(|what| invalid(setting, format_args!("can't read {}: {what}", file.display())))?;
+    let text = text_file::read_verbatim(file, SECRET_BYTES_MAX).map_err(|error| invalid(setting, error))?;
     checked_secret(setting, &text)
 }
 

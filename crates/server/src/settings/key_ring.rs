@@ -1,8 +1,8 @@
 //! The keys that objects are encrypted with.
 
 use super::MissingKeys;
-use super::files::read_text;
 use super::{SettingsError, invalid};
+use esker_client::text_file;
 use esker_seal::KeyRing;
 use std::path::Path;
 use std::sync::Arc;
@@ -15,9 +15,8 @@ pub(super) fn key_ring(given: Option<&str>) -> Result<Option<Arc<KeyRing>>, Sett
     let (text, place) = match file(given) {
         None => (given.to_owned(), String::new()),
         Some(path) => {
-            let place = format!("{}: ", path.display());
-            let text = read_text(path, FILE_BYTES_MAX);
-            (text.map_err(|what| invalid("key_ring", format!("{place}{what}")))?, place)
+            let text = text_file::read(path, FILE_BYTES_MAX).map_err(|error| invalid("key_ring", error))?;
+            (text, format!("{}: ", path.display()))
         }
     };
     let ring = KeyRing::parse(&text).map_err(|what| invalid("key_ring", format!("{place}{what}")))?;

@@ -8,7 +8,6 @@ mod cluster;
 mod complete;
 mod console;
 mod data_dirs;
-mod files;
 mod key_ring;
 mod log;
 mod names;
@@ -32,6 +31,7 @@ pub(crate) use source::SettingsSource;
 
 use crate::audit_log::AuditTarget;
 use clap::ValueEnum;
+use esker_client::text_file::TextFileError;
 use esker_gateway::{AccessLog, Acls, IpRange, RequestLimits, SignatureV2, Transitions};
 use esker_kv::EngineKind;
 use esker_seal::KeyRing;
@@ -163,8 +163,8 @@ pub(crate) struct Settings {
 /// Why the settings can't be used.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum SettingsError {
-    #[error("can't read the configuration file {}: {what}", path.display())]
-    File { path: PathBuf, what: String },
+    #[error("can't read the configuration file: {0}")]
+    File(TextFileError),
     #[error("the configuration file {}: {what}", path.display())]
     Syntax { path: PathBuf, what: String },
     #[error("{setting}: {what}")]

@@ -1,11 +1,11 @@
 //! What one source of settings says: flags and environment, or the configuration file.
 
-use super::files::{check_encoding, read_text};
 use super::names::unknown_key;
 use super::signatures::{AclSetting, Switch};
 use super::values::{Rate, Size, Time, directories, list, number};
 use super::{LifecycleTransitions, LogFormat, NewBuckets, SettingsError};
 use clap::Args;
+use esker_client::text_file;
 use serde::Deserialize;
 use std::path::{Path, PathBuf};
 
@@ -331,15 +331,11 @@ const FILE_BYTES_MAX: u64 = 1 << 20;
 
 impl SettingsSource {
     pub(super) fn from_file(path: &Path) -> Result<SettingsSource, SettingsError> {
-        let text = read_text(path, FILE_BYTES_MAX)
-            .map_err(|what| SettingsError::File { path: path.to_owned(), what })?;
+        let text = text_file::read(path, FILE_BYTES_MAX).map_err(SettingsError::File)?;
         SettingsSource::from_toml(&text).map_err(|what| SettingsError::Syntax { path: path.to_owned(), what })
     }
 
     fn from_toml(text: &str) -> Result<SettingsSource, String> {
-        check_encoding(text)?;
-        // Editors of Windows begin UTF-8 with a mark, which is no part of the text.
-        let text = text.trim_start_matches('\u{feff}');
         let table: toml::Table = toml::from_str(text).map_err(|error| told(text, &error, error.message()))?;
         if let Some(what) = table.keys().find_map(|key| unknown_key(key)) {
             return Err(what);
@@ -474,12 +470,6 @@ mod tests {
                 "{error}"
             );
         }
-    }
-
-    #[test]
-    fn a_file_in_another_encoding_is_told() {
-        refused("r\0e\0g\0i\0o\0n\0", "UTF-16");
-        assert!(SettingsSource::from_toml("\u{feff}region = 'x'").is_ok(), "with a byte order mark");
     }
 
     #[test]
