@@ -70,4 +70,6 @@ pub struct ClusterCredentials {
     pub secret: Option<ClusterSecret>,
     /// The certificates, if the nodes use any among themselves.
     pub pki: Option<PkiFiles>,
+    /// Warnings about the secrets.
+    pub warnings: Vec<String>,
 }

@@ -19,10 +19,10 @@ pub(crate) fn host() -> Host {
 }
 
 fn cluster_credentials(args: SecretArgs) -> Result<ClusterCredentials, String> {
-    let Reached { address, secret, old_secret, pki } =
+    let Reached { address, secret, old_secret, pki, warnings } =
         Reached::load(args).map_err(|error| error.to_string())?;
     let secret = secret.map(|secret| node_network::secret(&secret, old_secret.as_deref())).transpose();
-    Ok(ClusterCredentials { address, secret: secret.map_err(|error| error.to_string())?, pki })
+    Ok(ClusterCredentials { address, secret: secret.map_err(|error| error.to_string())?, pki, warnings })
 }
 
 fn reset_root_keys(data_dir: &Path) -> Result<(MadeKeys, PathBuf), String> {

@@ -70,6 +70,10 @@ impl ClusterAccess {
         let missing = "the cluster's secret is missing: give --cluster-secret-file, or set ESKER_CLUSTER_SECRET. Without --endpoint \
                        the S3 port is asked (AWS_ENDPOINT_URL), with your keys";
         let secret = found.secret.ok_or_else(|| usage(&missing))?;
+        found
+            .warnings
+            .iter()
+            .for_each(|warning| crate::terminal::note(&format!("esker: warning: {warning}")));
         let pki = found.pki.map(|files| Pki::open(&files, Arc::new(OsDisk), Arc::new(SystemClock::new())));
         let pki = pki.transpose().map_err(|error| usage(&error))?;
         // A node that has yet to be upgraded is called without TLS.

@@ -2,7 +2,7 @@
 
 use super::addresses::{listen, peers, reachable, seeds};
 use super::tls::pki;
-use super::{SettingsError, SettingsSource, invalid};
+use super::{SettingsError, SettingsSource, invalid, secrets};
 use esker_cli::SecretArgs;
 use esker_client::text_file;
 use esker_tls::PkiFiles;
@@ -161,6 +161,7 @@ pub(crate) struct Reached {
     pub(crate) secret: Option<String>,
     pub(crate) old_secret: Option<String>,
     pub(crate) pki: Option<PkiFiles>,
+    pub(crate) warnings: Vec<String>,
 }
 
 impl Reached {
@@ -179,7 +180,8 @@ impl Reached {
         }
         .or(file);
         let (secret, old_secret) = (secret_of(&given)?, old_secret_of(&given)?);
-        Ok(Reached { pki: pki(&given)?, address: given.cluster_address, secret, old_secret })
+        let warnings = secrets::marks(secret.as_deref(), old_secret.as_deref());
+        Ok(Reached { pki: pki(&given)?, address: given.cluster_address, secret, old_secret, warnings })
     }
 }
 

@@ -6,7 +6,7 @@ use super::values::{Size, Time};
 use super::{
     ClusterSettings, Collector, DataDirs, LifecycleTransitions, NewBuckets, RootKeys, Settings,
     SettingsError, SettingsSource, UpgradeEnd, WithoutData, console, invalid, key_ring, log, requests,
-    signatures, tls,
+    secrets, signatures, tls,
 };
 use esker_gateway::{RequestLimits, Transitions};
 use esker_kv::EngineKind;
@@ -123,6 +123,9 @@ fn root_keys(access: Option<String>, secret: Option<String>) -> Result<Option<Ro
         (Some(_), None) => return Err(invalid("root_secret_key", "missing, but root_access_key is given")),
         (None, Some(_)) => return Err(invalid("root_access_key", "missing, but root_secret_key is given")),
     };
+    if let Some(what) = secrets::padding(&keys.access_key) {
+        return Err(invalid("root_access_key", format_args!("{what}. {}", secrets::PADDING_REMEDY)));
+    }
     let plain = |b: u8| b.is_ascii_graphic() && b != b'/' && b != b'=' && b != b',';
     if !(3..=128).contains(&keys.access_key.len()) || !keys.access_key.bytes().all(plain) {
         return Err(invalid(

@@ -194,6 +194,12 @@ impl Settings {
         let mut remarks = secrets::remarks(&given, file.map(|path| (path, &from_file)));
         let variables = std::env::vars_os().filter_map(|(name, _)| name.into_string().ok());
         remarks.extend(names::misspelt_variables(variables));
-        Ok(Settings { remarks, ..given.complete()? })
+        let settings = given.complete()?;
+        if let Some(endpoint) = &settings.cluster.endpoint {
+            remarks.extend(secrets::marks(Some(&endpoint.secret), endpoint.old_secret.as_deref()));
+        }
+        remarks
+            .extend(settings.root_keys.as_ref().and_then(|keys| secrets::root_key_padding(&keys.secret_key)));
+        Ok(Settings { remarks, ..settings })
     }
 }

@@ -1,6 +1,7 @@
-//! Files with secrets that every user of the machine can read.
+//! Warnings about secrets: files that every user of the machine can read, and characters that nobody can see.
 
 use super::{SettingsSource, key_ring};
+use esker_client::text_file::MARK;
 use std::path::{Path, PathBuf};
 
 /// What is to be said of the files that hold secrets of these settings.
@@ -24,4 +25,79 @@ pub(super) fn remarks(given: &SettingsSource, file: Option<(&Path, &SettingsSour
         format!("every user of this machine can read the secret in {path}: chmod 600 {path}")
     });
     told.collect()
+}
+
+/// Warns of a byte order mark in the cluster's secrets. Removing it would cut this node off from those that have it.
+pub(super) fn marks(secret: Option<&str>, old_secret: Option<&str>) -> Vec<String> {
+    let secrets = [("the cluster's secret", secret), ("the cluster's old secret", old_secret)];
+    let marked = secrets.into_iter().filter(|(_, text)| text.is_some_and(|text| text.starts_with(MARK)));
+    let warning = |(name, _)| {
+        format!(
+            "{name} begins with an invisible byte order mark, which counts as part of it. If the other nodes lack the \
+             mark, save the file as UTF-8 without one; if they have it, remove it only by changing the secret"
+        )
+    };
+    marked.map(warning).collect()
+}
+
+/// Warns of invisible characters around root's secret key. They stay, since clients may get the key from the same place.
+pub(super) fn root_key_padding(secret_key: &str) -> Option<String> {
+    padding(secret_key).map(|what| {
+        format!(
+            "root_secret_key {what}, which counts as part of the key, so clients without it get SignatureDoesNotMatch. \
+             {PADDING_REMEDY}"
+        )
+    })
+}
+
+pub(super) const PADDING_REMEDY: &str =
+    "Set the value without it: `printf %s KEY` adds no line break, unlike `echo`";
+
+/// Describes an invisible character at either end of a key.
+pub(super) fn padding(key: &str) -> Option<&'static str> {
+    if key.ends_with(['\n', '\r']) {
+        Some("ends with a line break")
+    } else if key.starts_with(MARK) {
+        Some("begins with a byte order mark")
+    } else {
+        (key.trim() != key).then_some("begins or ends with white space")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::settings::Settings;
+    use esker_env::{OsDisk, Permissions, write_atomically};
+
+    fn load(text: &str) -> Result<Settings, String> {
+        Settings::load(toml::from_str(text).unwrap(), None).map_err(|error| error.to_string())
+    }
+
+    #[test]
+    fn a_mark_stays_part_of_the_secret_and_is_reported() {
+        let dir = tempfile::tempdir().unwrap();
+        let file = dir.path().join("secret");
+        for (secret, is_marked) in [("\u{feff}0123456789\r\nabcdef", true), ("0123456789abcdef", false)] {
+            write_atomically(&OsDisk, &file, format!("{secret}\r\n").as_bytes(), Permissions::OwnerOnly)
+                .unwrap();
+            let settings = load(&format!("cluster_address = 'a:1'\ncluster_secret_file = {file:?}")).unwrap();
+            assert_eq!(settings.cluster.endpoint.unwrap().secret, secret);
+            assert_eq!(settings.remarks.concat().contains("byte order mark"), is_marked);
+        }
+    }
+
+    #[test]
+    fn a_line_break_stays_part_of_roots_secret_key_and_is_reported() {
+        let keys = |access: &str, secret: &str| {
+            load(&format!("root_access_key = {access:?}\nroot_secret_key = {secret:?}"))
+        };
+        let settings = keys("root", "hunter2hunter2\n").unwrap();
+        assert_eq!(settings.root_keys.unwrap().secret_key, "hunter2hunter2\n");
+        let remarks = settings.remarks.concat();
+        assert!(remarks.contains("root_secret_key ends with a line break") && !remarks.contains("hunter2"));
+        assert!(!keys("root", "two words").unwrap().remarks.concat().contains("root_secret_key"));
+        assert!(
+            keys("root\n", "two words").err().unwrap().starts_with("root_access_key: ends with a line break")
+        );
+    }
 }
