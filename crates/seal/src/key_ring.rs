@@ -1,6 +1,6 @@
 //! Key rings: the keys that seal the data keys of objects, each with a name.
 //!
-//! A ring is a text with a line `NAME = BASE64` for each key. Empty lines and those that begin with `#` are ignored.
+//! A ring is a text with a line `NAME = BASE64` for each key. The key may be in quotes, and `#` begins a comment.
 
 use crate::{CipherKey, Envelope};
 use base64::Engine as _;
@@ -43,8 +43,9 @@ impl KeyRing {
     pub fn parse(text: &str) -> Result<KeyRing, InvalidKeyRing> {
         let mut keys: Vec<Entry> = Vec::new();
         for (line, text) in (1..).zip(text.lines()) {
-            let text = text.trim();
-            if text.is_empty() || text.starts_with('#') {
+            // A ring that was joined from files, or put into a variable, keeps their byte order marks.
+            let text = text.split('#').next().unwrap_or_default().trim_start_matches('\u{feff}').trim();
+            if text.is_empty() {
                 continue;
             }
             let invalid = |what| InvalidKeyRing::Line { line, what };
@@ -56,9 +57,10 @@ impl KeyRing {
             if keys.iter().any(|other| other.name == name) {
                 return Err(invalid("an earlier key has the same name"));
             }
-            let key = STANDARD.decode(key.trim()).ok().map(Zeroizing::new);
+            let key = STANDARD.decode(key.trim().trim_matches(['"', '\''])).ok().map(Zeroizing::new);
             let key = key.and_then(|key| CipherKey::from_slice(&key));
-            let key = key.ok_or(invalid("a key is the Base64 of 32 bytes"))?;
+            let key =
+                key.ok_or(invalid("a key is the Base64 of 32 bytes, and only a # comment may follow it"))?;
             keys.push(Entry { name: name.to_owned(), fingerprint: fingerprint(name, &key), key });
         }
         if keys.is_empty() { Err(InvalidKeyRing::Empty) } else { Ok(KeyRing(keys)) }
@@ -117,6 +119,17 @@ mod tests {
         assert_eq!(fingerprints[0], "df969151477ee1e072ad7ce563952d81");
         assert_ne!(fingerprints[0], fingerprints[1]);
         assert_eq!(KeyRing::line("a b", &first), None);
+    }
+
+    #[test]
+    fn comments_quotes_and_marks_around_a_key_are_ignored() {
+        let key = STANDARD.encode([7; 32]);
+        let plain = KeyRing::parse(&format!("a={key}")).expect("a ring");
+        for text in
+            [format!("a = {key}  # b = c"), format!("a = \"{key}\"#"), format!("\u{feff}a = '{key}'\r\n")]
+        {
+            assert_eq!(KeyRing::parse(&text).as_ref(), Ok(&plain), "{text}");
+        }
     }
 
     #[test]
