@@ -4,10 +4,10 @@ use super::{SettingsError, invalid};
 use clap::ValueEnum;
 use esker_gateway::{Acls, IpRange, SignatureV2};
 use serde::Deserialize;
+use serde::de::{Deserializer, Error as _};
 
 /// Something that is done or not.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum, Deserialize)]
-#[serde(rename_all = "lowercase")]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Switch {
     /// It is done.
     #[default]
@@ -17,6 +17,17 @@ pub(crate) enum Switch {
     /// It is not.
     #[value(alias = "false")]
     Off,
+}
+
+impl<'de> Deserialize<'de> for Switch {
+    fn deserialize<D: Deserializer<'de>>(given: D) -> Result<Switch, D::Error> {
+        let switch = match toml::Value::deserialize(given)? {
+            toml::Value::Boolean(is_on) => Some(if is_on { Switch::On } else { Switch::Off }),
+            toml::Value::String(text) => Switch::from_str(&text, true).ok(),
+            _ => None,
+        };
+        switch.ok_or_else(|| D::Error::custom("expected \"on\", \"off\", true or false"))
+    }
 }
 
 pub(super) fn signature_v2(given: Option<Switch>) -> SignatureV2 {

@@ -451,6 +451,7 @@ mod tests {
         refused("peers = 'a:9100,b:9100'", "an array, such as [\"one\", \"two\"]");
         refused("data_dir = 5", "a directory in quotes, or an array of directories");
         refused("weight = false", "expected a number");
+        refused("access_log = 1", "expected \"on\", \"off\", true or false");
         refused("regoin = 'x'", "did you mean `region`?");
     }
 
@@ -470,6 +471,15 @@ mod tests {
                 "{error}"
             );
         }
+    }
+
+    #[test]
+    fn a_switch_takes_true_and_false() {
+        let of = |value: &str| {
+            SettingsSource::from_toml(&format!("access_log = {value}")).expect(value).access_log
+        };
+        assert_eq!(["true", "'on'", "'true'"].map(of), [Some(Switch::On); 3]);
+        assert_eq!(["false", "'off'", "'false'"].map(of), [Some(Switch::Off); 3]);
     }
 
     #[test]
