@@ -67,7 +67,7 @@ impl CertificateFiles {
 
     pub(crate) fn parse(&self, texts: &Texts) -> Result<CertifiedKey, CertificateError> {
         let chain = certificates(&self.chain, &texts.chain)?;
-        let key = PrivateKeyDer::from_pem_slice(&texts.key).map_err(|error| match error {
+        let key = PrivateKeyDer::from_pem_slice(without_mark(&texts.key)).map_err(|error| match error {
             pem::Error::NoItemsFound if has_encrypted_key(&texts.key) => {
                 CertificateError::Encrypted(self.key.clone())
             }
@@ -89,11 +89,16 @@ pub(crate) fn certificates(
     file: &Path,
     text: &[u8],
 ) -> Result<Vec<CertificateDer<'static>>, CertificateError> {
-    let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(text).collect();
+    let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(without_mark(text)).collect();
     match chain.map_err(|error| malformed(file, &error))? {
         chain if chain.is_empty() => Err(CertificateError::NoCertificate(file.to_owned())),
         chain => Ok(chain),
     }
+}
+
+/// The PEM parser takes a first line with a byte order mark for a comment, and skips the whole first section.
+fn without_mark(text: &[u8]) -> &[u8] {
+    text.strip_prefix("\u{feff}".as_bytes()).unwrap_or(text)
 }
 
 pub(crate) fn malformed(file: &Path, why: &dyn std::fmt::Display) -> CertificateError {
@@ -127,6 +132,11 @@ mod tests {
             esker_env::write_atomically(&OsDisk, &path, text, esker_env::Permissions::OwnerOnly).unwrap();
             path
         };
+        let marked = |name: &str| {
+            let text = read_file(&OsDisk, &data.join(name), FILE_BYTES_MAX).unwrap().unwrap();
+            file(name, &["\u{feff}".as_bytes(), &text].concat())
+        };
+        assert_eq!(load(&marked("server.pem"), &marked("server.key")), Ok(()));
         let encrypted = b"-----BEGIN ENCRYPTED PRIVATE KEY-----\nAAAA\n-----END ENCRYPTED PRIVATE KEY-----\n";
         for (chain, key, named, why) in [
             (data.join("none.pem"), key.clone(), "none.pem", "there is no file"),

@@ -18,6 +18,10 @@ impl Policy {
     /// The first element that is wrong, and why.
     pub fn parse(text: &str, kind: PolicyKind<'_>) -> Result<Policy> {
         kind.check_length(text)?;
+        if text.starts_with('\u{feff}') {
+            let why = "it begins with a byte order mark; save it as UTF-8 without one";
+            return Err(Problem::Syntax(why.to_owned()).into());
+        }
         let json = Json::parse(text).map_err(|error| Problem::Syntax(error.to_string()))?;
         let mut members = Members::of(json)?;
         let version = members.read("Version", version)?.unwrap_or_default();

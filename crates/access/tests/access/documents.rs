@@ -43,6 +43,10 @@ fn an_error_names_the_element_and_what_is_wrong() {
             r#"{"Statement":[],"Statement":[]}"#.to_owned(),
             "The policy can't be read as JSON: `Statement` is there twice at line 1 column 31",
         ),
+        (
+            "\u{feff}{}".to_owned(),
+            "The policy can't be read as JSON: it begins with a byte order mark; save it as UTF-8 without one",
+        ),
     ] {
         assert_eq!(error(&text, PolicyKind::Managed), expected);
     }
