@@ -3,7 +3,7 @@
 
 use crate::error::{ErrorCode, S3Error};
 use crate::xml::NAMESPACE;
-use crate::xml::tree::{Element, malformed};
+use crate::xml::tree::Element;
 use crate::xml::writer::Writer;
 
 /// A configuration that can't be changed.
@@ -92,12 +92,9 @@ impl Fixed {
         }
         let Some((name, text, others)) = self.element else { return root.only(&[]) };
         root.only(&[name])?;
-        match root.child_text(name)?.map(str::trim) {
-            Some(asked) if asked == text => Ok(()),
-            Some(asked) if others.contains(&asked) => {
-                Err(S3Error::not_implemented(&format!("{}/{name} {asked}", self.root)))
-            }
-            _ => Err(malformed()),
+        match root.required(name)?.one_of(&[&[text], others].concat())? {
+            asked if asked == text => Ok(()),
+            asked => Err(S3Error::not_implemented(&format!("{}/{name} {asked}", self.root))),
         }
     }
 }

@@ -6,6 +6,7 @@ pub mod fixed;
 pub mod read;
 pub mod results;
 mod tree;
+mod values;
 pub mod write;
 mod writer;
 

@@ -5,12 +5,15 @@ use crate::xml::characters::is_xml;
 use esker_types::limits::PART_NUMBER_MAX;
 use quick_xml::Reader;
 use quick_xml::events::{BytesStart, Event};
+use std::fmt::Display;
 
 /// Deepest nesting: `Delete/Object/Key` has 3.
 const DEPTH_MAX: usize = 8;
 /// Most elements: CompleteMultipartUpload has up to 10,000 parts, each with a number, a tag, and a checksum of each of
 /// S3's ten algorithms.
 const ELEMENTS_MAX: usize = 1 + PART_NUMBER_MAX as usize * (1 + 2 + 10);
+
+const UNCARRIED: &str = "it contains a character that XML 1.0 does not allow";
 
 /// An element: its local name, its text exactly as sent, its children. Attributes are not kept.
 #[derive(Debug, Default)]
@@ -33,18 +36,22 @@ enum Strictness {
 }
 
 /// The body is not XML, or XML of a kind that S3 does not accept.
-pub(super) fn malformed() -> S3Error {
-    ErrorCode::MalformedXml.into()
+fn malformed(why: impl Display) -> S3Error {
+    S3Error::message(ErrorCode::MalformedXml, format!("The XML you provided is not well-formed: {why}."))
 }
 
 /// `MalformedXML` that names the element at fault.
-fn malformed_element(name: &str, problem: std::fmt::Arguments<'_>) -> S3Error {
-    let message = format!("The XML you provided is not valid: <{}> {problem}.", excerpt(name));
-    S3Error::message(ErrorCode::MalformedXml, message)
+fn malformed_element(name: &str, problem: impl Display) -> S3Error {
+    S3Error::message(ErrorCode::MalformedXml, format!("<{}> {problem}.", excerpt(name)))
+}
+
+/// The number of the line in which this offset lies.
+fn line_of(body: &[u8], offset: usize) -> usize {
+    body[..offset.min(body.len())].split(|byte| *byte == b'\n').count()
 }
 
 /// As much of a client's text as an error message repeats.
-fn excerpt(text: &str) -> String {
+pub(super) fn excerpt(text: &str) -> String {
     text.chars().take(60).collect()
 }
 
@@ -60,7 +67,7 @@ fn check_attributes(tag: &BytesStart<'_>) -> Result<(), S3Error> {
     {
         return Ok(());
     }
-    Err(malformed_element(name, format_args!("takes no attributes")))
+    Err(malformed_element(name, "takes no attributes"))
 }
 
 impl Element {
@@ -86,15 +93,22 @@ impl Element {
     }
 
     fn parse_with(body: &[u8], root: &str, strictness: Strictness) -> Result<Element, S3Error> {
-        let text = std::str::from_utf8(body).map_err(|_| malformed())?;
+        let text = std::str::from_utf8(body).map_err(|error| {
+            malformed(format_args!("line {} is not UTF-8", line_of(body, error.valid_up_to())))
+        })?;
         let allowed = |text: &str| strictness == Strictness::Reply || is_xml(text);
         if !allowed(text) {
-            return Err(malformed());
+            return Err(malformed(UNCARRIED));
         }
-        let mut reader = Reader::from_str(text.strip_prefix('\u{feff}').unwrap_or(text));
+        let text = text.strip_prefix('\u{feff}').unwrap_or(text);
+        let mut reader = Reader::from_str(text);
         let mut tree = Tree::default();
         loop {
-            let event = reader.read_event().map_err(|_| malformed())?;
+            let event = reader.read_event().map_err(|error| {
+                let line =
+                    line_of(text.as_bytes(), usize::try_from(reader.error_position()).unwrap_or(usize::MAX));
+                malformed(format_args!("line {line}: {:.200}", error.to_string()))
+            })?;
             if let (Event::Start(tag) | Event::Empty(tag), Strictness::Request) = (&event, strictness) {
                 check_attributes(tag)?;
             }
@@ -111,15 +125,20 @@ impl Element {
                     let mut buffer = [0; 4];
                     let character = resolve(&reference)?.encode_utf8(&mut buffer);
                     if !allowed(character) {
-                        return Err(malformed());
+                        return Err(malformed(UNCARRIED));
                     }
                     tree.text(character)?;
                 }
                 Event::Decl(_) | Event::Comment(_) | Event::PI(_) => {}
-                Event::DocType(_) => return Err(malformed()),
+                Event::DocType(_) => return Err(malformed("a document type is not allowed")),
                 Event::Eof => return tree.finish(root),
             }
         }
+    }
+
+    /// `MalformedXML` that names this element. `problem` continues the sentence.
+    pub(super) fn invalid(&self, problem: impl Display) -> S3Error {
+        malformed_element(&self.name, problem)
     }
 
     /// The only child of this name.
@@ -129,7 +148,11 @@ impl Element {
     pub(crate) fn child(&self, name: &str) -> Result<Option<&Element>, S3Error> {
         let mut named = self.children.iter().filter(|child| child.name == name);
         let first = named.next();
-        if named.next().is_some() { Err(malformed()) } else { Ok(first) }
+        if named.next().is_some() {
+            Err(self.invalid(format_args!("has more than one <{name}>")))
+        } else {
+            Ok(first)
+        }
     }
 
     /// The text of the only child of this name.
@@ -161,18 +184,16 @@ impl Element {
     pub(crate) fn only_where(&self, is_known: impl Fn(&str) -> bool) -> Result<(), S3Error> {
         match self.text.trim() {
             "" => self.refuse_children(is_known),
-            text => Err(malformed_element(
-                &self.name,
-                format_args!("holds only elements, but contains the text {:?}", excerpt(text)),
-            )),
+            text => {
+                Err(self
+                    .invalid(format_args!("holds only elements, but contains the text {:?}", excerpt(text))))
+            }
         }
     }
 
     fn refuse_children(&self, is_known: impl Fn(&str) -> bool) -> Result<(), S3Error> {
         match self.children.iter().find(|child| !is_known(&child.name)) {
-            Some(child) => {
-                Err(malformed_element(&self.name, format_args!("can't contain <{}>", excerpt(&child.name))))
-            }
+            Some(child) => Err(self.invalid(format_args!("can't contain <{}>", excerpt(&child.name)))),
             None => Ok(()),
         }
     }
@@ -189,15 +210,21 @@ struct Tree {
 impl Tree {
     fn open(&mut self, name: &str) -> Result<(), S3Error> {
         self.elements += 1;
-        if self.open.len() >= DEPTH_MAX || self.elements > ELEMENTS_MAX || self.root.is_some() {
-            return Err(malformed());
+        if self.open.len() >= DEPTH_MAX {
+            return Err(malformed_element(name, format_args!("is nested deeper than {DEPTH_MAX} levels")));
+        }
+        if self.elements > ELEMENTS_MAX {
+            return Err(malformed(format_args!("it has more than {ELEMENTS_MAX} elements")));
+        }
+        if self.root.is_some() {
+            return Err(malformed_element(name, "follows the end of the root element"));
         }
         self.open.push(Element { name: name.to_owned(), ..Element::default() });
         Ok(())
     }
 
     fn close(&mut self) -> Result<(), S3Error> {
-        let element = self.open.pop().ok_or_else(malformed)?;
+        let element = self.open.pop().ok_or_else(|| malformed("an end tag has no start tag"))?;
         match self.open.last_mut() {
             Some(parent) => parent.children.push(element),
             None => self.root = Some(element),
@@ -209,24 +236,34 @@ impl Tree {
         match self.open.last_mut() {
             Some(element) => element.text.push_str(text),
             None if text.trim().is_empty() => {}
-            None => return Err(malformed()),
+            None => {
+                return Err(malformed(format_args!(
+                    "the text {:?} is outside the root element",
+                    excerpt(text.trim())
+                )));
+            }
         }
         Ok(())
     }
 
     fn finish(self, root: &str) -> Result<Element, S3Error> {
-        if !self.open.is_empty() {
-            return Err(malformed());
+        match (self.open.last(), self.root) {
+            (Some(open), _) => Err(open.invalid("is not closed")),
+            (None, Some(element)) if element.name == root => Ok(element),
+            (None, Some(other)) => {
+                Err(other.invalid(format_args!("is the root element, but <{root}> is expected")))
+            }
+            (None, None) => Err(malformed(format_args!("it has no <{root}>"))),
         }
-        self.root.filter(|element| element.name == root).ok_or_else(malformed)
     }
 }
 
 fn resolve(reference: &str) -> Result<char, S3Error> {
+    let unknown = || malformed(format_args!("&{}; is not a character; write & as &amp;", excerpt(reference)));
     let code = |digits: &str, radix| {
         let plain = digits.bytes().all(|b| b.is_ascii_hexdigit());
         let code = plain.then(|| u32::from_str_radix(digits, radix).ok()).flatten();
-        code.and_then(char::from_u32).ok_or_else(malformed)
+        code.and_then(char::from_u32).ok_or_else(unknown)
     };
     match reference {
         "lt" => Ok('<'),
@@ -237,7 +274,7 @@ fn resolve(reference: &str) -> Result<char, S3Error> {
         _ => match (reference.strip_prefix("#x"), reference.strip_prefix('#')) {
             (Some(digits), _) => code(digits, 16),
             (None, Some(digits)) => code(digits, 10),
-            (None, None) => Err(malformed()),
+            (None, None) => Err(unknown()),
         },
     }
 }
@@ -319,6 +356,21 @@ mod tests {
             assert_eq!(text(body), Err(ErrorCode::MalformedXml), "{}", &body[..body.len().min(80)]);
         }
         assert!(Element::parse(b"<A>\xff</A>", "A").is_err());
+    }
+
+    #[test]
+    fn a_syntax_error_names_its_line_or_its_element() {
+        for (body, why) in [
+            (&b"<A>\n<B>\n</C></A>"[..], "line 3: "),
+            (b"<A>\n\xfc</A>", "line 2 is not UTF-8"),
+            (b"<A><B>", "<B> is not closed"),
+            (b"<B/>", "<B> is the root element, but <A> is expected"),
+            (b"<A>&nbsp;</A>", "&nbsp; is not a character"),
+            (b"{}", "the text \"{}\" is outside the root element"),
+        ] {
+            let error = Element::parse(body, "A").expect_err(why);
+            assert!(error.message.contains(why), "{error}");
+        }
     }
 
     proptest! {

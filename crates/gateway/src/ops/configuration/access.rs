@@ -67,7 +67,10 @@ pub(super) async fn put_ownership(
     body: OpBody,
 ) -> Result<Reply, S3Error> {
     let name = read::ownership_controls(&body.document(cx).await?)?;
-    let ownership = ObjectOwnership::parse(&name).ok_or(ErrorCode::MalformedXml)?;
+    let ownership = ObjectOwnership::parse(&name).ok_or_else(|| {
+        let message = "<ObjectOwnership> must be BucketOwnerEnforced, BucketOwnerPreferred or ObjectWriter.";
+        S3Error::message(ErrorCode::MalformedXml, message)
+    })?;
     if ownership == ObjectOwnership::BucketOwnerEnforced {
         // access 35: whom the list lets in would be shut out unnoticed.
         let acl: Option<Acl> = cx.core.bucket_setting(bucket).await?;

@@ -3,7 +3,7 @@
 use crate::error::{ErrorCode, S3Error};
 use crate::request::{AclGrant, AclGrantee};
 use crate::xml::results::PublicAccessBlockConfiguration;
-use crate::xml::tree::{Element, malformed};
+use crate::xml::tree::Element;
 
 const PERMISSIONS: [&str; 5] = ["FULL_CONTROL", "READ", "READ_ACP", "WRITE", "WRITE_ACP"];
 
@@ -20,7 +20,7 @@ pub fn access_control_policy(body: &[u8]) -> Result<Vec<AclGrant>, S3Error> {
             owner.child_text("ID")?;
             owner.child_text("DisplayName")?;
         }
-        let list = root.child("AccessControlList")?.ok_or_else(malformed)?;
+        let list = root.required("AccessControlList")?;
         list.only(&["Grant"])?;
         list.children.iter().map(grant).collect()
     };
@@ -29,7 +29,7 @@ pub fn access_control_policy(body: &[u8]) -> Result<Vec<AclGrant>, S3Error> {
 
 fn grant(grant: &Element) -> Result<AclGrant, S3Error> {
     grant.only(&["Grantee", "Permission"])?;
-    let grantee = grant.child("Grantee")?.ok_or_else(malformed)?;
+    let grantee = grant.required("Grantee")?;
     grantee.only(&["ID", "DisplayName", "EmailAddress", "URI"])?;
     grantee.child_text("DisplayName")?;
     let named = |name| Ok::<_, S3Error>(grantee.child_text(name)?.map(|text| text.trim().to_owned()));
@@ -37,10 +37,9 @@ fn grant(grant: &Element) -> Result<AclGrant, S3Error> {
         (Some(id), None, None) => AclGrantee::Id(id),
         (None, Some(uri), None) => AclGrantee::Uri(uri),
         (None, None, Some(address)) => AclGrantee::Email(address),
-        _ => return Err(malformed()),
+        _ => return Err(grantee.invalid("needs exactly one of <ID>, <URI> and <EmailAddress>")),
     };
-    let permission = grant.child_text("Permission")?.map(str::trim);
-    let permission = permission.filter(|name| PERMISSIONS.contains(name)).ok_or_else(malformed)?;
+    let permission = grant.required("Permission")?.one_of(&PERMISSIONS)?;
     Ok(AclGrant { grantee, permission: permission.to_owned() })
 }
 
@@ -51,9 +50,9 @@ fn grant(grant: &Element) -> Result<AclGrant, S3Error> {
 pub fn ownership_controls(body: &[u8]) -> Result<String, S3Error> {
     let root = Element::parse(body, "OwnershipControls")?;
     root.only(&["Rule"])?;
-    let rule = root.child("Rule")?.ok_or_else(malformed)?;
+    let rule = root.required("Rule")?;
     rule.only(&["ObjectOwnership"])?;
-    Ok(rule.child_text("ObjectOwnership")?.ok_or_else(malformed)?.trim().to_owned())
+    Ok(rule.required_text("ObjectOwnership")?.trim().to_owned())
 }
 
 /// Reads the body of PutPublicAccessBlock. What it leaves out is off.
@@ -63,11 +62,8 @@ pub fn ownership_controls(body: &[u8]) -> Result<String, S3Error> {
 pub fn public_access_block(body: &[u8]) -> Result<PublicAccessBlockConfiguration, S3Error> {
     let root = Element::parse(body, "PublicAccessBlockConfiguration")?;
     root.only(&["BlockPublicAcls", "IgnorePublicAcls", "BlockPublicPolicy", "RestrictPublicBuckets"])?;
-    let is_on = |name| match root.child_text(name)?.map(str::trim) {
-        None | Some("false" | "FALSE") => Ok(false),
-        Some("true" | "TRUE") => Ok(true),
-        Some(_) => Err(malformed()),
-    };
+    let states = [("true", true), ("false", false), ("TRUE", true), ("FALSE", false)];
+    let is_on = |name| root.child(name)?.map_or(Ok(false), |state| state.choice(&states));
     Ok(PublicAccessBlockConfiguration {
         block_public_acls: is_on("BlockPublicAcls")?,
         ignore_public_acls: is_on("IgnorePublicAcls")?,

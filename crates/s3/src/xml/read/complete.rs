@@ -3,7 +3,7 @@
 use crate::checksum::{self, element_name};
 use crate::error::{ErrorCode, S3Error};
 use crate::request::object::part_number;
-use crate::xml::tree::{Element, malformed};
+use crate::xml::tree::Element;
 use esker_types::limits::PART_NUMBER_MAX;
 use esker_types::{Checksum, ChecksumAlgorithm, ETag};
 
@@ -26,10 +26,7 @@ pub struct CompletedPart {
 pub fn complete_multipart_upload(body: &[u8]) -> Result<Vec<CompletedPart>, S3Error> {
     let root = Element::parse(body, "CompleteMultipartUpload")?;
     root.only(&["Part"])?;
-    if !(1..=usize::from(PART_NUMBER_MAX)).contains(&root.children.len()) {
-        return Err(malformed());
-    }
-    root.children.iter().map(part).collect()
+    root.list("Part", usize::from(PART_NUMBER_MAX))?.into_iter().map(part).collect()
 }
 
 /// Checks that part numbers ascend strictly.
@@ -49,8 +46,8 @@ fn part(part: &Element) -> Result<CompletedPart, S3Error> {
     part.only_where(is_known)?;
     part.child_text("Size")?;
     part.child_text("LastModified")?;
-    let number = part_number(part.child_text("PartNumber")?.ok_or_else(malformed)?.trim())?;
-    let etag = ETag::parse(part.child_text("ETag")?.ok_or_else(malformed)?.trim()).ok();
+    let number = part_number(part.required_text("PartNumber")?.trim())?;
+    let etag = ETag::parse(part.required_text("ETag")?.trim()).ok();
     let mut checksums = Vec::new();
     for child in part.children.iter().filter(|child| child.name.starts_with("Checksum")) {
         let algorithm = ChecksumAlgorithm::ALL.into_iter().find(|a| element_name(*a) == child.name);

@@ -3,7 +3,7 @@
 use crate::error::{ErrorCode, S3Error};
 use crate::tags::TagSet;
 use crate::xml::read::tagging::bucket_tags;
-use crate::xml::tree::{Element, malformed};
+use crate::xml::tree::Element;
 use esker_types::{MfaDelete, VersioningState};
 
 /// Reads the body of CreateBucket, which may be empty, and checks its location against the server's region
@@ -56,16 +56,11 @@ pub fn versioning_configuration(body: &[u8]) -> Result<(VersioningState, Option<
     }
     let root = Element::parse(body, "VersioningConfiguration")?;
     root.only(&["Status", "MfaDelete"])?;
-    let mfa_delete = match root.child_text("MfaDelete")?.map(str::trim) {
-        None => None,
-        Some("Disabled") => Some(MfaDelete::Disabled),
-        Some("Enabled") => Some(MfaDelete::Enabled),
-        Some(_) => return Err(malformed()),
-    };
-    match root.child_text("Status")?.map(str::trim) {
-        Some("Enabled") => Ok((VersioningState::Enabled, mfa_delete)),
-        Some("Suspended") => Ok((VersioningState::Suspended, mfa_delete)),
-        Some(_) => Err(malformed()),
+    let mfa_states = [("Enabled", MfaDelete::Enabled), ("Disabled", MfaDelete::Disabled)];
+    let mfa_delete = root.child("MfaDelete")?.map(|state| state.choice(&mfa_states)).transpose()?;
+    let states = [("Enabled", VersioningState::Enabled), ("Suspended", VersioningState::Suspended)];
+    match root.child("Status")? {
+        Some(status) => Ok((status.choice(&states)?, mfa_delete)),
         None => Err(S3Error::message(
             ErrorCode::IllegalVersioningConfiguration,
             "The Versioning element must be specified",

@@ -2,7 +2,7 @@
 
 use crate::cors::{CorsConfiguration, CorsRule};
 use crate::error::{ErrorCode, S3Error};
-use crate::xml::tree::{Element, malformed};
+use crate::xml::tree::Element;
 
 const RULES_MAX: usize = 100;
 const ID_CHARS_MAX: usize = 255;
@@ -18,20 +18,15 @@ pub fn cors_configuration(body: &[u8]) -> Result<CorsConfiguration, S3Error> {
     if root.children.len() > RULES_MAX {
         return Err(invalid(format!("The number of CORS rules should not exceed {RULES_MAX}.")));
     }
-    if root.children.is_empty() {
-        return Err(malformed());
-    }
-    let rules = root.children.iter().map(rule).collect::<Result<_, _>>()?;
-    Ok(CorsConfiguration { rules })
+    Ok(CorsConfiguration { rules: root.rules("CORSRule", RULES_MAX, rule)? })
 }
 
 fn rule(rule: &Element) -> Result<CorsRule, S3Error> {
     rule.only(&["ID", "AllowedOrigin", "AllowedMethod", "AllowedHeader", "ExposeHeader", "MaxAgeSeconds"])?;
     let id = rule.child_text("ID")?.map(str::to_owned);
-    let max_age_seconds = match rule.child_text("MaxAgeSeconds")?.map(str::trim) {
-        None => None,
-        Some(text) => Some(text.parse().ok().filter(|_| !text.starts_with('+')).ok_or_else(malformed)?),
-    };
+    let seconds = |text: &str| text.parse().ok().filter(|_| !text.starts_with('+'));
+    let max_age_seconds =
+        rule.child("MaxAgeSeconds")?.map(|age| age.value("a number of seconds", seconds)).transpose()?;
     let read = CorsRule {
         id,
         origins: texts(rule, "AllowedOrigin")?,
@@ -40,11 +35,11 @@ fn rule(rule: &Element) -> Result<CorsRule, S3Error> {
         exposed: texts(rule, "ExposeHeader")?,
         max_age_seconds,
     };
-    if read.id.as_ref().is_some_and(|id| id.chars().count() > ID_CHARS_MAX)
-        || read.origins.is_empty()
-        || read.methods.is_empty()
-    {
-        return Err(malformed());
+    if read.id.as_ref().is_some_and(|id| id.chars().count() > ID_CHARS_MAX) {
+        return Err(rule.invalid(format_args!("has an <ID> of more than {ID_CHARS_MAX} characters")));
+    }
+    if read.origins.is_empty() || read.methods.is_empty() {
+        return Err(rule.invalid("needs <AllowedOrigin> and <AllowedMethod>"));
     }
     if let Some(method) = read.methods.iter().find(|method| !METHODS.contains(&method.as_str())) {
         let message = "Found unsupported HTTP method in CORS config. Unsupported method is";
@@ -68,9 +63,8 @@ fn rule(rule: &Element) -> Result<CorsRule, S3Error> {
 fn texts(rule: &Element, name: &str) -> Result<Vec<String>, S3Error> {
     let is_visible = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_graphic());
     let children = rule.children.iter().filter(|child| child.name == name);
-    let texts = children
-        .map(|child| Some(child.text.trim()).filter(|text| child.children.is_empty() && is_visible(text)));
-    texts.map(|text| text.map(str::to_owned).ok_or_else(malformed)).collect()
+    let visible = |text: &str| is_visible(text).then(|| text.to_owned());
+    children.map(|child| child.value("one value in ASCII without spaces", visible)).collect()
 }
 
 fn invalid(message: String) -> S3Error {

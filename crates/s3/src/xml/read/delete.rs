@@ -4,7 +4,7 @@ use crate::error::{ErrorCode, S3Error};
 use crate::request::conditions::parse_if_match;
 use crate::request::target::parse_key;
 use crate::request::version::parse_version_id;
-use crate::xml::tree::{Element, malformed};
+use crate::xml::tree::Element;
 use esker_types::limits::DELETE_OBJECTS_MAX;
 use esker_types::{ETagCondition, ObjectKey, VersionId};
 
@@ -56,22 +56,24 @@ pub struct DeleteTarget {
 pub fn delete_objects(body: &[u8]) -> Result<DeleteRequest, S3Error> {
     let root = Element::parse(body, "Delete")?;
     root.only(&["Object", "Quiet"])?;
-    let verbosity = match root.child_text("Quiet")?.map(|text| text.trim().to_ascii_lowercase()).as_deref() {
-        Some("true") => Verbosity::Quiet,
-        None | Some("" | "false") => Verbosity::Full,
-        Some(_) => return Err(malformed()),
+    let verbosity = |text: &str| match text.to_ascii_lowercase().as_str() {
+        "true" => Some(Verbosity::Quiet),
+        "" | "false" => Some(Verbosity::Full),
+        _ => None,
     };
-    let objects: Vec<&Element> = root.children.iter().filter(|child| child.name == "Object").collect();
-    if !(1..=DELETE_OBJECTS_MAX).contains(&objects.len()) {
-        return Err(malformed());
-    }
-    let entries = objects.into_iter().map(entry).collect::<Result<_, _>>()?;
+    let verbosity =
+        root.child("Quiet")?.map_or(Ok(Verbosity::Full), |quiet| quiet.value("true or false", verbosity))?;
+    let entries =
+        root.list("Object", DELETE_OBJECTS_MAX)?.into_iter().map(entry).collect::<Result<_, _>>()?;
     Ok(DeleteRequest { verbosity, entries })
 }
 
 fn entry(object: &Element) -> Result<DeleteEntry, S3Error> {
     object.only(&["Key", "VersionId", "ETag", "LastModifiedTime", "Size"])?;
-    let key = object.child_text("Key")?.filter(|key| !key.is_empty()).ok_or_else(malformed)?.to_owned();
+    let key = object.required_text("Key")?.to_owned();
+    if key.is_empty() {
+        return Err(object.invalid("has an empty <Key>"));
+    }
     let version = object.child_text("VersionId")?.map(|id| id.trim().to_owned());
     let etag = object.child_text("ETag")?;
     // S3 has these two for directory buckets only.

@@ -2,7 +2,8 @@
 
 use crate::bucket_encryption::{BucketEncryption, CustomerKeys, DefaultEncryption};
 use crate::error::S3Error;
-use crate::xml::tree::{Element, malformed};
+use crate::xml::tree::Element;
+use crate::xml::values::BOOLEAN;
 
 /// Reads the body of PutBucketEncryption.
 ///
@@ -11,23 +12,17 @@ use crate::xml::tree::{Element, malformed};
 pub fn bucket_encryption(body: &[u8]) -> Result<BucketEncryption, S3Error> {
     let root = Element::parse(body, "ServerSideEncryptionConfiguration")?;
     root.only(&["Rule"])?;
-    let rule = root.child("Rule")?.ok_or_else(malformed)?;
+    let rule = root.required("Rule")?;
     rule.only(&["ApplyServerSideEncryptionByDefault", "BucketKeyEnabled", "BlockedEncryptionTypes"])?;
     let default = rule.child("ApplyServerSideEncryptionByDefault")?.map(default).transpose()?;
-    let bucket_key = match rule.child_text("BucketKeyEnabled")?.map(str::trim) {
-        None | Some("false") => false,
-        Some("true") => true,
-        Some(_) => return Err(malformed()),
-    };
+    let bucket_key = rule.child("BucketKeyEnabled")?.map_or(Ok(false), |state| state.choice(&BOOLEAN))?;
     let customer_keys = match rule.child("BlockedEncryptionTypes")? {
         None => CustomerKeys::Blocked,
         Some(blocked) => {
             blocked.only(&["EncryptionType"])?;
-            match blocked.child_text("EncryptionType")?.map(str::trim) {
-                Some("SSE-C") => CustomerKeys::Blocked,
-                Some("NONE") => CustomerKeys::Allowed,
-                _ => return Err(malformed()),
-            }
+            blocked
+                .required("EncryptionType")?
+                .choice(&[("SSE-C", CustomerKeys::Blocked), ("NONE", CustomerKeys::Allowed)])?
         }
     };
     Ok(BucketEncryption { default, bucket_key, customer_keys })
@@ -36,9 +31,9 @@ pub fn bucket_encryption(body: &[u8]) -> Result<BucketEncryption, S3Error> {
 fn default(element: &Element) -> Result<DefaultEncryption, S3Error> {
     element.only(&["SSEAlgorithm", "KMSMasterKeyID"])?;
     let key = element.child_text("KMSMasterKeyID")?.map(str::trim).filter(|key| !key.is_empty());
-    match element.child_text("SSEAlgorithm")?.map(str::trim) {
-        Some("aws:kms") => Ok(DefaultEncryption::Named(key.map(str::to_owned))),
-        Some("AES256") => match key {
+    match element.required("SSEAlgorithm")?.one_of(&["AES256", "aws:kms", "aws:kms:dsse"])? {
+        "aws:kms" => Ok(DefaultEncryption::Named(key.map(str::to_owned))),
+        "AES256" => match key {
             None => Ok(DefaultEncryption::Managed),
             Some(key) => {
                 let message =
@@ -46,8 +41,7 @@ fn default(element: &Element) -> Result<DefaultEncryption, S3Error> {
                 Err(S3Error::invalid_argument("KMSMasterKeyID", key, message))
             }
         },
-        Some("aws:kms:dsse") => Err(S3Error::not_implemented("aws:kms:dsse")),
-        _ => Err(malformed()),
+        other => Err(S3Error::not_implemented(other)),
     }
 }
 

@@ -5,7 +5,8 @@ use crate::lifecycle::{
     Condition, Expiration, Filter, NoncurrentPeriod, Rule, RuleStatus, Transition, TransitionOf,
 };
 use crate::times::parse_iso8601;
-use crate::xml::tree::{Element, malformed};
+use crate::xml::tree::Element;
+use crate::xml::values::BOOLEAN;
 use esker_types::Timestamp;
 use std::collections::BTreeSet;
 
@@ -21,16 +22,20 @@ const STORAGE_CLASSES: [&str; 6] =
 /// # Errors
 /// `MalformedXML`; `InvalidArgument` for values out of range and IDs; `InvalidRequest` for what does not go together.
 pub fn lifecycle_rules(body: &[u8]) -> Result<Vec<Rule>, S3Error> {
-    let root = Element::parse(body, "LifecycleConfiguration")?;
+    lifecycle_rules_in(&Element::parse(body, "LifecycleConfiguration")?)
+}
+
+/// As [`lifecycle_rules`], for a document that was translated from another syntax.
+///
+/// # Errors
+/// As [`lifecycle_rules`].
+pub fn lifecycle_rules_in(root: &Element) -> Result<Vec<Rule>, S3Error> {
     root.only(&["Rule"])?;
-    if !(1..=RULES_MAX).contains(&root.children.len()) {
-        return Err(malformed());
-    }
     let has = |name| root.children.iter().any(|rule| rule.children.iter().any(|child| child.name == name));
     if has("Prefix") && has("Filter") {
         return Err(invalid("A rule has either a Prefix or a Filter, and all rules have the same"));
     }
-    let mut rules = root.children.iter().map(rule).collect::<Result<Vec<Rule>, _>>()?;
+    let mut rules = root.rules("Rule", RULES_MAX, rule)?;
     name_all(&mut rules)?;
     Ok(rules)
 }
@@ -66,15 +71,13 @@ fn rule(rule: &Element) -> Result<Rule, S3Error> {
         "Transition",
         "NoncurrentVersionTransition",
     ])?;
-    let status = match rule.child_text("Status")?.map(str::trim) {
-        Some("Enabled") => RuleStatus::Enabled,
-        Some("Disabled") => RuleStatus::Disabled,
-        _ => return Err(malformed()),
-    };
+    let status = rule
+        .required("Status")?
+        .choice(&[("Enabled", RuleStatus::Enabled), ("Disabled", RuleStatus::Disabled)])?;
     let filter = match (rule.child_text("Prefix")?, rule.child("Filter")?) {
         (Some(prefix), None) => Filter::Prefix(prefix.to_owned()),
         (None, Some(filter)) => Filter::Conditions(conditions(filter)?),
-        _ => return Err(malformed()),
+        _ => return Err(rule.invalid("needs a <Filter>; an empty one matches all objects")),
     };
     let transitions = rule.children.iter().filter_map(|child| match child.name.as_str() {
         "Transition" => Some(transition(child)),
@@ -122,7 +125,9 @@ fn conditions(filter: &Element) -> Result<Vec<Condition>, S3Error> {
         [and] if and.name == "And" => {
             and.only(&["Prefix", "Tag", "ObjectSizeGreaterThan", "ObjectSizeLessThan"])?;
             if and.children.len() < 2 {
-                return Err(malformed());
+                return Err(
+                    and.invalid("needs at least two conditions; put a single one directly into <Filter>")
+                );
             }
             for name in ["Prefix", "ObjectSizeGreaterThan", "ObjectSizeLessThan"] {
                 and.child(name)?;
@@ -130,7 +135,7 @@ fn conditions(filter: &Element) -> Result<Vec<Condition>, S3Error> {
             &and.children
         }
         [] | [_] => &filter.children,
-        _ => return Err(malformed()),
+        _ => return Err(filter.invalid("takes one condition; put several into <And>")),
     };
     let conditions = conditions.iter().map(condition).collect::<Result<Vec<_>, _>>()?;
     let mut tags = BTreeSet::new();
@@ -155,35 +160,32 @@ fn conditions(filter: &Element) -> Result<Vec<Condition>, S3Error> {
 }
 
 fn condition(condition: &Element) -> Result<Condition, S3Error> {
-    if condition.name == "Tag" {
-        condition.only(&["Key", "Value"])?;
-        let text = |name| condition.child_text(name)?.map(str::to_owned).ok_or_else(malformed);
-        let (key, value) = (text("Key")?, text("Value")?);
-        return if key.is_empty() { Err(malformed()) } else { Ok(Condition::Tag(key, value)) };
-    }
-    let text = condition.leaf_text()?;
-    let size = || text.trim().parse::<u64>().map_err(|_| malformed());
+    let size = || condition.value("a number of bytes", |text| text.parse().ok());
     match condition.name.as_str() {
-        "Prefix" => Ok(Condition::Prefix(text.to_owned())),
+        "Prefix" => Ok(Condition::Prefix(condition.leaf_text()?.to_owned())),
         "ObjectSizeGreaterThan" => size().map(Condition::LargerThan),
         "ObjectSizeLessThan" => size().map(Condition::SmallerThan),
-        _ => Err(malformed()),
+        _ => tag(condition),
+    }
+}
+
+fn tag(tag: &Element) -> Result<Condition, S3Error> {
+    tag.only(&["Key", "Value"])?;
+    match (tag.required_text("Key")?, tag.required_text("Value")?) {
+        ("", _) => Err(tag.invalid("has an empty <Key>")),
+        (key, value) => Ok(Condition::Tag(key.to_owned(), value.to_owned())),
     }
 }
 
 fn expiration(action: &Element) -> Result<Expiration, S3Error> {
     action.only(&["Days", "Date", "ExpiredObjectDeleteMarker"])?;
-    let marker = match action.child_text("ExpiredObjectDeleteMarker")?.map(str::trim) {
-        None => None,
-        Some("true") => Some(true),
-        Some("false") => Some(false),
-        Some(_) => return Err(malformed()),
-    };
+    let marker =
+        action.child("ExpiredObjectDeleteMarker")?.map(|marker| marker.choice(&BOOLEAN)).transpose()?;
     match (days(action, "Days", 1)?, date(action)?, marker) {
         (Some(days), None, None) => Ok(Expiration::Days(days)),
         (None, Some(date), None) => Ok(Expiration::Date(date)),
         (None, None, Some(is_wanted)) => Ok(Expiration::ExpiredMarker(is_wanted)),
-        _ => Err(malformed()),
+        _ => Err(action.invalid("takes only one of <Days>, <Date> and <ExpiredObjectDeleteMarker>")),
     }
 }
 
@@ -193,7 +195,7 @@ fn noncurrent_expiration(action: &Element) -> Result<NoncurrentPeriod, S3Error> 
 }
 
 fn noncurrent_period(action: &Element, days_min: i64) -> Result<NoncurrentPeriod, S3Error> {
-    let newer = match number(action, "NewerNoncurrentVersions")? {
+    let newer = match action.number("NewerNoncurrentVersions")? {
         None => None,
         Some(count) => match u8::try_from(count) {
             Ok(kept) if (1..=NEWER_VERSIONS_MAX).contains(&count) => Some(kept),
@@ -205,14 +207,14 @@ fn noncurrent_period(action: &Element, days_min: i64) -> Result<NoncurrentPeriod
     };
     let days = days(action, "NoncurrentDays", days_min)?;
     if days.is_none() && newer.is_none() {
-        return Err(malformed());
+        return Err(action.invalid("needs <NoncurrentDays> or <NewerNoncurrentVersions>"));
     }
     Ok(NoncurrentPeriod { days, newer })
 }
 
 fn abort_days(action: &Element) -> Result<u32, S3Error> {
     action.only(&["DaysAfterInitiation"])?;
-    days(action, "DaysAfterInitiation", 1)?.ok_or_else(malformed)
+    days(action, "DaysAfterInitiation", 1)?.ok_or_else(|| action.invalid("needs <DaysAfterInitiation>"))
 }
 
 fn transition(action: &Element) -> Result<Transition, S3Error> {
@@ -220,7 +222,7 @@ fn transition(action: &Element) -> Result<Transition, S3Error> {
     let of = match (days(action, "Days", 0)?, date(action)?) {
         (Some(days), None) => TransitionOf::Days(days),
         (None, Some(date)) => TransitionOf::Date(date),
-        _ => return Err(malformed()),
+        _ => return Err(action.invalid("needs either <Days> or <Date>")),
     };
     Ok(Transition { of, storage_class: storage_class(action)? })
 }
@@ -232,30 +234,25 @@ fn noncurrent_transition(action: &Element) -> Result<Transition, S3Error> {
 }
 
 fn storage_class(action: &Element) -> Result<String, S3Error> {
-    let class = action.child_text("StorageClass")?.map(str::trim).ok_or_else(malformed)?;
-    if STORAGE_CLASSES.contains(&class) { Ok(class.to_owned()) } else { Err(malformed()) }
+    action.required("StorageClass")?.one_of(&STORAGE_CLASSES).map(str::to_owned)
 }
 
 /// A midnight. Some clients send the day alone.
 fn date(action: &Element) -> Result<Option<Timestamp>, S3Error> {
-    let Some(text) = action.child_text("Date")?.map(str::trim) else { return Ok(None) };
-    let date = parse_iso8601(text).or_else(|| parse_iso8601(&format!("{text}T00:00:00Z")));
-    match date.ok_or_else(malformed)? {
-        date if date.0 % DAY_MICROS == 0 => Ok(Some(date)),
-        _ => Err(S3Error::invalid_argument("Date", text, "'Date' must be at midnight GMT")),
+    let Some(date) = action.child("Date")? else { return Ok(None) };
+    let parse = |text: &str| parse_iso8601(text).or_else(|| parse_iso8601(&format!("{text}T00:00:00Z")));
+    match date.value("a date such as 2040-01-01", parse)? {
+        time if time.0 % DAY_MICROS == 0 => Ok(Some(time)),
+        _ => Err(S3Error::invalid_argument("Date", date.text.trim(), "'Date' must be at midnight GMT")),
     }
 }
 
 fn days(action: &Element, name: &'static str, min: i64) -> Result<Option<u32>, S3Error> {
-    let Some(days) = number(action, name)? else { return Ok(None) };
+    let Some(days) = action.number(name)? else { return Ok(None) };
     match u32::try_from(days) {
         Ok(in_range) if days >= min && i32::try_from(days).is_ok() => Ok(Some(in_range)),
         _ => Err(out_of_range(name, days, format!("'{name}' has to be {min} or more days"))),
     }
-}
-
-fn number(action: &Element, name: &str) -> Result<Option<i64>, S3Error> {
-    action.child_text(name)?.map(|text| text.trim().parse().map_err(|_| malformed())).transpose()
 }
 
 fn out_of_range(name: &'static str, value: i64, message: String) -> S3Error {

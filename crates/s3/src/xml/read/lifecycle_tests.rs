@@ -94,6 +94,27 @@ fn a_rule_has_a_status_an_action_and_one_form() {
     assert_eq!(lifecycle_rules(b"").expect_err("nothing").code, ErrorCode::MalformedXml);
 }
 
+// s3-rules 21
+#[test]
+fn an_error_names_the_element_and_the_rule() {
+    let good = format!("<Rule>{FILTERED}{EXPIRES}</Rule>");
+    let second = |content: &str| format!("{good}<Rule><ID>logs</ID>{content}</Rule>");
+    for (rules, message) in [
+        (
+            second(&format!("{FILTERED}<Expiration><ExpiredObjectAllVersions/></Expiration>")),
+            "<Expiration> can't contain <ExpiredObjectAllVersions> (rule 2, \"logs\").",
+        ),
+        (
+            second("<Status>enabled</Status>"),
+            "<Status> must be Enabled or Disabled, not \"enabled\" (rule 2, \"logs\").",
+        ),
+        (format!("<Rule>{FILTERED}</Rule>"), "At least one action needs to be specified in a rule (rule 1)."),
+        (good.repeat(1001), "<LifecycleConfiguration> must have 1 to 1000 <Rule> elements, but has 1001."),
+    ] {
+        assert_eq!(read(&rules).expect_err(message).message, message);
+    }
+}
+
 // lock-lifecycle 18
 #[test]
 fn a_filter_asks_for_one_thing_or_for_several_in_and() {

@@ -3,8 +3,8 @@
 use crate::error::{ErrorCode, S3Error};
 use crate::request::lock;
 use crate::times::parse_iso8601;
-use crate::xml::tree::{Element, malformed};
-use esker_types::{BucketLock, DefaultRetention, LegalHold, Retention, RetentionPeriod};
+use crate::xml::tree::Element;
+use esker_types::{BucketLock, DefaultRetention, LegalHold, Retention, RetentionMode, RetentionPeriod};
 
 /// Reads the body of PutObjectLockConfiguration.
 ///
@@ -13,31 +13,24 @@ use esker_types::{BucketLock, DefaultRetention, LegalHold, Retention, RetentionP
 pub fn object_lock_configuration(body: &[u8]) -> Result<BucketLock, S3Error> {
     let root = parse(body, "ObjectLockConfiguration")?;
     root.only(&["ObjectLockEnabled", "Rule"])?;
-    if root.child_text("ObjectLockEnabled")?.map(str::trim) != Some("Enabled") {
-        return Err(malformed());
-    }
+    root.required("ObjectLockEnabled")?.one_of(&["Enabled"])?;
     let Some(rule) = root.child("Rule")? else { return Ok(BucketLock::default()) };
     refuse_event_holds(rule)?;
     rule.only(&["DefaultRetention"])?;
-    let default = rule.child("DefaultRetention")?.ok_or_else(malformed)?;
+    let default = rule.required("DefaultRetention")?;
     refuse_event_holds(default)?;
     default.only(&["Mode", "Days", "Years"])?;
-    let mode = default.child_text("Mode")?.and_then(|text| lock::retention_mode(text.trim()));
-    let number = |name| match default.child_text(name)?.map(|text| text.trim().parse::<i64>()) {
-        None => Ok(None),
-        Some(Ok(number)) => Ok(Some(u32::try_from(number).unwrap_or(0))),
-        Some(Err(_)) => Err(malformed()),
-    };
-    let period = match (number("Days")?, number("Years")?) {
-        (Some(days), None) => RetentionPeriod::Days(days),
-        (None, Some(years)) => RetentionPeriod::Years(years),
-        _ => return Err(malformed()),
+    let count = |number: i64| u32::try_from(number).unwrap_or(0);
+    let period = match (default.number("Days")?, default.number("Years")?) {
+        (Some(days), None) => RetentionPeriod::Days(count(days)),
+        (None, Some(years)) => RetentionPeriod::Years(count(years)),
+        _ => return Err(default.invalid("needs either <Days> or <Years>")),
     };
     if !period.is_allowed() {
         let message = "Default retention period must be 1 to 36500 days, or 1 to 100 years";
         return Err(S3Error::message(ErrorCode::InvalidArgument, message));
     }
-    Ok(BucketLock { default: Some(DefaultRetention { mode: mode.ok_or_else(malformed)?, period }) })
+    Ok(BucketLock { default: Some(DefaultRetention { mode: mode(default)?, period }) })
 }
 
 /// Reads the body of PutObjectRetention. `None`: the version is to have none.
@@ -47,13 +40,12 @@ pub fn object_lock_configuration(body: &[u8]) -> Result<BucketLock, S3Error> {
 pub fn retention(body: &[u8]) -> Result<Option<Retention>, S3Error> {
     let root = parse(body, "Retention")?;
     root.only(&["Mode", "RetainUntilDate"])?;
-    let (mode, until) = (root.child_text("Mode")?, root.child_text("RetainUntilDate")?);
-    if mode.is_none() && until.is_none() {
+    if root.children.is_empty() {
         return Ok(None);
     }
-    let mode = mode.and_then(|text| lock::retention_mode(text.trim())).ok_or_else(malformed)?;
-    let until = until.and_then(|text| parse_iso8601(text.trim())).ok_or_else(malformed)?;
-    Ok(Some(Retention { mode, until }))
+    let until =
+        root.required("RetainUntilDate")?.value("a time such as 2040-01-01T00:00:00Z", parse_iso8601)?;
+    Ok(Some(Retention { mode: mode(&root)?, until }))
 }
 
 /// Reads the body of PutObjectLegalHold.
@@ -63,7 +55,11 @@ pub fn retention(body: &[u8]) -> Result<Option<Retention>, S3Error> {
 pub fn legal_hold(body: &[u8]) -> Result<LegalHold, S3Error> {
     let root = parse(body, "LegalHold")?;
     root.only(&["Status"])?;
-    root.child_text("Status")?.and_then(|text| lock::legal_hold(text.trim())).ok_or_else(malformed)
+    root.required("Status")?.value("ON or OFF", lock::legal_hold)
+}
+
+fn mode(parent: &Element) -> Result<RetentionMode, S3Error> {
+    parent.required("Mode")?.value("GOVERNANCE or COMPLIANCE", lock::retention_mode)
 }
 
 fn parse(body: &[u8], root: &str) -> Result<Element, S3Error> {

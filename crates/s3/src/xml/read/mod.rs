@@ -20,7 +20,7 @@ pub use configuration::{create_bucket_configuration, location_constraint, versio
 pub use cors::cors_configuration;
 pub use delete::{DeleteEntry, DeleteRequest, DeleteTarget, Verbosity, delete_objects};
 pub use encryption::bucket_encryption;
-pub use lifecycle::lifecycle_rules;
+pub use lifecycle::{lifecycle_rules, lifecycle_rules_in};
 pub use lock::{legal_hold, object_lock_configuration, retention};
 pub use reply::{
     Listed, ListedUpload, ObjectPage, UploadPage, VersionPage, delete_failures, error_code, objects,

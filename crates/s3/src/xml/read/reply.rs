@@ -1,7 +1,7 @@
 //! Replies, as a client reads them. They come from any server, so unknown elements are passed over.
 
 use crate::error::S3Error;
-use crate::xml::tree::{Element, malformed};
+use crate::xml::tree::Element;
 
 /// An entry of a list of versions: an object's version, or a delete marker.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -124,7 +124,7 @@ pub fn error_code(body: &[u8]) -> Option<String> {
 }
 
 fn needed(element: &Element, name: &str) -> Result<String, S3Error> {
-    element.child_text(name)?.map(str::to_owned).ok_or_else(malformed)
+    element.required_text(name).map(str::to_owned)
 }
 
 fn is_truncated(root: &Element) -> Result<bool, S3Error> {

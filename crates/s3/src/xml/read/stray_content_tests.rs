@@ -133,6 +133,26 @@ fn stray_content_is_refused_in_every_element_of_every_document() {
     }
 }
 
+// s3-rules 21
+#[test]
+fn a_wrong_or_missing_element_is_named() {
+    for (read, outline) in bucket_documents().into_iter().chain(other_documents()) {
+        let document = xml(&outline);
+        for (name, end, holds_elements) in start_tags(&document).skip(1) {
+            let (start, close) = (end - name.len() - 1, format!("</{name}>"));
+            let stop = end + document[end..].find(&close).expect("an end tag") + close.len();
+            let missing = [&document[..start], &document[stop..]].concat();
+            let wrong = (!holds_elements).then(|| inserted(&document, end + 1, "? "));
+            for changed in wrong.into_iter().chain([missing]) {
+                let Err(error) = read(changed.as_bytes()) else { continue };
+                let is_malformed = matches!(error.code, ErrorCode::MalformedXml | ErrorCode::MalformedAcl);
+                let is_named = [name, "<And>"].iter().any(|name| error.message.contains(name));
+                assert!(is_named || !is_malformed, "{name} of {changed}: {error}");
+            }
+        }
+    }
+}
+
 #[test]
 fn a_stored_job_with_stray_content_still_loads() {
     let jobs = other_documents().into_iter().filter(|(_, outline)| outline.starts_with("CreateJobRequest"));

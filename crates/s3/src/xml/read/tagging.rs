@@ -2,7 +2,7 @@
 
 use crate::error::S3Error;
 use crate::tags::{TagSet, Tagged};
-use crate::xml::tree::{Element, malformed};
+use crate::xml::tree::Element;
 
 /// Reads the tags that a PUT brings; there may be none.
 ///
@@ -24,7 +24,7 @@ pub fn tagging(body: &[u8], of: Tagged) -> Result<TagSet, S3Error> {
 pub fn tag_resource(body: &[u8]) -> Result<TagSet, S3Error> {
     let root = Element::parse(body, "TagResourceRequest")?;
     root.only(&["Tags"])?;
-    bucket_tags(root.child("Tags")?.ok_or_else(malformed)?)
+    bucket_tags(root.required("Tags")?)
 }
 
 /// The tags of a bucket in an element that lists them.
@@ -35,7 +35,7 @@ pub(super) fn bucket_tags(list: &Element) -> Result<TagSet, S3Error> {
 
 fn tag(tag: &Element) -> Result<(String, String), S3Error> {
     tag.only(&["Key", "Value"])?;
-    let text = |name| tag.child_text(name)?.map(str::to_owned).ok_or_else(malformed);
+    let text = |name| tag.required_text(name).map(str::to_owned);
     Ok((text("Key")?, text("Value")?))
 }
 
