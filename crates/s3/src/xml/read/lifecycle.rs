@@ -87,7 +87,7 @@ fn rule(rule: &Element) -> Result<Rule, S3Error> {
     let rule = Rule {
         id: rule.child_text("ID")?.unwrap_or_default().to_owned(),
         status,
-        expiration: rule.child("Expiration")?.map(expiration).transpose()?,
+        expiration: rule.child("Expiration")?.map_or(Ok(None), |action| expiration(action, &filter))?,
         noncurrent: rule.child("NoncurrentVersionExpiration")?.map(noncurrent_expiration).transpose()?,
         abort_days: rule.child("AbortIncompleteMultipartUpload")?.map(abort_days).transpose()?,
         transitions: transitions.collect::<Result<_, _>>()?,
@@ -103,7 +103,7 @@ fn check(rule: &Rule) -> Result<(), S3Error> {
     if expiration.is_none() && noncurrent.is_none() && abort_days.is_none() && transitions.is_empty() {
         return Err(invalid("At least one action needs to be specified in a rule"));
     }
-    let has_tags = filter.has(|condition| matches!(condition, Condition::Tag(..)));
+    let has_tags = has_tags(filter);
     let has_sizes =
         filter.has(|condition| matches!(condition, Condition::LargerThan(_) | Condition::SmallerThan(_)));
     if matches!(expiration, Some(Expiration::ExpiredMarker(_))) && has_tags {
@@ -117,6 +117,10 @@ fn check(rule: &Rule) -> Result<(), S3Error> {
         return Err(invalid("NewerNoncurrentVersions needs a Filter"));
     }
     Ok(())
+}
+
+fn has_tags(filter: &Filter) -> bool {
+    filter.has(|condition| matches!(condition, Condition::Tag(..)))
 }
 
 fn conditions(filter: &Element) -> Result<Vec<Condition>, S3Error> {
@@ -171,20 +175,23 @@ fn condition(condition: &Element) -> Result<Condition, S3Error> {
 
 fn tag(tag: &Element) -> Result<Condition, S3Error> {
     tag.only(&["Key", "Value"])?;
-    match (tag.required_text("Key")?, tag.required_text("Value")?) {
+    match (tag.required_text("Key")?, tag.child_text("Value")?.unwrap_or_default()) {
         ("", _) => Err(tag.invalid("has an empty <Key>")),
         (key, value) => Ok(Condition::Tag(key.to_owned(), value.to_owned())),
     }
 }
 
-fn expiration(action: &Element) -> Result<Expiration, S3Error> {
+fn expiration(action: &Element, filter: &Filter) -> Result<Option<Expiration>, S3Error> {
     action.only(&["Days", "Date", "ExpiredObjectDeleteMarker"])?;
     let marker =
         action.child("ExpiredObjectDeleteMarker")?.map(|marker| marker.choice(&BOOLEAN)).transpose()?;
     match (days(action, "Days", 1)?, date(action)?, marker) {
-        (Some(days), None, None) => Ok(Expiration::Days(days)),
-        (None, Some(date), None) => Ok(Expiration::Date(date)),
-        (None, None, Some(is_wanted)) => Ok(Expiration::ExpiredMarker(is_wanted)),
+        (Some(days), None, None) => Ok(Some(Expiration::Days(days))),
+        (None, Some(date), None) => Ok(Some(Expiration::Date(date))),
+        (None, None, Some(is_wanted)) => Ok(Some(Expiration::ExpiredMarker(is_wanted))),
+        // Terraform's `expiration {}` does nothing. Earlier releases must be able to read the stored rule: they refuse an
+        // empty element, and a marker's expiration beside tags.
+        (None, None, None) => Ok((!has_tags(filter)).then_some(Expiration::ExpiredMarker(false))),
         _ => Err(action.invalid("takes only one of <Days>, <Date> and <ExpiredObjectDeleteMarker>")),
     }
 }

@@ -57,6 +57,19 @@ fn rules_come_back_as_they_were_put() {
     }
 }
 
+// lock-lifecycle 18
+#[test]
+fn optional_parts_are_stored_in_forms_that_earlier_releases_read() {
+    let rule = |filter: &str, actions: &str| {
+        format!("<Rule><ID>a</ID><Filter>{filter}</Filter><Status>Enabled</Status>{actions}</Rule>")
+    };
+    let idle = "<Expiration><ExpiredObjectDeleteMarker>false</ExpiredObjectDeleteMarker></Expiration>";
+    assert_eq!(written(read(&rule("", "<Expiration/>")).expect("a rule")), rule("", idle));
+    let old = "<NoncurrentVersionExpiration><NoncurrentDays>3</NoncurrentDays></NoncurrentVersionExpiration>";
+    let tagged = read(&rule("<Tag><Key>k</Key></Tag>", &format!("<Expiration/>{old}"))).expect("a rule");
+    assert_eq!(written(tagged), rule("<Tag><Key>k</Key><Value></Value></Tag>", old));
+}
+
 // lock-lifecycle 17
 #[test]
 fn rules_without_an_id_get_one_that_is_free() {
@@ -133,7 +146,7 @@ fn a_filter_asks_for_one_thing_or_for_several_in_and() {
         (format!("<And><Prefix/><Prefix/>{tag}</And>"), ErrorCode::MalformedXml),
         (format!("<And><And/>{tag}</And>"), ErrorCode::MalformedXml),
         ("<Other/>".to_owned(), ErrorCode::MalformedXml),
-        ("<Tag><Key>a</Key></Tag>".to_owned(), ErrorCode::MalformedXml),
+        ("<Tag><Value>1</Value></Tag>".to_owned(), ErrorCode::MalformedXml),
         ("<Tag><Key/><Value>1</Value></Tag>".to_owned(), ErrorCode::MalformedXml),
         ("<ObjectSizeGreaterThan>-1</ObjectSizeGreaterThan>".to_owned(), ErrorCode::MalformedXml),
         ("<ObjectSizeLessThan>1k</ObjectSizeLessThan>".to_owned(), ErrorCode::MalformedXml),
@@ -162,7 +175,7 @@ fn every_action_has_its_bounds() {
     };
     let marker = "<ExpiredObjectDeleteMarker>true</ExpiredObjectDeleteMarker>";
     for (filter, action, expected) in [
-        ("", expiration(""), ErrorCode::MalformedXml),
+        (tag, expiration(""), ErrorCode::InvalidRequest),
         ("", expiration(&format!("<Days>1</Days>{marker}")), ErrorCode::MalformedXml),
         ("", expiration("<Days>1</Days><Date>2026-01-15</Date>"), ErrorCode::MalformedXml),
         ("", expiration("<Days>one</Days>"), ErrorCode::MalformedXml),
