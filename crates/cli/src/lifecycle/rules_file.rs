@@ -1,61 +1,199 @@
-//! Rules in a file: the XML of the S3 API, or the JSON that the aws command makes it of.
+//! Rules in a file: the XML of the S3 API, or the JSON that `aws` takes and that `aws` and `mc` export.
 
-use esker_env::{OsDisk, read_file};
+use esker_client::text_file;
 use esker_s3::lifecycle::{LifecycleConfiguration, TransitionMinimum};
-use esker_s3::xml::Writer;
-use esker_s3::xml::read::lifecycle_rules;
-use serde_json::Value;
+use esker_s3::xml::Element;
+use esker_s3::xml::read::{lifecycle_rules, lifecycle_rules_in};
+use serde_json::{Map, Value};
 use std::path::Path;
 
-/// As long as a request's may be.
-const BYTES_MAX: u64 = 512 << 10;
+/// Indented JSON in UTF-16 is many times as long as the 512 KiB of XML that a request may have.
+const BYTES_MAX: u64 = 8 << 20;
+/// The member in which `aws` exports a header of the reply.
+const MINIMUM: &str = "TransitionDefaultMinimumObjectSize";
+/// The elements that may repeat. In JSON, each is a list that is named in the plural.
+const LISTS: [&str; 4] = ["Rule", "Tag", "Transition", "NoncurrentVersionTransition"];
+/// The elements that take any text, so that only the type in JSON can show a mistake.
+const TEXTS: [&str; 4] = ["ID", "Prefix", "Key", "Value"];
 
 pub(super) fn read(path: &Path) -> Result<LifecycleConfiguration, String> {
-    let bytes = read_file(&OsDisk, path, BYTES_MAX).map_err(|error| error.to_string())?;
-    let bytes = bytes.ok_or_else(|| format!("there is no file {}", path.display()))?;
-    parse(&bytes).map_err(|why| format!("{}: {why}", path.display()))
+    let text = text_file::read(path, BYTES_MAX).map_err(|error| error.to_string())?;
+    parse(&text).map_err(|why| format!("{}: {why}", path.display()))
 }
 
-fn parse(bytes: &[u8]) -> Result<LifecycleConfiguration, String> {
-    let xml = match serde_json::from_slice::<Value>(bytes) {
-        Ok(json) => Writer::document("LifecycleConfiguration", None, |w| write(w, "", &json)),
-        Err(_) => String::from_utf8_lossy(bytes).into_owned(),
+fn parse(text: &str) -> Result<LifecycleConfiguration, String> {
+    let (rules, minimum) = match text.trim_start().chars().next() {
+        None => return Err("it is empty, or a pipe; save the rules to a file".to_owned()),
+        Some('<') => (lifecycle_rules(text.as_bytes()), None),
+        Some(_) => {
+            let json =
+                serde_json::from_str(text).map_err(|error| format!("it is not valid JSON: {error}"))?;
+            let Value::Object(mut members) = json else {
+                return Err("it must be an object such as {\"Rules\": […]}".to_owned());
+            };
+            let minimum = members.remove(MINIMUM).map(|value| scalar(&value));
+            let mut root = element("LifecycleConfiguration", &members)?;
+            restore_empty_filters(&mut root);
+            (lifecycle_rules_in(&root), minimum)
+        }
     };
-    let rules = lifecycle_rules(xml.as_bytes()).map_err(|error| error.to_string())?;
-    Ok(LifecycleConfiguration { rules, transition_minimum: TransitionMinimum::default() })
+    let rules = rules.map_err(|error| error.message)?;
+    let transition_minimum = TransitionMinimum::parse(minimum.as_deref()).map_err(|error| error.message)?;
+    Ok(LifecycleConfiguration { rules, transition_minimum })
 }
 
-/// Writes what a member stands for. Lists are named in the plural, and their elements are not.
-fn write(w: &mut Writer, name: &str, value: &Value) {
+/// The element that a JSON object stands for.
+fn element(name: &str, members: &Map<String, Value>) -> Result<Element, String> {
+    let mut children = Vec::new();
+    for (member, value) in members {
+        let one = member.strip_suffix('s').unwrap_or(member);
+        match value {
+            Value::Array(items) if LISTS.contains(&one) => {
+                for item in items {
+                    children.push(child(one, item)?);
+                }
+            }
+            _ => children.push(child(member, value)?),
+        }
+    }
+    Ok(Element { children, ..leaf(name, String::new()) })
+}
+
+fn child(name: &str, value: &Value) -> Result<Element, String> {
     match value {
-        Value::Object(members) if name.is_empty() => {
-            members.iter().for_each(|(name, value)| write(w, name, value));
+        Value::Null => Err(format!("{name:?} is null; give it a value, or leave it out")),
+        Value::Array(_) => Err(format!("{name:?} can't be a list; only Rules, Tags and transitions are")),
+        _ if TEXTS.contains(&name) && !value.is_string() => Err(format!("{name:?} must be a text in quotes")),
+        Value::Object(members) => element(name, members),
+        _ if name == "Filter" => {
+            Err("\"Filter\" must be an object such as {\"Prefix\": \"logs/\"}".to_owned())
         }
-        Value::Object(_) => w.element(name, |w| write(w, "", value)),
-        Value::Array(elements) => {
-            let one = name.strip_suffix('s').unwrap_or(name);
-            elements.iter().for_each(|element| write(w, one, element));
+        _ => Ok(leaf(name, scalar(value))),
+    }
+}
+
+fn scalar(value: &Value) -> String {
+    value.as_str().map_or_else(|| value.to_string(), str::to_owned)
+}
+
+fn leaf(name: &str, text: String) -> Element {
+    Element { name: name.to_owned(), text, children: Vec::new() }
+}
+
+/// `mc` leaves an empty filter or prefix out of its export, although S3 requires it.
+fn restore_empty_filters(root: &mut Element) {
+    let has = |parent: &Element, name: &str| parent.children.iter().any(|child| child.name == name);
+    let form = if root.children.iter().any(|rule| has(rule, "Prefix")) { "Prefix" } else { "Filter" };
+    for rule in &mut root.children {
+        if !has(rule, "Prefix") && !has(rule, "Filter") {
+            rule.children.push(leaf(form, String::new()));
         }
-        Value::String(text) => w.text(name, text),
-        other => w.plain(name, other),
+        for and in rule.children.iter_mut().flat_map(|filter| &mut filter.children) {
+            if and.name == "And" && and.children.len() == 1 && !has(and, "Prefix") {
+                and.children.push(leaf("Prefix", String::new()));
+            }
+        }
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use serde_json::json;
+
+    /// Rules in JSON that expire what a filter matches, and the same in XML.
+    fn expiring(filters: &[(&str, &str)]) -> (String, String) {
+        let json: Vec<String> = filters
+            .iter()
+            .map(|(filter, _)| format!(r#"{{{filter} "Status": "Enabled", "Expiration": {{"Days": 3}}}}"#))
+            .collect();
+        let rest = "<Status>Enabled</Status><Expiration><Days>3</Days></Expiration>";
+        let xml: Vec<String> =
+            filters.iter().map(|(_, filter)| format!("<Rule>{filter}{rest}</Rule>")).collect();
+        (
+            format!(r#"{{"Rules": [{}]}}"#, json.join(",")),
+            format!("<LifecycleConfiguration>{}</LifecycleConfiguration>", xml.concat()),
+        )
+    }
+
+    /// An element as `aws` prints it, by the shapes of botocore's model.
+    fn exported(element: &Element) -> Value {
+        let text = &element.text;
+        match element.name.as_str() {
+            "ID" | "Prefix" | "Key" | "Value" | "Status" | "StorageClass" => return json!(text),
+            "Date" => return json!(text.replace(".000Z", "+00:00")),
+            _ if !text.is_empty() => return serde_json::from_str(text).expect("a number or a boolean"),
+            _ => {}
+        }
+        let mut members = Map::new();
+        for child in &element.children {
+            if LISTS.contains(&child.name.as_str()) && element.name != "Filter" {
+                let list = members.entry(format!("{}s", child.name)).or_insert(json!([]));
+                list.as_array_mut().expect("a list").push(exported(child));
+            } else {
+                members.insert(child.name.clone(), exported(child));
+            }
+        }
+        Value::Object(members)
+    }
 
     #[test]
-    fn json_and_xml_say_the_same() {
-        let json = r#"{"Rules": [{
-            "ID": "a", "Status": "Enabled",
-            "Filter": {"And": {"Prefix": "x/", "Tags": [{"Key": "k", "Value": "v & w"}]}},
-            "Expiration": {"Days": 3},
-            "NoncurrentVersionExpiration": {"NoncurrentDays": 1, "NewerNoncurrentVersions": 2}
-        }]}"#;
-        let read = parse(json.as_bytes()).expect("good rules");
-        assert_eq!(parse(read.to_xml().as_bytes()), Ok(read));
-        assert!(parse(b"{\"Rules\": []}").is_err_and(|why| why.contains("MalformedXML")));
-        assert!(parse(b"rules").is_err());
+    fn every_kind_of_rule_is_read_back_as_aws_exports_it() {
+        let tag = "<Tag><Key>k</Key><Value>v &amp; w</Value></Tag>";
+        let and = format!(
+            "<And><ObjectSizeLessThan>9</ObjectSizeLessThan><Prefix>7</Prefix>{tag}<Tag><Key>e</Key></Tag></And>"
+        );
+        let actions = [
+            "<Expiration><Days>3</Days></Expiration>",
+            "<Expiration><Date>2040-01-01</Date></Expiration>",
+            "<Expiration/><NoncurrentVersionExpiration><NewerNoncurrentVersions>2</NewerNoncurrentVersions>\
+             </NoncurrentVersionExpiration>",
+            "<Transition><Days>0</Days><StorageClass>GLACIER</StorageClass></Transition>",
+            "<NoncurrentVersionTransition><NoncurrentDays>1</NoncurrentDays><StorageClass>GLACIER</StorageClass>\
+             </NoncurrentVersionTransition>",
+        ];
+        for filter in ["", "<Prefix> ü&#13;</Prefix>", "<Prefix/>", tag, &and] {
+            let rules = actions
+                .map(|it| format!("<Rule><Filter>{filter}</Filter><Status>Enabled</Status>{it}</Rule>"));
+            let stored =
+                parse(&format!("<LifecycleConfiguration>{}</LifecycleConfiguration>", rules.concat()))
+                    .unwrap();
+            let xml = stored.to_xml();
+            let mut json = exported(&Element::parse_reply(xml.as_bytes(), "LifecycleConfiguration").unwrap());
+            json[MINIMUM] = json!(stored.transition_minimum.name());
+            assert_eq!(parse(&json.to_string()).map(|read| read.to_xml()), Ok(xml));
+        }
+    }
+
+    #[test]
+    fn what_mc_leaves_out_of_its_export_matches_everything() {
+        let and = (
+            r#""Filter": {"And": {"Tags": [{"Key": "k"}]}},"#,
+            "<Filter><And><Tag><Key>k</Key><Value/></Tag><Prefix/></And></Filter>",
+        );
+        for filters in
+            [[("", "<Filter/>"), and], [("", "<Prefix/>"), (r#""Prefix": "a","#, "<Prefix>a</Prefix>")]]
+        {
+            let (json, xml) = expiring(&filters);
+            assert_eq!(parse(&json), Ok(parse(&xml).unwrap()));
+        }
+    }
+
+    #[test]
+    fn a_mistake_in_json_is_named() {
+        for (member, why) in [
+            (r#""Filter": {"Prefix": null},"#, "\"Prefix\" is null"),
+            (r#""Filter": {"Prefix": []},"#, "\"Prefix\" can't be a list"),
+            (r#""Filter": {"Prefix": {}},"#, "\"Prefix\" must be a text"),
+            (r#""Filter": "","#, "\"Filter\" must be an object"),
+            (r#""filter": {},"#, "can't contain <filter> (rule 1)"),
+            ("\n\"Filter\": {},,", "not valid JSON: key must be a string at line 2"),
+        ] {
+            let error = parse(&expiring(&[(member, "")]).0).expect_err(member);
+            assert!(error.contains(why) && !error.contains("XML"), "{error}");
+        }
+        for (text, why) in [(" ", "empty"), ("[]", "an object"), (r#"{"Rules": []}"#, "but has 0")] {
+            assert!(parse(text).unwrap_err().contains(why), "{text}");
+        }
     }
 }
