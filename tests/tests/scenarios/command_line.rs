@@ -181,6 +181,7 @@ fn lifecycle(terminal: &Terminal) {
     );
     std::fs::write(&file, &rules).expect("the directory is ours");
     terminal.check(&[("lifecycle explain photos/a", "/hasRules", json!(false))]);
+    assert!(terminal.run("lifecycle simulate photos").failure().contains("has no lifecycle rules"));
     let digest = e2e::digest::md5_base64(rules.as_bytes());
     send(
         &terminal.server,
@@ -193,6 +194,7 @@ fn lifecycle(terminal: &Terminal) {
             "/effects/0/later/versions",
             json!(1),
         ),
+        ("lifecycle simulate photos", "/effects/0/rule", json!("old")),
         ("lifecycle pause photos", "/lifecycle", json!("paused")),
         ("lifecycle explain photos/a", "/paused", json!(true)),
         ("lifecycle resume photos", "/lifecycle", json!("running")),

@@ -1,8 +1,10 @@
 //! What lifecycle rules need to know of a bucket and its versions.
 
 use crate::Error;
-use esker_client::{Client, Entry, EntryKind, ListKind, Listing, Pages, Versioning};
-use esker_s3::lifecycle::{Below, KeyHistory, Place};
+use esker_client::api::{History, LifecycleState};
+use esker_client::{Client, Entry, EntryKind, ListKind, Listing, Method, Pages, Request, Versioning};
+use esker_s3::lifecycle::{Below, KeyHistory, LifecycleConfiguration, Place, TransitionMinimum};
+use esker_s3::xml::read::lifecycle_rules;
 use std::collections::VecDeque;
 
 /// Whether a bucket keeps versions, and can lock them.
@@ -19,6 +21,19 @@ impl BucketState {
             has_lock: client.configuration(bucket, "object-lock").await?.is_some(),
         })
     }
+}
+
+/// A bucket's own rules, if it has any.
+pub(super) async fn rules(client: &Client, bucket: &str) -> Result<Option<LifecycleConfiguration>, Error> {
+    let Some(xml) = client.configuration(bucket, "lifecycle").await? else { return Ok(None) };
+    let rules = lifecycle_rules(xml.as_bytes()).map_err(|_| Error::unreadable(&xml))?;
+    Ok(Some(LifecycleConfiguration { rules, transition_minimum: TransitionMinimum::default() }))
+}
+
+/// A store that can't say whether rules are paused can't pause them.
+pub(super) async fn is_paused(client: &Client, bucket: &str) -> bool {
+    let history = client.json::<History>(Request::bucket(Method::GET, bucket).flag("esker-history")).await;
+    history.is_ok_and(|history| history.lifecycle == LifecycleState::Paused)
 }
 
 /// None for a delete marker.

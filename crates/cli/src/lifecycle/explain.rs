@@ -1,16 +1,15 @@
 //! `esker lifecycle explain`
 
-use super::bucket::{BucketState, Versions, object_size};
+use super::bucket::{self, BucketState, Versions, object_size};
 use super::{Present, action_name, day};
 use crate::Error;
 use crate::report::Report;
-use esker_client::api::{History, Hold, Holds, LifecycleState, Time};
+use esker_client::api::{Hold, Holds, Time};
 use esker_client::{Client, Entry, Method, Request};
 use esker_s3::lifecycle::{
     Action, Content, Due, Expiration, LifecycleConfiguration, Lock, Place, Rule, RuleStatus, Stays,
-    TransitionMinimum, VersionFacts,
+    VersionFacts,
 };
-use esker_s3::xml::read::lifecycle_rules;
 use esker_types::VersionLock;
 use serde_json::{Value, json};
 use std::fmt::Write as _;
@@ -25,22 +24,18 @@ pub(super) async fn explain(
     present: Present,
 ) -> Result<Report, Error> {
     let mut document = json!({ "bucket": bucket, "key": key, "hasRules": false, "paused": false, "versions": [], "truncated": false });
-    let Some(xml) = client.configuration(bucket, "lifecycle").await? else {
+    let Some(rules) = bucket::rules(client, bucket).await? else {
         return Ok(Report::new(
             format!("{bucket} has no lifecycle rules: nothing is removed by itself\n"),
             &document,
         ));
     };
     document["hasRules"] = true.into();
-    let rules = lifecycle_rules(xml.as_bytes()).map_err(|_| Error::unreadable(&xml))?;
-    let rules = LifecycleConfiguration { rules, transition_minimum: TransitionMinimum::default() };
     let (state, holds) = (BucketState::read(client, bucket).await?, holds(client, bucket, key).await?);
     let explainer = Explainer { client, bucket, rules, state, holds, present };
     let (mut versions, mut text, mut explained) =
         (Versions::new(client, bucket, key), String::new(), Vec::new());
-    // A store that can't say whether rules are paused can't pause them.
-    let history = client.json::<History>(Request::bucket(Method::GET, bucket).flag("esker-history")).await;
-    if history.is_ok_and(|history| history.lifecycle == LifecycleState::Paused) {
+    if bucket::is_paused(client, bucket).await {
         text += &super::paused(bucket);
         document["paused"] = true.into();
     }

@@ -6,14 +6,14 @@ mod explain;
 mod rules_file;
 mod simulate;
 
-use crate::Error;
 use crate::context::Context;
 use crate::location::{Location, whole_bucket};
 use crate::report::Report;
+use crate::{Error, terminal};
 use clap::Subcommand;
 use esker_client::api::LifecycleState;
 use esker_client::{Client, Method, Request};
-use esker_s3::lifecycle::{Action, Calendar};
+use esker_s3::lifecycle::{Action, Calendar, LifecycleConfiguration};
 use esker_types::Timestamp;
 use serde_json::json;
 use std::path::PathBuf;
@@ -26,6 +26,7 @@ Exit codes: 0 done, 1 refused or failed, 2 wrong usage, 3 no answer.
 
 Examples:
   esker lifecycle explain photos/2026/a.jpg
+  esker lifecycle simulate photos
   esker lifecycle simulate photos --rules rules.json
   aws s3api put-bucket-lifecycle-configuration --bucket photos --lifecycle-configuration file://rules.json";
 
@@ -42,9 +43,9 @@ pub(crate) enum LifecycleCommand {
         /// The bucket
         #[arg(value_parser = whole_bucket)]
         bucket: String,
-        /// The rules, as XML or as the JSON that the aws command takes
+        /// The rules, as XML or as the JSON of aws or mc [default: the bucket's own rules]
         #[arg(long, value_name = "FILE")]
-        rules: PathBuf,
+        rules: Option<PathBuf>,
     },
     /// Stops a bucket's rules at once, and keeps them for later
     Pause {
@@ -73,10 +74,24 @@ pub(crate) async fn run(cx: &Context, command: LifecycleCommand) -> Result<Repor
         LifecycleCommand::Pause { bucket } => set_state(client, &bucket, LifecycleState::Paused).await,
         LifecycleCommand::Resume { bucket } => set_state(client, &bucket, LifecycleState::Running).await,
         LifecycleCommand::Simulate { bucket, rules } => {
-            let rules = rules_file::read(&rules).map_err(Error::Usage)?;
+            let rules = match rules {
+                Some(file) => rules_file::read(&file).map_err(Error::Usage)?,
+                None => rules_in_force(client, &bucket).await?,
+            };
             simulate::simulate(client, &bucket, &rules, present).await
         }
     }
+}
+
+/// The bucket's own rules, with a note if they are paused.
+async fn rules_in_force(client: &Client, bucket: &str) -> Result<LifecycleConfiguration, Error> {
+    let rules = bucket::rules(client, bucket).await?.ok_or_else(|| {
+        Error::Usage(format!("{bucket} has no lifecycle rules; name the rules to simulate with --rules FILE"))
+    })?;
+    if bucket::is_paused(client, bucket).await {
+        terminal::note(&format!("esker: {}", paused(bucket).trim_end()));
+    }
+    Ok(rules)
 }
 
 async fn set_state(client: &Client, bucket: &str, state: LifecycleState) -> Result<Report, Error> {
