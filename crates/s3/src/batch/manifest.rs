@@ -1,10 +1,11 @@
 //! CSV manifests, parsed piece by piece (jobs-events 21). Keys are URL-encoded, so no field spans lines.
 
 use super::bad_request;
-use crate::encoding::{Plus, decode};
+use crate::encoding::{Plus, decode, encode, encode_path};
 use crate::error::S3Error;
 use crate::xml::Element;
 use esker_types::BucketName;
+use std::fmt;
 
 /// Several times what a bucket, a fully encoded key and a version id take.
 const LINE_BYTES_MAX: usize = 16 << 10;
@@ -18,6 +19,20 @@ pub struct Row {
     pub key: String,
     /// Its version id, if the manifest has that column. A malformed one fails only its own task.
     pub version: Option<String>,
+}
+
+/// The row as a line of a manifest. No field begins with a character that makes it a formula in a spreadsheet.
+impl fmt::Display for Row {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.bucket.as_str())?;
+        for field in [encode_path(&self.key)].into_iter().chain(self.version.as_deref().map(encode)) {
+            match field.strip_prefix('-') {
+                Some(rest) => write!(f, ",%2D{rest}")?,
+                None => write!(f, ",{field}")?,
+            }
+        }
+        Ok(())
+    }
 }
 
 /// Which column holds what.

@@ -95,7 +95,6 @@ pub fn report_line(row: &Row, status: TaskStatus, http_status: u16, code: &str, 
         let text = text.replace(['\r', '\n'], " ");
         if text.contains([',', '"']) { format!("\"{}\"", text.replace('"', "\"\"")) } else { text }
     };
-    let (bucket, key) = (row.bucket.as_str(), encode_path(&row.key));
-    let version = field(row.version.as_deref().unwrap_or_default());
-    format!("{bucket},{key},{version},{},{http_status},{code},{}\n", status.name(), field(message))
+    let no_version = if row.version.is_none() { "," } else { "" };
+    format!("{row}{no_version},{},{http_status},{code},{}\n", status.name(), field(message))
 }

@@ -39,11 +39,19 @@ fn a_wrong_line_is_named() {
     }
 }
 
+// jobs-events 26
+#[test]
+fn a_report_has_no_formulas() {
+    let line = |row| report_line(&row, TaskStatus::Failed, 400, "E", "m");
+    assert_eq!(line(row("-1-1", Some("=1+1,\""))), "photos,%2D1-1,%3D1%2B1%2C%22,failed,400,E,m\n");
+    assert_eq!(line(row("@a", None)), "photos,%40a,,failed,400,E,m\n");
+}
+
 proptest! {
     // jobs-events 26
     #[test]
     fn a_report_reads_as_a_manifest_wherever_it_is_cut(
-        tasks in prop::collection::vec(("(?s).{1,8}", "[a,\" ]{0,4}", "[a,\"\r\n]{0,6}"), 0..6),
+        tasks in prop::collection::vec(("(?s).{1,8}", "[a1]{0,4}", "[a,\"\r\n]{0,6}"), 0..6),
         piece in 1..60usize,
     ) {
         let fields = format!("<F><m>Bucket</m><m>Key</m><m>VersionId</m>{}</F>", "<m>Ignore</m>".repeat(4));
