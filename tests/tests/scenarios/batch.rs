@@ -149,7 +149,7 @@ fn the_command_tags_and_locks_what_a_local_file_lists() {
         )
     };
     let shown = |part: &str, element: &str| get(&server, &format!("/{name}/a?{part}")).elements(element);
-    run(&format!("{name},a"), "tag", &["k=v"]).success();
+    run(&format!("\u{feff}Bucket;Key\r{name};a\r;\r"), "tag", &["k=v"]).success();
     assert_eq!(shown("tagging", "Value"), ["v"]);
     run(&format!("{name},a"), "retain", &["--mode", "governance", "--until", "2099-01-01"]).success();
     assert_eq!(shown("retention", "Mode"), ["GOVERNANCE"]);

@@ -2,13 +2,13 @@
 
 use super::control::Control;
 use super::show;
-use crate::Error;
 use crate::location::{LOCATION, Location};
 use crate::report::Report;
+use crate::{Error, terminal};
 use clap::{Args, Subcommand};
-use esker_client::{Fields as _, Method};
-use esker_env::{OsDisk, OsRandom, Random as _, read_file};
-use esker_s3::batch::{ManifestParser, NAMESPACE, ReportSpec};
+use esker_client::{Fields as _, Method, text_file};
+use esker_env::{OsRandom, Random as _};
+use esker_s3::batch::{LocalManifest, NAMESPACE, ReportSpec};
 use esker_s3::times::{format_iso8601, parse_iso8601};
 use esker_s3::xml::Writer;
 use esker_types::BucketName;
@@ -142,7 +142,7 @@ pub(super) async fn run(control: &Control, new: &NewJob) -> Result<Report, Error
     }
 }
 
-/// Where the manifest is in the store. A local file is checked, then uploaded under a name of its own.
+/// Where the manifest is in the store. A local file is checked and tidied, then uploaded under a name of its own.
 async fn stored_manifest(control: &Control, job: &Common, token: &str) -> Result<Location, Error> {
     let wrong = |why: &str| Error::Usage(format!("{}: {why}", job.manifest));
     if job.manifest.starts_with("s3://") {
@@ -153,17 +153,15 @@ async fn stored_manifest(control: &Control, job: &Common, token: &str) -> Result
             Ok(stored)
         };
     }
-    let bytes = read_file(&OsDisk, Path::new(&job.manifest), UPLOAD_BYTES_MAX);
-    let bytes =
-        bytes.map_err(|error| wrong(&error.to_string()))?.ok_or_else(|| wrong("there is no such file"))?;
-    let mut parser = ManifestParser::new(None);
-    let checked = bytes.chunks(1 << 20).try_for_each(|piece| parser.feed(piece).map(drop));
-    checked.and_then(|()| parser.finish()).map_err(|why| wrong(&why))?;
+    let text = text_file::read(Path::new(&job.manifest), UPLOAD_BYTES_MAX)
+        .map_err(|error| Error::Usage(error.to_string()))?;
+    let manifest = LocalManifest::parse(&text).map_err(|why| wrong(&why))?;
+    manifest.warnings.iter().for_each(|warning| terminal::note(&format!("esker: warning: {warning}")));
     let Some(Location { bucket, prefix: path }) = job.report.clone() else {
         return Err(wrong("a local manifest needs --report s3://BUCKET/PREFIX, where it is uploaded"));
     };
     let path = format!("{path}/manifest-{token}.csv").trim_start_matches('/').to_owned();
-    control.client.put_object(&bucket, &path, bytes.into()).await?;
+    control.client.put_object(&bucket, &path, manifest.text.into()).await?;
     Ok(Location { bucket, prefix: path })
 }
 

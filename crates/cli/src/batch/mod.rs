@@ -14,8 +14,9 @@ use esker_client::Method;
 use esker_s3::encoding::encode;
 
 pub(crate) const HELP: &str = "\
-A manifest is a CSV file without a header. Each line is BUCKET,KEY or BUCKET,KEY,VERSION-ID,
-with the key URL-encoded. The job runs in the store, and goes on if this command is stopped.
+A manifest is a CSV file. Each line is BUCKET,KEY or BUCKET,KEY,VERSION-ID, with the key
+URL-encoded. Only a local file may have a header, or semicolons or tabs as separators.
+The job runs in the store, and goes on if this command is stopped.
 
 The store and your keys are found as the aws command finds them: by AWS_ENDPOINT_URL,
 AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or by a profile in ~/.aws (AWS_PROFILE).

@@ -8,7 +8,7 @@ use esker_types::BucketName;
 use std::fmt;
 
 /// Several times what a bucket, a fully encoded key and a version id take.
-const LINE_BYTES_MAX: usize = 16 << 10;
+pub(super) const LINE_BYTES_MAX: usize = 16 << 10;
 
 /// One object of a manifest.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -19,6 +19,25 @@ pub struct Row {
     pub key: String,
     /// Its version id, if the manifest has that column. A malformed one fails only its own task.
     pub version: Option<String>,
+}
+
+impl Row {
+    /// A row from the fields of a line. The error continues "Line 3 of the manifest".
+    pub(super) fn parse(bucket: &str, key: &str, version: Option<&str>) -> Result<Row, String> {
+        let bucket =
+            BucketName::parse(bucket).map_err(|_| format!("has the invalid bucket name {bucket:?}"))?;
+        let key = decode(key, Plus::Space).map_err(|_| "has a key that is not URL-encoded")?;
+        if key.is_empty() {
+            // Its request would be one about the bucket.
+            return Err("has an empty key".to_owned());
+        }
+        Ok(Row { bucket, key, version: version.map(str::to_owned) })
+    }
+
+    /// Whether the manifest has a column for version ids, and this row leaves it empty.
+    pub fn has_empty_version(&self) -> bool {
+        self.version.as_deref() == Some("")
+    }
 }
 
 /// The row as a line of a manifest. No field begins with a character that makes it a formula in a spreadsheet.
@@ -99,7 +118,7 @@ impl ManifestParser {
     /// # Errors
     /// As [`ManifestParser::feed`].
     pub fn finish(&mut self) -> Result<Option<Row>, String> {
-        let row = self.row().map_err(|why| format!("Line {} of the manifest {why}.", self.line_number))?;
+        let row = self.row().map_err(|why| at_line(self.line_number, &why))?;
         self.line.clear();
         self.line_number += 1;
         Ok(row)
@@ -114,42 +133,41 @@ impl ManifestParser {
         if line.is_empty() {
             return Ok(None);
         }
-        let fields = split(line).ok_or("has unbalanced quotes")?;
+        let fields = split(line, ',', &[])?;
         let Columns { count, bucket, key, version } =
             *self.columns.get_or_insert(Columns::usual(fields.len()));
         if fields.len() != count {
-            return Err(format!("should have {count} fields, but has {}", fields.len()));
+            return Err(format!("should have {count} comma-separated fields, but has {}", fields.len()));
         }
-        let bucket = BucketName::parse(&fields[bucket]).map_err(|_| "has an invalid bucket name")?;
-        let key = decode(&fields[key], Plus::Space).map_err(|_| "has a key that is not URL-encoded")?;
-        if key.is_empty() {
-            // Its request would be one about the bucket.
-            return Err("has an empty key".to_owned());
-        }
-        Ok(Some(Row { bucket, key, version: version.map(|at| fields[at].clone()) }))
+        Row::parse(&fields[bucket], &fields[key], version.map(|at| fields[at].as_str())).map(Some)
     }
 }
 
-/// The fields of a line as RFC 4180 has them.
-fn split(mut rest: &str) -> Option<Vec<String>> {
+pub(super) fn at_line(number: u64, problem: &str) -> String {
+    format!("Line {number} of the manifest {problem}.")
+}
+
+/// The fields of a line as RFC 4180 has them. `padding` is skipped after each separator.
+pub(super) fn split(mut rest: &str, separator: char, padding: &[char]) -> Result<Vec<String>, String> {
+    const UNBALANCED: &str = "has unbalanced quotes";
     let mut fields = Vec::new();
     loop {
         // A doubled quote reads as two quoted parts in a row.
         let mut parts = Vec::new();
         while let Some(quoted) = rest.strip_prefix('"') {
-            let (part, after) = quoted.split_once('"')?;
+            let (part, after) = quoted.split_once('"').ok_or(UNBALANCED)?;
             parts.push(part);
             rest = after;
         }
         if parts.is_empty() {
-            let (part, after) = rest.split_at(rest.find(',').unwrap_or(rest.len()));
+            let (part, after) = rest.split_at(rest.find(separator).unwrap_or(rest.len()));
             parts.push(part);
             rest = after;
         }
         fields.push(parts.join("\""));
         if rest.is_empty() {
-            return Some(fields);
+            return Ok(fields);
         }
-        rest = rest.strip_prefix(',')?;
+        rest = rest.strip_prefix(separator).ok_or(UNBALANCED)?.trim_start_matches(padding);
     }
 }

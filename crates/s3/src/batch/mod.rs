@@ -3,6 +3,7 @@
 //! Source: S3 Control API reference, "CreateJob"; S3 user guide, "Performing object operations in bulk".
 
 mod copy;
+mod local;
 mod manifest;
 mod report;
 mod schema;
@@ -11,6 +12,7 @@ mod task;
 #[cfg(test)]
 mod tests;
 
+pub use local::LocalManifest;
 pub use manifest::{Columns, ManifestParser, Row};
 pub use report::{ReportScope, ReportSpec, TaskStatus, report_line};
 pub use spec::{JobSpec, ManifestSpec, job_tags};

@@ -92,7 +92,7 @@ impl TaskTemplate {
     /// # Errors
     /// `InvalidRequest` for an empty version id, which must not be taken for the current version (jobs-events 21).
     pub fn request(&self, row: &Row) -> Result<Request<Bytes>, S3Error> {
-        if row.version.as_deref() == Some("") {
+        if row.has_empty_version() {
             return Err(S3Error::message(
                 ErrorCode::InvalidRequest,
                 "The manifest's row has an empty version id.",

@@ -27,8 +27,8 @@ fn a_manifest_may_come_from_a_spreadsheet() {
 #[test]
 fn a_wrong_line_is_named() {
     for (line, why) in [
-        ("photos,k", "should have 3 fields, but has 2"),
-        ("Bucket,Key,VersionId", "has an invalid bucket name"),
+        ("photos,k", "should have 3 comma-separated fields, but has 2"),
+        ("Bucket,Key,VersionId", "has the invalid bucket name \"Bucket\""),
         ("photos,,null", "has an empty key"),
         ("photos,100%,null", "has a key that is not URL-encoded"),
         ("photos,\"k,null", "has unbalanced quotes"),
@@ -36,6 +36,51 @@ fn a_wrong_line_is_named() {
     ] {
         let text = format!("photos,k,null\n\n{line}\n");
         assert_eq!(parse(text.as_bytes(), None, 100), Err(format!("Line 3 of the manifest {why}.")));
+    }
+}
+
+#[test]
+fn a_local_manifest_is_read_however_it_was_saved() {
+    let plain = [
+        "photos,a%2Cb\nphotos,c+d",
+        "Bucket,Key\r\nphotos,\"a,b\"\r\n,\r\n\u{feff}Bucket,Key\r\nphotos,c d\r\n\"\",\"\"\r\n",
+        "sep=;\nphotos;a,b;;\nphotos;c d;;",
+        "\nkey\tbucket\na,b\tphotos\nc d\tphotos",
+        "bucket, key, version_id\nphotos, \"a,b\",\nphotos,  c d, ",
+    ];
+    for text in plain {
+        let expected =
+            LocalManifest { text: "photos,a%2Cb\nphotos,c%20d\n".to_owned(), warnings: Vec::new() };
+        assert_eq!(LocalManifest::parse(text), Ok(expected), "{text}");
+    }
+    for (text, expected) in [
+        ("Bucket;Version ID;Key\nphotos;null ;a\nphotos;;b", "photos,a,null\nphotos,b,\n"),
+        ("bucket,key\nbucket,other", "bucket,key\nbucket,other\n"),
+        ("", ""),
+    ] {
+        assert_eq!(LocalManifest::parse(text).expect(text).text, expected);
+    }
+}
+
+#[test]
+fn a_space_that_only_some_keys_have_is_kept_with_a_warning() {
+    let manifest = LocalManifest::parse("photos,a\nphotos, b\nphotos,c ").expect("a manifest");
+    assert_eq!(manifest.text, "photos,a\nphotos,%20b\nphotos,c%20\n");
+    assert!(manifest.warnings[0].starts_with("Line 2 of the manifest has white space"));
+}
+
+#[test]
+fn a_wrong_line_of_a_local_manifest_is_named() {
+    for (text, why) in [
+        ("\nBucket,Key", "is a header, and no objects follow it"),
+        ("\nBucket,Key,Old version\nphotos,a,null", "has the column \"Old version\""),
+        ("photos,a,null\nphotos,b", "should have 3 fields, but has 2"),
+        ("photos,a,,\nphotos,b,null,failed", "has \"failed\" besides"),
+        ("\nMy list", "should have 2 fields, but has 1"),
+        (&format!("\nphotos,{}", "é".repeat(3_000)), "is longer than"),
+    ] {
+        let error = LocalManifest::parse(text).expect_err(text);
+        assert!(error.starts_with(&format!("Line 2 of the manifest {why}")), "{error}");
     }
 }
 
