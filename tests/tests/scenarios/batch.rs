@@ -157,5 +157,13 @@ fn the_command_tags_and_locks_what_a_local_file_lists() {
         run(&format!("{name},a\n{name},b"), "hold", &[]).failure().contains("1 of 2 succeeded, 1 failed")
     );
     assert_eq!(shown("legal-hold", "Status"), ["ON"]);
+    // jobs-events 21: a report, cut down to three columns.
+    let stored = |rows: String| {
+        send(&*server, Request::new("PUT", &format!("/{name}/retry.csv")).body(rows)).expect_status(200);
+        esker_aws(&*server, &["batch", "tag", &format!("s3://{name}/retry.csv"), "k=w"])
+    };
+    assert!(stored(format!("{name},a,\n{name},a,null")).failure().contains("0 of 2 succeeded"));
+    stored(format!("{name},a,\n")).success();
+    assert_eq!(shown("tagging", "Value"), ["w"]);
     assert!(run("Bucket,Key", "hold", &[]).failure().contains("Line 1 of the manifest"));
 }

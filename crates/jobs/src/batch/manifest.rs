@@ -15,6 +15,8 @@ pub(super) struct Manifest {
     offset: Option<u64>,
     /// How many rows were returned.
     taken: u64,
+    /// Whether the column of version ids counts as absent.
+    ignores_versions: bool,
 }
 
 fn invalid(why: impl AsRef<str>) -> Stop {
@@ -24,7 +26,18 @@ fn invalid(why: impl AsRef<str>) -> Stop {
 impl Manifest {
     pub(super) fn new(client: &JobClient<'_>) -> Manifest {
         let parser = ManifestParser::new(client.spec.manifest.columns);
-        Manifest { parser, rows: VecDeque::new(), offset: Some(0), taken: 0 }
+        Manifest { parser, rows: VecDeque::new(), offset: Some(0), taken: 0, ignores_versions: false }
+    }
+
+    /// A manifest whose rows become requests. A third column that is empty in every row, as in the report of a job without
+    /// version ids, counts as absent, unless the job's `Fields` name it (jobs-events 21).
+    pub(super) async fn for_tasks(client: &JobClient<'_>) -> Result<Manifest, Stop> {
+        let (mut scan, mut ignores_versions) =
+            (Manifest::new(client), client.spec.manifest.columns.is_none());
+        while ignores_versions && let Some(rows) = scan.next(client, 1_000).await? {
+            ignores_versions = rows.iter().all(|(_, row)| row.has_empty_version());
+        }
+        Ok(Manifest { ignores_versions, ..Manifest::new(client) })
     }
 
     /// Checks every line, and counts the rows.
@@ -44,7 +57,10 @@ impl Manifest {
             self.read(client, offset).await?;
         }
         let numbers = self.taken..self.taken + most;
-        let rows: Vec<_> = numbers.map_while(|number| Some((number, self.rows.pop_front()?))).collect();
+        let mut rows: Vec<_> = numbers.map_while(|number| Some((number, self.rows.pop_front()?))).collect();
+        if self.ignores_versions {
+            rows.iter_mut().for_each(|(_, row)| row.version = None);
+        }
         self.taken += rows.len() as u64;
         Ok(Some(rows))
     }

@@ -115,7 +115,10 @@ impl Batch {
             }
             Active => {
                 let client = client()?;
-                let manifest = work.manifest.get_or_insert_with(|| Manifest::new(&client));
+                let manifest = match &mut work.manifest {
+                    Some(manifest) => manifest,
+                    none => none.insert(Manifest::for_tasks(&client).await?),
+                };
                 return tasks::run_window(&client, manifest, job.progress).await.map(Progress::Tasks);
             }
             Completing | Cancelling | Failing => {
