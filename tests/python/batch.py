@@ -163,7 +163,7 @@ def wrong_jobs_do_nothing() -> None:
 def a_job_may_do_what_its_creator_may_now() -> None:
     statements = [
         {"Effect": "Allow", "Action": ["s3:CreateJob", "s3:GetObject*", "s3:PutObject"], "Resource": "*"},
-        {"Effect": "Deny", "Action": "s3:PutObject", "Resource": f"{ARN}/theirs"},
+        {"Effect": "Deny", "Action": "s3:PutObject", "Resource": f"{ARN}/theirs*"},
     ]
     iam.create_user(UserName=NAME)
     policy = json.dumps({"Version": "2012-10-17", "Statement": statements})
@@ -173,6 +173,9 @@ def a_job_may_do_what_its_creator_may_now() -> None:
     given = request(RESTORE, put("mine"), put("theirs"))
     late = create(given | {"ConfirmationRequired": True}, by=user)
     assert report(create(given, by=user)) == ["succeeded 200", "failed 403 AccessDenied"]
+    shown = wait(create(given | {"Report": given["Report"] | {"Prefix": "theirs"}}, by=user), "Failed")
+    assert "the report can't be written" in shown["FailureReasons"][0]["FailureReason"], shown
+    assert shown["ProgressSummary"]["NumberOfTasksSucceeded"] == 0
     wait(late, "Suspended")
     iam.delete_access_key(UserName=NAME, AccessKeyId=key["AccessKeyId"])
     control.update_job_status(**late, RequestedJobStatus="Ready")

@@ -9,6 +9,7 @@ use esker_index::query::ListBatchFailures;
 use esker_index::records::BatchJob;
 use esker_s3::batch::{JobId, ReportScope, ReportSpec, TaskStatus, report_line};
 use esker_s3::md5::Md5;
+use esker_s3::request::{Caller, Hosting, Request, RequestHead};
 use esker_s3::times::format_iso8601;
 use esker_types::GroupId;
 use serde_json::{Value, json};
@@ -17,6 +18,23 @@ use std::collections::BTreeMap;
 /// A file of results ends once it is this long.
 const FILE_BYTES: usize = 4 << 20;
 const ROWS_PER_PAGE: u64 = 1_000;
+/// The name and content type of the file that lists the others.
+const INDEX: (&str, &str) = ("manifest.json", "application/json");
+const CSV: &str = "text/csv";
+
+/// Fails if the creator may not write the report, which would otherwise show only after all tasks have run.
+pub(super) async fn check_access(client: &JobClient<'_>) -> Result<(), Stop> {
+    let Some(spec) = &client.spec.report else { return Ok(()) };
+    let delegate = client.creator.delegate(client.objects).await?;
+    for (file, content_type) in [INDEX, ("results/0.csv", CSV)] {
+        let put = spec.write(&spec.key(JobId(client.id.number), file), content_type, "-".into())?;
+        let head = RequestHead::new(put.method(), put.uri(), put.headers());
+        delegate
+            .authorize(&Request::parse(&head, &Hosting::default(), Caller::Signed)?, put.headers())
+            .await?;
+    }
+    Ok(())
+}
 
 pub(super) async fn write(client: &JobClient<'_>, job: &BatchJob) -> Result<(), Stop> {
     let Some(spec) = &client.spec.report else { return Ok(()) };
@@ -47,8 +65,8 @@ pub(super) async fn write(client: &JobClient<'_>, job: &BatchJob) -> Result<(), 
         "Results": files,
         "ReportSchema": ReportSpec::SCHEMA,
     });
-    let key = spec.key(JobId(job.id.number), "manifest.json");
-    client.send(spec.write(&key, "application/json", index.to_string().into())?).await.map(drop)
+    let key = spec.key(JobId(job.id.number), INDEX.0);
+    client.send(spec.write(&key, INDEX.1, index.to_string().into())?).await.map(drop)
 }
 
 /// The files of the tasks that ended one way.
@@ -76,7 +94,7 @@ impl Results<'_> {
         let key = self
             .spec
             .key(JobId(self.client.id.number), &format!("results/{:08x}{md5}.csv", self.files.len()));
-        self.client.send(self.spec.write(&key, "text/csv", text.into())?).await?;
+        self.client.send(self.spec.write(&key, CSV, text.into())?).await?;
         self.files.push(json!({
             "TaskExecutionStatus": self.status.name(),
             "Bucket": self.spec.bucket.as_str(),

@@ -110,6 +110,9 @@ impl Batch {
             New | Ready => BatchChange::Lease(self.holder),
             Preparing => {
                 let client = client()?;
+                let allowed = report::check_access(&client).await;
+                allowed
+                    .map_err(|stop| stop.context("No task was run, because the report can't be written"))?;
                 let total = Manifest::new(&client).count(&client).await?;
                 BatchChange::Prepared { total, needs_confirmation: client.spec.needs_confirmation }
             }
