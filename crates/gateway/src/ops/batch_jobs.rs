@@ -5,7 +5,7 @@ use crate::reply::{Reply, xml};
 use bytes::Bytes;
 use esker_index::command::{BatchChange, CreateBatchJob};
 use esker_index::outcome::Refusal;
-use esker_index::query::ListBatchJobs;
+use esker_index::query::{GetBatchJob, ListBatchJobs};
 use esker_index::records::{BatchDefinition, BatchId, BatchJob, BatchStatus};
 use esker_objects::metadata::ProposeError;
 use esker_objects::refusal::s3_error;
@@ -15,6 +15,9 @@ use esker_s3::times::format_iso8601;
 use esker_s3::xml::Writer;
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::{FormatLevel, GroupId};
+
+/// Most unfinished jobs of an account. Concurrent requests may exceed it slightly, since the commit does not check it.
+const UNFINISHED_MAX: usize = 1_000;
 
 pub(super) async fn run(cx: OpContext<'_>, input: BatchJobs, body: Option<OpBody>) -> Result<Reply, S3Error> {
     let is_own = cx.allowed.account().is_some_and(|own| own.id.to_string() == input.account);
@@ -68,8 +71,10 @@ async fn create(cx: OpContext<'_>, account: u64, document: &[u8]) -> Result<Repl
         return Err(S3Error::message(ErrorCode::BadJobRequest, message));
     }
     let job = JobId::of_token(account, &spec.token);
+    let id = BatchId { account, number: job.0 };
+    check_limit(cx, id).await?;
     let command = CreateBatchJob {
-        id: BatchId { account, number: job.0 },
+        id,
         operation: spec.task.name,
         description: spec.description,
         priority: spec.priority,
@@ -81,6 +86,26 @@ async fn create(cx: OpContext<'_>, account: u64, document: &[u8]) -> Result<Repl
     };
     cx.core.metadata.propose(GroupId::DIRECTORY, command.into(), None).await.map_err(s3_error)?;
     Ok(result("CreateJobResult", |w| w.plain("JobId", job)))
+}
+
+/// Refuses a job that would be one too many. A retried request for an existing job passes.
+async fn check_limit(cx: OpContext<'_>, id: BatchId) -> Result<(), S3Error> {
+    let statuses = BatchStatus::ALL.iter().map(|(status, _)| *status).filter(|status| !status.is_final());
+    let unfinished = ListBatchJobs {
+        from: BatchId { number: 0, ..id },
+        statuses: statuses.collect(),
+        limit: UNFINISHED_MAX,
+    };
+    if cx.core.metadata.ask(GroupId::DIRECTORY, unfinished).await?.len() < UNFINISHED_MAX
+        || cx.core.metadata.ask(GroupId::DIRECTORY, GetBatchJob { id }).await?.is_some()
+    {
+        return Ok(());
+    }
+    let message = format!(
+        "The account has {UNFINISHED_MAX} unfinished batch jobs, which is the limit. Wait until some have ended, or cancel \
+         some: see esker batch list and esker batch cancel."
+    );
+    Err(S3Error::message(ErrorCode::BadJobRequest, message))
 }
 
 async fn list(cx: OpContext<'_>, from: BatchId, names: &[String], limit: usize) -> Result<Reply, S3Error> {

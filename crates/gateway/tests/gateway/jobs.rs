@@ -2,9 +2,9 @@
 
 use crate::support::people::{call, put_policy, user};
 use crate::support::{Fault, Keys, Reply, World};
-use esker_index::command::StartJob;
-use esker_index::records::{JobId, JobSpec};
-use esker_types::{BucketName, FormatLevel};
+use esker_index::command::{BatchChange, CreateBatchJob, StartJob};
+use esker_index::records::{BatchDefinition, BatchId, JobId, JobSpec};
+use esker_types::{BucketName, FormatLevel, GroupId};
 use serde_json::{Value, json};
 use std::time::Duration;
 
@@ -30,6 +30,46 @@ fn parsed(reply: Reply) -> Value {
 async fn listed(world: &World, keys: &Keys, query: &str) -> Vec<String> {
     let page = parsed(ask(world, keys, "GET", &format!("list{query}")).await);
     page["jobs"].as_array().unwrap().iter().map(|job| job["id"].as_str().unwrap().to_owned()).collect()
+}
+
+// jobs-events 19
+#[tokio::test]
+async fn an_account_has_a_limited_number_of_unfinished_batch_jobs() {
+    let world = world(None, &[]).await;
+    let account = esker_access::AccountId::first_of(esker_gateway::Settings::default().cluster).to_string();
+    let id = |number| BatchId { account: account.parse().unwrap(), number };
+    for number in 1..1_000 {
+        let definition = BatchDefinition { document: "".into(), creator: "".into(), tags: Vec::new() };
+        let job = CreateBatchJob {
+            id: id(number),
+            operation: String::new(),
+            description: String::new(),
+            priority: 0,
+            definition,
+        };
+        world.objects.metadata.propose(GroupId::DIRECTORY, job.into(), None).await.unwrap();
+    }
+    let create = |token: &str| {
+        let document = format!(
+            "<CreateJobRequest><ClientRequestToken>{token}</ClientRequestToken><Priority>1</Priority>\
+             <RoleArn>arn:aws:iam::1:role/r</RoleArn><Operation><S3DeleteObjectTagging/></Operation>\
+             <Manifest><Spec><Format>S3BatchOperations_CSV_20180820</Format></Spec>\
+             <Location><ObjectArn>arn:aws:s3:::bucket/k</ObjectArn><ETag>e</ETag></Location></Manifest>\
+             <Report><Enabled>false</Enabled></Report></CreateJobRequest>"
+        );
+        world
+            .request("POST", "/v20180820/jobs")
+            .header("x-amz-account-id", account.clone())
+            .body(document)
+            .send()
+    };
+    create("last").await.expect(200);
+    let refused = create("more").await;
+    assert_eq!(refused.error(), (400, "BadRequestException"));
+    assert!(refused.text().contains("esker batch cancel"), "{}", refused.text());
+    create("last").await.expect(200);
+    world.objects.change_batch_job(id(1), BatchChange::Cancel(String::new())).await.unwrap();
+    create("more").await.expect(200);
 }
 
 /// A job, once it has stopped running.
