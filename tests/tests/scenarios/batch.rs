@@ -153,9 +153,13 @@ fn the_command_tags_and_locks_what_a_local_file_lists() {
     assert_eq!(shown("tagging", "Value"), ["v"]);
     run(&format!("{name},a"), "retain", &["--mode", "governance", "--until", "2099-01-01"]).success();
     assert_eq!(shown("retention", "Mode"), ["GOVERNANCE"]);
-    assert!(
-        run(&format!("{name},a\n{name},b"), "hold", &[]).failure().contains("1 of 2 succeeded, 1 failed")
-    );
+    let failed = run(&format!("{name},a\n{name},b"), "hold", &[]).failure();
+    assert!(failed.contains("1 of 2 succeeded, 1 failed"), "{failed}");
+    let id = failed.lines().find_map(|line| line.strip_prefix("job ")).expect("the job's id").trim();
+    let shown_by = |command| esker_aws(&*server, &[command, "show", id]).success();
+    for text in [&failed, &shown_by("batch"), &shown_by("job")] {
+        assert!(text.contains("(NoSuchKey)") && text.contains(&format!(" {name},b\n")), "{text}");
+    }
     assert_eq!(shown("legal-hold", "Status"), ["ON"]);
     // jobs-events 21: a report, cut down to three columns.
     let stored = |rows: String| {

@@ -2,6 +2,7 @@
 
 mod control;
 mod create;
+mod failures;
 mod show;
 
 use crate::Error;
@@ -10,7 +11,8 @@ use crate::report::Report;
 use clap::Subcommand;
 use control::Control;
 use create::NewJob;
-use esker_client::Method;
+use esker_client::api::jobs::JobFailure;
+use esker_client::{Client, Method};
 use esker_s3::encoding::encode;
 
 pub(crate) const HELP: &str = "\
@@ -34,7 +36,7 @@ pub(crate) enum BatchCommand {
     Create(NewJob),
     /// Lists the jobs of the last 90 days
     List,
-    /// Shows a job's progress, and where its report is
+    /// Shows a job's progress, why tasks failed, and where its report is
     Show {
         /// The job's id
         job: String,
@@ -63,5 +65,10 @@ pub(crate) async fn run(cx: &Context, command: BatchCommand) -> Result<Report, E
             job
         }
     };
-    Ok(show::report(&control.describe(&job).await?))
+    show::show(&control, &job).await
+}
+
+/// Why tasks of a batch job failed, for `esker job`.
+pub(crate) async fn failed_tasks(client: &Client, id: &str) -> Result<Vec<JobFailure>, Error> {
+    Ok(show::details(&Control::connect(client).await?, id).await?.failures)
 }

@@ -1,9 +1,11 @@
 //! Jobs as people read them.
 
 use super::control::Control;
+use super::failures;
 use crate::format::{align_right, table};
 use crate::report::Report;
 use crate::{Error, terminal};
+use esker_client::api::jobs::JobFailure;
 use esker_client::{Fields as _, Method};
 use esker_s3::printable::printable;
 use esker_s3::xml::Element;
@@ -28,13 +30,15 @@ struct Job {
 
 /// All about a job.
 #[derive(Serialize)]
-struct Details {
+pub(super) struct Details {
     #[serde(flatten)]
     job: Job,
     manifest: String,
     problems: Vec<String>,
     /// Its folder; none until a task has ended.
     report: Option<String>,
+    /// The first reasons in the report.
+    pub(super) failures: Vec<JobFailure>,
 }
 
 impl Job {
@@ -62,7 +66,11 @@ impl Details {
                 let folder = format!("{}/{}", url("Report/Bucket"), described.field("Report/Prefix"));
                 format!("{}/job-{}/", folder.trim_end_matches('/'), job.id)
             });
-        Details { job, manifest: url("Manifest/Location/ObjectArn"), problems, report }
+        Details { job, manifest: url("Manifest/Location/ObjectArn"), problems, report, failures: Vec::new() }
+    }
+
+    fn has_ended(&self) -> bool {
+        matches!(self.job.status.as_str(), "Complete" | "Cancelled" | "Failed")
     }
 }
 
@@ -72,6 +80,10 @@ impl fmt::Display for Details {
         writeln!(f, "job        {id}\noperation  {operation}\nmanifest   {}", printable(&self.manifest))?;
         writeln!(f, "status     {status}\ntasks      {succeeded} of {tasks} succeeded, {failed} failed")?;
         self.problems.iter().try_for_each(|problem| writeln!(f, "problem    {}", printable(problem)))?;
+        for JobFailure { reason, count, items } in &self.failures {
+            writeln!(f, "failed     {count}: {}", printable(reason))?;
+            items.iter().try_for_each(|row| writeln!(f, "             {}", printable(row)))?;
+        }
         self.report.iter().try_for_each(|folder| writeln!(f, "report     {}", printable(folder)))
     }
 }
@@ -104,34 +116,43 @@ pub(super) async fn list(control: &Control) -> Result<Report, Error> {
     Ok(Report::new(format!("{shown}\n"), &json!({ "jobs": jobs })))
 }
 
-pub(super) fn report(described: &Element) -> Report {
-    let details = Details::read(described);
-    Report::new(details.to_string(), &details)
+/// Describes a job. Seeing it takes no permission to read its report, so a failure to read that is only a warning.
+pub(super) async fn details(control: &Control, id: &str) -> Result<Details, Error> {
+    let mut details = Details::read(&control.describe(id).await?);
+    if let Some(folder) = details.report.as_ref().filter(|_| details.has_ended() && details.job.failed > 0) {
+        match failures::read(&control.client, folder).await {
+            Ok(failures) => details.failures = failures,
+            Err(error) => terminal::note(&format!("esker: warning: the report can't be read: {error}")),
+        }
+    }
+    Ok(details)
+}
+
+pub(super) async fn show(control: &Control, id: &str) -> Result<Report, Error> {
+    let details = details(control, id).await?;
+    Ok(Report::new(details.to_string(), &details))
 }
 
 /// Shows a job's progress until it ends. It is an error unless every task succeeded.
 pub(super) async fn follow(control: &Control, id: &str) -> Result<Report, Error> {
     let mut bar = None;
     loop {
-        let described = control.describe(id).await.map_err(|error| Error::WithHint {
+        let details = details(control, id).await.map_err(|error| Error::WithHint {
             error: Box::new(error),
             hint: format!("The job goes on in the store; see `esker batch show {id}`."),
         })?;
-        let details = Details::read(&described);
         let Job { tasks, succeeded, failed, .. } = details.job;
-        match details.job.status.as_str() {
-            "Complete" if failed == 0 => return Ok(report(&described)),
-            "Complete" | "Cancelled" | "Failed" => {
-                let why =
-                    format!("the job did not do all that was asked\n{}", details.to_string().trim_end());
-                return Ok(Report::new("", &details).failing(Error::Failed(why)));
-            }
-            _ if tasks == 0 => {}
-            _ => {
-                let bar = bar.get_or_insert_with(|| terminal::progress(Some(tasks), "tasks"));
-                bar.set_length(tasks);
-                bar.set_position(succeeded + failed);
-            }
+        if details.job.status == "Complete" && failed == 0 {
+            return Ok(Report::new(details.to_string(), &details));
+        }
+        if details.has_ended() {
+            let why = format!("the job did not do all that was asked\n{}", details.to_string().trim_end());
+            return Ok(Report::new("", &details).failing(Error::Failed(why)));
+        }
+        if tasks > 0 {
+            let bar = bar.get_or_insert_with(|| terminal::progress(Some(tasks), "tasks"));
+            bar.set_length(tasks);
+            bar.set_position(succeeded + failed);
         }
         tokio::time::sleep(POLL).await;
     }

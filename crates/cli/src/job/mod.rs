@@ -4,7 +4,7 @@ use crate::context::Context;
 use crate::format::{align_right, table};
 use crate::location::whole_bucket;
 use crate::report::Report;
-use crate::{Error, terminal};
+use crate::{Error, batch, terminal};
 use clap::Subcommand;
 use esker_client::api::jobs::{Job, JobPage, JobStatus};
 use esker_client::{Client, Policy};
@@ -72,12 +72,12 @@ pub(crate) async fn run(cx: &Context, command: JobCommand) -> Result<Report, Err
     let client = &cx.client;
     let job = match command {
         JobCommand::List { bucket, all } => return list(client, bucket.as_deref(), all).await,
-        JobCommand::Show { id } => client.job(&id).await?,
+        JobCommand::Show { id } => with_failed_tasks(client, client.job(&id).await?).await,
         JobCommand::Pause { id } => client.steer_job(&id, "pause").await?,
         JobCommand::Resume { id } => client.steer_job(&id, "resume").await?,
         JobCommand::Cancel { id } => client.steer_job(&id, "cancel").await?,
         JobCommand::Watch { id } => {
-            let job = watch(client, client.job(&id).await?).await?;
+            let job = with_failed_tasks(client, watch(client, client.job(&id).await?).await?).await;
             let report = Report::new(details(&job), &job);
             return Ok(match (job.state, job.failed) {
                 (JobStatus::Done, 0) => report,
@@ -89,6 +89,17 @@ pub(crate) async fn run(cx: &Context, command: JobCommand) -> Result<Report, Err
         }
     };
     Ok(Report::new(details(&job), &job))
+}
+
+/// Adds the failures of a batch job, which only its report has.
+async fn with_failed_tasks(client: &Client, mut job: Job) -> Job {
+    if let Some(id) = job.id.strip_prefix("batch:").filter(|_| job.failed > 0) {
+        match batch::failed_tasks(client, id).await {
+            Ok(failures) => job.failures = failures,
+            Err(error) => terminal::note(&format!("esker: warning: the report can't be found: {error}")),
+        }
+    }
+    job
 }
 
 /// Starts a job. None: the server has no such job for this caller, who takes the steps itself, and gets any error as it always

@@ -14,7 +14,7 @@ mod tests;
 
 pub use local::LocalManifest;
 pub use manifest::{Columns, ManifestParser, Row};
-pub use report::{ReportScope, ReportSpec, TaskStatus, report_line};
+pub use report::{FailedTask, ReportScope, ReportSpec, TaskStatus, report_line};
 pub use spec::{JobSpec, ManifestSpec, job_tags};
 pub use task::TaskTemplate;
 

@@ -1,5 +1,6 @@
 //! Completion reports (jobs-events 26).
 
+use super::manifest::split;
 use super::task::request;
 use super::{JobId, Row, bad_request, boolean, bucket_arn, folder, limited, required};
 use crate::encoding::encode_path;
@@ -97,4 +98,25 @@ pub fn report_line(row: &Row, status: TaskStatus, http_status: u16, code: &str, 
     };
     let no_version = if row.version.is_none() { "," } else { "" };
     format!("{row}{no_version},{},{http_status},{code},{}\n", status.name(), field(message))
+}
+
+/// What a report says about a failed task.
+#[derive(Debug, PartialEq, Eq)]
+pub struct FailedTask {
+    /// Its row, as in a manifest.
+    pub row: String,
+    /// The error code.
+    pub code: String,
+    /// The error message.
+    pub message: String,
+}
+
+impl FailedTask {
+    /// Reads a [`report_line`] without its line break.
+    pub fn parse(line: &str) -> Option<FailedTask> {
+        let [bucket, key, version, _, _, code, message] =
+            <[String; 7]>::try_from(split(line, ',', &[]).ok()?).ok()?;
+        let row = format!("{bucket},{key},{version}").trim_end_matches(',').to_owned();
+        Some(FailedTask { row, code, message })
+    }
 }
