@@ -92,6 +92,9 @@ impl Fixed {
         }
         let Some((name, text, others)) = self.element else { return root.only(&[]) };
         root.only(&[name])?;
+        if self.shown == Shown::No && root.children.is_empty() {
+            return Ok(());
+        }
         match root.required(name)?.one_of(&[&[text], others].concat())? {
             asked if asked == text => Ok(()),
             asked => Err(S3Error::not_implemented(&format!("{}/{name} {asked}", self.root))),

@@ -35,4 +35,6 @@ mod list_tests;
 #[cfg(test)]
 mod multipart_tests;
 #[cfg(test)]
+mod round_trip_tests;
+#[cfg(test)]
 mod tests;
