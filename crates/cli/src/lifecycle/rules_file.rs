@@ -2,8 +2,8 @@
 
 use esker_client::text_file;
 use esker_s3::lifecycle::{LifecycleConfiguration, TransitionMinimum};
-use esker_s3::xml::Element;
 use esker_s3::xml::read::{lifecycle_rules, lifecycle_rules_in};
+use esker_s3::xml::{Element, is_xml};
 use serde_json::{Map, Value};
 use std::path::Path;
 
@@ -64,6 +64,9 @@ fn child(name: &str, value: &Value) -> Result<Element, String> {
         Value::Null => Err(format!("{name:?} is null; give it a value, or leave it out")),
         Value::Array(_) => Err(format!("{name:?} can't be a list; only Rules, Tags and transitions are")),
         _ if TEXTS.contains(&name) && !value.is_string() => Err(format!("{name:?} must be a text in quotes")),
+        Value::String(text) if !is_xml(text) => {
+            Err(format!("{name:?} has a control character, which S3 refuses"))
+        }
         Value::Object(members) => element(name, members),
         _ if name == "Filter" => {
             Err("\"Filter\" must be an object such as {\"Prefix\": \"logs/\"}".to_owned())
@@ -185,6 +188,7 @@ mod tests {
             (r#""Filter": {"Prefix": null},"#, "\"Prefix\" is null"),
             (r#""Filter": {"Prefix": []},"#, "\"Prefix\" can't be a list"),
             (r#""Filter": {"Prefix": {}},"#, "\"Prefix\" must be a text"),
+            (r#""ID": "a\u0000","#, "\"ID\" has a control character"),
             (r#""Filter": "","#, "\"Filter\" must be an object"),
             (r#""filter": {},"#, "can't contain <filter> (rule 1)"),
             ("\n\"Filter\": {},,", "not valid JSON: key must be a string at line 2"),
