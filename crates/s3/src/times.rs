@@ -101,6 +101,22 @@ pub fn parse_http_date(text: &str) -> Option<u64> {
     to_seconds(i32::try_from(year).ok()?, month, small(day)?, [hour, minute, second.min(59)])
 }
 
+/// Parses a date of RFC 5322 whose zone is `UTC` or an offset, `Sun, 06 Nov 1994 08:49:37 -0000`, in seconds since the epoch.
+/// Clients date signatures so; in conditions it is not a valid date.
+pub(crate) fn parse_zoned_date(text: &str) -> Option<u64> {
+    let (local, zone) = text.rsplit_once(' ')?;
+    let ahead = match zone.split_at_checked(1)? {
+        _ if zone == "UTC" => 0,
+        (sign @ ("+" | "-"), offset) if offset.len() == 4 => {
+            let offset = digits(offset).filter(|offset| offset / 100 < 24 && offset % 100 < 60)?;
+            let seconds = i64::from(offset / 100 * 3600 + offset % 100 * 60);
+            if sign == "-" { -seconds } else { seconds }
+        }
+        _ => return None,
+    };
+    Some(parse_http_date(&format!("{local} GMT"))?.saturating_add_signed(-ahead))
+}
+
 /// Parses the form that documents use, `1994-11-06T08:49:37.000Z`. In place of the `Z` there may be an offset from UTC:
 /// clients in Go write that of their own time zone.
 pub fn parse_iso8601(text: &str) -> Option<Timestamp> {
@@ -187,6 +203,19 @@ mod tests {
         assert_eq!(parse_http_date("Sat, 31 Dec 2016 23:59:60 GMT"), Some(1_483_228_799));
     }
 
+    // s3-rules 34
+    #[test]
+    fn a_signature_may_be_dated_in_any_zone() {
+        let parse = |time: &str| parse_zoned_date(&format!("Sun, 06 Nov 1994 {time}"));
+        for time in ["08:49:37 -0000", "08:49:37 +0000", "08:49:37 UTC", "10:19:37 +0130", "03:49:37 -0500"] {
+            assert_eq!(parse(time), Some(784_111_777), "{time}");
+        }
+        for time in ["08:49:37", "08:49:37 ", "08:49:37 CET", "08:49:37 +000", "08:49:37 +2400", "08:49:37 ü"]
+        {
+            assert_eq!(parse(time), None, "{time}");
+        }
+    }
+
     #[test]
     fn other_texts_are_no_dates() {
         for text in [
@@ -238,7 +267,7 @@ mod tests {
 
         #[test]
         fn parsing_never_panics(text in any::<String>()) {
-            let _ = (parse_http_date(&text), parse_amz_date(&text), parse_iso8601(&text));
+            let _ = (parse_http_date(&text), parse_amz_date(&text), parse_iso8601(&text), parse_zoned_date(&text));
         }
     }
 

@@ -3,14 +3,16 @@
 use super::{PRESIGNED_SECONDS_MAX, SKEW_SECONDS_MAX};
 use crate::error::{ErrorCode, S3Error};
 use crate::request::target::RequestHead;
-use crate::times::{format_amz_date, format_iso8601, parse_amz_date, parse_http_date};
+use crate::times::{format_amz_date, format_iso8601, parse_amz_date, parse_http_date, parse_zoned_date};
 use esker_types::Timestamp;
 
 /// The signing time of a request signed by header: `x-amz-date`, else `Date`.
 pub(super) fn of_header(head: &RequestHead<'_>) -> Result<u64, S3Error> {
-    let text = |name: &str| head.headers.get(name).and_then(|value| value.to_str().ok());
-    let parse = |text: &str| parse_amz_date(text).or_else(|| parse_http_date(text));
-    text("x-amz-date").or_else(|| text("date")).map(str::trim).and_then(parse).ok_or_else(|| {
+    let value = head.headers.get("x-amz-date").or_else(|| head.headers.get("date"));
+    let parse = |text: &str| {
+        parse_amz_date(text).or_else(|| parse_http_date(text)).or_else(|| parse_zoned_date(text))
+    };
+    value.and_then(|value| value.to_str().ok()).map(str::trim).and_then(parse).ok_or_else(|| {
         let message = "AWS authentication requires a valid Date or x-amz-date header";
         S3Error::message(ErrorCode::AccessDenied, message)
     })
