@@ -8,7 +8,7 @@ use esker_objects::authorize::{Actor, Authenticated, Identity, SignedBy};
 use esker_objects::cache::Generations;
 use esker_objects::identities::Identities;
 use esker_s3::auth::{
-    CredentialScope, Payload, SignaturePlace, SignedForm, SignedRequest, SignedUrl, SigningKey, Verified,
+    CredentialScope, Payload, SignaturePlace, SignedForm, SignedRequest, SignedV2, SigningKey, Verified,
 };
 use esker_s3::form::Form;
 use esker_s3::request::{Hosting, RequestHead};
@@ -134,21 +134,24 @@ impl Authenticator {
     /// Verifies a request's signature. `None`: it has none.
     ///
     /// # Errors
-    /// `InvalidAccessKeyId`, `InvalidToken` and `ExpiredToken`, and what `SignedRequest` and `SignedUrl` say (s3-rules 34–36).
+    /// `InvalidAccessKeyId`, `InvalidToken` and `ExpiredToken`, and what `SignedRequest` and `SignedV2` say (s3-rules 34–36, 38).
     pub(crate) fn authenticate(&self, arrival: Arrival<'_>) -> Result<Option<Authenticated>, S3Error> {
         let (head, now) = (&arrival.request_head(), arrival.at);
         if let Some(actor) = arrival.actor() {
             return self.accept(actor, now).map(Some);
         }
+        if self.signature_v2 == SignatureV2::Refused && SignedV2::is_claimed(head) {
+            return Err(version_2_refused());
+        }
         self.with_each_secret(|turn| {
             if self.signature_v2 == SignatureV2::Accepted
-                && let Some(url) = SignedUrl::parse(head, &self.hosting, now)?
+                && let Some(request) = SignedV2::parse(head, &self.hosting, now)?
             {
                 let Known { secret, caller } =
-                    self.known(url.access_key(), url.session_token(), now, turn)?;
-                let signed =
-                    SignedBy { version: SignatureVersion::V2, auth_type: AuthType::Query, time: None };
-                let Verified { payload, access_key } = url.verify(&secret.0)?;
+                    self.known(request.access_key(), request.session_token(), now, turn)?;
+                let (auth_type, time) = (auth_type(request.place()), request.time().map(timestamp));
+                let signed = SignedBy { version: SignatureVersion::V2, auth_type, time };
+                let Verified { payload, access_key } = request.verify(&secret.0)?;
                 return Ok(Some(Authenticated { caller, payload, signed, access_key }));
             }
             let signed = SignedRequest::parse(head, now, &self.region)?;
@@ -218,11 +221,7 @@ impl Authenticator {
         let Known { secret, caller } = self.known(&access_key, signed.session_token(), now, turn)?;
         let (key, cached) = self.signing_key(&access_key, &secret, signed.scope());
         let scope = signed.scope().clone();
-        let auth_type = match signed.place() {
-            SignaturePlace::Header => AuthType::Header,
-            SignaturePlace::Query => AuthType::Query,
-        };
-        let time = Some(Timestamp::from_millis(signed.time() * 1000));
+        let (auth_type, time) = (auth_type(signed.place()), Some(timestamp(signed.time())));
         let verified = signed.verify_with(&key)?;
         if cached == Cached::No {
             // Only now: a key derived for a scope that nobody signed for would let strangers fill the cache.
@@ -246,12 +245,16 @@ impl Authenticator {
     ) -> Result<Option<(Authenticated, Vec<u8>)>, S3Error> {
         self.with_each_secret(|turn| {
             let Some(signed) = SignedForm::parse(form, &self.region)? else { return Ok(None) };
+            let version = match (signed.is_version_2(), self.signature_v2) {
+                (true, SignatureV2::Refused) => return Err(version_2_refused()),
+                (true, SignatureV2::Accepted) => SignatureVersion::V2,
+                (false, _) => SignatureVersion::V4,
+            };
             let access_key = signed.access_key().to_owned();
             let Known { secret, caller } = self.known(&access_key, signed.session_token(), now, turn)?;
-            let (key, _) = self.signing_key(&access_key, &secret, signed.scope());
-            let time = Some(Timestamp::from_millis(signed.time() * 1000));
-            let policy = signed.verify_with(&key)?;
-            let signed = SignedBy { version: SignatureVersion::V4, auth_type: AuthType::Form, time };
+            let time = signed.time().map(timestamp);
+            let policy = signed.verify(&secret.0)?;
+            let signed = SignedBy { version, auth_type: AuthType::Form, time };
             Ok(Some((Authenticated { caller, payload: Payload::Unsigned, signed, access_key }, policy)))
         })
     }
@@ -337,6 +340,23 @@ impl Authenticator {
             _ => (SigningKey::derive(&secret.0, scope), Cached::No),
         }
     }
+}
+
+fn auth_type(place: SignaturePlace) -> AuthType {
+    match place {
+        SignaturePlace::Header => AuthType::Header,
+        SignaturePlace::Query => AuthType::Query,
+    }
+}
+
+fn timestamp(seconds: u64) -> Timestamp {
+    Timestamp::from_millis(seconds * 1000)
+}
+
+fn version_2_refused() -> S3Error {
+    let message = "This server refuses Signature Version 2 (--signature-v2 off). Please use AWS4-HMAC-SHA256; \
+                   in boto3, set Config(signature_version='s3v4').";
+    S3Error::message(ErrorCode::InvalidRequest, message)
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]

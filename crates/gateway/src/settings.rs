@@ -18,7 +18,7 @@ pub struct Settings {
     pub region: String,
     /// Domains under which `BUCKET.DOMAIN` names a bucket; lower case, without ports. May be empty.
     pub domains: Vec<String>,
-    /// Whether presigned URLs of Signature Version 2 are accepted.
+    /// Whether Signature Version 2 is accepted.
     pub signature_v2: SignatureV2,
     /// What new buckets do with versions.
     pub new_buckets: VersioningState,
@@ -48,10 +48,10 @@ pub struct Settings {
     pub limits: Limits,
 }
 
-/// What becomes of presigned URLs of Signature Version 2.
+/// What becomes of requests that are signed with Signature Version 2.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SignatureV2 {
-    /// They are good for GET, HEAD and PUT.
+    /// They are served.
     Accepted,
     /// They are refused.
     Refused,

@@ -69,7 +69,8 @@ fn accepts(data: &[u8]) -> bool {
     let named: Vec<String> =
         conditions.iter().flat_map(|condition| check(condition, &policy, &form)).collect();
     for (name, _) in form.fields() {
-        let is_exempt = ["policy", "x-amz-signature"].contains(&name) || name.starts_with("x-ignore-");
+        let is_exempt = ["policy", "x-amz-signature", "awsaccesskeyid", "signature"].contains(&name)
+            || name.starts_with("x-ignore-");
         assert!(
             is_exempt || named.iter().any(|named| named == name),
             "no condition names {name}: {document}"

@@ -3,7 +3,7 @@
 //! Input is a head as HTTP/1 writes it: a line `METHOD TARGET`, then a line for each header.
 
 use crate::leaves::{leaves, readable, texts};
-use esker_s3::auth::{SignedRequest, SignedUrl, SigningKey};
+use esker_s3::auth::{SignedRequest, SignedV2, SigningKey};
 use esker_s3::body::{BodyKind, BodyPlan};
 use esker_s3::encoding::encode_path;
 use esker_s3::request::target::Resource;
@@ -194,9 +194,9 @@ fn other_requests_are_refused(head: &Head) {
     assert!(!verifies(RequestHead { host: &format!("{}x", same.host), ..same }));
 }
 
-/// A URL of version 2 is good for one secret, one method and one path.
+/// A signature of version 2 is good for one secret, one method and one path.
 fn version_2(head: &Head, hosting: &Hosting) {
-    let parse = |head: RequestHead<'_>| SignedUrl::parse(&head, hosting, NOW);
+    let parse = |head: RequestHead<'_>| SignedV2::parse(&head, hosting, NOW);
     let same = head.borrow();
     let error = match parse(same) {
         Ok(None) => return,
@@ -250,7 +250,7 @@ mod tests {
     #[test]
     fn the_seed_of_version_2_verifies() {
         let head = Head::parse(V2_URL.as_bytes()).expect("a head");
-        let url = SignedUrl::parse(&head.borrow(), &Hosting::default(), NOW).expect("valid").expect("signed");
+        let url = SignedV2::parse(&head.borrow(), &Hosting::default(), NOW).expect("valid").expect("signed");
         assert!(url.verify(SECRET).is_ok());
     }
 

@@ -162,11 +162,22 @@ async fn presigned_links_override_known_reply_headers_alone() {
 }
 
 #[test]
-fn presigned_links_of_version_2_can_be_turned_off() {
+fn rule_38_signature_version_2_can_be_turned_off() {
     let link = Request::new("GET", "/bucket/k?AWSAccessKeyId=nobody&Signature=x&Expires=99999999999");
-    send_unsigned(&*Server::shared(), &link).expect_error(403, "InvalidAccessKeyId");
-    let server = Server::start_with(Options::default().args(&["--signature-v2", "off"]));
-    send_unsigned(&server, &link).expect_error(400, "InvalidRequest");
+    let header = Request::new("GET", "/bucket/k").header("authorization", "AWS nobody:x");
+    let field = |name| format!("--b\r\nContent-Disposition: form-data; name=\"{name}\"\r\n\r\nx\r\n");
+    let fields = ["key", "AWSAccessKeyId", "policy", "signature", "file"].map(field).concat() + "--b--\r\n";
+    let form = Request::new("POST", "/bucket")
+        .header("content-type", "multipart/form-data; boundary=b")
+        .body(fields);
+    let off = Server::start_with(Options::default().args(&["--signature-v2", "off"]));
+    for (request, code) in
+        [(link, "InvalidAccessKeyId"), (header, "AccessDenied"), (form, "InvalidAccessKeyId")]
+    {
+        send_unsigned(&*Server::shared(), &request).expect_error(403, code);
+        let refusal = send_unsigned(&off, &request).expect_error(400, "InvalidRequest");
+        assert!(refusal.text().contains("--signature-v2"), "{}", refusal.text());
+    }
 }
 
 #[tokio::test]

@@ -26,7 +26,7 @@ pub struct SignedBy {
     pub version: SignatureVersion,
     /// Where the signature is.
     pub auth_type: AuthType,
-    /// When; URLs of version 2 don't say.
+    /// When; URLs and forms of version 2 don't say.
     pub time: Option<Timestamp>,
 }
 

@@ -3,7 +3,7 @@
 //! Source: S3 API reference, "Authenticating Requests in Browser-Based Uploads Using POST"; object-api 25.
 
 use super::credential::{Place, Service};
-use super::{CredentialScope, SigningKey, unsupported_mechanism};
+use super::{CredentialScope, SigningKey, several_mechanisms, unsupported_mechanism, version_2};
 use crate::error::{ErrorCode, S3Error};
 use crate::form::Form;
 use crate::times::parse_amz_date;
@@ -15,38 +15,49 @@ use base64::prelude::BASE64_STANDARD;
 pub struct SignedForm {
     access_key: String,
     session_token: Option<String>,
-    scope: CredentialScope,
-    time: u64,
+    /// The scope and the time of a signature of version 4; version 2 has neither.
+    version_4: Option<(CredentialScope, u64)>,
     /// As it was sent, in Base64.
     policy: String,
     signature: String,
 }
 
-/// Fields of Signature Version 2.
+/// The fields that tell the versions apart. Both have `policy`.
 const OF_VERSION_2: [&str; 2] = ["awsaccesskeyid", "signature"];
-const OF_VERSION_4: [&str; 5] =
-    ["policy", "x-amz-algorithm", "x-amz-credential", "x-amz-date", "x-amz-signature"];
+const OF_VERSION_4: [&str; 4] = ["x-amz-algorithm", "x-amz-credential", "x-amz-date", "x-amz-signature"];
 
 impl SignedForm {
     /// Reads the fields of a signature. `None`: the form is anonymous.
     ///
     /// # Errors
-    /// `InvalidArgument` that names a missing field; `InvalidRequest` for other signature versions;
+    /// `InvalidArgument` that names a missing field, or for fields of both versions; `InvalidRequest` for other algorithms;
     /// `AuthorizationQueryParametersError` for another region or day.
     pub fn parse(form: &Form, region: &str) -> Result<Option<SignedForm>, S3Error> {
         let has_any = |names: &[&str]| names.iter().any(|name| form.get(name).is_some());
-        if has_any(&OF_VERSION_2) {
-            let message = "Forms need Signature Version 4. boto3 signs them so with \
-                           Config(signature_version='s3v4').";
-            return Err(S3Error::message(ErrorCode::InvalidRequest, message));
-        }
-        if !has_any(&OF_VERSION_4) {
-            return Ok(None);
-        }
+        let (access_key, version_4, signature) = match (has_any(&OF_VERSION_2), has_any(&OF_VERSION_4)) {
+            (true, true) => return Err(several_mechanisms()),
+            (true, false) => (form.needed("awsaccesskeyid")?.to_owned(), None, "signature"),
+            (false, false) if form.get("policy").is_none() => return Ok(None),
+            (false, _) => {
+                let (access_key, scope, time) = SignedForm::credential(form, region)?;
+                (access_key, Some((scope, time)), "x-amz-signature")
+            }
+        };
+        let session_token = form.get("x-amz-security-token").filter(|token| !token.is_empty());
+        Ok(Some(SignedForm {
+            access_key,
+            session_token: session_token.map(str::to_owned),
+            version_4,
+            policy: form.needed("policy")?.to_owned(),
+            signature: form.needed(signature)?.to_owned(),
+        }))
+    }
+
+    /// The access key, scope and time of a signature of version 4.
+    fn credential(form: &Form, region: &str) -> Result<(String, CredentialScope, u64), S3Error> {
         if form.needed("x-amz-algorithm")? != "AWS4-HMAC-SHA256" {
             return Err(unsupported_mechanism());
         }
-        let session_token = form.get("x-amz-security-token").filter(|token| !token.is_empty());
         let credential = form.needed("x-amz-credential")?;
         let (access_key, scope) = Place::Query.parse_credential(credential, &[Service::S3])?;
         let date = form.needed("x-amz-date")?;
@@ -58,15 +69,7 @@ impl SignedForm {
             )
         })?;
         Place::Query.check_scope(&scope, time, &[region])?;
-        let (policy, signature) = (form.needed("policy")?, form.needed("x-amz-signature")?);
-        Ok(Some(SignedForm {
-            access_key,
-            session_token: session_token.map(str::to_owned),
-            scope,
-            time,
-            policy: policy.to_owned(),
-            signature: signature.to_owned(),
-        }))
+        Ok((access_key, scope, time))
     }
 
     /// The access key that the form names.
@@ -79,22 +82,28 @@ impl SignedForm {
         self.session_token.as_deref()
     }
 
-    /// The scope, which together with the access key identifies a [`SigningKey`].
-    pub fn scope(&self) -> &CredentialScope {
-        &self.scope
+    /// Whether it is signed with Signature Version 2.
+    pub fn is_version_2(&self) -> bool {
+        self.version_4.is_none()
     }
 
-    /// When it was signed, in seconds since 1970.
-    pub fn time(&self) -> u64 {
-        self.time
+    /// When it was signed, in seconds since 1970. Version 2 does not say.
+    pub fn time(&self) -> Option<u64> {
+        self.version_4.as_ref().map(|(_, time)| *time)
     }
 
     /// Verifies the signature. What comes out is the policy, a JSON document.
     ///
     /// # Errors
     /// `SignatureDoesNotMatch`; `InvalidPolicyDocument` if it is not Base64.
-    pub fn verify_with(self, key: &SigningKey) -> Result<Vec<u8>, S3Error> {
-        if key.verifies(self.policy.as_bytes(), &self.signature) {
+    pub fn verify(self, secret_key: &str) -> Result<Vec<u8>, S3Error> {
+        let is_right = match &self.version_4 {
+            Some((scope, _)) => {
+                SigningKey::derive(secret_key, scope).verifies(self.policy.as_bytes(), &self.signature)
+            }
+            None => version_2::verifies(secret_key, &self.policy, &self.signature),
+        };
+        if is_right {
             let not_base64 =
                 |_| S3Error::message(ErrorCode::InvalidPolicyDocument, "The policy is not Base64");
             return BASE64_STANDARD.decode(&self.policy).map_err(not_base64);
@@ -146,16 +155,25 @@ mod tests {
             fields.remove(missing);
             assert_eq!(code(&fields, "us-east-1"), Err(ErrorCode::InvalidArgument), "{missing}");
         }
-        assert_eq!(code(&[("AWSAccessKeyId", "a")], "us-east-1"), Err(ErrorCode::InvalidRequest));
+        let (key, signature) = (("AWSAccessKeyId", "a"), ("Signature", "s"));
+        assert_eq!(code(&[key, signature, FIELDS[0]], "eu-west-1"), Ok(true));
+        for fields in [
+            &[key, signature][..],
+            &[key, FIELDS[0]],
+            &[signature, FIELDS[0]],
+            &[key, signature, FIELDS[0], FIELDS[4]],
+        ] {
+            assert_eq!(code(fields, "us-east-1"), Err(ErrorCode::InvalidArgument), "{fields:?}");
+        }
     }
 
     #[test]
     fn the_signature_is_that_of_the_encoded_policy() {
         let signed = SignedForm::parse(&form(&FIELDS), "us-east-1").expect("valid").expect("signed");
-        let key = SigningKey::derive("secret", signed.scope());
+        let key = SigningKey::derive("secret", &CredentialScope::new("20151229", "us-east-1"));
         let signature = key.sign(b"eyJ9");
-        let wrong = signed.clone().verify_with(&key).expect_err("signature 0");
+        let wrong = signed.clone().verify("secret").expect_err("signature 0");
         assert_eq!(wrong.code, ErrorCode::SignatureDoesNotMatch);
-        assert_eq!(SignedForm { signature, ..signed }.verify_with(&key).as_deref(), Ok(&b"{\"}"[..]));
+        assert_eq!(SignedForm { signature, ..signed }.verify("secret").as_deref(), Ok(&b"{\"}"[..]));
     }
 }

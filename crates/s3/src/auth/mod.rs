@@ -1,5 +1,5 @@
-//! Signature Version 4: by `Authorization` header, by presigned query, and for chunked bodies. Of version 2, presigned
-//! URLs alone ([`SignedUrl`]).
+//! Signature Version 4: by `Authorization` header, by presigned query, and for chunked bodies. Version 2 is
+//! in [`SignedV2`], and forms of either version in [`SignedForm`].
 //!
 //! Source: S3 API reference, "Authenticating Requests (AWS Signature Version 4)".
 
@@ -19,7 +19,7 @@ pub use form::SignedForm;
 pub use payload::{Payload, TrailerMode};
 pub use signer::Signer;
 pub use signing::{ChunkSigner, SigningKey};
-pub use version_2::SignedUrl;
+pub use version_2::SignedV2;
 
 use crate::error::{ErrorCode, S3Error};
 use crate::request::query::Query;

@@ -1,7 +1,8 @@
 //! What a signature says about the request's body (`x-amz-content-sha256`).
 
 use super::signing::ChunkSigner;
-use crate::error::S3Error;
+use crate::error::{ErrorCode, S3Error};
+use http::HeaderMap;
 
 /// What the verified signature says about the body.
 #[derive(Clone, Debug)]
@@ -19,6 +20,25 @@ pub enum Payload {
     },
     /// `aws-chunked`, not signed, with trailers.
     StreamingUnsignedTrailer,
+}
+
+impl Payload {
+    /// What `x-amz-content-sha256` says in a request without a signature of version 4, which may leave the header out.
+    ///
+    /// # Errors
+    /// `InvalidArgument` for an unknown value; `InvalidRequest` for signed chunks, whose signatures continue one of version 4.
+    pub fn of_headers(headers: &HeaderMap) -> Result<Payload, S3Error> {
+        let Some(value) = headers.get("x-amz-content-sha256") else { return Ok(Payload::Unsigned) };
+        match ClaimedPayload::parse(value.to_str().unwrap_or_default())?.kind {
+            Kind::Unsigned => Ok(Payload::Unsigned),
+            Kind::Sha256(digest) => Ok(Payload::Sha256(digest)),
+            Kind::UnsignedTrailer => Ok(Payload::StreamingUnsignedTrailer),
+            Kind::Signed(_) => {
+                let message = "Signed chunks need a request that is signed with Signature Version 4.";
+                Err(S3Error::message(ErrorCode::InvalidRequest, message))
+            }
+        }
+    }
 }
 
 /// Whether trailers follow a chunked body.
@@ -71,16 +91,6 @@ impl ClaimedPayload {
             }
         };
         Ok(ClaimedPayload { text: text.to_owned(), kind })
-    }
-
-    /// What it means for a request whose signature can't be continued by those of chunks; `None` if it has such.
-    pub(super) fn unsigned(&self) -> Option<Payload> {
-        match self.kind {
-            Kind::Unsigned => Some(Payload::Unsigned),
-            Kind::Sha256(digest) => Some(Payload::Sha256(digest)),
-            Kind::UnsignedTrailer => Some(Payload::StreamingUnsignedTrailer),
-            Kind::Signed(_) => None,
-        }
     }
 
     /// What it means once the request's signature is known to be right.

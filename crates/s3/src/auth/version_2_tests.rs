@@ -1,7 +1,7 @@
 //! Amazon's published examples, and what a URL must not get away with.
 
 use super::*;
-use http::{HeaderName, HeaderValue, Uri};
+use http::{HeaderName, HeaderValue, Method, Uri};
 
 const SECRET: &str = "wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY";
 /// A second before the URL of the example ends.
@@ -29,8 +29,8 @@ impl Sent {
         RequestHead::new(&self.method, &self.uri, &self.headers)
     }
 
-    fn parse(&self, now: Timestamp) -> Result<SignedUrl, S3Error> {
-        SignedUrl::parse(&self.head(), &hosting(), now).map(|url| url.expect("signed"))
+    fn parse(&self, now: Timestamp) -> Result<SignedV2, S3Error> {
+        SignedV2::parse(&self.head(), &hosting(), now).map(|url| url.expect("signed"))
     }
 
     fn verify(&self) -> Result<Verified, S3Error> {
@@ -143,7 +143,12 @@ fn a_url_is_good_for_what_was_signed_alone() {
     ] {
         assert_eq!(get(more), ErrorCode::SignatureDoesNotMatch, "{more}");
     }
-    assert_eq!(sent("PUT", PUPPY, &[host]).code(), ErrorCode::SignatureDoesNotMatch);
+    for method in ["PUT", "DELETE", "POST"] {
+        assert_eq!(sent(method, PUPPY, &[host]).code(), ErrorCode::SignatureDoesNotMatch, "{method}");
+    }
+    for name in subresource::KNOWN {
+        assert_eq!(get(&format!("&{name}")), ErrorCode::SignatureDoesNotMatch, "{name}");
+    }
     for header in [("x-amz-copy-source", "b/k"), ("content-type", "text/html"), ("content-md5", "x")] {
         assert_eq!(
             sent("GET", PUPPY, &[host, header]).code(),
@@ -156,8 +161,6 @@ fn a_url_is_good_for_what_was_signed_alone() {
 #[test]
 fn what_is_no_url_of_version_2_says_so() {
     let host = ("host", "johnsmith.s3.amazonaws.com");
-    assert_eq!(sent("DELETE", PUPPY, &[host]).code(), ErrorCode::InvalidRequest);
-    assert_eq!(sent("POST", PUPPY, &[host]).code(), ErrorCode::InvalidRequest);
     assert_eq!(sent("GET", PUPPY, &[host, ("authorization", "AWS a:b")]).code(), ErrorCode::InvalidArgument);
     assert_eq!(sent("GET", &format!("{PUPPY}&Expires=1"), &[host]).code(), ErrorCode::AccessDenied);
     let unbounded = PUPPY.replace("&Expires=1175139620", "");
@@ -169,5 +172,98 @@ fn what_is_no_url_of_version_2_says_so() {
     let chunks = ("x-amz-content-sha256", "STREAMING-AWS4-HMAC-SHA256-PAYLOAD");
     assert_eq!(sent("PUT", PUPPY, &[host, chunks]).code(), ErrorCode::InvalidRequest);
     let other = sent("GET", "/photos/puppy.jpg", &[host]);
-    assert!(SignedUrl::parse(&other.head(), &hosting(), NOW).expect("anonymous").is_none());
+    assert!(SignedV2::parse(&other.head(), &hosting(), NOW).expect("anonymous").is_none());
+}
+
+/// `NOW`, as a client writes it.
+const DATE: &str = "Thu, 29 Mar 2007 03:40:19 +0000";
+
+/// A GET whose header has the signature of `text`.
+fn by_header(target: &str, headers: &[(&'static str, &'static str)], text: &str) -> Sent {
+    let mut sent = sent("GET", target, headers);
+    sent.headers.insert(AUTHORIZATION, format!("AWS a:b:{}", sign(SECRET, text)).parse().expect("a value"));
+    sent
+}
+
+/// A GET of a URL with the signature of `resource`.
+fn by_url(target: &str, headers: &[(&'static str, &'static str)], resource: &str) -> Sent {
+    let signature = crate::encoding::encode(&sign(SECRET, &format!("GET\n\n\n1175139620\n{resource}")));
+    let separator = if target.contains('?') { '&' } else { '?' };
+    sent(
+        "GET",
+        &format!("{target}{separator}AWSAccessKeyId=a&Expires=1175139620&Signature={signature}"),
+        headers,
+    )
+}
+
+// s3-rules 38
+#[test]
+fn a_header_is_valid_around_its_signed_date() {
+    let text = format!("GET\n\n\n{DATE}\n/bucket/k");
+    let dated = by_header("/bucket/k", &[("date", DATE)], &text);
+    assert_eq!(dated.verify().expect("right").access_key, "a:b");
+    let signed = dated.parse(NOW).expect("in time");
+    assert_eq!((signed.place(), signed.time()), (SignaturePlace::Header, Some(NOW.seconds())));
+    for now in [NOW.0 - 901_000_000, NOW.0 + 901_000_000] {
+        assert_eq!(dated.parse(Timestamp(now)).expect_err("skewed").code, ErrorCode::RequestTimeTooSkewed);
+    }
+    assert_eq!(by_header("/bucket/k", &[], "GET\n\n\n\n/bucket/k").code(), ErrorCode::AccessDenied);
+
+    let overridden = [("date", "Mon, 01 Jan 2001 00:00:00 GMT"), ("x-amz-date", DATE)];
+    assert!(
+        by_header("/bucket/k", &overridden, &format!("GET\n\n\n\nx-amz-date:{DATE}\n/bucket/k"))
+            .verify()
+            .is_ok()
+    );
+    let renewed = by_header("/bucket/k", &overridden, &format!("GET\n\n\n{}\n/bucket/k", overridden[0].1));
+    assert_eq!(renewed.code(), ErrorCode::SignatureDoesNotMatch, "an old request can't get a new date");
+
+    let hoisting = by_header("/bucket/k?X-Amz-Signature=1&x-amz-acl=public-read", &[("date", DATE)], &text);
+    assert_eq!(hoisting.code(), ErrorCode::InvalidArgument);
+    assert_eq!(
+        sent("GET", "/", &[("authorization", "AWS a"), ("date", DATE)]).code(),
+        ErrorCode::InvalidArgument
+    );
+}
+
+// s3-rules 38
+#[test]
+fn only_a_bucket_may_be_signed_with_a_slash_that_was_not_sent() {
+    for resource in ["/bucket?acl", "/bucket/?acl"] {
+        assert!(by_url("/bucket?acl", &[], resource).verify().is_ok(), "{resource}");
+    }
+    assert_eq!(by_url("/bucket/k", &[], "/bucket/k/").code(), ErrorCode::SignatureDoesNotMatch);
+    let host = [("host", "bucket.s3.amazonaws.com")];
+    assert_eq!(by_url("/k", &host, "/bucket/k/").code(), ErrorCode::SignatureDoesNotMatch);
+}
+
+// s3-rules 38
+#[test]
+fn a_right_signature_does_not_admit_what_it_leaves_open() {
+    let account = [("x-amz-account-id", "1")];
+    for (target, headers, resource) in [
+        ("/bucket/k", &[("x-esker-at", "7")][..], "/bucket/k"),
+        ("/bucket/k?x-esker-at=7", &[], "/bucket/k"),
+        ("/bucket?esker-diff&from=1", &[], "/bucket?esker-diff"),
+        ("/_esker/Jobs?id=1", &[], "/_esker/Jobs"),
+        ("/v20180820/jobs?maxResults=1", &account, "x-amz-account-id:1\n/v20180820/jobs"),
+        (
+            "/bucket/k?response-expires=0%26versionId%3Dnull",
+            &[],
+            "/bucket/k?response-expires=0&versionId=null",
+        ),
+    ] {
+        assert_eq!(by_url(target, headers, resource).code(), ErrorCode::InvalidRequest, "{target}");
+    }
+    let host = [("host", "bucket/folder.s3.amazonaws.com")];
+    assert_eq!(
+        by_url("/_esker/Status", &host, "/bucket/folder/_esker/Status").code(),
+        ErrorCode::InvalidBucketName
+    );
+    for (target, resource) in [
+        ("/bucket?esker-usage", "/bucket?esker-usage"),
+        ("/bucket/k?response-content-disposition=R%26D", "/bucket/k?response-content-disposition=R&D"),
+    ] {
+        assert!(by_url(target, &[], resource).verify().is_ok(), "{target}");
+    }
 }

@@ -113,14 +113,17 @@ pub fn effective_headers<'a>(head: &RequestHead<'a>) -> Result<Cow<'a, HeaderMap
 }
 
 /// The headers of PutObject and UploadPart. A checksum in the query does not count for them: SDKs that presign put that of
-/// an empty body there, since there is no other yet, and S3 signs it and does not check it.
+/// an empty body there, since there is no other yet, and S3 signs it and does not check it. In a URL of version 2 it
+/// counts, since its holder could move a signed header there without changing the signature.
 ///
 /// # Errors
 /// As [`effective_headers`].
 pub fn upload_headers<'a>(head: &RequestHead<'a>) -> Result<Cow<'a, HeaderMap>, S3Error> {
     let mut headers = effective_headers(head)?;
-    let is_checksum =
-        |name: &str| name.starts_with("x-amz-checksum-") || name == "x-amz-sdk-checksum-algorithm";
+    let is_version_4 = Version::of(&Query::parse(head.query)?) == Some(Version::Four);
+    let is_checksum = |name: &str| {
+        is_version_4 && name.starts_with("x-amz-checksum-") || name == "x-amz-sdk-checksum-algorithm"
+    };
     let of_query = |name: &&HeaderName| is_checksum(name.as_str()) && !head.headers.contains_key(*name);
     let ignored: Vec<HeaderName> = headers.keys().filter(of_query).cloned().collect();
     for name in ignored {
@@ -212,6 +215,14 @@ mod tests {
         let query = "AWSAccessKeyId=a&Signature=s&Expires=1&content-type=text%2Fplain&x-amz-meta-a=b";
         let expected = [("content-type", "text/plain"), ("x-amz-meta-a", "b")];
         assert_eq!(effective(query, &[]), Ok(pairs(&expected)));
+    }
+
+    // s3-rules 38
+    #[test]
+    fn a_checksum_in_a_url_of_version_2_counts() {
+        let query =
+            "AWSAccessKeyId=a&Signature=s&x-amz-checksum-crc32=AAEC&x-amz-sdk-checksum-algorithm=CRC32";
+        assert_eq!(read(query, &[], upload_headers), Ok(pairs(&[("x-amz-checksum-crc32", "AAEC")])));
     }
 
     // The JavaScript SDK and Go's presigner sign the CRC32 of no body.

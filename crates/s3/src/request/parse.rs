@@ -72,7 +72,7 @@ impl Request {
             Resource::Object(bucket, key) => on_object(head.method, bucket, key, parts)?,
         };
         unsupported::refuse(&operation, &headers)?;
-        let at = view::of_request(named, &operation, head.method, &query, &headers)?;
+        let at = view::of_request(named, &operation, head.method, &headers)?;
         let owner = |name: &str| header_text(&headers, name);
         Ok(Request {
             at,

@@ -3,7 +3,6 @@
 use crate::error::{ErrorCode, S3Error};
 use crate::request::headers::header_text;
 use crate::request::operation::Operation;
-use crate::request::query::Query;
 use crate::times::{parse_amz_date, parse_iso8601};
 use esker_types::{BucketName, Moment, Sequence, Timestamp};
 use http::{HeaderMap, HeaderValue, Method, header};
@@ -59,7 +58,6 @@ pub(super) fn of_request(
     named: Option<Moment>,
     operation: &Operation,
     method: &Method,
-    query: &Query,
     headers: &HeaderMap,
 ) -> Result<Option<Moment>, S3Error> {
     if let (Operation::CreateBucket(create), Some(_)) = (operation, named) {
@@ -70,10 +68,6 @@ pub(super) fn of_request(
     }
     let moment = match (named, header_text(headers, AT)) {
         (Some(moment), _) => moment,
-        (None, Some(_)) if query.has("AWSAccessKeyId") => {
-            let message = "Signatures of version 2 don't cover the header x-esker-at.";
-            return Err(S3Error::message(ErrorCode::InvalidRequest, message));
-        }
         (None, Some(text)) => parse_moment(text.trim())?,
         (None, None) => return Ok(None),
     };

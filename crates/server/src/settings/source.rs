@@ -72,8 +72,8 @@ pub(crate) struct SettingsSource {
     #[serde(deserialize_with = "list")]
     pub(super) domain: Vec<String>,
 
-    /// Whether presigned URLs of Signature Version 2 are accepted, which boto3 creates by default; they work for GET, HEAD
-    /// and PUT [default: on]
+    /// Whether Signature Version 2 is accepted, in headers, presigned URLs and forms; boto3 presigns with it by default
+    /// [default: on]
     #[arg(long, env = "ESKER_SIGNATURE_V2", value_name = "on|off", hide_possible_values = true)]
     pub(super) signature_v2: Option<Switch>,
 

@@ -10,7 +10,7 @@ use serde_json::{Map, Value};
 use std::ops::RangeInclusive;
 
 /// Fields that no condition has to cover; so are those whose name begins with [`IGNORED`].
-const UNCOVERED: [&str; 3] = ["policy", "x-amz-signature", "file"];
+const UNCOVERED: [&str; 5] = ["policy", "x-amz-signature", "awsaccesskeyid", "signature", "file"];
 const IGNORED: &str = "x-ignore-";
 
 /// A form's policy.
