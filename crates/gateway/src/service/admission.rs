@@ -78,10 +78,7 @@ impl S3Service {
         let authenticate = || self.authenticator.authenticate(arrival);
         let signed = observer::stage_here(Stage::Auth, authenticate);
         let signed = signed.map_err(|error| self.throttle.failed(arrival.address(), error))?;
-        let (caller, payload) = match &signed {
-            Some(signed) => (Caller::Signed, signed.payload.clone()),
-            None => (Caller::Anonymous, Payload::Unsigned),
-        };
+        let caller = if signed.is_some() { Caller::Signed } else { Caller::Anonymous };
         let mut sender = arrival.sender(signed.as_ref());
         request_trace::signed_by(&sender.caller.principal);
         self.count(signed.as_ref(), progress)?;
@@ -89,9 +86,10 @@ impl S3Service {
         let facts = request.operation.facts();
         progress.operation = facts.name;
         request_trace::understood(facts.name, facts.bucket);
-        let plan = match facts.body {
-            Some(kind) => Some(BodyPlan::parse(&head, payload, kind)?),
-            None => None,
+        let plan = match (facts.body, &signed) {
+            (Some(kind), Some(signed)) => Some(BodyPlan::parse(&head, signed.payload.clone(), kind)?),
+            (Some(kind), None) => Some(BodyPlan::parse(&head, Payload::of_headers(head.headers)?, kind)?),
+            (None, _) => None,
         };
         // Only these see whether it was right before they tell anything.
         let sees = matches!(request.operation, Operation::GetObject(_) | Operation::HeadObject(_));

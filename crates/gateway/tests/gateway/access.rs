@@ -42,6 +42,28 @@ async fn a_public_policy_lets_anybody_read_once_nothing_blocks_it() {
     assert_eq!(second.get("/bucket/open/a").send_anonymously().await.status, 403);
 }
 
+// s3-rules 10
+#[tokio::test]
+async fn an_unsigned_body_is_decoded_and_checked_as_its_headers_say() {
+    let world = world().await;
+    world.request("DELETE", "/bucket?publicAccessBlock=").send().await.expect(204);
+    assert_eq!(put_policy(&world, &ANYBODY.replace("GetObject", "PutObject")).await, 204);
+    let put = |crc: &str| {
+        let body = format!("9\r\n123456789\r\n0\r\nx-amz-checksum-crc32:{crc}\r\n\r\n");
+        let put = world
+            .put("/bucket/open/a", body)
+            .header("x-amz-content-sha256", "STREAMING-UNSIGNED-PAYLOAD-TRAILER");
+        put.header("x-amz-trailer", "x-amz-checksum-crc32")
+            .header("x-amz-decoded-content-length", "9")
+            .send_anonymously()
+    };
+    put("y/Q5Jg==").await.expect(200);
+    assert_eq!(put("AAAAAA==").await.error(), (400, "BadDigest"));
+    let hashed = world.put("/bucket/open/a", "y").header("x-amz-content-sha256", "0".repeat(64));
+    assert_eq!(hashed.send_anonymously().await.error(), (400, "XAmzContentSHA256Mismatch"));
+    assert_eq!(world.get("/bucket/open/a").send().await.text(), "123456789");
+}
+
 // access 9
 #[tokio::test]
 async fn a_denial_counts_for_root_too_and_the_way_out_stays_open() {

@@ -86,7 +86,7 @@ enum Framing {
 }
 
 impl BodyPlan {
-    /// Reads the plan from a request's head; `payload` comes from its verified signature.
+    /// Reads the plan from a request's head; `payload` comes from its verified signature, if it has one.
     ///
     /// # Errors
     /// `MissingContentLength`, `EntityTooLarge`, `MaxMessageLengthExceeded`, `InvalidDigest`, `InvalidRequest`.
