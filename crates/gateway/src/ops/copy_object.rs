@@ -35,7 +35,14 @@ use esker_types::{
 /// How often the source is looked at again because somebody replaced it, and with it its data key.
 const SOURCE_LOOKS_MAX: usize = 3;
 
+const SELF_COPY: &str = "This copy request is illegal because it is trying to copy an object to itself without \
+    changing the object's metadata, storage class, website redirect location or encryption attributes.";
+
 pub(super) async fn run(cx: OpContext<'_>, mut input: CopyObject) -> Result<Reply, S3Error> {
+    // versioning.md, "Copy": the bucket's default counts as if the request had named it.
+    if input.is_plain_self_copy && cx.allowed.bucket()?.encryption.default.is_none() {
+        return Err(S3Error::message(ErrorCode::InvalidRequest, SELF_COPY));
+    }
     Box::pin(cx.core.pin(&mut input.source, &mut input.source_conditions)).await?;
     input.source = copy_source::literal(cx, input.source).await?;
     input.tags = copy_source::allowed_tags(cx, &input).await?;

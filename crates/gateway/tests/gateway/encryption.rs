@@ -372,7 +372,12 @@ async fn a_bucket_says_how_objects_are_encrypted_that_say_nothing() {
         )
     };
     assert_eq!(world.configure("bucket", &named("third")).await.error(), (400, "KMS.NotFoundException"));
+    world.put("/bucket/old", bytes(10)).send().await.expect(200);
+    let onto_itself = || world.request("PUT", "/bucket/old").header("x-amz-copy-source", "bucket/old").send();
+    assert_eq!(onto_itself().await.error(), (400, "InvalidRequest"));
     world.configure("bucket", &named("second")).await.expect(200);
+    Named.is_told(&onto_itself().await.expect(200));
+    world.reads_as(Named, "/bucket/old", &bytes(10)).await;
     for (asked, is) in [(Unsaid, Named), (Managed, Managed), (Customer, Customer)] {
         let put = asked.write(world.put("/bucket/key", bytes(10))).send().await.expect(200);
         is.is_told(&put);

@@ -1,7 +1,7 @@
 //! The input of CopyObject.
 
 use crate::checksum::header::algorithm;
-use crate::error::{ErrorCode, S3Error};
+use crate::error::S3Error;
 use crate::request::acl::AclHeaders;
 use crate::request::conditions::{ReadConditions, write_condition};
 use crate::request::copy_source::CopySource;
@@ -14,9 +14,6 @@ use crate::request::operation::{CopyObject, MetadataDirective, TaggingDirective}
 use crate::request::parse::HeadParts;
 use esker_types::{BucketName, ObjectKey};
 use http::{HeaderMap, HeaderValue};
-
-const SELF_COPY: &str = "This copy request is illegal because it is trying to copy an object to itself without \
-    changing the object's metadata, storage class, website redirect location or encryption attributes.";
 
 pub(super) fn copy_object(
     bucket: BucketName,
@@ -40,10 +37,12 @@ pub(super) fn copy_object(
         header_text(parts.headers, "x-amz-storage-class").is_some_and(|class| !class.is_empty());
     // versioning.md, "Copy": naming a version is how it is restored.
     let encryption = Encryption::parse(parts.headers)?;
-    let is_change = metadata != MetadataDirective::Copy || names_class || encryption != Encryption::Unsaid;
-    if to_itself && source.version.is_none() && !is_change {
-        return Err(S3Error::message(ErrorCode::InvalidRequest, SELF_COPY));
-    }
+    let source_key = source_key(parts.headers)?;
+    let is_change = metadata != MetadataDirective::Copy
+        || names_class
+        || encryption != Encryption::Unsaid
+        || source_key.is_some();
+    let is_plain_self_copy = to_itself && source.version.is_none() && !is_change;
     Ok(CopyObject {
         bucket,
         key,
@@ -56,7 +55,8 @@ pub(super) fn copy_object(
         acl: AclHeaders::parse(parts.headers)?,
         checksum_algorithm: algorithm(parts.headers, "x-amz-checksum-algorithm")?,
         encryption,
-        source_key: source_key(parts.headers)?,
+        source_key,
+        is_plain_self_copy,
     })
 }
 

@@ -272,16 +272,18 @@ fn an_unknown_override_is_refused_and_an_empty_one_leaves_the_stored_header() {
 
 // versioning.md, "Copy"; s3-rules 12
 #[test]
-fn a_copy_onto_itself_must_change_or_restore_something() {
+fn a_copy_onto_itself_is_plain_unless_it_changes_or_restores_something() {
     let copy = |pairs: &[(&'static str, &str)]| {
-        parse("PUT", "/bucket/k", pairs).map(|operation| operation.name()).map_err(|error| error.code)
+        let is_plain =
+            |operation| matches!(operation, Operation::CopyObject(copy) if copy.is_plain_self_copy);
+        parse("PUT", "/bucket/k", pairs).map(is_plain).map_err(|error| error.code)
     };
-    assert_eq!(copy(&[("x-amz-copy-source", "bucket/k")]), Err(ErrorCode::InvalidRequest));
-    assert_eq!(copy(&[("x-amz-copy-source", "bucket/k?versionId=null")]), Ok("CopyObject"));
+    assert_eq!(copy(&[("x-amz-copy-source", "bucket/k")]), Ok(true));
+    assert_eq!(copy(&[("x-amz-copy-source", "bucket/k?versionId=null")]), Ok(false));
     let replace = ("x-amz-metadata-directive", "REPLACE");
-    assert_eq!(copy(&[("x-amz-copy-source", "bucket/k"), replace]), Ok("CopyObject"));
+    assert_eq!(copy(&[("x-amz-copy-source", "bucket/k"), replace]), Ok(false));
     let class = ("x-amz-storage-class", "STANDARD");
-    assert_eq!(copy(&[("x-amz-copy-source", "bucket/k"), class]), Ok("CopyObject"));
+    assert_eq!(copy(&[("x-amz-copy-source", "bucket/k"), class]), Ok(false));
     let unknown = ("x-amz-metadata-directive", "MERGE");
     assert_eq!(copy(&[("x-amz-copy-source", "bucket/l"), unknown]), Err(ErrorCode::InvalidArgument));
     let unknown = ("x-amz-tagging-directive", "MERGE");

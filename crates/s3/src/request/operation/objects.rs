@@ -128,6 +128,8 @@ pub struct CopyObject {
     pub encryption: Encryption,
     /// The source's key, if the client has it.
     pub source_key: Option<CustomerKey>,
+    /// Whether it copies a key's current version onto that key, and asks for no change.
+    pub is_plain_self_copy: bool,
 }
 
 /// Where a copy's headers and metadata come from (`x-amz-metadata-directive`).
