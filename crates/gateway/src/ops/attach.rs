@@ -9,7 +9,7 @@ use esker_s3::body::BodyPlan;
 use esker_s3::request::{AclHeaders, GovernanceBypass};
 use esker_s3::tags::TagSet;
 use esker_s3::{ErrorCode, S3Error};
-use esker_types::{BucketName, FormatLevel, GroupId, ObjectKey, VersionId, VersionLock};
+use esker_types::{BucketLock, BucketName, FormatLevel, GroupId, ObjectKey, VersionId, VersionLock};
 
 /// What a new version in this bucket gets.
 ///
@@ -68,21 +68,9 @@ pub(super) async fn check_digest(
     Ok(())
 }
 
-/// Checks that a deletion bypasses nothing where there is nothing to bypass (lock-lifecycle 9).
-///
-/// # Errors
-/// `InvalidArgument`
-pub(super) async fn check_bypass(
-    cx: OpContext<'_>,
-    bucket: &BucketName,
-    bypass: GovernanceBypass,
-) -> Result<(), S3Error> {
-    // In a box, since few clients ask for this and every deletion would be larger for it.
-    if bypass == GovernanceBypass::Unsaid || Box::pin(cx.core.bucket(bucket)).await?.1.lock.is_some() {
-        return Ok(());
-    }
-    let message = "x-amz-bypass-governance-retention is only applicable to Object Lock enabled buckets.";
-    Err(S3Error::message(ErrorCode::InvalidArgument, message))
+/// The bypass that counts for a deletion: none in a bucket without Object Lock (lock-lifecycle 9).
+pub(super) fn effective_bypass(asked: GovernanceBypass, lock: Option<BucketLock>) -> GovernanceBypass {
+    lock.map_or(GovernanceBypass::No, |_| asked)
 }
 
 /// Whether retention in mode GOVERNANCE binds a request about this version. To go past it takes a permission, without which

@@ -1,7 +1,7 @@
 //! DeleteObject.
 
 use super::OpContext;
-use super::attach::{author, check_bypass, governance};
+use super::attach::{author, effective_bypass, governance};
 use super::mfa_delete::{self, MfaCode};
 use crate::reply::{Reply, ReplyExt as _, empty};
 use esker_access::Removal;
@@ -10,16 +10,21 @@ use esker_index::outcome::Marker;
 use esker_objects::delete;
 use esker_objects::headers::DELETE_MARKER;
 use esker_s3::S3Error;
+use esker_s3::request::GovernanceBypass;
 use esker_s3::request::operation::DeleteObject;
 use esker_types::{BucketName, ETagCondition, MfaDelete, ObjectKey, VersionId};
 use hyper::http::StatusCode;
 
 pub(super) async fn run(cx: OpContext<'_>, input: &DeleteObject) -> Result<Reply, S3Error> {
     let DeleteObject { bucket, key, version, if_match, bypass, mfa } = input;
-    check_bypass(cx, bucket, *bypass).await?;
+    let bypass = match bypass {
+        // In a box, since few clients ask for this and every deletion would be larger for it.
+        GovernanceBypass::Yes => effective_bypass(*bypass, Box::pin(cx.core.bucket(bucket)).await?.1.lock),
+        GovernanceBypass::No => *bypass,
+    };
     let how = Deletion {
         removal: cx.allowed.removal(),
-        governance: governance(cx, bucket, key, *version, *bypass),
+        governance: governance(cx, bucket, key, *version, bypass),
         mfa_code: match (version, mfa) {
             // In a box, since few clients do this and every deletion would be larger for it.
             (Some(version), Some(proof)) => Box::pin(use_code(cx, bucket, key, *version, proof)).await?,

@@ -1,7 +1,7 @@
 //! DeleteObjects: each entry has its own outcome. Those that name a version go by `delete_versions`, and each of the others
 //! has a command of its own.
 
-use super::attach::{check_bypass, governance};
+use super::attach::{effective_bypass, governance};
 use super::delete_object::{Deletion, delete};
 use super::mfa_delete::{self, MfaCode};
 use super::{OpBody, OpContext, delete_versions};
@@ -27,7 +27,7 @@ pub(super) async fn run(cx: OpContext<'_>, input: &DeleteObjects, body: OpBody) 
     let request = read::delete_objects(&document)?;
     // A missing bucket is an error of the request, not of each entry.
     let (route, summary) = cx.core.bucket(bucket).await?;
-    check_bypass(cx, bucket, *bypass).await?;
+    let bypass = effective_bypass(*bypass, summary.lock);
     let names_version =
         |entry: &DeleteEntry| entry.target.as_ref().is_ok_and(|target| target.version.is_some());
     let mfa_code = match summary.mfa_delete {
@@ -44,9 +44,7 @@ pub(super) async fn run(cx: OpContext<'_>, input: &DeleteObjects, body: OpBody) 
     // What bypasses retention needs another permission for each, and a code goes with each command.
     let named = match (bypass, mfa_code) {
         (GovernanceBypass::Yes, _) | (_, MfaCode::Accepted) => Vec::new(),
-        (GovernanceBypass::Unsaid | GovernanceBypass::No, MfaCode::Unused) => {
-            delete_versions::take_named(cx, bucket, route, &mut keys)
-        }
+        (GovernanceBypass::No, MfaCode::Unused) => delete_versions::take_named(cx, bucket, route, &mut keys),
     };
     let removed = delete_versions::remove(cx, bucket, &named).await;
     removed.iter().for_each(|(_, outcome)| tell(outcome));
@@ -54,7 +52,7 @@ pub(super) async fn run(cx: OpContext<'_>, input: &DeleteObjects, body: OpBody) 
         let mut outcomes = Vec::with_capacity(entries.len());
         // Entries of one key depend on each other's order; those of different keys do not.
         for (at, entry) in entries {
-            let outcome = delete_one(cx, bucket, entry, (*bypass, mfa_code)).await;
+            let outcome = delete_one(cx, bucket, entry, (bypass, mfa_code)).await;
             tell(&outcome);
             outcomes.push((at, outcome));
         }

@@ -146,6 +146,21 @@ async fn a_legal_hold_has_no_end() {
     }
     let held = world.put("/plain/key", "x").header("x-amz-object-lock-legal-hold", "ON").send().await;
     assert_eq!(held.error(), (400, "InvalidRequest"));
-    let bypass = world.request("DELETE", "/plain/key").header("x-amz-bypass-governance-retention", "true");
-    assert_eq!(bypass.send().await.error(), (400, "InvalidArgument"));
+}
+
+// lock-lifecycle 9
+#[tokio::test]
+async fn a_bypass_is_ignored_in_a_bucket_without_object_lock() {
+    const BYPASS: &str = "x-amz-bypass-governance-retention";
+    let world = world().await;
+    world.bucket("plain", Some("Enabled")).await;
+    let put = async || world.put("/plain/key", "x").send().await.expect(200).header(ID).unwrap().to_owned();
+    for value in ["true", "false"] {
+        let one = world.request("DELETE", &format!("/plain/key?versionId={}", put().await));
+        one.header(BYPASS, value).send().await.expect(204);
+        let entry =
+            format!("<Delete><Object><Key>key</Key><VersionId>{}</VersionId></Object></Delete>", put().await);
+        world.checked("POST", "/plain?delete=", entry).header(BYPASS, value).send().await.expect(200);
+        assert_eq!(world.get("/plain?versions=").send().await.expect(200).element("Version"), None);
+    }
 }

@@ -13,8 +13,6 @@ const LEGAL_HOLD: &str = "x-amz-object-lock-legal-hold";
 /// What a request says about going past retention in mode GOVERNANCE (`x-amz-bypass-governance-retention`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum GovernanceBypass {
-    /// Nothing.
-    Unsaid,
     /// That it does not.
     No,
     /// That it does, which needs a permission of its own.
@@ -24,9 +22,8 @@ pub enum GovernanceBypass {
 impl GovernanceBypass {
     pub(super) fn parse(headers: &HeaderMap) -> GovernanceBypass {
         match header_ascii(headers, "x-amz-bypass-governance-retention") {
-            None => GovernanceBypass::Unsaid,
             Some(text) if text.eq_ignore_ascii_case("true") => GovernanceBypass::Yes,
-            Some(_) => GovernanceBypass::No,
+            _ => GovernanceBypass::No,
         }
     }
 }
