@@ -71,7 +71,7 @@ async fn rule_5_an_object_that_was_put_whole_is_its_own_only_part() {
 }
 
 #[tokio::test]
-async fn rule_6_composite_checksums_end_in_the_number_of_parts_and_ranges_have_none() {
+async fn rule_6_composite_checksums_end_in_the_number_of_parts_and_a_part_has_its_own() {
     let server = Server::shared();
     let bucket = Bucket::create(&server, State::Enabled).await;
     let parts = upload(&server, &bucket);
@@ -84,13 +84,14 @@ async fn rule_6_composite_checksums_end_in_the_number_of_parts_and_ranges_have_n
         assert_eq!(whole.header("x-amz-checksum-type"), Some("COMPOSITE"), "{method}");
         let unasked = read(&server, method, &bucket, "k", &[]).expect_status(200);
         assert_eq!(unasked.header("x-amz-checksum-crc32"), None, "{method}");
-        for ranged in [
-            read(&server, method, &bucket, "k", &[asked, ("range", "bytes=0-")]),
-            read(&server, method, &bucket, "k?partNumber=1", &[asked]),
-        ] {
-            let ranged = ranged.expect_status(206);
-            let named = |(name, _): &(String, String)| name.starts_with("x-amz-checksum-crc");
-            assert!(!ranged.headers.iter().any(named), "{method} {:?}", ranged.headers);
+        let ranged = read(&server, method, &bucket, "k", &[asked, ("range", "bytes=0-")]).expect_status(206);
+        assert_eq!(ranged.header("x-amz-checksum-crc32"), None, "{method}");
+        for (number, bytes) in (1..).zip(&parts) {
+            let target = format!("k?partNumber={number}");
+            let part = read(&server, method, &bucket, &target, &[asked]).expect_status(206);
+            assert_eq!(part.header("x-amz-checksum-crc32"), Some(crc32_base64(bytes).as_str()), "{method}");
+            assert_eq!(part.header("x-amz-checksum-type"), Some("COMPOSITE"), "{method}");
+            assert_eq!(read(&server, method, &bucket, &target, &[]).header("x-amz-checksum-crc32"), None);
         }
     }
 }

@@ -2,12 +2,13 @@
 
 use super::encryption::Opened;
 use super::{OpContext, download};
-use crate::reply::{PARTS_COUNT, Reply, ReplyExt as _, empty};
+use crate::reply::{CHECKSUM_TYPE, PARTS_COUNT, Reply, ReplyExt as _, empty};
 use esker_access::Action;
 use esker_index::query::Detail;
 use esker_objects::find_version::{FoundObject, Wanted};
 use esker_objects::headers::{ascii, http_date};
 use esker_rpc::StorageError;
+use esker_s3::checksum::{header_name, to_text};
 use esker_s3::request::operation::{ChecksumMode, ReadObject, Selection};
 use esker_s3::request::{ObjectHeaders, ReadVerdict, evaluate_read};
 use esker_s3::times::format_iso8601;
@@ -122,18 +123,35 @@ fn plan(cx: OpContext<'_>, read: &ReadObject, object: &FoundObject) -> Result<Re
         let text = format!("bytes {}-{}/{}", range.first, range.last, record.size);
         reply = reply.with(header::CONTENT_RANGE, text);
     }
-    match (&read.selection, record.parts) {
-        (Selection::Part(_), Some(parts)) => reply = reply.with(PARTS_COUNT, parts.to_string()),
-        // s3-rules 6: SDKs would compare the checksum of the whole with the bytes of a range.
-        (Selection::Whole, _) if read.checksum_mode == ChecksumMode::Enabled => {
-            reply = reply.with_checksum(record.checksum.as_ref());
-        }
-        _ => {}
+    if let (Selection::Part(_), Some(parts)) = (&read.selection, record.parts) {
+        reply = reply.with(PARTS_COUNT, parts.to_string());
+    }
+    if read.checksum_mode == ChecksumMode::Enabled {
+        reply = with_checksum(reply, &read.selection, object);
     }
     for (name, value) in &read.overrides {
         reply.headers_mut().insert(name, value.clone());
     }
     Ok(ReadPlan { reply, range })
+}
+
+/// Adds the checksum of the selected bytes, if one is stored: SDKs compare it with what they receive (s3-rules 6).
+fn with_checksum(reply: Reply, selection: &Selection, object: &FoundObject) -> Reply {
+    let whole = object.record.checksum.as_ref();
+    match (selection, object.record.parts) {
+        (Selection::Range { .. }, _) => reply,
+        (Selection::Whole, _) | (Selection::Part(_), None) => reply.with_checksum(whole),
+        (Selection::Part(number), Some(_)) => {
+            let part =
+                object.manifest.as_ref().and_then(|manifest| manifest.parts.get(usize::from(*number) - 1));
+            let Some(own) = part.and_then(|part| part.checksum.as_ref()) else { return reply };
+            let reply = reply.with(HeaderName::from_static(header_name(own.algorithm())), to_text(own));
+            match whole {
+                Some(whole) => reply.with(CHECKSUM_TYPE, whole.checksum_type().name()),
+                None => reply,
+            }
+        }
+    }
 }
 
 /// The headers that name the version.
