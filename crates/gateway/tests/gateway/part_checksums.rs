@@ -81,3 +81,33 @@ async fn a_part_that_is_copied_has_every_checksum_that_combines() {
         finish(&world, id, etag, Some((algorithm, right))).await.expect(200);
     }
 }
+
+// s3-rules 17
+#[tokio::test]
+async fn a_repeated_complete_is_held_to_what_was_stored() {
+    let world = World::start().await;
+    world.metadata.raise_level();
+    world.bucket("bucket", None).await;
+    let created = world.request("POST", "/bucket/key?uploads=").send().await.expect(200);
+    let id = created.element("UploadId").unwrap();
+    let put = world.put(&format!("/bucket/key?partNumber=1&uploadId={id}"), BODY).send().await.expect(200);
+    let etag = put.header("etag").unwrap();
+    // The first completes the upload. The object keeps only the last.
+    for (algorithm, right, _) in CRCS {
+        finish(&world, id, etag, Some((algorithm, right))).await.expect(200);
+    }
+    let (algorithm, right, wrong) = CRCS[2];
+    assert_eq!(finish(&world, id, etag, Some((algorithm, wrong))).await.error(), (400, "BadDigest"));
+    let with_part = |checksum: &str| {
+        let part = format!(
+            "<PartNumber>1</PartNumber><ETag>{etag}</ETag><ChecksumCRC64NVME>{checksum}</ChecksumCRC64NVME>"
+        );
+        let document = format!("<CompleteMultipartUpload><Part>{part}</Part></CompleteMultipartUpload>");
+        world.request("POST", &format!("/bucket/key?uploadId={id}")).body(document)
+    };
+    assert_eq!(with_part(wrong).send().await.error(), (400, "InvalidPart"));
+    let sized = |size: &str| with_part(right).header("x-amz-mp-object-size", size).send();
+    assert_eq!(sized("8").await.error(), (400, "InvalidRequest"));
+    world.put("/bucket/key", "replaced").send().await.expect(200);
+    sized("9").await.expect(200);
+}

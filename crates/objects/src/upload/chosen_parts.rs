@@ -4,8 +4,9 @@
 //! wrong is refused: to accept it would confirm something that nobody looked at.
 
 use crate::write::DEFAULT_CHECKSUM;
+use esker_index::outcome::Written;
 use esker_index::query::PartsPage;
-use esker_index::records::{PartRecord, UploadChecksum};
+use esker_index::records::{PartRecord, PartSummary, UploadChecksum};
 use esker_s3::checksum::multipart::multipart_checksum;
 use esker_s3::request::operation::CompleteMultipartUpload;
 use esker_s3::xml::read::CompletedPart;
@@ -78,10 +79,7 @@ impl<'a> ChosenParts<'a> {
         };
         match self.compute(algorithm, kind) {
             Some(computed) if same_value(stated, &computed) => Ok(()),
-            Some(_) => Err(S3Error::message(
-                ErrorCode::BadDigest,
-                format!("The {} you specified did not match the calculated checksum.", algorithm.name()),
-            )),
+            Some(_) => Err(bad_digest(algorithm)),
             None => Err(unverifiable(algorithm)),
         }
     }
@@ -91,6 +89,42 @@ impl<'a> ChosenParts<'a> {
         let parts = self.parts.iter().map(|part| Some((part.checksum(algorithm)?.clone(), part.size)));
         multipart_checksum(algorithm, kind, &parts.collect::<Option<Vec<_>>>()?).ok()
     }
+}
+
+/// Holds a repeated Complete to what the first one stored; `parts` is empty if the version is gone.
+///
+/// Only one checksum of the object and of each part outlives the upload. Others pass: the first Complete may have stated them
+/// too, and its retry must succeed.
+///
+/// # Errors
+/// `InvalidPart`, `BadDigest` and `InvalidRequest`, as for the first one.
+pub(super) fn check_replay(
+    input: &CompleteMultipartUpload,
+    named: &[CompletedPart],
+    written: &Written,
+    parts: &[PartSummary],
+) -> Result<(), S3Error> {
+    for (named, part) in named.iter().zip(parts) {
+        let Some(stored) = &part.checksum else { continue };
+        if named.checksums.iter().any(|stated| stated.algorithm() == stored.algorithm() && stated != stored) {
+            return Err(invalid_part(named.number));
+        }
+    }
+    if let (Some(stated), Some(stored)) = (&input.checksum, &written.checksum) {
+        let algorithm = stored.value.algorithm();
+        let kind = input.checksum_type.or(stated.composite_of.map(|_| ChecksumType::Composite));
+        let is_comparable =
+            stated.value.algorithm() == algorithm && kind.is_none_or(|kind| kind == stored.checksum_type());
+        if is_comparable && !same_value(stated, stored) {
+            return Err(bad_digest(algorithm));
+        }
+    }
+    if input.object_size.is_some_and(|size| size != written.size) {
+        let message =
+            "The provided 'x-amz-mp-object-size' header value does not match the size of the object.";
+        return Err(S3Error::message(ErrorCode::InvalidRequest, message));
+    }
+    Ok(())
 }
 
 /// The type that the checksum of an object in parts has unless the client chose the other.
@@ -120,6 +154,11 @@ fn same_value(stated: &ObjectChecksum, computed: &ObjectChecksum) -> bool {
 
 pub(super) fn invalid_part(number: u16) -> S3Error {
     S3Error::new(ErrorCode::InvalidPart).with_extra("PartNumber", number.to_string())
+}
+
+fn bad_digest(algorithm: ChecksumAlgorithm) -> S3Error {
+    let message = format!("The {} you specified did not match the calculated checksum.", algorithm.name());
+    S3Error::message(ErrorCode::BadDigest, message)
 }
 
 fn unverifiable(algorithm: ChecksumAlgorithm) -> S3Error {

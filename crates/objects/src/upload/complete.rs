@@ -1,11 +1,13 @@
 //! Turns the parts of an upload into a version. No byte moves.
 
-use super::chosen_parts::{ChosenParts, invalid_part};
+use super::chosen_parts::{ChosenParts, check_replay, invalid_part};
 use super::{Upload, explain};
+use crate::find_version::Wanted;
 use crate::handle::Objects;
 use crate::write::{explain as explain_condition, written};
 use esker_index::command::{CommandBody, CompletePart, CompleteUpload, Target};
 use esker_index::outcome::Written;
+use esker_index::query::Detail;
 use esker_s3::checksum::multipart::multipart_etag;
 use esker_s3::request::operation::CompleteMultipartUpload;
 use esker_s3::xml::read::{CompletedPart, check_part_order};
@@ -65,15 +67,14 @@ impl Objects {
         let done = self.command(bucket, command).await;
         let done = done.map_err(|error| explain(explain_condition(error, condition, key), *upload))?;
         let written = written(done)?;
-        let envelope = match &page {
-            Some(page) => page.upload.attachments.envelope().cloned(),
-            None => {
-                let found = self.attached(bucket, key, written.shown_id).await?;
-                let found = found.and_then(|(_, answer)| answer.found);
-                let own = found.filter(|found| found.sequence == written.sequence);
-                own.and_then(|found| found.record.envelope().cloned())
-            }
-        };
-        Ok((written, envelope))
+        if let Some(page) = &page {
+            return Ok((written, page.upload.attachments.envelope().cloned()));
+        }
+        let wanted = Wanted { bucket, key, version: written.shown_id, detail: Detail::Manifest };
+        let (_, answer) = self.version(&wanted, key, written.shown_id).await?;
+        let own = answer.found.filter(|found| found.sequence == written.sequence);
+        let manifest = answer.manifest.filter(|_| own.is_some());
+        check_replay(input, named, &written, &manifest.map(|manifest| manifest.parts).unwrap_or_default())?;
+        Ok((written, own.and_then(|found| found.record.envelope().cloned())))
     }
 }
