@@ -284,6 +284,20 @@ async fn who_may_not_list_does_not_learn_what_is_missing() {
     }
 }
 
+// access 16
+#[tokio::test]
+async fn who_may_list_a_folder_learns_what_is_missing_in_it() {
+    let world = world().await;
+    deny(&world, r#""s3:ListBucket""#, r#"{"StringNotLike":{"s3:prefix":"open/*"}}"#).await;
+    for (key, other, status) in [("open/missing", "closed/copy", 404), ("closed/missing", "open/copy", 403)] {
+        for (method, query) in [("GET", ""), ("HEAD", ""), ("GET", "?tagging=")] {
+            world.request(method, &format!("/bucket/{key}{query}")).send().await.expect(status);
+        }
+        let copy = world.request("PUT", &format!("/bucket/{other}"));
+        copy.header("x-amz-copy-source", format!("bucket/{key}")).send().await.expect(status);
+    }
+}
+
 // access 19, 22
 #[tokio::test]
 async fn a_version_named_in_the_key_is_decided_as_one() {

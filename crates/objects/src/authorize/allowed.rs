@@ -1,6 +1,6 @@
 //! What a request that was let in may do, as far as its head did not tell.
 
-use super::operations::{Removes, names_version};
+use super::operations::Removes;
 use super::{Allowed, BucketAccess, Need, Owner, object};
 use crate::authorize::sender::Knowledge;
 use crate::observer;
@@ -180,8 +180,8 @@ impl Allowed<'_> {
         true
     }
 
-    /// What the client is told of an error: whether there is such a key or version is for those to know who may list the
-    /// bucket (access 16).
+    /// What the client is told of an error: whether there is such a key or version is for those to know who may list it
+    /// (access 16).
     pub fn told(&self, error: S3Error) -> S3Error {
         let is_absence = match error.code {
             ErrorCode::NoSuchKey | ErrorCode::NoSuchVersion => true,
@@ -189,16 +189,14 @@ impl Allowed<'_> {
             ErrorCode::MethodNotAllowed => true,
             _ => false,
         };
-        let about = match self.row {
-            _ if !is_absence => return error,
-            Row::CopyObject | Row::UploadPartCopy => &self.source,
-            row if names_version(row) => &self.bucket,
-            _ => return error,
-        };
-        let Some(bucket) = about else { return error };
+        let about = self.source.as_ref().or(self.bucket.as_ref()).zip(self.sought.as_ref());
+        let Some((bucket, key)) = about.filter(|_| is_absence) else { return error };
         let resource = Resource::Bucket(bucket.name.as_str());
         let list = Need::new(Action::ListBucket, resource, Owner::Bucket(bucket));
-        match self.sender.decide(&list, Removes::Never, &|context| context) {
+        match self
+            .sender
+            .decide(&list, Removes::Never, &|context: Context| context.with(KeyName::Prefix, key.as_str()))
+        {
             Ok(_) => error,
             Err(denied) => denied,
         }

@@ -35,7 +35,7 @@ use esker_s3::{ErrorCode, S3Error};
 use esker_types::{BucketName, FormatLevel, GroupId, ObjectKey};
 use existing::Existing;
 use http::HeaderMap;
-use operations::{Removes, is_change, makes_version, removes_versions};
+use operations::{Removes, is_change, makes_version, names_version, removes_versions};
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
@@ -48,6 +48,8 @@ pub struct Allowed<'a> {
     bucket: Option<Arc<BucketAccess>>,
     /// The same of the bucket that it copies from.
     source: Option<Arc<BucketAccess>>,
+    /// The key that must exist for the request to succeed: its own, or the source of a copy.
+    sought: Option<ObjectKey>,
     /// Whether a write may remove a version for good.
     removal: Removal,
     is_outdated: AtomicBool,
@@ -151,7 +153,18 @@ impl<'a> Sender<'a> {
             // Only groups of this level can carry out a write that must not remove anything.
             self.objects.metadata.needs_level(GroupId::DIRECTORY, FormatLevel::Three)?;
         }
-        Ok(Allowed { sender: self, row, asked, bucket, source, removal, is_outdated: AtomicBool::new(false) })
+        let sought =
+            facts.source.map(|source| &source.key).or(facts.key.filter(|_| names_version(row))).cloned();
+        Ok(Allowed {
+            sender: self,
+            row,
+            asked,
+            bucket,
+            source,
+            sought,
+            removal,
+            is_outdated: AtomicBool::new(false),
+        })
     }
 
     /// Decides about something that an operator does with the cluster.
