@@ -61,7 +61,8 @@ fn accepts(data: &[u8]) -> bool {
         assert_eq!(error.code, ErrorCode::AccessDenied);
         return false;
     }
-    let document: Value = serde_json::from_str(document).expect("a policy is JSON");
+    // The model below reads only strict JSON, and a policy may be looser.
+    let Ok(document) = serde_json::from_str::<Value>(document) else { return true };
     let expires: Option<Timestamp> = document["expiration"].as_str().and_then(parse_iso8601);
     let expires = expires.expect("a policy expires");
     assert!(now < expires && policy.check(&bucket, &form, expires).is_err(), "{document}");

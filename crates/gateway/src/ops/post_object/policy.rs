@@ -43,8 +43,8 @@ impl FormPolicy {
     /// # Errors
     /// `InvalidPolicyDocument` that says what is wrong.
     pub fn parse(json: &[u8]) -> Result<FormPolicy, S3Error> {
-        let mut document: Map<String, Value> =
-            serde_json::from_slice(json).map_err(|error| invalid(&format!("Invalid JSON: {error}")))?;
+        let mut document: Map<String, Value> = serde_json::from_slice(&strict_json(json))
+            .map_err(|error| invalid(&format!("Invalid JSON: {error}")))?;
         let expiration = document.remove("expiration");
         let expires_at = expiration.as_ref().and_then(Value::as_str).and_then(parse_iso8601);
         let expires_at = expires_at.ok_or_else(|| invalid("Policy needs a valid expiration, in UTC."))?;
@@ -137,6 +137,32 @@ impl FormPolicy {
     }
 }
 
+/// Rewrites what a policy may have and JSON may not: a comma after the last member, and the escapes `\$` and `\v`.
+fn strict_json(policy: &[u8]) -> Vec<u8> {
+    let mut json = Vec::with_capacity(policy.len());
+    let (mut bytes, mut is_in_string) = (policy.iter(), false);
+    while let Some(&byte) = bytes.next() {
+        match byte {
+            b'\\' if is_in_string => match bytes.next() {
+                Some(b'$') => json.push(b'$'),
+                Some(b'v') => json.extend_from_slice(br"\u000b"),
+                other => json.extend(std::iter::once(&byte).chain(other)),
+            },
+            b',' if !is_in_string => {
+                let is_last = matches!(bytes.as_slice().trim_ascii_start().first(), Some(b']' | b'}'));
+                let follows_member = !matches!(json.trim_ascii_end().last(), Some(b'[' | b'{'));
+                // A space keeps the positions in error messages.
+                json.push(if is_last && follows_member { b' ' } else { byte });
+            }
+            _ => {
+                is_in_string ^= byte == b'"';
+                json.push(byte);
+            }
+        }
+    }
+    json
+}
+
 /// A number of bytes, which some clients write as a text.
 fn number(value: &Value) -> Option<u64> {
     value.as_u64().or_else(|| value.as_str()?.parse().ok())
@@ -187,6 +213,17 @@ mod tests {
             assert_eq!(check(images, "Content-Type", value).is_ok(), is_allowed, "{value}");
         }
         assert_eq!(check(r#"{"bucket": "photos"}, ["starts-with", "$key", "a"]"#, "key", "a,b"), Ok(()));
+    }
+
+    // object-api 26
+    #[test]
+    fn a_policy_is_looser_than_json_in_commas_and_escapes() {
+        let loose = r#"{"bucket": "photos",}, ["eq", "$key", "\$5\v,]\",}\\$", ],
+        "#;
+        assert_eq!(check(loose, "key", "$5\u{b},]\",}\\$"), Ok(()));
+        for conditions in [",", r#"{"key": "k"},,"#, r#"{"key": "\x"}"#, r#"{"key":,}"#] {
+            assert_eq!(parse(conditions).expect_err(conditions).code, ErrorCode::InvalidPolicyDocument);
+        }
     }
 
     // object-api 26
