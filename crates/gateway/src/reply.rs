@@ -17,6 +17,8 @@ pub(crate) const CHECKSUM_TYPE: HeaderName = HeaderName::from_static("x-amz-chec
 pub(crate) const PARTS_COUNT: HeaderName = HeaderName::from_static("x-amz-mp-parts-count");
 /// `x-amz-request-id`
 pub(crate) const REQUEST_ID: HeaderName = HeaderName::from_static("x-amz-request-id");
+/// `x-amz-id-2`
+pub(crate) const EXTENDED_REQUEST_ID: HeaderName = HeaderName::from_static("x-amz-id-2");
 
 /// A reply.
 pub type Reply = Response<ReplyBody>;

@@ -182,7 +182,7 @@ async fn multipart_uploads_are_listed_in_pages_with_prefix_and_delimiter() {
     assert_eq!(seen, expected);
     let last = list(&[]);
     let next = ["NextKeyMarker", "NextUploadIdMarker"].map(|name| last.element(name));
-    assert_eq!(next, [Some(String::new()), Some(String::new())], "rule 25: there, and empty");
+    assert_eq!(next, ["Key", "UploadId"].map(|name| last.elements(name).pop()), "rule 25: the last upload");
     let folded = list(&[("delimiter", "/")]);
     assert_eq!(folded.elements("CommonPrefixes"), ["<Prefix>dir/</Prefix>"]);
     assert_eq!(list(&[("prefix", "dir/")]).elements("Key"), ["dir/x", "dir/y"]);

@@ -14,12 +14,14 @@ use esker_objects::route::{Freshness, Route};
 use esker_s3::request::operation::{self, ListBuckets};
 use esker_s3::tags::TagSet;
 use esker_s3::xml::read;
-use esker_s3::xml::results::{BucketEntry, ListBucketsResult, LocationResult};
+use esker_s3::xml::results::{BucketEntry, ListBucketsResult, LocationResult, bucket_arn};
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::limits::LIST_BUCKETS_MAX;
 use esker_types::{BucketName, GroupId};
-use hyper::http::{StatusCode, header};
+use hyper::http::{HeaderName, StatusCode, header};
 use tracing::Instrument as _;
+
+const BUCKET_ARN: HeaderName = HeaderName::from_static("x-amz-bucket-arn");
 
 /// The region in which S3 takes the creation of a bucket that its caller has already as a success.
 const LENIENT_REGION: &str = "us-east-1";
@@ -47,7 +49,9 @@ pub(super) async fn list(cx: OpContext<'_>, input: &ListBuckets) -> Result<Reply
 
 pub(super) async fn head(cx: OpContext<'_>, bucket: &BucketName) -> Result<Reply, S3Error> {
     cx.core.bucket(bucket).await?;
-    Ok(empty(StatusCode::OK).with(BUCKET_REGION, &cx.core.settings.region))
+    Ok(empty(StatusCode::OK)
+        .with(BUCKET_REGION, &cx.core.settings.region)
+        .with(BUCKET_ARN, bucket_arn(bucket)))
 }
 
 pub(super) async fn location(cx: OpContext<'_>, bucket: &BucketName) -> Result<Reply, S3Error> {
@@ -84,7 +88,7 @@ pub(super) async fn create(
 }
 
 fn created(name: &BucketName) -> Reply {
-    empty(StatusCode::OK).with(header::LOCATION, format!("/{name}"))
+    empty(StatusCode::OK).with(header::LOCATION, format!("/{name}")).with(BUCKET_ARN, bucket_arn(name))
 }
 
 fn already_owned(name: &BucketName) -> S3Error {

@@ -15,7 +15,7 @@ use crate::cors::{Cors, Sender};
 use crate::error_reply::error_reply;
 use crate::net::{Handler, Peer, Wire, client_address, client_scheme};
 use crate::operator::OperatorAction;
-use crate::reply::{REQUEST_ID, Reply};
+use crate::reply::{EXTENDED_REQUEST_ID, REQUEST_ID, Reply};
 use crate::request_body::{BodySource, RequestBody};
 use crate::request_trace::{self, Client, Origin, RequestId, RequestTrace};
 use crate::telemetry::{Meter, RequestMeter};
@@ -218,7 +218,10 @@ impl S3Service {
 /// The headers that every reply has.
 fn finish(id: &str, now: Timestamp, reply: &mut Reply) {
     let headers = reply.headers_mut();
-    headers.insert(REQUEST_ID, ascii(id));
+    let id = ascii(id);
+    // SDKs log both ids. One is enough to find a request here.
+    headers.insert(EXTENDED_REQUEST_ID, id.clone());
+    headers.insert(REQUEST_ID, id);
     headers.insert(header::SERVER, HeaderValue::from_static("Esker"));
     headers.insert(header::DATE, http_date(now));
 }

@@ -145,3 +145,14 @@ async fn an_expected_owner_that_is_another_is_refused() {
     assert_eq!(copy("somebody").await.error(), (400, "InvalidBucketOwnerAWSAccountID"));
     copy(&id).await.expect(200);
 }
+
+// s3-rules 30
+#[tokio::test]
+async fn replies_name_the_bucket_by_its_arn_and_the_request_by_both_ids() {
+    let world = World::start().await;
+    for method in ["PUT", "HEAD"] {
+        let reply = world.request(method, "/bucket").send().await.expect(200);
+        assert_eq!(reply.header("x-amz-bucket-arn"), Some("arn:aws:s3:::bucket"), "{method}");
+        assert_eq!(reply.header("x-amz-id-2").unwrap(), reply.header("x-amz-request-id").unwrap());
+    }
+}

@@ -72,10 +72,12 @@ async fn a_form_stores_what_its_policy_allows() {
     let fields = vec![("key", "user/${filename}"), ("Content-Type", "text/plain"), ("x-amz-meta-a", "1")];
     let stored = Form { conditions: &conditions, fields, file: file.clone() }.send(&world).await.expect(204);
     assert_eq!(stored.header("location"), Some(&*format!("http://{}/bucket/user/a%20b.txt", world.address)));
-    let got = world.get("/bucket/user/a%20b.txt").send().await.expect(200);
+    assert_eq!(stored.header("x-amz-checksum-type"), Some("FULL_OBJECT"));
+    let got =
+        world.get("/bucket/user/a%20b.txt").header("x-amz-checksum-mode", "ENABLED").send().await.expect(200);
     assert!(got.body == file);
     assert_eq!((got.header("content-type"), got.header("x-amz-meta-a")), (Some("text/plain"), Some("1")));
-    for name in ["etag", "x-amz-version-id"] {
+    for name in ["etag", "x-amz-version-id", "x-amz-checksum-crc64nvme"] {
         assert_eq!(stored.header(name), got.header(name));
     }
 }

@@ -44,6 +44,11 @@ pub struct BucketEntry {
     pub region: String,
 }
 
+/// A bucket's ARN.
+pub fn bucket_arn(name: &BucketName) -> String {
+    format!("arn:aws:s3:::{name}")
+}
+
 /// `LocationConstraint` (s3-rules 30: the location of us-east-1 is empty).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LocationResult<'a> {

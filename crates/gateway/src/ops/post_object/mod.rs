@@ -115,7 +115,7 @@ fn reply(form: &Form, response: &PostResponse<'_>, written: &Written) -> Reply {
             (None, Some("200")) => empty(StatusCode::OK).with(header::LOCATION, response.location),
             (None, _) => empty(StatusCode::NO_CONTENT).with(header::LOCATION, response.location),
         };
-    reply = reply.with(header::ETAG, written.etag.quoted());
+    reply = reply.with(header::ETAG, written.etag.quoted()).with_checksum(written.checksum.as_ref());
     reply.with_version(unless_null(written.shown_id))
 }
 

@@ -3,7 +3,7 @@
 use crate::request::list::encode_token;
 use crate::tags::TagSet;
 use crate::xml::NAMESPACE;
-use crate::xml::results::{ListBucketsResult, LocationResult, VersioningResult};
+use crate::xml::results::{ListBucketsResult, LocationResult, VersioningResult, bucket_arn};
 use crate::xml::writer::Writer;
 use esker_types::{MfaDelete, VersioningState};
 
@@ -18,6 +18,7 @@ impl ListBucketsResult {
                         w.text("Name", bucket.name.as_str());
                         w.time("CreationDate", bucket.created);
                         w.text("BucketRegion", &bucket.region);
+                        w.plain("BucketArn", bucket_arn(&bucket.name));
                     });
                 }
             });

@@ -1,6 +1,7 @@
 //! Documents of multipart uploads and copies.
 
 use super::common::STORAGE_CLASS;
+use crate::request::operation::UploadsMarker;
 use crate::xml::NAMESPACE;
 use crate::xml::results::{
     CompleteMultipartUploadResult, CopyObjectResult, CopyPartResult, InitiateMultipartUploadResult,
@@ -104,12 +105,16 @@ impl ListMultipartUploadsResult<'_> {
             w.text("Bucket", request.bucket.as_str());
             w.list_parameters(&request.prefix, request.delimiter.as_deref(), encoding);
             // s3-rules 25: unlike those of other lists, these markers are always there.
+            let last = self
+                .uploads
+                .last()
+                .map(|last| UploadsMarker { key: last.key.as_str().to_owned(), upload: Some(last.upload) });
             for (key, upload, marker) in [
-                ("KeyMarker", "UploadIdMarker", &request.marker),
-                ("NextKeyMarker", "NextUploadIdMarker", &self.next),
+                ("KeyMarker", "UploadIdMarker", request.marker.as_ref()),
+                ("NextKeyMarker", "NextUploadIdMarker", self.next.as_ref().or(last.as_ref())),
             ] {
-                let id = marker.as_ref().and_then(|marker| marker.upload);
-                w.encoded(key, marker.as_ref().map_or("", |marker| &marker.key), encoding);
+                let id = marker.and_then(|marker| marker.upload);
+                w.encoded(key, marker.map_or("", |marker| &marker.key), encoding);
                 w.text(upload, id.map(|id| id.to_string()).unwrap_or_default());
             }
             w.plain("MaxUploads", request.max_uploads);

@@ -57,6 +57,7 @@ fn buckets() {
         <Name>bucket</Name>
         <CreationDate>1994-11-06T08:49:37.120Z</CreationDate>
         <BucketRegion>eu-west-1</BucketRegion>
+        <BucketArn>arn:aws:s3:::bucket</BucketArn>
         </Bucket>
         </Buckets>
         </ListAllMyBucketsResult>"#]],
@@ -75,6 +76,7 @@ fn buckets() {
         <Name>bucket</Name>
         <CreationDate>1994-11-06T08:49:37.120Z</CreationDate>
         <BucketRegion>eu-west-1</BucketRegion>
+        <BucketArn>arn:aws:s3:::bucket</BucketArn>
         </Bucket>
         </Buckets>
         <Prefix>b</Prefix>
