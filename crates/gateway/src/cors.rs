@@ -7,7 +7,7 @@ use esker_s3::cors::{CorsConfiguration, CorsRequest};
 use esker_s3::request::target::Resource;
 use esker_s3::request::{Hosting, RequestHead};
 use esker_s3::{ErrorCode, S3Error};
-use hyper::http::StatusCode;
+use hyper::http::{StatusCode, header};
 use tokio::sync::Semaphore;
 
 /// Most buckets whose rules are looked up for strangers at a time, so that they keep nobody waiting.
@@ -39,13 +39,18 @@ impl Cors {
         hosting: &Hosting,
         head: &RequestHead<'_>,
     ) -> Result<Reply, S3Error> {
-        let request = CorsRequest::of_preflight(head.headers)?;
+        let request = match CorsRequest::of_preflight(head.headers) {
+            Err(error) if !head.headers.contains_key(header::ORIGIN) => return Err(error),
+            // A missing method matters only to a bucket with rules.
+            request => request,
+        };
         let _permit = self.strangers.try_acquire().map_err(|_| ErrorCode::SlowDown)?;
         let rules = match rules(core, hosting, head).await {
             Err(error) if !error.status().is_server_error() => None,
             rules => rules?,
         };
-        let allowed = rules.and_then(|rules| rules.allow(&request)).ok_or(ErrorCode::AccessForbidden)?;
+        let rules = rules.ok_or(ErrorCode::AccessForbidden)?;
+        let allowed = rules.allow(&request?).ok_or(ErrorCode::AccessForbidden)?;
         let mut reply = empty(StatusCode::OK);
         reply.headers_mut().extend(allowed);
         Ok(reply)

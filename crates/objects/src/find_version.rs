@@ -110,15 +110,24 @@ impl Found {
     pub fn for_read(self, key: &ObjectKey) -> Result<Box<FoundObject>, S3Error> {
         match self {
             Found::Object(object) => Ok(object),
-            Found::Marker(marker) => Err(marker.read_error(key)),
+            Found::Marker(marker) => Err(marker.error("GET", key)),
             Found::Nothing(naming) => Err(absent(naming, key)),
         }
     }
 
     /// The object, or what GetObjectTagging answers instead: to S3 a marker has no tags, however it is named.
     pub fn for_tagging(self, key: &ObjectKey) -> Result<Box<FoundObject>, S3Error> {
+        self.unless_marker("GET", key)
+    }
+
+    /// The object, or what PutObjectAcl answers instead: a marker takes no list, however it is named.
+    pub fn for_put_acl(self, key: &ObjectKey) -> Result<Box<FoundObject>, S3Error> {
+        self.unless_marker("PUT", key)
+    }
+
+    fn unless_marker(self, method: &'static str, key: &ObjectKey) -> Result<Box<FoundObject>, S3Error> {
         match self {
-            Found::Marker(marker) => Err(FoundMarker { naming: Naming::ById, ..marker }.read_error(key)),
+            Found::Marker(marker) => Err(FoundMarker { naming: Naming::ById, ..marker }.error(method, key)),
             Found::Object(_) | Found::Nothing(_) => self.for_read(key),
         }
     }
@@ -138,11 +147,11 @@ impl Found {
 }
 
 impl FoundMarker {
-    fn read_error(&self, key: &ObjectKey) -> S3Error {
+    fn error(&self, method: &'static str, key: &ObjectKey) -> S3Error {
         let error = match self.naming {
             Naming::AsCurrent => S3Error::new(ErrorCode::NoSuchKey).with_extra("Key", key.as_str()),
             Naming::ById => S3Error::new(ErrorCode::MethodNotAllowed)
-                .with_extra("Method", "GET")
+                .with_extra("Method", method)
                 .with_extra("ResourceType", "DeleteMarker")
                 .with_header(header::ALLOW, HeaderValue::from_static("DELETE"))
                 .with_header(header::LAST_MODIFIED, http_date(self.last_modified)),

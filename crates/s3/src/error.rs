@@ -93,6 +93,7 @@ error_codes! {
     MethodNotAllowed "MethodNotAllowed" METHOD_NOT_ALLOWED "The specified method is not allowed against this resource.";
     MissingContentLength "MissingContentLength" LENGTH_REQUIRED "You must provide the Content-Length HTTP header.";
     MissingRequestBody "MissingRequestBodyError" BAD_REQUEST "Request body is empty.";
+    MissingSecurityHeader "MissingSecurityHeader" BAD_REQUEST "Your request is missing a required header.";
     NoSuchBucket "NoSuchBucket" NOT_FOUND "The specified bucket does not exist";
     NoSuchBucketPolicy "NoSuchBucketPolicy" NOT_FOUND "The bucket policy does not exist";
     NoSuchConfiguration "NoSuchConfiguration" NOT_FOUND "The specified configuration does not exist.";

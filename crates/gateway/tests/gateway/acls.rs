@@ -31,6 +31,17 @@ async fn anonymously(world: &World, method: &'static str, target: &str) -> u16 {
     world.request(method, target).body("theirs").send_anonymously().await.status
 }
 
+// access 37
+#[tokio::test]
+async fn a_delete_marker_takes_no_list() {
+    let world = world("ObjectWriter").await;
+    world.versioning("bucket", "Enabled").await;
+    assert_eq!(set(&world, "/bucket/key?acl=", "private").await.error(), (404, "NoSuchKey"));
+    world.request("DELETE", "/bucket/key").send().await.expect(204);
+    let refused = set(&world, "/bucket/key?acl=", "private").await;
+    assert_eq!((refused.error(), refused.element("Method")), ((405, "MethodNotAllowed"), Some("PUT")));
+}
+
 // access 37, 38, 40, 44
 #[tokio::test]
 async fn a_public_version_is_read_by_anybody_until_its_list_or_a_block_says_otherwise() {

@@ -235,7 +235,7 @@ async fn an_acl_can_only_say_what_is_the_case() {
         canned("bucket-owner-full-control").await.expect(200);
         assert_eq!(canned("public-read").await.error(), (400, "AccessControlListNotSupported"));
         assert_eq!(canned("secret").await.error(), (400, "InvalidArgument"));
-        assert_eq!(world.configure(target, "").send().await.error(), (400, "InvalidRequest"));
+        assert_eq!(world.configure(target, "").send().await.error(), (400, "MissingSecurityHeader"));
         let shown = world.get(target).send().await.expect(200);
         assert!(shown.text().contains("xsi:type=\"CanonicalUser\""), "{}", shown.text());
         world.put(target, shown.text()).send().await.expect(200);
@@ -275,6 +275,8 @@ async fn a_page_sees_replies_as_the_rules_say_whatever_their_status() {
     };
     let page = "https://app.example.com";
     assert_eq!(ask("/bucket/key", page).await.error(), (403, "AccessForbidden"), "no rules");
+    let without_method = || world.request("OPTIONS", "/bucket/key").header("origin", page).send_anonymously();
+    assert_eq!(without_method().await.error(), (403, "AccessForbidden"));
     assert_eq!(ask("/missing/key", page).await.error(), (403, "AccessForbidden"));
     let rule = "<AllowedOrigin>https://*.example.com</AllowedOrigin><AllowedMethod>GET</AllowedMethod>";
     let rules = format!("<CORSConfiguration><CORSRule>{rule}</CORSRule></CORSConfiguration>");
@@ -284,6 +286,7 @@ async fn a_page_sees_replies_as_the_rules_say_whatever_their_status() {
     assert_eq!(ask("/bucket/key", "https://example.org").await.error(), (403, "AccessForbidden"));
     let unasked = world.request("OPTIONS", "/bucket/key").send_anonymously().await;
     assert_eq!(unasked.error(), (400, "BadRequest"));
+    assert_eq!(without_method().await.error(), (400, "BadRequest"));
 
     let get = || world.get("/bucket/key").header("origin", page);
     let missing = get().send().await.expect(404);

@@ -105,7 +105,13 @@ impl Encryption {
                 Err(S3Error::invalid_argument(MODE, mode.unwrap_or_default(), message))
             }
             (Some("AES256"), None) => Ok(Encryption::Managed),
-            (Some(_), None) => Err(S3Error::new(ErrorCode::NotImplemented).with_extra("Header", MODE)),
+            (Some("aws:kms:dsse" | "aws:fsx" | "aws:backup"), None) => {
+                Err(S3Error::new(ErrorCode::NotImplemented).with_extra("Header", MODE))
+            }
+            (Some(other), None) => {
+                let message = "The encryption method specified is not supported. Use AES256 or aws:kms.";
+                Err(S3Error::invalid_argument(MODE, other, message))
+            }
             (None, Some(key)) => Ok(Encryption::Customer(key)),
             (None, None) => Ok(Encryption::Unsaid),
         }

@@ -42,8 +42,9 @@ fn a_write_says_how_it_is_encrypted() {
 #[test]
 fn a_write_that_contradicts_itself_is_refused() {
     let both = [&customer(&OBJECT, "AES256", KEY, MD5)[..], &[(MODE, "AES256")]].concat();
-    let invalid: [&[_]; 9] = [
+    let invalid: [&[_]; 10] = [
         &both,
+        &[(MODE, "AES128")],
         &[(KEY_ID, "a")],
         &[(MODE, "AES256"), (KEY_ID, "a")],
         &[(MODE, "aws:kms"), (CONTEXT, "{}")],

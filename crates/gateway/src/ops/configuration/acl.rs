@@ -15,7 +15,7 @@ use esker_s3::request::operation::{GetObjectAcl, PutBucketAcl, PutObjectAcl};
 use esker_s3::xml::read::access_control_policy;
 use esker_s3::xml::write::{ShownGrantee, access_control_list};
 use esker_s3::{ErrorCode, S3Error};
-use esker_types::{BucketName, FormatLevel, ObjectKey, VersionId};
+use esker_types::FormatLevel;
 use hyper::http::StatusCode;
 
 pub(in crate::ops) fn get_bucket(cx: OpContext<'_>) -> Result<Reply, S3Error> {
@@ -47,7 +47,7 @@ pub(in crate::ops) async fn get_object(cx: OpContext<'_>, input: &GetObjectAcl) 
     // Before level 3 there are no lists, and not everybody knows the question.
     let has_acls = cx.core.metadata.level(route.group) >= FormatLevel::Three;
     let detail = if has_acls { Detail::Attachments } else { Detail::Record };
-    let object = find(cx, name, key, *version, detail).await?;
+    let object = cx.find(Wanted { bucket: name, key, version: *version, detail }).await?.for_read(key)?;
     let bucket = cx.allowed.bucket()?;
     let own = &bucket.account.canonical;
     let (owner, acl) = match bucket.has_acls() {
@@ -66,7 +66,8 @@ pub(in crate::ops) async fn put_object(
     body: OpBody,
 ) -> Result<Reply, S3Error> {
     let PutObjectAcl { bucket: name, key, version, acl } = input;
-    let object = find(cx, &name, &key, version, Detail::Record).await?;
+    let wanted = Wanted { bucket: &name, key: &key, version, detail: Detail::Record };
+    let object = cx.find(wanted).await?.for_put_acl(&key)?;
     let given = given(cx, acl, body).await?;
     let bucket = cx.allowed.bucket()?;
     let own = &bucket.account.canonical;
@@ -87,16 +88,6 @@ pub(in crate::ops) async fn put_object(
     Ok(empty(StatusCode::OK).with_version(version))
 }
 
-async fn find(
-    cx: OpContext<'_>,
-    bucket: &BucketName,
-    key: &ObjectKey,
-    version: Option<VersionId>,
-    detail: Detail,
-) -> Result<Box<FoundObject>, S3Error> {
-    cx.find(Wanted { bucket, key, version, detail }).await?.for_read(key)
-}
-
 fn owner_of(object: &FoundObject, bucket_owner: &CanonicalId) -> Result<CanonicalId, S3Error> {
     let Some(owner) = &object.owner else { return Ok(bucket_owner.clone()) };
     CanonicalId::parse(owner).ok_or_else(unreadable)
@@ -110,16 +101,13 @@ fn unreadable() -> S3Error {
 /// The list that a request brings (access 37).
 async fn given(cx: OpContext<'_>, headers: Option<AclHeaders>, body: OpBody) -> Result<GivenAcl, S3Error> {
     let document = body.document(cx).await?;
-    match headers {
-        Some(headers) if document.trim_ascii().is_empty() => GivenAcl::of_headers(cx, &headers),
-        None if !document.trim_ascii().is_empty() => {
-            GivenAcl::of_grants(cx, &access_control_policy(&document)?)
-        }
-        _ => {
-            let message =
-                "An access control list is either in x-amz-acl, or in x-amz-grant-…, or in the body";
-            Err(S3Error::message(ErrorCode::InvalidRequest, message))
-        }
+    let message = "An access control list is either in x-amz-acl, or in x-amz-grant-…, or in the body";
+    match (headers, document.trim_ascii().is_empty()) {
+        (Some(headers), true) => GivenAcl::of_headers(cx, &headers),
+        (None, false) => GivenAcl::of_grants(cx, &access_control_policy(&document)?),
+        (Some(_), false) => Err(S3Error::message(ErrorCode::InvalidRequest, message)),
+        (None, true) => Err(S3Error::message(ErrorCode::MissingSecurityHeader, message)
+            .with_extra("MissingHeaderName", "x-amz-acl")),
     }
 }
 

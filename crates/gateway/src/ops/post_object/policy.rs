@@ -18,6 +18,8 @@ const IGNORED: &str = "x-ignore-";
 pub struct FormPolicy {
     expires_at: Timestamp,
     conditions: Vec<Condition>,
+    /// A condition that names its field without the `$`, which no form meets.
+    misnamed: Option<String>,
     /// How many bytes the file may have.
     pub size: RangeInclusive<u64>,
 }
@@ -54,7 +56,8 @@ impl FormPolicy {
         if let Some(name) = document.keys().next() {
             return Err(invalid(&format!("Unexpected: '{name}'.")));
         }
-        let mut policy = FormPolicy { expires_at, conditions: Vec::new(), size: 0..=u64::MAX };
+        let mut policy =
+            FormPolicy { expires_at, conditions: Vec::new(), misnamed: None, size: 0..=u64::MAX };
         for condition in listed {
             policy.add(&condition).ok_or_else(|| invalid(&format!("Invalid condition: {condition}")))?;
         }
@@ -89,7 +92,10 @@ impl FormPolicy {
                     }
                     _ => return None,
                 };
-                compare(first.as_str()?.strip_prefix('$')?, comparison, second.as_str()?);
+                match first.as_str()?.strip_prefix('$') {
+                    Some(field) => compare(field, comparison, second.as_str()?),
+                    None => self.misnamed = Some(condition.to_string()),
+                }
             }
             _ => return None,
         }
@@ -103,6 +109,11 @@ impl FormPolicy {
     pub fn check(&self, bucket: &BucketName, form: &Form, now: Timestamp) -> Result<(), S3Error> {
         if now >= self.expires_at {
             return Err(denied("Policy expired."));
+        }
+        if let Some(condition) = &self.misnamed {
+            return Err(denied(&format!(
+                "Policy Condition failed: {condition}. A field's name must begin with $."
+            )));
         }
         for Condition { field, comparison, text } in &self.conditions {
             let value = match field.as_str() {
@@ -237,6 +248,14 @@ mod tests {
 
     // object-api 26
     #[test]
+    fn a_condition_without_a_dollar_is_never_met() {
+        let refusal =
+            check(r#"{"bucket": "photos", "key": "k"}, ["eq", "key", "k"]"#, "key", "k").expect_err("unmet");
+        assert!(refusal.starts_with("403 ") && refusal.ends_with("begin with $."), "{refusal}");
+    }
+
+    // object-api 26
+    #[test]
     fn what_is_no_policy_is_refused() {
         let policy = parse(r#"{"Key": "k"}, ["starts-with", "$x", ""], ["content-length-range", 1, "9"]"#);
         let policy = policy.expect("a policy");
@@ -244,7 +263,6 @@ mod tests {
         for condition in [
             "{}",
             r#"{"key": 1}"#,
-            r#"["eq", "key", "k"]"#,
             r#"["eq", "$key"]"#,
             r#"["ends-with", "$key", "k"]"#,
             r#"["content-length-range", -1, 9]"#,
