@@ -2,6 +2,7 @@
 
 use crate::throttle::RequestLimits;
 use esker_access::IpRange;
+use esker_s3::bucket_encryption::CustomerKeys;
 use esker_s3::lifecycle::Calendar;
 use esker_seal::KeyRing;
 use esker_tls::ServerTls;
@@ -28,6 +29,8 @@ pub struct Settings {
     pub calendar: Calendar,
     /// What becomes of access control lists.
     pub acls: Acls,
+    /// Whether new buckets allow SSE-C.
+    pub customer_keys: CustomerKeys,
     /// The keys that objects are encrypted with, but for those of clients. None: this gateway has no such key.
     pub key_ring: Option<Arc<KeyRing>>,
     /// The proxies that are believed when they say who a client is, and that it came by HTTPS.
@@ -137,6 +140,7 @@ impl Default for Settings {
             transitions: Transitions::Refused,
             calendar: Calendar::default(),
             acls: Acls::Refused,
+            customer_keys: CustomerKeys::Blocked,
             key_ring: objects.key_ring,
             trusted_proxies: Vec::new(),
             tls: None,

@@ -386,6 +386,7 @@ fn gateway_settings(
         transitions: settings.transitions,
         calendar: crate::clock::calendar(),
         acls: settings.acls,
+        customer_keys: settings.customer_keys,
         key_ring: settings.key_ring.clone(),
         trusted_proxies: settings.trusted_proxies.clone(),
         tls,

@@ -7,6 +7,7 @@ use esker_access::{Acl, ObjectOwnership, PublicAccessBlock};
 use esker_index::command::InitialSettings;
 use esker_objects::bucket_settings::{BucketSetting, Revocable};
 use esker_objects::new_bucket::Beginnings;
+use esker_s3::bucket_encryption::{BucketEncryption, CustomerKeys};
 use esker_s3::request::operation::CreateBucket;
 use esker_s3::tags::TagSet;
 use esker_s3::{ErrorCode, S3Error};
@@ -53,6 +54,13 @@ impl NewBucket {
         }
         if let Some(acl) = acl {
             add(cx, &mut settings, &acl)?;
+        }
+        // Groups of lower levels have no encryption at all.
+        let customer_keys = cx.core.settings.customer_keys;
+        if customer_keys == CustomerKeys::Allowed
+            && cx.core.metadata.level(GroupId::DIRECTORY) >= BucketEncryption::LEVEL
+        {
+            add(cx, &mut settings, &BucketEncryption { customer_keys, ..BucketEncryption::default() })?;
         }
         Ok(NewBucket { beginnings: Beginnings { lock: input.lock, settings }, is_special })
     }

@@ -360,6 +360,24 @@ async fn without_a_ring_nothing_claims_to_be_encrypted() {
 }
 
 #[tokio::test]
+async fn a_setting_allows_keys_of_clients_in_new_buckets() {
+    let change = |settings: &mut esker_gateway::Settings| {
+        settings.trusted_proxies = vec!["127.0.0.1".parse().unwrap()];
+        settings.customer_keys = esker_s3::bucket_encryption::CustomerKeys::Allowed;
+    };
+    let world = Encrypting(World::with(FakeStorage::new(), change).await);
+    world.0.bucket("before-the-upgrade", None).await;
+    world.0.metadata.raise_level();
+    world.0.bucket("bucket", None).await;
+    let put = |target: &str| Customer.write(world.put(target, bytes(10))).send();
+    Customer.is_told(&put("/bucket/key").await.expect(200));
+    assert_eq!(put("/before-the-upgrade/key").await.error(), (403, "AccessDenied"));
+    let blocked = "<BlockedEncryptionTypes><EncryptionType>SSE-C</EncryptionType></BlockedEncryptionTypes>";
+    world.configure("bucket", blocked).await.expect(200);
+    assert_eq!(put("/bucket/key").await.error(), (403, "AccessDenied"));
+}
+
+#[tokio::test]
 async fn a_bucket_says_how_objects_are_encrypted_that_say_nothing() {
     let world = Encrypting::with_ring().await;
     let shown = world.request("GET", "/bucket?encryption=").send().await.expect(200);

@@ -63,6 +63,7 @@ impl SettingsSource {
                 LifecycleTransitions::Keep => Transitions::Kept,
             },
             acls: signatures::acls(self.acls),
+            customer_keys: self.sse_c.unwrap_or_default().into(),
             trusted_proxies: signatures::trusted_proxies(&self.trusted_proxies)?,
             key_ring: key_ring::key_ring(self.key_ring.as_deref())?,
             missing_keys: key_ring::missing_keys(self.allow_missing_keys),

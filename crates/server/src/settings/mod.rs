@@ -34,6 +34,7 @@ use clap::ValueEnum;
 use esker_client::text_file::TextFileError;
 use esker_gateway::{AccessLog, Acls, IpRange, RequestLimits, SignatureV2, Transitions};
 use esker_kv::EngineKind;
+use esker_s3::bucket_encryption::CustomerKeys;
 use esker_seal::KeyRing;
 use esker_storage::FreeSpace;
 use esker_tls::CertificateFiles;
@@ -74,6 +75,26 @@ pub(crate) enum LifecycleTransitions {
     Refuse,
     /// They are kept, and do nothing.
     Keep,
+}
+
+/// Whether new buckets allow SSE-C.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum SseC {
+    /// They refuse it, as in S3.
+    #[default]
+    Block,
+    /// They allow it.
+    Allow,
+}
+
+impl From<SseC> for CustomerKeys {
+    fn from(setting: SseC) -> CustomerKeys {
+        match setting {
+            SseC::Block => CustomerKeys::Blocked,
+            SseC::Allow => CustomerKeys::Allowed,
+        }
+    }
 }
 
 /// Whether a gateway serves without keys that objects need.
@@ -127,6 +148,7 @@ pub(crate) struct Settings {
     pub(crate) new_buckets: VersioningState,
     pub(crate) transitions: Transitions,
     pub(crate) acls: Acls,
+    pub(crate) customer_keys: CustomerKeys,
     pub(crate) trusted_proxies: Vec<IpRange>,
     /// None: nothing is encrypted but with keys of clients.
     pub(crate) key_ring: Option<Arc<KeyRing>>,

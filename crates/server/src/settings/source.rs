@@ -3,7 +3,7 @@
 use super::names::unknown_key;
 use super::signatures::{AclSetting, Switch};
 use super::values::{Rate, Size, Time, directories, list, number};
-use super::{LifecycleTransitions, LogFormat, NewBuckets, SettingsError};
+use super::{LifecycleTransitions, LogFormat, NewBuckets, SettingsError, SseC};
 use clap::Args;
 use esker_client::text_file;
 use serde::Deserialize;
@@ -101,6 +101,11 @@ pub(crate) struct SettingsSource {
     /// canned ones are accepted and let nobody in; or new buckets obey them, as in S3 before April 2023 [default: refuse]
     #[arg(long, env = "ESKER_ACLS", value_name = "refuse|ignore|s3", hide_possible_values = true)]
     pub(super) acls: Option<AclSetting>,
+
+    /// Whether new buckets allow encryption with keys that clients provide (SSE-C). S3 blocks it, because ransomware uses it
+    /// to lock owners out of their data [default: block]
+    #[arg(long, env = "ESKER_SSE_C", value_name = "block|allow", hide_possible_values = true)]
+    pub(super) sse_c: Option<SseC>,
 
     /// Proxies whose X-Forwarded-Proto and X-Forwarded-For headers are trusted, as addresses or ranges such as 10.0.0.0/8;
     /// may be repeated
@@ -366,6 +371,7 @@ impl SettingsSource {
             new_buckets: self.new_buckets.or(other.new_buckets),
             lifecycle_transitions: self.lifecycle_transitions.or(other.lifecycle_transitions),
             acls: self.acls.or(other.acls),
+            sse_c: self.sse_c.or(other.sse_c),
             trusted_proxies: filled(self.trusted_proxies, other.trusted_proxies),
             root_access_key: self.root_access_key.or(other.root_access_key),
             root_secret_key: self.root_secret_key.or(other.root_secret_key),
