@@ -55,7 +55,7 @@ impl<'a> Arrival<'a> {
             return Ok(());
         }
         let message = "Requests specifying Server Side Encryption with Customer provided keys must be made over a secure \
-                       connection.";
+                       connection. Use HTTPS: the server needs --tls-cert, or a proxy in --trusted-proxies.";
         Err(S3Error::message(ErrorCode::InvalidRequest, message))
     }
 

@@ -83,7 +83,8 @@ impl Objects {
         }
         let master = match (asked, &bucket.default) {
             (Encryption::Customer(_), _) if bucket.customer_keys == CustomerKeys::Blocked => {
-                let message = "The bucket blocks SSE-C. PutBucketEncryption with BlockedEncryptionTypes NONE allows it.";
+                let message = "The bucket blocks SSE-C. PutBucketEncryption with BlockedEncryptionTypes NONE allows it; \
+                               the server setting --sse-c allow does so for new buckets.";
                 return Err(S3Error::message(ErrorCode::AccessDenied, message));
             }
             (Encryption::Customer(key), _) => MasterKey::new(EncryptionMode::Customer, "", key.cipher_key()),

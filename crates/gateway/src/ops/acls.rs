@@ -4,12 +4,16 @@ use super::OpContext;
 use crate::settings::Acls;
 use bytes::Bytes;
 use esker_access::{
-    Acl, CannedAcl, CanonicalId, Grant, Grantee, ObjectOwnership, Permission, UnknownCannedAcl,
+    Account, Acl, CannedAcl, CanonicalId, Grant, Grantee, ObjectOwnership, Permission, PublicAccessBlock,
+    UnknownCannedAcl,
 };
 use esker_objects::bucket_access::BucketAccess;
 use esker_objects::bucket_settings::encode_acl;
 use esker_s3::request::{AclGrant, AclGrantee, AclHeaders};
 use esker_s3::{ErrorCode, S3Error};
+
+/// The remedy for what an account's public access block forbids.
+pub(super) const LIFT_ACCOUNT_BLOCK: &str = "Change it with `aws s3control put-public-access-block`.";
 
 /// A list that a client gave, understood.
 pub(super) enum GivenAcl {
@@ -108,20 +112,43 @@ pub(super) fn accepted(
 ) -> Result<Option<Acl>, S3Error> {
     if !bucket.has_acls() {
         let is_harmless = given.is_harmless(cx, &bucket.account.canonical);
-        return if is_harmless { Ok(None) } else { Err(ErrorCode::AccessControlListNotSupported.into()) };
+        let message = "The bucket does not allow ACLs. PutBucketOwnershipControls with ObjectWriter enables them; the server \
+                       setting --acls s3 does so for new buckets, and --acls ignore accepts canned ACLs without effect.";
+        return if is_harmless {
+            Ok(None)
+        } else {
+            Err(S3Error::message(ErrorCode::AccessControlListNotSupported, message))
+        };
     }
-    let block = bucket.public_access.and(cx.core.public_access_of(&bucket.account));
-    if acl.is_public() && block.block_public_acls {
-        return Err(blocked());
+    if acl.is_public() {
+        check_public(cx, bucket.public_access, &bucket.account)?;
     }
     Ok(Some(acl))
 }
 
-/// The error for a public list that a block forbids.
-pub(super) fn blocked() -> S3Error {
-    let message =
-        "The access control list lets the public in, which a public access block forbids (BlockPublicAcls)";
-    S3Error::message(ErrorCode::AccessDenied, message)
+/// Checks that a public list is forbidden neither by a bucket's `own` block nor by its account's.
+///
+/// # Errors
+/// `AccessDenied`, which says how to lift the block.
+pub(super) fn check_public(
+    cx: OpContext<'_>,
+    own: PublicAccessBlock,
+    account: &Account,
+) -> Result<(), S3Error> {
+    let (whose, remedy) = if own.block_public_acls {
+        (
+            "bucket",
+            "Change it with `aws s3api put-public-access-block`; with the server setting --acls s3, new buckets have none.",
+        )
+    } else if cx.core.public_access_of(account).block_public_acls {
+        ("account", LIFT_ACCOUNT_BLOCK)
+    } else {
+        return Ok(());
+    };
+    let message = format!(
+        "The access control list lets the public in, which the {whose}'s public access block forbids (BlockPublicAcls). {remedy}"
+    );
+    Err(S3Error::message(ErrorCode::AccessDenied, message))
 }
 
 /// Whose a new version is, and who else may use it: what the index keeps of both, which is nothing for a version that is its

@@ -1,7 +1,7 @@
 //! What a new bucket begins with: what its creation asks for, and what the node's settings add.
 
 use super::OpContext;
-use super::acls::{GivenAcl, blocked};
+use super::acls::{GivenAcl, check_public};
 use crate::settings::Acls;
 use esker_access::{Acl, ObjectOwnership, PublicAccessBlock};
 use esker_index::command::InitialSettings;
@@ -92,12 +92,14 @@ fn acl(
         return if is_harmless {
             Ok(None)
         } else {
-            Err(ErrorCode::InvalidBucketAclWithObjectOwnership.into())
+            let code = ErrorCode::InvalidBucketAclWithObjectOwnership;
+            let remedy = "Create it with x-amz-object-ownership: ObjectWriter, which the server setting --acls s3 makes the default.";
+            Err(S3Error::message(code, format!("{}. {remedy}", code.default_message())))
         };
     }
     let acl = given.for_bucket(owner);
-    if acl.is_public() && block.and(cx.core.public_access_of(account)).block_public_acls {
-        return Err(blocked());
+    if acl.is_public() {
+        check_public(cx, block, account)?;
     }
     Ok(Some(acl).filter(|acl| !acl.is_private_to(owner)))
 }

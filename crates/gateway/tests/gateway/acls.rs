@@ -229,3 +229,18 @@ async fn two_accounts_meet_where_both_allow_it() {
     assert_eq!(world.get("/bucket/new").send().await.expect(200).body, b"y");
     assert_eq!(by_shop("GET", "/bucket?policy=").send().await.error(), (403, "AccessDenied"));
 }
+
+// access 35, 44
+#[tokio::test]
+async fn a_refusal_of_public_access_names_what_lifts_it() {
+    let world = World::start().await;
+    world.metadata.raise_level();
+    let names = |reply: Reply, remedy: &str| assert!(reply.text().contains(remedy), "{}", reply.text());
+    names(world.put("/bucket", "").header("x-amz-acl", "public-read").send().await, "--acls s3");
+    world.bucket("bucket", None).await;
+    names(set(&world, "/bucket?acl=", "public-read").await, "PutBucketOwnershipControls");
+    assert_eq!(own(&world, "ObjectWriter").await, 200);
+    names(set(&world, "/bucket?acl=", "public-read").await, "aws s3api put-public-access-block");
+    let policy = r#"{"Statement":{"Effect":"Allow","Principal":"*","Action":"s3:GetObject","Resource":"arn:aws:s3:::bucket/*"}}"#;
+    names(world.configure("/bucket?policy=", policy).send().await, "esker bucket publish");
+}

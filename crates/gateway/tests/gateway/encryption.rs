@@ -357,6 +357,7 @@ async fn without_a_ring_nothing_claims_to_be_encrypted() {
     assert_eq!(none.error(), (404, "ServerSideEncryptionConfigurationNotFoundError"));
     let blocked = Customer.write(world.put("/new/key", bytes(10))).send().await;
     assert_eq!(blocked.error(), (403, "AccessDenied"), "new buckets take no keys of clients");
+    assert!(blocked.text().contains("--sse-c allow"), "{}", blocked.text());
 }
 
 #[tokio::test]

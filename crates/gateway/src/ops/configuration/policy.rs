@@ -1,5 +1,6 @@
 //! GetBucketPolicy, PutBucketPolicy, GetBucketPolicyStatus.
 
+use super::super::acls::LIFT_ACCOUNT_BLOCK;
 use super::{OpBody, OpContext, absent};
 use crate::reply::{Reply, empty, json_document, xml};
 use esker_access::{PolicyKind, PublicAccessBlock};
@@ -34,15 +35,18 @@ pub(super) async fn put(cx: OpContext<'_>, bucket: &BucketName, body: OpBody) ->
     if policy.policy.is_public() {
         let own: PublicAccessBlock = Revocable::in_force(cx.core.bucket_setting(bucket).await?);
         let of_account = cx.core.public_access_of(&cx.allowed.bucket()?.account);
-        let whose = match (own.block_public_policy, of_account.block_public_policy) {
-            (true, _) => "bucket",
-            (false, true) => "account",
-            (false, false) => "",
+        let blocked = match (own.block_public_policy, of_account.block_public_policy) {
+            (true, _) => Some((
+                "bucket",
+                "Change it with `aws s3api put-public-access-block`, or use `esker bucket publish`.",
+            )),
+            (false, true) => Some(("account", LIFT_ACCOUNT_BLOCK)),
+            (false, false) => None,
         };
-        if !whose.is_empty() {
+        if let Some((whose, remedy)) = blocked {
             // access 44
             let message = format!(
-                "The policy lets the public in, which the {whose}'s public access block forbids (BlockPublicPolicy)"
+                "The policy lets the public in, which the {whose}'s public access block forbids (BlockPublicPolicy). {remedy}"
             );
             return Err(S3Error::message(ErrorCode::AccessDenied, message));
         }
