@@ -2,15 +2,11 @@
 
 # access 19, 21, 27, 48
 
-import os
 import sys
 
 import boto3
 from common import CONFIG, client, fails, policy_of
-from identity_provider import CERTIFICATES
 
-os.environ["AWS_ENDPOINT_URL"] = os.environ["AWS_ENDPOINT_URL"].replace("http:", "https:")
-os.environ["AWS_CA_BUNDLE"] = str(CERTIFICATES / "authority.pem")
 BUCKET = sys.argv[1]
 OBJECT = {"Bucket": BUCKET, "Key": "k"}
 DENY = {"Effect": "Deny", "Principal": "*", "Action": "s3:PutObject", "Resource": [f"arn:aws:s3:::{BUCKET}/*"]}

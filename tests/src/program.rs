@@ -49,6 +49,12 @@ pub fn python(server: &impl Serves, script: &str, args: &[&str]) -> Finished {
     run(&mut python_command(server, script, args))
 }
 
+/// As [`python`], against a server that speaks TLS with a certificate of the CA in this file.
+pub fn python_over_https(server: &impl Serves, ca_file: &str, script: &str, args: &[&str]) -> Finished {
+    let mut command = python_command(server, script, args);
+    run(command.env("AWS_ENDPOINT_URL", format!("https://{}", server.s3())).env("AWS_CA_BUNDLE", ca_file))
+}
+
 /// The command that [`python`] runs.
 pub(crate) fn python_command(server: &impl Serves, script: &str, args: &[&str]) -> Command {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("python").join(script);

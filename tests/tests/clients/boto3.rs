@@ -1,7 +1,7 @@
 //! boto3 as the scripts use it that people write and copy: each is a file in `tests/python`.
 
 use e2e::bucket::unique_name;
-use e2e::program::python;
+use e2e::program::{python, python_over_https};
 use e2e::server::{Options, Server, binary, scratch_dir};
 
 /// Runs a script, which asserts for itself, on a bucket name of its own.
@@ -12,6 +12,23 @@ fn passes(script: &str) {
 fn passes_on(server: &Server, script: &str) {
     let out = python(server, script, &[&unique_name()]).success();
     assert!(out.trim_end().ends_with("ok"), "{script} did not run to its end: {out}");
+}
+
+/// The same for several scripts, on a server of their own that speaks TLS.
+fn pass_over_https(scripts: &[&str]) {
+    let data = |name| format!("{}/../crates/tls/testdata/{name}", env!("CARGO_MANIFEST_DIR"));
+    let flags = ["--tls-cert", &data("server.pem"), "--tls-key", &data("server.key"), "--sse-c", "allow"];
+    let server = Server::start_with(Options::default().args(&flags));
+    for script in scripts {
+        let out = python_over_https(&server, &data("authority.pem"), script, &[&unique_name()]).success();
+        assert!(out.trim_end().ends_with("ok"), "{script} did not run to its end: {out}");
+    }
+}
+
+/// Over TLS, boto3 signs no bodies, frames uploads in chunks and sends their checksums as trailers.
+#[test]
+fn boto3_uploads_over_https() {
+    pass_over_https(&["trailers.py", "transfer.py"]);
 }
 
 #[test]
@@ -83,9 +100,7 @@ fn boto3_gets_back_into_an_account_that_locked_itself_out() {
 
 #[test]
 fn boto3_is_held_to_the_conditions_that_guard_buckets_in_s3() {
-    let data = |name| format!("{}/../crates/tls/testdata/{name}", env!("CARGO_MANIFEST_DIR"));
-    let flags = ["--tls-cert", &data("server.pem"), "--tls-key", &data("server.key")];
-    passes_on(&Server::start_with(Options::default().args(&flags)), "guards.py");
+    pass_over_https(&["guards.py"]);
 }
 
 #[test]
