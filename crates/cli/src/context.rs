@@ -1,6 +1,6 @@
 //! What all commands share: the flags that name a store and the output format, and the [`Context`] made from them.
 
-use crate::report::{Format, Report};
+use crate::report::{Format, FormatArgs, Report};
 use crate::{Error, Host};
 use clap::{Args, Subcommand};
 use esker_client::{Client, Overrides};
@@ -64,14 +64,13 @@ pub(crate) struct CommonArgs {
     #[command(flatten)]
     pub(crate) connection: ConnectionArgs,
 
-    /// Prints the result as JSON
-    #[arg(long, global = true)]
-    json: bool,
+    #[command(flatten)]
+    output: FormatArgs,
 }
 
 impl CommonArgs {
     pub(crate) fn format(&self) -> Format {
-        if self.json { Format::Json } else { Format::Text }
+        self.output.format()
     }
 }
 

@@ -24,6 +24,7 @@ mod usage;
 pub use context::ConnectionArgs;
 pub use error::Error;
 pub use host::{ClusterCredentials, Host, SecretArgs};
+pub use report::{Format, FormatArgs, Report};
 
 use clap::Subcommand;
 use context::{Group, Invocation};

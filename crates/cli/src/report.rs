@@ -1,18 +1,36 @@
 //! A command's result. Every command returns it in both formats, so none can lack `--json`.
 
 use crate::{Error, terminal};
+use clap::Args;
 use serde::Serialize;
 
 /// How a result is printed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Format {
+pub enum Format {
+    /// For people.
     Text,
+    /// One document, for scripts.
     Json,
+}
+
+/// The flag that chooses the format.
+#[derive(Args, Clone, Copy)]
+pub struct FormatArgs {
+    /// Prints the result as JSON
+    #[arg(long, global = true)]
+    json: bool,
+}
+
+impl FormatArgs {
+    /// The format that was asked for.
+    pub fn format(self) -> Format {
+        if self.json { Format::Json } else { Format::Text }
+    }
 }
 
 /// What a command prints on standard output.
 #[derive(Default)]
-pub(crate) struct Report {
+pub struct Report {
     text: String,
     json: String,
     failure: Option<Error>,
@@ -20,12 +38,12 @@ pub(crate) struct Report {
 
 impl Report {
     /// Text for people, and a document on one line for scripts. Members of the document are only ever added.
-    pub(crate) fn new(text: impl Into<String>, document: &impl Serialize) -> Report {
+    pub fn new(text: impl Into<String>, document: &impl Serialize) -> Report {
         Report::of(text.into(), serde_json::to_string(document))
     }
 
     /// The same with an indented document, as `esker admin` prints them.
-    pub(crate) fn indented(text: impl Into<String>, document: &impl Serialize) -> Report {
+    pub fn indented(text: impl Into<String>, document: &impl Serialize) -> Report {
         Report::of(text.into(), serde_json::to_string_pretty(document))
     }
 
@@ -38,10 +56,15 @@ impl Report {
         Report { failure: Some(error), ..self }
     }
 
+    /// The text or the document.
+    pub fn output(self, format: Format) -> String {
+        if format == Format::Json { self.json } else { self.text }
+    }
+
     /// What is left to print. A report with a failure is printed here.
-    pub(crate) fn render(self, format: Format) -> Result<String, Error> {
-        let output = if format == Format::Json { self.json } else { self.text };
-        match self.failure {
+    pub(crate) fn render(mut self, format: Format) -> Result<String, Error> {
+        let (failure, output) = (self.failure.take(), self.output(format));
+        match failure {
             Some(error) => terminal::print(&output).and(Err(error)),
             None => Ok(output),
         }

@@ -2,11 +2,13 @@
 
 use crate::settings::ConsoleReached;
 use clap::Args;
+use esker_cli::{FormatArgs, Report, terminal};
 use esker_client::{Client, Endpoint, Error, Method, Policy, Proxies, Request, StatusCode};
 use esker_env::OsDisk;
 use esker_gateway::{Check, HealthReport, HealthStatus};
 use esker_tls::ClientTls;
 use esker_types::units::parse_duration;
+use serde_json::json;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
@@ -46,6 +48,9 @@ pub(crate) struct Ask {
     /// How long the answer may take, from 1s to 5m
     #[arg(long, value_name = "TIME", default_value = "5s", value_parser = patience)]
     timeout: Duration,
+
+    #[command(flatten)]
+    output: FormatArgs,
 }
 
 fn patience(text: &str) -> Result<Duration, String> {
@@ -121,13 +126,15 @@ pub(crate) async fn run(ask: Ask) -> Result<String, HealthError> {
     let (status, body) = (answer.status(), answer.into_body());
     let report: HealthReport = serde_json::from_slice(&body)
         .map_err(|_| unreachable(format!("what answers there with {status} is something else")))?;
-    match (report.status, status) {
-        (HealthStatus::Ok, StatusCode::OK) => {
-            let remarks = report.remarks.into_iter();
-            Ok(remarks.fold(format!("{address} is healthy\n"), |told, remark| told + &remark + "\n"))
-        }
-        _ => Err(HealthError::Failing { address, reasons: report.reasons.join("; ") }),
+    let mut document = json!(report);
+    document["address"] = address.as_str().into();
+    let output = |text: String| Report::new(text, &document).output(ask.output.format());
+    if (report.status, status) != (HealthStatus::Ok, StatusCode::OK) {
+        terminal::answer(&output(String::new()));
+        return Err(HealthError::Failing { address, reasons: report.reasons.join("; ") });
     }
+    let remarks = report.remarks.into_iter();
+    Ok(output(remarks.fold(format!("{address} is healthy\n"), |told, remark| told + &remark + "\n")))
 }
 
 /// In a node's own environment, the address of its console stands for that of its probes, which may be another.

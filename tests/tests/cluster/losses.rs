@@ -179,6 +179,9 @@ async fn a_lone_node_with_a_corrupt_segment_accepts_the_loss_and_serves_data_tha
     let asked = accept(&["--read-all"]);
     assert!(asked.code == Some(2) && asked.stdout.contains("\"photo\" version null"), "{asked:?}");
     assert!(!asked.stdout.contains("key-"), "{asked:?}");
+    let asked = accept(&["--json"]);
+    let listed: serde_json::Value = serde_json::from_str(&asked.stdout).expect("one document");
+    assert!(asked.code == Some(2) && listed["lost"][0]["key"] == "photo", "{asked:?}");
     await_unreadable(&cluster, 0, 1);
     assert!(accept(&["--yes"]).success().contains("Accepted the loss of 1 "));
     await_unreadable(&cluster, 0, 0);

@@ -12,9 +12,8 @@ use serde_json::{Value, json};
 use std::cell::RefCell;
 use std::time::{Duration, SystemTime};
 
-/// The commands that run or repair a node, or that have tests of their own output.
-const NOT_COVERED: [&str; 9] =
-    ["server", "backup", "restore", "salvage", "accept-loss", "recover", "health", "bench", "completions"];
+/// The commands without `--json`, and those that need a stopped node, which `corrupt_index` tests.
+const NOT_COVERED: [&str; 5] = ["server", "bench", "completions", "salvage", "recover"];
 
 /// A node with the versioned bucket `photos`, and the command lines that were run against it with `--json`.
 struct Terminal {
@@ -88,7 +87,7 @@ fn leaves(command: &[&str]) -> Vec<String> {
 #[test]
 fn every_command_prints_one_json_document() {
     let terminal = Terminal::start();
-    for part in [users, accounts_and_devices, history, lifecycle, batch, jobs, buckets, admin] {
+    for part in [users, accounts_and_devices, history, lifecycle, batch, jobs, buckets, backups, admin] {
         part(&terminal);
     }
     let was_run =
@@ -245,6 +244,22 @@ fn buckets(terminal: &Terminal) {
     ]);
     let locked = terminal.document("bucket remove photos --with-all-versions --yes", 1);
     assert_eq!((&locked["left"][0]["keys"], &locked["bucketRemoved"]), (&json!(["a"]), &json!(false)));
+}
+
+fn backups(terminal: &Terminal) {
+    let dir = scratch_dir();
+    let (repository, console) = (dir.path().display(), terminal.server.console().to_string());
+    let name = terminal.get(&format!("backup {repository}"), "/name");
+    terminal.check(&[
+        (&format!("restore {repository} --list"), "/backups", json!([{ "name": name }])),
+        (&format!("restore {repository} --check"), "/name", name),
+        ("accept-loss", "", json!({ "lost": [], "recorded": "none" })),
+        (
+            &format!("health --live --address {console}"),
+            "",
+            json!({ "address": console, "check": "live", "status": "ok", "reasons": [] }),
+        ),
+    ]);
 }
 
 fn admin(terminal: &Terminal) {

@@ -286,9 +286,23 @@ fn a_node_with_a_corrupt_index_can_be_salvaged() {
     let data = stop(flush(filled(small)));
     corrupt_table(data.path(), &small(7)[..32]);
     let (repository, restored) = (scratch_dir(), Arc::new(scratch_dir()));
-    let salvaged =
-        run(esker().arg("salvage").arg(repository.path()).arg("--data-dir").arg(data.path())).success();
+    let salvage = |flags: &[&str]| {
+        run(esker().arg("salvage").arg(repository.path()).arg("--data-dir").arg(data.path()).args(flags))
+            .success()
+    };
+    let salvaged = salvage(&[]);
     assert!(salvaged.contains("lost: photos/007"), "{salvaged}");
+    let json = |text: &str| serde_json::from_str::<serde_json::Value>(text).expect(text);
+    let (salvaged, refused) = (json(&salvage(&["--json"])), recover(data.path(), &["--json"]));
+    assert!(salvaged["backup"]["salvaged"] == true && salvaged["data"]["new_bytes"] == 0, "{salvaged}");
+    assert!(refused.code == Some(1) && json(&refused.stdout)["recovered"] == false, "{refused:?}");
+    let recovered = json(&recover(data.path(), &["--json", ACCEPT]).success());
+    assert!(Path::new(recovered["old_files"].as_str().expect("a path")).is_dir(), "{recovered}");
+    for document in [salvaged, json(&refused.stdout), recovered] {
+        let findings = document["recovery"]["findings"].as_array().expect("a list");
+        let loss = findings.iter().find(|finding| finding["kind"] == "lost").expect("a loss");
+        assert_eq!(loss["description"], "photos/007 version null: its data; it is still listed");
+    }
     let mut restore = esker();
     restore.arg("restore").arg(repository.path()).arg("--data-dir").arg(restored.path());
     run(restore.arg("--identity-key").arg(data.path().join("identity.key")).arg(ACCEPT)).success();

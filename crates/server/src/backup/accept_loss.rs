@@ -8,14 +8,14 @@ use super::report::{Lost, list};
 use super::take::Cluster;
 use clap::Args;
 use esker_backup::Error;
-use esker_cli::ConnectionArgs;
 use esker_cli::format::counted;
-use esker_cli::terminal;
+use esker_cli::{ConnectionArgs, Format, FormatArgs, Report, terminal};
 use esker_index::backup::{Inventory, LossFinder};
 use esker_index::keys;
 use esker_rpc::LossStep;
 use esker_types::{BlobId, blobs_of};
 use hyper::Method;
+use serde_json::json;
 use std::collections::BTreeSet;
 
 const HELP: &str = "\
@@ -39,6 +39,8 @@ pub(crate) struct AcceptLoss {
     yes: bool,
     #[command(flatten)]
     connection: ConnectionArgs,
+    #[command(flatten)]
+    output: FormatArgs,
 }
 
 /// A blob and its length.
@@ -54,21 +56,38 @@ impl AcceptLoss {
         let step = if self.read_all { LossStep::Read } else { LossStep::Find };
         let blobs = find(&cluster, step).await.map_err(refused)?;
         let lost = users_of(&cluster, &blobs).await.map_err(refused)?;
-        terminal::answer(&list(&lost));
+        let (format, mut listed) = (self.output.format(), list(&lost));
+        if format == Format::Text {
+            terminal::answer(&std::mem::take(&mut listed));
+        }
+        let output = |text: String, recorded: &str| {
+            Report::indented(text, &json!({ "lost": lost, "recorded": recorded })).output(format)
+        };
         let new = lost.iter().filter(|lost| !lost.accepted).count() as u64;
         if new == 0 {
             let hint = if self.read_all { "" } else { " --read-all also looks for unnoticed corruption." };
-            return Ok(format!("No new loss was found.{hint}\n"));
+            return Ok(output(format!("No new loss was found.{hint}\n"), "none"));
         }
         let what = counted(new, "version or upload", "versions and uploads");
-        let confirm = || terminal::confirm("", &format!("Accept the loss of {what}?"));
-        if !self.yes && !confirm().map_err(|error| BackupError::Usage(error.to_string()))? {
-            return Err(BackupError::Refused("nothing was accepted".to_owned()));
+        let agreed = if self.yes {
+            Ok(true)
+        } else {
+            terminal::confirm(&listed, &format!("Accept the loss of {what}?"))
+        };
+        if !matches!(agreed, Ok(true)) {
+            terminal::answer(&output(String::new(), "none"));
+            return Err(match agreed {
+                Ok(_) => BackupError::Refused("nothing was accepted".to_owned()),
+                Err(error) => BackupError::Usage(error.to_string()),
+            });
         }
         let accepted = check(&cluster, LossStep::Accept, blobs.iter().copied()).await.map_err(refused)?;
         Ok(match accepted.len() == blobs.len() {
-            true => format!("Accepted the loss of {what}.\n"),
-            false => "Some of the data is readable again. Accepted the loss of the rest.\n".to_owned(),
+            true => output(format!("Accepted the loss of {what}.\n"), "all"),
+            false => output(
+                "Some of the data is readable again. Accepted the loss of the rest.\n".to_owned(),
+                "some",
+            ),
         })
     }
 }

@@ -13,7 +13,7 @@ use crate::settings::{Beginning, Settings};
 use crate::unfinished::{RESTORING, is_half_restored};
 use clap::Args;
 use esker_backup::{Catalog, Check, Error, Origin, Repository, TRANSFERS};
-use esker_cli::terminal;
+use esker_cli::{FormatArgs, terminal};
 use esker_env::{Disk, Permissions, write_atomically};
 use esker_index::backup::is_accepted_loss;
 use esker_index::keys::RowKind;
@@ -22,6 +22,7 @@ use esker_rpc::{DataLoss, Storage};
 use esker_storage::{DataDir, IndexStart};
 use esker_types::{BlobId, DataId, Fence, FormatLevel, GroupId, NodeId, NodeRole, PlacementEpoch};
 use futures::stream::{self, StreamExt as _, TryStreamExt as _};
+use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -48,7 +49,7 @@ pub(crate) struct Restore {
     #[arg(long, value_name = "NAME")]
     backup: Option<String>,
     /// Only lists the backups, oldest first
-    #[arg(long, conflicts_with_all = ["backup", "check", "json"])]
+    #[arg(long, conflicts_with_all = ["backup", "check"])]
     list: bool,
     /// Only reads the whole backup, and fails if anything is missing or damaged
     #[arg(long)]
@@ -62,9 +63,8 @@ pub(crate) struct Restore {
     /// Restores a backup that was salvaged, or that lacks data, and records the loss as accepted
     #[arg(long)]
     accept_data_loss: bool,
-    /// Prints JSON
-    #[arg(long)]
-    json: bool,
+    #[command(flatten)]
+    output: FormatArgs,
     #[command(flatten)]
     node: NodeArgs,
 }
@@ -72,14 +72,21 @@ pub(crate) struct Restore {
 impl Restore {
     pub(crate) async fn run(self) -> Result<String, BackupError> {
         let repository = self.location.open(if self.check { Check::Content } else { Check::Length }).await?;
+        let format = self.output.format();
+        let output =
+            |text: String, document: Value| esker_cli::Report::indented(text, &document).output(format);
         if self.list {
-            return Ok(repository.names().await?.into_iter().map(|name| name + "\n").collect());
+            let names = repository.names().await?;
+            let backups: Vec<_> = names.iter().map(|name| json!({ "name": name })).collect();
+            return Ok(output(
+                names.into_iter().map(|name| name + "\n").collect(),
+                json!({ "backups": backups }),
+            ));
         }
         let catalog = choose(&repository, self.backup).await?;
         let report = async |missing| Report::new(&catalog).with_missing(&repository, &catalog, missing).await;
-        let render = |report: &Report, conclusion: &str| {
-            report.render(self.json) + if self.json { "" } else { conclusion }
-        };
+        let render =
+            |report: &Report, conclusion: &str| output(format!("{report}{conclusion}"), json!(report));
         let key = match self.identity_key.as_deref() {
             None if self.check || self.without_identity_key => None,
             path => keys::read_identity_key(&catalog, path)?,

@@ -4,7 +4,7 @@
 //! they had. So the operator sees what is missing before deciding, and a lost node that turns up can do no harm.
 
 use super::location::Location;
-use super::recover::Rebuilt;
+use super::recover::{Rebuilt, RecoveryReport};
 use super::report::Report;
 use super::{BackupError, NodeArgs, keys};
 use crate::backup_service::read_whole;
@@ -13,6 +13,7 @@ use crate::start_error::StartError;
 use async_trait::async_trait;
 use clap::Args;
 use esker_backup::{BlobSource, Check, Copied, Error, IndexWriter, Origin, Repository};
+use esker_cli::FormatArgs;
 use esker_cli::format::bytes;
 use esker_metadata::RowBatches;
 use esker_rpc::Storage;
@@ -20,6 +21,7 @@ use esker_storage::{DataDir, IndexStart};
 use esker_types::{BlobId, ByteRange, ClusterId, GroupId, NodeRole};
 use futures::TryStreamExt as _;
 use hyper::body::Bytes;
+use serde_json::json;
 use std::collections::BTreeMap;
 
 const BLOBS_PER_PAGE: usize = 1000;
@@ -38,6 +40,8 @@ Example:
 pub(crate) struct Salvage {
     #[command(flatten)]
     location: Location,
+    #[command(flatten)]
+    output: FormatArgs,
     #[command(flatten)]
     node: NodeArgs,
 }
@@ -67,27 +71,53 @@ impl Salvage {
                 opened => Some(opened?),
             },
         };
-        let mut text = String::new();
+        let (mut saved, format) = (Salvaged::default(), self.output.format());
         let Some(Opened { engine, wal, storage, .. }) = opened else {
             let rebuilt = Rebuilt::make(&settings, &world, &dir, BTreeMap::new()).await?;
             if let Some(storage) = &rebuilt.storage {
-                text = copy_blobs(&**storage, &repository).await?;
+                saved.data = Some(copy_blobs(&**storage, &repository).await?);
             }
             let rows = esker_metadata::export_rows(rebuilt.seed.rows()?);
-            text +=
-                &(rebuilt.report() + &copy_index(rebuilt.recovery.last, rows, cluster, &repository).await?);
+            saved.recovery = Some(rebuilt.report());
+            saved.backup = Some(copy_index(rebuilt.recovery.last, rows, cluster, &repository).await?);
             rebuilt.discard(&world).await?;
-            return Ok(text + NEXT);
+            return Ok(saved.report().output(format));
         };
         if let Some(storage) = storage {
-            text = copy_blobs(&*storage, &repository).await?;
+            saved.data = Some(copy_blobs(&*storage, &repository).await?);
             storage.close().await?;
         }
         if let Some((engine, wal)) = engine.zip(wal) {
             let (last, rows) = esker_metadata::salvage(engine, wal, GroupId::DIRECTORY)?;
-            text += &copy_index(last, rows, cluster, &repository).await?;
+            saved.backup = Some(copy_index(last, rows, cluster, &repository).await?);
         }
-        Ok(text + NEXT)
+        Ok(saved.report().output(format))
+    }
+}
+
+/// What was saved. A node has only the parts of its roles.
+#[derive(Default)]
+struct Salvaged {
+    data: Option<Copied>,
+    /// What rebuilding a corrupt index found.
+    recovery: Option<RecoveryReport>,
+    backup: Option<Report>,
+}
+
+impl Salvaged {
+    fn report(&self) -> esker_cli::Report {
+        let Salvaged { data, recovery, backup } = self;
+        let mut text = String::new();
+        text.extend(data.iter().map(|data| {
+            format!("Copied {} of this node's {} of data.\n", bytes(data.new_bytes), bytes(data.bytes))
+        }));
+        text.extend(recovery.iter().map(ToString::to_string));
+        text.extend(backup.iter().map(ToString::to_string));
+        let data = data.as_ref().map(|data| json!({ "bytes": data.bytes, "new_bytes": data.new_bytes }));
+        esker_cli::Report::indented(
+            text + NEXT,
+            &json!({ "data": data, "recovery": recovery, "backup": backup }),
+        )
     }
 }
 
@@ -97,18 +127,18 @@ async fn copy_index(
     mut batches: RowBatches,
     cluster: ClusterId,
     repository: &Repository,
-) -> Result<String, BackupError> {
+) -> Result<Report, BackupError> {
     let mut writer = IndexWriter::new(repository, keys::is_key_row);
     while let Some(rows) = batches.try_next().await? {
         writer.add(rows).await?;
     }
     let (catalog, _) = writer.finish(cluster, Origin::Salvaged { term, index }).await?;
     repository.commit(&catalog).await?;
-    Ok(Report::new(&catalog).to_string())
+    Ok(Report::new(&catalog))
 }
 
 /// Copies all blobs, in use or not: the index that is restored may be another node's.
-async fn copy_blobs(storage: &dyn Storage, repository: &Repository) -> Result<String, BackupError> {
+async fn copy_blobs(storage: &dyn Storage, repository: &Repository) -> Result<Copied, BackupError> {
     let (mut copied, mut after) = (Copied::default(), None);
     loop {
         let page = storage.list(None, after, BLOBS_PER_PAGE).await?;
@@ -117,8 +147,7 @@ async fn copy_blobs(storage: &dyn Storage, repository: &Repository) -> Result<St
         after = page.next;
         if after.is_none() {
             repository.sync().await?;
-            let (new, all) = (bytes(copied.new_bytes), bytes(copied.bytes));
-            return Ok(format!("Copied {new} of this node's {all} of data.\n"));
+            return Ok(copied);
         }
     }
 }

@@ -16,8 +16,8 @@ All commands of `esker`. `cargo xtask docs` writes this page from the program's 
   refuses a prefix. End a prefix with `/` to select one folder.
 - **`--json`** prints the result as one JSON document on standard output; `esker diff` prints one line for each difference.
   Prompts, progress and errors go to standard error. A command that fails prints a document only if it has a result, such as
-  the keys that an undo skipped. Later releases only add members. The commands from `admin` to `lifecycle` all take it; the
-  others list it if they do.
+  the keys that an undo skipped. Later releases only add members. Every command takes it, except `server`,
+  `completions` and `bench`, whose `--json` names a file.
 - **`--yes`** skips the confirmation, and is required without a terminal. **`--detach`** returns once a job has started.
 - **Exit codes** are 0 done, 1 refused or failed, 2 wrong usage, 3 no answer. `esker admin` adds 4 for a wrong secret or
   cluster, and 5 for an unknown node. Commands that differ say so in their help.
@@ -108,4 +108,23 @@ fn the_page_of_commands_is_what_the_program_takes() {
 #[test]
 fn the_command_line_is_consistent() {
     crate::command().debug_assert();
+}
+
+/// Commands without a result to print. `bench` was released with `--json FILE`, and `bench report` reads such files.
+const WITHOUT_JSON: [&str; 5] = ["server", "completions", "man", "kubernetes", "bench"];
+
+fn lacks_json(command: &Command) -> bool {
+    let is_flag = |arg: &Arg| arg.get_long() == Some("json") && !arg.get_action().takes_values();
+    let mut below = command.get_subcommands().filter(|below| below.get_name() != "help");
+    (!command.is_subcommand_required_set() && !command.get_arguments().any(is_flag)) || below.any(lacks_json)
+}
+
+#[test]
+fn every_command_with_a_result_takes_json() {
+    let mut all = crate::command();
+    // Hands global flags down to subcommands.
+    all.build();
+    for command in all.get_subcommands().filter(|command| command.get_name() != "help") {
+        assert_eq!(lacks_json(command), WITHOUT_JSON.contains(&command.get_name()), "{command}");
+    }
 }

@@ -5,6 +5,7 @@ mod report;
 mod swap;
 
 pub(super) use rebuild::Rebuilt;
+pub(super) use report::RecoveryReport;
 
 use super::{BackupError, NodeArgs};
 use crate::address_book::AddressBook;
@@ -12,9 +13,11 @@ use crate::open_stores::{self, World};
 use crate::start_error::StartError;
 use crate::unfinished::is_half_recovered;
 use clap::Args;
-use esker_cli::terminal;
+use esker_cli::{Format, FormatArgs, Report, terminal};
 use esker_storage::DataDir;
 use esker_types::{BucketId, BucketName, FormatLevel};
+use serde_json::json;
+use std::path::Path;
 
 const HELP: &str = "\
 For a stopped node that is not part of a cluster. It takes the same settings as `esker server`. It builds a new index from \
@@ -40,6 +43,8 @@ pub(crate) struct Recover {
     #[arg(long, value_name = "ID=NAME", value_parser = parse_name)]
     name_bucket: Vec<(BucketId, BucketName)>,
     #[command(flatten)]
+    output: FormatArgs,
+    #[command(flatten)]
     node: NodeArgs,
 }
 
@@ -53,14 +58,14 @@ impl Recover {
     pub(crate) async fn run(self) -> Result<String, BackupError> {
         esker_env::write_privately();
         let (settings, world) = (self.node.load()?, World::real());
-        let (disk, path) = (&*world.disk, &settings.data_dirs.system);
+        let (disk, path, format) = (&*world.disk, &settings.data_dirs.system, self.output.format());
         if !DataDir::has_data(disk, path)? {
             return Err(BackupError::Usage(format!("there is no node's data in {}", path.display())));
         }
         swap::check_owner(path)?;
         let dir = open_stores::data_dir(&settings, &world)?;
         if is_half_recovered(disk, path)? {
-            return swap::finish(&world, path);
+            return Ok(result(path, None, Some(&swap::finish(&world, path)?)).output(format));
         }
         let others = AddressBook::open(world.disk.clone(), path, settings.cluster.seeds());
         if !others.map_err(StartError::from)?.all().is_empty() {
@@ -74,7 +79,7 @@ impl Recover {
             Some(IN_CLUSTER.to_owned())
         } else if let Some((id, name)) = unused {
             Some(format!("nothing was changed: bucket {} has not lost its name, or {name} is taken", id.0))
-        } else if rebuilt.has_losses() && !self.accept_data_loss {
+        } else if report.has_losses && !self.accept_data_loss {
             Some(
                 "nothing was changed, because data may be lost. To go ahead, pass --accept-data-loss"
                     .to_owned(),
@@ -82,8 +87,11 @@ impl Recover {
         } else {
             None
         };
-        terminal::answer(&report);
+        if format == Format::Text {
+            terminal::answer(&report.to_string());
+        }
         if let Some(refusal) = refusal {
+            terminal::answer(&result(path, Some(&report), None).output(format));
             rebuilt.discard(&world).await?;
             return Err(BackupError::Refused(refusal));
         }
@@ -91,7 +99,22 @@ impl Recover {
         // First, so that an older release never meets what it can't read.
         dir.mark_level(disk, FormatLevel::NEWEST)?;
         let folder = rebuilt.install(&world, &dir, address.unwrap_or_default()).await?;
-        swap::begin(disk, &folder, &report)?;
-        swap::finish(&world, path)
+        swap::begin(disk, &folder, &report.to_string())?;
+        Ok(result(path, Some(&report), Some(&swap::finish(&world, path)?)).output(format))
     }
+}
+
+/// The text leaves out the report, which is printed before anything is changed. A run that only finishes an interrupted recovery
+/// has none. `kept` has the old files, once they are replaced.
+fn result(data_dir: &Path, report: Option<&RecoveryReport>, kept: Option<&Path>) -> Report {
+    let kept = kept.map(|kept| kept.display().to_string());
+    let text = kept.as_ref().map(|kept| {
+        format!(
+            "Recovered {}. Start the node with `esker server` and the same settings.\nThe report and the old index and log are \
+             in {kept}; delete it when you no longer need them.\n",
+            data_dir.display()
+        )
+    });
+    let document = json!({ "recovered": kept.is_some(), "recovery": report, "old_files": kept });
+    Report::indented(text.unwrap_or_default(), &document)
 }

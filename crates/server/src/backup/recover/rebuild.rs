@@ -1,6 +1,6 @@
 //! Builds a new index beside a corrupt one.
 
-use super::report;
+use super::report::RecoveryReport;
 use super::swap::{BUILDING, NEW};
 use crate::backup::BackupError;
 use crate::open_stores::{self, Words, World};
@@ -107,12 +107,8 @@ impl Rebuilt {
         Ok(Rebuilt { seed, recovery, storage, findings, engine, folder })
     }
 
-    pub(in crate::backup) fn report(&self) -> String {
-        report::render(&self.recovery, &self.findings)
-    }
-
-    pub(super) fn has_losses(&self) -> bool {
-        self.recovery.may_lack_changes() || !self.findings.is_empty()
+    pub(in crate::backup) fn report(&self) -> RecoveryReport {
+        RecoveryReport::new(&self.recovery, &self.findings)
     }
 
     pub(super) fn has_named(&self, id: BucketId, name: &BucketName) -> bool {

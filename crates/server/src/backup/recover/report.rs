@@ -6,27 +6,67 @@ use esker_index::repair::{Finding, Subject};
 use esker_metadata::Recovery;
 use esker_s3::printable::printable;
 use esker_s3::times::format_iso8601;
+use serde::Serialize;
+use std::fmt;
 
 const CHECK: &str = "Check the locks, policies and access keys that you changed then";
 
-pub(super) fn render(recovery: &Recovery, findings: &[Finding]) -> String {
-    let mut lines: Vec<String> =
-        recovery.corrupt_files.iter().map(|file| format!("corrupt: {}", file.display())).collect();
-    if recovery.lacks_manifest {
-        lines.push(
-            "in doubt: a manifest of the index is corrupt or missing, so every table in its directory was read. Nothing is lost \
-             unless tables are missing, too. If the node crashed, check that nothing you deleted is back"
-                .to_owned(),
-        );
+/// The report, as `--json` shows it. Fields are only ever added.
+#[derive(Serialize)]
+pub(in crate::backup) struct RecoveryReport {
+    findings: Vec<Line>,
+    pub(super) has_losses: bool,
+    last_change: String,
+}
+
+#[derive(Serialize)]
+struct Line {
+    /// `corrupt`, `lost`, `in doubt`, `changed` or `found`.
+    kind: String,
+    description: String,
+}
+
+impl Line {
+    /// Reads `KIND: DESCRIPTION`.
+    fn new(text: &str) -> Line {
+        let (kind, description) = text.split_once(": ").unwrap_or(("in doubt", text));
+        Line { kind: kind.to_owned(), description: description.to_owned() }
     }
-    lines.extend(lost_changes(recovery));
-    lines.extend(findings.iter().map(line));
-    let time = format_iso8601(recovery.time);
-    lines.push(match recovery.may_lack_changes() || !findings.is_empty() {
-        true => format!("Everything else is recovered, up to the last change at {time}."),
-        false => format!("Nothing is lost. The last change was at {time}."),
-    });
-    lines.join("\n") + "\n"
+}
+
+impl RecoveryReport {
+    pub(super) fn new(recovery: &Recovery, findings: &[Finding]) -> RecoveryReport {
+        let mut lines: Vec<String> =
+            recovery.corrupt_files.iter().map(|file| format!("corrupt: {}", file.display())).collect();
+        if recovery.lacks_manifest {
+            lines.push(
+                "in doubt: a manifest of the index is corrupt or missing, so every table in its directory was read. Nothing is lost \
+                 unless tables are missing, too. If the node crashed, check that nothing you deleted is back"
+                    .to_owned(),
+            );
+        }
+        lines.extend(lost_changes(recovery));
+        lines.extend(findings.iter().map(line));
+        RecoveryReport {
+            findings: lines.iter().map(|text| Line::new(text)).collect(),
+            has_losses: recovery.may_lack_changes() || !findings.is_empty(),
+            last_change: format_iso8601(recovery.time),
+        }
+    }
+}
+
+impl fmt::Display for RecoveryReport {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        for Line { kind, description } in &self.findings {
+            writeln!(f, "{kind}: {description}")?;
+        }
+        match self.has_losses {
+            true => {
+                writeln!(f, "Everything else is recovered, up to the last change at {}.", self.last_change)
+            }
+            false => writeln!(f, "Nothing is lost. The last change was at {}.", self.last_change),
+        }
+    }
 }
 
 fn lost_changes(recovery: &Recovery) -> Vec<String> {

@@ -9,7 +9,7 @@ use crate::unfinished::RECOVERED;
 use esker_env::{Disk, DiskResult, Permissions, write_atomically};
 use esker_s3::times::format_amz_date;
 use std::os::unix::fs::MetadataExt as _;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 pub(super) const BUILDING: &str = "recovering";
 pub(super) const NEW: &str = "new";
@@ -34,8 +34,8 @@ pub(super) fn begin(disk: &dyn Disk, building: &Path, report: &str) -> DiskResul
     rename(disk, building, &building.with_file_name(RECOVERED))
 }
 
-/// Swaps the files of a committed recovery, and says what comes next.
-pub(super) fn finish(world: &World, data_dir: &Path) -> Result<String, BackupError> {
+/// Swaps the files of a committed recovery. Returns the directory that keeps the old ones.
+pub(super) fn finish(world: &World, data_dir: &Path) -> Result<PathBuf, BackupError> {
     let (disk, folder) = (&*world.disk, data_dir.join(RECOVERED));
     let keep = |name: &str| match disk.metadata(&data_dir.join(name))? {
         Some(_) => rename(disk, &data_dir.join(name), &folder.join(name)),
@@ -55,12 +55,7 @@ pub(super) fn finish(world: &World, data_dir: &Path) -> Result<String, BackupErr
         kept.as_mut_os_string().push("+");
     }
     rename(disk, &folder, &kept)?;
-    Ok(format!(
-        "Recovered {}. Start the node with `esker server` and the same settings.\nThe report and the old index and log are in \
-         {}; delete it when you no longer need them.\n",
-        data_dir.display(),
-        kept.display()
-    ))
+    Ok(kept)
 }
 
 fn rename(disk: &dyn Disk, from: &Path, to: &Path) -> DiskResult<()> {
