@@ -48,7 +48,7 @@ pub(crate) fn explicit(text: &str) -> Result<Location, String> {
 
 /// Parses the argument of a command that acts on a whole bucket. Ignoring a prefix would widen what the user asked for.
 pub(crate) fn whole_bucket(text: &str) -> Result<String, String> {
-    match explicit(text)? {
+    match text.parse()? {
         Location { bucket, prefix } if prefix.is_empty() => Ok(bucket),
         _ => Err("this command acts on a whole bucket, and takes no prefix".to_owned()),
     }
@@ -91,7 +91,7 @@ mod tests {
             ("photos//s3://x", "/s3://x"),
         ] {
             assert_eq!(text.parse(), Ok(Location { bucket: "photos".to_owned(), prefix: prefix.to_owned() }));
-            assert_eq!(whole_bucket(text).is_ok(), text == "photos", "{text}");
+            assert_eq!(whole_bucket(text).is_ok(), prefix.is_empty(), "{text}");
         }
         for text in ["", "s3://", "/photos", "s3:///photos"] {
             assert!(text.parse::<Location>().is_err(), "{text}");

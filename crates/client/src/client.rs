@@ -151,13 +151,18 @@ impl Client {
         let (endpoint, region) = (self.endpoint.clone(), self.region.clone());
         let mut route = Route { endpoint, target: request.target.clone(), region, redirects: 0 };
         let mut pauses = self.policy.pauses_millis.iter().copied().map(Duration::from_millis);
+        let mut is_in_doubt = false;
         loop {
             let begun = Instant::now();
             let prepared = self.prepare(&mut request, &route, &payload).await?;
             // Fetching keys has deadlines of its own, and may wait for a password.
             deadline += begun.elapsed();
             let attempt = timeout_at(deadline, self.attempt(prepared, &request, reading)).await;
-            let attempt = attempt.unwrap_or_else(|_| Err(timed_out()));
+            let mut attempt = attempt.unwrap_or_else(|_| Err(timed_out()));
+            if is_in_doubt && let Ok(outcome) = &mut attempt {
+                outcome.refusal.take_if(|refusal| request.done_code == Some(refusal.code.as_str()));
+            }
+            is_in_doubt |= may_have_taken_effect(&attempt);
             let (should_retry, pause_min) = match &attempt {
                 Ok(Outcome { refusal: None, .. }) => (false, Duration::ZERO),
                 Ok(Outcome { reply, .. }) if can_resend && self.follow(reply, &mut route) => continue,
@@ -267,6 +272,16 @@ impl fmt::Debug for Client {
 impl Outcome {
     fn success(self) -> Result<Response<Body>, Error> {
         self.refusal.map_or(Ok(self.reply), |refusal| Err(Error::Refused(refusal)))
+    }
+}
+
+/// Whether a failed attempt leaves it open if the server carried out the request.
+fn may_have_taken_effect(attempt: &Result<Outcome, TransportError>) -> bool {
+    match attempt {
+        Ok(Outcome { refusal: Some(refusal), .. }) => {
+            refusal.status.is_server_error() && refusal.code != "SlowDown"
+        }
+        attempt => matches!(attempt, Err(TransportError::Interrupted(_))),
     }
 }
 

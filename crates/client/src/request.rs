@@ -28,6 +28,7 @@ pub struct Request {
     pub(crate) body: Body,
     pub(crate) service: Service,
     declared_repeatable: bool,
+    pub(crate) done_code: Option<&'static str>,
     pub(crate) timeout: Option<Duration>,
     pub(crate) reply_bytes_max: usize,
 }
@@ -44,6 +45,7 @@ impl Request {
             body: Body::default(),
             service: Service::S3,
             declared_repeatable: false,
+            done_code: None,
             timeout: None,
             reply_bytes_max: REPLY_BYTES_MAX,
         }
@@ -114,6 +116,12 @@ impl Request {
     /// Declares that a POST or a conditional write is safe to repeat after it may have taken effect.
     pub fn repeatable(self) -> Request {
         Request { declared_repeatable: true, ..self }
+    }
+
+    /// Names the error that a retry gets if an earlier attempt took effect. After an attempt with an unknown outcome, it counts
+    /// as success.
+    pub fn done_if_retry_gets(self, code: &'static str) -> Request {
+        Request { done_code: Some(code), ..self }
     }
 
     /// Replaces both deadlines of the client's [`Policy`](crate::Policy), for a call that the server takes long to answer.

@@ -329,6 +329,9 @@ fn all_spellings_of_a_location_mean_the_same() {
     ] {
         assert_eq!(output(line, "photos"), output(line, "s3://photos"), "{line}");
     }
+    for line in ["usage @", "history @", "bucket quota @", "job list --bucket @"] {
+        assert_eq!(output(line, "photos"), output(line, "s3://photos/"), "{line}");
+    }
     for line in [
         "bucket empty photos/keep/ --prefix keep/ --yes",
         "bucket publish photos/keep/ --prefix logs/",

@@ -56,7 +56,7 @@ async fn a_prefix_without_its_slash_names_the_neighbours_before_anything_changes
     assert_eq!(bucket.rows().await.len(), 4);
 
     let emptied = esker_aws(&*server, &["bucket", "empty", name, "--prefix", "logs", "--yes"]).success();
-    assert_eq!(emptied, format!("3 versions of {name} removed\n"));
+    assert_eq!(emptied, format!("3 versions of {name}/logs removed\n"));
     let uploads = send(&*server, Request::new("GET", &format!("/{name}?uploads"))).expect_status(200);
     assert_eq!(uploads.elements("Key"), Vec::<String>::new());
 }

@@ -5,7 +5,7 @@ mod public;
 
 use crate::context::Context;
 use crate::format::{bytes, counted};
-use crate::location::{Location, LocationArgs, whole_bucket};
+use crate::location::{Location, LocationArgs, explicit, whole_bucket};
 use crate::report::Report;
 use crate::usage::{self, Wanted};
 use crate::{Error, job, terminal};
@@ -31,7 +31,7 @@ pub(crate) enum BucketCommand {
     /// Removes a bucket
     Remove {
         /// The bucket
-        #[arg(value_parser = whole_bucket)]
+        #[arg(value_parser = bucket_to_remove)]
         bucket: String,
         /// Also removes all versions and delete markers in it, except for locked ones
         #[arg(long)]
@@ -60,6 +60,10 @@ pub(crate) enum BucketCommand {
         #[arg(value_name = "SIZE", value_parser = Wanted::parse)]
         quota: Option<Wanted>,
     },
+}
+
+fn bucket_to_remove(text: &str) -> Result<String, String> {
+    explicit(text).and_then(|_| whole_bucket(text))
 }
 
 /// Carries out `esker bucket`.
@@ -94,7 +98,8 @@ pub(crate) async fn run(cx: &Context, command: BucketCommand) -> Result<Report, 
                 return Ok(job::detached(&job));
             }
             emptied.empty(client).await?;
-            Ok(emptied.report(&format!("{} of {} removed\n", emptied.versions(), emptied.location.bucket)))
+            let location = emptied.location.to_string();
+            Ok(emptied.report(&format!("{} of {} removed\n", emptied.versions(), printable(&location))))
         }
         BucketCommand::Quota { bucket, quota } => {
             usage::limit(client, &bucket, quota.unwrap_or(Wanted::Shown)).await
@@ -106,7 +111,7 @@ const UNCHANGED: &str = "nothing was removed\n";
 
 /// Removes an empty bucket.
 async fn remove(client: &Client, bucket: &str) -> Result<(), Error> {
-    match client.send(Request::bucket(Method::DELETE, bucket)).await {
+    match client.send(Request::bucket(Method::DELETE, bucket).done_if_retry_gets("NoSuchBucket")).await {
         Ok(_) => Ok(()),
         Err(error) if error.is("BucketNotEmpty") => Err(Error::Failed(format!(
             "{bucket} holds versions or delete markers; --with-all-versions removes them, too (BucketNotEmpty)"

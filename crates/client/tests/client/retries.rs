@@ -69,6 +69,7 @@ fn request(kind: &str) -> Request {
         "conditional PUT" => put.header("if-none-match", "*"),
         "streamed PUT" => put.stream(Body::stream(Body::from(Bytes::from("once")))),
         "repeatable POST" => Request::new(Method::POST, "/").repeatable(),
+        "DELETE once" => Request::new(Method::DELETE, "/").done_if_retry_gets("NoSuchBucket"),
         method => Request::new(method.parse().unwrap(), "/"),
     }
 }
@@ -91,6 +92,11 @@ async fn only_what_is_safe_and_can_help_is_retried() {
         ("repeatable POST", "reset", 2, true),
         ("conditional PUT", "reset", 1, false),
         ("streamed PUT", "not-sent", 1, false),
+        ("DELETE once", "reset 404NoSuchBucket", 2, true),
+        ("DELETE once", "503ServiceUnavailable not-sent 404NoSuchBucket", 3, true),
+        ("DELETE once", "404NoSuchBucket", 1, false),
+        ("DELETE once", "not-sent 503SlowDown 404NoSuchBucket", 3, false),
+        ("DELETE once", "reset 409BucketNotEmpty", 2, false),
     ] {
         let (client, script) = scripted(words);
         let outcome = client.send(request(kind)).await;
