@@ -57,7 +57,14 @@ async fn encrypting_a_bucket_survives_a_killed_terminal_and_a_killed_node() {
     let begun = begun.unwrap_or_else(|why| panic!("{why}"));
     server.restart();
 
-    let done = json(root(&server, &format!("job watch {} --json", begun["id"].as_str().expect("an id"))));
+    let id = begun["id"].as_str().expect("an id");
+    let again = |flags: &str| root(&server, &format!("admin key encrypt {name}{flags}"));
+    root(&server, &format!("job pause {id}")).success();
+    assert!(again("").failure().contains(&format!("esker job resume {id}")));
+    root(&server, &format!("job resume {id}")).success();
+    assert_eq!(again(" --detach").success().trim_end(), id, "no second job is started");
+
+    let done = json(root(&server, &format!("job watch {id} --json")));
     assert!(done["state"] == "done" && done["changed"] == OBJECTS && done["failed"] == 0, "{done}");
     assert!(metric(&server, "esker_jobs_steps_total{kind=\"encrypt\"}") > 0, "it ended before the kill");
     assert_eq!(json(root(&server, "admin key list --json"))["keys"][0]["envelopes"], OBJECTS);
@@ -110,4 +117,7 @@ async fn the_list_has_every_kind_and_a_limited_user_has_only_their_own() {
     assert!(["encrypt", "rewrap", "garbage"].iter().all(|kind| !kinds.contains(&&(*kind).into())), "{jobs}");
     let encrypt = list.split_whitespace().find(|word| word.starts_with("encrypt:")).expect("it is listed");
     assert!(anna(&format!("job cancel {encrypt}")).failure().contains("no such job"));
+    for line in [format!("admin key encrypt {name}"), "admin key rewrap".to_owned()] {
+        assert_eq!([anna(&line).code, anna(&format!("{line} --detach")).code], [Some(4); 2], "{line}");
+    }
 }

@@ -1,7 +1,7 @@
 //! `esker admin key`: the keys that encrypt stored data.
 
 use super::s3_port::{self, S3Port, question};
-use super::{ClusterAccess, read};
+use super::{ClusterAccess, control_error, read};
 use crate::format::table;
 use crate::location::whole_bucket;
 use crate::report::Report;
@@ -73,6 +73,21 @@ pub(super) async fn run(reach: ClusterAccess, command: KeyCommand) -> Result<Rep
         return new_line(name);
     }
     let port = reach.gateway()?;
+    carry_out(&port, command).await.map_err(|error| with_admin_code(&port.0.endpoint(), error))
+}
+
+/// Gives the errors of jobs the exit codes that `esker admin` has for the same replies.
+fn with_admin_code(endpoint: &str, error: Error) -> Error {
+    match error {
+        Error::Refused(refusal) => control_error(endpoint, s3_port::refused(refusal)),
+        Error::WithHint { error, hint } => {
+            Error::WithHint { error: Box::new(with_admin_code(endpoint, *error)), hint }
+        }
+        error => error,
+    }
+}
+
+async fn carry_out(port: &S3Port, command: KeyCommand) -> Result<Report, Error> {
     let changed = match command {
         KeyCommand::New { .. } | KeyCommand::List => None,
         KeyCommand::Activate { name } => {
@@ -86,16 +101,21 @@ pub(super) async fn run(reach: ClusterAccess, command: KeyCommand) -> Result<Rep
             };
             match job::start(&port.0, "rewrap", &given, detach).await? {
                 Some(job) if detach => return Ok(job::detached(&job)),
-                Some(job) => Some(as_job(&port, job).await?),
-                None => Some(all_steps(&port, step).await?),
+                Some(job) => Some(as_job(port, job).await?),
+                None => Some(all_steps(port, step).await?),
             }
         }
         KeyCommand::Encrypt { bucket, detach } => {
             let step = || s3_port::command("EncryptBucket").query("bucket", &bucket).timeout(ENCRYPT_LIMIT);
-            match job::start(&port.0, "encrypt", &[("bucket", &bucket)], detach).await? {
+            // New versions are encrypted anyway, so a second job would only repeat the first one.
+            let job = match job::join(&port.0, "encrypt", &bucket).await? {
+                None => job::start(&port.0, "encrypt", &[("bucket", &bucket)], detach).await?,
+                running => running,
+            };
+            match job {
                 Some(job) if detach => return Ok(job::detached(&job)),
-                Some(job) => Some(as_job(&port, job).await?),
-                None => Some(all_steps(&port, step).await?),
+                Some(job) => Some(as_job(port, job).await?),
+                None => Some(all_steps(port, step).await?),
             }
         }
     };

@@ -32,7 +32,7 @@ impl S3Port {
     }
 }
 
-fn refused(Refusal { status, code, message }: Refusal) -> ControlError {
+pub(super) fn refused(Refusal { status, code, message }: Refusal) -> ControlError {
     match (status, code.as_str()) {
         (StatusCode::FORBIDDEN, _) => ControlError::Denied(message),
         (StatusCode::SERVICE_UNAVAILABLE, _) => ControlError::Unavailable(message),

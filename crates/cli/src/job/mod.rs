@@ -126,6 +126,22 @@ pub(crate) async fn start(
     Ok(job)
 }
 
+/// The job of this kind that already runs in a bucket, if the caller can see one.
+///
+/// # Errors
+/// There is one, but it is paused.
+pub(crate) async fn join(client: &Client, kind: &str, bucket: &str) -> Result<Option<Job>, Error> {
+    // Starting a job reports whatever keeps this from working.
+    let jobs = read_all(client, Some(bucket), false).await.unwrap_or_default().jobs;
+    let Some(job) =
+        jobs.into_iter().filter(|job| job.kind == kind).min_by_key(|job| job.state != JobStatus::Running)
+    else {
+        return Ok(None);
+    };
+    terminal::note(&format!("esker: {bucket} already has the job {}, so no other is started", job.id));
+    if job.state == JobStatus::Running { Ok(Some(job)) } else { Err(unfinished(&job)) }
+}
+
 /// Whether the reply proves that no job started, and that asking again would not help: an earlier release, another store, an
 /// unfinished upgrade, a caller without the job's permissions, or a full disk, which emptying a bucket is the remedy for.
 fn allows_fallback(error: &esker_client::Error) -> bool {
@@ -188,7 +204,7 @@ fn unfinished(job: &Job) -> Error {
     Error::Failed(message)
 }
 
-async fn list(client: &Client, bucket: Option<&str>, with_ended: bool) -> Result<Report, Error> {
+async fn read_all(client: &Client, bucket: Option<&str>, with_ended: bool) -> Result<JobPage, Error> {
     let mut all = client.jobs(bucket, with_ended, None).await?;
     while let Some(after) = all.next {
         let JobPage { jobs, next } = client.jobs(bucket, with_ended, Some(&after)).await?;
@@ -196,6 +212,11 @@ async fn list(client: &Client, bucket: Option<&str>, with_ended: bool) -> Result
         all.next = next;
     }
     all.sort();
+    Ok(all)
+}
+
+async fn list(client: &Client, bucket: Option<&str>, with_ended: bool) -> Result<Report, Error> {
+    let all = read_all(client, bucket, with_ended).await?;
     let mut rows = table(&["JOB", "STATE", "CHANGED", "FAILED", "REMAINING", "STARTED", "SUBJECT"]);
     align_right(&mut rows, &[2, 3, 4]);
     for job in &all.jobs {
