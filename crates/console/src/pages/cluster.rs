@@ -8,105 +8,20 @@ use crate::url::Url;
 use crate::view::format::{bytes, count};
 use crate::view::layout::Page;
 use crate::view::{self, Tone, badge, card, chart};
+use esker_client::api::cluster::status::{Data, DataDir, Margin, Node, Redundancy, Status};
 use maud::{Markup, html};
-use serde::Deserialize;
 
-/// A node that has been silent for longer is shown as not answering.
-const SILENT_SECONDS_MAX: f64 = 5.0;
-
-#[derive(Default, Deserialize)]
-#[serde(default)]
-struct Status {
-    version: String,
-    redundancy: Option<Redundancy>,
-    warnings: Vec<String>,
-    problems: Vec<String>,
-    buckets_without_versioning: Vec<String>,
-    nodes: Vec<Node>,
-    groups: Vec<Group>,
-    data: Data,
+/// A node on its own has no address.
+fn name(node: &Node) -> &str {
+    if node.address.is_empty() { "This node" } else { &node.address }
 }
 
-#[derive(Default, Deserialize)]
-#[serde(default)]
-struct Redundancy {
-    copies: u64,
-    metadata_copies: u64,
-    without_outage: Option<Margin>,
-    without_data_loss: Option<Margin>,
-    usable_bytes: u64,
-    incomplete_groups: u64,
-}
-
-#[derive(Clone, Copy, Deserialize)]
-struct Margin {
-    disks: u64,
-    hosts: u64,
-}
-
-#[derive(Default, Deserialize)]
-#[serde(default)]
-struct Node {
-    id: String,
-    address: String,
-    state: String,
-    roles: Vec<String>,
-    zone: String,
-    silent_seconds: Option<f64>,
-    disk: Option<Storage>,
-}
-
-#[derive(Default, Deserialize)]
-#[serde(default)]
-struct Storage {
-    data_dirs: Vec<Disk>,
-}
-
-#[derive(Default, Deserialize)]
-#[serde(default)]
-struct Disk {
-    path: String,
-    state: String,
-    reason: String,
-    capacity_bytes: u64,
-    free_bytes: u64,
-}
-
-#[derive(Default, Deserialize)]
-#[serde(default)]
-struct Group {
-    group: u16,
-    quorum: bool,
-    leader: Option<String>,
-    voters: Vec<String>,
-    applied_index: Option<u64>,
-}
-
-#[derive(Default, Deserialize)]
-#[serde(default)]
-struct Data {
-    placement_groups: u64,
-    moving: u64,
-    to_move: u64,
-}
-
-impl Node {
-    /// A node on its own has no address.
-    fn name(&self) -> &str {
-        if self.address.is_empty() { "This node" } else { &self.address }
-    }
-
-    fn is_silent(&self) -> bool {
-        self.silent_seconds.is_some_and(|seconds| seconds >= SILENT_SECONDS_MAX)
-    }
-
-    fn badge(&self) -> Markup {
-        match self.state.as_str() {
-            "lost" => badge(Tone::Bad, "Lost"),
-            _ if self.is_silent() => badge(Tone::Bad, "Not answering"),
-            "draining" => badge(Tone::Warning, "Draining"),
-            _ => badge(Tone::Good, "Active"),
-        }
+fn node_badge(node: &Node) -> Markup {
+    match node.state.as_str() {
+        "lost" => badge(Tone::Bad, "Lost"),
+        _ if node.is_silent() => badge(Tone::Bad, "Not answering"),
+        "draining" => badge(Tone::Warning, "Draining"),
+        _ => badge(Tone::Good, "Active"),
     }
 }
 
@@ -120,12 +35,12 @@ async fn status(cx: &Context<'_>) -> Result<Status> {
 /// The ids and names of the nodes that take part.
 pub(super) async fn node_names(cx: &Context<'_>) -> Result<Vec<(String, String)>> {
     let nodes = status(cx).await?.nodes.into_iter().filter(|node| node.state != "lost");
-    Ok(nodes.map(|node| (node.id.clone(), node.name().to_owned())).collect())
+    Ok(nodes.map(|node| (node.id.clone(), name(&node).to_owned())).collect())
 }
 
 pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
     let status = status(cx).await?;
-    let Data { placement_groups, moving, to_move } = status.data;
+    let Data { placement_groups, moving, to_move, .. } = status.data;
     // Nodes that are starting, or of an earlier release, don't report it.
     let figure = |of: &dyn Fn(&Redundancy) -> String| {
         status.redundancy.as_ref().map_or_else(|| "Unknown".to_owned(), of)
@@ -137,7 +52,7 @@ pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
             html! { a.button id="refresh" href="/ui/cluster" { "Refresh" } },
         ))
         (view::figures(&[
-            ("Reachable copies", figure(&|found| count(found.copies.min(found.metadata_copies)))),
+            ("Reachable copies", figure(&|found| count(found.copies.min(found.metadata_copies) as u64))),
             ("May fail without stopping service", figure(&|found| failures(found.without_outage, "Interrupted"))),
             ("May fail without losing data", figure(&|found| failures(found.without_data_loss, "Data is unreachable"))),
             ("Usable space", figure(&|found| bytes(found.usable_bytes))),
@@ -169,7 +84,8 @@ pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
 
 /// `exceeded` is shown where too much has failed already.
 fn failures(margin: Option<Margin>, exceeded: &str) -> String {
-    let counted = |number: u64, noun: &str| format!("{number} {noun}{}", if number == 1 { "" } else { "s" });
+    let counted =
+        |number: usize, noun: &str| format!("{number} {noun}{}", if number == 1 { "" } else { "s" });
     match margin {
         None => exceeded.to_owned(),
         Some(Margin { disks: 0, .. }) => "Nothing".to_owned(),
@@ -189,8 +105,8 @@ fn nodes(cx: &Context<'_>, nodes: &[Node]) -> Markup {
                 @for node in nodes {
                     @let here = Url::page("cluster").with("target", &node.id);
                     tr {
-                        td.name { (node.name()) " " code.wide.muted { (node.id) } }
-                        td { (node.badge()) } td.wide { (node.roles.join(", ")) } td.wide { (node.zone) }
+                        td.name { (name(node)) " " code.wide.muted { (node.id) } }
+                        td { (node_badge(node)) } td.wide { (node.roles.join(", ")) } td.wide { (node.zone) }
                         td.row-actions {
                             @if node.state == "draining" { (cx.button(&here.action("undrain"), "Undrain")) }
                             @if node.state == "active" && nodes.len() > 1 {
@@ -208,7 +124,7 @@ fn nodes(cx: &Context<'_>, nodes: &[Node]) -> Markup {
             };
             (view::dialog(
                 &node.id,
-                &format!("Drain {}?", node.name()),
+                &format!("Drain {}?", name(node)),
                 &cx.form(&Url::page("cluster").action("drain").with("target", &node.id), &fields),
             ))
         }
@@ -216,7 +132,7 @@ fn nodes(cx: &Context<'_>, nodes: &[Node]) -> Markup {
 }
 
 fn disks(nodes: &[Node]) -> Markup {
-    let state = |disk: &Disk| match disk.state.as_str() {
+    let state = |disk: &DataDir| match disk.state.as_str() {
         "sound" => badge(Tone::Good, "Healthy"),
         "full" => badge(Tone::Warning, "Full"),
         _ => badge(Tone::Bad, "Failed"),
@@ -272,7 +188,7 @@ fn groups(status: &Status) -> Markup {
                         td.name {
                             (status.nodes.iter().find(
                                 |node| Some(&node.id) == group.leader.as_ref(),
-                            ).map_or("None", Node::name))
+                            ).map_or("None", name))
                         }
                         td.number.wide { (group.voters.len()) }
                         td.number.wide { (group.applied_index.map(count).unwrap_or_default()) }
