@@ -35,14 +35,17 @@ impl Objects {
             let (route, answer) = self.ask(bucket, |bucket| ResolveMoment { bucket, moment }).await?;
             match answer {
                 MomentAnswer::Exact(sequence) => return Ok(sequence),
-                MomentAnswer::TooEarly(from, since) => return Err(too_early(from, since)),
+                MomentAnswer::TooEarly(from, since) => {
+                    let created = self.directory_entry(bucket).await?.map(|entry| entry.created);
+                    let is_later = |time: &Timestamp| matches!(moment, Moment::Second(second) if second <= time.seconds());
+                    return Err(too_early(created.filter(is_later), from, since));
+                }
                 MomentAnswer::NoPast => return Err(no_past()),
                 MomentAnswer::NotYet => {}
             }
             let is_over = matches!(moment, Moment::Second(second) if second <= self.now().seconds());
             if has_waited || !is_over {
-                let message = "The moment is still to come.";
-                return Err(S3Error::message(ErrorCode::InvalidArgument, message));
+                return Err(still_to_come(moment));
             }
             // Nothing happened in the group since then. Any command moves its time on, before which no change can be dated.
             has_waited = true;
@@ -62,7 +65,7 @@ impl Objects {
     ) -> Result<T, S3Error> {
         self.ask(name, query).await?.1.map_err(|error| match error {
             PastError::NoPast => no_past(),
-            PastError::Forgotten(from, since) => too_early(from, since),
+            PastError::Forgotten(from, since) => too_early(None, from, since),
         })
     }
 
@@ -184,10 +187,31 @@ pub fn no_past() -> S3Error {
     S3Error::message(ErrorCode::InvalidRequest, message)
 }
 
-fn too_early(from: Sequence, since: Timestamp) -> S3Error {
+fn still_to_come(moment: Moment) -> S3Error {
+    let message = match moment {
+        Moment::Second(_) => "The moment is still to come.".to_owned(),
+        // It may have been meant as a date, or as seconds since the epoch.
+        Moment::Sequence(Sequence(number)) => format!(
+            "{number} was read as the number of a change, which is still to come. Write a time like 2026-11-20T12:00:00Z."
+        ),
+    };
+    S3Error::message(ErrorCode::InvalidArgument, message)
+}
+
+/// `created` is given if the moment is before the bucket's creation.
+fn too_early(created: Option<Timestamp>, from: Sequence, since: Timestamp) -> S3Error {
+    let why = match created {
+        Some(created) => {
+            format!("The bucket did not exist then: it was created at {}", format_iso8601(created))
+        }
+        None => {
+            "What the bucket held then is not known exactly: it was never recorded, or has been forgotten"
+                .to_owned()
+        }
+    };
     let first = Timestamp((since.seconds() + 1) * 1_000_000);
     let message = format!(
-        "What the bucket held then is not known exactly any more. The first moment that is: {}, or the change {}.",
+        "{why}. The first moment that can be read is {}, or the change {}.",
         // Without a fraction, so that it can be given as a moment.
         format_iso8601(first).replace(".000", ""),
         from.0

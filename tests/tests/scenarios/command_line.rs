@@ -10,6 +10,7 @@ use e2e::wait::eventually;
 use hmac::{Hmac, KeyInit as _, Mac as _};
 use serde_json::{Value, json};
 use std::cell::RefCell;
+use std::collections::BTreeMap;
 use std::time::{Duration, SystemTime};
 
 /// The commands without `--json`, and those that need a stopped node, which `corrupt_index` tests.
@@ -19,6 +20,8 @@ const NOT_COVERED: [&str; 5] = ["server", "bench", "completions", "salvage", "re
 struct Terminal {
     server: Server,
     lines: RefCell<Vec<String>>,
+    /// One time of each form that they printed, by that form.
+    times: RefCell<BTreeMap<String, String>>,
 }
 
 impl Terminal {
@@ -27,7 +30,7 @@ impl Terminal {
         let server = Server::start_with(Options::default().env("ESKER_KEY_RING", &ring));
         send(&server, Request::new("PUT", "/photos").header("x-amz-bucket-object-lock-enabled", "true"))
             .expect_status(200);
-        Terminal { server, lines: RefCell::default() }
+        Terminal { server, lines: RefCell::default(), times: RefCell::default() }
     }
 
     fn put(&self, key: &str, body: &str) {
@@ -44,6 +47,12 @@ impl Terminal {
         self.lines.borrow_mut().push(format!("{line} "));
         let finished = self.run(&format!("{line} --json"));
         assert_eq!(finished.code, Some(code), "{line}: {finished:?}");
+        for text in finished.stdout.split('"') {
+            let form = text.replace(|c: char| c.is_ascii_digit(), "0");
+            if form.starts_with("0000-00-00") {
+                self.times.borrow_mut().insert(form, text.to_owned());
+            }
+        }
         if finished.stdout.is_empty() {
             return Value::Null;
         }
@@ -97,6 +106,11 @@ fn every_command_prints_one_json_document() {
     missing
         .retain(|command| !was_run(command) && !NOT_COVERED.iter().any(|other| command.starts_with(other)));
     assert!(missing.is_empty(), "add these commands to this test: {missing:?}");
+    assert!(terminal.times.borrow().len() > 1);
+    for time in terminal.times.borrow().values() {
+        let finished = esker_aws(&terminal.server, &["diff", "photos", time]);
+        assert_ne!(finished.code, Some(2), "{time} is not read as a moment: {finished:?}");
+    }
 }
 
 fn users(terminal: &Terminal) {
@@ -165,6 +179,17 @@ fn history(terminal: &Terminal) {
         ("undo list photos", "/jobs/0/state", json!("done")),
         ("undo reverse photos 1 --yes", "/job", json!(2)),
     ]);
+    assert!(
+        terminal
+            .run("diff photos 20261224")
+            .failure()
+            .contains("20261224 was read as the number of a change")
+    );
+    let early = terminal.run("undo photos --to 10m").failure();
+    assert!(
+        early.starts_with("10m is 2") && early.contains("did not exist then: it was created at 2"),
+        "{early}"
+    );
     // The plan in place of the prompt goes to standard error.
     assert_eq!(terminal.document("undo reverse photos 2", 2), Value::Null);
 }

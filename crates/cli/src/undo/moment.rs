@@ -25,16 +25,18 @@ pub(super) fn parse(text: &str, now: Timestamp) -> Result<String, String> {
             _ => Err(format!("version ID {id} can't be used with before:")),
         };
     }
-    if let Some(age) = age(text) {
-        return Ok(format_amz_date(now.seconds().saturating_sub(age.as_secs())));
-    }
-    let (second, zone) = match with_zone(text) {
-        Some(second) => (second, String::new()),
-        None => local(text, now, &local_zone()?).map(|(second, zone)| (second, format!(" {zone}")))?,
-    };
+    let (second, zone) = time(text, now, local_zone)?;
     let moment = format_amz_date(second);
     terminal::note(&format!("{text}{zone} is {moment}"));
     Ok(moment)
+}
+
+/// The second that an age or a time names, and a space with the name of the local zone if that was needed.
+fn time(text: &str, now: Timestamp, zone: fn() -> Result<TimeZone, String>) -> Result<(u64, String), String> {
+    match age(text).map(|age| now.seconds().saturating_sub(age.as_secs())).or_else(|| with_zone(text)) {
+        Some(second) => Ok((second, String::new())),
+        None => local(text, now, &zone()?).map(|(second, zone)| (second, format!(" {zone}"))),
+    }
 }
 
 /// `10m ago`, `1h30m`, `2 days ago`. Every number needs a unit.
@@ -86,8 +88,10 @@ fn local(text: &str, now: Timestamp, zone: &TimeZone) -> Result<(u64, String), S
     let alone = if text.contains(':') { ("today", text) } else { (text, "00:00") };
     // In seconds as if it were UTC.
     let wall = match text.split_once([' ', 'T']).unwrap_or(alone) {
-        // As the console shows it: `20 Nov 2026, 13:41:07`. The weekday is not checked.
-        _ if text.contains(", ") => parse_http_date(&format!("Mon, {} GMT", text.replace("Sept ", "Sep "))),
+        // As the console shows it: `20 Nov 2026, 13:41:07`, or with `at` in some browsers. The weekday is not checked.
+        _ if text.contains(", ") || text.contains(" at ") => {
+            parse_http_date(&format!("Mon, {} GMT", text.replace("Sept ", "Sep ").replace(" at ", " ")))
+        }
         ("today", clock) => day(0).and_then(|date| date_and_clock(&date, clock, "Z")),
         ("yesterday", clock) => day(1).and_then(|date| date_and_clock(&date, clock, "Z")),
         (date, clock) => date_and_clock(date, clock, "Z"),
@@ -137,7 +141,10 @@ fn in_zone(wall: i64, zone: &TimeZone) -> Option<(u64, String)> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use esker_types::{Sequence, VersionUuid};
+    use esker_client::api::{Second, Time};
+    use esker_env::{Random as _, SeededRandom};
+    use esker_s3::times::format_http_date;
+    use esker_types::{Moment, Sequence, VersionUuid};
 
     /// Half past midnight on the 21st in Central Europe.
     fn now() -> Timestamp {
@@ -184,6 +191,34 @@ mod tests {
         ] {
             for text in texts {
                 assert_eq!(parse(text, now()).as_deref(), Ok(expected), "{text}");
+            }
+        }
+    }
+
+    #[test]
+    fn every_time_that_esker_prints_is_the_moment_of_its_second() {
+        let (random, five_hours_east) =
+            (SeededRandom::new(1), || TimeZone::fixed(5 * 3600).map_err(|why| why.to_string()));
+        for round in 0..2_000 {
+            // Whole seconds and milliseconds are printed with fewer digits.
+            let unit = [1, 1_000, 1_000_000][round % 3];
+            let at = Timestamp(random.below(4_000_000_000_000_000 / unit) * unit);
+            // What the console's script makes of it in that zone: `5 Sept 2026, 13:41:07`.
+            let there = format_http_date(at.plus_millis(5 * 3_600_000));
+            let (day, clock) = (there[5..16].trim_start_matches('0').replace("Sep", "Sept"), &there[17..25]);
+            for text in [
+                Time(at).to_string(),
+                Second(at).to_string(),
+                Second(at).to_string().replace('T', " ").replace('Z', " UTC"),
+                format_http_date(at),
+                format_amz_date(at.seconds()),
+                format_amz_date(at.seconds()).to_lowercase(),
+                format!("{day}, {clock}"),
+                format!("{day} at {clock}"),
+            ] {
+                let read = parse_moment(&text)
+                    .or_else(|_| time(&text, now(), five_hours_east).map(|read| Moment::Second(read.0)));
+                assert_eq!(read, Ok(Moment::Second(at.seconds())), "{text}");
             }
         }
     }
