@@ -99,6 +99,33 @@ async fn what_happened_before_the_upgrade_is_undone_only_incompletely() {
     assert_eq!([read("a"), read("new")], ["sound", "stays"]);
 }
 
+// undo 12
+#[tokio::test(flavor = "multi_thread")]
+async fn an_undo_warns_of_a_quota_that_it_exceeds_and_of_a_prefix_without_versions() {
+    let server = Server::shared();
+    let bucket = Bucket::create(&server, State::Enabled).await;
+    let name = bucket.name.as_str();
+    bucket.put("docs/a", &[0; 20]).await;
+    let to = last_change(&*server, name);
+    bucket.delete("docs/a").await;
+    let command = |line: String| esker_aws(&*server, &line.split(' ').collect::<Vec<_>>());
+    let undo = |rest: &str| command(format!("undo --to {to} {name}/{rest}"));
+
+    let mistyped = undo("dosc/");
+    assert!(mistyped.code == Some(0) && mistyped.stderr.contains("under dosc/; check"), "{mistyped:?}");
+    command(format!("bucket quota {name} 40")).success();
+    assert!(!undo("docs/ --dry-run").success().contains("quota"), "it just fits");
+    command(format!("bucket quota {name} 30")).success();
+    assert!(undo("docs/ --dry-run --json").success().contains(r#""overQuota":true"#));
+    for told in [undo("docs/").failure(), undo("docs/ --yes").success()] {
+        assert!(
+            told.contains("holds 40 B, over its quota of 30 B") && told.contains("esker bucket quota"),
+            "{told}"
+        );
+    }
+    assert_eq!(undo("docs/").stderr, "", "the prefix is right, and nothing differs");
+}
+
 // undo 3, 5, 11
 #[tokio::test(flavor = "multi_thread")]
 async fn keys_that_cannot_come_back_are_named_and_a_bucket_may_be_called_like_a_verb() {

@@ -2,7 +2,7 @@
 
 use super::plan::{self, Outcome};
 use super::requests::{ask, classify, get, post};
-use super::{Undo, confirm};
+use super::{Undo, confirm, warnings};
 use crate::context::Context;
 use crate::location::Location;
 use crate::report::{Format, Report};
@@ -155,7 +155,8 @@ async fn outcome(client: &Client, location: &Location, job: &UndoJob) -> Result<
         }
         after = page.next;
     }
-    Ok(Outcome { done, job: Some(id), incomplete })
+    let quota_warning = warnings::over_quota(client, &location.bucket, 0).await;
+    Ok(Outcome { done, job: Some(id), incomplete, quota_warning })
 }
 
 fn table(jobs: &[UndoJob]) -> String {

@@ -5,6 +5,7 @@ mod job;
 mod moment;
 mod plan;
 mod requests;
+mod warnings;
 
 pub(crate) use history::{History, run_history};
 
@@ -102,6 +103,9 @@ pub(crate) async fn run_diff(cx: &Context, given: Diff) -> Result<Report, Error>
         terminal::print(&Report::new(plan::line(&difference), &difference).render(cx.format)?)
     };
     let span = each_difference(&cx.client, &given.location, moments, given.incomplete, &mut show).await?;
+    if counts.all() == 0 {
+        warnings::note_unknown_prefix(&cx.client, &given.location).await;
+    }
     if span.is_incomplete {
         terminal::note(
             "Incomplete: the moment is no longer known exactly. Only keys that have a version left from before it are shown.",
@@ -164,16 +168,27 @@ async fn start(cx: &Context, to: String, given: &Undo) -> Result<Report, Error> 
     };
     let span = each_difference(client, location, (to, None), given.incomplete, &mut add).await?;
     drop(bar);
+    if plan.is_empty() {
+        warnings::note_unknown_prefix(client, location).await;
+    } else {
+        plan.quota_warning = warnings::over_quota(client, &location.bucket, plan.added_bytes).await;
+    }
     if given.dry_run || plan.is_empty() {
         return Ok(plan.report(&span));
     }
     if !given.yes {
         confirm(&plan.describe(&span))?;
+    } else if given.detach
+        && let Some(warning) = &plan.quota_warning
+    {
+        // Neither the plan nor the result is shown.
+        terminal::note(warning.trim_end());
     }
     if !given.detach && !job::are_supported(client, location).await? {
         let done = take_back(client, location, &span, plan.counts.all()).await?;
         let reversal = format!("esker undo '{}' --to {}", given.place, span.to);
-        return Ok(plan::result(&Outcome { done, job: None, incomplete: false }, &reversal));
+        let quota_warning = warnings::over_quota(client, &location.bucket, 0).await;
+        return Ok(plan::result(&Outcome { done, job: None, incomplete: false, quota_warning }, &reversal));
     }
     let request = post(location, "esker-jobs")
         .query("action", "start")

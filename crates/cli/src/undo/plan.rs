@@ -74,6 +74,9 @@ impl Counts {
 #[derive(Debug, Default)]
 pub(super) struct Plan {
     pub(super) counts: Counts,
+    /// The size of the versions that it adds.
+    pub(super) added_bytes: u64,
+    pub(super) quota_warning: Option<String>,
     /// The first change that it takes back: its number, its date and its key.
     first: Option<(u64, Time, String)>,
     /// The last change of these keys that it keeps.
@@ -89,6 +92,9 @@ impl Plan {
 
     pub(super) fn add(&mut self, difference: &Difference) {
         self.counts.add(difference);
+        if matches!(difference.undo, Effect::Restored | Effect::Returned) {
+            self.added_bytes += difference.before.as_ref().and_then(|version| version.size).unwrap_or(0);
+        }
         if let Some(matches) = &mut self.matches {
             // The size of the object that comes back, or else of the one that is deleted.
             let size = [&difference.before, &difference.after]
@@ -149,6 +155,7 @@ impl Plan {
         }
         text.extend(self.matches.as_ref().map(|matches| matches.describe("CHANGED KEYS")));
         text + "No version is removed, so that this can be undone as well.\n"
+            + self.quota_warning.as_deref().unwrap_or_default()
     }
 
     pub(super) fn report(&self, span: &Span) -> Report {
@@ -159,6 +166,9 @@ impl Plan {
         });
         if span.is_incomplete {
             plan["incomplete"] = true.into();
+        }
+        if self.quota_warning.is_some() {
+            plan["overQuota"] = true.into();
         }
         Report::new(self.describe(span), &plan)
     }
@@ -186,6 +196,7 @@ pub(super) struct Outcome {
     /// None on a store that has no jobs yet.
     pub(super) job: Option<u64>,
     pub(super) incomplete: bool,
+    pub(super) quota_warning: Option<String>,
 }
 
 /// How many keys an undo has left alone.
@@ -194,7 +205,7 @@ pub(super) fn skipped(done: &UndoStep) -> u64 {
 }
 
 /// Reports what an undo did, with the command that reverses it. It fails if keys were left alone.
-pub(super) fn result(Outcome { done, job, incomplete }: &Outcome, reversal: &str) -> Report {
+pub(super) fn result(Outcome { done, job, incomplete, quota_warning }: &Outcome, reversal: &str) -> Report {
     let UndoStep { to, base, restored, returned, deleted, gone, changed, denied, .. } = done;
     let mut document = json!({
         "to": to, "base": base, "restored": restored, "returned": returned, "deleted": deleted, "gone": gone,
@@ -221,6 +232,10 @@ pub(super) fn result(Outcome { done, job, incomplete }: &Outcome, reversal: &str
     if *incomplete {
         document["incomplete"] = true.into();
         text += INCOMPLETE;
+    }
+    if let Some(warning) = quota_warning {
+        document["overQuota"] = true.into();
+        text += warning;
     }
     let report = Report::new(format!("{text}To take this back: {reversal}\n"), &document);
     match skipped(done) {
