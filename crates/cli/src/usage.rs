@@ -1,10 +1,10 @@
 //! `esker usage`, `esker bucket quota` and `esker account quota`: what takes the space, and how much of it they may take.
 
-use crate::Error;
 use crate::context::Context;
 use crate::format::{align_right, bytes, table};
 use crate::location::{LOCATION, Location};
-use crate::report::Report;
+use crate::report::{Format, Report};
+use crate::{Error, terminal};
 use clap::Args;
 use esker_client::api::{AccountUsage, BucketQuota, BucketUsage, Held, HeldByKind};
 use esker_client::{Client, Method, Request};
@@ -24,7 +24,9 @@ pub(crate) struct Usage {
 
 /// Carries out `esker usage`.
 pub(crate) async fn run(cx: &Context, given: Usage) -> Result<Report, Error> {
-    let Some(Location { bucket, prefix }) = given.location else { return all(&cx.client).await };
+    let Some(Location { bucket, prefix }) = given.location else {
+        return all(&cx.client, cx.format, terminal::print).await;
+    };
     if prefix.strip_suffix('/').unwrap_or(&prefix).contains('/') {
         return Err(Error::Usage(
             "usage is counted only for top-level folders; shorten the prefix".to_owned(),
@@ -48,6 +50,8 @@ fn document(bucket: &str, usage: &BucketUsage) -> Value {
 }
 
 const HEADER: [&str; 5] = ["CURRENT", "OLDER VERSIONS", "DELETE MARKERS", "UNFINISHED UPLOADS", "TOTAL"];
+/// Of those columns. A longer cell shifts the rest of its line.
+const WIDTHS: [usize; 5] = [20, 20, 14, 18, 10];
 
 fn cells(held: &HeldByKind) -> Vec<String> {
     let amount = |held: Held| format!("{} ({})", bytes(held.bytes), held.count);
@@ -60,26 +64,43 @@ fn cells(held: &HeldByKind) -> Vec<String> {
     ]
 }
 
-async fn all(client: &Client) -> Result<Report, Error> {
-    let (names, _) = client.bucket_names(None, None).await?;
-    let mut replies =
-        stream::iter(&names).map(async |name| (name, of(client, name).await)).buffered(REQUESTS_MAX);
-    let (mut shown, mut buckets) = (table(&[&["BUCKET"][..], &HEADER, &["QUOTA"]].concat()), Vec::new());
-    while let Some((name, usage)) = replies.next().await {
-        let usage = match usage {
-            // It was removed just now.
-            Err(error) if error.is("NoSuchBucket") => continue,
-            usage => usage?,
-        };
-        shown.add_row([vec![name.clone()], cells(&usage.total), vec![quota(&usage)]].concat());
-        let mut totals = json!(usage.total);
-        totals["bucket"] = name.as_str().into();
-        totals["quota"] = usage.quota.into();
-        totals["counting"] = usage.counting.into();
-        buckets.push(totals);
+/// Prints each bucket's line as soon as it is known, so the columns have fixed widths. JSON is one document at the end.
+async fn all(
+    client: &Client,
+    format: Format,
+    mut print: impl FnMut(&str) -> Result<(), Error>,
+) -> Result<Report, Error> {
+    let buckets = client.buckets().await?;
+    let width = buckets.iter().map(|bucket| bucket.name.len()).fold("BUCKET".len(), usize::max);
+    let line = |name: &str, cells: &[String], quota: &str| {
+        let cells = cells.iter().zip(WIDTHS).map(|(cell, width)| format!("  {cell:>width$}"));
+        format!("{name:<width$}{}  {quota:>10}\n", cells.collect::<String>())
+    };
+    let progress =
+        (format == Format::Json).then(|| terminal::progress(Some(buckets.len() as u64), "buckets"));
+    if format == Format::Text {
+        print(&line("BUCKET", &HEADER.map(str::to_owned), "QUOTA"))?;
     }
-    align_right(&mut shown, &[1, 2, 3, 4, 5, 6]);
-    Ok(Report::new(format!("{shown}\n"), &json!({ "buckets": buckets })))
+    let names = stream::iter(&buckets).map(|bucket| bucket.name.as_str());
+    let mut replies = names.map(async |name| (name, of(client, name).await)).buffered(REQUESTS_MAX);
+    let mut documents = Vec::new();
+    while let Some((name, usage)) = replies.next().await {
+        progress.iter().for_each(|bar| bar.inc(1));
+        match usage {
+            // It was removed just now.
+            Err(error) if error.is("NoSuchBucket") => {}
+            Err(error) => return Err(error),
+            Ok(usage) if format == Format::Text => print(&line(name, &cells(&usage.total), &quota(&usage)))?,
+            Ok(usage) => {
+                let mut totals = json!(usage.total);
+                totals["bucket"] = name.into();
+                totals["quota"] = usage.quota.into();
+                totals["counting"] = usage.counting.into();
+                documents.push(totals);
+            }
+        }
+    }
+    Ok(Report::new("", &json!({ "buckets": documents })))
 }
 
 fn quota(usage: &BucketUsage) -> String {
@@ -165,5 +186,61 @@ impl Wanted {
             return Ok(Wanted::None);
         }
         esker_types::units::parse_bytes(text).map(Wanted::Bytes).map_err(|error| error.to_string())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use esker_client::{Body, Transport, TransportError};
+    use futures::future::BoxFuture;
+    use hyper::Response;
+    use hyper::body::Bytes;
+    use std::sync::Arc;
+    use tokio::sync::Barrier;
+
+    /// Lists two pages of buckets. Reports their usage only to a full page of requests at once, and denies the last one.
+    struct Store(Arc<Barrier>);
+
+    impl Transport for Store {
+        fn send(
+            &self,
+            request: hyper::Request<Body>,
+        ) -> BoxFuture<'static, Result<Response<Body>, TransportError>> {
+            let (together, target) = (Arc::clone(&self.0), request.uri().to_string());
+            Box::pin(async move {
+                let (status, body) = if target.starts_with("/?") {
+                    let (page, next) = if target.ends_with("token=b") { ("b", "") } else { ("a", "b") };
+                    let buckets = (1..=REQUESTS_MAX)
+                        .map(|left| format!("<Bucket><Name>{page}{}</Name></Bucket>", REQUESTS_MAX - left));
+                    let list = format!(
+                        "<Buckets>{}</Buckets><ContinuationToken>{next}</ContinuationToken>",
+                        buckets.collect::<String>()
+                    );
+                    (200, format!("<ListAllMyBucketsResult>{list}</ListAllMyBucketsResult>"))
+                } else {
+                    together.wait().await;
+                    let mut usage = json!(HeldByKind::default());
+                    (usage["counting"], usage["prefixes"]) = (json!(false), json!([]));
+                    usage["other_prefixes"] = json!(HeldByKind::default());
+                    (if target.starts_with("/b0?") { 403 } else { 200 }, usage.to_string())
+                };
+                Ok(Response::builder().status(status).body(Bytes::from(body).into()).unwrap())
+            })
+        }
+    }
+
+    #[tokio::test]
+    async fn buckets_of_all_pages_are_asked_concurrently_and_printed_as_they_answer() {
+        let (client, mut lines) =
+            (Client::over(Arc::new(Store(Arc::new(Barrier::new(REQUESTS_MAX))))), Vec::new());
+        let print = |line: &str| {
+            lines.push(line.to_owned());
+            Ok(())
+        };
+        assert!(matches!(all(&client, Format::Text, print).await, Err(Error::Refused(_))));
+        assert_eq!(lines.len(), 2 * REQUESTS_MAX, "the header, and all but the last bucket");
+        assert!(lines[lines.len() - 1].starts_with("b1 "), "{lines:?}");
+        assert!(lines.iter().all(|line| line.len() == lines[0].len()), "{lines:?}");
     }
 }

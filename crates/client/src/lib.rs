@@ -37,6 +37,6 @@ pub use profile::{Overrides, Target};
 pub use proxy::Proxies;
 pub use request::Request;
 pub use retry::Policy;
-pub use s3::{Undeleted, Versioning};
+pub use s3::{ListedBucket, Undeleted, Versioning};
 pub use transport::{Transport, TransportError};
 pub use xml::Fields;

@@ -4,9 +4,11 @@ use crate::{Client, Error, Fields as _, Method, Request, StatusCode};
 use bytes::Bytes;
 use esker_s3::S3Error;
 use esker_s3::tags::Tagged;
-use esker_s3::xml::{Writer, is_xml, read};
+use esker_s3::xml::{Element, Writer, is_xml, read};
 use esker_types::VersionLock;
 use http::header::ETAG;
+
+const BUCKETS_PER_PAGE: usize = 1_000;
 
 /// Whether a bucket keeps versions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -28,18 +30,44 @@ pub struct Undeleted {
     pub message: String,
 }
 
+/// A bucket in the list of an account's buckets.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ListedBucket {
+    /// Its name.
+    pub name: String,
+    /// When it was created, in ISO 8601.
+    pub created: String,
+}
+
 impl Client {
-    /// A page of bucket names and the token of the next page. Without a limit, Esker returns all of them.
-    pub async fn bucket_names(
+    /// All of the caller's buckets, read page by page.
+    pub async fn buckets(&self) -> Result<Vec<ListedBucket>, Error> {
+        let (mut all, mut token) = self.bucket_page(BUCKETS_PER_PAGE, None).await?;
+        while token.is_some() {
+            let (page, next) = self.bucket_page(BUCKETS_PER_PAGE, token.as_deref()).await?;
+            if next == token {
+                return Err(Error::unreadable("a list that continues where it began"));
+            }
+            all.extend(page);
+            token = next;
+        }
+        Ok(all)
+    }
+
+    /// A page of buckets, which may be empty, and the token of the next page.
+    pub async fn bucket_page(
         &self,
-        limit: Option<usize>,
+        limit: usize,
         token: Option<&str>,
-    ) -> Result<(Vec<String>, Option<String>), Error> {
+    ) -> Result<(Vec<ListedBucket>, Option<String>), Error> {
         let request = Request::new(Method::GET, "/");
-        let request = request.query_some("max-buckets", limit).query_some("continuation-token", token);
+        let request = request.query("max-buckets", limit).query_some("continuation-token", token);
         let page = self.xml(request, "ListAllMyBucketsResult").await?;
         let next = page.optional("ContinuationToken");
-        Ok((page.into_child("Buckets").all("Bucket").filter_map(|it| it.optional("Name")).collect(), next))
+        let listed = |it: &Element| {
+            Some(ListedBucket { name: it.optional("Name")?, created: it.field("CreationDate").to_owned() })
+        };
+        Ok((page.into_child("Buckets").all("Bucket").filter_map(listed).collect(), next))
     }
 
     /// GetBucketVersioning.

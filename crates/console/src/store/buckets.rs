@@ -27,7 +27,8 @@ pub(crate) struct Bucket {
 impl Store {
     /// A page of bucket names, and the token of the next.
     pub(crate) async fn bucket_names(&self, token: Option<&str>) -> Result<(Vec<String>, Option<String>)> {
-        Ok(self.client.bucket_names(Some(PAGE_ENTRIES), token).await?)
+        let (buckets, next) = self.client.bucket_page(PAGE_ENTRIES, token).await?;
+        Ok((buckets.into_iter().map(|bucket| bucket.name).collect(), next))
     }
 
     /// A page of buckets, and the token of the next.
