@@ -52,7 +52,7 @@ pub enum Command {
     /// Adds, lists and removes devices for one-time codes
     #[command(after_help = identities::HELP)]
     Mfa(Box<Group<identities::MfaCommand>>),
-    /// Publishes, limits, empties and removes buckets
+    /// Lists, adds, publishes, limits, empties and removes buckets
     Bucket(Box<Group<bucket::BucketCommand>>),
     /// Shows what changed in a bucket between two moments
     #[command(after_help = undo::HELP)]

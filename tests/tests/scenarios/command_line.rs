@@ -257,8 +257,14 @@ fn jobs(terminal: &Terminal) {
 }
 
 fn buckets(terminal: &Terminal) {
-    send(&terminal.server, Request::new("PUT", "/spare")).expect_status(200);
+    assert!(terminal.run("bucket add photos --versioned").failure().contains("already exists"));
+    assert!(terminal.run("bucket add Photos").failure().contains("InvalidBucketName"));
     terminal.check(&[
+        ("bucket add spare", "/versioned", json!(false)),
+        ("bucket add s3://texts/ --versioned", "/versioned", json!(true)),
+        ("history texts", "/exactFrom", json!(1)),
+        ("bucket add vault --object-lock", "/versioned", json!(true)),
+        ("bucket list", "/buckets/3/bucket", json!("vault")),
         ("bucket quota photos 1GB", "/quota", json!(1_000_000_000)),
         ("usage", "/buckets/0/quota", json!(1_000_000_000)),
         ("usage photos/copies/", "/prefixes/0/current/count", json!(1)),

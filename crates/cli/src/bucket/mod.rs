@@ -1,5 +1,6 @@
-//! `esker bucket`: publishes, limits, empties and removes buckets.
+//! `esker bucket`: lists, adds, publishes, limits, empties and removes buckets.
 
+mod directory;
 mod emptying;
 mod public;
 
@@ -10,6 +11,7 @@ use crate::report::Report;
 use crate::usage::{self, Wanted};
 use crate::{Error, job, terminal};
 use clap::Subcommand;
+use directory::Protection;
 use emptying::Emptied;
 use esker_client::{Client, Method, Request};
 use esker_s3::printable::printable;
@@ -17,6 +19,20 @@ use std::io::IsTerminal as _;
 
 #[derive(Subcommand)]
 pub(crate) enum BucketCommand {
+    /// Lists your account's buckets
+    List,
+    /// Creates a bucket
+    Add {
+        /// The bucket
+        #[arg(value_parser = whole_bucket)]
+        bucket: String,
+        /// Keeps versions, so that changes can be undone [default: as the server's --new-buckets says]
+        #[arg(long)]
+        versioned: bool,
+        /// Keeps versions, and allows them to be locked against deletion; this can't be turned off
+        #[arg(long)]
+        object_lock: bool,
+    },
     /// Lets everybody read a bucket, but not list it
     Publish {
         #[command(flatten)]
@@ -70,6 +86,15 @@ fn bucket_to_remove(text: &str) -> Result<String, String> {
 pub(crate) async fn run(cx: &Context, command: BucketCommand) -> Result<Report, Error> {
     let client = &cx.client;
     match command {
+        BucketCommand::List => directory::list(client).await,
+        BucketCommand::Add { bucket, versioned, object_lock } => {
+            let protection = match (object_lock, versioned) {
+                (true, _) => Protection::ObjectLock,
+                (false, true) => Protection::Versions,
+                (false, false) => Protection::Default,
+            };
+            directory::add(client, &bucket, protection).await
+        }
         BucketCommand::Publish { location } => public::publish(client, &location.resolve()?).await,
         BucketCommand::Unpublish { bucket } => public::unpublish(client, &bucket).await,
         BucketCommand::Remove { bucket, with_all_versions, yes } => {

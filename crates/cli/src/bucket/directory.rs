@@ -1,0 +1,54 @@
+//! `esker bucket list` and `esker bucket add`.
+
+use crate::Error;
+use crate::format::table;
+use crate::report::Report;
+use esker_client::{Client, ListedBucket, Method, Request, Versioning};
+use serde_json::json;
+
+pub(super) async fn list(client: &Client) -> Result<Report, Error> {
+    let (mut rows, mut buckets) = (table(&["BUCKET", "CREATED"]), Vec::new());
+    for ListedBucket { name, created } in client.buckets().await? {
+        rows.add_row([&name, &created]);
+        buckets.push(json!({ "bucket": name, "created": created }));
+    }
+    Ok(Report::new(rows.trim_fmt() + "\n", &json!({ "buckets": buckets })))
+}
+
+/// What a new bucket keeps.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Protection {
+    /// What the server's `--new-buckets` says.
+    Default,
+    Versions,
+    /// Versions that can be locked.
+    ObjectLock,
+}
+
+pub(super) async fn add(client: &Client, bucket: &str, protection: Protection) -> Result<Report, Error> {
+    // In us-east-1, S3 lets an owner create a bucket twice.
+    if client.send(Request::bucket(Method::HEAD, bucket)).await.is_ok() {
+        return Err(Error::Failed(format!("the bucket {bucket} already exists")));
+    }
+    let has_lock = protection == Protection::ObjectLock;
+    let create = Request::bucket(Method::PUT, bucket)
+        .header("x-amz-bucket-object-lock-enabled", if has_lock { "true" } else { "" });
+    client.send(create.done_if_retry_gets("BucketAlreadyOwnedByYou")).await?;
+    // None if the caller may not read it.
+    let mut is_versioned = client.versioning(bucket).await.ok().map(|state| state == Versioning::Enabled);
+    if protection == Protection::Versions && is_versioned != Some(true) {
+        client.set_versioning(bucket, "Enabled").await.map_err(|error| Error::WithHint {
+            error: Box::new(error.into()),
+            hint: format!("{bucket} is added, but may keep no versions; enable them with aws s3api put-bucket-versioning"),
+        })?;
+        is_versioned = Some(true);
+    }
+    let keeps = match is_versioned {
+        _ if has_lock => ", and keeps versions that can be locked",
+        Some(true) => ", and keeps versions",
+        Some(false) => "; it keeps no versions, so nothing in it can be undone",
+        None => "",
+    };
+    let document = json!({ "bucket": bucket, "versioned": is_versioned, "objectLock": has_lock });
+    Ok(Report::new(format!("{bucket} is added{keeps}\n"), &document))
+}
