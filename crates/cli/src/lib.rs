@@ -37,13 +37,16 @@ pub enum Command {
     /// Shows the state of a cluster and changes its nodes
     #[command(after_help = admin::HELP)]
     Admin(Box<admin::Admin>),
-    /// Adds, lists and removes users
+    /// Adds, lists, disables and removes users
     #[command(after_help = identities::HELP)]
     User(Box<Group<identities::UserCommand>>),
+    /// Manages groups, whose policies apply to their users
+    #[command(after_help = identities::HELP)]
+    Group(Box<Group<identities::GroupCommand>>),
     /// Makes, lists and removes access keys
     #[command(after_help = identities::HELP)]
     Key(Box<Group<identities::KeyCommand>>),
-    /// Gives users policies, and explains what they may do
+    /// Adds policies, gives them to users, and explains what users may do
     #[command(after_help = identities::HELP)]
     Policy(Box<Group<identities::PolicyCommand>>),
     /// Adds and lists accounts, whose buckets and users are apart from one another
@@ -83,6 +86,7 @@ impl Command {
         match self {
             Command::Admin(given) => finish(admin::run(*given, host)),
             Command::User(given) => finish(given.dispatch(host, identities::run_user)),
+            Command::Group(given) => finish(given.dispatch(host, identities::run_group)),
             Command::Key(given) => finish(given.dispatch(host, identities::run_key)),
             Command::Policy(given) => finish(given.dispatch(host, identities::run_policy)),
             Command::Account(given) => finish(given.dispatch(host, identities::run_account)),

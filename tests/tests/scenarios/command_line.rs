@@ -96,7 +96,18 @@ fn leaves(command: &[&str]) -> Vec<String> {
 #[test]
 fn every_command_prints_one_json_document() {
     let terminal = Terminal::start();
-    for part in [users, accounts_and_devices, history, lifecycle, batch, jobs, buckets, backups, admin] {
+    for part in [
+        users,
+        groups_and_policies,
+        accounts_and_devices,
+        history,
+        lifecycle,
+        batch,
+        jobs,
+        buckets,
+        backups,
+        admin,
+    ] {
         part(&terminal);
     }
     let was_run =
@@ -127,11 +138,56 @@ fn users(terminal: &Terminal) {
         (explain, "/allowed", json!(false)),
         ("policy attach anna read-write", "/policy", json!("read-write")),
         (explain, "/allowed", json!(true)),
+        ("key list", "/keys/0/user", json!("anna")),
         ("policy list", "/grants/0/policy", json!("read-only")),
         ("policy detach anna read-write", "/remaining", json!([])),
         ("user remove anna", "/removed", json!(true)),
     ]);
     assert_eq!(terminal.document("user show anna", 1), Value::Null);
+}
+
+fn groups_and_policies(terminal: &Terminal) {
+    let dir = scratch_dir();
+    let file = dir.path().join("policy.json");
+    let add = |action: &str, flags: &str| {
+        let policy = json!({ "Version": "2012-10-17", "Statement": { "Effect": "Allow", "Action": action, "Resource": "*" } });
+        // As editors on Windows save it.
+        std::fs::write(&file, format!("\u{feff}{policy:#}").replace('\n', "\r\n"))
+            .expect("the directory is ours");
+        format!("policy add lister {}{flags}", file.display())
+    };
+    assert_eq!(terminal.get(&add("s3:GetObject", ""), "/added"), true);
+    assert!(terminal.run(&add("s3:*", "")).failure().contains("--replace"));
+    // More often than a policy has room for versions.
+    (0..5).for_each(|_| assert_eq!(terminal.get(&add("s3:ListAllMyBuckets", " --replace"), "/added"), false));
+    let key = terminal.get("user add ben", "/key");
+    let ben_lists = || {
+        let [id, secret] = ["accessKey", "secretKey"].map(|name| key[name].as_str().expect("a string"));
+        let (keys, url) =
+            ([("AWS_ACCESS_KEY_ID", id), ("AWS_SECRET_ACCESS_KEY", secret)], terminal.server.endpoint());
+        run(esker().args(["bucket", "list", "--endpoint-url", &url]).env_clear().envs(keys)).code
+    };
+    terminal.check(&[
+        ("policy show lister", "/document/Statement/Action", json!("s3:ListAllMyBuckets")),
+        ("group add staff", "/added", json!(true)),
+        ("group attach staff lister", "/attached", json!(true)),
+        ("group add-user staff ben", "/member", json!(true)),
+        ("group list", "/groups/0/group", json!("staff")),
+        ("group show staff", "/users", json!(["ben"])),
+        ("user disable ben", "/disabled", json!(true)),
+    ]);
+    assert_eq!(ben_lists(), Some(1));
+    terminal.check(&[("user enable ben", "/disabled", json!(false))]);
+    assert_eq!(ben_lists(), Some(0));
+    assert!(terminal.run("policy remove lister").failure().contains("used by group staff"));
+    terminal.check(&[
+        ("group remove-user staff ben", "/member", json!(false)),
+        ("group detach staff lister", "/attached", json!(false)),
+        ("group remove staff", "/removed", json!(true)),
+        ("policy remove lister", "/removed", json!(true)),
+        ("user disable ben", "/disabled", json!(true)),
+        ("user remove ben", "/removed", json!(true)),
+    ]);
 }
 
 /// The code that an authenticator app shows for a secret in base 32, in this period of 30 seconds (RFC 6238).

@@ -89,27 +89,52 @@ pub(super) async fn add(
     Ok(Report::new(format!("{until}{key}"), &json!({ "user": user, "key": key })))
 }
 
-pub(super) async fn list(client: &Client, user: &str) -> Result<Report, Error> {
-    let (text, keys) = describe(client, user).await?;
-    Ok(Report::new(text, &json!({ "user": user, "keys": keys })))
+/// Lists the keys of one user, or of all.
+pub(super) async fn list(client: &Client, user: Option<&str>) -> Result<Report, Error> {
+    if let Some(user) = user {
+        let (text, keys) = describe(client, user).await?;
+        return Ok(Report::new(text, &json!({ "user": user, "keys": keys })));
+    }
+    let (mut rows, mut keys) = (table(&[&["USER"][..], &HEADER].concat()), Vec::new());
+    for user in client.iam_list("ListUsers", &[], "Users").await? {
+        let user = user.field("UserName");
+        let listed = match of(client, user).await {
+            // The user was removed just now.
+            Err(error) if error.is("NoSuchEntity") => continue,
+            listed => listed?,
+        };
+        for key in listed {
+            let (cells, mut document) = entry(&key);
+            rows.add_row([user].into_iter().chain(cells));
+            document["user"] = user.into();
+            keys.push(document);
+        }
+    }
+    Ok(Report::new(format!("{rows}\n"), &json!({ "keys": keys })))
 }
 
 /// A user's keys as a table and as JSON.
 pub(super) async fn describe(client: &Client, user: &str) -> Result<(String, Vec<Value>), Error> {
-    let (mut rows, mut keys) = (table(&["KEY", "STATUS", "CREATED", "ENDS", "LIMITED"]), Vec::new());
+    let (mut rows, mut keys) = (table(&HEADER), Vec::new());
     for key in of(client, user).await? {
-        let [id, status, created] = ["AccessKeyId", "Status", "CreateDate"].map(|name| key.field(name));
-        let (ends, limited) = (key.optional("ExpirationDate"), key.find("Policy").is_some());
-        rows.add_row([
-            id,
-            status,
-            created,
-            ends.as_deref().unwrap_or("-"),
-            if limited { "yes" } else { "no" },
-        ]);
-        keys.push(json!({ "accessKey": id, "status": status, "created": created, "expires": ends, "limited": limited }));
+        let (cells, document) = entry(&key);
+        rows.add_row(cells);
+        keys.push(document);
     }
     Ok((format!("{rows}\n"), keys))
+}
+
+const HEADER: [&str; 5] = ["KEY", "STATUS", "CREATED", "ENDS", "LIMITED"];
+
+/// A key as cells below [`HEADER`], and as JSON.
+fn entry(key: &Element) -> ([&str; 5], Value) {
+    let [id, status, created] = ["AccessKeyId", "Status", "CreateDate"].map(|name| key.field(name));
+    let (ends, limited) =
+        (Some(key.field("ExpirationDate")).filter(|ends| !ends.is_empty()), key.find("Policy").is_some());
+    (
+        [id, status, created, ends.unwrap_or("-"), if limited { "yes" } else { "no" }],
+        json!({ "accessKey": id, "status": status, "created": created, "expires": ends, "limited": limited }),
+    )
 }
 
 /// The name of a key's user, which calls about a key need.

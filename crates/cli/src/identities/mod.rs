@@ -1,8 +1,9 @@
-//! `esker user`, `esker key`, `esker policy`, `esker account` and `esker mfa`: who may use the store, by the same API as the AWS
-//! clients.
+//! `esker user`, `esker group`, `esker key`, `esker policy`, `esker account` and `esker mfa`: who may use the store, by the same
+//! API as the AWS clients.
 
 mod accounts;
 mod grants;
+mod groups;
 mod keys;
 mod mfa;
 mod policies;
@@ -10,8 +11,11 @@ mod policies;
 mod tests;
 mod users;
 
+pub(crate) use groups::{GroupCommand, run as run_group};
+
 use clap::{Args, Subcommand};
 use esker_types::units::parse_duration;
+use std::path::PathBuf;
 use std::time::Duration;
 
 use crate::Error;
@@ -35,6 +39,7 @@ Exit codes: 0 done, 1 refused or failed, 2 wrong usage, 3 no answer.
 Examples:
   esker user add anna --policy read-only --bucket photos
   esker key add anna --policy append-only --bucket backups --expires 90d
+  esker policy add reports reports.json && esker group attach staff reports
   esker policy explain --user anna --action s3:PutObject --resource photos/a.jpg";
 
 #[derive(Subcommand)]
@@ -50,6 +55,16 @@ pub(crate) enum UserCommand {
     List,
     /// Shows a user's policies, groups and keys
     Show {
+        /// The user's name
+        name: String,
+    },
+    /// Denies a user everything, and keeps the keys and policies
+    Disable {
+        /// The user's name
+        name: String,
+    },
+    /// Ends what disable did
+    Enable {
         /// The user's name
         name: String,
     },
@@ -83,10 +98,10 @@ pub(crate) enum KeyCommand {
         #[arg(long, value_name = "TIME", requires = "policy", value_parser = lifetime)]
         expires: Option<Duration>,
     },
-    /// Lists a user's keys
+    /// Lists the keys of a user, or of all users
     List {
         /// The user's name
-        user: String,
+        user: Option<String>,
     },
     /// Refuses requests with a key until it is enabled again
     Disable {
@@ -118,6 +133,26 @@ fn lifetime(text: &str) -> Result<Duration, String> {
 pub(crate) enum PolicyCommand {
     /// Lists the policies that users can have
     List,
+    /// Adds a policy of your own
+    Add {
+        /// The policy's name
+        name: String,
+        /// Its JSON document, as AWS defines them
+        file: PathBuf,
+        /// Replaces the document if the policy exists, for everybody who has it
+        #[arg(long)]
+        replace: bool,
+    },
+    /// Prints a policy's document
+    Show {
+        /// The policy
+        policy: String,
+    },
+    /// Removes a policy of your own that nobody has
+    Remove {
+        /// The policy
+        policy: String,
+    },
     /// Gives a user a policy
     Attach {
         /// The user's name
@@ -240,6 +275,8 @@ pub(crate) async fn run_user(cx: &Context, command: UserCommand) -> Result<Repor
         UserCommand::Add { name, wanted } => users::add(client, &name, &wanted).await,
         UserCommand::List => users::list(client).await,
         UserCommand::Show { name } => users::show(client, &name).await,
+        UserCommand::Disable { name } => users::disable(client, &name).await,
+        UserCommand::Enable { name } => users::enable(client, &name).await,
         UserCommand::Remove { name } => users::remove(client, &name).await,
     }
 }
@@ -249,7 +286,7 @@ pub(crate) async fn run_key(cx: &Context, command: KeyCommand) -> Result<Report,
     let client = &cx.client;
     match command {
         KeyCommand::Add { user, wanted, expires } => keys::add(client, &user, &wanted, expires).await,
-        KeyCommand::List { user } => keys::list(client, &user).await,
+        KeyCommand::List { user } => keys::list(client, user.as_deref()).await,
         KeyCommand::Disable { key } => keys::set_status(client, &key, keys::Status::Inactive).await,
         KeyCommand::Enable { key } => keys::set_status(client, &key, keys::Status::Active).await,
         KeyCommand::Remove { key } => keys::remove(client, &key).await,
@@ -261,6 +298,9 @@ pub(crate) async fn run_policy(cx: &Context, command: PolicyCommand) -> Result<R
     let client = &cx.client;
     match command {
         PolicyCommand::List => policies::list(client).await,
+        PolicyCommand::Add { name, file, replace } => policies::add(client, &name, &file, replace).await,
+        PolicyCommand::Show { policy } => policies::show(client, &policy).await,
+        PolicyCommand::Remove { policy } => policies::remove(client, &policy).await,
         PolicyCommand::Attach { user, policy, bucket } => {
             grants::attach(client, &user, &policy, &bucket).await
         }

@@ -5,10 +5,14 @@ use crate::Error;
 use crate::format::table;
 use crate::report::Report;
 use esker_access::{BucketGrant, canned};
-use esker_client::{Client, Fields as _};
+use esker_client::{Client, Fields as _, text_file};
 use esker_s3::encoding::{Plus, decode};
 use esker_s3::printable::printable;
-use serde_json::json;
+use serde_json::{Value, json};
+use std::path::Path;
+
+/// IAM takes no longer document, white space included.
+const FILE_BYTES_MAX: u64 = 128 << 10;
 
 /// What a command asks for.
 pub(super) enum Chosen {
@@ -37,6 +41,94 @@ pub(super) async fn choose(client: &Client, name: &str, buckets: &[String]) -> R
     let found = own.iter().find(|policy| policy.field("PolicyName").eq_ignore_ascii_case(name));
     let missing = || Error::Usage(format!("there is no policy {name}; esker policy list shows all"));
     found.map(|policy| Chosen::Whole(policy.field("Arn").to_owned())).ok_or_else(missing)
+}
+
+/// The ARN of a managed policy.
+pub(super) async fn arn(client: &Client, name: &str) -> Result<String, Error> {
+    Ok(match choose(client, name, &[]).await? {
+        Chosen::Whole(arn) => arn,
+        Chosen::Limited(grant) => grant.policy.arn(),
+    })
+}
+
+fn refuse_built_in(name: &str) -> Result<(), Error> {
+    match canned::named(name).or_else(|| canned::by_arn(name)) {
+        Some(_) => {
+            Err(Error::Usage(format!("{name} is a built-in policy, which can't be changed or removed")))
+        }
+        None => Ok(()),
+    }
+}
+
+/// Creates a policy, or gives an existing one a new document if `may_replace`.
+pub(super) async fn add(
+    client: &Client,
+    name: &str,
+    file: &Path,
+    may_replace: bool,
+) -> Result<Report, Error> {
+    refuse_built_in(name)?;
+    let text = text_file::read(file, FILE_BYTES_MAX).map_err(|error| Error::Usage(error.to_string()))?;
+    let document = ("PolicyDocument", text.as_str());
+    let (arn, is_new) = match client.iam("CreatePolicy", &[("PolicyName", name), document]).await {
+        Ok(reply) => (reply.field("Policy/Arn").to_owned(), true),
+        Err(error) if error.is("EntityAlreadyExists") && may_replace => {
+            let arn = arn(client, name).await?;
+            let policy = ("PolicyArn", arn.as_str());
+            let old = client.iam("GetPolicy", &[policy]).await?;
+            client.iam("CreatePolicyVersion", &[policy, document, ("SetAsDefault", "true")]).await?;
+            // A policy has room for five versions.
+            let old = ("VersionId", old.field("Policy/DefaultVersionId"));
+            client.iam("DeletePolicyVersion", &[policy, old]).await.map_err(|error| Error::WithHint {
+                error: Box::new(error.into()),
+                hint: "the new document is in force, but the old version was not deleted".to_owned(),
+            })?;
+            (arn, false)
+        }
+        Err(error) if error.is("EntityAlreadyExists") => {
+            return Err(Error::Failed(format!(
+                "the policy {name} exists; pass --replace to change it (EntityAlreadyExists)"
+            )));
+        }
+        Err(error) => return Err(error.into()),
+    };
+    let text = format!("policy {name} is {}\n", if is_new { "added" } else { "replaced" });
+    Ok(Report::new(text, &json!({ "policy": name, "arn": arn, "added": is_new })))
+}
+
+/// Prints the document alone, so that it can be saved, edited and added again.
+pub(super) async fn show(client: &Client, name: &str) -> Result<Report, Error> {
+    let arn = arn(client, name).await?;
+    let text = document(client, &arn).await?;
+    let parsed: Value = serde_json::from_str(&text).map_err(|_| Error::unreadable(&text))?;
+    Ok(Report::new(format!("{parsed:#}\n"), &json!({ "policy": name, "arn": arn, "document": parsed })))
+}
+
+/// Removes a policy with all its versions, unless it is in use.
+pub(super) async fn remove(client: &Client, name: &str) -> Result<Report, Error> {
+    refuse_built_in(name)?;
+    let arn = arn(client, name).await?;
+    let policy = ("PolicyArn", arn.as_str());
+    let (uses, mut holders) = (client.iam("ListEntitiesForPolicy", &[policy]).await?, Vec::new());
+    for kind in ["User", "Group", "Role"] {
+        let members = uses.find(&format!("Policy{kind}s")).map_or(&[][..], |list| &list.children);
+        holders.extend(
+            members
+                .iter()
+                .map(|one| format!("{} {}", kind.to_lowercase(), one.field(&format!("{kind}Name")))),
+        );
+    }
+    if !holders.is_empty() {
+        let holders = holders.join(", ");
+        return Err(Error::Failed(format!("{name} is used by {holders}; detach it first (DeleteConflict)")));
+    }
+    for version in client.iam_list("ListPolicyVersions", &[policy], "Versions").await? {
+        if version.field("IsDefaultVersion") != "true" {
+            client.iam("DeletePolicyVersion", &[policy, ("VersionId", version.field("VersionId"))]).await?;
+        }
+    }
+    client.iam("DeletePolicy", &[policy]).await?;
+    Ok(Report::new(format!("policy {name} is removed\n"), &json!({ "policy": name, "removed": true })))
 }
 
 pub(super) fn decoded(document: &str) -> Result<String, Error> {

@@ -130,6 +130,7 @@ impl Store {
     async fn run(&self, line: &str) -> String {
         let result = match self.parse(line) {
             Command::User(given) => given.dispatch(&host(), super::run_user).await,
+            Command::Group(given) => given.dispatch(&host(), super::run_group).await,
             Command::Key(given) => given.dispatch(&host(), super::run_key).await,
             Command::Policy(given) => given.dispatch(&host(), super::run_policy).await,
             Command::Mfa(given) => given.dispatch(&host(), super::run_mfa).await,
@@ -233,10 +234,10 @@ async fn grants_for_single_buckets_are_listed_and_revoked_one_by_one_or_all_at_o
 async fn a_group_that_keeps_a_policy_is_named_and_an_edited_grant_is_not_overwritten() {
     let (store, _server) = Store::start().await;
     store.run("user add app --policy read-write").await;
-    let (user, group) = (("UserName", "app"), ("GroupName", "staff"));
-    store.call("CreateGroup", &[group]).await;
-    store.call("AddUserToGroup", &[group, user]).await;
-    store.call("AttachGroupPolicy", &[group, ("PolicyArn", "arn:aws:iam::aws:policy/read-write")]).await;
+    let user = ("UserName", "app");
+    for line in ["group add staff", "group add-user staff app", "group attach staff read-write"] {
+        store.run(line).await;
+    }
     let told = store.run("policy detach app read-write").await;
     assert!(told.ends_with("app still has read-write through the group staff\n"), "{told}");
 
@@ -263,6 +264,34 @@ async fn a_key_can_be_limited_disabled_and_removed() {
     assert_eq!(store.run(&format!("key enable {key}")).await, format!("key {key} of anna is enabled\n"));
     assert_eq!(store.run(&format!("key remove {key}")).await, format!("key {key} of anna is removed\n"));
     assert!(!store.run("key list anna").await.contains(key));
+}
+
+#[tokio::test]
+async fn a_user_has_what_the_group_has_unless_disabled() {
+    let (store, _server) = Store::start().await;
+    store.run("user add app").await;
+    for (line, says, may_read) in [
+        ("group add staff", "group staff is added", false),
+        ("group attach staff read-only", "has the policy read-only", false),
+        ("group add-user staff app", "app is in the group staff", true),
+        ("group show staff", "users     app\npolicies  arn:aws:iam::aws:policy/", true),
+        ("group remove staff", "still has app", true),
+        ("user disable app", "app is disabled", false),
+        ("user show app", "user/app (disabled)\n", false),
+        ("user enable app", "app is enabled", true),
+        ("user enable app", "app is enabled", true),
+        ("user enable bob", "NoSuchEntity", true),
+        ("group detach staff read-only", "no longer has", false),
+        ("group attach staff admin", "has the policy admin", true),
+        ("group remove-user staff app", "app is not in the group staff", false),
+        ("group remove staff", "group staff is removed", false),
+        ("policy remove read-only", "built-in", false),
+    ] {
+        let told = store.run(line).await;
+        assert!(told.contains(says), "{line}: {told}");
+        let explained = store.run("policy explain --user app --action GetObject --resource day/a").await;
+        assert_eq!(explained.starts_with("app may do"), may_read, "{line}: {explained}");
+    }
 }
 
 // object-api 13

@@ -4,13 +4,18 @@ use super::keys::NewKey;
 use super::policies::{self, Chosen};
 use super::{WantedPolicy, grants, keys};
 use crate::Error;
-use crate::format::table;
+use crate::format::{or_none, table};
 use crate::report::Report;
 use esker_access::canned;
 use esker_client::{Client, Fields as _};
 use esker_s3::printable::printable;
 use esker_s3::xml::Element;
 use serde_json::json;
+
+/// The inline policy that disables a user. Deactivating the keys instead would make `enable` revive one that had leaked.
+const DISABLED: &str = "esker-disabled";
+const DENY_ALL: &str =
+    r#"{"Version":"2012-10-17","Statement":[{"Effect":"Deny","Action":"*","Resource":"*"}]}"#;
 
 /// Adds a user, or gives one that is there another policy. Repeated after a failure, it goes on where it stopped.
 pub(super) async fn add(client: &Client, name: &str, wanted: &WantedPolicy) -> Result<Report, Error> {
@@ -83,7 +88,6 @@ async fn groups(client: &Client, user: &str) -> Result<Vec<String>, Error> {
 pub(super) async fn show(client: &Client, name: &str) -> Result<Report, Error> {
     let reply = client.iam("GetUser", &[("UserName", name)]).await?;
     let (arn, created) = (reply.field("User/Arn"), reply.field("User/CreateDate"));
-    let or_none = |names: Vec<String>| if names.is_empty() { "none".to_owned() } else { names.join(", ") };
     let mut policies = attached(client, name).await?;
     let mut limited = Vec::new();
     for policy in inline(client, name).await? {
@@ -100,8 +104,10 @@ pub(super) async fn show(client: &Client, name: &str) -> Result<Report, Error> {
     let groups = groups(client, name).await?;
     let (key_table, keys) = keys::describe(client, name).await?;
     let grants: Vec<_> = limited.iter().map(|grant| grants::document(name, grant)).collect();
+    let is_disabled = policies.iter().any(|policy| policy == DISABLED);
     let document = json!({
         "user": name, "arn": arn, "created": created, "groups": groups, "policies": policies, "grants": grants, "keys": keys,
+        "disabled": is_disabled,
     });
     if !limited.is_empty() {
         // A grant has commas of its own.
@@ -109,11 +115,28 @@ pub(super) async fn show(client: &Client, name: &str) -> Result<Report, Error> {
         let limited = limited.iter().map(|grant| printable(&grant.to_string()).into_owned());
         policies = vec![whole.into_iter().chain(limited).collect::<Vec<_>>().join("; ")];
     }
-    let (groups, policies) = (or_none(groups), or_none(policies));
+    let (groups, policies) = (or_none(&groups), or_none(&policies));
+    let state = if is_disabled { " (disabled)" } else { "" };
     let text = format!(
-        "user      {arn}\ncreated   {created}\ngroups    {groups}\npolicies  {policies}\n\n{key_table}"
+        "user      {arn}{state}\ncreated   {created}\ngroups    {groups}\npolicies  {policies}\n\n{key_table}"
     );
     Ok(Report::new(text, &document))
+}
+
+pub(super) async fn disable(client: &Client, name: &str) -> Result<Report, Error> {
+    client
+        .iam("PutUserPolicy", &[("UserName", name), ("PolicyName", DISABLED), ("PolicyDocument", DENY_ALL)])
+        .await?;
+    let text =
+        format!("user {name} is disabled; sessions of roles that it has assumed last until they expire\n");
+    Ok(Report::new(text, &json!({ "user": name, "disabled": true })))
+}
+
+pub(super) async fn enable(client: &Client, name: &str) -> Result<Report, Error> {
+    if inline(client, name).await?.iter().any(|policy| policy == DISABLED) {
+        client.iam("DeleteUserPolicy", &[("UserName", name), ("PolicyName", DISABLED)]).await?;
+    }
+    Ok(Report::new(format!("user {name} is enabled\n"), &json!({ "user": name, "disabled": false })))
 }
 
 /// Removes a user and all that belongs to it, keys first.
@@ -122,7 +145,9 @@ pub(super) async fn remove(client: &Client, name: &str) -> Result<Report, Error>
     for key in keys::of(client, name).await? {
         client.iam("DeleteAccessKey", &[user, ("AccessKeyId", key.field("AccessKeyId"))]).await?;
     }
-    for policy in inline(client, name).await? {
+    let (last, others): (Vec<_>, Vec<_>) =
+        inline(client, name).await?.into_iter().partition(|policy| policy == DISABLED);
+    for policy in others {
         client.iam("DeleteUserPolicy", &[user, ("PolicyName", &policy)]).await?;
     }
     for policy in attached(client, name).await? {
@@ -130,6 +155,10 @@ pub(super) async fn remove(client: &Client, name: &str) -> Result<Report, Error>
     }
     for group in groups(client, name).await? {
         client.iam("RemoveUserFromGroup", &[user, ("GroupName", &group)]).await?;
+    }
+    // If a step before fails, a disabled user's temporary keys must stay useless.
+    for policy in last {
+        client.iam("DeleteUserPolicy", &[user, ("PolicyName", &policy)]).await?;
     }
     client.iam("DeleteUser", &[user]).await?;
     Ok(Report::new(
