@@ -5,7 +5,7 @@ use e2e::http::send;
 use e2e::output::Output;
 use e2e::program::{AwsCli, esker_aws, run};
 use e2e::request::{Request, path_of};
-use e2e::server::{Options, Server, binary, esker, scratch_dir};
+use e2e::server::{ACCESS_KEY, Options, SECRET_KEY, Server, binary, esker, scratch_dir};
 use e2e::undo::last_change;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
@@ -49,6 +49,28 @@ fn a_terminal_is_shown_generated_root_keys_and_closing_it_does_not_end_the_node(
     terminal.wait().expect("it was not waited for yet");
     // The first request is logged to a terminal that is gone.
     (0..2).for_each(|_| lists_users(&endpoint, [&access_key, &secret_key]));
+}
+
+#[test]
+fn removing_a_user_asks_on_a_terminal() {
+    let server = Server::shared();
+    esker_aws(&*server, &["user", "add", "asked"]).success();
+    for (answer, says, exists) in [("n", "nothing was removed", Some(0)), ("y", "keys are removed", Some(1))]
+    {
+        let line = format!(
+            r#"echo {answer} | /usr/bin/script --quiet --command '"$BINARY" user remove asked' /dev/null"#
+        );
+        let mut shell = Command::new("/bin/sh");
+        shell
+            .args(["-c", &line])
+            .env_clear()
+            .env("BINARY", binary())
+            .env("AWS_ENDPOINT_URL", server.endpoint());
+        let shown =
+            run(shell.env("AWS_ACCESS_KEY_ID", ACCESS_KEY).env("AWS_SECRET_ACCESS_KEY", SECRET_KEY)).stdout;
+        assert!(shown.contains("AKIA") && shown.contains("[y/N]") && shown.contains(says), "{shown}");
+        assert_eq!(esker_aws(&*server, &["user", "show", "asked"]).code, exists);
+    }
 }
 
 #[test]

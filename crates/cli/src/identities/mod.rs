@@ -15,6 +15,7 @@ pub(crate) use groups::{GroupCommand, run as run_group};
 
 use clap::{Args, Subcommand};
 use esker_types::units::parse_duration;
+use std::io::IsTerminal as _;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -72,6 +73,9 @@ pub(crate) enum UserCommand {
     Remove {
         /// The user's name
         name: String,
+        /// Does not ask; without a terminal it never does
+        #[arg(long)]
+        yes: bool,
     },
 }
 
@@ -277,7 +281,13 @@ pub(crate) async fn run_user(cx: &Context, command: UserCommand) -> Result<Repor
         UserCommand::Show { name } => users::show(client, &name).await,
         UserCommand::Disable { name } => users::disable(client, &name).await,
         UserCommand::Enable { name } => users::enable(client, &name).await,
-        UserCommand::Remove { name } => users::remove(client, &name).await,
+        UserCommand::Remove { name, yes } => {
+            // It was released without a prompt, and scripts rely on that.
+            if !yes && std::io::stdin().is_terminal() {
+                users::confirm_removal(client, &name).await?;
+            }
+            users::remove(client, &name).await
+        }
     }
 }
 

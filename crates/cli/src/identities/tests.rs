@@ -180,7 +180,7 @@ async fn a_user_comes_gets_permissions_and_goes() {
         let told = store.run(&format!("policy detach anna {policy}")).await;
         assert_eq!(told, format!("anna no longer has the policy {policy}\n"));
     }
-    assert_eq!(store.run("user remove anna").await, "user anna and all keys are removed\n");
+    assert_eq!(store.run("user remove anna --yes").await, "user anna and all keys are removed\n");
     assert!(store.run("user show anna").await.contains("NoSuchEntity"));
 }
 

@@ -3,9 +3,9 @@
 use super::keys::NewKey;
 use super::policies::{self, Chosen};
 use super::{WantedPolicy, grants, keys};
-use crate::Error;
 use crate::format::{or_none, table};
 use crate::report::Report;
+use crate::{Error, terminal};
 use esker_access::canned;
 use esker_client::{Client, Fields as _};
 use esker_s3::printable::printable;
@@ -137,6 +137,15 @@ pub(super) async fn enable(client: &Client, name: &str) -> Result<Report, Error>
         client.iam("DeleteUserPolicy", &[("UserName", name), ("PolicyName", DISABLED)]).await?;
     }
     Ok(Report::new(format!("user {name} is enabled\n"), &json!({ "user": name, "disabled": false })))
+}
+
+/// Shows the keys that would be destroyed, and asks.
+pub(super) async fn confirm_removal(client: &Client, name: &str) -> Result<(), Error> {
+    let (keys, _) = keys::describe(client, name).await?;
+    let agreed = terminal::confirm(&keys, &format!("Remove the user {name} and these keys for good?"))?;
+    agreed
+        .then_some(())
+        .ok_or_else(|| Error::Usage(format!("nothing was removed; esker user disable {name} can be undone")))
 }
 
 /// Removes a user and all that belongs to it, keys first.
