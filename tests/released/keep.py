@@ -176,8 +176,8 @@ def interface(binary, command=()):
     name = " ".join(command)
     yield from (f"flag  {name or 'esker'} {flag}" for flag in re.findall(r"(?:^|[ ,\[])(--[a-z][a-z0-9-]+)", told, re.M))
     yield from (f"variable  {variable}" for variable in re.findall(r"ESKER_[A-Z_]+", told))
-    listed = re.search(r"^Commands:\n(.*?)(?:\n\n|\Z)", told, re.M | re.S)
-    for below in re.findall(r"^  ([a-z][a-z-]*)", listed[1] if listed else "", re.M):
+    listed = re.findall(r"^[\w ]*[Cc]ommands:\n(.*?)(?:\n\n|\Z)", told, re.M | re.S)
+    for below in re.findall(r"^  ([a-z][a-z-]*)", "\n".join(listed), re.M):
         if below != "help":
             yield f"command  {' '.join([*command, below])}"
             yield from interface(binary, (*command, below))

@@ -142,6 +142,17 @@ pub fn esker_aws(server: &impl Serves, args: &[&str]) -> Finished {
     run(aws_environment(command.args(args), server))
 }
 
+/// The commands that a help text of `esker` lists, under one heading or several, except `help`.
+pub fn commands_in(help: &str) -> impl Iterator<Item = &str> {
+    let is_list = |section: &&str| {
+        section.lines().next().is_some_and(|line| line.to_lowercase().ends_with("commands:"))
+    };
+    let lines = help.split("\n\n").filter(is_list).flat_map(str::lines);
+    // Further lines of a description are indented more.
+    let names = lines.filter_map(|line| line.strip_prefix("  ")?.split(' ').next());
+    names.filter(|name| !name.is_empty() && *name != "help")
+}
+
 fn aws_environment<'a>(command: &'a mut Command, server: &impl Serves) -> &'a mut Command {
     for (name, _) in std::env::vars_os().filter(|(name, _)| name.to_string_lossy().starts_with("AWS_")) {
         command.env_remove(name);

@@ -1,5 +1,6 @@
 //! What all commands share: the flags that name a store and the output format, and the [`Context`] made from them.
 
+use crate::error::{NOT_S3, is_not_s3};
 use crate::report::{Format, FormatArgs, Report};
 use crate::{Error, Host};
 use clap::{Args, Subcommand};
@@ -43,7 +44,13 @@ impl<A: Args> Invocation<A> {
     ) -> Result<String, Error> {
         let format = self.common.format();
         let context = Context { client: self.common.connection.client()?, format, host: host.clone() };
-        command(&context, self.args).await?.render(format)
+        let report = command(&context, self.args).await.map_err(|error| match &error {
+            Error::Refused(refusal) if is_not_s3(refusal) => {
+                Error::WithHint { error: Box::new(error), hint: NOT_S3.to_owned() }
+            }
+            _ => error,
+        });
+        report?.render(format)
     }
 }
 
@@ -77,7 +84,7 @@ impl CommonArgs {
 /// What the AWS clients are told, too. Clap does not read the variables that a flag has: `--profile` ranks between the two.
 #[derive(Args, Clone)]
 pub struct ConnectionArgs {
-    /// The store's URL [env: AWS_ENDPOINT_URL]
+    /// URL of the store's S3 port, usually 9000 [env: AWS_ENDPOINT_URL]
     #[arg(long, global = true, value_name = "URL")]
     endpoint_url: Option<String>,
 

@@ -3,6 +3,14 @@
 use esker_client::Refusal;
 use std::process::ExitCode;
 
+pub(crate) const NOT_S3: &str =
+    "check that --endpoint-url or AWS_ENDPOINT_URL names the S3 port (usually 9000), not the console's";
+
+/// Whether a reply is a web server's: S3 and IAM give these statuses only with an error code.
+pub(crate) fn is_not_s3(refusal: &Refusal) -> bool {
+    refusal.code.is_empty() && matches!(refusal.status.as_u16(), 300..=399 | 404 | 405)
+}
+
 /// Why a command failed.
 #[derive(Debug, thiserror::Error)]
 #[expect(missing_docs, reason = "the messages describe the variants")]
@@ -60,6 +68,9 @@ impl From<esker_client::Error> for Error {
                 Error::Unreachable { endpoint, why: reason }
             }
             esker_client::Error::Refused(refusal) => Error::Refused(refusal),
+            esker_client::Error::Unreadable(reply) if reply.starts_with("<!DOCTYPE html") => {
+                Error::Failed(format!("the endpoint answers with a web page\n{NOT_S3}"))
+            }
             esker_client::Error::Unreadable(_) => Error::Failed(error.to_string()),
         }
     }

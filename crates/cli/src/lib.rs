@@ -56,6 +56,7 @@ pub enum Command {
     #[command(after_help = identities::HELP)]
     Mfa(Box<Group<identities::MfaCommand>>),
     /// Lists, adds, publishes, limits, empties and removes buckets
+    #[command(after_help = bucket::HELP)]
     Bucket(Box<Group<bucket::BucketCommand>>),
     /// Shows what changed in a bucket between two moments
     #[command(after_help = undo::HELP)]
@@ -64,13 +65,16 @@ pub enum Command {
     #[command(after_help = undo::HELP)]
     Undo(Box<Invocation<undo::Undo>>),
     /// Shows how far back a bucket can be seen, and sets how long it remembers removed versions
+    #[command(after_help = "Examples:\n  esker history photos\n  esker history photos --days 90")]
     History(Box<Invocation<undo::History>>),
     /// Shows how much buckets and their folders hold
+    #[command(after_help = "Examples:\n  esker usage\n  esker usage photos\n  esker usage photos/20 --json")]
     Usage(Box<Invocation<usage::Usage>>),
     /// Restores, copies, tags or locks the objects of a list
     #[command(after_help = batch::HELP)]
     Batch(Box<Group<batch::BatchCommand>>),
     /// Lists, watches, pauses and cancels jobs of every kind
+    #[command(after_help = job::HELP)]
     Job(Box<Group<job::JobCommand>>),
     /// Explains, simulates and pauses lifecycle rules
     #[command(after_help = lifecycle::HELP)]

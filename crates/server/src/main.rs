@@ -16,6 +16,7 @@ mod damaged_marker;
 mod directory;
 mod forming;
 mod health;
+mod help;
 mod host;
 mod identity_key;
 mod index_scrub;
@@ -74,13 +75,22 @@ struct Cli {
 }
 
 const EXAMPLES: &str = "\
-Examples:
+A node has up to three ports:
+  port     usually  server setting     flag of commands
+  S3       9000     --address          --endpoint-url URL, bench --endpoint URL
+  console  9001     --console-address  health --address HOST:PORT
+  cluster  9100     --cluster-address  admin --endpoint HOST:PORT
+
+Examples (esker COMMAND --help has more):
   esker server
       Serves S3 on 127.0.0.1:9000 and keeps everything in ./esker-data. The first start prints root keys.
   ESKER_ROOT_ACCESS_KEY=admin ESKER_ROOT_SECRET_KEY=change-me esker server --data-dir /var/lib/esker
       Serves with your own root keys.
   esker server --address :9000 --domain s3.example.net
-      Also answers bucket.s3.example.net.";
+      Also answers bucket.s3.example.net.
+  esker bucket add photos --versioned
+  esker user add anna --policy read-write --bucket photos
+  esker undo photos/2026/ --to '1h ago'";
 
 #[derive(Subcommand)]
 enum Command {
@@ -113,7 +123,7 @@ enum Command {
     Operator(esker_cli::Command),
     /// Backs up a running node or cluster to a directory or a bucket
     Backup(Box<backup::Backup>),
-    /// Makes a new node or cluster from a backup, or checks a backup
+    /// Makes a new node or cluster from a backup, or checks one; the console's Restore is undo
     Restore(Box<backup::Restore>),
     /// Saves what is left of a cluster that lost its majority
     Salvage(Box<backup::Salvage>),
@@ -137,20 +147,10 @@ enum Command {
     Kubernetes(kubernetes::Kubernetes),
 }
 
-const SERVER_HELP: &str = "\
-A flag overrides its environment variable, which overrides the configuration file.
-
-Examples:
-  esker server --data-dir /srv/esker --address 0.0.0.0:9000 --region eu-central-1
-  esker server --data-dir /srv/system --data-dir /srv/disk-2 --data-dir /srv/disk-3
-  esker server --config /etc/esker.toml
-  esker server --config /etc/esker.toml --check-config";
-
 /// The command line, with the names that settings had in earlier releases.
 fn command() -> clap::Command {
-    let help = format!("{SERVER_HELP}\n\n{}", settings::former_names());
-    Cli::command()
-        .mut_subcommand("server", |server| settings::with_former_variables(server).after_help(help))
+    help::with_groups(Cli::command())
+        .mut_subcommand("server", |server| help::with_summary(settings::with_former_variables(server)))
         .mut_subcommand("restore", backup::with_short_help)
         .mut_subcommand("recover", backup::with_short_help)
         .mut_subcommand("salvage", backup::with_short_help)

@@ -2,7 +2,7 @@
 
 use e2e::digest::base64;
 use e2e::http::send;
-use e2e::program::{Finished, esker_aws, run};
+use e2e::program::{Finished, commands_in, esker_aws, run};
 use e2e::request::Request;
 use e2e::server::{Options, Server, esker, scratch_dir};
 use e2e::undo::last_change;
@@ -83,10 +83,7 @@ impl Terminal {
 /// The commands without subcommands at and below this one, as the help lists them.
 fn leaves(command: &[&str]) -> Vec<String> {
     let help = run(esker().args(command).arg("--help")).success();
-    let listed =
-        help.lines().skip_while(|line| *line != "Commands:").skip(1).take_while(|line| !line.is_empty());
-    let names = listed.filter_map(|line| line.strip_prefix("  ")?.split(' ').next());
-    let below: Vec<_> = names.filter(|name| !name.is_empty() && *name != "help").collect();
+    let below: Vec<_> = commands_in(&help).collect();
     match below.is_empty() {
         true => vec![command.join(" ")],
         false => below.into_iter().flat_map(|name| leaves(&[command, &[name]].concat())).collect(),
@@ -436,6 +433,19 @@ fn all_spellings_of_a_location_mean_the_same() {
         assert_eq!(terminal.run(line).code, Some(2), "{line}");
     }
     send(&terminal.server, Request::new("GET", "/photos/keep/a")).expect_status(200);
+}
+
+#[test]
+fn the_consoles_port_in_place_of_s3_is_pointed_out() {
+    let server = Server::shared();
+    let console = format!("http://{}", server.console());
+    for line in
+        ["user list", "usage", "history photos", "job list", "admin status", "admin key encrypt photos"]
+    {
+        let args: Vec<_> = line.split(' ').chain(["--endpoint-url", &console]).collect();
+        let told = esker_aws(&*server, &args).failure();
+        assert!(told.contains("names the S3 port"), "{line}: {told}");
+    }
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! Commands, flags, variables and metrics of a release are there in every later one.
 
-use e2e::program::run;
+use e2e::program::{commands_in, run};
 use e2e::released::RELEASES;
 use e2e::server::esker;
 use std::collections::{BTreeMap, BTreeSet};
@@ -17,20 +17,11 @@ fn walk(command: &[&str], found: &mut BTreeSet<String>) {
     let shown = if name.is_empty() { "esker" } else { &name };
     found.extend(flags(&help).map(|flag| format!("flag  {shown} {flag}")));
     found.extend(variables(&help).map(|variable| format!("variable  {variable}")));
-    for below in commands(&help) {
+    for below in commands_in(&help) {
         let command = [command, &[below]].concat();
         found.insert(format!("command  {}", command.join(" ")));
         walk(&command, found);
     }
-}
-
-/// The commands that a help text lists, itself left out.
-fn commands(help: &str) -> impl Iterator<Item = &str> {
-    let lines = help.lines().skip_while(|line| *line != "Commands:").skip(1);
-    let listed = lines.take_while(|line| !line.is_empty());
-    // Further lines of a description are indented more.
-    let names = listed.filter_map(|line| line.strip_prefix("  ")?.split(' ').next());
-    names.filter(|name| !name.is_empty() && *name != "help")
 }
 
 /// The flags that a help text names, in its descriptions and examples, too.

@@ -21,7 +21,7 @@ const BY_SECRET: &str = "Or ask a cluster by its secret: --endpoint HOST:PORT an
 /// What every command takes.
 #[derive(Args, Clone)]
 pub struct ClusterAccess {
-    /// Any node of the cluster
+    /// The cluster port of any node: its --cluster-address, usually 9100
     #[arg(long, global = true, env = "ESKER_ENDPOINT", value_name = "HOST:PORT")]
     endpoint: Option<String>,
 

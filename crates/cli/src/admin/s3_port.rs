@@ -1,5 +1,6 @@
 //! A node that is asked by S3's port, with signed requests, by whoever has no cluster's secret.
 
+use crate::error::{NOT_S3, is_not_s3};
 use async_trait::async_trait;
 use esker_client::{Client, Method, Refusal, Request, StatusCode};
 use esker_rpc::{Control, ControlError, DataLoss, Formation, Hello, RootKeysRequest, SettingsChange};
@@ -32,7 +33,11 @@ impl S3Port {
     }
 }
 
-pub(super) fn refused(Refusal { status, code, message }: Refusal) -> ControlError {
+pub(super) fn refused(refusal: Refusal) -> ControlError {
+    if is_not_s3(&refusal) {
+        return ControlError::Refused(format!("{refusal}\n{NOT_S3}"));
+    }
+    let Refusal { status, code, message } = refusal;
     match (status, code.as_str()) {
         (StatusCode::FORBIDDEN, _) => ControlError::Denied(message),
         (StatusCode::SERVICE_UNAVAILABLE, _) => ControlError::Unavailable(message),

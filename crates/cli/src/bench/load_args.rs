@@ -19,7 +19,7 @@ pub(super) struct LoadArgs {
     #[arg(required = true)]
     workload: Option<Workload>,
 
-    /// Where to send requests; several, separated by commas, share the connections
+    /// URL of an S3 port; several, separated by commas, share the connections
     #[arg(
         long,
         env = "AWS_ENDPOINT_URL",

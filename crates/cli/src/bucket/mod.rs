@@ -17,6 +17,14 @@ use esker_client::{Client, Method, Request};
 use esker_s3::printable::printable;
 use std::io::IsTerminal as _;
 
+pub(crate) const HELP: &str = "\
+Examples:
+  esker bucket add photos --versioned
+  esker bucket quota photos 500GB
+  esker bucket publish photos/open/
+  esker bucket empty photos/tmp/
+  esker bucket remove photos --with-all-versions";
+
 #[derive(Subcommand)]
 pub(crate) enum BucketCommand {
     /// Lists your account's buckets

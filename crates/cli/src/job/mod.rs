@@ -18,6 +18,12 @@ use std::time::Duration;
 /// A watch asks again after the first pause, and doubles it up to the second.
 const POLL: (Duration, Duration) = (Duration::from_millis(10), Duration::from_millis(500));
 
+pub(crate) const HELP: &str = "\
+Examples:
+  esker job list --bucket photos --all
+  esker job watch encrypt:3fa9c2d1
+  esker job pause undo:photos:7";
+
 #[derive(Subcommand)]
 pub(crate) enum JobCommand {
     /// Lists the running and paused jobs that you may see

@@ -12,6 +12,8 @@ All commands of `esker`. `cargo xtask docs` writes this page from the program's 
 
 - **The store and your keys** are found [as the `aws` command finds them](users.md). `--endpoint-url URL` and `--profile NAME`
   override the environment.
+- **Ports:** `--endpoint-url` and `bench --endpoint` name the S3 port, `health --address` the console's, and `admin --endpoint` the
+  cluster's.
 - **A bucket** is `BUCKET` or `s3://BUCKET`, and a part of one is `[s3://]BUCKET/PREFIX`. A command that acts on a whole bucket
   refuses a prefix. End a prefix with `/` to select one folder.
 - **`--json`** prints the result as one JSON document on standard output; `esker diff` prints one line for each difference.
