@@ -66,6 +66,12 @@ pub enum DataDirError {
         /// A file in it.
         found: String,
     },
+    /// It is a drive of MinIO.
+    #[error(
+        "{} holds MinIO's data, which Esker can't read; use an empty directory, and copy the objects with an S3 client",
+        .0.display()
+    )]
+    Minio(PathBuf),
     /// It is the place of one of a node's other disks.
     #[error(
         "{} is on a data disk of a node, not on its system disk: the data directory with the file {MARKER} must be named first",
@@ -154,6 +160,10 @@ impl DataDir {
         new_node: impl FnOnce() -> NodeId,
     ) -> Result<DataDir, DataDirError> {
         disk.create_dir_all(path)?;
+        // Before the lock, whose file would stay behind in a directory that is not ours.
+        if !DataDir::has_data(disk, path)? {
+            refuse_foreign_files(disk, path)?;
+        }
         let lock = lock(disk, path)?;
         let marker_path = path.join(MARKER);
         let (marker, origin) = match read_file(disk, &marker_path, MARKER_BYTES_MAX)? {
@@ -380,6 +390,9 @@ fn refuse_foreign_files(disk: &dyn Disk, path: &Path) -> Result<(), DataDirError
     let entries = disk.list(path)?;
     if entries.iter().any(|entry| entry.name == disks::MARKER) {
         return Err(DataDirError::DataDisk(path.to_owned()));
+    }
+    if entries.iter().any(|entry| entry.name == ".minio.sys") {
+        return Err(DataDirError::Minio(path.to_owned()));
     }
     match entries.iter().find(|entry| is_foreign(entry, &IGNORED)) {
         None => Ok(()),

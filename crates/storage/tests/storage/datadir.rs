@@ -37,6 +37,12 @@ fn directories_of_others_are_refused() {
     disk.open(Path::new("/data/photo.jpg"), OpenMode::CreateNew(Permissions::Default)).unwrap();
     let foreign = open(&disk, ClusterChoice::FoundOrNew, 1);
     assert!(matches!(foreign, Err(DataDirError::NotEmpty { .. })), "{foreign:?}");
+
+    let disk = SimDisk::new();
+    disk.create_dir_all(Path::new("/data/.minio.sys")).unwrap();
+    let minio = open(&disk, ClusterChoice::FoundOrNew, 1);
+    assert!(matches!(minio, Err(DataDirError::Minio(_))), "{minio:?}");
+    assert_eq!(disk.list(Path::new("/data")).unwrap().len(), 1, "nothing is left behind");
 }
 
 #[test]
