@@ -15,9 +15,7 @@ use crate::throttle::Throttle;
 use bytes::{Bytes, BytesMut};
 use esker_access::Action;
 use esker_iam::{Answer, ApiError, Call, CallContext, Directory, Entropy, ErrorCode, answer};
-use esker_index::command::ChangeIdentities;
 use esker_objects::authorize::{Authenticated, Sender, is_read};
-use esker_objects::identities::Changed;
 use esker_objects::observer;
 use esker_s3::request::target::Resource;
 use esker_s3::request::{Hosting, RequestHead};
@@ -36,8 +34,6 @@ const UNSIGNED_FORM_BYTES_MAX: usize = 64 << 10;
 const UNSIGNED_FORM_TIMEOUT: Duration = Duration::from_secs(10);
 /// Most forms that are read at a time, since their signature is checked only when they are there.
 const FORMS_MAX: usize = 64;
-/// How often a call is decided anew because others changed something meanwhile.
-const TRIES_MAX: usize = 20;
 /// How much of a refusal the audit log gets. It may repeat a parameter of any length.
 const REASON_CHARS_MAX: usize = 1_024;
 
@@ -129,43 +125,50 @@ impl Calls {
             authenticator.check_caller(&head, arrival.at).map_err(|error| refusal(&error))?;
         }
         let body = read(body, FORM_BYTES_MAX).await?;
-        for tries in 0..TRIES_MAX {
-            // Before the caller, who may have lost a permission since: the change is refused then, and decided again.
-            let directory = core.identities.refreshed().await.map_err(|error| refusal(&error))?;
+        let authenticate = || {
             let signed = authenticator.authenticate_call(arrival, &body);
-            let signed = signed.map_err(|error| refusal(&throttle.failed(arrival.address(), error)))?;
-            let sender = arrival.sender(signed.as_ref());
-            request_trace::signed_by(&sender.caller.principal);
-            let call = Call::parse(&body)?;
-            if let Some(signed) = signed.as_ref().filter(|_| tries == 0) {
-                core.key_uses.note(signed, call.service().name());
-                count(throttle, signed, &call).map_err(|error| refusal(&error))?;
-            }
-            understood(&call, name);
-            if call.action() == Action::AssumeRoleWithWebIdentity {
-                // Some clients sign it all the same. A slow provider must not take the room of other calls.
-                drop(room);
-                return self.assume_role_with_token(arrival, call, id).await;
-            }
-            observer::audited(|notes| {
-                notes.access_key = signed.as_ref().map(|signed| signed.access_key.clone());
-                notes.is_change = !is_read(call.action());
-            });
-            let answer = decide(core, &sender, &directory, &call, id)?;
-            if call.action() == Action::GetAccessKeyLastUsed && tries == 0 {
-                // The caller may ask, so the answer is made again with what this node has seen in the last minute.
-                core.key_uses.record().await;
-                continue;
-            }
-            if answer.changes.is_empty() {
-                return Ok(answer.document);
-            }
-            let change = ChangeIdentities { known: directory.version(), changes: answer.changes };
-            if core.identities.change(change).await.map_err(|error| refusal(&error))? == Changed::Yes {
-                return Ok(answer.document);
-            }
+            signed.map_err(|error| refusal(&throttle.failed(arrival.address(), error)))
+        };
+        let directory = core.identities.refreshed().await.map_err(|error| refusal(&error))?;
+        let signed = authenticate()?;
+        let sender = arrival.sender(signed.as_ref());
+        request_trace::signed_by(&sender.caller.principal);
+        let call = Call::parse(&body)?;
+        if let Some(signed) = &signed {
+            core.key_uses.note(signed, call.service().name());
+            count(throttle, signed, &call).map_err(|error| refusal(&error))?;
         }
-        Err(ApiError::new(ErrorCode::ServiceUnavailable, "Others are changing identities. Please try again."))
+        understood(&call, name);
+        if call.action() == Action::AssumeRoleWithWebIdentity {
+            // Some clients sign it all the same. A slow provider must not take the room of other calls.
+            drop(room);
+            return self.assume_role_with_token(arrival, call, id).await;
+        }
+        observer::audited(|notes| {
+            notes.access_key = signed.as_ref().map(|signed| signed.access_key.clone());
+            notes.is_change = !is_read(call.action());
+        });
+        // Reads and refusals don't wait behind changes.
+        let answer = decide(core, &sender, &directory, &call, id)?;
+        if call.action() == Action::GetAccessKeyLastUsed {
+            // The caller may ask, so the answer is made again with what this node has seen in the last minute.
+            core.key_uses.record().await;
+            return Ok(decide(core, &sender, &core.identities.latest(), &call, id)?.document);
+        }
+        if answer.changes.is_empty() {
+            return Ok(answer.document);
+        }
+        let updated = core.identities.update(|directory| {
+            // The caller may have lost a permission. It is looked up after the directory, so a later loss fails the commit.
+            let signed = authenticate();
+            match signed
+                .and_then(|signed| decide(core, &arrival.sender(signed.as_ref()), directory, &call, id))
+            {
+                Ok(Answer { document, changes, .. }) => (Ok(document), changes),
+                Err(error) => (Err(error), Vec::new()),
+            }
+        });
+        updated.await.map_err(|error| refusal(&error))?
     }
 
     /// Answers AssumeRoleWithWebIdentity, which changes no row.

@@ -5,6 +5,7 @@
 
 use crate::metadata::{MetadataClient, ProposeError};
 use crate::refusal;
+use bytes::Bytes;
 use esker_access::Account;
 use esker_env::Clock;
 use esker_iam::{Directory, IdentityKey};
@@ -17,7 +18,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, PoisonError, RwLock};
 use std::time::Duration;
 use tokio::sync::Mutex;
-use tokio::time::{MissedTickBehavior, interval, sleep, timeout};
+use tokio::time::{Instant, MissedTickBehavior, interval, sleep, sleep_until, timeout};
 use tokio_util::sync::CancellationToken;
 
 /// Between two looks at what has changed.
@@ -28,6 +29,12 @@ const PAUSE: Duration = Duration::from_millis(20);
 const FIRST_LOOK_MAX: Duration = Duration::from_secs(1);
 /// Whoever could not read for so long may not know of a revocation, and decides nothing.
 const AGE_MAX: Duration = Duration::from_secs(5);
+/// How long a change waits for the earlier ones of this node.
+const TURN_WAIT_MAX: Duration = Duration::from_secs(20);
+/// How often a change is decided anew because another node was faster.
+const TRIES_MAX: usize = 20;
+/// Longest rest after a change, which may have taken as long as an election.
+const REST_MAX: Duration = Duration::from_millis(200);
 
 /// Where the key is that opens secrets in rows. A node may get it only after it began to serve.
 pub trait IdentityKeys: Send + Sync + 'static {
@@ -89,6 +96,8 @@ pub struct Identities {
     begun: AtomicU64,
     /// One look at a time. Holds the number of the last one that succeeded.
     look: Mutex<u64>,
+    /// One change at a time, in the order of arrival. Holds when the next may begin.
+    turn: Mutex<Option<Instant>>,
 }
 
 impl Identities {
@@ -99,7 +108,8 @@ impl Identities {
         keys: Arc<dyn IdentityKeys>,
     ) -> Identities {
         let known = RwLock::new(Known { directory: Directory::new(first.clone()), as_of: None });
-        Identities { first, metadata, clock, keys, known, begun: AtomicU64::new(0), look: Mutex::new(0) }
+        let (begun, look, turn) = (AtomicU64::new(0), Mutex::new(0), Mutex::new(None));
+        Identities { first, metadata, clock, keys, known, begun, look, turn }
     }
 
     /// The first account. In a restored cluster a row gives it the ids that it had before.
@@ -180,6 +190,38 @@ impl Identities {
         self.latest().version() != version
     }
 
+    /// Commits the rows that `decide` derives from the newest directory, and returns its result. It is called again if another
+    /// node changes identities first.
+    ///
+    /// Of all changes that were decided by one version, only one can be committed. So those of this node take turns.
+    ///
+    /// # Errors
+    /// As [`Identities::change`]; `ServiceUnavailable` if too many others want to change something.
+    pub async fn update<T>(
+        &self,
+        mut decide: impl FnMut(&Directory) -> (T, Vec<(String, Option<Bytes>)>),
+    ) -> Result<T, S3Error> {
+        let busy = || unavailable("Others are changing identities. Please try again.");
+        let mut next = timeout(TURN_WAIT_MAX, self.turn.lock()).await.map_err(|_| busy())?;
+        if let Some(next) = next.filter(|next| *next > Instant::now()) {
+            sleep_until(next).await;
+        }
+        self.look(Duration::ZERO).await;
+        for _ in 0..TRIES_MAX {
+            let (began, directory) = (Instant::now(), self.current()?);
+            let (result, changes) = decide(&directory);
+            if changes.is_empty() {
+                return Ok(result);
+            }
+            if self.change(ChangeIdentities { known: directory.version(), changes }).await? == Changed::Yes {
+                // A node that has just lost needs about as long for its retry. Without a rest, a busy node would starve it.
+                *next = Some(Instant::now() + began.elapsed().min(REST_MAX));
+                return Ok(result);
+            }
+        }
+        Err(busy())
+    }
+
     /// Carries out what was decided by the directory of this version.
     ///
     /// # Errors
@@ -192,7 +234,7 @@ impl Identities {
             Err(ProposeError::Refused(Refusal::IdentitiesMoved { .. })) => Changed::NotYet,
             Err(error) => return Err(refusal::s3_error(error)),
         };
-        self.look_now().await;
+        self.look(Duration::ZERO).await;
         Ok(changed)
     }
 
@@ -209,15 +251,22 @@ impl Identities {
 
     /// Reads what has changed. Who comes while another look is under way waits for the next one, which serves all who wait.
     pub async fn look_now(&self) {
+        self.look(PAUSE).await;
+    }
+
+    /// The same, at least `pause` after the last look began.
+    async fn look(&self, pause: Duration) {
         let begun = self.begun.load(Ordering::Relaxed);
         let mut succeeded = self.look.lock().await;
         if *succeeded > begun {
             return;
         }
         let last = self.known.read().unwrap_or_else(PoisonError::into_inner).as_of;
-        let since = last.map_or(PAUSE, |last| self.clock.monotonic().saturating_sub(last));
-        // Bounds how often strangers make it read; there is no event to wait for.
-        sleep(PAUSE.saturating_sub(since)).await;
+        let since = last.map_or(pause, |last| self.clock.monotonic().saturating_sub(last));
+        if since < pause {
+            // Bounds how often strangers make it read; there is no event to wait for.
+            sleep(pause - since).await;
+        }
         let (number, now) = (self.begun.fetch_add(1, Ordering::Relaxed) + 1, self.clock.monotonic());
         match self.read().await {
             Ok(directory) => {

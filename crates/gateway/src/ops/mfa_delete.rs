@@ -2,13 +2,9 @@
 
 use super::OpContext;
 use esker_access::Principal;
-use esker_index::command::{ChangeIdentities, CommandBody, Guard};
-use esker_objects::identities::Changed;
+use esker_index::command::{CommandBody, Guard};
 use esker_objects::refusal::needs_mfa_code;
 use esker_s3::{ErrorCode, S3Error};
-
-/// How often a code is looked at anew because others changed identities meanwhile.
-const TRIES_MAX: usize = 20;
 
 /// Whether a request's code was accepted, and is used up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -50,23 +46,12 @@ pub(super) async fn accept(
         return Err(S3Error::message(ErrorCode::AccessDenied, message));
     }
     core.throttle.mfa_code(&principal.user_id())?;
-    for _ in 0..TRIES_MAX {
-        let directory = core.identities.refreshed().await?;
-        let key = core.identities.key()?;
-        let changes = match directory.use_mfa_code(&key, principal, proof, purpose, core.now()) {
-            Some(changes) => changes,
-            // Its device may be new.
-            None if core.identities.has_changed_since(directory.version()).await => continue,
-            None => return Err(needs_mfa_code()),
-        };
-        if changes.is_empty() {
-            return Ok(MfaCode::Accepted);
+    let key = core.identities.key()?;
+    let used = core.identities.update(|directory| {
+        match directory.use_mfa_code(&key, principal, proof, purpose, core.now()) {
+            Some(changes) => (Ok(MfaCode::Accepted), changes),
+            None => (Err(needs_mfa_code()), Vec::new()),
         }
-        let change = ChangeIdentities { known: directory.version(), changes };
-        if core.identities.change(change).await? == Changed::Yes {
-            return Ok(MfaCode::Accepted);
-        }
-    }
-    let message = "Others are changing identities. Please try again.";
-    Err(S3Error::message(ErrorCode::ServiceUnavailable, message))
+    });
+    used.await?
 }

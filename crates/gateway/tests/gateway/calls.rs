@@ -1,11 +1,13 @@
-//! Every call of IAM and STS and every question of an operator is refused to whoever has no permission for it.
+//! Calls of IAM and STS and questions of operators: each needs its permission, and concurrent changes all succeed.
 
 use super::permissions::Scene;
-use super::support::Keys;
 use super::support::people::{account, call, user};
+use super::support::{Keys, World};
 use esker_access::Action;
 use esker_gateway::OperatorAction;
 use esker_iam::Call;
+use esker_index::command::CommandBody;
+use futures::future::join_all;
 
 /// Values of all parameters that name what a call is about.
 fn subjects(key: &str) -> Vec<(&'static str, String)> {
@@ -90,4 +92,36 @@ async fn every_question_and_command_of_an_operator_needs_a_permission() {
         }
         assert_ne!(request().send().await.status, 403, "{action:?}");
     }
+}
+
+/// Creates 100 users, ten at a time and spread over these gateways. Returns how many proposals that took.
+async fn create_users(gateways: &[&World]) -> usize {
+    gateways[0].metadata.raise_level();
+    let clients = (0..10).map(|client| async move {
+        for number in 0..10 {
+            let form = format!("Action=CreateUser&UserName=u{client}-{number}");
+            call(gateways[client % gateways.len()], &form, Some(&Keys::root())).await.expect(200);
+        }
+    });
+    join_all(clients).await;
+    gateways[0].objects.identities.look_now().await;
+    let listed = call(gateways[0], "Action=ListUsers", Some(&Keys::root())).await.expect(200);
+    assert_eq!(listed.elements("UserName").len(), 100);
+    let applied = gateways[0].metadata.applied();
+    applied.iter().filter(|(_, body)| matches!(body, CommandBody::Identity(_))).count()
+}
+
+// access 49
+#[tokio::test]
+async fn concurrent_changes_on_one_gateway_take_one_proposal_each() {
+    assert_eq!(create_users(&[&World::start().await]).await, 100);
+}
+
+// access 49
+#[tokio::test]
+async fn concurrent_changes_on_several_gateways_all_succeed() {
+    let first = World::start().await;
+    let (second, third) = (first.second().await, first.second().await);
+    // Each commit can defeat one proposal of each other gateway.
+    assert!(create_users(&[&first, &second, &third]).await <= 300);
 }

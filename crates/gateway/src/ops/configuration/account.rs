@@ -3,15 +3,9 @@
 use super::super::{OpBody, OpContext};
 use super::access::{block_of, shown_block};
 use crate::reply::{Reply, empty};
-use esker_access::PublicAccessBlock;
-use esker_index::command::ChangeIdentities;
-use esker_objects::identities::Changed;
 use esker_s3::request::operation::{AccountBlock, BlockAction};
 use esker_s3::{ErrorCode, S3Error};
 use hyper::http::StatusCode;
-
-/// How often a change is tried while others change identities.
-const TRIES_MAX: usize = 10;
 
 pub(in crate::ops) async fn run(
     cx: OpContext<'_>,
@@ -33,25 +27,10 @@ pub(in crate::ops) async fn run(
         BlockAction::Put => Some(block_of(cx, body.ok_or(ErrorCode::InternalError)?).await?),
         BlockAction::Delete => None,
     };
-    change(cx, account, block).await?;
+    let updated = cx.core.identities.update(|directory| {
+        let differs = directory.public_access(account) != block;
+        ((), Vec::from_iter(differs.then(|| directory.public_access_row(account, block))))
+    });
+    updated.await?;
     Ok(empty(if block.is_some() { StatusCode::OK } else { StatusCode::NO_CONTENT }))
-}
-
-async fn change(
-    cx: OpContext<'_>,
-    account: esker_access::AccountId,
-    block: Option<PublicAccessBlock>,
-) -> Result<(), S3Error> {
-    for _ in 0..TRIES_MAX {
-        let directory = cx.core.identities.refreshed().await?;
-        if directory.public_access(account) == block {
-            return Ok(());
-        }
-        let row = directory.public_access_row(account, block);
-        let change = ChangeIdentities { known: directory.version(), changes: vec![row] };
-        if cx.core.identities.change(change).await? == Changed::Yes {
-            return Ok(());
-        }
-    }
-    Err(S3Error::message(ErrorCode::ServiceUnavailable, "Others are changing identities. Please try again."))
 }
