@@ -1,6 +1,6 @@
 //! When access keys were last used.
 //!
-//! A use is part of the key's row, so it goes with the key. Every change of identities makes all gateways copy their tables. So a key
+//! A use is part of the key's row, so it goes with the key. Every change of identities is a commit that all gateways read. So a key
 //! has at most one use recorded in an hour, and a gateway commits what it has seen once a minute.
 
 use esker_access::Principal;

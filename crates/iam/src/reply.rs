@@ -140,6 +140,24 @@ impl Page {
         let mut rest: Vec<(String, T)> =
             with_key.filter(|(key, _)| self.after.as_ref().is_none_or(|after| key > after)).collect();
         rest.sort_by(|(a, _), (b, _)| a.cmp(b));
+        self.end(rest)
+    }
+
+    /// The key after which the page begins.
+    pub(crate) fn after(&self) -> Option<&str> {
+        self.after.as_deref()
+    }
+
+    /// The same as [`Page::cut`] for items that are sorted by key and follow [`Page::after`]. It reads no more than it needs.
+    pub(crate) fn take<T>(
+        &self,
+        items: impl Iterator<Item = T>,
+        key: impl Fn(&T) -> String,
+    ) -> (Vec<T>, Vec<Element>) {
+        self.end(items.take(self.count_max + 1).map(|item| (key(&item), item)).collect())
+    }
+
+    fn end<T>(&self, mut rest: Vec<(String, T)>) -> (Vec<T>, Vec<Element>) {
         let is_truncated = rest.len() > self.count_max;
         rest.truncate(self.count_max);
         let mut end = vec![text("IsTruncated", is_truncated)];

@@ -12,7 +12,7 @@ use std::sync::Arc;
 
 /// How many entities of each kind there are.
 pub(crate) fn summary(request: &Request<'_>) -> Result<Reply, ApiError> {
-    let count = |kind| request.directory().entities(request.account.id, kind).count();
+    let count = |kind| request.directory().count(request.account.id, kind);
     let entries = [
         ("Users", count(EntityKind::User)),
         ("Groups", count(EntityKind::Group)),
@@ -56,7 +56,6 @@ pub(crate) fn details(request: &Request<'_>) -> Result<Reply, ApiError> {
         Detail::Policy(policy) => policy.id().to_string(),
     });
 
-    let uses = policies::uses(request);
     let [mut users, mut groups, mut roles, mut managed]: [Vec<_>; 4] = Default::default();
     for detail in &page {
         match detail {
@@ -66,8 +65,7 @@ pub(crate) fn details(request: &Request<'_>) -> Result<Reply, ApiError> {
                 _ => roles.push(holder(directory, entity, "RolePolicyList")),
             },
             Detail::Policy(policy) => {
-                let uses = uses.get(policy.id()).copied().unwrap_or_default();
-                let mut elements = policies::describe(policy, uses);
+                let mut elements = policies::describe(policy, directory.uses(account, policy.id()));
                 elements.push(versions::describe_all(policy));
                 managed.push(elements);
             }

@@ -49,7 +49,7 @@ pub(super) fn new(request: &Request<'_>, details: Details) -> Result<Entity, Api
     };
     check_free(request, arn)?;
     let most = count_max(arn.kind);
-    if request.directory().entities(arn.account, arn.kind).count() >= most {
+    if request.directory().count(arn.account, arn.kind) >= most {
         let message = format!("An account may have at most {most} of this kind: {}.", word(arn.kind));
         return refuse(ErrorCode::LimitExceeded, message);
     }
@@ -90,9 +90,10 @@ pub(crate) fn list(request: &Request<'_>) -> Result<Reply, ApiError> {
     let Subject::Name(EntityArn { account, kind, path, .. }) = &request.subject else {
         return refuse(ErrorCode::ServiceFailure, "The call lists nothing.");
     };
-    let directory = request.directory();
-    let all = directory.entities(*account, *kind).filter(|entity| entity.arn.path.starts_with(path.as_str()));
-    let (entities, end) = Page::of(request.inputs)?.cut(all, |entity| entity.arn.name.to_lowercase());
+    let (directory, page) = (request.directory(), Page::of(request.inputs)?);
+    let rest = directory.entities_after(*account, *kind, page.after());
+    let rest = rest.filter(|entity| entity.arn.path.starts_with(path.as_str()));
+    let (entities, end) = page.take(rest, |entity| entity.arn.name.to_lowercase());
     let name = match kind {
         EntityKind::User => "Users",
         EntityKind::Group => "Groups",

@@ -3,12 +3,11 @@
 use super::describe::{names, tags};
 use super::{documents, entities};
 use crate::context::Request;
-use crate::directory::{Directory, Managed, version_name};
+use crate::directory::{Directory, Managed, Uses, version_name};
 use crate::error::{ApiError, ErrorCode, refuse};
 use crate::reply::{Element, Page, Reply, list as list_of, parent, text, time};
-use crate::rows::{Details, Entity, EntityId, ManagedPolicy, RowName, Seconds};
+use crate::rows::{Details, Entity, ManagedPolicy, RowName, Seconds};
 use esker_access::{EntityKind, Policy, PolicyKind};
-use std::collections::HashMap;
 use std::sync::Arc;
 
 pub(crate) fn create(request: &Request<'_>) -> Result<Reply, ApiError> {
@@ -40,27 +39,6 @@ pub(super) fn own<'a>(request: &Request<'a>) -> Result<(&'a Arc<Entity>, &'a Man
             format!("{} is the same for everybody, and can't be changed.", policy.name),
         ),
     }
-}
-
-/// How often a policy is used.
-#[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Uses {
-    attachments: usize,
-    boundaries: usize,
-}
-
-/// How often each policy is used in the caller's account.
-pub(super) fn uses(request: &Request<'_>) -> HashMap<EntityId, Uses> {
-    let mut uses: HashMap<EntityId, Uses> = HashMap::new();
-    for entity in holders(request) {
-        for policy in &entity.policies {
-            uses.entry(policy.clone()).or_default().attachments += 1;
-        }
-        if let Some(policy) = &entity.boundary {
-            uses.entry(policy.clone()).or_default().boundaries += 1;
-        }
-    }
-    uses
 }
 
 /// Everybody in the caller's account who can have policies.
@@ -99,7 +77,7 @@ pub(super) fn describe(policy: &Managed<'_>, uses: Uses) -> Vec<Element> {
 
 pub(crate) fn get(request: &Request<'_>) -> Result<Reply, ApiError> {
     let policy = request.policy()?;
-    let uses = uses(request).get(policy.id()).copied().unwrap_or_default();
+    let uses = request.directory().uses(request.account.id, policy.id());
     let mut elements = describe(policy, uses);
     if let Managed::Own(_, entity, own) = policy {
         elements.extend(own.description.as_ref().map(|description| text("Description", description)));
@@ -120,8 +98,7 @@ pub(crate) fn list(request: &Request<'_>) -> Result<Reply, ApiError> {
     let usage = Usage::of(request)?;
     let canned = Directory::canned().filter(|_| with_canned);
     let own = directory.entities(account, EntityKind::Policy).filter(|_| with_own);
-    let uses = uses(request);
-    let uses_of = |policy: &Managed<'_>| uses.get(policy.id()).copied().unwrap_or_default();
+    let uses_of = |policy: &Managed<'_>| directory.uses(account, policy.id());
     let is_wanted = |policy: &Managed<'_>| {
         let uses = uses_of(policy);
         let is_used = uses.attachments > 0 && usage != Usage::Boundary;
@@ -196,7 +173,7 @@ pub(crate) fn list_entities(request: &Request<'_>) -> Result<Reply, ApiError> {
 
 pub(crate) fn delete(request: &Request<'_>) -> Result<Reply, ApiError> {
     let (entity, policy) = own(request)?;
-    if uses(request).contains_key(&entity.id) {
+    if request.directory().uses(request.account.id, &entity.id) != Uses::default() {
         return refuse(ErrorCode::DeleteConflict, "Cannot delete a policy attached to entities.");
     }
     if request.directory().documents(&entity.id).count() > 1 {

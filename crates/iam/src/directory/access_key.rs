@@ -1,25 +1,26 @@
 //! Long-lived access keys.
 
-use super::{Caller, Directory};
+use super::{Caller, Directory, Tables};
 use crate::rows::{EntityId, KeyRow, KeyStatus, KeyUse, Row, RowName};
 use crate::seal::{IdentityKey, Purpose};
 use bytes::Bytes;
 use esker_access::{MalformedPolicy, Policy, PolicyKind};
 use esker_types::Timestamp;
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, PoisonError, RwLock, Weak};
 
 /// How long after a recorded use of a key the next one is recorded.
 const USE_PERIOD_SECONDS: u64 = 3_600;
 
 /// A user's access key.
-#[derive(Clone, Debug)]
+#[derive(Debug)]
 pub struct AccessKey {
     id: Arc<str>,
     pub(crate) row: Arc<KeyRow>,
     /// What a service key must not go beyond.
     pub(super) policy: Option<Arc<Policy>>,
-    /// Every request needs it, so it is put together only once for each version of the directory.
-    caller: OnceLock<Option<Arc<Caller>>>,
+    /// Every request needs it, so it is put together only once for each version of the directory. Versions share their
+    /// keys, so it comes with the tables that it was derived from.
+    caller: RwLock<(Weak<Tables>, Option<Arc<Caller>>)>,
 }
 
 impl AccessKey {
@@ -29,12 +30,8 @@ impl AccessKey {
             id: id.into(),
             row: Arc::new(row),
             policy: policy.map(Arc::new),
-            caller: OnceLock::new(),
+            caller: RwLock::default(),
         })
-    }
-
-    pub(super) fn forget_caller(&mut self) {
-        self.caller.take();
     }
 
     /// Its id, `AKIA…`.
@@ -79,6 +76,14 @@ impl AccessKey {
 impl Directory {
     /// Who signs with a key. `None`: its user, or a policy that would limit it, is gone.
     pub fn caller_of_key(&self, key: &AccessKey) -> Option<Arc<Caller>> {
-        key.caller.get_or_init(|| self.collect_caller(key).map(Arc::new)).clone()
+        if let (tables, caller) = &*key.caller.read().unwrap_or_else(PoisonError::into_inner)
+            && tables.as_ptr() == Arc::as_ptr(&self.tables)
+        {
+            return caller.clone();
+        }
+        let caller = self.collect_caller(key).map(Arc::new);
+        *key.caller.write().unwrap_or_else(PoisonError::into_inner) =
+            (Arc::downgrade(&self.tables), caller.clone());
+        caller
     }
 }

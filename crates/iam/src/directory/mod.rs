@@ -8,12 +8,15 @@ mod caller;
 mod managed;
 mod mfa_code;
 mod principals;
+mod shared_map;
 mod tables;
 
 pub use access_key::AccessKey;
 pub use caller::Caller;
 pub(crate) use managed::{Managed, version_name, version_number};
-pub(crate) use tables::{Document, kind_of_policies};
+#[cfg(test)]
+pub(crate) use shared_map::VISITS;
+pub(crate) use tables::{Document, Uses, kind_of_policies};
 
 use crate::ring_mark::RingMark;
 use crate::root_keys::RootKeys;
@@ -42,8 +45,8 @@ impl Directory {
         self.version
     }
 
-    /// Applies the rows that changed until `version`, in any order; `None` was removed. Copies the tables once, so callers hand
-    /// over all changes together.
+    /// Applies the rows that changed until `version`, in any order; `None` was removed. The work depends on the changes, and
+    /// hardly on the size of the directory.
     ///
     /// # Errors
     /// A row that can't be read or contradicts others. The directory is unchanged then and may let in who was shut out since, so
@@ -81,7 +84,7 @@ impl Directory {
 
     /// The account with this id.
     pub fn account(&self, id: AccountId) -> Option<&Arc<Account>> {
-        self.accounts().find(|account| account.id == id)
+        Some(&self.tables.first).filter(|first| first.id == id).or_else(|| self.tables.accounts.get(&id))
     }
 
     /// The account with this canonical id, as ACLs name it.
@@ -121,7 +124,7 @@ impl Directory {
 
     /// All accounts, the first one first.
     pub fn accounts(&self) -> impl Iterator<Item = &Arc<Account>> {
-        std::iter::once(&self.tables.first).chain(self.tables.accounts.values())
+        std::iter::once(&self.tables.first).chain(self.tables.accounts.iter().map(|(_, account)| account))
     }
 
     /// The keys of the first account's root; `None` if the cluster has not agreed on any, so that each node takes its own.
@@ -157,7 +160,7 @@ impl Directory {
 
     /// The entity with this name, whose letters' case does not matter.
     pub fn named(&self, account: AccountId, kind: EntityKind, name: &str) -> Option<&Arc<Entity>> {
-        self.entity(self.tables.names.get(&(account, kind, name.to_lowercase()))?.as_str())
+        self.tables.names.get(&(account, kind, name.to_lowercase()))
     }
 
     /// The entity with exactly this ARN.
@@ -167,21 +170,45 @@ impl Directory {
 
     /// An account's entities of a kind, by name.
     pub fn entities(&self, account: AccountId, kind: EntityKind) -> impl Iterator<Item = &Arc<Entity>> {
-        let names = self.tables.names.range((account, kind, String::new())..);
-        let own = names.take_while(move |((of, known, _), _)| *of == account && *known == kind);
-        own.filter_map(move |(_, id)| self.entity(id.as_str()))
+        self.entities_after(account, kind, None)
+    }
+
+    /// The same, as far as their names in lower case are greater than `after`.
+    pub(crate) fn entities_after<'a>(
+        &'a self,
+        account: AccountId,
+        kind: EntityKind,
+        after: Option<&str>,
+    ) -> impl Iterator<Item = &'a Arc<Entity>> + use<'a> {
+        let last = (account, kind, after);
+        let names =
+            self.tables.names.skipping(|(of, known, name)| (*of, *known, Some(name.as_str())) <= last);
+        names
+            .take_while(move |((of, known, _), _)| (*of, *known) == (account, kind))
+            .map(|(_, entity)| entity)
+    }
+
+    /// How many entities of a kind an account has.
+    pub(crate) fn count(&self, account: AccountId, kind: EntityKind) -> usize {
+        let names = &self.tables.names;
+        names.partition_point(|(of, known, _)| (*of, *known) <= (account, kind))
+            - names.partition_point(|(of, known, _)| (*of, *known) < (account, kind))
+    }
+
+    /// How often an account uses a managed policy.
+    pub(crate) fn uses(&self, account: AccountId, policy: &EntityId) -> Uses {
+        self.tables.uses.get(&(account, policy.clone())).copied().unwrap_or_default()
     }
 
     /// A user's keys, by id.
     pub(crate) fn keys_of(&self, user: &EntityId) -> Vec<&AccessKey> {
-        let mut keys: Vec<_> = self.tables.keys.values().filter(|key| key.row.user == *user).collect();
-        keys.sort_by(|a, b| a.id().cmp(b.id()));
-        keys
+        let own = self.tables.user_keys.skipping(|(of, _)| of < user).take_while(|((of, _), ())| of == user);
+        own.filter_map(|((_, id), ())| self.access_key(id)).collect()
     }
 
     /// The inline policies of an entity, or the versions of a policy, by name.
     pub(crate) fn documents(&self, owner: &EntityId) -> impl Iterator<Item = &Arc<Document>> {
-        let from = self.tables.documents.range((owner.clone(), String::new())..);
+        let from = self.tables.documents.skipping(|(of, _)| of < owner);
         from.take_while(move |((of, _), _)| of == owner).map(|(_, document)| document)
     }
 

@@ -1,15 +1,15 @@
 //! The rows of a directory, by everything that they are looked up by.
 
 use super::AccessKey;
+use super::shared_map::SharedMap;
 use crate::ring_mark::RingMark;
 use crate::root_keys::RootKeys;
 use crate::rows::{DocumentRow, Entity, EntityId, InvalidRow, Row, RowName};
 use esker_access::{Account, AccountId, EntityKind, Policy, PolicyKind, PublicAccessBlock};
-use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
 /// Looks entities up by account, kind and lower-case name.
-type Names = BTreeMap<(AccountId, EntityKind, String), EntityId>;
+type Names = SharedMap<(AccountId, EntityKind, String), Arc<Entity>>;
 
 #[derive(Clone, Debug)]
 pub(super) struct Tables {
@@ -17,14 +17,18 @@ pub(super) struct Tables {
     derived: Arc<Account>,
     pub(super) first: Arc<Account>,
     /// The others.
-    pub(super) accounts: BTreeMap<AccountId, Arc<Account>>,
-    pub(super) entities: BTreeMap<EntityId, Arc<Entity>>,
+    pub(super) accounts: SharedMap<AccountId, Arc<Account>>,
+    pub(super) entities: SharedMap<EntityId, Arc<Entity>>,
     pub(super) names: Names,
-    pub(super) documents: BTreeMap<(EntityId, String), Arc<Document>>,
-    pub(super) keys: HashMap<String, AccessKey>,
+    pub(super) documents: SharedMap<(EntityId, String), Arc<Document>>,
+    pub(super) keys: SharedMap<String, AccessKey>,
+    /// The ids of keys, by their user.
+    pub(super) user_keys: SharedMap<(EntityId, String), ()>,
+    /// Of the managed policies that an account uses.
+    pub(super) uses: SharedMap<(AccountId, EntityId), Uses>,
     pub(super) root_keys: Option<Arc<RootKeys>>,
     /// Of accounts that have one; the first account is named by none.
-    pub(super) public_access: BTreeMap<Option<AccountId>, PublicAccessBlock>,
+    pub(super) public_access: SharedMap<Option<AccountId>, PublicAccessBlock>,
     pub(super) ring: Option<Arc<RingMark>>,
 }
 
@@ -35,18 +39,27 @@ pub(crate) struct Document {
     pub(crate) policy: Arc<Policy>,
 }
 
+/// How often a managed policy is used.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Uses {
+    pub(crate) attachments: usize,
+    pub(crate) boundaries: usize,
+}
+
 impl Tables {
     pub(super) fn new(first: Arc<Account>) -> Tables {
         Tables {
             derived: first.clone(),
             first,
-            accounts: BTreeMap::new(),
-            entities: BTreeMap::new(),
-            names: BTreeMap::new(),
-            documents: BTreeMap::new(),
-            keys: HashMap::new(),
+            accounts: SharedMap::default(),
+            entities: SharedMap::default(),
+            names: SharedMap::default(),
+            documents: SharedMap::default(),
+            keys: SharedMap::default(),
+            user_keys: SharedMap::default(),
+            uses: SharedMap::default(),
             root_keys: None,
-            public_access: BTreeMap::new(),
+            public_access: SharedMap::default(),
             ring: None,
         }
     }
@@ -54,8 +67,6 @@ impl Tables {
     /// The tables after these changes.
     pub(super) fn with(&self, changes: Vec<(RowName, Option<Row>)>) -> Result<Tables, InvalidRow> {
         let mut tables = self.clone();
-        // Any key may belong to somebody whose policies changed.
-        tables.keys.values_mut().for_each(AccessKey::forget_caller);
         // First all that goes, since a name may have moved from one entity to another.
         changes.iter().for_each(|(name, _)| tables.remove(name));
         for (name, row) in changes {
@@ -69,17 +80,24 @@ impl Tables {
     fn remove(&mut self, name: &RowName) {
         match name {
             RowName::Account(None) => self.first = self.derived.clone(),
-            RowName::Account(Some(id)) => drop(self.accounts.remove(id)),
+            RowName::Account(Some(id)) => self.accounts.remove(id),
             RowName::Entity(id) => {
-                if let Some(entity) = self.entities.remove(id) {
+                if let Some(entity) = self.entities.get(id).cloned() {
+                    self.entities.remove(id);
                     self.names.remove(&name_of(&entity));
+                    self.count_uses(&entity, |count| *count -= 1);
                 }
             }
-            RowName::Document(owner, name) => drop(self.documents.remove(&(owner.clone(), name.clone()))),
-            RowName::Key(id) => drop(self.keys.remove(id)),
+            RowName::Document(owner, name) => self.documents.remove(&(owner.clone(), name.clone())),
+            RowName::Key(id) => {
+                if let Some(user) = self.keys.get(id).map(|key| key.user().clone()) {
+                    self.keys.remove(id);
+                    self.user_keys.remove(&(user, id.clone()));
+                }
+            }
             RowName::KeyMark => {}
             RowName::RootKeys => self.root_keys = None,
-            RowName::PublicAccess(id) => drop(self.public_access.remove(id)),
+            RowName::PublicAccess(id) => self.public_access.remove(id),
             RowName::RingMark => self.ring = None,
         }
     }
@@ -95,10 +113,13 @@ impl Tables {
                 if entity.id != *id || entity.arn.kind != id.kind() {
                     return Err(contradicts());
                 }
-                if let Some(other) = self.names.insert(name_of(&entity), id.clone()) {
-                    return Err(InvalidRow::new(name, format!("has the same name as {other}")));
+                if let Some(other) = self.names.get(&name_of(&entity)) {
+                    return Err(InvalidRow::new(name, format!("has the same name as {}", other.id)));
                 }
-                self.entities.insert(id.clone(), Arc::new(entity));
+                let entity = Arc::new(entity);
+                self.count_uses(&entity, |count| *count += 1);
+                self.names.insert(name_of(&entity), Arc::clone(&entity));
+                self.entities.insert(id.clone(), entity);
             }
             (RowName::Document(owner, lower), Row::Document(row)) if row.name.to_lowercase() == *lower => {
                 let policy = Policy::parse(&row.text, kind_of_policies(owner.kind()));
@@ -115,11 +136,28 @@ impl Tables {
             (RowName::RingMark, Row::RingMark(mark)) => self.ring = Some(Arc::new(mark)),
             (RowName::Key(id), Row::Key(row)) => {
                 let key = AccessKey::new(id, row).map_err(|error| InvalidRow::new(name, error))?;
+                self.user_keys.insert((key.user().clone(), id.clone()), ());
                 self.keys.insert(id.clone(), key);
             }
             _ => return Err(contradicts()),
         }
         Ok(())
+    }
+
+    /// Changes the counts of the policies that an entity has.
+    fn count_uses(&mut self, entity: &Entity, change: fn(&mut usize)) {
+        let mut count = |policy: &EntityId, field: fn(&mut Uses) -> &mut usize| {
+            let key = (entity.arn.account, policy.clone());
+            let mut uses = self.uses.get(&key).copied().unwrap_or_default();
+            change(field(&mut uses));
+            if uses == Uses::default() {
+                self.uses.remove(&key);
+            } else {
+                self.uses.insert(key, uses);
+            }
+        };
+        entity.policies.iter().for_each(|policy| count(policy, |uses| &mut uses.attachments));
+        entity.boundary.iter().for_each(|policy| count(policy, |uses| &mut uses.boundaries));
     }
 }
 

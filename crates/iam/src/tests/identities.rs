@@ -311,3 +311,15 @@ fn a_simulation_decides_as_requests_are_decided() {
     );
     check("s3:GetObject", &boundary, "implicitDeny", "");
 }
+
+// access 6
+#[test]
+fn versions_that_share_a_key_each_have_their_own_caller() {
+    let mut world = World::new();
+    world.user("anna", Some(ALL));
+    let key = element(&world.by_root("ListAccessKeys UserName=anna"), "AccessKeyId");
+    let before = world.clone();
+    world.by_root("DeleteUserPolicy UserName=anna PolicyName=own");
+    let policies = [&before, &world, &before, &world].map(|world| world.caller(&key).identity.len());
+    assert_eq!(policies, [1, 0, 1, 0]);
+}

@@ -1,6 +1,6 @@
 //! What is true of every directory.
 
-use crate::directory::version_name;
+use crate::directory::{Uses, version_name};
 use crate::rows::{AccountRow, Holder, Row, RowName};
 use crate::{Directory, EntityId};
 use bytes::Bytes;
@@ -37,9 +37,19 @@ pub(super) fn rows(directory: &Directory) -> BTreeMap<String, Bytes> {
     rows
 }
 
-/// Nothing refers to what is gone.
+/// Nothing refers to what is gone, and counts are right.
 pub(super) fn check(directory: &Directory) {
     for account in directory.accounts() {
+        let all = || KINDS.into_iter().flat_map(|kind| directory.entities(account.id, kind));
+        for kind in KINDS {
+            assert_eq!(directory.count(account.id, kind), directory.entities(account.id, kind).count());
+        }
+        let canned = Directory::canned().map(|policy| policy.id().clone());
+        for id in canned.chain(all().map(|entity| entity.id.clone())) {
+            let attachments = all().filter(|entity| entity.policies.contains(&id)).count();
+            let boundaries = all().filter(|entity| entity.boundary.as_ref() == Some(&id)).count();
+            assert_eq!(directory.uses(account.id, &id), Uses { attachments, boundaries });
+        }
         for entity in KINDS.into_iter().flat_map(|kind| directory.entities(account.id, kind)) {
             let exists = |id: &EntityId| directory.managed(id).is_some();
             assert!(entity.policies.iter().all(exists), "{entity:?} has a policy that is gone");
