@@ -30,4 +30,9 @@ assert (may_read("day"), may_read("photos")) == (False, True)
 assert session.post(revoke, {"BucketName": "day"}).status == 400
 assert session.post(revoke, {"BucketName": "photos"}).status == 200
 assert iam.list_user_policies(UserName="app")["PolicyNames"] == []
+
+# The list of users continues after a name.
+LINK = "/ui/user?UserName=app"
+assert LINK in session.get("/ui/users?after=ap").data.decode()
+assert LINK not in session.get("/ui/users?after=app").data.decode()
 print("ok")

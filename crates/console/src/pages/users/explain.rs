@@ -3,7 +3,7 @@
 use crate::context::Context;
 use crate::failure::Result;
 use crate::store::Fields as _;
-use crate::view::{card, layout};
+use crate::view::{card, hidden, layout};
 use esker_access::Action;
 use esker_s3::xml::Element;
 use esker_types::BucketName;
@@ -19,6 +19,7 @@ pub(super) async fn show(cx: &Context<'_>, users: &[Element]) -> Markup {
     let content = html! {
         div.body.stack {
             form.inline action="/ui/users" {
+                @if let Some(after) = cx.params.get("after") { (hidden("after", after)) }
                 label.grow { "May" select name="who" {
                     @for user in users {
                         option value=(user.field("Arn")) selected[user.field("Arn") == cx.params.text("who")] {

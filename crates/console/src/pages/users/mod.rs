@@ -29,6 +29,8 @@ const FIELDS: [&str; 9] = [
     "Status",
 ];
 
+const USERS_PER_PAGE: &str = "500";
+
 const EXAMPLE_POLICY: &str = r#"{
   "Version": "2012-10-17",
   "Statement": [{
@@ -51,7 +53,12 @@ fn policy_url(arn: &str) -> Url {
 }
 
 pub(super) async fn list(cx: &Context<'_>) -> Result<Page> {
-    let users = cx.store.iam_list("ListUsers", &[], "Users").await?;
+    let page = cx
+        .store
+        .iam("ListUsers", &[("MaxItems", USERS_PER_PAGE), ("Marker", cx.params.text("after"))])
+        .await?;
+    let next = page.optional("Marker").map(|marker| Url::page("users").with("after", marker));
+    let users = page.into_child("Users").children;
     let groups = cx.store.iam_list("ListGroups", &[], "Groups").await;
     let policies = cx.store.iam_list("ListPolicies", &[], "Policies").await;
     let explain = explain::show(cx, &users).await;
@@ -73,7 +80,7 @@ pub(super) async fn list(cx: &Context<'_>) -> Result<Page> {
             "Who has keys to this store, and what they may do.",
             html! { button.primary popovertarget="CreateUser" { "Add user" } },
         ))
-        div.card { (names(&users, "UserName", user_url, &no_users)) }
+        div.card { (names(&users, "UserName", user_url, &no_users)) (view::next_page(next)) }
         @if !users.is_empty() { (explain) }
         div.grid {
             (card("Groups", html! { button popovertarget="CreateGroup" { "Add group" } }, &groups))
