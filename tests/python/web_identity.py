@@ -6,6 +6,8 @@ import os
 import sys
 import tempfile
 import time
+import urllib.parse
+import urllib.request
 from pathlib import Path
 from typing import Any
 
@@ -66,6 +68,15 @@ def tokens(provider: Provider) -> None:
     fails("AccessDenied", assume, token=provider.token(), RoleArn=ROLE + "2")
     fails("ValidationError", assume, token=provider.token(), DurationSeconds=7200)
     assert provider.requests == 2, "keys are kept"
+
+
+def in_query(provider: Provider) -> None:
+    """As Rust's object_store and minio-py send the call."""
+    query = urllib.parse.urlencode({"Action": "AssumeRoleWithWebIdentity", "Version": "2011-06-15", "RoleArn": ROLE,
+                                    "RoleSessionName": "work", "WebIdentityToken": provider.token()})
+    for method in ("POST", "GET"):
+        with urllib.request.urlopen(urllib.request.Request(f"{sts.meta.endpoint_url}/?{query}", method=method), timeout=30) as reply:
+            assert b"<SessionToken>" in reply.read()
 
 
 def sessions(provider: Provider, folder: Path) -> None:
@@ -179,6 +190,7 @@ def main(folder: Path) -> None:
                         PolicyDocument=policy_of({"Effect": "Allow", "Action": "s3:*", "Resource": homes}))
     client().create_bucket(Bucket=BUCKET)
     tokens(provider)
+    in_query(provider)
     addresses(provider)
     sessions(provider, folder)
     conditions(provider, allow)

@@ -1,4 +1,4 @@
-//! Calls of IAM and STS: forms that clients post to `/`, signed for the service that they call.
+//! Calls of IAM and STS: requests to `/` with parameters in a form or in the query, signed for the service that they call.
 //!
 //! `esker_iam` decides each call by all identities as of one version, and says which rows change. They are committed only if
 //! the version is still the same, and the call is decided again otherwise.
@@ -21,7 +21,7 @@ use esker_s3::request::target::Resource;
 use esker_s3::request::{Hosting, RequestHead};
 use esker_s3::{ErrorCode as S3ErrorCode, S3Error};
 use esker_types::{FormatLevel, GroupId};
-use hyper::http::{Method, StatusCode, header};
+use hyper::http::{HeaderValue, Method, StatusCode, header};
 use std::time::Duration;
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
@@ -39,13 +39,19 @@ const REASON_CHARS_MAX: usize = 1_024;
 
 /// Whether a request is a call, and no operation on buckets or objects.
 pub(crate) fn is_call(head: &RequestHead<'_>, hosting: &Hosting) -> bool {
-    if *head.method != Method::POST {
-        return false;
-    }
-    let kind = head.headers.get(header::CONTENT_TYPE).and_then(|kind| kind.to_str().ok()).unwrap_or_default();
+    let is_post = *head.method == Method::POST;
+    let kind =
+        || head.headers.get(header::CONTENT_TYPE).and_then(|kind| kind.to_str().ok()).unwrap_or_default();
     let is_form =
-        kind.split(';').next().is_some_and(|kind| kind.trim() == "application/x-www-form-urlencoded");
-    is_form && matches!(hosting.resolve(head), Ok(Resource::Service))
+        || kind().split(';').next().is_some_and(|kind| kind.trim() == "application/x-www-form-urlencoded");
+    let has_action = || head.query.split('&').any(|pair| pair.starts_with("Action="));
+    let has_parameters = (is_post || *head.method == Method::GET) && has_action() || is_post && is_form();
+    has_parameters && matches!(hosting.resolve(head), Ok(Resource::Service))
+}
+
+/// All parameters of a call as one form. A signature covers both parts.
+fn parameters(head: &RequestHead<'_>, body: &[u8]) -> Vec<u8> {
+    [head.query.as_bytes(), b"&", body].concat()
 }
 
 /// What a call must pass before it is decided.
@@ -76,7 +82,12 @@ impl Calls {
         name: &mut &'static str,
     ) -> Reply {
         match self.document(doors, arrival, body, id, name).await {
-            Ok(document) => xml(document),
+            Ok(document) => {
+                let mut reply = xml(document);
+                // It may hold keys, and proxies would keep the reply to a GET.
+                reply.headers_mut().insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
+                reply
+            }
             Err(error) => {
                 count_error(error.code.text());
                 request_trace::refused(error.code.text());
@@ -109,7 +120,7 @@ impl Calls {
         let Doors { authenticator, throttle } = doors;
         let (core, head) = (arrival.core, arrival.request_head());
         if !head.headers.contains_key(header::AUTHORIZATION) && arrival.actor().is_none() {
-            let call = read_unsigned(body).await?;
+            let call = read_unsigned(&head, body).await?;
             understood(&call, name);
             return self.assume_role_with_token(arrival, call, id).await;
         }
@@ -133,7 +144,7 @@ impl Calls {
         let signed = authenticate()?;
         let sender = arrival.sender(signed.as_ref());
         request_trace::signed_by(&sender.caller.principal);
-        let call = Call::parse(&body)?;
+        let call = Call::parse(&parameters(&head, &body))?;
         if let Some(signed) = &signed {
             core.key_uses.note(signed, call.service().name());
             count(throttle, signed, &call).map_err(|error| refusal(&error))?;
@@ -217,12 +228,16 @@ fn decide(
 }
 
 /// Reads the one call that needs no signature.
-async fn read_unsigned(body: &mut RequestBody) -> Result<Call, ApiError> {
+async fn read_unsigned(head: &RequestHead<'_>, body: &mut RequestBody) -> Result<Call, ApiError> {
     let is_it = |pair: &[u8]| pair == b"Action=AssumeRoleWithWebIdentity";
-    match timeout(UNSIGNED_FORM_TIMEOUT, read(body, UNSIGNED_FORM_BYTES_MAX)).await {
-        // A form with a second Action does not parse.
-        Ok(Ok(form)) if form.split(|byte| *byte == b'&').any(is_it) => Call::parse(&form),
-        _ => Err(ApiError::new(ErrorCode::MissingAuthenticationToken, "The call must be signed.")),
+    let body = timeout(UNSIGNED_FORM_TIMEOUT, read(body, UNSIGNED_FORM_BYTES_MAX)).await;
+    match body.ok().and_then(Result::ok).map(|body| parameters(head, &body)) {
+        // A form with another Action besides does not parse.
+        Some(form) if form.split(|byte| *byte == b'&').any(is_it) => Call::parse(&form),
+        _ => Err(ApiError::new(
+            ErrorCode::MissingAuthenticationToken,
+            "The call must be signed, in the Authorization header.",
+        )),
     }
 }
 

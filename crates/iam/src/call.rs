@@ -80,7 +80,8 @@ impl Call {
     /// # Errors
     /// There is no such call, or it has no such parameter.
     pub fn parse(body: &[u8]) -> Result<Call, ApiError> {
-        let malformed = || ApiError::new(ErrorCode::MalformedQueryString, "The body is not a form in UTF-8.");
+        let malformed =
+            || ApiError::new(ErrorCode::MalformedQueryString, "The parameters are not a form in UTF-8.");
         let text = std::str::from_utf8(body).map_err(|_| malformed())?;
         let mut values = BTreeMap::new();
         for pair in text.trim_end().split('&').filter(|pair| !pair.is_empty()) {
@@ -93,8 +94,9 @@ impl Call {
                     format!("The call has more than {PARAMETERS_MAX} parameters."),
                 );
             }
-            if values.contains_key(&name) {
-                let message = format!("The parameter {name} is there twice.");
+            // Query and body may repeat each other.
+            if values.get(&name).is_some_and(|earlier| *earlier != value) {
+                let message = format!("The parameter {name} is there twice, with different values.");
                 return refuse(ErrorCode::MalformedQueryString, message);
             }
             values.insert(name, value);

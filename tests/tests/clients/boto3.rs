@@ -86,7 +86,8 @@ fn boto3_manages_users_roles_and_their_keys() {
 fn boto3_signs_in_with_tokens_of_an_identity_provider() {
     let directory = scratch_dir();
     let log = directory.path().join("audit.log");
-    let server = Server::start_with(Options::default().args(&["--audit-log", log.to_str().expect("UTF-8")]));
+    let flags = ["--audit-log", log.to_str().expect("UTF-8"), "--access-log", "--log", "debug"];
+    let server = Server::start_with(Options::default().args(&flags));
     passes_on(&server, "web_identity.py");
     let log = std::fs::read_to_string(log).expect("it was written");
     assert!(log.contains("the role trusts anna of https://") && log.contains("RoleName=staff"), "{log}");

@@ -7,6 +7,7 @@ use esker_access::Action;
 use esker_gateway::OperatorAction;
 use esker_iam::Call;
 use esker_index::command::CommandBody;
+use esker_s3::auth::Service;
 use futures::future::join_all;
 
 /// Values of all parameters that name what a call is about.
@@ -124,4 +125,40 @@ async fn concurrent_changes_on_several_gateways_all_succeed() {
     let (second, third) = (first.second().await, first.second().await);
     // Each commit can defeat one proposal of each other gateway.
     assert!(create_users(&[&first, &second, &third]).await <= 300);
+}
+
+// access 49
+#[tokio::test]
+async fn parameters_come_in_the_query_in_the_body_or_in_both() {
+    let world = World::start().await;
+    world.metadata.raise_level();
+    let send = |method, query: &str, body: &str| {
+        world.request(method, &format!("/?{query}")).body(body).to(Service::Iam)
+    };
+    for (method, query, body, name) in [
+        ("GET", "Action=CreateUser&UserName=a%2Bb", "", "a+b"),
+        ("POST", "Action=CreateUser&UserName=c", "", "c"),
+        ("POST", "Action=CreateUser", "UserName=d", "d"),
+        ("POST", "Action=CreateUser&UserName=e", "Action=CreateUser&UserName=e", "e"),
+    ] {
+        let reply = send(method, query, body).send().await.expect(200);
+        assert_eq!(
+            (reply.element("UserName"), reply.header("cache-control")),
+            (Some(name), Some("no-store"))
+        );
+    }
+    let contradicting = send("POST", "Action=GetUser&UserName=c", "UserName=d").send().await;
+    assert_eq!(contradicting.error(), (400, "MalformedQueryString"));
+
+    let exchange = format!(
+        "Action=AssumeRoleWithWebIdentity&RoleSessionName=job&WebIdentityToken=no&RoleArn=arn:aws:iam::{}:role/r",
+        account()
+    );
+    for (query, body, expected) in [
+        (&*exchange, "", (400, "InvalidIdentityToken")),
+        ("Action=ListUsers", "", (403, "MissingAuthenticationToken")),
+        ("Action=ListUsers", &*exchange, (400, "MalformedQueryString")),
+    ] {
+        assert_eq!(send("POST", query, body).send_anonymously().await.error(), expected, "{query} {body}");
+    }
 }
