@@ -85,9 +85,9 @@ pub enum Problem {
         /// A pattern for the subjects of one customer.
         example: &'static str,
     },
-    /// Nobody has this name, or nobody could.
-    #[error("Invalid principal in policy")]
-    Principal,
+    /// Nobody has this name, or nobody could: the name, and what is wrong with it.
+    #[error("{0}")]
+    Principal(String),
     /// It would let in everybody whom the author forgot.
     #[error("can't be there together with `Allow`: name those who are allowed in `Principal`")]
     AllowNotPrincipal,
@@ -123,7 +123,7 @@ impl fmt::Display for MalformedPolicy {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match (&self.problem, &*self.element) {
             // Terraform looks for this text, and tries again: the principal may just have been made.
-            (Problem::Principal, _) => write!(f, "{}", self.problem),
+            (Problem::Principal(why), element) => write!(f, "Invalid principal in policy: {element}: {why}"),
             (_, "") => write!(f, "The policy {}", self.problem),
             (_, element) => write!(f, "{element}: {}", self.problem),
         }

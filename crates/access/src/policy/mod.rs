@@ -19,6 +19,7 @@ use crate::arn_pattern::{ResourcePattern, Share};
 use crate::condition::{Condition, KeyName};
 use crate::context::Keys;
 use crate::pattern::Variables;
+use crate::principal::UniqueId;
 use principals::Principals;
 
 /// A policy.
@@ -127,8 +128,30 @@ impl Policy {
         names.filter(|name| ActionSet::named(name).is_empty()).map(String::as_str)
     }
 
-    /// The names in `Principal` and `NotPrincipal`, to replace ARNs of users and roles by ids before the policy is stored, and
-    /// ids by ARNs before it is shown.
+    /// Replaces the names of users and roles by their ids, before the policy is stored.
+    ///
+    /// # Errors
+    /// The first name for which `find` has no id.
+    pub fn pin_principals(
+        &mut self,
+        find: impl Fn(&EntityName) -> Option<UniqueId>,
+    ) -> Result<(), MalformedPolicy> {
+        for (number, statement) in self.statements.iter_mut().enumerate() {
+            let Some(Principals { listing, names }) = &mut statement.principals else { continue };
+            let element = if *listing == Listing::Listed { "Principal" } else { "NotPrincipal" };
+            for name in names {
+                let PrincipalName::Entity(entity) = name else { continue };
+                let id = find(entity).ok_or_else(|| MalformedPolicy {
+                    element: format!("Statement[{number}].{element}"),
+                    problem: Problem::Principal(format!("`{entity}` does not exist")),
+                })?;
+                *entity = EntityName::Id(id);
+            }
+        }
+        Ok(())
+    }
+
+    /// The names in `Principal` and `NotPrincipal`, to replace ids of users and roles by ARNs before the policy is shown.
     pub fn principals_mut(&mut self) -> impl Iterator<Item = &mut PrincipalName> {
         let lists = self.statements.iter_mut().filter_map(|statement| statement.principals.as_mut());
         lists.flat_map(|principals| &mut principals.names)

@@ -71,12 +71,13 @@ const SERVICE: &str = "Service";
 
 impl Principals {
     pub(super) fn parse(json: &Json, listing: Listing) -> Result<Principals, MalformedPolicy> {
+        let invalid = |why: &str| MalformedPolicy::from(Problem::Principal(why.to_owned()));
         let groups = match json {
             Json::Text(text) if text == "*" => {
                 return Ok(Principals { listing, names: vec![PrincipalName::Everybody] });
             }
             Json::Object(groups) => groups,
-            _ => return Err(Problem::Principal.into()),
+            _ => return Err(invalid(r#"must be "*" or an object such as {"AWS": "ARN"}"#)),
         };
         let mut names = Vec::new();
         for (kind, list) in groups {
@@ -85,8 +86,11 @@ impl Principals {
                 one => std::slice::from_ref(one),
             };
             for name in list {
-                let Json::Text(name) = name else { return Err(Problem::Principal.into()) };
-                names.push(PrincipalName::parse(kind, name).ok_or(Problem::Principal)?);
+                let Json::Text(name) = name else {
+                    return Err(invalid(&format!("`{kind}` must have texts")));
+                };
+                let unknown = || invalid(&format!("`{name}` is not a principal of the type `{kind}`"));
+                names.push(PrincipalName::parse(kind, name).ok_or_else(unknown)?);
             }
         }
         if names.is_empty() { Err(Problem::Empty.into()) } else { Ok(Principals { listing, names }) }

@@ -56,7 +56,15 @@ fn an_error_names_the_element_and_what_is_wrong() {
 #[test]
 fn a_principal_that_is_nobody_gets_the_text_that_clients_look_for() {
     let text = r#"{"Statement":{"Effect":"Deny","Principal":{"AWS":"anna"},"Action":"s3:*","Resource":"*"}}"#;
-    assert_eq!(error(text, PolicyKind::Bucket("b")), "Invalid principal in policy");
+    let start = "Invalid principal in policy: Statement[0].Principal:";
+    assert_eq!(
+        error(text, PolicyKind::Bucket("b")),
+        format!("{start} `anna` is not a principal of the type `AWS`")
+    );
+    let arn = "arn:aws:iam::111111111111:user/anna";
+    let mut policy = Policy::parse(&text.replace("anna", arn), PolicyKind::Bucket("b")).expect("a policy");
+    let missing = policy.pin_principals(|_| None).expect_err("nobody exists");
+    assert_eq!(missing.to_string(), format!("{start} `{arn}` does not exist"));
 }
 
 // access 34

@@ -3,7 +3,7 @@
 //! A policy is stored with their unique ids, so that a later namesake inherits nothing, and shown with their ARNs.
 
 use super::Directory;
-use esker_access::{EntityName, MalformedPolicy, Policy, PolicyKind, PrincipalName, Problem};
+use esker_access::{EntityName, MalformedPolicy, Policy, PolicyKind, PrincipalName};
 
 impl Directory {
     /// The text that is stored of a bucket or trust policy: as it was written, but for the names of users and roles.
@@ -20,7 +20,10 @@ impl Directory {
         let mut policy = Policy::parse(text, kind)?;
         policy.check_new(kind, replaced)?;
         let written = entity_names(&mut policy);
-        self.pin_principals(&mut policy)?;
+        policy.pin_principals(|name| match name {
+            EntityName::Arn(arn) => self.by_arn(arn).and_then(|entity| entity.id.to_unique()),
+            EntityName::Id(id) => self.entity(id.as_str()).map(|_| id.clone()),
+        })?;
         Ok(renamed(text, kind, &written, policy))
     }
 
@@ -30,23 +33,6 @@ impl Directory {
         let stored = entity_names(&mut policy);
         self.name_principals(&mut policy);
         renamed(text, kind, &stored, policy)
-    }
-
-    /// Replaces the ARNs of users and roles by their ids, before a policy is stored.
-    ///
-    /// # Errors
-    /// Nobody has such a name.
-    fn pin_principals(&self, policy: &mut Policy) -> Result<(), MalformedPolicy> {
-        for name in policy.principals_mut() {
-            if let PrincipalName::Entity(entity) = name {
-                let id = match entity {
-                    EntityName::Arn(arn) => self.by_arn(arn).and_then(|entity| entity.id.to_unique()),
-                    EntityName::Id(id) => self.entity(id.as_str()).map(|_| id.clone()),
-                };
-                *entity = EntityName::Id(id.ok_or(Problem::Principal)?);
-            }
-        }
-        Ok(())
     }
 
     /// Replaces the ids of users and roles by their ARNs, before a policy is shown. Those of who is gone stay.
