@@ -126,6 +126,11 @@ impl Circumstances<'_> {
             }
             (KeyName::TokenIssueTime, _) => date(self.temporary_key?.issued),
             (KeyName::MultiFactorAuthPresent, _) => self.temporary_key?.with_mfa.to_string(),
+            // A role's session may have inherited its proof from a much older one.
+            (KeyName::MultiFactorAuthAge, Principal::Root(_) | Principal::User(_)) => {
+                let issued = self.temporary_key.filter(|key| key.with_mfa)?.issued;
+                self.time.seconds().saturating_sub(issued.seconds()).to_string()
+            }
             _ => self.signature?.value(key)?,
         })
     }

@@ -84,6 +84,9 @@ pub struct Session {
 }
 
 impl Session {
+    /// The claims that a session keeps. Its token has no room for all, least of all for groups.
+    pub const CLAIMS: [&'static str; 5] = ["amr", "aud", "email", "preferred_username", "sub"];
+
     /// Precedes the key of a claim that the provider does not vouch for. Such a claim never grants, but can deny. An entry
     /// under the plain key beside it is for earlier releases, and is ignored.
     pub const UNVERIFIED: &'static str = "unverified ";

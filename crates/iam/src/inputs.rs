@@ -2,6 +2,7 @@
 
 use crate::error::{ApiError, ErrorCode, refuse};
 use crate::rows::Tag;
+use esker_access::{Policy, PolicyKind};
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
@@ -80,6 +81,13 @@ impl Inputs {
             return refuse(ErrorCode::ValidationError, "Description has more than 1000 characters.");
         }
         Ok(text.map(str::to_owned))
+    }
+
+    /// An identity policy that is about to be stored.
+    pub(crate) fn policy(&self, name: &str, kind: PolicyKind<'_>) -> Result<&str, ApiError> {
+        let text = self.required(name)?;
+        let checked = Policy::parse(text, kind).and_then(|policy| policy.check_new(kind, None));
+        checked.map(|()| text).map_err(|error| ApiError::new(ErrorCode::MalformedPolicyDocument, error))
     }
 
     /// The texts of a list, in its order.

@@ -65,6 +65,12 @@ impl Condition {
         self.operands.iter().flat_map(Operand::keys).chain([&self.key])
     }
 
+    /// Whether it sets a limit on transitive session tags. No request breaks that, since AssumeRole refuses them all.
+    pub(crate) fn limits_transitive_tags(&self) -> bool {
+        self.operator.quantifier == Quantifier::All
+            && self.key.to_string().eq_ignore_ascii_case("sts:TransitiveTagKeys")
+    }
+
     /// Whether a value must equal, or be like, one of its texts.
     pub(crate) fn demands_text(&self) -> bool {
         let Operator { comparison, sense, .. } = self.operator;

@@ -1,11 +1,12 @@
-//! What is refused when a bucket or trust policy is put: statements that can't do what their author meant.
+//! What is refused when a policy is put: statements that can't do what their author meant.
 //!
 //! These checks are no part of parsing, because policies that were stored without them must still load.
 
 use super::error::{MalformedPolicy, Problem};
 use super::{Effect, Listing, Policy, PolicyKind, PrincipalName, Statement};
 use crate::action::{Action, ActionSet, Scope, names_amazon_only_action};
-use crate::condition::{Condition, KeyName};
+use crate::condition::{Condition, Key, KeyName};
+use crate::context::Keys;
 
 /// An identity provider that issues tokens to all its customers under one URL, and for any audience.
 struct SharedProvider {
@@ -48,12 +49,12 @@ const SHARED_PROVIDERS: [SharedProvider; 4] = [
 ];
 
 impl Policy {
-    /// Checks a policy that is about to be stored. Identity policies always pass, since published ones name actions that don't
-    /// exist. So do statements of a bucket policy with the effect, actions and resources of one in `stored`, the policy that it
-    /// replaces: an old mistake must not keep anybody from removing a grant.
+    /// Checks a policy that is about to be stored. Identity policies may have any actions, since published ones name some that
+    /// don't exist. A mistake that is also in `stored`, the policy that it replaces, passes: it must not keep anybody from
+    /// removing a grant.
     ///
     /// # Errors
-    /// The first statement that can never match, or that trusts strangers.
+    /// The first statement that can never match, that asks for a key without values, or that trusts strangers.
     pub fn check_new(&self, kind: PolicyKind<'_>, stored: Option<&Policy>) -> Result<(), MalformedPolicy> {
         let stored = stored.map(Policy::statements).unwrap_or_default();
         for (number, statement) in self.statements.iter().enumerate() {
@@ -70,6 +71,10 @@ impl Policy {
                 }
                 _ => Ok(()),
             };
+            let is_old = stored
+                .iter()
+                .any(|old| old.has_same_reach(statement) && old.conditions == statement.conditions);
+            let checked = checked.and_then(|()| if is_old { Ok(()) } else { statement.check_keys(kind) });
             checked.map_err(|(element, problem)| MalformedPolicy {
                 element: format!("Statement[{number}].{element}"),
                 problem,
@@ -120,6 +125,55 @@ impl Statement {
         // A surplus action in an `Allow` is harmless. In a `Deny` it is a protection that does not exist.
         let is_harmless = self.effect == Effect::Allow && inapplicable.len() < names.len();
         inapplicable.into_iter().next().filter(|_| !is_harmless).map_or(Ok(()), Err)
+    }
+
+    /// Refuses a key that never has a value, and names its element.
+    fn check_keys(&self, kind: PolicyKind<'_>) -> Result<(), (&'static str, Problem)> {
+        let is_decided = |action: &Action| match kind {
+            PolicyKind::Bucket(_) => action.scope().is_some(),
+            PolicyKind::Trust => action.service() == "sts",
+            // No operation here passes a role.
+            _ => *action != Action::PassRole,
+        };
+        let actions: Vec<Action> =
+            Action::ALL.iter().copied().filter(|it| is_decided(it) && self.covers(*it)).collect();
+        let may_name = |is_it: fn(&PrincipalName) -> bool| {
+            self.principals()
+                .is_none_or(|list| list.listing == Listing::Others || list.names.iter().any(is_it))
+        };
+        // Policies made for AWS have statements for its other services.
+        if actions.is_empty() || !may_name(|name| !matches!(name, PrincipalName::Service(_))) {
+            return Ok(());
+        }
+        let sees_token = kind == PolicyKind::Trust
+            && may_name(|name| matches!(name, PrincipalName::Federated(_) | PrincipalName::Everybody));
+        let is_valueless = |key: &&Key| {
+            let has_value =
+                sees_token && key.may_be_claim() || actions.iter().any(|action| key.is_given_for(*action));
+            !has_value && !self.names_other_service(key.service())
+        };
+        // "Deny unless from this VPC" does what it says: no request comes from there.
+        let is_exemption = |condition: &Condition| {
+            is_valueless(&&condition.key)
+                && self.effect == Effect::Deny
+                && condition.holds(&Keys::NONE, self.effect)
+        };
+        let conditions =
+            self.conditions.iter().filter(|it| !is_exemption(it) && !it.limits_transitive_tags());
+        let in_conditions = conditions.flat_map(Condition::keys).map(|key| ("Condition", key));
+        let in_resources = self.resources.iter().flat_map(|resources| {
+            let element = if resources.listing == Listing::Listed { "Resource" } else { "NotResource" };
+            resources.patterns.iter().flat_map(|(_, pattern)| pattern.keys()).map(move |key| (element, key))
+        });
+        let valueless = in_conditions.chain(in_resources).find(|(_, key)| is_valueless(key));
+        valueless.map_or(Ok(()), |(element, key)| Err((element, Problem::Valueless(key.to_string()))))
+    }
+
+    /// Whether it lists an action of this service, and Esker has none.
+    fn names_other_service(&self, service: &str) -> bool {
+        let is_of =
+            |name: &String| name.split_once(':').is_some_and(|(own, _)| own.eq_ignore_ascii_case(service));
+        self.actions.names.iter().any(is_of) && ActionSet::named(&format!("{service}:*")).is_empty()
     }
 
     fn check_claims(&self, policy: &Policy) -> Result<(), Problem> {

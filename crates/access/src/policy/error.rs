@@ -75,6 +75,9 @@ pub enum Problem {
         /// The provider's URL without `https://`.
         provider: String,
     },
+    /// A new policy asks for a key that no request of its statement can have.
+    #[error("`{0}` never has a value here for the actions of this statement; remove it, or use another key")]
+    Valueless(String),
     /// A new trust policy would let in all customers of a public provider.
     #[error(
         "anybody can get a token of {provider}, so a condition must limit `{provider}:sub`, as `{example}` does"

@@ -149,3 +149,44 @@ fn a_deny_of_all_other_customers_is_a_limit() {
         assert_refusal(&json!([allow, deny]), PolicyKind::Trust, expected);
     }
 }
+
+// access 33
+#[test]
+fn a_key_without_values_is_refused_unless_nothing_depends_on_it() {
+    let never = "never has a value";
+    for (effect, actions, operator, key, expected) in [
+        ("Deny", "s3:*", "StringEquals", "aws:SourceVpc", never),
+        ("Allow", "s3:*", "StringEquals", "aws:PrincipalOrgID", never),
+        ("Allow", "s3:*", "StringNotEquals", "aws:SourceVpc", never),
+        ("Deny", "s3:*", "StringEquals", "aws:ResourceTag/team", never),
+        ("Deny", "iam:*", "StringEquals", "iam:PolicyName", never),
+        ("Deny", "s3:*", "ForAnyValue:StringEquals", "id.test:groups", never),
+        ("Deny", "s3:*", "StringEquals", "https://id.test:sub", never),
+        ("Deny", "s3:*", "StringEquals", "id.test:8443/realm:sub", ""),
+        ("Deny", "*", "StringEquals", "aws:ResourceTag/team", ""),
+        ("Deny", "s3:*", "StringNotEquals", "aws:SourceVpce", ""),
+        ("Allow", "kms:Decrypt", "StringEquals", "aws:SourceVpc", ""),
+        ("Allow", "s3:GetObject kms:Decrypt", "StringEqualsIfExists", "kms:ViaService", ""),
+        ("Allow", "iam:PassRole", "StringEquals", "iam:PassedToService", ""),
+        ("Allow", "sts:TagSession", "ForAllValues:StringEquals", "sts:TransitiveTagKeys", ""),
+    ] {
+        let (actions, condition) = (Vec::from_iter(actions.split(' ')), json!({ operator: { key: "x" } }));
+        let statement =
+            json!({ "Effect": effect, "Action": actions, "Resource": "*", "Condition": condition });
+        assert_refusal(&statement, PolicyKind::Managed, expected);
+    }
+    let variable =
+        json!({ "Effect": "Deny", "Action": "s3:*", "Resource": "arn:aws:s3:::b/${id.test:team}/*" });
+    assert_refusal(&variable, PolicyKind::OfRole, "Statement[0].Resource: `id.test:team` never has a value");
+
+    let kind = PolicyKind::Bucket("b");
+    let mut statement = json!({
+        "Effect": "Allow", "Principal": { "Service": "logging.s3.amazonaws.com" }, "Action": "*", "Resource": "*",
+        "Condition": { "StringEquals": { "aws:ResourceTag/team": "red" } },
+    });
+    assert_refusal(&statement, kind, "");
+    statement["Principal"] = "*".into();
+    assert_refusal(&statement, kind, never);
+    let stored = Policy::parse(&json!({ "Statement": statement }).to_string(), kind).expect("it loads");
+    assert_eq!(stored.check_new(kind, Some(&stored)), Ok(()));
+}

@@ -174,3 +174,16 @@ fn a_context_for_policies_has_what_any_of_them_asks_for_anywhere() {
         }
     }
 }
+
+// access 27
+#[test]
+fn only_keys_that_were_issued_for_a_code_know_its_age() {
+    for (principal, with_mfa, age) in
+        [(user(OWN, "anna"), true, "90"), (user(OWN, "anna"), false, ""), (session(OWN, "R", "s"), true, "")]
+    {
+        let then = circumstances(&principal);
+        let temporary_key = Some(TemporaryKey { issued: then.time, with_mfa });
+        let now = Circumstances { temporary_key, time: then.time.plus_millis(90_000), ..then };
+        assert_values(&Context::new(&now), &[("aws:MultiFactorAuthAge", age)]);
+    }
+}

@@ -8,6 +8,7 @@ mod access;
 mod acls;
 mod buckets;
 mod calls;
+mod condition_keys;
 mod conditions;
 mod configurations;
 mod connections;

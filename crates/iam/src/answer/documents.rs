@@ -6,7 +6,7 @@ use crate::directory::{Document, kind_of_policies};
 use crate::error::{ApiError, ErrorCode, refuse};
 use crate::reply::{Page, Reply, text, texts};
 use crate::rows::{DocumentRow, EntityId, Format, Row, RowName};
-use esker_access::{Policy, length_without_white_space};
+use esker_access::length_without_white_space;
 use std::sync::Arc;
 
 /// Longest name of a policy.
@@ -15,9 +15,8 @@ const NAME_MAX: usize = 128;
 pub(crate) fn put(request: &Request<'_>) -> Result<Reply, ApiError> {
     let (entity, inputs) = (request.entity()?, request.inputs);
     let name = inputs.name("PolicyName", NAME_MAX)?;
-    let text = inputs.required("PolicyDocument")?;
     let kind = kind_of_policies(entity.arn.kind);
-    Policy::parse(text, kind).map_err(|error| ApiError::new(ErrorCode::MalformedPolicyDocument, error))?;
+    let text = inputs.policy("PolicyDocument", kind)?;
     let others = request.directory().documents(&entity.id);
     let others = others.filter(|other| other.row.name.to_lowercase() != name.to_lowercase());
     let length: usize = others.map(|other| length_without_white_space(&other.row.text)).sum();

@@ -6,7 +6,7 @@ use crate::error::{ApiError, ErrorCode, refuse};
 use crate::reply::{Element, Page, Reply, list as list_of, parent, text, time};
 use crate::rows::{Entity, Format, KeyRow, KeyStatus, Row, RowName, Seconds};
 use crate::seal::Purpose;
-use esker_access::{Policy, PolicyKind};
+use esker_access::PolicyKind;
 
 /// Most keys of a user.
 const KEYS_MAX: usize = 2;
@@ -23,9 +23,8 @@ pub(crate) fn create(request: &Request<'_>) -> Result<Reply, ApiError> {
         );
     }
     let policy = inputs.get("Policy").filter(|text| !text.is_empty());
-    if let Some(text) = policy {
-        Policy::parse(text, PolicyKind::Session)
-            .map_err(|error| ApiError::new(ErrorCode::MalformedPolicyDocument, error))?;
+    if policy.is_some() {
+        inputs.policy("Policy", PolicyKind::Session)?;
     }
     let seconds = inputs.number("DurationSeconds", SERVICE_SECONDS)?;
     if seconds.is_some() && policy.is_none() {

@@ -7,7 +7,7 @@ use crate::directory::{Directory, Managed, Uses, version_name};
 use crate::error::{ApiError, ErrorCode, refuse};
 use crate::reply::{Element, Page, Reply, list as list_of, parent, text, time};
 use crate::rows::{Details, Entity, ManagedPolicy, RowName, Seconds};
-use esker_access::{EntityKind, Policy, PolicyKind};
+use esker_access::{EntityKind, PolicyKind};
 use std::sync::Arc;
 
 pub(crate) fn create(request: &Request<'_>) -> Result<Reply, ApiError> {
@@ -25,9 +25,7 @@ pub(crate) fn create(request: &Request<'_>) -> Result<Reply, ApiError> {
 
 /// The document that a call brings for a managed policy.
 pub(super) fn document<'a>(request: &Request<'a>) -> Result<&'a str, ApiError> {
-    let text = request.inputs.required("PolicyDocument")?;
-    let parsed = Policy::parse(text, PolicyKind::Managed);
-    parsed.map(|_| text).map_err(|error| ApiError::new(ErrorCode::MalformedPolicyDocument, error))
+    request.inputs.policy("PolicyDocument", PolicyKind::Managed)
 }
 
 /// The account's own policy that the call is about. Nobody can change the others.

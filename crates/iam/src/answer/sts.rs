@@ -205,6 +205,7 @@ fn check_trust(request: &Request<'_>, wanted: &Wanted<'_>, action: Action) -> Re
         let proven = with_mfa.then_some("true");
         let context = Context::default()
             .with_some(KeyName::MultiFactorAuthPresent, proven)
+            .with_some(KeyName::MultiFactorAuthAge, inputs.get("TokenCode").and(Some("0")))
             .or(Context::new(&known))
             .with_some(KeyName::ExternalId, inputs.get("ExternalId"))
             .with_some(KeyName::RoleSessionName, inputs.get("RoleSessionName"))

@@ -4,6 +4,7 @@ use super::invalid_token;
 use crate::error::{ApiError, ErrorCode, refuse};
 use crate::inputs::{TAGS_MAX, check_name, check_tag, is_same_key};
 use crate::rows::Tag;
+use esker_access::Session;
 use esker_types::Timestamp;
 use serde_json::Value;
 use std::time::Duration;
@@ -19,8 +20,6 @@ const FLAT_TAG: &str = "https://aws.amazon.com/tags/principal_tags/";
 
 /// Condition keys whose values are not simply the claim of that name. Keys ignore case, so `SUB` must not add to `sub`.
 const DERIVED: [&str; 4] = ["aud", "email", "oaud", "sub"];
-/// The claims that a session keeps. Its token has no room for all, least of all for groups.
-const KEPT: [&str; 5] = ["amr", "aud", "email", "preferred_username", "sub"];
 
 /// Somebody for whom an identity provider vouches.
 pub(crate) struct WebIdentity {
@@ -78,7 +77,7 @@ impl WebIdentity {
 
     /// The claims that the policies of its session can ask for.
     pub(crate) fn kept_claims(&self) -> impl Iterator<Item = &(String, String)> {
-        self.claims.iter().filter(|(name, _)| KEPT.contains(&name.as_str()))
+        self.claims.iter().filter(|(name, _)| Session::CLAIMS.contains(&name.as_str()))
     }
 }
 

@@ -62,7 +62,7 @@ impl Sender<'_> {
 }
 
 /// The keys of single operations, and the headers that they are the values of.
-const OF_WRITES: [(KeyName, &str); 15] = [
+const OF_WRITES: [(KeyName, &str); 14] = [
     (KeyName::Acl, "x-amz-acl"),
     (KeyName::GrantFullControl, "x-amz-grant-full-control"),
     (KeyName::GrantRead, "x-amz-grant-read"),
@@ -74,7 +74,6 @@ const OF_WRITES: [(KeyName, &str); 15] = [
     (KeyName::Encryption, "x-amz-server-side-encryption"),
     (KeyName::EncryptionKeyId, "x-amz-server-side-encryption-aws-kms-key-id"),
     (KeyName::CustomerAlgorithm, "x-amz-server-side-encryption-customer-algorithm"),
-    (KeyName::WebsiteRedirect, "x-amz-website-redirect-location"),
     (KeyName::MetadataDirective, "x-amz-metadata-directive"),
     (KeyName::IfMatch, "if-match"),
     (KeyName::IfNoneMatch, "if-none-match"),
