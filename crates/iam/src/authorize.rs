@@ -112,7 +112,11 @@ fn own_arn(request: &Request<'_>, text: &str, kinds: &[EntityKind]) -> Result<En
     Ok(arn)
 }
 
-fn by_arn<'a>(request: &Request<'a>, parameter: &str, kinds: &[EntityKind]) -> Result<Subject<'a>, ApiError> {
+pub(crate) fn by_arn<'a>(
+    request: &Request<'a>,
+    parameter: &str,
+    kinds: &[EntityKind],
+) -> Result<Subject<'a>, ApiError> {
     let arn = own_arn(request, request.inputs.required(parameter)?, kinds)?;
     Ok(request.directory().by_arn(&arn).map_or(Subject::Name(arn), Subject::Entity))
 }

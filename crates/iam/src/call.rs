@@ -3,7 +3,7 @@
 use crate::error::{ApiError, ErrorCode, refuse};
 use crate::inputs::Inputs;
 use crate::oidc::ProviderKeys;
-use crate::operation::Operation;
+use crate::operation::{Operation, UNSUPPORTED};
 use esker_access::Action;
 use esker_s3::encoding::{Plus, decode};
 use std::collections::BTreeMap;
@@ -118,6 +118,12 @@ impl Call {
         if let Some(unknown) = values.keys().find(|name| !operation.takes(&top(name))) {
             return refuse(ErrorCode::InvalidInput, format!("{name} has no parameter {unknown} here."));
         }
+        let is_given =
+            |parameter: &str| values.iter().any(|(name, value)| !value.is_empty() && top(name) == parameter);
+        if let Some((parameter, why)) = UNSUPPORTED.iter().find(|(it, _)| operation.takes(it) && is_given(it))
+        {
+            return refuse(ErrorCode::InvalidInput, format!("{parameter} is not supported: {why}."));
+        }
         Ok(Call { operation, inputs: Inputs::new(values), provider_keys: Arc::default() })
     }
 
@@ -149,6 +155,7 @@ mod tests {
         assert_eq!((call.action(), call.service()), (Action::CreateUser, Service::Iam));
         assert_eq!(call.inputs.get("UserName"), Some("a+b"));
         assert_eq!(call.inputs.get("Path"), Some("/x y/"));
+        Call::parse(b"Action=AssumeRole&TransitiveTagKeys=").expect("an empty list asks for nothing");
         for (body, code, part) in [
             ("", ErrorCode::InvalidAction, "Action is missing"),
             ("Action=PassRole", ErrorCode::InvalidAction, "PassRole"),
@@ -156,6 +163,7 @@ mod tests {
             ("Action=GetUser&Version=2011-06-15", ErrorCode::InvalidAction, "version 2011-06-15"),
             ("Action=GetUser&UserName=a&UserName=b", ErrorCode::MalformedQueryString, "twice"),
             ("Action=GetUser&UserNames.member.1=a", ErrorCode::InvalidInput, "UserNames.member.1"),
+            ("Action=AssumeRole&TransitiveTagKeys.member.1=a", ErrorCode::InvalidInput, "pass the tags"),
             ("Action=GetUser&UserName=%zz", ErrorCode::MalformedQueryString, "form"),
         ] {
             let (found, message) = error(body);

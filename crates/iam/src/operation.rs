@@ -98,6 +98,16 @@ const fn call(
     Operation { action, on, inputs, answer }
 }
 
+/// Parameters of AWS that must be empty here, and why.
+pub(crate) const UNSUPPORTED: [(&str, &str); 6] = [
+    ("OrderedOrganizationPolicyInputList", "there are no organisations"),
+    ("PolicyExclusionList", "pass the remaining policies to SimulateCustomPolicy instead"),
+    ("ProvidedContexts", "there is no IAM Identity Center"),
+    ("ProviderId", "omit it, and send an ID token of OpenID Connect"),
+    ("ResourceHandlingOption", "it is for simulations of EC2"),
+    ("TransitiveTagKeys", "pass the tags to each AssumeRole of a chain instead"),
+];
+
 const USER: On = On::Existing(EntityKind::User);
 const GROUP: On = On::Existing(EntityKind::Group);
 const ROLE: On = On::Existing(EntityKind::Role);
@@ -202,10 +212,12 @@ pub(crate) static OPERATIONS: &[Operation] = &[
     call(Action::GetAccountAuthorizationDetails, On::Whole, "Filter Marker MaxItems", accounts::details),
     call(Action::ListAccountAliases, On::Whole, "Marker MaxItems", accounts::no_aliases),
     call(Action::SimulateCustomPolicy, On::Whole,
-        "PolicyInputList PermissionsBoundaryPolicyInputList ActionNames ResourceArns ResourcePolicy ContextEntries Marker MaxItems",
+        "PolicyInputList PermissionsBoundaryPolicyInputList ActionNames ResourceArns ResourcePolicy ContextEntries Marker MaxItems \
+         CallerArn ResourceOwner ResourceHandlingOption OrderedOrganizationPolicyInputList",
         simulations::of_policies),
     call(Action::SimulatePrincipalPolicy, On::PolicySource,
-        "PolicySourceArn PolicyInputList PermissionsBoundaryPolicyInputList ActionNames ResourceArns ResourcePolicy ContextEntries Marker MaxItems",
+        "PolicySourceArn PolicyInputList PermissionsBoundaryPolicyInputList ActionNames ResourceArns ResourcePolicy ContextEntries Marker MaxItems \
+         CallerArn ResourceOwner ResourceHandlingOption PolicyExclusionList",
         simulations::of_principal),
 
     // Ours: only principals of the first account may do this.
@@ -219,7 +231,7 @@ pub(crate) static OPERATIONS: &[Operation] = &[
     call(Action::ListSSHPublicKeys, On::UserOrCaller, "UserName Marker MaxItems", accounts::nothing),
     call(Action::ListSigningCertificates, On::UserOrCaller, "UserName Marker MaxItems", accounts::nothing),
     call(Action::ListServiceSpecificCredentials, On::UserOrCaller,
-        "UserName ServiceName Marker MaxItems", accounts::nothing),
+        "UserName ServiceName AllUsers Marker MaxItems", accounts::nothing),
     call(Action::ListInstanceProfilesForRole, ROLE, "RoleName Marker MaxItems", accounts::nothing),
 
     call(Action::CreateVirtualMFADevice, On::New(EntityKind::MfaDevice), "VirtualMFADeviceName Path Tags", devices::create),
@@ -231,10 +243,12 @@ pub(crate) static OPERATIONS: &[Operation] = &[
     call(Action::DeleteVirtualMFADevice, On::Device, "SerialNumber", devices::delete),
 
     call(Action::GetCallerIdentity, On::Nothing, "", sts::caller_identity),
-    call(Action::GetSessionToken, On::Nothing, "DurationSeconds SerialNumber TokenCode", sts::session_token),
+    call(Action::GetSessionToken, On::Nothing, "DurationSeconds SerialNumber TokenCode MinimumSessionTokenSize", sts::session_token),
     call(Action::AssumeRole, On::Trust,
-        "RoleArn RoleSessionName PolicyArns Policy DurationSeconds Tags ExternalId SourceIdentity SerialNumber TokenCode",
+        "RoleArn RoleSessionName PolicyArns Policy DurationSeconds Tags ExternalId SourceIdentity SerialNumber TokenCode \
+         TransitiveTagKeys ProvidedContexts MinimumSessionTokenSize",
         sts::assume_role),
     call(Action::AssumeRoleWithWebIdentity, On::WebTrust,
-        "RoleArn RoleSessionName WebIdentityToken PolicyArns Policy DurationSeconds", web_identity::assume_role),
+        "RoleArn RoleSessionName WebIdentityToken PolicyArns Policy DurationSeconds ProviderId MinimumSessionTokenSize",
+        web_identity::assume_role),
 ];

@@ -83,11 +83,21 @@ impl RoleSession {
 pub(crate) const TOKEN_BYTES_MAX: usize = 5 * 1024;
 
 impl Token {
-    /// Seals the token for its access key, with the size that it took in percent. `None`: it would be too long.
-    pub(crate) fn seal(&self, key: &IdentityKey, access_key: &str, salt: Salt) -> Option<(String, usize)> {
-        let text = serde_json::to_vec(self).ok().filter(|text| text.len() <= TOKEN_BYTES_MAX)?;
+    /// Seals the token for its access key, padded to at least `bytes_min`. Also returns the size that its content takes, in
+    /// percent. `None`: it would be too long.
+    pub(crate) fn seal(
+        &self,
+        key: &IdentityKey,
+        access_key: &str,
+        salt: Salt,
+        bytes_min: usize,
+    ) -> Option<(String, usize)> {
+        let mut text = serde_json::to_vec(self).ok().filter(|text| text.len() <= TOKEN_BYTES_MAX)?;
+        let percent = (text.len() * 100).div_ceil(TOKEN_BYTES_MAX);
+        // JSON may end with spaces, and Base64 makes four bytes of three.
+        text.resize(text.len().max(bytes_min.div_ceil(4) * 3), b' ');
         let sealed = key.seal(Purpose::Session, access_key, salt, &text)?;
-        Some((STANDARD.encode(sealed), (text.len() * 100).div_ceil(TOKEN_BYTES_MAX)))
+        Some((STANDARD.encode(sealed), percent))
     }
 }
 

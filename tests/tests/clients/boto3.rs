@@ -143,6 +143,11 @@ fn botocore_can_send_nothing_that_is_silently_ignored() {
 }
 
 #[test]
+fn botocore_can_send_no_parameter_that_iam_and_sts_do_not_know() {
+    passes("iam_model.py");
+}
+
+#[test]
 fn pyarrow_writes_and_reads_a_partitioned_data_set() {
     passes("data_set.py");
 }

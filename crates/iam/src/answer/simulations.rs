@@ -1,13 +1,16 @@
 //! What policies would decide.
 
-use crate::context::{Request, no_such_policy};
+use crate::authorize::by_arn;
+use crate::context::{Request, Subject, no_such_policy};
 use crate::directory::Caller;
 use crate::error::{ApiError, ErrorCode, refuse};
 use crate::reply::{Element, Page, Reply, list as list_of, text};
+use crate::rows::Entity;
 use crate::session::RoleSession;
 use esker_access::{
-    Action, Attached, BucketAccess, Circumstances, Context, Decision, EntityArn, EntityKind, Key, KeyName,
-    Policy, PolicyKind, Principal, Reason, Resource, Source, UniqueId, User, Verdict, decide,
+    Account, AccountId, Action, Attached, BucketAccess, Circumstances, Context, Decision, EntityArn,
+    EntityKind, Key, KeyName, Policy, PolicyKind, Principal, Reason, Resource, Source, UniqueId, User,
+    Verdict, decide,
 };
 use std::sync::Arc;
 
@@ -16,15 +19,30 @@ const PAIRS_MAX: usize = 10_000;
 
 /// Whether a user, the users of a group, or the sessions of a role may do something.
 pub(crate) fn of_principal(request: &Request<'_>) -> Result<Reply, ApiError> {
-    let (entity, directory) = (request.entity()?, request.directory());
+    let mut caller = caller_as(request, request.entity()?)?;
+    caller.identity.extend(policies(request, "PolicyInputList")?);
+    simulate(request, caller)
+}
+
+fn caller_as(request: &Request<'_>, entity: &Entity) -> Result<Caller, ApiError> {
+    let directory = request.directory();
     let caller = match entity.arn.kind {
         EntityKind::User => directory.caller_as_user(entity),
         EntityKind::Role => directory.caller_as_role(&RoleSession::new(&entity.id, "simulation")),
         _ => directory.policies_of(entity).map(|identity| Caller { identity, ..somebody(request) }),
     };
-    let mut caller = caller.ok_or_else(|| no_such_policy("of the principal"))?;
-    caller.identity.extend(policies(request, "PolicyInputList")?);
-    simulate(request, caller)
+    caller.ok_or_else(|| no_such_policy("of the principal"))
+}
+
+/// The account that the simulated resources belong to. The answer does not reveal whether it exists.
+fn owner(request: &Request<'_>) -> Result<Account, ApiError> {
+    let Some(text) = request.inputs.get("ResourceOwner") else { return Ok(Account::clone(request.account)) };
+    let id = text.strip_prefix("arn:aws:iam::").and_then(|rest| rest.strip_suffix(":root"));
+    match AccountId::parse(id.unwrap_or(text)) {
+        Some(id) if id == request.account.id => Ok(Account::clone(request.account)),
+        Some(id) => Ok(Account::new(id, "simulation")),
+        None => refuse(ErrorCode::InvalidInput, "ResourceOwner must be arn:aws:iam::ACCOUNT:root."),
+    }
 }
 
 /// What somebody with just these policies may do.
@@ -56,6 +74,14 @@ fn simulate(request: &Request<'_>, mut caller: Caller) -> Result<Reply, ApiError
     if let Some(boundary) = policies(request, "PermissionsBoundaryPolicyInputList")?.into_iter().next() {
         caller.boundary = Some(boundary);
     }
+    if let Some(arn) = inputs.get("CallerArn") {
+        let kinds = [EntityKind::User, EntityKind::Group, EntityKind::Role];
+        let Subject::Entity(entity) = by_arn(request, "CallerArn", &kinds)? else {
+            return refuse(ErrorCode::NoSuchEntity, format!("CallerArn {arn} cannot be found."));
+        };
+        caller.principal = caller_as(request, entity)?.principal;
+    }
+    let owner = owner(request)?;
     let actions = inputs.list("ActionNames")?;
     let mut resources = inputs.list("ResourceArns")?;
     if resources.is_empty() {
@@ -67,7 +93,7 @@ fn simulate(request: &Request<'_>, mut caller: Caller) -> Result<Reply, ApiError
             format!("More than {PAIRS_MAX} pairs of an action and a resource."),
         );
     }
-    let (context, removes_version) = context(request, &caller)?;
+    let (context, removes_version) = context(request, &caller, owner.id)?;
     let context = &context;
     let pairs = actions.iter().flat_map(|action| resources.iter().map(move |resource| (*action, *resource)));
     let (page, end) = Page::of(inputs)?.cut(pairs.enumerate(), |(number, _)| format!("{number:08}"));
@@ -85,7 +111,7 @@ fn simulate(request: &Request<'_>, mut caller: Caller) -> Result<Reply, ApiError
                 principal: &caller.principal,
                 action,
                 resource: parsed,
-                owner: &request.account.canonical,
+                owner: &owner.canonical,
                 context: &context,
                 removes_version,
             },
@@ -111,7 +137,11 @@ fn bucket_policy(request: &Request<'_>, resource: Resource<'_>) -> Result<Option
 }
 
 /// What the simulated request knows: first what the call says, and then what is known of the caller.
-fn context(request: &Request<'_>, caller: &Caller) -> Result<(Context, Option<bool>), ApiError> {
+fn context(
+    request: &Request<'_>,
+    caller: &Caller,
+    resource_account: AccountId,
+) -> Result<(Context, Option<bool>), ApiError> {
     let (mut context, mut removes_version) = (Context::default(), None);
     for fields in request.inputs.members("ContextEntries")?.into_values() {
         let name = fields.get("ContextKeyName").copied().unwrap_or_default();
@@ -123,7 +153,8 @@ fn context(request: &Request<'_>, caller: &Caller) -> Result<(Context, Option<bo
             context = context.with(key.clone(), *value);
         }
     }
-    let known = Circumstances { principal: &caller.principal, ..request.context.request.clone() };
+    let known =
+        Circumstances { principal: &caller.principal, resource_account, ..request.context.request.clone() };
     Ok((context.or(Context::new(&known)), removes_version))
 }
 

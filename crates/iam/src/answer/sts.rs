@@ -96,7 +96,9 @@ pub(super) fn credentials(
         policies: limits.policies,
         service_key: caller.service_key.as_ref().map(|key| key.name.to_string()),
     };
-    let Some((sealed, percent)) = token.seal(request.context.key, &access_key, entropy.salt()) else {
+    let bytes_min = request.inputs.number("MinimumSessionTokenSize", 0..=4_096)?.unwrap_or(0) as usize;
+    let Some((sealed, percent)) = token.seal(request.context.key, &access_key, entropy.salt(), bytes_min)
+    else {
         return refuse(
             ErrorCode::PackedPolicyTooLarge,
             "The session's policies and tags are too long together.",

@@ -288,6 +288,7 @@ fn a_code_is_used_for_one_thing() {
 fn a_simulation_decides_as_requests_are_decided() {
     let mut world = World::new();
     world.user("anna", Some(&ALL.replace("\"*\",\"Resource", "\"s3:Get*\",\"Resource")));
+    world.user("bob", None);
     let mut decided = |action: &str, more: &str| {
         let text = format!(
             "SimulatePrincipalPolicy PolicySourceArn=arn:aws:iam::{ACCOUNT}:user/anna ActionNames.member.1={action} \
@@ -305,6 +306,11 @@ fn a_simulation_decides_as_requests_are_decided() {
     let bucket = r#" ResourcePolicy={"Statement":[{"Effect":"Allow","Principal":{"AWS":"arn:aws:iam::111111111111:user/anna"},"Action":"s3:PutObject","Resource":"arn:aws:s3:::b/*"},{"Effect":"Deny","Principal":"*","Action":"s3:GetObject","Resource":"arn:aws:s3:::b/*"}]}"#;
     check("s3:PutObject", bucket, "allowed", "ResourcePolicy");
     check("s3:GetObject", bucket, "explicitDeny", "ResourcePolicy");
+    let as_bob = format!("{bucket} CallerArn=arn:aws:iam::{ACCOUNT}:user/bob");
+    check("s3:PutObject", &as_bob, "implicitDeny", "");
+    check("s3:GetObjectAcl", &as_bob, "allowed", "own");
+    check("s3:GetObject", &format!(" ResourceOwner=arn:aws:iam::{ACCOUNT}:root"), "allowed", "own");
+    check("s3:GetObject", " ResourceOwner=arn:aws:iam::222222222222:root", "implicitDeny", "");
     let boundary = format!(
         " PermissionsBoundaryPolicyInputList.member.1={}",
         ALL.replace("\"*\",\"Resource", "\"s3:List*\",\"Resource")

@@ -153,3 +153,15 @@ fn a_session_of_a_service_key_ends_with_it() {
     world.by_root(&format!("UpdateAccessKey UserName=anna AccessKeyId={key} Status=Inactive"));
     assert_eq!(open(&world, &reply).expect_err("the key is inactive"), SessionError::Ended);
 }
+
+// access 57
+#[test]
+fn a_token_is_padded_to_the_size_that_is_asked_for() {
+    let mut world = World::new();
+    for size in [0, 1_001, 4_096] {
+        let reply = world.by_root(&format!("GetSessionToken MinimumSessionTokenSize={size}"));
+        assert!((size..size + 400).contains(&element(&reply, "SessionToken").len()), "{size}");
+        open(&world, &reply).expect("a session");
+    }
+    assert_eq!(world.refused("GetSessionToken MinimumSessionTokenSize=4097"), ErrorCode::ValidationError);
+}
