@@ -1,16 +1,17 @@
 //! What concerns a whole account, and what no account has.
 
 use super::describe::{Extent, boundary, describe, document, tags};
-use super::{policies, versions};
+use super::entities::count_max;
+use super::{attachments, groups, keys, policies, versions};
 use crate::context::{Request, Subject};
 use crate::directory::{Directory, Managed};
 use crate::error::{ApiError, ErrorCode, refuse};
 use crate::reply::{Element, Page, Reply, list as list_of, parent, text, texts};
 use crate::rows::{Entity, Holder};
-use esker_access::{Action, EntityKind};
+use esker_access::{Action, EntityKind, PolicyKind};
 use std::sync::Arc;
 
-/// How many entities of each kind there are.
+/// How many entities of each kind there are, and the limits.
 pub(crate) fn summary(request: &Request<'_>) -> Result<Reply, ApiError> {
     let count = |kind| request.directory().count(request.account.id, kind);
     let entries = [
@@ -22,6 +23,21 @@ pub(crate) fn summary(request: &Request<'_>) -> Result<Reply, ApiError> {
         ("MFADevices", count(EntityKind::MfaDevice)),
         ("AccountMFAEnabled", usize::from(!super::devices::of(request, &Holder::Root).is_empty())),
         ("AccountAccessKeysPresent", 1),
+        ("UsersQuota", count_max(EntityKind::User)),
+        ("GroupsQuota", count_max(EntityKind::Group)),
+        ("RolesQuota", count_max(EntityKind::Role)),
+        ("PoliciesQuota", count_max(EntityKind::Policy)),
+        ("GroupsPerUserQuota", groups::GROUPS_MAX),
+        ("AccessKeysPerUserQuota", keys::KEYS_MAX),
+        ("VersionsPerPolicyQuota", versions::VERSIONS_MAX),
+        ("AttachedPoliciesPerUserQuota", attachments::POLICIES_MAX),
+        ("AttachedPoliciesPerGroupQuota", attachments::POLICIES_MAX),
+        ("AttachedPoliciesPerRoleQuota", attachments::POLICIES_MAX),
+        ("PolicySizeQuota", PolicyKind::Managed.length_max()),
+        ("UserPolicySizeQuota", PolicyKind::OfUser.length_max()),
+        ("GroupPolicySizeQuota", PolicyKind::OfGroup.length_max()),
+        ("RolePolicySizeQuota", PolicyKind::OfRole.length_max()),
+        ("AssumeRolePolicySizeQuota", PolicyKind::Trust.length_max()),
     ];
     let entries = entries.map(|(key, value)| parent("entry", vec![text("key", key), text("value", value)]));
     Ok(Reply::new(vec![parent("SummaryMap", entries.into())]))

@@ -7,7 +7,7 @@ use crate::reply::{Page, Reply, list as list_of, text};
 use crate::rows::{Entity, EntityId};
 
 /// Most managed policies of a user, group or role.
-const POLICIES_MAX: usize = 20;
+pub(super) const POLICIES_MAX: usize = 20;
 
 pub(crate) fn attach(request: &Request<'_>) -> Result<Reply, ApiError> {
     let (entity, id) = (request.entity()?, wanted(request)?);

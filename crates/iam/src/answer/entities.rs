@@ -12,7 +12,7 @@ use crate::rows::{Details, Entity, Format, Holder, Role, RowName};
 use esker_access::{EntityArn, EntityKind, PolicyKind, Resource};
 
 /// Most entities of a kind in an account.
-const fn count_max(kind: EntityKind) -> usize {
+pub(super) const fn count_max(kind: EntityKind) -> usize {
     match kind {
         EntityKind::User | EntityKind::MfaDevice => 10_000,
         EntityKind::Group | EntityKind::Role | EntityKind::Policy | EntityKind::OidcProvider => 1_000,

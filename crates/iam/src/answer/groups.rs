@@ -8,7 +8,7 @@ use crate::rows::{Details, Entity};
 use esker_access::EntityKind;
 
 /// Most groups of a user.
-const GROUPS_MAX: usize = 10;
+pub(super) const GROUPS_MAX: usize = 10;
 
 /// A group and its users.
 pub(crate) fn get(request: &Request<'_>) -> Result<Reply, ApiError> {

@@ -9,7 +9,7 @@ use crate::seal::Purpose;
 use esker_access::PolicyKind;
 
 /// Most keys of a user.
-const KEYS_MAX: usize = 2;
+pub(super) const KEYS_MAX: usize = 2;
 
 /// How long the key of a service may last, in seconds: up to ten years.
 const SERVICE_SECONDS: std::ops::RangeInclusive<u32> = 900..=315_360_000;

@@ -10,7 +10,7 @@ use crate::reply::{Element, Page, Reply, list as list_of, parent, text, time};
 use crate::rows::{Details, Entity, ManagedPolicy, RowName, Seconds};
 
 /// Most versions of a policy.
-const VERSIONS_MAX: usize = 5;
+pub(super) const VERSIONS_MAX: usize = 5;
 
 /// A version as replies show it.
 struct Version<'a> {

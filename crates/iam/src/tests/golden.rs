@@ -195,6 +195,66 @@ fn replies_have_the_form_of_aws() {
         <key>AccountAccessKeysPresent</key>
         <value>1</value>
         </entry>
+        <entry>
+        <key>UsersQuota</key>
+        <value>10000</value>
+        </entry>
+        <entry>
+        <key>GroupsQuota</key>
+        <value>1000</value>
+        </entry>
+        <entry>
+        <key>RolesQuota</key>
+        <value>1000</value>
+        </entry>
+        <entry>
+        <key>PoliciesQuota</key>
+        <value>1000</value>
+        </entry>
+        <entry>
+        <key>GroupsPerUserQuota</key>
+        <value>10</value>
+        </entry>
+        <entry>
+        <key>AccessKeysPerUserQuota</key>
+        <value>2</value>
+        </entry>
+        <entry>
+        <key>VersionsPerPolicyQuota</key>
+        <value>5</value>
+        </entry>
+        <entry>
+        <key>AttachedPoliciesPerUserQuota</key>
+        <value>20</value>
+        </entry>
+        <entry>
+        <key>AttachedPoliciesPerGroupQuota</key>
+        <value>20</value>
+        </entry>
+        <entry>
+        <key>AttachedPoliciesPerRoleQuota</key>
+        <value>20</value>
+        </entry>
+        <entry>
+        <key>PolicySizeQuota</key>
+        <value>6144</value>
+        </entry>
+        <entry>
+        <key>UserPolicySizeQuota</key>
+        <value>2048</value>
+        </entry>
+        <entry>
+        <key>GroupPolicySizeQuota</key>
+        <value>5120</value>
+        </entry>
+        <entry>
+        <key>RolePolicySizeQuota</key>
+        <value>10240</value>
+        </entry>
+        <entry>
+        <key>AssumeRolePolicySizeQuota</key>
+        <value>2048</value>
+        </entry>
         </SummaryMap>
         </GetAccountSummaryResult>
         <ResponseMetadata>
