@@ -6,7 +6,7 @@ use esker_iam::{
     Answer, ApiError, Call, CallContext, Caller, Directory, Entropy, IdentityKey, Session, SessionError,
 };
 use esker_s3::encoding::encode;
-use esker_types::Timestamp;
+use esker_types::{FormatLevel, Timestamp};
 use sha2::{Digest as _, Sha512};
 use std::sync::LazyLock;
 
@@ -76,8 +76,15 @@ fn answer_in(directory: &Directory, caller: &Caller, call: &Call) -> Result<Answ
     };
     // Different calls get different ids and salts, and the same input the same run.
     let entropy = Entropy(Sha512::digest(format!("{call:?}")).into());
-    let context =
-        CallContext { directory, caller, key: &key(), request: &request, request_id: "1", entropy: &entropy };
+    let context = CallContext {
+        directory,
+        level: FormatLevel::NEWEST,
+        caller,
+        key: &key(),
+        request: &request,
+        request_id: "1",
+        entropy: &entropy,
+    };
     esker_iam::answer(call, &context)
 }
 

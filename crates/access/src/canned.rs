@@ -23,7 +23,23 @@ impl CannedPolicy {
     }
 }
 
-/// All canned policies.
+/// Further policies that AWS has, reduced to what exists here. They need format level 5, since earlier releases lock out whoever
+/// has one. [`named`] and [`by_arn`] leave them out: they are not for single buckets, and an account's own policy may already have
+/// one of their names.
+pub static WELL_KNOWN: LazyLock<Vec<CannedPolicy>> = LazyLock::new(|| {
+    let read_iam = r#""iam:Get*","iam:List*","iam:Simulate*""#;
+    let read_all = format!(r#"{},{read_iam}"#, actions(&format!("{READ} Describe*")));
+    let all = [
+        canned("IAMFullAccess", None, &[allow(r#""iam:*""#)]),
+        canned("IAMReadOnlyAccess", None, &[allow(read_iam)]),
+        canned("ReadOnlyAccess", None, &[allow(&read_all)]),
+        canned("PowerUserAccess", None, &[allow(r#""s3:*","sts:*","iam:ListRoles""#)]),
+        canned("AWSDenyAll", None, &[r#"{"Effect":"Deny","Action":"*","Resource":"*"}"#.to_owned()]),
+    ];
+    all.into_iter().flatten().collect()
+});
+
+/// The canned policies that Esker's commands offer, also for single buckets.
 pub static CANNED: LazyLock<Vec<CannedPolicy>> = LazyLock::new(|| {
     let append = actions(APPEND);
     let only_append = [
@@ -102,5 +118,7 @@ mod tests {
             assert_eq!(policy.policy.unknown_actions().count(), 0, "{name}");
         }
         assert!(by_arn("arn:aws:iam::111111111111:policy/read-write").is_none());
+        assert_eq!(WELL_KNOWN.len(), 5, "each of them can be read");
+        assert!(WELL_KNOWN.iter().all(|policy| policy.policy.unknown_actions().count() == 0));
     }
 }

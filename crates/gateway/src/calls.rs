@@ -224,7 +224,11 @@ fn decide(
     let key = core.identities.key().map_err(|error| refusal(&error))?;
     let account = sender.caller.principal.account().map_or(core.first_account().id, |own| own.id);
     let (request, entropy) = (&sender.circumstances(account), &entropy(core));
-    answer(call, &CallContext { directory, caller: &sender.caller, key: &key, request, request_id, entropy })
+    let level = core.metadata.level(GroupId::DIRECTORY);
+    answer(
+        call,
+        &CallContext { directory, level, caller: &sender.caller, key: &key, request, request_id, entropy },
+    )
 }
 
 /// Reads the one call that needs no signature.

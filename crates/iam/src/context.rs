@@ -12,7 +12,7 @@ use crate::seal::{IdentityKey, Salt};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD_NO_PAD;
 use esker_access::{Account, Circumstances, EntityArn, EntityKind};
-use esker_types::Timestamp;
+use esker_types::{FormatLevel, Timestamp};
 use std::fmt;
 use std::sync::Arc;
 
@@ -21,6 +21,8 @@ use std::sync::Arc;
 pub struct CallContext<'a> {
     /// The identities that the call is decided with. Its changes fit only this version.
     pub directory: &'a Directory,
+    /// The cluster's format level, which bounds what rows and tokens may say.
+    pub level: FormatLevel,
     /// Who signed the call, as the same directory knows them.
     pub caller: &'a Caller,
     /// Seals new secrets.
@@ -155,6 +157,24 @@ impl<'a> Request<'a> {
     /// A managed policy that the caller's account may use.
     pub(crate) fn managed(&self, arn: &str) -> Option<Managed<'a>> {
         self.directory().managed_in(self.account.id, arn)
+    }
+
+    /// The id by which a row or token may refer to a managed policy.
+    pub(crate) fn reference(&self, policy: &Managed<'_>) -> Result<EntityId, ApiError> {
+        self.needs_level(policy.level(), policy.name())?;
+        Ok(policy.id().clone())
+    }
+
+    /// Refuses a feature that some nodes may not understand yet.
+    pub(crate) fn needs_level(&self, level: FormatLevel, feature: &str) -> Result<(), ApiError> {
+        if self.context.level >= level {
+            return Ok(());
+        }
+        let remedy = "when all nodes run the new release, run `esker admin upgrade finish`";
+        refuse(
+            ErrorCode::NotImplemented,
+            format!("{feature} needs an upgrade that is not finished; {remedy}."),
+        )
     }
 
     /// The account's own entity with a name, apart from the one that the call is about.

@@ -40,7 +40,12 @@ pub(super) async fn choose(client: &Client, name: &str, buckets: &[String]) -> R
     let own = client.iam_list("ListPolicies", &[("Scope", "Local")], "Policies").await?;
     let found = own.iter().find(|policy| policy.field("PolicyName").eq_ignore_ascii_case(name));
     let missing = || Error::Usage(format!("there is no policy {name}; esker policy list shows all"));
-    found.map(|policy| Chosen::Whole(policy.field("Arn").to_owned())).ok_or_else(missing)
+    let well_known = || Some(canned::WELL_KNOWN.iter().find(|policy| policy.name == name)?.arn());
+    found
+        .map(|policy| policy.field("Arn").to_owned())
+        .or_else(well_known)
+        .map(Chosen::Whole)
+        .ok_or_else(missing)
 }
 
 /// The ARN of a managed policy.

@@ -89,6 +89,7 @@ impl Store {
         let entropy = Entropy([u8::try_from(directory.version()).expect("few changes"); 64]);
         let context = CallContext {
             directory: &directory,
+            level: esker_types::FormatLevel::NEWEST,
             caller: &caller,
             key: &IdentityKey::new([7; 32]),
             request: &circumstances,

@@ -35,7 +35,7 @@ pub(crate) fn detach(request: &Request<'_>) -> Result<Reply, ApiError> {
 fn wanted(request: &Request<'_>) -> Result<EntityId, ApiError> {
     let arn = request.inputs.required("PolicyArn")?;
     let policy = request.managed(arn).ok_or_else(|| no_such_policy(arn))?;
-    Ok(policy.id().clone())
+    request.reference(&policy)
 }
 
 pub(crate) fn list(request: &Request<'_>) -> Result<Reply, ApiError> {

@@ -24,5 +24,5 @@ pub(crate) fn delete(request: &Request<'_>) -> Result<Reply, ApiError> {
 pub(super) fn wanted(request: &Request<'_>) -> Result<Option<EntityId>, ApiError> {
     let Some(arn) = request.inputs.get("PermissionsBoundary") else { return Ok(None) };
     let policy = request.managed(arn).ok_or_else(|| no_such_policy(arn))?;
-    Ok(Some(policy.id().clone()))
+    request.reference(&policy).map(Some)
 }

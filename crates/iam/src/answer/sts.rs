@@ -273,8 +273,8 @@ pub(super) fn limits(request: &Request<'_>, account: &Arc<Account>) -> Result<Li
         );
     }
     let find = |arn: &str| {
-        let policy = request.directory().managed_in(account.id, arn).map(|policy| policy.id().clone());
-        policy.ok_or_else(|| ApiError::new(ErrorCode::InvalidInput, format!("There is no policy {arn}.")))
+        let missing = || ApiError::new(ErrorCode::InvalidInput, format!("There is no policy {arn}."));
+        request.reference(&request.directory().managed_in(account.id, arn).ok_or_else(missing)?)
     };
     Ok(Limits {
         policy: policy.map(str::to_owned),

@@ -2,8 +2,9 @@
 
 use super::Directory;
 use crate::rows::{Entity, EntityId, ManagedPolicy};
-use esker_access::canned::{self, CANNED, CannedPolicy};
+use esker_access::canned::{CANNED, CannedPolicy, WELL_KNOWN};
 use esker_access::{AccountId, EntityArn, EntityKind, Policy};
+use esker_types::FormatLevel;
 use std::sync::{Arc, LazyLock};
 
 /// A policy that users, groups and roles can share.
@@ -21,7 +22,7 @@ static CANNED_IDS: LazyLock<Vec<(EntityId, &'static CannedPolicy)>> = LazyLock::
         let letters = policy.name.chars().filter(char::is_ascii_alphanumeric).map(|c| c.to_ascii_uppercase());
         (EntityId::new(EntityKind::Policy, &format!("ESKER{}", letters.collect::<String>())), policy)
     };
-    CANNED.iter().map(id).collect()
+    CANNED.iter().chain(&*WELL_KNOWN).map(id).collect()
 });
 
 impl Directory {
@@ -35,8 +36,8 @@ impl Directory {
 
     /// The managed policy with this ARN.
     fn managed_by_arn(&self, arn: &str) -> Option<Managed<'_>> {
-        if let Some(policy) = canned::by_arn(arn) {
-            let id = CANNED_IDS.iter().find(|(_, own)| own.name == policy.name);
+        if let Some(name) = arn.strip_prefix("arn:aws:iam::aws:policy/") {
+            let id = CANNED_IDS.iter().find(|(_, own)| own.name == name || own.alias == Some(name));
             return id.map(|(id, policy)| Managed::Canned(id, policy));
         }
         self.own_policy(self.by_arn(&EntityArn::parse(arn)?)?)
@@ -65,6 +66,16 @@ impl Managed<'_> {
         match self {
             Managed::Canned(id, _) => id,
             Managed::Own(_, entity, _) => &entity.id,
+        }
+    }
+
+    /// The format level from which all nodes know it.
+    pub(crate) fn level(&self) -> FormatLevel {
+        match self {
+            Managed::Canned(_, policy) if WELL_KNOWN.iter().any(|it| it.name == policy.name) => {
+                FormatLevel::Five
+            }
+            _ => FormatLevel::One,
         }
     }
 

@@ -5,6 +5,7 @@ use super::world::{ACCOUNT, World, element, populated};
 use crate::ErrorCode;
 use crate::operation::OPERATIONS;
 use esker_access::Action;
+use esker_types::FormatLevel;
 
 // access 52, 58
 #[test]
@@ -131,4 +132,31 @@ fn only_the_first_account_makes_others_and_each_has_its_own_users() {
     assert!(!users.contains("anna") && !users.contains("admin"), "{users}");
     let accounts = world.by_root("ListAccounts");
     assert!(accounts.contains("shop@example.com") && accounts.contains(ACCOUNT), "{accounts}");
+}
+
+// access 61
+#[test]
+fn well_known_policies_of_aws_work_once_all_nodes_know_them() {
+    let mut world = World::new();
+    world.user("anna", None);
+    let key = element(&world.by_root("ListAccessKeys UserName=anna"), "AccessKeyId");
+    for (name, may_read, may_change) in [
+        ("IAMFullAccess", true, true),
+        ("IAMReadOnlyAccess", true, false),
+        ("ReadOnlyAccess", true, false),
+        ("PowerUserAccess", false, false),
+        ("AWSDenyAll", false, false),
+    ] {
+        let arn = format!("arn:aws:iam::aws:policy/{name}");
+        let attach = format!("AttachUserPolicy UserName=anna PolicyArn={arn}");
+        let mut mixed = World { level: FormatLevel::Four, ..world.clone() };
+        for text in [&attach, &format!("CreateUser UserName=bob PermissionsBoundary={arn}")] {
+            assert_eq!(mixed.refused(text), ErrorCode::NotImplemented, "{text}");
+        }
+        let mut world = world.clone();
+        world.by_root(&attach);
+        let anna = world.caller(&key);
+        let may = ["ListUsers", "CreateUser UserName=bob"].map(|text| world.call(&anna, text).is_ok());
+        assert_eq!(may, [may_read, may_change], "{name}");
+    }
 }

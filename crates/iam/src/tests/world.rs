@@ -5,7 +5,7 @@ use crate::{ApiError, Call, CallContext, Caller, Directory, Entropy, ErrorCode, 
 use bytes::Bytes;
 use esker_access::{Account, AccountId, Circumstances, EntityKind};
 use esker_s3::encoding::encode;
-use esker_types::Timestamp;
+use esker_types::{FormatLevel, Timestamp};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -23,6 +23,7 @@ pub(super) struct World {
     pub(super) rows: BTreeMap<String, Bytes>,
     pub(super) key: IdentityKey,
     pub(super) now: Timestamp,
+    pub(super) level: FormatLevel,
     pub(super) calls: u32,
 }
 
@@ -35,6 +36,7 @@ impl World {
             key: IdentityKey::new([7; 32]),
             // 2026-06-01T12:00:00Z
             now: Timestamp::from_millis(1_780_315_200_000),
+            level: FormatLevel::NEWEST,
             calls: 0,
         }
     }
@@ -68,6 +70,7 @@ impl World {
         };
         let context = CallContext {
             directory: &self.directory,
+            level: self.level,
             caller,
             key: &self.key,
             request: &request,

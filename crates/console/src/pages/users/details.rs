@@ -59,7 +59,7 @@ pub(in crate::pages) async fn policy(cx: &Context<'_>) -> Result<Page> {
     let (name, current) = (policy.field("PolicyName"), policy.field("DefaultVersionId"));
     let version = cx.store.iam("GetPolicyVersion", &[which, ("VersionId", current)]).await?;
     let document = decoded(version.into_child("PolicyVersion").field("Document"));
-    if esker_access::canned::by_arn(arn).is_some() {
+    if arn.starts_with("arn:aws:iam::aws:") {
         let content = html! {
             (top(name, "This policy is built in, and can’t be changed.", &Markup::default())) div.card {
                 pre tabindex="0" { (document) }
