@@ -91,6 +91,15 @@ def roles(iam, bucket, key):
     fails("InvalidAccessKeyId", boto3.client("s3", config=CONFIG, **keys(credentials)).list_buckets)
 
 
+def federation(bucket):
+    sts = boto3.client("sts", config=NO_RETRIES)
+    reply = sts.get_federation_token(Name="guest", Policy=json.dumps(READ))
+    assert reply["FederatedUser"]["Arn"].endswith(":federated-user/guest"), reply
+    guest = boto3.client("s3", config=CONFIG, **keys(reply["Credentials"]), aws_session_token=reply["Credentials"]["SessionToken"])
+    assert guest.get_object(Bucket=bucket, Key="open")["Body"].read() == b"open"
+    fails("AccessDenied", guest.put_object, Bucket=bucket, Key="new")
+
+
 def revocation(iam, bucket, key, anna):
     iam.update_access_key(UserName="anna", AccessKeyId=key["AccessKeyId"], Status="Inactive")
     end = time.monotonic() + 5
@@ -113,6 +122,7 @@ def main():
     root.put_object(Bucket=bucket, Key="secret/plan", Body=b"plan")
     key, anna = users(iam, root, bucket)
     roles(iam, bucket, key)
+    federation(bucket)
     revocation(iam, bucket, key, anna)
     print("ok")
 

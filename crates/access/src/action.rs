@@ -69,7 +69,7 @@ actions! {
         UntagRole UntagUser UpdateAccessKey UpdateAssumeRolePolicy UpdateGroup UpdateOpenIDConnectProviderThumbprint
         UpdateRole UpdateRoleDescription UpdateUser
     }
-    "sts" { AssumeRole AssumeRoleWithWebIdentity GetCallerIdentity GetSessionToken SetSourceIdentity TagSession }
+    "sts" { AssumeRole AssumeRoleWithWebIdentity GetCallerIdentity GetFederationToken GetSessionToken SetSourceIdentity TagSession }
     "esker" {
         ActivateEncryptionKey EncryptBucket ListEncryptionKeys RewrapEnvelopes
         RecoverAccount

@@ -118,6 +118,7 @@ impl Circumstances<'_> {
             (KeyName::PrincipalType, Principal::Root(_)) => "Account".into(),
             (KeyName::PrincipalType, Principal::User(_)) => "User".into(),
             (KeyName::PrincipalType, Principal::Session(_)) => "AssumedRole".into(),
+            (KeyName::PrincipalType, Principal::Federated(_)) => "FederatedUser".into(),
             (KeyName::PrincipalType, Principal::Anonymous) => "Anonymous".into(),
             (KeyName::UserName, Principal::User(user)) => String::from(&*user.arn.name),
             (KeyName::FederatedProvider, Principal::Session(session)) => session.provider.as_deref()?.into(),

@@ -47,5 +47,5 @@ pub use policy::{
     Effect, EntityName, MalformedPolicy, Policy, PolicyKind, PrincipalName, Problem, Statement,
     length_without_white_space,
 };
-pub use principal::{Principal, Session, UniqueId, User};
+pub use principal::{FederatedUser, Principal, Session, UniqueId, User};
 pub use resource::Resource;

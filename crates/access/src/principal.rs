@@ -2,6 +2,7 @@
 
 use crate::account::Account;
 use crate::arn::EntityArn;
+use crate::resource::Resource;
 use std::fmt;
 use std::sync::Arc;
 
@@ -45,6 +46,8 @@ pub enum Principal {
     User(User),
     /// Somebody who took on a role.
     Session(Session),
+    /// Somebody who got keys of GetFederationToken from a user or from root.
+    Federated(FederatedUser),
     /// Nobody signed.
     Anonymous,
 }
@@ -59,6 +62,19 @@ pub struct User {
     /// The user's id.
     pub id: UniqueId,
     /// The user's tags.
+    pub tags: Vec<(String, String)>,
+}
+
+/// Somebody who got keys of GetFederationToken.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct FederatedUser {
+    /// The account of the issuer.
+    pub account: Arc<Account>,
+    /// The user who asked for the keys; `None` for root.
+    pub issuer: Option<(EntityArn, UniqueId)>,
+    /// The name that the issuer chose.
+    pub name: String,
+    /// The issuer's tags, and those of the session instead of them where the keys are the same.
     pub tags: Vec<(String, String)>,
 }
 
@@ -106,6 +122,7 @@ impl Principal {
             Principal::Root(account) => Some(account),
             Principal::User(user) => Some(&user.account),
             Principal::Session(session) => Some(&session.account),
+            Principal::Federated(user) => Some(&user.account),
             Principal::Anonymous => None,
         }
     }
@@ -127,6 +144,9 @@ impl Principal {
             Principal::Root(account) => Some(format!("arn:aws:iam::{}:root", account.id)),
             Principal::User(user) => Some(user.arn.to_string()),
             Principal::Session(session) => Some(session.role.to_string()),
+            Principal::Federated(user) => {
+                Some(Resource::FederatedUser { account: user.account.id, name: &user.name }.to_string())
+            }
             Principal::Anonymous => None,
         }
     }
@@ -137,7 +157,17 @@ impl Principal {
             Principal::Root(account) => account.id.to_string(),
             Principal::User(user) => user.id.to_string(),
             Principal::Session(session) => format!("{}:{}", session.role_id, session.name),
+            Principal::Federated(user) => format!("{}:{}", user.account.id, user.name),
             Principal::Anonymous => "anonymous".to_owned(),
+        }
+    }
+
+    /// The id under which versions, uploads and jobs record their author. It differs from [`Principal::user_id`] only for a
+    /// federated user, whose name any issuer could choose.
+    pub fn author_id(&self) -> String {
+        match self {
+            Principal::Federated(FederatedUser { issuer: Some((_, id)), name, .. }) => format!("{id}:{name}"),
+            _ => self.user_id(),
         }
     }
 
@@ -146,6 +176,7 @@ impl Principal {
         match self {
             Principal::User(user) => &user.tags,
             Principal::Session(session) => &session.tags,
+            Principal::Federated(user) => &user.tags,
             Principal::Root(_) | Principal::Anonymous => &[],
         }
     }

@@ -1,5 +1,6 @@
 //! What a request is about.
 
+use crate::account::AccountId;
 use crate::arn::EntityArn;
 use std::fmt;
 
@@ -29,6 +30,13 @@ pub enum Resource<'a> {
     Entity(&'a EntityArn),
     /// A policy that every account has.
     CannedPolicy(&'a str),
+    /// Somebody for whom GetFederationToken issues keys.
+    FederatedUser {
+        /// The issuer's account.
+        account: AccountId,
+        /// The name that the issuer chose.
+        name: &'a str,
+    },
 }
 
 impl fmt::Display for Resource<'_> {
@@ -40,6 +48,9 @@ impl fmt::Display for Resource<'_> {
             Resource::Prefix { bucket, prefix } => write!(f, "arn:aws:s3:::{bucket}/{prefix}*"),
             Resource::Entity(arn) => write!(f, "{arn}"),
             Resource::CannedPolicy(name) => write!(f, "arn:aws:iam::aws:policy/{name}"),
+            Resource::FederatedUser { account, name } => {
+                write!(f, "arn:aws:sts::{account}:federated-user/{name}")
+            }
         }
     }
 }

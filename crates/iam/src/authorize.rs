@@ -5,7 +5,7 @@ use crate::directory::Managed;
 use crate::error::{ApiError, ErrorCode, refuse};
 use crate::inputs::check_name;
 use crate::operation::On;
-use esker_access::{Context, EntityArn, EntityKind, Key, KeyName, Principal, Resource, decide};
+use esker_access::{Action, Context, EntityArn, EntityKind, Key, KeyName, Principal, Resource, decide};
 use std::sync::LazyLock;
 
 impl On {
@@ -13,7 +13,9 @@ impl On {
     pub(crate) fn find<'a>(self, request: &Request<'a>) -> Result<Subject<'a>, ApiError> {
         let (inputs, directory) = (request.inputs, request.directory());
         match self {
-            On::Nothing | On::Trust | On::WebTrust | On::Whole | On::Cluster => Ok(Subject::Whole),
+            On::Nothing | On::Trust | On::WebTrust | On::Federated | On::Whole | On::Cluster => {
+                Ok(Subject::Whole)
+            }
             On::List(kind) => Ok(missing(request, kind, inputs.path_prefix()?, "")),
             On::New(kind) => {
                 let path = inputs.path("Path")?;
@@ -25,7 +27,7 @@ impl On {
                 (Some(_), _) => existing(request, EntityKind::User, inputs.required("UserName")?),
                 (None, Principal::User(user)) => existing(request, EntityKind::User, &user.arn.name),
                 (None, Principal::Root(_)) => Ok(Subject::Root),
-                (None, Principal::Session(_) | Principal::Anonymous) => refuse(
+                (None, Principal::Session(_) | Principal::Federated(_) | Principal::Anonymous) => refuse(
                     ErrorCode::ValidationError,
                     "Must specify UserName when calling with non-User credentials.",
                 ),
@@ -124,16 +126,24 @@ pub(crate) fn by_arn<'a>(
 impl Request<'_> {
     /// Whether the caller may make the call at all.
     pub(crate) fn authorize(&self) -> Result<(), ApiError> {
-        if matches!(self.operation.on, On::Nothing | On::Trust | On::WebTrust) {
-            return Ok(());
-        }
         let caller = self.context.caller;
+        if matches!(caller.principal, Principal::Federated(_))
+            && self.operation.action != Action::GetCallerIdentity
+        {
+            let message = "Keys of GetFederationToken cannot call IAM or STS, except GetCallerIdentity.";
+            return refuse(ErrorCode::AccessDenied, message);
+        }
+        match self.operation.on {
+            On::Nothing | On::Trust | On::WebTrust => return Ok(()),
+            On::Federated => return self.authorize_federation(),
+            _ => {}
+        }
         let is_without_mfa = caller.temporary.is_some_and(|key| !key.with_mfa);
         let has_lasting_keys = match &caller.principal {
             // The others get temporary keys from RecoverAccount alone, and need them for IAM.
             Principal::Root(account) => account.id == self.directory().first_account().id,
             Principal::User(_) => true,
-            Principal::Session(_) | Principal::Anonymous => false,
+            Principal::Session(_) | Principal::Federated(_) | Principal::Anonymous => false,
         };
         if is_without_mfa && has_lasting_keys {
             let message = "Keys of GetSessionToken that were made without MFA cannot call IAM.";
@@ -150,12 +160,28 @@ impl Request<'_> {
         }
     }
 
+    fn authorize_federation(&self) -> Result<(), ApiError> {
+        if self.context.caller.temporary.is_some() {
+            return refuse(
+                ErrorCode::AccessDenied,
+                "Cannot call GetFederationToken with session credentials",
+            );
+        }
+        let user = Resource::FederatedUser { account: self.account.id, name: self.inputs.required("Name")? };
+        self.authorize_on(user)?;
+        if self.inputs.tags()?.is_empty() { Ok(()) } else { self.authorize_for(Action::TagSession, user) }
+    }
+
     /// Whether the caller may do the same with something else.
     pub(crate) fn authorize_on(&self, resource: Resource<'_>) -> Result<(), ApiError> {
+        self.authorize_for(self.operation.action, resource)
+    }
+
+    fn authorize_for(&self, action: Action, resource: Resource<'_>) -> Result<(), ApiError> {
         let context = LazyLock::new(|| self.condition_context());
         let request = esker_access::Request {
             principal: &self.context.caller.principal,
-            action: self.operation.action,
+            action,
             resource,
             owner: match self.operation.on {
                 On::Cluster => &self.directory().first_account().canonical,

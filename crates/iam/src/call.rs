@@ -69,7 +69,7 @@ impl Call {
 
     /// The parameters that name what it is about, for the audit log. None of them is secret.
     pub fn subjects(&self) -> Option<String> {
-        const NAMES: &str = "AccountName UserName GroupName RoleName RoleArn RoleSessionName PolicyName PolicyArn \
+        const NAMES: &str = "AccountName Name UserName GroupName RoleName RoleArn RoleSessionName PolicyName PolicyArn \
                              AccessKeyId Url OpenIDConnectProviderArn VirtualMFADeviceName SerialNumber";
         let named = |name| self.inputs.get(name).map(|value| format!("{name}={value:.256}"));
         NAMES.split(' ').filter_map(named).reduce(|all, next| format!("{all} {next}"))
@@ -159,7 +159,7 @@ mod tests {
         for (body, code, part) in [
             ("", ErrorCode::InvalidAction, "Action is missing"),
             ("Action=PassRole", ErrorCode::InvalidAction, "PassRole"),
-            ("Action=GetFederationToken&Version=2011-06-15", ErrorCode::InvalidAction, "GetFederationToken"),
+            ("Action=AssumeRoleWithSAML&Version=2011-06-15", ErrorCode::InvalidAction, "AssumeRoleWithSAML"),
             ("Action=GetUser&Version=2011-06-15", ErrorCode::InvalidAction, "version 2011-06-15"),
             ("Action=GetUser&UserName=a&UserName=b", ErrorCode::MalformedQueryString, "twice"),
             ("Action=GetUser&UserNames.member.1=a", ErrorCode::InvalidInput, "UserNames.member.1"),

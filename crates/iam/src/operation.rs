@@ -32,6 +32,8 @@ pub(crate) enum On {
     Trust,
     /// The same for a call that nobody signs: a token of an identity provider says who calls.
     WebTrust,
+    /// A federated user by its name.
+    Federated,
     /// Nothing in particular: `*`.
     Whole,
     /// The cluster itself, which is the first account's.
@@ -244,6 +246,8 @@ pub(crate) static OPERATIONS: &[Operation] = &[
 
     call(Action::GetCallerIdentity, On::Nothing, "", sts::caller_identity),
     call(Action::GetSessionToken, On::Nothing, "DurationSeconds SerialNumber TokenCode MinimumSessionTokenSize", sts::session_token),
+    call(Action::GetFederationToken, On::Federated,
+        "Name PolicyArns Policy DurationSeconds Tags MinimumSessionTokenSize", sts::federation_token),
     call(Action::AssumeRole, On::Trust,
         "RoleArn RoleSessionName PolicyArns Policy DurationSeconds Tags ExternalId SourceIdentity SerialNumber TokenCode \
          TransitiveTagKeys ProvidedContexts MinimumSessionTokenSize",

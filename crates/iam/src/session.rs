@@ -44,6 +44,19 @@ pub(crate) enum Whose {
     Root(String),
     User(EntityId),
     Role(RoleSession),
+    /// From format level 5 on. Earlier releases refuse the token.
+    Federated(Federation),
+}
+
+/// Somebody who got keys of GetFederationToken. The token always has a session policy.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Federation {
+    /// Root or a user.
+    pub(crate) issuer: Box<Whose>,
+    pub(crate) name: String,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) tags: Vec<Tag>,
 }
 
 /// Somebody who took on a role.
@@ -149,12 +162,21 @@ pub fn session(
     Ok(Session { secret: token.secret, caller: Arc::new(caller), expires })
 }
 
+impl Whose {
+    fn caller(&self, directory: &Directory) -> Option<Caller> {
+        match self {
+            Whose::Root(account) => {
+                Some(Caller::root(directory.account(AccountId::parse(account)?)?.clone()))
+            }
+            Whose::User(id) => directory.caller_as_user(directory.entity(id.as_str())?),
+            Whose::Role(session) => directory.caller_as_role(session),
+            Whose::Federated(federation) => federation.issuer.caller(directory)?.federate(federation),
+        }
+    }
+}
+
 pub(crate) fn caller(directory: &Directory, token: &Token, now: Timestamp) -> Option<Caller> {
-    let holder = match &token.whose {
-        Whose::Root(account) => Caller::root(directory.account(AccountId::parse(account)?)?.clone()),
-        Whose::User(id) => directory.caller_as_user(directory.entity(id.as_str())?)?,
-        Whose::Role(session) => directory.caller_as_role(session)?,
-    };
+    let holder = token.whose.caller(directory)?;
     let inline = token.policy.as_ref().map(|text| {
         let policy = Policy::parse(text, PolicyKind::Session).ok()?;
         Some(Attached { name: "Policy".into(), policy: Arc::new(policy) })

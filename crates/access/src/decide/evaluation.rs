@@ -95,7 +95,7 @@ impl<'r, 'a> Evaluation<'r, 'a> {
             Principal::Anonymous => grants().to_itself.ok_or(Source::Bucket),
             Principal::Root(_) if is_own => Ok(Reason::Owner),
             Principal::Root(_) => grants().any().ok_or(Source::Bucket),
-            Principal::User(_) | Principal::Session(_) if is_own => {
+            Principal::User(_) | Principal::Session(_) | Principal::Federated(_) if is_own => {
                 let grants = grants();
                 match grants.to_itself {
                     // Neither boundary nor session policy limits what is granted in person.
@@ -103,7 +103,7 @@ impl<'r, 'a> Evaluation<'r, 'a> {
                     None => self.within_limits(grants.to_role.or_else(|| self.by_identity())),
                 }
             }
-            Principal::User(_) | Principal::Session(_) => {
+            Principal::User(_) | Principal::Session(_) | Principal::Federated(_) => {
                 self.within_limits(self.by_identity())?;
                 grants().any().ok_or(Source::Bucket)
             }
@@ -200,6 +200,7 @@ impl<'r, 'a> Evaluation<'r, 'a> {
             Resource::Whole => self.request.action.service(),
             Resource::Bucket(_) | Resource::Object { .. } | Resource::Prefix { .. } => "s3",
             Resource::Entity(_) | Resource::CannedPolicy(_) => "iam",
+            Resource::FederatedUser { .. } => "sts",
         };
         let (account, name) = self.arn.get_or_init(|| match self.request.resource {
             // So that `arn:aws:s3:::*` names it as well as `*` does, and no bucket's ARN.
@@ -210,6 +211,9 @@ impl<'r, 'a> Evaluation<'r, 'a> {
             }
             Resource::Entity(arn) => (arn.account.to_string(), arn.last_part()),
             Resource::CannedPolicy(name) => ("aws".to_owned(), ["policy/", name].concat()),
+            Resource::FederatedUser { account, name } => {
+                (account.to_string(), ["federated-user/", name].concat())
+            }
         });
         ["arn", "aws", service, "", account, name]
     }

@@ -58,7 +58,7 @@ pub(crate) enum Relation {
     Provider,
     /// By its account.
     Account,
-    /// By its role.
+    /// By its role, or by the user who federated it.
     Role,
     /// In person, or as everybody.
     Itself,
@@ -221,6 +221,9 @@ impl PrincipalName {
             }
             (PrincipalName::Entity(name), Principal::Session(session)) => {
                 name.is(&session.role, &session.role_id).then_some(Relation::Role)
+            }
+            (PrincipalName::Entity(name), Principal::Federated(user)) => {
+                user.issuer.as_ref().is_some_and(|(arn, id)| name.is(arn, id)).then_some(Relation::Role)
             }
             (PrincipalName::Session { account, role, session }, Principal::Session(own)) => {
                 let is_own = *account == own.account.id && *role == own.role.name && *session == own.name;

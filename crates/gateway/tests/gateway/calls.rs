@@ -28,6 +28,7 @@ fn subjects(key: &str) -> Vec<(&'static str, String)> {
         ("OpenIDConnectProviderArn", arn("oidc-provider/example.com")),
         ("RoleArn", arn("role/role")),
         ("RoleSessionName", text("session")),
+        ("Name", text("guest")),
     ]
 }
 
@@ -57,7 +58,7 @@ async fn every_call_of_iam_and_sts_needs_a_permission() {
         }
         count += 1;
         // STS asks for the code of an MFA device if one is named, before it decides.
-        let is_subject = |name: &str| action.service() == "iam" || name.starts_with("Role");
+        let is_subject = |name: &str| action.service() == "iam" || name.starts_with("Role") || name == "Name";
         for (parameter, value) in subjects.iter().filter(|(name, _)| is_subject(name)) {
             let longer = format!("{form}&{parameter}={value}");
             if Call::parse(longer.as_bytes()).is_ok() {

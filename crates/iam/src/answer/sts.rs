@@ -7,11 +7,12 @@ use crate::error::{ApiError, ErrorCode, refuse};
 use crate::inputs::{Inputs, check_name};
 use crate::reply::{Element, Reply, parent, text, time};
 use crate::rows::{Entity, EntityId, Format, Seconds, Tag};
-use crate::session::{RoleSession, Token, Whose};
+use crate::session::{Federation, RoleSession, Token, Whose};
 use esker_access::{
     Account, Action, Circumstances, Context, EntityArn, EntityKind, Key, KeyName, Policy, PolicyKind,
     Principal, Resource, decide_trust,
 };
+use esker_types::FormatLevel;
 use std::sync::{Arc, LazyLock};
 
 /// Most managed policies that limit a session.
@@ -19,6 +20,9 @@ const POLICIES_MAX: usize = 10;
 
 /// How long root's temporary keys and sessions that begin from sessions last at most, in seconds.
 const SHORT_SECONDS_MAX: u32 = 3_600;
+
+/// The session policy of a federated user for whom none was given.
+const NOTHING: &str = r#"{"Statement":{"Effect":"Allow","NotAction":"*","Resource":"*"}}"#;
 
 pub(crate) fn caller_identity(request: &Request<'_>) -> Result<Reply, ApiError> {
     let principal = &request.context.caller.principal;
@@ -29,10 +33,11 @@ pub(crate) fn caller_identity(request: &Request<'_>) -> Result<Reply, ApiError> 
     ]))
 }
 
-pub(crate) fn session_token(request: &Request<'_>) -> Result<Reply, ApiError> {
+/// The holder of the lasting keys that signed the call, and how many seconds the keys that are issued for it last.
+fn issuer(request: &Request<'_>) -> Result<(Whose, u32), ApiError> {
     let seconds = request.inputs.number("DurationSeconds", 900..=129_600)?;
     let caller = request.context.caller;
-    let (whose, seconds) = match &caller.principal {
+    Ok(match &caller.principal {
         _ if caller.temporary.is_some() => {
             return refuse(ErrorCode::AccessDenied, "Cannot call GetSessionToken with session credentials");
         }
@@ -40,13 +45,38 @@ pub(crate) fn session_token(request: &Request<'_>) -> Result<Reply, ApiError> {
             (Whose::Root(account.id.to_string()), seconds.unwrap_or(SHORT_SECONDS_MAX).min(SHORT_SECONDS_MAX))
         }
         Principal::User(user) => (Whose::User(id(user.id.as_str())?), seconds.unwrap_or(43_200)),
-        Principal::Session(_) | Principal::Anonymous => {
+        Principal::Session(_) | Principal::Federated(_) | Principal::Anonymous => {
             return refuse(
                 ErrorCode::AccessDenied,
                 "Only users and the root of an account have sessions of their own.",
             );
         }
-    };
+    })
+}
+
+pub(crate) fn federation_token(request: &Request<'_>) -> Result<Reply, ApiError> {
+    request.needs_level(FormatLevel::Five, "GetFederationToken")?;
+    let (account, name) = (request.account.id, request.inputs.name("Name", 32)?);
+    if name.len() < 2 {
+        return refuse(ErrorCode::ValidationError, "Name has fewer than 2 characters.");
+    }
+    let (issuer, seconds) = issuer(request)?;
+    let mut limits = limits(request, request.account)?;
+    if limits.policies.is_empty() {
+        limits.policy.get_or_insert_with(|| NOTHING.to_owned());
+    }
+    let federation =
+        Federation { issuer: Box::new(issuer), name: name.to_owned(), tags: request.inputs.tags()? };
+    let (credentials, percent) = credentials(request, Whose::Federated(federation), seconds, limits)?;
+    let user = vec![
+        text("FederatedUserId", format_args!("{account}:{name}")),
+        text("Arn", Resource::FederatedUser { account, name }),
+    ];
+    Ok(Reply::new(vec![credentials, parent("FederatedUser", user), text("PackedPolicySize", percent)]))
+}
+
+pub(crate) fn session_token(request: &Request<'_>) -> Result<Reply, ApiError> {
+    let (whose, seconds) = issuer(request)?;
     let device = devices::prove(request)?;
     let limits = Limits { policy: None, policies: Vec::new(), with_mfa: device.is_some() };
     let (credentials, _) = credentials(request, whose, seconds, limits)?;

@@ -1,11 +1,12 @@
 //! Who signed a request, with everything that limits or allows what they do.
 
 use super::{AccessKey, Directory};
-use crate::rows::{Entity, EntityId};
-use crate::session::RoleSession;
+use crate::rows::{Entity, EntityId, Tag};
+use crate::session::{Federation, RoleSession};
 use crate::signer::Signer;
 use esker_access::{
-    Account, Attached, BucketAccess, EntityKind, Policies, Principal, Session, TemporaryKey, User,
+    Account, Attached, BucketAccess, EntityKind, FederatedUser, Policies, Principal, Session, TemporaryKey,
+    User, canned,
 };
 use std::sync::Arc;
 
@@ -45,6 +46,28 @@ impl Caller {
     /// An account's root, which needs no policy.
     pub fn root(account: Arc<Account>) -> Caller {
         Caller::new(Principal::Root(account))
+    }
+
+    /// Somebody whom this user or root has federated, and who has the same policies.
+    pub(crate) fn federate(self, federation: &Federation) -> Option<Caller> {
+        let (account, issuer, inherited, identity) = match self.principal {
+            Principal::User(User { account, arn, id, tags }) => {
+                (account, Some((arn, id)), tags, self.identity)
+            }
+            Principal::Root(account) => {
+                let all = canned::named("AdministratorAccess")?;
+                (
+                    account,
+                    None,
+                    Vec::new(),
+                    vec![Attached { name: all.arn().into(), policy: all.policy.clone() }],
+                )
+            }
+            Principal::Session(_) | Principal::Federated(_) | Principal::Anonymous => return None,
+        };
+        let (name, tags) = (federation.name.clone(), session_tags(&federation.tags, &inherited));
+        let principal = Principal::Federated(FederatedUser { account, issuer, name, tags });
+        Some(Caller { identity, boundary: self.boundary, ..Caller::new(principal) })
     }
 
     /// What has a say in a decision on what the caller does, in a bucket or elsewhere.
@@ -90,14 +113,12 @@ impl Directory {
         let role = self.entity(id.as_str())?;
         let account = self.account(role.arn.account)?.clone();
         let role_id = role.id.to_unique().filter(|_| role.arn.kind == EntityKind::Role)?;
-        let is_replaced = |key: &String| tags.iter().any(|(own, _)| own.eq_ignore_ascii_case(key));
-        let kept = role.tags.iter().filter(|(key, _)| !is_replaced(key));
         let principal = Principal::Session(Session {
             account,
             role: role.arn.clone(),
             role_id,
             name,
-            tags: tags.iter().chain(kept).cloned().collect(),
+            tags: session_tags(&tags, &role.tags),
             provider,
             claims,
             source_identity,
@@ -129,4 +150,10 @@ impl Directory {
         let policy = self.managed(id)?;
         Some(Attached { name: policy.arn().into(), policy: policy.current()? })
     }
+}
+
+/// A session's own tags, and the inherited ones that they don't replace.
+fn session_tags(own: &[Tag], inherited: &[Tag]) -> Vec<Tag> {
+    let is_replaced = |key: &String| own.iter().any(|(own, _)| own.eq_ignore_ascii_case(key));
+    own.iter().chain(inherited.iter().filter(|(key, _)| !is_replaced(key))).cloned().collect()
 }

@@ -78,7 +78,7 @@ impl Directory {
         let holder = match principal {
             Principal::Root(_) => Holder::Root,
             Principal::User(user) => Holder::User(EntityId::parse(user.id.as_str())?),
-            Principal::Session(_) | Principal::Anonymous => return None,
+            Principal::Session(_) | Principal::Federated(_) | Principal::Anonymous => return None,
         };
         let arn = EntityArn::parse(serial)
             .filter(|arn| principal.account().is_some_and(|own| own.id == arn.account))?;

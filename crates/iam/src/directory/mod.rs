@@ -22,7 +22,9 @@ use crate::ring_mark::RingMark;
 use crate::root_keys::RootKeys;
 use crate::rows::{Entity, EntityId, FIRST_ACCOUNT, InvalidRow, Row, RowName};
 use bytes::Bytes;
-use esker_access::{Account, AccountId, CanonicalId, EntityArn, EntityKind, PublicAccessBlock, UniqueId};
+use esker_access::{
+    Account, AccountId, CanonicalId, EntityArn, EntityKind, PublicAccessBlock, Resource, UniqueId,
+};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use tables::Tables;
@@ -113,6 +115,9 @@ impl Directory {
         let (entity, session) =
             id.split_once(':').map_or((id, None), |(role, session)| (role, Some(session)));
         match (self.entity(entity), session, AccountId::parse(id).and_then(|id| self.account(id))) {
+            (Some(user), Some(name), _) if user.arn.kind == EntityKind::User => {
+                Resource::FederatedUser { account: user.arn.account, name }.to_string()
+            }
             (Some(role), Some(session), _) => {
                 format!("arn:aws:sts::{}:assumed-role/{}/{session}", role.arn.account, role.arn.name)
             }

@@ -37,7 +37,7 @@ pub(super) fn sample(operation: &Operation, mut pick: impl FnMut(usize) -> usize
             "SetAsDefault" => one_of(&["true", "false"]),
             "Status" => one_of(&["Active", "Inactive"]),
             "DurationSeconds" | "MaxSessionDuration" => "3600".to_owned(),
-            "RoleSessionName" | "SourceIdentity" => "sam".to_owned(),
+            "RoleSessionName" | "SourceIdentity" | "Name" => "sam".to_owned(),
             "ClientID" => one_of(&["web", "cli"]),
             // What is in lists, or can be left out.
             _ => {

@@ -3,6 +3,8 @@
 use super::samples::trust;
 use super::world::{ACCOUNT, ALL, World, element};
 use crate::{ApiError, Caller, ErrorCode, IdentityKey, Session, SessionError, Signer, session};
+use esker_access::{Action, BucketAccess, Context, Policy, PolicyKind, Request, Resource, decide};
+use esker_types::FormatLevel;
 use std::sync::Arc;
 
 /// Signs with the temporary key of a reply.
@@ -164,4 +166,68 @@ fn a_token_is_padded_to_the_size_that_is_asked_for() {
         open(&world, &reply).expect("a session");
     }
     assert_eq!(world.refused("GetSessionToken MinimumSessionTokenSize=4097"), ErrorCode::ValidationError);
+}
+
+/// Whether somebody may read and write in a bucket that allows or denies everything to anna, or has no policy.
+fn reads_and_writes(caller: &Caller, effect: Option<&str>) -> [bool; 2] {
+    let policy = effect.map(|effect| {
+        let text =
+            trust("user/anna").replace("Allow", effect).replace(r#""sts:*""#, r#""s3:*","Resource":"*""#);
+        Policy::parse(&text, PolicyKind::Bucket("b")).expect("a policy")
+    });
+    let bucket = BucketAccess { policy: policy.as_ref(), ..BucketAccess::default() };
+    [Action::GetObject, Action::PutObject].map(|action| {
+        let request = Request {
+            principal: &caller.principal,
+            action,
+            resource: Resource::Object { bucket: "b", key: "k" },
+            owner: &caller.principal.account().expect("signed").canonical,
+            context: &&Context::default(),
+            removes_version: None,
+        };
+        decide(&request, &caller.policies(Some(&bucket))).is_allowed()
+    })
+}
+
+// access 64
+#[test]
+fn a_federated_user_may_do_only_what_both_its_issuer_and_its_policy_allow() {
+    let mut world = World::new();
+    let federates = ALL.replace(r#""Action":"*""#, r#""Action":"sts:GetFederationToken""#);
+    let (anna, admin, root) =
+        (world.user("anna", Some(&federates)), world.user("admin", Some(ALL)), world.root());
+    let (read, all) =
+        ("PolicyArns.member.1.arn=arn:aws:iam::aws:policy/read-only", &*format!("Policy={ALL}"));
+    for (issuer, policy, bucket, expected) in [
+        (&*admin, read, None, [true, false]),
+        (&root, read, None, [true, false]),
+        (&*admin, "", None, [false, false]),
+        (&root, "", None, [false, false]),
+        (&*anna, all, None, [false, false]),
+        (&*anna, read, Some("Allow"), [true, false]),
+        (&*anna, "", Some("Allow"), [false, false]),
+    ] {
+        let reply = world.call(issuer, &format!("GetFederationToken Name=guest {policy}")).expect("allowed");
+        assert_eq!(reads_and_writes(&caller(&world, &reply), bucket), expected, "{policy} {bucket:?}");
+    }
+    let tagged = "GetFederationToken Name=guest Tags.member.1.Key=team Tags.member.1.Value=red";
+    assert_eq!(code(world.call(&anna, tagged)), Some(ErrorCode::AccessDenied));
+
+    let reply = world.call(&anna, &format!("GetFederationToken Name=guest {all}")).expect("allowed");
+    world.by_root(&format!("PutUserPolicy UserName=anna PolicyName=own PolicyDocument={ALL}"));
+    let guest = caller(&world, &reply);
+    assert_eq!([None, Some("Deny")].map(|bucket| reads_and_writes(&guest, bucket)), [[true; 2], [false; 2]]);
+    world.by_root(&format!("CreateRole RoleName=r AssumeRolePolicyDocument={}", trust("root")));
+    let assume = format!("AssumeRole RoleSessionName=sam RoleArn=arn:aws:iam::{ACCOUNT}:role/r");
+    for text in ["ListUsers", "GetSessionToken", "GetFederationToken Name=other", &assume] {
+        assert_eq!(code(world.call(&guest, text)), Some(ErrorCode::AccessDenied), "{text}");
+    }
+    let identity = world.call(&guest, "GetCallerIdentity").expect("can't be forbidden");
+    assert_eq!(element(&identity, "Arn"), "arn:aws:sts::111111111111:federated-user/guest");
+    assert_eq!(world.directory.name_of(&guest.principal.author_id()), element(&identity, "Arn"));
+    let namesake = world.call(&admin, tagged).expect("allowed");
+    assert_ne!(caller(&world, &namesake).principal.author_id(), guest.principal.author_id());
+
+    world.level = FormatLevel::Four;
+    assert_eq!(world.refused("GetFederationToken Name=guest"), ErrorCode::NotImplemented);
 }

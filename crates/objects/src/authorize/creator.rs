@@ -55,7 +55,7 @@ impl Allowed<'_> {
     /// # Errors
     /// `AccessDenied`.
     pub fn may_steer(&self, creator: &Creator) -> Result<bool, S3Error> {
-        let is_creator = creator.user_id == self.principal().user_id();
+        let is_creator = creator.user_id == self.principal().author_id();
         if !is_creator {
             self.may_on_bucket(Row::ControlBucketJob)?;
         }
@@ -82,7 +82,7 @@ impl Sender<'_> {
         Ok(Creator {
             version: FORMAT,
             arn: caller.principal.arn().unwrap_or_default(),
-            user_id: caller.principal.user_id(),
+            user_id: caller.principal.author_id(),
             signer,
             source_ip: *source_ip,
             is_secure: *is_secure,

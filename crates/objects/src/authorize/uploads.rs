@@ -18,7 +18,10 @@ impl Sender<'_> {
             Operation::ListParts(of) => (&of.bucket, &of.key, of.upload),
             _ => return Ok(false),
         };
-        let is_person = matches!(self.caller.principal, Principal::User(_) | Principal::Session(_));
+        let is_person = matches!(
+            self.caller.principal,
+            Principal::User(_) | Principal::Session(_) | Principal::Federated(_)
+        );
         let Some(sender) = self.author().filter(|_| is_person) else { return Ok(false) };
         let (route, _) = self.objects.route(bucket).await?;
         let query = ListUploadParts { bucket: route.bucket, key: key.clone(), upload, after: 0, limit: 0 };
@@ -44,7 +47,7 @@ impl Sender<'_> {
     /// The id that is kept of who makes something; none if nobody signed.
     fn author(&self) -> Option<String> {
         let principal = &self.caller.principal;
-        let id = (!matches!(principal, Principal::Anonymous)).then(|| principal.user_id());
+        let id = (!matches!(principal, Principal::Anonymous)).then(|| principal.author_id());
         id.filter(|id| id.len() <= Attachments::AUTHOR_BYTES_MAX)
     }
 }
