@@ -195,7 +195,8 @@ impl Calls {
         let directory = identities.current().map_err(|error| refusal(&error))?;
         // Earlier releases can't open a session token that has claims.
         core.metadata.needs_level(GroupId::DIRECTORY, FormatLevel::Four).map_err(|error| refusal(&error))?;
-        let keys = self.providers.keys(&call.wanted_key(&directory)?).await?;
+        let keys =
+            self.providers.keys(&call.wanted_key(&directory)?, core.settings.private_issuer.as_ref()).await?;
         // The provider may have taken longer than a revocation may.
         let directory = identities.refreshed().await.map_err(|error| refusal(&error))?;
         let answer = decide(core, &arrival.sender(None), &directory, &call.with_keys(keys), id)?;

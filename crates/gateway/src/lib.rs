@@ -49,7 +49,7 @@ pub use ops::FormPolicy;
 pub use reply::{ReadAborted, Reply, ReplyBody};
 pub use request_trace::{ACCESS_LOG, AuditSink};
 pub use service::LocalClient;
-pub use settings::{AccessLog, Acls, Limits, Settings, SignatureV2, Transitions};
+pub use settings::{AccessLog, Acls, Limits, PrivateIssuer, Settings, SignatureV2, Transitions};
 pub use starting::serve_starting;
 pub use telemetry::METRICS;
 pub use throttle::{RequestLimit, RequestLimits};

@@ -7,6 +7,7 @@ use esker_s3::lifecycle::Calendar;
 use esker_seal::KeyRing;
 use esker_tls::ServerTls;
 use esker_types::{ClusterId, GroupId, VersioningState};
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -35,6 +36,8 @@ pub struct Settings {
     pub key_ring: Option<Arc<KeyRing>>,
     /// The proxies that are believed when they say who a client is, and that it came by HTTPS.
     pub trusted_proxies: Vec<IpRange>,
+    /// The OpenID Connect provider that needs a CA or a token of the operator, if there is one.
+    pub private_issuer: Option<PrivateIssuer>,
     /// What the ports speak TLS with. None: they speak HTTP.
     pub tls: Option<ServerTls>,
     /// The Raft groups among which new buckets are spread; not empty.
@@ -49,6 +52,18 @@ pub struct Settings {
     pub request_limits: RequestLimits,
     /// Bounds on what one client can take.
     pub limits: Limits,
+}
+
+/// An OpenID Connect provider whose keys are not public, such as the API server of Kubernetes. The files are read for each fetch,
+/// since they are rotated.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PrivateIssuer {
+    /// Exactly as its tokens have it in `iss`.
+    pub url: String,
+    /// The CAs (PEM) to trust for it. None: the system's.
+    pub ca_file: Option<PathBuf>,
+    /// The bearer token that its server, and no other, is sent.
+    pub token_file: Option<PathBuf>,
 }
 
 /// What becomes of requests that are signed with Signature Version 2.
@@ -143,6 +158,7 @@ impl Default for Settings {
             customer_keys: CustomerKeys::Blocked,
             key_ring: objects.key_ring,
             trusted_proxies: Vec::new(),
+            private_issuer: None,
             tls: None,
             data_groups: objects.data_groups,
             inline_bytes_max: objects.inline_bytes_max,

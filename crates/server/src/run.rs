@@ -389,6 +389,7 @@ fn gateway_settings(
         customer_keys: settings.customer_keys,
         key_ring: settings.key_ring.clone(),
         trusted_proxies: settings.trusted_proxies.clone(),
+        private_issuer: settings.private_issuer.clone(),
         tls,
         data_groups: crate::proposals::groups(),
         inline_bytes_max: settings.inline_bytes,

@@ -5,6 +5,7 @@
 
 mod fetch;
 
+use crate::settings::PrivateIssuer;
 use esker_iam::{ApiError, ErrorCode, Issuer, ProviderKeys, WantedKey};
 use esker_objects::cache::Generations;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -23,7 +24,7 @@ const AGE_MAX: Duration = Duration::from_secs(24 * 3600);
 const OUTAGE_PAUSE: Duration = Duration::from_secs(30);
 /// Between the beginnings of two fetches from one provider.
 const PAUSE: Duration = Duration::from_secs(1);
-/// For both requests of a fetch together.
+/// For all requests of a fetch together.
 const FETCH_TIMEOUT: Duration = Duration::from_secs(10);
 const PROVIDERS_MAX: usize = 256;
 
@@ -73,10 +74,14 @@ impl Providers {
     ///
     /// # Errors
     /// `IDPCommunicationError`. Only the log has the cause, which would tell strangers about the cluster's network.
-    pub(crate) async fn keys(&self, wanted: &WantedKey) -> Result<Arc<ProviderKeys>, ApiError> {
+    pub(crate) async fn keys(
+        &self,
+        wanted: &WantedKey,
+        private: Option<&PrivateIssuer>,
+    ) -> Result<Arc<ProviderKeys>, ApiError> {
         let WantedKey { issuer, id } = wanted;
         let fetch = async {
-            let fetched = timeout(FETCH_TIMEOUT, fetch::keys(issuer)).await;
+            let fetched = timeout(FETCH_TIMEOUT, fetch::keys(issuer, private)).await;
             let fetched = fetched.unwrap_or_else(|_| Err("no answer in time".into()));
             fetched
                 .inspect_err(

@@ -5,7 +5,7 @@ use super::pages::PageSettings;
 use super::values::{Size, Time};
 use super::{
     ClusterSettings, Collector, DataDirs, LifecycleTransitions, NewBuckets, RootKeys, Settings,
-    SettingsError, SettingsSource, UpgradeEnd, WithoutData, console, invalid, key_ring, log, requests,
+    SettingsError, SettingsSource, UpgradeEnd, WithoutData, console, invalid, key_ring, log, oidc, requests,
     secrets, signatures, tls,
 };
 use esker_gateway::{RequestLimits, Transitions};
@@ -65,6 +65,7 @@ impl SettingsSource {
             acls: signatures::acls(self.acls),
             customer_keys: self.sse_c.unwrap_or_default().into(),
             trusted_proxies: signatures::trusted_proxies(&self.trusted_proxies)?,
+            private_issuer: oidc::private_issuer(self.oidc_issuer, self.oidc_ca_file, self.oidc_token_file)?,
             key_ring: key_ring::key_ring(self.key_ring.as_deref())?,
             missing_keys: key_ring::missing_keys(self.allow_missing_keys),
             root_keys: root_keys(self.root_access_key, self.root_secret_key)?,

@@ -11,6 +11,7 @@ mod data_dirs;
 mod key_ring;
 mod log;
 mod names;
+mod oidc;
 mod pages;
 mod requests;
 mod secrets;
@@ -32,7 +33,7 @@ pub(crate) use source::SettingsSource;
 use crate::audit_log::AuditTarget;
 use clap::ValueEnum;
 use esker_client::text_file::TextFileError;
-use esker_gateway::{AccessLog, Acls, IpRange, RequestLimits, SignatureV2, Transitions};
+use esker_gateway::{AccessLog, Acls, IpRange, PrivateIssuer, RequestLimits, SignatureV2, Transitions};
 use esker_kv::EngineKind;
 use esker_s3::bucket_encryption::CustomerKeys;
 use esker_seal::KeyRing;
@@ -150,6 +151,7 @@ pub(crate) struct Settings {
     pub(crate) acls: Acls,
     pub(crate) customer_keys: CustomerKeys,
     pub(crate) trusted_proxies: Vec<IpRange>,
+    pub(crate) private_issuer: Option<PrivateIssuer>,
     /// None: nothing is encrypted but with keys of clients.
     pub(crate) key_ring: Option<Arc<KeyRing>>,
     pub(crate) missing_keys: MissingKeys,

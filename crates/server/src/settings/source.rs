@@ -119,6 +119,20 @@ pub(crate) struct SettingsSource {
     #[serde(alias = "trusted_proxy", deserialize_with = "list")]
     pub(super) trusted_proxies: Vec<String>,
 
+    /// URL of an OpenID Connect provider that needs --oidc-ca-file or --oidc-token-file, exactly as its tokens have it in iss,
+    /// such as https://kubernetes.default.svc.cluster.local. It must still be registered in IAM [default: none]
+    #[arg(long, env = "ESKER_OIDC_ISSUER", value_name = "URL")]
+    pub(super) oidc_issuer: Option<String>,
+
+    /// File with the CAs (PEM) that are trusted for --oidc-issuer [default: none, so the system's are]
+    #[arg(long, env = "ESKER_OIDC_CA_FILE", value_name = "FILE")]
+    pub(super) oidc_ca_file: Option<PathBuf>,
+
+    /// File with a bearer token for fetching the keys of --oidc-issuer; it is read for each fetch, and sent to no other server
+    /// [default: none]
+    #[arg(long, env = "ESKER_OIDC_TOKEN_FILE", value_name = "FILE")]
+    pub(super) oidc_token_file: Option<PathBuf>,
+
     /// Access key of the root account [default: generated at the first start; in a cluster, derived from its secret]
     #[arg(long, env = "ESKER_ROOT_ACCESS_KEY", value_name = "KEY", hide_env_values = true)]
     pub(super) root_access_key: Option<String>,
@@ -373,6 +387,9 @@ impl SettingsSource {
             acls: self.acls.or(other.acls),
             sse_c: self.sse_c.or(other.sse_c),
             trusted_proxies: filled(self.trusted_proxies, other.trusted_proxies),
+            oidc_issuer: self.oidc_issuer.or(other.oidc_issuer),
+            oidc_ca_file: self.oidc_ca_file.or(other.oidc_ca_file),
+            oidc_token_file: self.oidc_token_file.or(other.oidc_token_file),
             root_access_key: self.root_access_key.or(other.root_access_key),
             root_secret_key: self.root_secret_key.or(other.root_secret_key),
             key_ring: self.key_ring.or(other.key_ring),
