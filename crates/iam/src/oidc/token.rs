@@ -59,7 +59,11 @@ impl<'a> WebToken<'a> {
     }
 
     pub(crate) fn issuer(&self) -> &str {
-        self.claims["iss"].as_str().unwrap_or_default()
+        match self.claims["iss"].as_str().unwrap_or_default() {
+            // Google documents both forms.
+            "accounts.google.com" => "https://accounts.google.com",
+            issuer => issuer,
+        }
     }
 
     pub(crate) fn key_id(&self) -> Option<&str> {
@@ -80,5 +84,25 @@ impl<'a> WebToken<'a> {
             return Err(invalid_token("The token's signature is wrong."));
         }
         WebIdentity::read(&self.claims, clients, now)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use base64::Engine as _;
+    use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+
+    // access 56
+    #[test]
+    fn only_google_may_leave_out_the_scheme() {
+        for (claimed, issuer) in
+            [("accounts.google.com", "https://accounts.google.com"), ("id.test", "id.test")]
+        {
+            let claims = format!(r#"{{"iss":"{claimed}"}}"#);
+            let parts = [r#"{"alg":"RS256"}"#, &claims, "signature"];
+            let text = parts.map(|part| URL_SAFE_NO_PAD.encode(part)).join(".");
+            assert_eq!(WebToken::parse(&text).expect("a token").issuer(), issuer);
+        }
     }
 }
