@@ -33,6 +33,8 @@ const AGE_MAX: Duration = Duration::from_secs(5);
 const TURN_WAIT_MAX: Duration = Duration::from_secs(20);
 /// How often a change is decided anew because another node was faster.
 const TRIES_MAX: usize = 20;
+/// How many changes in a row a node makes before it lets other nodes in. Far fewer than [`TRIES_MAX`].
+const CHANGES_PER_REST: u64 = 4;
 /// Longest rest after a change, which may have taken as long as an election.
 const REST_MAX: Duration = Duration::from_millis(200);
 
@@ -215,7 +217,8 @@ impl Identities {
             }
             if self.change(ChangeIdentities { known: directory.version(), changes }).await? == Changed::Yes {
                 // A node that has just lost needs about as long for its retry. Without a rest, a busy node would starve it.
-                *next = Some(Instant::now() + began.elapsed().min(REST_MAX));
+                let rests = directory.version().is_multiple_of(CHANGES_PER_REST);
+                *next = rests.then(|| Instant::now() + began.elapsed().min(REST_MAX));
                 return Ok(result);
             }
         }
