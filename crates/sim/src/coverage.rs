@@ -30,6 +30,10 @@ const REQUIRED: &[&str] = &[
     "undo overtaken by a write",
     "gateway killed in a job",
     "version encrypted by a job",
+    "version rewrapped",
+    "folder emptied",
+    "held version left by a job",
+    "later version left by a job",
 ];
 
 /// How often the runs of a sweep reached each required event.

@@ -2,7 +2,7 @@
 
 use async_trait::async_trait;
 use clap::ValueEnum;
-use esker_index::command::{CommandBody, DataCommand, Guard, ObjectCommand, UndoCommand};
+use esker_index::command::{CommandBody, DataCommand, Guard, JobCommand, ObjectCommand, UndoCommand};
 use esker_index::outcome::{Done, Outcome, Refusal};
 use esker_index::query::{Answer, FindUnheld, Query};
 use esker_rpc::testing::Delegate;
@@ -43,6 +43,8 @@ pub enum Mutant {
     SkipUndoKeys,
     /// The job that encrypts a bucket takes versions for removed that are not.
     SkipEncryption,
+    /// The job that empties a folder also removes what is written after its start.
+    EmptyLaterWrites,
 }
 
 /// Blobs whose late replicas are kept secret.
@@ -147,6 +149,9 @@ impl Metadata for Forgetful {
             }
             (Mutant::SkipEncryption, body) if matches!(body.unguarded(), CommandBody::Encryption(_)) => {
                 return Ok(Err(Refusal::NoSuchVersion));
+            }
+            (Mutant::EmptyLaterWrites, CommandBody::Job(JobCommand::StartJob(start))) => {
+                start.spec.parameters = start.spec.parameters.replace(r#""sequence":""#, r#""sequence":"99"#);
             }
             (Mutant::ForgetRemovals, body @ CommandBody::Object(ObjectCommand::DeleteObject(_)))
                 if self.level(group) >= FormatLevel::Four =>

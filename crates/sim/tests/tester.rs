@@ -80,6 +80,11 @@ fn versions_that_a_job_leaves_unencrypted_are_found() {
     found("skip-encryption", "5..24");
 }
 
+#[test]
+fn later_writes_that_a_job_empties_are_found() {
+    found("empty-later-writes", "0..24");
+}
+
 /// That enough seeds do reach everything is checked by the sweep of `cargo xtask verify`.
 #[test]
 fn a_sweep_that_misses_a_feature_fails() {

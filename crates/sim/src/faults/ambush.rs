@@ -3,7 +3,7 @@
 use crate::world::gateway::Gateway;
 use async_trait::async_trait;
 use esker_env::Random as _;
-use esker_index::command::{CommandBody, UndoCommand};
+use esker_index::command::{CommandBody, EncryptionCommand, UndoCommand, VersionCommand};
 use esker_index::outcome::Outcome;
 use esker_index::query::{Answer, Query};
 use esker_rpc::{Metadata, MetadataError, Proposal};
@@ -27,7 +27,9 @@ impl Metadata for Ambush {
     async fn propose(&self, group: GroupId, proposal: Proposal) -> Result<Outcome, MetadataError> {
         let Gateway { random, time, kill_at, .. } = &*self.gateway;
         let strikes = match proposal.body.unguarded() {
-            CommandBody::Undo(UndoCommand::UndoBatch(_)) => random.chance(1, 3),
+            CommandBody::Undo(UndoCommand::UndoBatch(_))
+            | CommandBody::Version(VersionCommand::RemoveVersions(_))
+            | CommandBody::Encryption(EncryptionCommand::Rewrap(_)) => random.chance(1, 3),
             CommandBody::Encryption(_) => random.chance(1, 30),
             _ => false,
         };

@@ -1,11 +1,12 @@
 //! A key ring whose key becomes active while clients write. From then on every new object must be encrypted, and
-//! a job encrypts the earlier ones.
+//! a job encrypts the earlier ones. Then a second key takes over, and another job rewraps all data keys.
 
 use super::job_client::JobClient;
-use super::undo;
+use super::{emptying, undo};
 use crate::clients::{self, Session};
 use crate::world::gateway::{Gateway, PAUSE, await_level};
 use esker_client::api::jobs::Job;
+use esker_iam::RingMark;
 use esker_index::command::ChangeIdentities;
 use esker_index::query::VersionEntry;
 use esker_index::records::{VersionBody, VersionRecord};
@@ -15,25 +16,37 @@ use esker_seal::{CipherKey, KeyRing};
 use esker_types::FormatLevel;
 use futures::future::join_all;
 use std::sync::Arc;
+use std::time::Duration;
 use tokio::time::sleep;
+
+const NEXT_KEY: &str = "second";
+/// Long enough for some objects to get the first key.
+const ROTATION_DELAY: Duration = Duration::from_secs(2);
 
 /// The ring of every gateway.
 pub fn key_ring() -> Arc<KeyRing> {
-    let line = KeyRing::line("first", &CipherKey::new([0x6b; 32])).expect("a good name");
-    Arc::new(KeyRing::parse(&line).expect("a good ring"))
+    let line = |(name, byte)| KeyRing::line(name, &CipherKey::new([byte; 32])).expect("a good name");
+    Arc::new(KeyRing::parse(&[("first", 0x6b), (NEXT_KEY, 0x6c)].map(line).join("\n")).expect("a good ring"))
 }
 
 /// Registers a gateway's ring, if it has one. The key becomes active with the last gateway.
 pub async fn register(gateway: &Gateway, session: &Session) {
     let Some(ring) = &session.objects.settings.key_ring else { return };
     await_level(session, FormatLevel::Four).await;
+    change_mark(gateway, session, |mark| {
+        mark.set_gateways((0..=gateway.plan.scale.gateways).map(|number| number.to_string()));
+        let keys: Vec<(&str, &str)> = ring.fingerprints().collect();
+        mark.register(&gateway.number.to_string(), &keys).expect("all have the same ring");
+    })
+    .await;
+}
+
+async fn change_mark(gateway: &Gateway, session: &Session, change: impl Fn(&mut RingMark)) {
     let identities = &session.objects.identities;
     let attempt = async || -> Result<Changed, S3Error> {
         let directory = identities.refreshed().await?;
         let mut mark = directory.key_ring().cloned().unwrap_or_default();
-        mark.set_gateways((0..=gateway.plan.scale.gateways).map(|number| number.to_string()));
-        let keys: Vec<(&str, &str)> = ring.fingerprints().collect();
-        mark.register(&gateway.number.to_string(), &keys).expect("all have the same ring");
+        change(&mut mark);
         identities.change(ChangeIdentities { known: directory.version(), changes: vec![mark.row()] }).await
     };
     while gateway.retry(attempt).await == Changed::NotYet {}
@@ -52,8 +65,37 @@ pub(super) async fn run(host: &Gateway, session: &Session) {
     await_level(session, FormatLevel::Five).await;
     // Versions that an undo restores share their data. Hundreds of them would take too long.
     let has_few_undone = scale.features.undo_keys.is_some_and(|keys| keys == undo::FEW_KEYS);
-    let buckets = [Some(clients::BUCKET), has_few_undone.then_some(undo::BUCKET)].into_iter().flatten();
-    join_all(buckets.map(async |name| encrypt(host, &session.in_bucket(name)).await)).await;
+    let has_few_emptied = scale.features.emptied_versions == Some(emptying::FEW_VERSIONS);
+    let others = [has_few_undone.then_some(undo::BUCKET), has_few_emptied.then_some(emptying::BUCKET)];
+    let buckets = others.into_iter().flatten().chain([clients::BUCKET]);
+    let encrypted = join_all(buckets.map(async |name| encrypt(host, &session.in_bucket(name)).await));
+    tokio::join!(encrypted, rotate(host, session));
+}
+
+/// Activates the next key and rewraps, while buckets are being encrypted. Afterwards every encrypted version that the clients'
+/// bucket had needs only that key, and is otherwise the same.
+async fn rotate(host: &Gateway, session: &Session) {
+    if !host.plan.scale.features.rotation {
+        return;
+    }
+    sleep(ROTATION_DELAY).await;
+    change_mark(host, session, |mark| mark.activate(NEXT_KEY).expect("all have the same ring")).await;
+    let before = host.retry(async || session.versions().await).await;
+    let Job { id, failed, failures, .. } = JobClient::new(host, session).run("rewrap").await;
+    if failed > 0 {
+        host.oracle.wrong(format!("{id} failed for {failures:?}"));
+    }
+    let after = host.retry(async || session.versions().await).await;
+    let is_moved =
+        |version: &VersionEntry| version.record.envelope().is_some_and(|it| it.key_name == NEXT_KEY);
+    for was in before.iter().filter(|version| version.record.envelope().is_some()) {
+        let Some(is) = after.iter().find(|version| version.sequence == was.sequence) else { continue };
+        if !is_moved(is) || without_data(is) != without_data(was) {
+            host.oracle.wrong(format!("{id} has ended, and {was:?} became {is:?}"));
+        } else if !is_moved(was) {
+            host.oracle.saw("version rewrapped");
+        }
+    }
 }
 
 /// Encrypts a bucket by a job. Afterwards every version that it had is encrypted, and otherwise the same. That the versions

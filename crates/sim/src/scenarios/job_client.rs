@@ -54,19 +54,33 @@ impl<'a> JobClient<'a> {
 
     /// Starts a job, and returns it once it has ended.
     pub(super) async fn run(&self, kind: &str) -> Job {
-        let job = async |method: Method, query: String| -> Job {
-            let reply = self.host.retry(async || self.call(method.clone(), &query).await).await;
-            serde_json::from_str(&reply).expect("the API replies with a job")
-        };
-        let started =
-            job(Method::POST, format!("action=start&kind={kind}&bucket={}", self.session.bucket)).await;
-        self.await_end(kind).await;
-        job(Method::GET, format!("action=show&id={}", started.id)).await
+        self.finish(&self.start(kind, "").await).await
+    }
+
+    /// Starts a job with these further parameters.
+    pub(super) async fn start(&self, kind: &str, parameters: &str) -> Job {
+        self.job(Method::POST, &format!("action=start&kind={kind}{}{parameters}", self.scope(kind))).await
+    }
+
+    /// Returns a job once it has ended.
+    pub(super) async fn finish(&self, started: &Job) -> Job {
+        self.await_end(&started.kind).await;
+        self.job(Method::GET, &format!("action=show&id={}", started.id)).await
+    }
+
+    async fn job(&self, method: Method, query: &str) -> Job {
+        let reply = self.host.retry(async || self.call(method.clone(), query).await).await;
+        serde_json::from_str(&reply).expect("the API replies with a job")
+    }
+
+    /// A rewrap covers all buckets.
+    fn scope(&self, kind: &str) -> String {
+        if kind == "rewrap" { String::new() } else { format!("&bucket={}", self.session.bucket) }
     }
 
     /// Waits until all jobs of a kind have ended. There are several if the outcome of a start was unknown.
     pub(super) async fn await_end(&self, kind: &str) {
-        let list = format!("action=list&bucket={}", self.session.bucket);
+        let list = format!("action=list{}", self.scope(kind));
         loop {
             sleep(2 * PAUSE).await;
             let reply = self.host.retry(async || self.call(Method::GET, &list).await).await;

@@ -3,6 +3,7 @@
 //! A scenario begins once the format level allows it. It runs on the gateway that never fails, so that it can follow a job to
 //! its end. The jobs themselves run on the other processes, under the same faults as everything else.
 
+pub mod emptying;
 pub mod encryption;
 pub mod expiry;
 mod job_client;
@@ -16,6 +17,11 @@ const CLIENT: u32 = u32::MAX - 1;
 
 /// Runs the scenarios that the seed chose, until clients are told to stop and the last job has ended.
 pub async fn run(host: &Gateway, session: &Session) {
-    tokio::join!(encryption::run(host, session), expiry::run(host, session), undo::run(host, session));
+    tokio::join!(
+        emptying::run(host, session),
+        encryption::run(host, session),
+        expiry::run(host, session),
+        undo::run(host, session)
+    );
     host.enter(Phase::Done);
 }

@@ -2,7 +2,7 @@
 
 use crate::clients;
 use crate::mutants::Mutant;
-use crate::scenarios::{expiry, undo};
+use crate::scenarios::{emptying, expiry, undo};
 use crate::watch::Watch;
 use esker_env::{Random, SeededRandom};
 use esker_rpc::grpc::RemoteMetadata;
@@ -36,12 +36,16 @@ pub enum Ending {
 pub struct Features {
     /// After how many percent of the trouble the last gateway registers its key ring; none if there is no ring.
     pub key_percent: Option<u32>,
+    /// Whether a second key is activated after that, and all data keys are rewrapped.
+    pub rotation: bool,
     /// Whether one upload is long enough for two parts.
     pub large_upload: bool,
     /// Whether a bucket has lifecycle rules.
     pub lifecycle: bool,
     /// How many keys the bucket has that undo jobs take back; none if there is no such bucket.
     pub undo_keys: Option<u64>,
+    /// How many versions are written before the first `empty` job; none if there is no bucket for these jobs.
+    pub emptied_versions: Option<usize>,
 }
 
 impl Features {
@@ -49,6 +53,7 @@ impl Features {
     fn draw(seed: u64, random: &SeededRandom) -> Features {
         Features {
             key_percent: (seed % 2 == 1).then(|| u32::try_from(random.below(70)).unwrap_or(0)),
+            rotation: seed % 4 == 3,
             large_upload: seed % 7 == 2,
             lifecycle: seed % 3 == 2,
             undo_keys: (seed % 3 == 1).then_some(if seed % 12 == 4 {
@@ -56,12 +61,17 @@ impl Features {
             } else {
                 undo::FEW_KEYS
             }),
+            emptied_versions: seed.is_multiple_of(3).then_some(if seed % 12 == 6 {
+                emptying::MANY_VERSIONS
+            } else {
+                emptying::FEW_VERSIONS
+            }),
         }
     }
 
     /// Whether any job runs on gateways.
     pub fn has_jobs(&self) -> bool {
-        self.key_percent.is_some() || self.undo_keys.is_some()
+        self.key_percent.is_some() || self.undo_keys.is_some() || self.emptied_versions.is_some()
     }
 
     /// The names of all buckets.
@@ -70,6 +80,7 @@ impl Features {
             Some(clients::BUCKET),
             self.lifecycle.then_some(expiry::BUCKET),
             self.undo_keys.map(|_| undo::BUCKET),
+            self.emptied_versions.map(|_| emptying::BUCKET),
         ]
         .into_iter()
         .flatten()
