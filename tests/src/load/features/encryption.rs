@@ -15,6 +15,8 @@ const MODE: &str = "x-amz-server-side-encryption";
 const KMS_KEY_ID: &str = "x-amz-server-side-encryption-aws-kms-key-id";
 const CUSTOMER_KEY_MD5: &str = "x-amz-server-side-encryption-customer-key-md5";
 const KMS_KEY: &str = "kms-key";
+/// The first is active when a trial begins.
+pub(super) const ROTATED_KEYS: [&str; 2] = ["first", "second"];
 const ALLOW_SSE_C: &str = "<ServerSideEncryptionConfiguration><Rule><BlockedEncryptionTypes>\
     <EncryptionType>NONE</EncryptionType></BlockedEncryptionTypes></Rule></ServerSideEncryptionConfiguration>";
 
@@ -37,11 +39,11 @@ enum Mode {
 pub(super) fn configure(options: Options, ring: KeyRing) -> Options {
     // SSE-C needs HTTPS, so the client poses as a proxy on the loopback or the namespaces' network.
     let options = options.env("ESKER_TRUSTED_PROXIES", "127.0.0.0/8,10.77.0.0/16");
-    let [first, second] = [1, 2].map(|seed| base64(&payload::bytes(seed, 32)));
+    let names = ROTATED_KEYS.into_iter().chain([KMS_KEY]);
+    let lines =
+        names.zip(1..).map(|(name, seed)| format!("{name} = {}\n", base64(&payload::bytes(seed, 32))));
     match ring {
-        KeyRing::Present => {
-            options.env("ESKER_KEY_RING", &format!("first = {first}\n{KMS_KEY} = {second}\n"))
-        }
+        KeyRing::Present => options.env("ESKER_KEY_RING", &lines.collect::<String>()),
         KeyRing::Absent => options,
     }
 }

@@ -1,9 +1,10 @@
-//! Clients that use encryption, Object Lock, lifecycle rules and undo beside the plain load, and check what these promise.
+//! Clients that use encryption, Object Lock, lifecycle rules and jobs beside the plain load, and check what these promise.
 //!
 //! Each feature has a thread and a bucket. Unlike the plain clients they move on to a gateway that answers. A request
 //! without a definite answer is retried if that is harmless; otherwise nothing is claimed about what it touched.
 
 mod encryption;
+mod jobs;
 mod retention;
 mod session;
 mod undo;
@@ -12,6 +13,7 @@ pub use encryption::KeyRing;
 
 use crate::cluster::{Cluster, Options};
 use encryption::Encryption;
+use jobs::{Emptying, Rotation};
 use retention::Retention;
 use session::{Session, Shared};
 use std::net::SocketAddr;
@@ -63,12 +65,15 @@ impl Features {
         let encryption = Encryption::prepare(cluster, format!("{prefix}-encrypted"), ring);
         let retention = Retention::prepare(cluster.node(0), format!("{prefix}-retained"));
         let (undo, trigger) = Undo::prepare(cluster.node(0), format!("{prefix}-undone"));
+        let emptying = Emptying::prepare(cluster.node(0), format!("{prefix}-emptied"));
         let shared = Arc::new(Shared::new(cluster.nodes().iter().map(crate::cluster::Node::s3).collect()));
-        let session = |number: u64| Session::new(shared.clone(), seed.wrapping_mul(3).wrapping_add(number));
+        let session = |number: u64| Session::new(shared.clone(), seed.wrapping_mul(5).wrapping_add(number));
         let clients = vec![
             ("encryption", spawn(encryption, session(0))),
             ("locks and lifecycle", spawn(retention, session(1))),
             ("undo", spawn(undo, session(2))),
+            ("emptying", spawn(emptying, session(3))),
+            ("rotation", spawn(Rotation::new(ring), session(4))),
         ];
         Features { shared, clients, trigger: Some(trigger) }
     }

@@ -16,6 +16,8 @@ const END_PATIENCE: Duration = Duration::from_secs(30);
 /// Between two steps, so that the features add little to the load.
 const THINK: Duration = Duration::from_millis(200);
 const RETRY_PAUSE: Duration = Duration::from_millis(30);
+/// What a job that paused itself may say: an operator resumes it once there is room.
+pub(super) const NO_ROOM: &str = "no room";
 
 /// What the trial tells all feature clients.
 pub(super) struct Shared {

@@ -3,7 +3,7 @@
 //! The bucket is filled before any fault, and from then on only jobs change it, by returning it to one moment after another.
 //! So its state is always known. A start can be retried: of two jobs with the same base, each key is changed by only one.
 
-use super::session::{Session, ok, put};
+use super::session::{NO_ROOM, Session, ok, put};
 use super::{Exercised, Feature};
 use crate::cluster::Node;
 use crate::request::Request;
@@ -21,8 +21,6 @@ const KEYS: usize = 110;
 const PAUSE: Duration = Duration::from_secs(4);
 /// How long a fault waits for its job.
 const TRIGGER_PATIENCE: Duration = Duration::from_secs(1);
-/// What a job that paused itself may say: an operator resumes it once there is room.
-const NO_ROOM: &str = "no room";
 /// What a job can do to a key.
 const EFFECTS: [&str; 3] = ["restored", "returned", "deleted"];
 
