@@ -162,11 +162,11 @@ fn seed_passes(seed: u64, cli: &Cli, coverage: &Coverage) -> bool {
     let (text, good) = child(seed, cli);
     print!("{text}");
     coverage.add(&text);
-    let same = !cli.twice || hash_of(&child(seed, cli).0) == hash_of(&text);
-    if !same {
-        println!("seed {seed}: the second run differed");
+    let second = cli.twice.then(|| child(seed, cli).0).filter(|second| hash_of(second) != hash_of(&text));
+    if let Some(second) = &second {
+        print!("seed {seed}: the second run ended differently:\n{second}");
     }
-    good && same
+    good && second.is_none()
 }
 
 fn child(seed: u64, cli: &Cli) -> (String, bool) {

@@ -17,10 +17,7 @@ impl SimTime {
     /// How much time has passed.
     pub fn elapsed(&self) -> Duration {
         // What a host sees within a step is finer; between the steps there is no host.
-        // Destructors of a crashed host run outside its runtime, where turmoil would read the real clock.
-        if tokio::runtime::Handle::try_current().is_ok()
-            && let Some(now) = turmoil::sim_elapsed()
-        {
+        if let Some(now) = turmoil::sim_elapsed() {
             self.reach(now);
         }
         Duration::from_micros(self.0.load(Ordering::Relaxed))
