@@ -47,15 +47,19 @@ impl VersionReader {
     pub fn take_inline(&mut self) -> Option<Bytes> {
         self.reader.take_inline()
     }
+
+    /// The next piece, or the storage layer's own error, which is neither explained nor recorded.
+    pub async fn try_next(&mut self) -> Result<Option<Bytes>, ReadError> {
+        let piece = self.reader.next().await?;
+        self.position += piece.as_ref().map_or(0, |piece| piece.len() as u64);
+        Ok(piece)
+    }
 }
 
 impl Source for VersionReader {
     async fn next(&mut self) -> Result<Option<Bytes>, S3Error> {
-        match self.reader.next().await {
-            Ok(piece) => {
-                self.position += piece.as_ref().map_or(0, |piece| piece.len() as u64);
-                Ok(piece)
-            }
+        match self.try_next().await {
+            Ok(piece) => Ok(piece),
             Err(error) => {
                 let error = self.losses.explain(&self.version, error).await;
                 if error.code == ErrorCode::DataLost {

@@ -6,7 +6,7 @@ use bytes::{Bytes, BytesMut};
 use esker_checker::{ReadOutcome, Value};
 use esker_index::query::Detail;
 use esker_index::records::ManifestBody;
-use esker_objects::data::Source as _;
+use esker_objects::data::ReadError;
 use esker_objects::find_version::{Found, FoundObject, Wanted};
 use esker_rpc::StorageError;
 use esker_s3::S3Error;
@@ -25,6 +25,18 @@ pub enum Unread {
 impl From<S3Error> for Unread {
     fn from(error: S3Error) -> Unread {
         Unread::Failed(error.to_string())
+    }
+}
+
+impl From<ReadError> for Unread {
+    fn from(error: ReadError) -> Unread {
+        match error.cause {
+            // Whatever a version points to must be there.
+            cause @ (StorageError::NotFound | StorageError::Corrupt(_) | StorageError::OutOfRange) => {
+                Unread::Wrong(cause.to_string())
+            }
+            cause => Unread::Failed(cause.to_string()),
+        }
     }
 }
 
@@ -113,17 +125,9 @@ impl Session {
         // Every process has every key.
         let key = self.objects.object_key(object, None).map_err(|error| Unread::Wrong(error.to_string()))?;
         let manifest = object.manifest.clone().ok_or(Unread::Wrong("it has no manifest".to_owned()))?;
-        let mut reader = self.objects.try_read(object, manifest, key.as_ref(), range).await.map_err(
-            |error| match error.cause {
-                // Whatever a version points to must be there.
-                cause @ (StorageError::NotFound | StorageError::Corrupt(_) | StorageError::OutOfRange) => {
-                    Unread::Wrong(cause.to_string())
-                }
-                cause => Unread::Failed(cause.to_string()),
-            },
-        )?;
+        let mut reader = self.objects.try_read(object, manifest, key.as_ref(), range).await?;
         let mut all = BytesMut::new();
-        while let Some(piece) = reader.next().await? {
+        while let Some(piece) = reader.try_next().await? {
             all.extend_from_slice(&piece);
         }
         Ok(all.freeze())

@@ -18,6 +18,7 @@ use esker_s3::request::{Operation, Request};
 use esker_types::{FormatLevel, GroupId, Moment, Sequence};
 use futures::StreamExt as _;
 use http::HeaderMap;
+use std::collections::BTreeSet;
 
 /// The bucket's name.
 pub const BUCKET: &str = "undone";
@@ -52,23 +53,26 @@ pub(super) async fn run(host: &Gateway, session: &Session) {
     let put = async |at| {
         session.put(&key(at), session.small_value(INLINE_BYTES_MAX), &session.options(CLIENT)).await
     };
-    futures::stream::iter(0..keys)
-        .map(|at| host.retry(async move || put(at).await))
-        .buffered(FILLERS)
-        .count()
-        .await;
+    let filled = futures::stream::iter(0..keys).map(|at| host.retry(async move || put(at).await));
+    let mut known: BTreeSet<_> = filled.buffered(FILLERS).map(|written| written.sequence).collect().await;
     loop {
-        write(host, session, keys).await;
+        known.extend(write(host, session, keys).await);
         // Mostly the last job's base: to undo an undo changes many keys, and takes no writes to prepare.
         let earlier = usize::try_from(host.random.below(3 * moments.len() as u64)).unwrap_or(0);
         let span = Span { goal: moments[earlier.min(moments.len() - 1)], base: now().await };
         moments.push(span.base);
-        tokio::join!(host.retry(async || start(session, span).await), write(host, session, keys));
+        let started = host.retry(async || start(session, span).await);
+        known.extend(tokio::join!(started, write(host, session, keys)).1);
         JobClient::new(host, session).await_end("undo").await;
         let all = |bucket| ListUndoJobs { bucket, job: None };
         let (_, mut jobs) = host.retry(async || session.objects.ask(&session.bucket, all).await).await;
         jobs.retain(|job| job.spec.base == span.base);
         let versions = host.retry(async || session.versions().await).await;
+        let listed: BTreeSet<_> = versions.iter().map(|version| version.sequence).collect();
+        if let Some(lost) = known.difference(&listed).next() {
+            host.oracle.wrong(format!("{BUCKET} has lost the version {lost:?}"));
+        }
+        known = listed;
         match judge(&versions, span, &jobs) {
             Ok(()) => count(host, &jobs),
             Err(wrong) => host.oracle.wrong(format!("the undo of {span:?}: {wrong}")),
@@ -79,15 +83,18 @@ pub(super) async fn run(host: &Gateway, session: &Session) {
     }
 }
 
-/// Overwrites and deletes a few keys. Whether that succeeds shows in the list.
-async fn write(host: &Gateway, session: &Session, keys: u64) {
+/// Overwrites and deletes a few keys. Returns the objects that were acknowledged; the rest shows in the list.
+async fn write(host: &Gateway, session: &Session, keys: u64) -> Vec<Sequence> {
+    let mut acknowledged = Vec::new();
     for _ in 0..WRITES {
         let (key, options) = (key(host.random.below(keys)), session.options(CLIENT));
-        let _ = match host.random.chance(1, 3) {
-            true => session.delete(&key, None, &options).await.map(drop),
-            false => session.put(&key, session.small_value(VALUE_BYTES_MAX), &options).await.map(drop),
-        };
+        if host.random.chance(1, 3) {
+            let _ = session.delete(&key, None, &options).await;
+        } else if let Ok(written) = session.put(&key, session.small_value(VALUE_BYTES_MAX), &options).await {
+            acknowledged.push(written.sequence);
+        }
     }
+    acknowledged
 }
 
 async fn start(session: &Session, Span { goal, base }: Span) -> Result<(), S3Error> {
