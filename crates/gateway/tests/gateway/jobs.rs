@@ -2,9 +2,9 @@
 
 use crate::support::people::{call, put_policy, user};
 use crate::support::{Fault, Keys, Reply, World};
-use esker_index::command::{BatchChange, CreateBatchJob, StartJob};
+use esker_index::command::{BatchChange, CommandBody, CreateBatchJob, Guard, PutVersioning, StartJob};
 use esker_index::records::{BatchDefinition, BatchId, JobId, JobSpec};
-use esker_types::{BucketName, FormatLevel, GroupId};
+use esker_types::{BucketName, FormatLevel, GroupId, MfaDelete, VersioningState};
 use serde_json::{Value, json};
 use std::time::Duration;
 
@@ -134,6 +134,23 @@ async fn emptying_leaves_what_was_written_after_it_started() {
         let uploads = world.get("/bucket?uploads=").send().await;
         assert!(uploads.text().contains("<Key>late<") && !uploads.text().contains("<Key>early<"));
     }
+}
+
+#[tokio::test]
+async fn mfa_delete_pauses_emptying_and_refuses_a_new_job() {
+    let world = world(Some("Enabled"), &["a"]).await;
+    let id = start_paused(&world, &Keys::root(), "").await;
+    let (state, mfa_delete) = (VersioningState::Enabled, Some(MfaDelete::Enabled));
+    let enable =
+        |bucket| CommandBody::from(PutVersioning { bucket, state, mfa_delete }).with(Guard::MfaVerified);
+    world.objects.command(&BucketName::parse("bucket").unwrap(), enable).await.unwrap();
+    let job = resume(&world, &id).await;
+    assert!(
+        job["state"] == "paused" && job["reason"].as_str().unwrap().to_lowercase().contains("mfa"),
+        "{job}"
+    );
+    ask(&world, &Keys::root(), "POST", "start&kind=empty&bucket=bucket").await.expect(403);
+    assert_eq!(world.get("/bucket/a").send().await.text(), "old");
 }
 
 #[tokio::test]
