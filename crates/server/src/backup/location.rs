@@ -6,7 +6,7 @@ use clap::Args;
 use esker_backup::{Check, DirectoryStore, Repository, Store};
 use esker_client::{Overrides, Policy, Target};
 use esker_env::{OsDisk, OsRandom};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 const BUCKET: &str = "Repository in a bucket";
@@ -50,9 +50,13 @@ impl Location {
             // A backup that silently stays on this machine is worse than none.
             if self.repository.starts_with("s3:") {
                 return Err(unknown());
-            } else if self.backup_profile.is_some() {
+            }
+            let names_bucket = self.backup_profile.is_some() || self.backup_endpoint.is_some();
+            let is_plainly_local =
+                self.repository.starts_with(['/', '.']) || Path::new(&self.repository).is_dir();
+            if names_bucket && !is_plainly_local {
                 return Err(format!(
-                    "--backup-profile is for a bucket, but {:?} is a directory; write s3://BUCKET/PREFIX",
+                    "a bucket's endpoint or profile is set, but {0:?} would be a new directory; write s3://{0} or ./{0}",
                     self.repository
                 ));
             }
