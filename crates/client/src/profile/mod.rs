@@ -13,6 +13,8 @@ use std::time::Duration;
 
 /// Where a store on this machine listens.
 const LOCAL: &str = "http://127.0.0.1:9000";
+/// The keys by which a profile names its store, the more specific first.
+const STORE_KEYS: [&str; 2] = ["services.s3.endpoint_url", "endpoint_url"];
 /// The longest chain of `source_profile`.
 const CHAIN_MAX: usize = 8;
 const STS_POLICY: Policy = Policy {
@@ -162,11 +164,10 @@ impl Resolver<'_> {
             if flags.profile.is_some() { stored.or(exported) } else { exported.or(stored) }
         };
 
-        let url = setting(
-            &["AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL"],
-            &["services.s3.endpoint_url", "endpoint_url"],
-        );
-        let general = setting(&["AWS_ENDPOINT_URL"], &["endpoint_url"]);
+        let url = setting(&["AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL"], &STORE_KEYS);
+        let has_own_store =
+            flags.profile.is_some() && STORE_KEYS.iter().any(|key| profile.contains_key(*key));
+        let general = setting(if has_own_store { &[] } else { &["AWS_ENDPOINT_URL"] }, &["endpoint_url"]);
         // Commands call both S3 and IAM. A second store is only asked for S3, and its flag may be an exported variable.
         let rival = match (default_endpoint, &flags.endpoint_url) {
             (Some(_), None) => general.as_ref(),
@@ -194,7 +195,6 @@ impl Resolver<'_> {
             flags.ca_file.clone().or_else(|| setting(&["AWS_CA_BUNDLE"], &["ca_bundle"]).map(PathBuf::from));
 
         // A named profile's token must not go to an STS that was exported for another store.
-        let has_own_store = flags.profile.is_some() && profile.contains_key("endpoint_url");
         let variables: &[&str] = if has_own_store { &[] } else { &["AWS_ENDPOINT_URL_STS"] };
         let sts_url = setting(variables, &["services.sts.endpoint_url"]);
         let url = sts_url.unwrap_or_else(|| sts_of(&endpoint, &region));

@@ -14,6 +14,10 @@ endpoint_url = http://keyless
 endpoint_url = http://general
 services = own
 credential_process = vault keys
+[profile served-pod]
+services = own
+role_arn = R
+web_identity_token_file = /token
 [services own]
 s3 =
   endpoint_url = http://s3
@@ -123,6 +127,11 @@ fn programs_roles_and_tokens_supply_keys() {
         ("profile=served endpoint=http://s3", "", "`vault keys` http://s3"),
         ("profile=role EXPORTED", "", "R by None at http://exported "),
         ("profile=itself AWS_ENDPOINT_URL_STS=http://sts", "", "R by None at http://sts "),
+        (
+            "profile=served-pod EXPORTED AWS_ENDPOINT_URL_STS=http://sts",
+            "",
+            "R by Some(\"/token\") at http://s3 ",
+        ),
         ("profile=pod INJECTED", "", "R by Some(\"/token\")"),
         ("INJECTED root=no", DEFAULT, "D d - "),
         ("INJECTED root=no", "", "W by Some(\"/injected\") at http://127.0.0.1:9000 "),
