@@ -29,6 +29,8 @@ struct Left {
 pub(super) struct Emptied {
     pub(super) location: Location,
     pub(super) is_bucket_removed: bool,
+    /// Ctrl-C came too late to cancel the job.
+    pub(super) was_interrupted: bool,
     removed: u64,
     /// By the reason.
     left: BTreeMap<String, Left>,
@@ -55,7 +57,13 @@ pub(super) async fn start(client: &Client, location: &Location, detach: bool) ->
 
 impl Emptied {
     pub(super) fn new(location: Location) -> Emptied {
-        Emptied { location, is_bucket_removed: false, removed: 0, left: BTreeMap::new() }
+        Emptied {
+            location,
+            is_bucket_removed: false,
+            was_interrupted: false,
+            removed: 0,
+            left: BTreeMap::new(),
+        }
     }
 
     /// Removes all versions and delete markers at the location, and ends its unfinished uploads.
@@ -84,6 +92,7 @@ impl Emptied {
         let job = tokio::select! {
             done = job::finish(client, job) => done?,
             _ = interrupt.recv() => {
+                self.was_interrupted = true;
                 let cancelled = match client.steer_job(&id, "cancel").await {
                     // It has just ended.
                     Err(error) if error.is("OperationAborted") => client.job(&id).await,

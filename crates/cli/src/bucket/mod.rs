@@ -114,6 +114,11 @@ pub(crate) async fn run(cx: &Context, command: BucketCommand) -> Result<Report, 
                     return Ok(emptied.report(UNCHANGED));
                 }
                 emptied.empty(client).await?;
+                if emptied.was_interrupted {
+                    let message =
+                        format!("interrupted; {} already removed, but {bucket} stays", emptied.versions());
+                    return Err(Error::Failed(message));
+                }
                 text = format!("{bucket} is removed, with {}\n", emptied.versions());
             }
             if emptied.is_complete() {
