@@ -76,3 +76,29 @@ impl Drop for Running {
         self.0.decrement(1);
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::io::{pipe, read_to_string};
+    use std::sync::Mutex;
+
+    #[test]
+    fn a_failure_is_logged_when_it_begins_and_when_it_ends() {
+        let (reader, writer) = pipe().unwrap();
+        let subscriber = tracing_subscriber::fmt().with_ansi(false).with_writer(Mutex::new(writer)).finish();
+        tracing::subscriber::with_default(subscriber, || {
+            let mut monitor = Monitor::new("kind", "job".to_owned());
+            for failure in [None, Some("a"), Some("a"), Some("b"), None, None, Some("b")] {
+                match failure {
+                    None => monitor.succeeded(),
+                    Some(error) => monitor.failed(error.to_owned()),
+                }
+            }
+        });
+        let log = read_to_string(reader).unwrap();
+        let errors: Vec<_> =
+            log.lines().map(|line| line.split_once("error=").map(|(_, error)| error)).collect();
+        assert_eq!(errors, [Some(r#""a""#), Some(r#""b""#), None, Some(r#""b""#)], "{log}");
+    }
+}
