@@ -39,8 +39,8 @@ pub(crate) enum StartError {
     #[error(transparent)]
     DataDir(#[from] DataDirError),
     #[error(
-        "{source}. The process is of user {user} and group {group}, who may not use {}: give them what is there \
-         (chown -R {user}:{group}), or run the process as the user that it belongs to (in a container, --user)",
+        "{source}. {} is not accessible to {user}:{group}; change its owner (chown -R {user}:{group}), or run the \
+         process as its owner (in a container, --user)",
         data_dir.display()
     )]
     NotPermitted { data_dir: PathBuf, user: u32, group: u32, source: DiskError },

@@ -238,9 +238,7 @@ impl Control for NodeControl {
         }
         let member = self.member()?;
         if member.proposals.level() < FormatLevel::Four {
-            return Err(ControlError::Refused(
-                "other nodes tell their metrics once the upgrade is finished".to_owned(),
-            ));
+            return Err(ControlError::Refused("finish the upgrade to see other nodes' metrics".to_owned()));
         }
         let address = member.views.latest().and_then(|view| Some(view.node(node)?.info.address.clone()));
         let other = self
