@@ -128,7 +128,8 @@ if __name__ == "__main__":
         chromium.sees("Done")
         examine(chromium, "job")
         follow(chromium, "jobs")
-        chromium.sees("undo:")
+        for kind in ("undo:", "garbage", "lifecycle"):
+            chromium.sees(kind)
         examine(chromium, "jobs")
         # The server's days last a few seconds.
         chromium.until(lambda: chromium.open(pages["usage"]) or chromium.find_elements("css selector", ".chart"))
