@@ -74,7 +74,11 @@ async fn an_unchanged_store_costs_a_list_request_for_each_thousand_blobs_and_unr
 #[test]
 fn a_mistyped_bucket_does_not_become_a_local_directory() {
     let dir = e2e::server::scratch_dir();
-    for args in ["s3:/backups/esker", "backups/esker --backup-profile cloud"] {
+    for args in [
+        "s3:/backups/esker",
+        "/backups/esker --backup-profile cloud",
+        "backups/esker --backup-endpoint http://127.0.0.1:1",
+    ] {
         let mut program = e2e::server::esker();
         program.arg("restore").args(args.split(' ')).arg("--list").current_dir(dir.path());
         let refused = e2e::program::run(&mut program);

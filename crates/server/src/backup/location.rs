@@ -51,12 +51,12 @@ impl Location {
             if self.repository.starts_with("s3:") {
                 return Err(unknown());
             }
-            let names_bucket = self.backup_profile.is_some() || self.backup_endpoint.is_some();
             let is_plainly_local =
                 self.repository.starts_with(['/', '.']) || Path::new(&self.repository).is_dir();
-            if names_bucket && !is_plainly_local {
+            if self.backup_profile.is_some() || (self.backup_endpoint.is_some() && !is_plainly_local) {
                 return Err(format!(
-                    "a bucket's endpoint or profile is set, but {0:?} would be a new directory; write s3://{0} or ./{0}",
+                    "{:?} is a directory, but a bucket's profile or endpoint is set by a flag or by ESKER_BACKUP_…; \
+                     write s3://BUCKET/PREFIX, or remove that setting",
                     self.repository
                 ));
             }
