@@ -45,7 +45,12 @@ pub(super) async fn run(host: &Gateway, session: &Session) {
         let started = jobs.start("empty", &format!("&prefix={FOLDER}")).await;
         // A start with an unknown outcome may have made another job, but that one began no later.
         let newest = Sequence(started.parameters["sequence"].parse().expect("a number"));
-        known.extend(write(host, session, WRITES).await);
+        let later = write(host, session, WRITES).await;
+        if let Some((sequence, _)) = later.range(..=newest).next() {
+            host.oracle
+                .wrong(format!("{} covers {sequence:?}, which was written after its start", started.id));
+        }
+        known.extend(later);
         jobs.finish(&started).await;
         let after = list().await;
         match judge(&known, &before, newest, &after) {

@@ -7,7 +7,7 @@ use super::session::{NO_ROOM, Session, ok, put};
 use super::{Exercised, Feature};
 use crate::cluster::Node;
 use crate::http::send;
-use crate::load::body;
+use crate::load::{body, is_blob};
 use crate::request::Request;
 use esker_checker::Value as Content;
 use serde_json::Value;
@@ -130,7 +130,10 @@ impl Feature for Emptying {
         Emptying::check(session, &self.kept)?;
         let (removed, kept) = (self.removed, self.kept.len());
         let summary = format!("{} empty jobs removed {removed} versions and left {kept}", self.folders);
-        Ok(Exercised { summary, blobs: 0 })
+        Ok(Exercised {
+            summary,
+            blobs: self.kept.iter().filter(|(_, content)| is_blob(*content)).count() as u64,
+        })
     }
 }
 
@@ -157,9 +160,11 @@ impl Feature for Rotation {
             None if self.idle_steps > 0 => self.idle_steps -= 1,
             None => {
                 let key = ROTATED_KEYS[(self.jobs + 1) % ROTATED_KEYS.len()];
-                // It is refused while a node that has just joined has not announced its ring.
+                // It is refused until a node that has just joined has announced its ring, and can lose a race with that.
                 let activate = Request::new("POST", &format!("/_esker/ActivateEncryptionKey?key={key}"));
-                if session.retry(&activate)?.status == 200 {
+                let response = session.retry(&activate)?;
+                if !matches!(response.status, 400 | 409) {
+                    ok("an activation", response)?;
                     self.running = Some(call(session, "POST", "start&kind=rewrap")?);
                 }
             }
@@ -179,8 +184,10 @@ impl Feature for Rotation {
         (self.ring == KeyRing::Present && self.rewrapped == 0).then(|| "a rewrap".to_owned())
     }
 
-    /// A job that is still running is left to race the final reads.
-    fn conclude(&mut self, _session: &mut Session) -> Result<Exercised, String> {
+    fn conclude(&mut self, session: &mut Session) -> Result<Exercised, String> {
+        while self.running.is_some() {
+            self.step(session)?;
+        }
         Ok(Exercised {
             summary: format!("{} rewraps moved {} data keys", self.jobs, self.rewrapped),
             blobs: 0,
