@@ -146,5 +146,18 @@ pub(super) fn of_headers(context: Context, headers: &HeaderMap) -> Context {
 fn header_text(headers: &HeaderMap, name: &str) -> String {
     let values = headers.get_all(name).iter();
     let texts: Vec<_> = values.map(|value| String::from_utf8_lossy(value.as_bytes())).collect();
-    texts.join(",").trim().to_owned()
+    texts.join(",").trim_ascii().to_owned()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use http::HeaderValue;
+
+    #[test]
+    fn conditions_see_white_space_that_operations_do_not_ignore() {
+        let mut headers = HeaderMap::new();
+        headers.insert("x-amz-acl", HeaderValue::from_bytes(b" private\xc2\xa0\t").expect("a value"));
+        assert_eq!(header_text(&headers, "x-amz-acl"), "private\u{a0}");
+    }
 }

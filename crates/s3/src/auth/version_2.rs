@@ -11,7 +11,7 @@ use crate::error::{ErrorCode, S3Error};
 use crate::request::headers::latin1;
 use crate::request::hoisted::{effective_headers, is_hoistable};
 use crate::request::query::Query;
-use crate::request::target::{Hosting, RequestHead};
+use crate::request::target::{Hosting, RequestHead, Resource};
 use crate::request::view::AT;
 use crate::request::{is_control, subresource};
 use crate::times::format_iso8601;
@@ -20,7 +20,7 @@ use base64::prelude::BASE64_STANDARD;
 use esker_types::Timestamp;
 use hmac::{Hmac, KeyInit as _, Mac as _};
 use http::header::AUTHORIZATION;
-use http::{HeaderMap, HeaderValue};
+use http::{HeaderMap, HeaderValue, Method};
 use sha1::Sha1;
 use subtle::ConstantTimeEq as _;
 
@@ -215,6 +215,14 @@ fn require_signed(
     if is_hosted {
         hosting.resolve(head)?;
     }
+    // botocore does not sign newer sub-resources, so this may be a URL for DeleteBucketEncryption without its `?encryption`.
+    if head.method == Method::DELETE
+        && query.has("AWSAccessKeyId")
+        && !subresource::KNOWN.iter().any(|name| query.has(name))
+        && matches!(hosting.resolve(head), Ok(Resource::Bucket(_)))
+    {
+        return refuse("a presigned URL that deletes a bucket");
+    }
     // These operations take their arguments in parameters that no client of this version signs.
     let has_arguments = is_control(head)
         || !is_hosted && head.path.starts_with("/_esker/")
@@ -255,7 +263,8 @@ fn sign(secret_key: &str, text: &str) -> String {
 fn values(headers: &HeaderMap, name: &str) -> String {
     let text = |value: &HeaderValue| {
         let text = std::str::from_utf8(value.as_bytes()).map_or_else(|_| latin1(value), str::to_owned);
-        text.trim().to_owned()
+        // Operations don't ignore other white space, so adding it must change the signature.
+        text.trim_ascii().to_owned()
     };
     headers.get_all(name).iter().map(text).collect::<Vec<_>>().join(",")
 }

@@ -266,4 +266,30 @@ fn a_right_signature_does_not_admit_what_it_leaves_open() {
     ] {
         assert!(by_url(target, &[], resource).verify().is_ok(), "{target}");
     }
+
+    let acl = "x-amz-acl:private\n/bucket/k";
+    assert!(by_url("/bucket/k?x-amz-acl=private%20", &[], acl).verify().is_ok());
+    let hoisted = by_url("/bucket/k?x-amz-acl=private%C2%A0", &[], acl);
+    assert_eq!(hoisted.code(), ErrorCode::SignatureDoesNotMatch);
+    for value in [&b"private\xc2\xa0"[..], b"private\xa0", b"\xe2\x80\x83private"] {
+        let mut padded = by_url("/bucket/k", &[], acl);
+        padded.headers.insert("x-amz-acl", HeaderValue::from_bytes(value).expect("a value"));
+        assert_eq!(padded.code(), ErrorCode::SignatureDoesNotMatch, "{value:?}");
+    }
+}
+
+// s3-rules 38
+#[test]
+fn a_url_does_not_delete_a_bucket() {
+    let parse = |request: Sent| Sent { method: Method::DELETE, ..request }.parse(NOW);
+    let host = [("host", "bucket.s3.amazonaws.com")];
+    for (target, headers) in [("/bucket", &[][..]), ("/bucket/", &[]), ("/bucket?other", &[]), ("/", &host)] {
+        let error = parse(by_url(target, headers, "/bucket/")).expect_err(target);
+        assert_eq!(error.code, ErrorCode::InvalidRequest, "{target}");
+        assert!(error.message.contains("Use Signature Version 4"), "{error:?}");
+    }
+    for (target, headers) in [("/bucket/k", &[][..]), ("/bucket?cors", &[]), ("/k", &host)] {
+        assert!(parse(by_url(target, headers, target)).is_ok(), "{target}");
+    }
+    assert!(parse(by_header("/bucket", &[("date", DATE)], "")).is_ok());
 }

@@ -77,9 +77,9 @@ impl AclHeaders {
 fn grantees(header: &'static str, text: &str) -> Result<Vec<AclGrantee>, S3Error> {
     let grantee = |entry: &str| {
         let (kind, name) = entry.split_once('=')?;
-        let name = name.trim();
+        let name = name.trim_ascii();
         let name = name.strip_prefix('"').and_then(|name| name.strip_suffix('"')).unwrap_or(name).to_owned();
-        match kind.trim().to_ascii_lowercase().as_str() {
+        match kind.trim_ascii().to_ascii_lowercase().as_str() {
             _ if name.is_empty() => None,
             "id" => Some(AclGrantee::Id(name)),
             "emailaddress" => Some(AclGrantee::Email(name)),
@@ -87,7 +87,7 @@ fn grantees(header: &'static str, text: &str) -> Result<Vec<AclGrantee>, S3Error
             _ => None,
         }
     };
-    let entries = text.split(',').filter(|entry| !entry.trim().is_empty());
+    let entries = text.split(',').filter(|entry| !entry.trim_ascii().is_empty());
     let read: Option<Vec<AclGrantee>> = entries.map(grantee).collect();
     read.ok_or_else(|| {
         S3Error::invalid_argument(header, text, "Grantees are given as id=, uri= or emailAddress=")

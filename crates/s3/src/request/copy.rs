@@ -70,7 +70,7 @@ pub(super) fn source(headers: &HeaderMap) -> Result<CopySource, S3Error> {
         let latin1 = header_text(headers, "x-amz-copy-source").unwrap_or_default();
         S3Error::invalid_argument("x-amz-copy-source", latin1, "The copy source is not UTF-8")
     })?;
-    CopySource::parse(text.trim())
+    CopySource::parse(text.trim_ascii())
 }
 
 #[derive(Clone, Copy)]

@@ -17,7 +17,9 @@ fn parse_as(
     let (path, query) = target.split_once('?').unwrap_or((target, ""));
     let headers: HeaderMap = pairs
         .iter()
-        .map(|(name, value)| (HeaderName::from_static(name), HeaderValue::try_from(*value).expect("value")))
+        .map(|(name, value)| {
+            (HeaderName::from_static(name), HeaderValue::from_bytes(value.as_bytes()).expect("value"))
+        })
         .collect();
     let method = method.parse().expect("method");
     let head = RequestHead { method: &method, path, query, host: "localhost", headers: &headers };
@@ -280,6 +282,7 @@ fn a_copy_onto_itself_is_plain_unless_it_changes_or_restores_something() {
     };
     assert_eq!(copy(&[("x-amz-copy-source", "bucket/k")]), Ok(true));
     assert_eq!(copy(&[("x-amz-copy-source", "bucket/k?versionId=null")]), Ok(false));
+    assert_eq!(copy(&[("x-amz-copy-source", "bucket/k\u{a0}")]), Ok(false), "that is another key");
     let replace = ("x-amz-metadata-directive", "REPLACE");
     assert_eq!(copy(&[("x-amz-copy-source", "bucket/k"), replace]), Ok(false));
     let class = ("x-amz-storage-class", "STANDARD");
