@@ -39,8 +39,10 @@ const SELF_COPY: &str = "This copy request is illegal because it is trying to co
     changing the object's metadata, storage class, website redirect location or encryption attributes.";
 
 pub(super) async fn run(cx: OpContext<'_>, mut input: CopyObject) -> Result<Reply, S3Error> {
-    // versioning.md, "Copy": the bucket's default counts as if the request had named it.
-    if input.is_plain_self_copy && cx.allowed.bucket()?.encryption.default.is_none() {
+    // versioning.md, "Copy": the bucket's default counts as if the request had named it, but never replaces a client's key.
+    if input.is_plain_self_copy
+        && (input.source_key.is_some() || cx.allowed.bucket()?.encryption.default.is_none())
+    {
         return Err(S3Error::message(ErrorCode::InvalidRequest, SELF_COPY));
     }
     Box::pin(cx.core.pin(&mut input.source, &mut input.source_conditions)).await?;

@@ -394,7 +394,14 @@ async fn a_bucket_says_how_objects_are_encrypted_that_say_nothing() {
     world.put("/bucket/old", bytes(10)).send().await.expect(200);
     let onto_itself = || world.request("PUT", "/bucket/old").header("x-amz-copy-source", "bucket/old").send();
     assert_eq!(onto_itself().await.error(), (400, "InvalidRequest"));
+    Customer.write(world.put("/bucket/own", bytes(10))).send().await.expect(200);
+    let without_new_key = || {
+        Customer.source(world.request("PUT", "/bucket/own")).header("x-amz-copy-source", "bucket/own").send()
+    };
+    assert_eq!(without_new_key().await.error(), (400, "InvalidRequest"));
     world.configure("bucket", &named("second")).await.expect(200);
+    assert_eq!(without_new_key().await.error(), (400, "InvalidRequest"));
+    world.reads_as(Customer, "/bucket/own", &bytes(10)).await;
     Named.is_told(&onto_itself().await.expect(200));
     world.reads_as(Named, "/bucket/old", &bytes(10)).await;
     for (asked, is) in [(Unsaid, Named), (Managed, Managed), (Customer, Customer)] {

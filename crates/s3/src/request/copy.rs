@@ -37,11 +37,7 @@ pub(super) fn copy_object(
         header_text(parts.headers, "x-amz-storage-class").is_some_and(|class| !class.is_empty());
     // versioning.md, "Copy": naming a version is how it is restored.
     let encryption = Encryption::parse(parts.headers)?;
-    let source_key = source_key(parts.headers)?;
-    let is_change = metadata != MetadataDirective::Copy
-        || names_class
-        || encryption != Encryption::Unsaid
-        || source_key.is_some();
+    let is_change = metadata != MetadataDirective::Copy || names_class || encryption != Encryption::Unsaid;
     let is_plain_self_copy = to_itself && source.version.is_none() && !is_change;
     Ok(CopyObject {
         bucket,
@@ -55,7 +51,7 @@ pub(super) fn copy_object(
         acl: AclHeaders::parse(parts.headers)?,
         checksum_algorithm: algorithm(parts.headers, "x-amz-checksum-algorithm")?,
         encryption,
-        source_key,
+        source_key: source_key(parts.headers)?,
         is_plain_self_copy,
     })
 }
