@@ -3,6 +3,7 @@
 use super::{OpBody, OpContext};
 use crate::reply::{Reply, xml};
 use bytes::Bytes;
+use esker_access::Principal;
 use esker_index::command::{BatchChange, CreateBatchJob};
 use esker_index::outcome::Refusal;
 use esker_index::query::{GetBatchJob, ListBatchJobs};
@@ -90,6 +91,10 @@ async fn create(cx: OpContext<'_>, account: u64, document: &[u8]) -> Result<Repl
 
 /// Refuses a job that would be one too many. A retried request for an existing job passes.
 async fn check_limit(cx: OpContext<'_>, id: BatchId) -> Result<(), S3Error> {
+    // Otherwise one user could keep the account's owner from starting a restore.
+    if matches!(cx.allowed.principal(), Principal::Root(_)) {
+        return Ok(());
+    }
     let statuses = BatchStatus::ALL.iter().map(|(status, _)| *status).filter(|status| !status.is_final());
     let unfinished = ListBatchJobs {
         from: BatchId { number: 0, ..id },

@@ -49,7 +49,9 @@ async fn an_account_has_a_limited_number_of_unfinished_batch_jobs() {
         };
         world.objects.metadata.propose(GroupId::DIRECTORY, job.into(), None).await.unwrap();
     }
-    let create = |token: &str| {
+    let anna = user(&world, "anna").await;
+    put_policy(&world, "anna", "Allow", "s3:*").await;
+    let create_as = |keys: &Keys, token: &str| {
         let document = format!(
             "<CreateJobRequest><ClientRequestToken>{token}</ClientRequestToken><Priority>1</Priority>\
              <RoleArn>arn:aws:iam::1:role/r</RoleArn><Operation><S3DeleteObjectTagging/></Operation>\
@@ -61,8 +63,10 @@ async fn an_account_has_a_limited_number_of_unfinished_batch_jobs() {
             .request("POST", "/v20180820/jobs")
             .header("x-amz-account-id", account.clone())
             .body(document)
+            .signed_by(keys)
             .send()
     };
+    let create = |token: &str| create_as(&anna, token);
     create("last").await.expect(200);
     let refused = create("more").await;
     assert_eq!(refused.error(), (400, "BadRequestException"));
@@ -70,6 +74,8 @@ async fn an_account_has_a_limited_number_of_unfinished_batch_jobs() {
     create("last").await.expect(200);
     world.objects.change_batch_job(id(1), BatchChange::Cancel(String::new())).await.unwrap();
     create("more").await.expect(200);
+    assert_eq!(create("beyond").await.error(), (400, "BadRequestException"));
+    create_as(&Keys::root(), "beyond").await.expect(200);
 }
 
 /// A job, once it has stopped running.
