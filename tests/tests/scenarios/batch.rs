@@ -164,9 +164,17 @@ fn the_command_tags_and_locks_what_a_local_file_lists() {
     // jobs-events 21: a report, cut down to three columns.
     let stored = |rows: String| {
         send(&*server, Request::new("PUT", &format!("/{name}/retry.csv")).body(rows)).expect_status(200);
-        esker_aws(&*server, &["batch", "tag", &format!("s3://{name}/retry.csv"), "k=w"])
+        let (manifest, report) = (format!("s3://{name}/retry.csv"), format!("s3://{name}/jobs/"));
+        esker_aws(&*server, &["batch", "tag", &manifest, "k=w", "--report", &report])
     };
-    assert!(stored(format!("{name},a,\n{name},a,null")).failure().contains("0 of 2 succeeded"));
+    let failed = stored(format!("{name},a,\n{name},a,null")).failure();
+    assert!(
+        failed.contains("0 of 2 succeeded") && failed.contains(&format!(" {name},a,missing\n")),
+        "{failed}"
+    );
+    assert!(stored(format!("{name},a,missing")).failure().contains("0 of 1 succeeded"));
+    let failed = stored(format!("{name},b,\n")).failure();
+    assert!(failed.contains(&format!(" {name},b\n")), "a retry can be retried: {failed}");
     stored(format!("{name},a,\n")).success();
     assert_eq!(shown("tagging", "Value"), ["w"]);
     assert!(run("Bucket,Key", "hold", &[]).failure().contains("Line 1 of the manifest"));

@@ -29,8 +29,8 @@ impl Manifest {
         Manifest { parser, rows: VecDeque::new(), offset: Some(0), taken: 0, ignores_versions: false }
     }
 
-    /// A manifest whose rows become requests. A third column that is empty in every row, as in the report of a job without
-    /// version ids, counts as absent, unless the job's `Fields` name it (jobs-events 21).
+    /// A manifest as tasks and their report see it. A third column that is empty in every row, as in the report of a job
+    /// without version ids, counts as absent, unless the job's `Fields` name it (jobs-events 21).
     pub(super) async fn for_tasks(client: &JobClient<'_>) -> Result<Manifest, Stop> {
         let (mut scan, mut ignores_versions) =
             (Manifest::new(client), client.spec.manifest.columns.is_none());

@@ -40,7 +40,7 @@ pub(super) async fn write(client: &JobClient<'_>, job: &BatchJob) -> Result<(), 
     let Some(spec) = &client.spec.report else { return Ok(()) };
     let results = |status| Results { client, spec, status, text: String::new(), files: Vec::new() };
     let (mut succeeded, mut failed) = (results(TaskStatus::Succeeded), results(TaskStatus::Failed));
-    let mut manifest = Manifest::new(client);
+    let mut manifest = Manifest::for_tasks(client).await?;
     while let Some(rows) = manifest.next(client, ROWS_PER_PAGE).await? {
         let query = ListBatchFailures { id: job.id, from: rows[0].0, limit: rows.len() };
         // None once the job has ended, so that a gateway that lost its lease unawares can't report failed tasks as succeeded.

@@ -73,6 +73,15 @@ impl LocalManifest {
         if manifest.text.is_empty() {
             return Err(at_line(first_number, "is a header, and no objects follow it"));
         }
+        if has_header && layout.columns[2] < layout.count && !has_versions {
+            let problem = "names a column of version ids, but it is empty in every row. Fill it in, or remove the column \
+                to act on current versions";
+            return Err(at_line(first_number, problem));
+        }
+        if layout.is_padded {
+            let warning = "Spaces after the manifest's separators were dropped. If a key begins with a space, write it as %20.";
+            manifest.warnings.push(warning.to_owned());
+        }
         Ok(manifest)
     }
 }

@@ -96,7 +96,12 @@ pub fn report_line(row: &Row, status: TaskStatus, http_status: u16, code: &str, 
         let text = text.replace(['\r', '\n'], " ");
         if text.contains([',', '"']) { format!("\"{}\"", text.replace('"', "\"\"")) } else { text }
     };
-    let no_version = if row.version.is_none() { "," } else { "" };
+    let no_version = match row.version.as_deref() {
+        None => ",",
+        // No valid id. Left empty, a retry of only such rows would act on current versions (jobs-events 21).
+        Some("") => "missing",
+        Some(_) => "",
+    };
     format!("{row}{no_version},{},{http_status},{code},{}\n", status.name(), field(message))
 }
 

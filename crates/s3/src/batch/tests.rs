@@ -46,7 +46,7 @@ fn a_local_manifest_is_read_however_it_was_saved() {
         "Bucket,Key\r\nphotos,\"a,b\"\r\n,\r\n\u{feff}Bucket,Key\r\nphotos,c d\r\n\"\",\"\"\r\n",
         "sep=;\nphotos;a,b;;\nphotos;c d;;",
         "\nkey\tbucket\na,b\tphotos\nc d\tphotos",
-        "bucket, key, version_id\nphotos, \"a,b\",\nphotos,  c d, ",
+        "Bucket,,Key,\nphotos,,a%2Cb,\nphotos,,c d,",
     ];
     for text in plain {
         let expected =
@@ -70,10 +70,26 @@ fn a_space_that_only_some_keys_have_is_kept_with_a_warning() {
 }
 
 #[test]
+fn spaces_that_every_row_has_are_dropped_with_a_warning() {
+    for (text, expected) in [
+        ("photos, a", "photos,a\n"),
+        (
+            "bucket, key, version_id\nphotos, \"a,b\", null\nphotos,  c d, ",
+            "photos,a%2Cb,null\nphotos,c%20d,\n",
+        ),
+    ] {
+        let manifest = LocalManifest::parse(text).expect(text);
+        assert_eq!(manifest.text, expected);
+        assert!(matches!(&manifest.warnings[..], [warning] if warning.contains("%20")), "{manifest:?}");
+    }
+}
+
+#[test]
 fn a_wrong_line_of_a_local_manifest_is_named() {
     for (text, why) in [
         ("\nBucket,Key", "is a header, and no objects follow it"),
         ("\nBucket,Key,Old version\nphotos,a,null", "has the column \"Old version\""),
+        ("\nBucket,Key,VersionId\nphotos,a,\nphotos,b, ", "names a column of version ids, but it is empty"),
         ("photos,a,null\nphotos,b", "should have 3 fields, but has 2"),
         ("photos,a,,\nphotos,b,null,failed", "has \"failed\" besides"),
         ("\nMy list", "should have 2 fields, but has 1"),
@@ -92,11 +108,19 @@ fn a_report_has_no_formulas() {
     assert_eq!(line(row("@a", None)), "photos,%40a,,failed,400,E,m\n");
 }
 
+// jobs-events 26
+#[test]
+fn an_empty_version_id_is_reported_as_an_invalid_one() {
+    let line = report_line(&row("a", Some("")), TaskStatus::Failed, 400, "E", "m");
+    assert_eq!(line, "photos,a,missing,failed,400,E,m\n");
+    assert!(esker_types::VersionId::parse("missing").is_err());
+}
+
 proptest! {
     // jobs-events 26
     #[test]
     fn a_report_reads_as_a_manifest_wherever_it_is_cut(
-        tasks in prop::collection::vec(("(?s).{1,8}", "[a1]{0,4}", "[a,\"\r\n]{0,6}"), 0..6),
+        tasks in prop::collection::vec(("(?s).{1,8}", "[a1]{1,4}", "[a,\"\r\n]{0,6}"), 0..6),
         piece in 1..60usize,
     ) {
         let fields = format!("<F><m>Bucket</m><m>Key</m><m>VersionId</m>{}</F>", "<m>Ignore</m>".repeat(4));
