@@ -14,6 +14,15 @@ use std::ops::Deref;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
+/// The keys that tell a federated user from its issuer.
+const PERSONAL_KEYS: [KeyName; 5] = [
+    KeyName::PrincipalArn,
+    KeyName::PrincipalTag,
+    KeyName::PrincipalType,
+    KeyName::UserId,
+    KeyName::UserName,
+];
+
 /// The values of condition keys.
 #[derive(Clone, Debug, Default)]
 pub struct Context {
@@ -23,6 +32,8 @@ pub struct Context {
     claims: Vec<(Key, String)>,
     /// Claims that the provider does not vouch for.
     unverified: Vec<(Key, String)>,
+    /// The values of [`PERSONAL_KEYS`] for the issuer of a federated user.
+    issuer: Vec<(Key, String)>,
 }
 
 /// What the server knows of every request, whatever it asks for.
@@ -169,14 +180,21 @@ impl Context {
     }
 
     fn of_keys<'k>(of: &Circumstances<'_>, keys: impl Iterator<Item = &'k KeyName>) -> Context {
-        keys.fold(Context::default(), |context, &key| match (key, of.principal) {
+        let mut context = keys.fold(Context::default(), |context, &key| match (key, of.principal) {
             _ if context.entries.iter().any(|(known, _)| known.name() == key) => context,
             (KeyName::Foreign, Principal::Session(session)) if context.claims.is_empty() => {
                 context.with_session(session)
             }
             (KeyName::PrincipalTag, principal) => context.with_tags(key, principal.tags()),
             _ => context.with_some(key, of.value(key)),
-        })
+        });
+        if let Principal::Federated(user) = of.principal {
+            let root = || Principal::Root(user.account.clone());
+            let principal = &user.issuer.clone().map_or_else(root, Principal::User);
+            context.issuer =
+                Context::of_keys(&Circumstances { principal, ..*of }, PERSONAL_KEYS.iter()).entries;
+        }
+        context
     }
 
     fn with_session(mut self, session: &Session) -> Context {
@@ -225,16 +243,24 @@ impl Context {
         self.entries.extend(other.entries);
         self.claims.extend(other.claims);
         self.unverified.extend(other.unverified);
+        self.issuer.extend(other.issuer);
         self
     }
 
-    fn values<'a>(&'a self, key: &'a Key, sees_unverified: bool) -> impl Iterator<Item = &'a str> {
+    fn values<'a>(
+        &'a self,
+        key: &'a Key,
+        sees_unverified: bool,
+        is_issuer: bool,
+    ) -> impl Iterator<Item = &'a str> {
         let count = if key.is_list() { usize::MAX } else { 1 };
         let of = |list: &'a [(Key, String)]| {
             list.iter().filter(move |(own, _)| own.is(key)).map(|(_, value)| value.as_str())
         };
         let unverified = of(&self.unverified).filter(move |_| sees_unverified);
-        of(&self.entries).take(count).chain(of(&self.claims)).chain(unverified)
+        let entries =
+            if is_issuer && PERSONAL_KEYS.contains(&key.name()) { &self.issuer } else { &self.entries };
+        of(entries).take(count).chain(of(&self.claims)).chain(unverified)
     }
 }
 
@@ -252,12 +278,14 @@ pub(crate) struct Keys<'a> {
     pub(crate) removes_version: Option<bool>,
     /// Whether unverified claims have values.
     pub(crate) sees_unverified: bool,
+    /// Whether a federated user has the names and tags of its issuer.
+    pub(crate) is_issuer: bool,
 }
 
 impl Keys<'static> {
     /// A request of which nothing is known.
     pub(crate) const NONE: Keys<'static> =
-        Keys { context: None, removes_version: None, sees_unverified: false };
+        Keys { context: None, removes_version: None, sees_unverified: false, is_issuer: false };
 }
 
 impl Keys<'_> {
@@ -266,9 +294,11 @@ impl Keys<'_> {
         let removal = self.removes_version.filter(|_| is_removal);
         let context = self.context.filter(|_| !is_removal).map(|context| &**context);
         let removal = removal.map(|removes| if removes { "true" } else { "false" });
-        removal
-            .into_iter()
-            .chain(context.into_iter().flat_map(move |context| context.values(key, self.sees_unverified)))
+        removal.into_iter().chain(
+            context
+                .into_iter()
+                .flat_map(move |context| context.values(key, self.sees_unverified, self.is_issuer)),
+        )
     }
 
     /// Whether a key is a list by its name, or is a claim with several values in this request.

@@ -71,7 +71,7 @@ pub struct FederatedUser {
     /// The account of the issuer.
     pub account: Arc<Account>,
     /// The user who asked for the keys; `None` for root.
-    pub issuer: Option<(EntityArn, UniqueId)>,
+    pub issuer: Option<User>,
     /// The name that the issuer chose.
     pub name: String,
     /// The issuer's tags, and those of the session instead of them where the keys are the same.
@@ -166,7 +166,9 @@ impl Principal {
     /// federated user, whose name any issuer could choose.
     pub fn author_id(&self) -> String {
         match self {
-            Principal::Federated(FederatedUser { issuer: Some((_, id)), name, .. }) => format!("{id}:{name}"),
+            Principal::Federated(FederatedUser { issuer: Some(user), name, .. }) => {
+                format!("{}:{name}", user.id)
+            }
             _ => self.user_id(),
         }
     }

@@ -14,31 +14,39 @@ use std::cell::OnceCell;
 /// One decision under way.
 pub(super) struct Evaluation<'r, 'a> {
     pub(super) request: &'r Request<'a>,
-    policies: &'r Policies<'a>,
+    policies: Policies<'a>,
     keys: Keys<'a>,
     /// Account and name in the resource's ARN, which only a statement that covers the action needs.
     arn: OnceCell<(String, String)>,
 }
 
 impl<'r, 'a> Evaluation<'r, 'a> {
-    pub(super) fn new(request: &'r Request<'a>, policies: &'r Policies<'a>) -> Evaluation<'r, 'a> {
+    pub(super) fn new(request: &'r Request<'a>, policies: &Policies<'a>) -> Evaluation<'r, 'a> {
         let keys = Keys {
             context: Some(request.context),
             removes_version: request.removes_version,
             sees_unverified: false,
+            is_issuer: false,
         };
-        Evaluation { request, policies, keys, arn: OnceCell::new() }
+        Evaluation { request, policies: *policies, keys, arn: OnceCell::new() }
     }
 
     /// Allows only what `decide` allows both without and with the session's unverified claims, so that they never grant, but
-    /// still deny and exclude.
+    /// still deny and exclude. Likewise a federated user is allowed only what its issuer is, whom conditions know by other names
+    /// and tags.
     pub(super) fn both_ways(mut self, decide: impl Fn(&Self) -> Decision<'a>) -> Decision<'a> {
         let decision = decide(&self);
-        let Principal::Session(session) = self.request.principal else { return decision };
-        if !decision.is_allowed() || session.unverified_claims().next().is_none() {
-            return decision;
+        match self.request.principal {
+            _ if !decision.is_allowed() => return decision,
+            Principal::Session(session) if session.unverified_claims().next().is_some() => {
+                self.keys.sees_unverified = true;
+            }
+            Principal::Federated(_) => {
+                self.keys.is_issuer = true;
+                self.policies.session = &[];
+            }
+            _ => return decision,
         }
-        self.keys.sees_unverified = true;
         decide(&self)
     }
 
@@ -68,7 +76,7 @@ impl<'r, 'a> Evaluation<'r, 'a> {
 
     /// The first statement that denies the request.
     pub(super) fn denial(&self) -> Option<Reason<'a>> {
-        let Policies { identity, boundary, session, service_key, bucket } = *self.policies;
+        let Policies { identity, boundary, session, service_key, bucket } = self.policies;
         let of = |list: &'a [Attached], source| self.first_of(list, source, Effect::Deny);
         let of_one =
             |one: Option<&'a Attached>, source| of(one.map(std::slice::from_ref).unwrap_or_default(), source);
@@ -95,7 +103,12 @@ impl<'r, 'a> Evaluation<'r, 'a> {
             Principal::Anonymous => grants().to_itself.ok_or(Source::Bucket),
             Principal::Root(_) if is_own => Ok(Reason::Owner),
             Principal::Root(_) => grants().any().ok_or(Source::Bucket),
-            Principal::User(_) | Principal::Session(_) | Principal::Federated(_) if is_own => {
+            // No policy names it in person, and a grant to `*` must not lift the limits that its issuer set.
+            Principal::Federated(_) if is_own => {
+                let grants = grants();
+                self.within_limits(grants.to_itself.or(grants.to_role).or_else(|| self.by_identity()))
+            }
+            Principal::User(_) | Principal::Session(_) if is_own => {
                 let grants = grants();
                 match grants.to_itself {
                     // Neither boundary nor session policy limits what is granted in person.

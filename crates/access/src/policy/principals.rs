@@ -222,9 +222,11 @@ impl PrincipalName {
             (PrincipalName::Entity(name), Principal::Session(session)) => {
                 name.is(&session.role, &session.role_id).then_some(Relation::Role)
             }
-            (PrincipalName::Entity(name), Principal::Federated(user)) => {
-                user.issuer.as_ref().is_some_and(|(arn, id)| name.is(arn, id)).then_some(Relation::Role)
-            }
+            (PrincipalName::Entity(name), Principal::Federated(user)) => user
+                .issuer
+                .as_ref()
+                .is_some_and(|issuer| name.is(&issuer.arn, &issuer.id))
+                .then_some(Relation::Role),
             (PrincipalName::Session { account, role, session }, Principal::Session(own)) => {
                 let is_own = *account == own.account.id && *role == own.role.name && *session == own.name;
                 is_own.then_some(Relation::Itself)

@@ -50,22 +50,16 @@ impl Caller {
 
     /// Somebody whom this user or root has federated, and who has the same policies.
     pub(crate) fn federate(self, federation: &Federation) -> Option<Caller> {
-        let (account, issuer, inherited, identity) = match self.principal {
-            Principal::User(User { account, arn, id, tags }) => {
-                (account, Some((arn, id)), tags, self.identity)
-            }
+        let (account, issuer, identity) = match self.principal {
+            Principal::User(user) => (user.account.clone(), Some(user), self.identity),
             Principal::Root(account) => {
                 let all = canned::named("AdministratorAccess")?;
-                (
-                    account,
-                    None,
-                    Vec::new(),
-                    vec![Attached { name: all.arn().into(), policy: all.policy.clone() }],
-                )
+                (account, None, vec![Attached { name: all.arn().into(), policy: all.policy.clone() }])
             }
             Principal::Session(_) | Principal::Federated(_) | Principal::Anonymous => return None,
         };
-        let (name, tags) = (federation.name.clone(), session_tags(&federation.tags, &inherited));
+        let inherited = issuer.as_ref().map(|user| user.tags.as_slice()).unwrap_or_default();
+        let (name, tags) = (federation.name.clone(), session_tags(&federation.tags, inherited));
         let principal = Principal::Federated(FederatedUser { account, issuer, name, tags });
         Some(Caller { identity, boundary: self.boundary, ..Caller::new(principal) })
     }

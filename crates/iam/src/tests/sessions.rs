@@ -3,7 +3,9 @@
 use super::samples::trust;
 use super::world::{ACCOUNT, ALL, World, element};
 use crate::{ApiError, Caller, ErrorCode, IdentityKey, Session, SessionError, Signer, session};
-use esker_access::{Action, BucketAccess, Context, Policy, PolicyKind, Request, Resource, decide};
+use esker_access::{
+    Action, BucketAccess, Context, EntityKind, Policy, PolicyKind, Request, Resource, decide,
+};
 use esker_types::FormatLevel;
 use std::sync::Arc;
 
@@ -175,17 +177,23 @@ fn reads_and_writes(caller: &Caller, effect: Option<&str>) -> [bool; 2] {
             trust("user/anna").replace("Allow", effect).replace(r#""sts:*""#, r#""s3:*","Resource":"*""#);
         Policy::parse(&text, PolicyKind::Bucket("b")).expect("a policy")
     });
-    let bucket = BucketAccess { policy: policy.as_ref(), ..BucketAccess::default() };
+    reads_and_writes_under(caller, policy.as_ref())
+}
+
+fn reads_and_writes_under(caller: &Caller, policy: Option<&Policy>) -> [bool; 2] {
+    let bucket = BucketAccess { policy, ..BucketAccess::default() };
+    let policies = caller.policies(Some(&bucket));
+    let context = Context::for_policies(&World::new().circumstances(caller), &policies);
     [Action::GetObject, Action::PutObject].map(|action| {
         let request = Request {
             principal: &caller.principal,
             action,
             resource: Resource::Object { bucket: "b", key: "k" },
             owner: &caller.principal.account().expect("signed").canonical,
-            context: &&Context::default(),
+            context: &&context,
             removes_version: None,
         };
-        decide(&request, &caller.policies(Some(&bucket))).is_allowed()
+        decide(&request, &policies).is_allowed()
     })
 }
 
@@ -230,4 +238,71 @@ fn a_federated_user_may_do_only_what_both_its_issuer_and_its_policy_allow() {
 
     world.level = FormatLevel::Four;
     assert_eq!(world.refused("GetFederationToken Name=guest"), ErrorCode::NotImplemented);
+}
+
+/// A bucket policy about everybody who meets a condition.
+fn for_everybody(effect: &str, operator: &str, key: &str, value: &str) -> Policy {
+    let statement = serde_json::json!({
+        "Effect": effect, "Principal": "*", "Action": "s3:*", "Resource": "*",
+        "Condition": { operator: { key: value } },
+    });
+    let text = serde_json::json!({ "Statement": statement }).to_string();
+    Policy::parse(&text, PolicyKind::Bucket("b")).expect("a policy")
+}
+
+fn federate(world: &mut World, issuer: &Caller, parameters: &str) -> Arc<Caller> {
+    let reply = world.call(issuer, &format!("GetFederationToken Name=guest {parameters}")).expect("allowed");
+    caller(world, &reply)
+}
+
+// access 11, 64
+#[test]
+fn a_grant_to_everybody_does_not_lift_the_limits_of_a_federated_user() {
+    let mut world = World::new();
+    let anna = world.user("anna", Some(&ALL.replace(r#""Action":"*""#, r#""Action":"sts:*""#)));
+    let grant = for_everybody("Allow", "StringEquals", "aws:PrincipalAccount", ACCOUNT);
+    let (read, all) = ("arn:aws:iam::aws:policy/read-only", &*format!("Policy={ALL}"));
+    for (policy, expected) in [
+        (all, [true, true]),
+        (&*format!("PolicyArns.member.1.arn={read}"), [true, false]),
+        ("", [false, false]),
+    ] {
+        let guest = federate(&mut world, &anna, policy);
+        assert_eq!(reads_and_writes_under(&guest, Some(&grant)), expected, "{policy}");
+    }
+    let reply = world.call(&anna, &format!("GetFederationToken Name=guest {all}")).expect("allowed");
+    world.by_root(&format!("PutUserPermissionsBoundary UserName=anna PermissionsBoundary={read}"));
+    assert_eq!(reads_and_writes_under(&caller(&world, &reply), Some(&grant)), [true, false]);
+}
+
+// access 64
+#[test]
+fn a_federated_user_meets_conditions_as_its_issuer_too() {
+    let mut world = World::new();
+    let (anna, root) = (world.user("anna", Some(ALL)), world.root());
+    let ben = world.user("ben", Some(&ALL.replace(r#""Action":"*""#, r#""Action":"sts:*""#)));
+    world.by_root("TagUser UserName=anna Tags.member.1.Key=team Tags.member.1.Value=red");
+    let parameters = format!("Policy={ALL} Tags.member.1.Key=team Tags.member.1.Value=blue");
+    let [of_anna, of_ben, of_root] =
+        [&*anna, &*ben, &root].map(|issuer| federate(&mut world, issuer, &parameters));
+    for (key, value, expected) in [
+        ("aws:PrincipalArn", "*:user/anna", [false, true]),
+        ("aws:userid", &*world.id_of(EntityKind::User, "anna"), [false, true]),
+        ("aws:username", "anna", [false, true]),
+        ("aws:PrincipalTag/team", "red", [false, true]),
+        ("aws:PrincipalType", "User", [false, true]),
+        ("aws:PrincipalArn", "*:root", [true, false]),
+        ("aws:PrincipalArn", "*:federated-user/guest", [false, false]),
+    ] {
+        let denial = for_everybody("Deny", "StringLike", key, value);
+        let reads = [&of_anna, &of_root].map(|guest| reads_and_writes_under(guest, Some(&denial))[0]);
+        assert_eq!(reads, expected, "{key} {value}");
+    }
+    let to_others = for_everybody("Allow", "StringNotEquals", "aws:username", "ben");
+    assert_eq!(reads_and_writes_under(&of_ben, Some(&to_others)), [false; 2]);
+
+    // The session's policy is about the federated user alone.
+    let only_guests = ALL.replace("}}", r#","Condition":{"StringLike":{"aws:userid":"*:guest"}}}}"#);
+    let guest = federate(&mut world, &anna, &format!("Policy={only_guests}"));
+    assert_eq!(reads_and_writes_under(&guest, None), [true; 2]);
 }

@@ -45,17 +45,8 @@ impl World {
         Caller::root(self.directory.first_account().clone())
     }
 
-    /// Makes a call such as `CreateUser UserName=anna`, and commits what it changes.
-    pub(super) fn call(&mut self, caller: &Caller, text: &str) -> Result<String, ApiError> {
-        self.calls += 1;
-        let mut entropy = [0; 64];
-        for (at, byte) in entropy.iter_mut().enumerate() {
-            // Every byte differs between two calls in a row, and each of the first five between any two.
-            let shift = 5 * u32::try_from(at % 5).expect("small");
-            *byte = u8::try_from(self.calls >> shift & 31).expect("5 bits")
-                ^ u8::try_from(at % 32).expect("small");
-        }
-        let request = Circumstances {
+    pub(super) fn circumstances<'a>(&self, caller: &'a Caller) -> Circumstances<'a> {
+        Circumstances {
             principal: &caller.principal,
             resource_account: self.directory.first_account().id,
             region: "us-east-1",
@@ -67,7 +58,20 @@ impl World {
             temporary_key: caller.temporary,
             user_agent: None,
             referer: None,
-        };
+        }
+    }
+
+    /// Makes a call such as `CreateUser UserName=anna`, and commits what it changes.
+    pub(super) fn call(&mut self, caller: &Caller, text: &str) -> Result<String, ApiError> {
+        self.calls += 1;
+        let mut entropy = [0; 64];
+        for (at, byte) in entropy.iter_mut().enumerate() {
+            // Every byte differs between two calls in a row, and each of the first five between any two.
+            let shift = 5 * u32::try_from(at % 5).expect("small");
+            *byte = u8::try_from(self.calls >> shift & 31).expect("5 bits")
+                ^ u8::try_from(at % 32).expect("small");
+        }
+        let request = self.circumstances(caller);
         let context = CallContext {
             directory: &self.directory,
             level: self.level,
