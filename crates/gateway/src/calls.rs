@@ -34,6 +34,8 @@ const UNSIGNED_FORM_BYTES_MAX: usize = 64 << 10;
 const UNSIGNED_FORM_TIMEOUT: Duration = Duration::from_secs(10);
 /// Most forms that are read at a time, since their signature is checked only when they are there.
 const FORMS_MAX: usize = 64;
+/// Most changes that wait for their turn, each with its form. They are counted apart, so that other calls still have room.
+const CHANGES_MAX: usize = 64;
 /// How much of a refusal the audit log gets. It may repeat a parameter of any length.
 const REASON_CHARS_MAX: usize = 1_024;
 
@@ -64,12 +66,17 @@ pub(crate) struct Doors<'a> {
 /// Answers calls.
 pub(crate) struct Calls {
     room: Semaphore,
+    changes: Semaphore,
     providers: Providers,
 }
 
 impl Calls {
     pub(crate) fn new() -> Calls {
-        Calls { room: Semaphore::new(FORMS_MAX), providers: Providers::new() }
+        Calls {
+            room: Semaphore::new(FORMS_MAX),
+            changes: Semaphore::new(CHANGES_MAX),
+            providers: Providers::new(),
+        }
     }
 
     /// Answers a call. `name` becomes its name once it is known.
@@ -124,8 +131,8 @@ impl Calls {
             understood(&call, name);
             return self.assume_role_with_token(arrival, call, id).await;
         }
-        let busy = || ApiError::new(ErrorCode::ServiceUnavailable, "Too many calls at a time.");
-        let room = self.room.try_acquire().map_err(|_| busy())?;
+        let busy = |message: &str| ApiError::new(ErrorCode::ServiceUnavailable, message);
+        let room = self.room.try_acquire().map_err(|_| busy("Too many calls at a time."))?;
         let known = core.identities.latest().version();
         if let Err(error) = authenticator.check_caller(&head, arrival.at) {
             if error.code != S3ErrorCode::InvalidAccessKeyId
@@ -169,6 +176,11 @@ impl Calls {
         if answer.changes.is_empty() {
             return Ok(answer.document);
         }
+        drop(room);
+        let _waiting = self
+            .changes
+            .try_acquire()
+            .map_err(|_| busy("Too many changes are waiting. Please try again."))?;
         let updated = core.identities.update(|directory| {
             // The caller may have lost a permission. It is looked up after the directory, so a later loss fails the commit.
             let signed = authenticate();

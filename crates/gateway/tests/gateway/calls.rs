@@ -9,6 +9,7 @@ use esker_iam::Call;
 use esker_index::command::CommandBody;
 use esker_s3::auth::Service;
 use futures::future::join_all;
+use futures::stream::{FuturesUnordered, StreamExt};
 
 /// Values of all parameters that name what a call is about.
 fn subjects(key: &str) -> Vec<(&'static str, String)> {
@@ -126,6 +127,33 @@ async fn concurrent_changes_on_several_gateways_all_succeed() {
     let (second, third) = (first.second().await, first.second().await);
     // Each commit can defeat one proposal of each other gateway.
     assert!(create_users(&[&first, &second, &third]).await <= 300);
+}
+
+// access 49
+#[tokio::test]
+async fn waiting_changes_are_bounded_and_leave_room_for_other_calls() {
+    let (world, root) = (&World::start().await, &Keys::root());
+    world.metadata.raise_level();
+    let held = world.metadata.proposals.lock().await;
+    let create = |number| async move {
+        loop {
+            let reply = call(world, &format!("Action=CreateUser&UserName=u{number}"), Some(root)).await;
+            // They may all be read at the same moment.
+            if !reply.text().contains("Too many calls") {
+                return reply;
+            }
+        }
+    };
+    let mut changes: FuturesUnordered<_> = (0..65).map(create).collect();
+    let refused = changes.next().await.unwrap().expect(503);
+    assert!(refused.text().contains("Too many changes"), "{}", refused.text());
+    for form in ["Action=ListUsers", "Action=GetSessionToken"] {
+        call(world, form, Some(root)).await.expect(200);
+    }
+    drop(held);
+    while let Some(reply) = changes.next().await {
+        reply.expect(200);
+    }
 }
 
 // access 49

@@ -40,6 +40,8 @@ pub struct FakeMetadata {
     questions: AtomicUsize,
     /// Applied right before a client's object is read.
     before_read: Mutex<Option<CommandBody>>,
+    /// Proposals wait while it is locked; questions don't.
+    pub proposals: tokio::sync::Mutex<()>,
 }
 
 impl FakeMetadata {
@@ -51,6 +53,7 @@ impl FakeMetadata {
             applied: watch::Sender::new(Vec::new()),
             reached: watch::Sender::new(true),
             questions: AtomicUsize::new(0),
+            proposals: tokio::sync::Mutex::default(),
             before_read: Mutex::default(),
         })
     }
@@ -137,6 +140,7 @@ impl FakeMetadata {
 impl Metadata for FakeMetadata {
     async fn propose(&self, group: GroupId, proposal: Proposal) -> Result<Outcome, MetadataError> {
         self.reached().await;
+        drop(self.proposals.lock().await);
         let fault = self.faults.lock().unwrap().pop_front().flatten();
         match fault {
             None => Ok(self.apply(group, proposal)),
