@@ -83,10 +83,15 @@ impl Inputs {
         Ok(text.map(str::to_owned))
     }
 
-    /// An identity policy that is about to be stored.
-    pub(crate) fn policy(&self, name: &str, kind: PolicyKind<'_>) -> Result<&str, ApiError> {
+    /// An identity policy that is about to be stored. It may keep the mistakes of the one that it replaces.
+    pub(crate) fn policy(
+        &self,
+        name: &str,
+        kind: PolicyKind<'_>,
+        replaced: Option<&Policy>,
+    ) -> Result<&str, ApiError> {
         let text = self.required(name)?;
-        let checked = Policy::parse(text, kind).and_then(|policy| policy.check_new(kind, None));
+        let checked = Policy::parse(text, kind).and_then(|policy| policy.check_new(kind, replaced));
         checked.map(|()| text).map_err(|error| ApiError::new(ErrorCode::MalformedPolicyDocument, error))
     }
 

@@ -16,7 +16,8 @@ pub(crate) fn put(request: &Request<'_>) -> Result<Reply, ApiError> {
     let (entity, inputs) = (request.entity()?, request.inputs);
     let name = inputs.name("PolicyName", NAME_MAX)?;
     let kind = kind_of_policies(entity.arn.kind);
-    let text = inputs.policy("PolicyDocument", kind)?;
+    let replaced = request.directory().document(&entity.id, name).map(|old| &*old.policy);
+    let text = inputs.policy("PolicyDocument", kind, replaced)?;
     let others = request.directory().documents(&entity.id);
     let others = others.filter(|other| other.row.name.to_lowercase() != name.to_lowercase());
     let length: usize = others.map(|other| length_without_white_space(&other.row.text)).sum();

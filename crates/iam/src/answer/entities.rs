@@ -1,7 +1,7 @@
 //! Makes, shows, renames and deletes users, groups and roles.
 
 use super::describe::{Extent, describe, names};
-use super::{boundaries, devices};
+use super::{boundaries, devices, sts};
 use crate::authorize::length_max;
 use crate::context::{Request, Subject, word};
 use crate::error::{ApiError, ErrorCode, refuse};
@@ -9,7 +9,7 @@ use crate::inputs::check_name;
 use crate::operation::On;
 use crate::reply::{Page, Reply, parent, text};
 use crate::rows::{Details, Entity, Format, Holder, Role, RowName};
-use esker_access::{EntityArn, EntityKind, PolicyKind, Resource};
+use esker_access::{EntityArn, EntityKind, Policy, PolicyKind, Resource};
 
 /// Most entities of a kind in an account.
 pub(super) const fn count_max(kind: EntityKind) -> usize {
@@ -26,7 +26,7 @@ pub(crate) fn create(request: &Request<'_>) -> Result<Reply, ApiError> {
     let details = match request.operation.on {
         On::New(EntityKind::User) => Details::User { groups: Vec::new() },
         On::New(EntityKind::Role) => Details::Role(Role {
-            trust: trust(request, "AssumeRolePolicyDocument")?,
+            trust: trust(request, "AssumeRolePolicyDocument", None)?,
             description: request.inputs.description()?,
             session_seconds_max: request
                 .inputs
@@ -148,7 +148,9 @@ pub(crate) fn update_role_description(request: &Request<'_>) -> Result<Reply, Ap
 }
 
 pub(crate) fn update_trust(request: &Request<'_>) -> Result<Reply, ApiError> {
-    let (entity, trust) = (request.entity()?, trust(request, "PolicyDocument")?);
+    let entity = request.entity()?;
+    // A stored policy that can't be read must still be replaceable.
+    let trust = trust(request, "PolicyDocument", sts::trust_policy(entity).ok().as_ref())?;
     Ok(Reply::default().put_entity(change_role(entity, |role| role.trust = trust)))
 }
 
@@ -161,9 +163,9 @@ fn change_role(entity: &Entity, change: impl FnOnce(&mut Role)) -> Entity {
 }
 
 /// A trust policy, as it is stored.
-fn trust(request: &Request<'_>, parameter: &str) -> Result<String, ApiError> {
+fn trust(request: &Request<'_>, parameter: &str, replaced: Option<&Policy>) -> Result<String, ApiError> {
     let text = request.inputs.required(parameter)?;
-    let stored = request.directory().policy_to_store(text, PolicyKind::Trust, None);
+    let stored = request.directory().policy_to_store(text, PolicyKind::Trust, replaced);
     stored.map_err(|error| ApiError::new(ErrorCode::MalformedPolicyDocument, error))
 }
 

@@ -24,7 +24,7 @@ pub(crate) fn create(request: &Request<'_>) -> Result<Reply, ApiError> {
     }
     let policy = inputs.get("Policy").filter(|text| !text.is_empty());
     if policy.is_some() {
-        inputs.policy("Policy", PolicyKind::Session)?;
+        inputs.policy("Policy", PolicyKind::Session, None)?;
     }
     let seconds = inputs.number("DurationSeconds", SERVICE_SECONDS)?;
     if seconds.is_some() && policy.is_none() {

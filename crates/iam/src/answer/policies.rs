@@ -7,11 +7,11 @@ use crate::directory::{Directory, Managed, Uses, version_name};
 use crate::error::{ApiError, ErrorCode, refuse};
 use crate::reply::{Element, Page, Reply, list as list_of, parent, text, time};
 use crate::rows::{Details, Entity, ManagedPolicy, RowName, Seconds};
-use esker_access::{EntityKind, PolicyKind};
+use esker_access::{EntityKind, Policy, PolicyKind};
 use std::sync::Arc;
 
 pub(crate) fn create(request: &Request<'_>) -> Result<Reply, ApiError> {
-    let text = document(request)?;
+    let text = document(request, None)?;
     let updated = Seconds::from(request.now());
     let policy = ManagedPolicy { description: request.inputs.description()?, current: 1, latest: 1, updated };
     let entity = entities::new(request, Details::Policy(policy))?;
@@ -24,8 +24,8 @@ pub(crate) fn create(request: &Request<'_>) -> Result<Reply, ApiError> {
 }
 
 /// The document that a call brings for a managed policy.
-pub(super) fn document<'a>(request: &Request<'a>) -> Result<&'a str, ApiError> {
-    request.inputs.policy("PolicyDocument", PolicyKind::Managed)
+pub(super) fn document<'a>(request: &Request<'a>, replaced: Option<&Policy>) -> Result<&'a str, ApiError> {
+    request.inputs.policy("PolicyDocument", PolicyKind::Managed, replaced)
 }
 
 /// The account's own policy that the call is about. Nobody can change the others.

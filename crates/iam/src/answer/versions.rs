@@ -66,7 +66,7 @@ fn named<'a>(request: &Request<'a>) -> Result<Version<'a>, ApiError> {
 
 pub(crate) fn create(request: &Request<'_>) -> Result<Reply, ApiError> {
     let (entity, policy) = policies::own(request)?;
-    let text = policies::document(request)?;
+    let text = policies::document(request, request.policy()?.current().as_deref())?;
     let is_default = request.inputs.flag("SetAsDefault")?;
     if request.directory().documents(&entity.id).count() >= VERSIONS_MAX {
         let message = format!(

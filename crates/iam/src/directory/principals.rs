@@ -7,7 +7,7 @@ use esker_access::{EntityName, MalformedPolicy, Policy, PolicyKind, PrincipalNam
 
 impl Directory {
     /// The text that is stored of a bucket or trust policy: as it was written, but for the names of users and roles.
-    /// What it takes over from the bucket policy `replaced` is not checked again.
+    /// What it takes over from the policy `replaced` is not checked again.
     ///
     /// # Errors
     /// It can't be read, a statement can't do what was meant, or nobody has a name in it.

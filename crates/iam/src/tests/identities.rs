@@ -329,3 +329,39 @@ fn versions_that_share_a_key_each_have_their_own_caller() {
     let policies = [&before, &world, &before, &world].map(|world| world.caller(&key).identity.len());
     assert_eq!(policies, [1, 0, 1, 0]);
 }
+
+// access 33
+#[test]
+fn a_grant_can_be_removed_from_an_old_policy_that_has_a_key_without_a_value() {
+    let put_inline = "PutUserPolicy UserName=anna PolicyName=p PolicyDocument";
+    let put_version =
+        &*format!("CreatePolicyVersion PolicyArn=arn:aws:iam::{ACCOUNT}:policy/p PolicyDocument");
+    let (on_all, to_root) = (r#""Resource":"*""#, &*format!(r#""Principal":{{"AWS":"{ACCOUNT}"}}"#));
+    for (create, replace, target) in [
+        (put_inline, put_inline, on_all),
+        ("CreatePolicy PolicyName=p PolicyDocument", put_version, on_all),
+        (
+            "CreateRole RoleName=r AssumeRolePolicyDocument",
+            "UpdateAssumeRolePolicy RoleName=r PolicyDocument",
+            to_root,
+        ),
+    ] {
+        let allow = format!(r#""Effect":"Allow","Action":"sts:AssumeRole",{target}"#);
+        let only = |key: &str| format!(r#"{{{allow},"Condition":{{"StringEquals":{{"{key}":"x"}}}}}}"#);
+        let policy = |statements: String| format!(r#"{{"Version":"2012-10-17","Statement":[{statements}]}}"#);
+        let mut world = World::new();
+        world.by_root("CreateUser UserName=anna");
+        world.by_root(&format!("{create}={}", policy(format!("{},{{{allow}}}", only("aws:UserAgent")))));
+        // As an earlier release would have stored it.
+        let rows = world.rows.iter().filter_map(|(name, row)| {
+            let row = std::str::from_utf8(row).ok().filter(|row| row.contains("aws:UserAgent"))?;
+            Some((name.clone(), Some(bytes::Bytes::from(row.replace("aws:UserAgent", "aws:SourceVpc")))))
+        });
+        let (version, rows) = (world.directory.version() + 1, rows.collect::<Vec<_>>());
+        world.directory.apply(version, rows).expect("it loads");
+
+        let another_mistake = format!("{replace}={}", policy(only("aws:SourceVpce")));
+        assert_eq!(world.refused(&another_mistake), ErrorCode::MalformedPolicyDocument);
+        world.by_root(&format!("{replace}={}", policy(only("aws:SourceVpc"))));
+    }
+}
