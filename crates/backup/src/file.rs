@@ -5,7 +5,7 @@
 use crate::{Error, FileState};
 use bytes::Bytes;
 use crc_fast::{CrcAlgorithm, Digest};
-use esker_types::BlobId;
+use esker_types::{BlobId, DataId};
 use std::cmp::Ordering;
 
 const HEADER: &[u8] = b"ESKB\x01";
@@ -37,13 +37,24 @@ fn checksum(parts: &[&[u8]]) -> [u8; CHECKSUM_BYTES] {
 }
 
 /// The folder is named after the id's last byte, which is random.
+pub(crate) fn folder_of(data: DataId) -> u8 {
+    data.as_bytes()[15]
+}
+
 pub(crate) fn blob_name(blob: BlobId) -> String {
-    let id = blob.data.as_bytes();
-    format!("blobs/{:02x}/{}-{}", id[15], hex::encode(id), blob.chunk)
+    format!("blobs/{:02x}/{}-{}", folder_of(blob.data), hex::encode(blob.data.as_bytes()), blob.chunk)
+}
+
+/// The blob that has exactly this name.
+pub(crate) fn parse_blob_name(name: &str) -> Option<BlobId> {
+    let (data, chunk) = name.rsplit('/').next()?.split_once('-')?;
+    let data = DataId::from_bytes(hex::decode(data).ok()?.try_into().ok()?);
+    let blob = BlobId { data, chunk: chunk.parse().ok()? };
+    (blob_name(blob) == name).then_some(blob)
 }
 
 /// The order of [`blob_name`], without building the names.
 pub(crate) fn by_name(a: BlobId, b: BlobId) -> Ordering {
-    let [first, second] = [a, b].map(|blob| (blob.data.as_bytes()[15], *blob.data.as_bytes()));
+    let [first, second] = [a, b].map(|blob| (folder_of(blob.data), *blob.data.as_bytes()));
     first.cmp(&second).then_with(|| a.chunk.to_string().cmp(&b.chunk.to_string()))
 }

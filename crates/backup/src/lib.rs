@@ -6,16 +6,19 @@
 //! backups/NAME          a catalog: what one backup is of, and its pieces
 //! pieces/XX/SHA256      a run of the index's rows, or of the list of the data that they use
 //! blobs/XX/DATA-CHUNK   a blob, as storage nodes keep it
+//! leases/HOLDER-STATE   who is changing the repository
 //! ```
 //!
-//! **Architecture Invariant:** a file's name decides its content, so writers need no lock, and a file that exists is
-//! not written again.
+//! **Architecture Invariant:** a file's name decides its content, so backups don't exclude one another, and a file that
+//! exists is not written again. Only a prune excludes them, by a [`Lease`].
 //!
 //! **Architecture Invariant:** a backup exists once its catalog does, and that is written after all else is durable.
 
 mod catalog;
 mod file;
+mod lease;
 mod piece;
+mod prune;
 mod read;
 mod repository;
 mod store;
@@ -25,8 +28,10 @@ pub mod wire;
 mod write;
 
 pub use catalog::{Catalog, Origin};
+pub use lease::{Lease, Purpose};
+pub use prune::Pruned;
 pub use repository::{Check, Repository};
-pub use store::{DirectoryStore, FILE_BYTES_MAX, FileState, Names, Store};
+pub use store::{Deletion, DirectoryStore, FILE_BYTES_MAX, FileState, Names, Store};
 pub use write::{BlobSource, Copied, IndexWriter};
 
 use bytes::Bytes;
@@ -66,6 +71,34 @@ pub enum Error {
     /// No backup was finished.
     #[error("there is no finished backup in this repository")]
     NoBackup,
+    /// A prune met a backup that is damaged.
+    #[error(
+        "nothing was pruned, because the backup {backup} is damaged: {file} {what}. Check it with `esker restore --check \
+         --backup {backup}`. `esker backup --repair` replaces damaged files that the cluster still has; otherwise delete \
+         backups/{backup} to give it up"
+    )]
+    Unprunable {
+        /// Its name.
+        backup: String,
+        /// What is damaged.
+        file: String,
+        /// What is wrong with it.
+        what: &'static str,
+    },
+    /// The store refused to delete a file.
+    #[error("can't delete {file}: {why}")]
+    Undeletable {
+        /// Its name in the repository.
+        file: String,
+        /// The store's reason, and the remedy.
+        why: String,
+    },
+    /// Others may no longer respect a [`Lease`].
+    #[error(
+        "the lease on the repository was not renewed for 20 minutes, because the command was suspended or the repository did \
+         not answer. Run the command again"
+    )]
+    LeaseLapsed,
     /// A row can't be understood.
     #[error("{0}. If the cluster runs a later release of Esker, use that release")]
     Row(#[from] RowsError),

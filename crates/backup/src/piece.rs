@@ -14,7 +14,7 @@ const BYTES_USUAL: u64 = 256 << 10;
 const BYTES_MAX: u64 = 4 << 20;
 
 /// The SHA-256 of a piece's content.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct PieceId(pub(crate) [u8; 32]);
 
 impl PieceId {
@@ -24,6 +24,12 @@ impl PieceId {
 
     pub(crate) fn name(self) -> String {
         format!("pieces/{:02x}/{}", self.0[0], hex::encode(self.0))
+    }
+
+    /// The piece that has exactly this name.
+    pub(crate) fn parse(name: &str) -> Option<PieceId> {
+        let id = PieceId(hex::decode(name.rsplit('/').next()?).ok()?.try_into().ok()?);
+        (id.name() == name).then_some(id)
     }
 }
 

@@ -1,7 +1,7 @@
 //! Reads a backup, and finds out what it lacks.
 
 use crate::piece::{self, PieceId};
-use crate::{Catalog, Error, FileState, Repository, Row, file};
+use crate::{Catalog, Check, Error, FileState, Repository, Row, file};
 use bytes::Bytes;
 use esker_index::backup::{Loss, LossFinder};
 use esker_types::{BlobId, DataId, blobs_of};
@@ -23,7 +23,14 @@ impl Repository {
         &'a self,
         catalog: &'a Catalog,
     ) -> LocalBoxStream<'a, Result<Vec<(BlobId, u64)>, Error>> {
-        stream::try_unfold(catalog.data.iter(), move |mut pieces| async move {
+        self.blobs_listed(&catalog.data)
+    }
+
+    fn blobs_listed<'a>(
+        &'a self,
+        pieces: &'a [PieceId],
+    ) -> LocalBoxStream<'a, Result<Vec<(BlobId, u64)>, Error>> {
+        stream::try_unfold(pieces.iter(), move |mut pieces| async move {
             let mut batch = Vec::new();
             while batch.len() < BATCH_BLOBS
                 && let Some(id) = pieces.next()
@@ -45,9 +52,18 @@ impl Repository {
     /// # Errors
     /// Also if a blob is archived, so that nobody accepts the loss of data that can be brought back.
     pub async fn missing(&self, catalog: &Catalog) -> Result<BTreeSet<DataId>, Error> {
-        let (mut missing, mut batches) = (BTreeSet::new(), self.blobs(catalog));
+        self.missing_from(&catalog.data, self.check).await
+    }
+
+    /// The same for the data that these pieces list.
+    pub(crate) async fn missing_from(
+        &self,
+        pieces: &[PieceId],
+        check: Check,
+    ) -> Result<BTreeSet<DataId>, Error> {
+        let (mut missing, mut batches) = (BTreeSet::new(), self.blobs_listed(pieces));
         while let Some(blobs) = batches.try_next().await? {
-            for ((blob, length), state) in blobs.iter().zip(self.states(&blobs).await?) {
+            for ((blob, length), state) in blobs.iter().zip(self.states(&blobs, check).await?) {
                 if state == FileState::Archived {
                     return Err(Error::Archived(file::blob_name(*blob)));
                 } else if state != file::state_with(*length) {
@@ -71,7 +87,7 @@ impl Repository {
         Ok(losses)
     }
 
-    async fn blobs_in(&self, id: PieceId) -> Result<Vec<(BlobId, u64)>, Error> {
+    pub(crate) async fn blobs_in(&self, id: PieceId) -> Result<Vec<(BlobId, u64)>, Error> {
         let mut blobs = Vec::new();
         for (data, length) in self.piece(id).await? {
             let (Ok(data), Ok(length)) = (data[..].try_into(), length[..].try_into()) else {
@@ -82,7 +98,7 @@ impl Repository {
         Ok(blobs)
     }
 
-    async fn piece(&self, id: PieceId) -> Result<Vec<Row>, Error> {
+    pub(crate) async fn piece(&self, id: PieceId) -> Result<Vec<Row>, Error> {
         let name = id.name();
         piece::decode(&name, self.read(&name).await?)
     }

@@ -17,14 +17,19 @@ pub enum Check {
 
 /// A place with backups.
 pub struct Repository {
-    store: Box<dyn Store>,
-    check: Check,
+    pub(crate) store: Box<dyn Store>,
+    pub(crate) check: Check,
 }
 
 impl Repository {
     /// The repository in a store, which may be empty.
     pub fn new(store: Box<dyn Store>, check: Check) -> Repository {
         Repository { store, check }
+    }
+
+    /// Where it is, for people.
+    pub fn location(&self) -> String {
+        self.store.location()
     }
 
     /// The names of the finished backups, oldest first.
@@ -61,13 +66,6 @@ impl Repository {
         Ok(newest)
     }
 
-    /// Finishes a backup whose rows and blobs were copied.
-    pub async fn commit(&self, catalog: &Catalog) -> Result<(), Error> {
-        self.sync().await?;
-        self.write(&format!("backups/{}", catalog.name()), &catalog.encode()).await?;
-        self.sync().await
-    }
-
     /// Makes everything durable that was copied so far.
     pub async fn sync(&self) -> Result<(), Error> {
         self.store.sync().await
@@ -91,8 +89,12 @@ impl Repository {
     }
 
     /// What the repository has of each of these blobs.
-    pub(crate) async fn states(&self, blobs: &[(BlobId, u64)]) -> Result<Vec<FileState>, Error> {
-        if self.check == Check::Content {
+    pub(crate) async fn states(
+        &self,
+        blobs: &[(BlobId, u64)],
+        check: Check,
+    ) -> Result<Vec<FileState>, Error> {
+        if check == Check::Content {
             let reads = blobs.iter().map(|(blob, _)| async { self.verify(&file::blob_name(*blob)).await });
             return stream::iter(reads).buffered(crate::TRANSFERS).try_collect().await;
         }

@@ -25,16 +25,32 @@ pub enum FileState {
     Present(u64),
 }
 
+/// What became of a deleted file.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Deletion {
+    /// Its space is free.
+    #[default]
+    Freed,
+    /// It is no longer listed, but the store keeps it as an old version.
+    Hidden,
+}
+
 /// Names of files of one top-level folder, in ascending order.
 pub type Names<'a> = &'a mut (dyn Iterator<Item = String> + Send);
 
 /// Files by name, with `/` between folders.
 #[async_trait]
 pub trait Store: Send + Sync {
+    /// Where it is, for people.
+    fn location(&self) -> String;
+
     /// Writes a file, all of it or nothing.
     async fn put(&self, name: &str, file: Bytes) -> Result<(), Error>;
 
-    /// Makes all files durable, including those that an interrupted writer left.
+    /// Deletes a file, if it exists. After [`Error::Store`] that may still happen; after [`Error::Undeletable`] it won't.
+    async fn delete(&self, name: &str) -> Result<Deletion, Error>;
+
+    /// Makes all files and deletions durable, including those that an interrupted writer left.
     async fn sync(&self) -> Result<(), Error>;
 
     /// Reads a file, if it exists.
@@ -78,6 +94,10 @@ impl DirectoryStore {
 
 #[async_trait]
 impl Store for DirectoryStore {
+    fn location(&self) -> String {
+        self.root.display().to_string()
+    }
+
     async fn put(&self, name: &str, bytes: Bytes) -> Result<(), Error> {
         let temporary = format!(".{:016x}.tmp", self.random.u64());
         self.at(name, move |disk, path| {
@@ -91,6 +111,12 @@ impl Store for DirectoryStore {
             })
         })
         .await
+    }
+
+    async fn delete(&self, name: &str) -> Result<Deletion, Error> {
+        let removed = self.at(name, |disk, path| Ok(or_empty(disk.remove_file(path)))).await?;
+        removed.map_err(|error| Error::Undeletable { file: name.to_owned(), why: error.to_string() })?;
+        Ok(Deletion::Freed)
     }
 
     async fn sync(&self) -> Result<(), Error> {

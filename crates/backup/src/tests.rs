@@ -2,7 +2,7 @@
 
 use crate::piece::PieceId;
 use crate::*;
-use esker_env::{SeededRandom, SimDisk};
+use esker_env::{ManualClock, SeededRandom, SimDisk};
 use esker_types::{BlobId, BucketName, ClusterId, DataId, FormatLevel, Sequence, Timestamp};
 use futures::TryStreamExt as _;
 use std::sync::Arc;
@@ -21,6 +21,11 @@ async fn write(repository: &Repository, rows: &[Row]) -> (Catalog, Copied) {
     let mut writer = IndexWriter::new(repository, |_| false);
     writer.add(rows.to_vec()).await.unwrap();
     writer.finish(ClusterId::from_bytes([1; 16]), Origin::Live).await.unwrap()
+}
+
+async fn commit(repository: &Repository, catalog: &Catalog) {
+    let clock = ManualClock::new(Timestamp(0));
+    Lease::take(repository, Purpose::Backup, 1, &clock).await.unwrap().commit(catalog).await.unwrap();
 }
 
 fn catalog(time: u64, origin: Origin) -> Catalog {
@@ -55,7 +60,7 @@ async fn a_backup_that_continues_an_interrupted_one_survives_a_power_cut() {
         assert!(matches!(repository(&disk).newest().await, Err(Error::NoBackup)));
         let (catalog, copied) = write(&repository(&disk), &rows).await;
         assert_eq!(copied.new_bytes, 0);
-        repository(&disk).commit(&catalog).await.unwrap();
+        commit(&repository(&disk), &catalog).await;
 
         let after = repository(&disk.power_cut(&SeededRandom::new(seed)));
         assert_eq!(after.newest().await.unwrap(), catalog);
@@ -69,7 +74,7 @@ async fn of_two_survivors_the_later_term_wins_over_the_later_time() {
     let follower = catalog(2, Origin::Salvaged { term: 2, index: 5 });
     let deposed = catalog(3, Origin::Salvaged { term: 1, index: 9 });
     for catalog in [&catalog(1, Origin::Live), &follower, &deposed] {
-        repository.commit(catalog).await.unwrap();
+        commit(&repository, catalog).await;
     }
     assert_eq!(repository.newest().await.unwrap(), follower);
 }
@@ -77,7 +82,7 @@ async fn of_two_survivors_the_later_term_wins_over_the_later_time() {
 #[tokio::test]
 async fn stray_files_are_not_backups() {
     let (repository, catalog) = (repository(&SimDisk::new()), catalog(1, Origin::Live));
-    repository.commit(&catalog).await.unwrap();
+    commit(&repository, &catalog).await;
     for stray in ["Thumbs.db".to_owned(), format!("{} (copy)", catalog.name())] {
         repository.write(&format!("backups/{stray}"), b"").await.unwrap();
     }

@@ -37,7 +37,7 @@ impl Repository {
         copied: &mut Copied,
     ) -> Result<(), Error> {
         copied.bytes += blobs.iter().map(|(_, length)| length).sum::<u64>();
-        let states = blobs.iter().zip(self.states(blobs).await?);
+        let states = blobs.iter().zip(self.states(blobs, self.check).await?);
         let absent = states.filter(|((_, length), state)| *state != file::state_with(*length));
         let copies = absent.map(|(&(blob, length), state)| async move {
             let Some(bytes) = source.blob(blob, length).await? else {
@@ -108,7 +108,7 @@ impl<'a> IndexWriter<'a> {
         Ok(())
     }
 
-    /// All rows were added. The catalog is to be [committed](Repository::commit) once its blobs are copied.
+    /// All rows were added. The catalog is to be [committed](crate::Lease::commit) once its blobs are copied.
     pub async fn finish(mut self, cluster: ClusterId, origin: Origin) -> Result<(Catalog, Copied), Error> {
         self.unwritten.extend(self.rows.cut().into_iter().chain(self.data.cut()));
         self.flush().await?;

@@ -13,7 +13,7 @@ pub(crate) fn note(text: &str) {
 }
 
 /// Says why a command takes so long.
-pub(crate) fn waits(reasons: &str) {
+pub fn waits(reasons: &str) {
     note(&format!("esker: waiting: {reasons}"));
 }
 

@@ -100,6 +100,96 @@ async fn a_second_backup_to_a_bucket_copies_only_what_changed_and_restores_users
     assert!(bucket.get("upload").await.as_ref() == bodies.last());
 }
 
+/// The files in the subfolders of a folder.
+fn files_below(folder: &Path) -> Vec<PathBuf> {
+    let entries =
+        |folder: &Path| std::fs::read_dir(folder).expect("a folder").map(|it| it.expect("an entry").path());
+    entries(folder).flat_map(|inner| entries(&inner)).collect()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_pruned_directory_keeps_the_newest_backups_whole_and_those_of_other_clusters() {
+    let source = Server::start();
+    let shell = AwsCli::new(&source);
+    let esker = |line: &str| run(&shell, line, &[]);
+    let (bucket, saved) = (
+        Bucket::create(&source, State::Unversioned).await,
+        shell.dir().canonicalize().expect("it exists").join("saved"),
+    );
+    assert!(esker("backup saved --keep 0").failure().contains("at least 1"));
+    let (mut names, mut blobs) = (Vec::new(), Vec::new());
+    for number in 0..3 {
+        bucket.put("photo", &payload::bytes(number, 100_000)).await;
+        names.push(json(esker("backup saved --json"))["name"].as_str().expect("a name").to_owned());
+        let new = files_below(&saved.join("blobs")).into_iter().find(|file| !blobs.contains(file));
+        blobs.push(new.expect("a new blob"));
+    }
+    let third = contents::seen(&bucket.client).await;
+    bucket.delete("photo").await;
+
+    let aside = blobs[2].with_extension("aside");
+    std::fs::copy(&blobs[2], &aside).expect("the folder is ours");
+    std::fs::remove_file(&blobs[2]).expect("the file is ours");
+    let refused = esker("backup saved --keep 2");
+    assert!(refused.stdout.contains(&format!("Saved in {}", saved.display())), "{refused:?}");
+    assert!(refused.failure().contains(&format!("the backup {} is damaged", names[2])));
+    std::fs::copy(&aside, &blobs[2]).expect("the folder is ours");
+
+    let pruned = json(esker("backup saved --keep 3 --json"));
+    assert_eq!(pruned["pruned"]["removed"], serde_json::json!(names[..2]));
+    assert_eq!(
+        [&blobs[0], &blobs[1], &blobs[2], &aside].map(|file| file.exists()),
+        [false, false, true, true]
+    );
+    let kept = esker("restore saved --list").success();
+    assert_eq!(kept.lines().count(), 3);
+    esker(&format!("restore saved --backup {} --data-dir new --without-identity-key", names[2])).success();
+    let restored = Server::start_in(&shell.dir().join("new"), Options::default()).expect("it starts");
+    assert_eq!(contents::seen(&sdk::client(&restored)).await, third);
+
+    let said = run(&AwsCli::new(&restored), &format!("backup {} --keep 1", saved.display()), &[]).success();
+    assert!(said.contains("does not apply to 3 backups"), "{said}");
+    for name in kept.lines() {
+        esker(&format!("restore saved --check --backup {name}")).success();
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn pruning_a_bucket_explains_a_missing_permission_and_versions_that_remain() {
+    let (source, target) = (Server::start(), Server::shared());
+    let (shell, endpoint) = (AwsCli::new(&source), target.endpoint());
+    let variables = [
+        ("ESKER_BACKUP_ENDPOINT", endpoint.as_str()),
+        ("ESKER_BACKUP_ACCESS_KEY", ACCESS_KEY),
+        ("ESKER_BACKUP_SECRET_KEY", SECRET_KEY),
+    ];
+    let files = Bucket::create(&*target, State::Enabled).await;
+    let esker = |line: &str| run(&shell, &format!("{line} s3://{}/esker", files.name), &variables);
+    let policy = serde_json::json!({ "Statement": {
+        "Effect": "Deny", "Principal": "*", "Action": "s3:DeleteObject", "Resource": format!("arn:aws:s3:::{}/*", files.name),
+    }});
+    files
+        .client
+        .put_bucket_policy()
+        .bucket(&files.name)
+        .policy(policy.to_string())
+        .send()
+        .await
+        .expect("a policy");
+    let bucket = Bucket::create(&source, State::Unversioned).await;
+    bucket.put("photo", &payload::bytes(1, 100_000)).await;
+    esker("backup").success();
+    bucket.put("photo", &payload::bytes(2, 100_000)).await;
+    assert!(esker("backup --keep 1").failure().contains("need s3:DeleteObject"));
+
+    files.client.delete_bucket_policy().bucket(&files.name).send().await.expect("it goes");
+    let said = esker("backup --keep 1").success();
+    assert!(said.contains("Removed 2 old backups") && said.contains("no space was freed yet"), "{said}");
+    let blobs = files.client.list_objects_v2().bucket(&files.name).prefix("esker/blobs/").send().await;
+    assert_eq!(blobs.expect("a list").contents().len(), 1);
+    esker("restore --check").success();
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn a_damaged_backup_is_noticed_and_a_half_restored_node_does_not_start() {
     let source = Server::start();

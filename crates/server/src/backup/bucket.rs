@@ -1,7 +1,7 @@
 //! A repository in a bucket of any S3 endpoint.
 
 use async_trait::async_trait;
-use esker_backup::{Error, FILE_BYTES_MAX, FileState, Names, Store, TRANSFERS};
+use esker_backup::{Deletion, Error, FILE_BYTES_MAX, FileState, Names, Store, TRANSFERS};
 use esker_client::{Client, Entry, EntryKind, ListKind, Listing, Method, Page, Request};
 use futures::future::try_join_all;
 use hyper::body::Bytes;
@@ -33,7 +33,7 @@ impl BucketStore {
     async fn page_with(&self, name: &str, last: Option<&Entry>) -> Result<Page, Error> {
         let (key, folder) = (self.key(name), name.split_inclusive('/').next().unwrap_or_default());
         let mut listing = Listing::new(ListKind::Objects, &self.bucket, &self.key(folder));
-        // Starting just before the file skips the data that clients have deleted, which a repository keeps.
+        // Starting just before the file skips the data that clients have deleted, which older backups keep.
         let mut before = key.clone();
         before.pop();
         listing.start_after = Some(before).max(last.map(|last| last.key.clone()));
@@ -69,8 +69,30 @@ fn reaches(page: &Page, key: &str) -> bool {
 
 #[async_trait]
 impl Store for BucketStore {
+    fn location(&self) -> String {
+        format!("s3://{}/{} at {}", self.bucket, self.prefix, self.client.endpoint())
+    }
+
     async fn put(&self, name: &str, file: Bytes) -> Result<(), Error> {
         self.client.put_object(&self.bucket, &self.key(name), file).await.map_err(|error| self.failed(&error))
+    }
+
+    /// Names no version, so a bucket that keeps versions as a defence against deletion goes on doing so.
+    async fn delete(&self, name: &str) -> Result<Deletion, Error> {
+        match self.client.find(self.request(Method::DELETE, name)).await {
+            Ok(Some(reply)) if reply.headers().get("x-amz-delete-marker").is_some_and(|it| it == "true") => {
+                Ok(Deletion::Hidden)
+            }
+            Ok(_) => Ok(Deletion::Freed),
+            Err(error) if error.status().is_some() && !error.is_transient() => Err(Error::Undeletable {
+                file: name.to_owned(),
+                why: format!(
+                    "{}. To prune, the bucket's keys need s3:DeleteObject, and no Object Lock or retention rule may forbid it",
+                    super::describe(&self.client, &error).trim_end_matches('.')
+                ),
+            }),
+            Err(error) => Err(self.failed(&error)),
+        }
     }
 
     /// S3 acknowledges only what is durable.

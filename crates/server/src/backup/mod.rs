@@ -4,8 +4,10 @@
 mod accept_loss;
 mod bucket;
 mod keys;
+mod lease;
 mod location;
 mod new_cluster;
+mod outcome;
 mod read_ahead;
 mod recover;
 mod report;

@@ -103,10 +103,6 @@ impl Report {
     pub(super) fn has_new_losses(&self) -> bool {
         self.lost.iter().any(|lost| !lost.accepted)
     }
-
-    pub(super) fn render(&self, json: bool) -> String {
-        if json { format!("{:#}\n", serde_json::json!(self)) } else { self.to_string() }
-    }
 }
 
 impl fmt::Display for Report {

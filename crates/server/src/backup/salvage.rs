@@ -6,13 +6,13 @@
 use super::location::Location;
 use super::recover::{Rebuilt, RecoveryReport};
 use super::report::Report;
-use super::{BackupError, NodeArgs, keys};
+use super::{BackupError, NodeArgs, keys, lease};
 use crate::backup_service::read_whole;
 use crate::open_stores::{self, Opened, Words, World};
 use crate::start_error::StartError;
 use async_trait::async_trait;
 use clap::Args;
-use esker_backup::{BlobSource, Check, Copied, Error, IndexWriter, Origin, Repository};
+use esker_backup::{BlobSource, Check, Copied, Error, IndexWriter, Lease, Origin, Purpose, Repository};
 use esker_cli::FormatArgs;
 use esker_cli::format::bytes;
 use esker_metadata::RowBatches;
@@ -74,24 +74,32 @@ impl Salvage {
         let (mut saved, format) = (Salvaged::default(), self.output.format());
         let Some(Opened { engine, wal, storage, .. }) = opened else {
             let rebuilt = Rebuilt::make(&settings, &world, &dir, BTreeMap::new()).await?;
-            if let Some(storage) = &rebuilt.storage {
-                saved.data = Some(copy_blobs(&**storage, &repository).await?);
-            }
-            let rows = esker_metadata::export_rows(rebuilt.seed.rows()?);
-            saved.recovery = Some(rebuilt.report());
-            saved.backup = Some(copy_index(rebuilt.recovery.last, rows, cluster, &repository).await?);
+            // Only now: the rebuild blocks the thread that would renew the lease.
+            lease::hold(&repository, Purpose::Backup, async |lease| {
+                if let Some(storage) = &rebuilt.storage {
+                    saved.data = Some(copy_blobs(&**storage, &repository).await?);
+                }
+                let rows = esker_metadata::export_rows(rebuilt.seed.rows()?);
+                saved.recovery = Some(rebuilt.report());
+                saved.backup = Some(copy_index(rebuilt.recovery.last, rows, cluster, lease).await?);
+                Ok::<_, BackupError>(())
+            })
+            .await?;
             rebuilt.discard(&world).await?;
             return Ok(saved.report().output(format));
         };
-        if let Some(storage) = storage {
-            saved.data = Some(copy_blobs(&*storage, &repository).await?);
-            storage.close().await?;
-        }
-        if let Some((engine, wal)) = engine.zip(wal) {
-            let (last, rows) = esker_metadata::salvage(engine, wal, GroupId::DIRECTORY)?;
-            saved.backup = Some(copy_index(last, rows, cluster, &repository).await?);
-        }
-        Ok(saved.report().output(format))
+        lease::hold(&repository, Purpose::Backup, async |lease| {
+            if let Some(storage) = storage {
+                saved.data = Some(copy_blobs(&*storage, &repository).await?);
+                storage.close().await?;
+            }
+            if let Some((engine, wal)) = engine.zip(wal) {
+                let (last, rows) = esker_metadata::salvage(engine, wal, GroupId::DIRECTORY)?;
+                saved.backup = Some(copy_index(last, rows, cluster, lease).await?);
+            }
+            Ok(saved.report().output(format))
+        })
+        .await
     }
 }
 
@@ -126,14 +134,14 @@ async fn copy_index(
     (term, index): (u64, u64),
     mut batches: RowBatches,
     cluster: ClusterId,
-    repository: &Repository,
+    lease: &Lease<'_>,
 ) -> Result<Report, BackupError> {
-    let mut writer = IndexWriter::new(repository, keys::is_key_row);
+    let mut writer = IndexWriter::new(lease.repository(), keys::is_key_row);
     while let Some(rows) = batches.try_next().await? {
         writer.add(rows).await?;
     }
     let (catalog, _) = writer.finish(cluster, Origin::Salvaged { term, index }).await?;
-    repository.commit(&catalog).await?;
+    lease.commit(&catalog).await?;
     Ok(Report::new(&catalog))
 }
 

@@ -1,13 +1,16 @@
 //! `esker backup`: holds garbage, copies the rows, copies the blobs that they use, and commits.
 
 use super::location::Location;
+use super::outcome::Outcome;
 use super::read_ahead::ReadAhead;
 use super::report::Report;
-use super::{BackupError, describe, keys};
+use super::{BackupError, describe, keys, lease};
 use async_trait::async_trait;
 use clap::Args;
 use esker_backup::wire::{self, FrameReader};
-use esker_backup::{BlobSource, Check, Error, FILE_BYTES_MAX, IndexWriter, Origin, Repository, Row};
+use esker_backup::{
+    BlobSource, Catalog, Check, Copied, Error, FILE_BYTES_MAX, IndexWriter, Lease, Origin, Purpose, Row,
+};
 use esker_cli::ConnectionArgs;
 use esker_client::{Client, Method, Policy, Request};
 use esker_env::{OsRandom, Random as _};
@@ -15,6 +18,7 @@ use esker_index::command::HoldGarbage;
 use esker_types::{BlobId, ClusterId};
 use futures::TryStreamExt as _;
 use hyper::body::Bytes;
+use std::num::NonZeroUsize;
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
 
@@ -30,7 +34,7 @@ Reaches the store as the aws command does, and needs root's keys. Only what the 
 interrupted backup continues where it stopped.
 
 Examples:
-  esker backup /mnt/backups/esker
+  esker backup /mnt/backups/esker --keep 14
   esker backup s3://backups/esker --backup-endpoint https://s3.example.net";
 
 #[derive(Args)]
@@ -41,6 +45,9 @@ pub(crate) struct Backup {
     /// Reads back the files that earlier backups wrote, and replaces damaged ones
     #[arg(long)]
     repair: bool,
+    /// After a successful backup, deletes all but the newest N backups of this cluster, and the files that only they used
+    #[arg(long, value_name = "N", value_parser = backups_to_keep)]
+    keep: Option<NonZeroUsize>,
     /// Prints JSON
     #[arg(long)]
     json: bool,
@@ -48,25 +55,43 @@ pub(crate) struct Backup {
     connection: ConnectionArgs,
 }
 
+fn backups_to_keep(text: &str) -> Result<NonZeroUsize, &'static str> {
+    text.parse().map_err(|_| "expected a number of backups, at least 1; leave out --keep to keep all")
+}
+
 impl Backup {
     pub(crate) async fn run(self) -> Result<String, BackupError> {
         let cluster = Cluster::new(self.connection).map_err(BackupError::Usage)?;
         let repository = self.location.open(if self.repair { Check::Content } else { Check::Length }).await?;
         let id = cluster.hold("take").await?;
-        let report = tokio::select! {
-            report = cluster.copy(id, &repository) => report,
+        let copy = lease::hold(&repository, Purpose::Backup, async |lease| cluster.copy(id, lease).await);
+        let saved = tokio::select! {
+            saved = copy => saved,
             error = cluster.keep_holding() => Err(error),
         };
         let _ = timeout(RELEASE_TIMEOUT, cluster.hold("release")).await;
-        let report = report?;
-        let text = report.render(self.json);
-        if report.has_new_losses() {
-            esker_cli::terminal::answer(&text);
+        let (catalog, copied, report) = saved?;
+        let mut outcome = Outcome { report, repository: repository.location(), pruned: None };
+        let render = if self.json { Outcome::json } else { Outcome::text };
+        if outcome.report.has_new_losses() {
+            esker_cli::terminal::answer(&render(&outcome));
             return Err(BackupError::Refused(
                 "the backup is incomplete: the cluster no longer has the data of what is listed. All else was saved. If the data is gone for good, run `esker accept-loss`".to_owned(),
             ));
         }
-        Ok(text)
+        if let Some(keep) = self.keep {
+            let prune = async |lease: &Lease<'_>| lease.prune(&catalog, &copied.missing, keep).await;
+            match lease::hold(&repository, Purpose::Prune, prune).await {
+                Ok(pruned) => outcome.pruned = Some(pruned),
+                Err(error) => {
+                    esker_cli::terminal::answer(&render(&outcome));
+                    return Err(BackupError::Refused(format!(
+                        "the backup was saved, but --keep failed: {error}"
+                    )));
+                }
+            }
+        }
+        Ok(render(&outcome))
     }
 }
 
@@ -82,7 +107,8 @@ impl Cluster {
         Ok(Cluster { client: client.with_policy(NODE_POLICY), holder: OsRandom.u64() })
     }
 
-    async fn copy(&self, id: ClusterId, repository: &Repository) -> Result<Report, Error> {
+    async fn copy(&self, id: ClusterId, lease: &Lease<'_>) -> Result<(Catalog, Copied, Report), Error> {
+        let repository = lease.repository();
         let mut writer = IndexWriter::new(repository, keys::is_key_row);
         self.read_rows(async |rows| writer.add(rows).await).await?;
         let (catalog, mut copied) = writer.finish(id, Origin::Live).await?;
@@ -90,10 +116,13 @@ impl Cluster {
         while let Some(blobs) = batches.try_next().await? {
             repository.copy_blobs(&blobs, self, &mut copied).await?;
         }
+        drop(batches);
         // Only if the hold lasted until now is missing data lost, and not just deleted meanwhile.
         self.hold("renew").await?;
-        repository.commit(&catalog).await?;
-        Report::new(&catalog).with_copied(&copied).with_missing(repository, &catalog, copied.missing).await
+        lease.commit(&catalog).await?;
+        let report = Report::new(&catalog).with_copied(&copied);
+        let report = report.with_missing(repository, &catalog, copied.missing.clone()).await?;
+        Ok((catalog, copied, report))
     }
 
     /// Passes all rows of one moment to `take`, in key order.

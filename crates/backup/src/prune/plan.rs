@@ -1,0 +1,52 @@
+//! Decides which backups and files a prune deletes.
+
+use crate::piece::PieceId;
+use crate::{Origin, file};
+use esker_types::{ClusterId, DataId};
+use std::collections::BTreeSet;
+use std::num::NonZeroUsize;
+
+/// A backup, as far as the plan depends on it.
+pub(super) struct Listed {
+    pub(super) name: String,
+    pub(super) cluster: ClusterId,
+    pub(super) origin: Origin,
+}
+
+/// The names of all backups, by their fate.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(super) struct Plan {
+    /// The newest ones of the cluster.
+    pub(super) kept: Vec<String>,
+    /// Those that were salvaged or are of another cluster. They stay, because each may be all that is left of a lost cluster.
+    pub(super) exempt: Vec<String>,
+    pub(super) removed: Vec<String>,
+}
+
+/// Keeps the newest backups of the cluster that `fresh` is of, and in any case `fresh`, which is known to be whole.
+/// `backups` are in the order of their names. None if they lack `fresh`: such a list may lack others, too.
+pub(super) fn plan(backups: &[Listed], fresh: &str, keep: NonZeroUsize) -> Option<Plan> {
+    let cluster = backups.iter().find(|backup| backup.name == fresh)?.cluster;
+    let counts = |backup: &Listed| backup.cluster == cluster && backup.origin == Origin::Live;
+    let mut plan = Plan::default();
+    for (at, backup) in backups.iter().enumerate() {
+        let is_recent = backups[at + 1..].iter().filter(|newer| counts(newer)).nth(keep.get() - 1).is_none();
+        let fate = match counts(backup) {
+            false => &mut plan.exempt,
+            true if is_recent || backup.name == fresh => &mut plan.kept,
+            true => &mut plan.removed,
+        };
+        fate.push(backup.name.clone());
+    }
+    Some(plan)
+}
+
+/// Whether a file is a piece, and not one of these.
+pub(super) fn is_unused_piece(name: &str, used: &BTreeSet<PieceId>) -> bool {
+    PieceId::parse(name).is_some_and(|id| !used.contains(&id))
+}
+
+/// Whether a file is a blob, and not of this data, which is sorted.
+pub(super) fn is_unused_blob(name: &str, used: &[DataId]) -> bool {
+    file::parse_blob_name(name).is_some_and(|blob| used.binary_search(&blob.data).is_err())
+}

@@ -1,0 +1,50 @@
+//! What `esker backup` prints: the backup, where it went, and what was pruned.
+
+use super::report::Report;
+use esker_backup::{Deletion, Pruned};
+use esker_cli::format::counted;
+use serde_json::json;
+
+pub(super) struct Outcome {
+    pub(super) report: Report,
+    pub(super) repository: String,
+    pub(super) pruned: Option<Pruned>,
+}
+
+impl Outcome {
+    /// Fields are only ever added.
+    pub(super) fn json(&self) -> String {
+        let mut all = json!(self.report);
+        all["repository"] = json!(self.repository);
+        all["pruned"] = json!(self.pruned.as_ref().map(|pruned| json!({
+            "postponed": pruned.rival.is_some(),
+            "removed": pruned.removed,
+            "exempt": pruned.exempt,
+            "deleted_files": pruned.files,
+            "versions_remain": pruned.deletion == Deletion::Hidden,
+        })));
+        format!("{all:#}\n")
+    }
+
+    pub(super) fn text(&self) -> String {
+        let mut text = format!("{}Saved in {}.\n", self.report, self.repository);
+        let Some(pruned) = &self.pruned else { return text };
+        if let Some(rival) = &pruned.rival {
+            return format!(
+                "{text}Pruned nothing: another backup or prune is running, or was interrupted within the last hour ({rival}).\n"
+            );
+        }
+        let backups = counted(pruned.removed.len() as u64, "old backup", "old backups");
+        text += &format!("Removed {backups} and {}.\n", counted(pruned.files, "unused file", "unused files"));
+        text.extend(pruned.removed.iter().map(|name| format!("  {name}\n")));
+        if !pruned.exempt.is_empty() {
+            let backups = counted(pruned.exempt.len() as u64, "backup", "backups");
+            text += &format!("--keep does not apply to {backups} from a salvage or from another cluster.\n");
+        }
+        if pruned.deletion == Deletion::Hidden {
+            text += "The bucket has versioning or Object Lock, so no space was freed yet. Give it a lifecycle rule that expires \
+                     noncurrent versions; locked ones stay until their retention ends.\n";
+        }
+        text
+    }
+}
