@@ -96,6 +96,12 @@ impl Action {
         matches!(self, Action::GetBucketPolicy | Action::PutBucketPolicy | Action::DeleteBucketPolicy)
     }
 
+    /// Whether an identity's policy must name it to allow it. A backup reveals the data of all accounts, which nobody means
+    /// by `*`.
+    pub(crate) fn must_be_named(self) -> bool {
+        self == Action::CreateBackup
+    }
+
     /// Whether it changes accounts, users, keys or their policies. No service key can do that, or it could make itself a key
     /// without a ceiling.
     pub(crate) fn changes_identities(self) -> bool {

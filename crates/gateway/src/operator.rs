@@ -150,15 +150,13 @@ impl OperatorAction {
 
     /// Whether no policy can allow it: only root itself may do it.
     pub(crate) fn is_for_root(self) -> bool {
-        // A backup reads the data of all accounts, whatever their policies say.
-        self.is_backup()
-            || matches!(
-                self,
-                OperatorAction::RetireRootKey
-                    | OperatorAction::ResetRootKeys
-                    | OperatorAction::ReplaceIdentityKey
-                    | OperatorAction::AcceptDataLoss
-            )
+        matches!(
+            self,
+            OperatorAction::RetireRootKey
+                | OperatorAction::ResetRootKeys
+                | OperatorAction::ReplaceIdentityKey
+                | OperatorAction::AcceptDataLoss
+        )
     }
 
     /// What a request asks, if it is an operator's.

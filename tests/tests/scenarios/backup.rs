@@ -77,7 +77,11 @@ async fn a_second_backup_to_a_bucket_copies_only_what_changed_and_restores_users
     let printed = |name| user.split_whitespace().find_map(|word| word.strip_prefix(name)).expect(name);
     let [access_key, secret_key] = ["AWS_ACCESS_KEY_ID=", "AWS_SECRET_ACCESS_KEY="].map(printed);
     let as_user = [("AWS_ACCESS_KEY_ID", access_key), ("AWS_SECRET_ACCESS_KEY", secret_key)];
-    assert!(run(&shell, "backup here", &as_user).failure().contains("Only the root account"));
+    assert!(run(&shell, "backup here", &as_user).failure().contains("wildcards don't include it"));
+    let policy = r#"{"Statement":{"Effect":"Allow","Action":"esker:CreateBackup","Resource":"*"}}"#;
+    let grant = "iam put-user-policy --user-name anna --policy-name backup --policy-document";
+    shell.ok(&grant.split(' ').chain([policy]).collect::<Vec<_>>());
+    run(&shell, "backup here", &as_user).success();
 
     let back_up = || json(run(&shell, &format!("backup {place} --json"), &variables))["new_bytes"].as_u64();
     assert!(back_up() > Some(9 << 20));

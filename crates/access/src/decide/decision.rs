@@ -97,6 +97,11 @@ impl Decision<'_> {
                 let (article, name) = source.names();
                 format!(" with an explicit deny in {article}{name}")
             }
+            Reason::Nothing(Source::Identity) if is_own && request.action.must_be_named() => {
+                format!(
+                    " because no identity-based policy allows the {action} action by name; wildcards don't include it"
+                )
+            }
             Reason::Nothing(source) if is_own => {
                 format!(" because no {} allows the {action} action", source.names().1)
             }

@@ -185,8 +185,13 @@ impl<'r, 'a> Evaluation<'r, 'a> {
     }
 
     fn first_of(&self, list: &'a [Attached], source: Source, effect: Effect) -> Option<Reason<'a>> {
+        let action = self.request.action;
+        // The other kinds of policies only limit what an identity's policy grants.
+        let needs_name = source == Source::Identity && effect == Effect::Allow && action.must_be_named();
         list.iter().find_map(|Attached { name, policy }| {
-            let (number, statement) = self.applying(policy, effect).next()?;
+            let (number, statement) = self
+                .applying(policy, effect)
+                .find(|(_, statement)| !needs_name || statement.names(action))?;
             Some(Reason::Statement { source, policy: name, number, statement })
         })
     }

@@ -173,6 +173,12 @@ impl Statement {
         self.actions.listing.includes(self.actions.listed.contains(action))
     }
 
+    /// Whether it lists an action without a wildcard.
+    pub(crate) fn names(&self, action: Action) -> bool {
+        self.actions.listing == Listing::Listed
+            && self.actions.names.iter().any(|name| name.eq_ignore_ascii_case(action.text()))
+    }
+
     /// Whether it applies to an action on a resource that it covers, whoever asks.
     pub(crate) fn applies(&self, arn: &ArnParts<'_>, keys: &Keys<'_>) -> bool {
         let includes = |resources: &Resources| {

@@ -30,8 +30,8 @@ const RELEASE_TIMEOUT: Duration = Duration::from_secs(5);
 const NODE_POLICY: Policy = Policy { idle: Duration::from_secs(300), ..Policy::BULK };
 
 const HELP: &str = "\
-Reaches the store as the aws command does, and needs root's keys. Only what the repository lacks is copied, so an \
-interrupted backup continues where it stopped.
+Reaches the store as the aws command does, with root's keys or the permission esker:CreateBackup. Only what the \
+repository lacks is copied, so an interrupted backup continues where it stopped.
 
 Examples:
   esker backup /mnt/backups/esker --keep 14
