@@ -108,7 +108,7 @@ pub enum AccessLog {
 /// Bounds on what clients can take of a gateway's memory, descriptors and time.
 #[derive(Clone, Debug)]
 pub struct Limits {
-    /// Most connections at a time; further ones wait in the listener's backlog.
+    /// Most connections at a time; a further one displaces a silent or old one.
     pub connections_max: usize,
     /// How long a TLS handshake may take, counted from the connection's start.
     pub handshake: Duration,

@@ -1,6 +1,7 @@
 //! One connection: HTTP/1.1 or HTTP/2, its deadlines, its graceful end. The protocol is told by what the client sends, with
 //! TLS as without.
 
+use super::crowd::Activity;
 use super::listen::Handler;
 use super::port::{Peer, Port};
 use crate::settings::Limits;
@@ -13,7 +14,7 @@ use hyper_util::server::conn::auto::Builder;
 use std::convert::Infallible;
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep};
@@ -38,13 +39,6 @@ pub(crate) struct Connection {
     limits: Limits,
     meter: Meter,
     port: Arc<Port>,
-}
-
-/// How busy a connection is, as its service counts.
-#[derive(Default)]
-struct Activity {
-    begun: AtomicUsize,
-    running: AtomicUsize,
 }
 
 /// Counts a request as running until it is dropped, which also happens when the client goes away.
@@ -80,6 +74,7 @@ impl Connection {
     pub(crate) async fn run<H: Handler>(
         self,
         handler: Arc<H>,
+        activity: Arc<Activity>,
         shutdown: CancellationToken,
         abort: CancellationToken,
     ) {
@@ -92,6 +87,7 @@ impl Connection {
             biased;
             opened = port.open(stream, &limits, meter) => opened,
             () = shutdown.cancelled() => return,
+            () = activity.displaced.cancelled() => return,
         };
         let (transport, wire) = match opened {
             Ok(opened) => opened,
@@ -99,7 +95,6 @@ impl Connection {
         };
         let sender = Peer { address: peer, wire };
         let builder = builder(&limits);
-        let activity = Arc::new(Activity::default());
         let tls_version = transport.tls_version();
         let service = service_fn(|mut request: Request<Incoming>| {
             if let Some(version) = tls_version {
@@ -128,6 +123,13 @@ impl Connection {
                     return;
                 }
                 () = shutdown.cancelled(), if !ending => {
+                    ending = true;
+                    connection.as_mut().graceful_shutdown();
+                }
+                () = activity.displaced.cancelled(), if !ending => {
+                    if activity.begun.load(Ordering::Relaxed) == 0 {
+                        return tracing::debug!(%peer, "a silent connection made room for another");
+                    }
                     ending = true;
                     connection.as_mut().graceful_shutdown();
                 }

@@ -1,6 +1,7 @@
 //! The accept loop, and how it ends.
 
 use super::connection::Connection;
+use super::crowd::Crowd;
 use super::port::{Peer, Port};
 use crate::reply::Reply;
 use crate::settings::Limits;
@@ -12,7 +13,8 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::net::TcpListener;
-use tokio::sync::Semaphore;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
@@ -34,6 +36,9 @@ pub(crate) trait Handler: Send + Sync + 'static {
 /// no descriptor left. There is no event to await for it.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
+/// How long a displaced connection may take to end before the next one is displaced, too.
+const DISPLACEMENT_PAUSE: Duration = Duration::from_millis(20);
+
 /// Accepts connections until `shutdown`, then lets requests in flight finish within the drain limit and cuts
 /// off the rest.
 pub(crate) async fn serve<H: Handler>(
@@ -48,14 +53,8 @@ pub(crate) async fn serve<H: Handler>(
     let connections = TaskTracker::new();
     let abort = CancellationToken::new();
     let meter = handler.meter();
+    let mut crowd = Crowd::default();
     loop {
-        // The permit comes first: a connection beyond the limit waits in the kernel's backlog, where it costs
-        // nothing here.
-        let permit = tokio::select! {
-            permit = Arc::clone(&permits).acquire_owned() => permit,
-            () = shutdown.cancelled() => break,
-        };
-        let Ok(permit) = permit else { break };
         let accepted = tokio::select! {
             // Looked at first: a connection that comes after the end may be another listener's, on the same socket.
             biased;
@@ -64,11 +63,18 @@ pub(crate) async fn serve<H: Handler>(
         };
         match accepted {
             Ok((stream, peer)) => {
+                // Further connections wait in the kernel's backlog, where they cost nothing here.
+                let permit = tokio::select! {
+                    biased;
+                    permit = admit(&permits, &mut crowd) => permit,
+                    () = shutdown.cancelled() => break,
+                };
+                let activity = crowd.join(Instant::now());
                 let connection =
                     Connection::new(stream, peer, limits.clone(), meter.clone(), Arc::clone(&port));
                 let (handler, shutdown, abort) = (Arc::clone(&handler), shutdown.clone(), abort.clone());
                 connections.spawn(async move {
-                    connection.run(handler.for_connection(), shutdown, abort).await;
+                    connection.run(handler.for_connection(), activity, shutdown, abort).await;
                     drop(permit);
                 });
             }
@@ -86,6 +92,21 @@ pub(crate) async fn serve<H: Handler>(
         tracing::warn!(connections = connections.len(), "cut off connections that outlived the drain");
         abort.cancel();
         connections.wait().await;
+    }
+}
+
+/// Waits until there is room for a connection, and makes some if there is none.
+async fn admit(permits: &Arc<Semaphore>, crowd: &mut Crowd) -> OwnedSemaphorePermit {
+    if let Ok(permit) = Arc::clone(permits).try_acquire_owned() {
+        return permit;
+    }
+    loop {
+        crowd.make_room(Instant::now());
+        if let Ok(permit) =
+            tokio::time::timeout(DISPLACEMENT_PAUSE, Arc::clone(permits).acquire_owned()).await
+        {
+            return permit.expect("the semaphore is never closed");
+        }
     }
 }
 

@@ -1,6 +1,7 @@
 //! Connections: accepting them, bounding what each can take, ending them well.
 
 mod connection;
+mod crowd;
 mod listen;
 mod port;
 mod proxies;

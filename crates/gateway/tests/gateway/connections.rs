@@ -103,17 +103,30 @@ async fn a_client_that_takes_no_bytes_loses_its_connection() {
 }
 
 #[tokio::test]
-async fn connections_beyond_the_limit_wait_for_one_to_end() {
-    let world = World::with(FakeStorage::new(), |settings| settings.limits.connections_max = 1).await;
-    let mut first = world.connect().await;
-    first.write(&world.get("/").head(None)).await;
-    first.reply(false).await.unwrap().expect(200);
-    let mut second = world.connect().await;
-    second.write(&world.get("/").head(None)).await;
-    let waiting = tokio::time::timeout(Duration::from_millis(100), second.head()).await;
-    assert!(waiting.is_err(), "the second is not served while the first is there");
-    drop(first);
-    second.reply(false).await.unwrap().expect(200);
+async fn at_the_limit_silent_and_idle_connections_make_room_and_a_busy_one_finishes_its_request() {
+    let world = World::with(FakeStorage::gated(), |settings| {
+        settings.limits.connections_max = 2;
+        // Longer than any test runs: it must not be a deadline that makes room.
+        settings.limits.header_read = Duration::from_secs(3600);
+        settings.limits.keep_alive = Duration::from_secs(3600);
+    })
+    .await;
+    world.bucket("bucket", None).await;
+    let mut busy = world.connect().await;
+    busy.write(&world.put("/bucket/key", "").payload("UNSIGNED-PAYLOAD").head(Some(4 << 20))).await;
+    busy.write(&bytes(2 << 20)).await;
+    world.storage.until_begun().await;
+    let mut former = world.connect().await;
+    for _ in ["silent", "idle"] {
+        let mut next = world.connect().await;
+        next.write(&world.get("/").head(None)).await;
+        next.reply(false).await.unwrap().expect(200);
+        assert!(former.rest().await.is_empty());
+        former = next;
+    }
+    world.storage.open_gate();
+    busy.write(&bytes(2 << 20)).await;
+    busy.reply(false).await.unwrap().expect(200);
 }
 
 #[tokio::test]
