@@ -48,6 +48,7 @@ Version: $version
 Architecture: $architecture
 Maintainer: The Esker project <esker@localhost>
 Depends: libc6 (>= ${glibc#GLIBC_}), libgcc-s1, passwd
+Recommends: ca-certificates
 Installed-Size: $(du -sk "$tree" | cut -f 1)
 Section: net
 Priority: optional

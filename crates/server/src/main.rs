@@ -45,6 +45,7 @@ mod settings;
 mod stand_in;
 mod start_error;
 mod stop;
+mod systemd;
 mod telemetry;
 mod unfinished;
 mod unjoined_node;

@@ -103,6 +103,8 @@ struct Running {
 struct Ways {
     /// What answers clients until there is a gateway.
     started: CancellationToken,
+    /// The report to systemd, which may now say that the node is ready.
+    announced: CancellationToken,
     /// The probe, which from then on says that the node is not ready.
     leaving: CancellationToken,
     /// The gateway.
@@ -149,6 +151,7 @@ async fn start(settings: &Settings, words: &Words) -> Result<Running, StartError
     let waiting = Arc::<Waiting>::default();
     let probe = Arc::new(ConsoleProbe::new(metrics.clone(), waiting.clone()));
     let ways = Ways::default();
+    tokio::spawn(crate::systemd::report_start(probe.clone(), ways.announced.clone()));
     let starting = ways.started.child_token();
     if let Some(s3) = &s3 {
         tokio::spawn(esker_gateway::serve_starting(
@@ -236,6 +239,7 @@ async fn start(settings: &Settings, words: &Words) -> Result<Running, StartError
         agreement: await_agreement(&node, agreement).await,
         key_file: &root::path(&settings.data_dirs.system),
     });
+    ways.announced.cancel();
     Ok(Running { node, ends, serving, console, ways })
 }
 

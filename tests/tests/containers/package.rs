@@ -12,6 +12,8 @@ dpkg --install /packages/*.deb
 runuser -u esker -- esker server --config /etc/esker/esker.toml --check-config
 test -s /usr/share/man/man1/esker-server.1.gz
 grep -q -- --peers /usr/share/bash-completion/completions/esker
+rm /etc/esker/esker.toml
+dpkg --install /packages/*.deb
 dpkg --purge esker
 ";
 

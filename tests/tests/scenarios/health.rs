@@ -8,6 +8,7 @@ use e2e::server::{Options, Server, esker, scratch_dir};
 use e2e::wait::eventually;
 use serde_json::{Value, json};
 use std::net::{SocketAddr, TcpListener};
+use std::os::unix::net::UnixDatagram;
 use std::time::Duration;
 
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -104,4 +105,20 @@ async fn health_of_a_node_that_is_being_stopped_is_live_and_not_ready() {
     let failing = failing.expect("it was asked");
     assert!(failing.stderr.contains("told to stop"), "{failing:?}");
     assert!(server.wait().success());
+}
+
+#[test]
+fn systemd_is_told_when_the_node_is_ready() {
+    let dir = scratch_dir();
+    let path = dir.path().join("notify");
+    let systemd = UnixDatagram::bind(&path).expect("the directory is ours");
+    systemd.set_read_timeout(Some(PATIENCE)).expect("a timeout");
+    let _server =
+        Server::start_with(Options::default().env("NOTIFY_SOCKET", path.to_str().expect("a plain path")));
+    let mut messages = std::iter::repeat_with(|| {
+        let mut message = [0; 1024];
+        let length = systemd.recv(&mut message).expect("a message");
+        String::from_utf8_lossy(&message[..length]).into_owned()
+    });
+    assert_eq!(messages.find(|message| message.contains("READY")).as_deref(), Some("READY=1\nSTATUS="));
 }
