@@ -45,6 +45,12 @@ pub enum CertificateError {
         /// What is wrong with it.
         why: String,
     },
+    /// The key is of a kind or size that can't sign here, or is damaged.
+    #[error(
+        "the private key in {} is unsupported or damaged: use RSA with 2048, 3072 or 4096 bits, ECDSA with P-256 or P-384, or Ed25519",
+        .0.display()
+    )]
+    UnsupportedKey(PathBuf),
     /// Key and certificate don't belong together.
     #[error("the key in {} is not that of the certificate in {}", .0.key.display(), .0.chain.display())]
     OtherKey(CertificateFiles),
@@ -75,7 +81,8 @@ impl CertificateFiles {
             error => malformed(&self.key, &error),
         })?;
         let key = provider().key_provider.load_private_key(key);
-        let certified = CertifiedKey::new(chain, key.map_err(|error| malformed(&self.key, &error))?);
+        let certified =
+            CertifiedKey::new(chain, key.map_err(|_| CertificateError::UnsupportedKey(self.key.clone()))?);
         match certified.keys_match() {
             Ok(()) => Ok(certified),
             Err(rustls::Error::InconsistentKeys(_)) => Err(CertificateError::OtherKey(self.clone())),
@@ -144,6 +151,7 @@ mod tests {
             (file("words.pem", b"a certificate"), key.clone(), "words.pem", "has no certificate"),
             (key.clone(), key.clone(), "server.key", "has no certificate"),
             (chain.clone(), chain.clone(), "server.pem", "has no private key"),
+            (chain.clone(), data.join("p521.key"), "p521.key", "ECDSA with P-256 or P-384"),
             (chain.clone(), file("locked.key", encrypted), "locked.key", "is encrypted"),
             (
                 chain.clone(),
