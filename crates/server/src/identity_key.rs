@@ -65,6 +65,11 @@ impl InForce {
         });
     }
 
+    /// Whether the node has neither got the key nor given up on it.
+    pub(crate) fn is_awaited(&self) -> bool {
+        matches!(*self.0.borrow(), State::Awaited)
+    }
+
     /// Waits for the key.
     pub(crate) async fn held(&self) -> Arc<IdentityKey> {
         let mut states = self.0.subscribe();
@@ -138,7 +143,7 @@ pub(crate) struct KeyKeeper {
 impl KeyKeeper {
     /// Gets the key once the cluster's level allows for one.
     pub(crate) async fn run(self: Arc<Self>) {
-        let mut quiet_attempts = QUIET_ATTEMPTS;
+        let mut quiet_attempts = if self.has_peers { QUIET_ATTEMPTS } else { 0 };
         loop {
             if !self.is_due() {
                 tokio::time::sleep(LEVEL_PAUSE).await;

@@ -2,6 +2,7 @@
 
 use crate::control::{host_majorities, name_of};
 use crate::forming::Waiting;
+use crate::identity_key::InForce;
 use crate::key_ring::RingWatch;
 use crate::telemetry::{HOSTS_WITH_MAJORITY, Metrics};
 use crate::usage::BucketMetrics;
@@ -10,8 +11,10 @@ use esker_cluster::background::{Background, NodeLiveness, unwritable_groups};
 use esker_cluster::{ClusterView, ViewHandle};
 use esker_gateway::{Health, Probe};
 use esker_metadata::MetadataHandle;
+use esker_rpc::Metadata;
 use esker_storage::NodeStore;
-use esker_types::{GroupId, NodeId};
+use esker_types::{FormatLevel, GroupId, NodeId};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::time::timeout;
@@ -31,6 +34,11 @@ pub(crate) struct NodeProbe {
     pub(crate) storage: Option<Arc<NodeStore>>,
     pub(crate) background: Arc<Background>,
     pub(crate) ring: RingWatch,
+    pub(crate) metadata: Arc<dyn Metadata>,
+    pub(crate) identity_key: InForce,
+    /// Set once the identity key no longer holds the node up, so that the upgrade which introduces the key does not make all
+    /// nodes unready at once.
+    pub(crate) is_past_key: AtomicBool,
     /// Cancelled once the node was told to stop.
     pub(crate) leaving: CancellationToken,
 }
@@ -56,6 +64,14 @@ impl NodeProbe {
         // A leader that is cut off does not know it. It can't read linearizably, and that is what counts.
         if let Some(age) = self.views.age().filter(|age| *age > SILENCE_MAX) {
             return Err(format!("the metadata layer has not answered for {} s", age.as_secs()));
+        }
+        // A node whose key is lost is ready: root can still sign, and is the way out.
+        if !self.is_past_key.load(Ordering::Relaxed) {
+            if self.identity_key.is_awaited() && self.metadata.level(GroupId::DIRECTORY) >= FormatLevel::Three
+            {
+                return Err("the node does not have the identity key yet".to_owned());
+            }
+            self.is_past_key.store(true, Ordering::Relaxed);
         }
         match &self.storage {
             Some(storage) => storage.health().map_err(|error| error.to_string()),

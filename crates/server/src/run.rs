@@ -347,6 +347,9 @@ fn leave<T>(node: T) {
 
 fn node_probe(node: &Node, leaving: &CancellationToken, ring: RingWatch) -> NodeProbe {
     NodeProbe {
+        metadata: node.access().metadata.clone(),
+        identity_key: node.identity_key(),
+        is_past_key: false.into(),
         views: node.access().views.clone(),
         replicas: node.access().replicas.clone(),
         storage: node.storage.clone(),
