@@ -29,6 +29,10 @@ settings:
 # More environment variables of the nodes, as Kubernetes has them.
 env: []
 
+# More volumes of the pods of nodes and backups, as Kubernetes has them: a private CA, a projected token.
+extraVolumes: []
+extraVolumeMounts: []
+
 storage:
   # Volumes of each node. The first also has the log and the index; the others have data alone, and may fail on their own.
   # This and the other values here can't be changed later, except by hand: Kubernetes fixes a StatefulSet's volumes.
@@ -38,9 +42,11 @@ storage:
   className: ""
 
 tls:
-  # A Secret with tls.crt and tls.key, as cert-manager makes it. S3 then speaks HTTPS only. For programs in the cluster and
-  # for `helm test`, the certificate needs the name SERVICE.NAMESPACE.svc, and the Secret the authority's ca.crt.
+  # A Secret with tls.crt and tls.key, as cert-manager makes it. S3 then speaks HTTPS only.
   secret: ""
+  # `helm test` and backups reach S3 as SERVICE.NAMESPACE.svc, and trust the Secret's ca.crt. A public CA such as Let's Encrypt
+  # provides neither: then give a URL with a name that the certificate has, and they trust the image's CAs.
+  publicUrl: ""
 
 keyRing:
   # A Secret whose entry key-ring holds lines from `esker admin key new`. New objects are then encrypted. Back it up: without
@@ -69,6 +75,29 @@ ingress:
     annotations: {}
     tlsSecret: ""
 
+backup:
+  # When to run `esker backup`, such as "30 2 * * *". Without it there are no backups.
+  schedule: ""
+  timeZone: ""
+  # How many backups to keep; older ones are deleted. By default all stay.
+  keep: null
+  # A Secret whose entries become variables: AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY of a user who has esker:CreateBackup,
+  # and for a bucket ESKER_BACKUP_ACCESS_KEY and ESKER_BACKUP_SECRET_KEY.
+  secret: ""
+  # Where backups go: either s3://BUCKET/PREFIX with its endpoint and region, or an existing PersistentVolumeClaim.
+  bucket: ""
+  endpoint: ""
+  region: ""
+  claim: ""
+  # More variables, such as ESKER_BACKUP_PROFILE or ESKER_BACKUP_CA_FILE.
+  env: []
+  # Whose tokens `extraVolumes` projects.
+  serviceAccountName: ""
+  resources:
+    requests:
+      cpu: 250m
+      memory: 768Mi
+
 monitoring:
   # These two need the Prometheus operator.
   serviceMonitor:
@@ -89,6 +118,12 @@ resources:
   requests:
     cpu: 250m
     memory: 1Gi
+
+# Of the pods of hooks and of `helm test`. Under a quota on limits, add limits here, above and to `backup.resources`.
+jobResources:
+  requests:
+    cpu: 50m
+    memory: 128Mi
 
 # How long a node that is to stop waits for others that lack data, as in a rolling upgrade.
 stopWaitSeconds: 120

@@ -26,15 +26,83 @@ fn kubernetes_accepts_what_all_kinds_of_values_are_rendered_to() {
     for manifests in render_all(&charts) {
         assert_eq!(manifests.of_kind("Secret").count(), 0, "a template would make another one each time");
         services_reach_nodes_alone(&manifests);
+        for pod in other_pods(&manifests) {
+            let requests = &pod["spec"]["containers"][0]["resources"]["requests"];
+            assert!(requests["cpu"].is_string() && requests["memory"].is_string(), "a quota refuses {pod:#}");
+        }
     }
+}
+
+/// The pods of jobs, backups and tests.
+fn other_pods(manifests: &Manifests) -> impl Iterator<Item = &Value> {
+    let jobs =
+        manifests.of_kind("Job").chain(manifests.of_kind("CronJob").map(|cron| &cron["spec"]["jobTemplate"]));
+    jobs.map(|job| &job["spec"]["template"]).chain(manifests.of_kind("Pod"))
+}
+
+/// The names in a list of variables, volumes or mounts.
+fn names(list: &Value) -> Vec<&str> {
+    list.as_array().into_iter().flatten().filter_map(|entry| entry["name"].as_str()).collect()
+}
+
+#[test]
+fn scheduled_backups_have_their_destination_their_own_keys_and_the_cas_that_they_need() {
+    let to_bucket = Chart::new("esker").values(&deploy("helm/esker/ci/backup-values.yaml"));
+    let to_claim = ["backup.schedule=@daily", "backup.secret=esker-backup", "backup.claim=spare"];
+    let to_claim =
+        Chart::new("esker").set(&to_claim).set(&["tls.secret=acme", "tls.publicUrl=https://s3.example.com"]);
+    let expected = [
+        (
+            json!(["backup", "s3://backups/esker", "--keep=14"]),
+            "https://esker.default.svc:9000",
+            &["tls", "private-ca"][..],
+        ),
+        (json!(["backup", "/backups/esker"]), "https://s3.example.com", &["backups"]),
+    ];
+    let rendered = render_all(&[to_bucket, to_claim]);
+    for (manifests, (args, url, volumes)) in rendered.iter().zip(expected) {
+        let pod =
+            &manifests.get("CronJob", "esker-backup")["spec"]["jobTemplate"]["spec"]["template"]["spec"];
+        let backup = &pod["containers"][0];
+        assert_eq!(backup["args"], args);
+        assert_eq!(backup["envFrom"], json!([{ "secretRef": { "name": "esker-backup" } }]));
+        assert_eq!([names(&pod["volumes"]), names(&backup["volumeMounts"])], [volumes, volumes]);
+        let test = &manifests.get("Pod", "esker-test")["spec"];
+        for pod in [pod, test] {
+            let env = &pod["containers"][0]["env"];
+            assert_eq!(env[0], json!({ "name": "AWS_ENDPOINT_URL", "value": url }));
+            assert_eq!(names(env).contains(&"AWS_CA_BUNDLE"), volumes.contains(&"tls"));
+            assert_eq!(names(&pod["volumes"]).contains(&"tls"), volumes.contains(&"tls"));
+        }
+    }
+    let node = &rendered[0].set()["spec"]["template"]["spec"];
+    assert_eq!(names(&node["volumes"]), ["tls", "private-ca"]);
+    assert_eq!(names(&node["containers"][0]["volumeMounts"]), ["data", "tls", "private-ca"]);
+}
+
+#[test]
+fn ports_probes_and_scrapes_follow_the_addresses_in_the_settings() {
+    let values = [
+        "settings.address=0.0.0.0:8000",
+        "settings.metrics_address=[::]:9002",
+        "monitoring.serviceMonitor.enabled=true",
+    ];
+    let manifests = Chart::new("esker").set(&values).render();
+    let node = &manifests.set()["spec"]["template"]["spec"]["containers"][0];
+    assert_eq!(node["ports"][0], json!({ "name": "s3", "containerPort": 8000 }));
+    assert_eq!(node["ports"][2], json!({ "name": "metrics", "containerPort": 9002 }));
+    for probe in ["startupProbe", "livenessProbe", "readinessProbe"] {
+        assert_eq!(node[probe]["httpGet"]["port"], "metrics");
+    }
+    assert_eq!(manifests.get("ServiceMonitor", "esker")["spec"]["endpoints"][0]["port"], "metrics");
+    assert!(names(&manifests.get("Service", "esker-nodes")["spec"]["ports"]).contains(&"metrics"));
 }
 
 /// Pods of jobs and tests must not get requests.
 fn services_reach_nodes_alone(manifests: &Manifests) {
     let labels = |pod: &Value| pod["metadata"]["labels"].as_object().cloned().unwrap_or_default();
     let node = labels(&manifests.set()["spec"]["template"]);
-    let jobs = manifests.of_kind("Job").map(|job| labels(&job["spec"]["template"]));
-    let others: Vec<_> = jobs.chain(manifests.of_kind("Pod").map(labels)).collect();
+    let others: Vec<_> = other_pods(manifests).map(labels).collect();
     for service in manifests.of_kind("Service") {
         let selector = service["spec"]["selector"].as_object().expect("each selects pods");
         let selects = |labels: &serde_json::Map<String, Value>| {
@@ -101,6 +169,11 @@ fn values_that_can_not_work_are_refused_with_the_reason() {
         (&["node=3"], "additional properties 'node' not allowed"),
         (&["settings.peers=a:1"], "invalid propertyName 'peers'"),
         (&["storage.disks=0"], "minimum"),
+        (&["settings.metrics_address=127.0.0.1:9002"], "can't probe a loopback address"),
+        (&["backup.keep=0"], "minimum"),
+        (&["backup.bucket=/data"], "does not match pattern"),
+        (&["backup.schedule=@daily", "backup.secret=keys"], "either backup.bucket or backup.claim"),
+        (&["backup.schedule=@daily", "backup.claim=spare"], "backup.secret"),
     ] {
         let told = Chart::new("esker").set(values).template(&[]).failure();
         assert!(told.contains(because), "{values:?}: {told}");

@@ -55,6 +55,46 @@ data{{ range $disk := untilStep 2 (int (add1 .Values.storage.disks)) 1 }},data-{
 {{ empty .Values.tls.secret | ternary "http" "https" }}
 {{- end -}}
 
+{{/* The port of an address among the settings: (list CONTEXT KEY DEFAULT). */}}
+{{- define "esker.port" -}}
+{{ get (index . 0).Values.settings (index . 1) | default (index . 2) | toString | splitList ":" | last }}
+{{- end -}}
+
+{{/* The name of the port with health and metrics. */}}
+{{- define "esker.healthPort" -}}
+{{ empty .Values.settings.metrics_address | ternary "console" "metrics" }}
+{{- end -}}
+
+{{/* How the pods of tests and backups reach S3. They need esker.caMounts and esker.caVolumes, too. */}}
+{{- define "esker.clientEnv" -}}
+- name: AWS_ENDPOINT_URL
+  value: {{ .Values.tls.publicUrl | default (printf "%s://%s.%s.svc:%d" (include "esker.scheme" .) (include "esker.name" .) .Release.Namespace (int .Values.service.port)) }}
+{{- with .Values.settings.region }}
+- name: ESKER_REGION
+  value: {{ . | quote }}
+{{- end }}
+{{- if include "esker.caMounts" . }}
+- name: AWS_CA_BUNDLE
+  value: /etc/esker/tls/ca.crt
+{{- end }}
+{{- end -}}
+
+{{- define "esker.caMounts" -}}
+{{- if include "esker.caVolumes" . -}}
+- {name: tls, mountPath: /etc/esker/tls, readOnly: true}
+{{- end -}}
+{{- end -}}
+
+{{- define "esker.caVolumes" -}}
+{{- if and .Values.tls.secret (not .Values.tls.publicUrl) -}}
+- name: tls
+  secret:
+    secretName: {{ .Values.tls.secret }}
+    items:
+      - {key: ca.crt, path: ca.crt}
+{{- end -}}
+{{- end -}}
+
 {{/* By "esker" at its beginning, the alert rules and the dashboard find a cluster. */}}
 {{- define "esker.job" -}}
 esker/{{ .Release.Namespace }}/{{ include "esker.name" . }}

@@ -28,4 +28,5 @@ spec:
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext:
             {{- include "esker.containerSecurity" . | nindent 12 }}
+          resources: {{ toJson (.Values.jobResources | default dict) }}
 {{- end }}

@@ -16,7 +16,7 @@ spec:
       {{- include "esker.release" . | nindent 6 }}
       app.kubernetes.io/component: nodes
   endpoints:
-    - port: console
+    - port: {{ include "esker.healthPort" . }}
       path: /metrics
       interval: {{ $monitoring.serviceMonitor.interval }}
       relabelings:

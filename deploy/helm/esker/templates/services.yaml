@@ -53,3 +53,8 @@ spec:
     - name: console
       port: 9001
       targetPort: console
+    {{- if .Values.settings.metrics_address }}
+    - name: metrics
+      port: {{ include "esker.port" (list . "metrics_address" "") }}
+      targetPort: metrics
+    {{- end }}

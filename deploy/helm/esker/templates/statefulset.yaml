@@ -1,6 +1,9 @@
 {{- if eq (int .Values.nodes) 2 }}
 {{- fail "nodes: one, or at least three. Two are worse than one, because a write needs both" }}
 {{- end }}
+{{- if regexMatch "^(127\\.|localhost:|\\[::1\\])" (toString (.Values.settings.metrics_address | default .Values.settings.console_address)) }}
+{{- fail "settings: Kubernetes can't probe a loopback address; set metrics_address to one such as 0.0.0.0:9002" }}
+{{- end }}
 {{- $name := include "esker.name" . }}
 {{- $disks := splitList "," (include "esker.disks" .) }}
 apiVersion: apps/v1
@@ -105,15 +108,19 @@ spec:
             {{- end }}
           ports:
             - name: s3
-              containerPort: 9000
+              containerPort: {{ include "esker.port" (list . "address" 9000) }}
             - name: console
-              containerPort: 9001
+              containerPort: {{ include "esker.port" (list . "console_address" 9001) }}
+            {{- if .Values.settings.metrics_address }}
+            - name: metrics
+              containerPort: {{ include "esker.port" (list . "metrics_address" "") }}
+            {{- end }}
             - name: cluster
               containerPort: 9100
           startupProbe:
             httpGet:
               path: /health/live
-              port: console
+              port: {{ include "esker.healthPort" . }}
             periodSeconds: 1
             timeoutSeconds: 10
             failureThreshold: 120
@@ -121,14 +128,14 @@ spec:
           livenessProbe:
             httpGet:
               path: /health/live
-              port: console
+              port: {{ include "esker.healthPort" . }}
             periodSeconds: 10
             timeoutSeconds: 10
             failureThreshold: 6
           readinessProbe:
             httpGet:
               path: /health/ready
-              port: console
+              port: {{ include "esker.healthPort" . }}
             periodSeconds: 2
             timeoutSeconds: 5
             failureThreshold: 2
@@ -164,7 +171,10 @@ spec:
               mountPath: /etc/esker/old
               readOnly: true
             {{- end }}
-      {{- if or .Values.tls.secret .Values.secret.old }}
+            {{- with .Values.extraVolumeMounts }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
+      {{- if or .Values.tls.secret .Values.secret.old .Values.extraVolumes }}
       volumes:
         {{- with .Values.tls.secret }}
         - name: tls
@@ -179,6 +189,9 @@ spec:
             defaultMode: 0440
             items:
               - {key: cluster-secret, path: cluster-secret}
+        {{- end }}
+        {{- with .Values.extraVolumes }}
+        {{- toYaml . | nindent 8 }}
         {{- end }}
       {{- end }}
       topologySpreadConstraints:
@@ -209,7 +222,9 @@ spec:
     whenScaled: Retain
   volumeClaimTemplates:
     {{- range $disks }}
-    - metadata:
+    - apiVersion: v1
+      kind: PersistentVolumeClaim
+      metadata:
         name: {{ . }}
         labels:
           {{- include "esker.selector" $ | nindent 10 }}

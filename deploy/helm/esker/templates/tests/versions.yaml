@@ -17,31 +17,17 @@ spec:
       imagePullPolicy: {{ .Values.image.pullPolicy }}
       args: [kubernetes, test]
       env:
-        - name: AWS_ENDPOINT_URL
-          value: {{ include "esker.scheme" . }}://{{ include "esker.name" . }}.{{ .Release.Namespace }}.svc:{{ .Values.service.port }}
+        {{- include "esker.clientEnv" . | nindent 8 }}
         {{- include "esker.secretEnv" (list . "ESKER_ROOT_ACCESS_KEY" "root-access-key") | nindent 8 }}
         {{- include "esker.secretEnv" (list . "ESKER_ROOT_SECRET_KEY" "root-secret-key") | nindent 8 }}
-        {{- with .Values.settings.region }}
-        - name: ESKER_REGION
-          value: {{ . | quote }}
-        {{- end }}
-        {{- if .Values.tls.secret }}
-        - name: AWS_CA_BUNDLE
-          value: /etc/esker/tls/ca.crt
-        {{- end }}
       securityContext:
         {{- include "esker.containerSecurity" . | nindent 8 }}
-      {{- if .Values.tls.secret }}
+      resources: {{ toJson (.Values.jobResources | default dict) }}
+      {{- with include "esker.caMounts" . }}
       volumeMounts:
-        - name: tls
-          mountPath: /etc/esker/tls
-          readOnly: true
+        {{- . | nindent 8 }}
       {{- end }}
-  {{- with .Values.tls.secret }}
+  {{- with include "esker.caVolumes" . }}
   volumes:
-    - name: tls
-      secret:
-        secretName: {{ . }}
-        items:
-          - {key: ca.crt, path: ca.crt}
+    {{- . | nindent 4 }}
   {{- end }}
