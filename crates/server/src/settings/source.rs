@@ -120,7 +120,7 @@ pub(crate) struct SettingsSource {
     pub(super) trusted_proxies: Vec<String>,
 
     /// URL of an OpenID Connect provider that needs --oidc-ca-file or --oidc-token-file, exactly as its tokens have it in iss,
-    /// such as https://kubernetes.default.svc.cluster.local. It must still be registered in IAM [default: none]
+    /// such as https://kubernetes.default.svc.cluster.local. It must still be registered in IAM [default: no such provider]
     #[arg(long, env = "ESKER_OIDC_ISSUER", value_name = "URL")]
     pub(super) oidc_issuer: Option<String>,
 
@@ -129,7 +129,7 @@ pub(crate) struct SettingsSource {
     pub(super) oidc_ca_file: Option<PathBuf>,
 
     /// File with a bearer token for fetching the keys of --oidc-issuer; it is read for each fetch, and sent to no other server
-    /// [default: none]
+    /// [default: no token]
     #[arg(long, env = "ESKER_OIDC_TOKEN_FILE", value_name = "FILE")]
     pub(super) oidc_token_file: Option<PathBuf>,
 
