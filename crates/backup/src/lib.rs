@@ -7,6 +7,7 @@
 //! pieces/XX/SHA256      a run of the index's rows, or of the list of the data that they use
 //! blobs/XX/DATA-CHUNK   a blob, as storage nodes keep it
 //! leases/HOLDER-STATE   who is changing the repository
+//! salvages/CLUSTER      a mark that keeps prunes from deleting blobs
 //! ```
 //!
 //! **Architecture Invariant:** a file's name decides its content, so backups don't exclude one another, and a file that

@@ -120,7 +120,7 @@ impl Store for DirectoryStore {
     }
 
     async fn sync(&self) -> Result<(), Error> {
-        let mut folders = vec![String::new(), "backups".to_owned()];
+        let mut folders = vec![String::new(), "backups".to_owned(), "salvages".to_owned()];
         for parent in ["blobs", "pieces"] {
             folders.push(parent.to_owned());
             folders.extend(self.list(parent).await?.iter().map(|name| format!("{parent}/{name}")));

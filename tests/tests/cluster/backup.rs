@@ -147,7 +147,8 @@ async fn the_survivor_of_three_is_salvaged_and_what_only_the_others_had_is_repor
             false => assert_all_there(&restored, 0, &bucket, number..number + 1).await,
         }
     }
-    assert!(esker_aws(restored.node(0), &["backup", text(repository)]).success().contains("was accepted"));
+    let said = esker_aws(restored.node(0), &["backup", text(repository), "--keep", "1"]).success();
+    assert!(said.contains("was accepted") && said.contains("delete salvages/"), "{said}");
 
     let (dir, name) = (scratch_dir(), backup["name"].as_str().expect("a name"));
     run(esker().args(restore).args(["--backup", name, "--data-dir", text(dir.path())])).success();

@@ -9,7 +9,7 @@ mod tests;
 
 use crate::piece::PieceId;
 use crate::{Catalog, Check, Deletion, Error, Lease, Repository, TRANSFERS, file};
-use esker_types::DataId;
+use esker_types::{ClusterId, DataId};
 use futures::stream::{self, StreamExt as _, TryStreamExt as _};
 use plan::{Listed, Plan};
 use std::collections::BTreeSet;
@@ -17,6 +17,8 @@ use std::num::NonZeroUsize;
 
 /// The ids in so many pieces take about 170 MiB. With more, the folders of blobs are swept in several passes.
 const PIECES_PER_PASS: usize = if cfg!(test) { 1 } else { 1024 };
+
+const SALVAGES: &str = "salvages";
 
 /// What a prune did.
 #[derive(Debug, Default)]
@@ -27,6 +29,8 @@ pub struct Pruned {
     pub removed: Vec<String>,
     /// The backups that it never removes: salvaged ones, and those of other clusters.
     pub exempt: Vec<String>,
+    /// The marks of salvages. If there are any, it deleted no blobs.
+    pub salvages: Vec<String>,
     /// How many pieces and blobs it deleted.
     pub files: u64,
     /// What became of them.
@@ -42,6 +46,13 @@ struct Used {
 }
 
 impl Lease<'_> {
+    /// Keeps prunes from deleting blobs until the operator removes the mark. A survivor's blobs may be needed by an index that
+    /// another survivor adds much later.
+    pub async fn mark_salvage(&self, cluster: ClusterId) -> Result<(), Error> {
+        self.repository().write(&format!("{SALVAGES}/{cluster}"), b"").await?;
+        self.repository().sync().await
+    }
+
     /// Keeps the newest `keep` backups of the cluster of `fresh`, a backup that has just succeeded. `lost` is the data that it
     /// lacks, whose loss was accepted.
     pub async fn prune(
@@ -54,6 +65,7 @@ impl Lease<'_> {
         if others.rival.is_some() {
             return Ok(Pruned { rival: others.rival, ..Pruned::default() });
         }
+        self.delete(&others.spent).await?;
         let plan = repository.plan(&fresh.name(), keep).await?;
         let used = repository.read_remaining(&plan).await?;
         repository.refuse_missing_blobs(&plan, &used, lost).await?;
@@ -66,12 +78,16 @@ impl Lease<'_> {
 
         let folders: Vec<u8> = (0..=u8::MAX).collect();
         self.sweep("pieces", &folders, |name| plan::is_unused_piece(name, &used.pieces), &mut pruned).await?;
+        let salvages = repository.store.list(SALVAGES).await?;
+        pruned.salvages = salvages.iter().map(|name| format!("{SALVAGES}/{name}")).collect();
+        if !pruned.salvages.is_empty() {
+            return Ok(pruned);
+        }
         let passes = used.data.len().div_ceil(PIECES_PER_PASS).max(1);
         for folders in folders.chunks(folders.len().div_ceil(passes)) {
             let data = repository.data_in(folders, &used.data).await?;
             self.sweep("blobs", folders, |name| plan::is_unused_blob(name, &data), &mut pruned).await?;
         }
-        self.delete(&others.spent).await?;
         Ok(pruned)
     }
 

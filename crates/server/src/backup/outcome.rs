@@ -20,6 +20,7 @@ impl Outcome {
             "postponed": pruned.rival.is_some(),
             "removed": pruned.removed,
             "exempt": pruned.exempt,
+            "salvages": pruned.salvages,
             "deleted_files": pruned.files,
             "versions_remain": pruned.deletion == Deletion::Hidden,
         })));
@@ -41,6 +42,12 @@ impl Outcome {
             let backups = counted(pruned.exempt.len() as u64, "backup", "backups");
             text += &format!("--keep does not apply to {backups} from a salvage or from another cluster.\n");
         }
+        text.extend(pruned.salvages.iter().map(|mark| {
+            format!(
+                "No object data was deleted, because a salvage may need it. Once the salvaged cluster is restored, delete \
+                 {mark} from the repository.\n"
+            )
+        }));
         if pruned.deletion == Deletion::Hidden {
             text += "The bucket has versioning or Object Lock, so no space was freed yet. Give it a lifecycle rule that expires \
                      noncurrent versions; locked ones stay until their retention ends.\n";

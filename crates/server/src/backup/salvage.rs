@@ -76,6 +76,7 @@ impl Salvage {
             let rebuilt = Rebuilt::make(&settings, &world, &dir, BTreeMap::new()).await?;
             // Only now: the rebuild blocks the thread that would renew the lease.
             lease::hold(&repository, Purpose::Backup, async |lease| {
+                lease.mark_salvage(cluster).await?;
                 if let Some(storage) = &rebuilt.storage {
                     saved.data = Some(copy_blobs(&**storage, &repository).await?);
                 }
@@ -89,6 +90,7 @@ impl Salvage {
             return Ok(saved.report().output(format));
         };
         lease::hold(&repository, Purpose::Backup, async |lease| {
+            lease.mark_salvage(cluster).await?;
             if let Some(storage) = storage {
                 saved.data = Some(copy_blobs(&*storage, &repository).await?);
                 storage.close().await?;
