@@ -7,7 +7,7 @@
 //! A lease is a few empty files whose names say everything. Taking, renewing and ending one only adds files, so a backup
 //! needs no permission to overwrite or delete.
 
-use crate::{Catalog, Deletion, Error, Repository};
+use crate::{Catalog, Deletion, Error, FileState, Repository};
 use esker_env::Clock;
 use esker_s3::times::{format_amz_date, parse_amz_date};
 use esker_types::Timestamp;
@@ -63,6 +63,11 @@ impl LeaseFile {
     }
 }
 
+/// The second until which a lease is respected.
+fn expiry(renewed: Timestamp) -> u64 {
+    renewed.seconds() + RESPECTED.as_secs()
+}
+
 /// The leases of other holders.
 pub(crate) struct Others {
     /// The file of one that conflicts with ours.
@@ -77,6 +82,8 @@ pub struct Lease<'a> {
     purpose: Purpose,
     holder: u64,
     clock: &'a dyn Clock,
+    /// A prune that took this lease for spent has deleted this file, whatever renewals followed.
+    first_file: String,
     /// By both clocks: the wall clock can be set back, and the monotonic one stops while the machine sleeps.
     renewed: Cell<(Timestamp, Duration)>,
     /// Whether a deletion that was sent may still take effect.
@@ -94,9 +101,12 @@ impl<'a> Lease<'a> {
         holder: u64,
         clock: &'a dyn Clock,
     ) -> Result<Lease<'a>, Error> {
-        let renewed = Cell::new((clock.now(), clock.monotonic()));
-        let lease = Lease { repository, purpose, holder, clock, renewed, is_deleting: Cell::new(false) };
-        lease.renew().await.map(|()| lease)
+        let now = (clock.now(), clock.monotonic());
+        let first_file = LeaseFile { holder, claim: Some((purpose, expiry(now.0))) }.name();
+        repository.write(&first_file, b"").await?;
+        let (renewed, is_deleting) = (Cell::new(now), Cell::new(false));
+        let lease = Lease { repository, purpose, holder, clock, first_file, renewed, is_deleting };
+        lease.check().map(|()| lease)
     }
 
     /// The repository that it is on.
@@ -108,7 +118,7 @@ impl<'a> Lease<'a> {
     pub async fn renew(&self) -> Result<(), Error> {
         self.check()?;
         let now = (self.clock.now(), self.clock.monotonic());
-        self.write(Some((self.purpose, now.0.seconds() + RESPECTED.as_secs()))).await?;
+        self.write(Some((self.purpose, expiry(now.0)))).await?;
         // The new file must have appeared while the former one still counted.
         self.check()?;
         self.renewed.set(now);
@@ -123,10 +133,10 @@ impl<'a> Lease<'a> {
     /// Finishes a backup whose rows and blobs were copied under this lease.
     pub async fn commit(&self, catalog: &Catalog) -> Result<(), Error> {
         self.repository.sync().await?;
-        self.check()?;
+        self.check_respected(catalog).await?;
         self.repository.write(&format!("backups/{}", catalog.name()), &catalog.encode()).await?;
         self.repository.sync().await?;
-        self.check()
+        self.check_respected(catalog).await
     }
 
     /// Lets others go ahead. If a deletion could still hit a file that they rely on, the lease is left to expire.
@@ -171,6 +181,12 @@ impl<'a> Lease<'a> {
 
     async fn write(&self, claim: Option<(Purpose, u64)>) -> Result<(), Error> {
         self.repository.write(&LeaseFile { holder: self.holder, claim }.name(), b"").await
+    }
+
+    async fn check_respected(&self, catalog: &Catalog) -> Result<(), Error> {
+        let state = self.repository.store.state(&self.first_file).await?;
+        self.check()?;
+        if state == FileState::Missing { Err(Error::LeaseRemoved { backup: catalog.name() }) } else { Ok(()) }
     }
 
     fn check(&self) -> Result<(), Error> {

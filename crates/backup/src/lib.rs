@@ -100,6 +100,15 @@ pub enum Error {
          not answer. Run the command again"
     )]
     LeaseLapsed,
+    /// A prune may have run during a backup.
+    #[error(
+        "this command's lease was removed from the repository, so a prune may have deleted files that the backup needs. Check \
+         the clocks of the machines that use the repository, delete backups/{backup} if it exists, and run the command again"
+    )]
+    LeaseRemoved {
+        /// Its name.
+        backup: String,
+    },
     /// A row can't be understood.
     #[error("{0}. If the cluster runs a later release of Esker, use that release")]
     Row(#[from] RowsError),

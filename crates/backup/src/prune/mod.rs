@@ -65,6 +65,7 @@ impl Lease<'_> {
         if others.rival.is_some() {
             return Ok(Pruned { rival: others.rival, ..Pruned::default() });
         }
+        // First, so that a holder whose lease only looks spent by this clock is either in the plan or fails to commit.
         self.delete(&others.spent).await?;
         let plan = repository.plan(&fresh.name(), keep).await?;
         let used = repository.read_remaining(&plan).await?;

@@ -325,3 +325,16 @@ fn blobs_that_no_catalog_names_stay_until_the_mark_of_a_salvage_is_removed() {
     finish(world.prune(&fresh, 1)).unwrap();
     assert!(!world.contents().contains(&file::blob_name(blob)));
 }
+
+#[test]
+fn a_backup_fails_if_a_prune_with_a_fast_clock_took_its_lease_for_spent() {
+    let world = World::new();
+    let fresh = finish(world.back_up(1, 1)).unwrap();
+    let own_clock = ManualClock::new(Timestamp(0));
+    let running = finish(Lease::take(&world.repository, Purpose::Backup, 2, &own_clock)).unwrap();
+    world.clock.advance(Duration::from_secs(61 * 60));
+    assert_eq!(finish(world.prune(&fresh, 1)).unwrap().rival, None);
+    own_clock.advance(Lease::RENEWAL_INTERVAL);
+    finish(running.renew()).unwrap();
+    assert!(matches!(finish(running.commit(&fresh)), Err(Error::LeaseRemoved { .. })));
+}
