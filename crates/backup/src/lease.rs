@@ -21,6 +21,8 @@ const FOLDER: &str = "leases";
 const RESPECTED: Duration = Duration::from_secs(60 * 60);
 /// How long its holder relies on it. The rest is for requests that are under way, and for clocks that differ.
 const RELIED_ON: Duration = Duration::from_secs(20 * 60);
+/// No lease expires later than this from now, unless a clock is wrong.
+const AHEAD_MAX: Duration = Duration::from_secs(75 * 60);
 /// How many files are deleted at a time.
 const DELETIONS: usize = 32;
 
@@ -148,6 +150,7 @@ impl<'a> Lease<'a> {
         // Read first, so that a slow list does not make a lease look expired that was renewed meanwhile.
         let now = self.clock.now().seconds();
         let names = self.repository.store.list(FOLDER).await?;
+        let latest = self.clock.now().seconds() + AHEAD_MAX.as_secs();
         let files = names.iter().filter_map(|name| LeaseFile::parse(name));
         let files: Vec<_> = files.filter(|file| file.holder != self.holder).collect();
         let ended: BTreeSet<u64> =
@@ -157,6 +160,7 @@ impl<'a> Lease<'a> {
             match file.claim.filter(|(_, until)| now < *until && !ended.contains(&file.holder)) {
                 None => others.spent.push(file.name()),
                 Some((Purpose::Backup, _)) if self.purpose == Purpose::Backup => {}
+                Some((_, until)) if until > latest => return Err(Error::LeaseAhead(file.name())),
                 Some(_) => others.rival = others.rival.max(Some(file.name())),
             }
         }

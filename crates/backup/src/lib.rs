@@ -100,6 +100,12 @@ pub enum Error {
          not answer. Run the command again"
     )]
     LeaseLapsed,
+    /// A conflicting lease could be in the way for any length of time.
+    #[error(
+        "the lease {0} expires more than 75 minutes from now, so this machine's clock or its holder's is wrong. Correct the \
+         clock. If the holder no longer runs, delete the files in leases/ that begin with the same 16 digits"
+    )]
+    LeaseAhead(String),
     /// A prune may have run during a backup.
     #[error(
         "this command's lease was removed from the repository, so a prune may have deleted files that the backup needs. Check \

@@ -81,6 +81,8 @@ backup:
   timeZone: ""
   # How many backups to keep; older ones are deleted. By default all stay.
   keep: null
+  # A backup that takes longer is stopped. The next one reuses what it copied.
+  activeDeadlineSeconds: 86400
   # A Secret whose entries become variables: AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY of a user who has esker:CreateBackup,
   # and for a bucket ESKER_BACKUP_ACCESS_KEY and ESKER_BACKUP_SECRET_KEY.
   secret: ""

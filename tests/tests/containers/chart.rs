@@ -61,8 +61,9 @@ fn scheduled_backups_have_their_destination_their_own_keys_and_the_cas_that_they
     ];
     let rendered = render_all(&[to_bucket, to_claim]);
     for (manifests, (args, url, volumes)) in rendered.iter().zip(expected) {
-        let pod =
-            &manifests.get("CronJob", "esker-backup")["spec"]["jobTemplate"]["spec"]["template"]["spec"];
+        let job = &manifests.get("CronJob", "esker-backup")["spec"]["jobTemplate"]["spec"];
+        assert_eq!(job["activeDeadlineSeconds"], 86400);
+        let pod = &job["template"]["spec"];
         let backup = &pod["containers"][0];
         assert_eq!(backup["args"], args);
         assert_eq!(backup["envFrom"], json!([{ "secretRef": { "name": "esker-backup" } }]));

@@ -6,7 +6,9 @@ use e2e::program::{AwsCli, Finished};
 use e2e::server::{ACCESS_KEY, Options, REGION, SECRET_KEY, Server, esker, scratch_dir};
 use e2e::{contents, payload, sdk};
 use serde_json::Value;
+use std::io::{BufRead as _, BufReader};
 use std::path::{Path, PathBuf};
+use std::process::Stdio;
 
 /// Runs a command line of `esker` in the shell's directory.
 fn run(shell: &AwsCli<'_>, line: &str, variables: &[(&str, &str)]) -> Finished {
@@ -225,4 +227,33 @@ async fn a_damaged_backup_is_noticed_and_a_half_restored_node_does_not_start() {
     let restored = start().expect("it starts");
     assert_eq!(contents::seen(&sdk::client(&restored)).await, contents::seen(&bucket.client).await);
     run(&AwsCli::new(&restored), "user add anna", &[]).success();
+}
+
+#[test]
+fn a_backup_waits_for_a_prune_unless_its_lease_is_too_far_ahead() {
+    let source = Server::start();
+    let shell = AwsCli::new(&source);
+    let (saved, leases) = (shell.dir().join("saved"), shell.dir().join("saved/leases"));
+    run(&shell, "backup saved", &[]).success();
+
+    let endless = leases.join("0000000000000001-prune-until-20990101T000000Z");
+    std::fs::write(&endless, "").expect("the folder is ours");
+    let refusal = run(&shell, "backup saved", &[]).failure();
+    assert!(refusal.contains("until-20990101T000000Z expires more than 75 minutes"), "{refusal}");
+
+    let mut names = std::fs::read_dir(&leases).expect("a folder").map(|it| it.expect("an entry").file_name());
+    let until = names.find_map(|name| Some(name.to_str()?.split_once("-backup-until-")?.1.to_owned()));
+    let running = format!("0000000000000001-prune-until-{}", until.expect("a backup's lease"));
+    std::fs::rename(&endless, leases.join(&running)).expect("the folder is ours");
+    let mut command = esker();
+    command.arg("backup").arg(&saved).args(["--endpoint-url", &source.endpoint()]).env_clear();
+    command.envs([("AWS_ACCESS_KEY_ID", ACCESS_KEY), ("AWS_SECRET_ACCESS_KEY", SECRET_KEY)]);
+    let mut backup = command.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().expect("it starts");
+    let mut said = String::new();
+    BufReader::new(backup.stderr.as_mut().expect("a pipe")).read_line(&mut said).expect("a line");
+    let backups = std::fs::read_dir(saved.join("backups")).expect("a folder").count();
+    std::fs::write(leases.join("0000000000000001-ended"), "").expect("the folder is ours");
+    assert!(backup.wait().expect("it ends").success(), "{said}");
+    assert!(said.contains("waiting") && said.contains(&running), "{said}");
+    assert_eq!(backups, 1);
 }

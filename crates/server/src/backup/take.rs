@@ -63,13 +63,20 @@ impl Backup {
     pub(crate) async fn run(self) -> Result<String, BackupError> {
         let cluster = Cluster::new(self.connection).map_err(BackupError::Usage)?;
         let repository = self.location.open(if self.repair { Check::Content } else { Check::Length }).await?;
-        let id = cluster.hold("take").await?;
-        let copy = lease::hold(&repository, Purpose::Backup, async |lease| cluster.copy(id, lease).await);
-        let saved = tokio::select! {
-            saved = copy => saved,
-            error = cluster.keep_holding() => Err(error),
-        };
-        let _ = timeout(RELEASE_TIMEOUT, cluster.hold("release")).await;
+        let mut is_holding = false;
+        // Garbage is held only once the wait for a prune is over, since the cluster frees no space meanwhile.
+        let saved = lease::hold(&repository, Purpose::Backup, async |lease| {
+            let id = cluster.hold("take").await?;
+            is_holding = true;
+            tokio::select! {
+                saved = cluster.copy(id, lease) => saved,
+                error = cluster.keep_holding() => Err(error),
+            }
+        })
+        .await;
+        if is_holding {
+            let _ = timeout(RELEASE_TIMEOUT, cluster.hold("release")).await;
+        }
         let (catalog, copied, report) = saved?;
         let mut outcome = Outcome { report, repository: repository.location(), pruned: None };
         let render = if self.json { Outcome::json } else { Outcome::text };

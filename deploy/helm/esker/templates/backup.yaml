@@ -28,6 +28,8 @@ spec:
     spec:
       # A retry would add a backup that counts towards `keep`, if it was the prune that failed or data is lost.
       backoffLimit: 0
+      # A job that hangs would keep all later ones from starting.
+      activeDeadlineSeconds: {{ $backup.activeDeadlineSeconds | default 86400 | int }}
       template:
         metadata:
           labels:
