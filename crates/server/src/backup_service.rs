@@ -38,9 +38,12 @@ impl BackupService {
             BackupRequest::Release(holder) => self.propose(ReleaseGarbage { holder }.into()).await?,
             BackupRequest::Rows => return self.rows().await.map(frames),
             BackupRequest::Blob(blob, range) => {
-                let bytes = read_whole(self.blobs.get(blob, range).await).await.map_err(unavailable)?;
+                let read = read_all(self.blobs.get(blob, range).await).await;
+                // The index has no lengths by data id, so a later chunk that is absent may just lie beyond the data's end.
+                let may_be_beyond_end = blob.chunk > 0 && read == Err(StorageError::NotFound);
+                let bytes = unless_lost(read).map_err(unavailable)?;
                 // The backup's hold rules out that it was just deleted.
-                if bytes.is_none() && report_unreadable(&self.proposer, blob).await {
+                if bytes.is_none() && !may_be_beyond_end && report_unreadable(&self.proposer, blob).await {
                     metrics::counter!(UNREADABLE_BLOBS_TOTAL).increment(1);
                 }
                 wire::encode_blob(blob, &bytes.unwrap_or_default())
@@ -109,9 +112,17 @@ fn unavailable(error: impl std::fmt::Display) -> ControlError {
 pub(crate) async fn read_whole(
     reader: Result<BlobReader, StorageError>,
 ) -> Result<Option<Bytes>, StorageError> {
-    let pieces: Result<Vec<Bytes>, StorageError> = async { reader?.try_collect().await }.await;
-    match pieces {
-        Ok(pieces) => Ok(Some(pieces.concat().into())),
+    unless_lost(read_all(reader).await)
+}
+
+async fn read_all(reader: Result<BlobReader, StorageError>) -> Result<Bytes, StorageError> {
+    let pieces: Vec<Bytes> = reader?.try_collect().await?;
+    Ok(pieces.concat().into())
+}
+
+fn unless_lost(read: Result<Bytes, StorageError>) -> Result<Option<Bytes>, StorageError> {
+    match read {
+        Ok(bytes) => Ok(Some(bytes)),
         Err(StorageError::NotFound | StorageError::Corrupt(_)) => Ok(None),
         Err(error) => Err(error),
     }

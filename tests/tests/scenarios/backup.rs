@@ -2,7 +2,9 @@
 
 use aws_sdk_s3::types::{CompletedMultipartUpload, CompletedPart};
 use e2e::bucket::{Bucket, State};
+use e2e::http::{metric, send};
 use e2e::program::{AwsCli, Finished};
+use e2e::request::Request;
 use e2e::server::{ACCESS_KEY, Options, REGION, SECRET_KEY, Server, esker, scratch_dir};
 use e2e::{contents, payload, sdk};
 use serde_json::Value;
@@ -256,4 +258,18 @@ fn a_backup_waits_for_a_prune_unless_its_lease_is_too_far_ahead() {
     assert!(backup.wait().expect("it ends").success(), "{said}");
     assert!(said.contains("waiting") && said.contains(&running), "{said}");
     assert_eq!(backups, 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn asking_for_a_chunk_beyond_the_end_of_data_records_no_loss() {
+    let source = Server::start();
+    let shell = AwsCli::new(&source);
+    Bucket::create(&source, State::Unversioned).await.put("photo", &payload::bytes(1, 100_000)).await;
+    run(&shell, "backup saved", &[]).success();
+    let blob = first_file(&shell.dir().join("saved/blobs"));
+    let name = blob.file_name().and_then(|name| name.to_str()?.strip_suffix("-0")).expect("a first chunk");
+    let data = u128::from_str_radix(name, 16).expect("a data id");
+    send(&source, Request::new("GET", &format!("/_esker/ReadBackup?data={data}&chunk=1&length=1")))
+        .expect_status(200);
+    assert_eq!(metric(&source, "esker_cluster_unreadable_blobs_total"), 0);
 }
