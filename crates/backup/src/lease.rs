@@ -143,7 +143,8 @@ impl<'a> Lease<'a> {
 
     /// Lets others go ahead. If a deletion could still hit a file that they rely on, the lease is left to expire.
     pub async fn end(self) -> Result<(), Error> {
-        if self.is_deleting.get() { Ok(()) } else { self.write(None).await }
+        let may_delete = self.is_deleting.get() || self.repository.store.has_stray_deletions();
+        if may_delete { Ok(()) } else { self.write(None).await }
     }
 
     pub(crate) async fn others(&self) -> Result<Others, Error> {

@@ -50,6 +50,11 @@ pub trait Store: Send + Sync {
     /// Deletes a file, if it exists. After [`Error::Store`] that may still happen; after [`Error::Undeletable`] it won't.
     async fn delete(&self, name: &str) -> Result<Deletion, Error>;
 
+    /// Whether a deletion may still take effect although it has returned, because only a retry was answered.
+    fn has_stray_deletions(&self) -> bool {
+        false
+    }
+
     /// Makes all files and deletions durable, including those that an interrupted writer left.
     async fn sync(&self) -> Result<(), Error>;
 

@@ -163,6 +163,9 @@ impl Client {
                 outcome.refusal.take_if(|refusal| request.done_code == Some(refusal.code.as_str()));
             }
             is_in_doubt |= may_have_taken_effect(&attempt);
+            if let Some(doubt) = &request.doubt {
+                doubt.fetch_or(is_in_doubt, Ordering::Relaxed);
+            }
             let (should_retry, pause_min) = match &attempt {
                 Ok(Outcome { refusal: None, .. }) => (false, Duration::ZERO),
                 Ok(Outcome { reply, .. }) if can_resend && self.follow(reply, &mut route) => continue,

@@ -9,6 +9,8 @@ use esker_types::ChecksumAlgorithm;
 use http::{Extensions, HeaderMap, HeaderName, HeaderValue, Method};
 use http_body::Body as _;
 use std::fmt::Display;
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 /// The longest reply that is read into memory, unless a request sets its own limit.
@@ -29,6 +31,7 @@ pub struct Request {
     pub(crate) service: Service,
     declared_repeatable: bool,
     pub(crate) done_code: Option<&'static str>,
+    pub(crate) doubt: Option<Arc<AtomicBool>>,
     pub(crate) timeout: Option<Duration>,
     pub(crate) reply_bytes_max: usize,
 }
@@ -46,6 +49,7 @@ impl Request {
             service: Service::S3,
             declared_repeatable: false,
             done_code: None,
+            doubt: None,
             timeout: None,
             reply_bytes_max: REPLY_BYTES_MAX,
         }
@@ -122,6 +126,11 @@ impl Request {
     /// as success.
     pub fn done_if_retry_gets(self, code: &'static str) -> Request {
         Request { done_code: Some(code), ..self }
+    }
+
+    /// Sets `doubt` if any attempt has an unknown outcome. That attempt may take effect even after a retry was answered.
+    pub fn noting_doubt(self, doubt: Arc<AtomicBool>) -> Request {
+        Request { doubt: Some(doubt), ..self }
     }
 
     /// Replaces both deadlines of the client's [`Policy`](crate::Policy), for a call that the server takes long to answer.

@@ -21,6 +21,7 @@ struct Files {
     unsynced: BTreeMap<String, Bytes>,
     /// What deletions fail with.
     failure: Option<fn() -> Error>,
+    has_stray_deletions: bool,
 }
 
 /// A store that returns to the scheduler after each request.
@@ -59,6 +60,10 @@ impl Store for Stepped {
             files.unsynced.extend(deleted);
         }
         step(Deletion::Freed).await
+    }
+
+    fn has_stray_deletions(&self) -> bool {
+        self.files().has_stray_deletions
     }
 
     async fn sync(&self) -> Result<(), Error> {
@@ -337,4 +342,14 @@ fn a_backup_fails_if_a_prune_with_a_fast_clock_took_its_lease_for_spent() {
     own_clock.advance(Lease::RENEWAL_INTERVAL);
     finish(running.renew()).unwrap();
     assert!(matches!(finish(running.commit(&fresh)), Err(Error::LeaseRemoved { .. })));
+}
+
+#[test]
+fn backups_wait_after_a_deletion_that_only_a_retry_confirmed() {
+    let world = World::new();
+    let [_, fresh] = [1, 2].map(|time| finish(world.back_up(time, 1)).unwrap());
+    world.store.files().has_stray_deletions = true;
+    finish(world.prune(&fresh, 1)).unwrap();
+    let next = finish(Lease::take(&world.repository, Purpose::Backup, 3, &world.clock)).unwrap();
+    assert!(finish(next.rival()).unwrap().is_some());
 }

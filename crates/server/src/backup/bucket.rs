@@ -5,6 +5,8 @@ use esker_backup::{Deletion, Error, FILE_BYTES_MAX, FileState, Names, Store, TRA
 use esker_client::{Client, Entry, EntryKind, ListKind, Listing, Method, Page, Request};
 use futures::future::try_join_all;
 use hyper::body::Bytes;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 /// The storage classes whose objects are listed as usual, but can't be read.
 const ARCHIVE_CLASSES: [&str; 2] = ["GLACIER", "DEEP_ARCHIVE"];
@@ -14,6 +16,7 @@ pub(super) struct BucketStore {
     pub(super) bucket: String,
     /// Empty, or ends with a slash.
     pub(super) prefix: String,
+    pub(super) has_stray_deletions: Arc<AtomicBool>,
 }
 
 impl BucketStore {
@@ -79,7 +82,8 @@ impl Store for BucketStore {
 
     /// Names no version, so a bucket that keeps versions as a defence against deletion goes on doing so.
     async fn delete(&self, name: &str) -> Result<Deletion, Error> {
-        match self.client.find(self.request(Method::DELETE, name)).await {
+        let request = self.request(Method::DELETE, name).noting_doubt(self.has_stray_deletions.clone());
+        match self.client.find(request).await {
             Ok(Some(reply)) if reply.headers().get("x-amz-delete-marker").is_some_and(|it| it == "true") => {
                 Ok(Deletion::Hidden)
             }
@@ -93,6 +97,10 @@ impl Store for BucketStore {
             }),
             Err(error) => Err(self.failed(&error)),
         }
+    }
+
+    fn has_stray_deletions(&self) -> bool {
+        self.has_stray_deletions.load(Ordering::Relaxed)
     }
 
     /// S3 acknowledges only what is durable.

@@ -96,6 +96,11 @@ impl Location {
         };
         let client = given.resolve_other("--backup-profile").and_then(Target::client);
         let client = client.map_err(|error| format!("the repository's bucket: {error}"))?;
-        Ok(Box::new(BucketStore { client: client.with_policy(Policy::BULK), bucket, prefix }))
+        Ok(Box::new(BucketStore {
+            client: client.with_policy(Policy::BULK),
+            bucket,
+            prefix,
+            has_stray_deletions: Arc::default(),
+        }))
     }
 }
