@@ -2,7 +2,7 @@
 
 use e2e::digest::base64;
 use e2e::http::send;
-use e2e::program::{Finished, commands_in, esker_aws, run};
+use e2e::program::{AwsCli, Finished, commands_in, esker_aws, run};
 use e2e::request::Request;
 use e2e::server::{Options, Server, esker, scratch_dir};
 use e2e::undo::last_change;
@@ -157,6 +157,11 @@ fn groups_and_policies(terminal: &Terminal) {
     assert!(terminal.run(&add("s3:*", "")).failure().contains("--replace"));
     // More often than a policy has room for versions.
     (0..5).for_each(|_| assert_eq!(terminal.get(&add("s3:ListAllMyBuckets", " --replace"), "/added"), false));
+    let arn = terminal.get("policy show lister", "/arn");
+    let list = ["iam", "list-policy-versions", "--policy-arn", arn.as_str().expect("a string")];
+    let versions = AwsCli::new(&terminal.server).json(&list).to_string();
+    let kept: Vec<_> = (1..=6).filter(|number| versions.contains(&format!("\"v{number}\""))).collect();
+    assert_eq!(kept, [2, 3, 4, 5, 6]);
     let key = terminal.get("user add ben", "/key");
     let ben_lists = || {
         let [id, secret] = ["accessKey", "secretKey"].map(|name| key[name].as_str().expect("a string"));

@@ -3,7 +3,7 @@
 use crate::Error;
 use crate::format::table;
 use crate::report::Report;
-use esker_client::{Client, ListedBucket, Method, Request, Versioning};
+use esker_client::{Client, ListedBucket, Method, Request, StatusCode, Versioning};
 use serde_json::json;
 
 pub(super) async fn list(client: &Client) -> Result<Report, Error> {
@@ -25,9 +25,25 @@ pub(super) enum Protection {
     ObjectLock,
 }
 
+/// Whether the caller can see that the bucket exists.
+async fn exists(client: &Client, bucket: &str) -> Result<bool, Error> {
+    let Err(error) = client.send(Request::bucket(Method::HEAD, bucket)).await else { return Ok(true) };
+    match error.status() {
+        // CreateBucket says what is wrong with a name.
+        Some(StatusCode::NOT_FOUND | StatusCode::BAD_REQUEST) => Ok(false),
+        // Creating a bucket takes no permission to list anything.
+        Some(StatusCode::FORBIDDEN) => match client.buckets().await {
+            Ok(buckets) => Ok(buckets.iter().any(|listed| listed.name == bucket)),
+            Err(error) if error.status() == Some(StatusCode::FORBIDDEN) => Ok(false),
+            Err(error) => Err(error.into()),
+        },
+        _ => Err(error.into()),
+    }
+}
+
 pub(super) async fn add(client: &Client, bucket: &str, protection: Protection) -> Result<Report, Error> {
     // In us-east-1, S3 lets an owner create a bucket twice.
-    if client.send(Request::bucket(Method::HEAD, bucket)).await.is_ok() {
+    if exists(client, bucket).await? {
         return Err(Error::Failed(format!("the bucket {bucket} already exists")));
     }
     let has_lock = protection == Protection::ObjectLock;

@@ -282,8 +282,8 @@ pub(crate) async fn run_user(cx: &Context, command: UserCommand) -> Result<Repor
         UserCommand::Disable { name } => users::disable(client, &name).await,
         UserCommand::Enable { name } => users::enable(client, &name).await,
         UserCommand::Remove { name, yes } => {
-            // It was released without a prompt, and scripts rely on that.
-            if !yes && std::io::stdin().is_terminal() {
+            // It was released without a prompt, and scripts rely on that. One that redirects standard error would hide the question.
+            if !yes && std::io::stdin().is_terminal() && std::io::stderr().is_terminal() {
                 users::confirm_removal(client, &name).await?;
             }
             users::remove(client, &name).await

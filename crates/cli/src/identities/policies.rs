@@ -79,15 +79,7 @@ pub(super) async fn add(
         Ok(reply) => (reply.field("Policy/Arn").to_owned(), true),
         Err(error) if error.is("EntityAlreadyExists") && may_replace => {
             let arn = arn(client, name).await?;
-            let policy = ("PolicyArn", arn.as_str());
-            let old = client.iam("GetPolicy", &[policy]).await?;
-            client.iam("CreatePolicyVersion", &[policy, document, ("SetAsDefault", "true")]).await?;
-            // A policy has room for five versions.
-            let old = ("VersionId", old.field("Policy/DefaultVersionId"));
-            client.iam("DeletePolicyVersion", &[policy, old]).await.map_err(|error| Error::WithHint {
-                error: Box::new(error.into()),
-                hint: "the new document is in force, but the old version was not deleted".to_owned(),
-            })?;
+            replace(client, &arn, &text).await?;
             (arn, false)
         }
         Err(error) if error.is("EntityAlreadyExists") => {
@@ -99,6 +91,26 @@ pub(super) async fn add(
     };
     let text = format!("policy {name} is {}\n", if is_new { "added" } else { "replaced" });
     Ok(Report::new(text, &json!({ "policy": name, "arn": arn, "added": is_new })))
+}
+
+/// Adds a version and makes it the default. The oldest other version goes only if there is no room.
+async fn replace(client: &Client, arn: &str, document: &str) -> Result<(), Error> {
+    let policy = ("PolicyArn", arn);
+    let version = [policy, ("PolicyDocument", document), ("SetAsDefault", "true")];
+    let refusal = match client.iam("CreatePolicyVersion", &version).await {
+        Ok(_) => return Ok(()),
+        // A document that is too long gets the same code.
+        Err(error) if error.is("LimitExceeded") && error.to_string().contains("versions") => error,
+        Err(error) => return Err(error.into()),
+    };
+    let versions = client.iam_list("ListPolicyVersions", &[policy], "Versions").await?;
+    let spare = versions.iter().filter(|version| version.field("IsDefaultVersion") != "true");
+    // The ids are v1, v2 and so on.
+    let oldest = spare.map(|version| version.field("VersionId")).min_by_key(|id| (id.len(), *id));
+    let oldest = oldest.ok_or(refusal)?;
+    client.iam("DeletePolicyVersion", &[policy, ("VersionId", oldest)]).await?;
+    client.iam("CreatePolicyVersion", &version).await?;
+    Ok(())
 }
 
 /// Prints the document alone, so that it can be saved, edited and added again.
