@@ -14,75 +14,75 @@ fn a_seed_gives_the_same_run_each_time() {
 }
 
 /// Mistakes are looked for with some seeds; a right product passes all of these.
-fn found(mutant: &str, seeds: &str) {
+fn found(mutant: &str, seeds: &str, verdict: &str) {
     let (good, text) = simulate(&["--seeds", seeds, "--mutant", mutant, "--first"]);
     assert!(!good, "{mutant} was not found in the seeds {seeds}: {text}");
-    assert!(text.contains("FAILED"), "{text}");
+    assert!(text.lines().any(|line| line.contains("FAILED") && line.contains(verdict)), "{text}");
 }
 
 #[test]
 fn replicas_that_nobody_repairs_are_found() {
-    found("forget-late", "12..36");
+    found("forget-late", "12..36", "0 repairs are listed");
 }
 
 #[test]
 fn reads_that_skip_the_leader_are_found() {
-    found("stale-reads", "0..24");
+    found("stale-reads", "0..24", "no order of operations explains this");
 }
 
 #[test]
 fn data_that_is_acknowledged_too_early_is_found() {
-    found("early-ack", "0..12");
+    found("early-ack", "0..12", "and then stored");
 }
 
 #[test]
 fn puts_that_slip_past_a_fence_are_found() {
-    found("skip-fence", "0..12");
+    found("skip-fence", "0..12", "and then stored");
 }
 
 #[test]
 fn data_that_is_swept_although_a_version_has_it_is_found() {
-    found("sweep-held", "0..12");
+    found("sweep-held", "0..12", "which it has to have");
 }
 
 #[test]
 fn versions_without_their_authors_are_found() {
-    found("forget-authors", "2..14");
+    found("forget-authors", "2..14", "was written by");
 }
 
 #[test]
 fn removals_that_the_past_forgets_are_found() {
-    found("forget-removals", "2..14");
+    found("forget-removals", "2..14", "is not remembered");
 }
 
 #[test]
 fn locked_versions_that_expire_are_found() {
-    found("forget-locks", "2..24");
+    found("forget-locks", "2..24", "although it was written with");
 }
 
 #[test]
 fn versions_that_expire_early_are_found() {
-    found("expire-early", "2..24");
+    found("expire-early", "2..24", "although it is due at");
 }
 
 #[test]
 fn versions_that_never_expire_are_found() {
-    found("expire-never", "2..24");
+    found("expire-never", "2..24", "has not expired");
 }
 
 #[test]
 fn keys_that_an_undo_skips_are_found() {
-    found("skip-undo-keys", "4..24");
+    found("skip-undo-keys", "4..24", "did not return to");
 }
 
 #[test]
 fn versions_that_a_job_leaves_unencrypted_are_found() {
-    found("skip-encryption", "5..24");
+    found("skip-encryption", "5..24", "was encrypted, and");
 }
 
 #[test]
 fn later_writes_that_a_job_empties_are_found() {
-    found("empty-later-writes", "0..24");
+    found("empty-later-writes", "0..24", "which was later");
 }
 
 /// That enough seeds do reach everything is checked by the sweep of `cargo xtask verify`.
