@@ -37,7 +37,7 @@ impl<'r, 'a> Evaluation<'r, 'a> {
     pub(super) fn both_ways(mut self, decide: impl Fn(&Self) -> Decision<'a>) -> Decision<'a> {
         let decision = decide(&self);
         match self.request.principal {
-            _ if !decision.is_allowed() => return decision,
+            _ if !matches!(decision.verdict, Verdict::Allow | Verdict::ImplicitDeny) => return decision,
             Principal::Session(session) if session.unverified_claims().next().is_some() => {
                 self.keys.sees_unverified = true;
             }
@@ -47,7 +47,9 @@ impl<'r, 'a> Evaluation<'r, 'a> {
             }
             _ => return decision,
         }
-        decide(&self)
+        // An implicit denial is not final, since it is lifted for the sender's own uploads. A Deny of either pass must be.
+        let second = decide(&self);
+        if decision.is_allowed() || second.verdict == Verdict::ExplicitDeny { second } else { decision }
     }
 
     pub(super) fn decide(&self) -> Decision<'a> {

@@ -4,7 +4,7 @@ use super::samples::trust;
 use super::world::{ACCOUNT, ALL, World, element};
 use crate::{ApiError, Caller, ErrorCode, IdentityKey, Session, SessionError, Signer, session};
 use esker_access::{
-    Action, BucketAccess, Context, EntityKind, Policy, PolicyKind, Request, Resource, decide,
+    Action, BucketAccess, Context, EntityKind, Policy, PolicyKind, Request, Resource, Verdict, decide,
 };
 use esker_types::FormatLevel;
 use std::sync::Arc;
@@ -181,6 +181,10 @@ fn reads_and_writes(caller: &Caller, effect: Option<&str>) -> [bool; 2] {
 }
 
 fn reads_and_writes_under(caller: &Caller, policy: Option<&Policy>) -> [bool; 2] {
+    verdicts_under(caller, policy).map(|verdict| verdict == Verdict::Allow)
+}
+
+fn verdicts_under(caller: &Caller, policy: Option<&Policy>) -> [Verdict; 2] {
     let bucket = BucketAccess { policy, ..BucketAccess::default() };
     let policies = caller.policies(Some(&bucket));
     let context = Context::for_policies(&World::new().circumstances(caller), &policies);
@@ -193,7 +197,7 @@ fn reads_and_writes_under(caller: &Caller, policy: Option<&Policy>) -> [bool; 2]
             context: &&context,
             removes_version: None,
         };
-        decide(&request, &policies).is_allowed()
+        decide(&request, &policies).verdict
     })
 }
 
@@ -298,6 +302,10 @@ fn a_federated_user_meets_conditions_as_its_issuer_too() {
         let reads = [&of_anna, &of_root].map(|guest| reads_and_writes_under(guest, Some(&denial))[0]);
         assert_eq!(reads, expected, "{key} {value}");
     }
+    // Own uploads need no permission, so a Deny on the issuer must show even where nothing is allowed.
+    let (powerless, denial) =
+        (federate(&mut world, &anna, ""), for_everybody("Deny", "StringLike", "aws:username", "anna"));
+    assert_eq!(verdicts_under(&powerless, Some(&denial))[0], Verdict::ExplicitDeny);
     let to_others = for_everybody("Allow", "StringNotEquals", "aws:username", "ben");
     assert_eq!(reads_and_writes_under(&of_ben, Some(&to_others)), [false; 2]);
 
