@@ -30,8 +30,14 @@ fn a_node_of_another_cluster_in_a_nodes_place_is_refused_and_told_of_once() {
             send(&cluster, gateway, "PUT", &format!("/{bucket}/key-{round}-{gateway}")).expect_status(200);
         }
     }
-    let refusals = cluster.node(2).lines().iter().filter(|line| line.contains("refused")).count();
-    assert!((1..=2).contains(&refusals), "once for each source: {}", cluster.node(2).logs());
+    // Each of the two planes logs a reason once. A call that arrives while the node starts has a reason of its own.
+    let log = cluster.node(2).logs();
+    let reasons: Vec<&str> =
+        log.lines().filter_map(|line| line.split_once("refused a call: ")?.1.split(';').next()).collect();
+    assert!(reasons.contains(&"this node belongs to another cluster"), "{log}");
+    for reason in &reasons {
+        assert!(reasons.iter().filter(|other| *other == reason).count() <= 2, "once for each source: {log}");
+    }
     let told = send(&cluster, 2, "GET", &format!("/{bucket}?list-type=2")).failure();
     assert_eq!(told, (404, "NoSuchBucket".to_owned()), "it got nothing of this cluster");
     cluster.node_mut(2).kill9();
