@@ -43,6 +43,7 @@ targets!(
     form_policies,
     wal_segments,
     storage_segments,
+    shards,
     index_records,
     index_commands,
 );

@@ -9,6 +9,7 @@ pub mod index_records;
 pub mod policies;
 pub mod requests;
 pub mod session_tokens;
+pub mod shards;
 pub mod storage_segments;
 pub mod wal_segments;
 pub mod web_tokens;

@@ -19,6 +19,7 @@ const ARROWS: &[Arrows] = &[
     Arrows { package: "esker-access", normal: &["esker-types"], dev: &[] },
     Arrows { package: "esker-iam", normal: &["esker-access", "esker-s3", "esker-types"], dev: &[] },
     Arrows { package: "esker-seal", normal: &["esker-types"], dev: &[] },
+    Arrows { package: "esker-erasure", normal: &["esker-types"], dev: &[] },
     Arrows { package: "esker-index", normal: &["esker-seal", "esker-types"], dev: &["esker-kv"] },
     Arrows { package: "esker-durability", normal: &["esker-types"], dev: &[] },
     Arrows { package: "esker-kv", normal: &["esker-metric"], dev: &[] },

@@ -3,8 +3,16 @@
 use super::{Finding, Repo, dependencies_of, packages};
 
 /// Crates without async, clock, randomness, serialisation or transport.
-const PURE: [&str; 7] =
-    ["esker-types", "esker-s3", "esker-access", "esker-iam", "esker-index", "esker-durability", "esker-seal"];
+const PURE: [&str; 8] = [
+    "esker-types",
+    "esker-s3",
+    "esker-access",
+    "esker-iam",
+    "esker-index",
+    "esker-durability",
+    "esker-seal",
+    "esker-erasure",
+];
 
 /// What some of them may use all the same: policies are JSON documents, and so are the rows of identities.
 const EXCEPTIONS: [(&str, &str); 4] = [

@@ -2,13 +2,14 @@
 
 use super::{Finding, Repo};
 
-const PURE: [&str; 6] = [
+const PURE: [&str; 7] = [
     "crates/types/src/",
     "crates/s3/src/",
     "crates/access/src/",
     "crates/iam/src/",
     "crates/index/src/",
     "crates/durability/src/",
+    "crates/erasure/src/",
 ];
 
 /// Findings: `async fn`, `async` blocks and `.await` in a pure crate, comments apart.
