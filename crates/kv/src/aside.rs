@@ -49,7 +49,7 @@ pub fn is_aside(store: &Path) -> Result<bool, KvError> {
 pub fn remove_aside(store: &Path) -> Result<(), KvError> {
     let removed = files::remove_tree(&discarded(store)).and_then(|()| files::remove_tree(&aside(store)));
     removed.map_err(|e| KvError::io("remove a damaged store", e))?;
-    telemetry::corrupt(recorded_damage(store)?.is_some());
+    telemetry::corrupt(store, recorded_damage(store)?.is_some());
     Ok(())
 }
 

@@ -39,7 +39,7 @@ impl DamageRecord {
     pub(crate) fn load(store: &Path) -> Result<DamageRecord, KvError> {
         let found =
             recorded_damage(store)?.map(|description| Damage { description, stops_compaction: false });
-        telemetry::corrupt(found.is_some() || crate::is_aside(store)?);
+        telemetry::corrupt(store, found.is_some() || crate::is_aside(store)?);
         Ok(DamageRecord { store: store.to_owned(), found: Mutex::new(found) })
     }
 
@@ -77,7 +77,7 @@ impl DamageRecord {
         if let Err(error) = files::replace(&file, &draft, description.as_bytes()) {
             tracing::error!(%error, "can't record that the index is corrupt");
         }
-        telemetry::corrupt(true);
+        telemetry::corrupt(&self.store, true);
         let stops_compaction = found.as_ref().is_some_and(|damage| damage.stops_compaction);
         *found = Some(Damage { description, stops_compaction });
     }

@@ -1,6 +1,8 @@
 //! The metrics of the engines.
 
-use esker_metric::Metric;
+use std::path::Path;
+
+use esker_metric::{Metric, node_gauge};
 
 /// Moved by fjall's chores.
 const WAITING_JOURNALS: &str = "esker_kv_waiting_journals";
@@ -26,18 +28,18 @@ pub const METRICS: &[Metric] = &[
     ),
 ];
 
-pub(crate) fn corrupt(is_corrupt: bool) {
-    metrics::gauge!(CORRUPT).set(f64::from(is_corrupt));
+pub(crate) fn corrupt(store: &Path, is_corrupt: bool) {
+    node_gauge(CORRUPT, store, []).set(f64::from(is_corrupt));
 }
 
 #[expect(clippy::cast_precision_loss, reason = "nobody has so many")]
-pub(crate) fn waiting_journals(count: usize) {
-    metrics::gauge!(WAITING_JOURNALS).set(count as f64);
+pub(crate) fn waiting_journals(store: &Path, count: usize) {
+    node_gauge(WAITING_JOURNALS, store, []).set(count as f64);
 }
 
 #[expect(clippy::cast_precision_loss, reason = "it is an estimate")]
-pub(crate) fn dead_bytes(bytes: u64) {
-    metrics::gauge!(DEAD_BYTES).set(bytes as f64);
+pub(crate) fn dead_bytes(store: &Path, bytes: u64) {
+    node_gauge(DEAD_BYTES, store, []).set(bytes as f64);
 }
 
 pub(crate) fn reclaimed(bytes: u64) {

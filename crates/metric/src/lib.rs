@@ -6,6 +6,10 @@
 //! **Architecture Invariant:** no label has values that clients choose: `/metrics` does not grow with the data. Only the
 //! largest buckets are named, whose number is limited, and no recorder keeps them.
 
+mod disks;
+
+pub use disks::{label_disks, node_gauge};
+
 /// How a metric moves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {

@@ -150,6 +150,11 @@ impl Wal {
         self.payload_bytes_max
     }
 
+    /// The directory of its files.
+    pub fn dir(&self) -> &Path {
+        &self.shared.dir
+    }
+
     /// Why the log failed, if it did. Its process must exit then.
     pub fn failure(&self) -> Option<WalError> {
         match &self.shared.lock().status {

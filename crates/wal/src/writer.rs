@@ -335,7 +335,7 @@ impl Writer {
         let free = self.active.free_bytes() + self.pool.free_bytes();
         self.shared.free_bytes.store(free, Ordering::Relaxed);
         let segments = u32::try_from(self.shared.lock().files.len()).unwrap_or(u32::MAX);
-        metrics::gauge!(telemetry::SEGMENTS).set(f64::from(segments));
+        esker_metric::node_gauge(telemetry::SEGMENTS, &self.shared.dir, []).set(f64::from(segments));
         self.shared.disk_free_bytes.store(self.pool.disk_free_bytes(), Ordering::Relaxed);
     }
 

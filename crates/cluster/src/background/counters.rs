@@ -44,7 +44,7 @@ impl Counter {
     }
 }
 
-/// A number that goes up and down, and the metric that shows it.
+/// A number that goes up and down. Its metric is the sum over the nodes of the process.
 #[derive(Debug)]
 pub(super) struct Gauge {
     name: &'static str,
@@ -57,12 +57,12 @@ impl Gauge {
     }
 
     pub(super) fn set(&self, value: u64) {
-        self.value.store(value, Ordering::Relaxed);
+        let before = self.value.swap(value, Ordering::Relaxed);
         #[allow(
             clippy::cast_precision_loss,
             reason = "metrics are doubles; counts of work are far below 2^53"
         )]
-        metrics::gauge!(self.name).set(value as f64);
+        metrics::gauge!(self.name).increment(value as f64 - before as f64);
     }
 
     pub(super) fn get(&self) -> u64 {
@@ -70,7 +70,13 @@ impl Gauge {
     }
 }
 
-/// The counters of one process.
+impl Drop for Gauge {
+    fn drop(&mut self) {
+        self.set(0);
+    }
+}
+
+/// The counters of one node.
 #[derive(Debug)]
 pub(super) struct Counters {
     pub(super) pulled_blobs: Counter,

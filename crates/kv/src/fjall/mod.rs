@@ -153,8 +153,9 @@ impl FjallEngine {
             let synced = newest.and_then(|newest| newest.map_or(Ok(()), |newest| files::sync_data(&newest)));
             synced.map_err(|e| KvError::io("sync the journal", e))
         };
-        let journals = db.clone();
-        let count_journals = move || telemetry::waiting_journals(journals.journal_count().saturating_sub(1));
+        let (journals, store) = (db.clone(), path.to_owned());
+        let count_journals =
+            move || telemetry::waiting_journals(&store, journals.journal_count().saturating_sub(1));
         let chores = Chores::start(sync_journal, count_journals, Arc::clone(&group))?;
         let order = Ordered {
             unplanned_bytes: 0,

@@ -68,7 +68,7 @@ impl Upkeep {
             self.is_idle =
                 self.commits.replace(commits).is_some_and(|before| commits - before <= IDLE_COMMITS_MAX);
             store.delete_replaced_tables()?;
-            telemetry::waiting_journals(store.db.journal_count().saturating_sub(1));
+            telemetry::waiting_journals(&store.path, store.db.journal_count().saturating_sub(1));
         }
         let spaces: Vec<_> = store.callers_spaces().collect();
         self.reclaimers.retain(|id, _| spaces.iter().any(|space| space.id() == *id));
@@ -90,7 +90,8 @@ impl Upkeep {
         }
         self.journals.freed(freed_bytes);
         telemetry::reclaimed(freed_bytes);
-        telemetry::dead_bytes(self.reclaimers.values().map(|reclaimer| reclaimer.dead_bytes).sum());
+        let dead_bytes = self.reclaimers.values().map(|reclaimer| reclaimer.dead_bytes).sum();
+        telemetry::dead_bytes(&store.path, dead_bytes);
         // In a corrupt store, the journals may have the only sound copy of a row.
         if is_check && self.is_idle && !has_worked && store.damage.get().is_none() {
             self.journals.step(store, begun)?;

@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use esker_env::Clock;
 use esker_index::query::GroupSummary;
-use esker_metric::{Metric, label, label_of};
+use esker_metric::{Metric, label, label_of, node_gauge};
 use esker_rpc::metadata::MetadataError;
-use metrics::{gauge, histogram};
+use metrics::{Label, histogram};
 
 use crate::node::{Group, Role};
 use crate::{machine, membership, network, snapshot};
@@ -119,9 +119,10 @@ pub(crate) fn show_summary(group: &Group, summary: &GroupSummary) {
 }
 
 fn set(group: &Group, metric: &'static str, value: u64) {
+    let labels = [Label::new("group", group.id().0.to_string())];
     // A gauge is a float; counts are far below where it is inexact.
     #[allow(clippy::cast_precision_loss, reason = "see above")]
-    gauge!(metric, "group" => group.id().0.to_string()).set(value as f64);
+    node_gauge(metric, group.parts.wal.dir(), labels).set(value as f64);
 }
 
 /// Measures one request.

@@ -138,6 +138,11 @@ impl RosterFile {
         Ok(RosterFile { disk, dir, roster: Mutex::new(roster), was_lost })
     }
 
+    /// The node's data directory.
+    pub(super) fn dir(&self) -> &std::path::Path {
+        self.dir.path()
+    }
+
     /// What the file says.
     pub(super) fn get(&self) -> Roster {
         self.lock().clone()

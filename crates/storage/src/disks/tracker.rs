@@ -85,7 +85,7 @@ impl Tracker {
 
     fn publish(&self) {
         let lacking = if self.wholeness() == Wholeness::Lacking { 1.0 } else { 0.0 };
-        metrics::gauge!(telemetry::LACKING).set(lacking);
+        esker_metric::node_gauge(telemetry::LACKING, self.roster.dir(), []).set(lacking);
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
