@@ -142,7 +142,8 @@ impl Keeper {
         let silence_max = self.group.silence_max();
         let own = self.group.node();
         let now = self.group.observe().look(|metrics| situation(own, known, metrics, silence_max));
-        plan(&Situation { incomplete: self.group.followers().incomplete(), ..now? })
+        let now = Situation { incomplete: self.group.followers().incomplete(), ..now? };
+        plan(&now.with_failed_disks(&self.group.conditions().failed_disks()))
     }
 
     async fn take(&self, step: Step) -> Result<(), Interrupted> {

@@ -87,9 +87,23 @@ pub(crate) fn plan(now: &Situation) -> Option<Step> {
         .or_else(|| voters(now).map(Step::SetVoters))
         .or_else(|| newcomer(now))
         .or_else(|| leavers(now).map(Step::RemoveLearners))
+        .or_else(|| spread(now).map(Step::SetVoters))
 }
 
 impl Situation {
+    /// Treats the nodes of failed disks like draining ones that don't answer.
+    pub(crate) fn with_failed_disks(mut self, failed: &BTreeSet<NodeId>) -> Situation {
+        for (node, listed) in &mut self.nodes {
+            if failed.contains(node) && *node != self.own {
+                self.caught_up.remove(node);
+                if listed.role == ReplicaRole::Stays {
+                    listed.role = ReplicaRole::Leaves;
+                }
+            }
+        }
+        self
+    }
+
     /// What the cluster wants of a member.
     fn role(&self, member: NodeId) -> ReplicaRole {
         self.nodes.get(&member).map_or(ReplicaRole::Stays, |listed| listed.role)
@@ -186,6 +200,33 @@ fn best(now: &Situation, class: &BTreeSet<NodeId>, chosen: &[NodeId]) -> Option<
         let rank = (*node != now.own, !now.caught_up.contains(node));
         (rank, now.neighbours(*node, chosen, 0), now.neighbours(*node, chosen, 1), *node)
     })
+}
+
+/// The voters after one has given its seat to a member that shares its zone or host with fewer of them. The first voters are
+/// whoever was ready first, which may be several disks of one machine. Only while all voters are ready, and never the
+/// leader's seat: whoever crowds the leader can go instead.
+fn spread(now: &Situation) -> Option<BTreeSet<NodeId>> {
+    let is_able = |node: &NodeId| {
+        now.is_ready(*node) && now.nodes.get(node).is_some_and(|listed| listed.role == ReplicaRole::Stays)
+    };
+    if !now.voters.iter().all(is_able) {
+        return None;
+    }
+    let learners = now.members.keys().filter(|node| !now.voters.contains(node) && is_able(node));
+    let swaps = learners.flat_map(|learner| {
+        let seats = now.voters.iter().filter(|voter| **voter != now.own);
+        seats.map(move |seat| {
+            now.voters.iter().filter(|voter| *voter != seat).chain([learner]).copied().collect()
+        })
+    });
+    let best = swaps.min_by_key(|voters| crowding(now, voters))?;
+    (crowding(now, &best) < crowding(now, &now.voters)).then_some(best)
+}
+
+/// The pairs of voters in one zone, and on one host. Less is better.
+fn crowding(now: &Situation, voters: &BTreeSet<NodeId>) -> [usize; 2] {
+    let voters: Vec<NodeId> = voters.iter().copied().collect();
+    [0, 1].map(|level| (0..voters.len()).map(|at| now.neighbours(voters[at], &voters[..at], level)).sum())
 }
 
 fn newcomer(now: &Situation) -> Option<Step> {

@@ -172,6 +172,35 @@ fn voters_are_spread_over_zones() {
     assert_eq!(plan(&now), Some(Step::SetVoters(ids(&[1, 3, 4]))));
 }
 
+/// Three machines with three disks each: 1 to 3, 4 to 6, and 7 to 9.
+fn three_machines(voters: &[u64]) -> Situation {
+    let all: Vec<u64> = (1..=9).collect();
+    let mut now = situation(&all, voters, &all.iter().map(|node| (*node, Stays)).collect::<Vec<_>>());
+    for (node, listed) in &mut now.nodes {
+        listed.domain[1] = format!("host-{}", (node.0 - 1) / 3);
+    }
+    now
+}
+
+#[test]
+fn voters_that_share_a_machine_move_apart_one_at_a_time() {
+    let mut now = three_machines(&[1, 2, 3]);
+    now.caught_up.remove(&NodeId(2));
+    assert_eq!(plan(&now), None, "not while a voter is away");
+    now.caught_up.insert(NodeId(2));
+    assert_eq!(settle(&mut now).len(), 2);
+    assert_eq!(now.voters, ids(&[1, 4, 7]));
+}
+
+#[test]
+fn the_vote_of_a_failed_disk_moves_to_another_disk_of_its_machine() {
+    let step = |failed: &[u64]| plan(&three_machines(&[1, 4, 7]).with_failed_disks(&ids(failed)));
+    assert_eq!(step(&[4]), Some(Step::SetVoters(ids(&[1, 5, 7]))));
+    assert_eq!(step(&[5]), None, "a learner keeps its replica");
+    let three_disks = situation(&[1, 2, 3], &[1, 2, 3], &[(1, Stays), (2, Stays), (3, Stays)]);
+    assert_eq!(plan(&three_disks.with_failed_disks(&ids(&[3]))), None, "nobody can take its seat");
+}
+
 #[test]
 fn a_new_address_is_told_before_anything_else_and_a_half_done_change_is_finished_before_that() {
     let mut now = situation(&[1, 2, 3], &[1, 2, 3], &[(1, Stays), (2, Stays), (3, Leaves)]);
@@ -257,13 +286,14 @@ proptest! {
     }
 
     #[test]
-    fn a_voter_that_stays_is_dropped_only_if_there_are_to_be_fewer(now in any_situation()) {
+    fn a_voter_that_stays_is_dropped_only_for_fewer_or_better_spread_ones(now in any_situation()) {
         prop_assume!(now.progress == Progress::Settled);
         let Some(Step::SetVoters(voters)) = plan(&now) else { return Ok(()) };
         let stays = |node: &&NodeId| now.role(**node) == Stays && !now.incomplete.contains(node);
         let dropped = now.voters.difference(&voters).any(|node| stays(&node));
         let staying = now.voters.iter().filter(stays).count();
-        prop_assert!(!dropped || voters.len() < staying);
+        let is_spread = voters.len() == staying && crowding(&now, &voters) < crowding(&now, &now.voters);
+        prop_assert!(!dropped || voters.len() < staying || is_spread);
     }
 
     #[test]

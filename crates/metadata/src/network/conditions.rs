@@ -1,4 +1,4 @@
-//! What peers said of themselves when they last answered.
+//! What is known about the disks of peers.
 
 use std::collections::BTreeSet;
 use std::sync::{Mutex, PoisonError};
@@ -9,6 +9,8 @@ use esker_types::NodeId;
 #[derive(Debug, Default)]
 pub(crate) struct Conditions {
     full: Mutex<BTreeSet<NodeId>>,
+    /// Peers that are a `--disk` which has failed.
+    failed: Mutex<BTreeSet<NodeId>>,
 }
 
 /// Whether a disk takes more data.
@@ -26,6 +28,14 @@ impl Conditions {
             Room::Enough => full.remove(&peer),
             Room::None => full.insert(peer),
         };
+    }
+
+    pub(crate) fn set_failed_disks(&self, peers: BTreeSet<NodeId>) {
+        *self.failed.lock().unwrap_or_else(PoisonError::into_inner) = peers;
+    }
+
+    pub(crate) fn failed_disks(&self) -> BTreeSet<NodeId> {
+        self.failed.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     /// Whether a peer takes data, as far as is known.

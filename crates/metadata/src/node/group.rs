@@ -124,6 +124,10 @@ impl Group {
         &self.parts.peers
     }
 
+    pub(crate) fn conditions(&self) -> &Conditions {
+        &self.parts.conditions
+    }
+
     pub(crate) fn settings(&self) -> &Settings {
         &self.parts.settings
     }

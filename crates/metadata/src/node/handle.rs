@@ -1,5 +1,6 @@
 //! What the other roles hold of a metadata node.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use async_trait::async_trait;
@@ -70,6 +71,13 @@ impl MetadataHandle {
     /// Tells where another node is. The topology says so, too, but can't be read while too many nodes have moved.
     pub fn learn_address(&self, node: NodeId, address: &str) {
         self.peers.learn(node, address);
+    }
+
+    /// Replaces the nodes whose disks have failed. Where this node leads, their votes move to other members.
+    pub fn set_failed_disks(&self, nodes: &BTreeSet<NodeId>) {
+        for group in self.groups.all() {
+            group.conditions().set_failed_disks(nodes.clone());
+        }
     }
 
     /// Waits until the state of this node's replica is as wanted. Bounded by the caller.
