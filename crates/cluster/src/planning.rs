@@ -33,7 +33,22 @@ fn silent_for(liveness: &LivenessOf<'_>, node: NodeId) -> Option<Duration> {
 /// Whether the node's disk takes no more blobs. Such a node is treated like one that is draining: it gets nothing, and
 /// others copy what it has, from it too as long as it can be read.
 fn is_retired(liveness: &LivenessOf<'_>, node: NodeId) -> bool {
-    liveness(node).and_then(|liveness| liveness.usage).is_some_and(|usage| usage.disk == DiskState::Retired)
+    let usage = liveness(node).and_then(|liveness| liveness.usage);
+    has_failed(liveness, node) || usage.is_some_and(|usage| usage.disk == DiskState::Retired)
+}
+
+/// Whether the node is a `--disk` that has failed. Its drain is derived from this and never recorded, so it ends when the
+/// disk is back, and can't be confused with one that an operator asked for.
+fn has_failed(liveness: &LivenessOf<'_>, node: NodeId) -> bool {
+    liveness(node).is_some_and(|liveness| liveness.disk_failed)
+}
+
+/// Whether enough replicas are left to fence the group. Otherwise failed disks may have the only copy of a blob, and a
+/// move would wait for them while it keeps other groups from moving.
+fn can_fence(view: &ClusterView, state: &PlacementState, liveness: &LivenessOf<'_>) -> bool {
+    let is_gone = |node| view.present(node).is_none();
+    let left = state.replicas.iter().filter(|node| !is_gone(**node) && !has_failed(liveness, **node));
+    left.count() >= state.fences_needed(is_gone)
 }
 
 /// The nodes of each placement group of a new cluster; empty if there is no storage node.
@@ -87,6 +102,7 @@ pub fn moves(view: &ClusterView, moves_max: usize, liveness: &LivenessOf<'_>) ->
         !in_flight.contains(&change.group)
             && !change.target.is_empty()
             && !only_loses
+            && view.placement(change.group).is_some_and(|state| can_fence(view, state, liveness))
             && new.into_iter().all(answers)
     });
     for change in batch(&changes, &in_flight, moves_max) {

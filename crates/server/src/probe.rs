@@ -245,7 +245,11 @@ mod tests {
 
     fn signs(silent_seconds: u64, disk: DiskState) -> NodeLiveness {
         let usage = StorageUsage { disk, ..StorageUsage::default() };
-        NodeLiveness { silent_for: Duration::from_secs(silent_seconds), usage: Some(usage) }
+        NodeLiveness {
+            silent_for: Duration::from_secs(silent_seconds),
+            usage: Some(usage),
+            disk_failed: false,
+        }
     }
 
     #[test]
@@ -270,7 +274,7 @@ mod tests {
         let full = DiskUsage { condition: DiskCondition::Full, ..DiskUsage::default() };
         let usage = StorageUsage { disks: vec![full], ..StorageUsage::default() };
         let full = [1, 2].map(|node| {
-            (NodeId(node), NodeLiveness { silent_for: Duration::ZERO, usage: Some(usage.clone()) })
+            (NodeId(node), NodeLiveness { usage: Some(usage.clone()), ..NodeLiveness::default() })
         });
         let told = cluster_reasons(Some(&view), Quorum::There, &full);
         assert!(told[0].contains("no disk of node 0000000000000001 (n1:9100) has room"), "{told:?}");

@@ -9,7 +9,7 @@ use crate::topology_watch::ViewHandle;
 use crate::view::ClusterView;
 use esker_rpc::{DiskState, StorageUsage, Wholeness};
 use esker_types::NodeId;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::time::Instant;
@@ -18,12 +18,14 @@ use tokio::time::Instant;
 const SILENCE: Duration = Duration::from_secs(10);
 
 /// What is known about one storage node.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct NodeLiveness {
     /// How long it has left pings unanswered; zero if it answered the last one.
     pub silent_for: Duration,
     /// Its last answer; none if it has not answered since this process started.
     pub usage: Option<StorageUsage>,
+    /// Whether it is a `--disk` that its process reports as failed or empty.
+    pub disk_failed: bool,
 }
 
 impl NodeLiveness {
@@ -80,6 +82,13 @@ impl Liveness {
         self.nodes().iter().map(|(node, liveness)| (*node, liveness.clone())).collect()
     }
 
+    /// Replaces the nodes whose disks have failed. Those that were not pinged yet are left out until the next call.
+    pub fn set_failed_disks(&self, failed: &BTreeSet<NodeId>) {
+        for (node, liveness) in self.nodes().iter_mut() {
+            liveness.disk_failed = failed.contains(node);
+        }
+    }
+
     /// Pings all storage nodes until it is dropped.
     pub(super) async fn run(&self, views: &ViewHandle, nodes: &StorageNodes, interval: Duration) {
         let mut last_round = Instant::now();
@@ -108,14 +117,13 @@ impl Liveness {
         let answers = futures::future::join_all(all.iter().map(|node| ping(*node))).await;
         let mut known = self.nodes();
         for (node, answer) in answers {
-            let old = known.get(&node).cloned();
-            let silent_before = old.as_ref().map_or(Duration::ZERO, |liveness| liveness.silent_for);
+            let old = known.get(&node).cloned().unwrap_or_default();
+            let silent_before = old.silent_for;
             let new = match answer {
-                Ok(usage) => NodeLiveness { silent_for: Duration::ZERO, usage: Some(usage) },
-                Err(_) => NodeLiveness {
-                    silent_for: silent_before.saturating_add(elapsed),
-                    usage: old.and_then(|liveness| liveness.usage),
-                },
+                Ok(usage) => {
+                    NodeLiveness { silent_for: Duration::ZERO, usage: Some(usage), disk_failed: false }
+                }
+                Err(_) => NodeLiveness { silent_for: silent_before.saturating_add(elapsed), ..old },
             };
             log_change(node, silent_before, new.silent_for);
             known.insert(node, new);
@@ -164,7 +172,10 @@ mod tests {
         let view = view(&[Active; 4], &[(&[1, 2, 3], &[]), (&[2, 3, 4], &[]), (&[1, 3, 4], &[])]);
         let says = |node: u64, wholeness| {
             let usage = StorageUsage { wholeness, ..StorageUsage::default() };
-            (NodeId(node), NodeLiveness { silent_for: Duration::ZERO, usage: Some(usage) })
+            (
+                NodeId(node),
+                NodeLiveness { silent_for: Duration::ZERO, usage: Some(usage), disk_failed: false },
+            )
         };
         assert_eq!(under_replicated_groups(&view, &[]), 0);
         let one_lacks = [says(1, Wholeness::Whole), says(2, Wholeness::Lacking)];
@@ -181,7 +192,10 @@ mod tests {
             let disk =
                 |condition: &DiskCondition| DiskUsage { condition: *condition, ..DiskUsage::default() };
             let usage = StorageUsage { disks: disks.iter().map(disk).collect(), ..StorageUsage::default() };
-            (NodeId(node), NodeLiveness { silent_for: Duration::ZERO, usage: Some(usage) })
+            (
+                NodeId(node),
+                NodeLiveness { silent_for: Duration::ZERO, usage: Some(usage), disk_failed: false },
+            )
         };
         assert_eq!(unwritable_groups(&view, &[node(1, &[Full]), node(2, &[Sound]), node(3, &[])]), 0);
         assert_eq!(unwritable_groups(&view, &[node(1, &[Full]), node(2, &[Full, Sound])]), 0);

@@ -31,7 +31,7 @@ mod tests {
 
     #[test]
     fn what_moves_does_not_wait_and_what_waits_for_its_turn_does() {
-        let liveness = |silent_for| Some(NodeLiveness { silent_for, usage: None });
+        let liveness = |silent_for| Some(NodeLiveness { silent_for, ..NodeLiveness::default() });
         let awake = |_: NodeId| liveness(Duration::ZERO);
         assert_eq!(pending_moves(&view(1, &[NONE; 40]), &awake), 0, "there is nowhere to go");
         assert_eq!(pending_moves(&view(3, &[NONE; 40]), &awake), 40, "more than move at a time");

@@ -12,7 +12,7 @@ type SilentFor<'a> = dyn Fn(NodeId) -> Option<Duration> + 'a;
 
 /// What is known of nodes of which only this is known.
 fn heard<'a>(silent_for: &'a SilentFor<'a>) -> impl Fn(NodeId) -> Option<NodeLiveness> + 'a {
-    move |node| silent_for(node).map(|silent_for| NodeLiveness { silent_for, usage: None })
+    move |node| silent_for(node).map(|silent_for| NodeLiveness { silent_for, ..NodeLiveness::default() })
 }
 
 /// What is known of nodes that all answer; the disks of these are retired.
@@ -20,7 +20,7 @@ fn retired(nodes: &[u64]) -> impl Fn(NodeId) -> Option<NodeLiveness> {
     move |node| {
         let disk = if nodes.contains(&node.0) { DiskState::Retired } else { DiskState::Sound };
         let usage = Some(StorageUsage { disk, ..StorageUsage::default() });
-        Some(NodeLiveness { silent_for: Duration::ZERO, usage })
+        Some(NodeLiveness { usage, ..NodeLiveness::default() })
     }
 }
 
@@ -173,6 +173,7 @@ fn a_silent_node_is_not_lost_while_another_replica_lacks_what_it_had_on_a_failed
             let silent_for = if node == NodeId(3) { HOUR } else { Duration::ZERO };
             let wholeness = if node == NodeId(1) { wholeness } else { Wholeness::Whole };
             Some(NodeLiveness {
+                disk_failed: false,
                 silent_for,
                 usage: Some(StorageUsage { wholeness, ..StorageUsage::default() }),
             })
@@ -181,4 +182,36 @@ fn a_silent_node_is_not_lost_while_another_replica_lacks_what_it_had_on_a_failed
     assert_eq!(lost_node(&four, HOUR, &liveness(Wholeness::Whole)), Some(NodeId(3)));
     // What counted on the first and the third alone is on the third alone now.
     assert_eq!(lost_node(&four, HOUR, &liveness(Wholeness::Lacking)), None);
+}
+
+/// These nodes are disks that failed a moment ago; the others answer.
+fn failed(nodes: &[u64]) -> impl Fn(NodeId) -> Option<NodeLiveness> {
+    move |node| Some(NodeLiveness { disk_failed: nodes.contains(&node.0), ..NodeLiveness::default() })
+}
+
+#[test]
+fn a_failed_disk_is_drained_at_once_if_another_can_take_its_place() {
+    let of = |disks: usize| view(&vec![Active; disks], &[(&[1, 2, 3], &[])]);
+    assert_eq!(targets_by(&of(4), &failed(&[3])), [(0, vec![1, 2, 4])]);
+    assert_eq!(targets_by(&of(3), &failed(&[3])), [], "the set does not shrink");
+    assert_eq!(targets_by(&of(4), &failed(&[3, 4])), []);
+    let moving_there = view(&[Active; 4], &[(&[1, 2, 3], &[1, 2, 4])]);
+    assert_eq!(targets_by(&moving_there, &failed(&[4])), [(0, vec![1, 2, 3])]);
+}
+
+#[test]
+fn a_group_whose_data_may_be_only_on_failed_disks_stays_where_it_is() {
+    let view = view(&[Active; 6], &[(&[1, 2, 3], &[]), (&[3, 4, 5], &[])]);
+    let planned = targets_by(&view, &failed(&[2, 3]));
+    assert!(matches!(&planned[..], [(1, target)] if !target.contains(&3)), "{planned:?}");
+    assert_eq!(targets_by(&view, &failed(&[1, 2, 3, 4, 5])), [], "all but one are not mounted");
+}
+
+#[test]
+fn a_disk_that_is_back_gets_data_again_unless_an_operator_drained_it() {
+    let elsewhere: (&[u64], &[u64]) = (&[1, 2, 3], &[]);
+    let moves = |fourth, failed_now: &[u64]| {
+        targets_by(&view(&[Active, Active, Active, fourth], &[elsewhere; 4]), &failed(failed_now)).len()
+    };
+    assert_eq!((moves(Active, &[4]), moves(Active, &[]), moves(Draining, &[])), (0, 3, 0));
 }
