@@ -61,16 +61,17 @@ impl Coder {
     }
 
     /// Fills each buffer of `wanted` from the first k distinct shards of `sources`. Both pair a shard's number with the
-    /// same range of its payload, which may start and end at any byte.
+    /// same range of its payload, which may start and end at any byte. A source whose length differs from the buffers' is
+    /// skipped, since it comes from a disk or a peer.
     ///
     /// Nothing is verified, since a range has no digest: wrong sources give wrong bytes. For whole shards, use
     /// [`join`](crate::join()).
     ///
     /// # Errors
-    /// With fewer than k distinct sources. The buffers are then unchanged.
+    /// With fewer than k distinct sources of that length. The buffers are then unchanged.
     ///
     /// # Panics
-    /// If the code has no shard with one of the numbers, or the slices differ in length.
+    /// If the code has no shard with one of the numbers, or the buffers of `wanted` differ in length.
     pub fn reconstruct(
         self,
         sources: &[(usize, &[u8])],
@@ -94,11 +95,11 @@ impl Coder {
         sources: &[(usize, &[u8])],
         wanted: &mut [(usize, &mut [u8])],
     ) -> Result<(), TooFewShards> {
+        let Some(length) = wanted.first().map(|(_, bytes)| bytes.len()) else { return Ok(()) };
         let (mut numbers, mut inputs, mut found) = ([0; MAX_SHARDS], [&[][..]; MAX_SHARDS], 0);
         for &(number, bytes) in sources {
             let number = self.element(number);
-            assert_eq!(bytes.len(), sources[0].1.len(), "sources differ in length");
-            if found < self.data() && !numbers[..found].contains(&number) {
+            if bytes.len() == length && found < self.data() && !numbers[..found].contains(&number) {
                 (numbers[found], inputs[found]) = (number, bytes);
                 found += 1;
             }
@@ -108,7 +109,7 @@ impl Coder {
         }
         let mut outputs = Vec::with_capacity(wanted.len());
         for (number, bytes) in wanted {
-            assert_eq!(bytes.len(), inputs[0].len(), "a buffer differs in length from the sources");
+            assert_eq!(bytes.len(), length, "the buffers differ in length");
             let coefficients = self.coefficients(&numbers[..found], self.element(*number));
             outputs.push(Output { coefficients, bytes });
         }

@@ -70,9 +70,24 @@ fn one_more_missing_shard_is_an_error_even_if_others_are_repeated() {
 }
 
 #[test]
-#[should_panic(expected = "sources differ in length")]
-fn a_short_source_is_never_taken_for_a_padded_one() {
-    let _ = Coder::new(2, 1).unwrap().reconstruct(&[(1, &[1, 2]), (2, &[3])], &mut [(0, &mut [0, 0])]);
+fn a_source_of_the_wrong_length_is_skipped() {
+    let coded = Coded::of_noise(2, 2, 200);
+    let reconstruct = |sources: &[(usize, &[u8])]| {
+        let mut buffer = vec![0xaa; 100];
+        let result = coded.stripe.layout.coder().reconstruct(sources, &mut [(0, &mut buffer)]);
+        assert_eq!(buffer, if result.is_ok() { coded.payload(0) } else { &[0xaa; 100][..] });
+        result
+    };
+    let intact = |number| (number, coded.payload(number));
+    let too_few = |found| Err(TooFewShards { found, needed: 2 });
+    for length in [0, 99, 101] {
+        let wrong = |number: usize| (number, &coded.shards[number][..length]);
+        assert_eq!(reconstruct(&[wrong(1), intact(2), intact(3)]), Ok(()));
+        assert_eq!(reconstruct(&[intact(2), intact(3), wrong(1)]), Ok(()));
+        assert_eq!(reconstruct(&[wrong(1), intact(1), intact(2)]), Ok(()));
+        assert_eq!(reconstruct(&[intact(2), wrong(1)]), too_few(1));
+        assert_eq!(reconstruct(&[wrong(1), wrong(2)]), too_few(0));
+    }
 }
 
 #[test]
