@@ -23,24 +23,44 @@ pub struct Encoded {
 /// Codes the blob at the start of `buffer`, and leaves the payloads of all shards there. The bytes after the blob are
 /// overwritten up to [`Layout::buffer_length`], so a buffer can be reused without clearing it.
 ///
+/// The stripe's digest is that of the bytes that were coded. A caller that already knows the blob's digest must compare
+/// the two (erasure 10): nothing else exposes a blob that was damaged before its parity was computed.
+///
 /// # Panics
 /// If the buffer is shorter than that.
 pub fn encode(blob: BlobId, layout: Layout, buffer: &mut [u8]) -> Result<Encoded, CheckFailed> {
-    let (coder, payload_length) = (layout.coder(), layout.payload_length());
-    let buffer = &mut buffer[..layout.buffer_length()];
-    let stripe = Stripe { blob, layout, digest: Digest::of(&buffer[..layout.length()]) };
+    encode_with(compute_parity, blob, layout, buffer)
+}
 
+/// [`compute_parity`], which tests wrap to simulate faulty memory.
+pub(crate) type ParityStep = fn(Layout, &mut [u8]);
+
+pub(crate) fn encode_with(
+    parity_step: ParityStep,
+    blob: BlobId,
+    layout: Layout,
+    buffer: &mut [u8],
+) -> Result<Encoded, CheckFailed> {
+    let buffer = &mut buffer[..layout.buffer_length()];
+    parity_step(layout, buffer);
+
+    // All digests are taken between parity and check. A byte that changes before them then fails the check, and one that
+    // changes after them fails its digest. An earlier digest could describe a blob that the shards don't decode to.
+    let stripe = Stripe { blob, layout, digest: Digest::of(&buffer[..layout.length()]) };
+    let payloads: Vec<_> = buffer.chunks(layout.payload_length()).map(Digest::of).collect();
+    check(layout, buffer)?;
+    let trailer = |number| Trailer { stripe, number, payloads: payloads.clone() }.encode();
+    Ok(Encoded { stripe, trailers: (0..layout.coder().width()).map(trailer).collect() })
+}
+
+/// Pads the blob and appends its parity.
+pub(crate) fn compute_parity(layout: Layout, buffer: &mut [u8]) {
+    let (coder, payload_length) = (layout.coder(), layout.payload_length());
     let (data, parity) = buffer.split_at_mut(coder.data() * payload_length);
     data[layout.length()..].fill(0);
     let sources: Vec<_> = data.chunks(payload_length).enumerate().collect();
     let mut wanted: Vec<_> = (coder.data()..).zip(parity.chunks_mut(payload_length)).collect();
     coder.reconstruct(&sources, &mut wanted).expect("all data shards are there");
-
-    // Digests first: parity that is damaged before them fails the check, and afterwards fails its digest.
-    let payloads: Vec<_> = buffer.chunks(payload_length).map(Digest::of).collect();
-    check(layout, buffer)?;
-    let trailer = |number| Trailer { stripe, number, payloads: payloads.clone() }.encode();
-    Ok(Encoded { stripe, trailers: (0..coder.width()).map(trailer).collect() })
 }
 
 /// Decodes data shards from parity in their place. Every parity shard takes part, which needs several rounds if m > k.
@@ -65,10 +85,46 @@ fn check(layout: Layout, buffer: &[u8]) -> Result<(), CheckFailed> {
 }
 
 #[cfg(test)]
-mod tests {
+pub(crate) mod tests {
     use super::*;
     use crate::Coder;
     use esker_types::DataId;
+
+    pub(crate) fn flip_before_parity(layout: Layout, buffer: &mut [u8]) {
+        buffer[0] ^= 1;
+        compute_parity(layout, buffer);
+    }
+
+    pub(crate) fn flip_in_parity(layout: Layout, buffer: &mut [u8]) {
+        compute_parity(layout, buffer);
+        buffer[layout.buffer_length() - 1] ^= 1;
+    }
+
+    fn flip_in_data_after_parity(layout: Layout, buffer: &mut [u8]) {
+        compute_parity(layout, buffer);
+        buffer[0] ^= 1;
+    }
+
+    /// Codes `hello` at 2+1, and returns the buffer as well.
+    pub(crate) fn encode_hello(parity_step: ParityStep) -> Result<(Encoded, Vec<u8>), CheckFailed> {
+        let blob = BlobId { data: DataId::from_bytes([1; 16]), chunk: 0 };
+        let layout = Layout::new(Coder::new(2, 1).unwrap(), 5).unwrap();
+        let mut buffer = b"hello".to_vec();
+        buffer.resize(layout.buffer_length(), 0);
+        Ok((encode_with(parity_step, blob, layout, &mut buffer)?, buffer))
+    }
+
+    #[test]
+    fn a_bit_flip_after_parity_fails_the_encoding() {
+        assert_eq!(encode_hello(flip_in_parity), Err(CheckFailed));
+        assert_eq!(encode_hello(flip_in_data_after_parity), Err(CheckFailed));
+    }
+
+    #[test]
+    fn a_bit_flip_before_parity_shows_in_the_digest() {
+        let (encoded, _) = encode_hello(flip_before_parity).unwrap();
+        assert_eq!(encoded.stripe.digest, Digest::of(b"iello"));
+    }
 
     #[test]
     fn the_check_notices_one_wrong_bit_in_any_shard() {

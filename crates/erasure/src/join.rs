@@ -1,14 +1,15 @@
 //! From whole shards, some of which may be wrong, back to the blob and all of its shards.
 
-use crate::{CheckFailed, Digest, Encoded, Stripe, TooFewShards, Trailer, encode};
+use crate::encode::{ParityStep, compute_parity, encode_with};
+use crate::{CheckFailed, Digest, Encoded, Stripe, TooFewShards, Trailer};
 
 /// Why shards did not give their blob.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum JoinError {
-    /// Fewer than k shards match their digests. More shards may help.
+    /// Fewer than k shards are usable. More shards may help.
     #[error(transparent)]
     TooFewShards(#[from] TooFewShards),
-    /// The shards match their trailers, but don't decode to the blob: one was wrong when written. More shards may help.
+    /// The shards don't decode to the blob, and no trailer shows which one is wrong. More shards may help.
     #[error("the decoded blob does not match its digest")]
     WrongDigest,
     /// This machine computes wrongly, so nothing is known about the shards.
@@ -25,20 +26,30 @@ pub struct Joined {
     pub wrong: Vec<usize>,
 }
 
-/// Recovers the blob of `stripe`, verifies its digest, and leaves `buffer` as [`encode()`] does.
+/// Recovers the blob of `stripe`, verifies its digest, and leaves `buffer` as [`encode`](crate::encode()) does.
 ///
 /// `shards` pairs whole shards with the numbers that they are supposed to have, in any order; a number may repeat. Stripe
 /// and numbers come from the blob's row or, without one, from [`Trailer::decode`]. Any k intact payloads and one intact
-/// trailer are enough, whatever the other shards contain. After an error, the buffer's contents are unspecified.
+/// trailer are enough, whatever the other shards contain. Without any intact trailer, only the first k payloads are
+/// tried. After an error, the buffer's contents are unspecified.
 ///
 /// # Panics
 /// If the buffer is shorter than [`Layout::buffer_length`](crate::Layout::buffer_length).
 pub fn join(stripe: &Stripe, shards: &[(usize, &[u8])], buffer: &mut [u8]) -> Result<Joined, JoinError> {
+    join_with(compute_parity, stripe, shards, buffer)
+}
+
+fn join_with(
+    parity_step: ParityStep,
+    stripe: &Stripe,
+    shards: &[(usize, &[u8])],
+    buffer: &mut [u8],
+) -> Result<Joined, JoinError> {
     let layout = stripe.layout;
     let buffer = &mut buffer[..layout.buffer_length()];
     decode(stripe, shards, buffer)?;
     // Only the blob's digest is beyond doubt, so the shards are judged by coding the blob again, not by their trailers.
-    let encoded = encode(stripe.blob, layout, buffer)?;
+    let encoded = encode_with(parity_step, stripe.blob, layout, buffer)?;
     if encoded.stripe != *stripe {
         return Err(CheckFailed.into());
     }
@@ -55,20 +66,8 @@ pub fn join(stripe: &Stripe, shards: &[(usize, &[u8])], buffer: &mut [u8]) -> Re
 fn decode(stripe: &Stripe, shards: &[(usize, &[u8])], buffer: &mut [u8]) -> Result<(), JoinError> {
     let layout = stripe.layout;
     let (coder, payload_length) = (layout.coder(), layout.payload_length());
-    let payloads = shards.iter().filter_map(|&(number, shard)| Some((number, shard.get(..payload_length)?)));
-    let payloads: Vec<_> = payloads.map(|(number, payload)| (number, payload, Digest::of(payload))).collect();
-
-    // All trailers list the same digests, unless a shard was written wrongly. Then each list gets its turn.
-    let trailers = shards.iter().filter_map(|(_, shard)| Trailer::decode(shard).ok());
-    let mut lists: Vec<_> =
-        trailers.filter(|trailer| trailer.stripe == *stripe).map(|trailer| trailer.payloads).collect();
-    lists.sort_unstable();
-    lists.dedup();
-
     let mut most_found = 0;
-    for digests in lists {
-        let matching = payloads.iter().filter(|(number, _, digest)| digests.get(*number) == Some(digest));
-        let sources: Vec<_> = matching.map(|&(number, payload, _)| (number, payload)).collect();
+    for sources in candidates(stripe, shards) {
         let mut data: Vec<_> = buffer.chunks_mut(payload_length).take(coder.data()).enumerate().collect();
         let found = match coder.reconstruct(&sources, &mut data) {
             Ok(()) if Digest::of(&buffer[..layout.length()]) == stripe.digest => return Ok(()),
@@ -81,4 +80,52 @@ fn decode(stripe: &Stripe, shards: &[(usize, &[u8])], buffer: &mut [u8]) -> Resu
         return Err(TooFewShards { found: most_found, needed: coder.data() }.into());
     }
     Err(JoinError::WrongDigest)
+}
+
+/// The sets of payloads that may decode to the blob.
+fn candidates<'a>(stripe: &Stripe, shards: &[(usize, &'a [u8])]) -> Vec<Vec<(usize, &'a [u8])>> {
+    let layout = stripe.layout;
+    let payload_of = |&(number, shard): &(usize, &'a [u8])| {
+        let payload = shard.get(..layout.payload_length())?;
+        (number < layout.coder().width()).then_some((number, payload))
+    };
+
+    // All trailers list the same digests, unless a shard was written wrongly. Then each list gets its turn.
+    let trailers = shards.iter().filter_map(|(_, shard)| Trailer::decode(shard).ok());
+    let mut lists: Vec<_> =
+        trailers.filter(|trailer| trailer.stripe == *stripe).map(|trailer| trailer.payloads).collect();
+    lists.sort_unstable();
+    lists.dedup();
+
+    if lists.is_empty() {
+        // The blob's digest can still verify one attempt. A shard with a readable trailer is of another stripe here.
+        let unidentified = shards.iter().filter(|(_, shard)| Trailer::decode(shard).is_err());
+        return vec![unidentified.filter_map(payload_of).collect()];
+    }
+    let payloads = shards.iter().filter_map(payload_of);
+    let payloads: Vec<_> = payloads.map(|(number, payload)| (number, payload, Digest::of(payload))).collect();
+    let matching = |digests: &Vec<Digest>| {
+        let intact = payloads.iter().filter(|(number, _, digest)| digests[*number] == *digest);
+        intact.map(|&(number, payload, _)| (number, payload)).collect()
+    };
+    lists.iter().map(matching).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::encode::tests::{encode_hello, flip_before_parity, flip_in_parity};
+
+    #[test]
+    fn a_bit_flip_after_decoding_fails_the_join_and_blames_no_shard() {
+        let (Encoded { stripe, trailers }, mut buffer) = encode_hello(compute_parity).unwrap();
+        let [first, second] =
+            [1, 2].map(|number| [&buffer[stripe.layout.payload(number)], &trailers[number][..]].concat());
+        let shards = [(1, &first[..]), (2, &second[..])];
+        let mut wrong =
+            |step: ParityStep| join_with(step, &stripe, &shards, &mut buffer).map(|joined| joined.wrong);
+        assert_eq!(wrong(compute_parity), Ok(vec![]));
+        assert_eq!(wrong(flip_before_parity), Err(CheckFailed.into()));
+        assert_eq!(wrong(flip_in_parity), Err(CheckFailed.into()));
+    }
 }

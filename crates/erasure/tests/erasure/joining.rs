@@ -88,6 +88,27 @@ fn a_payload_is_usable_without_its_own_trailer() {
 }
 
 #[test]
+fn without_any_trailer_the_first_k_payloads_are_verified_by_the_digest_of_the_blob() {
+    let coded = Coded::of_noise(2, 2, 1000);
+    let mut damaged = coded.clone();
+    damaged.shards.iter_mut().for_each(|shard| shard[510] ^= 1);
+    for missing in choices(coded.stripe.layout.coder(), 2) {
+        assert_eq!(rejoin(&coded, &damaged.without(missing)), Ok(vec![0, 1]), "{missing:b}");
+    }
+
+    // Shards that are recognizably useless don't spoil the attempt.
+    let foreign = Coded::new(coded.stripe.layout.coder(), vec![1; 1000]);
+    let bare = |number| (number, coded.payload(number));
+    let shards =
+        [(0, &foreign.shards[0][..]), (99, coded.payload(0)), (1, &coded.payload(1)[1..]), bare(2), bare(3)];
+    assert_eq!(rejoin(&coded, &shards), Ok(vec![0, 1, 2, 3, 4]));
+    assert_eq!(rejoin(&coded, &shards[..4]), too_few(1, 2));
+
+    damaged.shards[3][7] ^= 1;
+    assert_eq!(rejoin(&coded, &damaged.without(0b0011)), Err(JoinError::WrongDigest));
+}
+
+#[test]
 fn a_shard_that_was_written_wrongly_is_found_although_it_matches_its_own_trailer() {
     let coded = Coded::of_noise(2, 2, 1000);
     // Its list of digests may be tried before or after the right one.
