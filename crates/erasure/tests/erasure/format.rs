@@ -1,7 +1,8 @@
 //! The stored bytes of shards (erasure 5, 6, 8). The golden bytes come from other programs, and are never regenerated.
 
 use crate::{Coded, all_coders, noise};
-use esker_erasure::{Coder, Trailer, TrailerError};
+use esker_erasure::{Coder, Layout, Trailer, TrailerError};
+use esker_types::CHUNK_BYTES;
 use std::collections::BTreeMap;
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -62,6 +63,15 @@ fn the_end_of_a_shard_identifies_it_for_every_code() {
             let trailer = Trailer::decode(&shard[shard.len() - Trailer::MAX_BYTES..]).unwrap();
             assert_eq!((trailer.stripe, trailer.number), (coded.stripe, number));
         }
+    }
+}
+
+/// Storage refuses anything longer than a chunk. That k = 1 exceeds it is a known gap in `docs/internals/erasure.md`.
+#[test]
+fn the_shards_of_a_full_blob_fit_in_storage_unless_k_is_1() {
+    for coder in all_coders() {
+        let shard_length = Layout::new(coder, CHUNK_BYTES).unwrap().shard_length() as u64;
+        assert_eq!(shard_length <= CHUNK_BYTES, coder.data() >= 2, "{coder:?}: {shard_length} bytes");
     }
 }
 

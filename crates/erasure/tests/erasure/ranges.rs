@@ -57,6 +57,26 @@ fn a_range_within_a_shard_is_one_piece_and_one_beyond_the_blob_is_refused() {
     }
 }
 
+/// The cost of unaligned runs, as `docs/internals/erasure.md` states it.
+#[test]
+fn blocks_of_a_full_blob_stay_aligned_in_all_shards_only_if_k_is_a_power_of_two() {
+    const BLOCK_BYTES: u64 = 64 << 10;
+    for (data, aligned, split) in [(2, 128, 0), (4, 128, 0), (8, 128, 0), (3, 42, 2), (6, 21, 5), (9, 14, 8)]
+    {
+        let layout = Layout::new(Coder::new(data, 2).unwrap(), CHUNK_BYTES).unwrap();
+        let mut counts = (0, 0);
+        for first in (0..CHUNK_BYTES / BLOCK_BYTES).map(|block| block * BLOCK_BYTES) {
+            let pieces: Vec<_> =
+                layout.pieces(ByteRange { first, last: first + BLOCK_BYTES - 1 }).unwrap().collect();
+            match pieces[..] {
+                [piece] => counts.0 += usize::from(piece.range.first.is_multiple_of(BLOCK_BYTES)),
+                _ => counts.1 += 1,
+            }
+        }
+        assert_eq!(counts, (aligned, split), "k = {data}");
+    }
+}
+
 #[test]
 fn a_length_that_no_blob_has_is_refused() {
     for length in [0, CHUNK_BYTES + 1, u64::MAX] {
