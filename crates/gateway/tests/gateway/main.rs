@@ -16,6 +16,7 @@ mod copy;
 mod deletes;
 mod encryption;
 mod forms;
+mod headers;
 mod jobs;
 mod lists;
 mod locks;

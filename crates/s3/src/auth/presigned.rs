@@ -56,7 +56,7 @@ pub(super) fn parse(
     let expires = date::parse_expires(parameter("X-Amz-Expires"))?;
     Place::Query.check_scope(&scope, time, regions)?;
     date::check_expiry(time, expires, now)?;
-    let in_header = head.headers.get("x-amz-content-sha256").and_then(|value| value.to_str().ok());
+    let in_header = head.headers.get("x-amz-content-sha256").map(|value| value.to_str().unwrap_or_default());
     let hash = query.get("X-Amz-Content-Sha256").or(in_header).unwrap_or("UNSIGNED-PAYLOAD");
     Ok(Claim {
         access_key,

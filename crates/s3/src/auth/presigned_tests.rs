@@ -5,6 +5,13 @@ use super::*;
 use http::{HeaderMap, HeaderValue, Method};
 
 fn presigned(parameters: &[(&str, &str)]) -> Result<Option<SignedRequest>, S3Error> {
+    presigned_with(parameters, HeaderMap::new())
+}
+
+fn presigned_with(
+    parameters: &[(&str, &str)],
+    mut headers: HeaderMap,
+) -> Result<Option<SignedRequest>, S3Error> {
     let mut all = vec![
         ("X-Amz-Algorithm", "AWS4-HMAC-SHA256"),
         ("X-Amz-Credential", "AKID%2F20130524%2Feu-west-1%2Fs3%2Faws4_request"),
@@ -19,9 +26,16 @@ fn presigned(parameters: &[(&str, &str)]) -> Result<Option<SignedRequest>, S3Err
     }
     let pairs: Vec<String> = all.iter().filter(|(_, v)| *v != "-").map(|(n, v)| format!("{n}={v}")).collect();
     let uri = format!("/bucket/k?{}", pairs.join("&")).parse().expect("target");
-    let mut headers = HeaderMap::new();
     headers.insert("host", HeaderValue::from_static("localhost"));
     SignedRequest::parse(&RequestHead::new(&Method::GET, &uri, &headers), NOW, REGION)
+}
+
+#[test]
+fn a_payload_hash_that_is_not_ascii_is_not_taken_for_an_unsigned_payload() {
+    let mut headers = HeaderMap::new();
+    headers.insert("x-amz-content-sha256", HeaderValue::from_bytes(b"\xfc").expect("a value"));
+    let parsed = presigned_with(&[("X-Amz-SignedHeaders", "host%3Bx-amz-content-sha256")], headers);
+    assert_eq!(parsed.map(|_| ()).expect_err("no hash").code, ErrorCode::InvalidArgument);
 }
 
 // s3-rules 34

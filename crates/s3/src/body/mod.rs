@@ -8,7 +8,7 @@ use crate::auth::{Payload, TrailerMode};
 use crate::checksum::ExpectedChecksum;
 use crate::chunked::ChunkedMode;
 use crate::error::{ErrorCode, S3Error};
-use crate::request::headers::header_ascii;
+use crate::request::headers::header_single;
 use crate::request::hoisted::{effective_headers, upload_headers};
 use crate::request::target::RequestHead;
 use base64::Engine as _;
@@ -203,7 +203,7 @@ fn plain_length(headers: &HeaderMap, kind: BodyKind) -> Result<Option<u64>, S3Er
     if let Some(length) = number(headers, "content-length")? {
         return Ok(Some(length));
     }
-    let encoding = header_ascii(headers, "transfer-encoding").unwrap_or_default().to_ascii_lowercase();
+    let encoding = header_single(headers, "transfer-encoding").unwrap_or_default().to_ascii_lowercase();
     if kind == BodyKind::Object && !encoding.ends_with("chunked") {
         return Err(ErrorCode::MissingContentLength.into());
     }
@@ -218,8 +218,7 @@ fn decoded_length(headers: &HeaderMap) -> Result<u64, S3Error> {
 }
 
 fn number(headers: &HeaderMap, name: &'static str) -> Result<Option<u64>, S3Error> {
-    let Some(value) = headers.get(name) else { return Ok(None) };
-    let text = value.to_str().unwrap_or_default().trim();
+    let Some(text) = header_single(headers, name) else { return Ok(None) };
     let digits = !text.is_empty() && text.bytes().all(|b| b.is_ascii_digit());
     // More digits than fit is more bytes than anyone may send.
     let number = digits.then(|| text.parse().unwrap_or(u64::MAX));
@@ -227,9 +226,8 @@ fn number(headers: &HeaderMap, name: &'static str) -> Result<Option<u64>, S3Erro
 }
 
 fn content_md5(headers: &HeaderMap) -> Result<Option<[u8; 16]>, S3Error> {
-    let Some(value) = headers.get("content-md5") else { return Ok(None) };
-    let text = value.to_str().unwrap_or_default().trim();
-    let digest = BASE64_STANDARD.decode(text).ok().and_then(|bytes| <[u8; 16]>::try_from(bytes).ok());
+    let Some(text) = header_single(headers, "content-md5") else { return Ok(None) };
+    let digest = BASE64_STANDARD.decode(&text).ok().and_then(|bytes| <[u8; 16]>::try_from(bytes).ok());
     // s3-rules 10
     digest.map(Some).ok_or_else(|| S3Error::new(ErrorCode::InvalidDigest).with_extra("Content-MD5", text))
 }

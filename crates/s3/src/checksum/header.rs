@@ -2,7 +2,7 @@
 
 use super::{header_name, parse, parse_object};
 use crate::error::{ErrorCode, S3Error};
-use crate::request::headers::header_ascii;
+use crate::request::headers::header_single;
 use esker_types::{Checksum, ChecksumAlgorithm, ChecksumType, ObjectChecksum};
 use http::HeaderMap;
 
@@ -27,7 +27,7 @@ impl ExpectedChecksum {
     /// `InvalidRequest` for more than one, a malformed value, or an algorithm without a value.
     pub fn parse(headers: &HeaderMap) -> Result<Option<ExpectedChecksum>, S3Error> {
         let value = match single_value(headers)? {
-            Some((algorithm, text)) => Some(parse(algorithm, text).ok_or_else(|| invalid_value(algorithm))?),
+            Some((algorithm, text)) => Some(parse(algorithm, &text).ok_or_else(|| invalid_value(algorithm))?),
             None => None,
         };
         let expected = match (value, announced_trailer(headers)?) {
@@ -55,7 +55,7 @@ impl ExpectedChecksum {
 /// As [`ExpectedChecksum::parse`].
 pub fn object_checksum(headers: &HeaderMap) -> Result<Option<ObjectChecksum>, S3Error> {
     let Some((algorithm, text)) = single_value(headers)? else { return Ok(None) };
-    parse_object(algorithm, text).map(Some).ok_or_else(|| invalid_value(algorithm))
+    parse_object(algorithm, &text).map(Some).ok_or_else(|| invalid_value(algorithm))
 }
 
 /// Parses `x-amz-checksum-type`.
@@ -63,10 +63,10 @@ pub fn object_checksum(headers: &HeaderMap) -> Result<Option<ObjectChecksum>, S3
 /// # Errors
 /// `InvalidRequest` for an unknown one.
 pub fn checksum_type(headers: &HeaderMap) -> Result<Option<ChecksumType>, S3Error> {
-    let Some(text) = header_ascii(headers, "x-amz-checksum-type") else { return Ok(None) };
+    let Some(text) = header_single(headers, "x-amz-checksum-type") else { return Ok(None) };
     [ChecksumType::Composite, ChecksumType::FullObject]
         .into_iter()
-        .find(|kind| kind.name().eq_ignore_ascii_case(text))
+        .find(|kind| kind.name().eq_ignore_ascii_case(&text))
         .map(Some)
         .ok_or_else(|| invalid("Value for x-amz-checksum-type header is invalid."))
 }
@@ -76,8 +76,8 @@ pub fn checksum_type(headers: &HeaderMap) -> Result<Option<ChecksumType>, S3Erro
 /// # Errors
 /// `InvalidRequest` for an unknown one.
 pub fn algorithm(headers: &HeaderMap, name: &str) -> Result<Option<ChecksumAlgorithm>, S3Error> {
-    let Some(text) = header_ascii(headers, name) else { return Ok(None) };
-    ChecksumAlgorithm::parse(text).map(Some).ok_or_else(|| {
+    let Some(text) = header_single(headers, name) else { return Ok(None) };
+    ChecksumAlgorithm::parse(&text).map(Some).ok_or_else(|| {
         invalid(
             "Checksum algorithm provided is unsupported. Please try again with any of the valid types: \
              [CRC32, CRC32C, CRC64NVME, MD5, SHA1, SHA256, SHA512, XXHASH128, XXHASH3, XXHASH64]",
@@ -114,7 +114,7 @@ pub fn upload_checksum(headers: &HeaderMap) -> Result<Option<(ChecksumAlgorithm,
     }
 }
 
-fn single_value(headers: &HeaderMap) -> Result<Option<(ChecksumAlgorithm, &str)>, S3Error> {
+fn single_value(headers: &HeaderMap) -> Result<Option<(ChecksumAlgorithm, String)>, S3Error> {
     let is_value = |name: &&str| name.starts_with(PREFIX) && !NOT_VALUES.contains(name);
     let mut names = headers.keys().map(http::HeaderName::as_str).filter(is_value);
     let Some(name) = names.next() else { return Ok(None) };
@@ -122,8 +122,7 @@ fn single_value(headers: &HeaderMap) -> Result<Option<(ChecksumAlgorithm, &str)>
         return Err(several());
     }
     let algorithm = named(name)?;
-    // A value that is no text is as malformed as one that is no base64.
-    Ok(Some((algorithm, header_ascii(headers, name).unwrap_or_default())))
+    Ok(Some((algorithm, header_single(headers, name).unwrap_or_default())))
 }
 
 fn named(header: &str) -> Result<ChecksumAlgorithm, S3Error> {

@@ -2,7 +2,7 @@
 //! `xml::read::access_control_policy`.
 
 use crate::error::{ErrorCode, S3Error};
-use crate::request::headers::{header_ascii, header_text};
+use crate::request::headers::{header_text, header_trimmed};
 use http::HeaderMap;
 
 /// The access control list that a request's headers give.
@@ -50,7 +50,7 @@ impl AclHeaders {
     /// # Errors
     /// `InvalidRequest` for both kinds of them (access 37), `InvalidArgument` for grants that can't be read.
     pub(super) fn parse(headers: &HeaderMap) -> Result<Option<AclHeaders>, S3Error> {
-        let canned = header_ascii(headers, "x-amz-acl").filter(|name| !name.is_empty());
+        let canned = header_trimmed(headers, "x-amz-acl").filter(|name| !name.is_empty());
         let mut grants = Vec::new();
         for name in headers.keys().map(http::HeaderName::as_str).filter(|name| name.starts_with(GRANTS)) {
             let known = PERMISSIONS.iter().find(|(known, _)| *known == name);
@@ -66,7 +66,7 @@ impl AclHeaders {
                 ErrorCode::InvalidRequest,
                 "Specifying both Canned ACLs and Header Grants is not allowed",
             )),
-            (Some(name), true) => Ok(Some(AclHeaders::Canned(name.to_owned()))),
+            (Some(name), true) => Ok(Some(AclHeaders::Canned(name))),
             (None, false) => Ok(Some(AclHeaders::Grants(grants))),
             (None, true) => Ok(None),
         }

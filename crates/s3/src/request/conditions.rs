@@ -1,5 +1,6 @@
 //! Conditional requests: RFC 9110 section 13 with S3's precedence.
 
+use crate::error::S3Error;
 use crate::request::headers::header_text;
 use crate::times::parse_http_date;
 use esker_types::{ETag, ETagCondition, Timestamp, WriteCondition};
@@ -57,6 +58,24 @@ impl ReadConditions {
 pub fn write_condition(headers: &HeaderMap) -> WriteCondition {
     let conditions = ReadConditions::of_read(headers);
     WriteCondition { if_match: conditions.if_match, if_none_match: conditions.if_none_match }
+}
+
+/// Refuses the `If-None-Match` of a write if it is garbled. It would match no object, so the write would replace the one that
+/// it was meant to spare. A garbled `If-Match` fails by itself.
+pub(super) fn refuse_garbled(headers: &HeaderMap) -> Result<(), S3Error> {
+    for name in ["if-none-match", "x-amz-copy-source-if-none-match"] {
+        let Some(text) = header_text(headers, name) else { continue };
+        if !text.is_ascii()
+            || (text.contains('*') && parse_etags(&text, Comparison::Weak) != ETagCondition::Any)
+        {
+            return Err(S3Error::invalid_argument(
+                name,
+                text,
+                "Expected either a single * or a list of ETags, in ASCII",
+            ));
+        }
+    }
+    Ok(())
 }
 
 /// Decides a GET or HEAD in the order of RFC 9110 section 13.2.2: `If-Unmodified-Since` counts only without

@@ -6,7 +6,7 @@ use crate::request::acl::AclHeaders;
 use crate::request::conditions::{ReadConditions, write_condition};
 use crate::request::copy_source::CopySource;
 use crate::request::encryption::{Encryption, source_key};
-use crate::request::headers::{header_ascii, header_text};
+use crate::request::headers::{header_text, header_trimmed};
 use crate::request::lock::version_lock;
 use crate::request::object::{refuse_version, tags};
 use crate::request::object_headers::ObjectHeaders;
@@ -76,7 +76,7 @@ enum Directive {
 }
 
 fn directive(headers: &HeaderMap, name: &'static str) -> Result<Directive, S3Error> {
-    match header_ascii(headers, name) {
+    match header_trimmed(headers, name).as_deref() {
         None | Some("" | "COPY") => Ok(Directive::Copy),
         Some("REPLACE") => Ok(Directive::Replace),
         Some(other) => {

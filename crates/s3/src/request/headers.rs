@@ -6,7 +6,7 @@ use crate::request::hoisted::is_hoistable;
 use http::{HeaderMap, HeaderValue};
 
 /// What concerns the way of a message, and not its meaning.
-const OF_TRANSPORT: [&str; 2] = ["host", "transfer-encoding"];
+const OF_TRANSPORT: [&str; 1] = ["transfer-encoding"];
 
 fn check(name: &str) {
     debug_assert!(
@@ -28,10 +28,20 @@ pub(crate) fn header_text(headers: &HeaderMap, name: &str) -> Option<String> {
     Some(values.map(latin1).collect::<Vec<_>>().join(","))
 }
 
-/// A header's first value, if it is ASCII text; surrounding white space removed.
-pub(crate) fn header_ascii<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a str> {
+/// A header as a policy's condition sees it: [`header_text`] without surrounding ASCII white space. Repeated or non-ASCII
+/// values stay in the text, so the caller refuses them as it does any unknown value.
+pub(crate) fn header_trimmed(headers: &HeaderMap, name: &str) -> Option<String> {
+    header_text(headers, name).map(|text| text.trim_ascii().to_owned())
+}
+
+/// As [`header_trimmed`], but repeating the same value is harmless. Not for headers that are condition keys: a Deny of
+/// `a` does not match `a,a`.
+pub(crate) fn header_single(headers: &HeaderMap, name: &str) -> Option<String> {
     check(name);
-    headers.get(name).and_then(|value| value.to_str().ok()).map(str::trim)
+    let mut values: Vec<String> =
+        headers.get_all(name).iter().map(|value| latin1(value).trim_ascii().to_owned()).collect();
+    values.dedup();
+    (!values.is_empty()).then(|| values.join(","))
 }
 
 /// Whether there is a header of this name.

@@ -1,7 +1,7 @@
 //! Object Lock in the headers of requests.
 
 use crate::error::{ErrorCode, S3Error};
-use crate::request::headers::{header_ascii, header_text};
+use crate::request::headers::{header_single, header_text};
 use crate::times::parse_iso8601;
 use esker_types::{BucketLock, LegalHold, Retention, RetentionMode, VersionLock};
 use http::HeaderMap;
@@ -21,7 +21,7 @@ pub enum GovernanceBypass {
 
 impl GovernanceBypass {
     pub(super) fn parse(headers: &HeaderMap) -> GovernanceBypass {
-        match header_ascii(headers, "x-amz-bypass-governance-retention") {
+        match header_single(headers, "x-amz-bypass-governance-retention") {
             Some(text) if text.eq_ignore_ascii_case("true") => GovernanceBypass::Yes,
             _ => GovernanceBypass::No,
         }
@@ -78,7 +78,7 @@ pub(super) fn version_lock(headers: &HeaderMap) -> Result<VersionLock, S3Error> 
 
 /// The lock of a new bucket.
 pub(super) fn bucket_lock(headers: &HeaderMap) -> Option<BucketLock> {
-    let enabled = header_ascii(headers, "x-amz-bucket-object-lock-enabled");
+    let enabled = header_single(headers, "x-amz-bucket-object-lock-enabled");
     enabled.filter(|text| text.eq_ignore_ascii_case("true")).map(|_| BucketLock::default())
 }
 

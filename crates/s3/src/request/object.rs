@@ -4,7 +4,7 @@ use crate::error::{ErrorCode, S3Error};
 use crate::request::acl::AclHeaders;
 use crate::request::conditions::{IfRange, ReadConditions, write_condition};
 use crate::request::encryption::{Encryption, read_key, refuse_on_read};
-use crate::request::headers::{header_ascii, header_text};
+use crate::request::headers::{header_single, header_text};
 use crate::request::lock::{GovernanceBypass, version_lock};
 use crate::request::object_headers::ObjectHeaders;
 use crate::request::operation::{
@@ -40,7 +40,7 @@ pub(super) fn head(bucket: BucketName, key: ObjectKey, parts: HeadParts<'_>) -> 
 
 fn read(bucket: BucketName, key: ObjectKey, parts: HeadParts<'_>) -> Result<ReadObject, S3Error> {
     refuse_on_read(parts.headers)?;
-    let checksum_mode = match header_ascii(parts.headers, "x-amz-checksum-mode") {
+    let checksum_mode = match header_single(parts.headers, "x-amz-checksum-mode").as_deref() {
         None | Some("") => ChecksumMode::Disabled,
         Some(mode) if mode.eq_ignore_ascii_case("enabled") => ChecksumMode::Enabled,
         Some(_) => {

@@ -4,7 +4,7 @@ use crate::error::{ErrorCode, S3Error};
 use crate::form::Delimiter;
 use crate::lifecycle::{TRANSITION_MINIMUM, TransitionMinimum};
 use crate::request::acl::AclHeaders;
-use crate::request::headers::{header_ascii, header_text};
+use crate::request::headers::{header_single, header_text, header_trimmed};
 use crate::request::hoisted::effective_headers;
 use crate::request::lock::{GovernanceBypass, bucket_lock};
 use crate::request::operation::{
@@ -15,7 +15,8 @@ use crate::request::operation::{
 use crate::request::query::Query;
 use crate::request::target::{Hosting, RequestHead, Resource};
 use crate::request::{
-    attributes, control, copy, list_inputs, multipart, object, subresource, undo, unsupported, view,
+    attributes, conditions, control, copy, list_inputs, multipart, object, subresource, undo, unsupported,
+    view,
 };
 use esker_types::{BucketName, Moment, ObjectKey};
 use http::{HeaderMap, HeaderValue, Method, header};
@@ -139,7 +140,8 @@ fn in_bucket(method: &Method, bucket: BucketName, parts: HeadParts<'_>) -> Resul
             }
         },
         ("PUT", Some("lifecycle")) => {
-            let minimum = TransitionMinimum::parse(header_ascii(parts.headers, TRANSITION_MINIMUM))?;
+            let minimum =
+                TransitionMinimum::parse(header_single(parts.headers, TRANSITION_MINIMUM).as_deref())?;
             Operation::PutBucketLifecycleConfiguration(PutBucketLifecycleConfiguration {
                 bucket,
                 transition_minimum: minimum,
@@ -150,12 +152,12 @@ fn in_bucket(method: &Method, bucket: BucketName, parts: HeadParts<'_>) -> Resul
         }
         ("PUT", _) => {
             let refused = unsupported::refuse_of_bucket(parts.headers).err();
-            let ownership = header_ascii(parts.headers, "x-amz-object-ownership");
+            let ownership = header_trimmed(parts.headers, "x-amz-object-ownership");
             Operation::CreateBucket(CreateBucket {
                 bucket,
                 lock: bucket_lock(parts.headers),
                 acl: AclHeaders::parse(parts.headers)?,
-                ownership: ownership.filter(|name| !name.is_empty()).map(str::to_owned),
+                ownership: ownership.filter(|name| !name.is_empty()),
                 refused,
             })
         }
@@ -188,6 +190,9 @@ fn on_object(
         _ => &[],
     };
     let named = subresource::refuse_unimplemented(query, |name| implemented.contains(&name))?;
+    if matches!(*method, Method::PUT | Method::POST) {
+        conditions::refuse_garbled(parts.headers)?;
+    }
     let is_copy = parts.headers.contains_key("x-amz-copy-source");
     Ok(match (method.as_str(), named) {
         ("GET", Some("tagging")) => Operation::GetObjectTagging(object::get_tagging(bucket, key, query)?),

@@ -2,7 +2,7 @@
 
 use crate::encoding::{Plus, decode};
 use crate::error::{ErrorCode, S3Error};
-use crate::request::headers::header_ascii;
+use crate::request::headers::latin1;
 use crate::request::view::parse_name;
 use esker_types::{BucketName, InvalidObjectKey, Moment, ObjectKey};
 use http::uri::Uri;
@@ -27,11 +27,12 @@ impl<'a> RequestHead<'a> {
     /// The head of a request as an HTTP server hands it over.
     pub fn new(method: &'a Method, uri: &'a Uri, headers: &'a HeaderMap) -> RequestHead<'a> {
         let authority = uri.authority().map_or("", |authority| authority.as_str());
+        let host = headers.get(header::HOST).and_then(|host| host.to_str().ok());
         RequestHead {
             method,
             path: uri.path(),
             query: uri.query().unwrap_or(""),
-            host: header_ascii(headers, header::HOST.as_str()).unwrap_or(authority),
+            host: host.map_or(authority, str::trim),
             headers,
         }
     }
@@ -70,7 +71,9 @@ impl Hosting {
     /// The same, and the moment if the bucket's name is one of a view.
     pub(crate) fn locate(&self, head: &RequestHead<'_>) -> Result<(Resource, Option<Moment>), S3Error> {
         let path = head.path.strip_prefix('/').ok_or(ErrorCode::InvalidUri)?;
-        let (bucket, key) = match self.bucket_of(head.host) {
+        // A host that is not ASCII is not in `head.host`. If it names a bucket, the path must not be taken to name another.
+        let garbled = head.headers.get(header::HOST).filter(|host| host.to_str().is_err()).map(latin1);
+        let (bucket, key) = match self.bucket_of(garbled.as_deref().unwrap_or(head.host)) {
             Some(bucket) => (bucket, path),
             None => {
                 let (bucket, key) = path.split_once('/').unwrap_or((path, ""));

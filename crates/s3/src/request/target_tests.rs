@@ -88,3 +88,13 @@ proptest! {
         let _ = resolve(&host, &path);
     }
 }
+
+#[test]
+fn a_host_that_is_not_ascii_does_not_leave_the_bucket_to_the_path() {
+    let host = http::HeaderValue::from_bytes("bücket.example.com".as_bytes()).expect("a value");
+    let (headers, uri) = (HeaderMap::from_iter([(header::HOST, host)]), Uri::from_static("/other/key"));
+    let head = RequestHead::new(&Method::PUT, &uri, &headers);
+    let hosting = Hosting { domains: vec!["example.com".to_owned()] };
+    assert_eq!(hosting.resolve(&head).map_err(|error| error.code), Err(ErrorCode::InvalidBucketName));
+    assert!(Hosting::default().resolve(&head).is_ok(), "without domains, the host says nothing");
+}

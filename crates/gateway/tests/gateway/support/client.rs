@@ -179,7 +179,14 @@ impl RequestBuilder {
             })
             .map(|(name, value)| (name.to_ascii_lowercase(), value.trim().to_owned()))
             .collect();
-        signed.sort();
+        signed.sort_by(|a, b| a.0.cmp(&b.0));
+        signed.dedup_by(|next, first| {
+            let is_repeated = next.0 == first.0;
+            if is_repeated {
+                first.1 = format!("{},{}", first.1, next.1);
+            }
+            is_repeated
+        });
         let names: Vec<&str> = signed.iter().map(|(name, _)| name.as_str()).collect();
         let names = names.join(";");
         let lines: String = signed.iter().map(|(name, value)| format!("{name}:{value}\n")).collect();
