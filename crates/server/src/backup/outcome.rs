@@ -3,7 +3,7 @@
 use super::report::Report;
 use esker_backup::{Deletion, Pruned};
 use esker_cli::format::counted;
-use serde_json::json;
+use serde_json::{Value, json};
 
 pub(super) struct Outcome {
     pub(super) report: Report,
@@ -12,8 +12,12 @@ pub(super) struct Outcome {
 }
 
 impl Outcome {
+    pub(super) fn to_report(&self) -> esker_cli::Report {
+        esker_cli::Report::indented(self.text(), &self.document())
+    }
+
     /// Fields are only ever added.
-    pub(super) fn json(&self) -> String {
+    fn document(&self) -> Value {
         let mut all = json!(self.report);
         all["repository"] = json!(self.repository);
         all["pruned"] = json!(self.pruned.as_ref().map(|pruned| json!({
@@ -24,10 +28,10 @@ impl Outcome {
             "deleted_files": pruned.files,
             "versions_remain": pruned.deletion == Deletion::Hidden,
         })));
-        format!("{all:#}\n")
+        all
     }
 
-    pub(super) fn text(&self) -> String {
+    fn text(&self) -> String {
         let mut text = format!("{}Saved in {}.\n", self.report, self.repository);
         let Some(pruned) = &self.pruned else { return text };
         if let Some(rival) = &pruned.rival {

@@ -11,7 +11,7 @@ use esker_backup::wire::{self, FrameReader};
 use esker_backup::{
     BlobSource, Catalog, Check, Copied, Error, FILE_BYTES_MAX, IndexWriter, Lease, Origin, Purpose, Row,
 };
-use esker_cli::ConnectionArgs;
+use esker_cli::{ConnectionArgs, FormatArgs};
 use esker_client::{Client, Method, Policy, Request};
 use esker_env::{OsRandom, Random as _};
 use esker_index::command::HoldGarbage;
@@ -48,9 +48,8 @@ pub(crate) struct Backup {
     /// After a successful backup, deletes all but the newest N backups of this cluster, and the files that only they used
     #[arg(long, value_name = "N", value_parser = backups_to_keep)]
     keep: Option<NonZeroUsize>,
-    /// Prints JSON
-    #[arg(long)]
-    json: bool,
+    #[command(flatten)]
+    output: FormatArgs,
     #[command(flatten)]
     connection: ConnectionArgs,
 }
@@ -79,7 +78,8 @@ impl Backup {
         }
         let (catalog, copied, report) = saved?;
         let mut outcome = Outcome { report, repository: repository.location(), pruned: None };
-        let render = if self.json { Outcome::json } else { Outcome::text };
+        let format = self.output.format();
+        let render = |outcome: &Outcome| outcome.to_report().output(format);
         if outcome.report.has_new_losses() {
             esker_cli::terminal::answer(&render(&outcome));
             return Err(BackupError::Refused(
