@@ -69,9 +69,12 @@ pub enum Error {
     /// A file has a format that this release does not know.
     #[error("{0} was written by a later release of Esker: use that release")]
     Newer(String),
-    /// No backup was finished.
-    #[error("there is no finished backup in this repository")]
-    NoBackup,
+    /// No backup was finished at this location.
+    #[error(
+        "there is no finished backup in {0}. Give the location that `esker backup` printed, which has the folder backups/; \
+         if that command was interrupted, run it again"
+    )]
+    NoBackup(String),
     /// A prune met a backup that is damaged.
     #[error(
         "nothing was pruned, because the backup {backup} is damaged: {file} {what}. Check it with `esker restore --check \

@@ -54,7 +54,7 @@ impl Repository {
     /// acknowledged.
     pub async fn newest(&self) -> Result<Catalog, Error> {
         let mut names = self.names().await?;
-        let mut newest = self.catalog(&names.pop().ok_or(Error::NoBackup)?).await?;
+        let mut newest = self.catalog(&names.pop().ok_or_else(|| Error::NoBackup(self.location()))?).await?;
         if newest.origin != Origin::Live {
             for name in names.iter().filter(|name| name.ends_with(SALVAGED)) {
                 let other = self.catalog(name).await?;

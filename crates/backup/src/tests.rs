@@ -57,7 +57,7 @@ async fn a_backup_that_continues_an_interrupted_one_survives_a_power_cut() {
     for seed in 0..8 {
         let (disk, rows) = (SimDisk::new(), rows(300));
         write(&repository(&disk), &rows).await;
-        assert!(matches!(repository(&disk).newest().await, Err(Error::NoBackup)));
+        assert!(matches!(repository(&disk).newest().await, Err(Error::NoBackup(_))));
         let (catalog, copied) = write(&repository(&disk), &rows).await;
         assert_eq!(copied.new_bytes, 0);
         commit(&repository(&disk), &catalog).await;

@@ -205,7 +205,12 @@ async fn a_damaged_backup_is_noticed_and_a_half_restored_node_does_not_start() {
     let esker = |line: &str| run(&shell, line, &[]);
     let bucket = Bucket::create(&source, State::Unversioned).await;
     bucket.put("photo", &payload::bytes(1, 100_000)).await;
-    assert!(esker("restore saved --check").failure().contains("no finished backup"));
+    for flags in ["--check", "--list", "--backup name", "--data-dir new"] {
+        let refusal = esker(&format!("restore saved {flags}")).failure();
+        assert!(refusal.contains("/saved does not exist. Give the directory"), "{refusal}");
+    }
+    std::fs::create_dir(shell.dir().join("saved")).expect("the directory is ours");
+    assert!(esker("restore saved --check").failure().contains("no finished backup in /"));
     let backup = json(esker("backup saved --json"));
     for folder in ["backups", "pieces", "blobs"] {
         let file = first_file(&shell.dir().join("saved").join(folder));

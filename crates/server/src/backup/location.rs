@@ -5,7 +5,7 @@ use super::bucket::BucketStore;
 use clap::Args;
 use esker_backup::{Check, DirectoryStore, Repository, Store};
 use esker_client::{Overrides, Policy, Target};
-use esker_env::{OsDisk, OsRandom};
+use esker_env::{Disk as _, OsDisk, OsRandom};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -41,6 +41,22 @@ impl Location {
         esker_env::write_privately();
         let repository = Repository::new(self.store().map_err(BackupError::Usage)?, check);
         repository.names().await?;
+        Ok(repository)
+    }
+
+    /// Opens a repository that is only read, so its directory must exist.
+    pub(super) async fn open_existing(self, check: Check) -> Result<Repository, BackupError> {
+        let directory = (!self.repository.contains("://")).then(|| PathBuf::from(&self.repository));
+        let repository = self.open(check).await?;
+        if let Some(directory) = directory
+            && OsDisk.metadata(&directory)?.is_none()
+        {
+            return Err(BackupError::Refused(format!(
+                "the repository {} does not exist. Give the directory that `esker backup` wrote to, and check that its disk \
+                 is mounted",
+                repository.location()
+            )));
+        }
         Ok(repository)
     }
 

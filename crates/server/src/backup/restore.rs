@@ -71,7 +71,8 @@ pub(crate) struct Restore {
 
 impl Restore {
     pub(crate) async fn run(self) -> Result<String, BackupError> {
-        let repository = self.location.open(if self.check { Check::Content } else { Check::Length }).await?;
+        let repository =
+            self.location.open_existing(if self.check { Check::Content } else { Check::Length }).await?;
         let format = self.output.format();
         let output =
             |text: String, document: Value| esker_cli::Report::indented(text, &document).output(format);
