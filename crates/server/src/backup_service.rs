@@ -1,11 +1,13 @@
-//! A node's side of a backup. It keeps no state, so each request may go to another node.
+//! A node's side of a backup. It keeps no session, so each request may go to another node.
 
 use crate::directory::metadata_nodes;
 use esker_backup::wire;
 use esker_cluster::background::report_unreadable;
 use esker_cluster::{LossCheck, Undecided, ViewHandle};
+use esker_index::backup::Inventory;
 use esker_index::command::{CommandBody, HoldGarbage, RecordLoss, ReleaseGarbage, RenewGarbageHold};
 use esker_index::outcome::Refusal;
+use esker_index::query::GetLoss;
 use esker_index::records::LossState;
 use esker_metadata::{MetadataHandle, RowBatches};
 use esker_rpc::transport::Network;
@@ -13,10 +15,15 @@ use esker_rpc::{
     BackupReply, BackupRequest, BlobInfo, BlobReader, BlobStore, ControlError, LossStep, Proposer,
     StorageError, UNREADABLE_BLOBS_TOTAL,
 };
-use esker_types::{ClusterId, GroupId};
+use esker_types::{BlobId, ClusterId, FormatLevel, GroupId, blobs_of};
 use futures::stream::{self, StreamExt as _, TryStreamExt as _};
 use hyper::body::Bytes;
-use std::sync::Arc;
+use std::collections::BTreeSet;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use tracing::Instrument as _;
+
+/// How many absent chunks one scan verifies. A sample is enough, since `esker accept-loss` makes the complete list.
+const SUSPECTS_MAX: usize = 10_000;
 
 /// Answers `esker backup` and `esker accept-loss`.
 pub(crate) struct BackupService {
@@ -28,10 +35,15 @@ pub(crate) struct BackupService {
     pub(crate) network: Network,
     pub(crate) blobs: Arc<dyn BlobStore>,
     pub(crate) loss_check: LossCheck,
+    /// The absent chunks that await the next scan of the index. None while no scan runs.
+    pub(crate) suspects: Mutex<Option<BTreeSet<BlobId>>>,
 }
 
 impl BackupService {
-    pub(crate) async fn answer(&self, request: BackupRequest) -> Result<BackupReply, ControlError> {
+    pub(crate) async fn answer(
+        self: &Arc<Self>,
+        request: BackupRequest,
+    ) -> Result<BackupReply, ControlError> {
         let reply = match request {
             BackupRequest::Hold(holder) => self.propose(HoldGarbage { holder }.into()).await?,
             BackupRequest::Renew(holder) => self.propose(RenewGarbageHold { holder }.into()).await?,
@@ -39,18 +51,86 @@ impl BackupService {
             BackupRequest::Rows => return self.rows().await.map(frames),
             BackupRequest::Blob(blob, range) => {
                 let read = read_all(self.blobs.get(blob, range).await).await;
-                // The index has no lengths by data id, so a later chunk that is absent may just lie beyond the data's end.
                 let may_be_beyond_end = blob.chunk > 0 && read == Err(StorageError::NotFound);
                 let bytes = unless_lost(read).map_err(unavailable)?;
                 // The backup's hold rules out that it was just deleted.
-                if bytes.is_none() && !may_be_beyond_end && report_unreadable(&self.proposer, blob).await {
-                    metrics::counter!(UNREADABLE_BLOBS_TOTAL).increment(1);
+                if may_be_beyond_end && !self.has_loss_record(blob).await {
+                    self.verify_later(blob);
+                } else if bytes.is_none() {
+                    self.report(blob).await;
                 }
                 wire::encode_blob(blob, &bytes.unwrap_or_default())
             }
             BackupRequest::Lost(step, blobs) => self.lost(step, blobs).await?,
         };
         Ok(stream::iter([Ok(reply)]).boxed())
+    }
+
+    async fn report(&self, blob: BlobId) {
+        if report_unreadable(&self.proposer, blob).await {
+            metrics::counter!(UNREADABLE_BLOBS_TOTAL).increment(1);
+        }
+    }
+
+    async fn has_loss_record(&self, blob: BlobId) -> bool {
+        let group = blob.data.group();
+        self.proposer.level(group) >= FormatLevel::Five
+            && self
+                .proposer
+                .ask(group, GetLoss { data: blob.data })
+                .await
+                .is_ok_and(|it| it != LossState::None)
+    }
+
+    /// Reports an absent chunk if it lies within its data: a record of any other would never be cleared. The index has no
+    /// lengths by data id, so that takes a scan, which the backup does not wait for.
+    fn verify_later(self: &Arc<Self>, blob: BlobId) {
+        let mut suspects = self.suspects();
+        if suspects.is_none() {
+            tokio::spawn(self.clone().verify_suspects().in_current_span());
+        }
+        let waiting = suspects.get_or_insert_default();
+        if waiting.len() < SUSPECTS_MAX {
+            waiting.insert(blob);
+        }
+    }
+
+    async fn verify_suspects(self: Arc<Self>) {
+        while let Some(suspects) = self.next_suspects() {
+            match self.in_use(&suspects).await {
+                Ok(lost) => stream::iter(lost).for_each(|blob| self.report(blob)).await,
+                Err(error) => {
+                    tracing::warn!(%error, "could not check the chunks that a backup found missing");
+                }
+            }
+        }
+    }
+
+    fn next_suspects(&self) -> Option<BTreeSet<BlobId>> {
+        let mut suspects = self.suspects();
+        let batch = suspects.take().filter(|batch| !batch.is_empty())?;
+        *suspects = Some(BTreeSet::new());
+        Some(batch)
+    }
+
+    fn suspects(&self) -> MutexGuard<'_, Option<BTreeSet<BlobId>>> {
+        self.suspects.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Those of these blobs that the index refers to.
+    async fn in_use(&self, blobs: &BTreeSet<BlobId>) -> Result<BTreeSet<BlobId>, ControlError> {
+        let (mut batches, mut inventory, mut used) =
+            (self.rows().await?, Inventory::default(), BTreeSet::new());
+        while let Some(rows) = batches.try_next().await.map_err(unavailable)? {
+            for (key, value) in rows {
+                for (data, length) in inventory.add(&key, &value).map_err(unavailable)? {
+                    used.extend(
+                        blobs_of(data, length).map(|(blob, _)| blob).filter(|blob| blobs.contains(blob)),
+                    );
+                }
+            }
+        }
+        Ok(used)
     }
 
     async fn lost(&self, step: LossStep, blobs: Vec<BlobInfo>) -> Result<Bytes, ControlError> {

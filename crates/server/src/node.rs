@@ -164,7 +164,7 @@ impl Node {
         });
         let proposals = registrar.proposals.clone();
         unjoined_node.control.become_member(Member {
-            backups: BackupService {
+            backups: Arc::new(BackupService {
                 cluster: settled.cluster,
                 proposer: access.proposer(world),
                 replicas: access.replicas.clone(),
@@ -172,7 +172,8 @@ impl Node {
                 network: unjoined_node.network.clone(),
                 blobs: blobs.clone(),
                 loss_check: esker_cluster::LossCheck { views: access.views.clone(), nodes },
-            },
+                suspects: std::sync::Mutex::default(),
+            }),
             proposals,
             views: access.views.clone(),
             report,

@@ -2,15 +2,17 @@
 
 use aws_sdk_s3::types::{CompletedMultipartUpload, CompletedPart};
 use e2e::bucket::{Bucket, State};
-use e2e::http::{metric, send};
+use e2e::http::send;
 use e2e::program::{AwsCli, Finished};
 use e2e::request::Request;
 use e2e::server::{ACCESS_KEY, Options, REGION, SECRET_KEY, Server, esker, scratch_dir};
+use e2e::wait::eventually;
 use e2e::{contents, payload, sdk};
 use serde_json::Value;
 use std::io::{BufRead as _, BufReader};
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
+use std::time::Duration;
 
 /// Runs a command line of `esker` in the shell's directory.
 fn run(shell: &AwsCli<'_>, line: &str, variables: &[(&str, &str)]) -> Finished {
@@ -266,15 +268,45 @@ fn a_backup_waits_for_a_prune_unless_its_lease_is_too_far_ahead() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn asking_for_a_chunk_beyond_the_end_of_data_records_no_loss() {
+async fn a_backup_records_a_missing_second_chunk_as_lost_but_none_beyond_the_end_of_data() {
     let source = Server::start();
     let shell = AwsCli::new(&source);
-    Bucket::create(&source, State::Unversioned).await.put("photo", &payload::bytes(1, 100_000)).await;
+    let bucket = Bucket::create(&source, State::Unversioned).await;
+    bucket.put("one full chunk", &payload::bytes(1, 8 << 20)).await;
+    bucket.put("two chunks", &payload::bytes(3, 9 << 20)).await;
     run(&shell, "backup saved", &[]).success();
-    let blob = first_file(&shell.dir().join("saved/blobs"));
-    let name = blob.file_name().and_then(|name| name.to_str()?.strip_suffix("-0")).expect("a first chunk");
-    let data = u128::from_str_radix(name, 16).expect("a data id");
-    send(&source, Request::new("GET", &format!("/_esker/ReadBackup?data={data}&chunk=1&length=1")))
-        .expect_status(200);
-    assert_eq!(metric(&source, "esker_cluster_unreadable_blobs_total"), 0);
+    let files = files_below(&shell.dir().join("saved/blobs"));
+    let data_of = |file: &PathBuf, chunk: &str| {
+        u128::from_str_radix(file.file_name()?.to_str()?.strip_suffix(chunk)?, 16).ok()
+    };
+    let second = files.iter().find(|file| data_of(file, "-1").is_some()).expect("a second chunk");
+    let mut firsts = files.iter().filter_map(|file| data_of(file, "-0"));
+    let intact = firsts.find(|data| Some(*data) != data_of(second, "-1")).expect("the other object");
+
+    // A restore skips a corrupt file and records nothing.
+    flip_a_bit(second);
+    run(&shell, "restore saved --data-dir new --without-identity-key --accept-data-loss", &[]).success();
+    let restored = Server::start_in(&shell.dir().join("new"), Options::default()).expect("it starts");
+    let shell = AwsCli::new(&restored);
+    let unreadable = || {
+        let said = run(&shell, "admin status --json", &[]);
+        let status: Value = serde_json::from_str(&said.stdout).unwrap_or_else(|_| panic!("{said:?}"));
+        status["data"]["unreadable"].as_u64().expect("a count")
+    };
+    assert_eq!(unreadable(), 0);
+
+    let beyond_the_end = format!("/_esker/ReadBackup?data={intact}&chunk=1&length=1");
+    send(&restored, Request::new("GET", &beyond_the_end)).expect_status(200);
+    assert!(run(&shell, "backup saved", &[]).failure().contains("the backup is incomplete"));
+    let await_unreadable = |count| {
+        let seen = eventually("the count of unreadable data", Duration::from_secs(60), || {
+            let seen = unreadable();
+            if seen == count { Ok(()) } else { Err(seen.to_string()) }
+        });
+        seen.unwrap_or_else(|why| panic!("{why}"));
+    };
+    await_unreadable(1);
+    // A record of the intact object would outlast this.
+    assert!(run(&shell, "accept-loss --yes", &[]).success().contains("Accepted the loss of 1 "));
+    await_unreadable(0);
 }

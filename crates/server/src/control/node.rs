@@ -36,7 +36,7 @@ const MARK_PAUSE: Duration = Duration::from_millis(100);
 
 /// What a member of a cluster can do that a new node can't.
 pub(crate) struct Member {
-    pub(crate) backups: BackupService,
+    pub(crate) backups: Arc<BackupService>,
     pub(crate) proposals: Proposals,
     pub(crate) views: ViewHandle,
     pub(crate) report: Report,
