@@ -39,7 +39,7 @@ pub struct Catalog {
     pub level: FormatLevel,
     /// Each bucket, with the sequence of its last change.
     pub buckets: Vec<(BucketName, Sequence)>,
-    /// Copies of the rows that say which keys a restore needs. They hold fingerprints, not keys.
+    /// Copies of the rows that say which keys a restore needs, and which store it is of. They hold fingerprints, not keys.
     pub key_rows: Vec<Row>,
     /// The rows, in key order.
     pub(crate) rows: Vec<PieceId>,

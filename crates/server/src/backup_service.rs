@@ -4,10 +4,13 @@ use crate::directory::metadata_nodes;
 use esker_backup::wire;
 use esker_cluster::background::report_unreadable;
 use esker_cluster::{LossCheck, Undecided, ViewHandle};
+use esker_iam::LineageMark;
 use esker_index::backup::Inventory;
-use esker_index::command::{CommandBody, HoldGarbage, RecordLoss, ReleaseGarbage, RenewGarbageHold};
+use esker_index::command::{
+    ChangeIdentities, CommandBody, HoldGarbage, RecordLoss, ReleaseGarbage, RenewGarbageHold,
+};
 use esker_index::outcome::Refusal;
-use esker_index::query::GetLoss;
+use esker_index::query::{GetLoss, ListIdentities};
 use esker_index::records::LossState;
 use esker_metadata::{MetadataHandle, RowBatches};
 use esker_rpc::transport::Network;
@@ -45,7 +48,10 @@ impl BackupService {
         request: BackupRequest,
     ) -> Result<BackupReply, ControlError> {
         let reply = match request {
-            BackupRequest::Hold(holder) => self.propose(HoldGarbage { holder }.into()).await?,
+            BackupRequest::Hold(holder) => {
+                self.mark_lineage().await?;
+                self.propose(HoldGarbage { holder }.into()).await?
+            }
             BackupRequest::Renew(holder) => self.propose(RenewGarbageHold { holder }.into()).await?,
             BackupRequest::Release(holder) => self.propose(ReleaseGarbage { holder }.into()).await?,
             BackupRequest::Rows => return self.rows().await.map(frames),
@@ -64,6 +70,24 @@ impl BackupService {
             BackupRequest::Lost(step, blobs) => self.lost(step, blobs).await?,
         };
         Ok(stream::iter([Ok(reply)]).boxed())
+    }
+
+    /// Gives the store a mark of its own, unless it has one. If identities change meanwhile, the client retries.
+    async fn mark_lineage(&self) -> Result<(), ControlError> {
+        let group = GroupId::DIRECTORY;
+        if self.proposer.level(group) < FormatLevel::Five {
+            return Ok(());
+        }
+        let query = ListIdentities { after: Some(LineageMark::BEFORE.to_owned()) };
+        let page = self.proposer.ask(group, query).await.map_err(unavailable)?;
+        let row = page.entries.iter().find(|(name, _)| name == LineageMark::ROW);
+        if row.and_then(|(_, value)| LineageMark::read(value, self.cluster)).is_none() {
+            let changes = vec![LineageMark::new(self.cluster, self.proposer.entropy()).row()];
+            let outcome =
+                self.proposer.propose(group, ChangeIdentities { known: page.version, changes }.into()).await;
+            let _ = outcome.map_err(unavailable)?.map_err(unavailable)?;
+        }
+        Ok(())
     }
 
     async fn report(&self, blob: BlobId) {

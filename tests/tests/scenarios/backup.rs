@@ -165,6 +165,39 @@ async fn a_pruned_directory_keeps_the_newest_backups_whole_and_those_of_other_cl
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn two_restores_of_one_backup_prune_only_their_own_backups() {
+    let source = Server::start();
+    let shell = AwsCli::new(&source);
+    let saved = shell.dir().join("saved").display().to_string();
+    run(&shell, "backup saved", &[]).success();
+    let twins = ["left", "right"].map(|dir| {
+        run(&shell, &format!("restore saved --data-dir {dir} --without-identity-key"), &[]).success();
+        Server::start_in(&shell.dir().join(dir), Options::default()).expect("it starts")
+    });
+    let back_up = async |twin: &Server, flags: &str| {
+        Bucket::create(twin, State::Unversioned).await.put("photo", &payload::bytes(1, 100_000)).await;
+        run(&AwsCli::new(twin), &format!("backup {saved} --keep 1{flags}"), &[])
+    };
+    let left = json(back_up(&twins[0], " --json").await);
+    let right = json(back_up(&twins[1], " --json").await);
+    assert_eq!(left["cluster"], right["cluster"]);
+    assert_eq!(right["pruned"]["removed"], serde_json::json!([]));
+    assert_eq!(right["pruned"]["unrecognized"], serde_json::json!([left["name"]]));
+
+    let [left, right] = [&left, &right].map(|backup| backup["name"].as_str().expect("a name"));
+    let said = back_up(&twins[0], "").await.success();
+    assert!(
+        said.contains("Removed 1 old backup") && said.contains(&format!("backups/.\n  {right}")),
+        "{said}"
+    );
+    let listed = run(&shell, "restore saved --list", &[]).success();
+    assert!(!listed.contains(left) && listed.contains(right), "{listed}");
+    for name in listed.lines() {
+        run(&shell, &format!("restore saved --check --backup {name}"), &[]).success();
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn pruning_a_bucket_explains_a_missing_permission_and_versions_that_remain() {
     let (source, target) = (Server::start(), Server::shared());
     let (shell, endpoint) = (AwsCli::new(&source), target.endpoint());

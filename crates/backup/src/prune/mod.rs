@@ -29,6 +29,8 @@ pub struct Pruned {
     pub removed: Vec<String>,
     /// The backups that it never removes: salvaged ones, and those of other clusters.
     pub exempt: Vec<String>,
+    /// The backups that it left because they may be of another store with the same cluster id.
+    pub unrecognized: Vec<String>,
     /// The marks of salvages. If there are any, it deleted no blobs.
     pub salvages: Vec<String>,
     /// How many pieces and blobs it deleted.
@@ -53,11 +55,12 @@ impl Lease<'_> {
         self.repository().sync().await
     }
 
-    /// Keeps the newest `keep` backups of the cluster of `fresh`, a backup that has just succeeded. `lost` is the data that it
-    /// lacks, whose loss was accepted.
+    /// Keeps the newest `keep` backups of the cluster of `fresh`, a backup that has just succeeded. Only those count that
+    /// `is_own` knows to be of the same store. `lost` is the data that `fresh` lacks, whose loss was accepted.
     pub async fn prune(
         &self,
         fresh: &Catalog,
+        is_own: &dyn Fn(&Catalog) -> bool,
         lost: &BTreeSet<DataId>,
         keep: NonZeroUsize,
     ) -> Result<Pruned, Error> {
@@ -67,7 +70,7 @@ impl Lease<'_> {
         }
         // First, so that a holder whose lease only looks spent by this clock is either in the plan or fails to commit.
         self.delete(&others.spent).await?;
-        let plan = repository.plan(&fresh.name(), keep).await?;
+        let plan = repository.plan(&fresh.name(), is_own, keep).await?;
         let used = repository.read_remaining(&plan).await?;
         repository.refuse_missing_blobs(&plan, &used, lost).await?;
 
@@ -75,7 +78,8 @@ impl Lease<'_> {
         let deletion = self.delete(&catalogs).await?;
         // Also for catalogs that somebody else has deleted: none may return after a power cut, without its files.
         repository.sync().await?;
-        let mut pruned = Pruned { removed: plan.removed, exempt: plan.exempt, deletion, ..Pruned::default() };
+        let Plan { removed, exempt, unrecognized, .. } = plan;
+        let mut pruned = Pruned { removed, exempt, unrecognized, deletion, ..Pruned::default() };
 
         let folders: Vec<u8> = (0..=u8::MAX).collect();
         self.sweep("pieces", &folders, |name| plan::is_unused_piece(name, &used.pieces), &mut pruned).await?;
@@ -111,11 +115,21 @@ impl Lease<'_> {
 }
 
 impl Repository {
-    async fn plan(&self, fresh: &str, keep: NonZeroUsize) -> Result<Plan, Error> {
+    async fn plan(
+        &self,
+        fresh: &str,
+        is_own: &dyn Fn(&Catalog) -> bool,
+        keep: NonZeroUsize,
+    ) -> Result<Plan, Error> {
         let mut backups = Vec::new();
         for name in self.names().await? {
-            let Catalog { cluster, origin, .. } = self.catalog(&name).await.map_err(unreadable(&name))?;
-            backups.push(Listed { name, cluster, origin });
+            let catalog = self.catalog(&name).await.map_err(unreadable(&name))?;
+            backups.push(Listed {
+                name,
+                cluster: catalog.cluster,
+                origin: catalog.origin,
+                is_own: is_own(&catalog),
+            });
         }
         plan::plan(&backups, fresh, keep).ok_or_else(|| {
             Error::Store(format!("it does not list the backup {fresh}, which was just written"))
@@ -125,7 +139,7 @@ impl Repository {
     /// Reads each piece of the remaining backups once.
     async fn read_remaining(&self, plan: &Plan) -> Result<Used, Error> {
         let mut used = Used::default();
-        for name in plan.kept.iter().chain(&plan.exempt) {
+        for name in plan.kept.iter().chain(&plan.exempt).chain(&plan.unrecognized) {
             let catalog = self.catalog(name).await.map_err(unreadable(name))?;
             used.data.extend(&catalog.data);
             let unread = catalog.rows.iter().chain(&catalog.data).filter(|id| used.pieces.insert(**id));

@@ -11,6 +11,8 @@ pub(super) struct Listed {
     pub(super) name: String,
     pub(super) cluster: ClusterId,
     pub(super) origin: Origin,
+    /// Whether it is known to be of the store that prunes, if it has that store's cluster id.
+    pub(super) is_own: bool,
 }
 
 /// The names of all backups, by their fate.
@@ -20,6 +22,8 @@ pub(super) struct Plan {
     pub(super) kept: Vec<String>,
     /// Those that were salvaged or are of another cluster. They stay, because each may be all that is left of a lost cluster.
     pub(super) exempt: Vec<String>,
+    /// Those with the cluster's id that may be of another store. They stay, too.
+    pub(super) unrecognized: Vec<String>,
     pub(super) removed: Vec<String>,
 }
 
@@ -27,11 +31,13 @@ pub(super) struct Plan {
 /// `backups` are in the order of their names. None if they lack `fresh`: such a list may lack others, too.
 pub(super) fn plan(backups: &[Listed], fresh: &str, keep: NonZeroUsize) -> Option<Plan> {
     let cluster = backups.iter().find(|backup| backup.name == fresh)?.cluster;
-    let counts = |backup: &Listed| backup.cluster == cluster && backup.origin == Origin::Live;
+    let is_regular = |backup: &Listed| backup.cluster == cluster && backup.origin == Origin::Live;
+    let counts = |backup: &Listed| is_regular(backup) && backup.is_own;
     let mut plan = Plan::default();
     for (at, backup) in backups.iter().enumerate() {
         let is_recent = backups[at + 1..].iter().filter(|newer| counts(newer)).nth(keep.get() - 1).is_none();
         let fate = match counts(backup) {
+            false if is_regular(backup) => &mut plan.unrecognized,
             false => &mut plan.exempt,
             true if is_recent || backup.name == fresh => &mut plan.kept,
             true => &mut plan.removed,

@@ -163,7 +163,7 @@ impl World {
 
     async fn prune(&self, fresh: &Catalog, keep: usize) -> Result<Pruned, Error> {
         let lease = Lease::take(&self.repository, Purpose::Prune, !fresh.time.0, &self.clock).await?;
-        let pruned = lease.prune(fresh, &BTreeSet::new(), NonZeroUsize::new(keep).unwrap()).await;
+        let pruned = lease.prune(fresh, &|_| true, &BTreeSet::new(), NonZeroUsize::new(keep).unwrap()).await;
         lease.end().await.and(pruned)
     }
 
@@ -254,18 +254,25 @@ fn the_plan_counts_only_regular_backups_of_the_cluster_and_keeps_the_fresh_one()
     let salvaged = Origin::Salvaged { term: 1, index: 1 };
     let backups =
         [("a", 2, Origin::Live), ("b", 1, Origin::Live), ("c", 1, Origin::Live), ("d", 1, Origin::Live)];
-    let backups = backups.into_iter().chain([("e", 1, salvaged), ("f", 2, Origin::Live)]);
+    let backups =
+        backups.into_iter().chain([("e", 1, salvaged), ("f", 2, Origin::Live), ("g", 1, Origin::Live)]);
     let listed = |(name, cluster, origin): (&str, u8, Origin)| Listed {
         name: name.to_owned(),
         cluster: ClusterId::from_bytes([cluster; 16]),
         origin,
+        is_own: name != "g",
     };
     let backups: Vec<_> = backups.map(listed).collect();
     let names = |letters: &str| letters.chars().map(String::from).collect();
     for (fresh, keep, kept, removed) in
         [("d", 1, "d", "bc"), ("d", 2, "cd", "b"), ("d", 9, "bcd", ""), ("b", 1, "bd", "c")]
     {
-        let expected = Plan { kept: names(kept), exempt: names("aef"), removed: names(removed) };
+        let expected = Plan {
+            kept: names(kept),
+            exempt: names("aef"),
+            unrecognized: names("g"),
+            removed: names(removed),
+        };
         assert_eq!(plan(&backups, fresh, NonZeroUsize::new(keep).unwrap()), Some(expected));
     }
     assert_eq!(plan(&backups, "unlisted", NonZeroUsize::MIN), None);

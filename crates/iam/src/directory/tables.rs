@@ -95,7 +95,7 @@ impl Tables {
                     self.user_keys.remove(&(user, id.clone()));
                 }
             }
-            RowName::KeyMark => {}
+            RowName::KeyMark | RowName::LineageMark => {}
             RowName::RootKeys => self.root_keys = None,
             RowName::PublicAccess(id) => self.public_access.remove(id),
             RowName::RingMark => self.ring = None,
@@ -127,8 +127,8 @@ impl Tables {
                 let document = Document { row, policy: Arc::new(policy) };
                 self.documents.insert((owner.clone(), lower.clone()), Arc::new(document));
             }
-            // Of use to who keeps the key alone.
-            (RowName::KeyMark, Row::KeyMark(_)) => {}
+            // Their users read these rows themselves.
+            (RowName::KeyMark, Row::KeyMark(_)) | (RowName::LineageMark, Row::LineageMark(_)) => {}
             (RowName::RootKeys, Row::RootKeys(row)) => self.root_keys = Some(Arc::new(row)),
             (RowName::PublicAccess(id), Row::PublicAccess(row)) => {
                 self.public_access.insert(*id, row.into());

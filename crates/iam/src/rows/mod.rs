@@ -14,6 +14,7 @@ pub(crate) use entity::{CodeUse, Details, Device, Format, Holder, ManagedPolicy,
 pub use entity::{Entity, Tag};
 pub use id::EntityId;
 
+use crate::lineage_mark::LineageMark;
 use crate::mark::KeyMark;
 use crate::public_access::PublicAccessRow;
 use crate::ring_mark::RingMark;
@@ -46,6 +47,8 @@ pub(crate) enum RowName {
     PublicAccess(Option<AccountId>),
     /// `key-ring/mark`: which keys encrypt objects.
     RingMark,
+    /// `lineage/mark`: which store a backup is of.
+    LineageMark,
 }
 
 /// What the first account is called in rows, whatever its id is.
@@ -79,6 +82,7 @@ impl RowName {
             "public-access" if rest == FIRST_ACCOUNT => Some(RowName::PublicAccess(None)),
             "public-access" => AccountId::parse(rest).map(|id| RowName::PublicAccess(Some(id))),
             "key-ring" if rest == "mark" => Some(RowName::RingMark),
+            "lineage" if rest == "mark" => Some(RowName::LineageMark),
             _ => None,
         }
     }
@@ -97,6 +101,7 @@ impl fmt::Display for RowName {
             RowName::PublicAccess(None) => write!(f, "public-access/{FIRST_ACCOUNT}"),
             RowName::PublicAccess(Some(id)) => write!(f, "public-access/{id}"),
             RowName::RingMark => f.write_str(RingMark::ROW),
+            RowName::LineageMark => f.write_str(LineageMark::ROW),
         }
     }
 }
@@ -112,6 +117,7 @@ pub(crate) enum Row {
     RootKeys(RootKeys),
     PublicAccess(PublicAccessRow),
     RingMark(RingMark),
+    LineageMark(LineageMark),
 }
 
 /// A row that this release can't read, or that contradicts another.
@@ -141,6 +147,7 @@ impl Row {
             RowName::RootKeys => read(value).map(Row::RootKeys),
             RowName::PublicAccess(_) => read(value).map(Row::PublicAccess),
             RowName::RingMark => read(value).map(Row::RingMark),
+            RowName::LineageMark => read(value).map(Row::LineageMark),
         });
         let row =
             row.transpose().map_err(|error| InvalidRow::new(name, format!("can't be read: {error}")))?;
@@ -158,6 +165,7 @@ impl Row {
             Row::RootKeys(row) => write(row),
             Row::PublicAccess(row) => write(row),
             Row::RingMark(row) => write(row),
+            Row::LineageMark(row) => write(row),
         }
     }
 }

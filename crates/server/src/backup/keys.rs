@@ -30,7 +30,7 @@ pub(super) fn ring_keys(catalog: &Catalog) -> BTreeSet<String> {
     used.map(str::to_owned).chain(ring.active().map(str::to_owned)).collect()
 }
 
-fn identity(catalog: &Catalog, name: &str) -> Option<IdentityRecord> {
+pub(super) fn identity(catalog: &Catalog, name: &str) -> Option<IdentityRecord> {
     let (_, value) = catalog.key_rows.iter().find(|(key, _)| *key == keys::identity(name))?;
     IdentityRecord::decode(value.clone()).ok()
 }

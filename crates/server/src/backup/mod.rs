@@ -5,6 +5,7 @@ mod accept_loss;
 mod bucket;
 mod keys;
 mod lease;
+mod lineage;
 mod location;
 mod new_cluster;
 mod outcome;

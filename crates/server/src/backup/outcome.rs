@@ -24,6 +24,7 @@ impl Outcome {
             "postponed": pruned.rival.is_some(),
             "removed": pruned.removed,
             "exempt": pruned.exempt,
+            "unrecognized": pruned.unrecognized,
             "salvages": pruned.salvages,
             "deleted_files": pruned.files,
             "versions_remain": pruned.deletion == Deletion::Hidden,
@@ -45,6 +46,11 @@ impl Outcome {
         if !pruned.exempt.is_empty() {
             let backups = counted(pruned.exempt.len() as u64, "backup", "backups");
             text += &format!("--keep does not apply to {backups} from a salvage or from another cluster.\n");
+        }
+        if !pruned.unrecognized.is_empty() {
+            text += "These backups have this cluster's id, but may be of another restore of the same backup, so --keep leaves \
+                     them. Give each restored store its own repository. To remove one, delete its file in backups/.\n";
+            text.extend(pruned.unrecognized.iter().map(|name| format!("  {name}\n")));
         }
         text.extend(pruned.salvages.iter().map(|mark| {
             format!(

@@ -1,5 +1,6 @@
 //! `esker backup`: holds garbage, copies the rows, copies the blobs that they use, and commits.
 
+use super::lineage::{Lineage, is_lineage_row};
 use super::location::Location;
 use super::outcome::Outcome;
 use super::read_ahead::ReadAhead;
@@ -9,7 +10,8 @@ use async_trait::async_trait;
 use clap::Args;
 use esker_backup::wire::{self, FrameReader};
 use esker_backup::{
-    BlobSource, Catalog, Check, Copied, Error, FILE_BYTES_MAX, IndexWriter, Lease, Origin, Purpose, Row,
+    BlobSource, Catalog, Check, Copied, Error, FILE_BYTES_MAX, IndexWriter, Lease, Origin, Pruned, Purpose,
+    Repository, Row,
 };
 use esker_cli::{ConnectionArgs, FormatArgs};
 use esker_client::{Client, Method, Policy, Request};
@@ -87,8 +89,7 @@ impl Backup {
             ));
         }
         if let Some(keep) = self.keep {
-            let prune = async |lease: &Lease<'_>| lease.prune(&catalog, &copied.missing, keep).await;
-            match lease::hold(&repository, Purpose::Prune, prune).await {
+            match prune(&repository, &catalog, &copied, keep).await {
                 Ok(pruned) => outcome.pruned = Some(pruned),
                 Err(error) => {
                     esker_cli::terminal::answer(&render(&outcome));
@@ -100,6 +101,24 @@ impl Backup {
         }
         Ok(render(&outcome))
     }
+}
+
+async fn prune(
+    repository: &Repository,
+    fresh: &Catalog,
+    copied: &Copied,
+    keep: NonZeroUsize,
+) -> Result<Pruned, BackupError> {
+    let lineage = Lineage::of(fresh).ok_or_else(|| {
+        BackupError::Refused(
+            "a restored cluster can tell its backups from those of another restore only at format level 5. Run `esker admin \
+             upgrade finish` once all nodes run this release"
+                .to_owned(),
+        )
+    })?;
+    let is_own = |catalog: &Catalog| lineage.includes(catalog);
+    let prune = async |lease: &Lease<'_>| lease.prune(fresh, &is_own, &copied.missing, keep).await;
+    Ok(lease::hold(repository, Purpose::Prune, prune).await?)
 }
 
 /// The cluster that is backed up.
@@ -116,7 +135,7 @@ impl Cluster {
 
     async fn copy(&self, id: ClusterId, lease: &Lease<'_>) -> Result<(Catalog, Copied, Report), Error> {
         let repository = lease.repository();
-        let mut writer = IndexWriter::new(repository, keys::is_key_row);
+        let mut writer = IndexWriter::new(repository, |key| keys::is_key_row(key) || is_lineage_row(key));
         self.read_rows(async |rows| writer.add(rows).await).await?;
         let (catalog, mut copied) = writer.finish(id, Origin::Live).await?;
         let mut batches = repository.blobs(&catalog);
