@@ -148,8 +148,17 @@ impl Store for DirectoryStore {
     async fn list(&self, folder: &str) -> Result<Vec<String>, Error> {
         let entries = self.at(folder, |disk, path| or_empty(disk.list(path))).await?;
         let names = entries.into_iter().filter_map(|entry| entry.name.into_string().ok());
-        Ok(names.filter(|name| !name.starts_with('.')).collect())
+        // Temporary files are shown only where a prune sweeps them: in the subfolders of blobs and pieces.
+        Ok(names
+            .filter(|name| !name.starts_with('.') || (folder.contains('/') && is_temporary(name)))
+            .collect())
     }
+}
+
+/// Whether this is a file that [`DirectoryStore::put`] has not finished.
+pub(crate) fn is_temporary(name: &str) -> bool {
+    let digits = name.rsplit('/').next().and_then(|name| name.strip_prefix('.')?.strip_suffix(".tmp"));
+    digits.is_some_and(|digits| digits.len() == 16 && digits.bytes().all(|it| it.is_ascii_hexdigit()))
 }
 
 /// A folder that does not exist is like an empty one.

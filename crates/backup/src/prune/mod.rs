@@ -8,6 +8,7 @@ mod plan;
 mod tests;
 
 use crate::piece::PieceId;
+use crate::store::is_temporary;
 use crate::{Catalog, Check, Deletion, Error, Lease, Repository, TRANSFERS, file};
 use esker_types::{ClusterId, DataId};
 use futures::stream::{self, StreamExt as _, TryStreamExt as _};
@@ -106,7 +107,7 @@ impl Lease<'_> {
         for folder in folders.iter().map(|folder| format!("{parent}/{folder:02x}")) {
             let names = self.repository().store.list(&folder).await?;
             let names = names.iter().map(|name| format!("{folder}/{name}"));
-            let unused: Vec<_> = names.filter(|name| is_unused(name)).collect();
+            let unused: Vec<_> = names.filter(|name| is_unused(name) || is_temporary(name)).collect();
             pruned.deletion = pruned.deletion.max(self.delete(&unused).await?);
             pruned.files += unused.len() as u64;
         }

@@ -4,7 +4,7 @@ use super::plan::{Listed, Plan, plan};
 use crate::piece::{self, PieceId};
 use crate::*;
 use async_trait::async_trait;
-use esker_env::ManualClock;
+use esker_env::{Disk as _, DiskOperation, Fault, FaultDuration, ManualClock, SeededRandom, SimDisk};
 use esker_types::{BlobId, ClusterId, DataId, Timestamp};
 use futures::future::LocalBoxFuture;
 use futures::{FutureExt as _, TryStreamExt as _};
@@ -131,6 +131,13 @@ impl World {
         store.files().present.extend(strays().map(|name| (name, Bytes::new())));
         let repository = Repository::new(Box::new(store.clone()), Check::Length);
         World { store, repository, clock: ManualClock::new(Timestamp(0)), needs: Mutex::default() }
+    }
+
+    /// The same on a disk. `store` is then unused. The seed names temporary files, so each process needs its own.
+    fn on(disk: &SimDisk, seed: u64) -> World {
+        let (disk, random) = (Arc::new(disk.clone()), Arc::new(SeededRandom::new(seed)));
+        let store = DirectoryStore { disk, root: "/backup".into(), random };
+        World { repository: Repository::new(Box::new(store), Check::Length), ..World::new() }
     }
 
     /// Backs up a set of objects as of a time, which also serves as the holder.
@@ -359,4 +366,62 @@ fn backups_wait_after_a_deletion_that_only_a_retry_confirmed() {
     finish(world.prune(&fresh, 1)).unwrap();
     let next = finish(Lease::take(&world.repository, Purpose::Backup, 3, &world.clock)).unwrap();
     assert!(finish(next.rival()).unwrap().is_some());
+}
+
+/// The files below a folder, except leases.
+fn files_on(disk: &SimDisk, folder: &std::path::Path) -> BTreeSet<String> {
+    let within = |entry: esker_env::DirEntry| match (folder.join(&entry.name), entry.kind) {
+        _ if entry.name == "leases" => BTreeSet::new(),
+        (path, esker_env::EntryKind::File) => {
+            [path.strip_prefix("/backup").unwrap().display().to_string()].into()
+        }
+        (path, _) => files_on(disk, &path),
+    };
+    disk.list(folder).unwrap().into_iter().flat_map(within).collect()
+}
+
+#[tokio::test]
+async fn a_power_cut_at_any_step_of_a_prune_leaves_whole_backups_and_the_next_prune_cleans_up() {
+    let filled = SimDisk::new();
+    let world = World::on(&filled, 1);
+    let mut catalogs = Vec::new();
+    for (time, set) in [(1, 0b001), (2, 0b011), (3, 0b100)] {
+        catalogs.push(world.back_up(time, set).await.unwrap());
+    }
+    // As a killed backup leaves it.
+    world.repository.write("blobs/00/.0123456789abcdef.tmp", b"").await.unwrap();
+    let (fresh, needs) = (&catalogs[2], world.needs.into_inner().unwrap());
+    let catalog = format!("backups/{}", fresh.name());
+    let expected: BTreeSet<_> = needs[&catalog].iter().chain([&catalog]).cloned().collect();
+
+    for operation in [DiskOperation::Remove, DiskOperation::SyncDir] {
+        for after in 0.. {
+            let disk = filled.copy();
+            disk.inject(Fault {
+                operation,
+                after,
+                kind: std::io::ErrorKind::Other,
+                duration: FaultDuration::Forever,
+            });
+            let has_finished = World::on(&disk, 2).prune(fresh, 1).await.is_ok();
+            for seed in 0..3 {
+                let disk = disk.power_cut(&SeededRandom::new(after * 3 + seed));
+                let files = files_on(&disk, "/backup".as_ref());
+                for (catalog, needed) in needs.iter().filter(|(catalog, _)| files.contains(*catalog)) {
+                    assert!(
+                        needed.iter().all(|file| files.contains(file)),
+                        "{catalog}, {operation:?} {after}"
+                    );
+                }
+                let next = World::on(&disk, 3);
+                next.clock.advance(Duration::from_secs(61 * 60));
+                next.prune(fresh, 1).await.unwrap();
+                assert_eq!(files_on(&disk, "/backup".as_ref()), expected, "{operation:?} {after}");
+            }
+            if has_finished {
+                assert!(after > 5, "{operation:?} happened only {after} times");
+                break;
+            }
+        }
+    }
 }
