@@ -4,7 +4,7 @@ use percent_encoding::percent_decode_str;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io::{self, BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::{Arc, Condvar, Mutex, MutexGuard};
 
 /// What happens to a request in place of its reply.
 #[derive(Clone, Copy, Debug)]
@@ -19,6 +19,18 @@ pub enum Fault {
     SlowDown(u64),
     /// 307 to another port.
     Redirect,
+    /// The usual reply, but only once the [gate](Gate) is opened.
+    Pause,
+}
+
+/// Stops a client at a chosen point.
+pub struct Gate {
+    /// How the requests begin that it applies to, such as `DELETE folder/`.
+    pub prefix: String,
+    /// How many of them still pass.
+    pub passes: u64,
+    /// What happens to the others.
+    pub fault: Fault,
 }
 
 /// What the bucket holds, and what it will do.
@@ -34,6 +46,10 @@ pub struct Contents {
     pub put_faults: VecDeque<Fault>,
     /// Each request, as `METHOD KEY` or `LIST PREFIX`.
     pub requests: Vec<String>,
+    /// It stays until [`FaultyBucket::open_gate`].
+    pub gate: Option<Gate>,
+    /// The keys of the requests that the gate has stopped.
+    pub stopped: Vec<String>,
     faulty_key: Option<String>,
 }
 
@@ -43,6 +59,7 @@ pub struct FaultyBucket {
     /// Its own, and the one that it redirects to.
     endpoints: [String; 2],
     contents: Arc<Mutex<Contents>>,
+    gate_opened: Arc<Condvar>,
 }
 
 /// A status, header lines and a body.
@@ -54,7 +71,7 @@ impl FaultyBucket {
         let listeners = [(); 2].map(|()| TcpListener::bind("127.0.0.1:0").expect("a free port"));
         let endpoints =
             listeners.each_ref().map(|it| format!("http://{}", it.local_addr().expect("it listens")));
-        let bucket = FaultyBucket { endpoints, contents: Arc::default() };
+        let bucket = FaultyBucket { endpoints, contents: Arc::default(), gate_opened: Arc::default() };
         for listener in listeners {
             let bucket = bucket.clone();
             std::thread::spawn(move || {
@@ -77,6 +94,14 @@ impl FaultyBucket {
         self.contents.lock().expect("no thread has panicked")
     }
 
+    /// Removes the gate. Returns the keys of the requests that it has stopped.
+    pub fn open_gate(&self) -> Vec<String> {
+        let mut contents = self.contents();
+        contents.gate = None;
+        self.gate_opened.notify_all();
+        std::mem::take(&mut contents.stopped)
+    }
+
     fn serve(&self, mut stream: &TcpStream) -> io::Result<()> {
         let mut reader = BufReader::new(stream);
         loop {
@@ -90,6 +115,10 @@ impl FaultyBucket {
             let fault = self.contents().next_fault(method, target);
             let (status, headers, body) = match fault {
                 None => self.contents().answer(method, target, body),
+                Some(Fault::Pause) => {
+                    let contents = self.gate_opened.wait_while(self.contents(), |it| it.gate.is_some());
+                    contents.expect("no thread has panicked").answer(method, target, body)
+                }
                 Some(Fault::Stall) => return reader.fill_buf().map(drop),
                 Some(Fault::Reset) => {
                     return tokio::net::TcpSocket::from_std_stream(stream.try_clone()?).set_zero_linger();
@@ -116,8 +145,22 @@ fn decoded(text: &str) -> String {
     percent_decode_str(text).decode_utf8_lossy().into_owned()
 }
 
+fn key_of(target: &str) -> String {
+    decoded(target.splitn(3, '/').last().unwrap_or_default())
+}
+
 impl Contents {
     fn next_fault(&mut self, method: &str, target: &str) -> Option<Fault> {
+        let key = key_of(target);
+        if let Some(gate) =
+            self.gate.as_mut().filter(|gate| format!("{method} {key}").starts_with(&gate.prefix))
+        {
+            if gate.passes == 0 {
+                self.stopped.push(key);
+                return Some(gate.fault);
+            }
+            gate.passes -= 1;
+        }
         if method == "PUT" && self.faulty_key.get_or_insert_with(|| target.to_owned()) == target {
             return self.put_faults.pop_front();
         }
@@ -128,13 +171,17 @@ impl Contents {
         if let Some((_, query)) = target.split_once('?') {
             return self.list(query);
         }
-        let key = decoded(target.splitn(3, '/').last().unwrap_or_default());
+        let key = key_of(target);
         self.requests.push(format!("{method} {key}"));
         match (method, self.objects.get(&key), self.archived.contains(&key)) {
             ("PUT", ..) => {
                 self.archived.remove(&key);
                 self.objects.insert(key, body);
                 (200, "etag: \"stored\"\r\n".to_owned(), Vec::new())
+            }
+            ("DELETE", ..) => {
+                self.objects.remove(&key);
+                (204, String::new(), Vec::new())
             }
             (_, None, _) => error(404, "NoSuchKey", String::new()),
             (_, Some(object), false) => (200, String::new(), object.clone()),

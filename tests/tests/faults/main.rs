@@ -9,6 +9,7 @@
 
 mod absences;
 mod backup_bucket;
+mod backup_pruning;
 mod clocks;
 mod damage;
 mod disks;
