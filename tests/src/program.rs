@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-use crate::server::{ACCESS_KEY, REGION, SECRET_KEY, Server, esker, target_dir};
+use crate::server::{ACCESS_KEY, REGION, SECRET_KEY, Server, esker, target_dir, tls_file};
 use crate::serves::Serves;
 
 /// What a program did.
@@ -47,12 +47,6 @@ pub fn run(command: &mut Command) -> Finished {
 /// Runs `tests/python/SCRIPT` with boto3 against `server`, with `args` after its own.
 pub fn python(server: &impl Serves, script: &str, args: &[&str]) -> Finished {
     run(&mut python_command(server, script, args))
-}
-
-/// As [`python`], against a server that speaks TLS with a certificate of the CA in this file.
-pub fn python_over_https(server: &impl Serves, ca_file: &str, script: &str, args: &[&str]) -> Finished {
-    let mut command = python_command(server, script, args);
-    run(command.env("AWS_ENDPOINT_URL", format!("https://{}", server.s3())).env("AWS_CA_BUNDLE", ca_file))
 }
 
 /// The command that [`python`] runs.
@@ -156,6 +150,10 @@ pub fn commands_in(help: &str) -> impl Iterator<Item = &str> {
 fn aws_environment<'a>(command: &'a mut Command, server: &impl Serves) -> &'a mut Command {
     for (name, _) in std::env::vars_os().filter(|(name, _)| name.to_string_lossy().starts_with("AWS_")) {
         command.env_remove(name);
+    }
+    if server.endpoint().starts_with("https:") {
+        // The second is for clients other than botocore, such as urllib and pyarrow.
+        command.envs(["AWS_CA_BUNDLE", "SSL_CERT_FILE"].map(|name| (name, tls_file("authority.pem"))));
     }
     command
         .env("AWS_ACCESS_KEY_ID", ACCESS_KEY)

@@ -41,6 +41,7 @@ pub struct Options {
     /// Further environment variables; every other `ESKER_…` variable is taken away.
     pub env: Vec<(String, String)>,
     s3_address: String,
+    scheme: &'static str,
     /// None: the one under test.
     binary: Option<PathBuf>,
 }
@@ -48,7 +49,14 @@ pub struct Options {
 impl Default for Options {
     fn default() -> Options {
         let s3_address = "127.0.0.1:0".to_owned();
-        Options { root: Root::Given, args: Vec::new(), env: Vec::new(), s3_address, binary: None }
+        Options {
+            root: Root::Given,
+            args: Vec::new(),
+            env: Vec::new(),
+            s3_address,
+            scheme: "http",
+            binary: None,
+        }
     }
 }
 
@@ -63,6 +71,12 @@ impl Options {
     pub fn env(mut self, name: &str, value: &str) -> Options {
         self.env.push((name.to_owned(), value.to_owned()));
         self
+    }
+
+    /// Serves HTTPS, with a certificate that the programs of [`crate::program`] trust.
+    pub fn https(self) -> Options {
+        let flags = ["--tls-cert", &tls_file("server.pem"), "--tls-key", &tls_file("server.key")];
+        Options { scheme: "https", ..self.args(&flags) }
     }
 
     /// Runs another binary than the one under test.
@@ -141,9 +155,19 @@ impl Server {
     /// For scenarios that stay within buckets of their own.
     pub fn shared() -> Arc<Server> {
         static SHARED: Mutex<Weak<Server>> = Mutex::new(Weak::new());
-        let mut shared = SHARED.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
+        Server::share(&SHARED, Options::default())
+    }
+
+    /// As [`Server::shared`], but it serves HTTPS.
+    pub fn shared_over_https() -> Arc<Server> {
+        static SHARED: Mutex<Weak<Server>> = Mutex::new(Weak::new());
+        Server::share(&SHARED, Options::default().https())
+    }
+
+    fn share(shared: &Mutex<Weak<Server>>, options: Options) -> Arc<Server> {
+        let mut shared = shared.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
         shared.upgrade().unwrap_or_else(|| {
-            let server = Arc::new(Server::start());
+            let server = Arc::new(Server::start_with(options));
             *shared = Arc::downgrade(&server);
             server
         })
@@ -159,7 +183,7 @@ impl Server {
         self.console
     }
 
-    /// `http://host:port` of the S3 listener.
+    /// The URL of the S3 listener.
     pub fn endpoint(&self) -> String {
         Serves::endpoint(self)
     }
@@ -250,6 +274,10 @@ impl Serves for Server {
     fn console(&self) -> SocketAddr {
         self.console
     }
+
+    fn endpoint(&self) -> String {
+        format!("{}://{}", self.options.scheme, self.s3)
+    }
 }
 
 impl Drop for Server {
@@ -309,6 +337,11 @@ pub fn binary() -> PathBuf {
     let built = |path: &PathBuf| path.metadata().and_then(|file| file.modified()).ok();
     let newest = candidates.into_iter().filter(|path| path.is_file()).max_by_key(built);
     newest.unwrap_or_else(|| panic!("no esker binary in {}: run `cargo build` first", target_dir().display()))
+}
+
+/// The path of one of the certificates and keys for tests.
+pub(crate) fn tls_file(name: &str) -> String {
+    format!("{}/../crates/tls/testdata/{name}", env!("CARGO_MANIFEST_DIR"))
 }
 
 /// Cargo's target directory.

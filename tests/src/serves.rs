@@ -11,7 +11,7 @@ pub trait Serves {
     /// Address of the console.
     fn console(&self) -> SocketAddr;
 
-    /// `http://host:port` of the S3 listener.
+    /// The URL of the S3 listener.
     fn endpoint(&self) -> String {
         format!("http://{}", self.s3())
     }
@@ -25,6 +25,10 @@ impl<T: Serves> Serves for Arc<T> {
     fn console(&self) -> SocketAddr {
         T::console(self)
     }
+
+    fn endpoint(&self) -> String {
+        T::endpoint(self)
+    }
 }
 
 impl<T: Serves> Serves for &T {
@@ -34,5 +38,9 @@ impl<T: Serves> Serves for &T {
 
     fn console(&self) -> SocketAddr {
         T::console(self)
+    }
+
+    fn endpoint(&self) -> String {
+        T::endpoint(self)
     }
 }

@@ -1,10 +1,15 @@
 //! The AWS CLI as a user of versioning types it.
 
 use e2e::bucket::unique_name;
-use e2e::http::send_unsigned;
-use e2e::program::AwsCli;
-use e2e::request::Request;
+use e2e::program::{AwsCli, venv_program};
 use e2e::server::{Options, Server};
+use std::process::Command;
+
+over_http_and_https!(
+    aws_cli_overwrites_and_fetches_an_old_version,
+    aws_cli_restores_an_old_version_by_copying_it_onto_its_key,
+    aws_cli_presigns_a_link_that_anybody_can_read,
+);
 
 /// A CLI and a versioned bucket made with it.
 fn versioned_bucket(server: &Server) -> (AwsCli<'_>, String) {
@@ -45,10 +50,8 @@ fn aws_cli_creates_a_bucket_in_the_servers_region() {
     assert!(refused.contains("IllegalLocationConstraintException"), "{refused}");
 }
 
-#[test]
-fn aws_cli_overwrites_and_fetches_an_old_version() {
-    let server = Server::shared();
-    let (aws, bucket) = versioned_bucket(&server);
+fn aws_cli_overwrites_and_fetches_an_old_version(server: &Server) {
+    let (aws, bucket) = versioned_bucket(server);
     let url = format!("s3://{bucket}/dir/k.txt");
     aws.write("one", b"one");
     aws.write("two", b"two");
@@ -86,10 +89,8 @@ fn aws_cli_removes_and_undeletes() {
     assert_eq!(aws.read("back"), b"one");
 }
 
-#[test]
-fn aws_cli_restores_an_old_version_by_copying_it_onto_its_key() {
-    let server = Server::shared();
-    let (aws, bucket) = versioned_bucket(&server);
+fn aws_cli_restores_an_old_version_by_copying_it_onto_its_key(server: &Server) {
+    let (aws, bucket) = versioned_bucket(server);
     let url = format!("s3://{bucket}/k");
     for body in ["one", "two"] {
         aws.write("file", body.as_bytes());
@@ -105,20 +106,24 @@ fn aws_cli_restores_an_old_version_by_copying_it_onto_its_key() {
     assert_eq!(versions(&aws, &bucket, "k", "Versions").len(), 3);
 }
 
-#[test]
-fn aws_cli_presigns_a_link_that_anybody_can_read() {
-    let server = Server::shared();
-    let (aws, bucket) = versioned_bucket(&server);
+fn aws_cli_presigns_a_link_that_anybody_can_read(server: &Server) {
+    let (aws, bucket) = versioned_bucket(server);
     aws.write("one", b"one");
     aws.ok(&["s3", "cp", "one", &format!("s3://{bucket}/a b+ü.txt")]);
     let link = aws.ok(&["s3", "presign", &format!("s3://{bucket}/a b+ü.txt"), "--expires-in", "60"]);
-    let target = link.trim().strip_prefix(&server.endpoint()).expect("a link to the server").to_owned();
-    // The target is sent as it was printed: taking it apart would hide a mistake of encoding.
-    let head = format!("GET {target} HTTP/1.1\r\nhost: {}\r\nconnection: close\r\n\r\n", server.s3());
-    let reply = e2e::http::exchange(server.s3(), head.as_bytes()).expect("an answer").expect_status(200);
-    assert_eq!(reply.body, b"one");
-    let unsigned = Request::new("GET", target.split('?').next().expect("a path"));
-    send_unsigned(&server, &unsigned).expect_error(403, "AccessDenied");
+    // The link is sent as it was printed: taking it apart would hide a mistake of encoding.
+    let fetch = |url: &str| {
+        let mut python = Command::new(venv_program("python"));
+        python.args([
+            "-c",
+            "import sys, urllib.request as r; print(r.urlopen(sys.argv[1]).read().decode())",
+            url,
+        ]);
+        aws.other(python, &[])
+    };
+    assert!(link.starts_with(&server.endpoint()), "{link}");
+    assert_eq!(fetch(link.trim()).success(), "one\n");
+    assert!(fetch(link.split('?').next().expect("a path")).failure().contains("HTTP Error 403"));
 }
 
 #[test]

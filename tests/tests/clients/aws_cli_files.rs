@@ -5,6 +5,13 @@ use e2e::payload;
 use e2e::program::AwsCli;
 use e2e::server::Server;
 
+over_http_and_https!(
+    aws_cli_syncs_a_folder_up_and_down_and_only_what_changed,
+    aws_cli_copies_a_large_file_in_parts_up_across_and_down,
+    aws_cli_moves_objects_and_leaves_their_history,
+    aws_cli_streams_from_and_to_a_pipe,
+);
+
 fn bucket(aws: &AwsCli<'_>) -> String {
     let bucket = unique_name();
     aws.ok(&["s3", "mb", &format!("s3://{bucket}")]);
@@ -13,10 +20,8 @@ fn bucket(aws: &AwsCli<'_>) -> String {
     bucket
 }
 
-#[test]
-fn aws_cli_syncs_a_folder_up_and_down_and_only_what_changed() {
-    let server = Server::shared();
-    let aws = AwsCli::new(&server);
+fn aws_cli_syncs_a_folder_up_and_down_and_only_what_changed(server: &Server) {
+    let aws = AwsCli::new(server);
     let url = format!("s3://{}/backup", bucket(&aws));
     for n in 0..12_u8 {
         aws.write(&format!("up/dir{}/file {n}+ü.txt", n % 3), &[n; 100]);
@@ -55,10 +60,8 @@ fn aws_cli_lists_folders_and_everything_below() {
     assert!(all.contains("Total Objects: 2") && all.contains("dir/one") && !all.contains("dir/two"), "{all}");
 }
 
-#[test]
-fn aws_cli_copies_a_large_file_in_parts_up_across_and_down() {
-    let server = Server::shared();
-    let aws = AwsCli::new(&server);
+fn aws_cli_copies_a_large_file_in_parts_up_across_and_down(server: &Server) {
+    let aws = AwsCli::new(server);
     let bucket = bucket(&aws);
     let body = payload::bytes(1, (30 << 20) + 7);
     aws.write("large", &body);
@@ -74,10 +77,8 @@ fn aws_cli_copies_a_large_file_in_parts_up_across_and_down() {
     assert!(aws.read("copied") == body);
 }
 
-#[test]
-fn aws_cli_moves_objects_and_leaves_their_history() {
-    let server = Server::shared();
-    let aws = AwsCli::new(&server);
+fn aws_cli_moves_objects_and_leaves_their_history(server: &Server) {
+    let aws = AwsCli::new(server);
     let bucket = bucket(&aws);
     aws.write("f", b"moved");
     aws.ok(&["s3", "mv", "f", &format!("s3://{bucket}/a")]);
@@ -90,10 +91,8 @@ fn aws_cli_moves_objects_and_leaves_their_history() {
     assert_eq!(listed["DeleteMarkers"].as_array().map(Vec::len), Some(1));
 }
 
-#[test]
-fn aws_cli_streams_from_and_to_a_pipe() {
-    let server = Server::shared();
-    let aws = AwsCli::new(&server);
+fn aws_cli_streams_from_and_to_a_pipe(server: &Server) {
+    let aws = AwsCli::new(server);
     let bucket = bucket(&aws);
     aws.write("f", b"piped");
     aws.ok(&[

@@ -1,8 +1,19 @@
 //! boto3 as the scripts use it that people write and copy: each is a file in `tests/python`.
 
 use e2e::bucket::unique_name;
-use e2e::program::{python, python_over_https};
+use e2e::program::python;
 use e2e::server::{Options, Server, binary, scratch_dir};
+
+over_http_and_https!(
+    boto3_restores_versions_by_copying_them_onto_their_keys,
+    boto3_round_trips_awkward_keys,
+    boto3_uploads_and_downloads_in_parts,
+    boto3_presigns_with_signature_version_2_by_default,
+    s3fs_handles_files_versions_and_a_partitioned_data_set,
+    boto3_keeps_backups_that_nobody_can_remove_and_prolongs_that,
+    boto3_stores_objects_and_parts_with_the_newer_checksums,
+    pyarrow_writes_and_reads_a_partitioned_data_set,
+);
 
 /// Runs a script, which asserts for itself, on a bucket name of its own.
 fn passes(script: &str) {
@@ -14,21 +25,14 @@ fn passes_on(server: &Server, script: &str) {
     assert!(out.trim_end().ends_with("ok"), "{script} did not run to its end: {out}");
 }
 
-/// The same for several scripts, on a server of their own that speaks TLS.
-fn pass_over_https(scripts: &[&str]) {
-    let data = |name| format!("{}/../crates/tls/testdata/{name}", env!("CARGO_MANIFEST_DIR"));
-    let flags = ["--tls-cert", &data("server.pem"), "--tls-key", &data("server.key"), "--sse-c", "allow"];
-    let server = Server::start_with(Options::default().args(&flags));
-    for script in scripts {
-        let out = python_over_https(&server, &data("authority.pem"), script, &[&unique_name()]).success();
-        assert!(out.trim_end().ends_with("ok"), "{script} did not run to its end: {out}");
-    }
-}
-
-/// Over TLS, boto3 signs no bodies, frames uploads in chunks and sends their checksums as trailers.
 #[test]
-fn boto3_uploads_over_https() {
-    pass_over_https(&["trailers.py", "transfer.py"]);
+fn boto3_sends_trailers_and_encrypts_over_https() {
+    let ring = format!("team = {}=", "A".repeat(43));
+    let server = Server::start_with(
+        Options::default().https().args(&["--sse-c", "allow"]).env("ESKER_KEY_RING", &ring),
+    );
+    passes_on(&server, "trailers.py");
+    passes_on(&server, "encryption.py");
 }
 
 #[test]
@@ -36,9 +40,8 @@ fn boto3_rolls_back_to_a_version_by_last_modified() {
     passes("rollback.py");
 }
 
-#[test]
-fn boto3_restores_versions_by_copying_them_onto_their_keys() {
-    passes("restore.py");
+fn boto3_restores_versions_by_copying_them_onto_their_keys(server: &Server) {
+    passes_on(server, "restore.py");
 }
 
 #[test]
@@ -46,14 +49,12 @@ fn boto3_runs_batch_jobs_by_s3_control() {
     passes("batch.py");
 }
 
-#[test]
-fn boto3_round_trips_awkward_keys() {
-    passes("keys.py");
+fn boto3_round_trips_awkward_keys(server: &Server) {
+    passes_on(server, "keys.py");
 }
 
-#[test]
-fn boto3_uploads_and_downloads_in_parts() {
-    passes("transfer.py");
+fn boto3_uploads_and_downloads_in_parts(server: &Server) {
+    passes_on(server, "transfer.py");
 }
 
 #[test]
@@ -61,9 +62,8 @@ fn boto3_walks_every_version_through_its_paginators() {
     passes("paginators.py");
 }
 
-#[test]
-fn boto3_presigns_with_signature_version_2_by_default() {
-    passes("presigned.py");
+fn boto3_presigns_with_signature_version_2_by_default(server: &Server) {
+    passes_on(server, "presigned.py");
 }
 
 #[test]
@@ -101,12 +101,11 @@ fn boto3_gets_back_into_an_account_that_locked_itself_out() {
 
 #[test]
 fn boto3_is_held_to_the_conditions_that_guard_buckets_in_s3() {
-    pass_over_https(&["guards.py"]);
+    passes_on(&Server::start_with(Options::default().https()), "guards.py");
 }
 
-#[test]
-fn s3fs_handles_files_versions_and_a_partitioned_data_set() {
-    passes("file_system.py");
+fn s3fs_handles_files_versions_and_a_partitioned_data_set(server: &Server) {
+    passes_on(server, "file_system.py");
 }
 
 #[test]
@@ -119,9 +118,8 @@ fn boto3_removes_versions_with_codes_of_an_mfa_device() {
     passes("mfa_delete.py");
 }
 
-#[test]
-fn boto3_keeps_backups_that_nobody_can_remove_and_prolongs_that() {
-    passes("immutability.py");
+fn boto3_keeps_backups_that_nobody_can_remove_and_prolongs_that(server: &Server) {
+    passes_on(server, "immutability.py");
 }
 
 #[test]
@@ -132,9 +130,8 @@ fn boto3_manages_a_bucket_as_terraform_does() {
     python(&encrypting, "terraform.py", &[&unique_name(), "team"]).success();
 }
 
-#[test]
-fn boto3_stores_objects_and_parts_with_the_newer_checksums() {
-    passes("checksums.py");
+fn boto3_stores_objects_and_parts_with_the_newer_checksums(server: &Server) {
+    passes_on(server, "checksums.py");
 }
 
 #[test]
@@ -147,7 +144,6 @@ fn botocore_can_send_no_parameter_that_iam_and_sts_do_not_know() {
     passes("iam_model.py");
 }
 
-#[test]
-fn pyarrow_writes_and_reads_a_partitioned_data_set() {
-    passes("data_set.py");
+fn pyarrow_writes_and_reads_a_partitioned_data_set(server: &Server) {
+    passes_on(server, "data_set.py");
 }

@@ -6,6 +6,19 @@
     reason = "the tests watch the product from outside: real clock, real files"
 )]
 
+/// Makes two tests of each of these functions, which take a server. Over HTTPS, SDKs sign no bodies, frame uploads in chunks
+/// and send checksums as trailers, so whatever moves objects' data belongs here.
+macro_rules! over_http_and_https {
+    ($($test:ident),+ $(,)?) => {
+        mod http {
+            $(#[test] fn $test() { super::$test(&e2e::server::Server::shared()); })+
+        }
+        mod https {
+            $(#[test] fn $test() { super::$test(&e2e::server::Server::shared_over_https()); })+
+        }
+    };
+}
+
 mod aws_cli;
 mod aws_cli_files;
 mod backup_tools;
