@@ -4,6 +4,7 @@
     reason = "the tests watch the product from outside: real clock, real files"
 )]
 
+mod backups;
 mod data;
 mod finishing;
 mod interface;
