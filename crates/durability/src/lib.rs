@@ -19,6 +19,7 @@ pub mod placement;
 pub mod plan;
 pub mod read;
 pub mod session;
+pub mod stripe;
 
 pub use garbage::{Deletion, DeletionDecision};
 pub use orphan::{Activity, StoredData, candidates};

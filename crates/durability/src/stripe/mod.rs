@@ -1,0 +1,16 @@
+//! Which erasure code a cluster uses, and which nodes get the shards of a stripe (erasure 1 to 4, 31).
+//!
+//! Everything starts from a [`Topology`]. All arithmetic is in integers and independent of the order in which nodes are
+//! given, so nodes that see the same cluster reach the same result.
+
+mod choose;
+mod code;
+mod draw;
+mod fit;
+mod shares;
+mod topology;
+
+pub use code::{Code, InvalidCode};
+pub use fit::Misfit;
+pub use shares::Shares;
+pub use topology::{Tolerance, Topology};

@@ -1,0 +1,123 @@
+//! Nodes by host and zone, and the limits that these put on a stripe.
+
+use super::Code;
+use crate::plan::{Eligibility, PlanNode};
+use esker_types::NodeId;
+use std::collections::BTreeSet;
+
+/// With fewer hosts or zones, surviving the loss of one would take at least as many parity as data shards.
+pub(super) const LIMITED_FROM: usize = 3;
+
+/// A cluster's storage nodes, arranged for placing stripes.
+#[derive(Clone, Debug)]
+pub struct Topology {
+    /// Sorted by zone, host and id.
+    nodes: Vec<Node>,
+    /// How many zones have an active node.
+    zones: usize,
+    /// How many hosts have an active node.
+    pub(super) hosts: usize,
+}
+
+/// A node that is not gone. Zones and hosts are numbered across the cluster.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Node {
+    pub(super) id: NodeId,
+    pub(super) zone: usize,
+    pub(super) host: usize,
+    /// Zero if it takes no new shards.
+    pub(super) weight: u32,
+}
+
+/// The most shards of one stripe in a zone and on a host.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Limits {
+    pub(super) zone: usize,
+    pub(super) host: usize,
+}
+
+/// How many further losses a stripe survives, whichever they are.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Tolerance {
+    /// Nodes, which with `--disk` are disks.
+    pub nodes: usize,
+    /// Machines.
+    pub hosts: usize,
+}
+
+impl Topology {
+    /// Arranges all storage nodes, each given once. Unreachable ones belong here too: leaving them out would let an
+    /// outage change the code, or lift the limit for hosts.
+    pub fn new(nodes: &[PlanNode]) -> Topology {
+        let mut sorted: Vec<&PlanNode> =
+            nodes.iter().filter(|node| node.eligibility != Eligibility::Gone).collect();
+        sorted.sort_by_key(|node| (&node.domain, node.id));
+        let (mut nodes, mut host) = (Vec::new(), 0);
+        for (zone, in_zone) in sorted.chunk_by(|a, b| a.domain.zone == b.domain.zone).enumerate() {
+            for on_host in in_zone.chunk_by(|a, b| a.domain == b.domain) {
+                nodes.extend(on_host.iter().map(|node| {
+                    let weight = if node.eligibility == Eligibility::Stays { node.weight.max(1) } else { 0 };
+                    Node { id: node.id, zone, host, weight }
+                }));
+                host += 1;
+            }
+        }
+        let is_active = |domain: &&[Node]| domain.iter().any(Node::is_active);
+        let (zones, hosts) =
+            (zones(&nodes).filter(is_active).count(), hosts(&nodes).filter(is_active).count());
+        Topology { nodes, zones, hosts }
+    }
+
+    /// Whether shards on these nodes obey the limits for nodes, hosts and zones (erasure 1).
+    pub fn is_spread(&self, code: Code, stripe: &[NodeId]) -> bool {
+        let (limits, holders) = (self.limits(code), self.among(stripe));
+        stripe.iter().collect::<BTreeSet<_>>().len() == stripe.len()
+            && zones(&holders).all(|zone| zone.len() <= limits.zone)
+            && hosts(&holders).all(|host| host.len() <= limits.host)
+    }
+
+    /// What a stripe with intact shards on these nodes survives; `None` if too few are left to read it. Nodes that are
+    /// gone do not count.
+    pub fn tolerance(&self, code: Code, intact: &[NodeId]) -> Option<Tolerance> {
+        let holders = self.among(intact);
+        let spare = holders.len().checked_sub(code.data())?;
+        let mut by_host: Vec<usize> = hosts(&holders).map(<[Node]>::len).collect();
+        by_host.sort_unstable();
+        let lost = by_host.iter().rev().scan(0, |lost, shards| {
+            *lost += shards;
+            Some(*lost)
+        });
+        Some(Tolerance { nodes: spare, hosts: lost.take_while(|lost| *lost <= spare).count() })
+    }
+
+    pub(super) fn limits(&self, code: Code) -> Limits {
+        let limit = |domains| if domains >= LIMITED_FROM { code.parity() } else { code.width() };
+        Limits { zone: limit(self.zones), host: limit(self.hosts) }
+    }
+
+    /// The nodes that take new shards, sorted.
+    pub(super) fn active(&self) -> Vec<Node> {
+        self.nodes.iter().copied().filter(Node::is_active).collect()
+    }
+
+    /// The nodes with these ids, sorted.
+    pub(super) fn among(&self, ids: &[NodeId]) -> Vec<Node> {
+        self.nodes.iter().copied().filter(|node| ids.contains(&node.id)).collect()
+    }
+}
+
+impl Node {
+    fn is_active(&self) -> bool {
+        self.weight > 0
+    }
+}
+
+/// Splits sorted nodes by zone.
+pub(super) fn zones(nodes: &[Node]) -> impl Iterator<Item = &[Node]> {
+    nodes.chunk_by(|a, b| a.zone == b.zone)
+}
+
+/// Splits sorted nodes by host.
+pub(super) fn hosts(nodes: &[Node]) -> impl Iterator<Item = &[Node]> {
+    nodes.chunk_by(|a, b| a.host == b.host)
+}
