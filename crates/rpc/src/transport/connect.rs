@@ -1,6 +1,6 @@
 //! The seam below all calls: how a stream of bytes to an address opens.
 
-use crate::transport::Plane;
+use crate::transport::{NodeAddress, Plane};
 use async_trait::async_trait;
 use std::fmt::Debug;
 use std::io;
@@ -28,7 +28,7 @@ pub type BoxedStream = Box<dyn Stream>;
 /// Opens streams to other nodes. A simulator puts its own network here.
 #[async_trait]
 pub trait Connect: Debug + Send + Sync + 'static {
-    /// Opens a stream to `address` (`host:port`), before anything is said; the preface follows. Bounded by the
+    /// Opens a stream to `address` (a [`NodeAddress`]), before anything is said; the preface follows. Bounded by the
     /// implementation's own timeout. `plane` is what the stream is for.
     async fn connect(&self, address: &str, plane: Plane) -> io::Result<BoxedStream>;
 }
@@ -40,6 +40,7 @@ pub struct TcpConnect;
 #[async_trait]
 impl Connect for TcpConnect {
     async fn connect(&self, address: &str, _plane: Plane) -> io::Result<BoxedStream> {
+        let address = NodeAddress::parse(address).process().unwrap_or_default();
         let found = timeout(LOOKUP_TIMEOUT, tokio::net::lookup_host(address)).await;
         let found = found.map_err(|_| timed_out("looking up the name took too long"))??;
         let mut last = io::Error::new(io::ErrorKind::NotFound, "the name has no address");

@@ -2,6 +2,7 @@
 
 use crate::transport::ending::Ending;
 use crate::transport::socket::Socket;
+use crate::transport::switchboard::until;
 use crate::transport::{BoxedStream, PlainCalls, Stream};
 use esker_tls::ServerStream;
 use std::fmt;
@@ -44,6 +45,8 @@ pub struct Connection {
     permit: Option<OwnedSemaphorePermit>,
     /// It ends with these.
     plain: Option<PlainCalls>,
+    /// It also ends when its node is cut off.
+    cut_off: Option<CancellationToken>,
 }
 
 enum Unbound {
@@ -59,7 +62,13 @@ impl Connection {
     /// A connection over a stream that works on any runtime, as a simulator's do.
     pub fn new(stream: impl Stream) -> Connection {
         let source = Source { address: None, opening: Opening::Proper };
-        Connection { stream: Unbound::Any(Box::new(stream)), source, permit: None, plain: None }
+        Connection {
+            stream: Unbound::Any(Box::new(stream)),
+            source,
+            permit: None,
+            plain: None,
+            cut_off: None,
+        }
     }
 
     /// A connection over a socket, which leaves the current runtime. `plain` says how long there are such, if not for ever.
@@ -72,7 +81,13 @@ impl Connection {
         let opening = if outdated { Opening::Outdated } else { Opening::Proper };
         let source = Source { address: stream.peer_addr().ok().map(|address| address.ip()), opening };
         let plain = plain.filter(|_| !outdated).cloned();
-        Ok(Connection { stream: Unbound::Tcp(stream.into_std()?), source, permit: Some(permit), plain })
+        Ok(Connection {
+            stream: Unbound::Tcp(stream.into_std()?),
+            source,
+            permit: Some(permit),
+            plain,
+            cut_off: None,
+        })
     }
 
     /// The same with TLS.
@@ -83,12 +98,23 @@ impl Connection {
     ) -> io::Result<Connection> {
         stream.get_mut().0.get_mut().release()?;
         let source = Source { address, opening: Opening::Proper };
-        Ok(Connection { stream: Unbound::Tls(Box::new(stream)), source, permit: Some(permit), plain: None })
+        Ok(Connection {
+            stream: Unbound::Tls(Box::new(stream)),
+            source,
+            permit: Some(permit),
+            plain: None,
+            cut_off: None,
+        })
+    }
+
+    /// The same connection, which ends when `cut_off` is cancelled.
+    pub(super) fn until(self, cut_off: CancellationToken) -> Connection {
+        Connection { cut_off: Some(cut_off), ..self }
     }
 
     /// Binds the connection to the current runtime.
     pub(super) fn adopt(self) -> io::Result<ServedStream> {
-        let Connection { stream, source, permit, plain } = self;
+        let Connection { stream, source, permit, plain, cut_off } = self;
         let stream: BoxedStream = match stream {
             Unbound::Tcp(stream) => Box::new(TcpStream::from_std(stream)?),
             Unbound::Tls(mut stream) => {
@@ -102,6 +128,10 @@ impl Connection {
             // The other side is to come again, with TLS.
             (Opening::Proper, Some(plain)) => Box::new(Ending::new(stream, plain.until_over())),
             (Opening::Proper, None) => stream,
+        };
+        let stream = match cut_off {
+            Some(cut_off) => until(stream, &cut_off),
+            None => stream,
         };
         Ok(ServedStream { stream, source, _permit: permit })
     }

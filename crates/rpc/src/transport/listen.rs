@@ -2,9 +2,10 @@
 
 use crate::transport::connection::ServedStream;
 use crate::transport::credential::Refusal;
+use crate::transport::plane::read_opening;
 use crate::transport::refusals::Refusals;
 use crate::transport::socket::Socket;
-use crate::transport::{Connection, NodeTls, Plane, PrefaceError, read_preface};
+use crate::transport::{Connection, NodeTls, Plane, PrefaceError, Switchboard};
 use esker_tls::{HANDSHAKE_BYTE, MeetError};
 use futures::Stream;
 use std::io;
@@ -71,15 +72,24 @@ impl Listener {
 
     /// Starts to accept, in a task of the current runtime that ends with `stop`.
     pub fn start(self, stop: CancellationToken) -> Accepted {
-        let ((to_raft, raft), (to_data, data)) = (Incoming::queue(), Incoming::queue());
-        let sorter = Sorter { raft: to_raft, data: to_data, tls: self.tls, refusals: Arc::default() };
+        let (queues, accepted) = Queues::new();
+        self.start_for(Nodes::One(queues), stop);
+        accepted
+    }
+
+    /// The same for a process that has a node for each disk.
+    pub fn start_for_disks(self, switchboard: Switchboard, stop: CancellationToken) {
+        self.start_for(Nodes::Disks(switchboard), stop);
+    }
+
+    fn start_for(self, nodes: Nodes, stop: CancellationToken) {
+        let sorter = Sorter { nodes, tls: self.tls, refusals: Arc::default() };
         tokio::spawn(async move {
             tokio::select! {
                 () = accept(self.listener, sorter, stop.clone()) => {}
                 () = stop.cancelled() => {}
             }
         });
-        Accepted { raft, data }
     }
 }
 
@@ -101,10 +111,41 @@ async fn accept(listener: TcpListener, sorter: Sorter, stop: CancellationToken) 
     }
 }
 
+/// Where the connections for one node go.
 #[derive(Clone, Debug)]
-struct Sorter {
+pub(super) struct Queues {
     raft: IncomingSender,
     data: IncomingSender,
+}
+
+impl Queues {
+    pub(super) fn new() -> (Queues, Accepted) {
+        let ((to_raft, raft), (to_data, data)) = (Incoming::queue(), Incoming::queue());
+        (Queues { raft: to_raft, data: to_data }, Accepted { raft, data })
+    }
+
+    pub(super) async fn offer(&self, plane: Plane, connection: Connection) {
+        let queue = match plane {
+            Plane::Raft => &self.raft,
+            Plane::Data => &self.data,
+        };
+        // The server may have stopped, or not have begun.
+        if timeout(QUEUE_TIMEOUT, queue.send(connection)).await.is_err() {
+            tracing::debug!(?plane, "dropped a connection that nobody takes");
+        }
+    }
+}
+
+/// The nodes behind a socket.
+#[derive(Clone, Debug)]
+enum Nodes {
+    One(Queues),
+    Disks(Switchboard),
+}
+
+#[derive(Clone, Debug)]
+struct Sorter {
+    nodes: Nodes,
     tls: Option<NodeTls>,
     refusals: Arc<Refusals>,
 }
@@ -125,7 +166,7 @@ impl Sorter {
     /// ports would fill the log.
     async fn sort(self, stream: TcpStream, place: OwnedSemaphorePermit) {
         let source = stream.peer_addr().ok().map(|address| address.ip());
-        let (plane, connection) = match timeout(PREFACE_TIMEOUT, self.open(stream, place)).await {
+        let (plane, disk, connection) = match timeout(PREFACE_TIMEOUT, self.open(stream, place)).await {
             Ok(Ok(opened)) => opened,
             Ok(Err(Dropped::Tls(error @ (MeetError::OtherSecret | MeetError::Certificate(_))))) => {
                 if self.refusals.is_news(source, Refusal::Token) {
@@ -136,13 +177,13 @@ impl Sorter {
             Ok(Err(error)) => return tracing::debug!(?source, %error, "dropped a connection"),
             Err(_) => return tracing::debug!(?source, "dropped a connection that says nothing"),
         };
-        let queue = match plane {
-            Plane::Raft => self.raft,
-            Plane::Data => self.data,
-        };
-        // The server may have stopped, or not have begun.
-        if timeout(QUEUE_TIMEOUT, queue.send(connection)).await.is_err() {
-            tracing::debug!(?source, ?plane, "dropped a connection that nobody takes");
+        match (&self.nodes, disk.as_deref()) {
+            (Nodes::One(queues), None) => queues.offer(plane, connection).await,
+            (Nodes::Disks(switchboard), disk) => match switchboard.line(disk) {
+                Some(line) => line.queues.offer(plane, connection.until(line.cut_off)).await,
+                None => tracing::debug!(?source, disk, "dropped a connection for a disk without a node"),
+            },
+            (Nodes::One(_), Some(disk)) => tracing::debug!(?source, disk, "dropped a connection for a disk"),
         }
     }
 
@@ -151,7 +192,7 @@ impl Sorter {
         &self,
         mut stream: TcpStream,
         place: OwnedSemaphorePermit,
-    ) -> Result<(Plane, Connection), Dropped> {
+    ) -> Result<(Plane, Option<String>, Connection), Dropped> {
         stream.set_nodelay(true)?;
         if let Some(tls) = &self.tls {
             let mut first = [0];
@@ -159,13 +200,13 @@ impl Sorter {
             if first == [HANDSHAKE_BYTE] {
                 let address = stream.peer_addr().ok().map(|address| address.ip());
                 let mut stream = tls.accept(Socket::Watched(stream)).await?;
-                let plane = read_preface(&mut stream).await?;
-                return Ok((plane, Connection::tls(stream, address, place)?));
+                let (plane, disk) = read_opening(&mut stream).await?;
+                return Ok((plane, disk, Connection::tls(stream, address, place)?));
             }
         }
-        let plane = read_preface(&mut stream).await?;
+        let (plane, disk) = read_opening(&mut stream).await?;
         let plain = self.tls.as_ref().map(NodeTls::plain_calls);
-        Ok((plane, Connection::tcp(stream, place, plain)?))
+        Ok((plane, disk, Connection::tcp(stream, place, plain)?))
     }
 }
 

@@ -6,9 +6,12 @@
 //! served by a runtime of their own. Each request carries who calls, whom it means and a token that only holders of the
 //! secret can make.
 //!
+//! A process may have a node for each of its disks. A connection to one of them names the disk before its preface ([`Switchboard`]).
+//!
 //! Nodes of the first release begin with the preface. They are told apart by the first byte, and let in until the cluster's
 //! upgrade is finished ([`PlainCalls`]).
 
+mod address;
 mod channel;
 mod connect;
 mod connection;
@@ -26,11 +29,13 @@ mod serve;
 mod socket;
 #[cfg(test)]
 mod socket_tests;
+mod switchboard;
 mod tls;
 #[cfg(test)]
 mod tls_tests;
 mod traced;
 
+pub use address::NodeAddress;
 pub use channel::AuthChannel;
 pub use connect::{BoxedStream, Connect, Stream, TcpConnect};
 pub use connection::Connection;
@@ -42,5 +47,6 @@ pub use plane::{Plane, PrefaceError, read_preface, write_preface};
 pub use routes::Routes;
 pub use secret::{ClusterSecret, SecretError};
 pub use serve::{ServeError, serve};
+pub use switchboard::Switchboard;
 pub(crate) use tls::OtherSecret;
 pub use tls::{NodeTls, PlainCalls, TlsConnect};

@@ -1,9 +1,10 @@
 //! Connections to other nodes: opened when they are first used, again after they break, and shared.
 
-use crate::transport::{AuthChannel, BoxedStream, Connect, Identity, Plane, write_preface};
+use crate::transport::address::authority;
+use crate::transport::plane::write_opening;
+use crate::transport::{AuthChannel, BoxedStream, Connect, Identity, NodeAddress, Plane};
 use esker_types::NodeId;
 use http::Uri;
-use http::uri::Authority;
 use hyper_util::rt::TokioIo;
 use std::collections::HashMap;
 use std::future::Future;
@@ -88,7 +89,7 @@ impl Network {
         &self.inner.identity
     }
 
-    /// A channel to the node `to`, at `address` (`host:port`). It connects with its first call. A `to` of 0 means
+    /// A channel to the node `to`, at `address` (a [`NodeAddress`]). It connects with its first call. A `to` of 0 means
     /// whoever is there, which only [`Control`](crate::Control) allows.
     ///
     /// # Errors
@@ -120,11 +121,7 @@ impl Network {
 
     fn open(&self, address: &str, plane: Plane) -> Result<Channel, AddressError> {
         let unusable = || AddressError(address.to_owned());
-        let authority: Authority = address.parse().map_err(|_| unusable())?;
-        if authority.port_u16().is_none() || address.contains('@') {
-            return Err(unusable());
-        }
-        let uri = Uri::builder().scheme("http").authority(authority).path_and_query("/").build();
+        let uri = Uri::builder().scheme("http").authority(authority(address)?).path_and_query("/").build();
         let windows = Windows::of(plane);
         let endpoint = Endpoint::new(uri.map_err(|_| unusable())?)
             .map_err(|_| unusable())?
@@ -151,7 +148,7 @@ pub(super) async fn open(
 ) -> io::Result<TokioIo<BoxedStream>> {
     let opening = async {
         let mut stream = connect.connect(&address, plane).await?;
-        write_preface(&mut stream, plane).await?;
+        write_opening(&mut stream, plane, NodeAddress::parse(&address).disk()).await?;
         Ok(TokioIo::new(stream))
     };
     let late = |_| io::Error::new(io::ErrorKind::TimedOut, "connecting took too long");

@@ -16,6 +16,8 @@ pub enum Plane {
 const PREFACE_BYTES: usize = 13;
 const RAFT: &[u8; PREFACE_BYTES] = b"esker/1 raft\n";
 const DATA: &[u8; PREFACE_BYTES] = b"esker/1 data\n";
+/// Comes before one of them on a connection to a disk's node, followed by the path's length in two bytes, and the path.
+const DISK: &[u8; PREFACE_BYTES] = b"esker/1 disk\n";
 
 /// A connection did not open as one of a node does.
 #[derive(Debug, thiserror::Error)]
@@ -48,11 +50,42 @@ pub async fn write_preface(stream: &mut (impl AsyncWrite + Unpin), plane: Plane)
 pub async fn read_preface(stream: &mut (impl AsyncRead + Unpin)) -> Result<Plane, PrefaceError> {
     let mut line = [0; PREFACE_BYTES];
     stream.read_exact(&mut line).await?;
-    match &line {
+    plane_of(&line)
+}
+
+fn plane_of(line: &[u8; PREFACE_BYTES]) -> Result<Plane, PrefaceError> {
+    match line {
         RAFT => Ok(Plane::Raft),
         DATA => Ok(Plane::Data),
-        _ => Err(PrefaceError::Unknown(String::from_utf8_lossy(&line).into_owned())),
+        _ => Err(PrefaceError::Unknown(String::from_utf8_lossy(line).into_owned())),
     }
+}
+
+/// Opens a connection, which may be for the node on one disk.
+pub(super) async fn write_opening(
+    stream: &mut (impl AsyncWrite + Unpin),
+    plane: Plane,
+    disk: Option<&str>,
+) -> io::Result<()> {
+    if let Some(disk) = disk {
+        let length = u16::try_from(disk.len()).map_err(io::Error::other)?;
+        stream.write_all(&[&DISK[..], &length.to_be_bytes()[..], disk.as_bytes()].concat()).await?;
+    }
+    write_preface(stream, plane).await
+}
+
+/// Like [`read_preface`], and also returns the disk if the connection names one.
+pub(super) async fn read_opening(
+    stream: &mut (impl AsyncRead + Unpin),
+) -> Result<(Plane, Option<String>), PrefaceError> {
+    let mut line = [0; PREFACE_BYTES];
+    stream.read_exact(&mut line).await?;
+    if line != *DISK {
+        return Ok((plane_of(&line)?, None));
+    }
+    let mut disk = vec![0; usize::from(stream.read_u16().await?)];
+    stream.read_exact(&mut disk).await?;
+    Ok((read_preface(stream).await?, Some(String::from_utf8_lossy(&disk).into_owned())))
 }
 
 #[cfg(test)]

@@ -2,7 +2,7 @@
 
 use crate::transport::connect::{Connect, TcpConnect};
 use crate::transport::ending::Ending;
-use crate::transport::{BoxedStream, ClusterSecret, Plane};
+use crate::transport::{BoxedStream, ClusterSecret, NodeAddress, Plane};
 use async_trait::async_trait;
 use esker_tls::{ClientStream, MeetError, Pki, PkiMode, ServerStream, SharedKeyTls};
 use std::io;
@@ -79,6 +79,7 @@ impl NodeTls {
     where
         S: AsyncRead + AsyncWrite + Unpin,
     {
+        let address = NodeAddress::parse(address).process().unwrap_or_default();
         let host = address.rsplit_once(':').map_or(address, |(host, _)| host).trim_matches(['[', ']']);
         let late = |_| MeetError::Broken(io::ErrorKind::TimedOut.into());
         timeout(HANDSHAKE_TIMEOUT, self.shared.connect(host, stream)).await.map_err(late)?
