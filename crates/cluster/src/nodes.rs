@@ -12,6 +12,11 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 pub trait Dial: Send + Sync + 'static {
     /// A client of the node at this address. Returns at once.
     fn storage(&self, node: NodeId, address: &str) -> Arc<dyn Storage>;
+
+    /// Whether the node is on another disk of this process.
+    fn is_sibling(&self, _node: NodeId) -> bool {
+        false
+    }
 }
 
 /// The storage node of this process.
@@ -59,6 +64,13 @@ impl StorageNodes {
     /// Whether the node is in this process.
     pub fn is_own(&self, node: NodeId) -> bool {
         self.own.as_ref().is_some_and(|own| own.node == node)
+    }
+
+    /// The node to read from first: this one, or one of these replicas that is in the same process.
+    pub(crate) fn nearest(&self, replicas: &[NodeId]) -> Option<NodeId> {
+        let sibling = || replicas.iter().copied().find(|node| self.dial.is_sibling(*node));
+        let own = self.own.as_ref().map(|own| own.node);
+        own.filter(|own| replicas.contains(own)).or_else(sibling).or(own)
     }
 
     /// A node's storage. Fails at once if the node does not take part in this view or has no address.

@@ -263,7 +263,7 @@ impl ReadAttempt {
         let Some(state) = self.view.placement_of(self.blob) else { return VecDeque::new() };
         let nodes = &self.context.nodes;
         let health = |node| if nodes.health().is_healthy(node) { Health::Healthy } else { Health::Failing };
-        read_order(&state.replicas, &state.target, nodes.own().map(|own| own.node), health).into()
+        read_order(&state.replicas, &state.target, nodes.nearest(&state.replicas), health).into()
     }
 }
 
