@@ -109,7 +109,8 @@ fn job_settings(settings: &Settings, settled: &Settled) -> JobSettings {
         Some(members) if cluster.roles.has(NodeRole::Storage) => NonZeroUsize::new(members.len()),
         // The nodes that form the cluster keep no data, and storage nodes join later.
         Some(_) => Some(NonZeroUsize::from(cluster.agreed.replicas)),
-        None => None,
+        // The disks of a new store start together, and any of them may come to lead.
+        None => cluster.disk_node.as_ref().and_then(|node| NonZeroUsize::new(node.disks)),
     };
     JobSettings {
         groups: groups(),

@@ -6,11 +6,13 @@
     reason = "this is the server's one place that talks to the terminal"
 )]
 
+use crate::disks::{DiskState, DiskStatus};
 use crate::key_ring::RingState;
 use crate::root::{Agreement, OwnKeys, Source};
 use crate::settings::RootKeys;
 use esker_cli::terminal::answer;
 use esker_storage::Origin;
+use esker_types::ClusterSettings;
 use std::io::{IsTerminal as _, Write};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::Path;
@@ -57,6 +59,28 @@ pub(crate) fn ready(ready: &Ready<'_>) {
     println!("Ready");
     // Whoever waits for these lines reads a pipe; nobody to tell if it is closed.
     let _ = std::io::stdout().flush();
+}
+
+/// Says which disks are in use, and how many may fail. `agreed` is none if that takes more to tell.
+pub(crate) fn disks(disks: &[DiskStatus], agreed: Option<ClusterSettings>) {
+    let unused: Vec<&DiskStatus> = disks.iter().filter(|disk| disk.state != DiskState::Running).collect();
+    let (all, used) = (disks.len(), disks.len() - unused.len());
+    match agreed.filter(|_| unused.is_empty()) {
+        Some(agreed) => println!("Disks: {used} of {all} in use; {}", tolerance(all, agreed)),
+        None => println!("Disks: {used} of {all} in use; `esker admin status` says what the store survives"),
+    }
+    unused.iter().for_each(|disk| println!("  {} {}", disk.path.display(), disk.state));
+}
+
+/// What a store on so many disks survives. Data and index each need a majority of their copies.
+fn tolerance(disks: usize, agreed: ClusterSettings) -> String {
+    let copies = disks.min(agreed.replicas.min(agreed.voters).get().into());
+    match (copies, (copies - 1) / 2) {
+        (1, _) => "none may fail: data would be lost".to_owned(),
+        (_, 0) => "none may fail: the store would stop until it is recovered. It takes three copies to go on"
+            .to_owned(),
+        (_, spare) => format!("any {spare} may fail"),
+    }
 }
 
 /// Says whether new objects are encrypted, and what to back up.
@@ -168,6 +192,13 @@ pub(crate) fn settings_are_valid(remarks: &[String]) -> ExitCode {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn fewer_than_three_disks_survive_no_failure() {
+        let told = |disks| tolerance(disks, ClusterSettings::default());
+        assert!(told(1).contains("data would be lost") && told(2).starts_with("none may fail"));
+        assert_eq!([told(3), told(12)], ["any 1 may fail"; 2]);
+    }
 
     #[test]
     fn printed_addresses_can_be_used_as_they_are() {

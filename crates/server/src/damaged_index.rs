@@ -11,7 +11,7 @@
 //! The only voter serves what it can read, or refuses to start, until its operator runs `esker recover` or `esker salvage`.
 
 use crate::address_book::AddressBook;
-use crate::forming::{Answer, Peers, ask};
+use crate::forming::{Answer, Peers, ask, exact_address};
 use crate::settings::Settings;
 use crate::start_error::StartError;
 use esker_client::api::cluster::status::Status;
@@ -46,7 +46,13 @@ pub(crate) fn open(
     others: &[String],
 ) -> Result<(Arc<dyn Engine>, IndexState), StartError> {
     let path = dir.kv();
-    let open = || esker_kv::open(settings.engine, &path, &Options::default());
+    let whole = Options::default();
+    let options = Options {
+        cache_bytes: settings.share_of(whole.cache_bytes),
+        memtable_bytes: settings.share_of(whole.memtable_bytes),
+        write_buffer_bytes: settings.share_of(whole.write_buffer_bytes),
+    };
+    let open = || esker_kv::open(settings.engine, &path, &options);
     let has_replica = settings.cluster.roles.has(NodeRole::Metadata);
     let replace = |damage: &dyn Display| {
         tracing::error!(%damage, "the index is corrupt; rebuilding it from other nodes. Check the disk");
@@ -67,7 +73,7 @@ pub(crate) fn open(
             let is_only_voter =
                 || others.is_empty() || Remedy::by_rows(&*engine, dir.node()) == Remedy::RestoreBackup;
             // Not at any start: after a power cut all nodes start, and each may know of one corrupt block.
-            let is_due = || is_restarted() && !(has_replica && is_only_voter());
+            let is_due = || is_restarted(settings) && !(has_replica && is_only_voter());
             match engine.damage().filter(|_| is_due()) {
                 Some(damage) => {
                     drop(engine);
@@ -84,9 +90,12 @@ pub(crate) fn open(
 /// Set in the environment of the process that replaces this one.
 pub(crate) const RESTARTED: &str = "_ESKER_RESTARTED";
 
-/// Whether this process has replaced one that found the index corrupt.
-pub(crate) fn is_restarted() -> bool {
-    std::env::var_os(RESTARTED).is_some()
+/// Whether this node has replaced one that found the index corrupt.
+pub(crate) fn is_restarted(settings: &Settings) -> bool {
+    match &settings.cluster.disk_node {
+        Some(node) => node.is_restarted,
+        None => std::env::var_os(RESTARTED).is_some(),
+    }
 }
 
 /// What an operator does about a corrupt index of a running node.
@@ -183,12 +192,14 @@ pub(crate) async fn helpers(
     loop {
         let answers = ask(peers, addresses.iter()).await;
         let member = |(address, answer)| match answer {
-            Answer::Said(hello) if hello.cluster == Some(cluster) => Some((hello.node, Peer { address })),
+            Answer::Said(hello) if hello.cluster == Some(cluster) => {
+                Some((hello.node, Peer { address: exact_address(address, &hello) }))
+            }
             _ => None,
         };
-        let members: BTreeMap<NodeId, Peer> = answers.into_iter().filter_map(member).collect();
+        let members: Vec<(NodeId, Peer)> = answers.into_iter().filter_map(member).collect();
         if members.len() >= addresses.len() || Instant::now() > deadline {
-            return members;
+            return members.into_iter().collect();
         }
         tokio::time::sleep(PAUSE).await;
     }

@@ -2,7 +2,7 @@
 //! whoever of the known addresses is a member.
 
 use crate::address_book::AddressBook;
-use crate::forming::{Answer, Peers, ask};
+use crate::forming::{Answer, Peers, ask, exact_address};
 use esker_cluster::{ClusterView, ViewHandle};
 use esker_rpc::JoinStage;
 use esker_types::{ClusterId, NodeId, NodeRole};
@@ -66,7 +66,7 @@ impl Directory {
                 && hello.stage == JoinStage::Member
                 && hello.node != self.node
             {
-                members.push((hello.node, address));
+                members.push((hello.node, exact_address(address, &hello)));
             }
         }
         members

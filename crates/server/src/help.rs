@@ -14,8 +14,9 @@ const GROUPS: [(&str, &[&str]); 4] = [
 const OTHERS: &str = "Other commands";
 
 /// The settings of a first node or cluster.
-const FIRST_SETTINGS: [&str; 11] = [
+const FIRST_SETTINGS: [&str; 12] = [
     "data_dir",
+    "disk",
     "address",
     "console_address",
     "new_buckets",
@@ -33,7 +34,7 @@ A flag overrides its environment variable, which overrides the configuration fil
 
 Examples:
   esker server --data-dir /srv/esker --address 0.0.0.0:9000 --region eu-central-1
-  esker server --data-dir /srv/system --data-dir /srv/disk-2 --data-dir /srv/disk-3
+  esker server --disk '/mnt/d{1...4}'
   esker server --config /etc/esker.toml
   esker server --config /etc/esker.toml --check-config";
 

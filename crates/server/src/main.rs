@@ -14,6 +14,8 @@ mod damaged_index;
 mod damaged_log;
 mod damaged_marker;
 mod directory;
+mod disk_nodes;
+mod disks;
 mod forming;
 mod health;
 mod help;
@@ -31,6 +33,7 @@ mod node_network;
 mod open_stores;
 mod pending_services;
 mod probe;
+mod process_nodes;
 mod proposals;
 #[cfg(test)]
 mod reference;
@@ -44,6 +47,7 @@ mod run;
 mod settings;
 mod stand_in;
 mod start_error;
+mod started_node;
 mod stop;
 mod systemd;
 mod telemetry;
@@ -195,6 +199,23 @@ fn check_config(given: SettingsSource, config: Option<&Path>) -> Result<Settings
     Ok(settings)
 }
 
+/// The flags for one start are about a single node.
+fn refuse_with_disks(
+    settings: Settings,
+    words: &Words,
+    old: Option<rejoin::OldNode>,
+) -> Result<Settings, start_error::StartError> {
+    let is_given = words.index == IndexStart::Rebuild || !words.replaced.is_empty() || old.is_some();
+    if is_given && settings.disks.is_some() {
+        return Err(start_error::StartError::Disk(
+            "--rebuild-blob-index, --replace-data-dir and --rejoin-as-new don't go with --disk: start without them, empty \
+             the disk's directory, and run `esker admin disk replace`"
+                .to_owned(),
+        ));
+    }
+    Ok(settings)
+}
+
 fn server(
     given: SettingsSource,
     config: Option<&Path>,
@@ -204,6 +225,7 @@ fn server(
     esker_env::write_privately();
     let outcome = Settings::load(given, config)
         .map_err(start_error::StartError::from)
+        .and_then(|settings| refuse_with_disks(settings, words, old))
         .and_then(|settings| rejoin::prepare(settings, old, &OsDisk))
         .and_then(|settings| run::server(&settings, words));
     match outcome {

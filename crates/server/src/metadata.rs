@@ -44,9 +44,7 @@ pub(crate) async fn start(
     chosen.engine_is_new = index == IndexState::Begun;
     chosen.full_segment_age_max = Some(std::time::Duration::from_secs(5));
     chosen.log_is_lost = damaged_log::is_lost(&*world.disk, dir)?;
-    if let Some(endpoint) = &settings.cluster.endpoint {
-        chosen.address.clone_from(&endpoint.address);
-    }
+    chosen.address = settings.cluster.address();
     if alone {
         // No follower could miss entries, and entries carry small objects: this bounds the log to a few hundred
         // megabytes. What it costs is a sync of the rows now and then.

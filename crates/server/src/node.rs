@@ -22,10 +22,13 @@ use crate::unjoined_node::UnjoinedNode;
 use esker_client::api::cluster::upgrade::COMMAND;
 use esker_cluster::background::Background;
 use esker_cluster::{DamageSink, HealthOptions, OwnStorage, ReplicatedStore, StorageNodes, StoreOptions};
+use esker_env::Clock;
+use esker_gateway::IdentityKeys;
 use esker_index::command::{CommandBody, SetClusterSettings};
+use esker_jobs::Pacer;
 use esker_kv::Engine;
 use esker_metadata::{MetadataHandle, MetadataNode};
-use esker_rpc::Control;
+use esker_rpc::{BlobStore, Control, Metadata};
 use esker_storage::{Affiliation, DataDirError, NodeStore, Origin};
 use esker_types::{FormatLevel, NodeRole};
 use std::sync::Arc;
@@ -33,23 +36,35 @@ use std::time::Duration;
 use tokio::sync::watch;
 
 /// Reports of damaged replicas that may wait.
-const DAMAGE_ROOM: usize = 1024;
+pub(crate) const DAMAGE_ROOM: usize = 1024;
 /// Between two attempts to write down what a new cluster agrees on.
 const PAUSE: Duration = Duration::from_millis(300);
 
 /// A running node, but for its gateway.
 pub(crate) struct Node {
     unjoined_node: UnjoinedNode,
-    engine: Option<Arc<dyn Engine>>,
+    pub(crate) engine: Option<Arc<dyn Engine>>,
     scrub: Option<IndexScrub>,
     metadata: Option<MetadataNode>,
     access: MetadataClient,
     pub(crate) storage: Option<Arc<NodeStore>>,
-    pub(crate) blobs: Arc<ReplicatedStore>,
+    blobs: Arc<ReplicatedStore>,
+    /// Takes reports of replicas that need repair.
+    pub(crate) damage: DamageSink,
     background: BackgroundWork,
     identity_key: InForce,
     root_keys: RootRow,
     gone: watch::Receiver<Option<Dismissal>>,
+}
+
+/// What a gateway needs of the nodes of its process.
+pub(crate) struct Backend {
+    pub(crate) metadata: Arc<dyn Metadata>,
+    pub(crate) blobs: Arc<dyn BlobStore>,
+    pub(crate) identity_keys: Arc<dyn IdentityKeys>,
+    pub(crate) clock: Arc<dyn Clock>,
+    pub(crate) control: Arc<dyn Control>,
+    pub(crate) pacer: Pacer,
 }
 
 impl Node {
@@ -118,7 +133,7 @@ impl Node {
             views: access.views.clone(),
             peers: registrar.peers.clone(),
             plain_calls: unjoined_node.plain_calls.clone(),
-            has_peers: settings.cluster.endpoint.is_some(),
+            has_peers: !settings.cluster.address().is_empty(),
         });
         access.go_on(keeper.clone().run());
 
@@ -134,8 +149,7 @@ impl Node {
         };
         let own =
             storage.clone().map(|storage| OwnStorage { node, storage: storage.clone(), losses: storage });
-        let dial = Arc::new(Others(unjoined_node.network.clone()));
-        let nodes = Arc::new(StorageNodes::new(own, dial, HealthOptions::default()));
+        let nodes = Arc::new(StorageNodes::new(own, unjoined_node.dial.clone(), HealthOptions::default()));
         let (sink, damage) = DamageSink::channel(DAMAGE_ROOM);
         let options = StoreOptions::default();
         let blobs =
@@ -146,7 +160,7 @@ impl Node {
             nodes: nodes.clone(),
             storage: storage.clone(),
             blobs: blobs.clone(),
-            sink,
+            sink: sink.clone(),
             damage,
         };
         let background = BackgroundWork::start(parts, settings, settled, world);
@@ -189,6 +203,7 @@ impl Node {
             access,
             storage,
             blobs,
+            damage: sink,
             background,
             identity_key,
             root_keys,
@@ -198,6 +213,18 @@ impl Node {
 
     pub(crate) fn access(&self) -> &MetadataClient {
         &self.access
+    }
+
+    /// What the gateway works with if this is the only node of its process.
+    pub(crate) fn backend(&self) -> Backend {
+        Backend {
+            metadata: self.access.metadata.clone(),
+            blobs: self.blobs.clone(),
+            identity_keys: Arc::new(self.identity_key()),
+            clock: self.access.clock.clone(),
+            control: self.control(),
+            pacer: self.access.pacer(),
+        }
     }
 
     /// What the node does in the background, and what it hears of other nodes by that.
@@ -260,7 +287,7 @@ impl Node {
     /// What can end the node from within.
     pub(crate) fn ends(&self) -> Ends {
         let failure = self.access.replicas.as_ref().map(MetadataHandle::failure);
-        Ends { failure, gone: self.gone.clone() }
+        Ends::Node { failure, gone: self.gone.clone() }
     }
 
     /// Waits until the node should restart to rebuild its index.
@@ -334,7 +361,7 @@ async fn take_in(
     settings: &Settings,
     registrar: &Registrar,
 ) -> Result<(), StartError> {
-    let alone = settings.cluster.endpoint.is_none();
+    let alone = settings.cluster.address().is_empty();
     let member = matches!(unjoined_node.dir.affiliation(), Affiliation::Member(_));
     if member && !alone {
         return Ok(());

@@ -2,15 +2,15 @@
 
 use crate::certificates;
 use crate::forming::Peers;
+use crate::open_stores::World;
 use crate::pending_services::{LateClock, LateMetadata, LateStorage};
 use crate::settings::Endpoint;
 use crate::start_error::StartError;
 use esker_cluster::Dial;
-use esker_env::{Clock, Disk, Random};
 use esker_rpc::grpc::{RemoteControl, RemoteStorage, with_control, with_metadata, with_storage};
 use esker_rpc::transport::{
-    ClusterCell, ClusterSecret, Connect, Guard, Identity, Incoming, Listener, Network, NodeTls, Plane,
-    Routes, SecretError, TcpConnect, TlsConnect, serve,
+    Accepted, ClusterCell, ClusterSecret, Connect, Guard, Identity, Incoming, Listener, Network, NodeTls,
+    Plane, Routes, SecretError, TcpConnect, TlsConnect, serve,
 };
 use esker_rpc::{Control, Storage};
 use esker_tls::Pki;
@@ -43,19 +43,64 @@ pub(crate) async fn bind(endpoint: &Endpoint) -> Result<Listener, StartError> {
     Listener::bind(address).await.map_err(failed)
 }
 
-/// What the process speaks TLS with. It takes a twentieth of a second of a processor.
-pub(crate) fn tls(
-    endpoint: &Endpoint,
-    disk: Arc<dyn Disk>,
-    clock: Arc<dyn Clock>,
-) -> Result<NodeTls, StartError> {
-    let pki = endpoint.pki.as_ref().map(|files| Pki::open(files, disk, clock));
-    let pki = pki.transpose().map_err(StartError::ClusterCertificate)?;
-    if let Some(pki) = &pki {
-        certificates::follow(pki.own.clone(), certificates::CLUSTER_PORT);
+/// What the nodes of a process show to others.
+#[derive(Clone)]
+pub(crate) struct Credentials {
+    secret: ClusterSecret,
+    /// None if no other process can reach this one.
+    pub(crate) tls: Option<NodeTls>,
+}
+
+impl Credentials {
+    /// With an endpoint, it takes a twentieth of a second of a processor.
+    pub(crate) async fn derive(
+        endpoint: Option<&Endpoint>,
+        world: &World,
+    ) -> Result<Credentials, StartError> {
+        let Some(endpoint) = endpoint.cloned() else {
+            // It never leaves the process.
+            let mut bytes = [0; 32];
+            world.random.fill(&mut bytes);
+            return Ok(Credentials { secret: ClusterSecret::new(bytes).expect(CHECKED), tls: None });
+        };
+        let World { disk, clock, .. } = world.clone();
+        let derived = tokio::task::spawn_blocking(move || {
+            let pki = endpoint.pki.as_ref().map(|files| Pki::open(files, disk, clock));
+            let pki = pki.transpose().map_err(StartError::ClusterCertificate)?;
+            if let Some(pki) = &pki {
+                certificates::follow(pki.own.clone(), certificates::CLUSTER_PORT);
+            }
+            let secret = secret(&endpoint.secret, endpoint.old_secret.as_deref()).expect(CHECKED);
+            Ok(Credentials { tls: Some(NodeTls::with_pki(&secret, pki.as_ref())), secret })
+        });
+        derived.await?
     }
-    let secret = secret(&endpoint.secret, endpoint.old_secret.as_deref()).expect(CHECKED);
-    Ok(NodeTls::with_pki(&secret, pki.as_ref()))
+
+    /// The same socket, on which others need TLS.
+    pub(crate) fn secure(&self, listener: Listener) -> Listener {
+        match &self.tls {
+            Some(tls) => listener.secured(tls.clone()),
+            None => listener,
+        }
+    }
+
+    /// How connections to other processes open.
+    pub(crate) fn connect(&self) -> Arc<dyn Connect> {
+        match &self.tls {
+            Some(tls) => Arc::new(TlsConnect(tls.clone())),
+            None => Arc::new(TcpConnect),
+        }
+    }
+
+    /// A node's connections to others, on the current runtime; none are opened yet.
+    pub(crate) fn network(&self, node: NodeId, connect: Arc<dyn Connect>, world: &World) -> Network {
+        let (secret, clock) = (self.secret.clone(), world.clock.clone());
+        Network::new(
+            Identity { secret, node, cluster: ClusterCell::default(), clock },
+            connect,
+            Handle::current(),
+        )
+    }
 }
 
 /// The cluster's secret, and beside it the one that is accepted while it is changed.
@@ -67,40 +112,13 @@ pub(crate) fn secret(own: &str, old: Option<&str>) -> Result<ClusterSecret, Secr
     }
 }
 
-/// The process's connections to other nodes; none are opened yet.
-pub(crate) fn network(
-    endpoint: Option<&Endpoint>,
-    tls: Option<&NodeTls>,
-    node: NodeId,
-    clock: Arc<dyn Clock>,
-    random: &dyn Random,
-) -> Network {
-    let secret = match endpoint {
-        Some(endpoint) => self::secret(&endpoint.secret, endpoint.old_secret.as_deref()),
-        // Without an endpoint nobody is called, and nobody calls.
-        None => {
-            let mut bytes = [0; 32];
-            random.fill(&mut bytes);
-            ClusterSecret::new(bytes)
-        }
-    };
-    let secret = secret.expect(CHECKED);
-    let connect: Arc<dyn Connect> = match tls {
-        Some(tls) => Arc::new(TlsConnect(tls.clone())),
-        None => Arc::new(TcpConnect),
-    };
-    let identity = Identity { secret, node, cluster: ClusterCell::default(), clock };
-    Network::new(identity, connect, Handle::current())
-}
-
 /// Starts to serve other nodes until `stop`. Raft's connections are returned, for Raft's own runtime.
 pub(crate) fn offer(
-    listener: Listener,
+    accepted: Accepted,
     network: &Network,
     offers: Offers,
     stop: &CancellationToken,
 ) -> (Incoming, JoinHandle<()>) {
-    let accepted = listener.start(stop.clone());
     let Offers { control, metadata, clock, storage } = offers;
     let routes = with_control(Routes::default(), control);
     let routes = with_storage(with_metadata(routes, metadata, clock), storage);

@@ -69,6 +69,8 @@ pub(crate) fn data_dir(settings: &Settings, world: &World) -> Result<Arc<DataDir
         return Err(StartError::HalfRestored(system_dir.clone()));
     }
     match dir.origin() {
+        // The process speaks for all its disks.
+        Origin::Created if settings.disks.is_some() => {}
         // Whoever expected data looks for a disk that is not mounted.
         Origin::Created => _ = terminal::answer(&format!("New store in {}\n", system_dir.display())),
         Origin::Found if esker_env::is_public(&dir.lock_file()) => tracing::warn!(
@@ -227,6 +229,7 @@ pub(crate) fn disks(
         free_space: settings.free_space(),
         maintenance_bytes_per_second: settings.maintenance_bytes_per_second,
         rescue_bytes_per_second: settings.cluster.move_bytes_per_second,
+        buffer_bytes: settings.share_of(StorageOptions::default().buffer_bytes),
         ..StorageOptions::default()
     };
     esker_storage::lost_fences::check(&*world.disk, dir).map_err(NodeOpenError::System)?;

@@ -14,9 +14,10 @@ use esker_metadata::MetadataHandle;
 use esker_rpc::Metadata;
 use esker_storage::NodeStore;
 use esker_types::{FormatLevel, GroupId, NodeId};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, OnceLock};
 use std::time::Duration;
+use tokio::sync::watch;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
@@ -141,7 +142,8 @@ fn cluster_reasons(
 
 /// The process's probe. It answers from the first moment on, though the node may wait for others for long.
 pub(crate) struct ConsoleProbe {
-    node: OnceLock<NodeProbe>,
+    /// The node that the gateway uses, once there is one.
+    node: watch::Sender<Option<Arc<NodeProbe>>>,
     metrics: Metrics,
     buckets: BucketMetrics,
     waiting: Arc<Waiting>,
@@ -149,18 +151,21 @@ pub(crate) struct ConsoleProbe {
 
 impl ConsoleProbe {
     pub(crate) fn new(metrics: Metrics, waiting: Arc<Waiting>) -> ConsoleProbe {
-        ConsoleProbe { node: OnceLock::new(), metrics, buckets: BucketMetrics::default(), waiting }
+        ConsoleProbe { node: watch::Sender::new(None), metrics, buckets: BucketMetrics::default(), waiting }
     }
 
-    /// The node has started.
-    pub(crate) fn open(&self, node: NodeProbe) {
-        // It happens once in a process.
-        let _ = self.node.set(node);
+    /// Answers for this node from now on.
+    pub(crate) fn show(&self, node: Option<Arc<NodeProbe>>) {
+        self.node.send_replace(node);
+    }
+
+    fn node(&self) -> Option<Arc<NodeProbe>> {
+        self.node.borrow().clone()
     }
 
     /// Whether requests can be served now; the reason if not.
     pub(crate) fn check(&self) -> Result<(), String> {
-        self.node.get().ok_or_else(|| self.starting())?.check()
+        self.node().ok_or_else(|| self.starting())?.check()
     }
 
     fn starting(&self) -> String {
@@ -178,7 +183,7 @@ impl Probe for ConsoleProbe {
     }
 
     fn remarks(&self) -> Vec<String> {
-        let Some(node) = self.node.get() else { return Vec::new() };
+        let Some(node) = self.node() else { return Vec::new() };
         let mut remarks = node.storage.as_ref().map(|storage| storage.remarks()).unwrap_or_default();
         if let Some(ring) = &*node.ring.borrow() {
             remarks.extend(ring.refusal.iter().chain(&ring.remarks).cloned());
@@ -187,17 +192,18 @@ impl Probe for ConsoleProbe {
     }
 
     async fn cluster(&self) -> Health {
-        match self.node.get() {
+        match self.node() {
             Some(node) => node.cluster().await,
             None => Health::of(vec![self.starting()]),
         }
     }
 
     async fn metrics(&self) -> String {
-        if let Some(node) = self.node.get() {
+        if let Some(node) = self.node() {
             node.update_gauges();
         }
-        let replicas = self.node.get().and_then(|node| node.replicas.as_ref());
+        let node = self.node();
+        let replicas = node.as_ref().and_then(|node| node.replicas.as_ref());
         let buckets = match replicas {
             Some(replicas) => self.buckets.text(replicas).await,
             None => String::new(),

@@ -9,6 +9,9 @@ use std::time::Duration;
 /// How long a command about nodes may take: an election, and some more.
 const DEADLINE: Duration = Duration::from_secs(10);
 
+/// Part of the refusal of a node that was given up, which reaches it as text.
+pub(crate) const GONE: &str = "was declared lost or removed, and can't come back";
+
 /// The Raft groups that own data.
 pub(crate) fn groups() -> Vec<GroupId> {
     vec![GroupId::DIRECTORY]
@@ -97,16 +100,14 @@ impl Proposals {
 
 /// What a node is told that comes back after it was given up.
 fn gone(node: NodeId) -> ControlError {
-    ControlError::Refused(format!(
-        "node {node} was declared lost or removed, and can't come back: start with an empty data directory"
-    ))
+    ControlError::Refused(format!("node {node} {GONE}: start with an empty data directory"))
 }
 
 /// What this node says of itself.
 pub(crate) fn node_info(settings: &crate::settings::ClusterSettings, capacity_bytes: u64) -> NodeInfo {
     let gib = u32::try_from(capacity_bytes >> 30).unwrap_or(u32::MAX).max(1);
     NodeInfo {
-        address: settings.endpoint.as_ref().map(|endpoint| endpoint.address.clone()).unwrap_or_default(),
+        address: settings.address(),
         roles: settings.roles,
         zone: settings.zone.clone(),
         host: host_of(settings),

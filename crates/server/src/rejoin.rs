@@ -22,6 +22,8 @@ const SYSTEM_FILES: &[&str] = &[
     "restoring",
     "forming.toml",
     "known-nodes",
+    "known-disks",
+    "heartbeat",
     "fences",
     "fences.lost",
     "disks",
@@ -80,6 +82,9 @@ pub(crate) fn prepare(
     old: Option<OldNode>,
     disk: &dyn Disk,
 ) -> Result<Settings, StartError> {
+    if settings.disks.is_some() {
+        return Ok(settings);
+    }
     let system = settings.data_dirs.system.clone();
     // An unusable directory is reported when it is opened.
     let is_interrupted = disk.metadata(&system.join(MOVING)).is_ok_and(|found| found.is_some());

@@ -14,6 +14,7 @@ pub(crate) struct IndexAtStart {
     store: PathBuf,
     damage: Option<String>,
     has_cluster: bool,
+    is_restarted: bool,
 }
 
 impl IndexAtStart {
@@ -21,12 +22,39 @@ impl IndexAtStart {
         let store = esker_storage::DataDir::kv_in(&settings.data_dirs.system);
         // Whoever opens the directory reports why it can't be read.
         let damage = esker_kv::recorded_damage(&store).unwrap_or_default();
-        IndexAtStart { store, damage, has_cluster: settings.cluster.endpoint.is_some() }
+        IndexAtStart {
+            store,
+            damage,
+            has_cluster: !settings.cluster.address().is_empty(),
+            is_restarted: is_restarted(settings),
+        }
     }
 
     /// Restarts if the node ended because of corruption that the next start can act on. Otherwise returns the error, with the
-    /// remedy if corruption is its cause. A restart that fails at the same corruption is not repeated.
+    /// remedy if corruption is its cause.
     pub(crate) fn restart_or_explain(self, error: StartError) -> StartError {
+        if self.is_restart_due(&error) {
+            tracing::error!(%error, "restarting, because the index is corrupt");
+            tracing::error!(error = %restart(), "the process can't restart itself");
+        }
+        self.explain(error)
+    }
+
+    /// Whether the next start can act on what ended the node. A restart that fails at the same corruption is not repeated.
+    pub(crate) fn is_restart_due(&self, error: &StartError) -> bool {
+        self.damage_behind(error).is_some_and(|damage| {
+            matches!(error, StartError::Rebuild) || !self.is_restarted || self.damage != Some(damage)
+        })
+    }
+
+    /// The error, with the remedy if corruption is its cause.
+    pub(crate) fn explain(&self, error: StartError) -> StartError {
+        let Some(damage) = self.damage_behind(&error) else { return error };
+        let damage = esker_kv::find_corrupt_file(&self.store).map_or(damage, |file| file.to_string());
+        StartError::IndexCorrupt { damage, advice: advice(self.has_cluster) }
+    }
+
+    fn damage_behind(&self, error: &StartError) -> Option<String> {
         let is_of_index = matches!(
             error,
             StartError::Rebuild
@@ -38,14 +66,7 @@ impl IndexAtStart {
                 | StartError::Segments(_)
                 | StartError::Close(_)
         );
-        let damage = esker_kv::recorded_damage(&self.store).unwrap_or_default().filter(|_| is_of_index);
-        let Some(damage) = damage else { return error };
-        if matches!(error, StartError::Rebuild) || !is_restarted() || self.damage.as_ref() != Some(&damage) {
-            tracing::error!(%error, "restarting, because the index is corrupt");
-            tracing::error!(error = %restart(), "the process can't restart itself");
-        }
-        let damage = esker_kv::find_corrupt_file(&self.store).map_or(damage, |file| file.to_string());
-        StartError::IndexCorrupt { damage, advice: advice(self.has_cluster) }
+        esker_kv::recorded_damage(&self.store).unwrap_or_default().filter(|_| is_of_index)
     }
 }
 

@@ -1,34 +1,36 @@
-//! Runs a node: from its settings to its end.
+//! Runs a process, with its one node or a node for each disk: from its settings to its end.
 
 use crate::audit_log::AuditWriter;
 use crate::banner::{self, Ready};
 use crate::console::{ConsolePorts, ConsoleSockets};
+use crate::disk_nodes::{self, DiskNodes, ProcessParts};
 use crate::forming::Waiting;
-use crate::key_ring::{RingState, RingWatch};
 use crate::metadata_client::RemoteParts;
-use crate::node::Node;
+use crate::node::Backend;
 use crate::node_network;
 use crate::open_stores::{Words, World};
-use crate::probe::{ConsoleProbe, NodeProbe};
+use crate::probe::ConsoleProbe;
+use crate::process_nodes::Nodes;
 use crate::restart::IndexAtStart;
-use crate::root::{self, Agreement, OwnKeys};
-use crate::settings::Settings;
+use crate::root::{self, OwnKeys};
+use crate::settings::{Disks, Settings};
 use crate::stand_in::StandIn;
 use crate::start_error::StartError;
+use crate::started_node::{KeyReport, StartedNode};
 use crate::stop::{self, Ends, Signals};
-use crate::telemetry;
-use crate::unjoined_node::UnjoinedNode;
+use crate::telemetry::{self, Metrics};
+use crate::unjoined_node::{Attachment, UnjoinedNode};
+use esker_console::MetricHistory;
 use esker_gateway::{AuditSink, Components, Gateway, Limits, Listeners, RootCredentials, SecretKey};
 use esker_kv::EngineKind;
 use esker_rpc::transport::Listener;
 use esker_tls::ServerTls;
-use esker_types::{ClusterId, FormatLevel, GroupId, NodeRole};
+use esker_types::{ClusterId, NodeRole};
 use std::net::SocketAddr;
 use std::os::fd::AsFd as _;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::net::TcpListener;
-use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
@@ -38,8 +40,6 @@ const RUNTIME_TIMEOUT: Duration = Duration::from_secs(5);
 /// is told to try again.
 const READY_TIMEOUT: Duration = Duration::from_secs(40);
 const READY_PAUSE: Duration = Duration::from_millis(20);
-/// How long a node that is ready waits to say whose root keys are in force.
-const AGREEMENT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Runs a node until it is told to stop.
 pub(crate) fn server(settings: &Settings, words: &Words) -> Result<(), StartError> {
@@ -49,14 +49,18 @@ pub(crate) fn server(settings: &Settings, words: &Words) -> Result<(), StartErro
         let _on_runtime = runtime.enter();
         telemetry::start_log(settings)?
     };
-    let index = IndexAtStart::read(settings);
+    // The node of a disk restarts by itself.
+    let index = settings.disks.is_none().then(|| IndexAtStart::read(settings));
     let result = runtime.block_on(run(settings, words));
     if let Some(spans) = spans {
         spans.end();
     }
     // A disk that hangs must not keep a process that has failed.
     runtime.shutdown_timeout(RUNTIME_TIMEOUT);
-    result.map_err(|error| index.restart_or_explain(error))
+    result.map_err(|error| match index {
+        Some(index) => index.restart_or_explain(error),
+        None => error,
+    })
 }
 
 /// The sockets of the process.
@@ -88,9 +92,29 @@ impl Sockets {
     }
 }
 
-/// A node that serves.
+/// What a process has before its nodes start.
+struct Process<'a> {
+    settings: &'a Settings,
+    world: World,
+    tls: Option<ServerTls>,
+    metrics: Metrics,
+    probe: Arc<ConsoleProbe>,
+    waiting: Arc<Waiting>,
+    ways: Ways,
+}
+
+/// Nodes that have started, and what the gateway needs of them.
+struct Started {
+    nodes: Nodes,
+    cluster: ClusterId,
+    backend: Backend,
+    own_keys: Option<OwnKeys>,
+    audit: Option<Arc<dyn AuditSink>>,
+}
+
+/// A process that serves.
 struct Running {
-    node: Node,
+    nodes: Nodes,
     ends: Ends,
     /// None without the gateway role.
     serving: Option<JoinHandle<()>>,
@@ -128,7 +152,8 @@ async fn run(settings: &Settings, words: &Words) -> Result<(), StartError> {
     end(running, settings, &mut signals).await
 }
 
-async fn start(settings: &Settings, words: &Words) -> Result<Running, StartError> {
+/// Warns of what the settings risk.
+fn take_precautions(settings: &Settings) {
     if settings.key_ring.is_some()
         && let Err(error) = esker_env::forbid_core_dumps()
     {
@@ -140,6 +165,10 @@ async fn start(settings: &Settings, words: &Words) -> Result<Running, StartError
              keep real data on the default engine, fjall"
         );
     }
+}
+
+async fn start(settings: &Settings, words: &Words) -> Result<Running, StartError> {
+    take_precautions(settings);
     let metrics = telemetry::start_metrics(settings)?;
     tokio::spawn(metrics.clone().keep());
     let world = World::real();
@@ -164,149 +193,166 @@ async fn start(settings: &Settings, words: &Words) -> Result<Running, StartError
     // From now on a supervisor sees that the process lives, however long it waits for other nodes.
     let console_ports = ConsolePorts::new(settings, probe.clone(), ways.console_end.clone());
     let console = console_ports.serve(console, &limits(settings), tls.as_ref());
-    let unjoined_node = UnjoinedNode::open(settings, &world, cluster, waiting).await?;
-    let history = Arc::clone(&unjoined_node.control.metrics);
-    tokio::spawn(history.record(move || metrics.render(), world.clock.clone()));
-    let settled = unjoined_node.settle(settings, &world).await?;
-    let audit = audit_log(settings, &world)?;
-    if let Some(s3) = s3.as_ref().filter(|_| settings.cluster.endpoint.is_some()) {
-        let stand_in = StandIn {
-            remote: RemoteParts::of(&unjoined_node, &settled),
-            plain_calls: unjoined_node.plain_calls.clone(),
-            control: unjoined_node.control.clone(),
-            settings: settings.clone(),
-            gateway: gateway_settings(settings, settled.cluster, tls.clone()),
-            world: world.clone(),
-            audit: audit.clone(),
-            probe: probe.clone(),
-            listener: twin(s3, settings)?,
-            starting,
-            started: ways.started.clone(),
-        };
-        tokio::spawn(stand_in.run());
-    }
-    let mut node = Node::start(unjoined_node, &settled, settings, &world, words).await?;
-
-    let own_keys = own_root_keys(settings, &node, &world).await?;
-    let mut agreement = None;
-    if s3.is_some() {
-        agreement = Some(node.agree_on_root_keys(own_keys.clone(), &settled, &world));
-    }
-    let ring = node.watch_key_ring(settings, &world);
-    probe.open(node_probe(&node, &ways.leaving, ring.clone()));
+    let process = Process { settings, world, tls, metrics, probe, waiting, ways };
+    let Started { nodes, cluster, backend, own_keys, audit } = match &settings.disks {
+        None => process.start_node(words, cluster, s3.as_ref(), starting).await?,
+        Some(disks) => process.start_disks(disks, cluster).await?,
+    };
+    let Process { world, tls, probe, ways, .. } = process;
     let scheme = if tls.is_some() { "https" } else { "http" };
-    let gateway = gateway_settings(settings, settled.cluster, tls);
     ways.started.cancel();
-    let components = components(&world, &node, own_keys.as_ref(), audit, probe.clone());
     let serving = s3.zip(addresses.0).map(|(s3, address)| {
-        let gateway = Gateway::new(components, gateway);
-        crate::background::start_user_jobs(&gateway, node.access().pacer(), &ways.stop);
+        let components = components(&world, &backend, own_keys.as_ref(), audit, probe.clone());
+        let gateway = Gateway::new(components, gateway_settings(settings, cluster, tls));
+        crate::background::start_user_jobs(&gateway, backend.pacer, &ways.stop);
         console_ports.open_pages(gateway.local_client(), address.port(), settings, &world);
         // The console has its own listener, which was there before the gateway and stays longer.
         tokio::spawn(gateway.run(Listeners { s3, console: None }, ways.stop.clone()))
     });
 
-    let mut ends = node.ends();
-    if addresses.0.is_some() {
-        // A node that the cluster has given up is never ready.
-        tokio::select! {
-            () = await_ready(&probe) => {}
-            end = stop::failure(&mut ends) => {
-                leave(node);
-                return Err(end);
+    let mut ends = nodes.ends();
+    let keys = match await_keys(&nodes, &mut ends, addresses.0.map(|_| &*probe)).await {
+        Ok(keys) => keys,
+        Err(end) => {
+            leave(nodes);
+            return Err(end);
+        }
+    };
+    announce(settings, &nodes, keys, scheme, (addresses.0, addresses.1, metrics_address));
+    ways.announced.cancel();
+    Ok(Running { nodes, ends, serving, console, ways })
+}
+
+impl Process<'_> {
+    /// Starts the only node. Cancelling `starting` ends the answers that it is starting.
+    async fn start_node(
+        &self,
+        words: &Words,
+        listener: Option<Listener>,
+        s3: Option<&TcpListener>,
+        starting: CancellationToken,
+    ) -> Result<Started, StartError> {
+        let Process { settings, world, probe, ways, .. } = self;
+        disk_nodes::check_not_one_of_several(settings, world)?;
+        let attachment = Attachment::Process(listener);
+        let unjoined_node = UnjoinedNode::open(settings, world, attachment, self.waiting.clone()).await?;
+        self.record(unjoined_node.control.metrics.clone());
+        let settled = unjoined_node.settle(settings, world).await?;
+        let audit = audit_log(settings, world)?;
+        if let Some(s3) = s3.filter(|_| settings.cluster.endpoint.is_some()) {
+            let stand_in = StandIn {
+                remote: RemoteParts::of(&unjoined_node, &settled),
+                plain_calls: unjoined_node.plain_calls.clone(),
+                control: unjoined_node.control.clone(),
+                settings: Settings::clone(settings),
+                gateway: gateway_settings(settings, settled.cluster, self.tls.clone()),
+                world: world.clone(),
+                audit: audit.clone(),
+                probe: probe.clone(),
+                listener: twin(s3, settings)?,
+                starting,
+                started: ways.started.clone(),
+            };
+            tokio::spawn(stand_in.run());
+        }
+        let new_keys = root::random_keys(&*world.random);
+        let one = StartedNode::start(unjoined_node, &settled, settings, world, words, &new_keys).await?;
+        probe.show(Some(one.probe(&ways.leaving)));
+        let (backend, own_keys) = (one.node.backend(), one.keys.own.clone());
+        Ok(Started { nodes: Nodes::One(Box::new(one)), cluster: settled.cluster, backend, own_keys, audit })
+    }
+
+    /// Starts a node on each disk, and waits for the first.
+    async fn start_disks(&self, disks: &Disks, listener: Option<Listener>) -> Result<Started, StartError> {
+        let parts = ProcessParts {
+            listener,
+            probe: self.probe.clone(),
+            waiting: self.waiting.clone(),
+            history: Arc::default(),
+            leaving: self.ways.leaving.clone(),
+        };
+        self.record(parts.history.clone());
+        let nodes = DiskNodes::start(self.settings, disks, &self.world, parts).await?;
+        let (cluster, backend, own_keys) = nodes.backend().await?;
+        let audit = audit_log(self.settings, &self.world)?;
+        Ok(Started { nodes: Nodes::Disks(nodes), cluster, backend, own_keys, audit })
+    }
+
+    fn record(&self, history: Arc<MetricHistory>) {
+        let metrics = self.metrics.clone();
+        tokio::spawn(history.record(move || metrics.render(), self.world.clock.clone()));
+    }
+}
+
+/// Waits until the gateway, if there is one with this probe, is ready, and until its keys are known to fit.
+async fn await_keys(
+    nodes: &Nodes,
+    ends: &mut Ends,
+    gateway: Option<&ConsoleProbe>,
+) -> Result<KeyReport, StartError> {
+    let keys = loop {
+        if let Some(probe) = gateway {
+            // A node that the cluster has given up is never ready.
+            tokio::select! {
+                () = await_ready(probe) => {}
+                end = stop::failure(ends) => return Err(end),
             }
         }
+        if let Some(keys) = nodes.report().await {
+            break keys;
+        }
+        if let Ok(end) = tokio::time::timeout(READY_PAUSE, stop::failure(ends)).await {
+            return Err(end);
+        }
+    };
+    match keys.ring.as_ref().and_then(|ring| ring.refusal.clone()) {
+        Some(why) => Err(StartError::KeyRing(why)),
+        None => Ok(keys),
     }
-    let ring = await_ring(&node, ring).await;
-    if let Some(why) = ring.as_ref().and_then(|ring| ring.refusal.clone()) {
-        leave(node);
-        return Err(StartError::KeyRing(why));
-    }
-    if settings.key_ring.is_some() && addresses.0.is_some() {
-        banner::key_ring(ring.as_ref());
-    }
+}
+
+/// Prints the banner.
+fn announce(
+    settings: &Settings,
+    nodes: &Nodes,
+    keys: KeyReport,
+    scheme: &'static str,
+    (s3, console, metrics): (Option<SocketAddr>, SocketAddr, Option<SocketAddr>),
+) {
     let endpoint = settings.cluster.endpoint.as_ref();
+    if let Nodes::Disks(nodes) = nodes {
+        let disks = nodes.disks().states().borrow().clone();
+        banner::disks(&disks, nodes.achieved().filter(|_| endpoint.is_none()));
+    }
+    if settings.key_ring.is_some() && s3.is_some() {
+        banner::key_ring(keys.ring.as_ref());
+    }
     banner::ready(&Ready {
         scheme,
-        s3: addresses.0,
-        console: addresses.1,
-        metrics: metrics_address,
+        s3,
+        console,
+        metrics,
         cluster: endpoint.map(|endpoint| endpoint.address.as_str()),
-        first: node.origin(),
+        first: keys.origin,
         secret_changes: endpoint.is_some_and(|endpoint| endpoint.old_secret.is_some()),
         region: &settings.region,
-        own: own_keys.as_ref(),
-        agreement: await_agreement(&node, agreement).await,
-        key_file: &root::path(&settings.data_dirs.system),
+        own: keys.own.as_ref(),
+        agreement: keys.agreement,
+        key_file: &keys.key_file,
     });
-    ways.announced.cancel();
-    Ok(Running { node, ends, serving, console, ways })
-}
-
-/// The root keys that the node has by itself. One on its own makes some at its first start. `None`: it was given some then, which
-/// are in a row.
-async fn own_root_keys(
-    settings: &Settings,
-    node: &Node,
-    world: &World,
-) -> Result<Option<OwnKeys>, StartError> {
-    let secret = settings.cluster.endpoint.as_ref().map(|endpoint| endpoint.secret.as_str());
-    let (disk, data_dir) = (&*world.disk, &settings.data_dirs.system);
-    let corrupt = match root::own(settings.root_keys.clone(), secret, disk, data_dir) {
-        Ok(None) => None,
-        Err(error @ root::RootError::Corrupt { .. }) => Some(error),
-        own => return Ok(own?),
-    };
-    let has_row = loop {
-        match node.root_keys().exists().await {
-            Ok(has_row) => break has_row,
-            Err(error) => tracing::info!(%error, "waiting to read which root keys there are"),
-        }
-        tokio::time::sleep(READY_PAUSE).await;
-    };
-    match corrupt {
-        None if has_row => Ok(None),
-        None => Ok(Some(root::generate(disk, data_dir, &*world.random)?)),
-        Some(error) if has_row => {
-            tracing::error!(%error, "ignoring the file of root keys: the keys in force stay valid");
-            Ok(None)
-        }
-        // The file may be the only trace of the keys.
-        Some(error) => Err(error.into()),
-    }
-}
-
-/// What the cluster makes of the node's root keys. The upgrade may have yet to be finished, and until then nobody says.
-async fn await_agreement(
-    node: &Node,
-    agreement: Option<watch::Receiver<Option<Agreement>>>,
-) -> Option<Agreement> {
-    let mut agreement = agreement?;
-    if node.access().metadata.level(GroupId::DIRECTORY) >= FormatLevel::Three {
-        let _ = tokio::time::timeout(AGREEMENT_TIMEOUT, agreement.wait_for(Option::is_some)).await;
-    }
-    agreement.borrow().clone()
-}
-
-/// How the node's key ring fits the cluster, if that can be known soon.
-async fn await_ring(node: &Node, mut ring: RingWatch) -> Option<RingState> {
-    if node.access().metadata.level(GroupId::DIRECTORY) >= FormatLevel::Four {
-        let _ = tokio::time::timeout(AGREEMENT_TIMEOUT, ring.wait_for(Option::is_some)).await;
-    }
-    ring.borrow().clone()
 }
 
 /// Waits until the node is told to stop, and stops it well.
 async fn end(running: Running, settings: &Settings, signals: &mut Signals) -> Result<(), StartError> {
-    let Running { node, mut ends, serving, console, ways } = running;
+    let Running { nodes, mut ends, serving, console, ways } = running;
     let afterwards = tokio::select! {
         stopped = stop::wait(signals, &mut ends) => stopped.map(Ok),
-        () = node.rebuild_due() => Ok(Err(StartError::Rebuild)),
+        () = nodes.rebuild_due() => Ok(Err(StartError::Rebuild)),
     };
     let afterwards = match afterwards {
         Ok(afterwards) => afterwards,
         Err(end) => {
-            leave(node);
+            leave(nodes);
             return Err(end);
         }
     };
@@ -318,7 +364,9 @@ async fn end(running: Running, settings: &Settings, signals: &mut Signals) -> Re
             ways.stop.cancel();
             serving.await?;
         }
-        node.stop_background().await;
+        if let Nodes::One(one) = &nodes {
+            one.node.stop_background().await;
+        }
         ways.console_end.cancel();
         console.await?;
         Ok::<(), StartError>(())
@@ -326,11 +374,11 @@ async fn end(running: Running, settings: &Settings, signals: &mut Signals) -> Re
     tokio::select! {
         drained = drained => drained?,
         cut_off = stop::wait(signals, &mut ends) => {
-            leave(node);
+            leave(nodes);
             return Err(cut_off.err().unwrap_or(StartError::CutOff));
         }
     }
-    let mut closing = Box::pin(node.close());
+    let mut closing = Box::pin(nodes.close());
     tokio::select! {
         closed = &mut closing => closed.and(afterwards),
         () = signals.next() => {
@@ -343,20 +391,6 @@ async fn end(running: Running, settings: &Settings, signals: &mut Signals) -> Re
 /// Leaves a node, or what closes it, as in a crash. Dropping it would wait for a disk that hangs.
 fn leave<T>(node: T) {
     std::mem::forget(node);
-}
-
-fn node_probe(node: &Node, leaving: &CancellationToken, ring: RingWatch) -> NodeProbe {
-    NodeProbe {
-        metadata: node.access().metadata.clone(),
-        identity_key: node.identity_key(),
-        is_past_key: false.into(),
-        views: node.access().views.clone(),
-        replicas: node.access().replicas.clone(),
-        storage: node.storage.clone(),
-        background: node.background(),
-        leaving: leaving.clone(),
-        ring,
-    }
 }
 
 /// The certificate that clients are shown, which from now on follows its files.
@@ -421,7 +455,7 @@ fn twin(s3: &TcpListener, settings: &Settings) -> Result<TcpListener, StartError
 /// What the gateway works with.
 fn components(
     world: &World,
-    node: &Node,
+    backend: &Backend,
     own_keys: Option<&OwnKeys>,
     audit: Option<Arc<dyn AuditSink>>,
     probe: Arc<ConsoleProbe>,
@@ -430,15 +464,15 @@ fn components(
         RootCredentials::new(keys.access_key.clone(), SecretKey::new(keys.secret_key.clone()))
     });
     Components {
-        metadata: node.access().metadata.clone(),
-        storage: node.blobs.clone(),
+        metadata: backend.metadata.clone(),
+        storage: backend.blobs.clone(),
         credentials: Arc::new(credentials),
-        identity_keys: Arc::new(node.identity_key()),
+        identity_keys: backend.identity_keys.clone(),
         audit,
-        clock: node.access().clock.clone(),
+        clock: backend.clock.clone(),
         random: world.random.clone(),
         probe,
-        control: Some(node.control()),
+        control: Some(backend.control.clone()),
     }
 }
 

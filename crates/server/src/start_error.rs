@@ -125,6 +125,10 @@ pub(crate) enum StartError {
         match .0 { NodeState::Removed => "removed from the cluster", _ => "declared lost" }
     )]
     Gone(NodeState),
+    #[error("{0}")]
+    Disk(String),
+    #[error("no disk is left: {0}")]
+    NoDiskLeft(String),
     #[error("a task of the start was lost: {0}")]
     Task(#[from] tokio::task::JoinError),
     #[error("metadata failed, so the process must restart to know what the disk holds: {0}")]

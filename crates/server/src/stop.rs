@@ -2,6 +2,7 @@
 //!
 //! The first signal lets the requests under way finish; another one, or a failure, cuts them off.
 
+use crate::disks::DiskSet;
 use crate::start_error::StartError;
 use esker_types::NodeState;
 use std::io;
@@ -49,12 +50,16 @@ pub(crate) fn ignore_reload_signals() -> io::Result<()> {
     Ok(())
 }
 
-/// What can end a node from within.
-pub(crate) struct Ends {
-    /// Becomes `Some` when a metadata replica has failed; none without the metadata role.
-    pub(crate) failure: Option<watch::Receiver<Option<String>>>,
-    /// Becomes `Some` when the cluster has given the node up.
-    pub(crate) gone: watch::Receiver<Option<Dismissal>>,
+/// What can end a node, or the nodes of all disks, from within.
+pub(crate) enum Ends {
+    Node {
+        /// Becomes `Some` when a metadata replica has failed; none without the metadata role.
+        failure: Option<watch::Receiver<Option<String>>>,
+        /// Becomes `Some` when the cluster has given the node up.
+        gone: watch::Receiver<Option<Dismissal>>,
+    },
+    /// That no disk is left.
+    Disks(DiskSet),
 }
 
 /// That a node was given up, or can't be taken in.
@@ -68,14 +73,18 @@ pub(crate) enum Dismissal {
 
 /// Waits until the node ends by itself, and returns why.
 pub(crate) async fn failure(ends: &mut Ends) -> StartError {
+    let (failure, dismissal) = match ends {
+        Ends::Node { failure, gone } => (failure, gone),
+        Ends::Disks(disks) => return StartError::NoDiskLeft(disks.exhausted().await),
+    };
     let failed = async {
-        let Some(failure) = &mut ends.failure else { return std::future::pending().await };
+        let Some(failure) = failure else { return std::future::pending().await };
         let failed = failure.wait_for(Option::is_some).await;
         failed.ok().and_then(|failed| failed.clone())
     };
     tokio::select! {
         why = failed => StartError::Failed(why.unwrap_or_else(|| "the replica is gone".to_owned())),
-        given = gone(&mut ends.gone) => match given {
+        given = gone(dismissal) => match given {
             Dismissal::Up(state) => StartError::Gone(state),
             Dismissal::Refusal(why) => StartError::Refused(why),
         },

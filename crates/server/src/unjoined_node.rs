@@ -2,13 +2,16 @@
 
 use crate::address_book::AddressBook;
 use crate::control::NodeControl;
+use crate::disks::DiskSet;
 use crate::forming::{Founding, Invitations, Settled, Waiting, settle};
-use crate::node_network::{self, Offers, Others};
+use crate::node_network::{self, Credentials, Offers, Others};
 use crate::open_stores::{self, World};
 use crate::pending_services::{LateClock, LateMetadata, LateStorage};
 use crate::settings::{Beginning, Settings};
 use crate::start_error::StartError;
-use esker_rpc::transport::{Incoming, Listener, Network, NodeTls, PlainCalls};
+use esker_cluster::Dial;
+use esker_console::MetricHistory;
+use esker_rpc::transport::{Incoming, Listener, Network, NodeTls, PlainCalls, Switchboard};
 use esker_storage::DataDir;
 use esker_types::FormatLevel;
 use std::sync::Arc;
@@ -23,6 +26,8 @@ pub(crate) struct UnjoinedNode {
     pub(crate) founding: Arc<Founding>,
     pub(crate) address_book: Arc<AddressBook>,
     pub(crate) network: Network,
+    /// Makes the clients of other storage nodes.
+    pub(crate) dial: Arc<dyn Dial>,
     /// Ended once the cluster has no node that needs them.
     pub(crate) plain_calls: PlainCalls,
     pub(crate) control: Arc<NodeControl>,
@@ -31,6 +36,24 @@ pub(crate) struct UnjoinedNode {
     pub(crate) storage: Arc<LateStorage>,
     pub(crate) services: Option<Services>,
     pub(crate) waiting: Arc<Waiting>,
+}
+
+/// How a node and others reach one another.
+pub(crate) enum Attachment {
+    /// It is the only node of its process, and has the socket, if there is one.
+    Process(Option<Listener>),
+    /// It is the node of one `--disk`.
+    Disk(DiskAttachment),
+}
+
+/// What a disk's node shares with its siblings.
+pub(crate) struct DiskAttachment {
+    pub(crate) credentials: Credentials,
+    pub(crate) switchboard: Switchboard,
+    /// Ends the node's connections.
+    pub(crate) cut_off: CancellationToken,
+    pub(crate) disks: DiskSet,
+    pub(crate) history: Arc<MetricHistory>,
 }
 
 /// What serves other nodes.
@@ -46,43 +69,50 @@ impl UnjoinedNode {
     pub(crate) async fn open(
         settings: &Settings,
         world: &World,
-        listener: Option<Listener>,
+        attachment: Attachment,
         waiting: Arc<Waiting>,
     ) -> Result<UnjoinedNode, StartError> {
+        let credentials = match &attachment {
+            Attachment::Process(_) => Credentials::derive(settings.cluster.endpoint.as_ref(), world).await?,
+            Attachment::Disk(disk) => disk.credentials.clone(),
+        };
         let (settings, inner) = (settings.clone(), world.clone());
-        let opened = tokio::task::spawn_blocking(move || {
-            let tls = |endpoint| node_network::tls(endpoint, inner.disk.clone(), inner.clock.clone());
-            let tls = settings.cluster.endpoint.as_ref().map(tls).transpose()?;
-            let found = on_disk(&settings, &inner)?;
-            Ok::<_, StartError>((found, tls, settings))
-        });
-        let ((dir, founding, address_book), tls, settings) = opened.await??;
-        let plain_calls = tls.as_ref().map(NodeTls::plain_calls).cloned().unwrap_or_default();
+        let (dir, founding, address_book) =
+            tokio::task::spawn_blocking(move || on_disk(&settings, &inner)).await??;
+        let plain_calls = credentials.tls.as_ref().map(NodeTls::plain_calls).cloned().unwrap_or_default();
         if dir.level() > FormatLevel::One {
             plain_calls.end();
         }
-        let endpoint = settings.cluster.endpoint.as_ref();
-        let (clock, random) = (world.clock.clone(), &*world.random);
-        let network = node_network::network(endpoint, tls.as_ref(), dir.node(), clock, random);
+        let connect = match &attachment {
+            Attachment::Process(_) => credentials.connect(),
+            Attachment::Disk(disk) => disk.switchboard.connector(credentials.connect(), disk.cut_off.clone()),
+        };
+        let network = credentials.network(dir.node(), connect, world);
         let others = Arc::new(Others(network.clone()));
-        let control =
-            Arc::new(NodeControl::new(founding.clone(), address_book.clone(), others, waiting.clone()));
+        let mut control =
+            NodeControl::new(founding.clone(), address_book.clone(), others.clone(), waiting.clone());
+        let stop = CancellationToken::new();
+        let accepted = match attachment {
+            Attachment::Process(listener) => {
+                listener.map(|listener| credentials.secure(listener).start(stop.clone()))
+            }
+            Attachment::Disk(disk) => {
+                (control.disks, control.metrics) = (Some(disk.disks), disk.history);
+                Some(disk.switchboard.attach(&dir.path().to_string_lossy(), disk.cut_off))
+            }
+        };
+        let control = Arc::new(control);
         let metadata = Arc::new(LateMetadata::closed(STARTING));
         let storage = Arc::new(LateStorage::closed(STARTING));
         let clock = Arc::new(LateClock::own(world.clock.clone()));
-        let services = listener.map(|listener| {
+        let services = accepted.map(|accepted| {
             let offers = Offers {
                 control: control.clone(),
                 metadata: metadata.clone(),
                 clock: clock.clone(),
                 storage: storage.clone(),
             };
-            let stop = CancellationToken::new();
-            let listener = match tls {
-                Some(tls) => listener.secured(tls),
-                None => listener,
-            };
-            let (raft, serving) = node_network::offer(listener, &network, offers, &stop);
+            let (raft, serving) = node_network::offer(accepted, &network, offers, &stop);
             Services { raft: Some(raft), serving, stop }
         });
         Ok(UnjoinedNode {
@@ -90,6 +120,7 @@ impl UnjoinedNode {
             founding,
             address_book,
             network,
+            dial: others,
             plain_calls,
             control,
             metadata,
@@ -117,7 +148,7 @@ type Found = (Arc<DataDir>, Arc<Founding>, Arc<AddressBook>);
 fn on_disk(settings: &Settings, world: &World) -> Result<Found, StartError> {
     let dir = open_stores::data_dir(settings, world)?;
     let cluster = &settings.cluster;
-    let address = cluster.endpoint.as_ref().map(|endpoint| endpoint.address.clone()).unwrap_or_default();
+    let address = cluster.address();
     let (peers, invitations) = match &cluster.beginning {
         Beginning::Peers(peers) => (peers.clone(), Invitations::Declined),
         Beginning::AwaitJoin => (Vec::new(), Invitations::Awaited),

@@ -386,7 +386,8 @@ pub(crate) fn is_foreign(entry: &DirEntry, ignored: &[&str]) -> bool {
     ignored.iter().all(|name| entry.name != *name) && !entry.name.to_string_lossy().starts_with(REPLACED)
 }
 
-fn refuse_foreign_files(disk: &dyn Disk, path: &Path) -> Result<(), DataDirError> {
+/// Checks that a directory without a marker counts as empty. Changes nothing.
+pub fn refuse_foreign_files(disk: &dyn Disk, path: &Path) -> Result<(), DataDirError> {
     let entries = disk.list(path)?;
     if entries.iter().any(|entry| entry.name == disks::MARKER) {
         return Err(DataDirError::DataDisk(path.to_owned()));

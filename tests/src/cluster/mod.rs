@@ -85,12 +85,29 @@ impl Cluster {
     /// Starts a node that knows of no others, and awaits that it serves.
     #[track_caller]
     pub fn alone() -> Cluster {
-        let mut cluster = Cluster::launch(Options::nodes(0)).unwrap_or_else(|why| panic!("{why}"));
+        let mut cluster = Cluster::stopped_alone(Options::nodes(0));
+        cluster.nodes[0].start();
+        cluster.await_ready();
+        cluster
+    }
+
+    /// Starts one process with so many `--disk`s that knows of no others, and awaits that it is healthy.
+    #[track_caller]
+    pub fn machine(disks: usize) -> Cluster {
+        let mut cluster = Cluster::stopped_alone(Options::nodes(0).node_per_disk(disks));
+        cluster.nodes[0].start();
+        cluster.await_healthy();
+        cluster
+    }
+
+    /// One process that knows of no others, and has yet to be started.
+    #[track_caller]
+    pub fn stopped_alone(mut options: Options) -> Cluster {
+        options.nodes = 0;
+        let mut cluster = Cluster::stopped(options).unwrap_or_else(|why| panic!("{why}"));
         let mut node = cluster.prepare(&[]).unwrap_or_else(|why| panic!("{why}"));
         node.set_reach(Reach::ByClients);
-        node.start();
         cluster.nodes.push(node);
-        cluster.await_ready();
         cluster
     }
 
@@ -181,7 +198,7 @@ impl Cluster {
                 let lacking: Vec<String> = self
                     .nodes
                     .iter()
-                    .map(Node::cluster_address)
+                    .flat_map(Node::addresses)
                     .filter(|address| status.active(address).is_none())
                     .collect();
                 match (status.healthy(), lacking.is_empty()) {
@@ -221,12 +238,15 @@ impl Cluster {
     /// The node that leads the metadata group, as another one says. The error tells why that is not known.
     pub fn leader(&self, asked: usize) -> Result<usize, String> {
         let address = self.status(asked)?.leader(0).ok_or("nobody is known to lead")?;
-        let index = self.nodes.iter().position(|node| node.cluster_address() == address);
+        let index = self.nodes.iter().position(|node| node.addresses().contains(&address));
         index.ok_or_else(|| format!("{address} is no node of this cluster"))
     }
 
     /// Runs `esker admin ARGS` against a node, with the cluster's secret.
     pub fn admin(&self, index: usize, args: &[&str]) -> Finished {
+        if self.nodes[index].is_lone_machine() {
+            return crate::program::esker_aws(&self.nodes[index], &[&["admin"], args].concat());
+        }
         self.admin_with_secret(index, args, &self.options.secret)
     }
 

@@ -37,6 +37,8 @@ pub struct Node {
     name: String,
     ip: Ipv4Addr,
     data_dir: PathBuf,
+    /// How many `--disk`s it has in that directory; with none, that is its `--data-dir`.
+    disks: usize,
     /// None: the one under test.
     binary: Option<PathBuf>,
     namespace: Option<String>,
@@ -56,6 +58,7 @@ impl Node {
             name: name.to_owned(),
             ip,
             data_dir: root.join(name),
+            disks: 0,
             binary: None,
             namespace: None,
             reach: Reach::ByOthers,
@@ -123,6 +126,43 @@ impl Node {
         self.data_dir.with_file_name(format!("{}-disk-{disk}", self.name))
     }
 
+    /// From its next start on, it has so many `--disk`s instead of a data directory.
+    pub fn set_disks(&mut self, disks: usize) {
+        self.disks = disks;
+    }
+
+    /// The directory of a `--disk`; 1 is the first.
+    pub fn disk(&self, disk: usize) -> PathBuf {
+        self.data_dir.join(format!("d{disk}"))
+    }
+
+    /// The address of a `--disk`'s node.
+    pub fn disk_address(&self, disk: usize) -> String {
+        let process = if self.reach == Reach::ByOthers { self.cluster_address() } else { String::new() };
+        format!("{process}{}", self.disk(disk).display())
+    }
+
+    /// The addresses of the nodes in its process.
+    pub fn addresses(&self) -> Vec<String> {
+        match self.disks {
+            0 => vec![self.cluster_address()],
+            disks => (1..=disks).map(|disk| self.disk_address(disk)).collect(),
+        }
+    }
+
+    /// Whether operators reach it only at its S3 port.
+    pub(super) fn is_lone_machine(&self) -> bool {
+        self.disks > 0 && self.reach == Reach::ByClients
+    }
+
+    /// Takes a `--disk` away, as an unmount does: its files move to the returned place, and an empty directory stays.
+    pub fn unmount(&self, disk: usize) -> PathBuf {
+        let (mounted, aside) = (self.disk(disk), self.disk(disk).with_extension("unmounted"));
+        std::fs::rename(&mounted, &aside).expect("the disk is there");
+        std::fs::create_dir(&mounted).expect("its place is free");
+        aside
+    }
+
     /// Address of the S3 listener.
     pub fn s3(&self) -> SocketAddr {
         (self.ip, S3_PORT).into()
@@ -160,7 +200,13 @@ impl Node {
             }
         };
         clean_environment(&mut command);
-        command.args(args).arg("--data-dir").arg(&self.data_dir);
+        match self.disks {
+            0 => command.args(args).arg("--data-dir").arg(&self.data_dir),
+            disks => {
+                let pattern = self.data_dir.join(format!("d{{1...{disks}}}"));
+                command.args(args).arg("--allow-shared-device").arg("--disk").arg(pattern)
+            }
+        };
         for (flag, port) in [("--address", S3_PORT), ("--console-address", CONSOLE_PORT)] {
             command.arg(flag).arg(format!("{}:{port}", self.ip));
         }

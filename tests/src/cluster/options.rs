@@ -19,6 +19,8 @@ pub struct Options {
     env: Vec<(String, String)>,
     /// Data directories of each node beside the first.
     disks: usize,
+    /// How many `--disk`s each process has, instead of a data directory.
+    node_disks: usize,
     /// None: the one under test.
     binary: Option<PathBuf>,
 }
@@ -36,6 +38,7 @@ impl Options {
             args,
             env,
             disks: 0,
+            node_disks: 0,
             binary: None,
         }
     }
@@ -68,6 +71,11 @@ impl Options {
     /// Each node has so many data directories beside the first; see [`Node::disk_dir`].
     pub fn disks(self, disks: usize) -> Options {
         Options { disks, ..self }
+    }
+
+    /// Each process has so many `--disk`s, each with a node of its own; see [`Node::disk`].
+    pub fn node_per_disk(self, node_disks: usize) -> Options {
+        Options { node_disks, ..self }
     }
 
     /// The nodes' zones, in turn.
@@ -108,6 +116,7 @@ impl Options {
         for disk in 1..=self.disks {
             node.add_args(&["--data-dir".to_owned(), node.disk_dir(disk).display().to_string()]);
         }
+        node.set_disks(self.node_disks);
         node.add_args(&self.args);
         if let Some(binary) = &self.binary {
             node.set_binary(binary);

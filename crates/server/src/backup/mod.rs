@@ -75,7 +75,13 @@ struct NodeArgs {
 
 impl NodeArgs {
     fn load(self) -> Result<Settings, SettingsError> {
-        Settings::load(self.given, self.config.as_deref())
+        let settings = Settings::load(self.given, self.config.as_deref())?;
+        if settings.disks.is_some() {
+            let what = "this command works on one directory: name it with --data-dir, and leave disk out. A directory that was \
+                        restored can then be the first --disk of a server";
+            return Err(SettingsError::Value { setting: "disk", what: what.to_owned() });
+        }
+        Ok(settings)
     }
 }
 

@@ -6,6 +6,7 @@ use super::status::{FORMAT, Status};
 use super::{address, agreed, status, upgrade};
 use crate::address_book::AddressBook;
 use crate::backup_service::BackupService;
+use crate::disks::DiskSet;
 use crate::forming::{Founding, Peers, Waiting};
 use crate::identity_key::KeyKeeper;
 use crate::proposals::Proposals;
@@ -13,7 +14,7 @@ use crate::root::RootRow;
 use async_trait::async_trait;
 use esker_cluster::{ClusterView, ViewHandle};
 use esker_console::MetricHistory;
-use esker_rpc::transport::PlainCalls;
+use esker_rpc::transport::{NodeAddress, PlainCalls};
 use esker_rpc::{
     BackupReply, BackupRequest, Control, ControlError, DataLoss, Formation, Hello, IdentityKeyBytes,
     JoinStage, RootKeysRequest, SettingsChange,
@@ -55,6 +56,9 @@ pub(crate) struct NodeControl {
     asking: Mutex<()>,
     waiting: Arc<Waiting>,
     pub(crate) metrics: Arc<MetricHistory>,
+    /// The disks of the process, if it has a node for each.
+    #[allow(dead_code, reason = "no command asks for them yet")]
+    pub(crate) disks: Option<DiskSet>,
 }
 
 impl NodeControl {
@@ -65,7 +69,16 @@ impl NodeControl {
         waiting: Arc<Waiting>,
     ) -> NodeControl {
         let (member, asking) = (OnceLock::new(), Mutex::default());
-        NodeControl { founding, address_book, peers, member, asking, waiting, metrics: Arc::default() }
+        NodeControl {
+            founding,
+            address_book,
+            peers,
+            member,
+            asking,
+            waiting,
+            metrics: Arc::default(),
+            disks: None,
+        }
     }
 
     /// The node is a member now.
@@ -320,7 +333,7 @@ impl Control for NodeControl {
 
     async fn add(&self, address: String) -> Result<NodeId, ControlError> {
         let own = self.founding.hello();
-        if own.address.is_empty() {
+        if NodeAddress::parse(&own.address).process().is_none() {
             return Err(ControlError::Refused(
                 "this node is on its own: start it with --cluster-address HOST:PORT and --cluster-secret-file FILE, so that \
                  others can join it"

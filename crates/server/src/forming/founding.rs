@@ -43,7 +43,7 @@ pub(crate) struct Founding {
     /// Empty for a node that has no peers.
     address: String,
     /// The peers that it forms a cluster with, sorted; empty if it does not.
-    peers: Vec<String>,
+    peers: watch::Sender<Vec<String>>,
     invitations: Invitations,
     /// Held while anything changes.
     plan: Mutex<Option<Plan>>,
@@ -76,6 +76,7 @@ impl Founding {
         };
         let plan = Mutex::new(plan);
         let (affiliation, _) = watch::channel(dir.affiliation());
+        let peers = watch::Sender::new(peers);
         Ok(Founding { disk, dir, address, peers, invitations, plan, affiliation })
     }
 
@@ -86,8 +87,13 @@ impl Founding {
     }
 
     fn own_with(&self, plan: Option<Plan>) -> Own {
-        let (address, peers) = (self.address.clone(), self.peers.clone());
+        let (address, peers) = (self.address.clone(), self.peers.borrow().clone());
         Own { node: self.dir.node(), address, peers, affiliation: self.dir.affiliation(), plan }
+    }
+
+    /// Replaces the list of peers with one that names the nodes of their disks.
+    pub(super) fn set_peers(&self, peers: Vec<String>) {
+        self.peers.send_replace(peers);
     }
 
     /// Follows what the node belongs to.
@@ -102,7 +108,7 @@ impl Founding {
             Affiliation::Adopted(cluster) => (JoinStage::Adopted, Some(cluster)),
             Affiliation::Member(cluster) => (JoinStage::Member, Some(cluster)),
         };
-        let (address, peers) = (self.address.clone(), self.peers.clone());
+        let (address, peers) = (self.address.clone(), self.peers.borrow().clone());
         let levels = Levels { newest: FormatLevel::NEWEST, marked: self.dir.level() };
         Hello { node: self.dir.node(), cluster, stage, address, peers, levels }
     }

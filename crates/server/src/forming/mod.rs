@@ -7,6 +7,7 @@
 //! **Architecture Invariant:** what to do next is decided by [`decide()`] and [`accept`] alone, which do no IO.
 
 mod decide;
+mod expand;
 mod founding;
 mod plan;
 mod settle;
@@ -20,5 +21,5 @@ mod settle_tests;
 pub(crate) use decide::{Answer, Decision, Own, accept, decide};
 pub(crate) use founding::{Founding, Invitations};
 pub(crate) use plan::{Plan, PlanError, PlanStage};
-pub(crate) use settle::{Peers, SettleError, Settled, ask, settle};
+pub(crate) use settle::{Peers, SettleError, Settled, ask, exact_address, settle};
 pub(crate) use waiting::Waiting;

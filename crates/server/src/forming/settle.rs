@@ -1,12 +1,14 @@
 //! Carries a new node into its cluster: asks, decides, acts, until the node belongs to one.
 
+use super::expand::expanded;
 use super::founding::FoundingError;
 use super::{Answer, Decision, Founding, Waiting, decide};
 use crate::settings::Beginning;
 use esker_env::Random;
+use esker_rpc::transport::NodeAddress;
 use esker_rpc::{Control, ControlError, Formation, Hello, JoinStage};
 use esker_storage::Affiliation;
-use esker_types::{ClusterId, NodeId};
+use esker_types::{ClusterId, FormatLevel, NodeId};
 use futures::future::join_all;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -19,6 +21,8 @@ const HELLO_TIMEOUT: Duration = Duration::from_secs(5);
 const FORM_TIMEOUT: Duration = Duration::from_secs(10);
 /// Between two rounds of questions.
 const PAUSE: Duration = Duration::from_millis(300);
+const TO_UPGRADE: &str =
+    "to reach format level 5, which --disk needs: upgrade all its nodes, and run esker admin upgrade finish";
 
 /// Reaches the control of other nodes by address.
 pub(crate) trait Peers: Send + Sync + 'static {
@@ -94,7 +98,7 @@ async fn form(
     random: &dyn Random,
     waiting: &Waiting,
 ) -> Result<Option<String>, SettleError> {
-    let own = founding.own();
+    let mut own = founding.own();
     let others = own.peers.iter().filter(|peer| **peer != own.address);
     let answers = ask(peers, others).await;
     for (peer, answer) in &answers {
@@ -103,6 +107,8 @@ async fn form(
             waiting.warn(&format!("{peer} does not let this node in: {why}. All peers need the same secret"));
         }
     }
+    own.peers = expanded(&own, &answers);
+    founding.set_peers(own.peers.clone());
     match decide(&own, &answers) {
         Decision::Wait(reason) => return Ok(Some(reason)),
         Decision::Proceed => {}
@@ -113,6 +119,11 @@ async fn form(
         Decision::Tell(untold) => return Ok(tell(founding, peers, &untold).await),
         Decision::Begin => founding.begin().await?,
         Decision::Join { cluster, seed } => {
+            if let Some(Answer::Said(hello)) = answers.get(&seed)
+                && is_too_old(founding, hello)
+            {
+                return Ok(Some(format!("{seed} {TO_UPGRADE}")));
+            }
             tracing::info!(%cluster, %seed, "a peer is a member of a cluster: joining that");
             founding.adopt(cluster).await?;
         }
@@ -148,6 +159,9 @@ async fn join(
     let (mut reasons, mut denied) = (Vec::new(), None);
     for (seed, answer) in ask(peers, seeds.iter()).await {
         match answer {
+            Answer::Said(hello) if hello.stage == JoinStage::Member && is_too_old(founding, &hello) => {
+                reasons.push(format!("{seed} {TO_UPGRADE}"));
+            }
             Answer::Said(Hello { stage: JoinStage::Member, cluster: Some(cluster), .. }) => {
                 tracing::info!(%cluster, %seed, "joining a cluster");
                 founding.adopt(cluster).await?;
@@ -160,6 +174,19 @@ async fn join(
     }
     // It would wait for ever: the cluster does not change its secret while it runs.
     denied.map_or_else(|| Ok(Some(reasons.join("; "))), Err)
+}
+
+/// Whether this is a disk's node, whose address the member's cluster may be unable to call.
+fn is_too_old(founding: &Founding, member: &Hello) -> bool {
+    NodeAddress::parse(&founding.hello().address).disk().is_some() && member.levels.marked < FormatLevel::Five
+}
+
+/// The address of the node that answered: that of a process reaches any of its disks' nodes.
+pub(crate) fn exact_address(asked: String, hello: &Hello) -> String {
+    match (NodeAddress::parse(&asked).disk(), NodeAddress::parse(&hello.address).disk()) {
+        (None, Some(disk)) => asked + disk,
+        _ => asked,
+    }
 }
 
 /// Asks others who they are, all at once.

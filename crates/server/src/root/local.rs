@@ -4,8 +4,10 @@
 //! Until the cluster has agreed on some, all its nodes must have the same, and generated ones could not be; so a node with peers
 //! derives them.
 
+use super::last_start::LastStart;
 use crate::settings::RootKeys;
 use esker_env::{Disk, DiskError, Permissions, Random, read_file, write_atomically};
+use esker_types::FormatLevel;
 use hmac::{Hmac, KeyInit as _, Mac as _};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
@@ -117,7 +119,24 @@ fn decode(bytes: &[u8]) -> Option<RootKeys> {
 
 /// Makes keys, and keeps them in a data directory.
 pub(crate) fn generate(disk: &dyn Disk, data_dir: &Path, random: &dyn Random) -> Result<OwnKeys, RootError> {
-    let (path, keys) = (path(data_dir), random_keys(random));
+    keep(disk, data_dir, random_keys(random))
+}
+
+/// Keeps the keys of another disk of the same process, and notes them as given before, so that the next start does not take
+/// them for a wish to change the cluster's.
+pub(crate) fn keep_copy(
+    disk: &dyn Disk,
+    data_dir: &Path,
+    keys: &RootKeys,
+    random: &dyn Random,
+) -> Result<(), RootError> {
+    keep(disk, data_dir, keys.clone())?;
+    Ok(LastStart::write(Some(keys), FormatLevel::Five, disk, data_dir, random)?)
+}
+
+/// Keeps keys that were just made in a data directory.
+pub(crate) fn keep(disk: &dyn Disk, data_dir: &Path, keys: RootKeys) -> Result<OwnKeys, RootError> {
+    let path = path(data_dir);
     let stored = Stored { access_key: keys.access_key.clone(), secret_key: keys.secret_key.clone() };
     let text = toml::to_string(&stored)
         .map_err(|error| RootError::File { path: path.clone(), what: error.to_string() })?;
@@ -127,7 +146,7 @@ pub(crate) fn generate(disk: &dyn Disk, data_dir: &Path, random: &dyn Random) ->
 }
 
 /// Keys that nobody has.
-pub(super) fn random_keys(random: &dyn Random) -> RootKeys {
+pub(crate) fn random_keys(random: &dyn Random) -> RootKeys {
     let mut bytes = [0; ACCESS_CHARS + SECRET_CHARS];
     random.fill(&mut bytes);
     let (access, secret) = bytes.split_at(ACCESS_CHARS);

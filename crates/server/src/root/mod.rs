@@ -12,6 +12,6 @@ mod settle;
 mod tests;
 
 pub(crate) use last_start::clear_corrupt_record;
-pub(crate) use local::{OwnKeys, RootError, Source, generate, own, path};
+pub(crate) use local::{OwnKeys, RootError, Source, generate, keep, keep_copy, own, path, random_keys};
 pub(crate) use row::{RootRow, read_row};
 pub(crate) use settle::{Agreement, Settling};

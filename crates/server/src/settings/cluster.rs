@@ -2,7 +2,7 @@
 
 use super::addresses::{listen, peers, reachable, seeds};
 use super::tls::pki;
-use super::{SettingsError, SettingsSource, invalid, secrets};
+use super::{DiskNode, SettingsError, SettingsSource, invalid, secrets};
 use esker_cli::SecretArgs;
 use esker_client::text_file;
 use esker_tls::PkiFiles;
@@ -56,6 +56,8 @@ pub(crate) struct ClusterSettings {
     pub(crate) beginning: Beginning,
     /// None: the node has no peers.
     pub(crate) endpoint: Option<Endpoint>,
+    /// Set for each node of a process that has one for each disk.
+    pub(crate) disk_node: Option<DiskNode>,
     pub(crate) roles: NodeRoles,
     /// Empty: none.
     pub(crate) zone: String,
@@ -93,6 +95,7 @@ impl ClusterSettings {
         Ok(ClusterSettings {
             beginning,
             endpoint,
+            disk_node: None,
             roles,
             zone: name("zone", given.zone.as_deref())?.unwrap_or_default(),
             host: name("host", given.host.as_deref())?.filter(|host| !host.is_empty()),
@@ -103,8 +106,17 @@ impl ClusterSettings {
         })
     }
 
+    /// Where other nodes reach this one; empty if there can't be any.
+    pub(crate) fn address(&self) -> String {
+        let of_process = self.endpoint.as_ref().map(|endpoint| &endpoint.address);
+        self.disk_node.as_ref().map(|node| &node.address).or(of_process).cloned().unwrap_or_default()
+    }
+
     /// The addresses that the settings name of other nodes.
     pub(crate) fn seeds(&self) -> Vec<String> {
+        if let Some(node) = &self.disk_node {
+            return node.others.clone();
+        }
         let own = self.endpoint.as_ref().map(|endpoint| endpoint.address.as_str());
         let named: &[String] = match &self.beginning {
             Beginning::Peers(seeds) | Beginning::Join(seeds) => seeds,

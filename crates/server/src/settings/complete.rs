@@ -4,7 +4,7 @@ use super::addresses::listen;
 use super::pages::PageSettings;
 use super::values::{Size, Time};
 use super::{
-    ClusterSettings, Collector, DataDirs, LifecycleTransitions, NewBuckets, RootKeys, Settings,
+    ClusterSettings, Collector, DataDirs, Disks, LifecycleTransitions, NewBuckets, RootKeys, Settings,
     SettingsError, SettingsSource, UpgradeEnd, WithoutData, console, invalid, key_ring, log, oidc, requests,
     secrets, signatures, tls,
 };
@@ -22,6 +22,7 @@ const UPKEEP_INTERVAL_MIN: Duration = Duration::from_secs(1);
 impl SettingsSource {
     pub(super) fn complete(self) -> Result<Settings, SettingsError> {
         let cluster = ClusterSettings::complete(&self)?;
+        let disks = Disks::complete(&self, &cluster)?;
         let pages = PageSettings::complete(&self)?;
         let time =
             |given: Option<Time>, default: u64| given.map_or(Duration::from_secs(default), |time| time.0);
@@ -39,6 +40,7 @@ impl SettingsSource {
         let collector = Collector::complete(self.otlp_endpoint, self.otlp_sample_ratio)?;
         Ok(Settings {
             data_dirs: DataDirs::complete(&self.data_dir, cluster.roles)?,
+            disks,
             without_data: match self.require_data {
                 Some(true) => WithoutData::Refuse,
                 _ => WithoutData::Create,

@@ -8,6 +8,7 @@ mod cluster;
 mod complete;
 mod console;
 mod data_dirs;
+mod disks;
 mod key_ring;
 mod log;
 mod names;
@@ -23,6 +24,7 @@ mod values;
 pub(crate) use cluster::{Beginning, ClusterSettings, Endpoint, Reached, check_agreed};
 pub(crate) use console::ConsoleReached;
 pub(crate) use data_dirs::DataDirs;
+pub(crate) use disks::{DiskNode, Disks, SharedDevice};
 #[cfg(test)]
 pub(crate) use names::{FORMER, flag};
 pub(crate) use names::{former_names, with_former_variables};
@@ -134,6 +136,8 @@ pub(crate) enum UpgradeEnd {
 #[derive(Clone, PartialEq)]
 pub(crate) struct Settings {
     pub(crate) data_dirs: DataDirs,
+    /// None: the process is one node, which keeps its data in `data_dirs`.
+    pub(crate) disks: Option<Disks>,
     pub(crate) without_data: WithoutData,
     pub(crate) address: String,
     pub(crate) console_address: String,
@@ -203,6 +207,11 @@ impl Settings {
     /// How much of a disk is left alone.
     pub(crate) fn free_space(&self) -> FreeSpace {
         self.disk_reserve_bytes.map_or(FreeSpace::Proportional, FreeSpace::Bytes)
+    }
+
+    /// This node's share of memory that is meant for the whole process; at least an eighth.
+    pub(crate) fn share_of(&self, bytes: u64) -> u64 {
+        bytes / self.cluster.disk_node.as_ref().map_or(1, |node| node.disks.min(8) as u64)
     }
 
     /// What is given, with the defaults.

@@ -22,6 +22,16 @@ pub(crate) struct SettingsSource {
     #[serde(deserialize_with = "directories")]
     pub(super) data_dir: Vec<PathBuf>,
 
+    /// Directory on a disk of its own, instead of --data-dir; repeat it, or give a range such as '/mnt/d{1...4}'. Each disk
+    /// is a node, so with three or more, any one of them may fail
+    #[arg(long, env = "ESKER_DISK", value_name = "DIR", value_delimiter = ',')]
+    #[serde(deserialize_with = "directories")]
+    pub(super) disk: Vec<PathBuf>,
+
+    /// Accept several --disk directories on one device, although they fail together; for trying Esker out [default: false]
+    #[arg(long, env = "ESKER_ALLOW_SHARED_DEVICE", value_name = "true|false", num_args = 0..=1, default_missing_value = "true")]
+    pub(super) allow_shared_device: Option<bool>,
+
     /// Refuse to start without the data of an earlier start, so that a disk that is not mounted does not become a new,
     /// empty store. Set this after the first start [default: false]
     #[arg(long, env = "ESKER_REQUIRE_DATA", value_name = "true|false", num_args = 0..=1, default_missing_value = "true")]
@@ -370,6 +380,8 @@ impl SettingsSource {
         }
         SettingsSource {
             data_dir: filled(self.data_dir, other.data_dir),
+            disk: filled(self.disk, other.disk),
+            allow_shared_device: self.allow_shared_device.or(other.allow_shared_device),
             require_data: self.require_data.or(other.require_data),
             address: self.address.or(other.address),
             console_address: self.console_address.or(other.console_address),

@@ -1,0 +1,87 @@
+//! What the nodes of a process share.
+
+use super::local_node::LocalNodes;
+use super::survey::Survey;
+use crate::disks::{DiskSet, DiskState, DiskStatus};
+use crate::forming::Waiting;
+use crate::node_network::Credentials;
+use crate::open_stores::World;
+use crate::settings::{Beginning, DataDirs, DiskNode, RootKeys, Settings, SharedDevice, WithoutData};
+use esker_console::MetricHistory;
+use esker_rpc::transport::Switchboard;
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+use std::sync::Arc;
+use tokio::sync::watch;
+use tokio_util::sync::CancellationToken;
+
+/// The process, as its disks' nodes and their supervisors see it.
+pub(super) struct Machine {
+    pub(super) settings: Settings,
+    pub(super) shared_device: SharedDevice,
+    pub(super) world: World,
+    pub(super) credentials: Credentials,
+    pub(super) switchboard: Switchboard,
+    pub(super) nodes: Arc<LocalNodes>,
+    pub(super) disks: DiskSet,
+    pub(super) states: watch::Sender<Vec<DiskStatus>>,
+    /// What was last found on each disk.
+    pub(super) surveys: watch::Sender<Vec<Survey>>,
+    /// The paths that are or were in use.
+    pub(super) known: watch::Sender<BTreeSet<PathBuf>>,
+    pub(super) waiting: Arc<Waiting>,
+    pub(super) history: Arc<MetricHistory>,
+    /// The root keys of a store that has none, the same on whichever disk notices first.
+    pub(super) new_keys: RootKeys,
+    /// The root keys in a disk's file, once they are known to be in force.
+    pub(super) kept_keys: watch::Sender<Option<RootKeys>>,
+    /// Cancelled once the process is told to stop.
+    pub(super) leaving: CancellationToken,
+    /// Cancelled once the nodes are to close.
+    pub(super) closing: CancellationToken,
+}
+
+/// Why a node is started, which decides how it gets its cluster if it has none.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Occasion {
+    /// No disk is a member yet: all form a cluster, or join one, as the settings say.
+    FirstStart,
+    /// A sibling is a member.
+    BesideMember,
+    /// It found its index corrupt.
+    Rebuild,
+}
+
+impl Machine {
+    pub(super) fn status(&self, disk: usize) -> DiskStatus {
+        self.states.borrow()[disk].clone()
+    }
+
+    pub(super) fn set_state(&self, disk: usize, state: DiskState) {
+        self.states.send_modify(|states| states[disk].state = state);
+    }
+
+    /// The settings of the node on a disk.
+    pub(super) fn node_settings(&self, disk: usize, occasion: Occasion) -> Settings {
+        let DiskStatus { path, address, .. } = self.status(disk);
+        let local: Vec<String> = self.states.borrow().iter().map(|disk| disk.address.clone()).collect();
+        let siblings: Vec<String> = local.iter().filter(|other| **other != address).cloned().collect();
+        let mut settings = self.settings.clone();
+        let (seeds, disks) = (settings.cluster.seeds(), local.len());
+        settings.cluster.beginning = match (occasion, &self.settings.cluster.beginning) {
+            (Occasion::FirstStart, Beginning::Alone | Beginning::Peers(_)) => {
+                let peers: BTreeSet<String> = local.into_iter().chain(seeds.clone()).collect();
+                Beginning::Peers(peers.into_iter().collect())
+            }
+            (Occasion::FirstStart, given) => given.clone(),
+            // Not the seeds, which may have become another cluster since.
+            (Occasion::BesideMember | Occasion::Rebuild, _) => Beginning::Join(siblings.clone()),
+        };
+        let (others, is_restarted) = ([siblings, seeds].concat(), occasion == Occasion::Rebuild);
+        settings.cluster.disk_node = Some(DiskNode { address, others, disks, is_restarted });
+        settings.data_dirs = DataDirs { system: path, others: Vec::new() };
+        // The plan has judged all disks together.
+        settings.without_data = WithoutData::Create;
+        settings
+    }
+}

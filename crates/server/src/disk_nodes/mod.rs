@@ -1,0 +1,239 @@
+//! `--disk`: a node for each disk, in one process that outlives any of them. See `docs/internals/disks.md`.
+
+mod known_disks;
+mod local_node;
+mod machine;
+mod node_thread;
+mod plan;
+mod siblings;
+mod supervisor;
+mod survey;
+mod switch;
+mod watchdog;
+
+use crate::disks::{DiskSet, DiskState, DiskStatus};
+use crate::forming::Waiting;
+use crate::node::{Backend, DAMAGE_ROOM};
+use crate::node_network::{Credentials, Others};
+use crate::open_stores::World;
+use crate::probe::ConsoleProbe;
+use crate::root::{self, Agreement, OwnKeys};
+use crate::settings::{Disks, Settings, SharedDevice};
+use crate::start_error::StartError;
+use crate::started_node::KeyReport;
+use esker_cluster::{
+    DamageSink, HealthOptions, ReplicatedStore, StorageNodes, StoreOptions, TopologyWatchOptions,
+    TopologyWatcher,
+};
+use esker_console::MetricHistory;
+use esker_rpc::transport::{Listener, Switchboard};
+use esker_types::{ClusterId, ClusterSettings, NodeId};
+use futures::future::join_all;
+use local_node::LocalNodes;
+use machine::{Machine, Occasion};
+use plan::{Plan, Rules};
+use siblings::SiblingDial;
+use std::sync::Arc;
+use std::time::Duration;
+use supervisor::Supervisor;
+use survey::Survey;
+use switch::Switch;
+use tokio::sync::{mpsc, watch};
+use tokio::task::JoinHandle;
+use tokio::time::{sleep, timeout};
+use tokio_util::sync::CancellationToken;
+
+/// How often the gateway's node is chosen again.
+const CHOICE_PAUSE: Duration = Duration::from_millis(100);
+/// How long the banner waits for the remaining disks of a new store, and of one that exists.
+const FORMING_TIMEOUT: Duration = Duration::from_secs(40);
+const STRAGGLER_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// What the process gives to the nodes of its disks.
+pub(crate) struct ProcessParts {
+    /// None if no other process can reach this one.
+    pub(crate) listener: Option<Listener>,
+    pub(crate) probe: Arc<ConsoleProbe>,
+    pub(crate) waiting: Arc<Waiting>,
+    pub(crate) history: Arc<MetricHistory>,
+    /// Cancelled once the process is told to stop.
+    pub(crate) leaving: CancellationToken,
+}
+
+/// The nodes of all disks.
+pub(crate) struct DiskNodes {
+    machine: Arc<Machine>,
+    occasion: Occasion,
+    supervisors: Vec<JoinHandle<Result<(), StartError>>>,
+}
+
+impl DiskNodes {
+    /// Looks at the disks, and begins to start a node on each one that can have one.
+    pub(crate) async fn start(
+        settings: &Settings,
+        disks: &Disks,
+        world: &World,
+        parts: ProcessParts,
+    ) -> Result<DiskNodes, StartError> {
+        let ProcessParts { listener, probe, waiting, history, leaving } = parts;
+        let endpoint = settings.cluster.endpoint.as_ref();
+        let surveys = join_all(disks.paths.iter().map(|path| Survey::of(path))).await;
+        let (shared_device, without_data) = (disks.shared_device, settings.without_data);
+        let rules = Rules { shared_device, without_data, is_reachable: endpoint.is_some() };
+        let Plan { has_member, states, known } = plan::plan(&surveys, rules).map_err(StartError::Disk)?;
+        if surveys.iter().all(|survey| survey.node().is_none()) {
+            // Whoever expected data looks for disks that are not mounted.
+            let _ = esker_cli::terminal::answer("New store: all disks are empty\n");
+        }
+        let devices: Vec<u64> = surveys.iter().filter_map(|survey| survey.device).collect();
+        if shared_device == SharedDevice::Allowed
+            && (1..devices.len()).any(|at| devices[..at].contains(&devices[at]))
+        {
+            tracing::warn!("some disks share a device (--allow-shared-device): if it fails, they all do");
+        }
+        let credentials = Credentials::derive(endpoint, world).await?;
+        let switchboard = Switchboard::new(endpoint.map(|endpoint| endpoint.address.as_str()));
+        if let Some(listener) = listener {
+            // It serves to the end of the process.
+            credentials.secure(listener).start_for_disks(switchboard.clone(), CancellationToken::new());
+        }
+        let status = |(survey, state): (&Survey, DiskState)| DiskStatus {
+            path: survey.path.clone(),
+            address: settings.cluster.address() + &survey.path.to_string_lossy(),
+            node: survey.node(),
+            state,
+        };
+        let states = watch::Sender::new(surveys.iter().zip(states).map(status).collect::<Vec<_>>());
+        let (senders, requests): (Vec<_>, Vec<_>) = surveys.iter().map(|_| mpsc::channel(1)).unzip();
+        let machine = Arc::new(Machine {
+            settings: settings.clone(),
+            shared_device,
+            world: world.clone(),
+            credentials,
+            switchboard,
+            nodes: Arc::default(),
+            disks: DiskSet::new(states.subscribe(), senders),
+            states,
+            surveys: watch::Sender::new(surveys),
+            known: watch::Sender::new(known),
+            waiting,
+            history,
+            new_keys: root::random_keys(&*world.random),
+            kept_keys: watch::Sender::new(None),
+            leaving,
+            closing: CancellationToken::new(),
+        });
+        let occasion = if has_member { Occasion::BesideMember } else { Occasion::FirstStart };
+        let supervise = |(disk, requests)| {
+            let DiskStatus { path, state, .. } = machine.status(disk);
+            if !state.is_active() {
+                tracing::error!("the disk {} {state}", path.display());
+            }
+            let supervisor = Supervisor { machine: machine.clone(), disk, requests, thread: None };
+            tokio::spawn(supervisor.run(state.is_active().then_some(occasion)))
+        };
+        let supervisors = requests.into_iter().enumerate().map(supervise).collect();
+        tokio::spawn(keep_choosing(machine.nodes.clone(), probe));
+        Ok(DiskNodes { machine, occasion, supervisors })
+    }
+
+    pub(crate) fn disks(&self) -> &DiskSet {
+        &self.machine.disks
+    }
+
+    /// Waits for the first node. Returns the cluster, what the gateway works with, and the root keys of this process.
+    pub(crate) async fn backend(&self) -> Result<(ClusterId, Backend, Option<OwnKeys>), StartError> {
+        let Machine { nodes, world, credentials, switchboard, disks, .. } = &*self.machine;
+        let first = tokio::select! {
+            first = nodes.await_chosen() => first,
+            why = disks.exhausted() => return Err(StartError::NoDiskLeft(why)),
+        };
+        let cluster = first.serving().cluster;
+        let switch = Arc::new(Switch::new(nodes.clone(), world.clock.clone()));
+        // The gateway has a store of its own, so that an upload goes on whichever node stops.
+        let (watcher, views) = TopologyWatcher::new(switch.clone(), TopologyWatchOptions::default());
+        tokio::spawn(watcher.run(CancellationToken::new()));
+        let network = credentials.network(NodeId(0), credentials.connect(), world);
+        let _ = network.identity().cluster.set(cluster);
+        let (others, cut_off) = (Others(network), CancellationToken::new());
+        let dial = SiblingDial { nodes: nodes.clone(), switchboard: switchboard.clone(), others, cut_off };
+        let storage = Arc::new(StorageNodes::new(None, Arc::new(dial), HealthOptions::default()));
+        let ((sink, mut reports), repairers) = (DamageSink::channel(DAMAGE_ROOM), nodes.clone());
+        tokio::spawn(async move {
+            while let Some(damage) = reports.recv().await {
+                repairers.await_chosen().await.serving().damage.report(damage);
+            }
+        });
+        let backend = Backend {
+            metadata: switch.clone(),
+            blobs: Arc::new(ReplicatedStore::new(views, storage, sink, StoreOptions::default())),
+            identity_keys: switch.clone(),
+            clock: switch.clone(),
+            pacer: switch.pacer(),
+            control: switch,
+        };
+        Ok((cluster, backend, first.serving().keys.own.clone()))
+    }
+
+    /// Waits a while for the disks that are still starting, and tells what all nodes know of the keys.
+    pub(crate) async fn report(&self) -> Option<KeyReport> {
+        let Machine { nodes, states, .. } = &*self.machine;
+        let all_ready = async {
+            while states.borrow().iter().any(|disk| disk.state == DiskState::Starting)
+                || nodes.started().iter().any(|node| node.serving().probe.check().is_err())
+            {
+                sleep(CHOICE_PAUSE).await;
+            }
+        };
+        let limit = if self.occasion == Occasion::FirstStart { FORMING_TIMEOUT } else { STRAGGLER_TIMEOUT };
+        let _ = timeout(limit, all_ready).await;
+        let started = nodes.started();
+        join_all(started.iter().map(|node| node.serving().keys.report())).await.into_iter().reduce(merged)
+    }
+
+    /// What the cluster agrees on, if all data has as many replicas as that and the disks allow.
+    pub(crate) fn achieved(&self) -> Option<ClusterSettings> {
+        let view = self.machine.nodes.chosen()?.serving().probe.views.latest()?;
+        let wanted = self.machine.states.borrow().len().min(view.settings().replicas.get().into());
+        view.placements().iter().all(|state| state.replicas.len() >= wanted).then(|| view.settings())
+    }
+
+    /// Closes all nodes. The error is the first of theirs.
+    pub(crate) async fn close(self) -> Result<(), StartError> {
+        self.machine.closing.cancel();
+        join_all(self.supervisors).await.into_iter().try_for_each(|closed| closed?)
+    }
+}
+
+/// Refuses to run one disk of several as a store of its own, which could never elect a leader.
+pub(crate) fn check_not_one_of_several(settings: &Settings, world: &World) -> Result<(), StartError> {
+    let dir = &settings.data_dirs.system;
+    if settings.cluster.endpoint.is_none() && known_disks::read(&*world.disk, dir).len() > 1 {
+        return Err(StartError::Disk(format!(
+            "{} is one of several disks of a store: give them all with --disk, instead of --data-dir",
+            dir.display()
+        )));
+    }
+    Ok(())
+}
+
+async fn keep_choosing(nodes: Arc<LocalNodes>, probe: Arc<ConsoleProbe>) {
+    loop {
+        probe.show(nodes.choose().map(|node| node.serving().probe.clone()));
+        sleep(CHOICE_PAUSE).await;
+    }
+}
+
+/// One node makes the root keys or registers the key ring, and the others find that done.
+fn merged(one: KeyReport, other: KeyReport) -> KeyReport {
+    let (mut report, other) = if one.agreement == Some(Agreement::Own) { (one, other) } else { (other, one) };
+    report.ring = match (report.ring, other.ring) {
+        (Some(mut ring), Some(other)) => {
+            ring.new_keys.extend(other.new_keys);
+            (ring.active, ring.refusal) = (ring.active.or(other.active), ring.refusal.or(other.refusal));
+            Some(ring)
+        }
+        (ring, other) => ring.or(other),
+    };
+    report
+}

@@ -1,0 +1,248 @@
+//! The life of one disk's node, on a thread and a runtime of its own.
+//!
+//! Stopping the runtime ends all of the node's tasks, and only this thread waits for the disk while the node's files close.
+
+use super::local_node::{LocalNode, Serving};
+use super::machine::Machine;
+use super::siblings::SiblingDial;
+use super::watchdog::Watchdog;
+use crate::node::Node;
+use crate::node_network::Others;
+use crate::open_stores::{Words, World};
+use crate::restart::IndexAtStart;
+use crate::root::{self, Agreement};
+use crate::settings::Settings;
+use crate::start_error::StartError;
+use crate::started_node::{KeyWatch, StartedNode};
+use crate::stop;
+use crate::unjoined_node::{Attachment, DiskAttachment, UnjoinedNode};
+use esker_env::OsDisk;
+use esker_kv::Engine;
+use esker_storage::IndexStart;
+use esker_types::{ClusterId, NodeId};
+use std::cell::RefCell;
+use std::io;
+use std::sync::{Arc, OnceLock, Weak};
+use std::thread::JoinHandle;
+use std::time::Duration;
+use tokio::runtime::{Handle, Runtime};
+use tokio::sync::mpsc;
+use tokio_util::sync::CancellationToken;
+use tracing::Span;
+use tracing::span::EnteredSpan;
+
+const PAUSE: Duration = Duration::from_millis(100);
+
+thread_local! {
+    /// Names the disk in whatever a thread of its node logs.
+    static DISK_SPAN: RefCell<Option<EnteredSpan>> = const { RefCell::new(None) };
+}
+
+/// What a node tells its supervisor.
+pub(super) enum Event {
+    /// The disk has just answered.
+    Alive,
+    Opened(NodeId),
+    Started(NodeId, ClusterId),
+    Ended(End),
+}
+
+/// How a node ended.
+pub(super) enum End {
+    /// With the process.
+    Closed,
+    /// Its next start rebuilds its index.
+    Rebuild,
+    Failed(StartError),
+}
+
+/// A node that is about to run.
+pub(super) struct NodeThread {
+    pub(super) machine: Arc<Machine>,
+    pub(super) settings: Settings,
+    pub(super) cut_off: CancellationToken,
+    pub(super) events: mpsc::Sender<Event>,
+}
+
+/// What is released only after the node's end was reported, since that may wait for the disk.
+#[derive(Default)]
+struct Held {
+    started: Option<StartedNode>,
+    local: Option<Arc<LocalNode>>,
+    engine: Option<Weak<dyn Engine>>,
+}
+
+impl NodeThread {
+    /// Starts the node. The thread ends once nothing of the node is left that could touch the disk.
+    pub(super) fn spawn(self) -> io::Result<JoinHandle<()>> {
+        let span =
+            tracing::error_span!(parent: None, "disk", path = %self.settings.data_dirs.system.display());
+        std::thread::Builder::new().name("esker-disk".to_owned()).spawn(move || {
+            let _entered = span.enter();
+            match runtime(span.clone()) {
+                Ok(runtime) => self.run(runtime),
+                Err(error) => {
+                    drop(self.events.blocking_send(Event::Ended(End::Failed(StartError::Runtime(error)))));
+                }
+            }
+        })
+    }
+
+    fn run(self, runtime: Runtime) {
+        // A handle of its own, so that its count shows whether the log or the segments are still open.
+        let world = World { disk: Arc::new(OsDisk), ..self.machine.world.clone() };
+        let index = IndexAtStart::read(&self.settings);
+        let (mut held, cut_off) = (Held::default(), self.cut_off.clone().drop_guard());
+        let result = runtime.block_on(self.cut_off.run_until_cancelled(self.live(&world, &mut held)));
+        drop(cut_off);
+        runtime.shutdown_background();
+        let end = result.map(|result| match result {
+            Ok(()) => End::Closed,
+            Err(error) if index.is_restart_due(&error) => End::Rebuild,
+            Err(error) => End::Failed(index.explain(error)),
+        });
+        if let Some(end) = end {
+            // The supervisor may have given up on the disk already.
+            let _ = self.events.blocking_send(Event::Ended(end));
+        }
+        held.release();
+        wait_until(|| Arc::strong_count(&world.disk) == 1);
+    }
+
+    async fn live(&self, world: &World, held: &mut Held) -> Result<(), StartError> {
+        let closing = &self.machine.closing;
+        let Some(started) = closing.run_until_cancelled(self.start(world, held)).await else { return Ok(()) };
+        started?;
+        if let Some(StartedNode { node, keys }) = &held.started {
+            let mut ends = node.ends();
+            tokio::select! {
+                error = stop::failure(&mut ends) => return Err(error),
+                error = storage_failure(node) => return Err(error),
+                () = node.rebuild_due() => return Err(StartError::Rebuild),
+                _ = futures::future::join(self.share_root_keys(keys, world), std::future::pending::<()>()) => {}
+                () = closing.cancelled() => node.stop_background().await,
+            }
+        }
+        match held.started.take() {
+            Some(started) => started.node.close().await,
+            None => Ok(()),
+        }
+    }
+
+    async fn start(&self, world: &World, held: &mut Held) -> Result<(), StartError> {
+        let NodeThread { machine, settings, cut_off, events } = self;
+        let attachment = Attachment::Disk(DiskAttachment {
+            credentials: machine.credentials.clone(),
+            switchboard: machine.switchboard.clone(),
+            cut_off: cut_off.clone(),
+            disks: machine.disks.clone(),
+            history: machine.history.clone(),
+        });
+        let mut unjoined_node =
+            UnjoinedNode::open(settings, world, attachment, machine.waiting.clone()).await?;
+        let id = unjoined_node.dir.node();
+        let _ = events.send(Event::Opened(id)).await;
+        self.start_watchdog(world).map_err(StartError::Runtime)?;
+        unjoined_node.dial = Arc::new(SiblingDial {
+            nodes: machine.nodes.clone(),
+            switchboard: machine.switchboard.clone(),
+            others: Others(unjoined_node.network.clone()),
+            cut_off: cut_off.clone(),
+        });
+        let (storage, serving) = (unjoined_node.storage.clone(), OnceLock::new());
+        let local = LocalNode { id, runtime: Handle::current(), cut_off: cut_off.clone(), storage, serving };
+        let local = held.local.insert(Arc::new(local));
+        machine.nodes.add(local.clone());
+
+        let settled = unjoined_node.settle(settings, world).await?;
+        let words = Words { index: IndexStart::Recover, replaced: Vec::new() };
+        let started = StartedNode::start(unjoined_node, &settled, settings, world, &words, &machine.new_keys);
+        let started = held.started.insert(started.await?);
+        held.engine = started.node.engine.as_ref().map(Arc::downgrade);
+        local.serving.get_or_init(|| Serving {
+            cluster: settled.cluster,
+            probe: started.probe(&machine.leaving),
+            control: started.node.control(),
+            clock: started.node.access().clock.clone(),
+            damage: started.node.damage.clone(),
+            keys: started.keys.clone(),
+        });
+        machine.switchboard.prefer(&settings.data_dirs.system.to_string_lossy());
+        let _ = events.send(Event::Started(id, settled.cluster)).await;
+        Ok(())
+    }
+
+    fn start_watchdog(&self, world: &World) -> io::Result<()> {
+        let (disk, dir) = (world.disk.clone(), self.settings.data_dirs.system.clone());
+        let (known, events) = (self.machine.known.subscribe(), self.events.clone());
+        let report = move |round: Result<(), String>| {
+            let failed = |why| Event::Ended(End::Failed(StartError::Disk(why)));
+            events.blocking_send(round.map_or_else(failed, |()| Event::Alive)).is_ok()
+        };
+        let thread = std::thread::Builder::new().name("disk-watchdog".to_owned());
+        thread.spawn(move || Watchdog::new(disk, dir, known).run(report)).map(drop)
+    }
+
+    /// Gives every disk the file of generated root keys, which may be the only place where their owner can read them.
+    async fn share_root_keys(&self, keys: &KeyWatch, world: &World) -> Option<()> {
+        if self.settings.root_keys.is_some() || self.settings.cluster.endpoint.is_some() {
+            return None;
+        }
+        let agreement = keys.agreement.clone()?.wait_for(Option::is_some).await.ok()?.clone()?;
+        if let (Agreement::Own, Some(own)) = (agreement, &keys.own) {
+            self.machine.kept_keys.send_replace(Some(own.keys.clone()));
+            return Some(());
+        }
+        let kept = self.machine.kept_keys.subscribe().wait_for(Option::is_some).await.ok()?.clone()?;
+        let (world, dir) = (world.clone(), self.settings.data_dirs.system.clone());
+        let copied =
+            tokio::task::spawn_blocking(move || root::keep_copy(&*world.disk, &dir, &kept, &*world.random));
+        copied
+            .await
+            .ok()?
+            .inspect_err(|error| tracing::warn!(%error, "can't keep a copy of the root keys"))
+            .ok()
+    }
+}
+
+impl Held {
+    /// Closes the node's files here, and not on the thread of a caller that happens to let go last.
+    fn release(self) {
+        let Held { started, local, engine } = self;
+        drop(started);
+        if let Some(local) = local {
+            let is_probed =
+                || local.serving.get().is_some_and(|serving| Arc::strong_count(&serving.probe) > 1);
+            wait_until(|| Arc::strong_count(&local) == 1 && !is_probed());
+        }
+        wait_until(|| engine.as_ref().is_none_or(|engine| engine.strong_count() == 0));
+    }
+}
+
+fn wait_until(is_done: impl Fn() -> bool) {
+    while !is_done() {
+        std::thread::park_timeout(PAUSE);
+    }
+}
+
+fn runtime(span: Span) -> io::Result<Runtime> {
+    let processors = std::thread::available_parallelism().map_or(1, usize::from);
+    tokio::runtime::Builder::new_multi_thread()
+        // Enough for the leader, which answers the whole gateway's queries.
+        .worker_threads(processors.clamp(2, 4))
+        .thread_name("esker-disk")
+        .on_thread_start(move || DISK_SPAN.set(Some(span.clone().entered())))
+        .on_thread_stop(|| DISK_SPAN.set(None))
+        .enable_all()
+        .build()
+}
+
+/// Waits until the segments can't be written any more.
+async fn storage_failure(node: &Node) -> StartError {
+    loop {
+        if let Some(Err(error)) = node.storage.as_ref().map(|storage| storage.health()) {
+            return StartError::Disk(error.to_string());
+        }
+        tokio::time::sleep(PAUSE).await;
+    }
+}

@@ -1,0 +1,250 @@
+//! Decides from what the disks hold which of them get a node, and whether a store may form. Pure.
+
+use super::survey::{Content, Survey};
+use crate::disks::DiskState;
+use crate::settings::{SharedDevice, WithoutData};
+use esker_storage::Affiliation;
+use esker_types::{ClusterId, FormatLevel, NodeId};
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+
+/// What the settings say about it.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Rules {
+    pub(super) shared_device: SharedDevice,
+    pub(super) without_data: WithoutData,
+    /// Whether other processes can reach this one.
+    pub(super) is_reachable: bool,
+}
+
+/// How the process starts.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct Plan {
+    /// Whether a disk is a member of a cluster, which empty disks then join.
+    pub(super) has_member: bool,
+    /// For each disk. Those that are `Starting` get a node.
+    pub(super) states: Vec<DiskState>,
+    /// The paths that are or were in use.
+    pub(super) known: BTreeSet<PathBuf>,
+}
+
+pub(super) const MISSING: &str = "the directory does not exist: mount the disk, or create the directory";
+
+/// # Errors
+/// The process must not start, and why.
+pub(super) fn plan(disks: &[Survey], rules: Rules) -> Result<Plan, String> {
+    let has_store = disks.iter().any(|disk| disk.cluster().is_some());
+    let mut known: BTreeSet<PathBuf> = disks.iter().flat_map(|disk| disk.known.iter().cloned()).collect();
+    let state = |disk: &Survey| match &disk.content {
+        Content::Unusable(why) => DiskState::Failed(why.clone()),
+        Content::Missing if has_store => DiskState::Failed(MISSING.to_owned()),
+        Content::Empty if has_store && known.contains(&disk.path) => DiskState::Empty,
+        Content::Missing | Content::Empty | Content::Node { .. } => DiskState::Starting,
+    };
+    let states: Vec<DiskState> = disks.iter().map(state).collect();
+    for (at, disk) in disks.iter().enumerate() {
+        for (other, state) in disks[..at].iter().zip(&states) {
+            check_apart(other, disk)?;
+            // The mount points of disks that are not mounted share a device, which must not keep the others from starting.
+            if state.is_active() && states[at].is_active() {
+                check_together(other, disk, rules.shared_device)?;
+            }
+        }
+    }
+    match has_store {
+        true => check_level(disks, rules)?,
+        false => check_all_empty(disks, rules)?,
+    }
+    let started = disks.iter().zip(&states).filter(|(_, state)| state.is_active());
+    known.extend(started.map(|(disk, _)| disk.path.clone()));
+    let is_member =
+        |disk: &Survey| matches!(disk.content, Content::Node { affiliation: Affiliation::Member(_), .. });
+    Ok(Plan { has_member: disks.iter().any(is_member), states, known })
+}
+
+/// Checks that two paths are different directories.
+pub(super) fn check_apart(one: &Survey, other: &Survey) -> Result<(), String> {
+    if one.real_path.starts_with(&other.real_path) || other.real_path.starts_with(&one.real_path) {
+        let (one, other) = (one.path.display(), other.path.display());
+        return Err(format!(
+            "{one} and {other} lead to the same directory, or into one another: give each disk once"
+        ));
+    }
+    Ok(())
+}
+
+/// Checks that two disks can have nodes in one process.
+pub(super) fn check_together(one: &Survey, other: &Survey, shared: SharedDevice) -> Result<(), String> {
+    let both = format!("{} and {}", one.path.display(), other.path.display());
+    if let Some((one, other)) = one.cluster().zip(other.cluster()).filter(|(one, other)| one != other) {
+        return Err(format!("{both} belong to different stores, {one} and {other}: leave one of them out"));
+    }
+    if let Some(node) = one.node().filter(|node| other.node() == Some(*node)) {
+        return Err(format!(
+            "{both} both hold node {node}, so one is a copy of the other: leave the copy out"
+        ));
+    }
+    if shared == SharedDevice::Refused && one.device.is_some() && one.device == other.device {
+        return Err(format!(
+            "{both} are on the same device, and would fail together. Is a disk not mounted? To try Esker out on one device, \
+             give --allow-shared-device"
+        ));
+    }
+    Ok(())
+}
+
+/// A store forms only if no disk can be hiding one.
+fn check_all_empty(disks: &[Survey], rules: Rules) -> Result<(), String> {
+    let is_all_missing = disks.iter().all(|disk| disk.content == Content::Missing);
+    for disk in disks {
+        let why = match &disk.content {
+            Content::Unusable(why) => why.as_str(),
+            Content::Missing if !is_all_missing => MISSING,
+            _ => continue,
+        };
+        return Err(format!(
+            "{} can't be used: {why}. No other disk has a store, and a new one is made only if all disks are empty",
+            disk.path.display()
+        ));
+    }
+    match rules.without_data {
+        WithoutData::Create => Ok(()),
+        WithoutData::Refuse => {
+            Err("no disk has data, and require_data forbids a new store. Mount the disks; if \
+                                    this is a new server, start it once without require_data"
+                .to_owned())
+        }
+    }
+}
+
+/// Earlier releases can't call a disk's address. A process on its own finishes the upgrade itself, and a marker of the first
+/// level may be that of a cluster that is still forming.
+fn check_level(disks: &[Survey], rules: Rules) -> Result<(), String> {
+    let level = |disk: &Survey| match disk.content {
+        Content::Node { level, .. } => Some(level),
+        _ => None,
+    };
+    match disks.iter().filter_map(level).max() {
+        Some(level) if rules.is_reachable && level > FormatLevel::One && level < FormatLevel::Five => {
+            Err(format!(
+                "the store is at format level {level}, and --disk needs level 5: start it with --data-dir, and run esker admin \
+             upgrade finish"
+            ))
+        }
+        _ => Ok(()),
+    }
+}
+
+impl Survey {
+    pub(super) fn cluster(&self) -> Option<ClusterId> {
+        match self.content {
+            Content::Node { affiliation, .. } => affiliation.cluster(),
+            _ => None,
+        }
+    }
+
+    pub(super) fn node(&self) -> Option<NodeId> {
+        match self.content {
+            Content::Node { node, .. } => Some(node),
+            _ => None,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use proptest::prelude::*;
+
+    const RULES: Rules =
+        Rules { shared_device: SharedDevice::Refused, without_data: WithoutData::Create, is_reachable: true };
+
+    /// A disk for each letter, on a device of its own: missing, empty, unusable, a member of store `a` or `b`, or a node that
+    /// is forming. Nodes know the first three paths.
+    fn disks(letters: &str) -> Vec<Survey> {
+        let path = |number: u64| PathBuf::from(format!("/d{number}"));
+        let disk = |(number, letter): (u64, u8)| {
+            let node =
+                |affiliation| Content::Node { node: NodeId(number), affiliation, level: FormatLevel::Five };
+            let content = match letter {
+                b'm' => Content::Missing,
+                b'e' => Content::Empty,
+                b'u' => Content::Unusable("broken".to_owned()),
+                b'f' => node(Affiliation::Empty),
+                store => node(Affiliation::Member(ClusterId::from_bytes([store; 16]))),
+            };
+            let known = (1..=3).filter(|_| matches!(content, Content::Node { .. })).map(path).collect();
+            Survey { path: path(number), real_path: path(number), device: Some(number), content, known }
+        };
+        (1..).zip(letters.bytes()).map(disk).collect()
+    }
+
+    #[track_caller]
+    fn refused(disks: &[Survey], rules: Rules, because: &str) {
+        let why = plan(disks, rules).expect_err(because);
+        assert!(why.contains(because), "{why}");
+    }
+
+    #[test]
+    fn beside_a_store_an_empty_directory_joins_only_at_a_new_path() {
+        let planned = plan(&disks("aemem"), RULES).unwrap();
+        let (starting, missing) = (DiskState::Starting, DiskState::Failed(MISSING.to_owned()));
+        assert_eq!(planned.states, [starting.clone(), DiskState::Empty, missing.clone(), starting, missing]);
+        assert!(planned.has_member && planned.known.len() == 4, "{planned:?}");
+    }
+
+    #[test]
+    fn a_store_forms_on_empty_disks_and_goes_on_forming_after_a_crash() {
+        for letters in ["eee", "mmm", "fef"] {
+            let planned = plan(&disks(letters), RULES).unwrap();
+            assert!(!planned.has_member && planned.states.iter().all(DiskState::is_active), "{letters}");
+        }
+        refused(&disks("ee"), Rules { without_data: WithoutData::Refuse, ..RULES }, "require_data");
+    }
+
+    #[test]
+    fn only_disks_in_use_must_not_share_a_device() {
+        let shared = |letters: &str| {
+            let mut disks = disks(letters);
+            disks[1].device = disks[2].device;
+            disks
+        };
+        refused(&shared("eee"), RULES, "--allow-shared-device");
+        refused(&shared("aaa"), RULES, "--allow-shared-device");
+        assert!(plan(&shared("aee"), RULES).is_ok());
+        assert!(plan(&shared("eee"), Rules { shared_device: SharedDevice::Allowed, ..RULES }).is_ok());
+    }
+
+    #[test]
+    fn copies_links_and_unfinished_upgrades_are_refused() {
+        let mut copied = disks("aa");
+        copied[1].content = copied[0].content.clone();
+        refused(&copied, RULES, "one is a copy");
+        let mut linked = disks("au");
+        linked[1].real_path = linked[0].real_path.clone();
+        refused(&linked, RULES, "same directory");
+        let mut old = disks("ae");
+        if let Content::Node { level, .. } = &mut old[0].content {
+            *level = FormatLevel::Four;
+        }
+        refused(&old, RULES, "upgrade finish");
+        assert!(plan(&old, Rules { is_reachable: false, ..RULES }).is_ok());
+    }
+
+    proptest! {
+        #[test]
+        fn there_is_never_a_second_store(letters in "[meufab]{1,5}") {
+            let has = |letter: char| letters.contains(letter);
+            let may_form = !has('u') && (!has('m') || letters.bytes().all(|letter| letter == b'm'));
+            match plan(&disks(&letters), RULES) {
+                Ok(planned) if planned.has_member => {
+                    prop_assert!(has('a') != has('b'));
+                    let mut states = letters.chars().zip(&planned.states);
+                    prop_assert!(states.all(|(letter, state)| letter == 'e' || state.is_active() == "fab".contains(letter)));
+                }
+                Ok(_) => prop_assert!(may_form && !has('a') && !has('b')),
+                Err(_) => prop_assert!(has('a') == has('b') && (has('a') || !may_form)),
+            }
+        }
+    }
+}

@@ -1,0 +1,162 @@
+//! Looks after one disk: starts its node, cuts it off when it fails, and starts another when an operator asks.
+//!
+//! It runs on the runtime of the process, and never touches the disk.
+
+use super::machine::{Machine, Occasion};
+use super::node_thread::{End, Event, NodeThread};
+use super::plan::{MISSING, check_apart, check_together};
+use super::survey::{Content, Survey};
+use super::watchdog::HANG_SECONDS;
+use crate::disks::{DiskError, DiskState, StartRequest};
+use crate::proposals::GONE;
+use crate::start_error::StartError;
+use esker_storage::Affiliation;
+use esker_types::FormatLevel;
+use std::sync::Arc;
+use std::thread::JoinHandle;
+use std::time::Duration;
+use tokio::sync::mpsc;
+use tokio::time::{sleep, timeout};
+use tokio_util::sync::CancellationToken;
+
+/// How long a node that has stopped may take to close its files, while an operator waits.
+const RELEASE_TIMEOUT: Duration = Duration::from_secs(15);
+const PAUSE: Duration = Duration::from_millis(50);
+const NOT_RELEASED: &str =
+    "its last node still waits for the disk. Try again once the device is detached, or restart the server";
+
+/// The supervisor of one disk.
+pub(super) struct Supervisor {
+    pub(super) machine: Arc<Machine>,
+    pub(super) disk: usize,
+    pub(super) requests: mpsc::Receiver<StartRequest>,
+    /// That of the last node.
+    pub(super) thread: Option<JoinHandle<()>>,
+}
+
+impl Supervisor {
+    /// Runs until the process closes, beginning with a node if there is an `occasion`. An error is that of closing the node.
+    pub(super) async fn run(mut self, mut occasion: Option<Occasion>) -> Result<(), StartError> {
+        let machine = self.machine.clone();
+        loop {
+            let Some(now) = occasion.take() else {
+                let Some(()) = machine.closing.run_until_cancelled(self.await_request()).await else {
+                    return Ok(());
+                };
+                occasion = Some(Occasion::BesideMember);
+                continue;
+            };
+            match self.run_node(now).await {
+                End::Closed => return Ok(()),
+                End::Failed(error) if machine.closing.is_cancelled() => return Err(error),
+                End::Failed(error) => self.note_failure(&error),
+                End::Rebuild => {
+                    let path = machine.status(self.disk).path;
+                    tracing::error!(disk = %path.display(), "restarting the disk's node, because its index is corrupt");
+                    machine.set_state(self.disk, DiskState::Starting);
+                    match self.await_release().await {
+                        Ok(()) => occasion = Some(Occasion::Rebuild),
+                        Err(why) => self.note_failure(&StartError::Disk(why)),
+                    }
+                }
+            }
+        }
+    }
+
+    /// Runs a node to its end, after which it is cut off.
+    async fn run_node(&mut self, occasion: Occasion) -> End {
+        let (machine, disk) = (self.machine.clone(), self.disk);
+        let (cut_off, (sender, mut events)) = (CancellationToken::new(), mpsc::channel(4));
+        let _cut_off = cut_off.clone().drop_guard();
+        let settings = machine.node_settings(disk, occasion);
+        match (NodeThread { machine: machine.clone(), settings, cut_off, events: sender }).spawn() {
+            Ok(thread) => self.thread = Some(thread),
+            Err(error) => return End::Failed(StartError::Runtime(error)),
+        }
+        // Counted and not measured, so that a process that was suspended does not wake up to find all its disks hanging.
+        let mut silent_seconds = 0;
+        while silent_seconds < HANG_SECONDS {
+            let event = tokio::select! {
+                event = timeout(Duration::from_secs(1), events.recv()) => event,
+                Some(request) = self.requests.recv() => {
+                    let _ = request.send(Err(DiskError::InUse(machine.status(disk).path)));
+                    continue;
+                }
+            };
+            silent_seconds = if event.is_ok() { 0 } else { silent_seconds + 1 };
+            match event {
+                Err(_) | Ok(Some(Event::Alive)) => {}
+                Ok(Some(Event::Opened(node))) => {
+                    machine.states.send_modify(|states| states[disk].node = Some(node));
+                }
+                Ok(Some(Event::Started(node, cluster))) => {
+                    let (affiliation, level) = (Affiliation::Member(cluster), FormatLevel::NEWEST);
+                    machine
+                        .surveys
+                        .send_modify(|all| all[disk].content = Content::Node { node, affiliation, level });
+                    machine.set_state(disk, DiskState::Running);
+                }
+                Ok(Some(Event::Ended(end))) => return end,
+                Ok(None) => return End::Failed(StartError::Disk("its node panicked".to_owned())),
+            }
+        }
+        End::Failed(StartError::Disk(format!("it did not answer for {HANG_SECONDS} s")))
+    }
+
+    fn note_failure(&self, error: &StartError) {
+        let state = match error {
+            StartError::Gone(_) => DiskState::Removed,
+            StartError::Refused(why) if why.contains(GONE) => DiskState::Removed,
+            // Only the node has to restart.
+            StartError::Failed(why) => DiskState::Failed(format!("its log or index failed: {why}")),
+            error => DiskState::Failed(error.to_string()),
+        };
+        tracing::error!("the disk {} {state}", self.machine.status(self.disk).path.display());
+        self.machine.set_state(self.disk, state);
+    }
+
+    /// Answers requests until one is granted.
+    async fn await_request(&mut self) {
+        loop {
+            // The machine has a sender.
+            let Some(request) = self.requests.recv().await else { return std::future::pending().await };
+            let path = self.machine.status(self.disk).path;
+            let granted = self.admit().await.map_err(|why| DiskError::Unusable { path, why });
+            let _ = request.send(granted.clone());
+            if granted.is_ok() {
+                return;
+            }
+        }
+    }
+
+    /// Checks that a node can start on what is in the directory now, and marks the disk as starting.
+    async fn admit(&self) -> Result<(), String> {
+        self.await_release().await?;
+        let machine = &self.machine;
+        let survey = Survey::of(&machine.status(self.disk).path).await;
+        match &survey.content {
+            Content::Missing => return Err(MISSING.to_owned()),
+            Content::Unusable(why) => return Err(why.clone()),
+            Content::Empty | Content::Node { .. } => {}
+        }
+        let (states, surveys) = (machine.states.borrow().clone(), machine.surveys.borrow().clone());
+        for (other, _) in surveys.iter().zip(states).filter(|(_, status)| status.state.is_active()) {
+            check_apart(other, &survey)?;
+            check_together(other, &survey, machine.shared_device)?;
+        }
+        machine.known.send_modify(|known| _ = known.insert(survey.path.clone()));
+        machine.surveys.send_modify(|all| all[self.disk] = survey);
+        machine.set_state(self.disk, DiskState::Starting);
+        Ok(())
+    }
+
+    /// The last node opens files by their paths, so it must be gone before another one uses them.
+    async fn await_release(&self) -> Result<(), String> {
+        let released = async {
+            while self.thread.as_ref().is_some_and(|thread| !thread.is_finished()) {
+                sleep(PAUSE).await;
+            }
+        };
+        timeout(RELEASE_TIMEOUT, released).await.map_err(|_| NOT_RELEASED.to_owned())
+    }
+}

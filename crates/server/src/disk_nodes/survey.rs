@@ -1,0 +1,88 @@
+//! Looks at what a disk holds, before a node is started there.
+
+use super::known_disks;
+use super::watchdog::HANG_SECONDS;
+use crate::rejoin;
+use esker_env::{Disk, OsDisk, OsRandom};
+use esker_storage::lost_marker::Owner;
+use esker_storage::{Affiliation, DataDir, DataDirError, datadir};
+use esker_types::{FormatLevel, NodeId};
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+use tokio::sync::oneshot;
+
+/// What was found at a `--disk`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Survey {
+    pub(super) path: PathBuf,
+    /// The same with links resolved.
+    pub(super) real_path: PathBuf,
+    /// Of a missing directory: where it would be created. None if that can't be known.
+    pub(super) device: Option<u64>,
+    pub(super) content: Content,
+    /// The paths that its node has seen in use.
+    pub(super) known: BTreeSet<PathBuf>,
+}
+
+/// What a directory holds.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Content {
+    Missing,
+    Empty,
+    Node {
+        node: NodeId,
+        affiliation: Affiliation,
+        level: FormatLevel,
+    },
+    /// It may hold anything.
+    Unusable(String),
+}
+
+impl Survey {
+    /// Looks on a thread of its own, which is left behind if the disk hangs.
+    pub(super) async fn of(path: &Path) -> Survey {
+        let ((sender, survey), owned) = (oneshot::channel(), path.to_owned());
+        let thread = std::thread::Builder::new().name("disk-survey".to_owned());
+        let why = match thread.spawn(move || drop(sender.send(look(&OsDisk, &owned)))) {
+            Ok(_) => match tokio::time::timeout(Duration::from_secs(HANG_SECONDS), survey).await {
+                Ok(Ok(survey)) => return survey,
+                _ => format!("it did not answer for {HANG_SECONDS} s"),
+            },
+            Err(error) => format!("can't start a thread: {error}"),
+        };
+        let (path, content) = (path.to_owned(), Content::Unusable(why));
+        Survey { real_path: path.clone(), path, device: None, content, known: BTreeSet::new() }
+    }
+}
+
+fn look(disk: &dyn Disk, path: &Path) -> Survey {
+    let resolved = |part: &Path| Some(part.canonicalize().ok()?.join(path.strip_prefix(part).ok()?));
+    Survey {
+        path: path.to_owned(),
+        real_path: path.ancestors().find_map(resolved).unwrap_or_else(|| path.to_owned()),
+        device: path.ancestors().find_map(|part| disk.space(part).ok()).map(|space| space.file_system),
+        content: content(disk, path).unwrap_or_else(|error| Content::Unusable(error.to_string())),
+        known: known_disks::read(disk, path),
+    }
+}
+
+fn content(disk: &dyn Disk, path: &Path) -> Result<Content, DataDirError> {
+    if disk.list(path).is_err_and(|error| error.is_not_found()) {
+        return Ok(Content::Missing);
+    }
+    if let Owner::Derived(identity) = rejoin::owner(disk, path)? {
+        // Its node restores the marker.
+        let affiliation = Affiliation::Member(identity.cluster);
+        return Ok(Content::Node { node: identity.node, affiliation, level: FormatLevel::One });
+    }
+    if !DataDir::has_data(disk, path)? {
+        return datadir::refuse_foreign_files(disk, path).map(|()| Content::Empty);
+    }
+    let dir = DataDir::open(disk, path, &OsRandom)?;
+    if disk.metadata(&dir.disks())?.is_some() {
+        let why = "its node has further data directories: keep giving them all with --data-dir";
+        return Ok(Content::Unusable(why.to_owned()));
+    }
+    Ok(Content::Node { node: dir.node(), affiliation: dir.affiliation(), level: dir.level() })
+}

@@ -1,0 +1,178 @@
+//! `--disk`: the disks of a process that has a node for each.
+
+use super::{Beginning, ClusterSettings, SettingsError, SettingsSource, invalid};
+use esker_index::command::CommandBody;
+use esker_types::NodeRole;
+use std::path::{Path, PathBuf};
+
+const DISKS_MAX: usize = 64;
+
+/// The disks of a process.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Disks {
+    /// Absolute, and valid UTF-8.
+    pub(crate) paths: Vec<PathBuf>,
+    pub(crate) shared_device: SharedDevice,
+}
+
+/// Whether two disks may be on one device.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum SharedDevice {
+    Refused,
+    Allowed,
+}
+
+/// What the node on one disk has beyond the settings of its process.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct DiskNode {
+    pub(crate) address: String,
+    /// Its siblings, and the nodes that the settings name.
+    pub(crate) others: Vec<String>,
+    /// How many disks share the memory of the process.
+    pub(crate) disks: usize,
+    /// Whether it was restarted because it found its index corrupt.
+    pub(crate) is_restarted: bool,
+}
+
+impl Disks {
+    /// None without `--disk`.
+    pub(super) fn complete(
+        given: &SettingsSource,
+        cluster: &ClusterSettings,
+    ) -> Result<Option<Disks>, SettingsError> {
+        if given.disk.is_empty() {
+            return Ok(None);
+        }
+        check_others(given, cluster)?;
+        let mut paths: Vec<PathBuf> = Vec::new();
+        for pattern in &given.disk {
+            for path in expand(pattern).map_err(|why| invalid("disk", why))? {
+                paths.push(checked(&path, &paths, cluster).map_err(|why| invalid("disk", why))?);
+            }
+        }
+        let shared_device = match given.allow_shared_device {
+            Some(true) => SharedDevice::Allowed,
+            _ => SharedDevice::Refused,
+        };
+        Ok(Some(Disks { paths, shared_device }))
+    }
+}
+
+/// Refuses the settings that don't go with `--disk`.
+fn check_others(given: &SettingsSource, cluster: &ClusterSettings) -> Result<(), SettingsError> {
+    let why = if !given.data_dir.is_empty() {
+        "can't be combined with data_dir yet: give only one of them (see also ESKER_DATA_DIR and the configuration file)"
+    } else if cluster.beginning == Beginning::AwaitJoin {
+        "can't be combined with await_join: name a member of the cluster with join"
+    } else if given.hold_upgrade == Some(true) {
+        "can't be combined with hold_upgrade: no earlier release can use such disks"
+    } else if !cluster.roles.has(NodeRole::Storage) {
+        "needs the storage role: give data_dir to a node without it"
+    } else {
+        return Ok(());
+    };
+    Err(invalid("disk", why))
+}
+
+/// The absolute form of one more path. Links stay as they are, since the path is part of the node's address.
+fn checked(path: &Path, earlier: &[PathBuf], cluster: &ClusterSettings) -> Result<PathBuf, String> {
+    if earlier.len() == DISKS_MAX {
+        return Err(format!("at most {DISKS_MAX}"));
+    }
+    let absolute = std::path::absolute(path).map_err(|error| format!("{path:?}: {error}"))?;
+    let path: PathBuf = absolute.components().collect();
+    let text = path.to_str().filter(|text| !text.contains(char::is_control));
+    let text = text.ok_or_else(|| format!("{path:?} must be UTF-8 without control characters"))?;
+    let bytes_max = CommandBody::NODE_TEXT_BYTES_MAX.saturating_sub(cluster.address().len());
+    if text.len() > bytes_max {
+        return Err(format!("{text} is longer than {bytes_max} bytes: use a shorter path, or a link"));
+    }
+    match earlier.iter().find(|other| other.starts_with(&path) || path.starts_with(other)) {
+        Some(other) if *other == path => Err(format!("{text} is given twice")),
+        Some(other) => Err(format!("{text} and {} lie in one another", other.display())),
+        None => Ok(path),
+    }
+}
+
+/// Expands every `{FIRST...LAST}`; the last range varies fastest.
+fn expand(pattern: &Path) -> Result<Vec<PathBuf>, String> {
+    let pattern = pattern.to_str().ok_or_else(|| format!("{pattern:?} must be UTF-8"))?;
+    let malformed = || {
+        format!(
+            "{pattern:?} has braces that are not a range: write it with three dots, as in '/mnt/d{{1...4}}'"
+        )
+    };
+    let (mut paths, mut rest) = (vec![String::new()], pattern);
+    while let Some((before, after)) = rest.split_once(['{', '}']) {
+        let is_opening = rest[before.len()..].starts_with('{');
+        let (range, after) = after.split_once('}').filter(|_| is_opening).ok_or_else(malformed)?;
+        let (first, last) = range.split_once("...").ok_or_else(malformed)?;
+        let number = |text: &str| text.parse::<usize>().ok().filter(|_| !text.starts_with('+'));
+        let (from, to) = number(first).zip(number(last)).ok_or_else(malformed)?;
+        if from > to {
+            return Err(format!("{{{range}}} counts backwards: write {{{last}...{first}}}"));
+        }
+        if to - from >= DISKS_MAX / paths.len() {
+            return Err(format!("at most {DISKS_MAX}, and {pattern:?} names more"));
+        }
+        let width = if first.starts_with('0') { first.len() } else { 0 };
+        let numbered =
+            |path: String| (from..=to).map(move |number| format!("{path}{before}{number:0width$}"));
+        (paths, rest) = (paths.into_iter().flat_map(numbered).collect(), after);
+    }
+    Ok(paths.into_iter().map(|path| PathBuf::from(path + rest)).collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use proptest::prelude::*;
+
+    fn paths(text: &str) -> Result<Vec<String>, String> {
+        let given: SettingsSource = toml::from_str(text).expect(text);
+        let disks = given.complete().map_err(|error| error.to_string())?.disks.expect("there are disks");
+        Ok(disks.paths.iter().map(|path| path.display().to_string()).collect())
+    }
+
+    #[test]
+    fn ranges_are_expanded_in_order_with_their_padding() {
+        assert_eq!(paths("disk = '/d{08...10}/'").unwrap(), ["/d08", "/d09", "/d10"]);
+        assert_eq!(paths("disk = ['/d{9...10}', '//e/./f']").unwrap(), ["/d9", "/d10", "/e/f"]);
+        assert_eq!(paths("disk = '/{0...1}/{1...2}x'").unwrap(), ["/0/1x", "/0/2x", "/1/1x", "/1/2x"]);
+        assert_eq!(paths("disk = '/{1...8}/{1...8}'").unwrap().len(), DISKS_MAX);
+        assert!(paths("disk = 'relative'").unwrap()[0].starts_with('/'));
+    }
+
+    #[test]
+    fn mistakes_are_refused_with_the_remedy() {
+        for (text, because) in [
+            ("disk = '/d{1..4}'", "three dots"),
+            ("disk = '/d{1...4'", "three dots"),
+            ("disk = '/d}1...4}'", "three dots"),
+            ("disk = '/d{a...d}'", "three dots"),
+            ("disk = '/d{4...1}'", "write {1...4}"),
+            ("disk = '/d{0...18446744073709551615}'", "at most 64"),
+            ("disk = ['/d{1...64}', '/e']", "at most 64"),
+            ("disk = ['/d{1...2}', '/d2/']", "/d2 is given twice"),
+            ("disk = ['/d', '/d/e']", "lie in one another"),
+            ("disk = \"/d\\n\"", "control characters"),
+            ("disk = ''", "empty"),
+            ("disk = '/d'\ndata_dir = '/e'", "combined with data_dir"),
+            ("disk = '/d'\nhold_upgrade = true", "combined with hold_upgrade"),
+        ] {
+            let error = paths(text).expect_err(text);
+            assert!(error.contains(because), "{text}: {error}");
+        }
+    }
+
+    proptest! {
+        #[test]
+        fn an_expansion_is_bounded_and_leaves_no_brace(pattern in r"(/d|\{|\}|\.\.\.|[0-9]|\{0?[0-4]\.\.\.1?[4-9]\}){0,6}") {
+            if let Ok(paths) = expand(Path::new(&pattern)) {
+                prop_assert!((1..=DISKS_MAX).contains(&paths.len()));
+                let has_brace = paths.iter().any(|path| path.to_string_lossy().contains(['{', '}']));
+                prop_assert!(!has_brace);
+            }
+        }
+    }
+}
