@@ -68,7 +68,9 @@ impl StorageNodes {
 
     /// The node to read from first: this one, or one of these replicas that is in the same process.
     pub(crate) fn nearest(&self, replicas: &[NodeId]) -> Option<NodeId> {
-        let sibling = || replicas.iter().copied().find(|node| self.dial.is_sibling(*node));
+        let sibling = || {
+            replicas.iter().copied().find(|node| self.dial.is_sibling(*node) && self.health.is_healthy(*node))
+        };
         let own = self.own.as_ref().map(|own| own.node);
         own.filter(|own| replicas.contains(own)).or_else(sibling).or(own)
     }

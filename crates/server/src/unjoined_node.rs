@@ -83,9 +83,12 @@ impl UnjoinedNode {
         if dir.level() > FormatLevel::One {
             plain_calls.end();
         }
+        let path = dir.path().to_string_lossy().into_owned();
         let connect = match &attachment {
             Attachment::Process(_) => credentials.connect(),
-            Attachment::Disk(disk) => disk.switchboard.connector(credentials.connect(), disk.cut_off.clone()),
+            Attachment::Disk(disk) => {
+                disk.switchboard.connector(&path, credentials.connect(), disk.cut_off.clone())
+            }
         };
         let network = credentials.network(dir.node(), connect, world);
         let others = Arc::new(Others(network.clone()));
@@ -98,7 +101,7 @@ impl UnjoinedNode {
             }
             Attachment::Disk(disk) => {
                 (control.disks, control.metrics) = (Some(disk.disks), disk.history);
-                Some(disk.switchboard.attach(&dir.path().to_string_lossy(), disk.cut_off))
+                Some(disk.switchboard.attach(&path, disk.cut_off))
             }
         };
         let control = Arc::new(control);

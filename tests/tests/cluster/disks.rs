@@ -62,8 +62,8 @@ async fn four_disks_form_a_store_that_starts_and_serves_without_any_one_of_them(
     });
     let bucket = Bucket::create(cluster.node(0), State::Unversioned).await;
     fill(&bucket, 0..20).await;
+    stop(&mut cluster);
     for disk in 1..=4 {
-        stop(&mut cluster);
         let (place, aside) = (cluster.node(0).disk(disk), cluster.node(0).unmount(disk));
         // Half of the time, the mount point is gone as well.
         if disk % 2 == 0 {
@@ -76,9 +76,8 @@ async fn four_disks_form_a_store_that_starts_and_serves_without_any_one_of_them(
         assert!(if disk % 2 == 0 { !place.exists() } else { is_empty(&place) }, "disk {disk} was touched");
         stop(&mut cluster);
         fs::rename(aside, place).expect("the disk comes back");
-        start(&mut cluster);
-        cluster.await_ready();
     }
+    assert!(start(&mut cluster).contains("4 of 4 in use"));
     let backup = scratch_dir();
     esker_aws(cluster.node(0), &["backup", &backup.path().to_string_lossy()]).success();
 }

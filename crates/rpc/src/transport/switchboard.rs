@@ -29,6 +29,8 @@ pub(super) struct Line {
     disk: String,
     pub(super) queues: Queues,
     pub(super) cut_off: CancellationToken,
+    /// Cancelled while the node is muted.
+    muted: CancellationToken,
     is_preferred: bool,
 }
 
@@ -41,7 +43,8 @@ impl Switchboard {
     /// Routes the connections for a disk to the returned queues, until `cut_off` is cancelled.
     pub fn attach(&self, disk: &str, cut_off: CancellationToken) -> Accepted {
         let (queues, accepted) = Queues::new();
-        self.lines().push(Line { disk: disk.to_owned(), queues, cut_off, is_preferred: false });
+        let (disk, muted) = (disk.to_owned(), CancellationToken::new());
+        self.lines().push(Line { disk, queues, cut_off, muted, is_preferred: false });
         accepted
     }
 
@@ -50,14 +53,31 @@ impl Switchboard {
         self.lines().iter_mut().filter(|line| line.disk == disk).for_each(|line| line.is_preferred = true);
     }
 
+    /// While a node is muted, its own Raft connections end and no new ones open, so the others elect another leader. It still
+    /// answers them.
+    pub fn set_muted(&self, disk: &str, is_muted: bool) {
+        for line in self.lines().iter_mut().filter(|line| line.disk == disk) {
+            if is_muted {
+                line.muted.cancel();
+            } else if line.muted.is_cancelled() {
+                line.muted = CancellationToken::new();
+            }
+        }
+    }
+
     /// Whether an address is in this process.
     pub fn is_local(&self, address: &str) -> bool {
         NodeAddress::parse(address).process() == self.process.as_deref()
     }
 
-    /// How a node connects until `cut_off` is cancelled: in memory within the process, and otherwise by `remote`.
-    pub fn connector(&self, remote: Arc<dyn Connect>, cut_off: CancellationToken) -> Arc<dyn Connect> {
-        Arc::new(Connector { switchboard: self.clone(), remote, cut_off })
+    /// How the node on a disk connects until `cut_off` is cancelled: in memory within the process, and otherwise by `remote`.
+    pub fn connector(
+        &self,
+        disk: &str,
+        remote: Arc<dyn Connect>,
+        cut_off: CancellationToken,
+    ) -> Arc<dyn Connect> {
+        Arc::new(Connector { switchboard: self.clone(), disk: disk.to_owned(), remote, cut_off })
     }
 
     /// The node on a disk, or any node.
@@ -91,6 +111,7 @@ impl Switchboard {
 #[derive(Debug)]
 struct Connector {
     switchboard: Switchboard,
+    disk: String,
     remote: Arc<dyn Connect>,
     cut_off: CancellationToken,
 }
@@ -101,11 +122,16 @@ impl Connect for Connector {
         if self.cut_off.is_cancelled() {
             return Err(io::Error::new(io::ErrorKind::NotConnected, "this node has stopped"));
         }
+        let own = self.switchboard.line(Some(&self.disk));
+        let muted = own.filter(|_| plane == Plane::Raft).map(|own| own.muted).unwrap_or_default();
+        if muted.is_cancelled() {
+            return Err(io::Error::new(io::ErrorKind::NotConnected, "this node's disk does not answer"));
+        }
         let stream = match self.switchboard.is_local(address) {
             true => self.switchboard.pipe(address)?,
             false => self.remote.connect(address, plane).await?,
         };
-        Ok(until(stream, &self.cut_off))
+        Ok(until(until(stream, &muted), &self.cut_off))
     }
 }
 
@@ -122,6 +148,7 @@ mod tests {
     use crate::transport::{Guard, Listener, Network, Routes, TcpConnect, serve};
     use crate::{Control as _, Hello, JoinStage, Levels};
     use esker_types::NodeId;
+    use tokio::io::AsyncReadExt as _;
     use tokio::runtime::Handle;
 
     /// Serves node `node` on `/dNODE`. Only the returned token stops it.
@@ -145,7 +172,7 @@ mod tests {
     async fn a_node_that_is_cut_off_neither_answers_nor_calls() {
         let switchboard = Switchboard::new(None);
         let [first, second, _] = [1, 2, 3].map(|node| attach(&switchboard, node));
-        let connect = switchboard.connector(Arc::new(TcpConnect), first.clone());
+        let connect = switchboard.connector("/d1", Arc::new(TcpConnect), first.clone());
         let network = Network::new(identity(1, 7), connect, Handle::current());
         assert_eq!((who(&network, "/d2").await, who(&network, "/d3").await), (Some(2), Some(3)));
         assert_eq!(who(&network, "/d4").await, None);
@@ -153,6 +180,20 @@ mod tests {
         assert_eq!((who(&network, "/d2").await, who(&network, "/d3").await), (None, Some(3)));
         first.cancel();
         assert_eq!(who(&network, "/d3").await, None);
+    }
+
+    #[tokio::test]
+    async fn a_muted_node_loses_its_raft_connections_for_that_time_and_keeps_the_others() {
+        let switchboard = Switchboard::new(None);
+        let _queues = ["/d1", "/d2"].map(|disk| switchboard.attach(disk, CancellationToken::new()));
+        let node = switchboard.connector("/d1", Arc::new(TcpConnect), CancellationToken::new());
+        let mut open = node.connect("/d2", Plane::Raft).await.unwrap();
+        switchboard.set_muted("/d1", true);
+        assert_eq!(open.read(&mut [0]).await.unwrap(), 0);
+        assert!(node.connect("/d2", Plane::Raft).await.is_err());
+        assert!(node.connect("/d2", Plane::Data).await.is_ok());
+        switchboard.set_muted("/d1", false);
+        assert!(node.connect("/d2", Plane::Raft).await.is_ok());
     }
 
     #[tokio::test]

@@ -12,6 +12,7 @@ use esker_rpc::Control;
 use esker_types::{ClusterId, GroupId, NodeId};
 use futures::StreamExt as _;
 use futures::stream::{self, BoxStream};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use tokio::runtime::Handle;
 use tokio::sync::{mpsc, watch};
@@ -27,6 +28,10 @@ pub(super) struct LocalNode {
     pub(super) runtime: Handle,
     pub(super) cut_off: CancellationToken,
     pub(super) storage: Arc<LateStorage>,
+    /// Whether its disk has not answered lately.
+    pub(super) silent: AtomicBool,
+    /// Whether that holds the node up, though not yet for long enough to have failed.
+    pub(super) stalled: AtomicBool,
     /// Set once the node has started.
     pub(super) serving: OnceLock<Serving>,
 }
@@ -92,6 +97,10 @@ impl LocalNode {
         self.serving.get().expect("the node has started")
     }
 
+    pub(super) fn is_stalled(&self) -> bool {
+        self.stalled.load(Ordering::Relaxed)
+    }
+
     fn is_alive(&self) -> bool {
         !self.cut_off.is_cancelled()
     }
@@ -140,12 +149,21 @@ impl LocalNodes {
         }
     }
 
+    /// Waits until a node is stalled, and another one is chosen that is not.
+    pub(super) async fn await_bypassed(&self, node: &LocalNode) {
+        let is_bypassed = |chosen: &Option<Arc<LocalNode>>| {
+            node.is_stalled() && chosen.as_ref().is_some_and(|other| !other.is_stalled())
+        };
+        // There is always a sender: this one.
+        let _ = self.chosen.subscribe().wait_for(is_bypassed).await;
+    }
+
     /// Forgets the nodes that have stopped, and chooses one that is ready, if possible the leader: it saves each request a hop.
     pub(super) fn choose(&self) -> Option<Arc<LocalNode>> {
         self.all.send_modify(|all| all.retain(|node| node.is_alive()));
         let best = self.started().into_iter().max_by_key(|node| {
             let probe = &node.serving().probe;
-            (probe.check().is_ok(), probe.metadata.leads(GroupId::DIRECTORY))
+            (!node.is_stalled(), probe.check().is_ok(), probe.metadata.leads(GroupId::DIRECTORY))
         });
         self.chosen.send_replace(best.clone());
         best
@@ -162,6 +180,8 @@ mod tests {
             runtime: Handle::current(),
             cut_off: CancellationToken::new(),
             storage: Arc::new(LateStorage::closed("it has none")),
+            silent: false.into(),
+            stalled: false.into(),
             serving: OnceLock::new(),
         })
     }

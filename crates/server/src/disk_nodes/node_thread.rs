@@ -149,9 +149,15 @@ impl NodeThread {
             others: Others(unjoined_node.network.clone()),
             cut_off: cut_off.clone(),
         });
-        let (storage, serving) = (unjoined_node.storage.clone(), OnceLock::new());
-        let local = LocalNode { id, runtime: Handle::current(), cut_off: cut_off.clone(), storage, serving };
-        let local = held.local.insert(Arc::new(local));
+        let local = held.local.insert(Arc::new(LocalNode {
+            id,
+            runtime: Handle::current(),
+            cut_off: cut_off.clone(),
+            storage: unjoined_node.storage.clone(),
+            silent: false.into(),
+            stalled: false.into(),
+            serving: OnceLock::new(),
+        }));
         machine.nodes.add(local.clone());
 
         let settled = unjoined_node.settle(settings, world).await?;

@@ -28,7 +28,7 @@ impl Dial for SiblingDial {
     }
 
     fn is_sibling(&self, node: NodeId) -> bool {
-        self.nodes.get(node).is_some()
+        self.nodes.get(node).is_some_and(|node| !node.is_stalled())
     }
 }
 

@@ -7,12 +7,13 @@ use super::node_thread::{End, Event, NodeThread};
 use super::plan::{MISSING, check_apart, check_together};
 use super::survey::{Content, Survey};
 use super::watchdog::HANG_SECONDS;
-use crate::disks::{DiskError, DiskState, StartRequest};
+use crate::disks::{DiskError, DiskState, DiskStatus, StartRequest};
 use crate::proposals::GONE;
 use crate::start_error::StartError;
 use esker_storage::Affiliation;
 use esker_types::FormatLevel;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::thread::JoinHandle;
 use std::time::Duration;
 use tokio::sync::mpsc;
@@ -21,6 +22,8 @@ use tokio_util::sync::CancellationToken;
 
 /// How long a node that has stopped may take to close its files, while an operator waits.
 const RELEASE_TIMEOUT: Duration = Duration::from_secs(15);
+/// A node is stalled if its disk is silent and it has not read the topology for so long; it does that every second.
+const STALL: Duration = Duration::from_secs(2);
 const PAUSE: Duration = Duration::from_millis(50);
 const NOT_RELEASED: &str =
     "its last node still waits for the disk. Try again once the device is detached, or restart the server";
@@ -84,6 +87,7 @@ impl Supervisor {
                 }
             };
             silent_seconds = if event.is_ok() { 0 } else { silent_seconds + 1 };
+            self.note_silence(Duration::from_secs(silent_seconds));
             match event {
                 Err(_) | Ok(Some(Event::Alive)) => {}
                 Ok(Some(Event::Opened(node))) => {
@@ -101,6 +105,30 @@ impl Supervisor {
             }
         }
         End::Failed(StartError::Disk(format!("it did not answer for {HANG_SECONDS} s")))
+    }
+
+    /// A leader whose disk hangs keeps sending heartbeats, and would hold up every request until the disk counts as failed.
+    /// A disk that is merely slow to sync is left alone as long as its node gets on.
+    fn note_silence(&self, silence: Duration) {
+        let DiskStatus { path, node, .. } = self.machine.status(self.disk);
+        let Some(node) = node.and_then(|node| self.machine.nodes.get(node)) else { return };
+        let age = node.serving.get().and_then(|serving| serving.probe.views.age());
+        node.silent.store(silence >= STALL, Ordering::Relaxed);
+        // If several disks are slow, an election would only add to the wait.
+        let is_the_only_one = || {
+            let started = self.machine.nodes.started();
+            started.len() > 1
+                && started.iter().filter(|node| node.silent.load(Ordering::Relaxed)).count() == 1
+        };
+        let is_stalled = silence >= STALL
+            && (node.is_stalled() || (age.is_some_and(|age| age >= STALL) && is_the_only_one()));
+        if node.stalled.swap(is_stalled, Ordering::Relaxed) != is_stalled {
+            self.machine.switchboard.set_muted(&path.to_string_lossy(), is_stalled);
+            match is_stalled {
+                true => tracing::warn!("the disk {} does not answer: going on without it", path.display()),
+                false => tracing::info!("the disk {} answers again", path.display()),
+            }
+        }
     }
 
     fn note_failure(&self, error: &StartError) {

@@ -45,7 +45,7 @@ impl Switch {
         })
     }
 
-    /// Calls the chosen node. None if it stopped during the call, which may have had its effect.
+    /// Calls the chosen node. None if it stopped or stalled during the call, which may have had its effect.
     async fn attempt<T, F>(
         &self,
         call: impl FnOnce(Arc<dyn Metadata>) -> F,
@@ -57,7 +57,11 @@ impl Switch {
         let Ok(node) = timeout(NODE_TIMEOUT, self.nodes.await_chosen()).await else {
             return Some(Err(MetadataError::Unavailable(NO_NODE.to_owned())));
         };
-        let result = node.run(|node| call(node.serving().probe.metadata.clone())).await;
+        let result = tokio::select! {
+            biased;
+            result = node.run(|node| call(node.serving().probe.metadata.clone())) => result,
+            () = self.nodes.await_bypassed(&node) => return None,
+        };
         let result = result.unwrap_or_else(|| Err(MetadataError::Unknown(STOPPED.to_owned())));
         if matches!(result, Ok(_) | Err(MetadataError::Full)) {
             return Some(result);

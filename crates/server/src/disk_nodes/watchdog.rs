@@ -16,7 +16,7 @@ use tokio::sync::watch;
 pub(super) const HANG_SECONDS: u64 = 30;
 const PAUSE: Duration = Duration::from_millis(500);
 /// One round in so many writes and syncs; the others only look at the directory.
-const ROUNDS_PER_WRITE: u64 = 4;
+const ROUNDS_PER_WRITE: u64 = 2;
 const FILE: &str = "heartbeat";
 
 /// Watches one disk.
