@@ -199,14 +199,14 @@ async fn a_client_finds_a_node_that_comes_back_at_its_address() {
 }
 
 #[test]
-fn addresses_without_a_port_or_with_more_than_that_are_refused() {
+fn addresses_without_a_port_or_with_a_scheme_or_a_user_are_refused() {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     let _entered = runtime.enter();
     let network = network(identity(1, 7));
-    for bad in ["", "host", "host:", "host:x", "http://host:1", "user@host:1", "host:1/path", "ho st:1"] {
+    for bad in ["", "host", "host:", "host:x", "http://host:1", "user@host:1", "host/path", "ho st:1"] {
         assert!(RemoteControl::new(&network, SERVER, bad).is_err(), "{bad:?}");
     }
-    for good in ["host:1", "10.0.0.1:9100", "[::1]:9100"] {
+    for good in ["host:1", "10.0.0.1:9100", "[::1]:9100", "host:1/disk"] {
         assert!(RemoteControl::new(&network, SERVER, good).is_ok(), "{good:?}");
     }
 }
