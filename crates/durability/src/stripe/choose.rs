@@ -62,15 +62,16 @@ impl Topology {
             let within = shares.iter().filter(|(node, _)| is_within(node));
             within.map(|(_, share)| share).sum::<u128>().div_ceil(full)
         };
-        let candidates = shares.iter().filter_map(|&(node, share)| {
-            Some(Candidate {
-                node,
-                used: u128::from(used(node.id)?),
-                share,
-                zone_needs: needs(&|other| other.zone == node.zone),
-                host_needs: needs(&|other| other.host == node.host),
-            })
-        });
+        let candidates =
+            shares.iter().filter(|(node, _)| node.takes_shards()).filter_map(|&(node, share)| {
+                Some(Candidate {
+                    node,
+                    used: u128::from(used(node.id)?),
+                    share,
+                    zone_needs: needs(&|other| other.zone == node.zone),
+                    host_needs: needs(&|other| other.host == node.host),
+                })
+            });
         candidates.collect()
     }
 }

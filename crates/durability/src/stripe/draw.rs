@@ -10,7 +10,7 @@ use esker_types::NodeId;
 impl Topology {
     /// The k+m nodes of a new stripe in random order, or `None` if the available nodes can't hold one.
     ///
-    /// `is_available` says whether a node is healthy and has room. `entropy` is a fresh random number.
+    /// `is_available` says whether a node is reachable and has room. `entropy` is a fresh random number.
     pub fn draw(
         &self,
         code: Code,
@@ -18,7 +18,7 @@ impl Topology {
         entropy: u64,
     ) -> Option<Vec<NodeId>> {
         let mut available = self.active();
-        available.retain(|node| is_available(node.id));
+        available.retain(|node| node.takes_shards() && is_available(node.id));
         let mut shares = Shares::new(code, self.limits(code), &available)?;
         let [zones, hosts, nodes, start, order] = [1, 2, 3, 4, 5].map(|purpose| mix(entropy, purpose));
 

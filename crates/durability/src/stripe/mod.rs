@@ -13,4 +13,4 @@ mod topology;
 pub use code::{Code, InvalidCode};
 pub use fit::Misfit;
 pub use shares::Shares;
-pub use topology::{Tolerance, Topology};
+pub use topology::{NodeStatus, StripeNode, Tolerance, Topology};

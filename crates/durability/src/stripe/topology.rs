@@ -1,12 +1,39 @@
 //! Nodes by host and zone, and the limits that these put on a stripe.
 
 use super::Code;
-use crate::plan::{Eligibility, PlanNode};
+use crate::Domain;
 use esker_types::NodeId;
 use std::collections::BTreeSet;
 
 /// With fewer hosts or zones, surviving the loss of one would take at least as many parity as data shards.
 pub(super) const LIMITED_FROM: usize = 3;
+
+/// A storage node, as the placement of stripes sees it. This is not a [`PlanNode`](crate::PlanNode), which does not
+/// distinguish a failure from an operator's drain.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct StripeNode {
+    /// The node.
+    pub id: NodeId,
+    /// Its capacity relative to other nodes, at least 1.
+    pub weight: u32,
+    /// Its zone and host.
+    pub domain: Domain,
+    /// Whether it counts for the code and the limits, and whether it takes shards.
+    pub status: NodeStatus,
+}
+
+/// A node's part in placement. Healthy and failed nodes are *active*: they determine the limits, the shares and `auto`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum NodeStatus {
+    /// It takes new shards.
+    Healthy,
+    /// Its disk has failed or is retired, or it is drained for its silence (erasure 21, 24). It takes no new shards.
+    Failed,
+    /// An operator is draining it, whatever its health. It only keeps its shards until they have moved.
+    Draining,
+    /// It is lost or removed.
+    Gone,
+}
 
 /// A cluster's storage nodes, arranged for placing stripes.
 #[derive(Clone, Debug)]
@@ -25,8 +52,8 @@ pub(super) struct Node {
     pub(super) id: NodeId,
     pub(super) zone: usize,
     pub(super) host: usize,
-    /// Zero if it takes no new shards.
     pub(super) weight: u32,
+    status: NodeStatus,
 }
 
 /// The most shards of one stripe in a zone and on a host.
@@ -46,18 +73,21 @@ pub struct Tolerance {
 }
 
 impl Topology {
-    /// Arranges all storage nodes, each given once. Unreachable ones belong here too: leaving them out would let an
-    /// outage change the code, or lift the limit for hosts.
-    pub fn new(nodes: &[PlanNode]) -> Topology {
-        let mut sorted: Vec<&PlanNode> =
-            nodes.iter().filter(|node| node.eligibility != Eligibility::Gone).collect();
+    /// Arranges all storage nodes, each given once. Failed and unreachable ones belong here too: leaving them out
+    /// would let an outage change the code, or lift the limit for hosts.
+    pub fn new(nodes: &[StripeNode]) -> Topology {
+        let mut sorted: Vec<&StripeNode> =
+            nodes.iter().filter(|node| node.status != NodeStatus::Gone).collect();
         sorted.sort_by_key(|node| (&node.domain, node.id));
         let (mut nodes, mut host) = (Vec::new(), 0);
         for (zone, in_zone) in sorted.chunk_by(|a, b| a.domain.zone == b.domain.zone).enumerate() {
             for on_host in in_zone.chunk_by(|a, b| a.domain == b.domain) {
-                nodes.extend(on_host.iter().map(|node| {
-                    let weight = if node.eligibility == Eligibility::Stays { node.weight.max(1) } else { 0 };
-                    Node { id: node.id, zone, host, weight }
+                nodes.extend(on_host.iter().map(|node| Node {
+                    id: node.id,
+                    zone,
+                    host,
+                    weight: node.weight.max(1),
+                    status: node.status,
                 }));
                 host += 1;
             }
@@ -95,7 +125,7 @@ impl Topology {
         Limits { zone: limit(self.zones), host: limit(self.hosts) }
     }
 
-    /// The nodes that take new shards, sorted.
+    /// The healthy and the failed nodes, sorted.
     pub(super) fn active(&self) -> Vec<Node> {
         self.nodes.iter().copied().filter(Node::is_active).collect()
     }
@@ -108,7 +138,11 @@ impl Topology {
 
 impl Node {
     fn is_active(&self) -> bool {
-        self.weight > 0
+        matches!(self.status, NodeStatus::Healthy | NodeStatus::Failed)
+    }
+
+    pub(super) fn takes_shards(&self) -> bool {
+        self.status == NodeStatus::Healthy
     }
 }
 

@@ -1,7 +1,7 @@
 //! Clusters to place stripes on, and disks that fill up.
 
-use esker_durability::stripe::{Code, Topology};
-use esker_durability::{Domain, Eligibility, PlanNode};
+use esker_durability::Domain;
+use esker_durability::stripe::{Code, NodeStatus, StripeNode, Topology};
 use esker_types::NodeId;
 
 pub(crate) fn code(text: &str) -> Code {
@@ -13,24 +13,32 @@ pub(crate) fn ids(ids: &[u64]) -> Vec<NodeId> {
 }
 
 /// Nodes numbered from 0, each given as zone, host and weight.
-pub(crate) fn nodes(places: impl IntoIterator<Item = (usize, usize, u32)>) -> Vec<PlanNode> {
-    let node = |(id, (zone, host, weight)): (u64, (usize, usize, u32))| PlanNode {
+pub(crate) fn nodes(places: impl IntoIterator<Item = (usize, usize, u32)>) -> Vec<StripeNode> {
+    let node = |(id, (zone, host, weight)): (u64, (usize, usize, u32))| StripeNode {
         id: NodeId(id),
         weight,
         domain: Domain { zone: zone.to_string(), host: host.to_string() },
-        eligibility: Eligibility::Stays,
+        status: NodeStatus::Healthy,
     };
     (0..).zip(places).map(node).collect()
 }
 
 /// Machines with one node each.
-pub(crate) fn machines(weights: &[u32]) -> Vec<PlanNode> {
+pub(crate) fn machines(weights: &[u32]) -> Vec<StripeNode> {
     nodes(weights.iter().enumerate().map(|(host, weight)| (0, host, *weight)))
 }
 
 /// Machines with so many equal disks each.
-pub(crate) fn disks(counts: &[usize]) -> Vec<PlanNode> {
+pub(crate) fn disks(counts: &[usize]) -> Vec<StripeNode> {
     nodes(counts.iter().enumerate().flat_map(|(host, count)| vec![(0, host, 1000); *count]))
+}
+
+/// The same nodes, with another status for those from number `first` on.
+pub(crate) fn with_status(mut nodes: Vec<StripeNode>, first: usize, status: NodeStatus) -> Vec<StripeNode> {
+    for node in &mut nodes[first..] {
+        node.status = status;
+    }
+    nodes
 }
 
 pub(crate) fn at(node: NodeId) -> usize {
@@ -40,14 +48,14 @@ pub(crate) fn at(node: NodeId) -> usize {
 /// Nodes with stripes on them. A shard takes one unit of weight.
 pub(crate) struct Store {
     code: Code,
-    nodes: Vec<PlanNode>,
+    nodes: Vec<StripeNode>,
     topology: Topology,
     used: Vec<u64>,
     stripes: Vec<Vec<NodeId>>,
 }
 
 impl Store {
-    pub(crate) fn new(code: Code, nodes: Vec<PlanNode>) -> Store {
+    pub(crate) fn new(code: Code, nodes: Vec<StripeNode>) -> Store {
         Store {
             code,
             topology: Topology::new(&nodes),

@@ -5,13 +5,12 @@
 mod cluster;
 mod properties;
 
-use cluster::{Store, at, code, disks, ids, machines, nodes};
-use esker_durability::stripe::{Code, InvalidCode, Tolerance, Topology};
-use esker_durability::{Eligibility, PlanNode};
+use cluster::{Store, at, code, disks, ids, machines, nodes, with_status};
+use esker_durability::stripe::{Code, InvalidCode, NodeStatus, StripeNode, Tolerance, Topology};
 use esker_types::NodeId;
 use std::collections::BTreeSet;
 
-fn auto(nodes: &[PlanNode]) -> String {
+fn auto(nodes: &[StripeNode]) -> String {
     Topology::new(nodes).auto_code().map_or("replicas".to_owned(), |code| code.to_string())
 }
 
@@ -45,7 +44,7 @@ fn short_blobs_get_fewer_data_shards_or_stay_replicas() {
 #[test]
 fn hosts_and_zones_are_limited_once_there_are_three() {
     let is_spread =
-        |nodes: &[PlanNode], stripe: &[u64]| Topology::new(nodes).is_spread(code("2+2"), &ids(stripe));
+        |nodes: &[StripeNode], stripe: &[u64]| Topology::new(nodes).is_spread(code("2+2"), &ids(stripe));
     assert!(is_spread(&disks(&[4, 4]), &[0, 1, 2, 3]));
     assert!(!is_spread(&disks(&[4, 4]), &[0, 1, 2, 2]));
     assert!(is_spread(&disks(&[4, 4, 1]), &[0, 1, 4, 5]));
@@ -61,6 +60,28 @@ fn an_outage_of_one_of_three_hosts_does_not_lift_their_limit() {
     let topology = Topology::new(&disks(&[4, 4, 4]));
     assert_eq!(topology.draw(code("4+2"), |node| node.0 < 8, 1), None);
     assert_eq!(topology.choose(code("4+2"), |node| (node.0 < 8).then_some(0)), None);
+}
+
+// erasure 1, 31
+#[test]
+fn a_drain_of_one_of_three_hosts_lifts_their_limit_but_a_failure_does_not() {
+    let placed = |status| {
+        let topology = Topology::new(&with_status(disks(&[4, 4, 4]), 8, status));
+        [topology.draw(code("4+2"), |_| true, 1), topology.choose(code("4+2"), |_| Some(0))]
+    };
+    assert_eq!(placed(NodeStatus::Failed), [None, None]);
+    for stripe in placed(NodeStatus::Draining) {
+        assert!(stripe.unwrap().iter().all(|node| node.0 < 8));
+    }
+}
+
+// erasure 2
+#[test]
+fn a_drain_changes_auto_but_a_failure_does_not() {
+    for (layout, drained) in [(&[6][..], "3+2"), (&[1; 6][..], "3+2"), (&[2; 3][..], "replicas")] {
+        assert_eq!(auto(&with_status(disks(layout), 5, NodeStatus::Failed)), "4+2", "{layout:?}");
+        assert_eq!(auto(&with_status(disks(layout), 5, NodeStatus::Draining)), drained, "{layout:?}");
+    }
 }
 
 // erasure 2
@@ -152,8 +173,8 @@ fn six_equal_machines_with_several_disks_get_one_shard_each() {
 #[test]
 fn a_stripe_whose_code_no_longer_fits_is_repaired_as_far_as_possible() {
     let mut nodes = disks(&[1; 7]);
-    nodes[4].eligibility = Eligibility::Gone;
-    nodes[5].eligibility = Eligibility::Leaves;
+    nodes[4].status = NodeStatus::Gone;
+    nodes[5].status = NodeStatus::Draining;
     assert_eq!(Topology::new(&nodes).replacements(code("4+2"), &ids(&[0, 1, 2, 3]), |_| Some(0)), ids(&[6]));
 }
 
@@ -189,7 +210,7 @@ fn a_disk_shares_stripes_with_all_others() {
 #[test]
 fn tolerance_counts_the_worst_losses_of_intact_shards() {
     let mut nodes = disks(&[2, 1, 1, 1, 1, 1, 1]);
-    nodes[7].eligibility = Eligibility::Gone;
+    nodes[7].status = NodeStatus::Gone;
     let topology = Topology::new(&nodes);
     let of =
         |intact: &[u64]| topology.tolerance(code("4+2"), &ids(intact)).map(|left| (left.nodes, left.hosts));

@@ -1,8 +1,7 @@
 //! What holds for any cluster and code.
 
 use crate::cluster::{Store, at, nodes};
-use esker_durability::stripe::{Code, Topology};
-use esker_durability::{Eligibility, PlanNode};
+use esker_durability::stripe::{Code, NodeStatus, StripeNode, Topology};
 use esker_types::NodeId;
 use proptest::prelude::*;
 use proptest::sample::select;
@@ -17,28 +16,43 @@ fn codes() -> impl Strategy<Value = Code> {
 }
 
 /// Nodes in up to four zones, with up to five hosts in each.
-fn clusters(count: Range<usize>, weight: impl Strategy<Value = u32>) -> impl Strategy<Value = Vec<PlanNode>> {
+fn clusters(
+    count: Range<usize>,
+    weight: impl Strategy<Value = u32>,
+) -> impl Strategy<Value = Vec<StripeNode>> {
     let places = prop::collection::vec((0..12usize, 0..60usize, weight), count);
     (1..=4usize, 1..=5usize, places).prop_map(|(zones, hosts, places)| {
         nodes(places.into_iter().map(|(zone, host, weight)| (zone % zones, host % hosts, weight)))
     })
 }
 
-/// Up to ten nodes of any weight, some of which leave or are gone.
-fn small_clusters() -> impl Strategy<Value = Vec<PlanNode>> {
-    let states = select([vec![Eligibility::Stays; 8], vec![Eligibility::Leaves, Eligibility::Gone]].concat());
+/// Up to ten nodes of any weight, some of which have failed, are draining or are gone.
+fn small_clusters() -> impl Strategy<Value = Vec<StripeNode>> {
+    let states = select(
+        [vec![NodeStatus::Healthy; 8], vec![NodeStatus::Failed, NodeStatus::Draining, NodeStatus::Gone]]
+            .concat(),
+    );
     let nodes = clusters(0..11, prop_oneof![0..20u32, any::<u32>()]);
     (nodes, prop::collection::vec(states, 10)).prop_map(|(nodes, states)| {
-        nodes.into_iter().zip(states).map(|(node, eligibility)| PlanNode { eligibility, ..node }).collect()
+        nodes.into_iter().zip(states).map(|(node, status)| StripeNode { status, ..node }).collect()
     })
 }
 
-/// Whether any choice of active nodes with a bit in `available` is a stripe.
-fn has_place(nodes: &[PlanNode], code: Code, available: u16) -> bool {
+/// The same cluster without failures.
+fn recovered(nodes: &[StripeNode]) -> Vec<StripeNode> {
+    let recover = |node: &StripeNode| match node.status {
+        NodeStatus::Failed => StripeNode { status: NodeStatus::Healthy, ..node.clone() },
+        _ => node.clone(),
+    };
+    nodes.iter().map(recover).collect()
+}
+
+/// Whether any choice of healthy nodes with a bit in `available` is a stripe.
+fn has_place(nodes: &[StripeNode], code: Code, available: u16) -> bool {
     let topology = Topology::new(nodes);
     let mut sets = (0..1u16 << nodes.len()).filter(|set| set & !available == 0);
     sets.any(|set| {
-        let members = nodes.iter().filter(|node| node.eligibility == Eligibility::Stays);
+        let members = nodes.iter().filter(|node| node.status == NodeStatus::Healthy);
         let stripe: Vec<NodeId> = members.map(|node| node.id).filter(|id| set & 1 << id.0 != 0).collect();
         stripe.len() == code.width() && topology.is_spread(code, &stripe)
     })
@@ -59,7 +73,7 @@ proptest! {
             prop_assert_eq!(stripe.is_some(), has_place(&nodes, code, available));
             let Some(stripe) = stripe else { continue };
             prop_assert!(stripe.len() == code.width() && topology.is_spread(code, &stripe));
-            let is_fit = |node: &NodeId| is_available(*node) && nodes[at(*node)].eligibility == Eligibility::Stays;
+            let is_fit = |node: &NodeId| is_available(*node) && nodes[at(*node)].status == NodeStatus::Healthy;
             prop_assert!(stripe.iter().all(is_fit));
             for kept in (0..=code.width()).map(|count| &stripe[..count]) {
                 let repaired = [kept, &topology.replacements(code, kept, used)].concat();
@@ -73,12 +87,23 @@ proptest! {
         nodes in small_clusters(), code in codes(),
     ) {
         let shares = Topology::new(&nodes).shares(code);
+        let nodes = recovered(&nodes);
         prop_assert_eq!(shares.is_ok(), has_place(&nodes, code, u16::MAX));
         match shares.err().map(|misfit| misfit.alternative()) {
             Some(Some(alternative)) => prop_assert!(has_place(&nodes, alternative, u16::MAX)),
-            Some(None) => prop_assert!(nodes.iter().filter(|node| node.eligibility == Eligibility::Stays).count() < 2),
+            Some(None) => prop_assert!(nodes.iter().filter(|node| node.status == NodeStatus::Healthy).count() < 2),
             None => {}
         }
+    }
+
+    // erasure 1, 2
+    #[test]
+    fn a_failure_only_makes_a_node_unavailable(nodes in small_clusters(), code in codes(), entropy: u64) {
+        let (failed, whole) = (Topology::new(&nodes), Topology::new(&recovered(&nodes)));
+        let is_up = |node: NodeId| nodes[at(node)].status != NodeStatus::Failed;
+        prop_assert_eq!(failed.auto_code(), whole.auto_code());
+        prop_assert_eq!(failed.draw(code, |_| true, entropy), whole.draw(code, is_up, entropy));
+        prop_assert_eq!(failed.choose(code, |_| Some(0)), whole.choose(code, |node| is_up(node).then_some(0)));
     }
 
     // erasure 2
@@ -90,11 +115,11 @@ proptest! {
 
     #[test]
     fn the_order_of_the_nodes_changes_nothing(nodes in small_clusters(), code in codes(), entropy: u64) {
-        let results = |nodes: &[PlanNode]| {
+        let results = |nodes: &[StripeNode]| {
             let topology = Topology::new(nodes);
             (topology.auto_code(), topology.draw(code, |_| true, entropy), topology.choose(code, |_| Some(0)))
         };
-        let reversed: Vec<PlanNode> = nodes.iter().rev().cloned().collect();
+        let reversed: Vec<StripeNode> = nodes.iter().rev().cloned().collect();
         prop_assert_eq!(results(&nodes), results(&reversed));
     }
 }
