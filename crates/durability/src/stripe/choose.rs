@@ -1,6 +1,6 @@
 //! Nodes for shards that are written in the background: those furthest below their share (erasure 4).
 
-use super::topology::Node;
+use super::topology::{Limits, Node};
 use super::{Code, Topology};
 use esker_types::NodeId;
 
@@ -23,12 +23,31 @@ impl Topology {
         Some(self.replacements(code, &[], used)).filter(|nodes| nodes.len() == code.width())
     }
 
-    /// Nodes for the shards that a stripe lacks beside those that stay on `kept`. They are fewer if the limits allow no
-    /// more, since a partial repair is better than none. `used` is as for [`Topology::choose`].
+    /// Nodes for the shards of a stripe that move, beside those that stay on `kept`. They are fewer if the limits allow
+    /// no more. `used` is as for [`Topology::choose`].
     pub fn replacements(
         &self,
         code: Code,
         kept: &[NodeId],
+        used: impl Fn(NodeId) -> Option<u64>,
+    ) -> Vec<NodeId> {
+        self.complete(code, kept, self.limits(code), used)
+    }
+
+    /// Like [`Topology::replacements`], for shards that are lost. If the code no longer fits the cluster, they may exceed
+    /// the limits for hosts and zones: a crowded shard is better than none (erasure 1).
+    pub fn repairs(&self, code: Code, kept: &[NodeId], used: impl Fn(NodeId) -> Option<u64>) -> Vec<NodeId> {
+        let unlimited = Limits { zone: code.width(), host: code.width() };
+        let hard_limits = if self.fit(code).is_some() { self.limits(code) } else { unlimited };
+        self.complete(code, kept, hard_limits, used)
+    }
+
+    /// Adds nodes within `hard_limits`, starting with those that exceed the cluster's limits least.
+    fn complete(
+        &self,
+        code: Code,
+        kept: &[NodeId],
+        hard_limits: Limits,
         used: impl Fn(NodeId) -> Option<u64>,
     ) -> Vec<NodeId> {
         let mut candidates = self.candidates(code, used);
@@ -41,8 +60,13 @@ impl Topology {
                     let in_zone = holders.iter().filter(|holder| holder.zone == node.zone).count();
                     let on_host = holders.iter().filter(|holder| holder.host == node.host).count();
                     let is_free = holders.iter().all(|holder| holder.id != node.id);
-                    let crowding = (in_zone as u128 >= *zone_needs, on_host as u128 >= *host_needs);
-                    (is_free && in_zone < limits.zone && on_host < limits.host).then_some((*node, crowding))
+                    let excess = (
+                        (in_zone + 1).saturating_sub(limits.zone),
+                        (on_host + 1).saturating_sub(limits.host),
+                    );
+                    let crowding = (excess, in_zone as u128 >= *zone_needs, on_host as u128 >= *host_needs);
+                    (is_free && in_zone < hard_limits.zone && on_host < hard_limits.host)
+                        .then_some((*node, crowding))
                 });
             // The limits are nested, so no choice made here can leave fewer places for the remaining shards than another.
             let Some((node, _)) = allowed.min_by_key(|(_, crowding)| *crowding) else { break };

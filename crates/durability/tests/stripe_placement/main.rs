@@ -175,7 +175,39 @@ fn a_stripe_whose_code_no_longer_fits_is_repaired_as_far_as_possible() {
     let mut nodes = disks(&[1; 7]);
     nodes[4].status = NodeStatus::Gone;
     nodes[5].status = NodeStatus::Draining;
-    assert_eq!(Topology::new(&nodes).replacements(code("4+2"), &ids(&[0, 1, 2, 3]), |_| Some(0)), ids(&[6]));
+    assert_eq!(Topology::new(&nodes).repairs(code("4+2"), &ids(&[0, 1, 2, 3]), |_| Some(0)), ids(&[6]));
+}
+
+// erasure 1
+#[test]
+fn after_a_small_third_host_joins_only_repairs_exceed_the_limit() {
+    let (topology, code) = (Topology::new(&disks(&[12, 12, 1])), code("9+3"));
+    let kept = ids(&[0, 1, 2, 3, 4, 12, 13, 14, 15]);
+    // The emptiest disks are on the most crowded host.
+    let used = |node: NodeId| Some(node.0);
+    assert_eq!(topology.repairs(code, &kept, used), ids(&[24, 16, 5]));
+    assert_eq!(topology.replacements(code, &kept, used), ids(&[24]));
+    assert_eq!(topology.choose(code, used), None);
+}
+
+// erasure 1
+#[test]
+fn after_a_lone_node_forms_a_third_zone_repairs_go_to_the_least_crowded_zone() {
+    let topology = Topology::new(&nodes((0..9).map(|host| (host / 4, host, 1))));
+    let (kept, used) = (ids(&[0, 1, 2, 4, 5]), |node: NodeId| Some(node.0));
+    assert_eq!(topology.repairs(code("4+2"), &kept, used), ids(&[8]));
+    assert_eq!(topology.repairs(code("4+2"), &kept, |node| used(node).filter(|_| node.0 != 8)), ids(&[6]));
+}
+
+// erasure 1
+#[test]
+fn repairs_keep_the_limit_for_a_failed_host_until_an_operator_drains_it() {
+    let repairs = |status| {
+        let topology = Topology::new(&with_status(disks(&[4, 4, 4]), 8, status));
+        topology.repairs(code("4+2"), &ids(&[0, 1, 4, 5]), |_| Some(0))
+    };
+    assert_eq!(repairs(NodeStatus::Failed), ids(&[]));
+    assert_eq!(repairs(NodeStatus::Draining).len(), 2);
 }
 
 // erasure 31

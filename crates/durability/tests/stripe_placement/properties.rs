@@ -96,6 +96,27 @@ proptest! {
         }
     }
 
+    // erasure 1
+    #[test]
+    fn repairs_exceed_the_limits_only_if_the_code_does_not_fit_and_then_use_any_free_node(
+        nodes in small_clusters(), code in codes(), holders: u16,
+    ) {
+        let topology = Topology::new(&nodes);
+        let holders = nodes.iter().filter(|node| node.status != NodeStatus::Gone && holders & 1 << node.id.0 != 0);
+        let kept: Vec<NodeId> = holders.map(|node| node.id).take(code.width()).collect();
+        let mut repairs = topology.repairs(code, &kept, |_| Some(0));
+        if topology.shares(code).is_ok() {
+            prop_assert_eq!(repairs, topology.replacements(code, &kept, |_| Some(0)));
+        } else {
+            let is_free = |node: &StripeNode| node.status == NodeStatus::Healthy && !kept.contains(&node.id);
+            prop_assert!(repairs.iter().all(|node| is_free(&nodes[at(*node)])));
+            repairs.sort_unstable();
+            repairs.dedup();
+            let free = nodes.iter().filter(|node| is_free(node)).count();
+            prop_assert_eq!(repairs.len(), free.min(code.width() - kept.len()));
+        }
+    }
+
     // erasure 1, 2
     #[test]
     fn a_failure_only_makes_a_node_unavailable(nodes in small_clusters(), code in codes(), entropy: u64) {
