@@ -21,8 +21,6 @@ pub(crate) enum Broken {
     RefusalListsAll,
     /// Replicas are deleted as soon as there is a stripe row.
     ShardsUnconfirmed,
-    /// Confirmations of shards never expire.
-    ConfirmationsKept,
     /// A coded blob may be written as replicas again, and its stripe dropped.
     ReturnToReplicas,
     /// Stripes are dropped as soon as their data is garbage.

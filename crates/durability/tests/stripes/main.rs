@@ -166,9 +166,13 @@ fn data_is_deleted_while_it_is_being_coded() {
 // erasure 14
 #[test]
 fn replicas_are_deleted_although_a_shard_is_missing() {
-    let world = World { workers: 1, ..coding() };
-    breaks(world, Broken::ShardsUnconfirmed, NO_STEP_WEAKENS);
-    breaks(world, Broken::ConfirmationsKept, NO_STEP_WEAKENS);
+    breaks(World { workers: 1, ..coding() }, Broken::ShardsUnconfirmed, NO_STEP_WEAKENS);
+}
+
+// erasure 14
+#[test]
+fn a_node_may_stall_between_the_confirmations_and_the_deletion() {
+    holds(World { workers: 1, failures: 2, ..only(Start::Replicas) }, &[DELETED_LATE]);
 }
 
 // erasure 15

@@ -4,6 +4,7 @@ use crate::broken::Broken;
 use crate::group::{Command, Kind};
 use crate::ids::{BLOBS, Ids, REQUESTS};
 use crate::state::{DRAINED, Phase, Replicas, State, Wrong};
+use crate::timers::Timer;
 use crate::world::World;
 use stateright::Property;
 
@@ -18,6 +19,7 @@ pub(crate) const LATE_COPIES_ARE_HARMLESS: &str = "a late copy of a command does
 pub(crate) const ALL_IS_COLLECTED: &str = "if all writers stop, everything that is not in use is collected";
 
 pub(crate) const CODED: &str = "a worker has coded a blob, and its replicas are gone";
+pub(crate) const DELETED_LATE: &str = "replicas are about to be deleted, over 60 s after a shard was lost";
 pub(crate) const REPAIRED: &str = "a worker has repaired a stripe";
 pub(crate) const OVERTAKEN: &str = "a worker's command is about to meet a newer row";
 pub(crate) const SHARD_CONDEMNED: &str = "a command is about to meet a condemned shard";
@@ -90,6 +92,12 @@ fn reached_by_workers() -> Vec<Property<World>> {
             state.is_in_use()
                 && state.replicas[0] == Replicas::Absent
                 && changed(state, |set| set.seen.is_empty())
+        }),
+        Property::sometimes(DELETED_LATE, |_, state: &State| {
+            matches!(state.replicas[0], Replicas::Released { .. })
+                && !state.stored.contains(state.group.stripes[0])
+                && state.is_in_use()
+                && !state.timers.is_running(Timer::Damage)
         }),
         Property::sometimes(REPAIRED, |_, state: &State| {
             state.failures > 0 && !state.is_damaged && changed(state, |set| !state.stored.contains(set.seen))

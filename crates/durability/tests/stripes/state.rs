@@ -35,9 +35,10 @@ pub(crate) enum Replicas {
     #[default]
     Absent,
     Kept,
-    /// Their nodes have decided to delete them, perhaps soon after a disk failed.
+    /// Their nodes have had the shards confirmed, and may stall for any time before they delete them.
     Released {
-        after_damage: bool,
+        /// A failure has cost the stripe a shard since the confirmation.
+        is_outdated: bool,
     },
 }
 

@@ -16,8 +16,6 @@ pub(crate) enum Timer {
     Readers,
     /// A disk has failed recently.
     Damage,
-    /// The confirmations of a stripe's shards are fresh.
-    Confirmations,
 }
 
 /// The running timers, oldest first.

@@ -144,11 +144,7 @@ pub(crate) fn take(world: &World, state: &mut State, step: Step) {
             let condemned = state.group.condemn(world, id);
             state.delete(condemned);
         }
-        Step::ReleaseReplicas { blob } => {
-            state.replicas[blob] =
-                Replicas::Released { after_damage: state.timers.is_running(Timer::Damage) };
-            state.timers.start(Timer::Confirmations);
-        }
+        Step::ReleaseReplicas { blob } => state.replicas[blob] = Replicas::Released { is_outdated: false },
         Step::DeleteReplicas { blob } => state.replicas[blob] = Replicas::Absent,
         Step::ReturnToReplicas { blob } => {
             if state.replicas[blob] == Replicas::Absent {
@@ -173,14 +169,17 @@ pub(crate) fn take(world: &World, state: &mut State, step: Step) {
     }
 }
 
-/// What follows from any step by itself: confirmations expire, and the collector looks at the rows.
-pub(crate) fn observe(world: &World, state: &mut State) {
-    let released = state.replicas.iter_mut().find(|replicas| matches!(replicas, Replicas::Released { .. }));
-    let is_fresh = state.timers.is_running(Timer::Confirmations);
-    match released {
-        Some(replicas) if !is_fresh && !world.lacks(Broken::ConfirmationsKept) => *replicas = Replicas::Kept,
-        None if is_fresh => state.timers.stop(Timer::Confirmations),
-        _ => {}
+/// What follows from any step by itself: failures outdate confirmations, and the collector looks at the rows.
+pub(crate) fn observe(world: &World, last: &State, state: &mut State) {
+    // The step is the failure itself, or a commit that it overtook and just after which it counts.
+    if state.timers.is_running(Timer::Damage) {
+        for blob in 0..world.blobs() {
+            let is_whole = |state: &State| state.stored.contains(state.group.stripes[blob]);
+            if matches!(state.replicas[blob], Replicas::Released { .. }) && is_whole(last) && !is_whole(state)
+            {
+                state.replicas[blob] = Replicas::Released { is_outdated: true };
+            }
+        }
     }
     if world.lacks(Broken::ReclaimUnchecked) {
         state.seen_dropped |= state.due().contains(Ids::DATA) && state.group.named().is_empty();

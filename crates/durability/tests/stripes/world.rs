@@ -81,8 +81,11 @@ impl World {
     /// Whether a step weakened a blob in use by more than a failure explains that came too late for the step's check.
     fn gave_up_redundancy(&self, before: &State, after: &State) -> bool {
         let weakened = |blob: usize| {
-            let is_excused = before.timers.is_running(Timer::Damage)
-                || before.replicas[blob] == Replicas::Released { after_damage: true };
+            let is_excused = match before.replicas[blob] {
+                Replicas::Released { is_outdated } => is_outdated,
+                // A command's deadline keeps it within one period of its check.
+                _ => before.timers.is_running(Timer::Damage),
+            };
             self.strength(after, blob) + usize::from(is_excused) < self.strength(before, blob)
         };
         after.failures == before.failures && after.is_in_use() && (0..self.blobs()).any(weakened)
@@ -128,7 +131,7 @@ impl Model for World {
         if self.gave_up_redundancy(last, &state) {
             state.wrong = Some(Wrong::RedundancyGivenUp);
         }
-        upkeep::observe(self, &mut state);
+        upkeep::observe(self, last, &mut state);
         (state != *last).then_some(state)
     }
 
