@@ -25,6 +25,8 @@ pub(crate) enum Broken {
     ReturnToReplicas,
     /// Stripes are dropped as soon as their data is garbage.
     DropBeforeDue,
+    /// The collector never drops stripes.
+    StripesNotDropped,
     /// `Reclaim` trusts a collector that has seen the last stripe row go.
     ReclaimUnchecked,
     /// An upload commits a stripe that lacks a shard.

@@ -187,6 +187,12 @@ fn stripes_are_dropped_under_a_reader_or_a_backup() {
     breaks(World { deletes: true, ..only(Start::Stripe) }, Broken::DropBeforeDue, NO_BLOB_IS_LOST);
 }
 
+// erasure 16
+#[test]
+fn deleted_data_keeps_its_stripes_for_ever() {
+    breaks(World { deletes: true, ..only(Start::Stripe) }, Broken::StripesNotDropped, ALL_IS_COLLECTED);
+}
+
 // erasure 34
 #[test]
 fn a_shards_node_dies_in_mid_blob() {

@@ -1,10 +1,10 @@
 //! What must hold in every state, and what must happen in some.
 
-use crate::broken::Broken;
 use crate::group::{Command, Kind};
 use crate::ids::{BLOBS, Ids, REQUESTS};
 use crate::state::{DRAINED, Phase, Replicas, State, Wrong};
 use crate::timers::Timer;
+use crate::upkeep;
 use crate::world::World;
 use stateright::Property;
 
@@ -72,18 +72,9 @@ fn is_as_strong(world: &World, state: &State, strength: usize) -> bool {
 
 /// All messages are lost, and only the collector and the sweeps run, as long as they like.
 fn all_is_collected(world: &World, state: &State) -> bool {
-    let mut group = state.group;
-    if group.staged > 0 && !world.lacks(Broken::StagedNotCollected) {
-        group.discard(Ids::DATA);
-    }
-    if group.garbage.contains(Ids::DATA) {
-        (0..BLOBS).for_each(|blob| group.drop_stripe(blob));
-    }
-    let left = state.on_disk().without(group.garbage);
-    group.reclaim(group.garbage);
-    let left = left.without(group.condemn(world, left));
-    let in_use = if group.has_version { group.named().or(Ids::DATA) } else { Ids::NONE };
-    in_use.contains(left.or(group.held)) && group.staged == 0
+    let end = upkeep::collected(world, state);
+    let in_use = if end.group.has_version { end.group.named().or(Ids::DATA) } else { Ids::NONE };
+    in_use.contains(end.on_disk().or(end.group.held)) && end.group.staged == 0
 }
 
 fn reached_by_workers() -> Vec<Property<World>> {

@@ -3,7 +3,7 @@
 use crate::broken::Broken;
 use crate::ids::Ids;
 use crate::state::{DRAINED, NODES_MAX, Replicas, State};
-use crate::timers::Timer;
+use crate::timers::{Timer, Timers};
 use crate::world::World;
 
 /// A step of a client, the collector, a storage node or the operator.
@@ -48,13 +48,35 @@ pub(crate) fn steps(world: &World, state: &State, offer: &mut dyn FnMut(Step)) {
     }
     collector_steps(world, state, offer);
     if world.sweeps {
-        // An earlier blob of the upload may have fallen back to replicas, which lets a sweep find the data's id.
-        let found = state.on_disk().or(if world.falls_back { Ids::DATA } else { Ids::NONE });
-        found.without(state.group.held).iter().for_each(|id| offer(Step::Sweep(id)));
+        orphans(world, state).iter().for_each(|id| offer(Step::Sweep(id)));
     }
     (0..world.blobs()).for_each(|blob| replica_steps(world, state, blob, offer));
     failure_steps(world, state, offer);
     drain_steps(world, state, offer);
+}
+
+/// The ids that a sweep asks to have condemned.
+fn orphans(world: &World, state: &State) -> Ids {
+    // An earlier blob of the upload may have fallen back to replicas, which lets a sweep find the data's id.
+    let found = state.on_disk().or(if world.falls_back { Ids::DATA } else { Ids::NONE });
+    found.without(state.group.held)
+}
+
+/// The state once all timers have ended, and the collector and the sweeps have run alone until nothing changes.
+pub(crate) fn collected(world: &World, state: &State) -> State {
+    // With its gateway stopped, any upload is abandoned.
+    let world = World { aborts: true, ..*world };
+    let mut state = State { timers: Timers::default(), ..*state };
+    loop {
+        let mut first = None;
+        collector_steps(&world, &state, &mut |step| first = first.or(Some(step)));
+        let step = first.unwrap_or_else(|| Step::Sweep(orphans(&world, &state)));
+        let before = (state.group, state.stored, state.replicas);
+        take(&world, &mut state, step);
+        if before == (state.group, state.stored, state.replicas) {
+            return state;
+        }
+    }
 }
 
 // erasure 16, 37
@@ -65,7 +87,8 @@ fn collector_steps(world: &World, state: &State, offer: &mut dyn FnMut(Step)) {
     }
     let droppable = if world.lacks(Broken::DropBeforeDue) { group.garbage } else { due };
     let first_stripe = group.stripes.iter().position(|stripe| !stripe.is_empty());
-    if let Some(blob) = first_stripe.filter(|_| droppable.contains(Ids::DATA)) {
+    let drops = droppable.contains(Ids::DATA) && !world.lacks(Broken::StripesNotDropped);
+    if let Some(blob) = first_stripe.filter(|_| drops) {
         offer(Step::DropStripe { blob });
     }
     if due.contains(Ids::DATA) && (first_stripe.is_none() || state.seen_dropped) {
