@@ -50,3 +50,57 @@ async fn a_read_ignores_what_http_says_to_ignore_and_a_harmless_repetition() {
     let mode = "x-amz-checksum-mode";
     world.get("/bucket/key").header(mode, "ENABLED").header(mode, "ENABLED").send().await.expect(200);
 }
+
+// lock-lifecycle 1
+#[tokio::test]
+async fn a_bucket_is_created_only_if_it_is_clear_whether_it_has_object_lock() {
+    let world = World::start().await;
+    world.metadata.raise_level();
+    let (locked, plain) = ((200, ""), (404, "ObjectLockConfigurationNotFoundError"));
+    let refused = (404, "NoSuchBucket");
+    for (name, values, status, shown) in [
+        ("/twice", &["true", "True"][..], 200, locked),
+        ("/plain", &["FALSE", "false"], 200, plain),
+        ("/empty", &[""], 200, plain),
+        ("/both", &["true", "false"], 400, refused),
+        ("/garbled", &["trueü"], 400, refused),
+        ("/unknown", &["yes"], 400, refused),
+    ] {
+        let create = values.iter().fold(world.put(name, ""), |request, value| {
+            request.header("x-amz-bucket-object-lock-enabled", *value)
+        });
+        assert_eq!(create.send().await.status, status, "{name}");
+        assert_eq!(world.get(&format!("{name}?object-lock=")).send().await.error(), shown, "{name}");
+    }
+}
+
+// s3-rules 13
+#[tokio::test]
+async fn a_second_payload_hash_must_agree_with_the_first() {
+    const HASH: &str = "x-amz-content-sha256";
+    let world = World::start().await;
+    world.bucket("bucket", None).await;
+    let policy = r#"{"Statement":{"Effect":"Allow","Principal":"*","Action":"s3:PutObject","Resource":"arn:aws:s3:::bucket/*"}}"#;
+    world.metadata.raise_level();
+    world.request("DELETE", "/bucket?publicAccessBlock=").send().await.expect(204);
+    world.configure("/bucket?policy=", policy).send().await.expect(204);
+    let put = || world.put("/bucket/key", "x").header(HASH, "UNSIGNED-PAYLOAD");
+    for (second, outcome) in [(&*"0".repeat(64), (400, "InvalidArgument")), ("UNSIGNED-PAYLOAD", (200, ""))] {
+        assert_eq!(put().payload(second).send().await.error(), outcome);
+        assert_eq!(put().header(HASH, second).send_anonymously().await.error(), outcome);
+    }
+}
+
+// s3-rules 13
+#[tokio::test]
+async fn a_tagging_directive_may_be_repeated() {
+    const DIRECTIVE: &str = "x-amz-tagging-directive";
+    let world = World::start().await;
+    world.metadata.raise_level();
+    world.bucket("bucket", None).await;
+    world.put("/bucket/source", "x").send().await.expect(200);
+    let copy = world.put("/bucket/new", "").header("x-amz-copy-source", "bucket/source");
+    let copy = copy.header("x-amz-tagging", "a=b").header(DIRECTIVE, "REPLACE").header(DIRECTIVE, "REPLACE");
+    copy.send().await.expect(200);
+    assert_eq!(world.get("/bucket/new?tagging=").send().await.expect(200).element("Value"), Some("b"));
+}

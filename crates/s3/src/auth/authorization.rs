@@ -4,6 +4,7 @@ use super::credential::{Place, Service};
 use super::payload::ClaimedPayload;
 use super::{Claim, date, unsupported_mechanism};
 use crate::error::{ErrorCode, S3Error};
+use crate::request::headers::header_single;
 use crate::request::target::RequestHead;
 use esker_types::Timestamp;
 
@@ -63,8 +64,8 @@ pub(super) fn parse(
     let time = date::of_header(head)?;
     place.check_scope(&scope, time, regions)?;
     date::check_skew(time, now)?;
-    let claimed = head.headers.get("x-amz-content-sha256").map(|hash| hash.to_str().unwrap_or_default());
-    let hash = match (claimed, body) {
+    let claimed = header_single(head.headers, "x-amz-content-sha256");
+    let hash = match (claimed.as_deref(), body) {
         (Some(hash), Body::Unknown) | (None, Body::Hashed(hash)) => hash,
         (Some(hash), Body::Hashed(actual)) if hash.eq_ignore_ascii_case(actual) => hash,
         (Some(_), Body::Hashed(_)) => return Err(ErrorCode::XAmzContentSha256Mismatch.into()),

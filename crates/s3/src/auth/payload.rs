@@ -2,6 +2,7 @@
 
 use super::signing::ChunkSigner;
 use crate::error::{ErrorCode, S3Error};
+use crate::request::headers::header_single;
 use http::HeaderMap;
 
 /// What the verified signature says about the body.
@@ -28,8 +29,10 @@ impl Payload {
     /// # Errors
     /// `InvalidArgument` for an unknown value; `InvalidRequest` for signed chunks, whose signatures continue one of version 4.
     pub fn of_headers(headers: &HeaderMap) -> Result<Payload, S3Error> {
-        let Some(value) = headers.get("x-amz-content-sha256") else { return Ok(Payload::Unsigned) };
-        match ClaimedPayload::parse(value.to_str().unwrap_or_default())?.kind {
+        let Some(value) = header_single(headers, "x-amz-content-sha256") else {
+            return Ok(Payload::Unsigned);
+        };
+        match ClaimedPayload::parse(&value)?.kind {
             Kind::Unsigned => Ok(Payload::Unsigned),
             Kind::Sha256(digest) => Ok(Payload::Sha256(digest)),
             Kind::UnsignedTrailer => Ok(Payload::StreamingUnsignedTrailer),

@@ -4,6 +4,7 @@ use super::credential::{Place, Service};
 use super::payload::ClaimedPayload;
 use super::{Claim, date, unsupported_mechanism};
 use crate::error::{ErrorCode, S3Error};
+use crate::request::headers::header_single;
 use crate::request::query::Query;
 use crate::request::target::RequestHead;
 use crate::times::parse_amz_date;
@@ -56,8 +57,8 @@ pub(super) fn parse(
     let expires = date::parse_expires(parameter("X-Amz-Expires"))?;
     Place::Query.check_scope(&scope, time, regions)?;
     date::check_expiry(time, expires, now)?;
-    let in_header = head.headers.get("x-amz-content-sha256").map(|value| value.to_str().unwrap_or_default());
-    let hash = query.get("X-Amz-Content-Sha256").or(in_header).unwrap_or("UNSIGNED-PAYLOAD");
+    let in_header = header_single(head.headers, "x-amz-content-sha256");
+    let hash = query.get("X-Amz-Content-Sha256").or(in_header.as_deref()).unwrap_or("UNSIGNED-PAYLOAD");
     Ok(Claim {
         access_key,
         scope,

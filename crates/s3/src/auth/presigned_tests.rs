@@ -38,6 +38,20 @@ fn a_payload_hash_that_is_not_ascii_is_not_taken_for_an_unsigned_payload() {
     assert_eq!(parsed.map(|_| ()).expect_err("no hash").code, ErrorCode::InvalidArgument);
 }
 
+// s3-rules 13
+#[test]
+fn a_payload_hash_may_be_repeated_only_with_the_same_value() {
+    let parse = |second: &str| {
+        let mut headers = HeaderMap::new();
+        for value in ["UNSIGNED-PAYLOAD", second] {
+            headers.append("x-amz-content-sha256", HeaderValue::from_str(value).expect("a value"));
+        }
+        presigned_with(&[], headers).map(|_| ()).map_err(|error| error.code)
+    };
+    assert_eq!(parse("UNSIGNED-PAYLOAD"), Ok(()));
+    assert_eq!(parse(&"0".repeat(64)), Err(ErrorCode::InvalidArgument));
+}
+
 // s3-rules 34
 #[test]
 fn presigned_parameters_are_all_needed_and_checked() {

@@ -6,7 +6,7 @@ use crate::request::acl::AclHeaders;
 use crate::request::conditions::{ReadConditions, write_condition};
 use crate::request::copy_source::CopySource;
 use crate::request::encryption::{Encryption, source_key};
-use crate::request::headers::{header_text, header_trimmed};
+use crate::request::headers::{header_single, header_text, header_trimmed};
 use crate::request::lock::version_lock;
 use crate::request::object::{refuse_version, tags};
 use crate::request::object_headers::ObjectHeaders;
@@ -22,12 +22,13 @@ pub(super) fn copy_object(
 ) -> Result<CopyObject, S3Error> {
     refuse_version(parts.query)?;
     let source = source(parts.headers)?;
-    let metadata = match directive(parts.headers, "x-amz-metadata-directive")? {
+    // It is a condition key, so it may not be repeated.
+    let metadata = match directive(parts.headers, "x-amz-metadata-directive", header_trimmed)? {
         Directive::Copy => MetadataDirective::Copy,
         Directive::Replace => MetadataDirective::Replace(ObjectHeaders::parse(parts.headers)?),
     };
     // object-api 8
-    let tags = match directive(parts.headers, "x-amz-tagging-directive")? {
+    let tags = match directive(parts.headers, "x-amz-tagging-directive", header_single)? {
         Directive::Copy => TaggingDirective::Copy,
         Directive::Replace => TaggingDirective::Replace(tags(parts.headers)?),
     };
@@ -75,8 +76,12 @@ enum Directive {
     Replace,
 }
 
-fn directive(headers: &HeaderMap, name: &'static str) -> Result<Directive, S3Error> {
-    match header_trimmed(headers, name).as_deref() {
+fn directive(
+    headers: &HeaderMap,
+    name: &'static str,
+    read: fn(&HeaderMap, &str) -> Option<String>,
+) -> Result<Directive, S3Error> {
+    match read(headers, name).as_deref() {
         None | Some("" | "COPY") => Ok(Directive::Copy),
         Some("REPLACE") => Ok(Directive::Replace),
         Some(other) => {

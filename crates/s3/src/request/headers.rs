@@ -6,7 +6,7 @@ use crate::request::hoisted::is_hoistable;
 use http::{HeaderMap, HeaderValue};
 
 /// What concerns the way of a message, and not its meaning.
-const OF_TRANSPORT: [&str; 1] = ["transfer-encoding"];
+const OF_TRANSPORT: [&str; 2] = ["transfer-encoding", "x-amz-content-sha256"];
 
 fn check(name: &str) {
     debug_assert!(
@@ -34,8 +34,8 @@ pub(crate) fn header_trimmed(headers: &HeaderMap, name: &str) -> Option<String> 
     header_text(headers, name).map(|text| text.trim_ascii().to_owned())
 }
 
-/// As [`header_trimmed`], but repeating the same value is harmless. Not for headers that are condition keys: a Deny of
-/// `a` does not match `a,a`.
+/// As [`header_trimmed`], but repeating the same value is harmless. Not for headers whose condition key has all values:
+/// a Deny of `a` does not match `a,a`.
 pub(crate) fn header_single(headers: &HeaderMap, name: &str) -> Option<String> {
     check(name);
     let mut values: Vec<String> =

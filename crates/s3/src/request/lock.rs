@@ -21,9 +21,10 @@ pub enum GovernanceBypass {
 
 impl GovernanceBypass {
     pub(super) fn parse(headers: &HeaderMap) -> GovernanceBypass {
-        match header_single(headers, "x-amz-bypass-governance-retention") {
-            Some(text) if text.eq_ignore_ascii_case("true") => GovernanceBypass::Yes,
-            _ => GovernanceBypass::No,
+        match flag(headers, "x-amz-bypass-governance-retention") {
+            Ok(true) => GovernanceBypass::Yes,
+            // Unlike a lock that is ignored, a bypass that is ignored leaves everything protected.
+            Ok(false) | Err(_) => GovernanceBypass::No,
         }
     }
 }
@@ -77,9 +78,21 @@ pub(super) fn version_lock(headers: &HeaderMap) -> Result<VersionLock, S3Error> 
 }
 
 /// The lock of a new bucket.
-pub(super) fn bucket_lock(headers: &HeaderMap) -> Option<BucketLock> {
-    let enabled = header_single(headers, "x-amz-bucket-object-lock-enabled");
-    enabled.filter(|text| text.eq_ignore_ascii_case("true")).map(|_| BucketLock::default())
+pub(super) fn bucket_lock(headers: &HeaderMap) -> Result<Option<BucketLock>, S3Error> {
+    Ok(flag(headers, "x-amz-bucket-object-lock-enabled")?.then(BucketLock::default))
+}
+
+/// A header whose values are all `true` or all `false`, in any case. An absent or empty one is false.
+fn flag(headers: &HeaderMap, name: &'static str) -> Result<bool, S3Error> {
+    let text = header_single(headers, name).unwrap_or_default();
+    let says = |word: &str| text.split(',').all(|value| value.trim_ascii().eq_ignore_ascii_case(word));
+    if says("true") {
+        Ok(true)
+    } else if text.is_empty() || says("false") {
+        Ok(false)
+    } else {
+        Err(S3Error::invalid_argument(name, text, format!("{name} must be either true or false")))
+    }
 }
 
 #[cfg(test)]
@@ -87,6 +100,18 @@ mod tests {
     use super::*;
     use crate::request::operation::Operation;
     use crate::request::parse::tests::{code, parse};
+
+    // lock-lifecycle 9
+    #[test]
+    fn a_bypass_counts_only_if_every_value_asks_for_it() {
+        let bypass = |values: [&'static str; 2]| {
+            let name = http::HeaderName::from_static("x-amz-bypass-governance-retention");
+            let pairs = values.map(|value| (name.clone(), http::HeaderValue::from_static(value)));
+            GovernanceBypass::parse(&HeaderMap::from_iter(pairs))
+        };
+        assert_eq!(bypass(["true", "True"]), GovernanceBypass::Yes);
+        assert_eq!(bypass(["true", "false"]), GovernanceBypass::No);
+    }
 
     // lock-lifecycle 6
     #[test]

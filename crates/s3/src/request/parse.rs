@@ -151,11 +151,14 @@ fn in_bucket(method: &Method, bucket: BucketName, parts: HeadParts<'_>) -> Resul
             Operation::PutBucketVersioning(PutBucketVersioning { bucket, mfa: mfa(parts.headers) })
         }
         ("PUT", _) => {
-            let refused = unsupported::refuse_of_bucket(parts.headers).err();
+            let (lock, refused) = match bucket_lock(parts.headers) {
+                Ok(lock) => (lock, unsupported::refuse_of_bucket(parts.headers).err()),
+                Err(error) => (None, Some(error)),
+            };
             let ownership = header_trimmed(parts.headers, "x-amz-object-ownership");
             Operation::CreateBucket(CreateBucket {
                 bucket,
-                lock: bucket_lock(parts.headers),
+                lock,
                 acl: AclHeaders::parse(parts.headers)?,
                 ownership: ownership.filter(|name| !name.is_empty()),
                 refused,

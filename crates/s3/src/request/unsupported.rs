@@ -19,8 +19,7 @@ const ON_WRITES: [&str; 4] = [
 const ON_WRITES_WITH_VALUE: [(&str, &[&str]); 2] =
     [("x-amz-object-annotation-directive", &["COPY"]), ("x-amz-storage-class", &["STANDARD"])];
 /// The same for CreateBucket.
-const ON_CREATE_BUCKET: [(&str, &[&str]); 2] =
-    [("x-amz-bucket-object-lock-enabled", &["true", "false"]), ("x-amz-bucket-namespace", &["global"])];
+const ON_CREATE_BUCKET: [(&str, &[&str]); 1] = [("x-amz-bucket-namespace", &["global"])];
 const DATES: [&str; 2] = ["if-modified-since", "if-unmodified-since"];
 const TAGS: [&str; 2] = ["if-match", "if-none-match"];
 
