@@ -57,10 +57,10 @@ pub struct Circumstances<'a> {
     pub signature: Option<Signature<'a>>,
     /// What is known of the access key, if it is a temporary one.
     pub temporary_key: Option<TemporaryKey>,
-    /// The header `User-Agent`.
-    pub user_agent: Option<&'a str>,
-    /// The header `Referer`.
-    pub referer: Option<&'a str>,
+    /// The header `User-Agent`, which need not be UTF-8.
+    pub user_agent: Option<&'a [u8]>,
+    /// The header `Referer`, which need not be UTF-8.
+    pub referer: Option<&'a [u8]>,
 }
 
 /// How a request was signed.
@@ -115,8 +115,8 @@ impl Circumstances<'_> {
             (KeyName::SecureTransport, _) => self.is_secure.to_string(),
             (KeyName::TlsVersion, _) => self.tls_version?.into(),
             (KeyName::SourceIp, _) => self.source_ip.to_canonical().to_string(),
-            (KeyName::UserAgent, _) => self.user_agent?.into(),
-            (KeyName::Referer, _) => self.referer?.into(),
+            (KeyName::UserAgent, _) => String::from_utf8_lossy(self.user_agent?).into(),
+            (KeyName::Referer, _) => String::from_utf8_lossy(self.referer?).into(),
             (KeyName::RequestedRegion, _) => self.region.into(),
             (KeyName::ResourceAccount | KeyName::S3ResourceAccount, _) => self.resource_account.to_string(),
             // Denials that are written for AWS often spare its services, and would never apply without these.

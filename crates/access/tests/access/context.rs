@@ -121,8 +121,8 @@ fn what_a_request_does_not_have_is_missing() {
     let full = Circumstances {
         signature: Some(signature),
         temporary_key: Some(temporary_key),
-        user_agent: Some("aws-cli"),
-        referer: Some("https://example.com/"),
+        user_agent: Some(b"aws-cli"),
+        referer: Some(b"https://example.com/"),
         ..plain
     };
     assert_values(

@@ -80,8 +80,8 @@ fn is_circumstance(key: &str) -> bool {
             tls_version: Some("1.3"),
             signature: Some(Signature { version, auth_type, age_millis: 0, content_sha256: Some("t") }),
             temporary_key: Some(TemporaryKey { issued: NOW, with_mfa: true }),
-            user_agent: Some("t"),
-            referer: Some("t"),
+            user_agent: Some(b"t"),
+            referer: Some(b"t"),
         });
         let request = Request {
             principal,

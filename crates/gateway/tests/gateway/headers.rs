@@ -104,3 +104,20 @@ async fn a_tagging_directive_may_be_repeated() {
     copy.send().await.expect(200);
     assert_eq!(world.get("/bucket/new?tagging=").send().await.expect(200).element("Value"), Some("b"));
 }
+
+#[tokio::test]
+async fn a_deny_sees_a_referer_or_user_agent_that_is_not_ascii() {
+    let world = World::start().await;
+    world.metadata.raise_level();
+    world.bucket("bucket", None).await;
+    world.put("/bucket/key", "x").send().await.expect(200);
+    for (key, name) in [("aws:Referer", "referer"), ("aws:UserAgent", "user-agent")] {
+        let policy = serde_json::json!({ "Statement": [{
+            "Effect": "Deny", "Principal": "*", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::bucket/*",
+            "Condition": { "StringLike": { key: "banned*" } },
+        }]});
+        world.configure("/bucket?policy=", policy.to_string()).send().await.expect(204);
+        world.get("/bucket/key").header(name, "bannedü").send().await.expect(403);
+        world.get("/bucket/key").header(name, "welcomeü").send().await.expect(200);
+    }
+}

@@ -218,6 +218,22 @@ async fn denied_keys_share_one_reason() {
 }
 
 #[tokio::test]
+async fn a_job_is_subject_to_a_deny_of_a_user_agent_that_is_not_ascii() {
+    let world = world(Some("Enabled"), &["anna/gone", "anna/kept"]).await;
+    let anna = tenant(&world, "anna", "-").await;
+    let policy = json!({ "Version": "2012-10-17", "Statement": [
+        { "Effect": "Deny", "Action": "s3:*", "Resource": "arn:aws:s3:::bucket/anna/kept",
+          "Condition": { "StringLike": { "aws:UserAgent": "banned*" } } },
+    ]});
+    let form = format!("Action=PutUserPolicy&UserName=anna&PolicyName=q&PolicyDocument={policy}");
+    call(&world, &form, Some(&Keys::root())).await.expect(200);
+    let start = world.request("POST", "/_esker/Jobs?action=start&kind=empty&bucket=bucket&prefix=anna%2F");
+    let job = parsed(start.header("user-agent", "bannedü").signed_by(&anna).send().await);
+    let job = stopped(&world, job["id"].as_str().unwrap()).await;
+    assert_eq!(job["failures"][0]["items"], json!(["anna/kept"]), "{job}");
+}
+
+#[tokio::test]
 async fn a_creator_that_is_too_large_to_store_is_refused() {
     let world = world(None, &[]).await;
     let start = |bytes| {

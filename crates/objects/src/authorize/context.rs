@@ -55,8 +55,8 @@ impl Sender<'_> {
             tls_version: self.head.extensions.get::<TlsVersion>().map(|version| version.0),
             signature,
             temporary_key: self.caller.temporary,
-            user_agent: text("user-agent"),
-            referer: text("referer"),
+            user_agent: self.head.headers.get("user-agent").map(http::HeaderValue::as_bytes),
+            referer: self.head.headers.get("referer").map(http::HeaderValue::as_bytes),
         }
     }
 }

@@ -78,7 +78,9 @@ impl Sender<'_> {
         let (Some(signer), Some(signature)) = (Signer::of(caller), signature) else {
             return Err(S3Error::message(ErrorCode::AccessDenied, "Anonymous users can't create jobs."));
         };
-        let header = |name: &str| Some((name.to_owned(), head.headers.get(name)?.to_str().ok()?.to_owned()));
+        let header = |name: &str| {
+            Some((name.to_owned(), String::from_utf8_lossy(head.headers.get(name)?.as_bytes()).into_owned()))
+        };
         Ok(Creator {
             version: FORMAT,
             arn: caller.principal.arn().unwrap_or_default(),
@@ -144,7 +146,9 @@ impl Creator {
         })?;
         let (mut head, ()) = http::Request::new(()).into_parts();
         for name in HEADERS {
-            if let Some(value) = self.headers.get(name).and_then(|text| HeaderValue::from_str(text).ok()) {
+            if let Some(value) =
+                self.headers.get(name).and_then(|text| HeaderValue::from_bytes(text.as_bytes()).ok())
+            {
                 head.headers.insert(name, value);
             }
         }
