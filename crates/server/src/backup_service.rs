@@ -1,5 +1,6 @@
 //! A node's side of a backup. It keeps no session, so each request may go to another node.
 
+use crate::backup_suspects::Suspects;
 use crate::directory::metadata_nodes;
 use esker_backup::wire;
 use esker_cluster::background::report_unreadable;
@@ -22,11 +23,8 @@ use esker_types::{BlobId, ClusterId, FormatLevel, GroupId, blobs_of};
 use futures::stream::{self, StreamExt as _, TryStreamExt as _};
 use hyper::body::Bytes;
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use tracing::Instrument as _;
-
-/// How many absent chunks one scan verifies. A sample is enough, since `esker accept-loss` makes the complete list.
-const SUSPECTS_MAX: usize = 10_000;
 
 /// Answers `esker backup` and `esker accept-loss`.
 pub(crate) struct BackupService {
@@ -38,8 +36,7 @@ pub(crate) struct BackupService {
     pub(crate) network: Network,
     pub(crate) blobs: Arc<dyn BlobStore>,
     pub(crate) loss_check: LossCheck,
-    /// The absent chunks that await the next scan of the index. None while no scan runs.
-    pub(crate) suspects: Mutex<Option<BTreeSet<BlobId>>>,
+    pub(crate) suspects: Suspects,
 }
 
 impl BackupService {
@@ -109,36 +106,18 @@ impl BackupService {
     /// Reports an absent chunk if it lies within its data: a record of any other would never be cleared. The index has no
     /// lengths by data id, so that takes a scan, which the backup does not wait for.
     fn verify_later(self: &Arc<Self>, blob: BlobId) {
-        let mut suspects = self.suspects();
-        if suspects.is_none() {
-            tokio::spawn(self.clone().verify_suspects().in_current_span());
-        }
-        let waiting = suspects.get_or_insert_default();
-        if waiting.len() < SUSPECTS_MAX {
-            waiting.insert(blob);
+        if self.suspects.add(blob, self.proposer.level(blob.data.group())) {
+            let service = self.clone();
+            let scans = async move { service.suspects.drain(|batch| service.verify_suspects(batch)).await };
+            tokio::spawn(scans.in_current_span());
         }
     }
 
-    async fn verify_suspects(self: Arc<Self>) {
-        while let Some(suspects) = self.next_suspects() {
-            match self.in_use(&suspects).await {
-                Ok(lost) => stream::iter(lost).for_each(|blob| self.report(blob)).await,
-                Err(error) => {
-                    tracing::warn!(%error, "could not check the chunks that a backup found missing");
-                }
-            }
+    async fn verify_suspects(&self, suspects: BTreeSet<BlobId>) {
+        match self.in_use(&suspects).await {
+            Ok(lost) => stream::iter(lost).for_each(|blob| self.report(blob)).await,
+            Err(error) => tracing::warn!(%error, "could not check the chunks that a backup found missing"),
         }
-    }
-
-    fn next_suspects(&self) -> Option<BTreeSet<BlobId>> {
-        let mut suspects = self.suspects();
-        let batch = suspects.take().filter(|batch| !batch.is_empty())?;
-        *suspects = Some(BTreeSet::new());
-        Some(batch)
-    }
-
-    fn suspects(&self) -> MutexGuard<'_, Option<BTreeSet<BlobId>>> {
-        self.suspects.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Those of these blobs that the index refers to.

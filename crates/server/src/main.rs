@@ -5,6 +5,7 @@ mod audit_log;
 mod background;
 mod backup;
 mod backup_service;
+mod backup_suspects;
 mod banner;
 mod certificates;
 mod clock;

@@ -186,7 +186,7 @@ impl Node {
                 network: unjoined_node.network.clone(),
                 blobs: blobs.clone(),
                 loss_check: esker_cluster::LossCheck { views: access.views.clone(), nodes },
-                suspects: std::sync::Mutex::default(),
+                suspects: crate::backup_suspects::Suspects::default(),
             }),
             proposals,
             views: access.views.clone(),
