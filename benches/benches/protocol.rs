@@ -16,10 +16,10 @@ use esker_s3::request::operation::{ListObjectVersions, ListObjectsV2, OwnerField
 use esker_s3::request::{Caller, EncodingType, Hosting, Request, RequestHead};
 use esker_s3::xml::read::delete_objects;
 use esker_s3::xml::results::{
-    ListObjectsV2Result, ListVersionsResult, ObjectEntry, Owner, StorageClass, VersionEntry, VersionKind,
+    ListObjectsV2Result, ListVersionsResult, ObjectEntry, Owner, ReportedClass, VersionEntry, VersionKind,
 };
 use esker_types::{
-    BucketName, ChecksumAlgorithm, ETag, ObjectKey, Sequence, Timestamp, VersionId, VersionUuid,
+    BucketName, ChecksumAlgorithm, ETag, ObjectKey, Sequence, StorageClass, Timestamp, VersionId, VersionUuid,
 };
 use http::{HeaderMap, HeaderValue, Method};
 use sha2::{Digest as _, Sha256};
@@ -52,7 +52,7 @@ fn xml(c: &mut Criterion) {
         etag: ETag::of_body([7; 16]),
         checksum: None,
         size: 1 << 20,
-        storage_class: StorageClass::Standard,
+        storage_class: ReportedClass::Stored(StorageClass::Standard),
         owner: None,
     };
     let contents = (0..1000).map(entry).collect();
@@ -88,7 +88,7 @@ fn versions(group: &mut BenchmarkGroup<'_, WallTime>) {
         kind: VersionKind::Object {
             etag: ETag::of_body([7; 16]),
             size: 1 << 20,
-            storage_class: StorageClass::Standard,
+            storage_class: ReportedClass::Stored(StorageClass::Standard),
             checksum: None,
         },
     };

@@ -116,7 +116,7 @@ def every_operation_is_the_ordinary_request() -> None:
     metadata = {"ContentType": "text/x", "UserMetadata": {"by": "job"}}
     copy = {"TargetKeyPrefix": "to", "NewObjectTagging": TAGS, "NewObjectMetadata": metadata, "ChecksumAlgorithm": "SHA1"}
     operations = {
-        "S3PutObjectCopy": {"TargetResource": ARN} | copy,
+        "S3PutObjectCopy": {"TargetResource": ARN, "StorageClass": "ONEZONE_IA"} | copy,
         "S3PutObjectTagging": {"TagSet": TAGS},
         "S3DeleteObjectTagging": {},
         "S3PutObjectLegalHold": {"LegalHold": {"Status": "ON"}},
@@ -132,6 +132,7 @@ def every_operation_is_the_ordinary_request() -> None:
     assert [report(job) for job in jobs] == [["succeeded 200"]] * 4
     head = s3.head_object(Bucket=NAME, Key="to/S3PutObjectCopy", ChecksumMode="ENABLED")
     assert (head["ContentType"], head["Metadata"], "ChecksumSHA1" in head) == ("text/x", {"by": "job"}, True)
+    assert head["StorageClass"] == "ONEZONE_IA"
     assert (tags("to/S3PutObjectCopy"), tags("S3PutObjectTagging"), tags("S3DeleteObjectTagging")) == (TAGS, TAGS, [])
     assert s3.get_object_legal_hold(Bucket=NAME, Key="S3PutObjectLegalHold")["LegalHold"] == {"Status": "ON"}
 

@@ -1,4 +1,4 @@
-"""The object page names a version's encryption, restores keep it, and an object with a client's key still has a page."""
+"""The object page names a version's encryption and class, restores keep both, and an object with a client's key has a page."""
 
 import sys
 
@@ -14,13 +14,14 @@ rule = {
     "BlockedEncryptionTypes": {"EncryptionType": ["NONE"]},
 }
 s3.put_bucket_encryption(Bucket="sealed", ServerSideEncryptionConfiguration={"Rules": [rule]})
-old = s3.put_object(Bucket="sealed", Key="k", Body="the old text", ServerSideEncryption="aws:kms", SSEKMSKeyId="team")
+stored = {"ServerSideEncryption": "aws:kms", "SSEKMSKeyId": "team", "StorageClass": "STANDARD_IA"}
+old = s3.put_object(Bucket="sealed", Key="k", Body="the old text", **stored)
 s3.put_object(Bucket="sealed", Key="k", Body="new", SSECustomerAlgorithm="AES256", SSECustomerKey="k" * 32)
 
 root.sign_in()
 page = root.get("/ui/object?bucket=sealed&key=k")
 assert page.status == 200 and b"SSE-C" in page.data, page.data
 page = root.post("/ui/object?bucket=sealed&key=k&do=restore", {"target": old["VersionId"]})
-assert b"<dd>aws:kms" in page.data and b"the old text" in page.data, page.data
+assert b"<dd>aws:kms" in page.data and b"<dd>STANDARD_IA" in page.data and b"the old text" in page.data, page.data
 assert s3.head_object(Bucket="sealed", Key="k")["SSEKMSKeyId"] == old["SSEKMSKeyId"]
 print("ok")

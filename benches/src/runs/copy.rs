@@ -82,6 +82,7 @@ async fn complete(stack: &Stack, parts: u16) -> Result<(), Failure> {
         headers: Vec::new(),
         checksum: None,
         attachments: Default::default(),
+        condition_headers: None,
     }
     .into();
     stack.propose(begin).await?;

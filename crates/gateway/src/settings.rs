@@ -75,7 +75,7 @@ pub enum SignatureV2 {
     Refused,
 }
 
-/// What becomes of lifecycle rules that change the storage class, although there is only one.
+/// What becomes of lifecycle rules that change the storage class, which are never carried out.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Transitions {
     /// They are refused.

@@ -5,7 +5,7 @@
 //! function of the value alone, and no library's upgrade may change them.
 
 use bytes::{Buf as _, Bytes};
-use esker_types::{Checksum, ChecksumAlgorithm, ETag, FormatLevel, ObjectChecksum, Timestamp};
+use esker_types::{Checksum, ChecksumAlgorithm, ETag, FormatLevel, ObjectChecksum, StorageClass, Timestamp};
 
 /// Bytes that are not an encoding of the expected value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -157,6 +157,11 @@ impl Writer {
         }
     }
 
+    /// A storage class.
+    pub fn storage_class(&mut self, class: StorageClass) -> &mut Writer {
+        self.u8(class_number(class))
+    }
+
     /// An object's checksum and what it is over.
     pub fn object_checksum(&mut self, checksum: &ObjectChecksum) -> &mut Writer {
         self.checksum(&checksum.value).u16(checksum.composite_of.unwrap_or(0))
@@ -176,6 +181,17 @@ pub fn algorithm_number(algorithm: ChecksumAlgorithm) -> u8 {
         ChecksumAlgorithm::XxHash64 => 8,
         ChecksumAlgorithm::XxHash3 => 9,
         ChecksumAlgorithm::XxHash128 => 10,
+    }
+}
+
+fn class_number(class: StorageClass) -> u8 {
+    match class {
+        StorageClass::Standard => 0,
+        StorageClass::ReducedRedundancy => 1,
+        StorageClass::StandardIa => 2,
+        StorageClass::OnezoneIa => 3,
+        StorageClass::IntelligentTiering => 4,
+        StorageClass::GlacierIr => 5,
     }
 }
 
@@ -314,6 +330,12 @@ impl Reader {
             0 => ETag::of_body(md5),
             parts => ETag::of_parts(md5, parts),
         })
+    }
+
+    /// A storage class.
+    pub fn storage_class(&mut self) -> Result<StorageClass, Malformed> {
+        let number = self.u8()?;
+        StorageClass::ALL.into_iter().find(|class| class_number(*class) == number).ok_or(Malformed(self.what))
     }
 
     /// A checksum algorithm.

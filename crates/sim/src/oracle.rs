@@ -5,7 +5,7 @@ use esker_checker::{
     Action, Condition, Entry, History, Listed, Listing, Moment, Operation, Pages, ReadOutcome,
 };
 use esker_checker::{Value, WriteOutcome};
-use esker_types::{ETag, VersionLock, VersionUuid};
+use esker_types::{ETag, StorageClass, VersionLock, VersionUuid};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -22,8 +22,8 @@ struct State {
     next: u64,
     open: BTreeMap<u64, Begun>,
     history: History,
-    /// The authors that acknowledged versions were written with.
-    authors: BTreeMap<VersionUuid, Option<String>>,
+    /// The authors and storage classes that acknowledged versions were written with.
+    labels: BTreeMap<VersionUuid, (Option<String>, StorageClass)>,
     /// The entity tags that writes of values were answered with.
     tags: BTreeMap<Value, ETag>,
     /// The locks that values are written with.
@@ -105,14 +105,14 @@ impl Oracle {
         }
     }
 
-    /// Notes the author that an acknowledged version was written with, or that it had none.
-    pub fn written_by(&self, version: VersionUuid, author: Option<String>) {
-        self.lock().authors.insert(version, author);
+    /// Notes the author, if any, and the storage class that an acknowledged version was written with.
+    pub fn written_by(&self, version: VersionUuid, author: Option<String>, class: StorageClass) {
+        self.lock().labels.insert(version, (author, class));
     }
 
-    /// What was noted of a version's author, if anything.
-    pub fn author_of(&self, version: VersionUuid) -> Option<Option<String>> {
-        self.lock().authors.get(&version).cloned()
+    /// What was noted of a version's author and storage class, if anything.
+    pub fn labels_of(&self, version: VersionUuid) -> Option<(Option<String>, StorageClass)> {
+        self.lock().labels.get(&version).cloned()
     }
 
     /// Notes the entity tag of an acknowledged write.

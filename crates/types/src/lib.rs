@@ -17,6 +17,7 @@ pub mod lock;
 pub mod moment;
 pub mod placement;
 pub mod range;
+pub mod storage_class;
 pub mod timestamp;
 pub mod units;
 pub mod version;
@@ -36,5 +37,6 @@ pub use lock::{
 pub use moment::Moment;
 pub use placement::{Fence, PlacementEpoch, PlacementGroup, majority};
 pub use range::{ByteRange, RangeSpec};
+pub use storage_class::StorageClass;
 pub use timestamp::Timestamp;
 pub use version::{InvalidVersionId, Sequence, VersionId, VersionUuid};

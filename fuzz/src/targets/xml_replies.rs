@@ -10,11 +10,11 @@ use esker_s3::request::list::decode_token;
 use esker_s3::request::operation::{ListObjectVersions, ListObjectsV2, OwnerField, VersionsMarker};
 use esker_s3::xml::results::{
     DeleteMarkerEffect, DeleteOutcome, DeleteResult, InitiateMultipartUploadResult, ListObjectsV2Result,
-    ListVersionsResult, ObjectEntry, Owner, StorageClass, VersionEntry, VersionKind,
+    ListVersionsResult, ObjectEntry, Owner, ReportedClass, VersionEntry, VersionKind,
 };
 use esker_s3::xml::write::error_document;
 use esker_s3::{ErrorCode, S3Error};
-use esker_types::{BucketName, ETag, ObjectKey, Timestamp, UploadId, VersionId};
+use esker_types::{BucketName, ETag, ObjectKey, StorageClass, Timestamp, UploadId, VersionId};
 
 /// Keys that XML and URLs have trouble with.
 pub fn seeds() -> Vec<Vec<u8>> {
@@ -93,7 +93,7 @@ fn objects(keys: &[ObjectKey], text: &str, encoding: EncodingType) {
         etag: ETag::of_body([1; 16]),
         checksum: None,
         size: 1,
-        storage_class: StorageClass::Standard,
+        storage_class: ReportedClass::Stored(StorageClass::Standard),
         owner: Some(owner()),
     };
     let next = keys.last().map(|key| key.as_str().to_owned());

@@ -45,6 +45,11 @@ fn boto3_restores_versions_by_copying_them_onto_their_keys(server: &Server) {
 }
 
 #[test]
+fn boto3_transfers_in_parts_under_a_required_storage_class() {
+    passes("storage_classes.py");
+}
+
+#[test]
 fn boto3_runs_batch_jobs_by_s3_control() {
     passes("batch.py");
 }

@@ -41,7 +41,8 @@ fn flip_a_bit(path: &Path) {
 
 /// Uploads parts, which the server must encrypt. Returns the upload's id and its parts.
 async fn upload(bucket: &Bucket, key: &str, bodies: &[Vec<u8>]) -> (String, Vec<CompletedPart>) {
-    let begun = bucket.client.create_multipart_upload().bucket(&bucket.name).key(key).send().await;
+    let begin = bucket.client.create_multipart_upload().bucket(&bucket.name).key(key);
+    let begun = begin.storage_class("STANDARD_IA".into()).send().await;
     let (id, mut parts) = (begun.expect("it begins").upload_id.expect("an id"), Vec::new());
     for (number, body) in (1..).zip(bodies) {
         let call = bucket.client.upload_part().bucket(&bucket.name).key(key).upload_id(&id);
@@ -108,6 +109,10 @@ async fn a_second_backup_to_a_bucket_copies_only_what_changed_and_restores_users
     let bucket = Bucket { client, ..bucket };
     complete(&bucket, "upload", unfinished).await;
     assert!(bucket.get("upload").await.as_ref() == bodies.last());
+    for key in ["two parts", "upload"] {
+        let head = bucket.client.head_object().bucket(&bucket.name).key(key).send().await;
+        assert_eq!(head.expect("it exists").storage_class, Some("STANDARD_IA".into()));
+    }
 }
 
 /// The files in the subfolders of a folder.

@@ -9,6 +9,7 @@ use e2e::request::Request;
 use e2e::server::{Options, Server};
 use std::path::Path;
 
+const CLASS: &str = "x-amz-storage-class";
 const MODE: &str = "x-amz-server-side-encryption";
 
 fn line(name: &str, seed: u64) -> String {
@@ -40,10 +41,10 @@ fn get(server: &Server, target: &str) -> Response {
     ok(server, Request::new("GET", target))
 }
 
-/// Uploads parts, and returns the request that completes the upload.
+/// Uploads parts of an object in the class `GLACIER_IR`, and returns the request that completes the upload.
 fn upload(server: &Server, target: &str, parts: &[&[u8]]) -> Request {
-    let id =
-        ok(server, Request::new("POST", &format!("{target}?uploads"))).element("UploadId").expect("an id");
+    let begin = Request::new("POST", &format!("{target}?uploads")).header(CLASS, "GLACIER_IR");
+    let id = ok(server, begin).element("UploadId").expect("an id");
     let mut named = String::new();
     for (number, part) in (1..).zip(parts) {
         ok(server, put(&format!("{target}?partNumber={number}&uploadId={id}"), part));
@@ -117,7 +118,7 @@ fn a_key_is_rotated_and_leaves_the_ring_only_when_nothing_needs_it() {
     for request in [
         put("/one", b""),
         put("/two", b""),
-        put("/one/s3", &body),
+        put("/one/s3", &body).header(CLASS, "GLACIER_IR"),
         put("/two/kms", &body).header(MODE, "aws:kms"),
     ] {
         ok(&server, request);
@@ -156,6 +157,7 @@ fn a_key_is_rotated_and_leaves_the_ring_only_when_nothing_needs_it() {
     for (target, mode) in [("/one/s3", "AES256"), ("/two/kms", "aws:kms"), ("/two/parts", "AES256")] {
         let read = get(&server, target);
         assert!(read.body == body && read.header(MODE) == Some(mode), "{target}");
+        assert_eq!(read.header(CLASS), (mode == "AES256").then_some("GLACIER_IR"), "{target}");
     }
 }
 
@@ -197,6 +199,7 @@ fn a_bucket_is_encrypted_in_place_and_its_versions_stay_the_same() {
         );
     }
     assert!(get(&server, "/bucket/parts?partNumber=2").body == last);
+    assert_eq!(get(&server, "/bucket/parts").header(CLASS), Some("GLACIER_IR"));
 }
 
 #[test]

@@ -188,7 +188,7 @@ fn hints(rules: &LifecycleConfiguration, state: BucketState) -> Vec<&'static str
         );
     }
     if rules.has_transitions() {
-        hints.push("There is one storage class, so transitions do nothing.");
+        hints.push("Storage classes are only labels, and transitions do nothing.");
     }
     hints
 }

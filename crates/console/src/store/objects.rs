@@ -13,9 +13,10 @@ use hyper::http::{HeaderMap, Method, StatusCode};
 pub(crate) const PAGE_ENTRIES: usize = 200;
 
 /// What CopyObject takes from the request, and not from its source.
-const NOT_COPIED: [&str; 3] = [
+const NOT_COPIED: [&str; 4] = [
     "x-amz-server-side-encryption",
     "x-amz-server-side-encryption-aws-kms-key-id",
+    "x-amz-storage-class",
     "x-amz-website-redirect-location",
 ];
 

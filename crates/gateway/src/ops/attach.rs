@@ -9,7 +9,9 @@ use esker_s3::body::BodyPlan;
 use esker_s3::request::{AclHeaders, GovernanceBypass};
 use esker_s3::tags::TagSet;
 use esker_s3::{ErrorCode, S3Error};
-use esker_types::{BucketLock, BucketName, FormatLevel, GroupId, ObjectKey, VersionId, VersionLock};
+use esker_types::{
+    BucketLock, BucketName, FormatLevel, GroupId, ObjectKey, StorageClass, VersionId, VersionLock,
+};
 
 /// What a new version in this bucket gets.
 ///
@@ -22,6 +24,7 @@ pub(super) fn attachments(
     tags: &TagSet,
     lock: VersionLock,
     acl: Option<&AclHeaders>,
+    storage_class: StorageClass,
 ) -> Result<Attachments, S3Error> {
     if lock.retention.is_some_and(|retention| retention.until <= cx.core.now()) {
         // lock-lifecycle 6
@@ -30,7 +33,10 @@ pub(super) fn attachments(
     }
     let (owner, acl) = acls::of_upload(cx, acl)?;
     let attachments =
-        Attachments { author: None, tags: tags.tags().to_vec(), lock, owner, acl, encryption: None };
+        Attachments { tags: tags.tags().to_vec(), lock, owner, acl, storage_class, ..Attachments::default() };
+    if storage_class != StorageClass::Standard {
+        cx.core.metadata.needs_level(route.group, FormatLevel::Five)?;
+    }
     if attachments != Attachments::default() {
         cx.core.metadata.needs_level(route.group, FormatLevel::Three)?;
     }

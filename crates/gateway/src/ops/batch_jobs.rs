@@ -64,6 +64,9 @@ pub(super) async fn run(cx: OpContext<'_>, input: BatchJobs, body: Option<OpBody
 
 async fn create(cx: OpContext<'_>, account: u64, document: &[u8]) -> Result<Reply, S3Error> {
     let spec = JobSpec::parse(document)?;
+    if spec.task.storage_class.unless_standard().is_some() {
+        cx.core.metadata.needs_level(GroupId::DIRECTORY, FormatLevel::Five)?;
+    }
     // Otherwise a misspelt name would show only after all the work is done.
     if let Some(report) = &spec.report
         && cx.core.directory_entry(&report.bucket).await?.is_none()

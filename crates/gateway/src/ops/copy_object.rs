@@ -228,7 +228,7 @@ fn share_command(
         entropy: cx.core.random.u64(),
         attachments: Attachments {
             encryption: envelope.encryption.clone(),
-            ..attachments(cx, routes.target, tags, input.lock, input.acl.as_ref())?
+            ..attachments(cx, routes.target, tags, input.lock, input.acl.as_ref(), input.storage_class)?
         },
         tagging,
     };
@@ -305,7 +305,7 @@ async fn stream(
         TaggingDirective::Replace(tags) => tags.clone(),
         TaggingDirective::Copy => copy_source::tags(cx, &input.source, &source).await?,
     };
-    let attachments = attachments(cx, route, &tags, input.lock, input.acl.as_ref())?;
+    let attachments = attachments(cx, route, &tags, input.lock, input.acl.as_ref(), input.storage_class)?;
     let new = NewVersion {
         bucket,
         route,

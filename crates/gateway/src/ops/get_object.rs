@@ -12,10 +12,10 @@ use esker_s3::checksum::{header_name, to_text};
 use esker_s3::request::operation::{ChecksumMode, ReadObject, Selection};
 use esker_s3::request::{ObjectHeaders, ReadVerdict, evaluate_read};
 use esker_s3::times::format_iso8601;
-use esker_s3::xml::results::StorageClass;
+use esker_s3::xml::results::ReportedClass;
 use esker_s3::xml::write::{legal_hold_name, mode_name};
 use esker_s3::{ErrorCode, S3Error};
-use esker_types::{ByteRange, RangeSpec};
+use esker_types::{ByteRange, RangeSpec, StorageClass};
 use hyper::http::{HeaderName, HeaderValue, StatusCode, header};
 
 const STORAGE_CLASS: HeaderName = HeaderName::from_static("x-amz-storage-class");
@@ -112,8 +112,9 @@ fn plan(cx: OpContext<'_>, read: &ReadObject, object: &FoundObject) -> Result<Re
     let mut reply = identified(status, object);
     reply.headers_mut().extend(stored_headers(object));
     add_attached(cx, &mut reply, read, object);
-    if object.is_gone {
-        reply = reply.with(STORAGE_CLASS, StorageClass::Glacier.name());
+    let class = reported_class(object);
+    if class != ReportedClass::Stored(StorageClass::Standard) {
+        reply = reply.with(STORAGE_CLASS, class.name());
     }
     let length = range.map_or(0, |range| range.length());
     reply = reply.with(header::ACCEPT_RANGES, "bytes").with(header::CONTENT_LENGTH, length.to_string());
@@ -133,6 +134,10 @@ fn plan(cx: OpContext<'_>, read: &ReadObject, object: &FoundObject) -> Result<Re
         reply.headers_mut().insert(name, value.clone());
     }
     Ok(ReadPlan { reply, range })
+}
+
+pub(super) fn reported_class(object: &FoundObject) -> ReportedClass {
+    if object.is_gone { ReportedClass::Gone } else { ReportedClass::Stored(object.record.storage_class) }
 }
 
 /// Adds the checksum of the selected bytes, if one is stored: SDKs compare it with what they receive (s3-rules 6).

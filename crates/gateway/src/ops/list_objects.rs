@@ -7,7 +7,7 @@ use esker_objects::view::Listing;
 use esker_s3::S3Error;
 use esker_s3::request::operation::{ListObjects, ListObjectsV2, OwnerField};
 use esker_s3::xml::results::{
-    ChecksumKind, ListObjectsResult, ListObjectsV2Result, ObjectEntry, Owner, StorageClass,
+    ChecksumKind, ListObjectsResult, ListObjectsV2Result, ObjectEntry, Owner, ReportedClass,
 };
 use esker_types::{BucketName, ObjectChecksum};
 
@@ -87,9 +87,10 @@ fn contents(cx: OpContext<'_>, page: Page, shown_owner: Option<&Owner>) -> Vec<O
     page.entries.into_iter().filter_map(entry).collect()
 }
 
-/// What lists say about whether a version can be read.
-pub(super) fn storage_class(entry: &PastEntry) -> StorageClass {
-    if entry.removed.is_some() { StorageClass::Glacier } else { StorageClass::Standard }
+/// The storage class that lists report for a version.
+pub(super) fn storage_class(listed: &PastEntry) -> ReportedClass {
+    let stored = listed.entry.record.object().map(|object| object.storage_class).unwrap_or_default();
+    if listed.removed.is_some() { ReportedClass::Gone } else { ReportedClass::Stored(stored) }
 }
 
 /// What lists say about a checksum.

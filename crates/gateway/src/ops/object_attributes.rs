@@ -1,6 +1,7 @@
 //! GetObjectAttributes.
 
 use super::OpContext;
+use super::get_object::reported_class;
 use crate::reply::{Reply, ReplyExt as _, xml};
 use esker_index::query::Detail;
 use esker_index::records::{ManifestRecord, PartSummary};
@@ -22,6 +23,7 @@ pub(super) async fn get(cx: OpContext<'_>, request: &GetObjectAttributes) -> Res
     let opened = cx.open(&object, request.customer_key.as_ref())?;
     let result = ObjectAttributesResult {
         request,
+        storage_class: reported_class(&object),
         etag: object.record.etag,
         checksum: object.record.checksum,
         // object-api 30: an object that was not uploaded in parts has none.

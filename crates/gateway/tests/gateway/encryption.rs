@@ -3,6 +3,7 @@
 use crate::bytes;
 use crate::support::client::RequestBuilder;
 use crate::support::{FakeStorage, Reply, World};
+use crate::upload_steps::first_request_counts;
 use esker_env::{Clock as _, OsRandom, Random as _};
 use esker_iam::RingMark;
 use esker_index::command::{ChangeIdentities, Command};
@@ -477,4 +478,15 @@ async fn a_wrong_block_is_read_from_another_replica_or_not_at_all() {
     let mut connection = world.0.connect().await;
     connection.write(&from(8_000_000).head(None)).await;
     assert!(connection.reply(false).await.is_none(), "the reply is cut off");
+}
+
+// access 21
+#[tokio::test]
+async fn an_upload_meets_a_policy_that_requires_encryption_only_if_it_asked_for_it() {
+    let world = Encrypting::with_ring().await;
+    world.put("/bucket/source", b"x".to_vec()).send().await.expect(200);
+    first_request_counts(&world.0, OWN, "AES256", &format!("{OWN}:AES256")).await;
+    let key_id = format!("{OWN}-aws-kms-key-id");
+    first_request_counts(&world.0, &key_id, "alias/second", &format!("{OWN}:aws:kms {key_id}:alias/second"))
+        .await;
 }

@@ -102,6 +102,7 @@ pub(crate) fn put<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &PutO
         tags: 0,
         lock: VersionLock::default(),
         envelope: None,
+        storage_class: attachments.storage_class,
     });
     let new = NewVersion { body, attachments: attachments.clone(), entropy: *entropy };
     let (sequence, record) = versions::add(context, &mut bucket, target, permission, new)?;
@@ -180,7 +181,8 @@ pub(crate) fn copy<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &Cop
     }
     let source_id = (source_bucket.versioning != VersioningState::Unversioned).then_some(found.id);
     let headers = headers.clone().unwrap_or_else(|| object.headers.clone());
-    let body = VersionBody::Object(ObjectRecord { headers, tags: 0, ..object });
+    let storage_class = attachments.storage_class;
+    let body = VersionBody::Object(ObjectRecord { headers, tags: 0, storage_class, ..object });
     let new = NewVersion { body, attachments, entropy: command.entropy };
     let (sequence, record) = versions::add(context, &mut bucket, target, permission, new)?;
     let written = written(context, bucket.versioning, sequence, &record)?;

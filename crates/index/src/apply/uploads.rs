@@ -20,7 +20,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 
 pub(crate) fn create<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &CreateUpload) -> Applied {
-    let CreateUpload { target, upload, headers, checksum, attachments } = command;
+    let CreateUpload { target, upload, headers, checksum, attachments, condition_headers } = command;
     let Some(mut bucket) = context.bucket(target.bucket)? else { refuse!(Refusal::NoSuchBucket) };
     or_refuse!(attachments::check(&bucket, attachments));
     let record = UploadRecord {
@@ -28,6 +28,7 @@ pub(crate) fn create<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &C
         headers: headers.clone(),
         checksum: *checksum,
         attachments: attachments.clone(),
+        condition_headers: condition_headers.clone(),
     };
     let row = keys::upload(target.bucket, target.key.as_bytes(), *upload);
     match load::<UploadRecord, _>(context.rows, &row)? {
@@ -273,6 +274,7 @@ pub(crate) fn complete<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: 
     let salts = chosen.iter().filter_map(|part| part.salt).collect();
     contents.encryption = record.attachments.encryption.as_ref().map(|encryption| encryption.of_data(salts));
     data::save_manifest(context, manifest, &contents);
+    let begun = record.for_decisions();
     let body = VersionBody::Object(ObjectRecord {
         size: actual_size,
         etag: etag.clone(),
@@ -283,11 +285,14 @@ pub(crate) fn complete<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: 
         tags: 0,
         lock: VersionLock::default(),
         envelope: None,
+        storage_class: record.attachments.storage_class,
     });
     let new = NewVersion { body, attachments: record.attachments, entropy: *entropy };
     let (sequence, record) = versions::add(context, &mut bucket, target, permission, new)?;
     let outcome = objects::written(context, bucket.versioning, sequence, &record)?;
-    remember(context, target, *upload, parts, &outcome);
+    let fingerprint = fingerprint(target, parts);
+    let completed = CompletedRecord { fingerprint, outcome: OutcomeRecord(outcome.clone()), upload: begun };
+    remember(context, target, *upload, &completed);
     Ok(outcome)
 }
 
@@ -333,12 +338,9 @@ fn remember<R: Rows + ?Sized>(
     context: &mut Context<'_, R>,
     target: &Target,
     upload: UploadId,
-    parts: &[CompletePart],
-    outcome: &Outcome,
+    record: &CompletedRecord,
 ) {
-    let record =
-        CompletedRecord { fingerprint: fingerprint(target, parts), outcome: OutcomeRecord(outcome.clone()) };
-    context.save(keys::completed(target.bucket, upload), &record);
+    context.save(keys::completed(target.bucket, upload), record);
     let until = context.time().plus_millis(COMPLETED_MILLIS);
     context.rows.put(keys::completed_until(until, target.bucket, upload), Vec::new());
 }

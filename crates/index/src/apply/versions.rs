@@ -46,7 +46,8 @@ pub(super) fn add<R: Rows + ?Sized>(
         change = change - usage::of_version(bucket, target, &replaced, Rank::Older);
         past::removed(context, target, bucket, replaced, Some((sequence, last_modified)))?;
     }
-    let Attachments { author, owner, acl, tags, lock, encryption } = new.attachments;
+    // The body has its storage class already, so that a restored version keeps its own.
+    let Attachments { author, owner, acl, tags, lock, encryption, storage_class: _ } = new.attachments;
     let access = VersionAccess { owner, ..VersionAccess::default() };
     let mut record = VersionRecord { id, last_modified, author, access, body: new.body };
     let (mut tags_row, mut acl_row) = (None, None);

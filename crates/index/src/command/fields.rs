@@ -15,7 +15,6 @@ pub(crate) struct Fields(Vec<Bytes>);
 
 impl Fields {
     /// Adds a field if it is set. Tags count from 1 for each command, and are never reused.
-    #[cfg_attr(not(test), expect(dead_code, reason = "no command has an optional field yet"))]
     pub(crate) fn with<T>(mut self, tag: u8, value: Option<T>, write: impl FnOnce(&mut Writer, T)) -> Fields {
         if let Some(value) = value {
             let mut w = Writer::versioned(tag);

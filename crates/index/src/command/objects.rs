@@ -1,10 +1,12 @@
 //! Objects: PutObject, CopyObject and DeleteObject.
 
 use super::family::{Payload, family};
-use super::values::{read_condition, read_etags, write_condition, write_etags};
+use super::values::{
+    attachment_fields, read_attachment_field, read_condition, read_etags, write_condition, write_etags,
+};
 use super::{
-    Attachments, CommandBody, CopyCondition, Governance, NewData, NewObject, TaggingDirective, Target,
-    UndoKeys,
+    Attachments, CommandBody, CopyCondition, Fields, Governance, NewData, NewObject, TaggingDirective,
+    Target, UndoKeys,
 };
 use crate::apply::{Applied, Context, objects};
 use crate::codec::{Malformed, Reader, Writer};
@@ -78,7 +80,7 @@ impl Payload for PutObject {
     }
 
     fn is_extended(&self) -> bool {
-        self.attachments != Attachments::default()
+        self.attachments.are_extended()
     }
 
     fn read_encrypted(r: &mut Reader) -> Result<Self, Malformed> {
@@ -89,6 +91,14 @@ impl Payload for PutObject {
 
     fn is_encrypted(&self) -> bool {
         self.attachments.encryption.is_some()
+    }
+
+    fn fields(&self) -> Fields {
+        attachment_fields(&self.attachments)
+    }
+
+    fn read_field(&mut self, tag: u8, r: &mut Reader) -> Result<(), Malformed> {
+        read_attachment_field(&mut self.attachments, tag, r)
     }
 
     fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
@@ -182,7 +192,7 @@ impl Payload for CopyObject {
     }
 
     fn is_extended(&self) -> bool {
-        self.attachments != Attachments::default() || self.tagging != TaggingDirective::Copy
+        self.attachments.are_extended() || self.tagging != TaggingDirective::Copy
     }
 
     fn read_encrypted(r: &mut Reader) -> Result<Self, Malformed> {
@@ -193,6 +203,14 @@ impl Payload for CopyObject {
 
     fn is_encrypted(&self) -> bool {
         self.attachments.encryption.is_some()
+    }
+
+    fn fields(&self) -> Fields {
+        attachment_fields(&self.attachments)
+    }
+
+    fn read_field(&mut self, tag: u8, r: &mut Reader) -> Result<(), Malformed> {
+        read_attachment_field(&mut self.attachments, tag, r)
     }
 
     fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {

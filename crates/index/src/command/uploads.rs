@@ -1,8 +1,8 @@
 //! Multipart uploads.
 
 use super::family::{Payload, family};
-use super::values::{read_condition, write_condition};
-use super::{Attachments, CommandBody, CompletePart, StoredData, Target};
+use super::values::{attachment_fields, read_attachment_field, read_condition, write_condition};
+use super::{Attachments, CommandBody, CompletePart, Fields, StoredData, Target};
 use crate::apply::{Applied, Context, uploads};
 use crate::codec::{Malformed, Reader, Writer};
 use crate::records::{UploadChecksum, read_upload_checksum, write_upload_checksum};
@@ -28,7 +28,12 @@ pub struct CreateUpload {
     pub checksum: Option<UploadChecksum>,
     /// What the object's version will keep beside.
     pub attachments: Attachments,
+    /// See [`UploadRecord::condition_headers`](crate::records::UploadRecord::condition_headers).
+    pub condition_headers: Option<Vec<(String, String)>>,
 }
+
+/// The tag of an optional field of [`CreateUpload`].
+const CONDITION_HEADERS: u8 = 2;
 
 impl Payload for CreateUpload {
     const NUMBER: u8 = 30;
@@ -53,6 +58,7 @@ impl Payload for CreateUpload {
             headers: r.pairs()?,
             checksum: read_upload_checksum(r)?,
             attachments: Attachments::default(),
+            condition_headers: None,
         })
     }
 
@@ -62,7 +68,7 @@ impl Payload for CreateUpload {
     }
 
     fn is_extended(&self) -> bool {
-        self.attachments != Attachments::default()
+        self.attachments.are_extended()
     }
 
     fn read_encrypted(r: &mut Reader) -> Result<Self, Malformed> {
@@ -73,6 +79,23 @@ impl Payload for CreateUpload {
 
     fn is_encrypted(&self) -> bool {
         self.attachments.encryption.is_some()
+    }
+
+    fn fields(&self) -> Fields {
+        attachment_fields(&self.attachments).with(
+            CONDITION_HEADERS,
+            self.condition_headers.as_ref(),
+            |w, headers| {
+                w.pairs(headers);
+            },
+        )
+    }
+
+    fn read_field(&mut self, tag: u8, r: &mut Reader) -> Result<(), Malformed> {
+        match tag {
+            CONDITION_HEADERS => r.pairs().map(|headers| self.condition_headers = Some(headers)),
+            _ => read_attachment_field(&mut self.attachments, tag, r),
+        }
     }
 
     fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {

@@ -1,5 +1,6 @@
 //! What commands are made of.
 
+use super::{Attachments, Fields};
 use crate::codec::{Malformed, Reader, Writer};
 use crate::records::{read_nodes, write_nodes};
 use bytes::Bytes;
@@ -274,4 +275,26 @@ pub(super) fn write_condition(w: &mut Writer, condition: &WriteCondition) {
 
 pub(super) fn read_condition(r: &mut Reader) -> Result<WriteCondition, Malformed> {
     Ok(WriteCondition { if_match: read_etags(r)?, if_none_match: read_etags(r)? })
+}
+
+/// The tag of the storage class among the optional fields of commands with attachments.
+const STORAGE_CLASS: u8 = 1;
+
+/// The optional fields of a command that its attachments need.
+pub(super) fn attachment_fields(attachments: &Attachments) -> Fields {
+    Fields::default().with(STORAGE_CLASS, attachments.storage_class.unless_standard(), |w, class| {
+        w.storage_class(class);
+    })
+}
+
+pub(super) fn read_attachment_field(
+    attachments: &mut Attachments,
+    tag: u8,
+    r: &mut Reader,
+) -> Result<(), Malformed> {
+    match tag {
+        STORAGE_CLASS => attachments.storage_class = r.storage_class()?,
+        _ => return Err(r.malformed()),
+    }
+    Ok(())
 }

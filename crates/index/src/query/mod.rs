@@ -43,7 +43,7 @@ pub use wire::Wire;
 spec::queries! {
     GetVersion, ListVersions, ListCurrent,
     GetDirectoryEntry, ListDirectory, GetBucket, GetBucketSetting, ListUnfinished,
-    ListUploads, ListUploadParts,
+    ListUploads, ListUploadParts, GetCompletedUpload,
     ListGarbage, ListGarbageAfter, FindUnheld,
     GetTopology, ListRepairs, GetGroupSummary, CountEnvelopes,
     GetIdentityChanges, ListIdentities,

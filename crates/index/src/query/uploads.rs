@@ -1,4 +1,4 @@
-//! ListMultipartUploads and ListParts.
+//! ListMultipartUploads, ListParts, and uploads that were completed.
 
 use super::grouped::{Item, walk};
 use super::scan::{decode, key_of};
@@ -7,10 +7,10 @@ use super::{KeyFilter, QuerySpec, Wire};
 use crate::apply::uploads::all_parts;
 use crate::codec::{Malformed, Reader, Writer};
 use crate::keys;
-use crate::records::{PartPage, PartRecord, UploadRecord};
+use crate::records::{CompletedRecord, PartPage, PartRecord, UploadRecord};
 use crate::rows::{ReadRows, RowsError};
 use crate::store::{load, open_bucket};
-use esker_types::{BucketId, ObjectKey, UploadId};
+use esker_types::{BucketId, FormatLevel, ObjectKey, UploadId};
 use std::ops::ControlFlow;
 
 wire_records! { versioned: UploadRecord, PartPage }
@@ -69,6 +69,7 @@ impl QuerySpec for ListUploads {
                     last = Some((key.as_str().to_owned(), Some(upload)));
                     let mut record: UploadRecord = decode(row, value.clone())?;
                     record.attachments.tags.clear();
+                    record.condition_headers = None;
                     page.entries.push(UploadEntry { key, upload, record });
                 }
             }
@@ -97,7 +98,7 @@ pub struct UploadEntry {
     pub key: ObjectKey,
     /// The upload.
     pub upload: UploadId,
-    /// What was said when it was initiated, but for its tags: they could make a page far longer.
+    /// What was said when it was initiated, but for its tags and condition headers: they could make a page far longer.
     pub record: UploadRecord,
 }
 wire! { UploadEntry { key, upload, record } }
@@ -161,5 +162,28 @@ impl Wire for PartsPage {
     fn read_from(r: &mut Reader) -> Result<Self, Malformed> {
         let (upload, PartPage { parts }, next) = Wire::read_from(r)?;
         Ok(PartsPage { upload, parts, next })
+    }
+}
+
+/// The values that a recently completed upload began with.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct GetCompletedUpload {
+    /// The incarnation.
+    pub bucket: BucketId,
+    /// The upload.
+    pub upload: UploadId,
+}
+wire! { GetCompletedUpload { bucket, upload } }
+
+impl QuerySpec for GetCompletedUpload {
+    const NUMBER: u8 = 130;
+    const LEVEL: FormatLevel = FormatLevel::Five;
+    const IS_LOOKUP: bool = true;
+    /// See [`CompletedRecord::upload`].
+    type Answer = Option<UploadRecord>;
+
+    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+        let completed: Option<CompletedRecord> = load(rows, &keys::completed(self.bucket, self.upload))?;
+        Ok(completed.and_then(|completed| completed.upload))
     }
 }

@@ -4,7 +4,7 @@ use super::{Encryption, Record, read_version_lock, write_version_lock};
 use crate::codec::{Malformed, Reader, Writer};
 use bytes::Bytes;
 use esker_seal::Envelope;
-use esker_types::VersionLock;
+use esker_types::{StorageClass, VersionLock};
 use std::collections::BTreeSet;
 
 /// What is attached to a new version, by its client or for it. Groups below level 3 take only the default.
@@ -24,6 +24,8 @@ pub struct Attachments {
     pub lock: VersionLock,
     /// How its data is encrypted, if it is. A copy without this keeps its source's envelope.
     pub encryption: Option<Box<Encryption>>,
+    /// Its storage class. A copy does not inherit its source's.
+    pub storage_class: StorageClass,
 }
 
 impl Attachments {
@@ -50,6 +52,11 @@ impl Attachments {
         self.encryption.as_ref().map(|encryption| &encryption.envelope)
     }
 
+    /// Whether a command needs its number of level 3 or 4 for them. The storage class is an optional field instead.
+    pub(crate) fn are_extended(&self) -> bool {
+        *self != Attachments { storage_class: self.storage_class, ..Attachments::default() }
+    }
+
     /// Whether they are within their bounds.
     pub(crate) fn are_bounded(&self) -> bool {
         self.author.as_ref().is_none_or(|author| author.len() <= Attachments::AUTHOR_BYTES_MAX)
@@ -59,7 +66,7 @@ impl Attachments {
             && self.encryption.as_ref().is_none_or(|encryption| encryption.is_bounded())
     }
 
-    /// Writes all but the encryption, which comes last in whatever holds them.
+    /// Writes all but the encryption and the storage class, whose places depend on what holds them.
     pub(crate) fn write(&self, w: &mut Writer) {
         w.option(self.author.as_ref(), |w, author| {
             w.text(author);
@@ -94,6 +101,7 @@ impl Attachments {
             owner: r.option(Reader::text)?,
             acl: r.option(Reader::bytes)?,
             encryption: None,
+            storage_class: StorageClass::Standard,
         })
     }
 }

@@ -1,11 +1,13 @@
 //! Rows of multipart uploads, their parts, and uploads that were completed.
 
 use super::encryption::{format_level, read_salt, write_salt};
-use super::{Attachments, Record};
+use super::{Attachments, Encryption, Record};
 use crate::codec::{Malformed, Reader, Writer};
 use crate::outcome::OutcomeRecord;
 use esker_seal::{Salt, sealed_length};
-use esker_types::{Checksum, ChecksumAlgorithm, ChecksumType, DataId, ETag, FormatLevel, Timestamp};
+use esker_types::{
+    Checksum, ChecksumAlgorithm, ChecksumType, DataId, ETag, FormatLevel, StorageClass, Timestamp,
+};
 
 /// The checksum that the parts of an upload carry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -27,14 +29,42 @@ pub struct UploadRecord {
     pub checksum: Option<UploadChecksum>,
     /// What the object's version will keep beside. Groups below level 3 have none of it.
     pub attachments: Attachments,
+    /// The headers of its first request that policies can test, and that `attachments` do not give back as they were sent.
+    /// None: it began below level 5, so they are unknown.
+    pub condition_headers: Option<Vec<(String, String)>>,
+}
+
+impl UploadRecord {
+    /// The part of it that access decisions use, and so no key. None if they would find no value in it.
+    pub(crate) fn for_decisions(&self) -> Option<UploadRecord> {
+        let Attachments { ref tags, lock, storage_class, .. } = self.attachments;
+        let attachments = Attachments { tags: tags.clone(), lock, storage_class, ..Attachments::default() };
+        let has_values =
+            !self.condition_headers.as_ref()?.is_empty() || attachments != Attachments::default();
+        has_values.then(|| UploadRecord {
+            initiated: self.initiated,
+            headers: Vec::new(),
+            checksum: None,
+            attachments,
+            condition_headers: self.condition_headers.clone(),
+        })
+    }
+
+    fn needs_level_five(&self) -> bool {
+        self.condition_headers.is_some() || self.attachments.storage_class != StorageClass::Standard
+    }
 }
 
 impl Record for UploadRecord {
     const NAME: &'static str = "upload record";
-    const VERSIONS: [u8; FormatLevel::ALL.len()] = [1, 1, 2, 3, 3];
+    const VERSIONS: [u8; FormatLevel::ALL.len()] = [1, 1, 2, 3, 4];
 
     fn format_level(&self, group: FormatLevel) -> FormatLevel {
-        format_level(self.attachments.envelope(), group)
+        if self.needs_level_five() {
+            FormatLevel::Five
+        } else {
+            format_level(self.attachments.envelope(), group)
+        }
     }
 
     fn write(&self, w: &mut Writer) {
@@ -42,23 +72,41 @@ impl Record for UploadRecord {
         write_upload_checksum(w, self.checksum);
         if w.level() > FormatLevel::Two {
             self.attachments.write(w);
+        }
+        if w.level() >= FormatLevel::Five {
+            w.option(self.attachments.encryption.as_deref(), |w, encryption| encryption.write(w));
+            w.storage_class(self.attachments.storage_class).option(
+                self.condition_headers.as_ref(),
+                |w, headers| {
+                    w.pairs(headers);
+                },
+            );
+        } else {
             self.attachments.write_encryption(w);
         }
     }
 
     fn read(r: &mut Reader) -> Result<Self, Malformed> {
         let mut upload = Self::read_old(r, 2)?;
-        upload.attachments.read_encryption(r)?;
-        Ok(upload)
+        upload.attachments.encryption = r.option(Encryption::read)?.map(Box::new);
+        upload.attachments.storage_class = r.storage_class()?;
+        upload.condition_headers = r.option(Reader::pairs)?;
+        // Otherwise it would have two encodings.
+        if upload.needs_level_five() { Ok(upload) } else { Err(r.malformed()) }
     }
 
     fn read_old(r: &mut Reader, version: u8) -> Result<Self, Malformed> {
-        Ok(UploadRecord {
+        let mut upload = UploadRecord {
             initiated: r.time()?,
             headers: r.pairs()?,
             checksum: read_upload_checksum(r)?,
             attachments: if version == 1 { Attachments::default() } else { Attachments::read(r)? },
-        })
+            condition_headers: None,
+        };
+        if version == 3 {
+            upload.attachments.read_encryption(r)?;
+        }
+        Ok(upload)
     }
 }
 
@@ -190,17 +238,32 @@ pub struct CompletedRecord {
     pub fingerprint: u64,
     /// What completing gave.
     pub outcome: OutcomeRecord,
+    /// The values that the upload began with, by which a replay is authorized. None if it had none.
+    pub upload: Option<UploadRecord>,
 }
 
 impl Record for CompletedRecord {
     const NAME: &'static str = "completed upload";
+    const VERSIONS: [u8; FormatLevel::ALL.len()] = [1, 1, 1, 1, 2];
+
+    fn format_level(&self, _group: FormatLevel) -> FormatLevel {
+        if self.upload.is_some() { FormatLevel::Five } else { FormatLevel::One }
+    }
 
     fn write(&self, w: &mut Writer) {
         w.u64(self.fingerprint);
         self.outcome.write(w);
+        if let Some(upload) = &self.upload {
+            w.bytes(&upload.encode(w.level()));
+        }
     }
 
     fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(CompletedRecord { fingerprint: r.u64()?, outcome: OutcomeRecord::read(r)? })
+        let old = Self::read_old(r, 1)?;
+        Ok(CompletedRecord { upload: Some(UploadRecord::decode(r.bytes()?)?), ..old })
+    }
+
+    fn read_old(r: &mut Reader, _version: u8) -> Result<Self, Malformed> {
+        Ok(CompletedRecord { fingerprint: r.u64()?, outcome: OutcomeRecord::read(r)?, upload: None })
     }
 }

@@ -6,8 +6,8 @@ use super::{Record, read_version_lock, write_version_lock};
 use crate::codec::{Malformed, Reader, Writer};
 use esker_seal::Envelope;
 use esker_types::{
-    ETag, FormatLevel, ManifestId, ObjectChecksum, Sequence, Timestamp, VersionId, VersionLock, VersionUuid,
-    VersioningState,
+    ETag, FormatLevel, ManifestId, ObjectChecksum, Sequence, StorageClass, Timestamp, VersionId, VersionLock,
+    VersionUuid, VersioningState,
 };
 
 /// An immutable object: everything that HEAD shows.
@@ -31,6 +31,8 @@ pub struct ObjectRecord {
     pub lock: VersionLock,
     /// The key of its data, sealed; none if the data is not encrypted.
     pub envelope: Option<Box<Envelope>>,
+    /// A label, which does not affect how the data is stored.
+    pub storage_class: StorageClass,
 }
 
 /// What a version is.
@@ -79,10 +81,13 @@ impl VersionRecord {
 
 impl Record for VersionRecord {
     const NAME: &'static str = "version record";
-    const VERSIONS: [u8; FormatLevel::ALL.len()] = [1, 1, 2, 3, 3];
+    const VERSIONS: [u8; FormatLevel::ALL.len()] = [1, 1, 2, 3, 4];
 
     fn format_level(&self, group: FormatLevel) -> FormatLevel {
-        format_level(self.envelope(), group)
+        match self.object().and_then(|object| object.storage_class.unless_standard()) {
+            Some(_) => FormatLevel::Five,
+            None => format_level(self.envelope(), group),
+        }
     }
 
     fn write(&self, w: &mut Writer) {
@@ -113,7 +118,9 @@ impl Record for VersionRecord {
                 write_version_lock(w.u8(object.tags), object.lock);
             }
         }
-        if let Some(envelope) = self.envelope() {
+        if let Some(object) = self.object().filter(|_| w.level() >= FormatLevel::Five) {
+            w.option(self.envelope(), write_envelope).storage_class(object.storage_class);
+        } else if let Some(envelope) = self.envelope() {
             write_envelope(w, envelope);
         }
     }
@@ -121,7 +128,9 @@ impl Record for VersionRecord {
     fn read(r: &mut Reader) -> Result<Self, Malformed> {
         let mut record = Self::read_old(r, 2)?;
         let VersionBody::Object(object) = &mut record.body else { return Err(r.malformed()) };
-        object.envelope = Some(Box::new(read_envelope(r)?));
+        object.envelope = r.option(read_envelope)?.map(Box::new);
+        // STANDARD would have two encodings.
+        object.storage_class = r.storage_class()?.unless_standard().ok_or(r.malformed())?;
         Ok(record)
     }
 
@@ -135,6 +144,10 @@ impl Record for VersionRecord {
         if let VersionBody::Object(object) = &mut record.body {
             object.tags = r.u8()?;
             object.lock = read_version_lock(r)?;
+        }
+        if version == 3 {
+            let VersionBody::Object(object) = &mut record.body else { return Err(r.malformed()) };
+            object.envelope = Some(Box::new(read_envelope(r)?));
         }
         Ok(record)
     }
@@ -159,6 +172,7 @@ fn read_first_fields(r: &mut Reader) -> Result<VersionRecord, Malformed> {
                 tags: 0,
                 lock: VersionLock::default(),
                 envelope: None,
+                storage_class: StorageClass::Standard,
             }),
             _ => return Err(r.malformed()),
         },

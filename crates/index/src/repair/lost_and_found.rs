@@ -9,7 +9,9 @@ use crate::records::{
 };
 use crate::rows::RowsError;
 use crate::store::load;
-use esker_types::{BucketId, DataId, ETag, Extent, ManifestId, Sequence, Timestamp, VersionId, VersionLock};
+use esker_types::{
+    BucketId, DataId, ETag, Extent, ManifestId, Sequence, StorageClass, Timestamp, VersionId, VersionLock,
+};
 
 impl Repair<'_> {
     /// Derives the lost manifests of plain single uploads, whose id is that of their data. Reports all other versions that
@@ -104,6 +106,7 @@ impl Repair<'_> {
             tags: 0,
             lock: VersionLock::default(),
             envelope: None,
+            storage_class: StorageClass::Standard,
         };
         let version = VersionRecord {
             id: VersionId::Null,

@@ -159,6 +159,7 @@ fn attachments_are_golden() {
         tags: 1,
         lock: Default::default(),
         envelope: None,
+        storage_class: Default::default(),
     };
     let version = |body| VersionRecord {
         id: VersionId::Null,
@@ -167,8 +168,13 @@ fn attachments_are_golden() {
         access: VersionAccess::default(),
         body,
     };
-    let upload =
-        UploadRecord { initiated: Timestamp(4), headers: vec![], checksum: None, attachments: attachments() };
+    let upload = UploadRecord {
+        initiated: Timestamp(4),
+        headers: vec![],
+        checksum: None,
+        attachments: attachments(),
+        condition_headers: None,
+    };
     let put = PutObject { attachments: attachments(), ..put("a", NewData::Empty) };
     let copy = CopyObject { tagging: TaggingDirective::Replace, ..copy("a", "b") };
     let delete = DeleteObject { author: Some("anna".into()), ..delete("a", None) };

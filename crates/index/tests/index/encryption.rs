@@ -227,8 +227,13 @@ fn what_encryption_adds_is_golden() {
     let record = version(&group, "a", None).found.expect("it is there").record;
     assert_eq!(record.encode(FormatLevel::Three), record.encode(at_4), "no format leaves the envelope out");
     let named = || encrypted(EncryptionMode::Named, 4, None);
-    let upload =
-        UploadRecord { initiated: Timestamp(3), headers: vec![], checksum: None, attachments: named() };
+    let upload = UploadRecord {
+        initiated: Timestamp(3),
+        headers: vec![],
+        checksum: None,
+        attachments: named(),
+        condition_headers: None,
+    };
     let command = |body: CommandBody| {
         assert_eq!(body.level(), at_4, "{body:?}");
         golden::command(body)

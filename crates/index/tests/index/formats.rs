@@ -89,6 +89,7 @@ fn records_are_golden() {
         tags: 0,
         lock: Default::default(),
         envelope: None,
+        storage_class: Default::default(),
     };
     let extent = Extent { data: data(1), offset: 0, length: 10 };
     let summary = PartSummary { number: 1, size: 10, checksum: Some(checksum()) };
@@ -196,12 +197,17 @@ fn records_are_golden() {
                     kind: ChecksumType::Composite,
                 }),
                 attachments: Default::default(),
+                condition_headers: None,
             }),
         ),
         ("page of parts", record(PartPage { parts: vec![part] })),
         (
             "completed upload",
-            record(CompletedRecord { fingerprint: 5, outcome: OutcomeRecord(Ok(Done::Nothing)) }),
+            record(CompletedRecord {
+                fingerprint: 5,
+                outcome: OutcomeRecord(Ok(Done::Nothing)),
+                upload: None,
+            }),
         ),
     ];
     pinned(&all, &expect_file!["../golden/records-v1.txt"]);
@@ -315,6 +321,7 @@ fn commands_are_golden() {
             kind: ChecksumType::FullObject,
         }),
         attachments: Default::default(),
+        condition_headers: None,
     }
     .into();
     let put = |object| {

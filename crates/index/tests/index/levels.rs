@@ -235,6 +235,7 @@ fn a_part_has_several_checksums_from_level_2_on_and_the_object_keeps_that_of_its
             headers: vec![],
             checksum: None,
             attachments: Default::default(),
+            condition_headers: None,
         }
         .into()
     };

@@ -30,6 +30,7 @@ mod repair;
 mod repairs;
 mod row_budget;
 mod row_kinds;
+mod storage_classes;
 mod support;
 mod undo_formats;
 mod usage;

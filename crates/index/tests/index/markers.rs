@@ -191,6 +191,7 @@ fn a_sealed_bucket_is_gone_and_is_cleaned_up_in_steps() {
                     headers,
                     checksum: None,
                     attachments: Default::default(),
+                    condition_headers: None,
                 }
                 .into(),
             )
@@ -276,6 +277,7 @@ fn uploads_are_listed_by_key_then_by_id_and_parts_by_number() {
                     headers,
                     checksum: None,
                     attachments: Default::default(),
+                    condition_headers: None,
                 }
                 .into(),
             )

@@ -148,7 +148,7 @@ fn the_random_commands_finish_moves_and_meet_refusals() {
     let mut runner = proptest::test_runner::TestRunner::deterministic();
     let (mut finished, mut shrunk, mut repaired, mut lost) = (0, 0, 0, 0);
     let (mut configured, mut several, mut identified, mut tagged) = (0, 0, 0, 0);
-    let mut refusals = BTreeSet::new();
+    let (mut refusals, mut labelled) = (BTreeSet::new(), 0);
     for _ in 0..60 {
         let mut reference = Reference::init_state().new_tree(&mut runner).expect("a start").current();
         for _ in 0..120 {
@@ -166,6 +166,8 @@ fn the_random_commands_finish_moves_and_meet_refusals() {
             several += usize::from(parts.any(|u| u.parts.values().any(|part| part.checksums.len() > 1)));
             identified += usize::from(after.identities.version() > before.identities.version());
             let versions = after.buckets.values().flat_map(|bucket| bucket.keys.values().flatten());
+            labelled +=
+                versions.clone().filter_map(|it| it.attachments.storage_class.unless_standard()).count();
             tagged += versions.filter(|version| !version.attachments.tags.is_empty()).count();
             repaired += usize::from(after.repairs.len() < before.repairs.len());
             let lost_in = |model: &Model| {
@@ -189,6 +191,7 @@ fn the_random_commands_finish_moves_and_meet_refusals() {
         identified >= 20 && tagged >= 100,
         "level 3: {identified} changes of identities, {tagged} times a version with tags"
     );
+    assert!(labelled >= 10, "level 5: {labelled} times a version with a storage class");
     for refusal in [
         "SourcePreconditionFailed { condition: Some(",
         "IdentitiesMoved",

@@ -179,6 +179,7 @@ fn completing_copying_and_deleting_keep_what_is_to_be_repaired() {
         headers: vec![],
         checksum: None,
         attachments: Default::default(),
+        condition_headers: None,
     }
     .into();
     assert_eq!(group.run(create), DONE);
@@ -291,6 +292,7 @@ fn a_half_reclaimed_entry_counts_what_is_left_of_it() {
         headers: vec![],
         checksum: None,
         attachments: Default::default(),
+        condition_headers: None,
     }
     .into();
     assert_eq!(group.run(create), DONE);

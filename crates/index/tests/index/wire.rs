@@ -110,6 +110,7 @@ fn version_entry() -> VersionEntry {
         tags: 0,
         lock: Default::default(),
         envelope: None,
+        storage_class: Default::default(),
     };
     let record = VersionRecord {
         id: version_id(),
@@ -122,7 +123,13 @@ fn version_entry() -> VersionEntry {
 }
 
 fn upload_record() -> UploadRecord {
-    UploadRecord { initiated: Timestamp(4), headers: vec![], checksum: None, attachments: Default::default() }
+    UploadRecord {
+        initiated: Timestamp(4),
+        headers: vec![],
+        checksum: None,
+        attachments: Default::default(),
+        condition_headers: None,
+    }
 }
 
 /// Version 2 of the group record, which ended before the time of the newest inline manifest.

@@ -236,7 +236,16 @@ async fn take(world: &mut World, step: Step, rules: &mut LifecycleConfiguration)
             world.uploads += 1;
             let upload = UploadId(Uuid::from_u128(world.uploads));
             let (target, attachments) = (target(KEYS[key]), Default::default());
-            world.run(CreateUpload { target, upload, headers: vec![], checksum: None, attachments }).await;
+            world
+                .run(CreateUpload {
+                    target,
+                    upload,
+                    headers: vec![],
+                    checksum: None,
+                    attachments,
+                    condition_headers: None,
+                })
+                .await;
         }
         Step::Configure(rule) => {
             *rules = configuration(&[rule]);

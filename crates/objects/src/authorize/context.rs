@@ -3,6 +3,7 @@
 //! Most decisions ask for none of it, so it is put together when the first one does.
 
 use super::given::Given;
+use super::upload_steps::{Values, describe_upload};
 use super::{Sender, TlsVersion, operations};
 use esker_access::{AccountId, Circumstances, Context, KeyName, On, Operation as Row, Signature};
 use esker_s3::request::Operation;
@@ -62,21 +63,25 @@ impl Sender<'_> {
 }
 
 /// The keys of single operations, and the headers that they are the values of.
-const OF_WRITES: [(KeyName, &str); 14] = [
+const OF_WRITES: [(KeyName, &str); 4] = [
+    (KeyName::ObjectOwnership, "x-amz-object-ownership"),
+    (KeyName::MetadataDirective, "x-amz-metadata-directive"),
+    (KeyName::IfMatch, "if-match"),
+    (KeyName::IfNoneMatch, "if-none-match"),
+];
+
+/// The same for headers that describe a new object, which a multipart upload sends only with its first request.
+pub(super) const OF_OBJECTS: [(KeyName, &str); 10] = [
     (KeyName::Acl, "x-amz-acl"),
     (KeyName::GrantFullControl, "x-amz-grant-full-control"),
     (KeyName::GrantRead, "x-amz-grant-read"),
     (KeyName::GrantReadAcp, "x-amz-grant-read-acp"),
     (KeyName::GrantWrite, "x-amz-grant-write"),
     (KeyName::GrantWriteAcp, "x-amz-grant-write-acp"),
-    (KeyName::ObjectOwnership, "x-amz-object-ownership"),
     (KeyName::StorageClass, "x-amz-storage-class"),
     (KeyName::Encryption, "x-amz-server-side-encryption"),
     (KeyName::EncryptionKeyId, "x-amz-server-side-encryption-aws-kms-key-id"),
     (KeyName::CustomerAlgorithm, "x-amz-server-side-encryption-customer-algorithm"),
-    (KeyName::MetadataDirective, "x-amz-metadata-directive"),
-    (KeyName::IfMatch, "if-match"),
-    (KeyName::IfNoneMatch, "if-none-match"),
 ];
 
 impl Sender<'_> {
@@ -87,6 +92,7 @@ impl Sender<'_> {
         operation: &Operation,
         on: On,
         headers: &HeaderMap,
+        values: Values<'_>,
     ) -> Context {
         if let Operation::DiffBucket(DiffBucket { prefix, .. })
         | Operation::UndoBucket(UndoBucket { prefix, .. })
@@ -107,7 +113,11 @@ impl Sender<'_> {
             Row::ListBuckets | Row::ListMultipartUploads => return context,
             _ => {}
         }
-        let mut context = of_headers(context, headers);
+        let mut context = match values {
+            Values::Request => of_headers(context, headers),
+            Values::Absent => of_table(context, headers, &OF_WRITES),
+            Values::Upload(upload) => describe_upload(of_table(context, headers, &OF_WRITES), upload, row),
+        };
         let facts = operation.facts();
         let version = match on {
             On::Source => facts.source.and_then(|source| source.version),
@@ -137,13 +147,16 @@ fn creates_object(row: Row) -> Option<&'static str> {
 
 /// Adds what the headers of a write say.
 pub(super) fn of_headers(context: Context, headers: &HeaderMap) -> Context {
-    // A request has fewer headers than the table, and seldom one of these.
-    let given = headers.keys().filter_map(|name| OF_WRITES.iter().find(|(_, own)| *own == name.as_str()));
+    of_table(of_table(context, headers, &OF_WRITES), headers, &OF_OBJECTS)
+}
+
+fn of_table(context: Context, headers: &HeaderMap, table: &[(KeyName, &str)]) -> Context {
+    let given = headers.keys().filter_map(|name| table.iter().find(|(_, own)| *own == name.as_str()));
     given.fold(context, |context, (key, name)| context.with(*key, header_text(headers, name)))
 }
 
 /// All values of a header. Other bytes than ASCII don't hide it, since operations heed them.
-fn header_text(headers: &HeaderMap, name: &str) -> String {
+pub(super) fn header_text(headers: &HeaderMap, name: &str) -> String {
     let values = headers.get_all(name).iter();
     let texts: Vec<_> = values.map(|value| String::from_utf8_lossy(value.as_bytes())).collect();
     texts.join(",").trim_ascii().to_owned()

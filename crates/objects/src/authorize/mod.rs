@@ -14,6 +14,7 @@ mod guard;
 mod operations;
 mod origin;
 mod sender;
+mod upload_steps;
 mod uploads;
 
 pub use creator::{Creator, Delegate};
@@ -38,6 +39,7 @@ use http::HeaderMap;
 use operations::{Removes, is_change, makes_version, names_version, removes_versions};
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
+use upload_steps::{Step, Values};
 
 /// A request that may be carried out.
 pub struct Allowed<'a> {
@@ -52,6 +54,10 @@ pub struct Allowed<'a> {
     sought: Option<ObjectKey>,
     /// Whether a write may remove a version for good.
     removal: Removal,
+    /// The upload that the request adds to or completes.
+    step: Option<Box<Step>>,
+    /// What the upload that the request begins has to store for its later steps.
+    condition_headers: Vec<(String, String)>,
     is_outdated: AtomicBool,
 }
 
@@ -119,6 +125,7 @@ impl<'a> Sender<'a> {
             // In a box, as all that few requests need.
             self.has_begun_upload = Box::pin(self.has_begun(&request.operation)).await?;
         }
+        let step = self.step(&request.operation).await?;
         let mut removal = Removal::Allowed;
         for need in row.needs(&asked).iter() {
             let on = need.on;
@@ -143,8 +150,12 @@ impl<'a> Sender<'a> {
                 _ => self.existing(need.action, need.owner, about).await?,
             };
             let need = Need { existing: Some(&existing), ..need };
-            let specific = |context| self.with_operation(context, &request.operation, on, headers);
-            if self.decide(&need, removes_versions(row), &specific)? == Removal::Refused {
+            let decide = |values: Values<'_>| {
+                let specific =
+                    |context| self.with_operation(context, &request.operation, on, headers, values);
+                self.decide(&need, removes_versions(row), &specific)
+            };
+            if upload_steps::decide(step.as_deref(), decide)? == Removal::Refused {
                 removal = Removal::Refused;
             }
         }
@@ -163,6 +174,8 @@ impl<'a> Sender<'a> {
             source,
             sought,
             removal,
+            step,
+            condition_headers: upload_steps::condition_headers(&request.operation, headers),
             is_outdated: AtomicBool::new(false),
         })
     }

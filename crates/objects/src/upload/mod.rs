@@ -45,13 +45,15 @@ pub struct NewUpload<'a> {
     pub attachments: &'a Attachments,
     /// The result of [`Objects::new_encryption`].
     pub encryption: Option<&'a NewEncryption>,
+    /// The request's headers that later steps are authorized with; none below format level 5.
+    pub condition_headers: Option<&'a [(String, String)]>,
 }
 
 /// Everything about a new part except its bytes.
 pub struct NewPart<'a> {
     /// Its upload.
     pub upload: Upload<'a>,
-    /// The route that [`Objects::parts`] returned.
+    /// The route by which the upload was found.
     pub route: Route,
     /// Its number, from 1.
     pub number: u16,
@@ -67,7 +69,7 @@ impl Objects {
     /// # Errors
     /// `NoSuchBucket`, and the command's refusals.
     pub async fn create_upload(&self, new: NewUpload<'_>) -> Result<UploadId, S3Error> {
-        let NewUpload { bucket, key, headers, checksum, attachments, encryption } = new;
+        let NewUpload { bucket, key, headers, checksum, attachments, encryption, condition_headers } = new;
         let upload = id::new(self, key);
         let command = |bucket| {
             CreateUpload {
@@ -75,6 +77,7 @@ impl Objects {
                 upload,
                 headers: headers.to_pairs(),
                 checksum,
+                condition_headers: condition_headers.map(<[_]>::to_vec),
                 attachments: Attachments {
                     encryption: encryption.map(|new| new.of_upload(bucket, key)),
                     ..attachments.clone()
@@ -102,7 +105,7 @@ impl Objects {
     }
 
     /// An upload and a page of its parts, and the route of its bucket; `None` if there is no such upload.
-    async fn find_parts(
+    pub(crate) async fn find_parts(
         &self,
         of: Upload<'_>,
         after: u16,
@@ -178,7 +181,7 @@ impl Objects {
 }
 
 /// Names the upload in a refusal.
-fn explain(error: S3Error, upload: UploadId) -> S3Error {
+pub(crate) fn explain(error: S3Error, upload: UploadId) -> S3Error {
     match error.code {
         ErrorCode::NoSuchUpload => error.with_extra("UploadId", upload.to_string()),
         _ => error,

@@ -11,7 +11,7 @@ use crate::xml::{Element, Writer, read, write};
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use bytes::Bytes;
-use esker_types::BucketName;
+use esker_types::{BucketName, StorageClass};
 use http::{Method, Request};
 
 pub(super) type Headers = Vec<(String, String)>;
@@ -21,6 +21,8 @@ pub(super) type Headers = Vec<(String, String)>;
 pub struct TaskTemplate {
     /// The operation's name, such as `S3PutObjectCopy`.
     pub name: String,
+    /// The storage class of its copies; STANDARD if it makes none.
+    pub storage_class: StorageClass,
     action: Action,
     headers: Headers,
 }
@@ -74,7 +76,8 @@ impl TaskTemplate {
             }
             other => return Err(bad_request(format!("The operation {other} is not supported."))),
         };
-        let template = TaskTemplate { name: given.name.clone(), action, headers };
+        let mut template =
+            TaskTemplate { name: given.name.clone(), storage_class: StorageClass::Standard, action, headers };
         // What every task would be refused for is refused now.
         let row = Row {
             bucket: BucketName::parse("sample")?,
@@ -83,7 +86,10 @@ impl TaskTemplate {
         };
         let sample = template.request(&row)?;
         let head = RequestHead::new(sample.method(), sample.uri(), sample.headers());
-        request::Request::parse(&head, &Hosting::default(), Caller::Signed)?;
+        let parsed = request::Request::parse(&head, &Hosting::default(), Caller::Signed)?;
+        if let request::Operation::CopyObject(copy) = parsed.operation {
+            template.storage_class = copy.storage_class;
+        }
         Ok(template)
     }
 

@@ -12,6 +12,7 @@ use crate::request::object::{refuse_version, tags};
 use crate::request::object_headers::ObjectHeaders;
 use crate::request::operation::{CopyObject, MetadataDirective, TaggingDirective};
 use crate::request::parse::HeadParts;
+use crate::request::storage_class::storage_class;
 use esker_types::{BucketName, ObjectKey};
 use http::{HeaderMap, HeaderValue};
 
@@ -34,11 +35,11 @@ pub(super) fn copy_object(
     };
     let to_itself = source.bucket == bucket && source.key == key;
     // Any storage class counts as a change, even the one that it has.
-    let names_class =
-        header_text(parts.headers, "x-amz-storage-class").is_some_and(|class| !class.is_empty());
+    let class = storage_class(parts.headers)?;
     // versioning.md, "Copy": naming a version is how it is restored.
     let encryption = Encryption::parse(parts.headers)?;
-    let is_change = metadata != MetadataDirective::Copy || names_class || encryption != Encryption::Unsaid;
+    let is_change =
+        metadata != MetadataDirective::Copy || class.is_some() || encryption != Encryption::Unsaid;
     let is_plain_self_copy = to_itself && source.version.is_none() && !is_change;
     Ok(CopyObject {
         bucket,
@@ -52,6 +53,7 @@ pub(super) fn copy_object(
         acl: AclHeaders::parse(parts.headers)?,
         checksum_algorithm: algorithm(parts.headers, "x-amz-checksum-algorithm")?,
         encryption,
+        storage_class: class.unwrap_or_default(),
         source_key: source_key(parts.headers)?,
         is_plain_self_copy,
     })

@@ -20,6 +20,7 @@ pub mod operation;
 pub mod parse;
 pub mod query;
 pub mod range;
+mod storage_class;
 pub(crate) mod subresource;
 pub mod target;
 mod undo;

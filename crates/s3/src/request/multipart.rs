@@ -19,6 +19,7 @@ use crate::request::operation::{
 };
 use crate::request::parse::HeadParts;
 use crate::request::query::Query;
+use crate::request::storage_class::storage_class;
 use esker_types::{BucketName, ObjectKey, UploadId};
 
 pub(super) fn create(
@@ -31,7 +32,8 @@ pub(super) fn create(
     let (headers, tags) = (ObjectHeaders::parse(parts.headers)?, tags(parts.headers)?);
     let (lock, encryption) = (version_lock(parts.headers)?, Encryption::parse(parts.headers)?);
     let acl = AclHeaders::parse(parts.headers)?;
-    Ok(CreateMultipartUpload { bucket, key, headers, tags, lock, acl, checksum, encryption })
+    let storage_class = storage_class(parts.headers)?.unwrap_or_default();
+    Ok(CreateMultipartUpload { bucket, key, headers, tags, lock, acl, checksum, encryption, storage_class })
 }
 
 pub(super) fn upload_part(

@@ -14,6 +14,7 @@ use crate::request::operation::{
 use crate::request::parse::{Caller, HeadParts, mfa};
 use crate::request::query::Query;
 use crate::request::range::parse_range;
+use crate::request::storage_class::storage_class;
 use crate::request::version::parse_version_id;
 use crate::tags::{TagSet, Tagged};
 use esker_types::limits::PART_NUMBER_MAX;
@@ -109,7 +110,8 @@ pub(super) fn put(bucket: BucketName, key: ObjectKey, parts: HeadParts<'_>) -> R
     let (headers, tags) = (ObjectHeaders::parse(parts.headers)?, tags(parts.headers)?);
     let (lock, condition) = (version_lock(parts.headers)?, write_condition(parts.headers));
     let (acl, encryption) = (AclHeaders::parse(parts.headers)?, Encryption::parse(parts.headers)?);
-    Ok(PutObject { bucket, key, headers, tags, lock, acl, condition, encryption })
+    let storage_class = storage_class(parts.headers)?.unwrap_or_default();
+    Ok(PutObject { bucket, key, headers, tags, lock, acl, condition, encryption, storage_class })
 }
 
 pub(super) fn delete(

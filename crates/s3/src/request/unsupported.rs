@@ -16,8 +16,7 @@ const ON_WRITES: [&str; 4] = [
     "content-range",
 ];
 /// Values that ask for what is the case anyway; any other value is refused.
-const ON_WRITES_WITH_VALUE: [(&str, &[&str]); 2] =
-    [("x-amz-object-annotation-directive", &["COPY"]), ("x-amz-storage-class", &["STANDARD"])];
+const ON_WRITES_WITH_VALUE: [(&str, &[&str]); 1] = [("x-amz-object-annotation-directive", &["COPY"])];
 /// The same for CreateBucket.
 const ON_CREATE_BUCKET: [(&str, &[&str]); 1] = [("x-amz-bucket-namespace", &["global"])];
 const DATES: [&str; 2] = ["if-modified-since", "if-unmodified-since"];
@@ -94,11 +93,6 @@ fn refuse_values(headers: &HeaderMap, accepted: &[(&str, &[&str])]) -> Result<()
         let Some(value) = header_text(headers, name) else { continue };
         if value.is_empty() || values.iter().any(|accepted| accepted.eq_ignore_ascii_case(&value)) {
             continue;
-        }
-        if *name == "x-amz-storage-class" {
-            return Err(
-                S3Error::new(ErrorCode::InvalidStorageClass).with_extra("StorageClassRequested", value)
-            );
         }
         return Err(not_implemented(name));
     }

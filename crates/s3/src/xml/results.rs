@@ -8,7 +8,7 @@ use crate::request::operation::{
 };
 use esker_types::{
     BucketName, Checksum, ChecksumAlgorithm, ChecksumType, ETag, MfaDelete, ObjectChecksum, ObjectKey,
-    Timestamp, UploadId, VersionId, VersioningState,
+    StorageClass, Timestamp, UploadId, VersionId, VersioningState,
 };
 
 /// Who owns a bucket, object or upload.
@@ -91,13 +91,13 @@ pub struct ChecksumKind {
     pub checksum_type: ChecksumType,
 }
 
-/// What lists say about where an object's data is.
+/// The storage class that lists and reads report.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum StorageClass {
-    /// It can be read.
-    Standard,
-    /// In a view of the past: it is gone. Clients know of this class that they can't read the object, and skip it.
-    Glacier,
+pub enum ReportedClass {
+    /// The one that the object was written with.
+    Stored(StorageClass),
+    /// In a view of the past, the object's data is gone. Clients know that they can't read GLACIER, and skip it.
+    Gone,
 }
 
 /// One object of a list of current versions.
@@ -113,8 +113,8 @@ pub struct ObjectEntry {
     pub checksum: Option<ChecksumKind>,
     /// Its length in bytes.
     pub size: u64,
-    /// Whether its data can be read.
-    pub storage_class: StorageClass,
+    /// Its storage class.
+    pub storage_class: ReportedClass,
     /// Its owner; `None` leaves the element out.
     pub owner: Option<Owner>,
 }
@@ -187,8 +187,8 @@ pub enum VersionKind {
         size: u64,
         /// Its checksum.
         checksum: Option<ChecksumKind>,
-        /// Whether its data can be read.
-        storage_class: StorageClass,
+        /// Its storage class.
+        storage_class: ReportedClass,
     },
     /// A delete marker.
     DeleteMarker,
@@ -266,6 +266,8 @@ pub struct ListPartsResult<'a> {
     pub owner: Owner,
     /// The checksum that the upload was created with.
     pub checksum: Option<ChecksumKind>,
+    /// The object's storage class.
+    pub storage_class: StorageClass,
     /// The parts of this page, by number.
     pub parts: Vec<PartEntry>,
     /// The last part number of this page, if there are more.
@@ -300,6 +302,8 @@ pub struct ObjectAttributesResult<'a> {
     pub parts: Option<ObjectPartsResult>,
     /// The object's length in bytes.
     pub size: u64,
+    /// The object's storage class.
+    pub storage_class: ReportedClass,
 }
 
 /// `ObjectParts`
@@ -348,6 +352,8 @@ pub struct UploadEntry {
     pub initiator: Owner,
     /// Who will own the object.
     pub owner: Owner,
+    /// The object's storage class.
+    pub storage_class: StorageClass,
     /// When it was started.
     pub initiated: Timestamp,
     /// The checksum that it was created with.

@@ -97,7 +97,7 @@ pub(crate) struct SettingsSource {
     )]
     pub(super) new_buckets: Option<NewBuckets>,
 
-    /// Whether lifecycle rules may change the storage class. There is only one, so that such a rule does nothing; it is kept for
+    /// Whether lifecycle rules may change the storage class. Such a rule does nothing; it is kept for
     /// clients that insist on it [default: refuse]
     #[arg(
         long,

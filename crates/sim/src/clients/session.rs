@@ -20,8 +20,8 @@ use esker_s3::S3Error;
 use esker_s3::bucket_encryption::BucketEncryption;
 use esker_s3::request::{Encryption, ObjectHeaders};
 use esker_types::{
-    BucketLock, BucketName, FormatLevel, GroupId, ObjectKey, VersionId, VersionLock, VersioningState,
-    WriteCondition,
+    BucketLock, BucketName, FormatLevel, GroupId, ObjectKey, StorageClass, VersionId, VersionLock,
+    VersioningState, WriteCondition,
 };
 use std::convert::identity;
 use std::sync::Arc;
@@ -63,11 +63,17 @@ pub struct WriteOptions {
     pub author: Option<String>,
     /// The lock of a new object.
     pub lock: VersionLock,
+    /// The storage class of a new object.
+    pub storage_class: StorageClass,
 }
 
 impl WriteOptions {
     pub(super) fn attachments(&self) -> Attachments {
-        Attachments { lock: self.lock, ..Attachments::by(self.author.clone()) }
+        Attachments {
+            lock: self.lock,
+            storage_class: self.storage_class,
+            ..Attachments::by(self.author.clone())
+        }
     }
 }
 
@@ -82,10 +88,14 @@ impl Session {
         self.objects.metadata.level(GroupId::DIRECTORY)
     }
 
-    /// The options of a client's plain write. It has no author until the format level allows one.
+    /// The options of a client's plain write. It has no author or storage class until the format level allows one.
     pub fn options(&self, client: u32) -> WriteOptions {
         let author = (self.level() >= FormatLevel::Three).then(|| format!("{AUTHOR}{client}"));
-        WriteOptions { condition: WriteCondition::NONE, author, lock: VersionLock::default() }
+        let storage_class = match self.level() >= FormatLevel::Five {
+            true => StorageClass::ALL[client as usize % StorageClass::ALL.len()],
+            false => StorageClass::Standard,
+        };
+        WriteOptions { condition: WriteCondition::NONE, author, lock: VersionLock::default(), storage_class }
     }
 
     /// A new value of at most so many bytes.

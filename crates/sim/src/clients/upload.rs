@@ -53,6 +53,7 @@ impl Session {
             key,
             headers: &ObjectHeaders::from_pairs(headers(value)),
             checksum: None,
+            condition_headers: None,
             attachments: &options.attachments(),
             encryption: encryption.as_ref(),
         };

@@ -113,7 +113,7 @@ impl Work {
         let outcome = timeout(PATIENCE, write).await.map_or(WriteOutcome::Unknown, |result| outcome(&result));
         self.oracle().end(ticket, Told::Write(outcome), self.nanos());
         if let WriteOutcome::Done(Some(version)) = outcome {
-            self.oracle().written_by(version, options.author.clone());
+            self.oracle().written_by(version, options.author.clone(), options.storage_class);
         }
         self.note(format_args!("{key} {attempt:?}: {outcome:?}"));
         matches!(outcome, WriteOutcome::Done(_))

@@ -29,9 +29,12 @@ pub(super) fn check(cluster: &Cluster) -> Result<(), String> {
     usage(cluster, &rows, bucket, &versions)?;
     for version in &versions {
         let VersionId::Id(id) = version.record.id else { continue };
-        let Some(author) = cluster.oracle.author_of(id) else { continue };
+        let Some((author, class)) = cluster.oracle.labels_of(id) else { continue };
         if version.record.author != author {
             return Err(format!("{version:?} was written by {author:?}"));
+        }
+        if version.record.object().is_some_and(|object| object.storage_class != class) {
+            return Err(format!("{version:?} was written as {class:?}"));
         }
         // Authors and pasts begin with the same level.
         if author.is_some() {

@@ -15,11 +15,12 @@ use hyper::HeaderMap;
 use maud::{Markup, html};
 
 /// Headers that are shown, with their labels. Checksums and user metadata are shown too.
-const HEADERS: [(&str, &str); 9] = [
+const HEADERS: [(&str, &str); 10] = [
     ("content-type", "Type"),
     ("x-amz-version-id", "Version"),
     ("etag", "ETag"),
     ("x-amz-server-side-encryption", "Encryption"),
+    ("x-amz-storage-class", "Storage class"),
     ("x-amz-expiration", "Expires"),
     ("cache-control", "Cache control"),
     ("content-disposition", "Disposition"),

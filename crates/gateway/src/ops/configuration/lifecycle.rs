@@ -28,7 +28,8 @@ pub(in crate::ops) async fn put(
     let rules = lifecycle_rules(&body.document(cx).await?)?;
     let configuration = LifecycleConfiguration { rules, transition_minimum };
     if configuration.has_transitions() && cx.core.settings.transitions == Transitions::Refused {
-        let message = "There is one storage class, so that no rule can change it";
+        let message = "Storage classes are only labels here, and no rule changes them. Remove the transitions, or set \
+                       --lifecycle-transitions keep to store them without effect.";
         return Err(S3Error::message(ErrorCode::InvalidStorageClass, message));
     }
     if configuration.encode().len() > CommandBody::SETTING_BYTES_MAX {

@@ -13,9 +13,19 @@ use hyper::http::HeaderName;
 const CHECKSUM_ALGORITHM: HeaderName = HeaderName::from_static("x-amz-checksum-algorithm");
 
 pub(in crate::ops) async fn run(cx: OpContext<'_>, input: &CreateMultipartUpload) -> Result<Reply, S3Error> {
-    let CreateMultipartUpload { bucket, key, headers, tags, lock, acl, checksum, encryption: asked } = input;
+    let CreateMultipartUpload {
+        bucket,
+        key,
+        headers,
+        tags,
+        lock,
+        acl,
+        checksum,
+        encryption: asked,
+        storage_class,
+    } = input;
     let (route, _) = cx.core.route(bucket).await?;
-    let attachments = attachments(cx, route, tags, *lock, acl.as_ref())?;
+    let attachments = attachments(cx, route, tags, *lock, acl.as_ref(), *storage_class)?;
     let encryption = cx.new_encryption(route, asked).await?;
     let new = NewUpload {
         bucket,
@@ -24,6 +34,7 @@ pub(in crate::ops) async fn run(cx: OpContext<'_>, input: &CreateMultipartUpload
         checksum: checksum.map(|(algorithm, kind)| UploadChecksum { algorithm, kind }),
         attachments: &attachments,
         encryption: encryption.as_ref(),
+        condition_headers: cx.allowed.condition_headers(route),
     };
     let upload = cx.core.create_upload(new).await?;
     let shown = cx.shown_new(asked, encryption.as_ref());

@@ -18,6 +18,7 @@ pub(in crate::ops) async fn run(cx: OpContext<'_>, request: &ListParts) -> Resul
         initiator: parties::initiator(cx, &page.upload.attachments)?,
         owner: parties::owner(cx, &page.upload.attachments)?,
         checksum: checksum_kind(page.upload.checksum),
+        storage_class: page.upload.attachments.storage_class,
         parts: page.parts.into_iter().map(entry).collect(),
         next: page.next,
     };

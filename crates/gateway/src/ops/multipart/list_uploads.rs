@@ -32,6 +32,7 @@ pub(in crate::ops) async fn run(cx: OpContext<'_>, request: &ListMultipartUpload
             upload: entry.upload,
             initiator: parties::initiator(cx, &entry.record.attachments)?,
             owner: parties::owner(cx, &entry.record.attachments)?,
+            storage_class: entry.record.attachments.storage_class,
             initiated: entry.record.initiated,
             checksum: checksum_kind(entry.record.checksum),
         })

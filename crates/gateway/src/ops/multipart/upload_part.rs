@@ -20,13 +20,13 @@ pub(in crate::ops) async fn run(
     let UploadPart { bucket, key, upload, part_number, customer_key } = input;
     // Before the body is read: there is no sense in sending 5 GiB to an upload that is not there.
     let upload = Upload { bucket, key, id: *upload };
-    let (route, page) = cx.core.parts(upload, 0, 0).await?;
-    check_digest(cx, bucket, page.upload.attachments.lock, &body.plan).await?;
-    let envelope = page.upload.attachments.envelope();
+    let (route, record) = cx.allowed.upload()?;
+    check_digest(cx, bucket, record.attachments.lock, &body.plan).await?;
+    let envelope = record.attachments.envelope();
     let data_key =
         cx.core.upload_key(envelope, Place { bucket: route.bucket, key }, customer_key.as_ref())?;
     let stated = body.plan.stated_algorithm();
-    let (plan, algorithm) = match page.upload.checksum {
+    let (plan, algorithm) = match record.checksum {
         Some(checksum) => (body.plan.require_algorithm(checksum.algorithm)?, checksum.algorithm),
         None => (body.plan.or_compute(DEFAULT_CHECKSUM), stated.unwrap_or(DEFAULT_CHECKSUM)),
     };
@@ -35,7 +35,7 @@ pub(in crate::ops) async fn run(
         cx.core.put_part(part, &mut cx.core.pipeline(body.body, BodyReader::new(plan))).await?;
     let reply = empty(StatusCode::OK).with(header::ETAG, content.etag.quoted());
     let reply = cx.shown_opened(envelope, customer_key.as_ref()).on(reply);
-    let shown = content.checksum.filter(|_| stated.is_some() || page.upload.checksum.is_some());
+    let shown = content.checksum.filter(|_| stated.is_some() || record.checksum.is_some());
     Ok(match shown {
         Some(checksum) => {
             let name = HeaderName::from_static(header_name(checksum.algorithm()));

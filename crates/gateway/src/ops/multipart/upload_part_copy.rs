@@ -21,8 +21,8 @@ pub(in crate::ops) async fn run(cx: OpContext<'_>, input: &UploadPartCopy) -> Re
     let (mut source, mut source_conditions) = (input.source.clone(), input.source_conditions.clone());
     Box::pin(cx.core.pin(&mut source, &mut source_conditions)).await?;
     let upload = Upload { bucket, key, id: *upload };
-    let (route, page) = cx.core.parts(upload, 0, 0).await?;
-    let envelope = page.upload.attachments.envelope();
+    let (route, record) = cx.allowed.upload()?;
+    let envelope = record.attachments.envelope();
     let data_key =
         cx.core.upload_key(envelope, Place { bucket: route.bucket, key }, customer_key.as_ref())?;
     // The lookup itself knows of version ids that are embedded in keys.
@@ -40,11 +40,11 @@ pub(in crate::ops) async fn run(cx: OpContext<'_>, input: &UploadPartCopy) -> Re
             format!("The specified copy source is larger than the maximum allowable size: {PUT_BYTES_MAX}"),
         ));
     }
-    let algorithm = page.upload.checksum.map_or(DEFAULT_CHECKSUM, |checksum| checksum.algorithm);
+    let algorithm = record.checksum.map_or(DEFAULT_CHECKSUM, |checksum| checksum.algorithm);
     let mut body = copy_source::read(cx, &mut source, input.source_key.as_ref(), range, algorithm).await?;
     let part = NewPart { upload, route, number: *part_number, algorithm, key: data_key.as_ref() };
     let (Content { etag, checksum, .. }, last_modified) = cx.core.put_part(part, &mut body).await?;
-    let checksum = page.upload.checksum.and(checksum);
+    let checksum = record.checksum.and(checksum);
     let reply = xml(CopyPartResult { etag, last_modified, checksum }.to_xml());
     let reply = cx.shown_opened(envelope, customer_key.as_ref()).on(reply);
     Ok(match source.shown_version {

@@ -11,7 +11,7 @@ use crate::records::{
 };
 use crate::rows::{ReadRows, RowsError};
 use crate::store::{load, manifest_of, null_sequence, open_bucket, tags_of};
-use esker_types::{BucketId, ObjectKey, Sequence, VersionId, VersionLock};
+use esker_types::{BucketId, ObjectKey, Sequence, StorageClass, VersionId, VersionLock};
 
 /// A bucket as of a sequence.
 pub(super) struct View<'a, R: ReadRows + ?Sized> {
@@ -155,6 +155,7 @@ fn as_record(version: RemovedVersion) -> VersionRecord {
             tags: 0,
             lock: VersionLock::default(),
             envelope: None,
+            storage_class: StorageClass::Standard,
         }),
     };
     let access = VersionAccess::default();

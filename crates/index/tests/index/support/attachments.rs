@@ -9,7 +9,7 @@ use esker_index::command::{Attachments, CommandBody, PutAcl, PutTags, Target, Ve
 use esker_index::outcome::{Done, Outcome, Refusal};
 use esker_index::query::{Detail, GetVersion, VersionEntry};
 use esker_index::records::VersionAccess;
-use esker_types::{FormatLevel, Timestamp, VersionId, VersioningState};
+use esker_types::{FormatLevel, StorageClass, Timestamp, VersionId, VersioningState};
 
 /// Up to three tags; now and then two with one key, which no version can have.
 fn tags(dice: Dice) -> Vec<(String, String)> {
@@ -33,6 +33,17 @@ pub(crate) fn attachments(model: &Model, dice: Dice) -> Attachments {
         tags: tags(dice),
         lock: locks::version_lock(model, dice),
         encryption: None,
+        storage_class: storage_class(model, dice),
+    }
+}
+
+/// Any class where the group knows them, and seldom another than STANDARD elsewhere.
+fn storage_class(model: &Model, dice: Dice) -> StorageClass {
+    let is_any = model.cluster.level >= FormatLevel::Five || dice.entropy % 32 == 1;
+    if is_any {
+        StorageClass::ALL[usize::from(dice.millis) % StorageClass::ALL.len()]
+    } else {
+        StorageClass::Standard
     }
 }
 
@@ -58,8 +69,11 @@ pub(crate) fn are_bounded(attachments: &Attachments) -> Result<(), Refusal> {
 }
 
 impl Model {
-    /// Groups below level 3 take no attachments.
+    /// Groups below level 3 take no attachments, and those below level 5 no storage class.
     pub(super) fn knows(&self, attachments: &Attachments) -> Result<(), Refusal> {
+        if attachments.storage_class != StorageClass::Standard && self.cluster.level < FormatLevel::Five {
+            return Err(Refusal::Malformed);
+        }
         if *attachments == Attachments::default() { Ok(()) } else { self.is_at_level_3() }
     }
 
@@ -123,6 +137,8 @@ pub(crate) fn shows_attachments(entry: &VersionEntry, version: &Version) {
     assert_eq!(entry.record.access, access);
     let lock = entry.record.object().map(|object| object.lock);
     assert_eq!(lock, version.object.as_ref().map(|_| version.attachments.lock));
+    let class = entry.record.object().map(|object| object.storage_class);
+    assert_eq!(class, version.object.as_ref().map(|_| version.attachments.storage_class));
     let tags = entry.record.object().map(|object| usize::from(object.tags));
     assert_eq!(tags, version.object.as_ref().map(|_| version.attachments.tags.len()));
 }

@@ -301,6 +301,7 @@ fn upload_body(model: &Model, dice: Dice, target: Target) -> CommandBody {
             headers: Vec::new(),
             checksum: None,
             attachments: attachments(model, dice),
+            condition_headers: None,
         }
         .into();
     };
@@ -315,6 +316,7 @@ fn upload_body(model: &Model, dice: Dice, target: Target) -> CommandBody {
             headers: Vec::new(),
             checksum: None,
             attachments: attachments(model, dice),
+            condition_headers: None,
         }
         .into(),
         1 => AbortUpload { target, upload }.into(),

@@ -85,6 +85,7 @@ pub(crate) fn create_upload(key: &str) -> CreateUpload {
         headers: vec![],
         checksum: None,
         attachments: Default::default(),
+        condition_headers: None,
     }
 }
 

@@ -7,8 +7,8 @@ use crate::request::encryption::{CustomerKey, Encryption};
 use crate::request::object_headers::ObjectHeaders;
 use crate::tags::TagSet;
 use esker_types::{
-    BucketName, ByteRange, ChecksumAlgorithm, ChecksumType, ObjectChecksum, ObjectKey, UploadId, VersionLock,
-    WriteCondition,
+    BucketName, ByteRange, ChecksumAlgorithm, ChecksumType, ObjectChecksum, ObjectKey, StorageClass,
+    UploadId, VersionLock, WriteCondition,
 };
 
 /// `POST /bucket/key?uploads`
@@ -30,6 +30,8 @@ pub struct CreateMultipartUpload {
     pub checksum: Option<(ChecksumAlgorithm, ChecksumType)>,
     /// How its data is stored.
     pub encryption: Encryption,
+    /// The object's storage class.
+    pub storage_class: StorageClass,
 }
 
 /// `PUT /bucket/key?partNumber=N&uploadId=ID`; `BodyPlan` says how the body arrives.

@@ -8,7 +8,7 @@ use crate::request::lock::GovernanceBypass;
 use crate::request::object_headers::ObjectHeaders;
 use crate::tags::TagSet;
 use esker_types::{
-    BucketName, ChecksumAlgorithm, ETagCondition, ObjectKey, RangeSpec, VersionId, VersionLock,
+    BucketName, ChecksumAlgorithm, ETagCondition, ObjectKey, RangeSpec, StorageClass, VersionId, VersionLock,
     WriteCondition,
 };
 use http::{HeaderName, HeaderValue};
@@ -92,6 +92,8 @@ pub struct PutObject {
     pub condition: WriteCondition,
     /// How it is stored.
     pub encryption: Encryption,
+    /// Its storage class.
+    pub storage_class: StorageClass,
 }
 
 /// `POST /bucket` with a form, whose fields say everything else.
@@ -126,6 +128,8 @@ pub struct CopyObject {
     pub checksum_algorithm: Option<ChecksumAlgorithm>,
     /// How the copy is stored.
     pub encryption: Encryption,
+    /// The copy's storage class: STANDARD unless the request names another, whatever the source has.
+    pub storage_class: StorageClass,
     /// The source's key, if the client has it.
     pub source_key: Option<CustomerKey>,
     /// Whether it copies a key's current version onto that key, and asks for no change.

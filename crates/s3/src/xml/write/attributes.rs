@@ -1,6 +1,5 @@
 //! `GetObjectAttributesResponse`: only what was asked for (object-api 29).
 
-use super::common::STORAGE_CLASS;
 use crate::request::operation::ObjectAttribute;
 use crate::xml::NAMESPACE;
 use crate::xml::results::{ObjectAttributesResult, ObjectPartsResult};
@@ -21,7 +20,7 @@ impl ObjectAttributesResult<'_> {
                 w.element("ObjectParts", |w| self.write_parts(w, parts));
             }
             if is_asked(ObjectAttribute::StorageClass) {
-                w.plain("StorageClass", STORAGE_CLASS);
+                w.plain("StorageClass", self.storage_class.name());
             }
             if is_asked(ObjectAttribute::ObjectSize) {
                 w.plain("ObjectSize", self.size);

@@ -4,19 +4,16 @@ use crate::checksum::{element_name, object_to_text, to_text};
 use crate::request::list::EncodingType;
 use crate::times::format_iso8601;
 use crate::xml::characters::is_xml;
-use crate::xml::results::{ChecksumKind, Owner, StorageClass};
+use crate::xml::results::{ChecksumKind, Owner, ReportedClass};
 use crate::xml::writer::Writer;
 use esker_types::{Checksum, ObjectChecksum, ObjectKey, Timestamp};
 
-/// The storage class of all that is there.
-pub(super) const STORAGE_CLASS: &str = "STANDARD";
-
-impl StorageClass {
+impl ReportedClass {
     /// Its name in documents and headers.
     pub fn name(self) -> &'static str {
         match self {
-            StorageClass::Standard => STORAGE_CLASS,
-            StorageClass::Glacier => "GLACIER",
+            ReportedClass::Stored(class) => class.name(),
+            ReportedClass::Gone => "GLACIER",
         }
     }
 }

@@ -6,7 +6,9 @@ use crate::request::operation::{
     Continuation, ListObjectVersions, ListObjects, ListObjectsV2, OwnerField, VersionsMarker,
 };
 use crate::xml::results::*;
-use esker_types::{ChecksumAlgorithm, ChecksumType, Sequence, Timestamp, VersionId, VersionUuid};
+use esker_types::{
+    ChecksumAlgorithm, ChecksumType, Sequence, StorageClass, Timestamp, VersionId, VersionUuid,
+};
 use expect_test::expect;
 
 fn entry(text: &str, owner: Option<Owner>) -> ObjectEntry {
@@ -18,7 +20,7 @@ fn entry(text: &str, owner: Option<Owner>) -> ObjectEntry {
         etag: etag(),
         checksum: Some(checksum),
         size: 7,
-        storage_class: StorageClass::Standard,
+        storage_class: ReportedClass::Stored(StorageClass::Standard),
         owner,
     }
 }
@@ -166,7 +168,7 @@ fn versions_and_delete_markers_are_interleaved() {
         etag: etag(),
         size: 7,
         checksum: None,
-        storage_class: StorageClass::Standard,
+        storage_class: ReportedClass::Stored(StorageClass::Standard),
     };
     let result = ListVersionsResult {
         request: &request,

@@ -1,6 +1,5 @@
 //! Documents of multipart uploads and copies.
 
-use super::common::STORAGE_CLASS;
 use crate::request::operation::UploadsMarker;
 use crate::xml::NAMESPACE;
 use crate::xml::results::{
@@ -77,7 +76,7 @@ impl ListPartsResult<'_> {
             w.plain("UploadId", request.upload);
             w.owner("Initiator", &self.initiator);
             w.owner("Owner", &self.owner);
-            w.plain("StorageClass", STORAGE_CLASS);
+            w.plain("StorageClass", self.storage_class.name());
             w.checksum_kind(self.checksum);
             w.plain("PartNumberMarker", request.part_number_marker);
             w.plain("NextPartNumberMarker", self.parts.last().map_or(0, |part| part.number));
@@ -125,7 +124,7 @@ impl ListMultipartUploadsResult<'_> {
                     w.plain("UploadId", upload.upload);
                     w.owner("Initiator", &upload.initiator);
                     w.owner("Owner", &upload.owner);
-                    w.plain("StorageClass", STORAGE_CLASS);
+                    w.plain("StorageClass", upload.storage_class.name());
                     w.time("Initiated", upload.initiated);
                     w.checksum_kind(upload.checksum);
                 });

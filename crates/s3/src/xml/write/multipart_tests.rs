@@ -4,7 +4,7 @@ use super::tests::{bucket, check, etag, key, owner, time};
 use crate::request::list::EncodingType;
 use crate::request::operation::{ListMultipartUploads, ListParts, UploadsMarker};
 use crate::xml::results::*;
-use esker_types::{Checksum, ChecksumAlgorithm, ChecksumType, ETag, ObjectChecksum, UploadId};
+use esker_types::{Checksum, ChecksumAlgorithm, ChecksumType, ETag, ObjectChecksum, StorageClass, UploadId};
 use expect_test::expect;
 
 fn upload() -> UploadId {
@@ -115,6 +115,7 @@ fn parts() {
     let result = ListPartsResult {
         request: &request,
         initiator: owner(),
+        storage_class: StorageClass::Standard,
         owner: owner(),
         checksum: Some(kind),
         parts: vec![part],
@@ -163,6 +164,7 @@ fn the_last_pages_of_parts_and_uploads_have_next_markers_too() {
         ListPartsResult {
             request: &request,
             initiator: owner(),
+            storage_class: StorageClass::Standard,
             owner: owner(),
             checksum: None,
             parts,
@@ -208,6 +210,7 @@ fn uploads() {
         key: key("a b+c"),
         upload: upload(),
         initiator: owner(),
+        storage_class: StorageClass::Standard,
         owner: owner(),
         initiated: time(),
         checksum: None,
