@@ -80,9 +80,8 @@ impl Params {
 
     pub(crate) fn bucket(&self) -> Result<&str> {
         let name = self.required("bucket")?;
-        let rule = "A bucket’s name has 3 to 63 lower-case letters, digits, dots and hyphens";
         BucketName::parse(name)
-            .map_err(|_| Failure::invalid(format!("“{name}” is not a valid name. {rule}.")))?;
+            .map_err(|rule| Failure::invalid(format!("“{name}” is not a valid name: {rule}.")))?;
         Ok(name)
     }
 

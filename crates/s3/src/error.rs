@@ -217,8 +217,8 @@ impl fmt::Display for S3Error {
 impl std::error::Error for S3Error {}
 
 impl From<esker_types::InvalidBucketName> for S3Error {
-    fn from(_: esker_types::InvalidBucketName) -> S3Error {
-        ErrorCode::InvalidBucketName.into()
+    fn from(rule: esker_types::InvalidBucketName) -> S3Error {
+        S3Error::message(ErrorCode::InvalidBucketName, format!("The specified bucket is not valid: {rule}."))
     }
 }
 

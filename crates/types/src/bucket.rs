@@ -9,10 +9,10 @@ use std::net::Ipv4Addr;
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct BucketName(String);
 
-/// The text is not a bucket name that S3 allows.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("the specified bucket is not valid")]
-pub struct InvalidBucketName;
+/// The text is not a bucket name that S3 allows. It displays the rule that the text breaks.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("a bucket's name must {0}")]
+pub struct InvalidBucketName(String);
 
 /// Suffixes and prefixes that have, or are kept for, a meaning of their own.
 const RESERVED_PREFIXES: [&str; 2] = ["xn--", "sthree-"];
@@ -25,16 +25,26 @@ impl BucketName {
     pub fn parse(text: &str) -> Result<BucketName, InvalidBucketName> {
         let bytes = text.as_bytes();
         let alphanumeric = |b: &u8| b.is_ascii_lowercase() || b.is_ascii_digit();
-        let valid = (3..=63).contains(&bytes.len())
-            && bytes.iter().all(|b| alphanumeric(b) || matches!(b, b'.' | b'-'))
-            && bytes.first().is_some_and(alphanumeric)
-            && bytes.last().is_some_and(alphanumeric)
-            && !["..", ".-", "-."].iter().any(|pair| text.contains(pair))
-            && text.parse::<Ipv4Addr>().is_err()
-            && !RESERVED_PREFIXES.iter().any(|prefix| text.starts_with(prefix))
-            && !RESERVED_SUFFIXES.iter().any(|suffix| text.ends_with(suffix))
-            && !text.contains(RESERVED_INFIX);
-        if valid { Ok(BucketName(text.to_owned())) } else { Err(InvalidBucketName) }
+        let rule = if !bytes.iter().all(|b| alphanumeric(b) || matches!(b, b'.' | b'-')) {
+            "have only lower-case letters from a to z, digits, dots and hyphens".to_owned()
+        } else if !(3..=63).contains(&bytes.len()) {
+            "have 3 to 63 characters".to_owned()
+        } else if !bytes.first().is_some_and(alphanumeric) || !bytes.last().is_some_and(alphanumeric) {
+            "begin and end with a letter or a digit".to_owned()
+        } else if text.parse::<Ipv4Addr>().is_ok() {
+            "not be an IP address".to_owned()
+        } else if let Some(prefix) = RESERVED_PREFIXES.into_iter().find(|prefix| text.starts_with(prefix)) {
+            format!("not begin with {prefix:?}")
+        } else if let Some(suffix) = RESERVED_SUFFIXES.into_iter().find(|suffix| text.ends_with(suffix)) {
+            format!("not end with {suffix:?}")
+        } else if let Some(part) =
+            ["..", ".-", "-.", RESERVED_INFIX].into_iter().find(|part| text.contains(part))
+        {
+            format!("not contain {part:?}")
+        } else {
+            return Ok(BucketName(text.to_owned()));
+        };
+        Err(InvalidBucketName(rule))
     }
 
     /// The name as text.
@@ -90,27 +100,20 @@ mod tests {
     #[test]
     fn refuses_names_that_s3_refuses() {
         let long = "a".repeat(64);
-        for name in [
-            "",
-            "ab",
-            &long,
-            "Abc",
-            "a_b",
-            "-abc",
-            "abc-",
-            ".abc",
-            "abc.",
-            "a..b",
-            "a.-b",
-            "a-.b",
-            "192.168.5.4",
-            "bücket",
-            "a b",
-            "xn--abc",
-            "abc-s3alias",
-            "b--at-2026-01-01",
+        for (names, rule) in [
+            (&["", "ab", &long][..], "3 to 63"),
+            (&["Abc", "a_b", "bücket", "a b"], "only lower-case"),
+            (&["-abc", "abc-", ".abc", "abc."], "begin and end"),
+            (&["a..b", "a.-b", "a-.b"], "not contain"),
+            (&["192.168.5.4"], "IP address"),
+            (&["xn--abc"], "not begin with \"xn--\""),
+            (&["abc-s3alias"], "not end with \"-s3alias\""),
+            (&["b--at-2026-01-01"], "not contain \"--at-\""),
         ] {
-            assert_eq!(BucketName::parse(name), Err(InvalidBucketName), "{name:?}");
+            for name in names {
+                let error = BucketName::parse(name).expect_err(name).to_string();
+                assert!(error.contains(rule), "{name:?}: {error}");
+            }
         }
     }
 }

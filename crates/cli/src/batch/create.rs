@@ -81,7 +81,7 @@ pub(crate) struct Common {
 /// A location as S3 Control takes it: it adds the slash after a prefix itself.
 fn place(text: &str) -> Result<Location, String> {
     let Location { bucket, prefix } = text.parse()?;
-    BucketName::parse(&bucket).map_err(|_| format!("{bucket:?} is not a bucket name"))?;
+    BucketName::parse(&bucket).map_err(|rule| format!("{bucket:?} is not a bucket name: {rule}"))?;
     Ok(Location { bucket, prefix: prefix.trim_end_matches('/').to_owned() })
 }
 

@@ -48,8 +48,7 @@ pub(crate) fn parse_name(text: &str) -> Result<(BucketName, Option<Moment>), S3E
         Some((name, moment)) => (name, Some(moment)),
         None => (text, None),
     };
-    let name = BucketName::parse(name)
-        .map_err(|_| S3Error::new(ErrorCode::InvalidBucketName).with_extra("BucketName", text))?;
+    let name = BucketName::parse(name).map_err(|rule| S3Error::from(rule).with_extra("BucketName", text))?;
     Ok((name, moment.map(parse_moment).transpose()?))
 }
 
@@ -62,9 +61,10 @@ pub(super) fn of_request(
 ) -> Result<Option<Moment>, S3Error> {
     if let (Operation::CreateBucket(create), Some(_)) = (operation, named) {
         // s3-rules 28: the name is kept for views.
-        return Err(
-            S3Error::new(ErrorCode::InvalidBucketName).with_extra("BucketName", create.bucket.as_str())
-        );
+        let message =
+            format!("The specified bucket is not valid: a bucket's name must not contain {SEPARATOR:?}.");
+        return Err(S3Error::message(ErrorCode::InvalidBucketName, message)
+            .with_extra("BucketName", create.bucket.as_str()));
     }
     let moment = match (named, header_text(headers, AT)) {
         (Some(moment), _) => moment,

@@ -51,7 +51,10 @@ pub(crate) struct Recover {
 fn parse_name(text: &str) -> Result<(BucketId, BucketName), String> {
     let (id, name) = text.split_once('=').ok_or("expected a bucket's number, = and its name")?;
     let id = id.parse().map_err(|_| format!("{id:?} is not a bucket's number"))?;
-    Ok((BucketId(id), BucketName::parse(name).map_err(|_| format!("{name:?} is not a valid bucket name"))?))
+    Ok((
+        BucketId(id),
+        BucketName::parse(name).map_err(|rule| format!("{name:?} is not a valid bucket name: {rule}"))?,
+    ))
 }
 
 impl Recover {
