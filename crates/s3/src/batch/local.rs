@@ -78,6 +78,17 @@ impl LocalManifest {
                 to act on current versions";
             return Err(at_line(first_number, problem));
         }
+        let has_plus = |line: &str| {
+            line.contains('+')
+                && layout
+                    .fields(line)
+                    .is_ok_and(|fields| fields.get(layout.columns[1]).is_some_and(|key| key.contains('+')))
+        };
+        if let Some((number, _)) = lines(text).find(|(_, line)| has_plus(line)) {
+            let warning =
+                "has a + in its key, which stands for a space. Write %2B for a plus sign, or %20 for a space";
+            manifest.warnings.push(at_line(number, warning));
+        }
         if layout.is_padded {
             let warning = "Spaces after the manifest's separators were dropped. If a key begins with a space, write it as %20.";
             manifest.warnings.push(warning.to_owned());

@@ -24,8 +24,8 @@ pub struct Row {
 impl Row {
     /// A row from the fields of a line. The error continues "Line 3 of the manifest".
     pub(super) fn parse(bucket: &str, key: &str, version: Option<&str>) -> Result<Row, String> {
-        let bucket =
-            BucketName::parse(bucket).map_err(|_| format!("has the invalid bucket name {bucket:?}"))?;
+        let bucket = BucketName::parse(bucket)
+            .map_err(|rule| format!("has the invalid bucket name {bucket:?}: {rule}"))?;
         let key = decode(key, Plus::Space).map_err(|_| "has a key that is not URL-encoded")?;
         if key.is_empty() {
             // Its request would be one about the bucket.

@@ -28,7 +28,10 @@ fn a_manifest_may_come_from_a_spreadsheet() {
 fn a_wrong_line_is_named() {
     for (line, why) in [
         ("photos,k", "should have 3 comma-separated fields, but has 2"),
-        ("Bucket,Key,VersionId", "has the invalid bucket name \"Bucket\""),
+        (
+            "b,Key,VersionId",
+            "has the invalid bucket name \"b\": a bucket's name must have 3 to 63 characters",
+        ),
         ("photos,,null", "has an empty key"),
         ("photos,100%,null", "has a key that is not URL-encoded"),
         ("photos,\"k,null", "has unbalanced quotes"),
@@ -42,7 +45,7 @@ fn a_wrong_line_is_named() {
 #[test]
 fn a_local_manifest_is_read_however_it_was_saved() {
     let plain = [
-        "photos,a%2Cb\nphotos,c+d",
+        "photos,a%2Cb\nphotos,c%20d",
         "Bucket,Key\r\nphotos,\"a,b\"\r\n,\r\n\u{feff}Bucket,Key\r\nphotos,c d\r\n\"\",\"\"\r\n",
         "sep=;\nphotos;a,b;;\nphotos;c d;;",
         "\nkey\tbucket\na,b\tphotos\nc d\tphotos",
@@ -67,6 +70,15 @@ fn a_space_that_only_some_keys_have_is_kept_with_a_warning() {
     let manifest = LocalManifest::parse("photos,a\nphotos, b\nphotos,c ").expect("a manifest");
     assert_eq!(manifest.text, "photos,a\nphotos,%20b\nphotos,c%20\n");
     assert!(manifest.warnings[0].starts_with("Line 2 of the manifest has white space"));
+}
+
+#[test]
+fn a_plus_in_a_key_is_a_space_with_one_warning() {
+    let manifest =
+        LocalManifest::parse("key,bucket\na%2Bb,photos\nc+d,photos\ne+f,photos").expect("a manifest");
+    assert_eq!(manifest.text, "photos,a%2Bb\nphotos,c%20d\nphotos,e%20f\n");
+    let [warning] = &manifest.warnings[..] else { panic!("{manifest:?}") };
+    assert!(warning.starts_with("Line 3 of the manifest has a +") && warning.contains("%2B"), "{warning}");
 }
 
 #[test]
