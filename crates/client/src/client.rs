@@ -61,9 +61,15 @@ struct Route {
 
 impl Client {
     /// A client that trusts the CAs in `ca_file`, or else the system's, and uses the proxies of the environment.
-    pub fn connect(endpoint: Endpoint, ca_file: Option<&Path>) -> Result<Client, Error> {
+    /// `ca_setting` is where users name that file, for messages.
+    pub fn connect(
+        endpoint: Endpoint,
+        ca_file: Option<&Path>,
+        ca_setting: &'static str,
+    ) -> Result<Client, Error> {
         let tls = endpoint.is_https().then(|| ClientTls::trusting(ca_file, &OsDisk)).transpose();
         let tls = tls.map_err(|error| Error::Config(error.to_string()))?;
+        let tls = tls.map(|tls| tls.configured_by(ca_setting));
         Ok(Client::new(endpoint, tls, Proxies::from_environment()))
     }
 

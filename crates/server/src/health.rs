@@ -110,6 +110,7 @@ pub(crate) async fn run(ask: Ask) -> Result<String, HealthError> {
     let ConsoleReached { address, https } = reached.map_err(|error| HealthError::Usage(error.to_string()))?;
     let tls = https.then(|| ClientTls::trusting(ask.ca_file.as_deref(), &OsDisk)).transpose();
     let tls = tls.map_err(|error| HealthError::Usage(error.to_string()))?;
+    let tls = tls.map(|tls| tls.configured_by("--ca-file"));
     let patience = ask.timeout;
     let unreachable = |why: String| HealthError::Unreachable { address: address.clone(), why };
     let endpoint = Endpoint::parse(&format!("{}://{address}", if https { "https" } else { "http" }));

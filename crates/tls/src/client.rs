@@ -40,6 +40,8 @@ pub enum TrustError {
 #[derive(Clone)]
 pub struct ClientTls {
     connector: TlsConnector,
+    /// Where users name the certificates to trust, if errors should say so.
+    setting: Option<&'static str>,
 }
 
 impl fmt::Debug for ClientTls {
@@ -91,7 +93,7 @@ impl ClientTls {
             .with_custom_certificate_verifier(Arc::new(trust))
             .with_no_client_auth();
         config.alpn_protocols = vec![b"http/1.1".to_vec()];
-        ClientTls { connector: Arc::new(config).into() }
+        ClientTls { connector: Arc::new(config).into(), setting: None }
     }
 
     /// The same client, which offers these protocols instead, the preferred one first.
@@ -99,7 +101,7 @@ impl ClientTls {
     pub fn speaking(self, protocols: &[&str]) -> ClientTls {
         let mut config = ClientConfig::clone(self.connector.config());
         config.alpn_protocols = protocols.iter().map(|protocol| protocol.as_bytes().to_vec()).collect();
-        ClientTls { connector: Arc::new(config).into() }
+        ClientTls { connector: Arc::new(config).into(), ..self }
     }
 
     /// Does the handshake with a server, which must have a certificate for `host`: a name, or an address without brackets. The
@@ -113,8 +115,27 @@ impl ClientTls {
     {
         let host = ServerName::try_from(host.to_owned());
         let host = host.map_err(|error| io::Error::new(io::ErrorKind::InvalidInput, error))?;
-        self.connector.connect(host, buffered(stream)).await
+        self.connector.connect(host, buffered(stream)).await.map_err(|error| match self.setting {
+            Some(setting) if has_unknown_issuer(&error) => io::Error::new(
+                error.kind(),
+                format!("{error}; to trust this certificate, name a PEM file with it or its CA in {setting}"),
+            ),
+            _ => error,
+        })
     }
+
+    /// The same, with errors that tell the user which setting names further certificates to trust.
+    #[must_use]
+    pub fn configured_by(self, setting: &'static str) -> ClientTls {
+        ClientTls { setting: Some(setting), ..self }
+    }
+}
+
+/// Whether a handshake failed for lack of trust. `Other` is how a self-signed certificate fails that calls itself a CA.
+fn has_unknown_issuer(error: &io::Error) -> bool {
+    use rustls::CertificateError::{BadSignature, Other, UnknownIssuer};
+    let cause = error.get_ref().and_then(|cause| cause.downcast_ref::<Error>());
+    matches!(cause, Some(Error::InvalidCertificate(UnknownIssuer | BadSignature | Other(_))))
 }
 
 pub(crate) fn named_by(

@@ -49,13 +49,15 @@ fn tls_serves_s3_and_health_and_follows_its_files() {
     let authority = data("authority.pem");
     health(&server, &["--ca-file", text(&authority)]).success();
     let stranger = health(&server, &[]);
-    assert!(stranger.code == Some(2) && stranger.stderr.contains("certificate"), "{stranger:?}");
+    assert!(stranger.code == Some(2) && stranger.stderr.contains("its CA in --ca-file"), "{stranger:?}");
 
     let endpoint = format!("https://{}", server.s3());
     let mut status = esker();
     status.args(["admin", "status"]).env("AWS_ENDPOINT_URL", &endpoint).env("AWS_CA_BUNDLE", &authority);
     status.env("AWS_ACCESS_KEY_ID", ACCESS_KEY).env("AWS_SECRET_ACCESS_KEY", SECRET_KEY);
     run(status.env("AWS_DEFAULT_REGION", REGION)).success();
+    let told = run(status.env("AWS_CA_BUNDLE", data("self-signed.pem"))).failure();
+    assert!(told.contains("its CA in AWS_CA_BUNDLE"), "{told}");
 
     let mut load = esker();
     load.args(["bench", "mixed", "--verify", "--duration", "500ms", "--warm-up", "0s", "--region", REGION]);
@@ -78,6 +80,7 @@ fn tls_serves_s3_and_health_and_follows_its_files() {
         told => Err(format!("{told:?}")),
     };
     eventually("the new certificate is shown", PATIENCE, renewed).unwrap_or_else(|why| panic!("{why}"));
+    assert!(health(&server, &["--ca-file", text(&authority)]).failure().contains("its CA in --ca-file"));
 }
 
 #[test]

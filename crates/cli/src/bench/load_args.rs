@@ -169,7 +169,7 @@ impl LoadArgs {
         let tls = needs_tls.then(|| ClientTls::trusting(load_args.ca_file.as_deref(), &OsDisk));
         let tls = tls.transpose().map_err(|error| BenchError::Usage(error.to_string()))?;
         let settings = Settings {
-            tls,
+            tls: tls.map(|tls| tls.configured_by("--ca-file or AWS_CA_BUNDLE")),
             workload,
             endpoints: load_args.endpoint,
             credentials: Credentials { access_key, secret_key, region: load_args.region },

@@ -55,6 +55,8 @@ pub struct Overrides {
     pub home: Option<PathBuf>,
 }
 
+const CA_SETTING: &str = "AWS_CA_BUNDLE or the profile's ca_bundle";
+
 /// A store, and the credentials for it.
 #[derive(Clone, Debug)]
 pub struct Target {
@@ -64,6 +66,8 @@ pub struct Target {
     pub region: String,
     /// The CAs to trust in place of the system's.
     pub ca_file: Option<PathBuf>,
+    /// Where users name that file, for messages.
+    pub ca_setting: &'static str,
     /// What signs.
     pub credentials: Credentials,
 }
@@ -71,7 +75,8 @@ pub struct Target {
 impl Target {
     /// A signing client of the store.
     pub fn client(self) -> Result<Client, Error> {
-        Ok(Client::connect(self.endpoint, self.ca_file.as_deref())?.signed(self.credentials, &self.region))
+        Ok(Client::connect(self.endpoint, self.ca_file.as_deref(), self.ca_setting)?
+            .signed(self.credentials, &self.region))
     }
 }
 
@@ -143,7 +148,13 @@ impl Resolver<'_> {
 
     fn target(&self, default_endpoint: Option<&str>) -> Result<Target, Error> {
         let (endpoint, Sts { region, ca_file, .. }, source) = self.find(default_endpoint)?;
-        Ok(Target { endpoint, region, ca_file, credentials: Credentials::new(source) })
+        Ok(Target {
+            endpoint,
+            region,
+            ca_file,
+            ca_setting: CA_SETTING,
+            credentials: Credentials::new(source),
+        })
     }
 
     fn find(&self, default_endpoint: Option<&str>) -> Result<(Endpoint, Sts, Source), Error> {
@@ -320,8 +331,8 @@ impl Sts {
         let mut parameters = vec![("RoleSessionName", name.to_owned())];
         parameters
             .extend(settings.get("duration_seconds").map(|seconds| ("DurationSeconds", seconds.clone())));
-        let sts =
-            Client::connect(Endpoint::parse(&self.url)?, self.ca_file.as_deref())?.with_policy(STS_POLICY);
+        let sts = Client::connect(Endpoint::parse(&self.url)?, self.ca_file.as_deref(), CA_SETTING)?
+            .with_policy(STS_POLICY);
         let (sts, token_file) = match proof {
             Proof::Token(file) => (sts, Some(file)),
             Proof::Keys(source) => {

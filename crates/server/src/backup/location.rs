@@ -110,7 +110,9 @@ impl Location {
             session_token: self.backup_session_token,
             ..Overrides::default()
         };
-        let client = given.resolve_other("--backup-profile").and_then(Target::client);
+        let client = given
+            .resolve_other("--backup-profile")
+            .and_then(|target| Target { ca_setting: "--backup-ca-file", ..target }.client());
         let client = client.map_err(|error| format!("the repository's bucket: {error}"))?;
         Ok(Box::new(BucketStore {
             client: client.with_policy(Policy::BULK),

@@ -15,7 +15,8 @@ const KEY: &str = "greeting";
 pub(super) async fn run(given: &Test) -> Result<String, KubernetesError> {
     let (access_key, secret_key) = (given.access_key.clone(), given.secret_key.clone());
     let keys = Keys { access_key, secret_key, session_token: None };
-    let client = Client::connect(Endpoint::parse(&given.endpoint_url)?, given.ca_file.as_deref())?;
+    let client =
+        Client::connect(Endpoint::parse(&given.endpoint_url)?, given.ca_file.as_deref(), "--ca-file")?;
     let client = client.signed(keys.into(), &given.region);
     let bucket = Bucket { client, name: format!("esker-test-{}", random::<8>(&OsRandom)) };
     bucket.create().await?;
