@@ -11,15 +11,23 @@ use std::collections::VecDeque;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct BucketState {
     pub(super) is_versioned: bool,
+    is_suspended: bool,
     pub(super) has_lock: bool,
 }
 
 impl BucketState {
     pub(super) async fn read(client: &Client, bucket: &str) -> Result<BucketState, Error> {
+        let versioning = client.versioning(bucket).await?;
         Ok(BucketState {
-            is_versioned: client.versioning(bucket).await? != Versioning::Off,
+            is_versioned: versioning != Versioning::Off,
+            is_suspended: versioning == Versioning::Suspended,
             has_lock: client.configuration(bucket, "object-lock").await?.is_some(),
         })
+    }
+
+    /// Whether an expiration only hides this version. With suspended versioning, the delete marker replaces the null version.
+    pub(super) fn keeps_expired(self, version: &Entry) -> bool {
+        self.is_versioned && !(self.is_suspended && version.id == "null")
     }
 }
 

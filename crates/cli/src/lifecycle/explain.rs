@@ -97,9 +97,10 @@ impl Explainer<'_> {
         let due = rules.due(&facts, present.calendar);
         let holds: Vec<_> = self.holds.iter().filter(|hold| hold.versions.contains(id)).collect();
         let (fate, reasons): (String, Vec<String>) = match &due {
-            Some(due) => {
-                (what_happens(due, state, present), holds.iter().map(|hold| held(hold, bucket)).collect())
-            }
+            Some(due) => (
+                what_happens(due, version, state, present),
+                holds.iter().map(|hold| held(hold, bucket)).collect(),
+            ),
             None => (
                 "stays".to_owned(),
                 rules.without_effect(&facts).map(|(rule, why)| why_not(rule, why)).collect(),
@@ -129,13 +130,13 @@ fn heading(version: &Entry, place: Place) -> String {
     }
 }
 
-fn what_happens(due: &Due<'_>, state: BucketState, present: Present) -> String {
+fn what_happens(due: &Due<'_>, version: &Entry, state: BucketState, present: Present) -> String {
     let when = match due.at <= present.now {
         true => format!("since {}, so it is next", day(due.at)),
         false => format!("on {}", day(due.at)),
     };
     let what = match due.action {
-        Action::ExpireCurrent if state.is_versioned => "is hidden by a delete marker",
+        Action::ExpireCurrent if state.keeps_expired(version) => "is hidden by a delete marker",
         _ => "is removed for good",
     };
     let lock = match due.lock {

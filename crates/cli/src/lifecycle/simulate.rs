@@ -5,13 +5,13 @@ use super::{Present, action_name, day};
 use crate::Error;
 use crate::format::{bytes, table};
 use crate::report::Report;
-use esker_client::Client;
 use esker_client::api::Time;
-use esker_s3::lifecycle::{Action, Content, Due, LifecycleConfiguration, VersionFacts};
+use esker_client::{Client, Entry};
+use esker_s3::lifecycle::{Action, Content, Due, LifecycleConfiguration, Place, VersionFacts};
 use esker_s3::printable::printable;
 use esker_types::{Timestamp, VersionLock};
 use serde::Serialize;
-use serde_json::json;
+use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
@@ -23,6 +23,16 @@ struct Effect {
     later: Total,
     first_later: Option<Timestamp>,
 }
+
+impl Effect {
+    fn add_later(&mut self, size: u64, at: Timestamp) {
+        self.later.add(size);
+        self.first_later = self.first_later.into_iter().chain([at]).min();
+    }
+}
+
+/// By rule, and by what it does.
+type Effects<'a> = BTreeMap<(&'a str, &'static str), Effect>;
 
 #[derive(Default, Serialize)]
 struct Total {
@@ -48,7 +58,9 @@ pub(super) async fn simulate(
     present: Present,
 ) -> Result<Report, Error> {
     let state = BucketState::read(client, bucket).await?;
-    let mut effects: BTreeMap<(&str, &'static str), Effect> = BTreeMap::new();
+    let (mut effects, mut consequences) = (Effects::new(), Effects::new());
+    // When an expiration hides the current version of the key at hand.
+    let mut hidden_at = None;
     let (mut all, mut gone, mut sample) = (Total::default(), 0_u64, Vec::new());
     let mut versions = Versions::new(client, bucket, "");
     while let Some((version, place)) = versions.next().await? {
@@ -63,12 +75,26 @@ pub(super) async fn simulate(
             None => Content::Marker,
         };
         let facts = VersionFacts { key: &version.key, last_modified: version.modified, content, place };
-        let Some(due) = rules.due(&facts, present.calendar) else { continue };
-        let effect = effects.entry((due.rule.id.as_str(), what(&due, state))).or_default();
+        let due = rules.due(&facts, present.calendar);
+        if let Place::Current(_) = place {
+            let hides = |due: &Due<'_>| due.action == Action::ExpireCurrent && state.keeps_expired(&version);
+            hidden_at = due.filter(hides).map(|due| due.at.max(present.now));
+        }
+        let is_removed_anyway = due.is_some_and(|due| due.action == Action::RemoveNoncurrent);
+        if let Some(at) = hidden_at.filter(|_| !is_removed_anyway)
+            && let Some(removal) = rules.due(&once_hidden(facts, at), present.calendar)
+        {
+            let effect = consequences
+                .entry((removal.rule.id.as_str(), "removes versions after expiration"))
+                .or_default();
+            effect.action = action_name(removal.action);
+            effect.add_later(size, removal.at.max(at));
+        }
+        let Some(due) = due else { continue };
+        let effect = effects.entry((due.rule.id.as_str(), what(&due, &version, state))).or_default();
         effect.action = action_name(due.action);
         if due.at > present.now {
-            effect.later.add(size);
-            effect.first_later = effect.first_later.into_iter().chain([due.at]).min();
+            effect.add_later(size, due.at);
             continue;
         }
         effect.now.add(size);
@@ -78,16 +104,32 @@ pub(super) async fn simulate(
             sample.push(format!("{}  {}", version.id, printable(&version.key)));
         }
     }
-    let listed = effects.iter().map(|((rule, _), Effect { action, now, later, first_later })| {
-        json!({ "rule": rule, "action": action, "now": now, "later": later, "laterFrom": first_later.map(Time) })
+    let document = json!({
+        "bucket": bucket, "total": all, "effects": listed(&effects), "afterExpiration": listed(&consequences),
     });
-    let document = json!({ "bucket": bucket, "total": all, "effects": listed.collect::<Vec<_>>() });
+    effects.append(&mut consequences);
     Ok(Report::new(describe(bucket, &all, &effects, &sample, state), &document))
 }
 
-fn what(due: &Due<'_>, state: BucketState) -> &'static str {
+/// A version once a delete marker has hidden its key's current object, which then counts among the noncurrent ones.
+fn once_hidden(facts: VersionFacts<'_>, at: Timestamp) -> VersionFacts<'_> {
+    let place = match facts.place {
+        Place::Current(_) => Place::Noncurrent { since: at, newer: 0 },
+        Place::Noncurrent { since, newer } => Place::Noncurrent { since, newer: newer.saturating_add(1) },
+    };
+    VersionFacts { place, ..facts }
+}
+
+fn listed(effects: &Effects<'_>) -> Vec<Value> {
+    let listed = effects.iter().map(|((rule, _), Effect { action, now, later, first_later })| {
+        json!({ "rule": rule, "action": action, "now": now, "later": later, "laterFrom": first_later.map(Time) })
+    });
+    listed.collect()
+}
+
+fn what(due: &Due<'_>, version: &Entry, state: BucketState) -> &'static str {
     match due.action {
-        Action::ExpireCurrent if state.is_versioned => "hides objects by delete markers",
+        Action::ExpireCurrent if state.keeps_expired(version) => "hides objects by delete markers",
         Action::ExpireCurrent => "removes objects",
         Action::RemoveNoncurrent => "removes noncurrent versions",
         Action::RemoveMarker | Action::AbortUpload => "removes delete markers",
@@ -97,7 +139,7 @@ fn what(due: &Due<'_>, state: BucketState) -> &'static str {
 fn describe(
     bucket: &str,
     all: &Total,
-    effects: &BTreeMap<(&str, &'static str), Effect>,
+    effects: &Effects<'_>,
     sample: &[String],
     state: BucketState,
 ) -> String {
