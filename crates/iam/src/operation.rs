@@ -5,7 +5,7 @@
 
 use crate::answer::{
     accounts, attachments, boundaries, devices, documents, entities, groups, keys, policies, providers,
-    simulations, sts, tags, tenants, versions, web_identity,
+    simulations, sts, tags, tenants, user_removal, versions, web_identity,
 };
 use crate::call::Service;
 use crate::context::Request;
@@ -121,7 +121,8 @@ pub(crate) static OPERATIONS: &[Operation] = &[
     call(Action::GetUser, On::UserOrCaller, "UserName", entities::get),
     call(Action::ListUsers, On::List(EntityKind::User), "PathPrefix Marker MaxItems", entities::list),
     call(Action::UpdateUser, USER, "UserName NewPath NewUserName", entities::rename),
-    call(Action::DeleteUser, USER, "UserName", entities::delete),
+    // `Cascade` is ours.
+    call(Action::DeleteUser, USER, "UserName Cascade", user_removal::delete),
     call(Action::CreateGroup, On::New(EntityKind::Group), "GroupName Path", entities::create),
     call(Action::GetGroup, GROUP, "GroupName Marker MaxItems", groups::get),
     call(Action::ListGroups, On::List(EntityKind::Group), "PathPrefix Marker MaxItems", entities::list),

@@ -92,7 +92,7 @@ pub(crate) fn enable(request: &Request<'_>) -> Result<Reply, ApiError> {
     Ok(Reply::default().put_entity(change(entity, Device { holder, used, ..device.clone() })))
 }
 
-fn change(entity: &Entity, device: Device) -> Entity {
+pub(super) fn change(entity: &Entity, device: Device) -> Entity {
     Entity { details: Details::Device(device), ..entity.clone() }
 }
 

@@ -15,6 +15,7 @@ pub(crate) mod simulations;
 pub(crate) mod sts;
 pub(crate) mod tags;
 pub(crate) mod tenants;
+pub(crate) mod user_removal;
 pub(crate) mod versions;
 pub(crate) mod web_identity;
 

@@ -242,6 +242,35 @@ fn a_device_proves_who_calls_once_for_each_code() {
     let [key, token] = ["AccessKeyId", "SessionToken"].map(|name| element(&reply, name));
     let session = session(&world.directory, &world.key, &key, &token, world.now).expect("a session");
     world.call(&session.caller, "ListUsers").expect("keys that were made with MFA may call IAM");
+    is_deleted_whole_or_not_at_all(world);
+}
+
+/// The user `anna` has a key, an inline policy and an MFA device.
+fn is_deleted_whole_or_not_at_all(mut world: World) {
+    const DELETE: &str = "DeleteUser UserName=anna Cascade=true";
+    world.by_root("AttachUserPolicy UserName=anna PolicyArn=arn:aws:iam::aws:policy/read-only");
+    world.by_root("CreateGroup GroupName=staff");
+    world.by_root("AddUserToGroup UserName=anna GroupName=staff");
+    for lacked in [
+        "DeleteUser",
+        "DeleteAccessKey",
+        "DeleteUserPolicy",
+        "DetachUserPolicy",
+        "RemoveUserFromGroup",
+        "DeactivateMFADevice",
+    ] {
+        let policy =
+            format!(r#"{{"Statement":{{"Effect":"Allow","NotAction":"iam:{lacked}","Resource":"*"}}}}"#);
+        let caller = world.user(lacked, Some(&policy));
+        let error = world.call(&caller, DELETE).expect_err(lacked);
+        assert!(error.code == ErrorCode::AccessDenied && error.message.contains(lacked), "{error}");
+    }
+    let id = world.id_of(EntityKind::User, "anna");
+    world.by_root(DELETE);
+    let names_her = |(name, value): &(&String, &bytes::Bytes)| {
+        name.contains(&id) || String::from_utf8_lossy(value).contains(&id)
+    };
+    assert_eq!(world.rows.iter().find(names_her), None);
 }
 
 // object-api 13, 15, 18

@@ -34,7 +34,7 @@ pub(super) fn sample(operation: &Operation, mut pick: impl FnMut(usize) -> usize
             }
             "AuthenticationCode1" | "AuthenticationCode2" => "123456".to_owned(),
             "VersionId" => one_of(&["v1", "v2", "v3"]),
-            "SetAsDefault" => one_of(&["true", "false"]),
+            "SetAsDefault" | "Cascade" => one_of(&["true", "false"]),
             "Status" => one_of(&["Active", "Inactive"]),
             "DurationSeconds" | "MaxSessionDuration" => "3600".to_owned(),
             "RoleSessionName" | "SourceIdentity" | "Name" => "sam".to_owned(),
