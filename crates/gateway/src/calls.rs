@@ -3,6 +3,7 @@
 //! `esker_iam` decides each call by all identities as of one version, and says which rows change. They are committed only if
 //! the version is still the same, and the call is decided again otherwise.
 
+use crate::account_removal;
 use crate::arrival::Arrival;
 use crate::auth::Authenticator;
 use crate::core::Core;
@@ -133,15 +134,7 @@ impl Calls {
         }
         let busy = |message: &str| ApiError::new(ErrorCode::ServiceUnavailable, message);
         let room = self.room.try_acquire().map_err(|_| busy("Too many calls at a time."))?;
-        let known = core.identities.latest().version();
-        if let Err(error) = authenticator.check_caller(&head, arrival.at) {
-            if error.code != S3ErrorCode::InvalidAccessKeyId
-                || !core.identities.has_changed_since(known).await
-            {
-                return Err(refusal(&error));
-            }
-            authenticator.check_caller(&head, arrival.at).map_err(|error| refusal(&error))?;
-        }
+        check_caller(authenticator, arrival, &head).await.map_err(|error| refusal(&error))?;
         let body = read(body, FORM_BYTES_MAX).await?;
         let authenticate = || {
             let signed = authenticator.authenticate_call(arrival, &body);
@@ -166,8 +159,13 @@ impl Calls {
             notes.access_key = signed.as_ref().map(|signed| signed.access_key.clone());
             notes.is_change = !is_read(call.action());
         });
+        // In a box, since every call would be larger for it.
+        let explain = |error| Box::pin(account_removal::explain(core, &call, error));
         // Reads and refusals don't wait behind changes.
-        let answer = decide(core, &sender, &directory, &call, id)?;
+        let answer = match decide(core, &sender, &directory, &call, id) {
+            Ok(answer) => answer,
+            Err(error) => return Err(explain(error).await),
+        };
         if call.action() == Action::GetAccessKeyLastUsed {
             // The caller may ask, so the answer is made again with what this node has seen in the last minute.
             core.key_uses.record().await;
@@ -191,7 +189,10 @@ impl Calls {
                 Err(error) => (Err(error), Vec::new()),
             }
         });
-        updated.await.map_err(|error| refusal(&error))?
+        match updated.await.unwrap_or_else(|error| Err(refusal(&error))) {
+            Ok(document) => Ok(document),
+            Err(error) => Err(explain(error).await),
+        }
     }
 
     /// Answers AssumeRoleWithWebIdentity, which changes no row.
@@ -219,6 +220,23 @@ impl Calls {
         });
         Ok(answer.document)
     }
+}
+
+/// Refuses an unknown access key before the form is read, unless it is only too new for this node.
+async fn check_caller(
+    authenticator: &Authenticator,
+    arrival: Arrival<'_>,
+    head: &RequestHead<'_>,
+) -> Result<(), S3Error> {
+    let identities = &arrival.core.identities;
+    let known = identities.latest().version();
+    if let Err(error) = authenticator.check_caller(head, arrival.at) {
+        if error.code != S3ErrorCode::InvalidAccessKeyId || !identities.has_changed_since(known).await {
+            return Err(error);
+        }
+        authenticator.check_caller(head, arrival.at)?;
+    }
+    Ok(())
 }
 
 fn understood(call: &Call, name: &mut &'static str) {
@@ -295,6 +313,7 @@ fn refusal(error: &S3Error) -> ApiError {
         }
         S3ErrorCode::ExpiredToken => ErrorCode::ExpiredToken,
         S3ErrorCode::AccessDenied => ErrorCode::AccessDenied,
+        S3ErrorCode::BucketNotEmpty => ErrorCode::DeleteConflict,
         S3ErrorCode::NotImplemented => ErrorCode::NotImplemented,
         _ => match error.status().as_u16() {
             503 | 507 => ErrorCode::ServiceUnavailable,

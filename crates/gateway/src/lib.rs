@@ -8,6 +8,7 @@
 //! what stays true or is noticed to be stale.
 
 mod account_quota;
+mod account_removal;
 mod arrival;
 pub mod auth;
 mod calls;

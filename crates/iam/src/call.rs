@@ -1,10 +1,11 @@
 //! A call of IAM or STS, as a form brings it.
 
+use crate::directory::Directory;
 use crate::error::{ApiError, ErrorCode, refuse};
 use crate::inputs::Inputs;
 use crate::oidc::ProviderKeys;
 use crate::operation::{Operation, UNSUPPORTED};
-use esker_access::Action;
+use esker_access::{AccountId, Action};
 use esker_s3::encoding::{Plus, decode};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -73,6 +74,12 @@ impl Call {
                              AccessKeyId Url OpenIDConnectProviderArn VirtualMFADeviceName SerialNumber";
         let named = |name| self.inputs.get(name).map(|value| format!("{name}={value:.256}"));
         NAMES.split(' ').filter_map(named).reduce(|all, next| format!("{all} {next}"))
+    }
+
+    /// The account that it names, if it is DeleteAccount.
+    pub fn account_to_remove(&self, directory: &Directory) -> Option<AccountId> {
+        let name = self.inputs.get("AccountName").filter(|_| self.action() == Action::DeleteAccount)?;
+        directory.account_by_name(name).map(|account| account.id)
     }
 
     /// Reads a form.

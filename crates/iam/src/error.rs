@@ -107,6 +107,16 @@ impl ApiError {
     }
 }
 
+/// Most things of one kind that a refusal names.
+pub const NAMED_MAX: usize = 10;
+
+/// A sentence such as `Users: anna, bob.` with the first few names; `None` if there are none.
+pub fn name_some(label: &str, mut names: impl Iterator<Item = impl fmt::Display>) -> Option<String> {
+    let first: Vec<String> = names.by_ref().take(NAMED_MAX).map(|name| name.to_string()).collect();
+    let more = if names.next().is_some() { " and more" } else { "" };
+    (!first.is_empty()).then(|| format!("{label}: {}{more}.", first.join(", ")))
+}
+
 /// For `ok_or_else` and `return`.
 pub(crate) fn refuse<T>(code: ErrorCode, message: impl fmt::Display) -> Result<T, ApiError> {
     Err(ApiError::new(code, message))

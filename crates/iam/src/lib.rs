@@ -3,7 +3,7 @@
 //! The cluster keeps identities as opaque rows, whose whole set has a version. A gateway holds all of them in a [`Directory`].
 //! It parses a [`Call`], lets [`answer`] decide it against the directory, and commits the [`Answer`]'s changes only if the rows
 //! still have the directory's version; otherwise it brings the directory up to date and asks again. So whether a name is taken or a
-//! limit reached is always exact, and the replicated index needs to know nothing about identities.
+//! limit reached is always exact, and the replicated index knows only one kind of identity: the mark of a removed account.
 //!
 //! Rows are JSON, unlike everything else that the store keeps. There are few of them, and they are read only when they change, so
 //! size and speed don't matter. But their structs grow with every feature of IAM, hold policies that are JSON themselves, and an
@@ -38,7 +38,7 @@ pub use answer::answer;
 pub use call::{Call, Service};
 pub use context::{CallContext, Entropy};
 pub use directory::{AccessKey, Caller, Directory};
-pub use error::{ApiError, ErrorCode};
+pub use error::{ApiError, ErrorCode, NAMED_MAX, name_some};
 pub use lineage_mark::LineageMark;
 pub use mark::KeyMark;
 pub use oidc::{Issuer, ProviderKeys, WantedKey};

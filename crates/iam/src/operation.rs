@@ -227,6 +227,7 @@ pub(crate) static OPERATIONS: &[Operation] = &[
     call(Action::CreateAccount, On::Cluster, "AccountName Email", tenants::create),
     call(Action::ListAccounts, On::Cluster, "Marker MaxItems", tenants::list),
     call(Action::RecoverAccount, On::Cluster, "AccountName", tenants::recover),
+    call(Action::DeleteAccount, On::Cluster, "AccountName", tenants::delete),
 
     // What there never is. Terraform asks for some of it before it deletes a user or role.
     call(Action::GetLoginProfile, On::UserOrCaller, "UserName", accounts::no_login_profile),

@@ -24,6 +24,11 @@ pub fn needs_mfa_code() -> S3Error {
     S3Error::message(ErrorCode::AccessDenied, "Mfa Authentication must be used for this request")
 }
 
+/// The error for a request that was authorized just before its account was removed.
+pub fn account_removed() -> S3Error {
+    S3Error::message(ErrorCode::AccessDenied, "The account was removed.")
+}
+
 /// What the client is told of a refusal.
 pub fn refused(refusal: Refusal) -> S3Error {
     let code = match refusal {
@@ -88,6 +93,13 @@ pub fn refused(refusal: Refusal) -> S3Error {
             let message = "The quota of the bucket's account has no room for this write.";
             return S3Error::message(ErrorCode::QuotaExceeded, message);
         }
+        Refusal::AccountNotEmpty => {
+            return S3Error::message(
+                ErrorCode::BucketNotEmpty,
+                "The account still has buckets or batch jobs.",
+            );
+        }
+        Refusal::AccountRemoved => return account_removed(),
         Refusal::JobChanged => {
             return S3Error::message(ErrorCode::OperationAborted, "The job has changed meanwhile.");
         }

@@ -98,12 +98,7 @@ async fn check_limit(cx: OpContext<'_>, id: BatchId) -> Result<(), S3Error> {
     if matches!(cx.allowed.principal(), Principal::Root(_)) {
         return Ok(());
     }
-    let statuses = BatchStatus::ALL.iter().map(|(status, _)| *status).filter(|status| !status.is_final());
-    let unfinished = ListBatchJobs {
-        from: BatchId { number: 0, ..id },
-        statuses: statuses.collect(),
-        limit: UNFINISHED_MAX,
-    };
+    let unfinished = ListBatchJobs::unfinished(id.account, UNFINISHED_MAX);
     if cx.core.metadata.ask(GroupId::DIRECTORY, unfinished).await?.len() < UNFINISHED_MAX
         || cx.core.metadata.ask(GroupId::DIRECTORY, GetBatchJob { id }).await?.is_some()
     {

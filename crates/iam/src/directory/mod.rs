@@ -89,6 +89,16 @@ impl Directory {
         Some(&self.tables.first).filter(|first| first.id == id).or_else(|| self.tables.accounts.get(&id))
     }
 
+    /// The account with this name, whose letters' case does not matter.
+    pub(crate) fn account_by_name(&self, name: &str) -> Option<&Arc<Account>> {
+        self.accounts().find(|account| account.display_name.eq_ignore_ascii_case(name))
+    }
+
+    /// Whether no account has this id, and none ever had it.
+    pub(crate) fn is_unused(&self, id: AccountId) -> bool {
+        self.account(id).is_none() && self.tables.removed_accounts.get(&id).is_none()
+    }
+
     /// The account with this canonical id, as ACLs name it.
     pub fn account_by_canonical(&self, id: &CanonicalId) -> Option<&Arc<Account>> {
         self.accounts().find(|account| account.canonical == *id)

@@ -18,6 +18,7 @@ pub(super) struct Tables {
     pub(super) first: Arc<Account>,
     /// The others.
     pub(super) accounts: SharedMap<AccountId, Arc<Account>>,
+    pub(super) removed_accounts: SharedMap<AccountId, ()>,
     pub(super) entities: SharedMap<EntityId, Arc<Entity>>,
     pub(super) names: Names,
     pub(super) documents: SharedMap<(EntityId, String), Arc<Document>>,
@@ -52,6 +53,7 @@ impl Tables {
             derived: first.clone(),
             first,
             accounts: SharedMap::default(),
+            removed_accounts: SharedMap::default(),
             entities: SharedMap::default(),
             names: SharedMap::default(),
             documents: SharedMap::default(),
@@ -81,6 +83,7 @@ impl Tables {
         match name {
             RowName::Account(None) => self.first = self.derived.clone(),
             RowName::Account(Some(id)) => self.accounts.remove(id),
+            RowName::RemovedAccount(id) => self.removed_accounts.remove(id),
             RowName::Entity(id) => {
                 if let Some(entity) = self.entities.get(id).cloned() {
                     self.entities.remove(id);
@@ -109,6 +112,7 @@ impl Tables {
             (RowName::Account(Some(id)), Row::Account(row)) if row.id == *id => {
                 self.accounts.insert(*id, Arc::new(row.into()));
             }
+            (RowName::RemovedAccount(id), Row::RemovedAccount(_)) => self.removed_accounts.insert(*id, ()),
             (RowName::Entity(id), Row::Entity(entity)) => {
                 if entity.id != *id || entity.arn.kind != id.kind() {
                     return Err(contradicts());

@@ -34,6 +34,13 @@ impl From<&Account> for AccountRow {
     }
 }
 
+/// Marks an account's id as used. Policies, ACLs and objects may still name it.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct RemovedAccountRow {
+    pub(crate) version: Format,
+}
+
 /// An inline policy, or a version of a managed one.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]

@@ -9,7 +9,9 @@ mod id;
 mod text;
 
 pub use document::KeyUse;
-pub(crate) use document::{AccountRow, DocumentRow, KeyRow, KeyStatus, read_base64, write_base64};
+pub(crate) use document::{
+    AccountRow, DocumentRow, KeyRow, KeyStatus, RemovedAccountRow, read_base64, write_base64,
+};
 pub(crate) use entity::{CodeUse, Details, Device, Format, Holder, ManagedPolicy, Provider, Role, Seconds};
 pub use entity::{Entity, Tag};
 pub use id::EntityId;
@@ -33,6 +35,8 @@ pub(crate) const ROW_BYTES_MAX: usize = 128 * 1024;
 pub(crate) enum RowName {
     /// `account/root` for the first account, and `account/ID` for others.
     Account(Option<AccountId>),
+    /// `removed-account/ID`, from format level 5 on: the id is never used again. The index knows this name, too.
+    RemovedAccount(AccountId),
     /// `entity/ID`: a user, group, role, managed policy or identity provider.
     Entity(EntityId),
     /// `document/ID/NAME`: an inline policy of an entity, or a version of a managed policy. The name is in lower case.
@@ -70,6 +74,7 @@ impl RowName {
         match kind {
             "account" if rest == FIRST_ACCOUNT => Some(RowName::Account(None)),
             "account" => AccountId::parse(rest).map(|id| RowName::Account(Some(id))),
+            "removed-account" => AccountId::parse(rest).map(RowName::RemovedAccount),
             "entity" => EntityId::parse(rest).map(RowName::Entity),
             "document" => {
                 let (owner, name) = rest.split_once('/')?;
@@ -93,6 +98,7 @@ impl fmt::Display for RowName {
         match self {
             RowName::Account(None) => write!(f, "account/{FIRST_ACCOUNT}"),
             RowName::Account(Some(id)) => write!(f, "account/{id}"),
+            RowName::RemovedAccount(id) => write!(f, "removed-account/{id}"),
             RowName::Entity(id) => write!(f, "entity/{id}"),
             RowName::Document(owner, name) => write!(f, "document/{owner}/{name}"),
             RowName::Key(id) => write!(f, "key/{id}"),
@@ -110,6 +116,7 @@ impl fmt::Display for RowName {
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Row {
     Account(AccountRow),
+    RemovedAccount(RemovedAccountRow),
     Entity(Entity),
     Document(DocumentRow),
     Key(KeyRow),
@@ -140,6 +147,7 @@ impl Row {
         let parsed = RowName::parse(name).ok_or_else(|| InvalidRow::new(name, "is of no known kind"))?;
         let row = value.map(|value| match parsed {
             RowName::Account(_) => read(value).map(Row::Account),
+            RowName::RemovedAccount(_) => read(value).map(Row::RemovedAccount),
             RowName::Entity(_) => read(value).map(Row::Entity),
             RowName::Document(..) => read(value).map(Row::Document),
             RowName::Key(_) => read(value).map(Row::Key),
@@ -158,6 +166,7 @@ impl Row {
     pub(crate) fn encode(&self) -> Bytes {
         match self {
             Row::Account(row) => write(row),
+            Row::RemovedAccount(row) => write(row),
             Row::Entity(row) => write(row),
             Row::Document(row) => write(row),
             Row::Key(row) => write(row),

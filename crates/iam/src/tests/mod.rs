@@ -1,5 +1,6 @@
 //! Calls as clients make them, against a directory that follows its own changes.
 
+mod accounts;
 mod costs;
 mod golden;
 mod identities;

@@ -1,8 +1,9 @@
 //! Keeps accounts within their quotas. Only an account that has one has a row, so that others' writes have none to update.
 
-use super::{Applied, Context, done};
+use super::{Applied, Context, accounts, done, refuse};
 use crate::command::PutAccountQuota;
 use crate::keys;
+use crate::outcome::Refusal;
 use crate::query::usage::of_account;
 use crate::records::AccountUsage;
 use crate::rows::{Rows, RowsError};
@@ -10,6 +11,9 @@ use crate::store::load;
 use esker_types::FormatLevel;
 
 pub(crate) fn put<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &PutAccountQuota) -> Applied {
+    if accounts::is_removed(context, &command.owner)? {
+        refuse!(Refusal::AccountRemoved);
+    }
     let row = keys::account_usage(&command.owner);
     match command.quota {
         None => context.rows.delete(row),

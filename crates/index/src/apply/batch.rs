@@ -1,6 +1,6 @@
 //! The life of a batch job (jobs-events 19, 20, 25).
 
-use super::{Applied, Context, done, or_refuse, refuse};
+use super::{Applied, Context, accounts, done, or_refuse, refuse};
 use crate::command::{BatchChange, ChangeBatchJob, CreateBatchJob};
 use crate::keys;
 use crate::outcome::Refusal;
@@ -19,6 +19,9 @@ const REMOVED_PER_STEP: usize = 500;
 
 pub(crate) fn create<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &CreateBatchJob) -> Applied {
     let CreateBatchJob { id, operation, description, priority, definition } = command.clone();
+    if accounts::is_removed(context, &format!("{:012}", id.account))? {
+        refuse!(Refusal::AccountRemoved);
+    }
     match load::<BatchDefinition, _>(context.rows, &keys::batch_definition(id))? {
         Some(first) if first.document == definition.document => return done(),
         Some(_) => refuse!(Refusal::BatchTokenReused),

@@ -1,7 +1,8 @@
 //! Bucket commands: the directory of names (group 0) and the incarnations that order versions.
 
 use super::{
-    Applied, Context, MfaCode, account_quota, changes, data, done, locks, or_refuse, past, refuse, uploads,
+    Applied, Context, MfaCode, account_quota, accounts, changes, data, done, locks, or_refuse, past, refuse,
+    uploads,
 };
 use crate::change::{Change, Configuration};
 use crate::command::{
@@ -27,6 +28,9 @@ pub(crate) fn create<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &C
     let CreateBucket { name, owner, group, lock, settings } = command;
     or_refuse!(locks::check(*lock));
     or_refuse!(check_initial(settings));
+    if accounts::is_removed(context, owner)? {
+        refuse!(Refusal::AccountRemoved);
+    }
     let row = keys::directory(name.as_str());
     if let Some(entry) = load::<DirectoryEntry, _>(context.rows, &row)? {
         if entry.owner == *owner {

@@ -1,6 +1,6 @@
 //! Identities, and the log by which followers learn what changed.
 
-use super::{Applied, Context, refuse};
+use super::{Applied, Context, accounts, refuse};
 use crate::command::{ChangeIdentities, CommandBody};
 use crate::keys;
 use crate::outcome::{Done, Refusal};
@@ -24,6 +24,15 @@ pub(crate) fn change<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &C
     let mut record: IdentitiesRecord = load(context.rows, &keys::identities_record())?.unwrap_or_default();
     if record.version != *known {
         refuse!(Refusal::IdentitiesMoved { version: record.version });
+    }
+    let removed = accounts::removed_by(changes, context.group.level);
+    for owner in &removed {
+        if accounts::is_in_use(context, owner)? {
+            refuse!(Refusal::AccountNotEmpty);
+        }
+    }
+    for owner in removed {
+        context.rows.delete(keys::account_usage(owner));
     }
     record.version += 1;
     for (place, (name, value)) in (0..).zip(changes) {

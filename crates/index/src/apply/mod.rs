@@ -4,6 +4,7 @@
 //! it settles the data that it names, and its outcome is kept until its deadline so that a retry changes nothing.
 
 pub(crate) mod account_quota;
+mod accounts;
 pub(crate) mod attachments;
 pub(crate) mod batch;
 pub(crate) mod buckets;

@@ -16,6 +16,9 @@ family! {
 
 /// Changes identities, if they are still at the version that the change was decided on (group 0). So whoever decides needs
 /// no lock: names that must be unique, or limits that hold over several identities, can be checked before.
+///
+/// From level 5 on, writing an identity named by [`REMOVED_ACCOUNT`](crate::keys::REMOVED_ACCOUNT) removes the account's quota,
+/// or is refused with `AccountNotEmpty`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ChangeIdentities {
     /// The version on which the change was decided. All identities have one version, and each such command raises it by one.

@@ -12,6 +12,10 @@ pub fn identity(name: &str) -> Vec<u8> {
     RowKind::Identity.key().raw(name.as_bytes()).0
 }
 
+/// The identity that marks an account as removed is named by this and the account's id. No other name means anything to the
+/// index.
+pub const REMOVED_ACCOUNT: &str = "removed-account/";
+
 /// The start of all identities.
 pub fn identities() -> Vec<u8> {
     RowKind::Identity.key().0

@@ -137,6 +137,12 @@ pub enum Refusal {
     /// The bucket's account would hold more bytes than its quota.
     #[error("the account's quota is exceeded")]
     AccountQuotaExceeded,
+    /// The account to remove has a bucket or an unfinished batch job.
+    #[error("the account is not empty")]
+    AccountNotEmpty,
+    /// The account was removed after the command was decided.
+    #[error("the account was removed")]
+    AccountRemoved,
     /// The batch job does not exist.
     #[error("the batch job does not exist")]
     NoSuchBatchJob,
@@ -231,6 +237,8 @@ pub(super) fn write_refusal(w: &mut Writer, refusal: &Refusal) {
         Refusal::BatchTaskSettled => w.u8(184),
         Refusal::SourceDataLost => w.u8(200),
         Refusal::JobChanged => w.u8(210),
+        Refusal::AccountNotEmpty => w.u8(230),
+        Refusal::AccountRemoved => w.u8(231),
     };
 }
 
@@ -292,6 +300,8 @@ pub(super) fn read_refusal(r: &mut Reader, number: u8) -> Result<Refusal, Malfor
         184 => Refusal::BatchTaskSettled,
         200 => Refusal::SourceDataLost,
         210 => Refusal::JobChanged,
+        230 => Refusal::AccountNotEmpty,
+        231 => Refusal::AccountRemoved,
         _ => return Err(r.malformed()),
     })
 }

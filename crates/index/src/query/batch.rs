@@ -44,6 +44,14 @@ pub struct ListBatchJobs {
 }
 wire! { ListBatchJobs { [2] from, limit, statuses } }
 
+impl ListBatchJobs {
+    /// An account's jobs that have not ended.
+    pub fn unfinished(account: u64, limit: usize) -> ListBatchJobs {
+        let statuses = BatchStatus::ALL.iter().map(|(status, _)| *status).filter(|status| !status.is_final());
+        ListBatchJobs { from: BatchId { account, number: 0 }, statuses: statuses.collect(), limit }
+    }
+}
+
 impl QuerySpec for ListBatchJobs {
     const NUMBER: u8 = BATCH;
     const ANSWER_TAG: &'static [u8] = &[BATCH, 2];

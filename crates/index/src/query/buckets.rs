@@ -70,6 +70,15 @@ impl QuerySpec for ListDirectory {
     }
 }
 
+/// Whether the directory has a name of this owner, in any state.
+pub(crate) fn owns_bucket<R: ReadRows + ?Sized>(rows: &R, owner: &str) -> Result<bool, RowsError> {
+    let start = keys::directory("");
+    let own = collect(rows, &start, &keys::prefix_end(&start), 1, &mut |row, value| {
+        Ok((decode::<DirectoryEntry>(row, value.clone())?.owner == owner).then_some(()))
+    })?;
+    Ok(!own.is_empty())
+}
+
 /// A page of buckets.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DirectoryPage {

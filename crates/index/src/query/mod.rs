@@ -3,7 +3,7 @@
 //! A new query is a struct with its [`QuerySpec`] in its family's file, and its name in the list below.
 
 pub(crate) mod batch;
-mod buckets;
+pub(crate) mod buckets;
 mod cluster;
 mod current;
 mod garbage;

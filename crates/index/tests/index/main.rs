@@ -1,6 +1,7 @@
 //! The version index as its users see it: commands, queries, rows and their bytes. One binary, because each would
 //! compile the engines again.
 
+mod accounts;
 mod attachments;
 mod backup;
 mod batch;

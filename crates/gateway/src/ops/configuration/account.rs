@@ -3,6 +3,7 @@
 use super::super::{OpBody, OpContext};
 use super::access::{block_of, shown_block};
 use crate::reply::{Reply, empty};
+use esker_objects::refusal::account_removed;
 use esker_s3::request::operation::{AccountBlock, BlockAction};
 use esker_s3::{ErrorCode, S3Error};
 use hyper::http::StatusCode;
@@ -28,9 +29,12 @@ pub(in crate::ops) async fn run(
         BlockAction::Delete => None,
     };
     let updated = cx.core.identities.update(|directory| {
+        if directory.account(account).is_none() {
+            return (Err(account_removed()), Vec::new());
+        }
         let differs = directory.public_access(account) != block;
-        ((), Vec::from_iter(differs.then(|| directory.public_access_row(account, block))))
+        (Ok(()), Vec::from_iter(differs.then(|| directory.public_access_row(account, block))))
     });
-    updated.await?;
+    updated.await??;
     Ok(empty(if block.is_some() { StatusCode::OK } else { StatusCode::NO_CONTENT }))
 }

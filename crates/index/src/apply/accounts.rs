@@ -1,0 +1,31 @@
+//! The removal of accounts, from level 5 on. An identity marks an account as removed. It can be written only while the account
+//! owns nothing, and afterwards the account gets nothing, so the order of the log decides every race.
+
+use super::Context;
+use crate::keys::{self, REMOVED_ACCOUNT};
+use crate::query::buckets::owns_bucket;
+use crate::query::{ListBatchJobs, QuerySpec as _};
+use crate::rows::{Rows, RowsError};
+use bytes::Bytes;
+use esker_types::FormatLevel;
+
+/// The accounts that these changes of identities remove.
+pub(super) fn removed_by(changes: &[(String, Option<Bytes>)], level: FormatLevel) -> Vec<&str> {
+    let written = changes.iter().filter(|(_, value)| value.is_some() && level >= FormatLevel::Five);
+    written.filter_map(|(name, _)| name.strip_prefix(REMOVED_ACCOUNT)).collect()
+}
+
+/// Whether the account has a bucket, even a half-created one, or an unfinished batch job. Other jobs end with their bucket.
+pub(super) fn is_in_use<R: Rows + ?Sized>(context: &Context<'_, R>, owner: &str) -> Result<bool, RowsError> {
+    if let Ok(account) = owner.parse()
+        && !ListBatchJobs::unfinished(account, 1).answer(context.rows)?.is_empty()
+    {
+        return Ok(true);
+    }
+    owns_bucket(context.rows, owner)
+}
+
+pub(super) fn is_removed<R: Rows + ?Sized>(context: &Context<'_, R>, owner: &str) -> Result<bool, RowsError> {
+    let mark = keys::identity(&format!("{REMOVED_ACCOUNT}{owner}"));
+    Ok(context.group.level >= FormatLevel::Five && context.rows.get(&mark)?.is_some())
+}
