@@ -171,7 +171,7 @@ const AMAZON_ONLY: &str = "
     UpdateStorageLensGroup";
 
 /// Whether a pattern names an action that only Amazon S3 has.
-pub(crate) fn names_amazon_only_action(pattern: &str) -> bool {
+pub fn names_amazon_only_action(pattern: &str) -> bool {
     let pattern = Pattern::plain(&pattern.to_ascii_lowercase(), Wildcards::Count);
     AMAZON_ONLY
         .split_whitespace()

@@ -28,7 +28,7 @@ mod resource;
 
 pub use account::{Account, AccountId, CanonicalId};
 pub use acl::{Acl, CannedAcl, Grant, Grantee, Permission, TooManyGrants, UnknownCannedAcl};
-pub use action::Action;
+pub use action::{Action, names_amazon_only_action};
 pub use arn::{EntityArn, EntityKind};
 pub use arn_pattern::InvalidArn;
 pub use bucket_grant::BucketGrant;

@@ -54,6 +54,11 @@ impl Error {
         matches!(self, Error::Refused(refusal) if refusal.code == code)
     }
 
+    /// The same, followed by a line of advice.
+    pub(crate) fn with_hint(self, hint: String) -> Error {
+        Error::WithHint { error: Box::new(self), hint }
+    }
+
     /// The error for a reply that can't be parsed.
     pub(crate) fn unreadable(reply: &str) -> Error {
         esker_client::Error::unreadable(reply).into()

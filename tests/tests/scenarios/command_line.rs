@@ -17,15 +17,15 @@ use std::time::{Duration, SystemTime};
 const NOT_COVERED: [&str; 5] = ["server", "bench", "completions", "salvage", "recover"];
 
 /// A node with the versioned bucket `photos`, and the command lines that were run against it with `--json`.
-struct Terminal {
-    server: Server,
+pub(crate) struct Terminal {
+    pub(crate) server: Server,
     lines: RefCell<Vec<String>>,
     /// One time of each form that they printed, by that form.
     times: RefCell<BTreeMap<String, String>>,
 }
 
 impl Terminal {
-    fn start() -> Terminal {
+    pub(crate) fn start() -> Terminal {
         let ring = format!("one = {}\n", base64(&[7; 32]));
         let server = Server::start_with(Options::default().env("ESKER_KEY_RING", &ring));
         send(&server, Request::new("PUT", "/photos").header("x-amz-bucket-object-lock-enabled", "true"))
@@ -37,13 +37,13 @@ impl Terminal {
         send(&self.server, Request::new("PUT", &format!("/photos/{key}")).body(body)).expect_status(200);
     }
 
-    fn run(&self, line: &str) -> Finished {
+    pub(crate) fn run(&self, line: &str) -> Finished {
         esker_aws(&self.server, &line.split(' ').collect::<Vec<_>>())
     }
 
     /// The one document that a command prints when it ends with this exit code; null if it prints nothing.
     #[track_caller]
-    fn document(&self, line: &str, code: i32) -> Value {
+    pub(crate) fn document(&self, line: &str, code: i32) -> Value {
         self.lines.borrow_mut().push(format!("{line} "));
         let finished = self.run(&format!("{line} --json"));
         assert_eq!(finished.code, Some(code), "{line}: {finished:?}");
@@ -61,19 +61,19 @@ impl Terminal {
 
     /// The member at a JSON pointer, in the result of a command that succeeds.
     #[track_caller]
-    fn get(&self, line: &str, pointer: &str) -> Value {
+    pub(crate) fn get(&self, line: &str, pointer: &str) -> Value {
         let document = self.document(line, 0);
         document.pointer(pointer).unwrap_or_else(|| panic!("{line}: no {pointer} in {document}")).clone()
     }
 
     #[track_caller]
-    fn text(&self, line: &str, pointer: &str) -> String {
+    pub(crate) fn text(&self, line: &str, pointer: &str) -> String {
         self.get(line, pointer).as_str().expect("a string").to_owned()
     }
 
     /// Runs commands in order, each with a member that its result must have.
     #[track_caller]
-    fn check(&self, cases: &[(&str, &str, Value)]) {
+    pub(crate) fn check(&self, cases: &[(&str, &str, Value)]) {
         for (line, pointer, expected) in cases {
             assert_eq!(&self.get(line, pointer), expected, "{line}: {pointer}");
         }
@@ -163,12 +163,7 @@ fn groups_and_policies(terminal: &Terminal) {
     let kept: Vec<_> = (1..=6).filter(|number| versions.contains(&format!("\"v{number}\""))).collect();
     assert_eq!(kept, [2, 3, 4, 5, 6]);
     let key = terminal.get("user add ben", "/key");
-    let ben_lists = || {
-        let [id, secret] = ["accessKey", "secretKey"].map(|name| key[name].as_str().expect("a string"));
-        let (keys, url) =
-            ([("AWS_ACCESS_KEY_ID", id), ("AWS_SECRET_ACCESS_KEY", secret)], terminal.server.endpoint());
-        run(esker().args(["bucket", "list", "--endpoint-url", &url]).env_clear().envs(keys)).code
-    };
+    let ben_lists = || run_with(terminal, &key, "bucket list").code;
     terminal.check(&[
         ("policy show lister", "/document/Statement/Action", json!("s3:ListAllMyBuckets")),
         ("group add staff", "/added", json!(true)),
@@ -193,7 +188,7 @@ fn groups_and_policies(terminal: &Terminal) {
 }
 
 /// The code that an authenticator app shows for a secret in base 32, in this period of 30 seconds (RFC 6238).
-fn code(secret: &str, period: u64) -> String {
+pub(crate) fn code(secret: &str, period: u64) -> String {
     let digit = |c| "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567".find(c).expect("base 32") as u64;
     let bytes =
         |eight: &[u8]| eight.iter().fold(0, |bits, c| bits << 5 | digit(char::from(*c))).to_be_bytes();
@@ -222,6 +217,57 @@ fn accounts_and_devices(terminal: &Terminal) {
         ("mfa remove phone", "/removed", json!(true)),
         ("account quota lab 2kB", "/quota", json!(2000)),
     ]);
+    assert_eq!(terminal.document("account remove lab", 1), Value::Null, "it has a user");
+    assert!(terminal.run("account remove root").failure().contains("first account can't be removed"));
+}
+
+/// Runs a command with the keys that another one printed.
+pub(crate) fn run_with(terminal: &Terminal, key: &Value, line: &str) -> Finished {
+    let names = [
+        ("AWS_ACCESS_KEY_ID", "accessKey"),
+        ("AWS_SECRET_ACCESS_KEY", "secretKey"),
+        ("AWS_SESSION_TOKEN", "sessionToken"),
+    ];
+    let keys = names.into_iter().filter_map(|(variable, name)| Some((variable, key[name].as_str()?)));
+    run(esker()
+        .args(line.split(' '))
+        .args(["--endpoint-url", &terminal.server.endpoint()])
+        .env_clear()
+        .envs(keys))
+}
+
+#[test]
+fn a_simulation_follows_hidden_objects_to_their_removal() {
+    let (terminal, dir) = (Terminal::start(), scratch_dir());
+    for body in ["1", "22", "4444"] {
+        terminal.put("a", body);
+    }
+    let file = dir.path().join("rules.json");
+    let line = |bucket: &str, noncurrent: Value| {
+        let rule = json!({
+            "ID": "old", "Status": "Enabled", "Filter": {}, "Expiration": { "Date": "2090-01-01T00:00:00Z" },
+            "NoncurrentVersionExpiration": noncurrent,
+        });
+        std::fs::write(&file, json!({ "Rules": [rule] }).to_string()).expect("the directory is ours");
+        format!("lifecycle simulate {bucket} --rules {}", file.display())
+    };
+    // If one noncurrent version is kept, the hidden object takes the place of the one before it.
+    for (noncurrent, bytes, from) in [
+        (json!({ "NoncurrentDays": 3 }), 4, "2090-01-04"),
+        (json!({ "NoncurrentDays": 3, "NewerNoncurrentVersions": 1 }), 2, "2090-01-01"),
+    ] {
+        let line = line("photos", noncurrent);
+        assert_eq!(terminal.get(&line, "/afterExpiration/0/later"), json!({ "versions": 1, "bytes": bytes }));
+        let told = terminal.run(&line).success();
+        assert!(told.lines().any(|row| row.contains("after expiration") && row.contains(from)), "{told}");
+    }
+
+    let suspend = "<VersioningConfiguration><Status>Suspended</Status></VersioningConfiguration>";
+    for (path, body) in [("/plain", ""), ("/plain?versioning", suspend), ("/plain/a", "1")] {
+        send(&terminal.server, Request::new("PUT", path).body(body)).expect_status(200);
+    }
+    let told = terminal.run(&line("plain", json!({ "NoncurrentDays": 3 }))).success();
+    assert!(told.contains("removes objects") && !told.contains("after expiration"), "{told}");
 }
 
 fn history(terminal: &Terminal) {
@@ -316,7 +362,11 @@ fn jobs(terminal: &Terminal) {
 
 fn buckets(terminal: &Terminal) {
     assert!(terminal.run("bucket add photos --versioned").failure().contains("already exists"));
-    assert!(terminal.run("bucket add Photos").failure().contains("InvalidBucketName"));
+    let invalid = terminal.run("bucket add Photos").failure();
+    assert!(
+        invalid.contains("only lower-case letters") && invalid.contains("InvalidBucketName"),
+        "{invalid}"
+    );
     terminal.check(&[
         ("bucket add spare", "/versioned", json!(false)),
         ("bucket add s3://texts/ --versioned", "/versioned", json!(true)),

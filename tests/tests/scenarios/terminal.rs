@@ -51,25 +51,38 @@ fn a_terminal_is_shown_generated_root_keys_and_closing_it_does_not_end_the_node(
     (0..2).for_each(|_| lists_users(&endpoint, [&access_key, &secret_key]));
 }
 
+/// What a terminal shows of a command, to which the user types an answer.
+fn on_terminal(server: &Server, command: &str, answer: &str) -> String {
+    let line =
+        format!(r#"echo {answer} | /usr/bin/script --quiet --command '"$BINARY" {command}' /dev/null"#);
+    let mut shell = Command::new("/bin/sh");
+    shell.args(["-c", &line]).env_clear().env("BINARY", binary()).env("AWS_ENDPOINT_URL", server.endpoint());
+    run(shell.env("AWS_ACCESS_KEY_ID", ACCESS_KEY).env("AWS_SECRET_ACCESS_KEY", SECRET_KEY)).stdout
+}
+
 #[test]
-fn removing_a_user_asks_on_a_terminal() {
+fn removing_a_user_or_an_account_asks_on_a_terminal() {
     let server = Server::shared();
     esker_aws(&*server, &["user", "add", "asked"]).success();
     for (answer, says, exists) in [("n", "nothing was removed", Some(0)), ("y", "keys are removed", Some(1))]
     {
-        let line = format!(
-            r#"echo {answer} | /usr/bin/script --quiet --command '"$BINARY" user remove asked' /dev/null"#
-        );
-        let mut shell = Command::new("/bin/sh");
-        shell
-            .args(["-c", &line])
-            .env_clear()
-            .env("BINARY", binary())
-            .env("AWS_ENDPOINT_URL", server.endpoint());
-        let shown =
-            run(shell.env("AWS_ACCESS_KEY_ID", ACCESS_KEY).env("AWS_SECRET_ACCESS_KEY", SECRET_KEY)).stdout;
+        let shown = on_terminal(&server, "user remove asked", answer);
         assert!(shown.contains("AKIA") && shown.contains("[y/N]") && shown.contains(says), "{shown}");
         assert_eq!(esker_aws(&*server, &["user", "show", "asked"]).code, exists);
+    }
+    for (answer, says) in [("n", "nothing was removed"), ("y", "NoSuchEntity")] {
+        let shown = on_terminal(&server, "account remove nobody", answer);
+        assert!(shown.contains("[y/N]") && shown.contains(says), "{shown}");
+    }
+}
+
+#[test]
+fn removing_a_user_does_not_ask_if_nobody_could_see_or_answer_the_question() {
+    let server = Server::shared();
+    for ending in ["2>/dev/null", "</dev/null", "--yes"] {
+        esker_aws(&*server, &["user", "add", "unasked"]).success();
+        let shown = on_terminal(&server, &format!("user remove unasked {ending}"), "n");
+        assert!(shown.contains("keys are removed") && !shown.contains("[y/N]"), "{ending}: {shown}");
     }
 }
 

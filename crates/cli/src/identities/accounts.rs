@@ -1,9 +1,9 @@
 //! `esker account`
 
 use super::keys::NewKey;
-use crate::Error;
 use crate::format::table;
 use crate::report::Report;
+use crate::{Error, terminal};
 use esker_client::{Client, Fields as _};
 use esker_s3::printable::printable;
 use serde_json::json;
@@ -41,4 +41,22 @@ pub(super) async fn recover(client: &Client, name: &str) -> Result<Report, Error
         reply.field("Credentials/Expiration"),
     );
     Ok(Report::new(text, &json!({ "account": name, "key": key })))
+}
+
+pub(super) fn confirm_removal(name: &str) -> Result<(), Error> {
+    let plan = "What other accounts have granted it will not apply to a new account of the same name.\n";
+    let agreed = terminal::confirm(plan, &format!("Remove the account {name} for good?"))?;
+    agreed.then_some(()).ok_or_else(|| Error::Usage("nothing was removed".to_owned()))
+}
+
+pub(super) async fn remove(client: &Client, name: &str) -> Result<Report, Error> {
+    let reply = client.iam("DeleteAccount", &[("AccountName", name)]).await.map_err(Error::from);
+    let reply = reply.map_err(|error| match error.is("DeleteConflict") {
+        true => {
+            error.with_hint(format!("esker account recover {name} prints keys that can remove what is left"))
+        }
+        false => error,
+    })?;
+    let document = json!({ "account": name, "id": reply.field("Account/AccountId"), "removed": true });
+    Ok(Report::new(format!("account {name} is removed\n"), &document))
 }

@@ -77,10 +77,12 @@ pub(super) async fn detach(
     };
     let (arn, told) = match choose(client, policy, buckets).await {
         Ok(Chosen::Limited(grant)) => (grant.policy.arn(), revoke(client, user, &grant).await?),
-        Ok(Chosen::Whole(arn)) => {
-            let told = detach_everywhere(client, user, policy, &arn).await?;
-            (arn, told)
-        }
+        Ok(Chosen::Whole(arn)) => match detach_everywhere(client, user, policy, &arn).await {
+            Err(error) if error.is("NoSuchEntity") => {
+                return Err(not_attached(client, user, policy, &arn).await.unwrap_or(error));
+            }
+            told => (arn, told?),
+        },
         // No managed policy has the name, but an inline one may.
         Err(Error::Usage(_)) if buckets.is_empty() => {
             delete_inline(client, user, policy).await?;
@@ -131,7 +133,11 @@ async fn revoke(client: &Client, user: &str, revoked: &BucketGrant) -> Result<St
             Some(held) => format!("only {}", printable(&held.to_string())),
             None => "and a policy for all buckets can only be detached without --bucket".to_owned(),
         };
-        return Err(Error::Failed(format!("{user} has no grant of {revoked}, {hint} (NoSuchEntity)")));
+        let error = Error::Failed(format!("{user} has no grant of {revoked}, {hint} (NoSuchEntity)"));
+        let groups = groups_with(client, user, &revoked.policy.arn()).await.unwrap_or_default();
+        return Err(groups.iter().fold(error, |error, group| {
+            error.with_hint(format!("{user} has the policy through the group {group}"))
+        }));
     };
     let told = format!("the grant of {revoked} is revoked from {user}\n");
     let Some(rest) = grant.clone().without(&revoked.buckets) else {
@@ -141,23 +147,44 @@ async fn revoke(client: &Client, user: &str, revoked: &BucketGrant) -> Result<St
     Ok(format!("{told}{user} still has {}\n", printable(&rest.to_string())))
 }
 
+/// Explains why there is nothing to detach. `None` if the user does not exist, or the caller may not look.
+async fn not_attached(client: &Client, user: &str, policy: &str, arn: &str) -> Option<Error> {
+    let error = Error::Failed(format!("{policy} is not attached to the user {user} (NoSuchEntity)"));
+    Some(groups_with(client, user, arn).await.ok()?.iter().fold(error, |error, group| {
+        error.with_hint(format!(
+            "{user} has it through the group {group}; to end that: esker group remove-user {group} {user}, or for all its \
+             users: esker group detach {group} {policy}"
+        ))
+    }))
+}
+
 /// The ways in which a user has a managed policy.
 async fn remaining(client: &Client, user: &str, arn: &str) -> Result<Vec<String>, Error> {
-    let has = |policies: Vec<Element>| policies.iter().any(|policy| policy.field("PolicyArn") == arn);
     let mut ways = Vec::new();
-    if has(client.iam_list("ListAttachedUserPolicies", &[("UserName", user)], "AttachedPolicies").await?) {
+    if has_attached(client, "ListAttachedUserPolicies", ("UserName", user), arn).await? {
         ways.push("in all buckets; to end that, detach it without --bucket".to_owned());
     }
+    ways.extend(
+        groups_with(client, user, arn).await?.iter().map(|group| format!("through the group {group}")),
+    );
+    Ok(ways)
+}
+
+/// Those of a user's groups that have a managed policy.
+async fn groups_with(client: &Client, user: &str, arn: &str) -> Result<Vec<String>, Error> {
+    let mut groups = Vec::new();
     for group in client.iam_list("ListGroupsForUser", &[("UserName", user)], "Groups").await? {
         let group = group.field("GroupName");
-        if has(client
-            .iam_list("ListAttachedGroupPolicies", &[("GroupName", group)], "AttachedPolicies")
-            .await?)
-        {
-            ways.push(format!("through the group {group}"));
+        if has_attached(client, "ListAttachedGroupPolicies", ("GroupName", group), arn).await? {
+            groups.push(group.to_owned());
         }
     }
-    Ok(ways)
+    Ok(groups)
+}
+
+async fn has_attached(client: &Client, call: &str, holder: (&str, &str), arn: &str) -> Result<bool, Error> {
+    let policies = client.iam_list(call, &[holder], "AttachedPolicies").await?;
+    Ok(policies.iter().any(|policy| policy.field("PolicyArn") == arn))
 }
 
 /// The grant that a user's inline policy is, if it is one.

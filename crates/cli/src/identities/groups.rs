@@ -88,9 +88,21 @@ impl Attachment {
         let Attachment { group, policy } = self;
         let (call, verb) =
             if is_attached { ("AttachGroupPolicy", "has") } else { ("DetachGroupPolicy", "no longer has") };
-        client
-            .iam(call, &[("GroupName", &group), ("PolicyArn", &policies::arn(client, &policy).await?)])
-            .await?;
+        let arn = policies::arn(client, &policy).await?;
+        match client.iam(call, &[("GroupName", &group), ("PolicyArn", &arn)]).await {
+            Ok(_) => {}
+            Err(error) if error.is("NoSuchEntity") && !is_attached => {
+                // It is the group that is missing, or the caller may not look.
+                let Ok(Contents { attached, .. }) = read(client, &group).await else {
+                    return Err(error.into());
+                };
+                return Err(Error::Failed(format!(
+                    "{policy} is not attached to the group {group}; attached: {} (NoSuchEntity)",
+                    or_none(&attached)
+                )));
+            }
+            Err(error) => return Err(error.into()),
+        }
         let document = json!({ "group": group, "policy": policy, "attached": is_attached });
         Ok(Report::new(format!("group {group} {verb} the policy {policy}\n"), &document))
     }

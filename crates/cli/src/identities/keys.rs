@@ -1,6 +1,7 @@
 //! `esker key`
 
 use super::WantedPolicy;
+use super::disabled::DisabledUsers;
 use super::grants;
 use super::policies::{self, Chosen};
 use crate::Error;
@@ -92,11 +93,14 @@ pub(super) async fn add(
 /// Lists the keys of one user, or of all.
 pub(super) async fn list(client: &Client, user: Option<&str>) -> Result<Report, Error> {
     if let Some(user) = user {
-        let (text, keys) = describe(client, user).await?;
+        let keys = of(client, user).await?;
+        let (text, keys) = describe(&keys, DisabledUsers::read(client, Some(user)).await?.has(user));
         return Ok(Report::new(text, &json!({ "user": user, "keys": keys })));
     }
     let (mut rows, mut keys) = (table(&[&["USER"][..], &HEADER].concat()), Vec::new());
-    for user in client.iam_list("ListUsers", &[], "Users").await? {
+    let users = client.iam_list("ListUsers", &[], "Users").await?;
+    let disabled = DisabledUsers::read(client, None).await?;
+    for user in users {
         let user = user.field("UserName");
         let listed = match of(client, user).await {
             // The user was removed just now.
@@ -104,7 +108,7 @@ pub(super) async fn list(client: &Client, user: Option<&str>) -> Result<Report, 
             listed => listed?,
         };
         for key in listed {
-            let (cells, mut document) = entry(&key);
+            let (cells, mut document) = entry(&key, disabled.has(user));
             rows.add_row([user].into_iter().chain(cells));
             document["user"] = user.into();
             keys.push(document);
@@ -114,27 +118,30 @@ pub(super) async fn list(client: &Client, user: Option<&str>) -> Result<Report, 
 }
 
 /// A user's keys as a table and as JSON.
-pub(super) async fn describe(client: &Client, user: &str) -> Result<(String, Vec<Value>), Error> {
+pub(super) fn describe(listed: &[Element], is_user_disabled: Option<bool>) -> (String, Vec<Value>) {
     let (mut rows, mut keys) = (table(&HEADER), Vec::new());
-    for key in of(client, user).await? {
-        let (cells, document) = entry(&key);
+    for key in listed {
+        let (cells, document) = entry(key, is_user_disabled);
         rows.add_row(cells);
         keys.push(document);
     }
-    Ok((format!("{rows}\n"), keys))
+    (format!("{rows}\n"), keys)
 }
 
 const HEADER: [&str; 5] = ["KEY", "STATUS", "CREATED", "ENDS", "LIMITED"];
 
 /// A key as cells below [`HEADER`], and as JSON.
-fn entry(key: &Element) -> ([&str; 5], Value) {
+fn entry(key: &Element, is_user_disabled: Option<bool>) -> (Vec<&str>, Value) {
     let [id, status, created] = ["AccessKeyId", "Status", "CreateDate"].map(|name| key.field(name));
     let (ends, limited) =
         (Some(key.field("ExpirationDate")).filter(|ends| !ends.is_empty()), key.find("Policy").is_some());
-    (
-        [id, status, created, ends.unwrap_or("-"), if limited { "yes" } else { "no" }],
-        json!({ "accessKey": id, "status": status, "created": created, "expires": ends, "limited": limited }),
-    )
+    let mut cells = vec![id, status, created, ends.unwrap_or("-"), if limited { "yes" } else { "no" }];
+    cells.extend((is_user_disabled == Some(true)).then_some("(user disabled)"));
+    let document = json!({
+        "accessKey": id, "status": status, "created": created, "expires": ends, "limited": limited,
+        "userDisabled": is_user_disabled,
+    });
+    (cells, document)
 }
 
 /// The name of a key's user, which calls about a key need.

@@ -2,11 +2,13 @@
 //! API as the AWS clients.
 
 mod accounts;
+mod disabled;
 mod grants;
 mod groups;
 mod keys;
 mod mfa;
 mod policies;
+mod spelling;
 #[cfg(test)]
 mod tests;
 mod users;
@@ -216,6 +218,20 @@ pub(crate) enum AccountCommand {
         /// The account's name
         name: String,
     },
+    /// Removes an account that has no buckets, users, groups, roles, policies, providers or unfinished jobs
+    Remove {
+        /// The account's name
+        name: String,
+        /// Does not ask; without a terminal it never does
+        #[arg(long)]
+        yes: bool,
+    },
+}
+
+/// Whether a removal asks first. `user remove` was released without a prompt, and scripts rely on that. One that redirects
+/// standard error would hide the question.
+fn is_interactive() -> bool {
+    std::io::stdin().is_terminal() && std::io::stderr().is_terminal()
 }
 
 /// Carries out `esker account`.
@@ -228,6 +244,12 @@ pub(crate) async fn run_account(cx: &Context, command: AccountCommand) -> Result
         }
         AccountCommand::List => accounts::list(client).await,
         AccountCommand::Recover { name } => accounts::recover(client, &name).await,
+        AccountCommand::Remove { name, yes } => {
+            if !yes && is_interactive() {
+                accounts::confirm_removal(&name)?;
+            }
+            accounts::remove(client, &name).await
+        }
     }
 }
 
@@ -282,8 +304,8 @@ pub(crate) async fn run_user(cx: &Context, command: UserCommand) -> Result<Repor
         UserCommand::Disable { name } => users::disable(client, &name).await,
         UserCommand::Enable { name } => users::enable(client, &name).await,
         UserCommand::Remove { name, yes } => {
-            // It was released without a prompt, and scripts rely on that. One that redirects standard error would hide the question.
-            if !yes && std::io::stdin().is_terminal() && std::io::stderr().is_terminal() {
+            users::refuse_self(client, &name, "remove").await?;
+            if !yes && is_interactive() {
                 users::confirm_removal(client, &name).await?;
             }
             users::remove(client, &name).await

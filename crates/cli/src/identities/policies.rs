@@ -1,10 +1,10 @@
 //! `esker policy`, and how commands name a policy.
 
-use super::grants;
-use crate::Error;
+use super::{grants, spelling};
 use crate::format::table;
 use crate::report::Report;
-use esker_access::{BucketGrant, canned};
+use crate::{Error, terminal};
+use esker_access::{Action, BucketGrant, canned};
 use esker_client::{Client, Fields as _, text_file};
 use esker_s3::encoding::{Plus, decode};
 use esker_s3::printable::printable;
@@ -89,6 +89,9 @@ pub(super) async fn add(
         }
         Err(error) => return Err(error.into()),
     };
+    for warning in spelling::warnings(&text) {
+        terminal::note(&format!("esker: warning: {warning}"));
+    }
     let text = format!("policy {name} is {}\n", if is_new { "added" } else { "replaced" });
     Ok(Report::new(text, &json!({ "policy": name, "arn": arn, "added": is_new })))
 }
@@ -217,7 +220,13 @@ pub(super) async fn explain(
         },
     };
     parameters.extend(policy.as_deref().map(|text| ("ResourcePolicy", text)));
-    let results = client.iam_list("SimulatePrincipalPolicy", &parameters, "EvaluationResults").await?;
+    let results = client.iam_list("SimulatePrincipalPolicy", &parameters, "EvaluationResults").await;
+    let results = results.map_err(|error| match spelling::nearest(&action) {
+        Some(nearest) if error.is("InvalidInput") && Action::parse(&action).is_none() => {
+            Error::from(error).with_hint(format!("the nearest action is {nearest}"))
+        }
+        _ => error.into(),
+    })?;
     let result = results.first().ok_or_else(|| Error::unreadable("a simulation without a result"))?;
     let (decision, source) =
         (result.field("EvalDecision"), result.optional("MatchedStatements/member/SourcePolicyId"));

@@ -68,8 +68,10 @@ impl Store {
             return Response::builder().status(404).body(Full::default()).expect("a response");
         }
         let scope = request.headers()["authorization"].to_str().expect("ASCII").to_owned();
-        assert!(scope.contains("/us-east-1/iam/aws4_request"), "{scope}");
+        assert!(scope.contains("/us-east-1/iam/aws4_request") || scope.contains("/sts/"), "{scope}");
         let form = request.into_body().collect().await.expect("a whole body").to_bytes();
+        // Like release 0.4.1, it does not know this parameter.
+        let form = String::from_utf8_lossy(&form).replace("&Cascade=", "&CascadeUnknown=");
         let mut directory = self.directory.lock().expect("no panic before");
         let caller = Caller::root(directory.first_account().clone());
         let circumstances = Circumstances {
@@ -96,7 +98,7 @@ impl Store {
             request_id: "r-1",
             entropy: &entropy,
         };
-        let (status, text) = match Call::parse(&form).and_then(|call| answer(&call, &context)) {
+        let (status, text) = match Call::parse(form.as_bytes()).and_then(|call| answer(&call, &context)) {
             Ok(answer) => {
                 let version = directory.version() + 1;
                 directory.apply(version, answer.changes).expect("valid changes");
@@ -241,6 +243,18 @@ async fn a_group_that_keeps_a_policy_is_named_and_an_edited_grant_is_not_overwri
     }
     let told = store.run("policy detach app read-write").await;
     assert!(told.ends_with("app still has read-write through the group staff\n"), "{told}");
+    for (line, says) in [
+        ("policy detach app read-write", "to end that: esker group remove-user staff app"),
+        ("policy detach app read-write --bucket day", "through the group staff"),
+        ("policy detach app admin", "admin is not attached to the user app"),
+        ("policy detach bob admin", "bob cannot be found"),
+        ("group detach staff admin", "admin is not attached to the group staff; attached: arn:"),
+        ("group detach guests admin", "guests cannot be found"),
+        ("policy explain --user app --action GetObjet", "the nearest action is s3:GetObject"),
+    ] {
+        let told = store.run(line).await;
+        assert!(told.contains(says), "{line}: {told}");
+    }
 
     let edited = r#"{"Statement":[{"Effect":"Deny","Action":"s3:*","Resource":["arn:aws:s3:::day"]}]}"#;
     store.call("PutUserPolicy", &[user, ("PolicyName", "read-write"), ("PolicyDocument", edited)]).await;
@@ -279,8 +293,15 @@ async fn a_user_has_what_the_group_has_unless_disabled() {
         ("group remove staff", "still has app", true),
         ("user disable app", "app is disabled", false),
         ("user show app", "user/app (disabled)\n", false),
+        ("user list", "(disabled)", false),
+        ("key list", "(user disabled)", false),
+        ("key list APP", "(user disabled)", false),
+        ("user list --json", r#""disabled":true"#, false),
+        ("key list --json", r#""userDisabled":true"#, false),
         ("user enable app", "app is enabled", true),
         ("user enable app", "app is enabled", true),
+        ("user list --json", r#""disabled":false"#, true),
+        ("key list app --json", r#""userDisabled":false"#, true),
         ("user enable bob", "NoSuchEntity", true),
         ("group detach staff read-only", "no longer has", false),
         ("group attach staff admin", "has the policy admin", true),

@@ -1,5 +1,6 @@
 //! `esker user`
 
+use super::disabled::{DISABLED, DisabledUsers};
 use super::keys::NewKey;
 use super::policies::{self, Chosen};
 use super::{WantedPolicy, grants, keys};
@@ -12,8 +13,6 @@ use esker_s3::printable::printable;
 use esker_s3::xml::Element;
 use serde_json::json;
 
-/// The inline policy that disables a user. Deactivating the keys instead would make `enable` revive one that had leaked.
-const DISABLED: &str = "esker-disabled";
 const DENY_ALL: &str =
     r#"{"Version":"2012-10-17","Statement":[{"Effect":"Deny","Action":"*","Resource":"*"}]}"#;
 
@@ -51,10 +50,15 @@ pub(super) async fn add(client: &Client, name: &str, wanted: &WantedPolicy) -> R
 
 pub(super) async fn list(client: &Client) -> Result<Report, Error> {
     let (mut rows, mut users) = (table(&["USER", "CREATED", "ARN"]), Vec::new());
-    for user in client.iam_list("ListUsers", &[], "Users").await? {
+    let listed = client.iam_list("ListUsers", &[], "Users").await?;
+    let disabled = DisabledUsers::read(client, None).await?;
+    for user in listed {
         let [name, created, arn] = ["UserName", "CreateDate", "Arn"].map(|name| user.field(name));
-        rows.add_row([name, created, arn]);
-        users.push(json!({ "user": name, "created": created, "arn": arn }));
+        let is_disabled = disabled.has(name);
+        rows.add_row(
+            [name, created, arn].into_iter().chain((is_disabled == Some(true)).then_some("(disabled)")),
+        );
+        users.push(json!({ "user": name, "created": created, "arn": arn, "disabled": is_disabled }));
     }
     Ok(Report::new(format!("{rows}\n"), &json!({ "users": users })))
 }
@@ -102,9 +106,9 @@ pub(super) async fn show(client: &Client, name: &str) -> Result<Report, Error> {
         }
     }
     let groups = groups(client, name).await?;
-    let (key_table, keys) = keys::describe(client, name).await?;
-    let grants: Vec<_> = limited.iter().map(|grant| grants::document(name, grant)).collect();
     let is_disabled = policies.iter().any(|policy| policy == DISABLED);
+    let (key_table, keys) = keys::describe(&keys::of(client, name).await?, Some(is_disabled));
+    let grants: Vec<_> = limited.iter().map(|grant| grants::document(name, grant)).collect();
     let document = json!({
         "user": name, "arn": arn, "created": created, "groups": groups, "policies": policies, "grants": grants, "keys": keys,
         "disabled": is_disabled,
@@ -123,7 +127,20 @@ pub(super) async fn show(client: &Client, name: &str) -> Result<Report, Error> {
     Ok(Report::new(text, &document))
 }
 
+/// Refuses to lock out the user whose keys sign: it may be the account's only administrator.
+pub(super) async fn refuse_self(client: &Client, name: &str, verb: &str) -> Result<(), Error> {
+    let caller = client.sts("GetCallerIdentity", &[]).await?;
+    let own = caller.field("Arn").split_once(":user/").and_then(|(_, path)| path.rsplit('/').next());
+    if own.is_some_and(|own| own.eq_ignore_ascii_case(name)) {
+        return Err(Error::Failed(format!(
+            "{name} can't {verb} itself, and nothing was changed; use the keys of root or of another administrator"
+        )));
+    }
+    Ok(())
+}
+
 pub(super) async fn disable(client: &Client, name: &str) -> Result<Report, Error> {
+    refuse_self(client, name, "disable").await?;
     client
         .iam("PutUserPolicy", &[("UserName", name), ("PolicyName", DISABLED), ("PolicyDocument", DENY_ALL)])
         .await?;
@@ -141,16 +158,39 @@ pub(super) async fn enable(client: &Client, name: &str) -> Result<Report, Error>
 
 /// Shows the keys that would be destroyed, and asks.
 pub(super) async fn confirm_removal(client: &Client, name: &str) -> Result<(), Error> {
-    let (keys, _) = keys::describe(client, name).await?;
+    let (keys, _) = keys::describe(&keys::of(client, name).await?, None);
     let agreed = terminal::confirm(&keys, &format!("Remove the user {name} and these keys for good?"))?;
     agreed
         .then_some(())
         .ok_or_else(|| Error::Usage(format!("nothing was removed; esker user disable {name} can be undone")))
 }
 
-/// Removes a user and all that belongs to it, keys first.
+/// Removes a user and all that belongs to it, in one commit if the store can.
 pub(super) async fn remove(client: &Client, name: &str) -> Result<Report, Error> {
+    match client.iam("DeleteUser", &[("UserName", name), ("Cascade", "true")]).await {
+        Ok(_) => {}
+        Err(error) if error.is("InvalidInput") && error.to_string().contains("Cascade") => {
+            remove_in_steps(client, name).await?;
+        }
+        Err(error) => return Err(error.into()),
+    }
+    Ok(Report::new(
+        format!("user {name} and all keys are removed\n"),
+        &json!({ "user": name, "removed": true }),
+    ))
+}
+
+/// For releases up to 0.4.1. Keys go before policies, since those may deny something.
+async fn remove_in_steps(client: &Client, name: &str) -> Result<(), Error> {
     let user = ("UserName", name);
+    let devices = match names(client, name, "ListMFADevices", "MFADevices", "SerialNumber").await {
+        // The command did not always need this permission.
+        Err(error) if error.is("AccessDenied") => Vec::new(),
+        devices => devices?,
+    };
+    for device in devices {
+        client.iam("DeactivateMFADevice", &[user, ("SerialNumber", &device)]).await?;
+    }
     for key in keys::of(client, name).await? {
         client.iam("DeleteAccessKey", &[user, ("AccessKeyId", key.field("AccessKeyId"))]).await?;
     }
@@ -170,8 +210,5 @@ pub(super) async fn remove(client: &Client, name: &str) -> Result<Report, Error>
         client.iam("DeleteUserPolicy", &[user, ("PolicyName", &policy)]).await?;
     }
     client.iam("DeleteUser", &[user]).await?;
-    Ok(Report::new(
-        format!("user {name} and all keys are removed\n"),
-        &json!({ "user": name, "removed": true }),
-    ))
+    Ok(())
 }

@@ -1,0 +1,55 @@
+//! Finds misspelt actions. IAM accepts them in identity policies, since published ones name actions that exist only at AWS.
+
+use esker_access::{Action, Policy, PolicyKind, names_amazon_only_action};
+use esker_s3::printable::printable;
+use std::collections::BTreeSet;
+
+/// The known action that is nearest to an unknown name or pattern. `None` if it belongs to another service of AWS.
+pub(super) fn nearest(name: &str) -> Option<&'static str> {
+    let name = name.replace('*', "").to_ascii_lowercase();
+    let distance = |action: &Action| strsim::damerau_levenshtein(&name, &action.text().to_ascii_lowercase());
+    let nearest = Action::ALL.iter().min_by_key(|action| distance(action))?;
+    let service = name.split(':').next();
+    let is_ours = Action::ALL.iter().any(|action| Some(action.service()) == service);
+    (is_ours || distance(nearest) <= 1).then(|| nearest.text())
+}
+
+/// A warning for each action in a policy that is probably misspelt.
+pub(super) fn warnings(document: &str) -> Vec<String> {
+    let Ok(policy) = Policy::parse(document, PolicyKind::Managed) else { return Vec::new() };
+    let warning = |name: &str| {
+        let nearest = nearest(name)?;
+        Some(format!("{} matches no action that Esker knows; the nearest is {nearest}", printable(name)))
+    };
+    let unknown: BTreeSet<_> =
+        policy.unknown_actions().filter(|name| !names_amazon_only_action(name)).collect();
+    unknown.into_iter().filter_map(warning).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn misspelt_actions_are_named_but_not_those_that_only_aws_has() {
+        for (action, meant) in [
+            ("s3:GetObjet", Some("s3:GetObject")),
+            ("S3:listbuckets", Some("s3:ListBucket")),
+            ("s3:PutObjcet*", Some("s3:PutObject")),
+            ("s4:GetObject", Some("s3:GetObject")),
+            ("iam:CraeteUser", Some("iam:CreateUser")),
+            ("s3:getobject", None),
+            ("s3:Get*", None),
+            ("s3:CreateAccessPoint", None),
+            ("kms:Decrypt", None),
+            ("sns:TagResource", None),
+        ] {
+            for element in ["Action", "NotAction"] {
+                let statement = format!(r#"{{"Effect":"Deny","{element}":"{action}","Resource":"*"}}"#);
+                let found = warnings(&format!(r#"{{"Statement":[{statement},{statement}]}}"#));
+                let found: Vec<_> = found.iter().filter_map(|warning| warning.rsplit(' ').next()).collect();
+                assert_eq!(found, Vec::from_iter(meant), "{action}");
+            }
+        }
+    }
+}
