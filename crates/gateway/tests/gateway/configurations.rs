@@ -295,7 +295,12 @@ async fn a_page_sees_replies_as_the_rules_say_whatever_their_status() {
     world.put("/bucket/key", "x").header("origin", page).send().await.expect(200);
     assert_eq!(get().send().await.expect(200).header("vary").map(|vary| vary.contains("Origin")), Some(true));
 
-    let before = world.metadata.questions();
-    world.get("/bucket/key").send().await.expect(200);
-    assert_eq!(world.metadata.questions() - before, 1, "no page, no look-up");
+    // The gateway's background queries may fall into one of the tries.
+    let mut fewest = usize::MAX;
+    for _ in 0..5 {
+        let before = world.metadata.questions();
+        world.get("/bucket/key").send().await.expect(200);
+        fewest = fewest.min(world.metadata.questions() - before);
+    }
+    assert_eq!(fewest, 1, "no page, no look-up");
 }
