@@ -10,9 +10,10 @@ use esker_index::query::{CountEnvelopes, GetTopology};
 use esker_objects::identities::Changed;
 use esker_objects::refusal::s3_error;
 use esker_objects::walk::{List, Position};
+use esker_rpc::transport::NodeAddress;
 use esker_s3::request::query::Query as Parameters;
 use esker_s3::{ErrorCode, S3Error};
-use esker_types::{FormatLevel, GroupId, NodeRole};
+use esker_types::{FormatLevel, GroupId, NodeId, NodeRole};
 use hyper::http::StatusCode;
 
 /// How often an activation is tried while others change identities.
@@ -103,7 +104,7 @@ async fn mark(core: &Core) -> Result<(u64, RingMark), S3Error> {
             .nodes
             .iter()
             .filter(|(_, node)| node.takes_part() && node.info.roles.has(NodeRole::Gateway));
-        mark.set_gateways(gateways.map(|(id, _)| id.to_string()));
+        mark.set_gateways(gateways.map(|(id, node)| gateway_name(*id, &node.info.address)));
     }
 
     Ok((directory.version(), mark))
@@ -135,4 +136,14 @@ async fn activate(core: &Core, name: &str) -> Result<KeyList, S3Error> {
         }
     }
     Err(ErrorCode::OperationAborted.into())
+}
+
+/// The name under which a node registers its key ring. The disks of a server share one gateway: under a name of its own, a
+/// disk that has just joined or has failed would count as a gateway that lacks keys.
+pub fn gateway_name(node: NodeId, address: &str) -> String {
+    let address = NodeAddress::parse(address);
+    match address.disk() {
+        Some(_) => address.process().unwrap_or("this server").to_owned(),
+        None => node.to_string(),
+    }
 }

@@ -44,7 +44,7 @@ pub use gateway::{Components, Gateway, Listeners};
 pub use health::{
     Check, ConsoleContent, Health, HealthReport, HealthStatus, PageSlot, Pages, Probe, Visitor, serve_console,
 };
-pub use keys::KeyAction;
+pub use keys::{KeyAction, gateway_name};
 pub use operator::OperatorAction;
 pub use ops::FormPolicy;
 pub use reply::{ReadAborted, Reply, ReplyBody};

@@ -5,6 +5,7 @@ use crate::proposals::Proposals;
 use crate::proposals::groups;
 use crate::settings::{MissingKeys, Settings};
 use esker_cluster::ViewHandle;
+use esker_gateway::gateway_name;
 use esker_iam::RingMark;
 use esker_index::command::ChangeIdentities;
 use esker_index::query::{CountEnvelopes, ListIdentities};
@@ -46,7 +47,8 @@ pub(crate) type RingWatch = watch::Receiver<Option<RingState>>;
 pub(crate) struct RingKeeper {
     pub(crate) ring: Option<Arc<KeyRing>>,
     pub(crate) missing_keys: MissingKeys,
-    pub(crate) node: NodeId,
+    /// Its name among the gateways.
+    pub(crate) name: String,
     pub(crate) metadata: Arc<dyn Metadata>,
     pub(crate) proposals: Proposals,
     pub(crate) views: ViewHandle,
@@ -63,7 +65,7 @@ impl RingKeeper {
         RingKeeper {
             ring: settings.key_ring.clone(),
             missing_keys: settings.missing_keys,
-            node,
+            name: gateway_name(node, &settings.cluster.address()),
             metadata,
             proposals,
             views,
@@ -108,9 +110,9 @@ impl RingKeeper {
             .iter()
             .filter(|(_, node)| node.takes_part() && node.info.roles.has(NodeRole::Gateway));
         let mut mark = before.clone();
-        mark.set_gateways(gateways.map(|(id, _)| id.to_string()));
+        mark.set_gateways(gateways.map(|(id, node)| gateway_name(*id, &node.info.address)));
         let own: Vec<(&str, &str)> = self.ring.iter().flat_map(|ring| ring.fingerprints()).collect();
-        if let Err(error) = mark.register(&self.node.to_string(), &own) {
+        if let Err(error) = mark.register(&self.name, &own) {
             return refused(error.to_string());
         }
         if mark != before {
