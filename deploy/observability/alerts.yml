@@ -108,7 +108,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The disk {{ $labels.disk }} of {{ $labels.instance }} failed"
-          description: "A write could not be made durable, or the disk could not be used when the node started. It takes no data until it is put right or replaced and the node is started again; what it has moves to other disks or nodes."
+          description: "A write could not be made durable, or the disk could not be used when the node started. It takes no data; what it has moves to other disks or nodes. Repair or replace it, then run `esker admin disk replace` if it is a --disk, or else start the node again."
       - alert: EskerDiskNearlyFull
         expr: esker_storage_free_bytes / esker_storage_capacity_bytes < 0.15
         for: 5m

@@ -366,7 +366,23 @@ tests:
           - exp_labels: {job: esker, instance: "a:9001", disk: /srv/2, severity: critical}
             exp_annotations:
               summary: "The disk /srv/2 of a:9001 failed"
-              description: "A write could not be made durable, or the disk could not be used when the node started. It takes no data until it is put right or replaced and the node is started again; what it has moves to other disks or nodes."
+              description: "A write could not be made durable, or the disk could not be used when the node started. It takes no data; what it has moves to other disks or nodes. Repair or replace it, then run `esker admin disk replace` if it is a --disk, or else start the node again."
+  - name: "EskerDiskFailed: a --disk is empty from the start, and is then replaced"
+    interval: 15s
+    input_series:
+      - {series: 'esker_storage_disk_in_use{job="esker", instance="a:9001", disk="/mnt/d1"}', values: "1 1 1"}
+      - {series: 'esker_storage_disk_in_use{job="esker", instance="a:9001", disk="/mnt/d2"}', values: "0 stale 1"}
+    alert_rule_test:
+      - eval_time: 0s
+        alertname: EskerDiskFailed
+        exp_alerts:
+          - exp_labels: {job: esker, instance: "a:9001", disk: /mnt/d2, severity: critical}
+            exp_annotations:
+              summary: "The disk /mnt/d2 of a:9001 failed"
+              description: "A write could not be made durable, or the disk could not be used when the node started. It takes no data; what it has moves to other disks or nodes. Repair or replace it, then run `esker admin disk replace` if it is a --disk, or else start the node again."
+      - eval_time: 30s
+        alertname: EskerDiskFailed
+        exp_alerts: []
   - name: "EskerDiskNearlyFull: a tenth of one of two disks is free"
     interval: 15s
     input_series:

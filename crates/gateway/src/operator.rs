@@ -8,7 +8,7 @@ mod backup;
 use crate::keys::KeyAction;
 use crate::reply::{Reply, json};
 use esker_access::Action;
-use esker_rpc::{Control, ControlError, DataLoss, RootKeysRequest, SettingsChange};
+use esker_rpc::{Control, ControlError, DataLoss, DisksRequest, RootKeysRequest, SettingsChange};
 use esker_s3::request::query::Query;
 use esker_s3::request::{Hosting, RequestHead};
 use esker_s3::{ErrorCode, S3Error};
@@ -52,6 +52,8 @@ pub enum OperatorAction {
     RemoveNode,
     /// Declares `node` lost for good. `with` takes its place; `accept_data_loss=true` says that its data may be lost.
     ReplaceNode,
+    /// With `action=replace`, uses the new or repaired disk whose address is `disk`.
+    Disks,
     /// Changes `replicas` and `voters`.
     ChangeSettings,
     /// Ends an upgrade.
@@ -66,7 +68,7 @@ pub enum OperatorAction {
 
 impl OperatorAction {
     /// All of them.
-    pub const ALL: [OperatorAction; 23] = [
+    pub const ALL: [OperatorAction; 24] = [
         OperatorAction::Status,
         OperatorAction::MetricHistory,
         OperatorAction::UpgradeStatus,
@@ -85,6 +87,7 @@ impl OperatorAction {
         OperatorAction::UndrainNode,
         OperatorAction::RemoveNode,
         OperatorAction::ReplaceNode,
+        OperatorAction::Disks,
         OperatorAction::ChangeSettings,
         OperatorAction::FinishUpgrade,
         OperatorAction::RetireRootKey,
@@ -100,6 +103,7 @@ impl OperatorAction {
             OperatorAction::UpgradeStatus => "UpgradeStatus",
             OperatorAction::HoldBackup => "HoldBackup",
             OperatorAction::ReadBackup => "ReadBackup",
+            OperatorAction::Disks => "Disks",
             // Policies name the others so.
             other => other.permission().text().trim_start_matches("esker:"),
         }
@@ -120,7 +124,7 @@ impl OperatorAction {
             OperatorAction::DrainNode => Action::DrainNode,
             OperatorAction::UndrainNode => Action::UndrainNode,
             OperatorAction::RemoveNode => Action::RemoveNode,
-            OperatorAction::ReplaceNode => Action::ReplaceNode,
+            OperatorAction::ReplaceNode | OperatorAction::Disks => Action::ReplaceNode,
             OperatorAction::ChangeSettings => Action::ChangeSettings,
             OperatorAction::FinishUpgrade => Action::FinishUpgrade,
             OperatorAction::RetireRootKey => Action::RetireRootKey,
@@ -215,6 +219,13 @@ impl OperatorAction {
             OperatorAction::AddNode => {
                 let added = control.add(given.required("address")?.to_owned()).await;
                 return Ok(added.map(|node| format!("{{\"node\":\"{node}\"}}")));
+            }
+            OperatorAction::Disks => {
+                let request = match given.required("action")? {
+                    "replace" => DisksRequest::Replace(given.required("disk")?.to_owned()),
+                    _ => return Err(invalid("action")),
+                };
+                return Ok(control.disks(request).await);
             }
             OperatorAction::DrainNode => control.drain(given.node()?).await,
             OperatorAction::UndrainNode => control.undrain(given.node()?).await,
@@ -322,6 +333,7 @@ mod tests {
             (OperatorAction::ChangeSettings, "voters=5"),
             (OperatorAction::AddNode, "address=%5B::1%5D:9100"),
             (OperatorAction::RetireRootKey, "key=0a0b0c0d"),
+            (OperatorAction::Disks, "action=replace&disk=%2Fmnt%2Fd3"),
         ] {
             action.answer(query, Some(&control)).await.map(drop).expect(query);
         }
@@ -334,6 +346,7 @@ mod tests {
                 Asked::ChangeSettings(SettingsChange { replicas: None, voters }),
                 Asked::Add("[::1]:9100".to_owned()),
                 Asked::RootKeys(RootKeysRequest::Retire("0a0b0c0d".to_owned())),
+                Asked::Disks(DisksRequest::Replace("/mnt/d3".to_owned())),
             ]
         );
         for (action, query) in [
@@ -341,6 +354,8 @@ mod tests {
             (OperatorAction::DrainNode, "node=xyz"),
             (OperatorAction::ReplaceNode, "node=a&accept_data_loss=perhaps"),
             (OperatorAction::ChangeSettings, "replicas=0"),
+            (OperatorAction::Disks, "action=format&disk=%2Fmnt%2Fd3"),
+            (OperatorAction::Disks, "action=replace"),
             (OperatorAction::AcceptDataLoss, "step=all&blobs=1.0.5"),
             (OperatorAction::AcceptDataLoss, "step=accept&blobs=1.0"),
             (OperatorAction::AcceptDataLoss, "step=accept&blobs=1.0.5_2.0.0"),
@@ -348,6 +363,6 @@ mod tests {
             let refused = action.answer(query, Some(&control)).await.map(drop).expect_err(query);
             assert_eq!(refused.code, ErrorCode::InvalidArgument, "{query}");
         }
-        assert_eq!(control.asked().len(), 5, "what makes no sense is not done");
+        assert_eq!(control.asked().len(), 6, "what makes no sense is not done");
     }
 }

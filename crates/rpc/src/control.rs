@@ -127,6 +127,15 @@ pub enum RootKeysRequest {
     Reset,
 }
 
+/// What is asked about the disks of a process that was started with `--disk`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum DisksRequest {
+    /// Their states.
+    List,
+    /// To use the new or repaired disk with this address. Any member passes it on to the disk's process.
+    Replace(String),
+}
+
 /// What an operator says of data that may be nowhere else.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DataLoss {
@@ -217,6 +226,11 @@ pub trait Control: Send + Sync + 'static {
     /// Shows or changes the keys of root: JSON, documented with `esker admin root-key --json`. A new pair is told with its secret
     /// key, this once.
     async fn root_keys(&self, _: RootKeysRequest) -> Result<String, ControlError> {
+        Err(ControlError::Refused("this node can't do that".to_owned()))
+    }
+
+    /// Lists or replaces disks. The reply is JSON: the disks of one process, as in `esker admin disk list --json`.
+    async fn disks(&self, _: DisksRequest) -> Result<String, ControlError> {
         Err(ControlError::Refused("this node can't do that".to_owned()))
     }
 

@@ -15,8 +15,8 @@ pub mod transport;
 
 pub use blobs::{BlobCheck, BlobStore, StoredBlob, UNREADABLE_BLOBS_TOTAL};
 pub use control::{
-    BackupReply, BackupRequest, Control, ControlError, DataLoss, Formation, Hello, IdentityKeyBytes,
-    JoinStage, Levels, LossStep, RootKeysRequest, SettingsChange,
+    BackupReply, BackupRequest, Control, ControlError, DataLoss, DisksRequest, Formation, Hello,
+    IdentityKeyBytes, JoinStage, Levels, LossStep, RootKeysRequest, SettingsChange,
 };
 pub use losses::{Loss, Losses, NoLosses};
 pub use metadata::{Metadata, MetadataError, MetadataExt, Proposal};

@@ -195,6 +195,7 @@ impl Node {
             root_keys: root_keys.clone(),
             plain_calls: unjoined_node.plain_calls.clone(),
         });
+        access.go_on(unjoined_node.control.clone().watch_disks());
         Ok(Node {
             unjoined_node,
             engine,

@@ -273,6 +273,7 @@ impl Process<'_> {
         };
         self.record(parts.history.clone());
         let nodes = DiskNodes::start(self.settings, disks, &self.world, parts).await?;
+        self.metrics.show_disks(nodes.disks());
         let (cluster, backend, own_keys) = nodes.backend().await?;
         let audit = audit_log(self.settings, &self.world)?;
         Ok(Started { nodes: Nodes::Disks(nodes), cluster, backend, own_keys, audit })

@@ -52,4 +52,4 @@ pub use options::{Components, FreeSpace, IndexStart, StorageOptions};
 pub use recover::{OpenError, OpenReport, RebuildReason};
 pub use scan::decode_records;
 pub use store::SegmentStore;
-pub use telemetry::METRICS;
+pub use telemetry::{DISK_IN_USE, METRICS};

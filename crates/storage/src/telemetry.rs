@@ -23,7 +23,8 @@ pub(crate) const RETIRED: &str = "esker_storage_retired";
 const BLOBS: &str = "esker_storage_blobs";
 const CAPACITY_BYTES: &str = "esker_storage_capacity_bytes";
 const FREE_BYTES: &str = "esker_storage_free_bytes";
-const IN_USE: &str = "esker_storage_disk_in_use";
+/// The gauge that is 0 for a failed disk. Where the disk is a node that has stopped, its process sets it.
+pub const DISK_IN_USE: &str = "esker_storage_disk_in_use";
 const FULL: &str = "esker_storage_disk_full";
 const UNSAVED_BLOBS: &str = "esker_storage_disk_unsaved_blobs";
 pub(crate) const LACKING: &str = "esker_storage_lacking";
@@ -37,7 +38,7 @@ const DISK: &[Label] = &[label("disk")];
 pub const METRICS: &[Metric] = &[
     Metric::gauge(CAPACITY_BYTES, "Size of the data directory's file system; 0 if unknown").by(DISK),
     Metric::gauge(FREE_BYTES, "Free space on the data directory's file system").by(DISK),
-    Metric::gauge(IN_USE, "1 while the disk is in use, even if it is full; 0 once it has failed").by(DISK),
+    Metric::gauge(DISK_IN_USE, "1 while the disk is in use, even if it is full; 0 once it has failed").by(DISK),
     Metric::gauge(FULL, "1 while the disk takes no new data because it is full").by(DISK),
     Metric::gauge(
         RETIRED,
@@ -75,7 +76,7 @@ pub(crate) fn show(disk: &DiskUsage) {
         (CAPACITY_BYTES, disk.capacity_bytes),
         (FREE_BYTES, disk.free_bytes),
         (BLOBS, disk.blobs),
-        (IN_USE, u64::from(in_use)),
+        (DISK_IN_USE, u64::from(in_use)),
         (FULL, u64::from(disk.condition == DiskCondition::Full)),
         (RETIRED, u64::from(disk.condition == DiskCondition::Retired)),
         (UNSAVED_BLOBS, if in_use { 0 } else { disk.blobs }),

@@ -9,6 +9,7 @@
 mod backup;
 mod certificates;
 mod corrupt_index;
+mod disk_commands;
 mod disks;
 mod encryption;
 mod forming;

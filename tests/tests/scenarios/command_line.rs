@@ -396,7 +396,7 @@ fn backups(terminal: &Terminal) {
         (
             &format!("health --live --address {console}"),
             "",
-            json!({ "address": console, "check": "live", "status": "ok", "reasons": [] }),
+            json!({ "address": console, "check": "live", "status": "ok", "reasons": [], "interrupts_service": false }),
         ),
     ]);
 }

@@ -1,6 +1,7 @@
 //! `esker admin`: what operators ask of a cluster, through any of its nodes.
 
 mod cluster_access;
+mod disks;
 mod keys;
 mod nodes;
 mod retire;
@@ -71,6 +72,9 @@ enum Command {
     /// Lists, adds, drains, removes and replaces nodes
     #[command(subcommand)]
     Node(NodeCommand),
+    /// Lists, replaces and drains the disks of servers that were started with --disk
+    #[command(subcommand)]
+    Disk(disks::DiskCommand),
     /// Changes the settings that all nodes share
     #[command(subcommand)]
     Cluster(ClusterCommand),
@@ -226,6 +230,7 @@ async fn carry_out(session: &Session, command: Command) -> Result<Report, Error>
     match command {
         Command::Status(shown) => show(session, shown, table::status).await,
         Command::Node(command) => change_nodes(session, command).await,
+        Command::Disk(command) => disks::run(session, command).await,
         Command::Upgrade(command) => upgrade::run(session, command).await,
         Command::RootKey(keys) => root_keys::run(session, keys).await,
         Command::IdentityKey(IdentityKeyCommand::Replace) => {
@@ -247,15 +252,7 @@ async fn change_nodes(session: &Session, command: NodeCommand) -> Result<Report,
     match command {
         NodeCommand::List(shown) => show(session, shown, table::nodes).await,
         NodeCommand::Add { address } => nodes::add(session, &address).await,
-        NodeCommand::Drain { node } => {
-            let node = session.node(&node).await?;
-            session.control.drain(node).await.map_err(session.failed())?;
-            Ok(changed(
-                node,
-                "draining",
-                format!("node {node} is draining; when it is empty, esker admin node remove {node}\n"),
-            ))
-        }
+        NodeCommand::Drain { node } => drain(session, &node).await,
         NodeCommand::Undrain { node } => {
             let node = session.node(&node).await?;
             session.control.undrain(node).await.map_err(session.failed())?;
@@ -281,6 +278,13 @@ async fn change_nodes(session: &Session, command: NodeCommand) -> Result<Report,
             ))
         }
     }
+}
+
+async fn drain(session: &Session, name: &str) -> Result<Report, Error> {
+    let node = session.node(name).await?;
+    session.control.drain(node).await.map_err(session.failed())?;
+    let text = format!("node {node} is draining; when it is empty, esker admin node remove {node}\n");
+    Ok(changed(node, "draining", text))
 }
 
 /// The report of a change of a node.

@@ -26,7 +26,11 @@ pub(super) fn find(status: &Status, name: &str) -> Result<NodeId, Error> {
         Some(node) => vec![node.id.as_str()],
         None => {
             let at = |states: &[&str]| -> Vec<&str> {
-                let there = status.nodes.iter().filter(|node| node.address == wanted);
+                // The path of a disk keeps its case.
+                let is_meant =
+                    |address: &str| address == wanted || address == name.trim().trim_end_matches('/');
+                let there =
+                    status.nodes.iter().filter(|node| !node.address.is_empty() && is_meant(&node.address));
                 there.filter(|node| states.contains(&&*node.state)).map(|node| node.id.as_str()).collect()
             };
             // A lost node is meant only if no other one has come to its address.
@@ -107,6 +111,7 @@ mod tests {
             node("1000000000000000", "a:1", "lost"),
             node("2000000000000000", "c:1", "lost"),
             node("3000000000000000", "c:1", "removed"),
+            node("4000000000000000", "d:1/mnt/Disk1", "active"),
         ];
         Status { nodes, ..Status::default() }
     }
@@ -119,6 +124,7 @@ mod tests {
         assert_eq!(find("1"), Some(0x1000_0000_0000_0000));
         assert_eq!(find("a:1"), Some(0xaa), "the one that takes part");
         assert_eq!(find("c:1"), Some(0x2000_0000_0000_0000), "nobody else is there");
+        assert_eq!(find("d:1/mnt/Disk1/"), Some(0x4000_0000_0000_0000));
         assert_eq!(find("0"), None);
         assert_eq!(find("7"), None);
         assert_eq!(find(""), None);

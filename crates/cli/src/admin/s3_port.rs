@@ -3,7 +3,9 @@
 use crate::error::{NOT_S3, is_not_s3};
 use async_trait::async_trait;
 use esker_client::{Client, Method, Refusal, Request, StatusCode};
-use esker_rpc::{Control, ControlError, DataLoss, Formation, Hello, RootKeysRequest, SettingsChange};
+use esker_rpc::{
+    Control, ControlError, DataLoss, DisksRequest, Formation, Hello, RootKeysRequest, SettingsChange,
+};
 use esker_types::{FormatLevel, NodeId, NodeInfo};
 use serde::Deserialize;
 use std::time::Duration;
@@ -120,6 +122,11 @@ impl Control for S3Port {
             RootKeysRequest::Retire(key) => self.send(command("RetireRootKey").query("key", key)).await,
             RootKeysRequest::Reset => self.send(command("ResetRootKeys")).await,
         }
+    }
+
+    async fn disks(&self, request: DisksRequest) -> Result<String, ControlError> {
+        let DisksRequest::Replace(address) = request else { return for_nodes() };
+        self.send(command("Disks").query("action", "replace").query("disk", address)).await
     }
 
     async fn add(&self, address: String) -> Result<NodeId, ControlError> {

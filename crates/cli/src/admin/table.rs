@@ -43,6 +43,9 @@ pub(super) fn status(status: &Status) -> String {
         line(format!("\n{}", groups(&status.groups)));
     }
     line(format!("\n{}", data(status)));
+    if !status.disks.is_empty() {
+        line(format!("\n{}", super::disks::list(status)));
+    }
     if status.nodes.iter().any(has_several_disks) {
         line(format!("\n{}", disks(&status.nodes)));
     }

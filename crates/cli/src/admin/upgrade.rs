@@ -10,6 +10,7 @@ use esker_client::api::cluster::status::{Group, Node, Status, UNREADABLE};
 use esker_client::api::cluster::upgrade::{Upgrade, Upgraded};
 use esker_types::units::parse_duration;
 use serde_json::json;
+use std::collections::BTreeSet;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
@@ -48,7 +49,7 @@ pub(super) async fn run(session: &Session, command: UpgradeCommand) -> Result<Re
         UpgradeCommand::Status => {
             upgrade(session).await.map(|upgrade| Report::indented(table::upgrade(&upgrade), &upgrade))
         }
-        UpgradeCommand::Check { wait: false, .. } => Ok(verdict(&reasons_to_wait(session).await?)),
+        UpgradeCommand::Check { wait: false, .. } => Ok(check(session).await?.verdict()),
         UpgradeCommand::Check { wait: true, timeout } => {
             await_restart(session, timeout.unwrap_or(Duration::MAX)).await
         }
@@ -61,13 +62,28 @@ pub(super) async fn run(session: &Session, command: UpgradeCommand) -> Result<Re
 }
 
 const MAY_RESTART: &str = "every node answers and has all its data: the next one may be restarted\n";
+const INTERRUPTS: &str =
+    "all disks of a server restart together: with fewer than three machines, that interrupts the service\n";
 
-/// Whether the next node may be restarted. The command fails if there are reasons to wait.
-fn verdict(reasons: &[String]) -> Report {
-    let document = json!({ "ready": reasons.is_empty(), "reasons": reasons });
-    match reasons {
-        [] => Report::indented(MAY_RESTART, &document),
-        _ => Report::indented("", &document).failing(Error::Failed(reasons.join("; "))),
+/// Whether the next node may be restarted.
+#[derive(Default)]
+struct Check {
+    /// Why not.
+    reasons: Vec<String>,
+    /// Whether a server has disks that the cluster can't serve without, however long one waits.
+    interrupts_service: bool,
+}
+
+impl Check {
+    /// The command fails if there are reasons to wait.
+    fn verdict(&self) -> Report {
+        let Check { reasons, interrupts_service } = self;
+        let document = json!({ "ready": reasons.is_empty(), "reasons": reasons, "interrupts_service": interrupts_service });
+        match (&reasons[..], *interrupts_service) {
+            ([], false) => Report::indented(MAY_RESTART, &document),
+            ([], true) => Report::indented(format!("{MAY_RESTART}{INTERRUPTS}"), &document),
+            _ => Report::indented("", &document).failing(Error::Failed(reasons.join("; "))),
+        }
     }
 }
 
@@ -80,26 +96,54 @@ async fn await_restart(session: &Session, patience: Duration) -> Result<Report, 
     let begun = Instant::now();
     let mut told = begun;
     loop {
-        let reasons = match reasons_to_wait(session).await {
-            Err(error @ Error::Unreachable { .. }) => vec![error.to_string()],
-            reasons => reasons?,
+        let found = match check(session).await {
+            Err(error @ Error::Unreachable { .. }) => {
+                Check { reasons: vec![error.to_string()], ..Check::default() }
+            }
+            found => found?,
         };
-        if reasons.is_empty() || begun.elapsed() >= patience {
-            return Ok(verdict(&reasons));
+        if found.reasons.is_empty() || begun.elapsed() >= patience {
+            return Ok(found.verdict());
         }
         if told.elapsed() >= TELL_INTERVAL {
-            terminal::waits(&reasons.join("; "));
+            terminal::waits(&found.reasons.join("; "));
             told = Instant::now();
         }
         sleep(PAUSE).await;
     }
 }
 
+async fn check(session: &Session) -> Result<Check, Error> {
+    let status = session.status().await?;
+    let mut check = check_servers(&status);
+    check.reasons.extend(reasons_to_wait(session, &status).await?);
+    Ok(check)
+}
+
+/// The disks of a server restart together. With three machines, votes and replicas spread until none has a majority, so that
+/// is worth waiting for.
+fn check_servers(status: &Status) -> Check {
+    let servers =
+        status.redundancy.as_ref().map_or(&[][..], |redundancy| &redundancy.servers_with_majority[..]);
+    let machines = |role: &str| {
+        let nodes = status
+            .nodes
+            .iter()
+            .filter(|node| node.state == "active" && node.roles.iter().any(|has| has == role));
+        nodes.map(|node| &node.host).collect::<BTreeSet<_>>().len()
+    };
+    if machines("metadata") < 3 || machines("storage") < 3 {
+        return Check { reasons: Vec::new(), interrupts_service: !servers.is_empty() };
+    }
+    let reason =
+        |server| format!("the disks of {server} still have a majority of the voters or of some replicas");
+    Check { reasons: servers.iter().map(reason).collect(), interrupts_service: false }
+}
+
 /// Why no node should be restarted now. Each node is asked itself: what others heard of it may be from before its restart.
 /// Released nodes answer this, too.
-async fn reasons_to_wait(session: &Session) -> Result<Vec<String>, Error> {
-    let status = session.status().await?;
-    let mut reasons = owed(&status);
+async fn reasons_to_wait(session: &Session, status: &Status) -> Result<Vec<String>, Error> {
+    let mut reasons = owed(status);
     let Some(peers) = &session.others else {
         reasons.extend(upgrade(session).await?.nodes.into_iter().filter(|node| !node.serves).map(
             |Upgraded { id, address, .. }| format!("node {id} ({address}) does not answer, or is starting"),
@@ -157,7 +201,30 @@ fn late_members(group: &Group) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use esker_client::api::cluster::status::{Data, Follower};
+    use esker_client::api::cluster::status::{Data, Follower, Redundancy};
+
+    #[test]
+    fn a_server_whose_disks_have_a_majority_is_waited_for_only_if_they_can_spread() {
+        let check = |hosts: &[&str], servers: &[&str]| {
+            let node = |host: &&str| Node {
+                host: (*host).to_owned(),
+                state: "active".to_owned(),
+                roles: vec!["metadata".to_owned(), "storage".to_owned()],
+                ..Node::default()
+            };
+            let servers_with_majority = servers.iter().map(|server| (*server).to_owned()).collect();
+            let redundancy = Some(Redundancy { servers_with_majority, ..Redundancy::default() });
+            let found = check_servers(&Status {
+                nodes: hosts.iter().map(node).collect(),
+                redundancy,
+                ..Status::default()
+            });
+            (found.reasons.len(), found.interrupts_service)
+        };
+        assert_eq!(check(&["a", "a", "b", "c"], &["a:1"]), (1, false));
+        assert_eq!(check(&["a", "a", "b", "c"], &[]), (0, false));
+        assert_eq!(check(&["a", "a", "a"], &[""]), (0, true));
+    }
 
     #[test]
     fn a_blob_that_was_once_unreadable_holds_no_restart_back() {

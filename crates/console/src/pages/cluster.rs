@@ -8,7 +8,7 @@ use crate::url::Url;
 use crate::view::format::{bytes, count};
 use crate::view::layout::Page;
 use crate::view::{self, Tone, badge, card, chart};
-use esker_client::api::cluster::status::{Data, DataDir, Margin, Node, Redundancy, Status};
+use esker_client::api::cluster::status::{Data, DataDir, Margin, Node, Redundancy, ServerDiskState, Status};
 use maud::{Markup, html};
 
 /// A node on its own has no address.
@@ -76,7 +76,7 @@ pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
             ("Placement groups to move", count(moving + to_move)),
         ]))
         (card("Nodes", "", &nodes(cx, &status.nodes)))
-        (card("Disks", "", &disks(&status.nodes)))
+        (card("Disks", "", &disks(&status)))
         (card("Metadata groups", "", &groups(&status)))
     };
     Ok(Page::new("Cluster", content))
@@ -131,7 +131,17 @@ fn nodes(cx: &Context<'_>, nodes: &[Node]) -> Markup {
     }
 }
 
-fn disks(nodes: &[Node]) -> Markup {
+fn disks(status: &Status) -> Markup {
+    // What the node of such a disk last reported is out of date.
+    let stopped = || {
+        let disks = status.disks.iter();
+        disks.filter(|disk| !matches!(disk.state, ServerDiskState::Running | ServerDiskState::Unknown))
+    };
+    let nodes = status.nodes.iter().filter(|node| {
+        let was_replaced =
+            node.state == "lost" && status.disks.iter().any(|disk| disk.address == node.address);
+        !was_replaced && stopped().all(|disk| disk.address != node.address)
+    });
     let state = |disk: &DataDir| match disk.state.as_str() {
         "sound" => badge(Tone::Good, "Healthy"),
         "full" => badge(Tone::Warning, "Full"),
@@ -145,6 +155,12 @@ fn disks(nodes: &[Node]) -> Markup {
                 }
             }
             tbody {
+                @for disk in stopped() {
+                    tr {
+                        td.name { (disk.address) " " span.muted { (disk.reason) } }
+                        td { (stopped_badge(disk.state)) } td.wide {} td.number {} td.number.wide {}
+                    }
+                }
                 @for node in nodes { @for disk in node.disk.iter().flat_map(|storage| &storage.data_dirs) {
                     tr {
                         td.name { (disk.path) " " span.muted { (node.address) " " (disk.reason) } }
@@ -162,6 +178,15 @@ fn disks(nodes: &[Node]) -> Markup {
                 } }
             }
         }
+    }
+}
+
+fn stopped_badge(state: ServerDiskState) -> Markup {
+    match state {
+        ServerDiskState::Failed => badge(Tone::Bad, "Failed"),
+        ServerDiskState::Empty => badge(Tone::Bad, "Empty"),
+        ServerDiskState::Removed => badge(Tone::Plain, "Removed"),
+        _ => badge(Tone::Warning, "Starting"),
     }
 }
 

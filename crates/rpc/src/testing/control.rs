@@ -1,6 +1,8 @@
 //! A node that does nothing but answer what it is told to.
 
-use crate::control::{Control, ControlError, DataLoss, Formation, Hello, RootKeysRequest, SettingsChange};
+use crate::control::{
+    Control, ControlError, DataLoss, DisksRequest, Formation, Hello, RootKeysRequest, SettingsChange,
+};
 use async_trait::async_trait;
 use esker_types::{FormatLevel, NodeId, NodeInfo};
 use std::sync::{Mutex, PoisonError};
@@ -30,6 +32,8 @@ pub enum Asked {
     ReplaceIdentityKey,
     /// [`Control::root_keys`].
     RootKeys(RootKeysRequest),
+    /// [`Control::disks`].
+    Disks(DisksRequest),
     /// [`Control::add`].
     Add(String),
 }
@@ -132,6 +136,11 @@ impl Control for ScriptedControl {
 
     async fn root_keys(&self, request: RootKeysRequest) -> Result<String, ControlError> {
         self.done(Asked::RootKeys(request))?;
+        self.status.clone()
+    }
+
+    async fn disks(&self, request: DisksRequest) -> Result<String, ControlError> {
+        self.done(Asked::Disks(request))?;
         self.status.clone()
     }
 

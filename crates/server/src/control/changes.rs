@@ -59,7 +59,7 @@ pub(super) type HasAll<'a> = dyn Fn(NodeId) -> bool + 'a;
 
 /// In how many placement groups blobs may be without a replica if a node is lost: those that name it and of whose other
 /// replicas too few have all of theirs for every write quorum to have had one of them.
-fn only_with(view: &ClusterView, node: NodeId, has_all: &HasAll<'_>) -> usize {
+pub(super) fn only_with(view: &ClusterView, node: NodeId, has_all: &HasAll<'_>) -> usize {
     let groups = view.groups_with(node).filter(|state| {
         let counts = |other: &&NodeId| **other != node && view.present(**other).is_some() && has_all(**other);
         let others = state.replicas.iter().filter(counts).count();
@@ -108,8 +108,12 @@ pub(super) fn join(
     Ok(())
 }
 
-/// Whether a node may be drained.
-pub(super) fn drain(view: &ClusterView, node: NodeId) -> Result<Verdict, ControlError> {
+/// Whether a node may be drained. The nodes of `failed` disks can take no data.
+pub(super) fn drain(
+    view: &ClusterView,
+    node: NodeId,
+    failed: &BTreeSet<NodeId>,
+) -> Result<Verdict, ControlError> {
     let record = registered(view, node)?;
     match record.state {
         NodeState::Draining => return Ok(Verdict::Done),
@@ -123,7 +127,10 @@ pub(super) fn drain(view: &ClusterView, node: NodeId) -> Result<Verdict, Control
         return Err(refused(format!("node {node} is the last metadata node: add another one first")));
     }
     if record.info.roles.has(NodeRole::Storage) {
-        let left = others(view, node, NodeRole::Storage);
+        let is_active =
+            |other: NodeId| view.node(other).is_some_and(|record| record.state == NodeState::Active);
+        let can_take = |other: &NodeId| *other != node && is_active(*other) && !failed.contains(other);
+        let left = view.storage_nodes().into_iter().filter(can_take).count();
         let sizes = view.groups_with(node).map(|state| state.target.len().max(state.replicas.len()));
         let needed = sizes.max().unwrap_or(0);
         if left < needed {
@@ -312,6 +319,9 @@ mod tests {
     #[test]
     fn a_node_is_drained_only_where_its_data_can_go() {
         let four = [(1, Active), (2, Active), (3, Active), (4, Active)];
+        let beside_a_failed_disk = drain(&view(&four, &[1, 2, 3]), NodeId(1), &BTreeSet::from([NodeId(4)]));
+        assert!(why(beside_a_failed_disk).contains("nowhere to go"));
+        let drain = |view: &ClusterView, node| drain(view, node, &BTreeSet::new());
         assert_eq!(drain(&view(&four, &[1, 2, 3]), NodeId(1)), Ok(Verdict::Propose(Draining)));
         assert!(why(drain(&view(&four[..3], &[1, 2, 3]), NodeId(1))).contains("nowhere to go"));
         // A node without data may go whatever the others hold.

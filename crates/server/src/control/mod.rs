@@ -5,6 +5,8 @@ mod address;
 mod agreed;
 mod buckets;
 mod changes;
+mod disk_control;
+mod disks;
 pub(crate) mod level;
 mod node;
 mod problems;

@@ -16,8 +16,8 @@ use esker_cluster::{ClusterView, ViewHandle};
 use esker_console::MetricHistory;
 use esker_rpc::transport::{NodeAddress, PlainCalls};
 use esker_rpc::{
-    BackupReply, BackupRequest, Control, ControlError, DataLoss, Formation, Hello, IdentityKeyBytes,
-    JoinStage, RootKeysRequest, SettingsChange,
+    BackupReply, BackupRequest, Control, ControlError, DataLoss, DisksRequest, Formation, Hello,
+    IdentityKeyBytes, JoinStage, RootKeysRequest, SettingsChange,
 };
 use esker_types::{FormatLevel, NodeId, NodeInfo};
 use std::sync::{Arc, OnceLock};
@@ -50,14 +50,13 @@ pub(crate) struct Member {
 pub(crate) struct NodeControl {
     founding: Arc<Founding>,
     address_book: Arc<AddressBook>,
-    peers: Arc<dyn Peers>,
+    pub(super) peers: Arc<dyn Peers>,
     member: OnceLock<Member>,
     /// Held while a question for the state is with another node: if that asks back, it is answered here.
     asking: Mutex<()>,
     waiting: Arc<Waiting>,
     pub(crate) metrics: Arc<MetricHistory>,
     /// The disks of the process, if it has a node for each.
-    #[allow(dead_code, reason = "no command asks for them yet")]
     pub(crate) disks: Option<DiskSet>,
 }
 
@@ -87,13 +86,13 @@ impl NodeControl {
         let _ = self.member.set(member);
     }
 
-    fn member(&self) -> Result<&Member, ControlError> {
+    pub(super) fn member(&self) -> Result<&Member, ControlError> {
         let missing = || ControlError::Unavailable("this node is not a member of a cluster yet".to_owned());
         self.member.get().ok_or_else(missing)
     }
 
     /// The topology as it is now.
-    async fn view(&self) -> Result<Arc<ClusterView>, ControlError> {
+    pub(super) async fn view(&self) -> Result<Arc<ClusterView>, ControlError> {
         let view = self.member()?.views.refresh().await;
         view.map_err(|error| ControlError::Unavailable(error.to_string()))
     }
@@ -184,7 +183,7 @@ impl NodeControl {
     }
 }
 
-fn json(told: &impl serde::Serialize) -> Result<String, ControlError> {
+pub(super) fn json(told: &impl serde::Serialize) -> Result<String, ControlError> {
     serde_json::to_string(told).map_err(|error| ControlError::Unavailable(error.to_string()))
 }
 
@@ -236,12 +235,28 @@ impl Control for NodeControl {
                     "this node is not a member of a cluster yet{}",
                     waits.unwrap_or_default()
                 )],
+                disks: self.own_disks(),
                 ..status::Status::default()
             });
         };
-        match self.better_status(member).await {
-            Some(told) => Ok(told),
-            None => json(&member.report.collect().await),
+        if let Some(told) = self.better_status(member).await {
+            return Ok(told);
+        }
+        let disks = match member.views.latest() {
+            // A server none of whose disks answers is not waited for.
+            Some(view) => {
+                let may_answer = |node| member.report.silent_for(node).is_none_or(|silent| silent < ALIVE);
+                self.reported_disks(&view, may_answer).await
+            }
+            None => self.own_disks(),
+        };
+        json(&member.report.collect(disks).await)
+    }
+
+    async fn disks(&self, request: DisksRequest) -> Result<String, ControlError> {
+        match request {
+            DisksRequest::List => json(&self.own_disks()),
+            DisksRequest::Replace(address) => self.replace_disk(address).await,
         }
     }
 
@@ -267,7 +282,7 @@ impl Control for NodeControl {
 
     async fn drain(&self, node: NodeId) -> Result<(), ControlError> {
         let view = self.view().await?;
-        self.settle(node, changes::drain(&view, node)?).await
+        self.settle(node, changes::drain(&view, node, &self.member()?.report.failed_disks())?).await
     }
 
     async fn undrain(&self, node: NodeId) -> Result<(), ControlError> {

@@ -1,5 +1,6 @@
 //! What an operator should look at, as far as the state of a cluster tells. Pure.
 
+use super::disks;
 use super::status::{Data, DataDir, Disk, Node, Status, UNREADABLE};
 use esker_cli::format::counted;
 use std::fmt;
@@ -17,6 +18,7 @@ pub(crate) fn name_of(node: impl fmt::Display, address: &str) -> String {
 /// were last known.
 pub(super) fn problems(status: &Status, others: &[String]) -> Vec<String> {
     let mut problems = of_writes(status);
+    problems.extend(disks::problems(status));
     if status.settings.is_none() {
         problems.push(of_the_start(others));
     }
@@ -31,7 +33,7 @@ pub(super) fn problems(status: &Status, others: &[String]) -> Vec<String> {
             ));
         }
     }
-    for node in taking_part(status) {
+    for node in taking_part(status).filter(|node| !disks::is_out_of_use(status, &node.address)) {
         if let Some(silent) = node.silent_seconds.filter(|silent| *silent >= SILENCE.as_secs_f64()) {
             problems.push(format!("{} has not answered for {silent:.0} s", name_of(&node.id, &node.address)));
         }

@@ -1,10 +1,11 @@
 //! What can still fail in a cluster, how much more it can store, and which layouts deserve a warning. Pure.
 
+use super::disks::server_of;
 use super::problems::name_of;
 use super::status::{Disk, Group, Node, Redundancy, Status};
 use super::tolerance::{self, Member, NodeSet, Replica};
 use esker_cluster::ClusterView;
-use esker_types::{NodeId, NodeRole, majority};
+use esker_types::{NodeId, NodeInfo, NodeRole, majority};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A voter that is further behind is catching up. Every follower of a busy leader lacks a few entries.
@@ -67,7 +68,15 @@ pub(super) fn redundancy(
         without_data_loss: tolerance::without_data_loss(&sets).filter(|_| !has_loss),
         usable_bytes: usable_bytes(view, |id| node(id).and_then(current_disk).map(room_bytes)),
         incomplete_groups: view.under_replicated(is_missing) as u64,
+        servers_with_majority: servers_with_majority(view, status),
     })
+}
+
+/// The disks of a server restart together.
+fn servers_with_majority(view: &ClusterView, status: &Status) -> Vec<String> {
+    let votes = |node: &NodeId| status.groups.iter().any(|group| group.voters.contains(&node.to_string()));
+    let voters: Vec<NodeId> = view.nodes().iter().map(|(node, _)| *node).filter(votes).collect();
+    majorities(view, &voters, |info| server_of(&info.address)).into_keys().map(str::to_owned).collect()
 }
 
 fn host(node: &Node) -> Host<'_> {
@@ -133,26 +142,42 @@ pub(crate) struct Majorities {
     placement_groups: usize,
 }
 
-/// The hosts that have a majority of the voters or of a placement group's replicas. A set of one node does not count: nobody
-/// expects it to survive its host.
+/// The hosts that have a majority of the voters or of a placement group's replicas. None if the whole store is the disks of
+/// one server: nobody expects that to survive its host.
 pub(crate) fn host_majorities<'a>(
     view: &'a ClusterView,
     voters: &[NodeId],
 ) -> BTreeMap<Host<'a>, Majorities> {
-    let majority_host = |nodes: &[NodeId]| -> Option<Host<'a>> {
-        let present = nodes.iter().filter_map(|node| view.present(*node));
-        let hosts: Vec<Host<'a>> =
-            present.map(|record| (record.info.zone.as_str(), record.info.host.as_str())).collect();
-        let has_majority =
-            |host: &Host<'a>| hosts.iter().filter(|other| *other == host).count() >= majority(nodes.len());
-        hosts.iter().copied().find(has_majority).filter(|_| nodes.len() > 1)
-    };
-    let mut found = BTreeMap::<Host<'a>, Majorities>::new();
-    if let Some(host) = majority_host(voters) {
-        found.entry(host).or_default().voters = true;
+    let keeps_data =
+        |info: &&NodeInfo| info.roles.has(NodeRole::Metadata) || info.roles.has(NodeRole::Storage);
+    let nodes = view.nodes().iter().filter(|(_, record)| record.takes_part()).map(|(_, record)| &record.info);
+    let servers: BTreeSet<Option<&str>> =
+        nodes.filter(keeps_data).map(|info| server_of(&info.address)).collect();
+    if servers.len() == 1 && !servers.contains(&None) {
+        return BTreeMap::new();
     }
-    for host in view.placements().iter().filter_map(|placement| majority_host(&placement.replicas)) {
-        found.entry(host).or_default().placement_groups += 1;
+    majorities(view, voters, |info| Some((info.zone.as_str(), info.host.as_str())))
+}
+
+/// The places that have a majority of the voters or of a placement group's replicas. A set of one node does not count: nobody
+/// expects it to survive its place.
+fn majorities<'a, P: Copy + Ord>(
+    view: &'a ClusterView,
+    voters: &[NodeId],
+    place_of: impl Fn(&'a NodeInfo) -> Option<P>,
+) -> BTreeMap<P, Majorities> {
+    let majority_place = |nodes: &[NodeId]| -> Option<P> {
+        let places: Vec<P> = nodes.iter().filter_map(|node| place_of(&view.present(*node)?.info)).collect();
+        let has_majority =
+            |place: &P| places.iter().filter(|other| *other == place).count() >= majority(nodes.len());
+        places.iter().copied().find(has_majority).filter(|_| nodes.len() > 1)
+    };
+    let mut found = BTreeMap::<P, Majorities>::new();
+    if let Some(place) = majority_place(voters) {
+        found.entry(place).or_default().voters = true;
+    }
+    for place in view.placements().iter().filter_map(|placement| majority_place(&placement.replicas)) {
+        found.entry(place).or_default().placement_groups += 1;
     }
     found
 }
@@ -166,9 +191,13 @@ pub(super) fn warnings(view: &ClusterView, voters: &[NodeId], nodes: &[Node]) ->
         let parts = [voters.then_some("the voters"), (groups > 0).then_some(replicas.as_str())];
         let parts = parts.into_iter().flatten().collect::<Vec<_>>().join(" and of ");
         let zone = if zone.is_empty() { String::new() } else { format!(" in zone {zone}") };
+        let has_disks = nodes.iter().any(|node| node.host == host && server_of(&node.address).is_some());
+        let remedy = match has_disks {
+            true => "surviving that takes three machines, each with its own --host",
+            false => "move nodes to other machines, or correct their --host",
+        };
         warnings.push(format!(
-            "host {host}{zone} has a majority of {parts}, so the service stops if it fails: move nodes to other machines, or \
-             correct their --host"
+            "host {host}{zone} has a majority of {parts}, so the service stops if it fails: {remedy}"
         ));
     }
     let unreplicated = view.placements().iter().filter(|placement| placement.replicas.len() == 1);
@@ -198,11 +227,14 @@ mod tests {
         numbers.iter().copied().map(NodeId).collect()
     }
 
-    /// Node `n` is on the `n`th host, counted from 0. All answer, and have 600 bytes free.
+    /// Node `n` is on the `n`th host, counted from 0; `a/1` is a disk of a server on host `a`. All answer, and have 600 bytes free.
     fn cluster(hosts: &[&str], voters: &[u64], placements: &[&[u64]]) -> (ClusterView, Status) {
+        let machine = |host: &str| host[..1].to_owned();
+        let address =
+            |host: &str| if host.contains('/') { host.replace('/', ":9100/") } else { String::new() };
         let nodes = (0..).map(NodeId).zip(hosts);
         let records = nodes.clone().map(|(id, host)| {
-            let (address, zone, host) = (String::new(), String::new(), (*host).to_owned());
+            let (address, zone, host) = (address(host), String::new(), machine(host));
             let info = NodeInfo { address, roles: NodeRoles::ALL, zone, host, weight: 1 };
             (id, NodeRecord { info, state: NodeState::Active })
         });
@@ -222,7 +254,8 @@ mod tests {
         };
         let nodes = nodes.map(|(id, host)| Node {
             id: id.to_string(),
-            host: (*host).to_owned(),
+            address: address(host),
+            host: machine(host),
             reachable: Some(true),
             disk: Some(Disk { free_bytes: 600, ..Disk::default() }),
             ..Node::default()
@@ -326,6 +359,23 @@ mod tests {
         assert!(both[0].contains("a majority of the voters and of the replicas"), "{both:?}");
         let found = redundancy(&view, &status, &BTreeSet::new(), None).expect("all is known");
         assert_eq!((found.without_outage, found.without_data_loss), (margin(1, 0), margin(2, 1)));
+    }
+
+    #[test]
+    fn the_disks_of_one_server_survive_a_disk_and_are_no_mistake() {
+        let check = |disks: &[&str]| {
+            let (view, status) = cluster(disks, &[0, 1, 2], &[&[0, 1, 2], &[1, 2, 3]]);
+            let found = redundancy(&view, &status, &BTreeSet::new(), None).expect("all is known");
+            (found, warnings(&view, &ids(&[0, 1, 2]), &status.nodes))
+        };
+        let (one, warnings) = check(&["a/1", "a/2", "a/3", "a/4"]);
+        assert_eq!((one.without_outage, one.without_data_loss), (margin(1, 0), margin(2, 0)));
+        assert_eq!((one.servers_with_majority, warnings), (vec!["a:9100".to_owned()], Vec::new()));
+        let (_, two) = check(&["a/1", "a/2", "b/1", "b/2"]);
+        assert!(two.len() == 2 && two[0].contains("takes three machines"), "{two:?}");
+        let (three, warnings) = check(&["a/1", "b/1", "c/1", "a/2"]);
+        assert_eq!(three.without_outage, margin(1, 1));
+        assert!(three.servers_with_majority.is_empty() && warnings.is_empty());
     }
 
     #[test]

@@ -2,10 +2,13 @@
 
 use super::buckets;
 use super::changes::groups_with;
+use super::disks;
 use super::problems::problems;
 use super::redundancy::{redundancy, warnings};
 use super::root_keys;
-use super::status::{Data, DataDir, Disk, FORMAT, Follower, Group, Node, Scrub, Settings, Status, Work};
+use super::status::{
+    Data, DataDir, Disk, FORMAT, Follower, Group, Node, Scrub, ServerDisk, Settings, Status, Work,
+};
 use crate::address_book::AddressBook;
 use esker_cluster::background::{
     Background, BackgroundStatus, NodeLiveness, under_replicated_groups, unwritable_groups,
@@ -68,6 +71,20 @@ impl Report {
         signs_of(&status, node).is_some_and(|signs| signs.silent_for.is_zero() && !signs.lacks_data())
     }
 
+    /// The nodes whose disks have failed, as this node last learned.
+    pub(super) fn failed_disks(&self) -> BTreeSet<NodeId> {
+        let nodes = self.sources.background.liveness().all().into_iter();
+        nodes.filter(|(_, signs)| signs.disk_failed).map(|(node, _)| node).collect()
+    }
+
+    /// Tells the planners of placement and of votes which nodes' disks have failed.
+    pub(super) fn set_failed_disks(&self, failed: &BTreeSet<NodeId>) {
+        self.sources.background.liveness().set_failed_disks(failed);
+        if let Some(replicas) = &self.sources.replicas {
+            replicas.set_failed_disks(failed);
+        }
+    }
+
     /// The nodes that vote in any group, as far as this node knows.
     pub(crate) fn voters(&self) -> BTreeSet<NodeId> {
         let Some(replicas) = &self.sources.replicas else { return BTreeSet::new() };
@@ -95,8 +112,8 @@ impl Report {
         }
     }
 
-    /// Everything that this node knows.
-    pub(crate) async fn collect(&self) -> Status {
+    /// Everything that this node knows, and the disks that servers `reported`.
+    pub(crate) async fn collect(&self, reported: Vec<ServerDisk>) -> Status {
         let Sources { cluster, node, views, background, .. } = &self.sources;
         let view = views.latest();
         let work = background.status();
@@ -117,6 +134,10 @@ impl Report {
             }),
             data: data(view.as_deref(), &work, &groups),
             nodes,
+            disks: match &view {
+                Some(view) => disks::complete(view, reported),
+                None => reported,
+            },
             groups,
             work: told(&work),
             index_is_corrupt: self.corrupt_index().is_some(),
@@ -135,6 +156,7 @@ impl Report {
             status.redundancy = redundancy(view, &status, &late, corrupt);
             status.warnings = warnings(view, &Vec::from_iter(self.voters()), &status.nodes);
         }
+        status.warnings.extend(disks::warnings(&status.disks));
         status.problems = problems(&status, &self.sources.address_book.all());
         status.problems.splice(..0, self.corrupt_index());
         status.healthy = status.problems.is_empty();

@@ -9,8 +9,8 @@ use esker_index::outcome::{Outcome, Refusal};
 use esker_index::query::{Answer, Query};
 use esker_jobs::Pacer;
 use esker_rpc::{
-    BackupReply, BackupRequest, Control, ControlError, DataLoss, Formation, Hello, IdentityKeyBytes,
-    Metadata, MetadataError, Proposal, RootKeysRequest, SettingsChange,
+    BackupReply, BackupRequest, Control, ControlError, DataLoss, DisksRequest, Formation, Hello,
+    IdentityKeyBytes, Metadata, MetadataError, Proposal, RootKeysRequest, SettingsChange,
 };
 use esker_types::{FormatLevel, GroupId, NodeId, NodeInfo, Timestamp};
 use std::fmt;
@@ -211,6 +211,7 @@ pass_on! {
     identity_key() -> IdentityKeyBytes;
     replace_identity_key() -> ();
     root_keys(request: RootKeysRequest) -> String;
+    disks(request: DisksRequest) -> String;
     add(address: String) -> NodeId;
 }
 

@@ -2,6 +2,7 @@
 //!
 //! The nodes themselves are run by [`disk_nodes`](crate::disk_nodes).
 
+use esker_client::api::cluster::status::{ServerDisk, ServerDiskState};
 use esker_types::NodeId;
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -92,9 +93,13 @@ impl DiskSet {
         self.states.clone()
     }
 
+    /// The same as operators see them.
+    pub(crate) fn describe(&self) -> Vec<ServerDisk> {
+        self.states.borrow().iter().map(describe).collect()
+    }
+
     /// Starts a node on a disk whose node is not running: the same node if the directory has one, and otherwise a new node
     /// that replaces the old one at this address. Returns once the disk is [`Starting`](DiskState::Starting).
-    #[allow(dead_code, reason = "no command asks for it yet")]
     pub(crate) async fn start(&self, path: &Path) -> Result<(), DiskError> {
         let index = self.states.borrow().iter().position(|disk| disk.path == path);
         let index = index.ok_or_else(|| DiskError::Unknown(path.to_owned()))?;
@@ -110,5 +115,22 @@ impl DiskSet {
         let _ = states.wait_for(|disks| !disks.iter().any(|disk| disk.state.is_active())).await;
         let describe = |disk: &DiskStatus| format!("{} {}", disk.path.display(), disk.state);
         states.borrow().iter().map(describe).collect::<Vec<_>>().join("; ")
+    }
+}
+
+fn describe(disk: &DiskStatus) -> ServerDisk {
+    let (state, reason) = match &disk.state {
+        DiskState::Starting => (ServerDiskState::Starting, ""),
+        DiskState::Running => (ServerDiskState::Running, ""),
+        DiskState::Failed(why) => (ServerDiskState::Failed, why.as_str()),
+        DiskState::Empty => (ServerDiskState::Empty, ""),
+        DiskState::Removed => (ServerDiskState::Removed, ""),
+    };
+    ServerDisk {
+        address: disk.address.clone(),
+        path: disk.path.display().to_string(),
+        node: disk.node.map(|node| node.to_string()),
+        state,
+        reason: reason.to_owned(),
     }
 }

@@ -1,10 +1,12 @@
 //! The metrics of the process: which there are, and how they are shown.
 
-use super::{export, process};
+use super::{disks, export, process};
+use crate::disks::DiskSet;
 use crate::settings::Settings;
 use esker_metric::{Kind, Metric, label};
 use esker_types::{NodeRole, NodeRoles};
 use metrics_exporter_prometheus::{BuildError, Matcher, PrometheusBuilder, PrometheusHandle};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 pub(crate) const HOSTS_WITH_MAJORITY: &str = "esker_cluster_hosts_with_majority";
@@ -41,6 +43,7 @@ pub(crate) const PARTS: &[Part] = &[
     Part { role: Some(NodeRole::Metadata), metrics: esker_wal::METRICS },
     Part { role: Some(NodeRole::Metadata), metrics: crate::usage::METRICS },
     Part { role: Some(NodeRole::Storage), metrics: esker_storage::METRICS },
+    Part { role: Some(NodeRole::Storage), metrics: disks::METRICS },
     Part { role: None, metrics: esker_kv::METRICS },
     Part { role: None, metrics: esker_cluster::METRICS },
     Part { role: None, metrics: HOSTS },
@@ -55,6 +58,8 @@ pub(crate) const PARTS: &[Part] = &[
 #[derive(Clone)]
 pub(crate) struct Metrics {
     handle: PrometheusHandle,
+    /// Set in a process with `--disk`.
+    disks: Arc<OnceLock<DiskSet>>,
 }
 
 impl Metrics {
@@ -62,13 +67,23 @@ impl Metrics {
     pub(super) fn start(settings: &Settings) -> Result<Metrics, BuildError> {
         let handle = builder()?.install_recorder()?;
         register(settings.cluster.roles);
-        Ok(Metrics { handle })
+        if let Some(disks) = &settings.disks {
+            esker_metric::label_disks(disks.paths.clone());
+        }
+        Ok(Metrics { handle, disks: Arc::default() })
+    }
+
+    /// Follows the states of the process's disks from now on.
+    pub(crate) fn show_disks(&self, disks: &DiskSet) {
+        self.disks.get_or_init(|| disks.clone());
     }
 
     /// All metrics as they are now, in Prometheus' text format.
     pub(crate) fn render(&self) -> String {
         process::collect();
-        self.handle.render()
+        let Some(states) = self.disks.get().map(DiskSet::describe) else { return self.handle.render() };
+        disks::collect(&states);
+        disks::without_stale_series(self.handle.render(), &states)
     }
 
     /// Keeps what was observed in little memory, until it is dropped.

@@ -1,6 +1,7 @@
 //! Sets up the log, the spans and the metrics of the process.
 
 mod catalogue;
+mod disks;
 mod export;
 mod process;
 

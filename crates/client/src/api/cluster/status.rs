@@ -48,6 +48,9 @@ pub struct Status {
     pub index_is_corrupt: bool,
     pub settings: Option<Settings>,
     pub nodes: Vec<Node>,
+    /// The disks of the servers that were started with `--disk`. Each is a node, too.
+    #[serde(default)]
+    pub disks: Vec<ServerDisk>,
     pub groups: Vec<Group>,
     pub data: Data,
     /// What the node that answers does and has done by itself since its start.
@@ -70,6 +73,9 @@ pub struct Redundancy {
     pub usable_bytes: u64,
     /// Placement groups that lack a replica. Unlike [`Data::under_replicated`], it includes those with a silent node.
     pub incomplete_groups: u64,
+    /// Servers with `--disk` whose restart interrupts the service, because their disks together have a majority of the
+    /// voters or of a placement group's replicas: their cluster addresses, empty for a server without one.
+    pub servers_with_majority: Vec<String>,
 }
 
 /// How many more disks, or else hosts, may fail, whichever they are.
@@ -113,6 +119,63 @@ impl Node {
     /// Whether it has missed more than a ping or two, so that its last answer is out of date.
     pub fn is_silent(&self) -> bool {
         self.silent_seconds.is_some_and(|silent| silent >= SILENT_SECONDS)
+    }
+}
+
+/// One `--disk` of a server.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct ServerDisk {
+    /// The address of its node: the server's cluster address, if it has one, and the path.
+    pub address: String,
+    pub path: String,
+    /// The node that the cluster has at this address, if any.
+    pub node: Option<String>,
+    pub state: ServerDiskState,
+    /// Why it failed.
+    pub reason: String,
+}
+
+/// What a server does with a disk.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum ServerDiskState {
+    Starting,
+    Running,
+    Failed,
+    /// An empty directory is in the place of a known disk, and waits for the operator.
+    Empty,
+    /// The cluster has given its node up.
+    Removed,
+    /// Its server does not answer.
+    #[default]
+    #[serde(other)]
+    Unknown,
+}
+
+impl ServerDiskState {
+    /// As in JSON.
+    pub fn name(self) -> &'static str {
+        match self {
+            ServerDiskState::Starting => "starting",
+            ServerDiskState::Running => "running",
+            ServerDiskState::Failed => "failed",
+            ServerDiskState::Empty => "empty",
+            ServerDiskState::Removed => "removed",
+            ServerDiskState::Unknown => "unknown",
+        }
+    }
+
+    /// Whether the disk is out of use until an operator repairs or replaces it.
+    pub fn needs_operator(self) -> bool {
+        matches!(self, ServerDiskState::Failed | ServerDiskState::Empty)
+    }
+}
+
+impl Status {
+    /// The node of a disk.
+    pub fn node_of(&self, disk: &ServerDisk) -> Option<&Node> {
+        self.nodes.iter().find(|node| disk.node.as_ref() == Some(&node.id))
     }
 }
 

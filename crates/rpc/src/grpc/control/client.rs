@@ -1,7 +1,8 @@
 //! Controls a node in another process.
 
 use crate::control::{
-    Control, ControlError, DataLoss, Formation, Hello, IdentityKeyBytes, RootKeysRequest, SettingsChange,
+    Control, ControlError, DataLoss, DisksRequest, Formation, Hello, IdentityKeyBytes, RootKeysRequest,
+    SettingsChange,
 };
 use crate::grpc::call::{Lost, within};
 use crate::grpc::control::convert;
@@ -176,6 +177,17 @@ impl Control for RemoteControl {
         let refused = |failure| proto::DoneReply { failure: Some(failure) };
         let call = |request| async move { or_refused(client.replace_identity_key(request).await, refused) };
         done(within(CHANGE_LIMIT, proto::ReplaceIdentityKeyRequest {}, call).await)
+    }
+
+    async fn disks(&self, request: DisksRequest) -> Result<String, ControlError> {
+        let mut client = self.client.clone();
+        let refused = |failure| proto::StatusReply { result: Some(status_reply::Result::Failure(failure)) };
+        let call = |request| async move { or_refused(client.disks(request).await, refused) };
+        let (limit, replace) = match request {
+            DisksRequest::List => (ANSWER_LIMIT, String::new()),
+            DisksRequest::Replace(address) => (CHANGE_LIMIT, address),
+        };
+        text(within(limit, proto::DisksRequest { replace }, call).await)
     }
 
     async fn root_keys(&self, request: RootKeysRequest) -> Result<String, ControlError> {

@@ -1,6 +1,6 @@
 //! Lets other processes control this node.
 
-use crate::control::{Control, ControlError, DataLoss};
+use crate::control::{Control, ControlError, DataLoss, DisksRequest};
 use crate::grpc::call::malformed;
 use crate::grpc::control::convert;
 use crate::grpc::proto::control::control_server::{Control as ControlCalls, ControlServer};
@@ -118,6 +118,15 @@ impl ControlCalls for Service {
 
     async fn replace_identity_key(&self, _: Request<proto::ReplaceIdentityKeyRequest>) -> Done {
         done(self.control.replace_identity_key().await)
+    }
+
+    async fn disks(
+        &self,
+        request: Request<proto::DisksRequest>,
+    ) -> Result<Response<proto::StatusReply>, Status> {
+        let proto::DisksRequest { replace } = request.into_inner();
+        let request = if replace.is_empty() { DisksRequest::List } else { DisksRequest::Replace(replace) };
+        text(self.control.disks(request).await)
     }
 
     async fn root_keys(

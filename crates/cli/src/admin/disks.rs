@@ -1,0 +1,126 @@
+//! `esker admin disk`: the disks of servers that were started with `--disk`. Each of them is a node.
+
+use super::{Session, drain, read};
+use crate::Error;
+use crate::format::{align_right, bytes, table};
+use crate::report::Report;
+use clap::Subcommand;
+use esker_client::api::cluster::status::{ServerDisk, ServerDiskState, Status};
+use esker_rpc::DisksRequest;
+use serde_json::json;
+
+const NO_DISKS: &str = "no server was started with --disk; esker admin status shows data directories";
+
+#[derive(Subcommand)]
+pub(super) enum DiskCommand {
+    /// Lists the disks, and why any of them is out of use
+    List,
+    /// Uses a disk that was repaired, or an empty one that is mounted in a failed one's place; needs no restart
+    Replace {
+        /// The disk's path, or HOST:PORT/PATH if several servers have that path
+        #[arg(value_name = "PATH")]
+        disk: String,
+    },
+    /// Moves a disk's data and vote to other disks, so that it can be removed
+    Drain {
+        /// The disk's path, or HOST:PORT/PATH if several servers have that path
+        #[arg(value_name = "PATH")]
+        disk: String,
+    },
+}
+
+pub(super) async fn run(session: &Session, command: DiskCommand) -> Result<Report, Error> {
+    let status = session.status().await?;
+    match command {
+        DiskCommand::List => {
+            let text = if status.disks.is_empty() { NO_DISKS.to_owned() } else { list(&status) };
+            Ok(Report::indented(text + "\n", &json!({ "disks": status.disks })))
+        }
+        DiskCommand::Replace { disk } => replace(session, &find(&status.disks, &disk)?.address).await,
+        DiskCommand::Drain { disk } => {
+            let ServerDisk { address, node, .. } = find(&status.disks, &disk)?;
+            let unused = || {
+                Error::Failed(format!(
+                    "disk {address} holds nothing for the cluster: there is nothing to drain"
+                ))
+            };
+            drain(session, node.as_deref().ok_or_else(unused)?).await
+        }
+    }
+}
+
+async fn replace(session: &Session, address: &str) -> Result<Report, Error> {
+    let reply = session.control.disks(DisksRequest::Replace(address.to_owned())).await;
+    let disks: Vec<ServerDisk> = read(&session.endpoint, reply)?;
+    let disk = find(&disks, address)?;
+    let progress = if disk.state == ServerDiskState::Running { "in use" } else { disk.state.name() };
+    let text =
+        format!("disk {address} is {progress}; esker admin status shows when it has its share of the data\n");
+    Ok(Report::indented(text, disk))
+}
+
+/// The disk that a name means: its address, or its path if no other disk has the same.
+fn find<'a>(disks: &'a [ServerDisk], name: &str) -> Result<&'a ServerDisk, Error> {
+    let wanted = name.trim_end_matches('/');
+    let found: Vec<&ServerDisk> =
+        disks.iter().filter(|disk| disk.address == wanted || disk.path == wanted).collect();
+    match found[..] {
+        [disk] => Ok(disk),
+        [] if disks.is_empty() => Err(Error::Failed(NO_DISKS.to_owned())),
+        [] => Err(Error::Failed(format!(
+            "{name:?} is not a --disk of any server; esker admin disk list shows their absolute paths"
+        ))),
+        _ => {
+            let addresses: Vec<&str> = found.iter().map(|disk| disk.address.as_str()).collect();
+            Err(Error::Failed(format!(
+                "several servers have a disk {name:?}: name one of {}",
+                addresses.join(", ")
+            )))
+        }
+    }
+}
+
+/// The table of disks.
+pub(super) fn list(status: &Status) -> String {
+    let mut table = table(&["DISK", "STATE", "NODE", "VOTES", "GROUPS", "DATA", "FREE", "REASON"]);
+    for disk in &status.disks {
+        let node = status.node_of(disk);
+        let is_running = disk.state == ServerDiskState::Running;
+        let is_draining = is_running && node.is_some_and(|node| node.state == "draining");
+        let votes =
+            node.is_some_and(|node| status.groups.iter().any(|group| group.voters.contains(&node.id)));
+        let usage = node.filter(|node| is_running && !node.is_silent()).and_then(|node| node.disk.as_ref());
+        let or_dash = |text: Option<String>| text.unwrap_or_else(|| "-".to_owned());
+        table.add_row(vec![
+            disk.address.clone(),
+            if is_draining { "draining" } else { disk.state.name() }.to_owned(),
+            or_dash(disk.node.clone()),
+            if votes { "yes" } else { "no" }.to_owned(),
+            or_dash(node.map(|node| node.placement_groups.to_string())),
+            or_dash(usage.map(|usage| bytes(usage.live_bytes))),
+            or_dash(usage.map(|usage| bytes(usage.free_bytes))),
+            disk.reason.clone(),
+        ]);
+    }
+    align_right(&mut table, &[4, 5, 6]);
+    table.trim_fmt()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_disk_is_named_by_its_address_or_by_a_path_that_only_it_has() {
+        let disks = [("a:1", "/d1"), ("a:1", "/d2"), ("b:1", "/d1")].map(|(server, path)| ServerDisk {
+            address: format!("{server}{path}"),
+            path: path.to_owned(),
+            ..ServerDisk::default()
+        });
+        let find =
+            |name| find(&disks, name).map(|disk| disk.address.as_str()).map_err(|error| error.to_string());
+        assert_eq!((find("/d2/"), find("b:1/d1")), (Ok("a:1/d2"), Ok("b:1/d1")));
+        assert!(find("/d1").is_err_and(|why| why.contains("name one of a:1/d1, b:1/d1")));
+        assert!(find("/d3").is_err_and(|why| why.contains("is not a --disk")));
+    }
+}

@@ -1,0 +1,241 @@
+//! The disks of servers that were started with `--disk`: which have failed, what operators are told about them, and which may
+//! be replaced. Pure.
+
+use super::changes::{HasAll, only_with};
+use super::status::{ServerDisk, ServerDiskState, Status};
+use esker_cli::format::counted;
+use esker_cluster::ClusterView;
+use esker_rpc::ControlError;
+use esker_rpc::transport::NodeAddress;
+use esker_types::NodeId;
+use std::collections::BTreeSet;
+
+/// The cluster address of the server that has the disk at this address, empty if it has none. None for a node that is no disk.
+pub(super) fn server_of(address: &str) -> Option<&str> {
+    let address = NodeAddress::parse(address);
+    address.disk().map(|_| address.process().unwrap_or_default())
+}
+
+/// The node that takes part at an address.
+fn node_at(view: &ClusterView, address: &str) -> Option<NodeId> {
+    let mut nodes = view.nodes().iter();
+    nodes.find(|(_, record)| record.takes_part() && record.info.address == address).map(|(node, _)| *node)
+}
+
+/// The nodes to drain because their disks have failed or are empty. A disk that is starting, or whose server does not answer,
+/// is waited for like any silent node: a restart must not move data.
+pub(super) fn failed_nodes(view: &ClusterView, disks: &[ServerDisk]) -> BTreeSet<NodeId> {
+    let failed = disks.iter().filter(|disk| disk.state.needs_operator());
+    failed.filter_map(|disk| node_at(view, &disk.address)).collect()
+}
+
+/// All disks of the cluster: those that servers reported, and those of servers that did not.
+pub(super) fn complete(view: &ClusterView, mut disks: Vec<ServerDisk>) -> Vec<ServerDisk> {
+    let answered: BTreeSet<String> =
+        disks.iter().filter_map(|disk| server_of(&disk.address)).map(str::to_owned).collect();
+    for (_, record) in view.nodes().iter().filter(|(_, record)| record.takes_part()) {
+        let address = &record.info.address;
+        let Some(server) = server_of(address) else { continue };
+        if disks.iter().all(|disk| disk.address != *address) {
+            let reason = if answered.contains(server) {
+                "its server was started without it"
+            } else {
+                "its server does not answer"
+            };
+            let path = address[server.len()..].to_owned();
+            disks.push(ServerDisk {
+                address: address.clone(),
+                path,
+                reason: reason.to_owned(),
+                ..ServerDisk::default()
+            });
+        }
+    }
+    for disk in &mut disks {
+        let known = node_at(view, &disk.address).map(|node| node.to_string());
+        // The view may be a moment older than a replacement, and then shows the old node with all its data.
+        if disk.state == ServerDiskState::Running && disk.node != known {
+            disk.state = ServerDiskState::Starting;
+        }
+        disk.node = known;
+    }
+    disks.sort_by(|a, b| a.address.cmp(&b.address));
+    disks
+}
+
+/// What needs attention, with the command that mends it.
+pub(super) fn problems(status: &Status) -> Vec<String> {
+    let problem = |disk: &ServerDisk| {
+        let ServerDisk { address, reason, .. } = disk;
+        let data = fate_of_data(status, disk);
+        let replace = format!("esker admin disk replace {address}");
+        match disk.state {
+            ServerDiskState::Failed => Some(format!(
+                "disk {address} failed: {}. {data}. Repair it or mount an empty disk in its place, then run: {replace}",
+                reason.trim_end_matches('.')
+            )),
+            ServerDiskState::Empty => Some(format!(
+                "disk {address} is empty, and may not be mounted. {data}. Once the old disk or a new one is mounted, run: {replace}"
+            )),
+            ServerDiskState::Starting => Some(format!("disk {address} is starting")),
+            _ => None,
+        }
+    };
+    status.disks.iter().filter_map(problem).collect()
+}
+
+fn fate_of_data(status: &Status, disk: &ServerDisk) -> String {
+    let Some(settings) = &status.settings else { return "Its data stays as it is".to_owned() };
+    let groups = status.node_of(disk).map_or(0, |node| node.placement_groups);
+    let usable = status.nodes.iter().filter(|node| {
+        let stores = node.state == "active" && node.roles.iter().any(|role| role == "storage");
+        stores && node.reachable != Some(false) && !is_out_of_use(status, &node.address)
+    });
+    let (usable, needed) = (usable.count() as u64, u64::from(settings.replicas));
+    match groups {
+        0 => "The cluster keeps no data on it any more".to_owned(),
+        _ if usable < needed => format!(
+            "No other disk can take over its data: {} left for {}",
+            counted(usable, "disk is", "disks are"),
+            counted(needed, "replica", "replicas")
+        ),
+        _ => format!(
+            "{} to be rebuilt on other disks",
+            counted(groups, "placement group has yet", "placement groups have yet")
+        ),
+    }
+}
+
+/// Whether [`problems`] explains why the node at an address is silent.
+pub(super) fn is_out_of_use(status: &Status, address: &str) -> bool {
+    status.disks.iter().any(|disk| disk.address == address && disk.state.needs_operator())
+}
+
+/// Disks that do no harm, but are of no use either.
+pub(super) fn warnings(disks: &[ServerDisk]) -> Vec<String> {
+    let removed = disks.iter().filter(|disk| disk.state == ServerDiskState::Removed);
+    let warning = |ServerDisk { address, .. }: &ServerDisk| {
+        format!(
+            "disk {address} is no longer part of the cluster: take it out of --disk, or empty it and run: esker admin disk \
+             replace {address}"
+        )
+    };
+    removed.map(warning).collect()
+}
+
+/// Whether an empty directory may take the place of the disk at an address, whose node is then lost for good.
+pub(super) fn check_new(view: &ClusterView, address: &str, has_all: &HasAll<'_>) -> Result<(), ControlError> {
+    let Some(old) = node_at(view, address) else { return Ok(()) };
+    match only_with(view, old, has_all) {
+        0 => Ok(()),
+        groups => Err(ControlError::Refused(format!(
+            "{address} is empty, and {groups} placement groups may have data that only the old disk has. Mount the old disk, or \
+             bring back the other disks first. If the data is gone for good, give it up: esker admin node replace {old} \
+             --accept-data-loss"
+        ))),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::control::status::{Node, Settings};
+    use ServerDiskState::{Empty, Failed, Removed, Running, Starting, Unknown};
+    use esker_cluster::topology::{NodeRecord, PlacementState, Topology};
+    use esker_types::{ClusterSettings, NodeInfo, NodeRoles, NodeState, PlacementEpoch, PlacementGroup};
+
+    /// Nodes 0, 1, 2, … at these addresses; the first three have the only placement group.
+    fn view(addresses: &[&str]) -> ClusterView {
+        let record = |address: &&str| {
+            let (address, zone, host) = ((*address).to_owned(), String::new(), String::new());
+            let info = NodeInfo { address, roles: NodeRoles::ALL, zone, host, weight: 1 };
+            NodeRecord { info, state: NodeState::Active }
+        };
+        let placement = PlacementState {
+            group: PlacementGroup(0),
+            epoch: PlacementEpoch(1),
+            replicas: (0..3).map(NodeId).collect(),
+            target: Vec::new(),
+            fenced: Vec::new(),
+            copied: Vec::new(),
+        };
+        let nodes = (0..).map(NodeId).zip(addresses.iter().map(record)).collect();
+        ClusterView::new(Topology {
+            version: 1,
+            settings: ClusterSettings::default(),
+            nodes,
+            placements: vec![placement],
+        })
+    }
+
+    fn disk(address: &str, state: ServerDiskState) -> ServerDisk {
+        ServerDisk {
+            address: address.to_owned(),
+            state,
+            reason: "I/O error".to_owned(),
+            ..ServerDisk::default()
+        }
+    }
+
+    #[test]
+    fn only_disks_that_their_server_reports_as_failed_or_empty_are_drained() {
+        let view = view(&["/0", "/1", "/2", "/3", "/4", "/5"]);
+        let states = [Running, Failed, Starting, Empty, Unknown, Removed, Failed];
+        let disks: Vec<_> =
+            states.iter().enumerate().map(|(at, state)| disk(&format!("/{at}"), *state)).collect();
+        assert_eq!(failed_nodes(&view, &disks), BTreeSet::from([NodeId(1), NodeId(3)]));
+    }
+
+    #[test]
+    fn disks_that_nobody_reports_are_listed_with_the_reason_and_one_that_is_not_known_yet_is_starting() {
+        let listed = complete(&view(&["a:1/x", "a:1/y", "b:1/x", "c:1"]), vec![disk("a:1/y", Running)]);
+        let [left_out, replaced, silent] = &listed[..] else { panic!("{listed:?}") };
+        assert_eq!((left_out.state, &*left_out.reason), (Unknown, "its server was started without it"));
+        assert_eq!((replaced.state, replaced.node.clone()), (Starting, Some(NodeId(1).to_string())));
+        assert_eq!((&*silent.path, &*silent.reason), ("/x", "its server does not answer"));
+    }
+
+    #[test]
+    fn a_failed_disk_is_reported_with_what_becomes_of_its_data_and_the_remedy() {
+        let problem = |disks: usize, placement_groups| {
+            let node = |at: usize| Node {
+                id: at.to_string(),
+                address: format!("/{at}"),
+                state: "active".to_owned(),
+                roles: vec!["storage".to_owned()],
+                placement_groups,
+                ..Node::default()
+            };
+            let status = Status {
+                nodes: (0..disks).map(node).collect(),
+                disks: vec![
+                    ServerDisk { node: Some("0".to_owned()), ..disk("/0", Failed) },
+                    disk("/1", Running),
+                ],
+                settings: Some(Settings { replicas: 3, voters: 3 }),
+                ..Status::default()
+            };
+            problems(&status).join("\n")
+        };
+        assert_eq!(
+            problem(3, 128),
+            "disk /0 failed: I/O error. No other disk can take over its data: 2 disks are left for 3 replicas. Repair it or \
+             mount an empty disk in its place, then run: esker admin disk replace /0"
+        );
+        assert!(problem(4, 96).contains("96 placement groups have yet to be rebuilt"));
+        assert!(problem(4, 0).contains("keeps no data on it"));
+    }
+
+    #[test]
+    fn an_empty_disk_replaces_only_one_whose_data_others_have() {
+        let view = view(&["/0", "/1", "/2", "/3"]);
+        let without_1 = |node: NodeId| node != NodeId(1);
+        assert_eq!(check_new(&view, "/0", &|_| true), Ok(()));
+        let refused = check_new(&view, "/0", &without_1);
+        assert!(matches!(refused, Err(ControlError::Refused(why)) if why.contains("only the old disk")));
+        assert_eq!(
+            (check_new(&view, "/3", &without_1), check_new(&view, "/9", &without_1)),
+            (Ok(()), Ok(()))
+        );
+    }
+}

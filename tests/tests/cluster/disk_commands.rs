@@ -1,0 +1,116 @@
+//! What operators see of servers with `--disk`, and `esker admin disk`.
+
+use super::objects::{assert_all_there, fill};
+use e2e::bucket::{Bucket, State};
+use e2e::cluster::{Cluster, Options, PATIENCE};
+use e2e::http;
+use serde_json::Value;
+use std::collections::BTreeSet;
+use std::fs;
+
+/// Awaits that the first server's status has a problem with all of these words.
+#[track_caller]
+fn await_problem(cluster: &Cluster, words: &[&str]) {
+    cluster.await_status(0, "the problem is reported", PATIENCE, |status| {
+        let problems = status.problems();
+        let is_there = problems.iter().any(|problem| words.iter().all(|word| problem.contains(word)));
+        if is_there { Ok(()) } else { Err(format!("{problems:?}")) }
+    });
+}
+
+#[track_caller]
+fn assert_refused(cluster: &Cluster, args: &[&str], because: &str) {
+    let done = cluster.admin(0, args);
+    assert!(
+        done.code == Some(1) && done.stderr.contains(because),
+        "{args:?}: {:?} {}",
+        done.code,
+        done.stderr
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn three_disks_wait_for_the_operator_who_brings_back_even_a_lost_majority() {
+    let cluster = Cluster::machine(3);
+    let (server, bucket) = (cluster.node(0), Bucket::create(cluster.node(0), State::Unversioned).await);
+    fill(&bucket, 0..10).await;
+    let [first, second] = [1, 2].map(|disk| server.disk_address(disk));
+    let status = cluster.admin(0, &["status"]).success();
+    assert!(status.contains("may fail  1 disk or 0 machines") && !status.contains("warning"), "{status}");
+    assert_refused(&cluster, &["disk", "replace", &first], "is running");
+    assert_refused(&cluster, &["disk", "replace", "/mnt/none"], "is not a --disk");
+    assert_refused(&cluster, &["disk", "drain", &first], "nowhere to go");
+    let check = cluster.admin(0, &["upgrade", "check", "--wait", "--timeout", "60s"]).success();
+    assert!(check.contains("interrupts the service"), "{check}");
+
+    let first_disk = server.unmount(1);
+    await_problem(&cluster, &[&first, "unmounted", "No other disk can take over", "admin disk replace"]);
+    let metrics = http::metrics(server);
+    let of_first: Vec<&str> = metrics.lines().filter(|line| line.contains(&first)).collect();
+    assert_eq!(of_first, [format!("esker_storage_disk_in_use{{disk=\"{first}\"}} 0")]);
+    for line in [
+        format!("esker_metadata_voters{{group=\"0\",disk=\"{second}\"}} 3"),
+        "{state=\"failed\"} 1".to_owned(),
+    ] {
+        assert!(metrics.contains(&line), "{line}\n{metrics}");
+    }
+
+    server.unmount(2);
+    await_problem(&cluster, &[&second, "failed"]);
+    assert_refused(&cluster, &["disk", "replace", &second], "is empty");
+    fs::rename(first_disk, server.disk(1)).expect("the disk comes back");
+    cluster.admin(0, &["disk", "replace", &first]).success();
+    cluster.await_status(0, "two of three disks serve", PATIENCE, |status| {
+        let replaced = cluster.admin(0, &["disk", "replace", &second, "--json"]);
+        if replaced.code == Some(0) {
+            Ok(())
+        } else {
+            Err(format!("{}: {:?}", replaced.stderr, status.problems()))
+        }
+    });
+    cluster.await_healthy();
+    assert_all_there(&cluster, 0, &bucket, 0..10).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn three_servers_spread_their_votes_and_any_of_them_replaces_drains_and_removes_the_disks_of_another() {
+    let cluster = Cluster::start(Options::nodes(3).node_per_disk(2));
+    let bucket = Bucket::create(cluster.node(0), State::Unversioned).await;
+    fill(&bucket, 0..10).await;
+    cluster.await_status(0, "a machine may fail", PATIENCE, |status| {
+        let (voters, margin) = (status.voters(0), &status.value()["redundancy"]["without_outage"]);
+        let voting = status.nodes().into_iter().filter(|node| voters.contains(&node.id));
+        let servers: BTreeSet<_> =
+            voting.map(|node| node.address.split('/').next().map(str::to_owned)).collect();
+        if (voters.len(), servers.len()) == (3, 3) && margin["hosts"] == 1 {
+            Ok(())
+        } else {
+            Err(status.to_string())
+        }
+    });
+
+    let other = cluster.node(2);
+    let (address, path) = (other.disk_address(1), other.disk(1).display().to_string());
+    let aside = other.unmount(1);
+    await_problem(&cluster, &[&address, "unmounted"]);
+    cluster.admin(0, &["disk", "drain", &path]).success();
+    await_problem(&cluster, &[&address, "keeps no data on it"]);
+    fs::rename(aside, other.disk(1)).expect("the disk comes back");
+    cluster.admin(0, &["disk", "replace", &path]).success();
+    let list = cluster.admin(1, &["disk", "list"]).success();
+    assert!(list.lines().any(|line| line.contains(&address) && line.contains("draining")), "{list}");
+
+    cluster.await_status(0, "the drained disk is removed", PATIENCE, |_| {
+        let removed = cluster.admin(0, &["node", "remove", &address]);
+        if removed.code == Some(0) { Ok(()) } else { Err(removed.stderr) }
+    });
+    cluster.await_status(0, "its server stops it", PATIENCE, |status| {
+        let list: Value =
+            serde_json::from_str(&cluster.admin(0, &["disk", "list", "--json"]).success()).expect("JSON");
+        let mut disks = list["disks"].as_array().into_iter().flatten();
+        let is_removed = disks.any(|disk| disk["address"] == *address && disk["state"] == "removed");
+        if is_removed && status.healthy() { Ok(()) } else { Err(format!("{list:#} {:?}", status.problems())) }
+    });
+    assert_refused(&cluster, &["disk", "replace", &path], "given up");
+    assert_all_there(&cluster, 2, &bucket, 0..10).await;
+}
