@@ -12,6 +12,7 @@ mod backup_bucket;
 mod backup_pruning;
 mod clocks;
 mod damage;
+mod disk_nodes;
 mod disks;
 mod freezes;
 mod growth;

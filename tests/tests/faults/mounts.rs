@@ -1,12 +1,16 @@
 //! File systems of their own on directories of nodes, so that they can fail. Mounting needs root on Linux.
 
 use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::process::{Child, Command, Stdio};
 
 /// What `ioctl` needs to make a file system fail every operation from now on, as one does whose device is gone; 2 is the
 /// way that writes nothing any more.
 const SHUT_DOWN: &str = "import fcntl, os, struct, sys\n\
     fcntl.ioctl(os.open(sys.argv[1], os.O_RDONLY), 0x8004587d, struct.pack('I', 2))";
+
+/// Thaws a file system when its input closes, and so even if the test is killed. A process that writes to a frozen one can't
+/// be killed.
+const THAW: &str = "trap '' HUP INT TERM; read -r _; fsfreeze --unfreeze \"$0\"";
 
 #[track_caller]
 fn run(program: &str, args: &[&str]) -> String {
@@ -30,11 +34,18 @@ pub(crate) struct Image {
 impl Image {
     /// Makes one, with its image beside the directory.
     pub(crate) fn new(at: PathBuf) -> Image {
-        let image = at.with_extension("image");
-        let file = std::fs::File::create(&image).expect("it is ours");
-        file.set_len(400 << 20).expect("it is ours");
-        run("mkfs.ext4", &["-q", "-F", text(&image)]);
+        Image::sized(at, 400 << 20)
+    }
+
+    /// The same with so many bytes, which take space only once they are written.
+    pub(crate) fn sized(at: PathBuf, bytes: u64) -> Image {
         std::fs::create_dir_all(&at).expect("it is ours");
+        let image = at.with_extension("image");
+        // An earlier one may still be attached to its loop device.
+        let _ = std::fs::remove_file(&image);
+        let file = std::fs::File::create(&image).expect("it is ours");
+        file.set_len(bytes).expect("it is ours");
+        run("mkfs.ext4", &["-q", "-F", text(&image)]);
         let mount = Image { at, image };
         mount.mount();
         mount
@@ -60,6 +71,15 @@ impl Image {
         run("python3", &["-c", SHUT_DOWN, text(&self.at)]);
     }
 
+    /// Lets every write hang, until the result is dropped.
+    pub(crate) fn freeze(&self) -> Frozen {
+        let mut thaw = Command::new("sh");
+        thaw.args(["-c", THAW, text(&self.at)]).stdin(Stdio::piped());
+        let frozen = Frozen(thaw.spawn().expect("there is a shell"));
+        run("fsfreeze", &["--freeze", text(&self.at)]);
+        frozen
+    }
+
     /// Leaves an empty directory.
     pub(crate) fn unmount(&self) {
         run("umount", &[text(&self.at)]);
@@ -69,5 +89,15 @@ impl Image {
 impl Drop for Image {
     fn drop(&mut self) {
         let _ = Command::new("umount").arg("-l").arg(&self.at).output();
+    }
+}
+
+/// Thaws a file system when it is dropped.
+pub(crate) struct Frozen(Child);
+
+impl Drop for Frozen {
+    fn drop(&mut self) {
+        // This closes its input first.
+        let _ = self.0.wait();
     }
 }

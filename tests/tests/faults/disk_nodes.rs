@@ -1,0 +1,132 @@
+//! One server with four `--disk`s, any of which may be destroyed or hang.
+
+use crate::mounts::Image;
+use e2e::cluster::{Options, PATIENCE, Status};
+use e2e::report::by_length;
+use e2e::server::scratch_dir;
+use e2e::trial::{Gaps, Trial};
+use serde_json::Value;
+use std::path::Path;
+
+const DISKS: usize = 4;
+
+/// An empty file system for a disk; 1 is the first.
+fn mount(root: &Path, disk: usize) -> Image {
+    Image::sized(root.join(format!("node-1/d{disk}")), by_length(2 << 30, 16 << 30))
+}
+
+fn start(name: &str, root: &Path) -> Trial {
+    let trial = Trial::start(name, Options::nodes(1).data(root.to_owned()).node_per_disk(DISKS));
+    trial.await_writes(100);
+    await_three_voters(&trial);
+    trial
+}
+
+fn listed<'a>(status: &'a Status, address: &str) -> &'a Value {
+    let mut disks = status.value()["disks"].as_array().into_iter().flatten();
+    disks.find(|disk| disk["address"] == address).unwrap_or(&Value::Null)
+}
+
+/// Awaits that three disks vote, all of which run.
+fn await_three_voters(trial: &Trial) {
+    trial.cluster.await_status(0, "three running disks vote", PATIENCE, |status| {
+        let (voters, addresses) = (status.voters(0), trial.cluster.node(0).addresses());
+        let disks = addresses.iter().map(|address| listed(status, address));
+        let voting = disks
+            .filter(|disk| disk["state"] == "running" && voters.iter().any(|voter| disk["node"] == *voter));
+        if (voters.len(), voting.count()) == (3, 3) { Ok(()) } else { Err(status.to_string()) }
+    });
+}
+
+/// Awaits that a disk is reported as failed, with the remedy, and that its vote has moved. Returns why it failed.
+fn await_failed(trial: &Trial, disk: usize) -> String {
+    let address = trial.cluster.node(0).disk_address(disk);
+    let reason = trial.cluster.await_status(0, "the disk has failed", PATIENCE * 2, |status| {
+        let (disk, remedy) = (listed(status, &address), format!("esker admin disk replace {address}"));
+        match disk["state"] == "failed" && status.problems().iter().any(|problem| problem.ends_with(&remedy))
+        {
+            true => Ok(disk["reason"].to_string()),
+            false => Err(format!("{disk} {:?}", status.problems())),
+        }
+    });
+    await_three_voters(trial);
+    reason
+}
+
+/// Awaits that a disk is in at least one placement group, or in none.
+fn await_placed(trial: &Trial, disk: usize, is_placed: bool) {
+    let address = trial.cluster.node(0).disk_address(disk);
+    trial.cluster.await_status(0, "its replicas have moved", PATIENCE * 3, |status| {
+        match status.active(&address).map(|node| node.placement_groups) {
+            Some(groups) if (groups > 0) == is_placed => Ok(()),
+            groups => Err(format!("{groups:?} placement groups: {:?}", status.problems())),
+        }
+    });
+}
+
+fn replace(trial: &mut Trial, disk: usize) {
+    let path = trial.cluster.node(0).disk(disk).display().to_string();
+    trial.cluster.admin(0, &["disk", "replace", &path]).success();
+    trial.await_whole();
+    await_placed(trial, disk, true);
+    await_three_voters(trial);
+}
+
+fn finish(trial: Trial) {
+    assert!(!trial.cluster.node(0).has_ended(), "{}", trial.cluster.node(0).logs());
+    trial.finish();
+}
+
+#[test]
+fn each_of_four_disks_is_destroyed_in_turn_and_replaced_without_a_restart() {
+    let root = scratch_dir();
+    let mut images: Vec<Image> = (1..=DISKS).map(|disk| mount(root.path(), disk)).collect();
+    let mut trial = start("four disks, each destroyed in turn", root.path());
+    let mut gaps = Vec::new();
+    for round in 0..by_length(DISKS, 3 * DISKS) {
+        let (disk, image) = (round % DISKS + 1, images.remove(0));
+        let failed = trial.now();
+        if round % 3 == 2 {
+            image.become_read_only();
+        } else {
+            image.shut_down();
+        }
+        gaps.push(trial.gap_since(failed));
+        await_failed(&trial, disk);
+        // The others are replaced while their data is still being rebuilt.
+        if round % 5 == 0 {
+            await_placed(&trial, disk, false);
+            trial.calm(10);
+        }
+        drop(image);
+        images.push(mount(root.path(), disk));
+        replace(&mut trial, disk);
+    }
+    trial.note(&format!("a disk destroyed, {}", Gaps::distribution(&gaps)));
+    finish(trial);
+}
+
+#[test]
+fn a_disk_that_hangs_is_given_up_by_its_server_and_used_again_once_it_answers() {
+    let root = scratch_dir();
+    let images: Vec<Image> = (1..=DISKS).map(|disk| mount(root.path(), disk)).collect();
+    let mut trial = start("four disks, one of which hangs", root.path());
+    for round in 0..by_length(1, 4) {
+        let addresses = trial.cluster.node(0).addresses();
+        let leader = trial.cluster.await_status(0, "a disk leads", PATIENCE, |status| {
+            let leads = |address: &String| status.leader(0).as_ref() == Some(address);
+            addresses.iter().position(leads).ok_or_else(|| status.to_string())
+        });
+        let (at, whose) =
+            if round % 2 == 0 { (leader, "the leader's") } else { ((leader + 1) % DISKS, "another") };
+        let since = trial.now();
+        let frozen = images[at].freeze();
+        let reason = await_failed(&trial, at + 1);
+        assert!(reason.contains("did not answer"), "{reason}");
+        trial.await_served_since(trial.now());
+        trial.note(&format!("{whose} disk hangs: {}", trial.gap_since(since)));
+        drop(frozen);
+        replace(&mut trial, at + 1);
+    }
+    finish(trial);
+}
