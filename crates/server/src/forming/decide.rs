@@ -1,5 +1,6 @@
 //! What a node that is to form a cluster does next. Pure.
 
+use super::expand::processes;
 use super::{Plan, PlanStage};
 use esker_rpc::{Formation, Hello, JoinStage};
 use esker_storage::Affiliation;
@@ -170,7 +171,12 @@ fn hello_of<'a>(own: &Own, answers: &'a BTreeMap<String, Answer>, peer: &str) ->
             hello.address
         ));
     }
-    if hello.peers != own.peers {
+    // A peer that has accepted the plan no longer learns the others' disks, and forgets them when it restarts.
+    let is_same = match own.plan.as_ref().is_some_and(|plan| hello.cluster == Some(plan.formation.cluster)) {
+        true => processes(&hello.peers) == processes(&own.peers),
+        false => hello.peers == own.peers,
+    };
+    if !is_same {
         let (theirs, own) = (hello.peers.join(","), own.peers.join(","));
         return Err(format!("{peer}, whose peers are {theirs:?}, to have the same as this node, {own:?}"));
     }

@@ -11,10 +11,15 @@ fn process(address: &str) -> &str {
     NodeAddress::parse(address).process().unwrap_or_default()
 }
 
+/// The processes that a list of peers names.
+pub(super) fn processes(peers: &[String]) -> BTreeSet<&str> {
+    peers.iter().map(|peer| process(peer)).collect()
+}
+
 /// The list of peers, with the nodes that each other process now says it has; sorted.
 pub(super) fn expanded(own: &Own, answers: &BTreeMap<String, Answer>) -> Vec<String> {
     let mut peers = BTreeSet::new();
-    for name in own.peers.iter().map(|peer| process(peer)).collect::<BTreeSet<_>>() {
+    for name in processes(&own.peers) {
         let of_process = |peers: &[String]| -> Vec<String> {
             peers.iter().filter(|peer| process(peer) == name).cloned().collect()
         };

@@ -166,6 +166,27 @@ async fn a_coordinator_that_loses_power_goes_on_with_the_plan_that_it_told() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn processes_with_disks_go_on_forming_after_all_restart_with_the_plan_told() {
+    let list = |peers: [&str; 2]| Beginning::Peers(peers.map(str::to_owned).to_vec());
+    let (net, disks, addresses) = (Net::default(), [SimDisk::new(), SimDisk::new()], ["a:1/x", "b:1/x"]);
+    let [a, b] = [0, 1].map(|at| start(&net, &disks[at], addresses[at], &list(addresses), at as u64));
+    let mut members = [&a, &b].map(|node| (node.own().node, node.own().address)).to_vec();
+    members.sort_unstable();
+    let formation = Formation { cluster: esker_types::ClusterId::from_bytes([1; 16]), members };
+    a.plan(formation.clone()).await.unwrap();
+    b.form(formation.clone()).await.unwrap();
+    net.0.lock().unwrap().clear();
+    drop((a, b));
+
+    let b = start(&net, &disks[1], "b:1/x", &list(["a:1", "b:1/x"]), 2);
+    net.0.lock().unwrap().insert("b:1".to_owned(), b);
+    let beginning = list(["a:1/x", "b:1"]);
+    let a = start(&net, &disks[0], "a:1/x", &beginning, 3);
+    let formed = tokio::time::timeout(Duration::from_secs(60), settled(&net, &a, &beginning, 3)).await;
+    assert_eq!(formed.unwrap(), Settled { cluster: formation.cluster, begins: Some(formation.members) });
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_node_joins_only_once_its_seed_is_a_member() {
     let net = Net::default();
     let seed = start(&net, &SimDisk::new(), "a:1", &Beginning::Alone, 1);
