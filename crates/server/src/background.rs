@@ -20,6 +20,8 @@ use tokio_util::task::TaskTracker;
 /// What the background work needs.
 pub(crate) struct BackgroundParts<'a> {
     pub(crate) node: NodeId,
+    /// How many nodes it formed its cluster with, itself included; 0 if it joined.
+    pub(crate) peers: usize,
     pub(crate) access: &'a MetadataClient,
     pub(crate) nodes: Arc<StorageNodes>,
     /// None without the storage role.
@@ -45,7 +47,7 @@ impl BackgroundWork {
         settled: &Settled,
         world: &World,
     ) -> BackgroundWork {
-        let BackgroundParts { node, access, nodes, storage, blobs, sink, damage } = parts;
+        let BackgroundParts { node, peers, access, nodes, storage, blobs, sink, damage } = parts;
         let (stop, maintenance) = (CancellationToken::new(), TaskTracker::new());
         if let Some(storage) = storage {
             let token = stop.clone();
@@ -70,7 +72,7 @@ impl BackgroundWork {
             liveness: background.liveness(),
             members: Arc::new(access.members()),
         };
-        let jobs = Jobs::start(&components, job_settings(settings, settled), &stop);
+        let jobs = Jobs::start(&components, job_settings(settings, settled, peers), &stop);
         BackgroundWork { background: Arc::new(background), jobs, maintenance, stop }
     }
 
@@ -103,14 +105,17 @@ fn background_settings(settings: &Settings) -> BackgroundSettings {
     }
 }
 
-fn job_settings(settings: &Settings, settled: &Settled) -> JobSettings {
+fn job_settings(settings: &Settings, settled: &Settled, peers: usize) -> JobSettings {
     let cluster = &settings.cluster;
-    let expected = match &settled.begins {
-        Some(members) if cluster.roles.has(NodeRole::Storage) => NonZeroUsize::new(members.len()),
+    // Any founder may lead first. After a restart, a disk's node knows at least its siblings and the other processes.
+    let founders = match &settled.begins {
+        Some(members) => members.len(),
+        None => peers.max(cluster.disk_node.as_ref().map_or(0, |node| node.others.len() + 1)),
+    };
+    let expected = match founders > 0 && !cluster.roles.has(NodeRole::Storage) {
         // The nodes that form the cluster keep no data, and storage nodes join later.
-        Some(_) => Some(NonZeroUsize::from(cluster.agreed.replicas)),
-        // The disks of a new store start together, and any of them may come to lead.
-        None => cluster.disk_node.as_ref().and_then(|node| NonZeroUsize::new(node.disks)),
+        true => Some(NonZeroUsize::from(cluster.agreed.replicas)),
+        false => NonZeroUsize::new(founders),
     };
     JobSettings {
         groups: groups(),

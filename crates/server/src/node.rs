@@ -28,6 +28,7 @@ use esker_index::command::{CommandBody, SetClusterSettings};
 use esker_jobs::Pacer;
 use esker_kv::Engine;
 use esker_metadata::{MetadataHandle, MetadataNode};
+use esker_rpc::transport::NodeAddress;
 use esker_rpc::{BlobStore, Control, Metadata};
 use esker_storage::{Affiliation, DataDirError, NodeStore, Origin};
 use esker_types::{FormatLevel, NodeRole};
@@ -39,6 +40,8 @@ use tokio::sync::watch;
 pub(crate) const DAMAGE_ROOM: usize = 1024;
 /// Between two attempts to write down what a new cluster agrees on.
 const PAUSE: Duration = Duration::from_millis(300);
+/// For one attempt to read the topology.
+const TOPOLOGY_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// A running node, but for its gateway.
 pub(crate) struct Node {
@@ -156,6 +159,7 @@ impl Node {
             Arc::new(ReplicatedStore::new(access.views.clone(), nodes.clone(), sink.clone(), options));
         let parts = background::BackgroundParts {
             node,
+            peers: unjoined_node.founding.own().peers.len(),
             access: &access,
             nodes: nodes.clone(),
             storage: storage.clone(),
@@ -405,7 +409,13 @@ async fn end_upgrade(
         tracing::info!("not all nodes are known to run this release: {COMMAND} ends the upgrade");
         return;
     }
-    if alone {
+    if alone && unjoined_node.dir.level() < newest {
+        if settings.cluster.disk_node.is_some() && has_other_processes(registrar).await {
+            tracing::warn!(
+                "the upgrade is not finished: this disk's cluster has other servers, and needs --cluster-address"
+            );
+            return;
+        }
         // First, so that an older release never meets what it can't read.
         level::mark(&unjoined_node.dir, &world.disk, newest).await;
         if unjoined_node.dir.level() < newest {
@@ -415,6 +425,26 @@ async fn end_upgrade(
     if let Err(error) = registrar.proposals.raise_level(newest).await {
         tracing::warn!(%error, "the format level can't be raised: {COMMAND} does it, or the next start");
     }
+}
+
+/// Whether the cluster has nodes in other processes, which may run an older release. A disk's node starts without its
+/// cluster, so the lack of a cluster address does not prove that there are none.
+async fn has_other_processes(registrar: &Registrar) -> bool {
+    let view = loop {
+        if let Ok(Ok(view)) = tokio::time::timeout(TOPOLOGY_TIMEOUT, registrar.views.refresh()).await {
+            break view;
+        }
+        registrar.waiting.tell(
+            "a majority of the voters; if some are on other servers, give --cluster-address".to_owned(),
+        );
+        tokio::time::sleep(PAUSE).await;
+    };
+    registrar.waiting.end();
+    view.nodes().iter().any(|(node, record)| {
+        let address = NodeAddress::parse(&record.info.address);
+        let is_sibling = address.process().is_none() && address.disk().is_some();
+        *node != registrar.node && record.takes_part() && !is_sibling
+    })
 }
 
 /// Tells the cluster what changed about the node, and the node when the cluster has given it up.
