@@ -39,7 +39,10 @@ impl SettingsSource {
         }
         let collector = Collector::complete(self.otlp_endpoint, self.otlp_sample_ratio)?;
         Ok(Settings {
-            data_dirs: DataDirs::complete(&self.data_dir, cluster.roles)?,
+            data_dirs: DataDirs::complete(
+                if disks.is_some() { &[] } else { self.data_dir.as_slice() },
+                cluster.roles,
+            )?,
             disks,
             without_data: match self.require_data {
                 Some(true) => WithoutData::Refuse,

@@ -1,11 +1,15 @@
 //! `--disk`: the disks of a process that has a node for each.
 
 use super::{Beginning, ClusterSettings, SettingsError, SettingsSource, invalid};
+use esker_env::OsDisk;
 use esker_index::command::CommandBody;
+use esker_storage::DataDir;
 use esker_types::NodeRole;
 use std::path::{Path, PathBuf};
 
 const DISKS_MAX: usize = 64;
+/// What the container image sets `ESKER_DATA_DIR` to.
+const IMAGE_DATA_DIR: &str = "/data";
 
 /// The disks of a process.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -50,6 +54,8 @@ impl Disks {
                 paths.push(checked(&path, &paths, cluster).map_err(|why| invalid("disk", why))?);
             }
         }
+        let is_unused = |dir: &Path| matches!(DataDir::has_data(&OsDisk, dir), Ok(false));
+        check_data_dirs(&given.data_dir, &paths, is_unused)?;
         let shared_device = match given.allow_shared_device {
             Some(true) => SharedDevice::Allowed,
             _ => SharedDevice::Refused,
@@ -60,9 +66,7 @@ impl Disks {
 
 /// Refuses the settings that don't go with `--disk`.
 fn check_others(given: &SettingsSource, cluster: &ClusterSettings) -> Result<(), SettingsError> {
-    let why = if !given.data_dir.is_empty() {
-        "can't be combined with data_dir yet: give only one of them (see also ESKER_DATA_DIR and the configuration file)"
-    } else if cluster.beginning == Beginning::AwaitJoin {
+    let why = if cluster.beginning == Beginning::AwaitJoin {
         "can't be combined with await_join: name a member of the cluster with join"
     } else if given.hold_upgrade == Some(true) {
         "can't be combined with hold_upgrade: no earlier release can use such disks"
@@ -72,6 +76,23 @@ fn check_others(given: &SettingsSource, cluster: &ClusterSettings) -> Result<(),
         return Ok(());
     };
     Err(invalid("disk", why))
+}
+
+/// Refuses data directories beside disks, except for the image's default, unless a store in it would be left behind.
+fn check_data_dirs(
+    dirs: &[PathBuf],
+    disks: &[PathBuf],
+    is_unused: impl Fn(&Path) -> bool,
+) -> Result<(), SettingsError> {
+    match dirs {
+        [] => Ok(()),
+        [dir] if dir == Path::new(IMAGE_DATA_DIR) && (disks.contains(dir) || is_unused(dir)) => Ok(()),
+        _ => Err(invalid(
+            "disk",
+            "can't be combined with data_dir yet: give only one of them (see also ESKER_DATA_DIR and the configuration \
+             file). To keep a store, name its directory as one of the disks",
+        )),
+    }
 }
 
 /// The absolute form of one more path. Links stay as they are, since the path is part of the node's address.
@@ -163,6 +184,14 @@ mod tests {
             let error = paths(text).expect_err(text);
             assert!(error.contains(because), "{text}: {error}");
         }
+    }
+
+    #[test]
+    fn the_data_directory_of_the_image_gives_way_unless_its_store_would_be_left_behind() {
+        let is_accepted =
+            |disk: &str, is_unused| check_data_dirs(&["/data".into()], &[disk.into()], |_| is_unused).is_ok();
+        assert!(is_accepted("/mnt/d1", true) && is_accepted("/data", false));
+        assert!(!is_accepted("/mnt/d1", false));
     }
 
     proptest! {
