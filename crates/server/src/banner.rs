@@ -77,8 +77,11 @@ fn tolerance(disks: usize, agreed: ClusterSettings) -> String {
     let copies = disks.min(agreed.replicas.min(agreed.voters).get().into());
     match (copies, (copies - 1) / 2) {
         (1, _) => "none may fail: data would be lost".to_owned(),
-        (_, 0) => "none may fail: the store would stop until it is recovered. It takes three copies to go on"
-            .to_owned(),
+        (_, 0) => {
+            "none may fail: the store would stop until the disk is back, or you run `esker salvage` and \
+                   `esker restore`. It takes three copies to go on"
+                .to_owned()
+        }
         (_, spare) => format!("any {spare} may fail"),
     }
 }
