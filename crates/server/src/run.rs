@@ -167,8 +167,18 @@ fn take_precautions(settings: &Settings) {
     }
 }
 
+/// Every disk's node has its own caches of open files, and a few of them exceed the usual soft limit of 1024.
+fn raise_open_file_limit() {
+    use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+    let maximum = getrlimit(Resource::Nofile).maximum;
+    if let Err(error) = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum }) {
+        tracing::warn!(%error, "can't raise the limit of open files");
+    }
+}
+
 async fn start(settings: &Settings, words: &Words) -> Result<Running, StartError> {
     take_precautions(settings);
+    raise_open_file_limit();
     let metrics = telemetry::start_metrics(settings)?;
     tokio::spawn(metrics.clone().keep());
     let world = World::real();
