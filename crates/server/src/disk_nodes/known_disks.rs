@@ -1,24 +1,54 @@
-//! The paths at which this machine has had disks, kept on each of them.
+//! The disks that this machine has had, kept on each of them.
 //!
 //! The topology can't tell an unmounted disk from a new one: it forgets a node once that is removed.
 
 use esker_env::{Disk, DiskResult, Permissions, read_file, write_atomically};
-use std::collections::BTreeSet;
+use esker_types::NodeId;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 const FILE: &str = "known-disks";
 const FILE_BYTES_MAX: u64 = 1 << 20;
 const TITLE: &str = "esker known disks, format 1\n";
 
-/// What a directory lists; nothing if the file is missing or corrupt, since the other disks have the same list.
-pub(super) fn read(disk: &dyn Disk, dir: &Path) -> BTreeSet<PathBuf> {
-    let bytes = read_file(disk, &dir.join(FILE), FILE_BYTES_MAX).ok().flatten().unwrap_or_default();
-    let text = String::from_utf8_lossy(&bytes);
-    text.strip_prefix(TITLE).unwrap_or_default().lines().map(PathBuf::from).collect()
+/// The file has a line `PATH` for each path, which is absolute, and a line `node ID PATH` for each node.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct KnownDisks {
+    /// The paths that are or were in use.
+    pub(super) paths: BTreeSet<PathBuf>,
+    /// The nodes that were neither removed nor replaced, and where each was last seen.
+    pub(super) nodes: BTreeMap<NodeId, PathBuf>,
 }
 
-/// Replaces the list, durably.
-pub(super) fn write(disk: &dyn Disk, dir: &Path, known: &BTreeSet<PathBuf>) -> DiskResult<()> {
-    let text = known.iter().fold(TITLE.to_owned(), |text, path| text + &path.to_string_lossy() + "\n");
-    write_atomically(disk, &dir.join(FILE), text.as_bytes(), Permissions::Default)
+impl KnownDisks {
+    /// What a directory lists; nothing if the file is missing or corrupt, since the other disks have the same list.
+    pub(super) fn read(disk: &dyn Disk, dir: &Path) -> KnownDisks {
+        let bytes = read_file(disk, &dir.join(FILE), FILE_BYTES_MAX).ok().flatten().unwrap_or_default();
+        let mut known = KnownDisks::default();
+        for line in String::from_utf8_lossy(&bytes).strip_prefix(TITLE).unwrap_or_default().lines() {
+            match line.strip_prefix("node ").and_then(|rest| rest.split_once(' ')) {
+                Some((id, path)) => {
+                    known.nodes.extend(u64::from_str_radix(id, 16).map(|id| (NodeId(id), path.into())));
+                }
+                None => _ = known.paths.insert(line.into()),
+            }
+        }
+        known
+    }
+
+    /// Replaces the list, durably.
+    pub(super) fn write(&self, disk: &dyn Disk, dir: &Path) -> DiskResult<()> {
+        let paths = self.paths.iter().map(|path| format!("{}\n", path.display()));
+        let nodes = self.nodes.iter().map(|(node, path)| format!("node {node} {}\n", path.display()));
+        let text = paths.chain(nodes).fold(TITLE.to_owned(), |text, line| text + &line);
+        write_atomically(disk, &dir.join(FILE), text.as_bytes(), Permissions::Default)
+    }
+
+    /// Records where a node is. A new one replaces those that were last seen there.
+    pub(super) fn note(&mut self, node: NodeId, path: &Path) {
+        if !self.nodes.contains_key(&node) {
+            self.nodes.retain(|_, last| last != path);
+        }
+        self.nodes.insert(node, path.to_owned());
+    }
 }

@@ -1,5 +1,6 @@
 //! What the nodes of a process share.
 
+use super::known_disks::KnownDisks;
 use super::local_node::LocalNodes;
 use super::survey::Survey;
 use crate::disks::{DiskSet, DiskState, DiskStatus};
@@ -7,10 +8,10 @@ use crate::forming::Waiting;
 use crate::node_network::Credentials;
 use crate::open_stores::World;
 use crate::settings::{Beginning, DataDirs, DiskNode, RootKeys, Settings, SharedDevice, WithoutData};
+use esker_cluster::ClusterView;
 use esker_console::MetricHistory;
 use esker_rpc::transport::Switchboard;
 use std::collections::BTreeSet;
-use std::path::PathBuf;
 use std::sync::Arc;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -27,14 +28,13 @@ pub(super) struct Machine {
     pub(super) states: watch::Sender<Vec<DiskStatus>>,
     /// What was last found on each disk.
     pub(super) surveys: watch::Sender<Vec<Survey>>,
-    /// The paths that are or were in use.
-    pub(super) known: watch::Sender<BTreeSet<PathBuf>>,
+    pub(super) known: watch::Sender<KnownDisks>,
     pub(super) waiting: Arc<Waiting>,
     pub(super) history: Arc<MetricHistory>,
     /// The root keys of a store that has none, the same on whichever disk notices first.
     pub(super) new_keys: RootKeys,
-    /// The root keys in a disk's file, once they are known to be in force.
-    pub(super) kept_keys: watch::Sender<Option<RootKeys>>,
+    /// The root keys that a disk had in its file, and found in force. Another disk's may have replaced them since.
+    pub(super) kept_keys: watch::Sender<Vec<RootKeys>>,
     /// Cancelled once the process is told to stop.
     pub(super) leaving: CancellationToken,
     /// Cancelled once the nodes are to close.
@@ -59,6 +59,14 @@ impl Machine {
 
     pub(super) fn set_state(&self, disk: usize, state: DiskState) {
         self.states.send_modify(|states| states[disk].state = state);
+    }
+
+    /// Forgets the nodes that the cluster has removed. Those that run may have yet to register.
+    pub(super) fn forget_removed(&self, view: &ClusterView) {
+        let states = self.states.borrow().clone();
+        let runs = |node| states.iter().any(|disk| disk.node == Some(node) && disk.state.is_active());
+        self.known
+            .send_modify(|known| known.nodes.retain(|node, _| runs(*node) || view.node(*node).is_some()));
     }
 
     /// The settings of the node on a disk.

@@ -29,7 +29,7 @@ use esker_console::MetricHistory;
 use esker_rpc::transport::{Listener, Switchboard};
 use esker_types::{ClusterId, ClusterSettings, NodeId};
 use futures::future::join_all;
-use local_node::LocalNodes;
+use known_disks::KnownDisks;
 use machine::{Machine, Occasion};
 use plan::{Plan, Rules};
 use siblings::SiblingDial;
@@ -119,7 +119,7 @@ impl DiskNodes {
             waiting,
             history,
             new_keys: root::random_keys(&*world.random),
-            kept_keys: watch::Sender::new(None),
+            kept_keys: watch::Sender::default(),
             leaving,
             closing: CancellationToken::new(),
         });
@@ -133,7 +133,7 @@ impl DiskNodes {
             tokio::spawn(supervisor.run(state.is_active().then_some(occasion)))
         };
         let supervisors = requests.into_iter().enumerate().map(supervise).collect();
-        tokio::spawn(keep_choosing(machine.nodes.clone(), probe));
+        tokio::spawn(keep_choosing(machine.clone(), probe));
         Ok(DiskNodes { machine, occasion, supervisors })
     }
 
@@ -208,7 +208,7 @@ impl DiskNodes {
 /// Refuses to run one disk of several as a store of its own, which could never elect a leader.
 pub(crate) fn check_not_one_of_several(settings: &Settings, world: &World) -> Result<(), StartError> {
     let dir = &settings.data_dirs.system;
-    if settings.cluster.endpoint.is_none() && known_disks::read(&*world.disk, dir).len() > 1 {
+    if settings.cluster.endpoint.is_none() && KnownDisks::read(&*world.disk, dir).nodes.len() > 1 {
         return Err(StartError::Disk(format!(
             "{} is one of several disks of a store: give them all with --disk, instead of --data-dir",
             dir.display()
@@ -217,9 +217,13 @@ pub(crate) fn check_not_one_of_several(settings: &Settings, world: &World) -> Re
     Ok(())
 }
 
-async fn keep_choosing(nodes: Arc<LocalNodes>, probe: Arc<ConsoleProbe>) {
+async fn keep_choosing(machine: Arc<Machine>, probe: Arc<ConsoleProbe>) {
     loop {
-        probe.show(nodes.choose().map(|node| node.serving().probe.clone()));
+        let chosen = machine.nodes.choose().map(|node| node.serving().probe.clone());
+        if let Some(view) = chosen.as_ref().and_then(|chosen| chosen.views.latest()) {
+            machine.forget_removed(&view);
+        }
+        probe.show(chosen);
         sleep(CHOICE_PAUSE).await;
     }
 }

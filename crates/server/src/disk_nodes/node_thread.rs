@@ -3,25 +3,25 @@
 //! Stopping the runtime ends all of the node's tasks, and only this thread waits for the disk while the node's files close.
 
 use super::local_node::{LocalNode, Serving};
-use super::machine::Machine;
+use super::machine::{Machine, Occasion};
 use super::siblings::SiblingDial;
 use super::watchdog::Watchdog;
-use crate::node::Node;
 use crate::node_network::Others;
 use crate::open_stores::{Words, World};
 use crate::restart::IndexAtStart;
 use crate::root::{self, Agreement};
 use crate::settings::Settings;
 use crate::start_error::StartError;
-use crate::started_node::{KeyWatch, StartedNode};
+use crate::started_node::StartedNode;
 use crate::stop;
 use crate::unjoined_node::{Attachment, DiskAttachment, UnjoinedNode};
 use esker_env::OsDisk;
 use esker_kv::Engine;
-use esker_storage::IndexStart;
+use esker_storage::{Affiliation, IndexStart};
 use esker_types::{ClusterId, NodeId};
 use std::cell::RefCell;
 use std::io;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, OnceLock, Weak};
 use std::thread::JoinHandle;
 use std::time::Duration;
@@ -32,6 +32,7 @@ use tracing::Span;
 use tracing::span::EnteredSpan;
 
 const PAUSE: Duration = Duration::from_millis(100);
+pub(super) const PANICKED: &str = "its node panicked";
 
 thread_local! {
     /// Names the disk in whatever a thread of its node logs.
@@ -59,6 +60,7 @@ pub(super) enum End {
 /// A node that is about to run.
 pub(super) struct NodeThread {
     pub(super) machine: Arc<Machine>,
+    pub(super) occasion: Occasion,
     pub(super) settings: Settings,
     pub(super) cut_off: CancellationToken,
     pub(super) events: mpsc::Sender<Event>,
@@ -93,7 +95,10 @@ impl NodeThread {
         let world = World { disk: Arc::new(OsDisk), ..self.machine.world.clone() };
         let index = IndexAtStart::read(&self.settings);
         let (mut held, cut_off) = (Held::default(), self.cut_off.clone().drop_guard());
-        let result = runtime.block_on(self.cut_off.run_until_cancelled(self.live(&world, &mut held)));
+        let live = || runtime.block_on(self.cut_off.run_until_cancelled(self.live(&world, &mut held)));
+        // The watchdog would go on reporting a sound disk, so a panic must end the node like any other failure.
+        let result = catch_unwind(AssertUnwindSafe(live))
+            .unwrap_or_else(|_| Some(Err(StartError::Disk(PANICKED.to_owned()))));
         drop(cut_off);
         runtime.shutdown_background();
         let end = result.map(|result| match result {
@@ -113,13 +118,13 @@ impl NodeThread {
         let closing = &self.machine.closing;
         let Some(started) = closing.run_until_cancelled(self.start(world, held)).await else { return Ok(()) };
         started?;
-        if let Some(StartedNode { node, keys }) = &held.started {
+        if let Some(started) = &held.started {
+            let node = &started.node;
             let mut ends = node.ends();
             tokio::select! {
                 error = stop::failure(&mut ends) => return Err(error),
-                error = storage_failure(node) => return Err(error),
                 () = node.rebuild_due() => return Err(StartError::Rebuild),
-                _ = futures::future::join(self.share_root_keys(keys, world), std::future::pending::<()>()) => {}
+                _ = futures::future::join(self.share_root_keys(started, world), std::future::pending::<()>()) => {}
                 () = closing.cancelled() => node.stop_background().await,
             }
         }
@@ -130,7 +135,7 @@ impl NodeThread {
     }
 
     async fn start(&self, world: &World, held: &mut Held) -> Result<(), StartError> {
-        let NodeThread { machine, settings, cut_off, events } = self;
+        let NodeThread { machine, occasion, settings, cut_off, events } = self;
         let attachment = Attachment::Disk(DiskAttachment {
             credentials: machine.credentials.clone(),
             switchboard: machine.switchboard.clone(),
@@ -160,6 +165,10 @@ impl NodeThread {
         }));
         machine.nodes.add(local.clone());
 
+        if *occasion == Occasion::BesideMember && unjoined_node.dir.affiliation() == Affiliation::Empty {
+            let (given, dir) = (settings.root_keys.as_ref(), &settings.data_dirs.system);
+            root::note_as_given(given, &*world.disk, dir, &*world.random).map_err(root::RootError::from)?;
+        }
         let settled = unjoined_node.settle(settings, world).await?;
         let words = Words { index: IndexStart::Recover, replaced: Vec::new() };
         let started = StartedNode::start(unjoined_node, &settled, settings, world, &words, &machine.new_keys);
@@ -189,25 +198,38 @@ impl NodeThread {
         thread.spawn(move || Watchdog::new(disk, dir, known).run(report)).map(drop)
     }
 
-    /// Gives every disk the file of generated root keys, which may be the only place where their owner can read them.
-    async fn share_root_keys(&self, keys: &KeyWatch, world: &World) -> Option<()> {
+    /// Keeps root keys that are in force in every disk's file, which may be the only place where their owner can read them.
+    async fn share_root_keys(&self, started: &StartedNode, world: &World) -> Option<()> {
         if self.settings.root_keys.is_some() || self.settings.cluster.endpoint.is_some() {
             return None;
         }
+        let StartedNode { node, keys } = started;
         let agreement = keys.agreement.clone()?.wait_for(Option::is_some).await.ok()?.clone()?;
-        if let (Agreement::Own, Some(own)) = (agreement, &keys.own) {
-            self.machine.kept_keys.send_replace(Some(own.keys.clone()));
-            return Some(());
+        let mut in_file = keys.own.as_ref().map(|own| own.keys.clone());
+        if agreement == Agreement::Own {
+            self.machine.kept_keys.send_modify(|kept| kept.extend(in_file.clone()));
         }
-        let kept = self.machine.kept_keys.subscribe().wait_for(Option::is_some).await.ok()?.clone()?;
-        let (world, dir) = (world.clone(), self.settings.data_dirs.system.clone());
-        let copied =
-            tokio::task::spawn_blocking(move || root::keep_copy(&*world.disk, &dir, &kept, &*world.random));
-        copied
-            .await
-            .ok()?
-            .inspect_err(|error| tracing::warn!(%error, "can't keep a copy of the root keys"))
-            .ok()
+        let mut offers = self.machine.kept_keys.subscribe();
+        loop {
+            // Before the row is read, since a sibling offers its keys after it has written them there.
+            let offered = offers.borrow_and_update().clone();
+            let Ok(lasting) = node.root_keys().lasting().await else {
+                tokio::time::sleep(PAUSE).await;
+                continue;
+            };
+            if !in_file.as_ref().is_some_and(|keys| lasting.contains(keys))
+                && let Some(keys) = offered.into_iter().find(|keys| lasting.contains(keys))
+            {
+                let (world, dir, copy) =
+                    (world.clone(), self.settings.data_dirs.system.clone(), keys.clone());
+                let keep = move || root::keep_copy(&*world.disk, &dir, &copy, &*world.random);
+                match tokio::task::spawn_blocking(keep).await.ok()? {
+                    Ok(()) => in_file = Some(keys),
+                    Err(error) => tracing::warn!(%error, "can't keep a copy of the root keys"),
+                }
+            }
+            offers.changed().await.ok()?;
+        }
     }
 }
 
@@ -241,14 +263,4 @@ fn runtime(span: Span) -> io::Result<Runtime> {
         .on_thread_stop(|| DISK_SPAN.set(None))
         .enable_all()
         .build()
-}
-
-/// Waits until the segments can't be written any more.
-async fn storage_failure(node: &Node) -> StartError {
-    loop {
-        if let Some(Err(error)) = node.storage.as_ref().map(|storage| storage.health()) {
-            return StartError::Disk(error.to_string());
-        }
-        tokio::time::sleep(PAUSE).await;
-    }
 }

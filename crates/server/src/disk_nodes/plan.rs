@@ -1,11 +1,11 @@
 //! Decides from what the disks hold which of them get a node, and whether a store may form. Pure.
 
+use super::known_disks::KnownDisks;
 use super::survey::{Content, Survey};
 use crate::disks::DiskState;
 use crate::settings::{SharedDevice, WithoutData};
 use esker_storage::Affiliation;
 use esker_types::{ClusterId, FormatLevel, NodeId};
-use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 /// What the settings say about it.
@@ -24,8 +24,7 @@ pub(super) struct Plan {
     pub(super) has_member: bool,
     /// For each disk. Those that are `Starting` get a node.
     pub(super) states: Vec<DiskState>,
-    /// The paths that are or were in use.
-    pub(super) known: BTreeSet<PathBuf>,
+    pub(super) known: KnownDisks,
 }
 
 pub(super) const MISSING: &str = "the directory does not exist: mount the disk, or create the directory";
@@ -34,11 +33,16 @@ pub(super) const MISSING: &str = "the directory does not exist: mount the disk, 
 /// The process must not start, and why.
 pub(super) fn plan(disks: &[Survey], rules: Rules) -> Result<Plan, String> {
     let has_store = disks.iter().any(|disk| disk.cluster().is_some());
-    let mut known: BTreeSet<PathBuf> = disks.iter().flat_map(|disk| disk.known.iter().cloned()).collect();
+    let mut known = known_to_any(disks);
+    // A node that is not here, and has no empty or failed directory in its place, may belong at any of the new paths.
+    let is_accounted_for = |(node, path): (&NodeId, &PathBuf)| {
+        disks.iter().any(|disk| disk.node().map_or(disk.path == *path, |found| found == *node))
+    };
+    let may_join = known.nodes.iter().all(is_accounted_for);
     let state = |disk: &Survey| match &disk.content {
         Content::Unusable(why) => DiskState::Failed(why.clone()),
         Content::Missing if has_store => DiskState::Failed(MISSING.to_owned()),
-        Content::Empty if has_store && known.contains(&disk.path) => DiskState::Empty,
+        Content::Empty if has_store && (!may_join || known.paths.contains(&disk.path)) => DiskState::Empty,
         Content::Missing | Content::Empty | Content::Node { .. } => DiskState::Starting,
     };
     let states: Vec<DiskState> = disks.iter().map(state).collect();
@@ -56,10 +60,25 @@ pub(super) fn plan(disks: &[Survey], rules: Rules) -> Result<Plan, String> {
         false => check_all_empty(disks, rules)?,
     }
     let started = disks.iter().zip(&states).filter(|(_, state)| state.is_active());
-    known.extend(started.map(|(disk, _)| disk.path.clone()));
+    known.paths.extend(started.map(|(disk, _)| disk.path.clone()));
     let is_member =
         |disk: &Survey| matches!(disk.content, Content::Node { affiliation: Affiliation::Member(_), .. });
     Ok(Plan { has_member: disks.iter().any(is_member), states, known })
+}
+
+/// What the disks list together, with the nodes that they hold now.
+fn known_to_any(disks: &[Survey]) -> KnownDisks {
+    let mut known = KnownDisks::default();
+    for disk in disks {
+        known.paths.extend(disk.known.paths.clone());
+        known.nodes.extend(disk.known.nodes.clone());
+    }
+    for disk in disks {
+        if let Some(node) = disk.node() {
+            known.note(node, &disk.path);
+        }
+    }
+    known
 }
 
 /// Checks that two paths are different directories.
@@ -160,7 +179,7 @@ mod tests {
         Rules { shared_device: SharedDevice::Refused, without_data: WithoutData::Create, is_reachable: true };
 
     /// A disk for each letter, on a device of its own: missing, empty, unusable, a member of store `a` or `b`, or a node that
-    /// is forming. Nodes know the first three paths.
+    /// is forming. Nodes know the first three paths and their nodes.
     fn disks(letters: &str) -> Vec<Survey> {
         let path = |number: u64| PathBuf::from(format!("/d{number}"));
         let disk = |(number, letter): (u64, u8)| {
@@ -173,7 +192,9 @@ mod tests {
                 b'f' => node(Affiliation::Empty),
                 store => node(Affiliation::Member(ClusterId::from_bytes([store; 16]))),
             };
-            let known = (1..=3).filter(|_| matches!(content, Content::Node { .. })).map(path).collect();
+            let numbers = (1..=3).filter(|_| matches!(content, Content::Node { .. }));
+            let nodes = numbers.clone().map(|number| (NodeId(number), path(number))).collect();
+            let known = KnownDisks { paths: numbers.map(path).collect(), nodes };
             Survey { path: path(number), real_path: path(number), device: Some(number), content, known }
         };
         (1..).zip(letters.bytes()).map(disk).collect()
@@ -190,7 +211,19 @@ mod tests {
         let planned = plan(&disks("aemem"), RULES).unwrap();
         let (starting, missing) = (DiskState::Starting, DiskState::Failed(MISSING.to_owned()));
         assert_eq!(planned.states, [starting.clone(), DiskState::Empty, missing.clone(), starting, missing]);
-        assert!(planned.has_member && planned.known.len() == 4, "{planned:?}");
+        assert!(planned.has_member && planned.known.paths.len() == 4, "{planned:?}");
+    }
+
+    #[test]
+    fn an_empty_directory_at_a_new_path_waits_while_a_node_is_unaccounted_for() {
+        let mut moved = disks("aae");
+        moved.iter_mut().for_each(|disk| disk.path = PathBuf::from(format!("/srv{}", disk.path.display())));
+        let planned = plan(&moved, RULES).unwrap();
+        assert_eq!(planned.states[2], DiskState::Empty);
+        moved[0].known = planned.known;
+        assert_eq!(plan(&moved, RULES).unwrap().states[2], DiskState::Empty, "also at the next start");
+        moved.iter_mut().for_each(|disk| _ = disk.known.nodes.remove(&NodeId(3)));
+        assert_eq!(plan(&moved, RULES).unwrap().states[2], DiskState::Starting, "until the node is removed");
     }
 
     #[test]

@@ -3,7 +3,7 @@
 //! It runs on the runtime of the process, and never touches the disk.
 
 use super::machine::{Machine, Occasion};
-use super::node_thread::{End, Event, NodeThread};
+use super::node_thread::{End, Event, NodeThread, PANICKED};
 use super::plan::{MISSING, check_apart, check_together};
 use super::survey::{Content, Survey};
 use super::watchdog::HANG_SECONDS;
@@ -57,10 +57,11 @@ impl Supervisor {
                     let path = machine.status(self.disk).path;
                     tracing::error!(disk = %path.display(), "restarting the disk's node, because its index is corrupt");
                     machine.set_state(self.disk, DiskState::Starting);
-                    match self.await_release().await {
-                        Ok(()) => occasion = Some(Occasion::Rebuild),
-                        Err(why) => self.note_failure(&StartError::Disk(why)),
-                    }
+                    // No time limit: a large index on a slow disk takes long to close, and nobody would try again.
+                    let Some(()) = machine.closing.run_until_cancelled(self.await_release()).await else {
+                        return Ok(());
+                    };
+                    occasion = Some(Occasion::Rebuild);
                 }
             }
         }
@@ -72,7 +73,7 @@ impl Supervisor {
         let (cut_off, (sender, mut events)) = (CancellationToken::new(), mpsc::channel(4));
         let _cut_off = cut_off.clone().drop_guard();
         let settings = machine.node_settings(disk, occasion);
-        match (NodeThread { machine: machine.clone(), settings, cut_off, events: sender }).spawn() {
+        match (NodeThread { machine: machine.clone(), occasion, settings, cut_off, events: sender }).spawn() {
             Ok(thread) => self.thread = Some(thread),
             Err(error) => return End::Failed(StartError::Runtime(error)),
         }
@@ -92,6 +93,8 @@ impl Supervisor {
                 Err(_) | Ok(Some(Event::Alive)) => {}
                 Ok(Some(Event::Opened(node))) => {
                     machine.states.send_modify(|states| states[disk].node = Some(node));
+                    let path = machine.status(disk).path;
+                    machine.known.send_modify(|known| known.note(node, &path));
                 }
                 Ok(Some(Event::Started(node, cluster))) => {
                     let (affiliation, level) = (Affiliation::Member(cluster), FormatLevel::NEWEST);
@@ -101,7 +104,7 @@ impl Supervisor {
                     machine.set_state(disk, DiskState::Running);
                 }
                 Ok(Some(Event::Ended(end))) => return end,
-                Ok(None) => return End::Failed(StartError::Disk("its node panicked".to_owned())),
+                Ok(None) => return End::Failed(StartError::Disk(PANICKED.to_owned())),
             }
         }
         End::Failed(StartError::Disk(format!("it did not answer for {HANG_SECONDS} s")))
@@ -114,14 +117,11 @@ impl Supervisor {
         let Some(node) = node.and_then(|node| self.machine.nodes.get(node)) else { return };
         let age = node.serving.get().and_then(|serving| serving.probe.views.age());
         node.silent.store(silence >= STALL, Ordering::Relaxed);
-        // If several disks are slow, an election would only add to the wait.
-        let is_the_only_one = || {
-            let started = self.machine.nodes.started();
-            started.len() > 1
-                && started.iter().filter(|node| node.silent.load(Ordering::Relaxed)).count() == 1
-        };
+        // If all disks are slow, an election would only add to the wait.
+        let another_answers =
+            || self.machine.nodes.started().iter().any(|other| !other.silent.load(Ordering::Relaxed));
         let is_stalled = silence >= STALL
-            && (node.is_stalled() || (age.is_some_and(|age| age >= STALL) && is_the_only_one()));
+            && (node.is_stalled() || (age.is_some_and(|age| age >= STALL) && another_answers()));
         if node.stalled.swap(is_stalled, Ordering::Relaxed) != is_stalled {
             self.machine.switchboard.set_muted(&path.to_string_lossy(), is_stalled);
             match is_stalled {
@@ -159,7 +159,7 @@ impl Supervisor {
 
     /// Checks that a node can start on what is in the directory now, and marks the disk as starting.
     async fn admit(&self) -> Result<(), String> {
-        self.await_release().await?;
+        timeout(RELEASE_TIMEOUT, self.await_release()).await.map_err(|_| NOT_RELEASED.to_owned())?;
         let machine = &self.machine;
         let survey = Survey::of(&machine.status(self.disk).path).await;
         match &survey.content {
@@ -172,19 +172,16 @@ impl Supervisor {
             check_apart(other, &survey)?;
             check_together(other, &survey, machine.shared_device)?;
         }
-        machine.known.send_modify(|known| _ = known.insert(survey.path.clone()));
+        machine.known.send_modify(|known| _ = known.paths.insert(survey.path.clone()));
         machine.surveys.send_modify(|all| all[self.disk] = survey);
         machine.set_state(self.disk, DiskState::Starting);
         Ok(())
     }
 
     /// The last node opens files by their paths, so it must be gone before another one uses them.
-    async fn await_release(&self) -> Result<(), String> {
-        let released = async {
-            while self.thread.as_ref().is_some_and(|thread| !thread.is_finished()) {
-                sleep(PAUSE).await;
-            }
-        };
-        timeout(RELEASE_TIMEOUT, released).await.map_err(|_| NOT_RELEASED.to_owned())
+    async fn await_release(&self) {
+        while self.thread.as_ref().is_some_and(|thread| !thread.is_finished()) {
+            sleep(PAUSE).await;
+        }
     }
 }

@@ -1,13 +1,12 @@
 //! Looks at what a disk holds, before a node is started there.
 
-use super::known_disks;
+use super::known_disks::KnownDisks;
 use super::watchdog::HANG_SECONDS;
 use crate::rejoin;
 use esker_env::{Disk, OsDisk, OsRandom};
 use esker_storage::lost_marker::Owner;
 use esker_storage::{Affiliation, DataDir, DataDirError, datadir};
 use esker_types::{FormatLevel, NodeId};
-use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tokio::sync::oneshot;
@@ -21,8 +20,8 @@ pub(super) struct Survey {
     /// Of a missing directory: where it would be created. None if that can't be known.
     pub(super) device: Option<u64>,
     pub(super) content: Content,
-    /// The paths that its node has seen in use.
-    pub(super) known: BTreeSet<PathBuf>,
+    /// The disks that its node has seen in use.
+    pub(super) known: KnownDisks,
 }
 
 /// What a directory holds.
@@ -52,7 +51,7 @@ impl Survey {
             Err(error) => format!("can't start a thread: {error}"),
         };
         let (path, content) = (path.to_owned(), Content::Unusable(why));
-        Survey { real_path: path.clone(), path, device: None, content, known: BTreeSet::new() }
+        Survey { real_path: path.clone(), path, device: None, content, known: KnownDisks::default() }
     }
 }
 
@@ -63,7 +62,7 @@ fn look(disk: &dyn Disk, path: &Path) -> Survey {
         real_path: path.ancestors().find_map(resolved).unwrap_or_else(|| path.to_owned()),
         device: path.ancestors().find_map(|part| disk.space(part).ok()).map(|space| space.file_system),
         content: content(disk, path).unwrap_or_else(|error| Content::Unusable(error.to_string())),
-        known: known_disks::read(disk, path),
+        known: KnownDisks::read(disk, path),
     }
 }
 

@@ -2,11 +2,12 @@
 //!
 //! A thread of its own keeps touching the disk and reports each success. Whoever listens takes silence for a hang.
 
-use super::known_disks;
-use esker_env::{Disk, DiskFile, DiskResult, OpenMode, Permissions};
-use esker_storage::DataDir;
-use std::collections::BTreeSet;
-use std::io::ErrorKind;
+use super::known_disks::KnownDisks;
+use esker_env::{Disk, DiskError, DiskFile, DiskResult, OpenMode, Permissions};
+use esker_storage::{DataDir, DataDirError};
+use rustix::io::Errno;
+use std::error::Error as _;
+use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -26,19 +27,15 @@ pub(super) struct Watchdog {
     /// Stays open, so that a process that runs out of descriptors does not lose all its disks.
     file: Option<Arc<dyn DiskFile>>,
     rounds: u64,
-    known: watch::Receiver<BTreeSet<PathBuf>>,
+    known: watch::Receiver<KnownDisks>,
     /// What the disk lists of them.
-    listed: BTreeSet<PathBuf>,
+    listed: KnownDisks,
 }
 
 impl Watchdog {
-    /// For a directory that has its marker. It also keeps the disk's copy of the `known` paths up to date.
-    pub(super) fn new(
-        disk: Arc<dyn Disk>,
-        dir: PathBuf,
-        known: watch::Receiver<BTreeSet<PathBuf>>,
-    ) -> Watchdog {
-        let listed = known_disks::read(&*disk, &dir);
+    /// For a directory that has its marker. It also keeps the disk's copy of the `known` disks up to date.
+    pub(super) fn new(disk: Arc<dyn Disk>, dir: PathBuf, known: watch::Receiver<KnownDisks>) -> Watchdog {
+        let listed = KnownDisks::read(&*disk, &dir);
         Watchdog { disk, dir, file: None, rounds: 0, known, listed }
     }
 
@@ -51,16 +48,16 @@ impl Watchdog {
 
     fn round(&mut self) -> Result<(), String> {
         // Open files outlive their directory, so the node itself would go on writing where no restart finds it.
-        if !DataDir::has_data(&*self.disk, &self.dir).map_err(|error| error.to_string())? {
-            return Err("its files are gone: the directory was deleted or unmounted".to_owned());
+        match DataDir::has_data(&*self.disk, &self.dir) {
+            Ok(true) => {}
+            Ok(false) => return Err("its files are gone: the directory was deleted or unmounted".to_owned()),
+            Err(DataDirError::Disk(error)) if is_shortage(&error) => return Ok(()),
+            Err(error) => return Err(error.to_string()),
         }
         let is_due = self.rounds.is_multiple_of(ROUNDS_PER_WRITE);
         self.rounds += 1;
         match if is_due { self.write() } else { Ok(()) } {
-            // A full disk is sound.
-            Err(error) if !matches!(error.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded) => {
-                Err(error.to_string())
-            }
+            Err(error) if !is_shortage(&error) => Err(error.to_string()),
             _ => Ok(()),
         }
     }
@@ -68,7 +65,7 @@ impl Watchdog {
     fn write(&mut self) -> DiskResult<()> {
         let known = self.known.borrow().clone();
         if known != self.listed {
-            known_disks::write(&*self.disk, &self.dir, &known)?;
+            known.write(&*self.disk, &self.dir)?;
             self.listed = known;
         }
         let file = match self.file.clone() {
@@ -78,5 +75,27 @@ impl Watchdog {
         let file = self.file.insert(file);
         file.write_at(&self.rounds.to_be_bytes(), 0)?;
         file.sync_data()
+    }
+}
+
+/// Whether space, file descriptors or memory have run out, which says nothing against the disk.
+fn is_shortage(error: &DiskError) -> bool {
+    let cause = error.source().and_then(|source| source.downcast_ref::<Arc<io::Error>>());
+    let errno = cause.and_then(|cause| Errno::from_io_error(cause));
+    error.is_full() || matches!(errno, Some(Errno::MFILE | Errno::NFILE | Errno::NOMEM))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use esker_env::DiskOperation;
+
+    #[test]
+    fn a_shortage_is_not_the_fault_of_the_disk() {
+        let error = |errno: Errno| DiskError::new(DiskOperation::Space, "/d".as_ref(), errno.into());
+        for errno in [Errno::MFILE, Errno::NFILE, Errno::NOMEM, Errno::NOSPC] {
+            assert!(is_shortage(&error(errno)), "{errno}");
+        }
+        assert!(!is_shortage(&error(Errno::IO)) && !is_shortage(&error(Errno::ROFS)));
     }
 }

@@ -47,7 +47,7 @@ impl fmt::Display for DiskState {
             DiskState::Running => f.write_str("is in use"),
             DiskState::Failed(why) => write!(f, "has failed: {why}"),
             DiskState::Empty => f.write_str(
-                "is empty, but was in use before: mount the disk, or a new one, and run `esker admin disk replace`",
+                "is empty, and may be the place of a disk that is missing: mount the disk, or a new one, and run `esker admin disk replace`",
             ),
             DiskState::Removed => {
                 f.write_str("was given up by the cluster: empty it, and run `esker admin disk replace`")

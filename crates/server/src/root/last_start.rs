@@ -91,6 +91,17 @@ pub(crate) fn clear_corrupt_record(disk: &dyn Disk, data_dir: &Path) -> Result<(
     }
 }
 
+/// Records on a new disk that its process has been given these keys before. Its siblings know whether they are a change; it
+/// would add them, even if they were retired.
+pub(crate) fn note_as_given(
+    given: Option<&RootKeys>,
+    disk: &dyn Disk,
+    data_dir: &Path,
+    random: &dyn Random,
+) -> Result<(), DiskError> {
+    LastStart::write(given, FormatLevel::Five, disk, data_dir, random)
+}
+
 fn checksum(bytes: &[u8]) -> [u8; CHECKSUM_BYTES] {
     let digest = Sha256::digest(bytes);
     std::array::from_fn(|at| digest[at])

@@ -4,10 +4,9 @@
 //! Until the cluster has agreed on some, all its nodes must have the same, and generated ones could not be; so a node with peers
 //! derives them.
 
-use super::last_start::LastStart;
+use super::last_start::note_as_given;
 use crate::settings::RootKeys;
 use esker_env::{Disk, DiskError, Permissions, Random, read_file, write_atomically};
-use esker_types::FormatLevel;
 use hmac::{Hmac, KeyInit as _, Mac as _};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
@@ -131,7 +130,7 @@ pub(crate) fn keep_copy(
     random: &dyn Random,
 ) -> Result<(), RootError> {
     keep(disk, data_dir, keys.clone())?;
-    Ok(LastStart::write(Some(keys), FormatLevel::Five, disk, data_dir, random)?)
+    Ok(note_as_given(Some(keys), disk, data_dir, random)?)
 }
 
 /// Keeps keys that were just made in a data directory.

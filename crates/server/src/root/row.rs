@@ -98,6 +98,21 @@ impl RootRow {
         read_row(&*self.metadata).await.map(|(_, keys)| keys.is_some())
     }
 
+    /// The pairs that are in force and have not been replaced.
+    pub(crate) async fn lasting(&self) -> Result<Vec<Keys>, MetadataError> {
+        let key = self.identity_key.held().await;
+        let (_, row) = read_row(&*self.metadata).await?;
+        let open = |pair: &RootKey| {
+            Some(Keys { access_key: pair.access_key.clone(), secret_key: pair.secret(&key)?.to_owned() })
+        };
+        Ok(row
+            .iter()
+            .flat_map(RootKeys::pairs)
+            .filter(|pair| pair.until().is_none())
+            .filter_map(open)
+            .collect())
+    }
+
     /// Does what an operator asks, and tells which pairs there are then.
     ///
     /// # Errors
