@@ -8,16 +8,38 @@ use e2e::index_files::{corrupt_table, rotate_journal};
 use e2e::payload;
 use e2e::program::{esker_aws, run};
 use e2e::request::Request;
-use e2e::server::{esker, scratch_dir};
+use e2e::server::{ACCESS_KEY, esker, scratch_dir};
 use e2e::wait::eventually;
 use std::fs;
 use std::path::Path;
 
-/// Starts the process, and returns the banner's line about its disks.
-fn start(cluster: &mut Cluster) -> String {
+fn start(cluster: &mut Cluster) {
     cluster.node_mut(0).start();
     cluster.node(0).await_line("Ready", PATIENCE);
-    cluster.node(0).await_line("Disks: ", PATIENCE)
+}
+
+/// Awaits that the nodes of these disks answer: the process may be ready before they all do.
+fn await_answering(cluster: &Cluster, disks: impl Iterator<Item = usize>) {
+    for address in disks.map(|disk| cluster.node(0).disk_address(disk)) {
+        cluster.await_status(0, "the disk answers", PATIENCE, |status| {
+            let answers = status.nodes().iter().any(|node| node.address == address && node.blobs.is_some());
+            if answers { Ok(()) } else { Err(status.to_string()) }
+        });
+    }
+}
+
+/// Awaits that a file on a disk exists and passes a check, and returns its text.
+#[track_caller]
+fn await_file(cluster: &Cluster, disk: usize, name: &str, check: impl Fn(&str) -> bool) -> String {
+    let read = || match fs::read_to_string(cluster.node(0).disk(disk).join(name)) {
+        Ok(text) if check(&text) => Ok(text),
+        other => Err(format!("disk {disk}: {other:?}")),
+    };
+    eventually(name, PATIENCE, read).expect("the file is written")
+}
+
+fn lists_nodes(count: usize) -> impl Fn(&str) -> bool {
+    move |known| known.matches("\nnode ").count() == count
 }
 
 fn stop(cluster: &mut Cluster) {
@@ -62,6 +84,7 @@ async fn four_disks_form_a_store_that_starts_and_serves_without_any_one_of_them(
     });
     let bucket = Bucket::create(cluster.node(0), State::Unversioned).await;
     fill(&bucket, 0..20).await;
+    await_file(&cluster, 2, "known-disks", lists_nodes(4));
     stop(&mut cluster);
     for disk in 1..=4 {
         let (place, aside) = (cluster.node(0).disk(disk), cluster.node(0).unmount(disk));
@@ -69,7 +92,9 @@ async fn four_disks_form_a_store_that_starts_and_serves_without_any_one_of_them(
         if disk % 2 == 0 {
             fs::remove_dir(&place).expect("it is empty");
         }
-        assert!(start(&mut cluster).contains("3 of 4 in use"));
+        start(&mut cluster);
+        cluster.node(0).await_line(&format!("d{disk} {}", ["has failed", "is empty"][disk % 2]), PATIENCE);
+        await_answering(&cluster, (1..=4).filter(|other| *other != disk));
         let written = 20 + 5 * disk as u64;
         fill(&bucket, written - 5..written).await;
         assert_all_there(&cluster, 0, &bucket, 0..written).await;
@@ -77,7 +102,8 @@ async fn four_disks_form_a_store_that_starts_and_serves_without_any_one_of_them(
         stop(&mut cluster);
         fs::rename(aside, place).expect("the disk comes back");
     }
-    assert!(start(&mut cluster).contains("4 of 4 in use"));
+    start(&mut cluster);
+    await_answering(&cluster, 1..=4);
     let backup = scratch_dir();
     esker_aws(cluster.node(0), &["backup", &backup.path().to_string_lossy()]).success();
 }
@@ -170,27 +196,96 @@ async fn three_machines_with_two_disks_each_outlive_the_leaders() {
 }
 
 #[test]
-fn generated_root_keys_are_the_same_on_every_disk_and_on_one_that_comes_later() {
+fn generated_root_keys_are_the_same_on_every_disk_after_a_reset_and_on_one_that_comes_later() {
     let mut cluster = Cluster::stopped_alone(Options::nodes(0).node_per_disk(3));
     ["ESKER_ROOT_ACCESS_KEY", "ESKER_ROOT_SECRET_KEY"]
         .iter()
         .for_each(|name| cluster.node_mut(0).clear_env(name));
     start(&mut cluster);
     cluster.node(0).await_line("Root keys were generated", PATIENCE);
-    let keys_on = |cluster: &Cluster, disk| {
-        let read = || fs::read_to_string(cluster.node(0).disk(disk).join("root-keys.toml"));
-        eventually("a file of root keys", PATIENCE, || read().map_err(|error| error.to_string()))
-            .expect("it comes")
+    let await_on = |cluster: &Cluster, disk, keys: &str| {
+        await_file(cluster, disk, "root-keys.toml", |text| text == keys)
     };
-    let keys = keys_on(&cluster, 1);
-    assert!(keys_on(&cluster, 2) == keys && keys_on(&cluster, 3) == keys);
+    let first = await_file(&cluster, 1, "root-keys.toml", |_| true);
+    for disk in 1..=3 {
+        await_on(&cluster, disk, &first);
+        await_file(&cluster, disk, "known-disks", lists_nodes(3));
+    }
+    await_recorded_keys(&cluster, 3);
+    stop(&mut cluster);
+    run(esker().args(["admin", "root-key", "reset", "--data-dir"]).arg(cluster.node(0).disk(3))).success();
+    let keys = await_file(&cluster, 3, "root-keys.toml", |text| text != first);
+    start(&mut cluster);
+    (1..=3).for_each(|disk| drop(await_on(&cluster, disk, &keys)));
     stop(&mut cluster);
     cluster.node(0).unmount(1);
     fs::create_dir(cluster.node(0).disk(4)).expect("a new disk");
     cluster.node_mut(0).set_disks(4);
     start(&mut cluster);
-    cluster.node(0).await_line("Root keys are in ", PATIENCE);
-    assert!(keys_on(&cluster, 4) == keys);
+    await_on(&cluster, 4, &keys);
+}
+
+/// Awaits that a disk's node has compared its root keys with the cluster's for the first time.
+fn await_recorded_keys(cluster: &Cluster, disk: usize) {
+    let path = cluster.node(0).disk(disk).join("root-keys.given");
+    eventually("a record of the keys", PATIENCE, || fs::metadata(&path).map_err(|error| error.to_string()))
+        .expect("it is written");
+}
+
+#[test]
+fn a_new_disk_does_not_revive_retired_root_keys_that_are_still_in_the_settings() {
+    let mut cluster = Cluster::stopped_alone(Options::nodes(0).node_per_disk(1));
+    cluster.node_mut(0).set_reach(Reach::ByOthers);
+    start(&mut cluster);
+    await_recorded_keys(&cluster, 1);
+    cluster.admin(0, &["root-key", "reset"]).success();
+    cluster.admin(0, &["root-key", "retire", ACCESS_KEY]).success();
+    stop(&mut cluster);
+    fs::create_dir(cluster.node(0).disk(2)).expect("a new disk");
+    cluster.node_mut(0).set_disks(2);
+    start(&mut cluster);
+    eventually("both disks ignore the keys", PATIENCE, || {
+        let lines = cluster.node(0).lines();
+        let count = lines.iter().filter(|line| line.contains("settings are ignored")).count();
+        if count == 2 { Ok(()) } else { Err(lines.join("\n")) }
+    })
+    .expect("they do");
+    assert!(!cluster.admin(0, &["root-key"]).success().contains(ACCESS_KEY));
+}
+
+#[test]
+fn a_member_that_is_started_as_a_disk_without_its_cluster_address_keeps_its_format_level() {
+    let mut cluster = Cluster::stopped(Options::nodes(2)).expect("a cluster");
+    (0..2).for_each(|index| cluster.node_mut(index).start_with(&["--hold-upgrade"]));
+    cluster.await_ready();
+    cluster.stop();
+    let node = cluster.node_mut(0);
+    let aside = node.data_dir().with_extension("aside");
+    fs::rename(node.data_dir(), &aside).expect("the directory moves");
+    fs::create_dir(node.data_dir()).and_then(|()| fs::rename(aside, node.disk(1))).expect("it is a disk");
+    let marker = node.disk(1).join("esker.marker");
+    let before = fs::read(&marker).expect("a marker");
+    node.set_disks(1);
+    node.set_reach(Reach::ByClients);
+    node.set_belongs(&[]);
+    node.start();
+    node.await_line("--cluster-address", PATIENCE);
+    assert!(fs::read(&marker).expect("a marker") == before);
+}
+
+#[test]
+fn a_single_disk_that_has_moved_can_still_be_a_data_directory() {
+    let mut cluster = Cluster::machine(1);
+    await_file(&cluster, 1, "known-disks", lists_nodes(1));
+    stop(&mut cluster);
+    let known = cluster.node(0).disk(1).join("known-disks");
+    let text = fs::read_to_string(&known).expect("a list");
+    fs::write(known, text + "/mnt/former\n").expect("it was once mounted elsewhere");
+    let node = cluster.node_mut(0);
+    let aside = node.data_dir().with_extension("aside");
+    fs::rename(node.disk(1), &aside).and_then(|()| fs::rename(aside, node.data_dir())).expect("it moves");
+    node.set_disks(0);
+    start(&mut cluster);
 }
 
 #[test]
@@ -229,10 +324,12 @@ async fn a_data_directory_becomes_the_first_of_three_disks_and_is_then_refused_o
     cluster.node_mut(0).set_disks(3);
     start(&mut cluster);
     cluster.await_healthy();
+    await_file(&cluster, 1, "known-disks", lists_nodes(3));
     stop(&mut cluster);
     let first = cluster.node(0).unmount(1);
     assert!(refusal(&["--data-dir", &first.to_string_lossy()]).contains("give them all with --disk"));
     start(&mut cluster);
+    await_answering(&cluster, 2..=3);
     assert_all_there(&cluster, 0, &bucket, 0..10).await;
 }
 
