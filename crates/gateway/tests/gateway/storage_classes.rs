@@ -92,6 +92,11 @@ async fn tagging_views_and_undo_keep_the_class() {
     reports(&world, &format!("bucket--at-{at}"), "key", "GLACIER_IR").await;
     world.request("POST", &format!("/bucket?esker-undo=&to={at}")).send().await.expect(200);
     reports(&world, "bucket", "key", "GLACIER_IR").await;
+
+    // A version that differs by its class alone is undone, too.
+    world.put("/bucket/key", "old").send().await.expect(200);
+    world.request("POST", &format!("/bucket?esker-undo=&to={at}")).send().await.expect(200);
+    reports(&world, "bucket", "key", "GLACIER_IR").await;
 }
 
 #[tokio::test]

@@ -85,6 +85,7 @@ impl<R: ReadRows + ?Sized> View<'_, R> {
                 let (Some(one), Some(other)) = (old.object(), new.object()) else { return Ok(false) };
                 Ok(has_same_bytes(one, other)
                     && one.headers == other.headers
+                    && one.storage_class == other.storage_class
                     && one.tags == other.tags
                     && self.tags(key, before.0, old)? == self.tags(key, after.0, new)?)
             }
