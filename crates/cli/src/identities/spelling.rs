@@ -7,6 +7,14 @@ use std::collections::BTreeSet;
 /// The known action that is nearest to an unknown name or pattern. `None` if it belongs to another service of AWS.
 pub(super) fn nearest(name: &str) -> Option<&'static str> {
     let name = name.replace('*', "").to_ascii_lowercase();
+    // Operations whose action has another name. By spelling, the nearest would grant reading instead of listing.
+    match name.as_str() {
+        "s3:listobjects" | "s3:listobjectsv2" | "s3:headbucket" => return Some("s3:ListBucket"),
+        "s3:listobjectversions" => return Some("s3:ListBucketVersions"),
+        "s3:listbuckets" => return Some("s3:ListAllMyBuckets"),
+        "s3:copyobject" | "s3:uploadpart" => return Some("s3:PutObject"),
+        _ => {}
+    }
     let distance = |action: &Action| strsim::damerau_levenshtein(&name, &action.text().to_ascii_lowercase());
     let nearest = Action::ALL.iter().min_by_key(|action| distance(action))?;
     let service = name.split(':').next();
@@ -34,7 +42,8 @@ mod tests {
     fn misspelt_actions_are_named_but_not_those_that_only_aws_has() {
         for (action, meant) in [
             ("s3:GetObjet", Some("s3:GetObject")),
-            ("S3:listbuckets", Some("s3:ListBucket")),
+            ("S3:listbuckets", Some("s3:ListAllMyBuckets")),
+            ("s3:ListObjectsV2", Some("s3:ListBucket")),
             ("s3:PutObjcet*", Some("s3:PutObject")),
             ("s4:GetObject", Some("s3:GetObject")),
             ("iam:CraeteUser", Some("iam:CreateUser")),
