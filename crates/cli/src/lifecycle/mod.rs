@@ -78,6 +78,12 @@ pub(crate) async fn run(cx: &Context, command: LifecycleCommand) -> Result<Repor
                 Some(file) => rules_file::read(&file).map_err(Error::Usage)?,
                 None => rules_in_force(client, &bucket).await?,
             };
+            if rules.has_transitions() {
+                terminal::note(
+                    "esker: transitions do nothing, and a server refuses rules that have them \
+                     unless it runs with --lifecycle-transitions keep",
+                );
+            }
             simulate::simulate(client, &bucket, &rules, present).await
         }
     }
