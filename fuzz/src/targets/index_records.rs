@@ -2,7 +2,7 @@
 //! written: replicas compare hashes of these bytes.
 
 use bytes::Bytes;
-use esker_index::command::{ChangeJob, Command, CommandBody, JobCommand};
+use esker_index::command::Command;
 use esker_index::outcome::OutcomeRecord;
 use esker_index::query::{Answer, Query, QueryKind};
 use esker_index::records::{
@@ -46,11 +46,7 @@ pub(super) fn golden(text: &str) -> Vec<Vec<u8>> {
 pub fn run(data: &[u8]) {
     let data = Bytes::copy_from_slice(data);
     if let Ok(command) = Command::decode(data.clone()) {
-        let has_retired_field = matches!(
-            command.body.unguarded(),
-            CommandBody::Job(JobCommand::ChangeJob(ChangeJob::State { .. }))
-        );
-        assert!(has_retired_field || command.encode() == data, "a command has one encoding");
+        assert_eq!(command.encode(), data, "a command has one encoding");
         assert_eq!(Command::decode(command.encode()), Ok(command));
     }
     if let Ok(query) = Query::decode(data.clone()) {

@@ -7,6 +7,7 @@ use crate::outcome::{Done, Refusal};
 use crate::records::{JobId, JobRecord, JobState};
 use crate::rows::{ReadRows, Rows, RowsError};
 use crate::store::{load, records_under};
+use bytes::Bytes;
 use esker_types::BucketId;
 
 /// All jobs of one kind of row.
@@ -83,6 +84,7 @@ pub(crate) fn set_state<R: Rows + ?Sized>(
     id: JobId,
     revision: Option<u64>,
     state: &JobState,
+    creator: Option<&Bytes>,
 ) -> Applied {
     if *state == JobState::Done {
         refuse!(Refusal::Malformed);
@@ -91,6 +93,9 @@ pub(crate) fn set_state<R: Rows + ?Sized>(
     let Some(mut job) = job.filter(|job| revision.is_none_or(|seen| seen == job.revision)) else {
         refuse!(Refusal::JobChanged)
     };
+    if let Some(creator) = creator {
+        job.spec.creator = creator.clone();
+    }
     (job.state, job.revision) = (state.clone(), job.revision + 1);
     save(context, job)?;
     done()

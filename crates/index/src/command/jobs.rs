@@ -7,6 +7,7 @@ use crate::codec::{Malformed, Reader, Writer};
 use crate::records::undo::{write_number, write_text};
 use crate::records::{JobId, JobSpec, JobState};
 use crate::rows::Rows;
+use bytes::Bytes;
 use esker_types::FormatLevel;
 
 family! {
@@ -80,6 +81,8 @@ pub enum ChangeJob {
         revision: Option<u64>,
         /// Running, paused or cancelled.
         state: JobState,
+        /// Newer credentials of its creator.
+        creator: Option<Bytes>,
     },
 }
 
@@ -115,8 +118,13 @@ impl Payload for ChangeJob {
             ChangeJob::Renew(job) => {
                 w.u8(1).u32(job.0);
             }
-            ChangeJob::State { job, revision, state } => {
-                state.write(write_number(w.u8(2).u32(job.0), *revision)).u8(0);
+            ChangeJob::State { job, revision, state, creator } => {
+                state.write(write_number(w.u8(2).u32(job.0), *revision)).option(
+                    creator.as_ref(),
+                    |w, creator| {
+                        w.bytes(creator);
+                    },
+                );
             }
         }
     }
@@ -125,12 +133,12 @@ impl Payload for ChangeJob {
         Ok(match r.u8()? {
             0 => ChangeJob::Step(JobStep::read(r)?),
             1 => ChangeJob::Renew(JobId(r.u32()?)),
-            2 => {
-                let (job, revision, state) = (JobId(r.u32()?), r.option(Reader::u64)?, JobState::read(r)?);
-                // A retired field, which older log entries may have set.
-                r.option(Reader::bytes)?;
-                ChangeJob::State { job, revision, state }
-            }
+            2 => ChangeJob::State {
+                job: JobId(r.u32()?),
+                revision: r.option(Reader::u64)?,
+                state: JobState::read(r)?,
+                creator: r.option(Reader::bytes)?,
+            },
             _ => return Err(r.malformed()),
         })
     }
@@ -139,7 +147,9 @@ impl Payload for ChangeJob {
         match self {
             ChangeJob::Step(step) => jobs::step(context, step, |_| done()),
             ChangeJob::Renew(job) => jobs::renew(context, *job),
-            ChangeJob::State { job, revision, state } => jobs::set_state(context, *job, *revision, state),
+            ChangeJob::State { job, revision, state, creator } => {
+                jobs::set_state(context, *job, *revision, state, creator.as_ref())
+            }
         }
     }
 

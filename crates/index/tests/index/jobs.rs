@@ -5,8 +5,8 @@ use crate::support::requests::{BUCKET, group_at, put, target, version};
 use crate::support::rows::Group;
 use esker_index::backup::portable;
 use esker_index::command::{
-    ChangeJob, Command, CommandBody, Expected, Guard, JobStep, KeyRemovals, NewData, PurgeBucket,
-    RemoveVersions, SealBucket, StartJob, StepEnd, VersionRemoval,
+    ChangeJob, CommandBody, Expected, Guard, JobStep, KeyRemovals, NewData, PurgeBucket, RemoveVersions,
+    SealBucket, StartJob, StepEnd, VersionRemoval,
 };
 use esker_index::keys;
 use esker_index::outcome::{Done, Outcome, OutcomeRecord, Refusal, Step};
@@ -16,14 +16,6 @@ use esker_types::{BucketId, FormatLevel, Sequence, Timestamp, VersioningState};
 use expect_test::expect_file;
 
 const JOB: JobId = JobId(7);
-
-/// The bytes of a change of state whose retired last field is set, as in older logs. They decode to the same command.
-fn with_retired_field(change: ChangeJob) -> Vec<u8> {
-    let bytes = golden::command(change.clone().into());
-    let old = [bytes.strip_suffix(&[0]).expect("the field is not set"), &[1, 0, 0, 0, 1, b'c']].concat();
-    assert_eq!(Command::decode(old.clone().into()).expect("it decodes").body, change.into());
-    old
-}
 
 fn spec(owner: &str) -> JobSpec {
     JobSpec {
@@ -59,7 +51,7 @@ fn write(group: &mut Group, key: &str, step: JobStep) -> Outcome {
 }
 
 fn set(group: &mut Group, job: JobId, state: JobState) -> Outcome {
-    group.run(ChangeJob::State { job, revision: None, state }.into())
+    group.run(ChangeJob::State { job, revision: None, state, creator: None }.into())
 }
 
 #[test]
@@ -187,15 +179,16 @@ fn the_bytes_of_jobs_are_golden() {
     };
     let end = Some(StepEnd { next: Some("n".into()), failures: vec![("i".into(), "r".into())] });
     let removal = CommandBody::from(RemoveVersions { bucket: BUCKET, keys: Vec::new() });
-    let set_state = |state| ChangeJob::State { job: JOB, revision: Some(2), state };
+    let set_state =
+        |state| ChangeJob::State { job: JOB, revision: Some(2), state, creator: Some("c".into()) };
     let all = [
         ("start", golden::command(StartJob { job: JOB, spec: spec("o") }.into())),
         ("step", golden::command(ChangeJob::Step(JobStep { end, ..step(2, None) }).into())),
         ("guard", golden::command(removal.with(Guard::Job(JobStep { end: None, ..step(2, None) })))),
         ("renew", golden::command(ChangeJob::Renew(JOB).into())),
-        ("pause", with_retired_field(set_state(state))),
-        ("resume", with_retired_field(set_state(JobState::Running))),
-        ("cancel", with_retired_field(set_state(JobState::Cancelled))),
+        ("pause", golden::command(set_state(state).into())),
+        ("resume", golden::command(set_state(JobState::Running).into())),
+        ("cancel", golden::command(set_state(JobState::Cancelled).into())),
         ("refusal", record_at(level, OutcomeRecord(Err(Refusal::JobChanged)))),
         ("row keys", [keys::job(JOB), keys::ended_job(JOB)].concat()),
         ("row", record_at(level, record.clone())),

@@ -126,7 +126,7 @@ impl StoredJobs {
             Steer::Cancel => JobState::Cancelled,
         };
         // The creator always stays: another key or session of the same user may have wider permissions.
-        self.commit(group, ChangeJob::State { job, revision: None, state }.into()).await?;
+        self.commit(group, ChangeJob::State { job, revision: None, state, creator: None }.into()).await?;
         if steer == Steer::Resume {
             let _ = self.handovers.send((group, job));
         }

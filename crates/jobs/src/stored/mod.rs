@@ -179,7 +179,7 @@ impl StoredJobs {
         let mut reason = reason.to_owned();
         shorten(&mut reason, PAUSE_REASON_BYTES_MAX);
         let (revision, state) = (Some(job.revision), JobState::Paused(Some(reason)));
-        self.commit(group, ChangeJob::State { job: job.id, revision, state }.into()).await
+        self.commit(group, ChangeJob::State { job: job.id, revision, state, creator: None }.into()).await
     }
 
     /// Moves the job's cursor, and raises its revision.
