@@ -163,3 +163,20 @@ async fn a_part_looks_its_upload_up_once() {
     }
     assert_eq!(fewest, 2, "one for the bucket's configuration, and one for the upload");
 }
+
+#[tokio::test]
+async fn the_source_of_a_copied_part_is_not_decided_with_the_uploads_values() {
+    let world = world(FormatLevel::Five).await;
+    world.put("/other", "").send().await.expect(200);
+    world.put("/other/source", "x").send().await.expect(200);
+    let statement = json!({
+        "Effect": "Deny", "Principal": "*", "Action": "s3:*", "Resource": "arn:aws:s3:::other/*",
+        "Condition": { "Null": { "s3:x-amz-acl": "false" } },
+    });
+    world.configure("/other?policy=", json!({ "Statement": statement }).to_string()).send().await.expect(204);
+    require(&world, "x-amz-acl", "bucket-owner-full-control").await;
+    let part = format!("{}&partNumber=1", begin(&world, ACL).await);
+    let copy = || world.put(&part, "").header("x-amz-copy-source", "other/source");
+    copy().send().await.expect(200);
+    with(copy(), ACL).send().await.expect(403);
+}

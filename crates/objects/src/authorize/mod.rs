@@ -155,7 +155,9 @@ impl<'a> Sender<'a> {
                     |context| self.with_operation(context, &request.operation, on, headers, values);
                 self.decide(&need, removes_versions(row), &specific)
             };
-            if upload_steps::decide(step.as_deref(), decide)? == Removal::Refused {
+            // An upload's values describe the object that it writes, not the one that a part is copied from.
+            let step = step.as_deref().filter(|_| on != On::Source);
+            if upload_steps::decide(step, decide)? == Removal::Refused {
                 removal = Removal::Refused;
             }
         }
