@@ -145,7 +145,23 @@ async fn an_upload_from_before_level_5_is_decided_by_each_steps_own_headers() {
         assert_eq!(statuses(&world, upload, headers).await, [403; 4]);
         require(&world, "x-amz-acl", "bucket-owner-full-control").await;
         assert_eq!(statuses(&world, upload, "").await, [403; 4]);
-        assert_eq!(statuses(&world, upload, ACL).await[..3], [200; 3]);
+        assert_eq!(statuses(&world, upload, ACL).await, [200; 4]);
+    }
+    for upload in &uploads {
+        assert_eq!(statuses(&world, upload, ACL).await[3], 200, "at whichever level it was completed");
+        assert_eq!(statuses(&world, upload, "").await[3], 403);
+        assert_eq!(statuses(&world, &upload.replace("/key?", "/other?"), ACL).await, [403; 4]);
+    }
+}
+
+#[tokio::test]
+async fn a_completed_upload_is_missing_under_another_key() {
+    let world = world(FormatLevel::Five).await;
+    require(&world, "x-amz-acl", "bucket-owner-full-control").await;
+    let upload = begin(&world, ACL).await;
+    assert_eq!(statuses(&world, &upload, "").await, [200; 4]);
+    for target in [MISSING, &upload.replace("/key?", "/other?")] {
+        assert_eq!(statuses(&world, target, "").await, [403; 4]);
     }
 }
 

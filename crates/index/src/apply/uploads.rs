@@ -274,7 +274,7 @@ pub(crate) fn complete<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: 
     let salts = chosen.iter().filter_map(|part| part.salt).collect();
     contents.encryption = record.attachments.encryption.as_ref().map(|encryption| encryption.of_data(salts));
     data::save_manifest(context, manifest, &contents);
-    let begun = record.for_decisions();
+    let begun = record.for_decisions().map(|values| (target.key.clone(), values));
     let body = VersionBody::Object(ObjectRecord {
         size: actual_size,
         etag: etag.clone(),

@@ -170,20 +170,33 @@ impl Wire for PartsPage {
 pub struct GetCompletedUpload {
     /// The incarnation.
     pub bucket: BucketId,
+    /// The key.
+    pub key: ObjectKey,
     /// The upload.
     pub upload: UploadId,
 }
-wire! { GetCompletedUpload { bucket, upload } }
+wire! { GetCompletedUpload { bucket, key, upload } }
 
 impl QuerySpec for GetCompletedUpload {
     const NUMBER: u8 = 130;
     const LEVEL: FormatLevel = FormatLevel::Five;
     const IS_LOOKUP: bool = true;
-    /// See [`CompletedRecord::upload`].
-    type Answer = Option<UploadRecord>;
+    /// None if no such upload is remembered, or if it is known to be of another key.
+    type Answer = Option<CompletedUpload>;
 
     fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
         let completed: Option<CompletedRecord> = load(rows, &keys::completed(self.bucket, self.upload))?;
-        Ok(completed.and_then(|completed| completed.upload))
+        Ok(completed.and_then(|completed| match completed.upload {
+            Some((key, values)) => (key == self.key).then_some(CompletedUpload { values: Some(values) }),
+            None => Some(CompletedUpload { values: None }),
+        }))
     }
 }
+
+/// What is remembered of a completed upload.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct CompletedUpload {
+    /// None if it began below level 5: then its values and its key are unknown.
+    pub values: Option<UploadRecord>,
+}
+wire! { CompletedUpload { values } }

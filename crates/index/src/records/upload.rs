@@ -6,7 +6,7 @@ use crate::codec::{Malformed, Reader, Writer};
 use crate::outcome::OutcomeRecord;
 use esker_seal::{Salt, sealed_length};
 use esker_types::{
-    Checksum, ChecksumAlgorithm, ChecksumType, DataId, ETag, FormatLevel, StorageClass, Timestamp,
+    Checksum, ChecksumAlgorithm, ChecksumType, DataId, ETag, FormatLevel, ObjectKey, StorageClass, Timestamp,
 };
 
 /// The checksum that the parts of an upload carry.
@@ -35,13 +35,11 @@ pub struct UploadRecord {
 }
 
 impl UploadRecord {
-    /// The part of it that access decisions use, and so no key. None if they would find no value in it.
+    /// The part of it that access decisions use, and so no encryption key. None if its values are unknown.
     pub(crate) fn for_decisions(&self) -> Option<UploadRecord> {
         let Attachments { ref tags, lock, storage_class, .. } = self.attachments;
         let attachments = Attachments { tags: tags.clone(), lock, storage_class, ..Attachments::default() };
-        let has_values =
-            !self.condition_headers.as_ref()?.is_empty() || attachments != Attachments::default();
-        has_values.then(|| UploadRecord {
+        self.condition_headers.is_some().then(|| UploadRecord {
             initiated: self.initiated,
             headers: Vec::new(),
             checksum: None,
@@ -238,8 +236,8 @@ pub struct CompletedRecord {
     pub fingerprint: u64,
     /// What completing gave.
     pub outcome: OutcomeRecord,
-    /// The values that the upload began with, by which a replay is authorized. None if it had none.
-    pub upload: Option<UploadRecord>,
+    /// The upload's key, and the values that it began with, by which a replay is authorized. None if it began below level 5.
+    pub upload: Option<(ObjectKey, UploadRecord)>,
 }
 
 impl Record for CompletedRecord {
@@ -253,14 +251,16 @@ impl Record for CompletedRecord {
     fn write(&self, w: &mut Writer) {
         w.u64(self.fingerprint);
         self.outcome.write(w);
-        if let Some(upload) = &self.upload {
+        if let Some((key, upload)) = &self.upload {
+            w.text(key.as_str());
             w.bytes(&upload.encode(w.level()));
         }
     }
 
     fn read(r: &mut Reader) -> Result<Self, Malformed> {
         let old = Self::read_old(r, 1)?;
-        Ok(CompletedRecord { upload: Some(UploadRecord::decode(r.bytes()?)?), ..old })
+        let key = ObjectKey::parse(r.text()?).map_err(|_| r.malformed())?;
+        Ok(CompletedRecord { upload: Some((key, UploadRecord::decode(r.bytes()?)?)), ..old })
     }
 
     fn read_old(r: &mut Reader, _version: u8) -> Result<Self, Malformed> {

@@ -1,11 +1,13 @@
 //! Storage classes, and the values that an upload began with.
 
 use crate::support::golden::{answer_at, command, pinned, query, record_at};
-use crate::support::requests::{UPLOAD, copy, create_upload, group_at, put, target, version};
+use crate::support::requests::{
+    BUCKET, UPLOAD, complete, copy, create_upload, data, group_at, put, put_part, target, version,
+};
 use bytes::Bytes;
 use esker_index::command::{Attachments, CommandBody, CopyObject, CreateUpload, NewData, PutObject};
 use esker_index::outcome::{Done, OutcomeRecord, Refusal};
-use esker_index::query::{Answer, GetCompletedUpload};
+use esker_index::query::{Answer, CompletedUpload, GetCompletedUpload};
 use esker_index::records::{CompletedRecord, Encryption, Record, UploadRecord, VersionBody, VersionRecord};
 use esker_seal::{DataIdentity, EncryptionMode, Envelope, Salt};
 use esker_types::{FormatLevel, StorageClass, Timestamp, VersioningState};
@@ -35,6 +37,24 @@ fn stored(attachments: Attachments) -> VersionRecord {
     let mut group = group_at(FIVE, VersioningState::Unversioned);
     group.run(PutObject { attachments, ..put("a", NewData::Empty) }.into()).expect("it is stored");
     version(&group, "a", None).found.expect("it exists").record
+}
+
+fn completed_of(key: &str) -> GetCompletedUpload {
+    GetCompletedUpload { bucket: BUCKET, key: target(key).key, upload: UPLOAD }
+}
+
+#[test]
+fn a_completed_upload_tells_no_values_from_unknown_ones_and_keeps_them_to_its_key() {
+    for condition_headers in [Some(vec![]), None] {
+        let is_known = condition_headers.is_some();
+        let mut group = group_at(FIVE, VersioningState::Unversioned);
+        group.run(CreateUpload { condition_headers, ..create_upload("a") }.into()).expect("it begins");
+        group.run(put_part("a", data(1)).into()).expect("it is stored");
+        assert_eq!(group.answer(&completed_of("a")), None);
+        group.run(complete("a").into()).expect("it completes");
+        assert_eq!(group.answer(&completed_of("a")).expect("it is remembered").values.is_some(), is_known);
+        assert_eq!(group.answer(&completed_of("b")).is_none(), is_known);
+    }
 }
 
 #[test]
@@ -79,8 +99,11 @@ fn classes_and_condition_headers_are_golden() {
         condition_headers,
     };
     let begun = Some(upload(attachments(), headers()));
-    let completed =
-        CompletedRecord { fingerprint: 5, outcome: OutcomeRecord(Ok(Done::Nothing)), upload: begun.clone() };
+    let completed = CompletedRecord {
+        fingerprint: 5,
+        outcome: OutcomeRecord(Ok(Done::Nothing)),
+        upload: begun.clone().map(|values| (target("a").key, values)),
+    };
     let create =
         CreateUpload { attachments: attachments(), condition_headers: headers(), ..create_upload("a") };
     let mut all = vec![
@@ -92,8 +115,11 @@ fn classes_and_condition_headers_are_golden() {
         ("plain upload", record_at(FIVE, upload(Attachments::default(), Some(vec![])))),
         ("encrypted upload", record_at(FIVE, upload(encrypted(), headers()))),
         ("completed upload", record_at(FIVE, completed)),
-        ("query: completed upload", query(GetCompletedUpload { bucket: target("a").bucket, upload: UPLOAD })),
-        ("answer: completed upload", answer_at(FIVE, Answer::GetCompletedUpload(begun))),
+        ("query: completed upload", query(completed_of("a"))),
+        (
+            "answer: completed upload",
+            answer_at(FIVE, Answer::GetCompletedUpload(Some(CompletedUpload { values: begun }))),
+        ),
     ];
     all.extend(StorageClass::ALL.map(|class| (class.name(), record_at(FIVE, stored(labelled(class))))));
     pinned(&all, &expect_file!["../golden/level-5-storage-classes.txt"]);

@@ -4,7 +4,7 @@
 use super::context::{OF_OBJECTS, header_text};
 use super::{Allowed, Given, Sender};
 use crate::route::Route;
-use crate::upload::{Upload, explain};
+use crate::upload::{Upload, explain, may_be_of};
 use esker_access::{Context, KeyName, Operation as Row, Removal};
 use esker_index::query::GetCompletedUpload;
 use esker_index::records::UploadRecord;
@@ -17,7 +17,9 @@ use http::HeaderMap;
 pub(super) struct Step {
     id: UploadId,
     route: Route,
-    /// None if it does not exist. For a repeated Complete, what is remembered of it.
+    /// Whether it is in progress or, for a repeated Complete, remembered.
+    exists: bool,
+    /// Its row or, for a repeated Complete, its values if they are known.
     upload: Option<UploadRecord>,
     /// Whether new uploads store their values.
     has_values: bool,
@@ -48,11 +50,15 @@ impl Sender<'_> {
             let (route, page) = self.objects.find_parts(Upload { bucket, key, id }, 0, 0).await?;
             let has_values = self.objects.metadata.level(route.group) >= FormatLevel::Five;
             let mut upload = page.map(|page| page.upload);
-            if upload.is_none() && may_be_completed && has_values {
-                let query = GetCompletedUpload { bucket: route.bucket, upload: id };
-                upload = self.objects.metadata.ask(route.group, query).await?;
+            let mut exists = upload.is_some();
+            // Only the id ties a completed upload from below level 5 to its key.
+            if !exists && may_be_completed && has_values && may_be_of(id, key.as_str()) {
+                let query = GetCompletedUpload { bucket: route.bucket, key: key.clone(), upload: id };
+                let completed = self.objects.metadata.ask(route.group, query).await?;
+                exists = completed.is_some();
+                upload = completed.and_then(|completed| completed.values);
             }
-            Ok(Some(Box::new(Step { id, route, upload, has_values })))
+            Ok(Some(Box::new(Step { id, route, exists, upload, has_values })))
         })
         .await
     }
@@ -66,10 +72,10 @@ pub(super) fn decide(
     let Some(step) = step else { return decide(Values::Request) };
     let if_missing = if step.has_values { Values::Absent } else { Values::Request };
     let values = match &step.upload {
-        None => return decide(if_missing),
+        None if !step.exists => return decide(if_missing),
         Some(upload) if upload.condition_headers.is_some() => Values::Upload(upload),
         // It began below level 5, and is decided as it was then.
-        Some(_) => Values::Request,
+        _ => Values::Request,
     };
     decide(values).or_else(|_| {
         // A refusal names its reason, which must not reveal that the upload exists.
