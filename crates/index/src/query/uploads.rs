@@ -132,7 +132,8 @@ impl QuerySpec for ListUploadParts {
         let Some(record) = load(rows, &keys::upload(bucket, key.as_bytes(), upload))? else {
             return Ok(None);
         };
-        let mut parts = all_parts(rows, bucket, upload)?;
+        // Every part's request looks its upload up this way, and must not read all the parts before it.
+        let mut parts = if limit == 0 { Vec::new() } else { all_parts(rows, bucket, upload)? };
         parts.retain(|part| part.number > after);
         let more = parts.len() > limit;
         parts.truncate(limit);

@@ -7,8 +7,9 @@ use crate::support::requests::{
 use bytes::Bytes;
 use esker_index::command::{Attachments, CommandBody, CopyObject, CreateUpload, NewData, PutObject};
 use esker_index::outcome::{Done, OutcomeRecord, Refusal};
-use esker_index::query::{Answer, CompletedUpload, GetCompletedUpload};
+use esker_index::query::{Answer, CompletedUpload, GetCompletedUpload, ListUploadParts, Query};
 use esker_index::records::{CompletedRecord, Encryption, Record, UploadRecord, VersionBody, VersionRecord};
+use esker_index::rows::Rows as _;
 use esker_seal::{DataIdentity, EncryptionMode, Envelope, Salt};
 use esker_types::{FormatLevel, StorageClass, Timestamp, VersioningState};
 use expect_test::expect_file;
@@ -55,6 +56,20 @@ fn a_completed_upload_tells_no_values_from_unknown_ones_and_keeps_them_to_its_ke
         assert_eq!(group.answer(&completed_of("a")).expect("it is remembered").values.is_some(), is_known);
         assert_eq!(group.answer(&completed_of("b")).is_none(), is_known);
     }
+}
+
+#[test]
+fn looking_up_an_upload_reads_none_of_its_parts() {
+    let mut group = group_at(FIVE, VersioningState::Unversioned);
+    group.run(create_upload("a").into()).expect("it begins");
+    group.run(put_part("a", data(1)).into()).expect("it is stored");
+    let list =
+        |limit| ListUploadParts { bucket: BUCKET, key: target("a").key, upload: UPLOAD, after: 0, limit };
+    // A corrupt row fails every query that reads it.
+    group.rows.put(esker_index::keys::part_page(BUCKET, UPLOAD, 0), vec![0xff]);
+    assert!(esker_index::answer(&group.rows, &Query::from(list(1))).is_err());
+    let page = group.answer(&list(0)).expect("it exists");
+    assert_eq!((page.parts, page.next), (vec![], None));
 }
 
 #[test]
