@@ -270,6 +270,41 @@ fn a_simulation_follows_hidden_objects_to_their_removal() {
     assert!(told.contains("removes objects") && !told.contains("after expiration"), "{told}");
 }
 
+#[test]
+fn an_expiration_is_shown_to_remove_a_noncurrent_null_version_if_versioning_is_suspended() {
+    let terminal = Terminal::start();
+    let put = |path: &str, body: &str| {
+        let request =
+            Request::new("PUT", path).header("content-md5", &e2e::digest::md5_base64(body.as_bytes()));
+        send(&terminal.server, request.body(body)).expect_status(200);
+    };
+    let versioning = |status: &str| {
+        put(
+            "/mixed?versioning",
+            &format!("<VersioningConfiguration><Status>{status}</Status></VersioningConfiguration>"),
+        );
+    };
+    put("/mixed", "");
+    put("/mixed/a", "1");
+    versioning("Enabled");
+    put("/mixed/a", "22");
+    put(
+        "/mixed?lifecycle",
+        "<LifecycleConfiguration><Rule><ID>old</ID><Status>Enabled</Status><Filter/>\
+         <Expiration><Date>2090-01-01T00:00:00Z</Date></Expiration></Rule></LifecycleConfiguration>",
+    );
+    let (explain, simulate) = ("lifecycle explain mixed/a", "lifecycle simulate mixed");
+    assert_eq!(terminal.get(explain, "/versions/1/due"), Value::Null);
+    versioning("Suspended");
+    terminal.check(&[
+        (explain, "/versions/1/versionId", json!("null")),
+        (explain, "/versions/1/due/action", json!("remove-noncurrent")),
+        (explain, "/versions/1/due/at", terminal.get(explain, "/versions/0/due/at")),
+        (simulate, "/effects/1/action", json!("remove-noncurrent")),
+        (simulate, "/effects/1/later", json!({ "versions": 1, "bytes": 1 })),
+    ]);
+}
+
 fn history(terminal: &Terminal) {
     terminal.put("a", "old");
     let start = last_change(&terminal.server, "photos");

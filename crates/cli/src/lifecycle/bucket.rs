@@ -3,7 +3,7 @@
 use crate::Error;
 use esker_client::api::{History, LifecycleState};
 use esker_client::{Client, Entry, EntryKind, ListKind, Listing, Method, Pages, Request, Versioning};
-use esker_s3::lifecycle::{Below, KeyHistory, LifecycleConfiguration, Place, TransitionMinimum};
+use esker_s3::lifecycle::{Action, Below, Due, KeyHistory, LifecycleConfiguration, Place, TransitionMinimum};
 use esker_s3::xml::read::lifecycle_rules;
 use std::collections::VecDeque;
 
@@ -28,6 +28,20 @@ impl BucketState {
     /// Whether an expiration only hides this version. With suspended versioning, the delete marker replaces the null version.
     pub(super) fn keeps_expired(self, version: &Entry) -> bool {
         self.is_versioned && !(self.is_suspended && version.id == "null")
+    }
+
+    /// The removal of a noncurrent null version by that delete marker, unless its `own` removal comes first. `current` is what
+    /// happens to its key's current version.
+    pub(super) fn replacement<'a>(
+        self,
+        version: &Entry,
+        own: Option<Due<'a>>,
+        current: Option<Due<'a>>,
+    ) -> Option<Due<'a>> {
+        let expiration = current.filter(|due| due.action == Action::ExpireCurrent)?;
+        let is_replaced = !version.is_current && !self.keeps_expired(version);
+        let is_first = own.is_none_or(|own| expiration.at < own.at);
+        (is_replaced && is_first).then_some(Due { action: Action::RemoveNoncurrent, ..expiration })
     }
 }
 

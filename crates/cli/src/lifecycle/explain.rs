@@ -17,6 +17,9 @@ use std::fmt::Write as _;
 /// Most versions that are explained.
 const VERSIONS_MAX: usize = 1000;
 
+const REPLACED: &str =
+    "versioning is suspended, so the delete marker that hides the current version replaces this one";
+
 pub(super) async fn explain(
     client: &Client,
     bucket: &str,
@@ -39,6 +42,7 @@ pub(super) async fn explain(
         text += &super::paused(bucket);
         document["paused"] = true.into();
     }
+    let mut current = None;
     // Longer keys with this beginning come later.
     while let Some((version, place)) = versions.next().await?.filter(|(version, _)| version.key == key) {
         if explained.len() == VERSIONS_MAX {
@@ -46,7 +50,7 @@ pub(super) async fn explain(
             document["truncated"] = true.into();
             break;
         }
-        explained.push(explainer.explain(&version, place, &mut text).await?);
+        explained.push(explainer.explain(&version, place, &mut current, &mut text).await?);
     }
     if explained.is_empty() {
         return Ok(Report::new(format!("{bucket} has no version of {key}\n"), &document));
@@ -81,8 +85,14 @@ struct Explainer<'a> {
 }
 
 impl Explainer<'_> {
-    /// Adds a version to the text, and returns it as JSON.
-    async fn explain(&self, version: &Entry, place: Place, text: &mut String) -> Result<Value, Error> {
+    /// Adds a version to the text, and returns it as JSON. `current` keeps what happens to the key's current version.
+    async fn explain<'s>(
+        &'s self,
+        version: &Entry,
+        place: Place,
+        current: &mut Option<Due<'s>>,
+        text: &mut String,
+    ) -> Result<Value, Error> {
         let Explainer { client, bucket, state, present, ref rules, .. } = *self;
         let (Entry { key, id, modified, .. }, size) = (version, object_size(version));
         let (mut tags, mut lock) = (Vec::new(), VersionLock::default());
@@ -95,11 +105,20 @@ impl Explainer<'_> {
         let content = size.map_or(Content::Marker, |size| Content::Object { size, tags: &tags, lock });
         let facts = VersionFacts { key, last_modified: *modified, content, place };
         let due = rules.due(&facts, present.calendar);
+        if let Place::Current(_) = place {
+            *current = due;
+        }
+        let replacement = state.replacement(version, due, *current);
+        let due = replacement.or(due);
         let holds: Vec<_> = self.holds.iter().filter(|hold| hold.versions.contains(id)).collect();
         let (fate, reasons): (String, Vec<String>) = match &due {
             Some(due) => (
                 what_happens(due, version, state, present),
-                holds.iter().map(|hold| held(hold, bucket)).collect(),
+                replacement
+                    .map(|_| REPLACED.to_owned())
+                    .into_iter()
+                    .chain(holds.iter().map(|hold| held(hold, bucket)))
+                    .collect(),
             ),
             None => (
                 "stays".to_owned(),

@@ -59,8 +59,8 @@ pub(super) async fn simulate(
 ) -> Result<Report, Error> {
     let state = BucketState::read(client, bucket).await?;
     let (mut effects, mut consequences) = (Effects::new(), Effects::new());
-    // When an expiration hides the current version of the key at hand.
-    let mut hidden_at = None;
+    // What happens to the current version of the key at hand, and when an expiration hides it.
+    let (mut current, mut hidden_at) = (None, None);
     let (mut all, mut gone, mut sample) = (Total::default(), 0_u64, Vec::new());
     let mut versions = Versions::new(client, bucket, "");
     while let Some((version, place)) = versions.next().await? {
@@ -79,7 +79,14 @@ pub(super) async fn simulate(
         if let Place::Current(_) = place {
             let hides = |due: &Due<'_>| due.action == Action::ExpireCurrent && state.keeps_expired(&version);
             hidden_at = due.filter(hides).map(|due| due.at.max(present.now));
+            current = due;
         }
+        let replacement = state.replacement(&version, due, current);
+        if replacement.is_some() && object_size(&version).is_some() {
+            // The hidden object takes this one's place among the noncurrent ones, and displaces no older one.
+            hidden_at = None;
+        }
+        let due = replacement.or(due);
         let is_removed_anyway = due.is_some_and(|due| due.action == Action::RemoveNoncurrent);
         if let Some(at) = hidden_at.filter(|_| !is_removed_anyway)
             && let Some(removal) = rules.due(&once_hidden(facts, at), present.calendar)
