@@ -68,10 +68,10 @@ impl Call {
         Call { provider_keys, ..self }
     }
 
-    /// The parameters that name what it is about, for the audit log. None of them is secret.
+    /// The parameters that name what it is about and how far it reaches, for the audit log. None of them is secret.
     pub fn subjects(&self) -> Option<String> {
         const NAMES: &str = "AccountName Name UserName GroupName RoleName RoleArn RoleSessionName PolicyName PolicyArn \
-                             AccessKeyId Url OpenIDConnectProviderArn VirtualMFADeviceName SerialNumber";
+                             AccessKeyId Url OpenIDConnectProviderArn VirtualMFADeviceName SerialNumber Cascade";
         let named = |name| self.inputs.get(name).map(|value| format!("{name}={value:.256}"));
         NAMES.split(' ').filter_map(named).reduce(|all, next| format!("{all} {next}"))
     }
@@ -177,6 +177,12 @@ mod tests {
             assert_eq!(found, code, "{body}");
             assert!(message.contains(part), "{message}");
         }
+    }
+
+    #[test]
+    fn the_audit_log_shows_that_a_removal_cascades() {
+        let call = Call::parse(b"Action=DeleteUser&UserName=anna&Cascade=true").expect("a call");
+        assert_eq!(call.subjects().as_deref(), Some("UserName=anna Cascade=true"));
     }
 
     #[test]
