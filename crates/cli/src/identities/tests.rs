@@ -34,6 +34,11 @@ fn host() -> Host {
     }
 }
 
+/// The devices of the user `unlucky`: one that is gone by the time that it is deactivated.
+const STALE_DEVICE: &str = "<ListMFADevicesResponse><ListMFADevicesResult><IsTruncated>false</IsTruncated><MFADevices><member>\
+    <SerialNumber>arn:aws:iam::111111111111:mfa/gone</SerialNumber></member></MFADevices></ListMFADevicesResult>\
+    </ListMFADevicesResponse>";
+
 /// Answers calls of IAM as the account's root makes them, whoever signs.
 struct Store {
     directory: Mutex<Directory>,
@@ -72,6 +77,9 @@ impl Store {
         let form = request.into_body().collect().await.expect("a whole body").to_bytes();
         // Like release 0.4.1, it does not know this parameter.
         let form = String::from_utf8_lossy(&form).replace("&Cascade=", "&CascadeUnknown=");
+        if form.contains("Action=ListMFADevices") && form.contains("UserName=unlucky") {
+            return Response::new(Full::new(STALE_DEVICE.into()));
+        }
         let mut directory = self.directory.lock().expect("no panic before");
         let caller = Caller::root(directory.first_account().clone());
         let circumstances = Circumstances {
@@ -185,6 +193,19 @@ async fn a_user_comes_gets_permissions_and_goes() {
     }
     assert_eq!(store.run("user remove anna --yes").await, "user anna and all keys are removed\n");
     assert!(store.run("user show anna").await.contains("NoSuchEntity"));
+}
+
+#[tokio::test]
+async fn a_removal_in_steps_begins_with_the_keys_and_says_when_it_stops_midway() {
+    let (store, _server) = Store::start().await;
+    store.run("user add unlucky --policy read-only").await;
+    assert!(store.run("user show unlucky").await.contains("AKIA"));
+    let told = store.run("user remove unlucky --yes").await;
+    assert!(told.contains("user unlucky is partly removed"), "{told}");
+    let left = store.run("user show unlucky").await;
+    assert!(left.contains("ReadOnlyAccess") && !left.contains("AKIA"), "{left}");
+    let again = store.run("user remove unlucky --yes").await;
+    assert!(again.contains("NoSuchEntity") && !again.contains("partly"), "it changed nothing: {again}");
 }
 
 #[tokio::test]

@@ -180,35 +180,47 @@ pub(super) async fn remove(client: &Client, name: &str) -> Result<Report, Error>
     ))
 }
 
-/// For releases up to 0.4.1. Keys go before policies, since those may deny something.
+/// For releases up to 0.4.1.
 async fn remove_in_steps(client: &Client, name: &str) -> Result<(), Error> {
-    let user = ("UserName", name);
+    for (done, (action, part)) in removal_steps(client, name).await?.iter().enumerate() {
+        let mut parameters = vec![("UserName", name)];
+        parameters.extend(part.iter().map(|(parameter, value)| (*parameter, value.as_str())));
+        client.iam(action, &parameters).await.map_err(|error| match Error::from(error) {
+            error @ Error::Refused(_) if done == 0 => error,
+            error => error.with_hint(format!(
+                "user {name} {} partly removed, since this store can't remove a user in one step; esker user show {name} \
+                 shows what is left, and repeating the command removes it",
+                if done == 0 { "may be" } else { "is" }
+            )),
+        })?;
+    }
+    Ok(())
+}
+
+/// An IAM call about a user, and the parameter that names what it removes.
+type RemovalStep = (&'static str, Option<(&'static str, String)>);
+
+/// Keys go first, since MFA devices and policies may restrict them.
+async fn removal_steps(client: &Client, name: &str) -> Result<Vec<RemovalStep>, Error> {
+    let keys = keys::of(client, name).await?.iter().map(|key| key.field("AccessKeyId").to_owned()).collect();
     let devices = match names(client, name, "ListMFADevices", "MFADevices", "SerialNumber").await {
         // The command did not always need this permission.
         Err(error) if error.is("AccessDenied") => Vec::new(),
         devices => devices?,
     };
-    for device in devices {
-        client.iam("DeactivateMFADevice", &[user, ("SerialNumber", &device)]).await?;
-    }
-    for key in keys::of(client, name).await? {
-        client.iam("DeleteAccessKey", &[user, ("AccessKeyId", key.field("AccessKeyId"))]).await?;
-    }
     let (last, others): (Vec<_>, Vec<_>) =
         inline(client, name).await?.into_iter().partition(|policy| policy == DISABLED);
-    for policy in others {
-        client.iam("DeleteUserPolicy", &[user, ("PolicyName", &policy)]).await?;
-    }
-    for policy in attached(client, name).await? {
-        client.iam("DetachUserPolicy", &[user, ("PolicyArn", &policy)]).await?;
-    }
-    for group in groups(client, name).await? {
-        client.iam("RemoveUserFromGroup", &[user, ("GroupName", &group)]).await?;
-    }
-    // If a step before fails, a disabled user's temporary keys must stay useless.
-    for policy in last {
-        client.iam("DeleteUserPolicy", &[user, ("PolicyName", &policy)]).await?;
-    }
-    client.iam("DeleteUser", &[user]).await?;
-    Ok(())
+    let parts: [(_, _, Vec<String>); 6] = [
+        ("DeleteAccessKey", "AccessKeyId", keys),
+        ("DeactivateMFADevice", "SerialNumber", devices),
+        ("DeleteUserPolicy", "PolicyName", others),
+        ("DetachUserPolicy", "PolicyArn", attached(client, name).await?),
+        ("RemoveUserFromGroup", "GroupName", groups(client, name).await?),
+        // If a step before fails, a disabled user's temporary keys must stay useless.
+        ("DeleteUserPolicy", "PolicyName", last),
+    ];
+    let steps = parts.into_iter().flat_map(|(action, parameter, values)| {
+        values.into_iter().map(move |value| (action, Some((parameter, value))))
+    });
+    Ok(steps.chain([("DeleteUser", None)]).collect())
 }
