@@ -431,7 +431,7 @@ fn backups(terminal: &Terminal) {
         (
             &format!("health --live --address {console}"),
             "",
-            json!({ "address": console, "check": "live", "status": "ok", "reasons": [], "interrupts_service": false }),
+            json!({ "address": console, "check": "live", "status": "ok", "reasons": [] }),
         ),
     ]);
 }
@@ -446,6 +446,7 @@ fn admin(terminal: &Terminal) {
     assert_eq!(ready, Ok(json!({ "ready": true, "reasons": [] })));
     terminal.check(&[
         ("admin node list", "/nodes/0/id", json!(node)),
+        ("admin disk list", "/disks", json!([])),
         ("admin cluster set --replicas 2", "/replicas", json!(2)),
         ("admin upgrade status", "/hindrances", json!([])),
         ("admin upgrade check --wait", "/ready", json!(true)),
@@ -462,6 +463,8 @@ fn admin(terminal: &Terminal) {
     let others = [
         format!("node add {}", terminal.server.s3()),
         "root-key retire none".to_owned(),
+        "disk replace /mnt/d1".to_owned(),
+        "disk drain /mnt/d1".to_owned(),
         "root-key reset".to_owned(),
         "identity-key replace".to_owned(),
     ];

@@ -10,7 +10,7 @@ use esker_client::api::cluster::status::{Group, Node, Status, UNREADABLE};
 use esker_client::api::cluster::upgrade::{Upgrade, Upgraded};
 use esker_types::units::parse_duration;
 use serde_json::json;
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
@@ -62,24 +62,26 @@ pub(super) async fn run(session: &Session, command: UpgradeCommand) -> Result<Re
 }
 
 const MAY_RESTART: &str = "every node answers and has all its data: the next one may be restarted\n";
-const INTERRUPTS: &str =
-    "all disks of a server restart together: with fewer than three machines, that interrupts the service\n";
+const INTERRUPTS: &str = "all disks of a server restart together: that interrupts the service, because the other machines have too few disks for a majority\n";
 
 /// Whether the next node may be restarted.
 #[derive(Default)]
 struct Check {
     /// Why not.
     reasons: Vec<String>,
-    /// Whether a server has disks that the cluster can't serve without, however long one waits.
-    interrupts_service: bool,
+    /// Whether a server has disks that the cluster can't serve without, however long one waits. None without `--disk`.
+    interrupts_service: Option<bool>,
 }
 
 impl Check {
     /// The command fails if there are reasons to wait.
     fn verdict(&self) -> Report {
         let Check { reasons, interrupts_service } = self;
-        let document = json!({ "ready": reasons.is_empty(), "reasons": reasons, "interrupts_service": interrupts_service });
-        match (&reasons[..], *interrupts_service) {
+        let mut document = json!({ "ready": reasons.is_empty(), "reasons": reasons });
+        if let Some(interrupts) = interrupts_service {
+            document["interrupts_service"] = json!(interrupts);
+        }
+        match (&reasons[..], *interrupts_service == Some(true)) {
             ([], false) => Report::indented(MAY_RESTART, &document),
             ([], true) => Report::indented(format!("{MAY_RESTART}{INTERRUPTS}"), &document),
             _ => Report::indented("", &document).failing(Error::Failed(reasons.join("; "))),
@@ -120,24 +122,35 @@ async fn check(session: &Session) -> Result<Check, Error> {
     Ok(check)
 }
 
-/// The disks of a server restart together. With three machines, votes and replicas spread until none has a majority, so that
-/// is worth waiting for.
+/// The disks of a server restart together. Votes and replicas spread until no machine has a majority, which is worth waiting
+/// for if it is possible.
 fn check_servers(status: &Status) -> Check {
+    if status.disks.is_empty() {
+        return Check::default();
+    }
     let servers =
         status.redundancy.as_ref().map_or(&[][..], |redundancy| &redundancy.servers_with_majority[..]);
-    let machines = |role: &str| {
-        let nodes = status
-            .nodes
-            .iter()
-            .filter(|node| node.state == "active" && node.roles.iter().any(|has| has == role));
-        nodes.map(|node| &node.host).collect::<BTreeSet<_>>().len()
-    };
-    if machines("metadata") < 3 || machines("storage") < 3 {
-        return Check { reasons: Vec::new(), interrupts_service: !servers.is_empty() };
+    let voters = status.groups.iter().map(|group| group.voters.len()).max().unwrap_or(0);
+    let replicas = status.settings.as_ref().map_or(0, |settings| usize::from(settings.replicas));
+    if !can_spread(status, "metadata", voters) || !can_spread(status, "storage", replicas) {
+        return Check { reasons: Vec::new(), interrupts_service: Some(!servers.is_empty()) };
     }
     let reason =
         |server| format!("the disks of {server} still have a majority of the voters or of some replicas");
-    Check { reasons: servers.iter().map(reason).collect(), interrupts_service: false }
+    Check { reasons: servers.iter().map(reason).collect(), interrupts_service: Some(false) }
+}
+
+/// Whether a set of up to `size` nodes with a role can be chosen so that no machine has a majority of it.
+fn can_spread(status: &Status, role: &str, size: usize) -> bool {
+    let mut machines = BTreeMap::<_, usize>::new();
+    for node in &status.nodes {
+        if node.state == "active" && node.roles.iter().any(|has| has == role) {
+            *machines.entry((&node.zone, &node.host)).or_default() += 1;
+        }
+    }
+    let size = size.min(machines.values().sum());
+    // A set of one never counts as a server's majority.
+    size <= 1 || machines.values().map(|nodes| (*nodes).min(size / 2)).sum::<usize>() >= size
 }
 
 /// Why no node should be restarted now. Each node is asked itself: what others heard of it may be from before its restart.
@@ -201,29 +214,42 @@ fn late_members(group: &Group) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use esker_client::api::cluster::status::{Data, Follower, Redundancy};
+    use esker_client::api::cluster::status::{Data, Follower, Redundancy, ServerDisk, Settings};
 
     #[test]
     fn a_server_whose_disks_have_a_majority_is_waited_for_only_if_they_can_spread() {
-        let check = |hosts: &[&str], servers: &[&str]| {
-            let node = |host: &&str| Node {
-                host: (*host).to_owned(),
+        // A letter is a disk on that machine.
+        let check = |disks: &str, voters: u8, replicas: u8, servers: &[&str]| {
+            let node = |host: char| Node {
+                host: host.to_string(),
                 state: "active".to_owned(),
                 roles: vec!["metadata".to_owned(), "storage".to_owned()],
                 ..Node::default()
             };
             let servers_with_majority = servers.iter().map(|server| (*server).to_owned()).collect();
-            let redundancy = Some(Redundancy { servers_with_majority, ..Redundancy::default() });
             let found = check_servers(&Status {
-                nodes: hosts.iter().map(node).collect(),
-                redundancy,
+                nodes: disks.chars().map(node).collect(),
+                disks: vec![ServerDisk::default()],
+                groups: vec![Group {
+                    voters: (0..voters).map(|id| id.to_string()).collect(),
+                    ..Group::default()
+                }],
+                settings: Some(Settings { replicas, voters }),
+                redundancy: Some(Redundancy { servers_with_majority, ..Redundancy::default() }),
                 ..Status::default()
             });
             (found.reasons.len(), found.interrupts_service)
         };
-        assert_eq!(check(&["a", "a", "b", "c"], &["a:1"]), (1, false));
-        assert_eq!(check(&["a", "a", "b", "c"], &[]), (0, false));
-        assert_eq!(check(&["a", "a", "a"], &[""]), (0, true));
+        let (waits, interrupts) = ((1, Some(false)), (0, Some(true)));
+        assert_eq!(check("aabc", 3, 3, &[]), (0, Some(false)));
+        assert_eq!(check("aaaabc", 3, 3, &["a:1"]), waits);
+        assert_eq!(check("aaaabbc", 5, 5, &["a:1"]), waits);
+        assert_eq!(check("aabc", 3, 1, &["a:1"]), waits);
+        assert_eq!(check("aaaabc", 5, 3, &["a:1"]), interrupts);
+        assert_eq!(check("aaaabc", 3, 5, &["a:1"]), interrupts);
+        assert_eq!(check("aabb", 3, 3, &["a:1"]), interrupts);
+        assert_eq!(check("aaa", 3, 3, &[""]), interrupts);
+        assert_eq!(check_servers(&Status::default()).interrupts_service, None);
     }
 
     #[test]
