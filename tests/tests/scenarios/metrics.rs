@@ -54,7 +54,8 @@ async fn use_everything(server: &Server) {
 async fn metrics_of_a_running_node_are_those_that_the_documentation_tells_and_no_others() {
     let server = Server::start();
     use_everything(&server).await;
-    let told = told();
+    let mut told = told();
+    told.remove("esker_storage_disks").expect("it is documented, and shown only with --disk");
     let names = |of: &BTreeMap<String, (String, String)>| of.keys().cloned().collect::<BTreeSet<_>>();
     let text = eventually("every metric is there", PATIENCE, || {
         let text = metrics(&server);

@@ -66,7 +66,7 @@ impl Metrics {
     /// Starts to count.
     pub(super) fn start(settings: &Settings) -> Result<Metrics, BuildError> {
         let handle = builder()?.install_recorder()?;
-        register(settings.cluster.roles);
+        register(settings.cluster.roles, settings.disks.is_some());
         if let Some(disks) = &settings.disks {
             esker_metric::label_disks(disks.paths.clone());
         }
@@ -107,9 +107,10 @@ fn builder() -> Result<PrometheusBuilder, BuildError> {
 }
 
 /// Describes what a process of these roles can tell.
-fn register(roles: NodeRoles) {
+fn register(roles: NodeRoles, has_disks: bool) {
     let here = |part: &&Part| part.role.is_none_or(|role| roles.has(role));
-    PARTS.iter().filter(here).flat_map(|part| part.metrics).for_each(Metric::register);
+    let applies = |metric: &&Metric| has_disks || metric.name != disks::DISKS;
+    PARTS.iter().filter(here).flat_map(|part| part.metrics).filter(applies).for_each(Metric::register);
     metrics::gauge!(BUILD_INFO, "version" => env!("CARGO_PKG_VERSION")).set(1.0);
 }
 
@@ -120,7 +121,7 @@ mod tests {
 
     fn rendered(roles: NodeRoles) -> String {
         let recorder = builder().expect("the bounds are in order").build_recorder();
-        metrics::with_local_recorder(&recorder, || register(roles));
+        metrics::with_local_recorder(&recorder, || register(roles, false));
         recorder.handle().render()
     }
 

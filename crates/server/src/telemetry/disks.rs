@@ -4,7 +4,7 @@ use esker_client::api::cluster::status::{ServerDisk, ServerDiskState};
 use esker_metric::{Metric, label_of};
 use esker_storage::DISK_IN_USE;
 
-const DISKS: &str = "esker_storage_disks";
+pub(super) const DISKS: &str = "esker_storage_disks";
 const STATES: &[&str] = &["starting", "running", "failed", "empty", "removed"];
 
 pub(super) const METRICS: &[Metric] =
