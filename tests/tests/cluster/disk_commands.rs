@@ -18,6 +18,19 @@ fn await_problem(cluster: &Cluster, words: &[&str]) {
     });
 }
 
+/// Repeats a command through a server until it succeeds with the expected output.
+#[track_caller]
+fn await_output(cluster: &Cluster, server: usize, args: &[&str], is_expected: impl Fn(&str) -> bool) {
+    cluster.await_status(server, &args.join(" "), PATIENCE, |_| {
+        let done = cluster.admin(server, args);
+        if done.code == Some(0) && is_expected(&done.stdout) {
+            Ok(())
+        } else {
+            Err(done.stdout + &done.stderr)
+        }
+    });
+}
+
 #[track_caller]
 fn assert_refused(cluster: &Cluster, args: &[&str], because: &str) {
     let done = cluster.admin(0, args);
@@ -35,8 +48,9 @@ async fn three_disks_wait_for_the_operator_who_brings_back_even_a_lost_majority(
     let (server, bucket) = (cluster.node(0), Bucket::create(cluster.node(0), State::Unversioned).await);
     fill(&bucket, 0..10).await;
     let [first, second] = [1, 2].map(|disk| server.disk_address(disk));
-    let status = cluster.admin(0, &["status"]).success();
-    assert!(status.contains("may fail  1 disk or 0 machines") && !status.contains("warning"), "{status}");
+    await_output(&cluster, 0, &["status"], |status| {
+        status.contains("may fail  1 disk or 0 machines") && !status.contains("warning")
+    });
     assert_refused(&cluster, &["disk", "replace", &first], "is running");
     assert_refused(&cluster, &["disk", "replace", "/mnt/none"], "is not a --disk");
     assert_refused(&cluster, &["disk", "drain", &first], "nowhere to go");
@@ -45,29 +59,21 @@ async fn three_disks_wait_for_the_operator_who_brings_back_even_a_lost_majority(
 
     let first_disk = server.unmount(1);
     await_problem(&cluster, &[&first, "unmounted", "No other disk can take over", "admin disk replace"]);
-    let metrics = http::metrics(server);
-    let of_first: Vec<&str> = metrics.lines().filter(|line| line.contains(&first)).collect();
-    assert_eq!(of_first, [format!("esker_storage_disk_in_use{{disk=\"{first}\"}} 0")]);
-    for line in [
-        format!("esker_metadata_voters{{group=\"0\",disk=\"{second}\"}} 3"),
-        "{state=\"failed\"} 1".to_owned(),
-    ] {
-        assert!(metrics.contains(&line), "{line}\n{metrics}");
-    }
+    cluster.await_status(0, "the metrics show the failure", PATIENCE, |_| {
+        let metrics = http::metrics(server);
+        let of_first: Vec<&str> = metrics.lines().filter(|line| line.contains(&first)).collect();
+        let is_shown = of_first == [format!("esker_storage_disk_in_use{{disk=\"{first}\"}} 0")]
+            && metrics.contains(&format!("esker_metadata_voters{{group=\"0\",disk=\"{second}\"}} 3"))
+            && metrics.contains("esker_storage_disks{state=\"failed\"} 1");
+        if is_shown { Ok(()) } else { Err(metrics) }
+    });
 
     server.unmount(2);
     await_problem(&cluster, &[&second, "failed"]);
     assert_refused(&cluster, &["disk", "replace", &second], "is empty");
     fs::rename(first_disk, server.disk(1)).expect("the disk comes back");
     cluster.admin(0, &["disk", "replace", &first]).success();
-    cluster.await_status(0, "two of three disks serve", PATIENCE, |status| {
-        let replaced = cluster.admin(0, &["disk", "replace", &second, "--json"]);
-        if replaced.code == Some(0) {
-            Ok(())
-        } else {
-            Err(format!("{}: {:?}", replaced.stderr, status.problems()))
-        }
-    });
+    await_output(&cluster, 0, &["disk", "replace", &second, "--json"], |_| true);
     cluster.await_healthy();
     assert_all_there(&cluster, 0, &bucket, 0..10).await;
 }
@@ -93,17 +99,16 @@ async fn three_servers_spread_their_votes_and_any_of_them_replaces_drains_and_re
     let (address, path) = (other.disk_address(1), other.disk(1).display().to_string());
     let aside = other.unmount(1);
     await_problem(&cluster, &[&address, "unmounted"]);
-    cluster.admin(0, &["disk", "drain", &path]).success();
+    // The disk may have been the leader.
+    await_output(&cluster, 0, &["disk", "drain", &path], |_| true);
     await_problem(&cluster, &[&address, "keeps no data on it"]);
     fs::rename(aside, other.disk(1)).expect("the disk comes back");
     cluster.admin(0, &["disk", "replace", &path]).success();
-    let list = cluster.admin(1, &["disk", "list"]).success();
-    assert!(list.lines().any(|line| line.contains(&address) && line.contains("draining")), "{list}");
-
-    cluster.await_status(0, "the drained disk is removed", PATIENCE, |_| {
-        let removed = cluster.admin(0, &["node", "remove", &address]);
-        if removed.code == Some(0) { Ok(()) } else { Err(removed.stderr) }
+    await_output(&cluster, 1, &["disk", "list"], |list| {
+        list.lines().any(|line| line.contains(&address) && line.contains("draining"))
     });
+
+    await_output(&cluster, 0, &["node", "remove", &address], |_| true);
     cluster.await_status(0, "its server stops it", PATIENCE, |status| {
         let list: Value =
             serde_json::from_str(&cluster.admin(0, &["disk", "list", "--json"]).success()).expect("JSON");
@@ -111,6 +116,28 @@ async fn three_servers_spread_their_votes_and_any_of_them_replaces_drains_and_re
         let is_removed = disks.any(|disk| disk["address"] == *address && disk["state"] == "removed");
         if is_removed && status.healthy() { Ok(()) } else { Err(format!("{list:#} {:?}", status.problems())) }
     });
-    assert_refused(&cluster, &["disk", "replace", &path], "given up");
+    // The command does not wait for a node that is slow to start and to learn that it was removed.
+    cluster.await_status(0, "its old data is refused", PATIENCE, |_| {
+        let done = cluster.admin(0, &["disk", "replace", &path]);
+        if done.code == Some(1) && done.stderr.contains("given up") {
+            Ok(())
+        } else {
+            Err(done.stdout + &done.stderr)
+        }
+    });
     assert_all_there(&cluster, 2, &bucket, 0..10).await;
+}
+
+#[test]
+fn a_failed_disk_holds_an_upgrade_back_only_until_it_is_given_up() {
+    let cluster = Cluster::machine(4);
+    let address = cluster.node(0).disk_address(4);
+    cluster.node(0).unmount(4);
+    await_problem(&cluster, &[&address, "keeps no data on it"]);
+    assert_refused(&cluster, &["upgrade", "check"], &address);
+
+    await_output(&cluster, 0, &["node", "replace", &address], |_| true);
+    let check = cluster.admin(0, &["upgrade", "check", "--wait", "--timeout", "60s", "--json"]).success();
+    assert_eq!(serde_json::from_str::<Value>(&check).expect("JSON")["interrupts_service"], true);
+    await_output(&cluster, 0, &["status"], |status| status.contains("no longer part of the cluster"));
 }

@@ -81,7 +81,12 @@ pub(super) fn problems(status: &Status) -> Vec<String> {
             _ => None,
         }
     };
-    status.disks.iter().filter_map(problem).collect()
+    status.disks.iter().filter(|disk| !is_given_up(status, disk)).filter_map(problem).collect()
+}
+
+/// Whether a disk is out of use, and the cluster is known to have no node there any more.
+fn is_given_up(status: &Status, disk: &ServerDisk) -> bool {
+    disk.state.needs_operator() && disk.node.is_none() && status.settings.is_some()
 }
 
 fn fate_of_data(status: &Status, disk: &ServerDisk) -> String {
@@ -112,15 +117,24 @@ pub(super) fn is_out_of_use(status: &Status, address: &str) -> bool {
 }
 
 /// Disks that do no harm, but are of no use either.
-pub(super) fn warnings(disks: &[ServerDisk]) -> Vec<String> {
-    let removed = disks.iter().filter(|disk| disk.state == ServerDiskState::Removed);
-    let warning = |ServerDisk { address, .. }: &ServerDisk| {
-        format!(
-            "disk {address} is no longer part of the cluster: take it out of --disk, or empty it and run: esker admin disk \
-             replace {address}"
-        )
+pub(super) fn warnings(status: &Status) -> Vec<String> {
+    let warning = |disk: &ServerDisk| {
+        let ServerDisk { address, reason, .. } = disk;
+        let (what, remedy) = match disk.state {
+            ServerDiskState::Removed => (String::new(), "empty it"),
+            _ if !is_given_up(status, disk) => return None,
+            ServerDiskState::Failed => (
+                format!(" failed ({}), and", reason.trim_end_matches('.')),
+                "mount an empty disk in its place",
+            ),
+            _ => (" is empty, and".to_owned(), "make sure that an empty disk is mounted there"),
+        };
+        Some(format!(
+            "disk {address}{what} is no longer part of the cluster: take it out of --disk, or {remedy} and run: esker admin \
+             disk replace {address}"
+        ))
     };
-    removed.map(warning).collect()
+    status.disks.iter().filter_map(warning).collect()
 }
 
 /// Whether an empty directory may take the place of the disk at an address, whose node is then lost for good.
@@ -224,6 +238,21 @@ mod tests {
         );
         assert!(problem(4, 96).contains("96 placement groups have yet to be rebuilt"));
         assert!(problem(4, 0).contains("keeps no data on it"));
+    }
+
+    #[test]
+    fn a_failed_disk_is_only_a_warning_once_its_node_is_known_to_be_given_up() {
+        for state in [Failed, Empty] {
+            let counts = |node: Option<&str>, settings| {
+                let disks = vec![ServerDisk { node: node.map(str::to_owned), ..disk("/0", state) }];
+                let status = Status { disks, settings, ..Status::default() };
+                (problems(&status).len(), warnings(&status).len())
+            };
+            let known = || Some(Settings { replicas: 3, voters: 3 });
+            assert_eq!(counts(Some("0"), known()), (1, 0));
+            assert_eq!(counts(None, known()), (0, 1));
+            assert_eq!(counts(None, None), (1, 0));
+        }
     }
 
     #[test]

@@ -156,7 +156,7 @@ impl Report {
             status.redundancy = redundancy(view, &status, &late, corrupt);
             status.warnings = warnings(view, &Vec::from_iter(self.voters()), &status.nodes);
         }
-        status.warnings.extend(disks::warnings(&status.disks));
+        status.warnings.extend(disks::warnings(&status));
         status.problems = problems(&status, &self.sources.address_book.all());
         status.problems.splice(..0, self.corrupt_index());
         status.healthy = status.problems.is_empty();
