@@ -39,6 +39,7 @@ pub struct Node {
     data_dir: PathBuf,
     /// How many `--disk`s it has in that directory; with none, that is its `--data-dir`.
     disks: usize,
+    shares_device: bool,
     /// None: the one under test.
     binary: Option<PathBuf>,
     namespace: Option<String>,
@@ -59,6 +60,7 @@ impl Node {
             ip,
             data_dir: root.join(name),
             disks: 0,
+            shares_device: true,
             binary: None,
             namespace: None,
             reach: Reach::ByOthers,
@@ -129,6 +131,11 @@ impl Node {
     /// From its next start on, it has so many `--disk`s instead of a data directory.
     pub fn set_disks(&mut self, disks: usize) {
         self.disks = disks;
+    }
+
+    /// From its next start on, it runs without `--allow-shared-device`.
+    pub fn forbid_shared_device(&mut self) {
+        self.shares_device = false;
     }
 
     /// The directory of a `--disk`; 1 is the first.
@@ -204,7 +211,11 @@ impl Node {
             0 => command.args(args).arg("--data-dir").arg(&self.data_dir),
             disks => {
                 let pattern = self.data_dir.join(format!("d{{1...{disks}}}"));
-                command.args(args).arg("--allow-shared-device").arg("--disk").arg(pattern)
+                command
+                    .args(args)
+                    .args(self.shares_device.then_some("--allow-shared-device"))
+                    .arg("--disk")
+                    .arg(pattern)
             }
         };
         for (flag, port) in [("--address", S3_PORT), ("--console-address", CONSOLE_PORT)] {

@@ -1,7 +1,7 @@
 //! One server with four `--disk`s, any of which may be destroyed or hang.
 
 use crate::mounts::Image;
-use e2e::cluster::{Options, PATIENCE, Status};
+use e2e::cluster::{Cluster, Options, PATIENCE, Status};
 use e2e::report::by_length;
 use e2e::server::scratch_dir;
 use e2e::trial::{Gaps, Trial};
@@ -66,7 +66,14 @@ fn await_placed(trial: &Trial, disk: usize, is_placed: bool) {
 
 fn replace(trial: &mut Trial, disk: usize) {
     let path = trial.cluster.node(0).disk(disk).display().to_string();
-    trial.cluster.admin(0, &["disk", "replace", &path]).success();
+    trial.cluster.await_status(0, "the disk is accepted", PATIENCE * 3, |_| {
+        let done = trial.cluster.admin(0, &["disk", "replace", &path]);
+        // Under load, the other disks may be late or electing, and the old node may still be closing its files.
+        if ["only the old disk has", "no quorum", "still waits"].iter().any(|why| done.stderr.contains(why)) {
+            return Err(done.stderr);
+        }
+        Ok(done.success())
+    });
     trial.await_whole();
     await_placed(trial, disk, true);
     await_three_voters(trial);
@@ -129,4 +136,33 @@ fn a_disk_that_hangs_is_given_up_by_its_server_and_used_again_once_it_answers() 
         replace(&mut trial, at + 1);
     }
     finish(trial);
+}
+
+#[test]
+fn the_bare_mount_point_of_an_unmounted_disk_does_not_replace_it() {
+    let root = scratch_dir();
+    let images: Vec<Image> = (1..=3).map(|disk| mount(root.path(), disk)).collect();
+    let mut cluster = Cluster::stopped_alone(Options::nodes(0).data(root.path().to_owned()).node_per_disk(3));
+    cluster.node_mut(0).forbid_shared_device();
+    cluster.node_mut(0).start();
+    cluster.await_healthy();
+    assert!(cluster.node_mut(0).stop().success(), "{}", cluster.node(0).logs());
+    images[2].unmount();
+    cluster.node_mut(0).start();
+
+    let address = cluster.node(0).disk_address(3);
+    cluster.await_status(0, "the mount point is refused", PATIENCE, |_| {
+        let done = cluster.admin(0, &["disk", "replace", &address]);
+        assert_ne!(done.code, Some(0), "{}", done.stdout);
+        if done.stderr.contains("Mount the old disk or a new one") { Ok(()) } else { Err(done.stderr) }
+    });
+    assert_eq!(std::fs::read_dir(&images[2].at).expect("a directory").count(), 0);
+
+    let _new = mount(root.path(), 3);
+    cluster.await_status(0, "a mounted disk is accepted", PATIENCE, |_| {
+        let done = cluster.admin(0, &["disk", "replace", &address]);
+        if done.code == Some(0) { Ok(()) } else { Err(done.stderr) }
+    });
+    cluster.await_healthy();
+    assert!(cluster.node_mut(0).stop().success(), "{}", cluster.node(0).logs());
 }

@@ -3,6 +3,7 @@
 mod known_disks;
 mod local_node;
 mod machine;
+mod mount_point;
 mod node_thread;
 mod plan;
 mod siblings;

@@ -3,6 +3,7 @@
 //! It runs on the runtime of the process, and never touches the disk.
 
 use super::machine::{Machine, Occasion};
+use super::mount_point::check_mounted;
 use super::node_thread::{End, Event, NodeThread, PANICKED};
 use super::plan::{MISSING, check_apart, check_together};
 use super::survey::{Content, Survey};
@@ -167,6 +168,7 @@ impl Supervisor {
             Content::Unusable(why) => return Err(why.clone()),
             Content::Empty | Content::Node { .. } => {}
         }
+        check_mounted(machine, &survey).await?;
         let (states, surveys) = (machine.states.borrow().clone(), machine.surveys.borrow().clone());
         for (other, _) in surveys.iter().zip(states).filter(|(_, status)| status.state.is_active()) {
             check_apart(other, &survey)?;
