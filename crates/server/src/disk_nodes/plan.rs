@@ -104,6 +104,12 @@ pub(super) fn check_together(one: &Survey, other: &Survey, shared: SharedDevice)
         ));
     }
     if shared == SharedDevice::Refused && one.device.is_some() && one.device == other.device {
+        if one.content == Content::Missing && other.content == Content::Missing {
+            return Err(format!(
+                "{both} do not exist: mount the disks, or correct the paths. They would be created on the same device; to try \
+                 Esker out that way, give --allow-shared-device"
+            ));
+        }
         return Err(format!(
             "{both} are on the same device, and would fail together. Is a disk not mounted? To try Esker out on one device, \
              give --allow-shared-device"
@@ -243,6 +249,7 @@ mod tests {
             disks
         };
         refused(&shared("eee"), RULES, "--allow-shared-device");
+        refused(&shared("mmm"), RULES, "/d2 and /d3 do not exist");
         refused(&shared("aaa"), RULES, "--allow-shared-device");
         assert!(plan(&shared("aee"), RULES).is_ok());
         assert!(plan(&shared("eee"), Rules { shared_device: SharedDevice::Allowed, ..RULES }).is_ok());
