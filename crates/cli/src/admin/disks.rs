@@ -87,15 +87,13 @@ pub(super) fn list(status: &Status) -> String {
         let node = status.node_of(disk);
         let is_running = disk.state == ServerDiskState::Running;
         let is_draining = is_running && node.is_some_and(|node| node.state == "draining");
-        let votes =
-            node.is_some_and(|node| status.groups.iter().any(|group| group.voters.contains(&node.id)));
         let usage = node.filter(|node| is_running && !node.is_silent()).and_then(|node| node.disk.as_ref());
         let or_dash = |text: Option<String>| text.unwrap_or_else(|| "-".to_owned());
         table.add_row(vec![
             disk.address.clone(),
             if is_draining { "draining" } else { disk.state.name() }.to_owned(),
             or_dash(disk.node.clone()),
-            if votes { "yes" } else { "no" }.to_owned(),
+            votes(status, disk).to_owned(),
             or_dash(node.map(|node| node.placement_groups.to_string())),
             or_dash(usage.map(|usage| bytes(usage.live_bytes))),
             or_dash(usage.map(|usage| bytes(usage.free_bytes))),
@@ -106,9 +104,33 @@ pub(super) fn list(status: &Status) -> String {
     table.trim_fmt()
 }
 
+/// Without the topology, nobody knows which node a failed disk had.
+fn votes(status: &Status, disk: &ServerDisk) -> &'static str {
+    let voters: Vec<&String> = status.groups.iter().flat_map(|group| &group.voters).collect();
+    match &disk.node {
+        _ if voters.is_empty() => "?",
+        Some(node) if voters.contains(&node) => "yes",
+        None if status.nodes.is_empty() => "?",
+        _ => "no",
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+    use esker_client::api::cluster::status::Group;
+
+    #[test]
+    fn a_vote_that_is_not_known_is_not_shown_as_none() {
+        let disks = [Some("a"), Some("b"), None]
+            .map(|node| ServerDisk { node: node.map(str::to_owned), ..ServerDisk::default() });
+        let shown = |voters| {
+            let status = Status { groups: vec![Group { voters, ..Group::default() }], ..Status::default() };
+            disks.each_ref().map(|disk| votes(&status, disk))
+        };
+        assert_eq!(shown(vec!["a".to_owned()]), ["yes", "no", "?"]);
+        assert_eq!(shown(Vec::new()), ["?"; 3]);
+    }
 
     #[test]
     fn a_disk_is_named_by_its_address_or_by_a_path_that_only_it_has() {

@@ -11,7 +11,10 @@ pub(super) fn status(status: &Status) -> String {
         text.push_str(&words);
         text.push('\n');
     };
-    line(status.redundancy.as_ref().map_or_else(|| UNKNOWN_REDUNDANCY.to_owned(), redundancy));
+    let lacks_quorum = !status.disks.is_empty() && status.groups.iter().any(|group| !group.quorum);
+    let unknown =
+        if lacks_quorum { "copies    unknown: the disks have no quorum" } else { UNKNOWN_REDUNDANCY };
+    line(status.redundancy.as_ref().map_or_else(|| unknown.to_owned(), redundancy));
     line(format!("cluster   {}", status.cluster.as_deref().unwrap_or("none")));
     line(format!("answered  by node {}, version {}", status.node, status.version));
     if let Some(settings) = &status.settings {

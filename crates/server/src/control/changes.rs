@@ -108,11 +108,11 @@ pub(super) fn join(
     Ok(())
 }
 
-/// Whether a node may be drained. The nodes of `failed` disks can take no data.
+/// Whether a node may be drained. The nodes of `absent` disks can take no data.
 pub(super) fn drain(
     view: &ClusterView,
     node: NodeId,
-    failed: &BTreeSet<NodeId>,
+    absent: &BTreeSet<NodeId>,
 ) -> Result<Verdict, ControlError> {
     let record = registered(view, node)?;
     match record.state {
@@ -129,14 +129,20 @@ pub(super) fn drain(
     if record.info.roles.has(NodeRole::Storage) {
         let is_active =
             |other: NodeId| view.node(other).is_some_and(|record| record.state == NodeState::Active);
-        let can_take = |other: &NodeId| *other != node && is_active(*other) && !failed.contains(other);
+        let can_take = |other: &NodeId| *other != node && is_active(*other) && !absent.contains(other);
         let left = view.storage_nodes().into_iter().filter(can_take).count();
         let sizes = view.groups_with(node).map(|state| state.target.len().max(state.replicas.len()));
         let needed = sizes.max().unwrap_or(0);
         if left < needed {
+            let remedy = match absent.iter().any(|other| *other != node) {
+                true => {
+                    "Bring back or replace the failed and missing disks first (esker admin disk list), or add a disk"
+                }
+                false => "Add a storage node first",
+            };
             return Err(refused(format!(
                 "node {node} has data with {needed} replicas, and only {left} other storage nodes are active: the data \
-                 would have nowhere to go. Add a storage node first"
+                 would have nowhere to go. {remedy}"
             )));
         }
     }
@@ -320,7 +326,7 @@ mod tests {
     fn a_node_is_drained_only_where_its_data_can_go() {
         let four = [(1, Active), (2, Active), (3, Active), (4, Active)];
         let beside_a_failed_disk = drain(&view(&four, &[1, 2, 3]), NodeId(1), &BTreeSet::from([NodeId(4)]));
-        assert!(why(beside_a_failed_disk).contains("nowhere to go"));
+        assert!(why(beside_a_failed_disk).contains("nowhere to go. Bring back or replace"));
         let drain = |view: &ClusterView, node| drain(view, node, &BTreeSet::new());
         assert_eq!(drain(&view(&four, &[1, 2, 3]), NodeId(1)), Ok(Verdict::Propose(Draining)));
         assert!(why(drain(&view(&four[..3], &[1, 2, 3]), NodeId(1))).contains("nowhere to go"));

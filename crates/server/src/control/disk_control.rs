@@ -1,5 +1,6 @@
 //! Asks servers about their disks, has failed ones drained, and takes replaced ones into use.
 
+use super::changes::ALIVE;
 use super::disks::{self, server_of};
 use super::node::{NodeControl, json};
 use super::status::ServerDisk;
@@ -46,6 +47,11 @@ impl NodeControl {
         let asked: Vec<_> = servers.into_iter().map(|server| self.disks_of(server)).collect();
         let others = join_all(asked).await;
         own.into_iter().chain(others.into_iter().flatten().flatten()).collect()
+    }
+
+    /// The nodes whose disks have failed or were left out. Servers are asked now: the planners learn of a failure later.
+    pub(super) async fn absent_nodes(&self, view: &ClusterView) -> BTreeSet<NodeId> {
+        disks::absent_nodes(view, self.reported_disks(view, |_| true).await)
     }
 
     async fn disks_of(&self, server: &str) -> Option<Vec<ServerDisk>> {
@@ -124,7 +130,11 @@ impl NodeControl {
             let view = view.map_err(|error| {
                 refused(&format!("is empty, and can't join while the cluster has no quorum: {error}"))
             })?;
-            disks::check_new(&view, &address, &|node| member.report.has_all(node))?;
+            let mut absent = self.absent_nodes(&view).await;
+            let is_down =
+                |node: &NodeId| member.report.silent_for(*node).is_some_and(|silent| silent >= ALIVE);
+            absent.extend(view.storage_nodes().into_iter().filter(is_down));
+            disks::check_new(&view, &address, &|node| member.report.has_all(node), &absent)?;
         }
         set.start(&path).await.map_err(|error| refused(&format!("can't be used: {error}")))?;
         let mut states = set.states();

@@ -2,13 +2,18 @@
 //! be replaced. Pure.
 
 use super::changes::{HasAll, only_with};
-use super::status::{ServerDisk, ServerDiskState, Status};
+use super::status::{Group, ServerDisk, ServerDiskState, Status};
 use esker_cli::format::counted;
 use esker_cluster::ClusterView;
 use esker_rpc::ControlError;
 use esker_rpc::transport::NodeAddress;
-use esker_types::NodeId;
+use esker_types::{NodeId, majority};
 use std::collections::BTreeSet;
+
+/// The reason of a disk that the cluster has, and its server does not list.
+const LEFT_OUT: &str = "its server was started without it";
+/// The reason of a disk that has come back in the place of its replacement.
+const REPLACED: &str = "it is an old disk that was replaced";
 
 /// The cluster address of the server that has the disk at this address, empty if it has none. None for a node that is no disk.
 pub(super) fn server_of(address: &str) -> Option<&str> {
@@ -22,11 +27,22 @@ fn node_at(view: &ClusterView, address: &str) -> Option<NodeId> {
     nodes.find(|(_, record)| record.takes_part() && record.info.address == address).map(|(node, _)| *node)
 }
 
-/// The nodes to drain because their disks have failed or are empty. A disk that is starting, or whose server does not answer,
-/// is waited for like any silent node: a restart must not move data.
+/// The nodes to drain because their disks have failed, are empty, or hold a node that was given up. A disk that is starting or
+/// left out, or whose server does not answer, is waited for like any silent node: a restart must not move data.
 pub(super) fn failed_nodes(view: &ClusterView, disks: &[ServerDisk]) -> BTreeSet<NodeId> {
-    let failed = disks.iter().filter(|disk| disk.state.needs_operator());
+    let failed =
+        disks.iter().filter(|disk| disk.state.needs_operator() || disk.state == ServerDiskState::Removed);
     failed.filter_map(|disk| node_at(view, &disk.address)).collect()
+}
+
+/// The nodes that stay away until an operator acts: their disks have failed, or were left out of `--disk`.
+pub(super) fn absent_nodes(view: &ClusterView, reported: Vec<ServerDisk>) -> BTreeSet<NodeId> {
+    let absent = complete(view, reported).into_iter().filter(is_absent);
+    absent.filter_map(|disk| node_at(view, &disk.address)).collect()
+}
+
+fn is_absent(disk: &ServerDisk) -> bool {
+    disk.state.needs_operator() || disk.reason == LEFT_OUT
 }
 
 /// All disks of the cluster: those that servers reported, and those of servers that did not.
@@ -37,11 +53,7 @@ pub(super) fn complete(view: &ClusterView, mut disks: Vec<ServerDisk>) -> Vec<Se
         let address = &record.info.address;
         let Some(server) = server_of(address) else { continue };
         if disks.iter().all(|disk| disk.address != *address) {
-            let reason = if answered.contains(server) {
-                "its server was started without it"
-            } else {
-                "its server does not answer"
-            };
+            let reason = if answered.contains(server) { LEFT_OUT } else { "its server does not answer" };
             let path = address[server.len()..].to_owned();
             disks.push(ServerDisk {
                 address: address.clone(),
@@ -57,10 +69,34 @@ pub(super) fn complete(view: &ClusterView, mut disks: Vec<ServerDisk>) -> Vec<Se
         if disk.state == ServerDiskState::Running && disk.node != known {
             disk.state = ServerDiskState::Starting;
         }
+        if disk.state == ServerDiskState::Removed && known.is_some() && disk.node != known {
+            (disk.state, disk.reason) = (ServerDiskState::Failed, REPLACED.to_owned());
+        }
         disk.node = known;
     }
     disks.sort_by(|a, b| a.address.cmp(&b.address));
     disks
+}
+
+/// That the service is down, if a group lacks a quorum because too few of its voters run, and not only for an election.
+pub(super) fn outage(status: &Status) -> Option<String> {
+    let runs = |voter: &&String| {
+        let is_active =
+            |disk: &&ServerDisk| matches!(disk.state, ServerDiskState::Running | ServerDiskState::Starting);
+        status.disks.iter().filter(is_active).any(|disk| disk.node.as_ref() == Some(*voter))
+            || status.nodes.iter().any(|node| node.id == **voter && node.reachable == Some(true))
+    };
+    let lacks_voters = |group: &Group| match group.voters.len() {
+        0 => status.disks.iter().any(is_absent),
+        voters => group.voters.iter().filter(runs).count() < majority(voters),
+    };
+    let is_down =
+        !status.disks.is_empty() && status.groups.iter().any(|group| !group.quorum && lacks_voters(group));
+    is_down.then(|| {
+        "requests fail: too few voting disks are available. Mount the failed disks and run esker admin disk replace for each, \
+         and start any server or --disk that is missing. If they are lost for good, use esker salvage on the surviving disks"
+            .to_owned()
+    })
 }
 
 /// What needs attention, with the command that mends it.
@@ -70,6 +106,14 @@ pub(super) fn problems(status: &Status) -> Vec<String> {
         let data = fate_of_data(status, disk);
         let replace = format!("esker admin disk replace {address}");
         match disk.state {
+            ServerDiskState::Unknown if reason == LEFT_OUT => Some(format!(
+                "disk {address} is missing: {LEFT_OUT}. Restart the server with that --disk, or have its data rebuilt with esker \
+                 admin disk drain {address}, and then run: esker admin node remove {address}"
+            )),
+            ServerDiskState::Failed if reason == REPLACED => Some(format!(
+                "disk {address} is an old disk that was replaced, and its replacement is missing. {data}. Mount the \
+                 replacement, or empty this disk, then run: {replace}"
+            )),
             ServerDiskState::Failed => Some(format!(
                 "disk {address} failed: {}. {data}. Repair it or mount an empty disk in its place, then run: {replace}",
                 reason.trim_end_matches('.')
@@ -113,7 +157,7 @@ fn fate_of_data(status: &Status, disk: &ServerDisk) -> String {
 
 /// Whether [`problems`] explains why the node at an address is silent.
 pub(super) fn is_out_of_use(status: &Status, address: &str) -> bool {
-    status.disks.iter().any(|disk| disk.address == address && disk.state.needs_operator())
+    status.disks.iter().any(|disk| disk.address == address && is_absent(disk))
 }
 
 /// Disks that do no harm, but are of no use either.
@@ -137,11 +181,24 @@ pub(super) fn warnings(status: &Status) -> Vec<String> {
     status.disks.iter().filter_map(warning).collect()
 }
 
-/// Whether an empty directory may take the place of the disk at an address, whose node is then lost for good.
-pub(super) fn check_new(view: &ClusterView, address: &str, has_all: &HasAll<'_>) -> Result<(), ControlError> {
+/// Whether an empty directory may take the place of the disk at an address, whose node is then lost for good. Nodes that
+/// are not `absent` are expected to answer and catch up by themselves.
+pub(super) fn check_new(
+    view: &ClusterView,
+    address: &str,
+    has_all: &HasAll<'_>,
+    absent: &BTreeSet<NodeId>,
+) -> Result<(), ControlError> {
     let Some(old) = node_at(view, address) else { return Ok(()) };
     match only_with(view, old, has_all) {
         0 => Ok(()),
+        groups if only_with(view, old, &|node| !absent.contains(&node)) == 0 => {
+            Err(ControlError::Refused(format!(
+                "{address} is empty, and can't take the old disk's place yet: the other disks are still starting or rebuilding, \
+             and have not confirmed that they hold the data of {}. Wait, and try again; esker admin status shows the progress",
+                counted(groups as u64, "placement group", "placement groups")
+            )))
+        }
         groups => Err(ControlError::Refused(format!(
             "{address} is empty, and {groups} placement groups may have data that only the old disk has. Mount the old disk, or \
              bring back the other disks first. If the data is gone for good, give it up: esker admin node replace {old} \
@@ -192,12 +249,41 @@ mod tests {
     }
 
     #[test]
-    fn only_disks_that_their_server_reports_as_failed_or_empty_are_drained() {
+    fn only_disks_that_their_server_reports_as_out_of_use_are_drained() {
         let view = view(&["/0", "/1", "/2", "/3", "/4", "/5"]);
         let states = [Running, Failed, Starting, Empty, Unknown, Removed, Failed];
         let disks: Vec<_> =
             states.iter().enumerate().map(|(at, state)| disk(&format!("/{at}"), *state)).collect();
-        assert_eq!(failed_nodes(&view, &disks), BTreeSet::from([NodeId(1), NodeId(3)]));
+        assert_eq!(failed_nodes(&view, &disks), BTreeSet::from([1, 3, 5].map(NodeId)));
+    }
+
+    #[test]
+    fn a_disk_that_was_left_out_or_swapped_for_its_predecessor_is_absent_and_a_problem_at_once() {
+        let view = view(&["/0", "/1", "/2", "b:1/3"]);
+        let holding = |node, disk| ServerDisk { node: Some(NodeId(node).to_string()), ..disk };
+        let reported = vec![holding(9, disk("/0", Removed)), holding(2, disk("/2", Running))];
+        assert_eq!(absent_nodes(&view, reported.clone()), BTreeSet::from([0, 1].map(NodeId)));
+        let status = Status { disks: complete(&view, reported), ..Status::default() };
+        let [old, left_out] = &problems(&status)[..] else { panic!("{:?}", problems(&status)) };
+        assert!(old.contains("Mount the replacement, or empty this disk"), "{old}");
+        assert!(left_out.contains("with that --disk") && left_out.contains("disk drain /1"), "{left_out}");
+    }
+
+    #[test]
+    fn an_outage_is_reported_when_most_voting_disks_are_out_but_not_during_an_election() {
+        let outage = |states: &[ServerDiskState]| {
+            let disks = states
+                .iter()
+                .zip(0..)
+                .map(|(state, at)| ServerDisk { node: Some(format!("{at}")), ..disk("/d", *state) });
+            let groups =
+                vec![Group { voters: ["0", "1", "2"].map(str::to_owned).to_vec(), ..Group::default() }];
+            outage(&Status { disks: disks.collect(), groups, ..Status::default() })
+        };
+        assert!(
+            outage(&[Running, Empty, Failed, Running]).is_some_and(|text| text.starts_with("requests fail"))
+        );
+        assert_eq!((outage(&[Running, Starting, Failed]), outage(&[])), (None, None));
     }
 
     #[test]
@@ -259,6 +345,11 @@ mod tests {
     fn an_empty_disk_replaces_only_one_whose_data_others_have() {
         let view = view(&["/0", "/1", "/2", "/3"]);
         let without_1 = |node: NodeId| node != NodeId(1);
+        let early =
+            check_new(&view, "/0", &without_1, &BTreeSet::new()).expect_err("1 may lack data").to_string();
+        assert!(early.contains("Wait, and try again") && !early.contains("data-loss"), "{early}");
+        let absent = BTreeSet::from([NodeId(1)]);
+        let check_new = |view, address, has_all: &HasAll<'_>| check_new(view, address, has_all, &absent);
         assert_eq!(check_new(&view, "/0", &|_| true), Ok(()));
         let refused = check_new(&view, "/0", &without_1);
         assert!(matches!(refused, Err(ControlError::Refused(why)) if why.contains("only the old disk")));

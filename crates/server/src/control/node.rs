@@ -282,7 +282,7 @@ impl Control for NodeControl {
 
     async fn drain(&self, node: NodeId) -> Result<(), ControlError> {
         let view = self.view().await?;
-        self.settle(node, changes::drain(&view, node, &self.member()?.report.failed_disks())?).await
+        self.settle(node, changes::drain(&view, node, &self.absent_nodes(&view).await)?).await
     }
 
     async fn undrain(&self, node: NodeId) -> Result<(), ControlError> {

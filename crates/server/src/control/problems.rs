@@ -17,7 +17,8 @@ pub(crate) fn name_of(node: impl fmt::Display, address: &str) -> String {
 /// What needs attention, for people; first what keeps clients from writing. `others` are the addresses at which other nodes
 /// were last known.
 pub(super) fn problems(status: &Status, others: &[String]) -> Vec<String> {
-    let mut problems = of_writes(status);
+    let mut problems = Vec::from_iter(disks::outage(status));
+    problems.extend(of_writes(status));
     problems.extend(disks::problems(status));
     if status.settings.is_none() {
         problems.push(of_the_start(others));

@@ -71,12 +71,6 @@ impl Report {
         signs_of(&status, node).is_some_and(|signs| signs.silent_for.is_zero() && !signs.lacks_data())
     }
 
-    /// The nodes whose disks have failed, as this node last learned.
-    pub(super) fn failed_disks(&self) -> BTreeSet<NodeId> {
-        let nodes = self.sources.background.liveness().all().into_iter();
-        nodes.filter(|(_, signs)| signs.disk_failed).map(|(node, _)| node).collect()
-    }
-
     /// Tells the planners of placement and of votes which nodes' disks have failed.
     pub(super) fn set_failed_disks(&self, failed: &BTreeSet<NodeId>) {
         self.sources.background.liveness().set_failed_disks(failed);
