@@ -60,9 +60,10 @@ impl Model {
     fn keep_versions(&mut self, inner: &Command) -> Outcome {
         let mut after = self.clone();
         let mut outcome = after.execute(inner);
-        if matches!(outcome, Err(Refusal::DataSettled | Refusal::QuotaExceeded)) {
+        if matches!(outcome, Err(Refusal::DataSettled | Refusal::QuotaExceeded | Refusal::NeedsMfaCode)) {
             // Whether a version would go is asked first.
             let mut unsettled = self.clone();
+            unsettled.has_code = true;
             unsettled.settled.clear();
             unsettled.condemned.clear();
             unsettled.buckets.values_mut().for_each(|bucket| bucket.quota = None);
