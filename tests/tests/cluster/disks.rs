@@ -233,7 +233,7 @@ fn await_recorded_keys(cluster: &Cluster, disk: usize) {
 }
 
 #[test]
-fn a_new_disk_does_not_revive_retired_root_keys_that_are_still_in_the_settings() {
+fn a_new_or_returning_disk_does_not_revive_retired_root_keys_that_are_still_in_the_settings() {
     let mut cluster = Cluster::stopped_alone(Options::nodes(0).node_per_disk(1));
     cluster.node_mut(0).set_reach(Reach::ByOthers);
     start(&mut cluster);
@@ -243,14 +243,21 @@ fn a_new_disk_does_not_revive_retired_root_keys_that_are_still_in_the_settings()
     stop(&mut cluster);
     fs::create_dir(cluster.node(0).disk(2)).expect("a new disk");
     cluster.node_mut(0).set_disks(2);
-    start(&mut cluster);
-    eventually("both disks ignore the keys", PATIENCE, || {
-        let lines = cluster.node(0).lines();
-        let count = lines.iter().filter(|line| line.contains("settings are ignored")).count();
-        if count == 2 { Ok(()) } else { Err(lines.join("\n")) }
-    })
-    .expect("they do");
-    assert!(!cluster.admin(0, &["root-key"]).success().contains(ACCESS_KEY));
+    let starts_without_the_keys = |cluster: &mut Cluster| {
+        start(cluster);
+        eventually("both disks ignore the keys", PATIENCE, || {
+            let lines = cluster.node(0).lines();
+            let count = lines.iter().filter(|line| line.contains("settings are ignored")).count();
+            if count == 2 { Ok(()) } else { Err(lines.join("\n")) }
+        })
+        .expect("they do");
+        assert!(!cluster.admin(0, &["root-key"]).success().contains(ACCESS_KEY));
+    };
+    starts_without_the_keys(&mut cluster);
+    stop(&mut cluster);
+    // The record of a disk that has been away since a start without keys in the settings.
+    fs::write(cluster.node(0).disk(2).join("root-keys.given"), "").expect("it is ours");
+    starts_without_the_keys(&mut cluster);
 }
 
 #[test]

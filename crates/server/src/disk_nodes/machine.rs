@@ -1,7 +1,7 @@
 //! What the nodes of a process share.
 
 use super::known_disks::KnownDisks;
-use super::local_node::LocalNodes;
+use super::local_node::{LocalNode, LocalNodes};
 use super::survey::Survey;
 use crate::disks::{DiskSet, DiskState, DiskStatus};
 use crate::forming::Waiting;
@@ -12,6 +12,7 @@ use esker_cluster::ClusterView;
 use esker_console::MetricHistory;
 use esker_rpc::transport::Switchboard;
 use std::collections::BTreeSet;
+use std::path::Path;
 use std::sync::Arc;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -67,6 +68,21 @@ impl Machine {
         let runs = |node| states.iter().any(|disk| disk.node == Some(node) && disk.state.is_active());
         self.known
             .send_modify(|known| known.nodes.retain(|node, _| runs(*node) || view.node(*node).is_some()));
+    }
+
+    /// Whether another disk has already dealt with the root keys in the settings, at this start or an earlier one. This one
+    /// would take them for a change, and revive them if they were retired since.
+    pub(super) fn has_missed_root_keys(&self, path: &Path) -> bool {
+        let Some(keys) = &self.settings.root_keys else { return false };
+        let surveys = self.surveys.borrow();
+        let has_record = |survey: &Survey| survey.last_start.gave(keys);
+        if surveys.iter().any(|survey| survey.path == path && has_record(survey)) {
+            return false;
+        }
+        let has_agreed = |node: &Arc<LocalNode>| {
+            node.serving().keys.agreement.as_ref().is_some_and(|agreement| agreement.borrow().is_some())
+        };
+        surveys.iter().any(has_record) || self.nodes.started().iter().any(has_agreed)
     }
 
     /// The settings of the node on a disk.

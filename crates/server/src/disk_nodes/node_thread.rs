@@ -165,8 +165,9 @@ impl NodeThread {
         }));
         machine.nodes.add(local.clone());
 
-        if *occasion == Occasion::BesideMember && unjoined_node.dir.affiliation() == Affiliation::Empty {
-            let (given, dir) = (settings.root_keys.as_ref(), &settings.data_dirs.system);
+        let (given, dir) = (settings.root_keys.as_ref(), &settings.data_dirs.system);
+        let is_new = unjoined_node.dir.affiliation() == Affiliation::Empty;
+        if *occasion != Occasion::FirstStart && (is_new || machine.has_missed_root_keys(dir)) {
             root::note_as_given(given, &*world.disk, dir, &*world.random).map_err(root::RootError::from)?;
         }
         let settled = unjoined_node.settle(settings, world).await?;

@@ -201,7 +201,8 @@ mod tests {
             let numbers = (1..=3).filter(|_| matches!(content, Content::Node { .. }));
             let nodes = numbers.clone().map(|number| (NodeId(number), path(number))).collect();
             let known = KnownDisks { paths: numbers.map(path).collect(), nodes };
-            Survey { path: path(number), real_path: path(number), device: Some(number), content, known }
+            let (device, last_start) = (Some(number), crate::root::LastStart::Unknown);
+            Survey { path: path(number), real_path: path(number), device, content, known, last_start }
         };
         (1..).zip(letters.bytes()).map(disk).collect()
     }

@@ -3,6 +3,7 @@
 use super::known_disks::KnownDisks;
 use super::watchdog::HANG_SECONDS;
 use crate::rejoin;
+use crate::root::LastStart;
 use esker_env::{Disk, OsDisk, OsRandom};
 use esker_storage::lost_marker::Owner;
 use esker_storage::{Affiliation, DataDir, DataDirError, datadir};
@@ -22,6 +23,8 @@ pub(super) struct Survey {
     pub(super) content: Content,
     /// The disks that its node has seen in use.
     pub(super) known: KnownDisks,
+    /// The root keys that the settings gave when its node last started.
+    pub(super) last_start: LastStart,
 }
 
 /// What a directory holds.
@@ -51,7 +54,8 @@ impl Survey {
             Err(error) => format!("can't start a thread: {error}"),
         };
         let (path, content) = (path.to_owned(), Content::Unusable(why));
-        Survey { real_path: path.clone(), path, device: None, content, known: KnownDisks::default() }
+        let (known, last_start) = (KnownDisks::default(), LastStart::Unknown);
+        Survey { real_path: path.clone(), path, device: None, content, known, last_start }
     }
 }
 
@@ -63,6 +67,7 @@ fn look(disk: &dyn Disk, path: &Path) -> Survey {
         device: path.ancestors().find_map(|part| disk.space(part).ok()).map(|space| space.file_system),
         content: content(disk, path).unwrap_or_else(|error| Content::Unusable(error.to_string())),
         known: KnownDisks::read(disk, path),
+        last_start: LastStart::read(disk, path).unwrap_or(LastStart::Corrupt),
     }
 }
 

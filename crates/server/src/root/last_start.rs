@@ -16,7 +16,7 @@ const CHECKSUM_BYTES: usize = 8;
 
 /// What is known of the last start.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum LastStart {
+pub(crate) enum LastStart {
     /// There was none since the cluster agrees on root keys.
     Unknown,
     /// The settings gave these keys, or none.
@@ -27,7 +27,7 @@ pub(super) enum LastStart {
 
 /// Tells keys from others. It is salted, since keys may be short words.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Digest {
+pub(crate) struct Digest {
     salt: [u8; SALT_BYTES],
     digest: [u8; DIGEST_BYTES],
 }
@@ -49,7 +49,7 @@ impl Digest {
 
 impl LastStart {
     /// What a data directory says.
-    pub(super) fn read(disk: &dyn Disk, data_dir: &Path) -> Result<LastStart, DiskError> {
+    pub(crate) fn read(disk: &dyn Disk, data_dir: &Path) -> Result<LastStart, DiskError> {
         let Some(bytes) = read_file(disk, &data_dir.join(FILE), 4096)? else { return Ok(LastStart::Unknown) };
         let bytes = match bytes.split_last_chunk() {
             Some((body, stored)) if *stored == checksum(body) => body,
@@ -62,6 +62,11 @@ impl LastStart {
             .split_first_chunk()
             .and_then(|(salt, digest)| Some(Digest { salt: *salt, digest: digest.try_into().ok()? }));
         Ok(digest.map_or(LastStart::Corrupt, |digest| LastStart::Gave(Some(digest))))
+    }
+
+    /// Whether the settings gave just these keys.
+    pub(crate) fn gave(&self, keys: &RootKeys) -> bool {
+        matches!(self, LastStart::Gave(Some(digest)) if digest.is_of(keys))
     }
 
     /// Notes what the settings give now.
@@ -91,8 +96,8 @@ pub(crate) fn clear_corrupt_record(disk: &dyn Disk, data_dir: &Path) -> Result<(
     }
 }
 
-/// Records on a new disk that its process has been given these keys before. Its siblings know whether they are a change; it
-/// would add them, even if they were retired.
+/// Records on a disk that is new, or has missed a start, that its process has been given these keys before. Its siblings know
+/// whether they are a change; it would add them, even if they were retired.
 pub(crate) fn note_as_given(
     given: Option<&RootKeys>,
     disk: &dyn Disk,

@@ -11,7 +11,7 @@ mod settle;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use last_start::{clear_corrupt_record, note_as_given};
+pub(crate) use last_start::{LastStart, clear_corrupt_record, note_as_given};
 pub(crate) use local::{OwnKeys, RootError, Source, generate, keep, keep_copy, own, path, random_keys};
 pub(crate) use row::{RootRow, read_row};
 pub(crate) use settle::{Agreement, Settling};
