@@ -69,7 +69,8 @@ fn replace(trial: &mut Trial, disk: usize) {
     trial.cluster.await_status(0, "the disk is accepted", PATIENCE * 3, |_| {
         let done = trial.cluster.admin(0, &["disk", "replace", &path]);
         // Under load, the other disks may be late or electing, and the old node may still be closing its files.
-        if ["only the old disk has", "no quorum", "still waits"].iter().any(|why| done.stderr.contains(why)) {
+        let transient = ["only the old disk has", "place yet", "no quorum", "still waits"];
+        if transient.iter().any(|why| done.stderr.contains(why)) {
             return Err(done.stderr);
         }
         Ok(done.success())
