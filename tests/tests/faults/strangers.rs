@@ -31,7 +31,7 @@ fn a_node_of_another_cluster_in_a_nodes_place_is_refused_and_told_of_once() {
         }
     }
     // Each of the two planes logs a reason once. A call that arrives while the node starts has a reason of its own.
-    let log = cluster.node(2).logs();
+    let log = cluster.node(2).lines().join("\n");
     let reasons: Vec<&str> =
         log.lines().filter_map(|line| line.split_once("refused a call: ")?.1.split(';').next()).collect();
     assert!(reasons.contains(&"this node belongs to another cluster"), "{log}");
