@@ -62,7 +62,7 @@ pub(crate) const STEPS: &[Step] = &[
     Step { name: "simulation", budget: 100, run: simulation },
     Step { name: "fuzzing, briefly", budget: 50, run: fuzzing },
     Step { name: "end to end: one node", budget: 600, run: end_to_end_scenarios },
-    Step { name: "end to end: clusters", budget: 400, run: end_to_end_clusters },
+    Step { name: "end to end: clusters", budget: 600, run: end_to_end_clusters },
     Step { name: "end to end: upgrades", budget: 400, run: end_to_end_upgrades },
     Step { name: "end to end: faults", budget: 1800, run: end_to_end_faults },
     Step { name: "end to end: partitions", budget: 200, run: end_to_end_partitions },
