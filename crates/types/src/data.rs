@@ -9,8 +9,12 @@ use uuid::Uuid;
 /// Part of the stored format: blob names are derived from it, so it never changes for existing data.
 pub const CHUNK_BYTES: u64 = 8 << 20;
 
+const UPLOAD_VERSION: u64 = 7;
+const SHARD_VERSION: u64 = 8;
+
 /// The data of one upload or part: a UUIDv7 whose 12 bits after the version hold the owning Raft group, so
-/// that a storage node can ask the right group about data that it does not know.
+/// that a storage node can ask the right group about data that it does not know. A shard's id has the same layout, as
+/// a UUID of version 8 (erasure 7).
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct DataId(Uuid);
 
@@ -20,8 +24,25 @@ impl DataId {
     /// # Panics
     /// If the group does not fit 12 bits.
     pub fn new(millis: u64, group: GroupId, entropy: u64) -> DataId {
+        DataId::of_version(UPLOAD_VERSION, millis, group, entropy)
+    }
+
+    /// Like [`DataId::new`], for one shard of a stripe. Its only blob is chunk 0.
+    ///
+    /// # Panics
+    /// If the group does not fit 12 bits.
+    pub fn shard(millis: u64, group: GroupId, entropy: u64) -> DataId {
+        DataId::of_version(SHARD_VERSION, millis, group, entropy)
+    }
+
+    /// Whether it is the id of a shard.
+    pub fn is_shard(&self) -> bool {
+        self.0.as_u64_pair().0 >> 12 & 0xf == SHARD_VERSION
+    }
+
+    fn of_version(version: u64, millis: u64, group: GroupId, entropy: u64) -> DataId {
         assert!(group.0 < 1 << 12, "group ids fit 12 bits");
-        let high = millis << 16 | 0x7000 | u64::from(group.0);
+        let high = millis << 16 | version << 12 | u64::from(group.0);
         DataId(Uuid::from_u64_pair(high, 0b10 << 62 | (entropy & (u64::MAX >> 2))))
     }
 
@@ -102,6 +123,14 @@ mod tests {
         let id = DataId::new(1_700_000_000_123, GroupId(0xabc), u64::MAX);
         assert_eq!((id.group(), id.millis()), (GroupId(0xabc), 1_700_000_000_123));
         assert_eq!(id.to_string(), "018bcfe5-687b-7abc-bfff-ffffffffffff");
+    }
+
+    #[test]
+    fn a_shard_id_differs_only_in_its_version() {
+        let id = DataId::shard(1_700_000_000_123, GroupId(0xabc), u64::MAX);
+        assert_eq!((id.group(), id.millis()), (GroupId(0xabc), 1_700_000_000_123));
+        assert_eq!(id.to_string(), "018bcfe5-687b-8abc-bfff-ffffffffffff");
+        assert!(id.is_shard() && !DataId::new(u64::MAX, GroupId(0xfff), u64::MAX).is_shard());
     }
 
     #[test]

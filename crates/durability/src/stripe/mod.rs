@@ -4,13 +4,12 @@
 //! given, so nodes that see the same cluster reach the same result.
 
 mod choose;
-mod code;
 mod draw;
 mod fit;
 mod shares;
 mod topology;
 
-pub use code::{Code, InvalidCode};
+pub use esker_types::{Code, InvalidCode};
 pub use fit::Misfit;
 pub use shares::Shares;
 pub use topology::{NodeStatus, StripeNode, Tolerance, Topology};

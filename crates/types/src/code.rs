@@ -3,8 +3,6 @@
 use std::fmt;
 use std::str::FromStr;
 
-/// Shorter blobs stay replicas: their shards' rows and requests would cost more than coding saves.
-const BLOB_BYTES_MIN: u64 = 256 * 1024;
 const SHARD_BYTES_MIN: u64 = 64 * 1024;
 
 /// An erasure code *k+m*: any k of a stripe's k+m shards restore its blob.
@@ -34,6 +32,8 @@ pub enum InvalidCode {
 impl Code {
     /// The most shards in a stripe (erasure 3).
     pub const WIDTH_MAX: usize = 16;
+    /// Shorter blobs stay replicas: their shards' rows and requests would cost more than coding saves.
+    pub const BLOB_BYTES_MIN: u64 = 256 * 1024;
 
     /// Checks the numbers of data and parity shards.
     pub const fn new(data: usize, parity: usize) -> Result<Code, InvalidCode> {
@@ -64,7 +64,7 @@ impl Code {
     /// the result fits wherever this code does.
     pub fn for_length(self, length: u64) -> Option<Code> {
         let full_shards = usize::try_from(length / SHARD_BYTES_MIN).unwrap_or(usize::MAX);
-        (length >= BLOB_BYTES_MIN).then_some(Code { data: self.data.min(full_shards), ..self })
+        (length >= Code::BLOB_BYTES_MIN).then_some(Code { data: self.data.min(full_shards), ..self })
     }
 }
 
