@@ -3,8 +3,8 @@
 use crate::apply::data::decode_entry;
 use crate::keys::{self, Keeps, Owner, RowKind};
 use crate::records::{
-    BucketPhase, BucketRecord, GarbageItem, GroupRecord, JobRecord, LossRecord, ManifestBody, ManifestRecord,
-    PartPage, PartRecord, Record, VersionRecord,
+    BucketPhase, BucketRecord, DataRecord, GarbageItem, GarbageRecord, GroupRecord, JobRecord, LossRecord,
+    ManifestBody, ManifestRecord, PartPage, PartRecord, Record, VersionRecord,
 };
 use crate::rows::RowsError;
 use bytes::Bytes;
@@ -23,8 +23,27 @@ pub fn portable(key: &[u8], value: Bytes) -> Result<Option<Bytes>, RowsError> {
         Owner::Group if kind == RowKind::Job => {
             Some(decode::<JobRecord>(key, &value)?.restored().encode(FormatLevel::Five).into())
         }
+        // A backup holds whole blobs, and only those of finished uploads (erasure 27).
+        Owner::Group if kind == RowKind::Data => {
+            let is_staged = matches!(DataRecord::decode(value.clone()), Ok(DataRecord::Staged { .. }));
+            (!is_staged && !DataId::from_bytes(field(key, 1)?).is_shard()).then_some(value)
+        }
+        Owner::Group if kind == RowKind::Garbage => Some(without_shards(key, value)?),
         Owner::Group | Owner::Bucket(_) => Some(value),
     })
+}
+
+/// A garbage entry without its shards. It stays even if that leaves it empty, because the group's row counts it.
+fn without_shards(key: &[u8], value: Bytes) -> Result<Bytes, RowsError> {
+    let GarbageRecord { since, reclaimed, item } = decode(key, &value)?;
+    match item {
+        GarbageItem::Data(data) if data.iter().any(|(id, _)| id.is_shard()) => {
+            let left = data.into_iter().skip(reclaimed as usize).filter(|(id, _)| !id.is_shard());
+            let entry = GarbageRecord { since, reclaimed: 0, item: GarbageItem::Data(left.collect()) };
+            Ok(entry.encode(FormatLevel::Five).into())
+        }
+        GarbageItem::Data(_) | GarbageItem::Manifest(_) => Ok(value),
+    }
 }
 
 /// Whether a row accepts the loss of stored data. A restore records these anew, because the backup may have that data.

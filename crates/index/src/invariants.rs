@@ -8,6 +8,7 @@ mod identities;
 mod jobs;
 mod losses;
 mod past;
+mod stripes;
 mod undo;
 mod usage;
 
@@ -48,6 +49,7 @@ pub fn check<R: ReadRows + ?Sized>(rows: &R) -> Result<(), String> {
     let lost_manifests = losses::check(&state, rows)?;
     manifests_are_counted(&state, rows, &lost_manifests)?;
     data_is_held_exactly_once(&state, rows, &lost_manifests)?;
+    stripes::check(&state, rows)?;
     identities::check(rows)?;
     jobs::check(rows)?;
     let cluster = Cluster::read(rows).map_err(|e| e.to_string())?;
@@ -158,8 +160,10 @@ impl State {
             RowKind::Past | RowKind::Trace | RowKind::Removal => {}
             RowKind::UndoJob | RowKind::UndoJournal | RowKind::RunningUndo => {}
             RowKind::Upload | RowKind::EnvelopeCount | RowKind::Usage | RowKind::AccountUsage => {}
+            RowKind::Stripe | RowKind::NodeShards | RowKind::CodeStripes => {}
+            RowKind::Staged | RowKind::Erasure => {}
             // These have no invariant, except that a bucket's rows need their bucket.
-            RowKind::Directory | RowKind::Outcome | RowKind::GarbageHold => {}
+            RowKind::Directory | RowKind::Outcome | RowKind::GarbageHold | RowKind::Report => {}
             RowKind::Completed | RowKind::CompletedUntil | RowKind::UsageHistory => {}
             RowKind::PastStart | RowKind::Second | RowKind::History | RowKind::LifecycleWalk => {}
             RowKind::BatchJob

@@ -5,6 +5,7 @@
 
 mod batch;
 mod cluster;
+mod erasure;
 mod identities;
 mod jobs;
 mod kinds;
@@ -14,6 +15,7 @@ mod undo;
 
 pub use batch::*;
 pub use cluster::*;
+pub use erasure::*;
 pub use identities::*;
 pub use jobs::*;
 pub(crate) use kinds::{Keeps, Remedy};

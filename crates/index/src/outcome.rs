@@ -7,7 +7,7 @@ pub use refusal::{Refusal, SourceCondition};
 use self::refusal::{read_refusal, write_refusal};
 use crate::codec::{Malformed, Reader, Writer};
 use crate::records::{Record, read_version_id, write_version_id};
-use esker_types::{BucketId, ETag, GroupId, ObjectChecksum, Sequence, Timestamp, VersionId};
+use esker_types::{BucketId, DataId, ETag, GroupId, ObjectChecksum, Sequence, Timestamp, VersionId};
 
 /// What applying a command gave.
 pub type Outcome = Result<Done, Refusal>;
@@ -89,6 +89,18 @@ pub enum Done {
         /// The version that all identities together have now.
         version: u64,
     },
+    /// `SetStripes`.
+    StripesSet {
+        /// The changes that did not apply, by their position in the command's list. Their new shards are garbage.
+        refused: Vec<(u32, Refusal)>,
+    },
+    /// `DropStripes`.
+    StripesDropped {
+        /// The shards that became garbage, with their payload's length. Nobody reads them, so they may be deleted at once.
+        shards: Vec<(DataId, u64)>,
+        /// Whether the data has more stripes.
+        step: Step,
+    },
 }
 
 /// What a deletion has to do with delete markers.
@@ -154,6 +166,21 @@ fn read_marker(r: &Reader, number: u8) -> Result<Marker, Malformed> {
     }
 }
 
+fn step_number(step: Step) -> u8 {
+    match step {
+        Step::More => 0,
+        Step::Finished => 1,
+    }
+}
+
+fn read_step(r: &mut Reader) -> Result<Step, Malformed> {
+    match r.u8()? {
+        0 => Ok(Step::More),
+        1 => Ok(Step::Finished),
+        _ => Err(r.malformed()),
+    }
+}
+
 fn write_done(w: &mut Writer, done: &Done) {
     match done {
         Done::BucketCreating { bucket, group } => {
@@ -182,9 +209,14 @@ fn write_done(w: &mut Writer, done: &Done) {
             });
         }
         Done::Step(step) => {
-            w.u8(7).u8(match step {
-                Step::More => 0,
-                Step::Finished => 1,
+            w.u8(7).u8(step_number(*step));
+        }
+        Done::StripesSet { refused } => {
+            w.u8(80).list(refused, |w, (position, refusal)| write_refusal(w.u32(*position), refusal));
+        }
+        Done::StripesDropped { shards, step } => {
+            w.u8(81).u8(step_number(*step)).list(shards, |w, (shard, length)| {
+                w.raw(shard.as_bytes()).u64(*length);
             });
         }
         Done::IdentitiesChanged { version } => {
@@ -237,11 +269,17 @@ fn read_done(r: &mut Reader, number: u8) -> Result<Done, Malformed> {
         },
         5 => Done::PartWritten { last_modified: r.time()? },
         6 => Done::Condemned { held: r.list(Reader::u32)? },
-        7 => Done::Step(match r.u8()? {
-            0 => Step::More,
-            1 => Step::Finished,
-            _ => return Err(r.malformed()),
-        }),
+        7 => Done::Step(read_step(r)?),
+        80 => Done::StripesSet {
+            refused: r.list(|r| {
+                let (position, number) = (r.u32()?, r.u8()?);
+                Ok((position, read_refusal(r, number)?))
+            })?,
+        },
+        81 => Done::StripesDropped {
+            step: read_step(r)?,
+            shards: r.list(|r| Ok((DataId::from_bytes(r.array()?), r.u64()?)))?,
+        },
         8 => Done::IdentitiesChanged { version: r.u64()? },
         67 => Done::UndoStarted { job: r.u64()? },
         40 => Done::Undone { skipped: r.list(Reader::u32)? },

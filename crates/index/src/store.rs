@@ -2,12 +2,12 @@
 
 use crate::keys;
 use crate::records::{
-    AclRecord, BucketPhase, BucketRecord, EnvelopeCount, GroupRecord, HistoryRecord, LossRecord,
-    ManifestRecord, Record, TagsRecord, UndoJob, VersionRecord, VersionState,
+    AclRecord, BucketPhase, BucketRecord, EnvelopeCount, ErasureRecord, GroupRecord, HistoryRecord,
+    LossRecord, ManifestRecord, Record, StripeRecord, TagsRecord, UndoJob, VersionRecord, VersionState,
 };
 use crate::rows::{ReadRows, RowsError};
 use bytes::Bytes;
-use esker_types::{BucketId, FormatLevel, ManifestId, ObjectKey, Sequence, VersionId};
+use esker_types::{BlobId, BucketId, FormatLevel, ManifestId, ObjectKey, Sequence, VersionId};
 use std::ops::ControlFlow;
 
 pub(crate) fn load<T: Record, R: ReadRows + ?Sized>(rows: &R, key: &[u8]) -> Result<Option<T>, RowsError> {
@@ -90,6 +90,30 @@ pub(crate) fn manifest_of<R: ReadRows + ?Sized>(
         return Err(RowsError::corrupt(&row, "the manifest is missing"));
     }
     Ok(record)
+}
+
+/// The settings for erasure coding.
+pub(crate) fn erasure<R: ReadRows + ?Sized>(rows: &R) -> Result<ErasureRecord, RowsError> {
+    Ok(load(rows, &keys::erasure())?.unwrap_or_default())
+}
+
+/// Up to `most` stripes of one upload or part, from this blob on.
+pub(crate) fn stripes_from<R: ReadRows + ?Sized>(
+    rows: &R,
+    first: BlobId,
+    most: usize,
+) -> Result<Vec<(BlobId, StripeRecord)>, RowsError> {
+    let mut found = Vec::new();
+    rows.scan(
+        &keys::stripe(first),
+        &keys::prefix_end(&keys::data_stripes(first.data)),
+        &mut |row, value| {
+            let stripe = keys::split_stripe(row).zip(StripeRecord::decode(value.clone()).ok());
+            found.push(stripe.ok_or_else(|| RowsError::corrupt(row, "malformed stripe")));
+            if found.len() < most { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
+        },
+    )?;
+    found.into_iter().collect()
 }
 
 /// A version and its place in the order.

@@ -216,7 +216,7 @@ impl Pending {
 
     /// The data and the nodes that have yet to get some of it, for the command.
     pub(crate) fn data(&self) -> StoredData {
-        StoredData { data: self.data, late: self.late.iter().copied().collect() }
+        StoredData { late: self.late.iter().copied().collect(), ..StoredData::complete(self.data) }
     }
 
     /// A command settled the data, or may still do so.

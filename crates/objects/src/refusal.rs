@@ -130,13 +130,16 @@ pub fn refused(refusal: Refusal) -> S3Error {
         Refusal::SourceDataLost => ErrorCode::DataLost,
         // The data was given up, by a sweep that found it orphaned, before the command came.
         Refusal::DataSettled => ErrorCode::ServiceUnavailable,
+        // A shard's node left the cluster during the upload, or a stripe was not staged (erasure 36, 38).
+        Refusal::UnfitNode { .. } | Refusal::StripesMoved => ErrorCode::ServiceUnavailable,
         // The others answer commands that no client's request leads to.
         Refusal::TooEarly
         | Refusal::Malformed
         | Refusal::NodeGone
         | Refusal::NoSuchNode
         | Refusal::NodeInUse
-        | Refusal::UnfitNode { .. }
+        | Refusal::DataNotHeld
+        | Refusal::HasStripes
         | Refusal::TooManyNodes
         | Refusal::IdentitiesMoved { .. } => ErrorCode::InternalError,
     };

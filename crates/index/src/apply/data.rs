@@ -2,9 +2,10 @@
 //!
 //! A data id's row says that this group answers for it: a manifest or a part refers to it, or a garbage entry
 //! lists it. It is written exactly once, by the command that first names the data, and removed when the data is
-//! deleted everywhere. So data can't be committed twice, nor after it was given up or condemned.
+//! deleted everywhere. So data can't be committed twice, nor after it was given up or condemned. Only the row of staged data
+//! changes in between: to held, by the upload's last command or by giving it up.
 
-use super::{Applied, Context, losses, refuse};
+use super::{Applied, Context, losses, refuse, stripes};
 use crate::command::{Command, CommandBody, ReclaimStep};
 use crate::keys;
 use crate::outcome::{Done, Refusal, Step};
@@ -12,17 +13,8 @@ use crate::records::{DataRecord, GarbageItem, GarbageRecord, ManifestBody, Manif
 use crate::rows::{ReadRows, Rows, RowsError};
 use crate::store::{load, manifest_of};
 use esker_types::{DataId, ManifestId};
+use std::collections::BTreeSet;
 use std::ops::ControlFlow;
-
-/// Takes responsibility for data; false if that was done before, or the data is condemned.
-pub(super) fn hold<R: Rows + ?Sized>(context: &mut Context<'_, R>, data: DataId) -> Result<bool, RowsError> {
-    let row = keys::data(data);
-    if context.rows.get(&row)?.is_some() {
-        return Ok(false);
-    }
-    context.save(row, &DataRecord::Held);
-    Ok(true)
-}
 
 pub(super) fn save_manifest<R: Rows + ?Sized>(
     context: &mut Context<'_, R>,
@@ -71,23 +63,28 @@ pub(super) fn release<R: Rows + ?Sized>(
     let Some(record) = manifest_of(context.rows, manifest)? else {
         // The lengths that a garbage entry needs are gone. Blobs that are left become orphans, which a sweep finds.
         let data = DataId::from_bytes(*manifest.as_bytes());
-        context.rows.delete(keys::data(data));
+        match stripes::coded_end(context, data)? {
+            // Its shards are held, so no sweep would find them (erasure 16).
+            Some(length) => add_garbage(context, &[(data, length)]),
+            None => context.rows.delete(keys::data(data)),
+        }
         return losses::forget(context.rows, data).map(drop);
     };
     match record.body {
         // No node has to be asked to delete what is in this row, and a reader got it with its answer.
         ManifestBody::Inline(_) => context.rows.delete(keys::manifest(manifest)),
         ManifestBody::Extents(extents) => {
-            let bytes = bytes_of(extents.iter().map(|extent| extent.length));
+            let bytes = bytes_of(extents.iter().map(|extent| (extent.data, extent.length)));
             add_entry(context, GarbageItem::Manifest(manifest), bytes);
         }
     }
     Ok(())
 }
 
-/// Wraps around: lengths are what commands say, and the group's counter is modulo 2^64.
-pub(crate) fn bytes_of(lengths: impl Iterator<Item = u64>) -> u64 {
-    lengths.fold(0, u64::wrapping_add)
+/// Wraps around: lengths are what commands say, and the group's counter is modulo 2^64. Shards don't count: their blob's
+/// bytes do, and a backup can leave them out without changing the counter.
+pub(crate) fn bytes_of(data: impl Iterator<Item = (DataId, u64)>) -> u64 {
+    data.filter(|(id, _)| !id.is_shard()).map(|(_, length)| length).fold(0, u64::wrapping_add)
 }
 
 fn add_entry<R: Rows + ?Sized>(context: &mut Context<'_, R>, item: GarbageItem, bytes: u64) {
@@ -100,7 +97,7 @@ fn add_entry<R: Rows + ?Sized>(context: &mut Context<'_, R>, item: GarbageItem, 
 /// Lists held data that no manifest took as garbage.
 pub(super) fn add_garbage<R: Rows + ?Sized>(context: &mut Context<'_, R>, data: &[(DataId, u64)]) {
     for chunk in data.chunks(CommandBody::DATA_IDS_MAX) {
-        let bytes = bytes_of(chunk.iter().map(|(_, length)| *length));
+        let bytes = bytes_of(chunk.iter().copied());
         add_entry(context, GarbageItem::Data(chunk.to_vec()), bytes);
     }
 }
@@ -109,14 +106,35 @@ pub(crate) fn discard<R: Rows + ?Sized>(context: &mut Context<'_, R>, data: &[(D
     if data.len() > CommandBody::DATA_IDS_MAX {
         refuse!(Refusal::Malformed);
     }
-    let mut given_up = Vec::new();
-    for (id, length) in data {
-        if hold(context, *id)? {
-            given_up.push((*id, *length));
-        }
+    give_up(context, data)?;
+    Ok(Ok(Done::Nothing))
+}
+
+/// Lists the data that has no row, or is staged, as garbage.
+pub(super) fn give_up<R: Rows + ?Sized>(
+    context: &mut Context<'_, R>,
+    data: &[(DataId, u64)],
+) -> Result<(), RowsError> {
+    let (mut given_up, mut staged) = (Vec::new(), 0);
+    for &(id, length) in data {
+        let row = keys::data(id);
+        let length = match load(context.rows, &row)? {
+            // Its own group may hold it.
+            None if id.is_shard() && id.group() != context.group_id => continue,
+            None => length,
+            // Each takes a second row. The collector finds any beyond the limit.
+            Some(DataRecord::Staged { length: stored, .. }) if staged < CommandBody::STAGED_MAX => {
+                staged += 1;
+                context.rows.delete(keys::staged(id));
+                length.max(stored)
+            }
+            Some(_) => continue,
+        };
+        context.save(row, &DataRecord::Held);
+        given_up.push((id, length));
     }
     add_garbage(context, &given_up);
-    Ok(Ok(Done::Nothing))
+    Ok(())
 }
 
 pub(crate) fn condemn<R: Rows + ?Sized>(context: &mut Context<'_, R>, data: &[DataId]) -> Applied {
@@ -127,7 +145,7 @@ pub(crate) fn condemn<R: Rows + ?Sized>(context: &mut Context<'_, R>, data: &[Da
     for (position, id) in (0u32..).zip(data) {
         let row = keys::data(*id);
         match load::<DataRecord, _>(context.rows, &row)? {
-            Some(DataRecord::Held) => held.push(position),
+            Some(DataRecord::Held | DataRecord::Staged { .. } | DataRecord::Shard(_)) => held.push(position),
             Some(DataRecord::Condemned(_)) => {}
             None => {
                 let record = DataRecord::Condemned(context.time());
@@ -171,6 +189,9 @@ pub(crate) fn reclaim<R: Rows + ?Sized>(context: &mut Context<'_, R>, steps: &[R
             refuse!(Refusal::TooEarly);
         }
     }
+    if stripes::block_reclaim(context, steps)? {
+        refuse!(Refusal::HasStripes);
+    }
     let (mut left, mut all) = (CommandBody::DATA_IDS_MAX, Step::Finished);
     for step in steps {
         if left == 0 || reclaim_step(context, *step, &mut left)? == Step::More {
@@ -178,6 +199,27 @@ pub(crate) fn reclaim<R: Rows + ?Sized>(context: &mut Context<'_, R>, steps: &[R
         }
     }
     Ok(Ok(Done::Step(all)))
+}
+
+/// All data ids that [`reclaim`] can reach with these steps, except shards, which have no stripes of their own.
+pub(super) fn next_to_reclaim<R: ReadRows + ?Sized>(
+    rows: &R,
+    steps: &[ReclaimStep],
+) -> Result<Vec<DataId>, RowsError> {
+    let (mut ids, mut entries) = (Vec::new(), BTreeSet::new());
+    for step in steps {
+        let left = CommandBody::DATA_IDS_MAX - ids.len();
+        if left > 0
+            && let Some(entry) = load::<GarbageRecord, _>(rows, &keys::garbage(step.entry))?
+            && entry.reclaimed == step.reclaimed
+            && entries.insert(step.entry)
+        {
+            let data = entry_data(rows, &entry)?.into_iter().skip(entry.reclaimed as usize);
+            ids.extend(data.take(left).map(|(id, _)| id));
+        }
+    }
+    ids.retain(|id| !id.is_shard());
+    Ok(ids)
 }
 
 /// Reclaims a step of one entry, of no more than `left` data ids.
@@ -201,7 +243,7 @@ fn reclaim_step<R: Rows + ?Sized>(
         *left = left.saturating_sub(1 + losses::forget(context.rows, *id)?);
         end += 1;
     }
-    let bytes = bytes_of(data[start..end].iter().map(|(_, length)| *length));
+    let bytes = bytes_of(data[start..end].iter().copied());
     context.group.uncount_garbage_bytes(number, bytes);
     if end < data.len() {
         entry.reclaimed = u32::try_from(end).map_err(|_| RowsError::corrupt(&row, "too many data ids"))?;

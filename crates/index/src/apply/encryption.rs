@@ -1,6 +1,6 @@
 //! Envelopes: counting them by key, replacing them, and giving one to a version that has none.
 
-use super::{Applied, Context, changes, data, done, objects, refuse};
+use super::{Applied, Context, changes, data, done, objects, or_refuse, refuse};
 use crate::change::{Attribute, Change, Version};
 use crate::command::{CommandBody, EncryptVersion, EnvelopeHolder, NewData, NewEnvelope, Rewrap, Target};
 use crate::keys;
@@ -126,9 +126,7 @@ pub(crate) fn encrypt_version<R: Rows + ?Sized>(
         VersionBody::Object(object) if object.size == *size => object,
         VersionBody::Object(_) | VersionBody::DeleteMarker => refuse!(Refusal::Malformed),
     };
-    let Some(manifest) = objects::new_manifest(context, new, sealed_length(*size), Some(encryption))? else {
-        refuse!(Refusal::DataSettled)
-    };
+    let manifest = or_refuse!(objects::new_manifest(context, new, sealed_length(*size), Some(encryption))?);
     // An empty object keeps the manifest that lists its empty part, if it has one.
     if let Some((id, mut manifest)) = manifest {
         if let Some(old) = object.manifest.replace(id) {

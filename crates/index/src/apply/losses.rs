@@ -15,7 +15,7 @@ pub(crate) fn record<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &R
     }
     for &BlobId { data, chunk } in &command.blobs {
         let is_held = load::<DataRecord, _>(context.rows, &keys::data(data))? == Some(DataRecord::Held);
-        if !is_held || context.rows.get(&keys::loss(data))?.is_some() {
+        if !is_held || data.is_shard() || context.rows.get(&keys::loss(data))?.is_some() {
             continue;
         }
         let row = keys::unreadable(data);

@@ -25,6 +25,8 @@ pub(crate) mod past;
 mod removal;
 pub(crate) mod removals;
 pub(crate) mod repairs;
+pub(crate) mod staging;
+pub(crate) mod stripes;
 pub(crate) mod undo;
 pub(crate) mod undo_jobs;
 pub(crate) mod uploads;

@@ -2,7 +2,7 @@
 
 use super::removal::{Addition, Removal};
 use super::versions::{self, NewVersion};
-use super::{Applied, Context, attachments, data, losses, or_refuse, refuse, repairs, usage};
+use super::{Applied, Context, attachments, data, losses, or_refuse, refuse, staging, usage};
 use crate::command::{
     Attachments, CommandBody, CopyCondition, CopyObject, DeleteObject, Governance, NewData, PutObject,
     TaggingDirective, Target,
@@ -85,9 +85,7 @@ pub(crate) fn put<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &PutO
     let permission = or_refuse!(Addition::to(context, &bucket, target)?);
     or_refuse!(usage::check_quota(context, &bucket, object.size, permission.replaced_bytes())?);
     let (length, encryption) = (command.stored_length(), attachments.encryption.as_deref());
-    let Some(manifest) = new_manifest(context, &object.data, length, encryption)? else {
-        refuse!(Refusal::DataSettled)
-    };
+    let manifest = or_refuse!(new_manifest(context, &object.data, length, encryption)?);
     let manifest = manifest.map(|(id, record)| {
         data::save_manifest(context, id, &record);
         id
@@ -109,32 +107,29 @@ pub(crate) fn put<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &PutO
     written(context, bucket.versioning, sequence, &record)
 }
 
-/// The manifest of a single upload, or none if it has no bytes; `None` on the outside if its data was settled.
+/// The manifest of a single upload, or none if it has no bytes.
 #[allow(clippy::type_complexity)]
 pub(super) fn new_manifest<R: Rows + ?Sized>(
     context: &mut Context<'_, R>,
     data: &NewData,
     length: u64,
     encryption: Option<&Encryption>,
-) -> Result<Option<Option<(ManifestId, ManifestRecord)>>, RowsError> {
+) -> Result<Result<Option<(ManifestId, ManifestRecord)>, Refusal>, RowsError> {
     let (id, body) = match data {
-        NewData::Empty => return Ok(Some(None)),
+        NewData::Empty => return Ok(Ok(None)),
         // An inline manifest has no data id to be named by.
         NewData::Inline(bytes) => {
             let id = context.group.inline_manifest(context.command.request);
             (id, ManifestBody::Inline(bytes.clone()))
         }
         NewData::Stored(stored) => {
-            if !data::hold(context, stored.data)? {
-                return Ok(None);
-            }
-            repairs::add(context, stored, length)?;
+            or_refuse!(staging::commit(context, stored, length)?);
             let extent = Extent { data: stored.data, offset: 0, length };
             (stored.data.manifest(), ManifestBody::Extents(vec![extent]))
         }
     };
     let encryption = encryption.map(|encryption| encryption.of_data(encryption.salt.into_iter().collect()));
-    Ok(Some(Some((id, ManifestRecord { body, parts: Vec::new(), encryption }))))
+    Ok(Ok(Some((id, ManifestRecord { body, parts: Vec::new(), encryption }))))
 }
 
 pub(crate) fn copy<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &CopyObject) -> Applied {

@@ -3,7 +3,7 @@
 use super::removal::Addition;
 use super::versions::{self, NewVersion};
 use super::{
-    Applied, Context, attachments, data, done, encryption, objects, or_refuse, refuse, repairs, usage,
+    Applied, Context, attachments, data, done, encryption, objects, or_refuse, refuse, staging, usage,
 };
 use crate::command::{AbortUpload, CommandBody, CompletePart, CompleteUpload, CreateUpload, PutPart, Target};
 use crate::keys;
@@ -75,10 +75,7 @@ pub(crate) fn put_part<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: 
     let replaced_bytes = place.map_or(0, |at| page.parts[at].size);
     or_refuse!(usage::check_quota(context, &bucket, *size, replaced_bytes)?);
     if let Some(stored) = stored {
-        if !data::hold(context, stored.data)? {
-            refuse!(Refusal::DataSettled);
-        }
-        repairs::add(context, stored, command.stored_length())?;
+        or_refuse!(staging::commit(context, stored, command.stored_length())?);
     }
     let part = PartRecord {
         number: *number,
@@ -192,7 +189,7 @@ fn uncount<R: Rows + ?Sized>(
     parts: &[PartRecord],
 ) -> Result<(), RowsError> {
     // What was counted: encrypted data is a little longer.
-    let bytes = data::bytes_of(parts.iter().map(|part| part.size));
+    let bytes = parts.iter().map(|part| part.size).fold(0, u64::wrapping_add);
     let amount = Amount { count: 1u64.wrapping_neg(), bytes: bytes.wrapping_neg() };
     count(context, bucket, target, upload, amount)
 }

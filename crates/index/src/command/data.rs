@@ -14,7 +14,7 @@ family! {
         RenewGarbageHold, RecordLoss,
 }
 
-/// Gives up data that was stored but will not be committed.
+/// Gives up data that was stored but will not be committed: uploads, staged or not, and shards that no stripe names.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Discard {
     /// The data and its length in bytes.

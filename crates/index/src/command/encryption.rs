@@ -1,7 +1,8 @@
 //! Changes to the encryption of versions that exist. Clients see the same versions before and after.
 
 use super::family::{Payload, family};
-use super::{CommandBody, NewData, Target};
+use super::stripes::{read_stripes_field, with_stripes};
+use super::{CommandBody, Fields, NewData, Target};
 use crate::apply::{Applied, Context, encryption};
 use crate::codec::{Malformed, Reader, Writer};
 use crate::records::{Encryption, read_envelope, write_envelope};
@@ -123,6 +124,14 @@ impl Payload for EncryptVersion {
         })
     }
 
+    fn fields(&self) -> Fields {
+        with_stripes(Fields::default(), self.data.stored())
+    }
+
+    fn read_field(&mut self, tag: u8, r: &mut Reader) -> Result<(), Malformed> {
+        read_stripes_field(self.data.stored_mut(), tag, r)
+    }
+
     fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
         encryption::encrypt_version(context, self)
     }
@@ -133,7 +142,7 @@ impl Payload for EncryptVersion {
 
     fn new_data(&self) -> Vec<(DataId, u64)> {
         match &self.data {
-            NewData::Stored(stored) => vec![(stored.data, sealed_length(self.size))],
+            NewData::Stored(stored) => stored.new_data(sealed_length(self.size)),
             NewData::Empty | NewData::Inline(_) => Vec::new(),
         }
     }

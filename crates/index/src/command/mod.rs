@@ -8,6 +8,7 @@ mod buckets;
 mod cluster;
 mod data;
 mod encryption;
+mod erasure;
 mod family;
 mod fields;
 mod guards;
@@ -16,6 +17,7 @@ mod jobs;
 mod lifecycle;
 mod objects;
 mod removal;
+mod stripes;
 mod undo;
 mod undo_jobs;
 mod uploads;
@@ -41,6 +43,7 @@ pub use data::{
     ReleaseGarbage, RenewGarbageHold, Repaired,
 };
 pub use encryption::{EncryptVersion, EncryptionCommand, EnvelopeHolder, NewEnvelope, Rewrap};
+pub use erasure::{PutReport, SetErasure};
 use esker_types::{DataId, FormatLevel, RequestId, Timestamp};
 use fields::{Extensible, Fields};
 pub use guards::{Guard, Guarded, SeenVersion};
@@ -50,6 +53,9 @@ pub use lifecycle::{LifecycleCommand, PutLifecycleWalk};
 pub use objects::{CopyObject, DeleteObject, ObjectCommand, PutObject};
 pub use removal::{Expected, ExpireObjects, KeyRemovals, RemoveVersions, VersionRemoval};
 use std::ops::Range;
+pub use stripes::{
+    DiscardStaged, DropStripes, ErasureCommand, NewStripes, SetStripes, StageStripes, StripeChange,
+};
 pub use undo::{UndoKeys, UndoneKey};
 pub use undo_jobs::{PutHistory, SetUndoState, StartUndo, UndoBatch, UndoCommand};
 pub use uploads::{AbortUpload, CompleteUpload, CreateUpload, PutPart, UploadCommand};
@@ -108,6 +114,8 @@ pub enum CommandBody {
     Version(VersionCommand),
     /// Lifecycle rules.
     Lifecycle(LifecycleCommand),
+    /// Erasure coding.
+    Erasure(ErasureCommand),
     /// Any other, with guards. See [`CommandBody::with`].
     Guarded(Guarded),
 }
@@ -128,6 +136,7 @@ macro_rules! each_family {
             CommandBody::Identity($command) => $value,
             CommandBody::Version($command) => $value,
             CommandBody::Lifecycle($command) => $value,
+            CommandBody::Erasure($command) => $value,
             CommandBody::Guarded($guarded) => $of_guarded,
         }
     };
@@ -136,6 +145,10 @@ macro_rules! each_family {
 impl CommandBody {
     /// Most data ids that one command settles.
     pub const DATA_IDS_MAX: usize = 500;
+    /// Most shards that one command adds and removes, together (erasure 9).
+    pub const SHARDS_MAX: usize = 128;
+    /// Most staged data ids that one command discards.
+    pub const STAGED_MAX: usize = 128;
     /// Most garbage entries that one command reclaims.
     pub const RECLAIM_STEPS_MAX: usize = 100;
     /// Most placement groups, and most of them that one command changes.
@@ -205,6 +218,7 @@ impl CommandBody {
             LifecycleCommand::read,
             BatchCommand::read,
             JobCommand::read,
+            ErasureCommand::read,
         ];
         for read in families {
             if let Some(command) = read(r, number)? {

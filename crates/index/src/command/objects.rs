@@ -1,6 +1,7 @@
 //! Objects: PutObject, CopyObject and DeleteObject.
 
 use super::family::{Payload, family};
+use super::stripes::{STRIPES, read_stripes_field, with_stripes};
 use super::values::{
     attachment_fields, read_attachment_field, read_condition, read_etags, write_condition, write_etags,
 };
@@ -94,11 +95,14 @@ impl Payload for PutObject {
     }
 
     fn fields(&self) -> Fields {
-        attachment_fields(&self.attachments)
+        with_stripes(attachment_fields(&self.attachments), self.object.data.stored())
     }
 
     fn read_field(&mut self, tag: u8, r: &mut Reader) -> Result<(), Malformed> {
-        read_attachment_field(&mut self.attachments, tag, r)
+        match tag {
+            STRIPES => read_stripes_field(self.object.data.stored_mut(), tag, r),
+            _ => read_attachment_field(&mut self.attachments, tag, r),
+        }
     }
 
     fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
@@ -111,7 +115,7 @@ impl Payload for PutObject {
 
     fn new_data(&self) -> Vec<(DataId, u64)> {
         match &self.object.data {
-            NewData::Stored(stored) => vec![(stored.data, self.stored_length())],
+            NewData::Stored(stored) => stored.new_data(self.stored_length()),
             NewData::Empty | NewData::Inline(_) => Vec::new(),
         }
     }

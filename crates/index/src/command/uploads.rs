@@ -1,6 +1,7 @@
 //! Multipart uploads.
 
 use super::family::{Payload, family};
+use super::stripes::{read_stripes_field, with_stripes};
 use super::values::{attachment_fields, read_attachment_field, read_condition, write_condition};
 use super::{Attachments, CommandBody, CompletePart, Fields, StoredData, Target};
 use crate::apply::{Applied, Context, uploads};
@@ -182,6 +183,14 @@ impl Payload for PutPart {
         self.salt.is_some()
     }
 
+    fn fields(&self) -> Fields {
+        with_stripes(Fields::default(), self.data.as_ref())
+    }
+
+    fn read_field(&mut self, tag: u8, r: &mut Reader) -> Result<(), Malformed> {
+        read_stripes_field(self.data.as_mut(), tag, r)
+    }
+
     fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
         uploads::put_part(context, self)
     }
@@ -192,7 +201,7 @@ impl Payload for PutPart {
     }
 
     fn new_data(&self) -> Vec<(DataId, u64)> {
-        self.data.iter().map(|stored| (stored.data, self.stored_length())).collect()
+        self.data.iter().flat_map(|stored| stored.new_data(self.stored_length())).collect()
     }
 }
 

@@ -1,6 +1,6 @@
 //! What commands are made of.
 
-use super::{Attachments, Fields};
+use super::{Attachments, Fields, NewStripes};
 use crate::codec::{Malformed, Reader, Writer};
 use crate::records::{read_nodes, write_nodes};
 use bytes::Bytes;
@@ -43,6 +43,14 @@ pub enum NewData {
 }
 
 impl NewData {
+    pub(super) fn stored(&self) -> Option<&StoredData> {
+        if let NewData::Stored(stored) = self { Some(stored) } else { None }
+    }
+
+    pub(super) fn stored_mut(&mut self) -> Option<&mut StoredData> {
+        if let NewData::Stored(stored) = self { Some(stored) } else { None }
+    }
+
     pub(super) fn write(&self, w: &mut Writer) {
         match self {
             NewData::Empty => {
@@ -74,12 +82,19 @@ pub struct StoredData {
     /// The nodes that should have some of its blobs but did not in time: each gets a repair row. At most
     /// [`CommandBody::NODES_MAX`](super::CommandBody::NODES_MAX).
     pub late: Vec<NodeId>,
+    /// Its coded blobs. They are an optional field of the command that carries it.
+    pub stripes: NewStripes,
 }
 
 impl StoredData {
     /// Data that every node which should have it has.
     pub fn complete(data: DataId) -> StoredData {
-        StoredData { data, late: Vec::new() }
+        StoredData { data, late: Vec::new(), stripes: NewStripes::default() }
+    }
+
+    /// What a refusal lists as garbage: the data, which is `length` bytes long, and its new shards.
+    pub(super) fn new_data(&self, length: u64) -> Vec<(DataId, u64)> {
+        [(self.data, length)].into_iter().chain(self.stripes.new_shards()).collect()
     }
 
     /// Writes it under one of two numbers: of data that every node has, as it was written before there could be late
@@ -99,7 +114,8 @@ impl StoredData {
 
     /// What follows the number of data with late nodes; without any it has the other one.
     pub(super) fn read_late(r: &mut Reader) -> Result<StoredData, Malformed> {
-        let stored = StoredData { data: DataId::from_bytes(r.array()?), late: read_nodes(r)? };
+        let complete = StoredData::read_complete(r)?;
+        let stored = StoredData { late: read_nodes(r)?, ..complete };
         if stored.late.is_empty() { Err(r.malformed()) } else { Ok(stored) }
     }
 }

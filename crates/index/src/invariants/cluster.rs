@@ -97,7 +97,7 @@ impl Cluster {
         let (mut entries, mut bytes) = (0, 0u64);
         for (_, entry) in garbage.range(group.counted_from..) {
             let data = entry_data(rows, entry).map_err(|e| e.to_string())?;
-            let left = bytes_of(data.iter().skip(entry.reclaimed as usize).map(|(_, length)| *length));
+            let left = bytes_of(data.iter().skip(entry.reclaimed as usize).copied());
             (entries, bytes) = (entries + 1, bytes.wrapping_add(left));
         }
         let repairs = self.repairs.len() as u64;

@@ -123,6 +123,18 @@ row_kinds! {
     Repair = [b'W'], Cluster, Nothing, DropTopology;
     /// Holder: `GarbageHold`.
     GarbageHold = [b'h'], Cluster, Nothing, Leave;
+    /// Data id, chunk: `StripeRecord`. Its shards live as long as its data does. Group 0 only.
+    Stripe = [b'e', 0], Cluster, Nothing, Reconcile;
+    /// Node id: `Tally` of the node's shards. Group 0 only.
+    NodeShards = [b'e', 1], Cluster, Nothing, Reconcile;
+    /// k, m: `Tally` of the code's stripes. Group 0 only.
+    CodeStripes = [b'e', 2], Cluster, Nothing, Reconcile;
+    /// Data id: a copy of the `DataRecord` of staged data, so that the collector need not scan all data. Group 0 only.
+    Staged = [b'e', 3], Cluster, Nothing, Reconcile;
+    /// No fields: `ErasureRecord`. Group 0 only.
+    Erasure = [b'e', 4], Cluster, Nothing, Reconcile;
+    /// 0 for the walk, or 1 and a node id: `ReportRecord`. Group 0 only.
+    Report = [b'e', 5], Cluster, Nothing, Leave;
 
     /// Data id: `LossRecord`.
     Loss = [b'@'], Group, Nothing, Reconcile;
@@ -130,7 +142,7 @@ row_kinds! {
     Group = [b'A'], Group, Nothing, Reconcile;
     /// Bucket name: `DirectoryEntry`. Group 0 only.
     Directory = [b'B'], Group, Nothing, Reconcile;
-    /// Data id: `DataRecord`, whether the data is held or condemned.
+    /// Data id: `DataRecord`, whether the data is held, staged, a shard or condemned.
     Data = [b'D'], Group, Nothing, Reconcile;
     /// No fields: `IdentitiesRecord`. Group 0 only.
     Identities = [b'F'], Group, Nothing, Reconcile;

@@ -110,6 +110,15 @@ pub enum Refusal {
     /// A command may still be under way that names this data.
     #[error("it is too early to forget this data")]
     TooEarly,
+    /// The blob's data is neither held nor staged.
+    #[error("the data is not held")]
+    DataNotHeld,
+    /// The blob's stripe row, or the number of staged stripes, is not what the command expects.
+    #[error("the stripes have changed")]
+    StripesMoved,
+    /// The data to reclaim has a stripe, which `DropStripes` must drop first.
+    #[error("the data still has stripes")]
+    HasStripes,
     /// The command is not one that this state machine can apply.
     #[error("the command is malformed")]
     Malformed,
@@ -119,10 +128,10 @@ pub enum Refusal {
     /// The cluster does not know the node.
     #[error("the cluster does not know the node")]
     NoSuchNode,
-    /// A placement group names the node.
+    /// A placement group or a stripe names the node.
     #[error("the node has data that is to be moved first")]
     NodeInUse,
-    /// A placement names a node that takes no data: unknown, gone, or without the storage role.
+    /// A placement or a new shard names a node that takes no data: unknown, gone, or without the storage role.
     #[error("node {node} takes no data")]
     UnfitNode {
         /// The node.
@@ -239,6 +248,9 @@ pub(super) fn write_refusal(w: &mut Writer, refusal: &Refusal) {
         Refusal::JobChanged => w.u8(210),
         Refusal::AccountNotEmpty => w.u8(230),
         Refusal::AccountRemoved => w.u8(231),
+        Refusal::DataNotHeld => w.u8(240),
+        Refusal::StripesMoved => w.u8(241),
+        Refusal::HasStripes => w.u8(242),
     };
 }
 
@@ -302,6 +314,9 @@ pub(super) fn read_refusal(r: &mut Reader, number: u8) -> Result<Refusal, Malfor
         210 => Refusal::JobChanged,
         230 => Refusal::AccountNotEmpty,
         231 => Refusal::AccountRemoved,
+        240 => Refusal::DataNotHeld,
+        241 => Refusal::StripesMoved,
+        242 => Refusal::HasStripes,
         _ => return Err(r.malformed()),
     })
 }

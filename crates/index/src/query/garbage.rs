@@ -113,7 +113,7 @@ impl QuerySpec for FindUnheld {
     fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
         let mut unheld = Vec::new();
         for id in self.data.iter().take(CommandBody::DATA_IDS_MAX) {
-            if load::<DataRecord, _>(rows, &keys::data(*id))? != Some(DataRecord::Held) {
+            if !load(rows, &keys::data(*id))?.is_some_and(DataRecord::is_held) {
                 unheld.push(*id);
             }
         }

@@ -6,6 +6,7 @@ pub(crate) mod batch;
 pub(crate) mod buckets;
 mod cluster;
 mod current;
+mod erasure;
 mod garbage;
 mod grouped;
 mod identities;
@@ -26,6 +27,7 @@ pub use batch::*;
 pub use buckets::*;
 pub use cluster::*;
 pub use current::*;
+pub use erasure::*;
 pub use garbage::*;
 pub use grouped::KeyFilter;
 pub use identities::*;
@@ -54,4 +56,5 @@ spec::queries! {
     GetBatchJob, ListBatchJobs, ListDueBatchJobs, ListBatchFailures,
     ListJobs, GetJob,
     GetLoss, ListUnreadable,
+    GetStripes, ListStripes, FindStripes, ListStaged, GetErasure, GetErasureStatus,
 }

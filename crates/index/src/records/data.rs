@@ -2,7 +2,7 @@
 
 use super::Record;
 use crate::codec::{Malformed, Reader, Writer};
-use esker_types::{DataId, ManifestId, Timestamp};
+use esker_types::{BlobId, DataId, ManifestId, Timestamp};
 
 /// What the group knows of a data id. No row: nothing, so an upload may still be under way.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -11,6 +11,27 @@ pub enum DataRecord {
     Held,
     /// A sweep found it unreferenced; no later command may commit it.
     Condemned(Timestamp),
+    /// Its upload is still running, and has committed some stripes (erasure 36).
+    Staged {
+        /// How many, at least one.
+        stripes: u32,
+        /// The bytes stored by then.
+        length: u64,
+        /// When the last ones were staged, by the group's logical time.
+        at: Timestamp,
+    },
+    /// It is a shard, and this blob's stripe names it.
+    Shard(BlobId),
+}
+
+impl DataRecord {
+    /// Whether the orphan sweep must leave the data alone.
+    pub fn is_held(self) -> bool {
+        match self {
+            DataRecord::Held | DataRecord::Staged { .. } | DataRecord::Shard(_) => true,
+            DataRecord::Condemned(_) => false,
+        }
+    }
 }
 
 impl Record for DataRecord {
@@ -20,6 +41,8 @@ impl Record for DataRecord {
         match self {
             DataRecord::Held => w.u8(0),
             DataRecord::Condemned(at) => w.u8(1).time(*at),
+            DataRecord::Staged { stripes, length, at } => w.u8(2).u32(*stripes).u64(*length).time(*at),
+            DataRecord::Shard(blob) => w.u8(3).raw(blob.data.as_bytes()).u32(blob.chunk),
         };
     }
 
@@ -27,6 +50,8 @@ impl Record for DataRecord {
         match r.u8()? {
             0 => Ok(DataRecord::Held),
             1 => Ok(DataRecord::Condemned(r.time()?)),
+            2 => Ok(DataRecord::Staged { stripes: r.u32()?, length: r.u64()?, at: r.time()? }),
+            3 => Ok(DataRecord::Shard(BlobId { data: DataId::from_bytes(r.array()?), chunk: r.u32()? })),
             _ => Err(r.malformed()),
         }
     }
@@ -37,7 +62,7 @@ impl Record for DataRecord {
 pub enum GarbageItem {
     /// A manifest; its row stays until its data is deleted.
     Manifest(ManifestId),
-    /// Uploads or parts that no manifest took, with their lengths in bytes.
+    /// Uploads or parts that no manifest took, or shards that no stripe names, with their lengths in bytes.
     Data(Vec<(DataId, u64)>),
 }
 

@@ -23,7 +23,7 @@ pub struct GroupRecord {
     pub repairs: u64,
     /// How many garbage entries there are, those below `counted_from` left out.
     pub garbage_entries: u64,
-    /// Bytes of data that these entries have left to reclaim, modulo 2^64.
+    /// Bytes of data that these entries have left to reclaim, modulo 2^64. Shards don't count.
     pub garbage_bytes: u64,
     /// Garbage entries with lower numbers are not in the counters: they were added before there were any. 0 in a
     /// store that always counted. The counters of an older store so begin at 0, and never say too little about

@@ -7,6 +7,7 @@ mod bucket;
 mod cluster;
 mod data;
 mod encryption;
+mod erasure;
 mod group;
 mod identity;
 mod job;
@@ -16,6 +17,7 @@ mod loss;
 mod manifest;
 mod past;
 mod setting;
+mod stripe;
 pub(crate) mod undo;
 mod upload;
 mod usage;
@@ -28,6 +30,7 @@ pub use bucket::{BucketPhase, BucketRecord, DirectoryEntry, DirectoryState};
 pub use cluster::{NodeRecord, PlacementState, RepairRecord, TopologyRecord};
 pub use data::{DataRecord, GarbageHold, GarbageItem, GarbageRecord};
 pub use encryption::{DataEncryption, Encryption, EnvelopeCount};
+pub use erasure::{ErasureRecord, ReportRecord, ReportSource};
 pub use group::GroupRecord;
 pub use identity::{IdentitiesRecord, IdentityChangeRecord, IdentityRecord};
 pub use job::{JobFailure, JobId, JobRecord, JobSpec, JobState};
@@ -36,6 +39,7 @@ pub use loss::{LossRecord, LossState, UnreadableRecord};
 pub use manifest::{ManifestBody, ManifestRecord, PartSummary};
 pub use past::{HistoryRecord, PastRecord, RemovalRecord, RemovedVersion, TraceRecord};
 pub use setting::{InitialSettings, SettingKind, SettingRecord};
+pub use stripe::{ShardRef, StripeRecord, Tally};
 pub use undo::{JournalEntry, JournalPage, UndoEffect, UndoGoal, UndoJob, UndoSpec, UndoState};
 pub use upload::{CompletedRecord, PartPage, PartRecord, UploadChecksum, UploadRecord};
 pub use usage::{AccountUsage, Amount, BucketUsage, Usage, UsageHistory};
@@ -48,11 +52,15 @@ pub(crate) use cluster::{
     write_node_info, write_nodes, write_settings,
 };
 pub(crate) use encryption::{read_envelope, write_envelope};
+pub(crate) use erasure::{
+    read_duration, read_erasure_mode, read_figures, write_duration, write_erasure_mode, write_figures,
+};
 pub(crate) use lock::{
     read_bucket_lock, read_default_retention, read_legal_hold, read_retention, read_version_lock,
     write_bucket_lock, write_default_retention, write_legal_hold, write_retention, write_version_lock,
 };
 pub(crate) use setting::{read_initial_settings, write_initial_settings};
+pub(crate) use stripe::{code_bytes, read_code, write_code};
 pub(crate) use upload::{read_upload_checksum, write_upload_checksum};
 pub(crate) use version::{read_version_id, version_id, write_version_id};
 

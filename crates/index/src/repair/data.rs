@@ -52,6 +52,7 @@ impl Repair<'_> {
             }
         })?;
         self.each(&Note::Uses.of(&[]), |repair, note, _| repair.repair_used_manifest(note))?;
+        self.name_shards()?;
         self.repair_garbage()?;
         self.repair_parts()?;
         self.repair_losses()
@@ -142,7 +143,7 @@ impl Repair<'_> {
             }
             first = first.or(Some(number));
             entries += 1;
-            bytes = bytes.wrapping_add(bytes_of(left.iter().map(|(_, length)| *length)));
+            bytes = bytes.wrapping_add(bytes_of(left.iter().copied()));
             if left != unreclaimed {
                 repair.save(
                     row.to_vec(),

@@ -59,6 +59,8 @@ pub enum Finding {
     BatchJobs,
     /// All stored jobs were removed, and some may have been unfinished.
     Jobs,
+    /// No stripe names these shards, but a lost row may have. They stay held, and their blobs may be unreadable.
+    Shards { shards: u64 },
     /// The bucket has the data that no version names.
     LostAndFound { bucket: BucketName, objects: u64 },
 }

@@ -53,9 +53,10 @@ impl Repair<'_> {
             let data = DataId::from_bytes(field(note, 2)?);
             let row = keys::data(data);
             let record: Option<DataRecord> = load(repair.rows, &row)?;
+            let is_uncommitted = matches!(record, None | Some(DataRecord::Staged { .. }));
             let may_be_used = record == Some(DataRecord::Held)
                 || repair.is_in_doubt(&row)?
-                || (record.is_none() && repair.damage.commits != LostCommits::None);
+                || (is_uncommitted && repair.damage.commits != LostCommits::None);
             if may_be_used && !repair.has(&keys::manifest(data.manifest()))? && repair.name(data)? {
                 repair.adopt(&mut bucket, data.manifest(), of_data(data, repair.counted(note)?))?;
             }

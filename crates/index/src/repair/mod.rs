@@ -14,6 +14,7 @@ mod buckets;
 mod data;
 mod finding;
 mod lost_and_found;
+mod stripes;
 mod tables;
 mod versions;
 
@@ -97,8 +98,10 @@ enum Note {
     Uses,
     /// By manifest id: a garbage entry lists it.
     Garbage,
-    /// By data id: a manifest, a part or a garbage entry names it.
+    /// By data id: a manifest, a part a stripe or a garbage entry names it.
     Named,
+    /// By data id: it is a shard on the disks.
+    Shard,
 }
 
 impl Note {
@@ -140,6 +143,7 @@ impl<'a> Repair<'a> {
         self.repair_identities()?;
         self.repair_group_tables()?;
         self.repair_data()?;
+        self.derive_from_stripes()?;
         self.save_group()
     }
 
@@ -150,15 +154,27 @@ impl<'a> Repair<'a> {
 
     /// Notes a blob that is on a disk.
     pub fn note_blob(&mut self, blob: BlobId, length: u64) -> Result<(), RowsError> {
+        if blob.data.is_shard() {
+            self.rows.put(Note::Shard.of(blob.data.as_bytes()), Vec::new());
+            return Ok(());
+        }
+        // A coded blob may still have a replica, and must count once.
+        if self.has(&keys::stripe(blob))? {
+            return Ok(());
+        }
         self.count(Note::Stored.of(blob.data.as_bytes()), length)
     }
 
     /// Gives nameless data a name, reports the versions without data, and removes the repair's notes.
     pub fn finish(mut self) -> Result<(), RowsError> {
         self.group = load(self.rows, &keys::group())?.unwrap_or_default();
+        self.note_coded_blobs()?;
         self.restore_manifests()?;
         self.repair_data()?;
+        self.keep_nameless_shards()?;
         self.adopt_nameless_data()?;
+        self.drop_stripes_without_data()?;
+        self.derive_from_stripes()?;
         self.delete_under(&[NOTES])?;
         self.save_group()
     }

@@ -7,6 +7,7 @@ mod backup;
 mod batch;
 mod cost;
 mod encryption;
+mod erasure_formats;
 mod formats;
 mod garbage;
 mod guarded;

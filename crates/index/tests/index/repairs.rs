@@ -33,7 +33,7 @@ fn data(n: u64) -> DataId {
 }
 
 fn late(n: u64, nodes: &[u64]) -> StoredData {
-    StoredData { data: data(n), late: nodes.iter().copied().map(NodeId).collect() }
+    StoredData { late: nodes.iter().copied().map(NodeId).collect(), ..StoredData::complete(data(n)) }
 }
 
 fn target(key: &str) -> Target {

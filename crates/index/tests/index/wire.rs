@@ -188,7 +188,7 @@ fn the_clusters_refusals_are_golden() {
 #[test]
 fn the_clusters_commands_are_golden() {
     let target = || Target { bucket: BucketId(5), key: key() };
-    let late = || StoredData { data: data(1), late: nodes(&[7, 8]) };
+    let late = || StoredData { late: nodes(&[7, 8]), ..StoredData::complete(data(1)) };
     let object = NewObject {
         size: 5,
         etag: ETag::of_body([1; 16]),
@@ -369,7 +369,7 @@ fn data_with_an_empty_list_of_late_nodes_is_malformed() {
         etag: ETag::of_body([1; 16]),
         checksum: None,
         headers: vec![],
-        data: NewData::Stored(StoredData { data: data(1), late: nodes(&[7]) }),
+        data: NewData::Stored(StoredData { late: nodes(&[7]), ..StoredData::complete(data(1)) }),
     };
     let mut bytes = command(
         PutObject {

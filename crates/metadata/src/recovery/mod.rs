@@ -10,8 +10,9 @@ use std::io;
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 
-use esker_index::command::{Command, CommandBody};
+use esker_index::command::{Command, CommandBody, ErasureCommand, SetStripes};
 use esker_index::keys;
+use esker_index::outcome::{Done, Refusal};
 use esker_index::records::{GroupRecord, Record as _};
 use esker_index::repair::{Damage, Finding, LostCommits, Repair, RepairRows, Rules};
 use esker_index::rows::{Overlay, ReadRows, RowsError};
@@ -150,11 +151,25 @@ enum Refusals {
     Discarded,
 }
 
+/// A `SetStripes` without its refused changes, whose new shards may be the only copy of their blobs by now.
+fn without_changes(command: &Command, refused: &[(u32, Refusal)]) -> Command {
+    let mut changes = Vec::new();
+    if let CommandBody::Erasure(ErasureCommand::SetStripes(set)) = command.body.unguarded() {
+        let kept =
+            (0..).zip(&set.changes).filter(|(position, _)| refused.iter().all(|(at, _)| at != position));
+        changes.extend(kept.map(|(_, change)| change.clone()));
+    }
+    Command { body: SetStripes { changes }.into(), ..*command }
+}
+
 /// Applies a command wholly or not at all. False if it needs a row that is lost, or is discarded.
 fn apply(rows: &mut dyn RepairRows, command: &Command, refusals: Refusals) -> io::Result<bool> {
     let mut overlay = Overlay::new(&*rows);
     match esker_index::apply(&mut overlay, GroupId::DIRECTORY, command) {
         Ok(Err(_)) if refusals == Refusals::Discarded => return Ok(false),
+        Ok(Ok(Done::StripesSet { refused })) if refusals == Refusals::Discarded && !refused.is_empty() => {
+            return apply(rows, &without_changes(command, &refused), refusals).map(|_| false);
+        }
         Ok(_) => {}
         Err(RowsError::Corrupt { .. }) => return Ok(false),
         Err(error) => return Err(io::Error::other(error)),

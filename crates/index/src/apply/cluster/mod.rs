@@ -1,5 +1,6 @@
 //! The cluster's commands: nodes, settings and placement.
 
+pub(crate) mod erasure;
 pub(crate) mod nodes;
 pub(crate) mod placement;
 

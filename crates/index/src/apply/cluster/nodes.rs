@@ -5,7 +5,7 @@ use crate::apply::{Applied, Context, done, refuse};
 use crate::command::{CommandBody, RegisterNode, SetNodeState};
 use crate::keys;
 use crate::outcome::Refusal;
-use crate::records::{NodeRecord, PlacementState};
+use crate::records::{NodeRecord, PlacementState, ReportSource};
 use crate::rows::{ReadRows, Rows, RowsError};
 use crate::store::{load, records_under};
 use esker_types::{NodeId, NodeState};
@@ -60,8 +60,12 @@ pub(crate) fn set_state<R: Rows + ?Sized>(context: &mut Context<'_, R>, command:
     match (record.state, state) {
         (NodeState::Lost, NodeState::Active | NodeState::Draining) => refuse!(Refusal::NodeGone),
         (_, NodeState::Removed) => {
-            if placed(context.rows, node)? {
+            if placed(context.rows, node)? || context.rows.get(&keys::node_shards(node))?.is_some() {
                 refuse!(Refusal::NodeInUse);
+            }
+            let report = keys::report(ReportSource::Node(node));
+            if context.rows.get(&report)?.is_some() {
+                context.rows.delete(report);
             }
             context.rows.delete(row);
             context.save(keys::removed_node(node), &NodeRecord { state, ..record });

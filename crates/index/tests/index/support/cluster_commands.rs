@@ -21,7 +21,7 @@ pub(crate) const NODES: u64 = 12;
 pub(crate) fn stored(data: DataId, dice: Dice) -> StoredData {
     let count = [0, 0, 1, 2][usize::from(dice.cluster % 4)];
     let late = (0..count).map(|i| NodeId((u64::from(dice.cluster / 4) + i) % NODES)).collect();
-    StoredData { data, late }
+    StoredData { late, ..StoredData::complete(data) }
 }
 
 /// Half of the nodes join, as every run starts.

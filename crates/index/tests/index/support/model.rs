@@ -215,6 +215,8 @@ impl Model {
             CommandBody::Encryption(_) => Err(Refusal::Malformed),
             // Tested on their own, in `batch`.
             CommandBody::Batch(_) | CommandBody::Job(_) => Err(Refusal::Malformed),
+            // The model has no stripes, and generates none of these.
+            CommandBody::Erasure(_) => Err(Refusal::Malformed),
             CommandBody::Cluster(command) => self.cluster.execute(command),
             CommandBody::Identity(_) if self.cluster.level < FormatLevel::Three => Err(Refusal::Malformed),
             CommandBody::Identity(command) => self.identities.execute(command),

@@ -91,7 +91,7 @@ impl Client {
             late.extend(self.store.put(blob, body.boxed()).await?.late);
         }
         let late: Vec<NodeId> = late.into_iter().collect();
-        let stored = NewData::Stored(StoredData { data, late: late.clone() });
+        let stored = NewData::Stored(StoredData { late: late.clone(), ..StoredData::complete(data) });
         let version = self.commit(&data.to_string(), length, stored);
         self.acknowledged.lock().unwrap().insert(data, version);
         Ok((data, late))

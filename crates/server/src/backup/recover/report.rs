@@ -166,6 +166,10 @@ fn line(finding: &Finding) -> String {
         Finding::AccountQuotas => "in doubt: quotas of accounts, if there were any".to_owned(),
         Finding::BatchJobs => "lost: all batch jobs, if there were any".to_owned(),
         Finding::Jobs => "lost: unfinished encrypt, rewrap and empty jobs, if there were any".to_owned(),
+        Finding::Shards { shards } => format!(
+            "in doubt: {} that no stripe names will be kept. If coded objects are unreadable, salvage the store and restore it",
+            counted(*shards, "shard", "shards")
+        ),
         Finding::LostAndFound { bucket, objects } => {
             format!(
                 "found: the data of {} without a name, now in the bucket {bucket}; encrypted data stays unreadable",

@@ -1,0 +1,194 @@
+//! Stripes, staged data, and the state of erasure coding.
+
+use super::QuerySpec;
+use super::scan::{collect, decode};
+use super::wire::{wire, wire_records};
+use crate::keys::{self, RowKind};
+use crate::records::{
+    DataRecord, ErasureRecord, ReportRecord, ReportSource, StripeRecord, Tally, TopologyRecord, read_code,
+    write_code,
+};
+use crate::rows::{ReadRows, RowsError};
+use crate::store::{erasure, load, records_under};
+use esker_types::{BlobId, Code, DataId, FormatLevel, NodeId, Timestamp};
+
+wire_records! { versioned: StripeRecord, ErasureRecord, ReportRecord }
+wire_records! { inline: Tally }
+wire! {
+    Code: |code, w| write_code(w, *code), |r| read_code(r);
+    ReportSource: |source, w| source.write(w), |r| ReportSource::read(r);
+}
+
+/// The stripe rows of some blobs.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct GetStripes {
+    /// At most [`GetStripes::BLOBS_MAX`]; the answer leaves out any others.
+    pub blobs: Vec<BlobId>,
+}
+wire! { GetStripes { blobs } }
+
+impl GetStripes {
+    /// Most blobs of one query.
+    pub const BLOBS_MAX: usize = 1_000;
+    /// Up to so many cost no more than another lookup.
+    const LOOKUP_BLOBS_MAX: usize = 16;
+}
+
+impl QuerySpec for GetStripes {
+    const NUMBER: u8 = 140;
+    const LEVEL: FormatLevel = FormatLevel::Five;
+    /// For each blob, in order; none if it is not coded.
+    type Answer = Vec<Option<StripeRecord>>;
+
+    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+        self.blobs.iter().take(Self::BLOBS_MAX).map(|blob| load(rows, &keys::stripe(*blob))).collect()
+    }
+
+    fn is_lookup(&self) -> bool {
+        self.blobs.len() <= Self::LOOKUP_BLOBS_MAX
+    }
+}
+
+/// Stripe rows in order of their blobs, including those of staged data and of garbage.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ListStripes {
+    /// Blobs are greater than this.
+    pub after: Option<BlobId>,
+    /// Only the blobs of this data.
+    pub data: Option<DataId>,
+    /// Most entries.
+    pub limit: usize,
+}
+wire! { ListStripes { after, data, limit } }
+
+impl QuerySpec for ListStripes {
+    const NUMBER: u8 = 141;
+    const LEVEL: FormatLevel = FormatLevel::Five;
+    type Answer = Vec<(BlobId, StripeRecord)>;
+
+    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+        let prefix = self.data.map_or(RowKind::Stripe.tag().to_vec(), keys::data_stripes);
+        let end = keys::prefix_end(&prefix);
+        let after = self.after.map(|after| [keys::stripe(after), vec![0]].concat());
+        let start = after.unwrap_or_default().max(prefix);
+        if start >= end {
+            return Ok(Vec::new());
+        }
+        collect(rows, &start, &end, self.limit, &mut |row, value| {
+            let blob = keys::split_stripe(row).ok_or_else(|| RowsError::corrupt(row, "malformed key"))?;
+            Ok(Some((blob, decode(row, value.clone())?)))
+        })
+    }
+}
+
+/// The stripes that name some shards.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct FindStripes {
+    /// At most [`FindStripes::SHARDS_MAX`]; the answer leaves out any others.
+    pub shards: Vec<DataId>,
+}
+wire! { FindStripes { shards } }
+
+impl FindStripes {
+    /// Most shards of one query. Each takes two rows.
+    pub const SHARDS_MAX: usize = 500;
+}
+
+impl QuerySpec for FindStripes {
+    const NUMBER: u8 = 142;
+    const LEVEL: FormatLevel = FormatLevel::Five;
+    /// For each shard, in order; none if no stripe names it.
+    type Answer = Vec<Option<(BlobId, StripeRecord)>>;
+
+    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+        let find = |shard: &DataId| {
+            let Some(DataRecord::Shard(blob)) = load(rows, &keys::data(*shard))? else { return Ok(None) };
+            // The repair of a corrupt index keeps the shards of a lost or stale row.
+            let stripe: Option<StripeRecord> = load(rows, &keys::stripe(blob))?;
+            Ok(stripe.filter(|stripe| stripe.names(*shard)).map(|stripe| (blob, stripe)))
+        };
+        self.shards.iter().take(Self::SHARDS_MAX).map(find).collect()
+    }
+}
+
+/// Staged data that has made no progress since a time, in order of the ids.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ListStaged {
+    /// Its last stripes were staged before this, by the group's logical time.
+    pub before: Timestamp,
+    /// Data ids are greater than this.
+    pub after: Option<DataId>,
+    /// Most entries.
+    pub limit: usize,
+}
+wire! { ListStaged { before, after, limit } }
+
+impl QuerySpec for ListStaged {
+    const NUMBER: u8 = 143;
+    const LEVEL: FormatLevel = FormatLevel::Five;
+    type Answer = Vec<DataId>;
+
+    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+        let prefix = RowKind::Staged.tag();
+        let start = self.after.map_or(prefix.to_vec(), |after| [keys::staged(after), vec![0]].concat());
+        collect(rows, &start, &keys::prefix_end(prefix), self.limit, &mut |row, value| match (
+            keys::split_staged(row),
+            decode(row, value.clone())?,
+        ) {
+            (Some(data), DataRecord::Staged { at, .. }) => Ok((at < self.before).then_some(data)),
+            _ => Err(RowsError::corrupt(row, "not staged data")),
+        })
+    }
+}
+
+/// The settings for erasure coding (group 0).
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct GetErasure;
+wire! { GetErasure {} }
+
+impl QuerySpec for GetErasure {
+    const NUMBER: u8 = 144;
+    const LEVEL: FormatLevel = FormatLevel::Five;
+    const IS_LOOKUP: bool = true;
+    /// With the version of the topology at the same moment.
+    type Answer = (ErasureRecord, u64);
+
+    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+        let topology: TopologyRecord = load(rows, &keys::topology())?.unwrap_or_default();
+        Ok((erasure(rows)?, topology.version))
+    }
+}
+
+/// The settings, counters and reports of erasure coding (group 0).
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct GetErasureStatus;
+wire! { GetErasureStatus {} }
+
+impl QuerySpec for GetErasureStatus {
+    const NUMBER: u8 = 145;
+    const LEVEL: FormatLevel = FormatLevel::Five;
+    type Answer = ErasureStatus;
+
+    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+        Ok(ErasureStatus {
+            erasure: erasure(rows)?,
+            nodes: records_under(rows, RowKind::NodeShards.tag(), keys::split_node_shards)?,
+            codes: records_under(rows, RowKind::CodeStripes.tag(), keys::split_code_stripes)?,
+            reports: records_under(rows, RowKind::Report.tag(), keys::split_report)?,
+        })
+    }
+}
+
+/// The state of erasure coding, as of one moment. Each list is sorted.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ErasureStatus {
+    /// The settings.
+    pub erasure: ErasureRecord,
+    /// The nodes that stripes name, with their shards and those shards' payload.
+    pub nodes: Vec<(NodeId, Tally)>,
+    /// The codes in use, with their stripes and the bytes of those stripes' blobs.
+    pub codes: Vec<(Code, Tally)>,
+    /// The latest report of each source.
+    pub reports: Vec<(ReportSource, ReportRecord)>,
+}
+wire! { ErasureStatus { erasure, nodes, codes, reports } }

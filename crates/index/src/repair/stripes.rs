@@ -1,0 +1,105 @@
+//! Keeps the stripe rows of all data that may be in use, since nothing else leads to its shards. Derives the rest from them.
+
+use super::{Finding, LostCommits, Note, Repair, decode, field, malformed};
+use crate::keys::{self, RowKind};
+use crate::records::{DataRecord, ErasureRecord, StripeRecord, Tally};
+use crate::rows::RowsError;
+use crate::store::{erasure, load};
+use esker_types::{BlobId, DataId};
+use std::collections::BTreeMap;
+
+impl Repair<'_> {
+    fn each_stripe(
+        &mut self,
+        mut visit: impl FnMut(&mut Self, BlobId, StripeRecord) -> Result<(), RowsError>,
+    ) -> Result<(), RowsError> {
+        self.each(RowKind::Stripe.tag(), |repair, row, value| {
+            visit(repair, keys::split_stripe(row).ok_or_else(|| malformed(row))?, decode(row, value)?)
+        })
+    }
+
+    /// Holds the shards that stripes name, which takes them out of any garbage entry.
+    pub(super) fn name_shards(&mut self) -> Result<(), RowsError> {
+        self.each_stripe(|repair, blob, stripe| {
+            for shard in stripe.shards {
+                repair.rows.put(Note::Named.of(shard.data.as_bytes()), Vec::new());
+                if load(repair.rows, &keys::data(shard.data))? != Some(DataRecord::Shard(blob)) {
+                    repair.save(keys::data(shard.data), &DataRecord::Shard(blob));
+                }
+            }
+            Ok(())
+        })
+    }
+
+    /// Counts coded blobs as stored, so that they are treated like those on the disks.
+    pub(super) fn note_coded_blobs(&mut self) -> Result<(), RowsError> {
+        self.each_stripe(|repair, blob, stripe| {
+            repair.count(Note::Stored.of(blob.data.as_bytes()), stripe.length)
+        })
+    }
+
+    /// If stripe rows may be lost or stale, holds the shards that nothing names. They may be all that is left of a blob, and
+    /// can still be joined by their trailers (erasure 29).
+    pub(super) fn keep_nameless_shards(&mut self) -> Result<(), RowsError> {
+        if self.damage.commits == LostCommits::None && !self.is_damaged(RowKind::Stripe.tag()) {
+            return Ok(());
+        }
+        self.each(&Note::Shard.of(&[]), |repair, note, _| {
+            let row = keys::data(DataId::from_bytes(field(note, 2)?));
+            if !repair.has(&row)? {
+                repair.save(row, &DataRecord::Held);
+            }
+            Ok(())
+        })?;
+        let mut shards = 0;
+        self.each(RowKind::Data.tag(), |repair, row, value| {
+            let id = DataId::from_bytes(field(row, 1)?);
+            let note = Note::Named.of(id.as_bytes());
+            if id.is_shard() && !repair.has(&note)? && decode::<DataRecord>(row, value)?.is_held() {
+                repair.rows.put(note, Vec::new());
+                shards += 1;
+            }
+            Ok(())
+        })?;
+        if shards > 0 {
+            (self.report)(Finding::Shards { shards });
+        }
+        Ok(())
+    }
+
+    /// Drops the stale stripes of data that is known to be reclaimed. Any shards that are left become orphans.
+    pub(super) fn drop_stripes_without_data(&mut self) -> Result<(), RowsError> {
+        self.each_stripe(|repair, blob, stripe| {
+            if !load(repair.rows, &keys::data(blob.data))?.is_some_and(DataRecord::is_held) {
+                repair.rows.delete(keys::stripe(blob));
+                stripe.shards.iter().for_each(|shard| repair.rows.delete(keys::data(shard.data)));
+            }
+            Ok(())
+        })
+    }
+
+    /// Derives the counters, the list of staged data, and whether stripes have to be looked for.
+    pub(super) fn derive_from_stripes(&mut self) -> Result<(), RowsError> {
+        for kind in [RowKind::NodeShards, RowKind::CodeStripes, RowKind::Staged] {
+            self.delete_under(kind.tag())?;
+        }
+        let mut tallies: BTreeMap<Vec<u8>, Tally> = BTreeMap::new();
+        self.each_stripe(|_, _, stripe| {
+            keys::stripe_tallies(&stripe).for_each(|(row, bytes)| tallies.entry(row).or_default().add(bytes));
+            Ok(())
+        })?;
+        if !tallies.is_empty() {
+            let record = ErasureRecord { ever_on: true, ..erasure(self.rows)? };
+            self.save(keys::erasure(), &record);
+        }
+        for (row, tally) in tallies {
+            self.save(row, &tally);
+        }
+        self.each(RowKind::Data.tag(), |repair, row, value| {
+            if let record @ DataRecord::Staged { .. } = decode(row, value)? {
+                repair.save(keys::staged(DataId::from_bytes(field(row, 1)?)), &record);
+            }
+            Ok(())
+        })
+    }
+}
