@@ -78,6 +78,17 @@ impl Switch {
         node.run(|node| call(node.serving().control.clone())).await.ok_or_else(stopped)?
     }
 
+    /// Notes the level that a node knows, and returns the highest so far.
+    fn raise_level(&self, group: GroupId, now: FormatLevel) -> FormatLevel {
+        let mut levels = self.levels.lock().unwrap_or_else(PoisonError::into_inner);
+        let Some((_, highest)) = levels.iter_mut().find(|(seen, _)| *seen == group) else {
+            levels.push((group, now));
+            return now;
+        };
+        *highest = now.max(*highest);
+        *highest
+    }
+
     async fn control_node(&self) -> Result<Arc<LocalNode>, ControlError> {
         let node = timeout(NODE_TIMEOUT, self.nodes.await_chosen()).await;
         node.map_err(|_| ControlError::Unavailable(NO_NODE.to_owned()))
@@ -115,10 +126,14 @@ impl Metadata for Switch {
     async fn query(&self, group: GroupId, query: Query) -> Result<Answer, MetadataError> {
         loop {
             let query = query.clone();
-            if let Some(result) =
-                self.attempt(|metadata| async move { metadata.query(group, query).await }).await
-            {
-                return result;
+            let ask = |metadata: Arc<dyn Metadata>| async move {
+                Ok((metadata.query(group, query).await?, metadata.level(group)))
+            };
+            if let Some(result) = self.attempt(ask).await {
+                let (answer, level) = result?;
+                // The next node that is chosen may lag behind this one, and the level must cover every answer.
+                self.raise_level(group, level);
+                return Ok(answer);
             }
         }
     }
@@ -130,13 +145,7 @@ impl Metadata for Switch {
     fn level(&self, group: GroupId) -> FormatLevel {
         let now =
             self.nodes.chosen().map_or(FormatLevel::One, |node| node.serving().probe.metadata.level(group));
-        let mut levels = self.levels.lock().unwrap_or_else(PoisonError::into_inner);
-        let Some((_, highest)) = levels.iter_mut().find(|(seen, _)| *seen == group) else {
-            levels.push((group, now));
-            return now;
-        };
-        *highest = now.max(*highest);
-        *highest
+        self.raise_level(group, now)
     }
 }
 
