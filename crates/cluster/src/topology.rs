@@ -1,15 +1,34 @@
 //! Reads the topology from the directory group.
 
-use esker_index::query::GetTopology;
+use crate::view::ClusterView;
+use esker_index::query::{GetErasure, GetTopology};
 use esker_rpc::{Metadata, MetadataError, MetadataExt as _};
-use esker_types::GroupId;
+use esker_types::{FormatLevel, GroupId};
 
 pub use esker_index::query::{NodeRecord, PlacementState, Topology};
 
-/// The topology, if there is a newer one than `newer_than`. Linearizable.
+/// The current view, if it is newer than `known`. Linearizable. The caller sets the deadline.
+///
+/// Earlier releases read the topology too, so the erasure settings are a query of their own.
 pub(crate) async fn read(
     metadata: &dyn Metadata,
-    newer_than: u64,
-) -> Result<Option<Topology>, MetadataError> {
-    metadata.ask(GroupId::DIRECTORY, GetTopology { newer_than }).await
+    known: Option<&ClusterView>,
+) -> Result<Option<ClusterView>, MetadataError> {
+    let group = GroupId::DIRECTORY;
+    let newer_than = known.map_or(0, ClusterView::version);
+    let mut before = known.map(ClusterView::erasure);
+    loop {
+        let Some(topology) = metadata.ask(group, GetTopology { newer_than }).await? else { return Ok(None) };
+        // After the answer, the known level is no lower than the topology's.
+        if metadata.level(group) < FormatLevel::Five {
+            return Ok(Some(ClusterView::new(topology)));
+        }
+        let (erasure, version) = metadata.ask(group, GetErasure).await?;
+        // Moves can raise the version faster than two queries take. Settings that are the same before and after the
+        // topology was read belong to it as well.
+        if version == topology.version || before == Some(erasure) {
+            return Ok(Some(ClusterView::with_erasure(topology, erasure)));
+        }
+        before = Some(erasure);
+    }
 }

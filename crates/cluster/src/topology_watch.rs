@@ -122,20 +122,21 @@ impl TopologyWatcher {
     }
 
     async fn read(&self) -> Result<(), MetadataError> {
-        let known = self.views.borrow().as_ref().map(|view| view.version());
-        let read = topology::read(&*self.metadata, known.unwrap_or(0));
+        let latest = self.views.borrow().clone();
+        let known = latest.as_ref().map(|view| view.version());
+        let read = topology::read(&*self.metadata, latest.as_deref());
         let answer = timeout(self.options.ask_deadline, read)
             .await
             .unwrap_or_else(|_| Err(MetadataError::Unavailable("no answer in time".to_owned())))?;
         let view = match answer {
             // A view is never replaced by an older one.
-            Some(topology) => Some(topology).filter(|topology| Some(topology.version) > known),
+            Some(view) => Some(view).filter(|view| Some(view.version()) > known),
             // The cluster has no node yet, which is a view too.
-            None if known.is_none() => Some(Topology::default()),
+            None if known.is_none() => Some(ClusterView::new(Topology::default())),
             None => None,
         };
-        if let Some(topology) = view {
-            let _ = self.views.send_replace(Some(Arc::new(ClusterView::new(topology))));
+        if let Some(view) = view {
+            let _ = self.views.send_replace(Some(Arc::new(view)));
         }
         Ok(())
     }

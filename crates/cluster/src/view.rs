@@ -4,7 +4,12 @@
 //! epochs that they have left. Work that needs the current topology [refreshes](crate::ViewHandle::refresh) it first.
 
 use crate::topology::{NodeRecord, PlacementState, Topology};
-use esker_types::{BlobId, ClusterSettings, Fence, NodeId, NodeRole, PlacementGroup, majority};
+use esker_durability::Domain;
+use esker_durability::stripe::{self, NodeStatus, StripeNode};
+use esker_index::records::ErasureRecord;
+use esker_types::{
+    BlobId, ClusterSettings, Code, ErasureMode, Fence, NodeId, NodeRole, NodeState, PlacementGroup, majority,
+};
 use std::collections::BTreeSet;
 use std::num::NonZeroU16;
 
@@ -12,14 +17,30 @@ use std::num::NonZeroU16;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ClusterView {
     topology: Topology,
+    erasure: ErasureRecord,
+    code: Option<Code>,
 }
 
 impl ClusterView {
     /// The view of a topology. Nodes are in order of their ids, placements in order of their groups, without gaps.
+    /// Erasure coding was never on.
     pub fn new(topology: Topology) -> ClusterView {
+        ClusterView::with_erasure(topology, ErasureRecord::default())
+    }
+
+    /// The view of a topology and of the erasure settings that were in force at its version.
+    pub fn with_erasure(topology: Topology, erasure: ErasureRecord) -> ClusterView {
         debug_assert!(topology.nodes.is_sorted_by_key(|(node, _)| *node));
         debug_assert!((0..).zip(&topology.placements).all(|(at, state)| state.group == PlacementGroup(at)));
-        ClusterView { topology }
+        let mut view = ClusterView { topology, erasure, code: None };
+        // Failures do not change the code (erasure 2), so it is the same for as long as the view is.
+        let nodes = || view.stripe_topology(|_| false);
+        view.code = match erasure.settings.mode {
+            ErasureMode::Off => None,
+            ErasureMode::Auto => nodes().auto_code(),
+            ErasureMode::Code(code) => nodes().shares(code).is_ok().then_some(code),
+        };
+        view
     }
 
     /// Grows with each change of the topology.
@@ -30,6 +51,35 @@ impl ClusterView {
     /// The settings that all nodes share.
     pub fn settings(&self) -> ClusterSettings {
         self.topology.settings
+    }
+
+    /// The erasure settings. The view may be stale, so `ever_on` being false does not prove that a blob is not coded: ask
+    /// [`StripeRows`](crate::stripe::StripeRows) for that.
+    pub fn erasure(&self) -> ErasureRecord {
+        self.erasure
+    }
+
+    /// The code of new stripes, with `auto` resolved. None if coding is off, if `auto` means replicas, or if the chosen code
+    /// does not fit the active nodes.
+    pub fn code(&self) -> Option<Code> {
+        self.code
+    }
+
+    /// The storage nodes, arranged for placing stripes. Those for which `failed` is true take no shards, but still count
+    /// for the limits (erasure 1).
+    pub fn stripe_topology(&self, failed: impl Fn(NodeId) -> bool) -> stripe::Topology {
+        let node = |(id, record): &(NodeId, NodeRecord)| {
+            let status = match record.state {
+                _ if !record.info.roles.has(NodeRole::Storage) => NodeStatus::Gone,
+                NodeState::Lost | NodeState::Removed => NodeStatus::Gone,
+                NodeState::Draining => NodeStatus::Draining,
+                NodeState::Active if failed(*id) => NodeStatus::Failed,
+                NodeState::Active => NodeStatus::Healthy,
+            };
+            let domain = Domain { zone: record.info.zone.clone(), host: record.info.host.clone() };
+            StripeNode { id: *id, weight: record.info.weight.max(1), domain, status }
+        };
+        stripe::Topology::new(&self.topology.nodes.iter().map(node).collect::<Vec<_>>())
     }
 
     /// All nodes that ever joined, also those that are lost or removed, in order of their ids.
