@@ -13,7 +13,8 @@ use esker_index::outcome::Done;
 use esker_kv::{EngineKind, Options};
 use esker_metadata::{MetadataHandle, MetadataNode};
 use esker_rpc::{
-    BlobBody, BlobReader, BlobStore, Metadata as _, Proposal, Storage as _, StorageError, StoredBlob,
+    BlobBody, BlobInfo, BlobReader, BlobStore, Metadata as _, Proposal, Storage as _, StorageError,
+    StoredBlob,
 };
 use esker_storage::{ClusterChoice, DataDir, IndexStart, SegmentStore, StorageOptions};
 use esker_types::{
@@ -67,8 +68,8 @@ impl BlobStore for OneDisk {
         Ok(StoredBlob { length, late: Vec::new() })
     }
 
-    async fn get(&self, blob: BlobId, range: ByteRange) -> Result<BlobReader, StorageError> {
-        self.0.get(blob, range).await
+    async fn get(&self, blob: BlobInfo, range: ByteRange) -> Result<BlobReader, StorageError> {
+        self.0.get(blob.blob, range).await
     }
 
     async fn delete(&self, blobs: &[BlobId]) -> Result<(), StorageError> {

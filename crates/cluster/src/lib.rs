@@ -8,6 +8,7 @@
 
 pub mod background;
 mod damage;
+mod deadline;
 mod delete;
 mod health;
 mod interrupted;
@@ -22,6 +23,7 @@ mod replay_body;
 mod small_clusters;
 mod stall;
 mod store;
+pub mod stripe;
 mod tee;
 mod telemetry;
 pub mod topology;

@@ -1,9 +1,11 @@
 //! Clients of the cluster's storage nodes. This process's own node is called directly; the others are reached at their
 //! addresses in the topology.
 
+use crate::deadline::within;
 use crate::health::{Health, HealthOptions};
 use crate::view::ClusterView;
-use esker_rpc::{Losses, Storage, StorageError};
+use async_trait::async_trait;
+use esker_rpc::{Losses, Storage, StorageError, StripeOutcome, StripeTask, StripeWorker, WorkerSlot};
 use esker_types::NodeId;
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -28,6 +30,8 @@ pub struct OwnStorage {
     pub storage: Arc<dyn Storage>,
     /// Data that the store lost with a disk.
     pub losses: Arc<dyn Losses>,
+    /// The slot through which the node's services reach its stripe worker.
+    pub worker: WorkerSlot,
 }
 
 /// All storage nodes.
@@ -100,6 +104,15 @@ impl StorageNodes {
         Ok(storage)
     }
 
+    /// A node's stripe worker. Its calls end within [`StripeTask::CALL_DEADLINE`]. Fails as [`get`](Self::get) does.
+    pub fn worker(&self, view: &ClusterView, node: NodeId) -> Result<Arc<dyn StripeWorker>, StorageError> {
+        let storage = self.get(view, node)?;
+        Ok(Arc::new(match self.own.as_ref().filter(|own| own.node == node) {
+            Some(own) => WorkerClient::Own(own.worker.clone()),
+            None => WorkerClient::Other(storage),
+        }))
+    }
+
     /// Which nodes have failed recently.
     pub fn health(&self) -> &Health {
         &self.health
@@ -117,5 +130,23 @@ impl Dialled {
             self.version = view.version();
             self.clients.retain(|node, _| view.present(*node).is_some());
         }
+    }
+}
+
+/// Applies the same limits to a worker's calls, whether or not they cross the network.
+enum WorkerClient {
+    Own(WorkerSlot),
+    Other(Arc<dyn Storage>),
+}
+
+#[async_trait]
+impl StripeWorker for WorkerClient {
+    async fn change(&self, tasks: Vec<StripeTask>) -> Result<Vec<StripeOutcome>, StorageError> {
+        assert!(tasks.len() <= StripeTask::PER_CALL_MAX, "too many tasks for one call");
+        let call = match self {
+            WorkerClient::Own(slot) => slot.change(tasks),
+            WorkerClient::Other(storage) => storage.change_stripes(tasks),
+        };
+        within(StripeTask::CALL_DEADLINE, call).await
     }
 }

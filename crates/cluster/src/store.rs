@@ -6,11 +6,12 @@ use crate::nodes::StorageNodes;
 use crate::read::{ReadOptions, Reader};
 use crate::recover::Recoverer;
 use crate::replay_body::{ReplayBody, ReplayLimits};
+use crate::stripe::StripeRows;
 use crate::topology_watch::{ViewError, ViewHandle};
 use crate::write::{WriteOptions, Writer};
 use async_trait::async_trait;
 use bytes::Bytes;
-use esker_rpc::{BlobBody, BlobCheck, BlobReader, BlobStore, StorageError, StoredBlob};
+use esker_rpc::{BlobBody, BlobCheck, BlobInfo, BlobReader, BlobStore, Proposer, StorageError, StoredBlob};
 use esker_types::{BlobId, ByteRange};
 use std::sync::Arc;
 use tokio::sync::Semaphore;
@@ -35,6 +36,7 @@ pub struct StoreOptions {
 /// Stores each blob on several nodes.
 pub struct ReplicatedStore {
     views: ViewHandle,
+    rows: StripeRows,
     writer: Writer,
     replay_limits: ReplayLimits,
     reader: Reader,
@@ -45,6 +47,7 @@ pub struct ReplicatedStore {
 impl ReplicatedStore {
     /// A store over these nodes.
     pub fn new(
+        proposer: Proposer,
         views: ViewHandle,
         nodes: Arc<StorageNodes>,
         damage: DamageSink,
@@ -61,8 +64,14 @@ impl ReplicatedStore {
             reader: Reader::new(views.clone(), Arc::clone(&nodes), damage, options.read),
             recoverer: Recoverer::new(views.clone(), Arc::clone(&nodes), options.read.stall),
             deleter: Deleter::new(nodes),
+            rows: StripeRows::new(proposer),
             views,
         }
+    }
+
+    /// The stripe rows of this store's blobs.
+    pub fn stripe_rows(&self) -> &StripeRows {
+        &self.rows
     }
 }
 
@@ -94,8 +103,8 @@ impl BlobStore for ReplicatedStore {
         }
     }
 
-    async fn get(&self, blob: BlobId, range: ByteRange) -> Result<BlobReader, StorageError> {
-        self.reader.get(blob, range).await
+    async fn get(&self, blob: BlobInfo, range: ByteRange) -> Result<BlobReader, StorageError> {
+        self.reader.get(blob.blob, range).await
     }
 
     async fn recover(&self, blob: BlobId, length: u64, check: BlobCheck) -> Result<Bytes, StorageError> {

@@ -113,12 +113,12 @@ impl ClusterView {
         self.topology.placements.get(usize::from(group.0))
     }
 
-    /// The placement group of a blob; none until blobs are placed.
+    /// The placement group of a blob; none for a shard, and until blobs are placed.
     pub fn group_of(&self, blob: BlobId) -> Option<PlacementGroup> {
-        self.group_count().map(|count| PlacementGroup::of(blob, count))
+        self.group_count().and_then(|count| PlacementGroup::of(blob, count))
     }
 
-    /// Where a blob belongs; none until blobs are placed.
+    /// Where a blob belongs; none for a shard, and until blobs are placed.
     pub fn placement_of(&self, blob: BlobId) -> Option<&PlacementState> {
         self.group_of(blob).and_then(|group| self.placement(group))
     }

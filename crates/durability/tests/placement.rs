@@ -42,7 +42,8 @@ fn a_put_writes_to_both_sets() {
 fn the_placement_group_of_a_blob_is_golden() {
     let data = DataId::new(1_700_000_000_123, GroupId(5), 42);
     let count = NonZeroU16::new(256).unwrap();
-    let groups: Vec<_> = (0..8).map(|chunk| PlacementGroup::of(BlobId { data, chunk }, count).0).collect();
+    let groups: Vec<_> =
+        (0..8).map(|chunk| PlacementGroup::of(BlobId { data, chunk }, count).unwrap().0).collect();
     assert_eq!(groups, [157, 40, 241, 19, 233, 224, 56, 159]);
 }
 
@@ -53,7 +54,7 @@ fn blobs_spread_evenly_over_groups() {
     for n in 0..50_000u64 {
         // Ids of one second and one group: only the low bits differ much.
         let blob = BlobId { data: DataId::new(1_700_000_000_000 + n % 1000, GroupId(0), n), chunk: 0 };
-        *counts.entry(PlacementGroup::of(blob, count).0).or_default() += 1;
+        *counts.entry(PlacementGroup::of(blob, count).unwrap().0).or_default() += 1;
     }
     assert_eq!(counts.len(), 100);
     assert!(counts.values().all(|count| (380..=620).contains(count)), "{counts:?}");

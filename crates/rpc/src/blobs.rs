@@ -1,6 +1,6 @@
 //! What all storage nodes together do for the other roles: blobs with replicas.
 
-use crate::storage::{BlobBody, BlobReader, StorageError};
+use crate::storage::{BlobBody, BlobInfo, BlobReader, StorageError};
 use async_trait::async_trait;
 use bytes::Bytes;
 use esker_types::{BlobId, ByteRange, NodeId};
@@ -30,7 +30,8 @@ pub trait BlobStore: Send + Sync + 'static {
     async fn put(&self, blob: BlobId, body: BlobBody) -> Result<StoredBlob, StorageError>;
 
     /// Reads a range of a blob from a replica that verifies, and goes on with another one if it fails half-way.
-    async fn get(&self, blob: BlobId, range: ByteRange) -> Result<BlobReader, StorageError>;
+    /// `blob.length` is the stored length of the whole blob, which tells whether it may be coded (erasure 3).
+    async fn get(&self, blob: BlobInfo, range: ByteRange) -> Result<BlobReader, StorageError>;
 
     /// For a reader that got wrong bytes from [`get`](Self::get): returns the whole blob from a replica that passes `check`, and
     /// replaces the replicas that don't. If none passes, nothing is changed.

@@ -7,7 +7,9 @@ pub mod grpc;
 pub mod losses;
 pub mod metadata;
 pub mod proposer;
+pub mod shards;
 pub mod storage;
+pub mod stripe_worker;
 #[cfg(feature = "testing")]
 pub mod testing;
 pub mod trace;
@@ -21,7 +23,9 @@ pub use control::{
 pub use losses::{Loss, Losses, NoLosses};
 pub use metadata::{Metadata, MetadataError, MetadataExt, Proposal};
 pub use proposer::Proposer;
+pub use shards::{BlobDigest, Headroom, PutKind, SHARD_BYTES_MAX};
 pub use storage::{
     BlobBody, BlobInfo, BlobPage, BlobReader, BodyAborted, DiskCondition, DiskState, DiskUsage, GroupFilter,
     STAT_MAX, Scrubbed, Storage, StorageError, StorageUsage, Wholeness,
 };
+pub use stripe_worker::{StripeOutcome, StripePurpose, StripeTask, StripeWorker, WorkerSlot};

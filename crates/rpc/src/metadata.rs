@@ -63,6 +63,8 @@ pub trait Metadata: Send + Sync + 'static {
 
     /// The group's format level, as far as this process knows: 1 until it has heard of a higher one. It may be higher by
     /// now, never lower. Whoever wants to use what a level adds asks here first.
+    ///
+    /// Once a query has been answered, this is no lower than the level of the rows that answered it.
     fn level(&self, group: GroupId) -> FormatLevel;
 }
 

@@ -1,5 +1,7 @@
 //! What storage nodes do for the other roles.
 
+use crate::shards::{BlobDigest, Headroom};
+use crate::stripe_worker::{StripeOutcome, StripeTask, no_worker};
 use async_trait::async_trait;
 use bytes::Bytes;
 use esker_types::{BlobId, ByteRange, Fence, PlacementEpoch, PlacementGroup};
@@ -73,9 +75,9 @@ pub struct GroupFilter {
 }
 
 impl GroupFilter {
-    /// Whether a blob is of one of the groups.
+    /// Whether a blob is of one of the groups. A shard never is.
     pub fn holds(&self, blob: BlobId) -> bool {
-        self.groups.contains(&PlacementGroup::of(blob, self.of))
+        PlacementGroup::of(blob, self.of).is_some_and(|group| self.groups.contains(&group))
     }
 }
 
@@ -206,7 +208,18 @@ pub trait Storage: Send + Sync + 'static {
     ///
     /// `fence` is the blob's placement group as the caller knows it; [`StorageError::Stale`] if the node has
     /// acknowledged a later one. The check counts when the blob becomes durable, not only when the put begins.
+    ///
+    /// The id of a shard is refused.
     async fn put(&self, blob: BlobId, fence: Fence, body: BlobBody) -> Result<u64, StorageError>;
+
+    /// Like [`put`](Self::put), for a shard of at most [`SHARD_BYTES_MAX`](crate::SHARD_BYTES_MAX). No fence applies, and
+    /// any id but a shard's is refused. The other calls treat a shard like any blob, but filtered lists leave it out.
+    async fn put_shard(&self, shard: BlobId, headroom: Headroom, body: BlobBody)
+    -> Result<u64, StorageError>;
+
+    /// Reads and verifies a whole replica or shard on the node, and returns only its digest. Fails as [`get`](Self::get)
+    /// would, and damage that it finds is reported for repair in the same way.
+    async fn digest(&self, blob: BlobId) -> Result<BlobDigest, StorageError>;
 
     /// Reads a range of a blob. An error before the first piece is returned here, a later one in the stream.
     async fn get(&self, blob: BlobId, range: ByteRange) -> Result<BlobReader, StorageError>;
@@ -235,6 +248,12 @@ pub trait Storage: Send + Sync + 'static {
 
     /// What the node has room for.
     async fn usage(&self) -> Result<StorageUsage, StorageError>;
+
+    /// Calls the node's [`StripeWorker`](crate::StripeWorker), which is reached wherever its storage is. A bare store has
+    /// no worker; whatever serves a node or forwards calls to one overrides this.
+    async fn change_stripes(&self, _tasks: Vec<StripeTask>) -> Result<Vec<StripeOutcome>, StorageError> {
+        Err(no_worker())
+    }
 }
 
 /// Most blobs that one [`Storage::stat`] asks about, and most fences of one [`Storage::fence`].

@@ -53,7 +53,9 @@ impl BackupService {
             BackupRequest::Release(holder) => self.propose(ReleaseGarbage { holder }.into()).await?,
             BackupRequest::Rows => return self.rows().await.map(frames),
             BackupRequest::Blob(blob, range) => {
-                let read = read_all(self.blobs.get(blob, range).await).await;
+                // A backup reads whole blobs.
+                let info = BlobInfo { blob, length: range.last.saturating_add(1) };
+                let read = read_all(self.blobs.get(info, range).await).await;
                 let may_be_beyond_end = blob.chunk > 0 && read == Err(StorageError::NotFound);
                 let bytes = unless_lost(read).map_err(unavailable)?;
                 // The backup's hold rules out that it was just deleted.

@@ -150,13 +150,23 @@ impl Node {
             node: name_of(node, &(registrar.info)().address),
             is_alone: settings.cluster.endpoint.is_none(),
         };
-        let own =
-            storage.clone().map(|storage| OwnStorage { node, storage: storage.clone(), losses: storage });
+        let worker = unjoined_node.storage.worker.clone();
+        let own = storage.clone().map(|storage| OwnStorage {
+            node,
+            storage: storage.clone(),
+            losses: storage,
+            worker,
+        });
         let nodes = Arc::new(StorageNodes::new(own, unjoined_node.dial.clone(), HealthOptions::default()));
         let (sink, damage) = DamageSink::channel(DAMAGE_ROOM);
         let options = StoreOptions::default();
-        let blobs =
-            Arc::new(ReplicatedStore::new(access.views.clone(), nodes.clone(), sink.clone(), options));
+        let blobs = Arc::new(ReplicatedStore::new(
+            access.proposer(world),
+            access.views.clone(),
+            nodes.clone(),
+            sink.clone(),
+            options,
+        ));
         let parts = background::BackgroundParts {
             node,
             peers: unjoined_node.founding.own().peers.len(),

@@ -5,8 +5,8 @@ use esker_env::Clock;
 use esker_index::outcome::Outcome;
 use esker_index::query::{Answer, Query};
 use esker_rpc::{
-    BlobBody, BlobPage, BlobReader, GroupFilter, Metadata, MetadataError, Proposal, Storage, StorageError,
-    StorageUsage,
+    BlobBody, BlobDigest, BlobPage, BlobReader, GroupFilter, Headroom, Metadata, MetadataError, Proposal,
+    Storage, StorageError, StorageUsage, StripeOutcome, StripeTask, StripeWorker as _, WorkerSlot,
 };
 use esker_types::{BlobId, ByteRange, Fence, FormatLevel, GroupId, Timestamp};
 use std::sync::{Arc, OnceLock};
@@ -16,12 +16,14 @@ use std::time::Duration;
 pub(crate) struct LateStorage {
     storage: OnceLock<Arc<dyn Storage>>,
     closed: String,
+    /// Filled when the node's background work starts.
+    pub(crate) worker: WorkerSlot,
 }
 
 impl LateStorage {
     /// One that is not open, and why.
     pub(crate) fn closed(why: impl Into<String>) -> LateStorage {
-        LateStorage { storage: OnceLock::new(), closed: why.into() }
+        LateStorage { storage: OnceLock::new(), closed: why.into(), worker: WorkerSlot::default() }
     }
 
     /// Opens it, for good.
@@ -40,6 +42,19 @@ impl LateStorage {
 impl Storage for LateStorage {
     async fn put(&self, blob: BlobId, fence: Fence, body: BlobBody) -> Result<u64, StorageError> {
         self.inner()?.put(blob, fence, body).await
+    }
+
+    async fn put_shard(
+        &self,
+        shard: BlobId,
+        headroom: Headroom,
+        body: BlobBody,
+    ) -> Result<u64, StorageError> {
+        self.inner()?.put_shard(shard, headroom, body).await
+    }
+
+    async fn digest(&self, blob: BlobId) -> Result<BlobDigest, StorageError> {
+        self.inner()?.digest(blob).await
     }
 
     async fn get(&self, blob: BlobId, range: ByteRange) -> Result<BlobReader, StorageError> {
@@ -69,6 +84,11 @@ impl Storage for LateStorage {
 
     async fn usage(&self) -> Result<StorageUsage, StorageError> {
         self.inner()?.usage().await
+    }
+
+    async fn change_stripes(&self, tasks: Vec<StripeTask>) -> Result<Vec<StripeOutcome>, StorageError> {
+        self.inner()?;
+        self.worker.change(tasks).await
     }
 }
 

@@ -106,6 +106,7 @@ impl StandIn {
         Some(Components {
             metadata: access.metadata.clone(),
             storage: Arc::new(ReplicatedStore::new(
+                access.proposer(world),
                 access.views.clone(),
                 nodes,
                 sink,

@@ -7,7 +7,8 @@ use esker_index::outcome::{Done, Outcome, Refusal};
 use esker_index::query::{Answer, FindUnheld, Query};
 use esker_rpc::testing::Delegate;
 use esker_rpc::{
-    BlobBody, BlobReader, BlobStore, Metadata, MetadataError, Proposal, Storage, StorageError, StoredBlob,
+    BlobBody, BlobInfo, BlobReader, BlobStore, Headroom, Metadata, MetadataError, Proposal, Storage,
+    StorageError, StoredBlob,
 };
 use esker_types::{BlobId, ByteRange, Fence, FormatLevel, GroupId, VersionLock};
 use futures::StreamExt as _;
@@ -57,7 +58,7 @@ impl BlobStore for ForgetLate {
         Ok(StoredBlob { length, late: Vec::new() })
     }
 
-    async fn get(&self, blob: BlobId, range: ByteRange) -> Result<BlobReader, StorageError> {
+    async fn get(&self, blob: BlobInfo, range: ByteRange) -> Result<BlobReader, StorageError> {
         self.0.get(blob, range).await
     }
 
@@ -184,24 +185,42 @@ pub struct Careless {
     pub mutant: Mutant,
 }
 
+/// Reads a body to its end, and returns its length and its bytes.
+async fn buffer(mut body: BlobBody) -> Result<(u64, BlobBody), StorageError> {
+    let mut pieces = Vec::new();
+    while let Some(piece) = body.next().await {
+        pieces.push(Ok(piece.map_err(|_| StorageError::Aborted)?));
+    }
+    let length = pieces.iter().flatten().map(bytes::Bytes::len).sum::<usize>() as u64;
+    Ok((length, futures::stream::iter(pieces).boxed()))
+}
+
 #[async_trait]
 impl Delegate for Careless {
     fn inner(&self) -> Result<&dyn Storage, StorageError> {
         Ok(&*self.storage)
     }
 
-    async fn put(&self, blob: BlobId, fence: Fence, mut body: BlobBody) -> Result<u64, StorageError> {
+    async fn put(&self, blob: BlobId, fence: Fence, body: BlobBody) -> Result<u64, StorageError> {
         if self.mutant != Mutant::EarlyAck {
             return self.storage.put(blob, fence, body).await;
         }
-        let mut pieces = Vec::new();
-        while let Some(piece) = body.next().await {
-            pieces.push(Ok(piece.map_err(|_| StorageError::Aborted)?));
+        let (storage, (length, body)) = (self.storage.clone(), buffer(body).await?);
+        tokio::spawn(async move { storage.put(blob, fence, body).await });
+        Ok(length)
+    }
+
+    async fn put_shard(
+        &self,
+        shard: BlobId,
+        headroom: Headroom,
+        body: BlobBody,
+    ) -> Result<u64, StorageError> {
+        if self.mutant != Mutant::EarlyAck {
+            return self.storage.put_shard(shard, headroom, body).await;
         }
-        let length = pieces.iter().flatten().map(bytes::Bytes::len).sum::<usize>() as u64;
-        let storage = self.storage.clone();
-        let later = async move { storage.put(blob, fence, futures::stream::iter(pieces).boxed()).await };
-        tokio::spawn(later);
+        let (storage, (length, body)) = (self.storage.clone(), buffer(body).await?);
+        tokio::spawn(async move { storage.put_shard(shard, headroom, body).await });
         Ok(length)
     }
 

@@ -27,7 +27,7 @@ use crate::format::FormatError;
 use crate::format::fences::{FENCE_FILE_BYTES_MAX, FenceTable, decode_fences, encode_fences};
 use crate::recover::OpenError;
 use esker_env::{Disk, DiskError, DiskOperation, DiskResult, Permissions, read_file, write_atomically};
-use esker_rpc::StorageError;
+use esker_rpc::{PutKind, StorageError};
 use esker_types::Fence;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
@@ -107,7 +107,8 @@ impl Fences {
     }
 
     /// Refuses a put of an earlier state than the acknowledged one.
-    pub(crate) fn check(&self, fence: Fence) -> Result<(), StorageError> {
+    pub(crate) fn check(&self, put: PutKind) -> Result<(), StorageError> {
+        let Some(fence) = put.fence() else { return Ok(()) };
         match lock(&self.enforced).get(&fence.group) {
             Some(known) if *known > fence.epoch => Err(StorageError::Stale(*known)),
             _ => Ok(()),

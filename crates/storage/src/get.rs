@@ -10,7 +10,7 @@ use crate::put::{blocking, ended_early};
 use crate::telemetry;
 use bytes::Bytes;
 use esker_env::DiskError;
-use esker_rpc::{BlobReader, StorageError};
+use esker_rpc::{BlobDigest, BlobReader, Storage, StorageError};
 use esker_types::{BlobId, ByteRange};
 use futures::{StreamExt as _, stream};
 use std::io::ErrorKind;
@@ -227,4 +227,16 @@ pub(crate) async fn get(
         }
     });
     Ok(stream::once(async move { Ok(first) }).chain(rest).boxed())
+}
+
+/// The digest of a blob whose row has this length. It goes through `get`, so that damage is found and reported as by any read.
+pub(crate) async fn digest(
+    store: &dyn Storage,
+    blob: BlobId,
+    length: u64,
+) -> Result<BlobDigest, StorageError> {
+    match store.get(blob, ByteRange { first: 0, last: length.saturating_sub(1) }).await {
+        Err(StorageError::OutOfRange) if length == 0 => Ok(BlobDigest::of(&[])),
+        reader => BlobDigest::read(reader?).await,
+    }
 }

@@ -5,8 +5,8 @@ use crate::core::Core;
 use crate::format::{FRAGMENT_BYTES, FragmentKind};
 use crate::get;
 use crate::pieces::Pieces;
-use esker_rpc::{BlobBody, StorageError};
-use esker_types::{BlobId, CHUNK_BYTES, Fence};
+use esker_rpc::{BlobBody, PutKind, StorageError};
+use esker_types::BlobId;
 use futures::StreamExt as _;
 use std::sync::Arc;
 use tokio::sync::{AcquireError, Semaphore};
@@ -41,15 +41,16 @@ pub(crate) fn ended_early(error: &JoinError) -> StorageError {
 impl Putter<'_> {
     /// Stores the blob. If this ends before the committer has the write, the blob won't exist; after that the
     /// committer decides, whether or not anybody still waits for it.
-    pub(crate) async fn put(self, blob: BlobId, fence: Fence, body: BlobBody) -> Result<u64, StorageError> {
+    pub(crate) async fn put(self, blob: BlobId, kind: PutKind, body: BlobBody) -> Result<u64, StorageError> {
+        kind.check(blob)?;
         self.core.check_writable()?;
         // Only the committer's check counts. This one spares the sender a body, so that it can try again.
-        self.core.fences.check(fence)?;
+        self.core.fences.check(kind)?;
         let closing = self.core.closing.clone();
         let write = tokio::select! {
             biased;
             () = closing.cancelled() => Err(StorageError::Failed("the store is closed".into())),
-            write = self.receive(blob, fence, body) => write,
+            write = self.receive(blob, kind, body) => write,
             () = tokio::time::sleep(self.core.options.put_time_max) => Err(StorageError::Aborted),
         }?;
         let length = write.length;
@@ -85,19 +86,19 @@ impl Putter<'_> {
     async fn receive(
         self,
         blob: BlobId,
-        fence: Fence,
+        kind: PutKind,
         mut body: BlobBody,
     ) -> Result<Box<Write>, StorageError> {
         let _buffer = self.buffers.acquire().await.map_err(closed)?;
         let id = self.core.random.u64();
         let requests = self.committer.requests().clone();
-        let mut write = Box::new(Write::new(blob, fence, id, requests, &self.core.writes));
+        let mut write = Box::new(Write::new(blob, kind, id, requests, &self.core.writes));
         let mut buffer = Pieces::default();
         let mut total = 0_u64;
         while let Some(piece) = body.next().await {
             let mut piece = piece.map_err(|_| StorageError::Aborted)?;
             total += piece.len() as u64;
-            if total > CHUNK_BYTES {
+            if total > kind.bytes_max() {
                 return Err(StorageError::TooLong);
             }
             while !piece.is_empty() {

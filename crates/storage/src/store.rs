@@ -12,7 +12,10 @@ use crate::put::{Putter, blocking};
 use crate::recover::{self, OpenError, OpenReport};
 use crate::{fence, get, telemetry};
 use async_trait::async_trait;
-use esker_rpc::{BlobBody, BlobPage, BlobReader, GroupFilter, Storage, StorageError, StorageUsage};
+use esker_rpc::{
+    BlobBody, BlobDigest, BlobPage, BlobReader, GroupFilter, Headroom, PutKind, Storage, StorageError,
+    StorageUsage,
+};
 use esker_types::{BlobId, ByteRange, Fence};
 use std::sync::Arc;
 use tokio::sync::Semaphore;
@@ -165,14 +168,39 @@ impl SegmentStore {
     pub(crate) fn core(&self) -> &Arc<Core> {
         &self.core
     }
+
+    /// Stores a replica or a shard.
+    pub(crate) async fn store(
+        &self,
+        blob: BlobId,
+        kind: PutKind,
+        body: BlobBody,
+    ) -> Result<u64, StorageError> {
+        let SegmentStore { core, committer, buffers, writes, .. } = self;
+        let putter = Putter { core, committer, buffers, writes };
+        putter.put(blob, kind, body).await
+    }
 }
 
 #[async_trait]
 impl Storage for SegmentStore {
     async fn put(&self, blob: BlobId, fence: Fence, body: BlobBody) -> Result<u64, StorageError> {
-        let SegmentStore { core, committer, buffers, writes, .. } = self;
-        let putter = Putter { core, committer, buffers, writes };
-        putter.put(blob, fence, body).await
+        self.store(blob, PutKind::Replica(fence), body).await
+    }
+
+    async fn put_shard(
+        &self,
+        shard: BlobId,
+        headroom: Headroom,
+        body: BlobBody,
+    ) -> Result<u64, StorageError> {
+        self.store(shard, PutKind::Shard(headroom), body).await
+    }
+
+    async fn digest(&self, blob: BlobId) -> Result<BlobDigest, StorageError> {
+        let core = self.core.clone();
+        let row = blocking(move || core.index.row(blob)).await??;
+        get::digest(self, blob, row.ok_or(StorageError::NotFound)?.length).await
     }
 
     async fn get(&self, blob: BlobId, range: ByteRange) -> Result<BlobReader, StorageError> {

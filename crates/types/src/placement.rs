@@ -9,14 +9,17 @@ pub struct PlacementGroup(pub u16);
 
 impl PlacementGroup {
     /// The placement group of a blob, among `groups`. Part of the stored format: a blob is looked for where this
-    /// says, so it never changes.
-    pub fn of(blob: BlobId, groups: NonZeroU16) -> PlacementGroup {
+    /// says, so it never changes. A shard has none: only its stripe row says where it belongs (erasure 7).
+    pub fn of(blob: BlobId, groups: NonZeroU16) -> Option<PlacementGroup> {
+        if blob.data.is_shard() {
+            return None;
+        }
         let bytes = u128::from_be_bytes(*blob.data.as_bytes());
         #[allow(clippy::cast_possible_truncation, reason = "the two halves are what is wanted")]
         let (high, low) = ((bytes >> 64) as u64, bytes as u64);
         let hash = mix(mix(mix(high) ^ low) ^ u64::from(blob.chunk));
         let group = (u128::from(hash) * u128::from(groups.get())) >> 64;
-        PlacementGroup(u16::try_from(group).expect("a group is less than the number of groups"))
+        Some(PlacementGroup(u16::try_from(group).expect("a group is less than the number of groups")))
     }
 }
 

@@ -110,7 +110,9 @@ impl TaskContext {
             let page = self.local.list(Some(&filter), after, STAT_MAX).await?;
             let mut by_group: BTreeMap<PlacementGroup, Vec<BlobInfo>> = BTreeMap::new();
             for info in page.blobs {
-                by_group.entry(PlacementGroup::of(info.blob, of)).or_default().push(info);
+                if let Some(group) = PlacementGroup::of(info.blob, of) {
+                    by_group.entry(group).or_default().push(info);
+                }
             }
             let mut surplus: Vec<(Fence, Vec<BlobId>)> = Vec::new();
             let view = self.views.latest();

@@ -108,8 +108,8 @@ impl TaskContext {
             view = newer;
             self.skip_changed(&view, plan, progress);
             let wanted = page.blobs.into_iter().filter(|info| {
-                let group = PlacementGroup::of(info.blob, of);
-                filter.groups.contains(&group) && progress[&group].has_all
+                PlacementGroup::of(info.blob, of)
+                    .is_some_and(|group| filter.groups.contains(&group) && progress[&group].has_all)
             });
             for group in self.pull_page(&view, source, wanted.collect(), of).await? {
                 progress.get_mut(&group).expect("only groups of the plan are pulled").has_all = false;
@@ -180,8 +180,9 @@ impl TaskContext {
                 }
                 Err(error) => {
                     // One line for each group: if the source went away, every blob fails in the same way.
-                    let group = PlacementGroup::of(info.blob, of);
-                    if failed.insert(group) {
+                    if let Some(group) = PlacementGroup::of(info.blob, of)
+                        && failed.insert(group)
+                    {
                         tracing::warn!(blob = ?info.blob, group = group.0, %error, "could not fetch a blob");
                     }
                 }

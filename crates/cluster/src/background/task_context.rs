@@ -11,7 +11,8 @@ use esker_types::{BlobId, NodeId};
 use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::time::timeout;
+
+pub(super) use crate::deadline::within;
 
 /// Longest wait for a node's answer that is not a stream.
 const ANSWER_DEADLINE: Duration = Duration::from_secs(30);
@@ -74,13 +75,4 @@ impl TaskContext {
             Err(StorageError::Unavailable(format!("node {node} gave {told} lengths for {asked} blobs")))
         }
     }
-}
-
-/// Waits for an answer for a bounded time. A node that does not answer by then is unavailable.
-pub(super) async fn within<T>(
-    limit: Duration,
-    question: impl Future<Output = Result<T, StorageError>>,
-) -> Result<T, StorageError> {
-    let answer = timeout(limit, question).await;
-    answer.unwrap_or_else(|_| Err(StorageError::Unavailable(format!("no answer within {limit:?}"))))
 }

@@ -111,12 +111,14 @@ async fn a_view_says_where_blobs_belong() {
     assert_eq!(view.group_count(), NonZeroU16::new(3));
     for entropy in 0..100 {
         let blob = BlobId { data: DataId::new(5, GroupId(0), entropy), chunk: 1 };
-        let group = PlacementGroup::of(blob, NonZeroU16::new(3).unwrap());
+        let group = PlacementGroup::of(blob, NonZeroU16::new(3).unwrap()).unwrap();
         assert_eq!(view.group_of(blob), Some(group));
         assert_eq!(view.placement_of(blob), Some(&view.placements()[usize::from(group.0)]));
         let fence = view.fence_of(blob).unwrap();
         assert_eq!((fence.group, fence.epoch), (group, view.placement(group).unwrap().epoch));
     }
+    let shard = BlobId { data: DataId::shard(5, GroupId(0), 1), chunk: 0 };
+    assert_eq!((view.group_of(shard), view.placement_of(shard), view.fence_of(shard)), (None, None, None));
     let groups = |node| view.groups_with(NodeId(node)).map(|state| state.group.0).collect::<Vec<_>>();
     assert_eq!((groups(1), groups(2), groups(3)), (vec![0], vec![0, 1], vec![1, 2]));
 }

@@ -8,7 +8,7 @@ use esker_index::outcome::Outcome;
 use esker_index::query::{Answer, GetGroupSummary, Query};
 use esker_rpc::testing::MemoryMetadata;
 use esker_rpc::{
-    BlobBody, BlobReader, BlobStore, Metadata, MetadataError, MetadataExt as _, Proposal, Proposer,
+    BlobBody, BlobInfo, BlobReader, BlobStore, Metadata, MetadataError, MetadataExt as _, Proposal, Proposer,
     StorageError, StoredBlob,
 };
 use esker_types::{BlobId, ByteRange, CHUNK_BYTES, DataId, FormatLevel, GroupId, RequestId, Timestamp};
@@ -63,7 +63,7 @@ impl BlobStore for Nodes {
         unreachable!("the job stores nothing")
     }
 
-    async fn get(&self, _: BlobId, _: ByteRange) -> Result<BlobReader, StorageError> {
+    async fn get(&self, _: BlobInfo, _: ByteRange) -> Result<BlobReader, StorageError> {
         unreachable!("the job reads nothing")
     }
 

@@ -7,7 +7,7 @@ use crate::telemetry::count_unopened_block;
 use bytes::Bytes;
 use esker_env::Random;
 use esker_index::records::DataEncryption;
-use esker_rpc::{BlobReader, BlobStore, StorageError};
+use esker_rpc::{BlobInfo, BlobReader, BlobStore, StorageError};
 use esker_seal::{
     BLOCK_BYTES, CipherKey, DataIdentity, EncryptionMode, Opener, SEALED_BLOCK_BYTES, Salt, Sealer,
     StreamKey, opened_length, stored_range,
@@ -124,7 +124,8 @@ impl Stream {
     ) -> Result<BlobReader, StorageError> {
         let base = u64::from(blob.chunk) * PLAIN_CHUNK_BYTES;
         let range = ByteRange { first: base + range.first, last: base + range.last };
-        let stored = storage.get(blob, self.within_blob(range)).await?;
+        let length = self.within_blob(self.held_by(blob)).length();
+        let stored = storage.get(BlobInfo { blob, length }, self.within_blob(range)).await?;
         let opener = self.opener(range);
         let mut read = Box::new(BlobRead { storage, blob, stream: self, last: range.last, stored, opener });
         let first = read.next().await?;
@@ -138,6 +139,12 @@ impl Stream {
 
     fn opener(&self, range: ByteRange) -> Opener {
         Opener::new(StreamKey::new(&self.key, &self.salt), self.length, range)
+    }
+
+    /// The range of the stream that one of its blobs holds.
+    fn held_by(&self, blob: BlobId) -> ByteRange {
+        let first = u64::from(blob.chunk) * PLAIN_CHUNK_BYTES;
+        ByteRange { first, last: self.length.min(first + PLAIN_CHUNK_BYTES) - 1 }
     }
 
     /// The bytes of a blob that hold a range of the stream, which must lie within one blob.
@@ -177,8 +184,7 @@ impl BlobRead {
 
     /// Continues from a replica of which every block opens.
     async fn recover(&mut self) -> Result<(), StorageError> {
-        let first = u64::from(self.blob.chunk) * PLAIN_CHUNK_BYTES;
-        let whole = ByteRange { first, last: self.stream.length.min(first + PLAIN_CHUNK_BYTES) - 1 };
+        let whole = self.stream.held_by(self.blob);
         let (stream, length) = (self.stream.clone(), self.stream.within_blob(whole).length());
         let opens = move |stored| {
             stream.opener(whole).open(stored).is_ok_and(|plain| plain.len() as u64 == whole.length())

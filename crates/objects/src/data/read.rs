@@ -5,7 +5,7 @@ use super::errors::ReadError;
 use crate::observer::{self, Stage};
 use bytes::Bytes;
 use esker_index::records::{ManifestBody, ManifestRecord};
-use esker_rpc::{BlobReader, BlobStore, StorageError};
+use esker_rpc::{BlobInfo, BlobReader, BlobStore, StorageError};
 use esker_types::{BlobId, ByteRange, CHUNK_BYTES, Extent};
 use futures::StreamExt as _;
 use std::collections::HashMap;
@@ -14,12 +14,13 @@ use tokio_util::task::AbortOnDropHandle;
 use tracing::Instrument as _;
 
 /// The parts of blobs that hold a range of an object, in order. Lazy: an object may have millions of blobs.
-/// A full blob holds `chunk_bytes` of the object.
+/// A full blob holds `chunk_bytes` of the object. Each blob comes with the number of the object's bytes that it holds, which
+/// is its stored length unless it is encrypted: an extent always reaches to the end of its upload.
 pub(crate) fn blob_ranges(
     extents: Vec<Extent>,
     range: ByteRange,
     chunk_bytes: u64,
-) -> impl Iterator<Item = (BlobId, ByteRange)> + Send {
+) -> impl Iterator<Item = (BlobInfo, ByteRange)> + Send {
     let mut start = 0;
     extents
         .into_iter()
@@ -27,11 +28,11 @@ pub(crate) fn blob_ranges(
             // The extent's place in the object, then what of it lies within the range.
             let first = range.first.max(start);
             let end = range.last.saturating_add(1).min(start + extent.length);
-            let within = (first < end).then(|| (extent.data, extent.offset + (first - start), end - first));
+            let within = (first < end).then(|| (extent, extent.offset + (first - start), end - first));
             start += extent.length;
             within
         })
-        .flat_map(move |(data, offset, length)| {
+        .flat_map(move |(extent, offset, length)| {
             let end = offset + length;
             (offset / chunk_bytes..end.div_ceil(chunk_bytes)).map(move |chunk| {
                 let base = chunk * chunk_bytes;
@@ -39,14 +40,15 @@ pub(crate) fn blob_ranges(
                     first: offset.max(base) - base,
                     last: end.min(base + chunk_bytes) - 1 - base,
                 };
-                (BlobId { data, chunk: u32::try_from(chunk).unwrap_or(u32::MAX) }, range)
+                let blob = BlobId { data: extent.data, chunk: u32::try_from(chunk).unwrap_or(u32::MAX) };
+                (BlobInfo { blob, length: (extent.offset + extent.length - base).min(chunk_bytes) }, range)
             })
         })
 }
 
 type Opening = AbortOnDropHandle<Result<BlobReader, StorageError>>;
 /// With the stream that each belongs to, if it is encrypted.
-type BlobRanges = Box<dyn Iterator<Item = (BlobId, ByteRange, Option<Stream>)> + Send>;
+type BlobRanges = Box<dyn Iterator<Item = (BlobInfo, ByteRange, Option<Stream>)> + Send>;
 
 /// A range of an object as it is read: exactly its bytes, or an error.
 pub(super) struct ObjectReader(Source);
@@ -100,7 +102,7 @@ impl ObjectReader {
         let storage = Arc::clone(storage);
         let mut rest: BlobRanges = Box::new(
             blob_ranges(extents, range, chunk_bytes)
-                .map(move |(id, range)| (id, range, streams.get(&id.data).cloned())),
+                .map(move |(info, range)| (info, range, streams.get(&info.blob.data).cloned())),
         );
         let opening = async move {
             let next = open_next(&storage, &mut rest);
@@ -176,16 +178,16 @@ pub(super) fn slice(bytes: &Bytes, range: ByteRange) -> Result<Bytes, StorageErr
 }
 
 fn open_next(storage: &Arc<dyn BlobStore>, rest: &mut BlobRanges) -> Option<(BlobId, u64, Opening)> {
-    let (id, range, stream) = rest.next()?;
+    let (info, range, stream) = rest.next()?;
     let storage = Arc::clone(storage);
     let get = async move {
         match stream {
-            None => storage.get(id, range).await,
-            Some(stream) => Box::pin(stream.get(storage, id, range)).await,
+            None => storage.get(info, range).await,
+            Some(stream) => Box::pin(stream.get(storage, info.blob, range)).await,
         }
     };
     let opening = tokio::spawn(get.in_current_span());
-    Some((id, range.length(), AbortOnDropHandle::new(opening)))
+    Some((info.blob, range.length(), AbortOnDropHandle::new(opening)))
 }
 
 #[cfg(test)]
@@ -206,10 +208,16 @@ mod tests {
         ];
         let range = ByteRange { first: CHUNK_BYTES - 3, last: CHUNK_BYTES + 11 };
         let pieces: Vec<_> = blob_ranges(extents, range, CHUNK_BYTES).collect();
-        let piece = |n, chunk, first, last| (BlobId { data: data(n), chunk }, ByteRange { first, last });
+        let piece = |n, chunk, length, first, last| {
+            (BlobInfo { blob: BlobId { data: data(n), chunk }, length }, ByteRange { first, last })
+        };
         assert_eq!(
             pieces,
-            [piece(1, 0, CHUNK_BYTES - 3, CHUNK_BYTES - 1), piece(1, 1, 0, 9), piece(2, 0, 0, 1)]
+            [
+                piece(1, 0, CHUNK_BYTES, CHUNK_BYTES - 3, CHUNK_BYTES - 1),
+                piece(1, 1, 10, 0, 9),
+                piece(2, 0, 5, 0, 1)
+            ]
         );
     }
 
@@ -227,8 +235,8 @@ mod tests {
             let range = ByteRange { first: a.min(b), last: a.max(b) };
             // Where each byte of the object is: walk the pieces beside the extents.
             let mut position = range.first;
-            for (blob, piece) in blob_ranges(extents.clone(), range, CHUNK_BYTES) {
-                prop_assert!(piece.last < CHUNK_BYTES);
+            for (BlobInfo { blob, length }, piece) in blob_ranges(extents.clone(), range, CHUNK_BYTES) {
+                prop_assert!(piece.last < length && length <= CHUNK_BYTES);
                 let mut start = 0;
                 let extent = extents.iter().find(|e| { start += e.length; position < start }).expect("within");
                 let offset = extent.offset + (position - (start - extent.length));

@@ -1,6 +1,8 @@
 //! Storage nodes that stand before others: what they do differently is written down, and nothing else.
 
+use crate::shards::{BlobDigest, Headroom};
 use crate::storage::{BlobBody, BlobPage, BlobReader, GroupFilter, Storage, StorageError, StorageUsage};
+use crate::stripe_worker::{StripeOutcome, StripeTask};
 use async_trait::async_trait;
 use esker_types::{BlobId, ByteRange, Fence};
 
@@ -14,6 +16,21 @@ pub trait Delegate: Send + Sync + 'static {
     /// [`Storage::put`].
     async fn put(&self, blob: BlobId, fence: Fence, body: BlobBody) -> Result<u64, StorageError> {
         self.inner()?.put(blob, fence, body).await
+    }
+
+    /// [`Storage::put_shard`].
+    async fn put_shard(
+        &self,
+        shard: BlobId,
+        headroom: Headroom,
+        body: BlobBody,
+    ) -> Result<u64, StorageError> {
+        self.inner()?.put_shard(shard, headroom, body).await
+    }
+
+    /// [`Storage::digest`].
+    async fn digest(&self, blob: BlobId) -> Result<BlobDigest, StorageError> {
+        self.inner()?.digest(blob).await
     }
 
     /// [`Storage::get`].
@@ -50,12 +67,30 @@ pub trait Delegate: Send + Sync + 'static {
     async fn usage(&self) -> Result<StorageUsage, StorageError> {
         self.inner()?.usage().await
     }
+
+    /// [`Storage::change_stripes`].
+    async fn change_stripes(&self, tasks: Vec<StripeTask>) -> Result<Vec<StripeOutcome>, StorageError> {
+        self.inner()?.change_stripes(tasks).await
+    }
 }
 
 #[async_trait]
 impl<D: Delegate> Storage for D {
     async fn put(&self, blob: BlobId, fence: Fence, body: BlobBody) -> Result<u64, StorageError> {
         Delegate::put(self, blob, fence, body).await
+    }
+
+    async fn put_shard(
+        &self,
+        shard: BlobId,
+        headroom: Headroom,
+        body: BlobBody,
+    ) -> Result<u64, StorageError> {
+        Delegate::put_shard(self, shard, headroom, body).await
+    }
+
+    async fn digest(&self, blob: BlobId) -> Result<BlobDigest, StorageError> {
+        Delegate::digest(self, blob).await
     }
 
     async fn get(&self, blob: BlobId, range: ByteRange) -> Result<BlobReader, StorageError> {
@@ -85,5 +120,9 @@ impl<D: Delegate> Storage for D {
 
     async fn usage(&self) -> Result<StorageUsage, StorageError> {
         Delegate::usage(self).await
+    }
+
+    async fn change_stripes(&self, tasks: Vec<StripeTask>) -> Result<Vec<StripeOutcome>, StorageError> {
+        Delegate::change_stripes(self, tasks).await
     }
 }

@@ -1,12 +1,13 @@
 //! A storage node without a disk.
 
+use crate::shards::{BlobDigest, Headroom, PutKind};
 use crate::storage::{
     BlobBody, BlobInfo, BlobPage, BlobReader, GroupFilter, STAT_MAX, Storage, StorageError, StorageUsage,
     Wholeness,
 };
 use async_trait::async_trait;
 use bytes::{Bytes, BytesMut};
-use esker_types::{BlobId, ByteRange, CHUNK_BYTES, Fence, PlacementEpoch, PlacementGroup};
+use esker_types::{BlobId, ByteRange, Fence, PlacementEpoch, PlacementGroup};
 use futures::{StreamExt as _, stream};
 use std::collections::BTreeMap;
 use std::ops::Bound;
@@ -27,7 +28,8 @@ struct State {
 }
 
 impl State {
-    fn check(&self, fence: Fence) -> Result<(), StorageError> {
+    fn check(&self, kind: PutKind) -> Result<(), StorageError> {
+        let Some(fence) = kind.fence() else { return Ok(()) };
         match self.fences.get(&fence.group) {
             Some(known) if *known > fence.epoch => Err(StorageError::Stale(*known)),
             _ => Ok(()),
@@ -44,13 +46,27 @@ impl MemoryStorage {
     pub fn replace(&self, blob: BlobId, bytes: Bytes) {
         self.state().blobs.insert(blob, bytes);
     }
+
+    async fn store(&self, blob: BlobId, kind: PutKind, body: BlobBody) -> Result<u64, StorageError> {
+        kind.check(blob)?;
+        self.state().check(kind)?;
+        let bytes = collect(body, kind.bytes_max()).await?;
+        let mut state = self.state();
+        state.check(kind)?;
+        let length = bytes.len() as u64;
+        if state.blobs.get(&blob).is_some_and(|known| known.len() as u64 != length) {
+            return Err(StorageError::Exists);
+        }
+        state.blobs.entry(blob).or_insert(bytes);
+        Ok(length)
+    }
 }
 
-async fn collect(mut body: BlobBody) -> Result<Bytes, StorageError> {
+async fn collect(mut body: BlobBody, bytes_max: u64) -> Result<Bytes, StorageError> {
     let mut bytes = BytesMut::new();
     while let Some(piece) = body.next().await {
         bytes.extend_from_slice(&piece.map_err(|_| StorageError::Aborted)?);
-        if bytes.len() as u64 > CHUNK_BYTES {
+        if bytes.len() as u64 > bytes_max {
             return Err(StorageError::TooLong);
         }
     }
@@ -60,16 +76,21 @@ async fn collect(mut body: BlobBody) -> Result<Bytes, StorageError> {
 #[async_trait]
 impl Storage for MemoryStorage {
     async fn put(&self, blob: BlobId, fence: Fence, body: BlobBody) -> Result<u64, StorageError> {
-        self.state().check(fence)?;
-        let bytes = collect(body).await?;
-        let mut state = self.state();
-        state.check(fence)?;
-        let length = bytes.len() as u64;
-        if state.blobs.get(&blob).is_some_and(|known| known.len() as u64 != length) {
-            return Err(StorageError::Exists);
-        }
-        state.blobs.entry(blob).or_insert(bytes);
-        Ok(length)
+        self.store(blob, PutKind::Replica(fence), body).await
+    }
+
+    async fn put_shard(
+        &self,
+        shard: BlobId,
+        headroom: Headroom,
+        body: BlobBody,
+    ) -> Result<u64, StorageError> {
+        self.store(shard, PutKind::Shard(headroom), body).await
+    }
+
+    async fn digest(&self, blob: BlobId) -> Result<BlobDigest, StorageError> {
+        let bytes = self.state().blobs.get(&blob).cloned().ok_or(StorageError::NotFound)?;
+        Ok(BlobDigest::of(&[&bytes]))
     }
 
     async fn get(&self, blob: BlobId, range: ByteRange) -> Result<BlobReader, StorageError> {

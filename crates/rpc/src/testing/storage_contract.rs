@@ -2,6 +2,7 @@
 //! that reach it over a network.
 
 mod puts;
+mod shards;
 
 use crate::{BlobBody, BlobInfo, BlobPage, GroupFilter, Storage, StorageError, Wholeness};
 use bytes::Bytes;
@@ -24,6 +25,11 @@ pub const fn fence(group: u16, epoch: u64) -> Fence {
 /// A blob id; ids grow with `number`.
 pub fn blob(number: u64) -> BlobId {
     BlobId { data: DataId::new(number, GroupId(1), number), chunk: 3 }
+}
+
+/// A shard's id; ids grow with `number`.
+pub fn shard(number: u64) -> BlobId {
+    BlobId { data: DataId::shard(number, GroupId(1), number), chunk: 0 }
 }
 
 /// The bytes of blob `number`: no two blocks of any blobs are the same.
@@ -103,6 +109,7 @@ pub async fn run<S: Storage>(make: impl AsyncFn() -> S) {
     lists_are_ordered_and_resume(&make().await).await;
     deleted_blobs_are_gone_and_may_come_back(&make().await).await;
     puts::run(&make).await;
+    shards::run(&make).await;
     lists_can_be_of_some_groups(&make().await).await;
     lengths_are_told_in_the_order_of_the_question(&make().await).await;
     puts_of_an_earlier_state_than_the_acknowledged_one_are_refused(&make().await).await;

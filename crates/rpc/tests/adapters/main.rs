@@ -10,4 +10,5 @@ mod storage;
 mod storage_load;
 mod storage_storms;
 mod storage_trouble;
+mod stripes;
 mod traces;

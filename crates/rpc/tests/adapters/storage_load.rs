@@ -5,7 +5,8 @@ use crate::storage::Remote;
 use bytes::Bytes;
 use esker_rpc::testing::storage_contract::{FENCE, blob, content};
 use esker_rpc::{
-    BlobBody, BlobPage, BlobReader, BodyAborted, GroupFilter, Storage, StorageError, StorageUsage,
+    BlobBody, BlobDigest, BlobPage, BlobReader, BodyAborted, GroupFilter, Headroom, Storage, StorageError,
+    StorageUsage,
 };
 use esker_types::{BlobId, ByteRange, CHUNK_BYTES, Fence};
 use futures::{StreamExt as _, stream};
@@ -69,6 +70,14 @@ impl Storage for Comparing {
             at += piece.len();
         }
         Ok(at as u64)
+    }
+
+    async fn put_shard(&self, _: BlobId, _: Headroom, _: BlobBody) -> Result<u64, StorageError> {
+        unreachable!()
+    }
+
+    async fn digest(&self, _: BlobId) -> Result<BlobDigest, StorageError> {
+        unreachable!()
     }
 
     async fn get(&self, _: BlobId, _: ByteRange) -> Result<BlobReader, StorageError> {

@@ -73,7 +73,7 @@ impl<'a> NewCluster<'a> {
         }
     }
 
-    pub(super) fn group_of(&self, blob: BlobId) -> PlacementGroup {
+    pub(super) fn group_of(&self, blob: BlobId) -> Option<PlacementGroup> {
         PlacementGroup::of(blob, self.groups)
     }
 

@@ -272,7 +272,9 @@ impl<'a> Restoring<'a> {
 
     /// Writes a blob if it belongs on this node and is not there yet.
     async fn write_blob(&self, storage: &dyn Storage, blob: BlobId) -> Result<(), BackupError> {
-        let group = self.cluster.group_of(blob);
+        let Some(group) = self.cluster.group_of(blob) else {
+            return Err(BackupError::Refused(format!("the backup lists the shard {blob:?} as a whole blob")));
+        };
         if self.cluster.replicas(group).contains(&self.node) && storage.stat(&[blob]).await?.contains(&None) {
             let body = stream::iter([Ok(self.repository.blob(blob).await?)]).boxed();
             storage.put(blob, Fence { group, epoch: PlacementEpoch(1) }, body).await?;

@@ -27,6 +27,7 @@ use esker_cluster::{
     TopologyWatcher,
 };
 use esker_console::MetricHistory;
+use esker_rpc::Proposer;
 use esker_rpc::transport::{Listener, Switchboard};
 use esker_types::{ClusterId, ClusterSettings, NodeId};
 use futures::future::join_all;
@@ -165,9 +166,10 @@ impl DiskNodes {
                 repairers.await_chosen().await.serving().damage.report(damage);
             }
         });
+        let proposer = Proposer::new(switch.clone(), switch.clone(), world.random.clone());
         let backend = Backend {
             metadata: switch.clone(),
-            blobs: Arc::new(ReplicatedStore::new(views, storage, sink, StoreOptions::default())),
+            blobs: Arc::new(ReplicatedStore::new(proposer, views, storage, sink, StoreOptions::default())),
             identity_keys: switch.clone(),
             clock: switch.clone(),
             pacer: switch.pacer(),

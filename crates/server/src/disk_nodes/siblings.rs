@@ -5,7 +5,10 @@ use crate::node_network::Others;
 use async_trait::async_trait;
 use esker_cluster::Dial;
 use esker_rpc::transport::Switchboard;
-use esker_rpc::{BlobBody, BlobPage, BlobReader, GroupFilter, Storage, StorageError, StorageUsage};
+use esker_rpc::{
+    BlobBody, BlobDigest, BlobPage, BlobReader, GroupFilter, Headroom, Storage, StorageError, StorageUsage,
+    StripeOutcome, StripeTask,
+};
 use esker_types::{BlobId, ByteRange, Fence, NodeId};
 use std::sync::Arc;
 use tokio_util::sync::CancellationToken;
@@ -60,6 +63,19 @@ impl Storage for Sibling {
         self.call(|node| async move { node.storage.put(blob, fence, body).await }).await
     }
 
+    async fn put_shard(
+        &self,
+        shard: BlobId,
+        headroom: Headroom,
+        body: BlobBody,
+    ) -> Result<u64, StorageError> {
+        self.call(|node| async move { node.storage.put_shard(shard, headroom, body).await }).await
+    }
+
+    async fn digest(&self, blob: BlobId) -> Result<BlobDigest, StorageError> {
+        self.call(|node| async move { node.storage.digest(blob).await }).await
+    }
+
     async fn get(&self, blob: BlobId, range: ByteRange) -> Result<BlobReader, StorageError> {
         self.call(|node| async move { Ok(node.relay(node.storage.get(blob, range).await?, stopped())) }).await
     }
@@ -91,5 +107,9 @@ impl Storage for Sibling {
 
     async fn usage(&self) -> Result<StorageUsage, StorageError> {
         self.call(|node| async move { node.storage.usage().await }).await
+    }
+
+    async fn change_stripes(&self, tasks: Vec<StripeTask>) -> Result<Vec<StripeOutcome>, StorageError> {
+        self.call(|node| async move { node.storage.change_stripes(tasks).await }).await
     }
 }

@@ -6,7 +6,7 @@ use crate::world::gateway::Gateway;
 use async_trait::async_trait;
 use bytes::Bytes;
 use esker_env::Random as _;
-use esker_rpc::{BlobBody, BlobCheck, BlobReader, BlobStore, StorageError, StoredBlob};
+use esker_rpc::{BlobBody, BlobCheck, BlobInfo, BlobReader, BlobStore, StorageError, StoredBlob};
 use esker_types::{BlobId, ByteRange};
 use futures::{StreamExt as _, TryStreamExt as _};
 use std::sync::Arc;
@@ -49,7 +49,7 @@ impl BlobStore for SlowBodies {
         self.blobs.put(blob, paced.boxed()).await
     }
 
-    async fn get(&self, blob: BlobId, range: ByteRange) -> Result<BlobReader, StorageError> {
+    async fn get(&self, blob: BlobInfo, range: ByteRange) -> Result<BlobReader, StorageError> {
         self.blobs.get(blob, range).await
     }
 

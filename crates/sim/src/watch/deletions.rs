@@ -76,7 +76,7 @@ struct Known {
 impl Known {
     /// The state of the blob's placement group, if the node has to have the blob.
     fn needs(&self, node: NodeId, blob: BlobId) -> Option<&PlacementState> {
-        let placement = self.placements.get(&PlacementGroup::of(blob, self.groups?))?;
+        let placement = self.placements.get(&PlacementGroup::of(blob, self.groups?)?)?;
         (self.referenced.contains(&blob.data) && placement.replicas.contains(&node)).then_some(placement)
     }
 }

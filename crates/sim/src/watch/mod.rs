@@ -11,7 +11,7 @@ use crate::world::machine::Machine;
 use async_trait::async_trait;
 use deletions::Suspicion;
 use esker_rpc::testing::Delegate;
-use esker_rpc::{BlobBody, Storage, StorageError};
+use esker_rpc::{BlobBody, Storage, StorageError, StripeOutcome, StripeTask, StripeWorker as _, WorkerSlot};
 use esker_types::{BlobId, Fence, NodeId, PlacementEpoch, PlacementGroup};
 use fences::Flight;
 use std::collections::BTreeMap;
@@ -56,6 +56,8 @@ impl Watch {
 pub struct Watched {
     /// What it does.
     pub storage: Arc<dyn Storage>,
+    /// The node's stripe worker.
+    pub worker: WorkerSlot,
     /// Which one it is.
     pub node: NodeId,
     /// Who looks.
@@ -84,5 +86,9 @@ impl Delegate for Watched {
         self.storage.fence(fences).await?;
         self.promise(fences).await;
         Ok(())
+    }
+
+    async fn change_stripes(&self, tasks: Vec<StripeTask>) -> Result<Vec<StripeOutcome>, StorageError> {
+        self.worker.change(tasks).await
     }
 }

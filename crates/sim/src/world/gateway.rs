@@ -19,7 +19,7 @@ use esker_env::{Random as _, SeededRandom};
 use esker_jobs::{Jobs, Pacer, UserJobComponents};
 use esker_objects::identities::NoIdentityKey;
 use esker_objects::{Components, Objects, Settings};
-use esker_rpc::{BlobStore, Metadata};
+use esker_rpc::{BlobStore, Metadata, Proposer};
 use esker_s3::S3Error;
 use esker_types::{BucketName, FormatLevel, NodeId};
 use futures::future::join_all;
@@ -167,7 +167,8 @@ pub fn reach(gateway: &Arc<Gateway>) -> turmoil::Result<Reach> {
     let dial = Arc::new(Others { network, mutant: gateway.plan.mutant });
     let nodes = Arc::new(StorageNodes::new(None, dial, HealthOptions::default()));
     let options = StoreOptions::default();
-    let store = ReplicatedStore::new(views.clone(), nodes.clone(), DamageSink::none(), options);
+    let proposer = Proposer::new(metadata.clone(), clock.clone(), random.clone());
+    let store = ReplicatedStore::new(proposer, views.clone(), nodes.clone(), DamageSink::none(), options);
     let mut storage: Arc<dyn BlobStore> = Arc::new(store);
     let mut metadata: Arc<dyn Metadata> = metadata;
     if let Some(mutant) = gateway.plan.mutant {

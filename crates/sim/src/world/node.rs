@@ -20,7 +20,7 @@ use esker_metadata::{
 };
 use esker_rpc::grpc::{with_metadata, with_storage};
 use esker_rpc::transport::{Guard, Network, Plane, Routes, serve};
-use esker_rpc::{Metadata, Proposal, Proposer, Storage};
+use esker_rpc::{Metadata, Proposal, Proposer, Storage, WorkerSlot};
 use esker_s3::lifecycle::Calendar;
 use esker_storage::{ClusterChoice, DataDir, IndexStart, SegmentStore, StorageOptions};
 use esker_types::{GroupId, NodeInfo, NodeRoles};
@@ -96,7 +96,9 @@ async fn live(machine: &Arc<Machine>, plan: Arc<Plan>) -> Result<String, Box<dyn
     if let Some(mutant) = plan.mutant {
         storage = Arc::new(Careless { storage, mutant });
     }
-    storage = Arc::new(Watched { storage, node: dir.node(), watch: plan.watch.clone() });
+    let worker = WorkerSlot::default();
+    storage =
+        Arc::new(Watched { storage, worker: worker.clone(), node: dir.node(), watch: plan.watch.clone() });
     let routes = with_storage(routes, storage.clone());
     let guard = Guard::new(network.identity().clone());
     tokio::spawn(serve(data, Plane::Data, routes, guard, stop.clone()));
@@ -108,6 +110,7 @@ async fn live(machine: &Arc<Machine>, plan: Arc<Plan>) -> Result<String, Box<dyn
         node: dir.node(),
         storage: storage.clone(),
         losses: Arc::new(esker_rpc::NoLosses::default()),
+        worker,
     };
     upkeep(&plan, &given, own, handle.clone(), network, &stop);
     let mut failure = handle.failure();
@@ -197,8 +200,15 @@ fn upkeep(
     let dial = Arc::new(Others { network, mutant: plan.mutant });
     let nodes = Arc::new(StorageNodes::new(Some(own), dial, HealthOptions::default()));
     let (sink, damage) = DamageSink::channel(1024);
-    let blobs = Arc::new(ReplicatedStore::new(views.clone(), nodes.clone(), sink, StoreOptions::default()));
     let proposer = |metadata| Proposer::new(metadata, clock.clone(), given.random.clone());
+    let options = StoreOptions::default();
+    let blobs = Arc::new(ReplicatedStore::new(
+        proposer(metadata.clone()),
+        views.clone(),
+        nodes.clone(),
+        sink,
+        options,
+    ));
     let own_metadata: Arc<dyn Metadata> = match plan.mutant {
         Some(Mutant::SweepHeld) => Arc::new(SweepHeld(metadata.clone())),
         _ => metadata.clone(),

@@ -7,8 +7,8 @@ use crate::format::record::fragment_bytes;
 use crate::format::{FRAGMENT_BYTES, Fragment, FragmentKind, Record};
 use crate::index::{BlobRow, Location};
 use crate::log::{Pin, Purpose, storage_error};
-use esker_rpc::StorageError;
-use esker_types::{BlobId, Fence};
+use esker_rpc::{Headroom, PutKind, StorageError};
+use esker_types::BlobId;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
@@ -58,8 +58,8 @@ impl Drop for WriteToken {
 #[derive(Debug)]
 pub(crate) struct Write {
     pub(crate) blob: BlobId,
-    /// The state of the blob's placement group that its sender knows.
-    pub(crate) fence: Fence,
+    /// A replica, with the state of its placement group that its sender knows, or a shard.
+    pub(crate) kind: PutKind,
     pub(crate) id: u64,
     pub(crate) length: u64,
     pub(crate) phase: Phase,
@@ -70,9 +70,9 @@ pub(crate) struct Write {
 }
 
 impl Write {
-    pub(crate) fn new(blob: BlobId, fence: Fence, id: u64, requests: Requests, count: &WriteCount) -> Write {
+    pub(crate) fn new(blob: BlobId, kind: PutKind, id: u64, requests: Requests, count: &WriteCount) -> Write {
         let (places, pins, token) = (Vec::new(), Vec::new(), Some(count.token()));
-        Write { blob, fence, id, length: 0, phase: Phase::Receiving, places, pins, requests, token }
+        Write { blob, kind, id, length: 0, phase: Phase::Receiving, places, pins, requests, token }
     }
 
     /// Writes the next fragment, whose data is in these slices. Blocks on the disk.
@@ -93,7 +93,11 @@ impl Write {
             length: u32::try_from(length).map_err(too_long)?,
         };
         let checksums = fragment.encode_checksums(data);
-        let slot = core.log.reserve(Purpose::Data, fragment_bytes(length as u64))?;
+        let purpose = match self.kind {
+            PutKind::Shard(Headroom::Background) => Purpose::Coding,
+            PutKind::Shard(Headroom::Upload) | PutKind::Replica(_) => Purpose::Data,
+        };
+        let slot = core.log.reserve(purpose, fragment_bytes(length as u64))?;
         if kind == FragmentKind::Last {
             self.phase = Phase::Complete;
         }

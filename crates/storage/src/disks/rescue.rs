@@ -7,7 +7,7 @@
 use super::NodeStore;
 use super::unit::{Unit, UnitState};
 use crate::telemetry;
-use esker_rpc::{BlobBody, BlobInfo, BodyAborted, Storage as _, StorageError, Wholeness};
+use esker_rpc::{BlobBody, BlobInfo, BodyAborted, Headroom, PutKind, Storage as _, StorageError, Wholeness};
 use esker_types::{BlobId, ByteRange, Fence, PlacementEpoch, PlacementGroup};
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
@@ -166,7 +166,9 @@ impl NodeStore {
                 Err(_) => return Ok(Copied::Unreadable),
             },
         };
-        match self.put(blob, UNFENCED, body).await {
+        let kind =
+            if blob.data.is_shard() { PutKind::Shard(Headroom::Upload) } else { PutKind::Replica(UNFENCED) };
+        match self.store(blob, kind, body).await {
             Ok(_) => {
                 metrics::counter!(telemetry::RESCUED_BLOBS).increment(1);
                 metrics::counter!(telemetry::RESCUED_BYTES).increment(length);

@@ -5,9 +5,11 @@ use super::choose::{Candidate, choose};
 use super::claims::Place;
 use super::merge::merge;
 use super::unit::Unit;
+use crate::get;
 use async_trait::async_trait;
 use esker_rpc::{
-    BlobBody, BlobPage, BlobReader, GroupFilter, Storage, StorageError, StorageUsage, Wholeness,
+    BlobBody, BlobDigest, BlobPage, BlobReader, GroupFilter, Headroom, PutKind, Storage, StorageError,
+    StorageUsage, Wholeness,
 };
 use esker_types::{BlobId, ByteRange, Fence};
 use futures::StreamExt as _;
@@ -89,17 +91,18 @@ impl NodeStore {
             ),
         }
     }
-}
 
-fn on_lost_disk(unit: &Unit) -> StorageError {
-    StorageError::Corrupt(format!("it is on the disk {}, which is out of use", unit.path))
-}
-
-#[async_trait]
-impl Storage for NodeStore {
-    async fn put(&self, blob: BlobId, fence: Fence, body: BlobBody) -> Result<u64, StorageError> {
+    /// Stores a replica or a shard on one of the disks.
+    pub(super) async fn store(
+        &self,
+        blob: BlobId,
+        kind: PutKind,
+        body: BlobBody,
+    ) -> Result<u64, StorageError> {
+        // Checked before a disk is involved, which would count the refusal as its own failure.
+        kind.check(blob)?;
         if let Some(only) = self.only() {
-            let result = only.put(blob, fence, body).await;
+            let result = only.store(blob, kind, body).await;
             self.unit(0).note(&result);
             return result;
         }
@@ -113,7 +116,7 @@ impl Storage for NodeStore {
         };
         let unit = self.unit(place.disk);
         let store = unit.store().unwrap_or_else(|| self.system());
-        let result = store.put(blob, fence, body).await;
+        let result = store.store(blob, kind, body).await;
         unit.note(&result);
         let length = result?;
         if let Err(error) = self.settle(blob, place.instead_of.map(|old| (old, place.disk))).await {
@@ -121,6 +124,34 @@ impl Storage for NodeStore {
             tracing::warn!(%error, ?blob, "a blob that is stored again keeps its row on another disk");
         }
         Ok(length)
+    }
+}
+
+fn on_lost_disk(unit: &Unit) -> StorageError {
+    StorageError::Corrupt(format!("it is on the disk {}, which is out of use", unit.path))
+}
+
+#[async_trait]
+impl Storage for NodeStore {
+    async fn put(&self, blob: BlobId, fence: Fence, body: BlobBody) -> Result<u64, StorageError> {
+        self.store(blob, PutKind::Replica(fence), body).await
+    }
+
+    async fn put_shard(
+        &self,
+        shard: BlobId,
+        headroom: Headroom,
+        body: BlobBody,
+    ) -> Result<u64, StorageError> {
+        self.store(shard, PutKind::Shard(headroom), body).await
+    }
+
+    async fn digest(&self, blob: BlobId) -> Result<BlobDigest, StorageError> {
+        let length = {
+            let _rows = self.rows().read().await;
+            self.look(move |units| units.recorded_length(blob)).await?
+        };
+        get::digest(self, blob, length.ok_or_else(|| self.absent())?).await
     }
 
     async fn get(&self, blob: BlobId, range: ByteRange) -> Result<BlobReader, StorageError> {

@@ -189,6 +189,16 @@ impl Units {
         Ok(holders)
     }
 
+    /// The length in a blob's row on any disk, whether or not the blob can be read there.
+    pub(super) fn recorded_length(&self, blob: BlobId) -> Result<Option<u64>, StorageError> {
+        for unit in &self.0 {
+            if let Some(row) = unit.index().row(blob)? {
+                return Ok(Some(row.length));
+            }
+        }
+        Ok(None)
+    }
+
     /// The sound disk that has a row of a blob.
     pub(super) fn sound_holder(&self, blob: BlobId) -> Result<Option<usize>, StorageError> {
         for (at, unit) in self.0.iter().enumerate() {

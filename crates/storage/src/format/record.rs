@@ -6,7 +6,8 @@
 use super::checksum::{block_checksum, block_checksums, crc32c};
 use super::fields::{blob_at, blob_bytes, put, u8_at, u16_at, u32_at, u64_at};
 use super::{ALIGN_BYTES, BLOCK_BYTES, FORMAT_VERSION, FRAGMENT_BYTES, FormatError};
-use esker_types::{BlobId, CHUNK_BYTES};
+use esker_rpc::SHARD_BYTES_MAX;
+use esker_types::BlobId;
 
 /// The first bytes of every record.
 pub const MAGIC: [u8; 4] = *b"EsRc";
@@ -16,8 +17,8 @@ const CRC_AT: usize = HEADER_BYTES - 4;
 /// Blocks of a whole fragment.
 pub const BLOCKS_PER_FRAGMENT: u32 = 4;
 const _: () = assert!(BLOCKS_PER_FRAGMENT as usize * BLOCK_BYTES == FRAGMENT_BYTES);
-/// Fragments of the longest blob.
-pub const FRAGMENTS_MAX: u64 = CHUNK_BYTES / FRAGMENT_BYTES as u64;
+/// Fragments of the longest blob, which is a shard.
+pub const FRAGMENTS_MAX: u64 = SHARD_BYTES_MAX.div_ceil(FRAGMENT_BYTES as u64);
 
 /// Whether more fragments follow.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -2,7 +2,7 @@
 
 use crate::format::FRAGMENT_BYTES;
 use crate::format::record::{FRAGMENTS_MAX, fragment_bytes};
-use esker_types::CHUNK_BYTES;
+use esker_rpc::SHARD_BYTES_MAX;
 
 const VERSION: u8 = 1;
 
@@ -68,7 +68,7 @@ impl BlobRow {
         let (write, after) = rest.split_first_chunk().ok_or(BadRow)?;
         rest = after;
         let length = take_varint(&mut rest)?;
-        if length > CHUNK_BYTES || fragment_count(length) > FRAGMENTS_MAX {
+        if length > SHARD_BYTES_MAX || fragment_count(length) > FRAGMENTS_MAX {
             return Err(BadRow);
         }
         let mut places = Vec::new();
@@ -118,7 +118,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_row_reads_as_it_was_written(write: u64, length in 0..=CHUNK_BYTES, segment: u64, offset: u64) {
+        fn a_row_reads_as_it_was_written(write: u64, length in 0..=SHARD_BYTES_MAX, segment: u64, offset: u64) {
             let count = usize::try_from(fragment_count(length)).unwrap();
             let row = BlobRow { write, length, places: vec![Location { segment, offset }; count] };
             let bytes = row.encode();

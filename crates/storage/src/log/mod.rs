@@ -29,6 +29,9 @@ const RECORDS_MAX: u64 = 1 << 16;
 pub(crate) enum Purpose {
     /// New data: refused below the watermark.
     Data,
+    /// A shard of background work: may use half of the space below the watermark (erasure 22). The other half stays for
+    /// compaction, the index and the log.
+    Coding,
     /// Data that is moved so that its old segment can go: may use the space below the watermark.
     Move,
     /// A tombstone: may also use the reserve at the end of the open segment.

@@ -101,7 +101,11 @@ impl Log {
         if wanted <= active.allocated {
             return Ok(());
         }
-        let step = self.options.allocate_bytes.min(self.options.segment_bytes);
+        let mut step = self.options.allocate_bytes.min(self.options.segment_bytes);
+        // Anything may fill space that is allocated ahead, so a whole step would hand the reserve to uploads.
+        if purpose == Purpose::Coding && !self.has_room(Purpose::Data, step)? {
+            step = 0;
+        }
         let target = wanted.max(active.allocated + step).next_multiple_of(FILE_HEADER_BYTES);
         let result = self.admit(purpose, target - active.allocated).and_then(|()| {
             let (from, count) = (active.allocated, target - active.allocated);
@@ -119,14 +123,20 @@ impl Log {
 
     /// Refuses new data when the disk would have less space left than the watermark.
     fn admit(&self, purpose: Purpose, bytes: u64) -> Result<(), StorageError> {
-        if purpose != Purpose::Data {
-            return Ok(());
-        }
-        let space = self.disk.space(&self.dir).map_err(|error| storage_error(&error))?;
-        if space.available_bytes < bytes.saturating_add(self.options.free_space.bytes(space)) {
+        if !self.has_room(purpose, bytes)? {
             metrics::counter!(telemetry::REFUSED_FULL).increment(1);
             return Err(StorageError::Full);
         }
         Ok(())
+    }
+
+    fn has_room(&self, purpose: Purpose, bytes: u64) -> Result<bool, StorageError> {
+        let divisor = match purpose {
+            Purpose::Data => 1,
+            Purpose::Coding => 2,
+            Purpose::Move | Purpose::Tombstone => return Ok(true),
+        };
+        let space = self.disk.space(&self.dir).map_err(|error| storage_error(&error))?;
+        Ok(space.available_bytes >= bytes.saturating_add(self.options.free_space.bytes(space) / divisor))
     }
 }

@@ -2,7 +2,7 @@
 
 use crate::support::{World, replica, runtime};
 use esker_env::{Random as _, SeededRandom, SimDisk};
-use esker_rpc::{Storage, StorageError};
+use esker_rpc::{BlobDigest, Storage, StorageError};
 use esker_storage::contract::{FENCE, blob, body, content, read_all};
 use esker_storage::{Round, SegmentStore, Throttle};
 use std::sync::Arc;
@@ -32,7 +32,10 @@ fn filled() -> (World, SimDisk) {
 async fn lost(store: &SegmentStore) -> u64 {
     let mut lost = 0;
     for (number, length) in (0..).zip(LENGTHS) {
-        match read_all(store, blob(number), length).await {
+        let digest = store.digest(blob(number)).await;
+        let read = read_all(store, blob(number), length).await;
+        assert_eq!(digest, read.clone().map(|bytes| BlobDigest::of(&[&bytes])), "blob {number}");
+        match read {
             Ok(bytes) => assert!(bytes == content(number, length), "blob {number} reads as something else"),
             Err(StorageError::Corrupt(_) | StorageError::NotFound) => lost += 1,
             Err(other) => panic!("blob {number}: {other}"),

@@ -2,8 +2,8 @@
 
 use crate::support::{World, runtime};
 use esker_env::{DiskOperation, Fault, FaultDuration, SimDisk};
-use esker_rpc::{Storage, StorageError};
-use esker_storage::contract::{FENCE, blob, body, content, list, read_all};
+use esker_rpc::{BlobDigest, Headroom, SHARD_BYTES_MAX, Storage, StorageError};
+use esker_storage::contract::{FENCE, blob, body, content, list, read_all, shard};
 use esker_storage::{FreeSpace, SegmentStore, Throttle};
 use std::io;
 
@@ -47,6 +47,45 @@ fn a_disk_at_the_watermark_refuses_data_takes_deletes_and_then_data_again() {
         drop(store);
         let (store, _) = world.open();
         assert_eq!(list(&store).await.unwrap().len() as u64, count / 2 + 1);
+    });
+}
+
+#[test]
+fn only_background_shards_use_the_reserve_and_they_leave_half_of_it() {
+    let (mut world, disk) = World::simulated();
+    world.options.free_space = FreeSpace::Bytes(4 << 20);
+    runtime().block_on(async {
+        let (store, _) = world.open();
+        disk.limit_free_space(6 << 20);
+        fill(&store).await;
+        let put_shard = async |number, headroom| {
+            store.put_shard(shard(number), headroom, body(content(number, 200_000), 100_000)).await
+        };
+        let mut count = 0;
+        while put_shard(count, Headroom::Background).await.is_ok() {
+            count += 1;
+            // By then the disk is well below the watermark.
+            if count >= 4 {
+                assert_eq!(put_shard(1000, Headroom::Upload).await, Err(StorageError::Full));
+                assert_eq!(put(&store, 1000, 200_000).await, Err(StorageError::Full));
+            }
+        }
+        assert!(count >= 8, "{count}");
+        let free = esker_env::Disk::space(&disk, &world.dir).unwrap().available_bytes;
+        assert!(free >= 2 << 20, "{free}");
+    });
+}
+
+#[test]
+fn the_longest_shard_survives_a_rebuild_of_the_index() {
+    let (world, _) = World::simulated();
+    runtime().block_on(async {
+        let (store, _) = world.open();
+        let bytes = content(1, SHARD_BYTES_MAX);
+        store.put_shard(shard(1), Headroom::Upload, body(bytes.clone(), 100_000)).await.unwrap();
+        drop(store);
+        let (store, _) = world.rebuild();
+        assert_eq!(store.digest(shard(1)).await, Ok(BlobDigest::of(&[&bytes])));
     });
 }
 

@@ -94,7 +94,15 @@ const ARROWS: &[Arrows] = &[
     },
     Arrows {
         package: "esker-cluster",
-        normal: &["esker-durability", "esker-env", "esker-index", "esker-metric", "esker-rpc", "esker-types"],
+        normal: &[
+            "esker-durability",
+            "esker-env",
+            "esker-erasure",
+            "esker-index",
+            "esker-metric",
+            "esker-rpc",
+            "esker-types",
+        ],
         dev: &[],
     },
     Arrows {

@@ -3,7 +3,8 @@
 use async_trait::async_trait;
 use bytes::{Bytes, BytesMut};
 use esker_rpc::{
-    BlobBody, BlobInfo, BlobPage, BlobReader, GroupFilter, Storage, StorageError, StorageUsage, Wholeness,
+    BlobBody, BlobDigest, BlobInfo, BlobPage, BlobReader, GroupFilter, Headroom, PutKind, Storage,
+    StorageError, StorageUsage, Wholeness,
 };
 use esker_types::{BlobId, ByteRange, Fence, PlacementEpoch, PlacementGroup};
 use futures::StreamExt as _;
@@ -119,16 +120,18 @@ impl FakeNode {
         Ok(())
     }
 
-    fn check_fence(&self, fence: Fence) -> Result<(), StorageError> {
+    fn check_fence(&self, kind: PutKind) -> Result<(), StorageError> {
+        let Some(fence) = kind.fence() else { return Ok(()) };
         match self.fences.lock().unwrap().get(&fence.group) {
             Some(epoch) if *epoch > fence.epoch => Err(StorageError::Stale(*epoch)),
             _ => Ok(()),
         }
     }
 
-    async fn take(&self, blob: BlobId, fence: Fence, mut body: BlobBody) -> Result<u64, StorageError> {
-        let fault = self.begin("put", &self.puts)?;
-        self.check_fence(fence)?;
+    async fn take(&self, blob: BlobId, kind: PutKind, mut body: BlobBody) -> Result<u64, StorageError> {
+        kind.check(blob)?;
+        let fault = self.begin(if blob.data.is_shard() { "put_shard" } else { "put" }, &self.puts)?;
+        self.check_fence(kind)?;
         let mut bytes = BytesMut::new();
         loop {
             self.meet(fault.as_ref(), bytes.len()).await?;
@@ -142,7 +145,7 @@ impl FakeNode {
             }
         }
         self.meet(fault.as_ref(), usize::MAX).await?;
-        self.check_fence(fence)?;
+        self.check_fence(kind)?;
         let length = bytes.len() as u64;
         self.insert(blob, bytes.freeze());
         Ok(match fault {
@@ -169,7 +172,22 @@ pub struct Client(pub Arc<FakeNode>);
 impl Storage for Client {
     async fn put(&self, blob: BlobId, fence: Fence, body: BlobBody) -> Result<u64, StorageError> {
         let _ending = Ending(&self.0);
-        self.0.take(blob, fence, body).await
+        self.0.take(blob, PutKind::Replica(fence), body).await
+    }
+
+    async fn put_shard(
+        &self,
+        shard: BlobId,
+        headroom: Headroom,
+        body: BlobBody,
+    ) -> Result<u64, StorageError> {
+        let _ending = Ending(&self.0);
+        self.0.take(shard, PutKind::Shard(headroom), body).await
+    }
+
+    async fn digest(&self, blob: BlobId) -> Result<BlobDigest, StorageError> {
+        let length = self.0.has(blob).map_or(1, |bytes| bytes.len() as u64);
+        BlobDigest::read(self.get(blob, ByteRange { first: 0, last: length.saturating_sub(1) }).await?).await
     }
 
     async fn get(&self, blob: BlobId, range: ByteRange) -> Result<BlobReader, StorageError> {

@@ -8,15 +8,16 @@ use esker_cluster::{
     Damage, DamageSink, Dial, HealthOptions, OwnStorage, ReplicatedStore, StorageNodes, StoreOptions,
     TopologyWatchOptions, TopologyWatcher, ViewHandle,
 };
-use esker_env::{Random as _, SeededRandom};
+use esker_env::{ManualClock, Random as _, SeededRandom};
 use esker_index::outcome::Outcome;
 use esker_index::query::{Answer, GetTopology, Query};
 use esker_rpc::{
-    BlobBody, BlobStore as _, Metadata, MetadataError, Proposal, Storage, StorageError, StoredBlob,
+    BlobBody, BlobInfo, BlobStore as _, Metadata, MetadataError, Proposal, Proposer, Storage, StorageError,
+    StoredBlob, WorkerSlot,
 };
 use esker_types::{
     BlobId, ByteRange, DataId, Fence, FormatLevel, GroupId, NodeId, NodeInfo, NodeRoles, NodeState,
-    PlacementEpoch, PlacementGroup,
+    PlacementEpoch, PlacementGroup, Timestamp,
 };
 use futures::StreamExt as _;
 use std::collections::{BTreeMap, VecDeque};
@@ -161,6 +162,7 @@ impl World {
             node: NodeId(1),
             storage: Arc::new(Client(Arc::clone(&fakes[0]))),
             losses: Arc::new(esker_rpc::NoLosses::default()),
+            worker: WorkerSlot::default(),
         };
         let storage = StorageNodes::new(Some(own), Arc::new(Network(network)), HealthOptions::default());
         let (watcher, views) =
@@ -168,7 +170,9 @@ impl World {
         let stop = CancellationToken::new();
         tokio::spawn(watcher.run(stop.clone()));
         let (sink, damage) = DamageSink::channel(100);
-        let store = ReplicatedStore::new(views.clone(), Arc::new(storage), sink, options);
+        let clock = Arc::new(ManualClock::new(Timestamp(0)));
+        let proposer = Proposer::new(Arc::clone(&topology) as _, clock, Arc::new(SeededRandom::new(1)));
+        let store = ReplicatedStore::new(proposer, views.clone(), Arc::new(storage), sink, options);
         World { nodes: fakes, topology, views, store, damage, _watcher: stop.drop_guard() }
     }
 
@@ -197,7 +201,9 @@ impl World {
     /// Reads a range to its end.
     pub async fn read(&self, blob: BlobId, first: usize, length: usize) -> Result<Vec<u8>, StorageError> {
         let range = ByteRange { first: first as u64, last: (first + length) as u64 - 1 };
-        let mut reader = self.store.get(blob, range).await?;
+        let stored = self.nodes.iter().find_map(|node| node.has(blob));
+        let length = stored.map_or(first + length, |bytes| bytes.len()) as u64;
+        let mut reader = self.store.get(BlobInfo { blob, length }, range).await?;
         let mut bytes = Vec::new();
         while let Some(piece) = reader.next().await {
             bytes.extend_from_slice(&piece?);

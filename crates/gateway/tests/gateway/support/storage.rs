@@ -2,7 +2,9 @@
 
 use async_trait::async_trait;
 use bytes::{Bytes, BytesMut};
-use esker_rpc::{BlobBody, BlobCheck, BlobReader, BlobStore, BodyAborted, StorageError, StoredBlob};
+use esker_rpc::{
+    BlobBody, BlobCheck, BlobInfo, BlobReader, BlobStore, BodyAborted, StorageError, StoredBlob,
+};
 use esker_types::{BlobId, ByteRange, CHUNK_BYTES, NodeId};
 use futures::StreamExt as _;
 use std::collections::{BTreeMap, VecDeque};
@@ -146,7 +148,8 @@ impl BlobStore for FakeStorage {
         Ok(StoredBlob { length, late })
     }
 
-    async fn get(&self, blob: BlobId, range: ByteRange) -> Result<BlobReader, StorageError> {
+    async fn get(&self, info: BlobInfo, range: ByteRange) -> Result<BlobReader, StorageError> {
+        let BlobInfo { blob, length } = info;
         if let Some(error) = self.read_errors.lock().unwrap().pop_front() {
             return Err(error);
         }
@@ -155,6 +158,7 @@ impl BlobStore for FakeStorage {
         if last >= bytes.len() {
             return Err(StorageError::OutOfRange);
         }
+        assert_eq!(length, bytes.len() as u64, "readers give the stored length of {blob:?}");
         let bytes = bytes.slice(first..=last);
         let mut pieces: Vec<Result<Bytes, StorageError>> =
             bytes.chunks(PIECE_BYTES).map(|chunk| Ok(bytes.slice_ref(chunk))).collect();

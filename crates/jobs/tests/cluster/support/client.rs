@@ -7,7 +7,7 @@ use esker_cluster::{
     DamageSink, HealthOptions, ReplicatedStore, StorageNodes, StoreOptions, TopologyWatchOptions,
     TopologyWatcher,
 };
-use esker_env::{Clock, Random, SeededRandom};
+use esker_env::{Clock, OsRandom, Random, SeededRandom};
 use esker_index::command::{
     ActivateBucket, CreateBucket, DeleteObject, NewData, NewObject, OpenBucket, PutObject, PutVersioning,
     StoredData, Target,
@@ -15,7 +15,7 @@ use esker_index::command::{
 use esker_index::outcome::{Done, Written};
 use esker_index::query::{GetPastVersion, GetUsage, UsageReport};
 use esker_index::records::Attachments;
-use esker_rpc::{BlobStore, StorageError};
+use esker_rpc::{BlobInfo, BlobStore, Proposer, StorageError};
 use esker_types::{
     BlobId, BucketId, BucketName, ByteRange, DataId, ETag, FormatLevel, GroupId, NodeId, ObjectKey,
     VersioningState, WriteCondition, blobs_of,
@@ -51,11 +51,12 @@ impl Client {
     pub fn new(index: &Arc<Index>, wires: &Arc<Wires>, clock: &Arc<TokioClock>, seed: u64) -> Arc<Client> {
         make_bucket(index);
         let seat = Arc::new(Seat { index: Arc::clone(index), node: None });
+        let proposer = Proposer::new(seat.clone(), clock.clone(), Arc::new(OsRandom));
         let (watcher, views) = TopologyWatcher::new(seat, TopologyWatchOptions::default());
         tokio::spawn(watcher.run(CancellationToken::new()));
         let line = Arc::new(Line { from: None, wires: Arc::clone(wires) });
         let nodes = Arc::new(StorageNodes::new(None, line, HealthOptions::default()));
-        let store = ReplicatedStore::new(views, nodes, DamageSink::none(), StoreOptions::default());
+        let store = ReplicatedStore::new(proposer, views, nodes, DamageSink::none(), StoreOptions::default());
         Arc::new(Client {
             index: Arc::clone(index),
             store,
@@ -184,7 +185,7 @@ impl Client {
     pub async fn read_all(&self) {
         for (blob, length) in self.blobs() {
             let range = ByteRange { first: 0, last: length - 1 };
-            let reader = self.store.get(blob, range).await.unwrap();
+            let reader = self.store.get(BlobInfo { blob, length }, range).await.unwrap();
             let pieces: Vec<bytes::Bytes> = reader.try_collect().await.unwrap();
             assert_eq!(pieces.concat(), bytes_of(blob, length), "{blob:?}");
         }

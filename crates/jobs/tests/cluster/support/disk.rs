@@ -3,10 +3,12 @@
 use super::bytes_of;
 use async_trait::async_trait;
 use bytes::{Bytes, BytesMut};
-use esker_rpc::testing;
 use esker_rpc::{
     BlobBody, BlobInfo, BlobPage, BlobReader, BodyAborted, DiskState, GroupFilter, Loss, Losses, STAT_MAX,
     Storage, StorageError, StorageUsage, Wholeness,
+};
+use esker_rpc::{
+    BlobDigest, Headroom, PutKind, StripeOutcome, StripeTask, StripeWorker as _, WorkerSlot, testing,
 };
 use esker_types::{BlobId, ByteRange, Fence, PlacementEpoch, PlacementGroup};
 use futures::StreamExt as _;
@@ -29,6 +31,8 @@ struct Held {
 
 #[derive(Default, Debug)]
 pub struct Disk {
+    /// Filled by each process that runs on this disk.
+    pub worker: WorkerSlot,
     held: Mutex<Held>,
     cut_off: AtomicBool,
     full: AtomicBool,
@@ -129,7 +133,8 @@ impl Disk {
         }
     }
 
-    fn check(&self, fence: Fence) -> Result<(), StorageError> {
+    fn check(&self, kind: PutKind) -> Result<(), StorageError> {
+        let Some(fence) = kind.fence() else { return Ok(()) };
         match self.held.lock().unwrap().fences.get(&fence.group) {
             Some(known) if *known > fence.epoch => Err(StorageError::Stale(*known)),
             _ => Ok(()),
@@ -148,12 +153,10 @@ impl Disk {
             wanted.map(|(blob, bytes)| BlobInfo { blob: *blob, length: bytes.len() as u64 }).collect();
         BlobPage { blobs, next, wholeness: self.wholeness() }
     }
-}
 
-#[async_trait]
-impl Storage for Disk {
-    async fn put(&self, blob: BlobId, fence: Fence, mut body: BlobBody) -> Result<u64, StorageError> {
-        self.check(fence)?;
+    async fn store(&self, blob: BlobId, kind: PutKind, mut body: BlobBody) -> Result<u64, StorageError> {
+        kind.check(blob)?;
+        self.check(kind)?;
         let mut bytes = BytesMut::new();
         while let Some(piece) = body.next().await {
             let Ok(piece) = piece.map_err(|BodyAborted| ()) else { return Err(StorageError::Aborted) };
@@ -166,7 +169,7 @@ impl Storage for Disk {
             return Err(StorageError::Full);
         }
         self.check_writable()?;
-        self.check(fence)?;
+        self.check(kind)?;
         let mut held = self.held.lock().unwrap();
         if held.blobs.get(&blob).is_some_and(|old| old.len() != bytes.len()) {
             return Err(StorageError::Exists);
@@ -175,6 +178,27 @@ impl Storage for Disk {
         held.blobs.insert(blob, bytes.freeze());
         held.rotten.remove(&blob);
         Ok(length)
+    }
+}
+
+#[async_trait]
+impl Storage for Disk {
+    async fn put(&self, blob: BlobId, fence: Fence, body: BlobBody) -> Result<u64, StorageError> {
+        self.store(blob, PutKind::Replica(fence), body).await
+    }
+
+    async fn put_shard(
+        &self,
+        shard: BlobId,
+        headroom: Headroom,
+        body: BlobBody,
+    ) -> Result<u64, StorageError> {
+        self.store(shard, PutKind::Shard(headroom), body).await
+    }
+
+    async fn digest(&self, blob: BlobId) -> Result<BlobDigest, StorageError> {
+        let length = self.held.lock().unwrap().blobs.get(&blob).map_or(1, |bytes| bytes.len() as u64);
+        BlobDigest::read(self.get(blob, ByteRange { first: 0, last: length.saturating_sub(1) }).await?).await
     }
 
     async fn get(&self, blob: BlobId, range: ByteRange) -> Result<BlobReader, StorageError> {
@@ -247,6 +271,10 @@ impl Storage for Disk {
         let disk = if self.check_writable().is_ok() { DiskState::Sound } else { DiskState::Retired };
         let (blobs, wholeness) = (held.blobs.len() as u64, self.wholeness());
         Ok(StorageUsage { blobs, live_bytes, disk, wholeness, ..StorageUsage::default() })
+    }
+
+    async fn change_stripes(&self, tasks: Vec<StripeTask>) -> Result<Vec<StripeOutcome>, StorageError> {
+        self.worker.change(tasks).await
     }
 }
 

@@ -145,7 +145,7 @@ impl World {
         let (watcher, views) = TopologyWatcher::new(Arc::clone(&seat), TopologyWatchOptions::default());
         let stop = CancellationToken::new();
         let watcher = tokio::spawn(watcher.run(stop.clone()));
-        let own = OwnStorage { node, storage: disk.clone(), losses: disk };
+        let own = OwnStorage { node, storage: disk.clone(), worker: disk.worker.clone(), losses: disk };
         let dial = Arc::new(Line { from: Some(node), wires: Arc::clone(&self.wires) });
         let nodes = Arc::new(StorageNodes::new(Some(own), dial, HealthOptions::default()));
         let (damage, reports) = DamageSink::channel(1000);
@@ -157,7 +157,13 @@ impl World {
             damage: reports,
         };
         let background = Background::start(components, self.background_settings(), &stop);
-        let store = ReplicatedStore::new(views.clone(), nodes, DamageSink::none(), StoreOptions::default());
+        let store = ReplicatedStore::new(
+            proposer.clone(),
+            views.clone(),
+            nodes,
+            DamageSink::none(),
+            StoreOptions::default(),
+        );
         let components = JobComponents {
             pacer: Pacer::default(),
             proposer,
@@ -333,7 +339,7 @@ impl World {
 
     pub fn placement_of(&self, blob: BlobId) -> PlacementState {
         let groups = NonZeroU16::new(self.options.groups).unwrap();
-        self.index.topology().placements[usize::from(PlacementGroup::of(blob, groups).0)].clone()
+        self.index.topology().placements[usize::from(PlacementGroup::of(blob, groups).unwrap().0)].clone()
     }
 
     /// Blobs that were acknowledged and that a node lacks on which they belong, and which is not lost.
@@ -342,7 +348,7 @@ impl World {
         let groups = NonZeroU16::new(self.options.groups).unwrap();
         let mut missing = Vec::new();
         for (blob, length) in self.client.blobs() {
-            let state = &topology.placements[usize::from(PlacementGroup::of(blob, groups).0)];
+            let state = &topology.placements[usize::from(PlacementGroup::of(blob, groups).unwrap().0)];
             let present = |node: &&NodeId| topology.nodes.iter().any(|(id, r)| id == *node && r.takes_part());
             let lacks = state.replicas.iter().filter(present);
             let lacks = lacks.filter(|node| !self.disk(**node).has_whole(blob, length));
@@ -356,8 +362,8 @@ impl World {
         let topology = self.index.topology();
         let groups = NonZeroU16::new(self.options.groups).unwrap();
         let is_stray = |node: NodeId, blob: BlobId| {
-            let state = &topology.placements[usize::from(PlacementGroup::of(blob, groups).0)];
-            !state.names(node)
+            PlacementGroup::of(blob, groups)
+                .is_some_and(|group| !topology.placements[usize::from(group.0)].names(node))
         };
         let present = topology.nodes.iter().filter(|(_, record)| record.takes_part());
         present

@@ -44,8 +44,54 @@ pub mod put_message {
 pub struct PutHeader {
     #[prost(message, optional, tag = "1")]
     pub blob: ::core::option::Option<Blob>,
+    /// Only for a replica. Releases without shards refuse a header that lacks it.
     #[prost(message, optional, tag = "2")]
     pub fence: ::core::option::Option<Fence>,
+    /// Only for a shard.
+    #[prost(enumeration = "put_header::Headroom", tag = "3")]
+    pub headroom: i32,
+}
+/// Nested message and enum types in `PutHeader`.
+pub mod put_header {
+    #[derive(
+        Clone,
+        Copy,
+        Debug,
+        PartialEq,
+        Eq,
+        Hash,
+        PartialOrd,
+        Ord,
+        ::prost::Enumeration
+    )]
+    #[repr(i32)]
+    pub enum Headroom {
+        Unspecified = 0,
+        Upload = 1,
+        Background = 2,
+    }
+    impl Headroom {
+        /// String value of the enum field names used in the ProtoBuf definition.
+        ///
+        /// The values are not transformed in any way and thus are considered stable
+        /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+        pub fn as_str_name(&self) -> &'static str {
+            match self {
+                Self::Unspecified => "HEADROOM_UNSPECIFIED",
+                Self::Upload => "HEADROOM_UPLOAD",
+                Self::Background => "HEADROOM_BACKGROUND",
+            }
+        }
+        /// Creates an enum from field names used in the ProtoBuf definition.
+        pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+            match value {
+                "HEADROOM_UNSPECIFIED" => Some(Self::Unspecified),
+                "HEADROOM_UPLOAD" => Some(Self::Upload),
+                "HEADROOM_BACKGROUND" => Some(Self::Background),
+                _ => None,
+            }
+        }
+    }
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct PutEnd {
@@ -91,6 +137,169 @@ pub mod get_message {
         Piece(super::Piece),
         #[prost(message, tag = "2")]
         Failure(super::Failure),
+    }
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct DigestRequest {
+    #[prost(message, optional, tag = "1")]
+    pub blob: ::core::option::Option<Blob>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct DigestReply {
+    #[prost(oneof = "digest_reply::Result", tags = "1, 2")]
+    pub result: ::core::option::Option<digest_reply::Result>,
+}
+/// Nested message and enum types in `DigestReply`.
+pub mod digest_reply {
+    #[derive(Clone, PartialEq, Eq, Hash, ::prost::Oneof)]
+    pub enum Result {
+        #[prost(message, tag = "1")]
+        Digest(super::BlobDigest),
+        #[prost(message, tag = "2")]
+        Failure(super::Failure),
+    }
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct BlobDigest {
+    #[prost(uint64, tag = "1")]
+    pub length: u64,
+    /// XXH3-128, most significant byte first.
+    #[prost(bytes = "bytes", tag = "2")]
+    pub digest: ::prost::bytes::Bytes,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ChangeStripesRequest {
+    /// At most 16.
+    #[prost(message, repeated, tag = "1")]
+    pub tasks: ::prost::alloc::vec::Vec<StripeTask>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct StripeTask {
+    #[prost(message, optional, tag = "1")]
+    pub blob: ::core::option::Option<Blob>,
+    /// The stripe row that the task was planned from, as the index encodes it.
+    #[prost(bytes = "bytes", tag = "2")]
+    pub seen: ::prost::bytes::Bytes,
+    /// The code after the change.
+    #[prost(uint32, tag = "3")]
+    pub data_shards: u32,
+    #[prost(uint32, tag = "4")]
+    pub parity_shards: u32,
+    /// The node of each shard after the change.
+    #[prost(fixed64, repeated, tag = "5")]
+    pub nodes: ::prost::alloc::vec::Vec<u64>,
+    /// The numbers of the shards to write anew, one byte each.
+    #[prost(bytes = "bytes", tag = "6")]
+    pub replace: ::prost::bytes::Bytes,
+    #[prost(enumeration = "stripe_task::Purpose", tag = "7")]
+    pub purpose: i32,
+}
+/// Nested message and enum types in `StripeTask`.
+pub mod stripe_task {
+    #[derive(
+        Clone,
+        Copy,
+        Debug,
+        PartialEq,
+        Eq,
+        Hash,
+        PartialOrd,
+        Ord,
+        ::prost::Enumeration
+    )]
+    #[repr(i32)]
+    pub enum Purpose {
+        Unspecified = 0,
+        Repair = 1,
+        Move = 2,
+        Recode = 3,
+    }
+    impl Purpose {
+        /// String value of the enum field names used in the ProtoBuf definition.
+        ///
+        /// The values are not transformed in any way and thus are considered stable
+        /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+        pub fn as_str_name(&self) -> &'static str {
+            match self {
+                Self::Unspecified => "PURPOSE_UNSPECIFIED",
+                Self::Repair => "PURPOSE_REPAIR",
+                Self::Move => "PURPOSE_MOVE",
+                Self::Recode => "PURPOSE_RECODE",
+            }
+        }
+        /// Creates an enum from field names used in the ProtoBuf definition.
+        pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+            match value {
+                "PURPOSE_UNSPECIFIED" => Some(Self::Unspecified),
+                "PURPOSE_REPAIR" => Some(Self::Repair),
+                "PURPOSE_MOVE" => Some(Self::Move),
+                "PURPOSE_RECODE" => Some(Self::Recode),
+                _ => None,
+            }
+        }
+    }
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ChangeStripesReply {
+    /// One for each task, unless there is a failure.
+    #[prost(message, repeated, tag = "1")]
+    pub outcomes: ::prost::alloc::vec::Vec<StripeOutcome>,
+    #[prost(message, optional, tag = "2")]
+    pub failure: ::core::option::Option<Failure>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct StripeOutcome {
+    #[prost(enumeration = "stripe_outcome::Kind", tag = "1")]
+    pub kind: i32,
+    #[prost(string, tag = "2")]
+    pub message: ::prost::alloc::string::String,
+}
+/// Nested message and enum types in `StripeOutcome`.
+pub mod stripe_outcome {
+    #[derive(
+        Clone,
+        Copy,
+        Debug,
+        PartialEq,
+        Eq,
+        Hash,
+        PartialOrd,
+        Ord,
+        ::prost::Enumeration
+    )]
+    #[repr(i32)]
+    pub enum Kind {
+        Unspecified = 0,
+        Done = 1,
+        Superseded = 2,
+        Unreadable = 3,
+        Failed = 4,
+    }
+    impl Kind {
+        /// String value of the enum field names used in the ProtoBuf definition.
+        ///
+        /// The values are not transformed in any way and thus are considered stable
+        /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+        pub fn as_str_name(&self) -> &'static str {
+            match self {
+                Self::Unspecified => "KIND_UNSPECIFIED",
+                Self::Done => "KIND_DONE",
+                Self::Superseded => "KIND_SUPERSEDED",
+                Self::Unreadable => "KIND_UNREADABLE",
+                Self::Failed => "KIND_FAILED",
+            }
+        }
+        /// Creates an enum from field names used in the ProtoBuf definition.
+        pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+            match value {
+                "KIND_UNSPECIFIED" => Some(Self::Unspecified),
+                "KIND_DONE" => Some(Self::Done),
+                "KIND_SUPERSEDED" => Some(Self::Superseded),
+                "KIND_UNREADABLE" => Some(Self::Unreadable),
+                "KIND_FAILED" => Some(Self::Failed),
+                _ => None,
+            }
+        }
     }
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -473,7 +682,7 @@ pub mod storage_client {
             self.inner = self.inner.max_encoding_message_size(limit);
             self
         }
-        /// Stores a blob: one header, pieces, one end.
+        /// Stores a replica or a shard: one header, pieces, one end.
         pub async fn put(
             &mut self,
             request: impl tonic::IntoStreamingRequest<Message = super::PutMessage>,
@@ -630,6 +839,53 @@ pub mod storage_client {
                 .insert(GrpcMethod::new("esker.storage.v1.Storage", "Usage"));
             self.inner.unary(req, path, codec).await
         }
+        /// Reads and verifies a whole blob, and returns its digest.
+        pub async fn digest(
+            &mut self,
+            request: impl tonic::IntoRequest<super::DigestRequest>,
+        ) -> std::result::Result<tonic::Response<super::DigestReply>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/esker.storage.v1.Storage/Digest",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("esker.storage.v1.Storage", "Digest"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Has the node's worker repair, move or recode stripes.
+        pub async fn change_stripes(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ChangeStripesRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ChangeStripesReply>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/esker.storage.v1.Storage/ChangeStripes",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("esker.storage.v1.Storage", "ChangeStripes"));
+            self.inner.unary(req, path, codec).await
+        }
     }
 }
 /// Generated server implementations.
@@ -646,7 +902,7 @@ pub mod storage_server {
     /// Generated trait containing gRPC methods that should be implemented for use with StorageServer.
     #[async_trait]
     pub trait Storage: std::marker::Send + std::marker::Sync + 'static {
-        /// Stores a blob: one header, pieces, one end.
+        /// Stores a replica or a shard: one header, pieces, one end.
         async fn put(
             &self,
             request: tonic::Request<tonic::Streaming<super::PutMessage>>,
@@ -687,6 +943,19 @@ pub mod storage_server {
             &self,
             request: tonic::Request<super::UsageRequest>,
         ) -> std::result::Result<tonic::Response<super::UsageReply>, tonic::Status>;
+        /// Reads and verifies a whole blob, and returns its digest.
+        async fn digest(
+            &self,
+            request: tonic::Request<super::DigestRequest>,
+        ) -> std::result::Result<tonic::Response<super::DigestReply>, tonic::Status>;
+        /// Has the node's worker repair, move or recode stripes.
+        async fn change_stripes(
+            &self,
+            request: tonic::Request<super::ChangeStripesRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ChangeStripesReply>,
+            tonic::Status,
+        >;
     }
     #[derive(Debug)]
     pub struct StorageServer<T> {
@@ -1055,6 +1324,94 @@ pub mod storage_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = UsageSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/esker.storage.v1.Storage/Digest" => {
+                    #[allow(non_camel_case_types)]
+                    struct DigestSvc<T: Storage>(pub Arc<T>);
+                    impl<T: Storage> tonic::server::UnaryService<super::DigestRequest>
+                    for DigestSvc<T> {
+                        type Response = super::DigestReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::DigestRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Storage>::digest(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = DigestSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/esker.storage.v1.Storage/ChangeStripes" => {
+                    #[allow(non_camel_case_types)]
+                    struct ChangeStripesSvc<T: Storage>(pub Arc<T>);
+                    impl<
+                        T: Storage,
+                    > tonic::server::UnaryService<super::ChangeStripesRequest>
+                    for ChangeStripesSvc<T> {
+                        type Response = super::ChangeStripesReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ChangeStripesRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Storage>::change_stripes(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ChangeStripesSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

@@ -2,11 +2,13 @@
 
 use crate::grpc::call::{Lost, within};
 use crate::grpc::proto::storage::storage_client::StorageClient;
-use crate::grpc::proto::storage::{self as proto, list_reply, stat_reply, usage_reply};
-use crate::grpc::storage::{BLOBS_MAX, MESSAGE_BYTES_MAX, convert, get, put};
+use crate::grpc::proto::storage::{self as proto, digest_reply, list_reply, stat_reply, usage_reply};
+use crate::grpc::storage::{BLOBS_MAX, MESSAGE_BYTES_MAX, convert, get, put, stripes};
+use crate::shards::{BlobDigest, Headroom, PutKind};
 use crate::storage::{
     BlobBody, BlobPage, BlobReader, GroupFilter, STAT_MAX, Storage, StorageError, StorageUsage,
 };
+use crate::stripe_worker::{StripeOutcome, StripeTask};
 use crate::transport::{AddressError, AuthChannel, Network, Plane, Purpose};
 use async_trait::async_trait;
 use esker_types::{BlobId, ByteRange, Fence, NodeId};
@@ -57,7 +59,29 @@ fn done(reply: Result<proto::DoneReply, Lost>) -> Result<(), StorageError> {
 #[async_trait]
 impl Storage for RemoteStorage {
     async fn put(&self, blob: BlobId, fence: Fence, body: BlobBody) -> Result<u64, StorageError> {
-        put::send(self.writes.clone(), blob, fence, body).await
+        put::send(self.writes.clone(), blob, PutKind::Replica(fence), body).await
+    }
+
+    async fn put_shard(
+        &self,
+        shard: BlobId,
+        headroom: Headroom,
+        body: BlobBody,
+    ) -> Result<u64, StorageError> {
+        put::send(self.writes.clone(), shard, PutKind::Shard(headroom), body).await
+    }
+
+    async fn digest(&self, blob: BlobId) -> Result<BlobDigest, StorageError> {
+        let mut client = self.calls.clone();
+        let request = proto::DigestRequest { blob: Some(convert::blob(blob)) };
+        let call = |request| async move { client.digest(request).await };
+        match within(WORK_LIMIT, request, call).await?.result {
+            Some(digest_reply::Result::Digest(digest)) => {
+                convert::read_digest(&digest).ok_or_else(|| Lost::malformed().into())
+            }
+            Some(digest_reply::Result::Failure(failure)) => Err(failure.into()),
+            None => Err(Lost::malformed().into()),
+        }
     }
 
     async fn get(&self, blob: BlobId, range: ByteRange) -> Result<BlobReader, StorageError> {
@@ -123,6 +147,18 @@ impl Storage for RemoteStorage {
             Some(usage_reply::Result::Usage(usage)) => Ok(convert::read_usage(usage)),
             Some(usage_reply::Result::Failure(failure)) => Err(failure.into()),
             None => Err(Lost::malformed().into()),
+        }
+    }
+
+    async fn change_stripes(&self, tasks: Vec<StripeTask>) -> Result<Vec<StripeOutcome>, StorageError> {
+        let (mut client, count) = (self.calls.clone(), tasks.len());
+        let request = proto::ChangeStripesRequest { tasks: tasks.into_iter().map(stripes::task).collect() };
+        let call = |request| async move { client.change_stripes(request).await };
+        let reply = within(StripeTask::CALL_DEADLINE, request, call).await?;
+        match reply.failure {
+            Some(failure) => Err(failure.into()),
+            None if reply.outcomes.len() != count => Err(Lost::malformed().into()),
+            None => Ok(reply.outcomes.into_iter().map(stripes::read_outcome).collect()),
         }
     }
 }

@@ -2,6 +2,7 @@
 
 use crate::grpc::call::Lost;
 use crate::grpc::proto::storage as proto;
+use crate::shards::BlobDigest;
 use crate::storage::{
     BlobInfo, BlobPage, DiskCondition, DiskState, DiskUsage, GroupFilter, Scrubbed, StorageError,
     StorageUsage, Wholeness,
@@ -35,6 +36,14 @@ pub(super) fn fence(fence: Fence) -> proto::Fence {
 pub(super) fn read_fence(fence: &proto::Fence) -> Option<Fence> {
     let group = PlacementGroup(u16::try_from(fence.group).ok()?);
     Some(Fence { group, epoch: PlacementEpoch(fence.epoch) })
+}
+
+pub(super) fn digest(digest: BlobDigest) -> proto::BlobDigest {
+    proto::BlobDigest { length: digest.length, digest: Bytes::copy_from_slice(&digest.digest) }
+}
+
+pub(super) fn read_digest(digest: &proto::BlobDigest) -> Option<BlobDigest> {
+    Some(BlobDigest { length: digest.length, digest: digest.digest.as_ref().try_into().ok()? })
 }
 
 pub(super) fn filter(filter: &GroupFilter) -> proto::GroupFilter {

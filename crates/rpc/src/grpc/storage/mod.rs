@@ -6,6 +6,7 @@ mod get;
 mod piece;
 mod put;
 mod server;
+mod stripes;
 
 pub use client::RemoteStorage;
 pub use server::with_storage;

@@ -2,12 +2,13 @@
 //! stops, for whatever reason, is therefore never taken for a blob.
 
 use crate::grpc::call::Lost;
-use crate::grpc::proto::storage::{self as proto, put_message::Part, put_reply};
+use crate::grpc::proto::storage::{self as proto, put_header, put_message::Part, put_reply};
 use crate::grpc::storage::client::StreamClient;
 use crate::grpc::storage::{ABANDONED_LIMIT, IDLE_LIMIT, convert, piece};
+use crate::shards::{Headroom, PutKind};
 use crate::storage::{BlobBody, BodyAborted, StorageError};
 use bytes::Bytes;
-use esker_types::{BlobId, Fence};
+use esker_types::BlobId;
 use futures::{StreamExt as _, stream};
 use std::pin::pin;
 use tokio::sync::mpsc;
@@ -20,13 +21,13 @@ type Queue = mpsc::Sender<proto::PutMessage>;
 pub(super) async fn send(
     mut client: StreamClient,
     blob: BlobId,
-    fence: Fence,
+    kind: PutKind,
     body: BlobBody,
 ) -> Result<u64, StorageError> {
     let (queue, mut queued) = mpsc::channel(1);
     let messages = stream::poll_fn(move |cx| queued.poll_recv(cx));
     let mut call = pin!(client.put(messages));
-    let mut sending = pin!(feed(queue, blob, fence, body));
+    let mut sending = pin!(feed(queue, blob, kind, body));
     let reply = tokio::select! {
         // Before the end it can only be a failure.
         reply = &mut call => reply,
@@ -47,8 +48,14 @@ pub(super) async fn send(
 }
 
 /// Puts the messages of a blob into the queue, up to the end. If the call is answered before, it is dropped.
-async fn feed(queue: Queue, blob: BlobId, fence: Fence, mut body: BlobBody) -> Result<(), StorageError> {
-    let header = proto::PutHeader { blob: Some(convert::blob(blob)), fence: Some(convert::fence(fence)) };
+async fn feed(queue: Queue, blob: BlobId, kind: PutKind, mut body: BlobBody) -> Result<(), StorageError> {
+    let headroom = match kind {
+        PutKind::Replica(_) => put_header::Headroom::Unspecified,
+        PutKind::Shard(Headroom::Upload) => put_header::Headroom::Upload,
+        PutKind::Shard(Headroom::Background) => put_header::Headroom::Background,
+    };
+    let fence = kind.fence().map(convert::fence);
+    let header = proto::PutHeader { blob: Some(convert::blob(blob)), fence, headroom: headroom.into() };
     push(&queue, Part::Header(header)).await?;
     let mut length = 0;
     while let Some(bytes) = body.next().await {
@@ -71,9 +78,15 @@ async fn push(queue: &Queue, part: Part) -> Result<(), StorageError> {
 }
 
 /// The header of a blob that arrives.
-pub(super) async fn header(messages: &mut Streaming<proto::PutMessage>) -> Option<(BlobId, Fence)> {
+pub(super) async fn header(messages: &mut Streaming<proto::PutMessage>) -> Option<(BlobId, PutKind)> {
     let Some(Part::Header(header)) = next(messages).await else { return None };
-    Some((convert::read_blob(&header.blob?)?, convert::read_fence(&header.fence?)?))
+    let kind = match (&header.fence, header.headroom()) {
+        (Some(fence), put_header::Headroom::Unspecified) => PutKind::Replica(convert::read_fence(fence)?),
+        (None, put_header::Headroom::Upload) => PutKind::Shard(Headroom::Upload),
+        (None, put_header::Headroom::Background) => PutKind::Shard(Headroom::Background),
+        _ => return None,
+    };
+    Some((convert::read_blob(&header.blob?)?, kind))
 }
 
 /// The bytes of a blob that arrives, after its header.

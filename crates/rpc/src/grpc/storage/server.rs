@@ -2,9 +2,13 @@
 
 use crate::grpc::call::malformed;
 use crate::grpc::proto::storage::storage_server::{Storage as StorageCalls, StorageServer};
-use crate::grpc::proto::storage::{self as proto, list_reply, put_reply, stat_reply, usage_reply};
-use crate::grpc::storage::{BLOBS_MAX, MESSAGE_BYTES_MAX, convert, get, put};
+use crate::grpc::proto::storage::{
+    self as proto, digest_reply, list_reply, put_reply, stat_reply, usage_reply,
+};
+use crate::grpc::storage::{BLOBS_MAX, MESSAGE_BYTES_MAX, convert, get, put, stripes};
+use crate::shards::PutKind;
 use crate::storage::{STAT_MAX, Storage, StorageError};
+use crate::stripe_worker::StripeTask;
 use crate::transport::Routes;
 use esker_types::ByteRange;
 use std::sync::Arc;
@@ -33,8 +37,13 @@ fn done(result: Result<(), StorageError>) -> Reply<proto::DoneReply> {
 impl StorageCalls for Service {
     async fn put(&self, request: Request<Streaming<proto::PutMessage>>) -> Reply<proto::PutReply> {
         let mut messages = request.into_inner();
-        let (blob, fence) = put::header(&mut messages).await.ok_or_else(|| malformed("header"))?;
-        let result = match self.storage.put(blob, fence, put::body(messages)).await {
+        let (blob, kind) = put::header(&mut messages).await.ok_or_else(|| malformed("header"))?;
+        let body = put::body(messages);
+        let stored = match kind {
+            PutKind::Replica(fence) => self.storage.put(blob, fence, body).await,
+            PutKind::Shard(headroom) => self.storage.put_shard(blob, headroom, body).await,
+        };
+        let result = match stored {
             Ok(length) => put_reply::Result::Length(length),
             Err(error) => put_reply::Result::Failure(error.into()),
         };
@@ -93,5 +102,30 @@ impl StorageCalls for Service {
             Err(error) => usage_reply::Result::Failure(error.into()),
         };
         Ok(Response::new(proto::UsageReply { result: Some(result) }))
+    }
+
+    async fn digest(&self, request: Request<proto::DigestRequest>) -> Reply<proto::DigestReply> {
+        let blob = request.into_inner().blob;
+        let blob = blob.as_ref().and_then(convert::read_blob).ok_or_else(|| malformed("blob"))?;
+        let result = match self.storage.digest(blob).await {
+            Ok(digest) => digest_reply::Result::Digest(convert::digest(digest)),
+            Err(error) => digest_reply::Result::Failure(error.into()),
+        };
+        Ok(Response::new(proto::DigestReply { result: Some(result) }))
+    }
+
+    async fn change_stripes(
+        &self,
+        request: Request<proto::ChangeStripesRequest>,
+    ) -> Reply<proto::ChangeStripesReply> {
+        let tasks: Option<Vec<_>> = request.into_inner().tasks.into_iter().map(stripes::read_task).collect();
+        let tasks = tasks
+            .filter(|tasks| tasks.len() <= StripeTask::PER_CALL_MAX)
+            .ok_or_else(|| malformed("tasks"))?;
+        let (outcomes, failure) = match self.storage.change_stripes(tasks).await {
+            Ok(outcomes) => (outcomes.into_iter().map(stripes::outcome).collect(), None),
+            Err(error) => (Vec::new(), Some(error.into())),
+        };
+        Ok(Response::new(proto::ChangeStripesReply { outcomes, failure }))
     }
 }

@@ -3,8 +3,10 @@
 use crate::support::node::{Node, blobs_on, put, retire};
 use crate::support::runtime;
 use esker_env::{DiskOperation, FaultDuration};
-use esker_rpc::{DiskCondition, DiskState, Losses as _, Storage, StorageError, Wholeness};
-use esker_storage::contract::{blob, content, fence, list, read_all};
+use esker_rpc::{
+    BlobDigest, DiskCondition, DiskState, Headroom, Losses as _, Storage, StorageError, Wholeness,
+};
+use esker_storage::contract::{blob, body, content, fence, list, read_all, shard};
 use esker_storage::{NodeStore, Rescue};
 use esker_types::{BlobId, PlacementEpoch};
 use std::time::Duration;
@@ -78,6 +80,24 @@ fn what_is_on_a_disk_whose_fdatasync_failed_is_read_listed_not_claimed_and_copie
             assert!(listed.is_sorted_by(|a, b| a < b), "each once, in order");
         });
     }
+}
+
+#[test]
+fn shards_are_copied_away_from_a_retired_disk() {
+    let node = Node::with_disks(2);
+    runtime().block_on(async {
+        let store = node.open();
+        for number in 0..30 {
+            store.put_shard(shard(number), Headroom::Upload, body(content(number, 100), 100)).await.unwrap();
+        }
+        assert!(blobs_on(&store, 1).await > 0);
+        retire(&node, &store, 1, 1000).await;
+        assert_eq!(store.rescue_once().await, Rescue::Done);
+        assert_eq!(blobs_on(&store, 1).await, 0);
+        for number in 0..30 {
+            assert_eq!(store.digest(shard(number)).await, Ok(BlobDigest::of(&[&content(number, 100)])));
+        }
+    });
 }
 
 #[test]

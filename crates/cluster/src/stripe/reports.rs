@@ -1,0 +1,152 @@
+//! The progress of erasure coding, as nodes and the walk record it in report rows.
+//!
+//! The numbers of the figures are part of the stored format, and are never reused. A missing figure is 0, and an unknown
+//! one is ignored, so releases can add figures.
+
+use esker_index::records::ReportRecord;
+use esker_types::Timestamp;
+
+/// A storage node's background coding.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct NodeReport {
+    /// Blobs that this node is to code and has not coded yet.
+    pub uncoded_blobs: u64,
+    /// Their bytes.
+    pub uncoded_bytes: u64,
+    /// Bytes of its replicas of coded blobs that it has not deleted yet.
+    pub surplus_bytes: u64,
+    /// Blobs whose replicas have no majority for one digest (erasure 10).
+    pub disputed_blobs: u64,
+    /// When it last found damage that only a walk of the stripes can repair.
+    pub walk_wanted_at: Timestamp,
+    /// The `run_at` for which it completed a pass with nothing left to do.
+    pub finished_run_at: Timestamp,
+}
+
+impl NodeReport {
+    /// The report in a row.
+    pub fn from_record(record: &ReportRecord) -> NodeReport {
+        NodeReport {
+            uncoded_blobs: figure(record, 1),
+            uncoded_bytes: figure(record, 2),
+            surplus_bytes: figure(record, 3),
+            disputed_blobs: figure(record, 4),
+            walk_wanted_at: Timestamp(figure(record, 5)),
+            finished_run_at: Timestamp(figure(record, 6)),
+        }
+    }
+
+    /// The figures of its row, for `PutReport`.
+    pub fn figures(&self) -> Vec<(u8, u64)> {
+        vec![
+            (1, self.uncoded_blobs),
+            (2, self.uncoded_bytes),
+            (3, self.surplus_bytes),
+            (4, self.disputed_blobs),
+            (5, self.walk_wanted_at.0),
+            (6, self.finished_run_at.0),
+        ]
+    }
+}
+
+/// The findings of the walk over all stripe rows (erasure 20).
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct WalkReport {
+    /// When the latest walk began.
+    pub started_at: Timestamp,
+    /// When a walk last ended.
+    pub finished_at: Timestamp,
+    /// The version of the topology that the walk worked from.
+    pub topology_version: u64,
+    /// The `run_at` for which a walk ended with nothing left to do.
+    pub finished_run_at: Timestamp,
+    /// Stripes that it saw.
+    pub stripes: u64,
+    /// Those with a missing or damaged shard.
+    pub damaged: u64,
+    /// Those that can be read, but would not survive the loss of another shard.
+    pub without_spare: u64,
+    /// Those with too few shards to be read.
+    pub unreadable: u64,
+    /// Those that exceed a limit for nodes, hosts or zones (erasure 1).
+    pub misplaced: u64,
+    /// Bytes of shards that are still to be moved.
+    pub to_move_bytes: u64,
+    /// Bytes of blobs that are still to be recoded.
+    pub to_recode_bytes: u64,
+    /// How many more nodes the weakest stripe can lose. Meaningless without stripes.
+    pub node_tolerance: u64,
+    /// How many more hosts the weakest stripe can lose. Meaningless without stripes.
+    pub host_tolerance: u64,
+}
+
+impl WalkReport {
+    /// The report in a row.
+    pub fn from_record(record: &ReportRecord) -> WalkReport {
+        WalkReport {
+            started_at: Timestamp(figure(record, 1)),
+            finished_at: Timestamp(figure(record, 2)),
+            topology_version: figure(record, 3),
+            finished_run_at: Timestamp(figure(record, 4)),
+            stripes: figure(record, 5),
+            damaged: figure(record, 6),
+            without_spare: figure(record, 7),
+            unreadable: figure(record, 8),
+            misplaced: figure(record, 9),
+            to_move_bytes: figure(record, 10),
+            to_recode_bytes: figure(record, 11),
+            node_tolerance: figure(record, 12),
+            host_tolerance: figure(record, 13),
+        }
+    }
+
+    /// The figures of its row, for `PutReport`.
+    pub fn figures(&self) -> Vec<(u8, u64)> {
+        vec![
+            (1, self.started_at.0),
+            (2, self.finished_at.0),
+            (3, self.topology_version),
+            (4, self.finished_run_at.0),
+            (5, self.stripes),
+            (6, self.damaged),
+            (7, self.without_spare),
+            (8, self.unreadable),
+            (9, self.misplaced),
+            (10, self.to_move_bytes),
+            (11, self.to_recode_bytes),
+            (12, self.node_tolerance),
+            (13, self.host_tolerance),
+        ]
+    }
+}
+
+fn figure(record: &ReportRecord, number: u8) -> u64 {
+    record.figures.iter().find(|(known, _)| *known == number).map_or(0, |(_, value)| *value)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn record(count: u8) -> ReportRecord {
+        ReportRecord {
+            at: Timestamp(0),
+            figures: (1..=count).map(|number| (number, 100 + u64::from(number))).collect(),
+        }
+    }
+
+    #[test]
+    fn figures_keep_their_numbers_and_unknown_ones_are_ignored() {
+        assert_eq!(NodeReport::from_record(&record(20)).figures(), record(6).figures);
+        assert_eq!(WalkReport::from_record(&record(20)).figures(), record(13).figures);
+    }
+
+    #[test]
+    fn missing_figures_are_zero() {
+        assert_eq!(
+            NodeReport::from_record(&record(1)),
+            NodeReport { uncoded_blobs: 101, ..NodeReport::default() }
+        );
+        assert_eq!(WalkReport::from_record(&record(0)), WalkReport::default());
+    }
+}

@@ -1,0 +1,105 @@
+//! Calls about one whole shard. Each has a deadline, and its outcome counts for the node's health.
+
+use crate::deadline::within;
+use crate::nodes::StorageNodes;
+use crate::view::ClusterView;
+use bytes::{Bytes, BytesMut};
+use esker_erasure::Stripe;
+use esker_index::records::ShardRef;
+use esker_rpc::{BlobDigest, Headroom, StorageError};
+use esker_types::ByteRange;
+use futures::{StreamExt as _, TryStreamExt as _, stream};
+use std::time::Duration;
+
+/// For one call. A caller that has an alternative gives up sooner by dropping the future.
+const DEADLINE: Duration = Duration::from_secs(30);
+/// Largest piece that is handed to a storage node, in bytes.
+const PIECE_BYTES: usize = 256 << 10;
+
+/// Stores a shard durably on its node. After an error it may exist all the same, so its id must not be used again.
+pub async fn write_shard(
+    nodes: &StorageNodes,
+    view: &ClusterView,
+    shard: ShardRef,
+    headroom: Headroom,
+    payload: Bytes,
+    trailer: Bytes,
+) -> Result<(), StorageError> {
+    let storage = nodes.get(view, shard.node)?;
+    let length = (payload.len() + trailer.len()) as u64;
+    let pieces = payload.chunks(PIECE_BYTES).map(|piece| payload.slice_ref(piece));
+    let pieces: Vec<_> = pieces.chain([trailer]).map(Ok).collect();
+    call(nodes, shard, async {
+        match storage.put_shard(shard.blob(), headroom, stream::iter(pieces).boxed()).await? {
+            stored if stored == length => Ok(()),
+            stored => Err(StorageError::Failed(format!("it stored {stored} of a shard's {length} bytes"))),
+        }
+    })
+    .await
+}
+
+/// Reads shard `number` of a stripe, with its trailer, and verifies it. Wrong bytes are [`StorageError::Corrupt`]; if the
+/// node's own checksums passed, it does not know of the damage.
+pub async fn read_shard(
+    nodes: &StorageNodes,
+    view: &ClusterView,
+    shard: ShardRef,
+    stripe: &Stripe,
+    number: usize,
+) -> Result<Bytes, StorageError> {
+    let storage = nodes.get(view, shard.node)?;
+    let length = stripe.layout.shard_length();
+    let read = call(nodes, shard, async {
+        let mut reader = storage.get(shard.blob(), ByteRange { first: 0, last: length as u64 - 1 }).await?;
+        let mut bytes = BytesMut::with_capacity(length);
+        while let Some(piece) = reader.try_next().await? {
+            if piece.len() > length - bytes.len() {
+                return Err(StorageError::Unavailable("it sent more bytes than requested".to_owned()));
+            }
+            bytes.extend_from_slice(&piece);
+        }
+        // A stream that ends early says nothing about the stored shard.
+        if bytes.len() < length {
+            return Err(StorageError::Unavailable("it sent fewer bytes than requested".to_owned()));
+        }
+        Ok(bytes.freeze())
+    });
+    let bytes = match read.await {
+        Err(StorageError::OutOfRange) => {
+            return Err(StorageError::Corrupt("the shard is too short".to_owned()));
+        }
+        read => read?,
+    };
+    stripe.verify(number, &bytes).map_err(|error| StorageError::Corrupt(error.to_string()))?;
+    Ok(bytes)
+}
+
+/// The digest that a node reports for a shard that it has stored intact.
+pub fn shard_digest(payload: &[u8], trailer: &[u8]) -> BlobDigest {
+    BlobDigest::of(&[payload, trailer])
+}
+
+/// Has a shard read back by its node (erasure 12). A digest other than the [expected](shard_digest) one is
+/// [`StorageError::Corrupt`].
+pub async fn confirm_shard(
+    nodes: &StorageNodes,
+    view: &ClusterView,
+    shard: ShardRef,
+    expected: BlobDigest,
+) -> Result<(), StorageError> {
+    let storage = nodes.get(view, shard.node)?;
+    if call(nodes, shard, storage.digest(shard.blob())).await? != expected {
+        return Err(StorageError::Corrupt("the stored shard differs from the one that was sent".to_owned()));
+    }
+    Ok(())
+}
+
+async fn call<T>(
+    nodes: &StorageNodes,
+    shard: ShardRef,
+    call: impl Future<Output = Result<T, StorageError>>,
+) -> Result<T, StorageError> {
+    let result = within(DEADLINE, call).await;
+    nodes.health().note(shard.node, &result);
+    result
+}
