@@ -13,7 +13,7 @@ use esker_index::outcome::Done;
 use esker_kv::{EngineKind, Options};
 use esker_metadata::{MetadataHandle, MetadataNode};
 use esker_rpc::{
-    BlobBody, BlobInfo, BlobReader, BlobStore, Metadata as _, Proposal, Storage as _, StorageError,
+    BlobBody, BlobInfo, BlobReader, BlobStore, Metadata as _, Proposal, PutHint, Storage as _, StorageError,
     StoredBlob,
 };
 use esker_storage::{ClusterChoice, DataDir, IndexStart, SegmentStore, StorageOptions};
@@ -63,9 +63,9 @@ struct OneDisk(SegmentStore);
 
 #[async_trait]
 impl BlobStore for OneDisk {
-    async fn put(&self, blob: BlobId, body: BlobBody) -> Result<StoredBlob, StorageError> {
+    async fn put(&self, blob: BlobId, _: PutHint, body: BlobBody) -> Result<StoredBlob, StorageError> {
         let length = self.0.put(blob, FENCE, body).await?;
-        Ok(StoredBlob { length, late: Vec::new() })
+        Ok(StoredBlob { length, late: Vec::new(), stripe: None })
     }
 
     async fn get(&self, blob: BlobInfo, range: ByteRange) -> Result<BlobReader, StorageError> {

@@ -11,7 +11,9 @@ use crate::topology_watch::{ViewError, ViewHandle};
 use crate::write::{WriteOptions, Writer};
 use async_trait::async_trait;
 use bytes::Bytes;
-use esker_rpc::{BlobBody, BlobCheck, BlobInfo, BlobReader, BlobStore, Proposer, StorageError, StoredBlob};
+use esker_rpc::{
+    BlobBody, BlobCheck, BlobInfo, BlobReader, BlobStore, Proposer, PutHint, StorageError, StoredBlob,
+};
 use esker_types::{BlobId, ByteRange};
 use std::sync::Arc;
 use tokio::sync::Semaphore;
@@ -77,7 +79,7 @@ impl ReplicatedStore {
 
 #[async_trait]
 impl BlobStore for ReplicatedStore {
-    async fn put(&self, blob: BlobId, body: BlobBody) -> Result<StoredBlob, StorageError> {
+    async fn put(&self, blob: BlobId, _: PutHint, body: BlobBody) -> Result<StoredBlob, StorageError> {
         let mut body = ReplayBody::new(body, self.replay_limits.clone());
         let mut view = self.views.placed().await.map_err(no_view)?;
         let mut attempts = 1;

@@ -3,12 +3,40 @@
 use crate::storage::{BlobBody, BlobInfo, BlobReader, StorageError};
 use async_trait::async_trait;
 use bytes::Bytes;
-use esker_types::{BlobId, ByteRange, NodeId};
+use esker_index::records::StripeRecord;
+use esker_types::{BlobId, ByteRange, NodeId, Timestamp};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 /// The metric that counts blobs without a readable replica. Readers move it, and so does a node's background work.
 pub const UNREADABLE_BLOBS_TOTAL: &str = "esker_cluster_unreadable_blobs_total";
 
-/// A blob that is durable on its write quorum.
+/// What a writer knows about a blob before its first byte. A wrong hint can only change the form in which it is stored.
+#[derive(Clone, Debug, Default)]
+pub struct PutHint {
+    /// Its expected length in bytes.
+    pub length: Option<u64>,
+    /// Shared by all blobs of its upload.
+    pub patience: Patience,
+}
+
+/// Whether an upload still waits for memory to code its blobs in. It waits in vain only once (erasure 33).
+#[derive(Clone, Debug, Default)]
+pub struct Patience(Arc<AtomicBool>);
+
+impl Patience {
+    /// Whether a blob of the upload has waited in vain.
+    pub fn is_exhausted(&self) -> bool {
+        self.0.load(Ordering::Relaxed)
+    }
+
+    /// Notes that one has.
+    pub fn exhaust(&self) {
+        self.0.store(true, Ordering::Relaxed);
+    }
+}
+
+/// A blob that is durable: on its write quorum, or as all shards of a stripe.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StoredBlob {
     /// Its length in bytes.
@@ -16,6 +44,17 @@ pub struct StoredBlob {
     /// Nodes of its placement group that don't have it as far as is known. They belong into the commit, as repair
     /// work.
     pub late: Vec<NodeId>,
+    /// Its stripe, if it was coded. It then has no replicas, and no node is late.
+    pub stripe: Option<WrittenStripe>,
+}
+
+/// A stripe whose shards are durable, but not in the index yet. Its receiver must commit it, or discard the shards' ids.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct WrittenStripe {
+    /// Its row.
+    pub record: StripeRecord,
+    /// The cluster's time just before its shards were sent (erasure 39).
+    pub sent: Timestamp,
 }
 
 /// Tells whether all bytes of a blob are right, by something that storage nodes can't check, such as the tags of encrypted data.
@@ -24,10 +63,16 @@ pub type BlobCheck = Box<dyn Fn(Bytes) -> bool + Send + Sync>;
 /// The blobs of a cluster, wherever their replicas are.
 #[async_trait]
 pub trait BlobStore: Send + Sync + 'static {
-    /// Stores a blob of at most [`CHUNK_BYTES`](esker_types::CHUNK_BYTES) on its write quorum. If this fails, or
-    /// the future is dropped, replicas may have the blob: its data must be discarded. Memory stays bounded: bytes are
-    /// taken from `body` only as fast as the replicas accept them.
-    async fn put(&self, blob: BlobId, body: BlobBody) -> Result<StoredBlob, StorageError>;
+    /// Stores a blob of at most [`CHUNK_BYTES`](esker_types::CHUNK_BYTES) on its write quorum, or as a stripe. If this
+    /// fails, or the future is dropped, replicas may have the blob: its data must be discarded. The store itself discards
+    /// shards that it does not return. Memory stays bounded: bytes are taken from `body` only as fast as the replicas
+    /// accept them, or into a pool of fixed size.
+    async fn put(&self, blob: BlobId, hint: PutHint, body: BlobBody) -> Result<StoredBlob, StorageError>;
+
+    /// Reads back all shards of a stripe that [`put`](Self::put) returned, and fails unless each is intact (erasure 39).
+    async fn confirm(&self, _blob: BlobId, _stripe: &StripeRecord) -> Result<(), StorageError> {
+        Err(StorageError::Failed("this store has no shards".to_owned()))
+    }
 
     /// Reads a range of a blob from a replica that verifies, and goes on with another one if it fails half-way.
     /// `blob.length` is the stored length of the whole blob, which tells whether it may be coded (erasure 3).

@@ -15,7 +15,7 @@ pub mod testing;
 pub mod trace;
 pub mod transport;
 
-pub use blobs::{BlobCheck, BlobStore, StoredBlob, UNREADABLE_BLOBS_TOTAL};
+pub use blobs::{BlobCheck, BlobStore, Patience, PutHint, StoredBlob, UNREADABLE_BLOBS_TOTAL, WrittenStripe};
 pub use control::{
     BackupReply, BackupRequest, Control, ControlError, DataLoss, DisksRequest, Formation, Hello,
     IdentityKeyBytes, JoinStage, Levels, LossStep, RootKeysRequest, SettingsChange,

@@ -5,9 +5,10 @@ use clap::ValueEnum;
 use esker_index::command::{CommandBody, DataCommand, Guard, JobCommand, ObjectCommand, UndoCommand};
 use esker_index::outcome::{Done, Outcome, Refusal};
 use esker_index::query::{Answer, FindUnheld, Query};
+use esker_index::records::StripeRecord;
 use esker_rpc::testing::Delegate;
 use esker_rpc::{
-    BlobBody, BlobInfo, BlobReader, BlobStore, Headroom, Metadata, MetadataError, Proposal, Storage,
+    BlobBody, BlobInfo, BlobReader, BlobStore, Headroom, Metadata, MetadataError, Proposal, PutHint, Storage,
     StorageError, StoredBlob,
 };
 use esker_types::{BlobId, ByteRange, Fence, FormatLevel, GroupId, VersionLock};
@@ -53,9 +54,12 @@ pub struct ForgetLate(pub Arc<dyn BlobStore>);
 
 #[async_trait]
 impl BlobStore for ForgetLate {
-    async fn put(&self, blob: BlobId, body: BlobBody) -> Result<StoredBlob, StorageError> {
-        let StoredBlob { length, .. } = self.0.put(blob, body).await?;
-        Ok(StoredBlob { length, late: Vec::new() })
+    async fn put(&self, blob: BlobId, hint: PutHint, body: BlobBody) -> Result<StoredBlob, StorageError> {
+        Ok(StoredBlob { late: Vec::new(), ..self.0.put(blob, hint, body).await? })
+    }
+
+    async fn confirm(&self, blob: BlobId, stripe: &StripeRecord) -> Result<(), StorageError> {
+        self.0.confirm(blob, stripe).await
     }
 
     async fn get(&self, blob: BlobInfo, range: ByteRange) -> Result<BlobReader, StorageError> {

@@ -223,7 +223,7 @@ impl<'a> WriteAttempt<'a> {
                 self.late_at = Some(Instant::now() + wait);
                 None
             }
-            PutDecision::Durable { late } => Some(Ok(StoredBlob { length: self.length, late })),
+            PutDecision::Durable { late } => Some(Ok(StoredBlob { length: self.length, late, stripe: None })),
             PutDecision::Failed => Some(Err(explain(std::mem::take(&mut self.errors)))),
         }
     }

@@ -3,7 +3,7 @@
 use crate::support::{Fault, World, blob, state};
 use bytes::Bytes;
 use esker_cluster::StoreOptions;
-use esker_rpc::{BlobBody, BlobStore as _};
+use esker_rpc::{BlobBody, BlobStore as _, PutHint};
 use futures::{StreamExt as _, stream};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -62,7 +62,7 @@ async fn a_stalled_replica_does_not_make_the_blob_pile_up() {
     let world = world();
     world.node(3).on_puts(Fault::Stall(10 * PIECE_BYTES));
     let meter = Arc::new(Meter::default());
-    let stored = world.store.put(blob(1), metered(&meter)).await.expect("a quorum");
+    let stored = world.store.put(blob(1), PutHint::default(), metered(&meter)).await.expect("a quorum");
     assert_eq!((stored.length, stored.late.len()), ((PIECES * PIECE_BYTES) as u64, 1));
     let most = meter.most.load(Ordering::SeqCst);
     assert!(most <= BOUND, "{most} bytes of {BOUND}");
@@ -75,7 +75,7 @@ async fn no_more_is_taken_from_the_body_than_the_replicas_take() {
     world.node(2).on_puts(Fault::Stall(10 * PIECE_BYTES));
     world.node(3).on_puts(Fault::Stall(10 * PIECE_BYTES));
     let meter = Arc::new(Meter::default());
-    world.store.put(blob(1), metered(&meter)).await.expect_err("no quorum");
+    world.store.put(blob(1), PutHint::default(), metered(&meter)).await.expect_err("no quorum");
     let made = meter.made.load(Ordering::SeqCst);
     assert!((10..=10 + 2 + 2).contains(&made), "{made} pieces were made");
     assert!(meter.most.load(Ordering::SeqCst) <= BOUND);

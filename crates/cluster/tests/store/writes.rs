@@ -3,7 +3,7 @@
 use crate::support::{Fault, World, blob, body, content, state};
 use bytes::Bytes;
 use esker_cluster::StoreOptions;
-use esker_rpc::{BlobStore as _, BodyAborted, StorageError, StoredBlob};
+use esker_rpc::{BlobStore as _, BodyAborted, PutHint, StorageError, StoredBlob};
 use esker_types::{NodeId, NodeState, PlacementEpoch};
 use futures::{FutureExt as _, StreamExt as _, stream};
 use std::time::Duration;
@@ -16,7 +16,7 @@ fn stored(late: &[u64]) -> Result<StoredBlob, StorageError> {
 }
 
 fn stored_of(length: usize, late: &[u64]) -> Result<StoredBlob, StorageError> {
-    Ok(StoredBlob { length: length as u64, late: late.iter().copied().map(NodeId).collect() })
+    Ok(StoredBlob { length: length as u64, late: late.iter().copied().map(NodeId).collect(), stripe: None })
 }
 
 fn unavailable() -> StorageError {
@@ -150,7 +150,7 @@ async fn a_sender_that_gives_up_leaves_nothing() {
     let world = World::new(3).await;
     let bytes = content(blob(1), LENGTH);
     let aborted = body(&bytes).chain(stream::iter([Err(BodyAborted)])).boxed();
-    assert_eq!(world.store.put(blob(1), aborted).await, Err(StorageError::Aborted));
+    assert_eq!(world.store.put(blob(1), PutHint::default(), aborted).await, Err(StorageError::Aborted));
     for node in [1, 2, 3] {
         world.node(node).ended.subscribe().wait_for(|(ended, _)| *ended == 1).await.unwrap();
     }
@@ -161,7 +161,7 @@ async fn a_sender_that_gives_up_leaves_nothing() {
 async fn a_put_that_is_dropped_leaves_nothing() {
     let world = World::new(3).await;
     let bytes = content(blob(1), LENGTH);
-    let mut put = world.store.put(blob(1), body(&bytes).chain(stream::pending()).boxed());
+    let mut put = world.store.put(blob(1), PutHint::default(), body(&bytes).chain(stream::pending()).boxed());
     assert!(put.as_mut().now_or_never().is_none());
     drop(put);
     for node in [1, 2, 3] {
@@ -179,7 +179,7 @@ async fn a_body_that_pauses_is_not_a_replica_that_stalls() {
         tokio::time::sleep(Duration::from_secs(20)).await;
         piece
     });
-    assert_eq!(world.store.put(blob(1), pauses.boxed()).await, stored(&[]));
+    assert_eq!(world.store.put(blob(1), PutHint::default(), pauses.boxed()).await, stored(&[]));
 }
 
 /// Puts a group on nodes 2, 3, 4 behind the back of a process that thinks it is on 1, 2, 3.
@@ -273,7 +273,7 @@ async fn lost_nodes_are_not_asked_and_too_few_others_fail_at_once() {
 async fn a_put_waits_for_the_first_placement_for_a_while() {
     let world = World::start(3, Vec::new(), StoreOptions::default());
     let bytes = content(blob(1), LENGTH);
-    let (put, ()) = tokio::join!(world.store.put(blob(1), body(&bytes)), async {
+    let (put, ()) = tokio::join!(world.store.put(blob(1), PutHint::default(), body(&bytes)), async {
         // sleep: time itself is the event; it is paused, and so passes at once.
         tokio::time::sleep(Duration::from_secs(2)).await;
         world.topology.change(|topology| topology.placements = vec![state(0, 1, &[1, 2, 3], &[])]);
@@ -281,6 +281,6 @@ async fn a_put_waits_for_the_first_placement_for_a_while() {
     assert_eq!(put, stored(&[]));
 
     let world = World::start(3, Vec::new(), StoreOptions::default());
-    let result = world.store.put(blob(1), body(&Bytes::new())).await;
+    let result = world.store.put(blob(1), PutHint::default(), body(&Bytes::new())).await;
     assert!(matches!(result, Err(StorageError::Unavailable(_))), "{result:?}");
 }

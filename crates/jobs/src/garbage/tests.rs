@@ -9,7 +9,7 @@ use esker_index::query::{Answer, GetGroupSummary, Query};
 use esker_rpc::testing::MemoryMetadata;
 use esker_rpc::{
     BlobBody, BlobInfo, BlobReader, BlobStore, Metadata, MetadataError, MetadataExt as _, Proposal, Proposer,
-    StorageError, StoredBlob,
+    PutHint, StorageError, StoredBlob,
 };
 use esker_types::{BlobId, ByteRange, CHUNK_BYTES, DataId, FormatLevel, GroupId, RequestId, Timestamp};
 use std::collections::BTreeSet;
@@ -59,7 +59,7 @@ struct Nodes {
 
 #[async_trait]
 impl BlobStore for Nodes {
-    async fn put(&self, _: BlobId, _: BlobBody) -> Result<StoredBlob, StorageError> {
+    async fn put(&self, _: BlobId, _: PutHint, _: BlobBody) -> Result<StoredBlob, StorageError> {
         unreachable!("the job stores nothing")
     }
 

@@ -9,7 +9,7 @@ use super::pipeline::{Pipeline, Source, Transform};
 use crate::metadata::Pending;
 use crate::observer;
 use bytes::{Bytes, BytesMut};
-use esker_rpc::{BlobStore, BodyAborted, StorageError, StoredBlob};
+use esker_rpc::{BlobStore, BodyAborted, PutHint, StorageError, StoredBlob};
 use esker_s3::{ErrorCode, S3Error};
 use esker_seal::sealed_length;
 use esker_types::{BlobId, CHUNK_BYTES, DataId, GroupId};
@@ -226,7 +226,7 @@ async fn put_blob(
             None => Some((Err(BodyAborted), None)),
         }
     });
-    let stored = storage.put(id, body.boxed()).await?;
+    let stored = storage.put(id, PutHint::default(), body.boxed()).await?;
     match counted.await {
         Ok(sent) if sent == stored.length => Ok(stored),
         sent => Err(StorageError::Failed(format!("{} bytes were stored of {sent:?}", stored.length))),

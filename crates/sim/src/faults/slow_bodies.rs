@@ -6,7 +6,8 @@ use crate::world::gateway::Gateway;
 use async_trait::async_trait;
 use bytes::Bytes;
 use esker_env::Random as _;
-use esker_rpc::{BlobBody, BlobCheck, BlobInfo, BlobReader, BlobStore, StorageError, StoredBlob};
+use esker_index::records::StripeRecord;
+use esker_rpc::{BlobBody, BlobCheck, BlobInfo, BlobReader, BlobStore, PutHint, StorageError, StoredBlob};
 use esker_types::{BlobId, ByteRange};
 use futures::{StreamExt as _, TryStreamExt as _};
 use std::sync::Arc;
@@ -30,10 +31,10 @@ pub struct SlowBodies {
 
 #[async_trait]
 impl BlobStore for SlowBodies {
-    async fn put(&self, blob: BlobId, body: BlobBody) -> Result<StoredBlob, StorageError> {
+    async fn put(&self, blob: BlobId, hint: PutHint, body: BlobBody) -> Result<StoredBlob, StorageError> {
         let Gateway { random, go_on, .. } = &*self.gateway;
         if !*go_on.borrow() || !random.chance(1, 4) {
-            return self.blobs.put(blob, body).await;
+            return self.blobs.put(blob, hint, body).await;
         }
         let mut pieces: Vec<Bytes> = body.try_collect().await.map_err(|_| StorageError::Aborted)?;
         let (all, mut pause) = (Bytes::from(pieces.concat()), Duration::ZERO);
@@ -46,7 +47,11 @@ impl BlobStore for SlowBodies {
             sleep(pause).await;
             Ok(piece)
         });
-        self.blobs.put(blob, paced.boxed()).await
+        self.blobs.put(blob, hint, paced.boxed()).await
+    }
+
+    async fn confirm(&self, blob: BlobId, stripe: &StripeRecord) -> Result<(), StorageError> {
+        self.blobs.confirm(blob, stripe).await
     }
 
     async fn get(&self, blob: BlobInfo, range: ByteRange) -> Result<BlobReader, StorageError> {

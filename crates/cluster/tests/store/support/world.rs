@@ -12,8 +12,8 @@ use esker_env::{ManualClock, Random as _, SeededRandom};
 use esker_index::outcome::Outcome;
 use esker_index::query::{Answer, GetTopology, Query};
 use esker_rpc::{
-    BlobBody, BlobInfo, BlobStore as _, Metadata, MetadataError, Proposal, Proposer, Storage, StorageError,
-    StoredBlob, WorkerSlot,
+    BlobBody, BlobInfo, BlobStore as _, Metadata, MetadataError, Proposal, Proposer, PutHint, Storage,
+    StorageError, StoredBlob, WorkerSlot,
 };
 use esker_types::{
     BlobId, ByteRange, DataId, Fence, FormatLevel, GroupId, NodeId, NodeInfo, NodeRoles, NodeState,
@@ -190,7 +190,8 @@ impl World {
 
     /// Stores so many bytes.
     pub async fn put(&self, blob: BlobId, length: usize) -> Result<StoredBlob, StorageError> {
-        self.store.put(blob, body(&content(blob, length))).await
+        let hint = PutHint { length: Some(length as u64), ..PutHint::default() };
+        self.store.put(blob, hint, body(&content(blob, length))).await
     }
 
     /// Stores so many bytes on all nodes at once, without the store.

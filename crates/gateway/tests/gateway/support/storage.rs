@@ -3,7 +3,7 @@
 use async_trait::async_trait;
 use bytes::{Bytes, BytesMut};
 use esker_rpc::{
-    BlobBody, BlobCheck, BlobInfo, BlobReader, BlobStore, BodyAborted, StorageError, StoredBlob,
+    BlobBody, BlobCheck, BlobInfo, BlobReader, BlobStore, BodyAborted, PutHint, StorageError, StoredBlob,
 };
 use esker_types::{BlobId, ByteRange, CHUNK_BYTES, NodeId};
 use futures::StreamExt as _;
@@ -120,7 +120,7 @@ impl FakeStorage {
 
 #[async_trait]
 impl BlobStore for FakeStorage {
-    async fn put(&self, blob: BlobId, mut body: BlobBody) -> Result<StoredBlob, StorageError> {
+    async fn put(&self, blob: BlobId, _: PutHint, mut body: BlobBody) -> Result<StoredBlob, StorageError> {
         self.begun.send_modify(|begun| *begun += 1);
         let late = self.late.lock().unwrap().pop_front().unwrap_or_default();
         let mut bytes = BytesMut::new();
@@ -145,7 +145,7 @@ impl BlobStore for FakeStorage {
         let length = bytes.len() as u64;
         let old = self.blobs.lock().unwrap().insert(blob, bytes.freeze());
         assert!(old.is_none(), "blob names are never reused");
-        Ok(StoredBlob { length, late })
+        Ok(StoredBlob { length, late, stripe: None })
     }
 
     async fn get(&self, info: BlobInfo, range: ByteRange) -> Result<BlobReader, StorageError> {

@@ -15,7 +15,7 @@ use esker_index::command::{
 use esker_index::outcome::{Done, Written};
 use esker_index::query::{GetPastVersion, GetUsage, UsageReport};
 use esker_index::records::Attachments;
-use esker_rpc::{BlobInfo, BlobStore, Proposer, StorageError};
+use esker_rpc::{BlobInfo, BlobStore, Proposer, PutHint, StorageError};
 use esker_types::{
     BlobId, BucketId, BucketName, ByteRange, DataId, ETag, FormatLevel, GroupId, NodeId, ObjectKey,
     VersioningState, WriteCondition, blobs_of,
@@ -89,7 +89,7 @@ impl Client {
                 tokio::time::sleep(pause).await;
                 piece
             });
-            late.extend(self.store.put(blob, body.boxed()).await?.late);
+            late.extend(self.store.put(blob, PutHint::default(), body.boxed()).await?.late);
         }
         let late: Vec<NodeId> = late.into_iter().collect();
         let stored = NewData::Stored(StoredData { late: late.clone(), ..StoredData::complete(data) });
