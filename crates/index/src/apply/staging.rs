@@ -13,8 +13,9 @@ use std::collections::BTreeSet;
 
 pub(crate) fn stage<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &StageStripes) -> Applied {
     let StageStripes { data, length, stripes: new } = command;
-    let added = u32::try_from(new.stripes.len()).ok().filter(|added| *added > 0);
-    let Some(stripes) = added.and_then(|added| new.staged_before.checked_add(added)) else {
+    let added = u32::try_from(new.stripes.len()).ok();
+    let Some(stripes) = added.and_then(|added| new.staged_before.checked_add(added)).filter(|all| *all > 0)
+    else {
         refuse!(Refusal::Malformed)
     };
     or_refuse!(add(context, *data, *length, new)?);

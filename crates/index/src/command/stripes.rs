@@ -141,7 +141,7 @@ pub struct StageStripes {
     pub data: DataId,
     /// How many of its bytes are stored so far. Each stripe must be as long as its chunk is in data of this length.
     pub length: u64,
-    /// At least one stripe.
+    /// At least one stripe in an upload's first command. A later one without any only renews the date (erasure 37).
     pub stripes: NewStripes,
 }
 
