@@ -42,5 +42,5 @@ pub use encode::{CheckFailed, Encoded, encode};
 pub use join::{JoinError, Joined, join};
 pub use kernel::vector_instructions;
 pub use layout::{InvalidLength, Layout, Piece};
-pub use stripe::{Digest, ShardError, Stripe};
+pub use stripe::{Digest, Digester, ShardError, Stripe};
 pub use trailer::{Trailer, TrailerError};

@@ -72,6 +72,11 @@ impl BodyReader {
         }
     }
 
+    /// The decoded length that the request states.
+    pub fn length(&self) -> Option<u64> {
+        self.length
+    }
+
     /// Takes bytes off the front of `input` and returns the next piece of payload, never empty and not copied;
     /// `None` once `input` is used up.
     ///
