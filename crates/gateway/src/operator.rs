@@ -4,6 +4,7 @@
 //! No name of a bucket begins with an underscore, so these paths hide no object.
 
 mod backup;
+mod erasure;
 
 use crate::keys::KeyAction;
 use crate::reply::{Reply, json};
@@ -56,6 +57,10 @@ pub enum OperatorAction {
     Disks,
     /// Changes `replicas` and `voters`.
     ChangeSettings,
+    /// `action` is `status`, or `plan` with an optional `mode`.
+    ReadErasure,
+    /// `action` is `set` or `run`.
+    ChangeErasure,
     /// Ends an upgrade.
     FinishUpgrade,
     /// Ends the pair of root's keys whose id is `key`.
@@ -68,7 +73,7 @@ pub enum OperatorAction {
 
 impl OperatorAction {
     /// All of them.
-    pub const ALL: [OperatorAction; 24] = [
+    pub const ALL: [OperatorAction; 26] = [
         OperatorAction::Status,
         OperatorAction::MetricHistory,
         OperatorAction::UpgradeStatus,
@@ -89,6 +94,8 @@ impl OperatorAction {
         OperatorAction::ReplaceNode,
         OperatorAction::Disks,
         OperatorAction::ChangeSettings,
+        OperatorAction::ReadErasure,
+        OperatorAction::ChangeErasure,
         OperatorAction::FinishUpgrade,
         OperatorAction::RetireRootKey,
         OperatorAction::ResetRootKeys,
@@ -104,6 +111,7 @@ impl OperatorAction {
             OperatorAction::HoldBackup => "HoldBackup",
             OperatorAction::ReadBackup => "ReadBackup",
             OperatorAction::Disks => "Disks",
+            OperatorAction::ReadErasure | OperatorAction::ChangeErasure => "Erasure",
             // Policies name the others so.
             other => other.permission().text().trim_start_matches("esker:"),
         }
@@ -115,7 +123,7 @@ impl OperatorAction {
             OperatorAction::Status | OperatorAction::UpgradeStatus => Action::GetStatus,
             OperatorAction::HoldBackup | OperatorAction::ReadBackup => Action::CreateBackup,
             OperatorAction::AcceptDataLoss => Action::AcceptDataLoss,
-            OperatorAction::MetricHistory => Action::GetStatus,
+            OperatorAction::MetricHistory | OperatorAction::ReadErasure => Action::GetStatus,
             OperatorAction::ListRootKeys => Action::ListRootKeys,
             OperatorAction::Key(action) => action.permission(),
             OperatorAction::GetAccountQuota => Action::GetAccountQuota,
@@ -125,7 +133,7 @@ impl OperatorAction {
             OperatorAction::UndrainNode => Action::UndrainNode,
             OperatorAction::RemoveNode => Action::RemoveNode,
             OperatorAction::ReplaceNode | OperatorAction::Disks => Action::ReplaceNode,
-            OperatorAction::ChangeSettings => Action::ChangeSettings,
+            OperatorAction::ChangeSettings | OperatorAction::ChangeErasure => Action::ChangeSettings,
             OperatorAction::FinishUpgrade => Action::FinishUpgrade,
             OperatorAction::RetireRootKey => Action::RetireRootKey,
             OperatorAction::ResetRootKeys => Action::ResetRootKeys,
@@ -144,6 +152,7 @@ impl OperatorAction {
                 | OperatorAction::Key(KeyAction::List)
                 | OperatorAction::ReadBackup
                 | OperatorAction::GetAccountQuota
+                | OperatorAction::ReadErasure
         )
     }
 
@@ -166,10 +175,11 @@ impl OperatorAction {
     /// What a request asks, if it is an operator's.
     pub(crate) fn of(head: &RequestHead<'_>, hosting: &Hosting) -> Option<OperatorAction> {
         let name = head.path.strip_prefix(PREFIX)?;
-        let action = OperatorAction::ALL.into_iter().find(|action| action.name() == name)?;
-        let method = if action.is_change() { Method::POST } else { Method::GET };
+        let method = |action: OperatorAction| if action.is_change() { Method::POST } else { Method::GET };
+        let is_meant = |action: &OperatorAction| action.name() == name && method(*action) == *head.method;
+        let action = OperatorAction::ALL.into_iter().find(is_meant)?;
         // Where the host names a bucket, the path is a key of it.
-        (*head.method == method && hosting.resolve(head).is_err()).then_some(action)
+        hosting.resolve(head).is_err().then_some(action)
     }
 
     /// Does it, and answers with JSON, or with the bytes of a backup.
@@ -206,6 +216,8 @@ impl OperatorAction {
             OperatorAction::HoldBackup | OperatorAction::ReadBackup | OperatorAction::AcceptDataLoss => {
                 return Err(ErrorCode::InternalError.into());
             }
+            OperatorAction::ReadErasure => return Ok(control.erasure(erasure::question(given)?).await),
+            OperatorAction::ChangeErasure => return Ok(control.erasure(erasure::command(given)?).await),
             OperatorAction::ListRootKeys => return Ok(control.root_keys(RootKeysRequest::Show).await),
             OperatorAction::ResetRootKeys => return Ok(control.root_keys(RootKeysRequest::Reset).await),
             OperatorAction::RetireRootKey => {
@@ -238,10 +250,7 @@ impl OperatorAction {
                 };
                 control.replace(given.node()?, with, loss).await
             }
-            OperatorAction::ChangeSettings => {
-                let (replicas, voters) = (given.parsed("replicas")?, given.parsed::<NonZeroU8>("voters")?);
-                control.change_settings(SettingsChange { replicas, voters }).await
-            }
+            OperatorAction::ChangeSettings => control.change_settings(given.settings()?).await,
             OperatorAction::FinishUpgrade => control.finish_upgrade().await,
             OperatorAction::ReplaceIdentityKey => control.replace_identity_key().await,
         };
@@ -267,6 +276,10 @@ impl Parameters {
 
     fn parsed<T: FromStr>(&self, name: &'static str) -> Result<Option<T>, S3Error> {
         self.0.get(name).map(|value| value.parse().map_err(|_| invalid(name))).transpose()
+    }
+
+    fn settings(&self) -> Result<SettingsChange, S3Error> {
+        Ok(SettingsChange { replicas: self.parsed("replicas")?, voters: self.parsed::<NonZeroU8>("voters")? })
     }
 
     fn node(&self) -> Result<NodeId, S3Error> {
@@ -356,6 +369,10 @@ mod tests {
             (OperatorAction::ChangeSettings, "replicas=0"),
             (OperatorAction::Disks, "action=format&disk=%2Fmnt%2Fd3"),
             (OperatorAction::Disks, "action=replace"),
+            (OperatorAction::ReadErasure, "action=run"),
+            (OperatorAction::ReadErasure, "action=plan&mode=4"),
+            (OperatorAction::ChangeErasure, "action=set&bytes_per_second=0"),
+            (OperatorAction::ChangeErasure, "action=set&mode=auto&speed=1"),
             (OperatorAction::AcceptDataLoss, "step=all&blobs=1.0.5"),
             (OperatorAction::AcceptDataLoss, "step=accept&blobs=1.0"),
             (OperatorAction::AcceptDataLoss, "step=accept&blobs=1.0.5_2.0.0"),

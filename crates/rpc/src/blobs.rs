@@ -60,6 +60,19 @@ pub struct WrittenStripe {
 /// Tells whether all bytes of a blob are right, by something that storage nodes can't check, such as the tags of encrypted data.
 pub type BlobCheck = Box<dyn Fn(Bytes) -> bool + Send + Sync>;
 
+/// What [`BlobStore::verify`] found, from best to worst.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum StripeCondition {
+    /// All shards are intact.
+    Intact,
+    /// Some were missing or damaged, and have been rebuilt.
+    Repaired,
+    /// Enough are intact to read the blob. The others are unreachable, or could not be rebuilt.
+    Degraded,
+    /// Too few are intact and reachable to read the blob.
+    Unreadable,
+}
+
 /// The blobs of a cluster, wherever their replicas are.
 #[async_trait]
 pub trait BlobStore: Send + Sync + 'static {
@@ -82,6 +95,11 @@ pub trait BlobStore: Send + Sync + 'static {
     /// replaces the replicas that don't. If none passes, nothing is changed.
     async fn recover(&self, _blob: BlobId, _length: u64, _check: BlobCheck) -> Result<Bytes, StorageError> {
         Err(StorageError::Corrupt("there is no other replica".to_owned()))
+    }
+
+    /// Reads and checks every shard of a blob, and has the damaged ones rebuilt. None if the blob is not coded.
+    async fn verify(&self, _blob: BlobId) -> Result<Option<StripeCondition>, StorageError> {
+        Ok(None)
     }
 
     /// Deletes blobs on every node that may have one of them. Fails if a node did not confirm; to be tried again then.

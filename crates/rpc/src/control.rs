@@ -3,10 +3,11 @@
 use crate::storage::BlobInfo;
 use async_trait::async_trait;
 use bytes::Bytes;
-use esker_types::{BlobId, ByteRange, ClusterId, FormatLevel, NodeId, NodeInfo};
+use esker_types::{BlobId, ByteRange, ClusterId, ErasureMode, FormatLevel, NodeId, NodeInfo};
 use futures::stream::BoxStream;
 use std::fmt;
-use std::num::NonZeroU8;
+use std::num::{NonZeroU8, NonZeroU64};
+use std::time::Duration;
 
 /// What `esker backup` and `esker accept-loss` ask of a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -104,6 +105,34 @@ pub struct SettingsChange {
     pub replicas: Option<NonZeroU8>,
     /// Voters of each Raft group.
     pub voters: Option<NonZeroU8>,
+}
+
+/// What an operator asks about erasure coding.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ErasureRequest {
+    /// The settings, the coded data and the work that is left.
+    Status,
+    /// What this mode would mean, or the current one. It changes nothing.
+    Plan(Option<ErasureMode>),
+    /// To change the settings.
+    Change(ErasureChange),
+    /// To code and recode all existing data now.
+    Run,
+}
+
+/// A change of the erasure settings. What is not given stays as it is.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct ErasureChange {
+    /// Whether blobs are coded, and with which code.
+    pub mode: Option<ErasureMode>,
+    /// Whether the code may have only one parity shard.
+    pub accepts_single_parity: bool,
+    /// The age at which replicas are coded.
+    pub after: Option<Duration>,
+    /// The rate limit of background coding on each node.
+    pub bytes_per_second: Option<NonZeroU64>,
+    /// Other settings of the same command. Nothing changes unless all are valid.
+    pub others: SettingsChange,
 }
 
 /// The key that seals the secrets of access keys, on its way from one node to another.
@@ -231,6 +260,11 @@ pub trait Control: Send + Sync + 'static {
 
     /// Lists or replaces disks. The reply is JSON: the disks of one process, as in `esker admin disk list --json`.
     async fn disks(&self, _: DisksRequest) -> Result<String, ControlError> {
+        Err(ControlError::Refused("this node can't do that".to_owned()))
+    }
+
+    /// Shows or changes erasure coding. The reply is JSON, as `esker admin erasure` prints it. Only this process's gateway asks.
+    async fn erasure(&self, _: ErasureRequest) -> Result<String, ControlError> {
         Err(ControlError::Refused("this node can't do that".to_owned()))
     }
 

@@ -15,10 +15,13 @@ pub mod testing;
 pub mod trace;
 pub mod transport;
 
-pub use blobs::{BlobCheck, BlobStore, Patience, PutHint, StoredBlob, UNREADABLE_BLOBS_TOTAL, WrittenStripe};
+pub use blobs::{
+    BlobCheck, BlobStore, Patience, PutHint, StoredBlob, StripeCondition, UNREADABLE_BLOBS_TOTAL,
+    WrittenStripe,
+};
 pub use control::{
-    BackupReply, BackupRequest, Control, ControlError, DataLoss, DisksRequest, Formation, Hello,
-    IdentityKeyBytes, JoinStage, Levels, LossStep, RootKeysRequest, SettingsChange,
+    BackupReply, BackupRequest, Control, ControlError, DataLoss, DisksRequest, ErasureChange, ErasureRequest,
+    Formation, Hello, IdentityKeyBytes, JoinStage, Levels, LossStep, RootKeysRequest, SettingsChange,
 };
 pub use losses::{Loss, Losses, NoLosses};
 pub use metadata::{Metadata, MetadataError, MetadataExt, Proposal};

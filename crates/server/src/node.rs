@@ -117,6 +117,9 @@ impl Node {
         access.go_on(follow(registrar.clone(), given));
 
         end_upgrade(&unjoined_node, settled, settings, world, &registrar).await;
+        if settled.begins.is_some() {
+            crate::first_code::commit(settings.cluster.erasure, &registrar.proposals, &access.views).await;
+        }
         access.go_on(level::follow(
             registrar.proposals.clone(),
             unjoined_node.dir.clone(),

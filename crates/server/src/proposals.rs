@@ -1,6 +1,8 @@
 //! Commands about the cluster's nodes, as this process proposes them.
 
-use esker_index::command::{CommandBody, RaiseLevel, RegisterNode, SetClusterSettings, SetNodeState};
+use esker_index::command::{
+    CommandBody, RaiseLevel, RegisterNode, SetClusterSettings, SetErasure, SetNodeState,
+};
 use esker_index::outcome::Refusal;
 use esker_rpc::{ControlError, MetadataError, Proposer};
 use esker_types::{ClusterSettings, FormatLevel, GroupId, NodeId, NodeInfo, NodeState};
@@ -57,7 +59,16 @@ impl Proposals {
 
     /// Commits what all nodes agree about from now on.
     pub(crate) async fn set_settings(&self, settings: ClusterSettings) -> Result<(), ControlError> {
-        match self.propose(SetClusterSettings { settings }.into()).await {
+        self.set(SetClusterSettings { settings }.into()).await
+    }
+
+    /// Commits a change of the erasure settings.
+    pub(crate) async fn set_erasure(&self, change: SetErasure) -> Result<(), ControlError> {
+        self.set(change.into()).await
+    }
+
+    async fn set(&self, body: CommandBody) -> Result<(), ControlError> {
+        match self.propose(body).await {
             Ok(Ok(())) => Ok(()),
             Ok(Err(refusal)) => Err(ControlError::Refused(refusal.to_string())),
             Err(error) => Err(ControlError::Unavailable(error.to_string())),

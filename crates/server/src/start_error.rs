@@ -22,6 +22,8 @@ pub(crate) const LEADER_TIMEOUT: Duration = Duration::from_secs(30);
 /// Why a node did not start, or stopped by itself.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum StartError {
+    #[error("erasure: {0}")]
+    Erasure(String),
     #[error(transparent)]
     Settings(#[from] SettingsError),
     #[error(transparent)]

@@ -2,6 +2,7 @@
 
 mod cluster_access;
 mod disks;
+mod erasure;
 mod keys;
 mod nodes;
 mod retire;
@@ -17,12 +18,14 @@ use clap::{Args, Subcommand};
 use esker_client::api::cluster::status::Status;
 use esker_rpc::transport::Network;
 use esker_rpc::{Control, ControlError, DataLoss, SettingsChange};
-use esker_types::NodeId;
+use esker_types::units::parse_duration;
+use esker_types::{ErasureMode, NodeId};
 use root_keys::RootKeys;
 use serde::de::DeserializeOwned;
 use serde_json::json;
 use std::num::NonZeroU8;
 use std::sync::Arc;
+use std::time::Duration;
 use upgrade::UpgradeCommand;
 
 pub use cluster_access::ClusterAccess;
@@ -45,6 +48,9 @@ enum AnyCommand {
     /// Makes, lists and rotates the keys that encrypt stored data; always asks the S3 address
     #[command(subcommand)]
     Key(keys::KeyCommand),
+    /// Plans, shows, runs and verifies erasure coding; always asks the S3 address
+    #[command(subcommand)]
+    Erasure(erasure::ErasureCommand),
 }
 
 pub(crate) const HELP: &str = "\
@@ -142,7 +148,7 @@ enum NodeCommand {
 
 #[derive(Subcommand)]
 enum ClusterCommand {
-    /// Sets the number of replicas and of voters; what you leave out stays as it is
+    /// Sets the number of replicas and of voters, and erasure coding; what you leave out stays as it is
     Set(Wanted),
 }
 
@@ -155,6 +161,18 @@ struct Wanted {
     /// Metadata nodes that vote, an odd number up to 9
     #[arg(long, value_name = "COUNT")]
     voters: Option<NonZeroU8>,
+    /// Erasure code for large objects: off, auto, or one such as 4+2. The --erasure flags always ask the S3 address
+    #[arg(long, value_name = "off|auto|K+M")]
+    erasure: Option<ErasureMode>,
+    /// Allows a code with one parity shard, which loses data if a sector fails during a rebuild
+    #[arg(long, requires = "erasure")]
+    accept_single_parity: bool,
+    /// Age at which replicated data is coded in the background; at first 10m
+    #[arg(long, value_name = "TIME", value_parser = parse_duration)]
+    erasure_after: Option<Duration>,
+    /// Limit for background coding on each node; at first 100MiB/s
+    #[arg(long, value_name = "RATE", value_parser = erasure::rate)]
+    erasure_rate: Option<u64>,
 }
 
 /// The error for what the node at `endpoint` answered.
@@ -208,6 +226,14 @@ async fn report(admin: Admin, host: &Host) -> Result<Report, Error> {
     let Admin { reach, command } = admin;
     let command = match command {
         AnyCommand::Key(command) => return keys::run(reach, command).await,
+        AnyCommand::Erasure(command) => return erasure::run(&reach.gateway()?, command).await,
+        AnyCommand::OfCluster(Command::Cluster(ClusterCommand::Set(wanted)))
+            if wanted.erasure.is_some()
+                || wanted.erasure_after.is_some()
+                || wanted.erasure_rate.is_some() =>
+        {
+            return erasure::set(&reach.gateway()?, &wanted).await;
+        }
         AnyCommand::OfCluster(command) => command,
     };
     if let Command::RootKey(keys) = &command
@@ -239,7 +265,7 @@ async fn carry_out(session: &Session, command: Command) -> Result<Report, Error>
                 and MFA devices of users, and make new ones. esker admin root-key shows root's keys\n";
             Ok(Report::indented(text, &json!({ "replaced": true })))
         }
-        Command::Cluster(ClusterCommand::Set(Wanted { replicas, voters })) => {
+        Command::Cluster(ClusterCommand::Set(Wanted { replicas, voters, .. })) => {
             let change = SettingsChange { replicas, voters };
             session.control.change_settings(change).await.map_err(session.failed())?;
             let text = "the settings are changed; esker admin status shows when data and votes are where they belong\n";

@@ -21,6 +21,9 @@ pub(super) fn status(status: &Status) -> String {
         let replicas = counted(settings.replicas, "replica", "replicas");
         line(format!("settings  {replicas}, {}", counted(settings.voters, "voter", "voters")));
     }
+    if let Some(erasure) = &status.erasure {
+        line(format!("erasure   {}", super::erasure::summary(erasure)));
+    }
     line(if status.healthy { "health    ok".to_owned() } else { "health    needs attention:".to_owned() });
     for problem in &status.problems {
         line(format!("          - {problem}"));
@@ -70,19 +73,29 @@ pub(super) fn status(status: &Status) -> String {
 const UNKNOWN_REDUNDANCY: &str =
     "copies    unknown: the node that answered is starting, or runs a release before 0.5";
 
+pub(super) fn failures(Margin { disks, hosts }: Margin) -> String {
+    format!("{} or {}", counted(disks as u64, "disk", "disks"), counted(hosts as u64, "machine", "machines"))
+}
+
 /// What can still fail, and how much more can be stored.
 fn redundancy(redundancy: &Redundancy) -> String {
     let Redundancy { copies, metadata_copies, without_outage, without_data_loss, usable_bytes, .. } =
         *redundancy;
-    let failures = |Margin { disks, hosts }| {
-        format!(
-            "{} or {}",
-            counted(disks as u64, "disk", "disks"),
-            counted(hosts as u64, "machine", "machines")
-        )
-    };
+    let reads = redundancy.without_read_outage.filter(|reads| Some(*reads) != without_outage);
     let may_fail = match (without_outage, without_data_loss) {
         (_, None) => "nothing: some data has no reachable copy".to_owned(),
+        (service, Some(data)) if reads.is_some() => {
+            let margin = |margin: Option<Margin>| margin.map_or_else(|| "nothing".to_owned(), failures);
+            let writes = match service {
+                Some(service) => format!("{} without stopping writes", failures(service)),
+                None => "writes are already interrupted".to_owned(),
+            };
+            format!(
+                "{writes}\n          {} without stopping reads\n          {} without losing data",
+                margin(reads),
+                failures(data)
+            )
+        }
         (None, Some(data)) => {
             format!("{} without losing data; service is already interrupted", failures(data))
         }
@@ -254,7 +267,7 @@ fn scrubbing(nodes: &[Node]) -> String {
 }
 
 /// A time in the largest unit of which there is one.
-fn span(seconds: u64) -> String {
+pub(super) fn span(seconds: u64) -> String {
     let units = [(86_400, "day", "days"), (3_600, "h", "h"), (60, "min", "min")];
     let unit = units.into_iter().find(|(size, ..)| seconds >= *size);
     unit.map_or_else(|| format!("{seconds} s"), |(size, one, several)| counted(seconds / size, one, several))

@@ -12,4 +12,4 @@ mod topology;
 pub use esker_types::{Code, InvalidCode};
 pub use fit::Misfit;
 pub use shares::Shares;
-pub use topology::{NodeStatus, StripeNode, Tolerance, Topology};
+pub use topology::{Limits, NodeStatus, StripeNode, Tolerance, Topology};

@@ -59,6 +59,15 @@ impl Shares {
         self.nodes.iter().find(|(other, _)| other.id == node).map_or(0, |(_, share)| unscaled(*share))
     }
 
+    /// How much data can be added, parity excluded, until the first node has no `room` left. Nodes whose room is unknown are
+    /// left out.
+    pub fn capacity(&self, room: impl Fn(NodeId) -> Option<u64>) -> u64 {
+        let limits = self.nodes.iter().filter_map(|(node, share)| {
+            (u128::from(room(node.id)?) * self.usable_scaled()).checked_div(*share)
+        });
+        u64::try_from(limits.min().unwrap_or(0)).unwrap_or(u64::MAX)
+    }
+
     pub(super) fn usable_scaled(&self) -> u128 {
         self.code.data() as u128 * self.full
     }

@@ -58,9 +58,11 @@ pub(super) struct Node {
 
 /// The most shards of one stripe in a zone and on a host.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Limits {
-    pub(super) zone: usize,
-    pub(super) host: usize,
+pub struct Limits {
+    /// In a zone.
+    pub zone: usize,
+    /// On a host.
+    pub host: usize,
 }
 
 /// How many further losses a stripe survives, whichever they are.
@@ -120,7 +122,8 @@ impl Topology {
         Some(Tolerance { nodes: spare, hosts: lost.take_while(|lost| *lost <= spare).count() })
     }
 
-    pub(super) fn limits(&self, code: Code) -> Limits {
+    /// The limits for new stripes of a code (erasure 1).
+    pub fn limits(&self, code: Code) -> Limits {
         let limit = |domains| if domains >= LIMITED_FROM { code.parity() } else { code.width() };
         Limits { zone: limit(self.zones), host: limit(self.hosts) }
     }

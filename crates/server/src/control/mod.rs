@@ -7,6 +7,7 @@ mod buckets;
 mod changes;
 mod disk_control;
 mod disks;
+mod erasure;
 pub(crate) mod level;
 mod node;
 mod problems;

@@ -16,8 +16,8 @@ use esker_cluster::{ClusterView, ViewHandle};
 use esker_console::MetricHistory;
 use esker_rpc::transport::{NodeAddress, PlainCalls};
 use esker_rpc::{
-    BackupReply, BackupRequest, Control, ControlError, DataLoss, DisksRequest, Formation, Hello,
-    IdentityKeyBytes, JoinStage, RootKeysRequest, SettingsChange,
+    BackupReply, BackupRequest, Control, ControlError, DataLoss, DisksRequest, ErasureRequest, Formation,
+    Hello, IdentityKeyBytes, JoinStage, RootKeysRequest, SettingsChange,
 };
 use esker_types::{FormatLevel, NodeId, NodeInfo};
 use std::sync::{Arc, OnceLock};
@@ -258,6 +258,10 @@ impl Control for NodeControl {
             DisksRequest::List => json(&self.own_disks()),
             DisksRequest::Replace(address) => self.replace_disk(address).await,
         }
+    }
+
+    async fn erasure(&self, request: ErasureRequest) -> Result<String, ControlError> {
+        super::erasure::answer(self.member()?, &*self.view().await?, request).await
     }
 
     async fn metric_history(&self, node: NodeId) -> Result<String, ControlError> {

@@ -57,6 +57,7 @@ pub(super) fn problems(status: &Status, others: &[String]) -> Vec<String> {
             ("replica is late and waits to be repaired", "replicas are late and wait to be repaired");
         problems.push(counted(late, one, several));
     }
+    problems.extend(status.erasure.iter().flat_map(super::erasure::problems));
     // Before the index records them, only this node's own count is known.
     let unreadable = status.data.unreadable.unwrap_or(status.work.unreadable_blobs);
     if unreadable > 0 {

@@ -1,11 +1,13 @@
 //! What can still fail in a cluster, how much more it can store, and which layouts deserve a warning. Pure.
 
 use super::disks::server_of;
+use super::erasure::stripe_margin;
 use super::problems::name_of;
-use super::status::{Disk, Group, Node, Redundancy, Status};
+use super::status::{Disk, Group, Margin, Node, Redundancy, Status};
 use super::tolerance::{self, Member, NodeSet, Replica};
 use esker_cluster::ClusterView;
-use esker_types::{NodeId, NodeInfo, NodeRole, majority};
+use esker_durability::stripe::Limits;
+use esker_types::{Code, NodeId, NodeInfo, NodeRole, majority};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A voter that is further behind is catching up. Every follower of a busy leader lacks a few entries.
@@ -44,6 +46,8 @@ pub(super) fn redundancy(
             sets.push(NodeSet::Target(members(&placement.target)?));
         }
     }
+    // Reads need a quorum only of the sets that follow.
+    let blob_sets = sets.len();
     let corrupt = corrupt.map(|id| id.to_string());
     for group in &status.groups {
         let voters = group
@@ -61,15 +65,63 @@ pub(super) fn redundancy(
     }
     let is_missing = |id: NodeId| storing(id).is_none_or(|member| member.replica == Replica::Missing);
     let has_loss = status.data.unreadable.is_some_and(|count| count > 0);
+    let stripes = stripe_margins(view, status, |id| Some((host(node(id)?), is_missing(id))))?;
+    copies.extend(stripes.iter().map(|margin| margin.map_or(0, |margin| margin.disks + 1)));
+    let data = tolerance::smallest(stripes.into_iter().chain([tolerance::without_data_loss(&sets)]));
+    let data = data.filter(|_| !has_loss);
+    // Uploads fall back to replicas, so stripes limit the service only by becoming unreadable.
+    let serving = |sets| tolerance::smallest([tolerance::without_outage(sets), data].into_iter());
     Some(Redundancy {
         copies: if has_loss { 0 } else { copies.into_iter().min()? },
         metadata_copies: metadata_copies.into_iter().min()?,
-        without_outage: tolerance::without_outage(&sets).filter(|_| !has_loss),
-        without_data_loss: tolerance::without_data_loss(&sets).filter(|_| !has_loss),
+        without_outage: serving(&sets[..]),
+        without_read_outage: serving(&sets[blob_sets..]),
+        without_data_loss: data,
         usable_bytes: usable_bytes(view, |id| node(id).and_then(current_disk).map(room_bytes)),
         incomplete_groups: view.under_replicated(is_missing) as u64,
         servers_with_majority: servers_with_majority(view, status),
     })
+}
+
+/// A margin for each code in use, and the last walk's if it found weak stripes. `holder` gives a node's host, and whether its
+/// data is missing. None if there may be stripes of an unknown code.
+fn stripe_margins<'a>(
+    view: &ClusterView,
+    status: &Status,
+    holder: impl Fn(NodeId) -> Option<(Host<'a>, bool)>,
+) -> Option<Vec<Option<Margin>>> {
+    let erasure = status.erasure.as_ref();
+    if !view.erasure().ever_on {
+        return Some(Vec::new());
+    }
+    let codes: Vec<Code> = match erasure {
+        Some(erasure) => {
+            erasure.codes.iter().filter_map(|usage| usage.code.parse().ok()).chain(view.code()).collect()
+        }
+        None => vec![view.code()?],
+    };
+    let has_shards = |id: NodeId| {
+        erasure.is_none_or(|it| it.nodes.iter().any(|node| node.shards > 0 && node.id == id.to_string()))
+    };
+    let holders: Vec<_> = view
+        .nodes()
+        .iter()
+        .filter(|(_, record)| {
+            record.info.roles.has(NodeRole::Storage) && (record.takes_part() || erasure.is_some())
+        })
+        .filter_map(|(id, _)| holder(*id).filter(|(_, is_missing)| !is_missing || has_shards(*id)))
+        .collect();
+    let walk = erasure.filter(|erasure| !erasure.codes.is_empty()).and_then(|erasure| erasure.walk.as_ref());
+    let topology = view.stripe_topology(|_| false);
+    let margins = codes.into_iter().map(|code| {
+        let limits = match walk.is_some_and(|walk| walk.misplaced > 0) {
+            true => Limits { zone: code.width(), host: code.width() },
+            false => topology.limits(code),
+        };
+        stripe_margin(code.parity(), limits, &holders)
+    });
+    let found = walk.filter(|walk| walk.damaged > 0).map(|walk| walk.margin.filter(|_| walk.unreadable == 0));
+    Some(margins.chain(found).collect())
 }
 
 /// The disks of a server restart together.
@@ -121,9 +173,16 @@ fn gateway(node: &Node) -> Member<Host<'_>> {
     Member { host: host(node), serves: node.reachable != Some(false), replica: Replica::Missing }
 }
 
-/// New data spreads evenly over the placement groups, so the node with the least room for each of its groups fills up
-/// first. Nodes whose room is unknown are left out.
+/// How much data can be added until the first node is full. Nodes whose room is unknown are left out.
 fn usable_bytes(view: &ClusterView, room_bytes: impl Fn(NodeId) -> Option<u64>) -> u64 {
+    match view.code().and_then(|code| view.stripe_topology(|_| false).shares(code).ok()) {
+        Some(shares) => shares.capacity(room_bytes),
+        None => replicated_bytes(view, room_bytes),
+    }
+}
+
+/// Replicas spread evenly over the placement groups, so the node with the least room for each of its groups fills up first.
+pub(super) fn replicated_bytes(view: &ClusterView, room_bytes: impl Fn(NodeId) -> Option<u64>) -> u64 {
     let limits = view.storage_nodes().into_iter().filter_map(|node| {
         let keeps = view.placements().iter().filter(|placement| {
             let nodes = if placement.moves() { &placement.target } else { &placement.replicas };
@@ -219,8 +278,11 @@ pub(super) fn warnings(view: &ClusterView, voters: &[NodeId], nodes: &[Node]) ->
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::control::status::{DataDir, Follower, Margin};
+    use crate::control::status::{DataDir, Follower};
+    use esker_client::api::cluster::erasure::{CodeUsage, Erasure, NodeShards, Walk};
     use esker_cluster::topology::{NodeRecord, PlacementState, Topology};
+    use esker_index::records::ErasureRecord;
+    use esker_types::ErasureSettings;
     use esker_types::{ClusterSettings, NodeInfo, NodeRoles, NodeState, PlacementEpoch, PlacementGroup};
 
     fn ids(numbers: &[u64]) -> Vec<NodeId> {
@@ -229,6 +291,22 @@ mod tests {
 
     /// Node `n` is on the `n`th host, counted from 0; `a/1` is a disk of a server on host `a`. All answer, and have 600 bytes free.
     fn cluster(hosts: &[&str], voters: &[u64], placements: &[&[u64]]) -> (ClusterView, Status) {
+        let (topology, status) = parts(hosts, voters, placements);
+        (ClusterView::new(topology), status)
+    }
+
+    /// Every node has shards of the code `stored`, and new data gets `mode`.
+    fn coded(hosts: &[&str], voters: &[u64], mode: &str, stored: &str) -> (ClusterView, Status) {
+        let (topology, mut status) = parts(hosts, voters, &[voters]);
+        let shards = |node: &Node| NodeShards { id: node.id.clone(), shards: 1, ..NodeShards::default() };
+        let codes = vec![CodeUsage { code: stored.to_owned(), ..CodeUsage::default() }];
+        status.erasure =
+            Some(Erasure { codes, nodes: status.nodes.iter().map(shards).collect(), ..Erasure::default() });
+        let settings = ErasureSettings { mode: mode.parse().unwrap(), ..ErasureSettings::default() };
+        (ClusterView::with_erasure(topology, ErasureRecord { settings, ever_on: true }), status)
+    }
+
+    fn parts(hosts: &[&str], voters: &[u64], placements: &[&[u64]]) -> (Topology, Status) {
         let machine = |host: &str| host[..1].to_owned();
         let address =
             |host: &str| if host.contains('/') { host.replace('/', ":9100/") } else { String::new() };
@@ -262,7 +340,7 @@ mod tests {
         });
         let voters = ids(voters).iter().map(NodeId::to_string).collect();
         let groups = vec![Group { quorum: true, repairs: Some(0), voters, ..Group::default() }];
-        (ClusterView::new(topology), Status { nodes: nodes.collect(), groups, ..Status::default() })
+        (topology, Status { nodes: nodes.collect(), groups, ..Status::default() })
     }
 
     fn disk(status: &mut Status, node: usize) -> &mut Disk {
@@ -325,6 +403,41 @@ mod tests {
         assert_eq!(figures(&status, Some(NodeId(1))), (3, 2, margin(1, 1), margin(1, 1)));
         status.data.unreadable = Some(1);
         assert_eq!(figures(&status, None), (0, 3, None, None));
+    }
+
+    #[test]
+    fn the_weakest_code_in_use_limits_the_margins_without_waiting_for_a_walk() {
+        let margins = |view: &ClusterView, status: &Status| {
+            let found = redundancy(view, status, &BTreeSet::new(), None).expect("all is known");
+            [found.without_outage, found.without_read_outage, found.without_data_loss]
+        };
+        let (view, mut status) = coded(&["a", "b", "c"], &[0, 1, 2], "off", "2+1");
+        assert_eq!(margins(&view, &status), [margin(1, 1); 3]);
+        status.nodes[2].reachable = Some(false);
+        assert_eq!(margins(&view, &status), [margin(0, 0); 3]);
+
+        let (view, mut status) =
+            coded(&["a/1", "b/1", "c/1", "a/2", "b/2", "c/2", "c/3"], &[0, 1, 2], "4+2", "4+2");
+        assert_eq!(margins(&view, &status), [margin(1, 1), margin(1, 1), margin(2, 1)]);
+        let mut damaged = status.clone();
+        damaged.erasure.as_mut().unwrap().walk =
+            Some(Walk { damaged: 1, margin: margin(1, 0), ..Walk::default() });
+        assert_eq!(margins(&view, &damaged), [margin(1, 0); 3]);
+        [2, 5, 6].into_iter().for_each(|node| status.nodes[node].reachable = Some(false));
+        assert_eq!(margins(&view, &status), [margin(0, 0); 3], "a machine has at most two shards");
+    }
+
+    #[test]
+    fn a_full_node_stops_writes_before_reads_and_a_code_adds_usable_space() {
+        let (view, mut status) = coded(&["a", "b", "c"], &[0, 1, 2], "2+1", "2+1");
+        let found =
+            |status: &Status| redundancy(&view, status, &BTreeSet::new(), None).expect("all is known");
+        assert_eq!(found(&status).usable_bytes, 1_200);
+        disk(&mut status, 0).full = true;
+        assert_eq!(
+            (found(&status).without_outage, found(&status).without_read_outage),
+            (margin(0, 0), margin(1, 1))
+        );
     }
 
     #[test]

@@ -3,6 +3,7 @@
 use super::buckets;
 use super::changes::groups_with;
 use super::disks;
+use super::erasure;
 use super::problems::problems;
 use super::redundancy::{redundancy, warnings};
 use super::root_keys;
@@ -15,7 +16,7 @@ use esker_cluster::background::{
 };
 use esker_cluster::{ClusterView, ViewHandle};
 use esker_env::Clock;
-use esker_index::query::{GetGroupSummary, GroupSummary, ListRepairs};
+use esker_index::query::{GetErasureStatus, GetGroupSummary, GroupSummary, ListRepairs};
 use esker_kv::Engine;
 use esker_metadata::{GroupStatus, MetadataHandle};
 use esker_rpc::{
@@ -63,6 +64,16 @@ impl Report {
             return Some(Duration::ZERO);
         }
         signs_of(&self.sources.background.status(), node).map(|signs| signs.silent_for)
+    }
+
+    /// The nodes of a view, with what this node has heard of them.
+    pub(super) fn nodes(&self, view: &ClusterView) -> Vec<Node> {
+        nodes(view, &self.sources.background.status(), self.sources.node, &[], self.now())
+    }
+
+    /// The cluster's time.
+    pub(super) fn now(&self) -> Timestamp {
+        self.sources.clock.now()
     }
 
     /// Whether a storage node answers and lacks nothing that it should have, as far as this node knows.
@@ -145,12 +156,18 @@ impl Report {
             status.waiting_for_upgrade = super::upgrade::waiting(metadata.level(GroupId::DIRECTORY));
         }
         if let Some(view) = &view {
+            if view.erasure().ever_on && status.groups.iter().all(|group| group.quorum) {
+                let asked = self.sources.metadata.ask(GroupId::DIRECTORY, GetErasureStatus);
+                let rows = timeout(SUMMARY_TIMEOUT, asked).await.ok().and_then(Result::ok);
+                status.erasure = rows.map(|rows| erasure::status(view, &rows, &status.nodes, now));
+            }
             let late = self.late_nodes(view, &status.groups).await;
             let corrupt = self.corrupt_index().is_some().then_some(*node);
             status.redundancy = redundancy(view, &status, &late, corrupt);
             status.warnings = warnings(view, &Vec::from_iter(self.voters()), &status.nodes);
         }
         status.warnings.extend(disks::warnings(&status));
+        status.warnings.extend(status.erasure.iter().flat_map(erasure::warnings));
         status.problems = problems(&status, &self.sources.address_book.all());
         status.problems.splice(..0, self.corrupt_index());
         status.healthy = status.problems.is_empty();

@@ -102,7 +102,8 @@ fn fitting(sizes: impl Iterator<Item = usize>, limit: usize) -> usize {
         .count()
 }
 
-fn smallest(margins: impl Iterator<Item = Option<Margin>>) -> Option<Margin> {
+/// None if any of them is, or if there are none.
+pub(super) fn smallest(margins: impl Iterator<Item = Option<Margin>>) -> Option<Margin> {
     let margins = margins.collect::<Option<Vec<Margin>>>()?;
     margins.into_iter().reduce(|a, b| Margin { disks: a.disks.min(b.disks), hosts: a.hosts.min(b.hosts) })
 }

@@ -84,6 +84,7 @@ impl DiskNodes {
         let rules = Rules { shared_device, without_data, is_reachable: endpoint.is_some() };
         let Plan { has_member, states, known } = plan::plan(&surveys, rules).map_err(StartError::Disk)?;
         if surveys.iter().all(|survey| survey.node().is_none()) {
+            crate::first_code::check(&settings.cluster, surveys.len()).map_err(StartError::Erasure)?;
             // Whoever expected data looks for disks that are not mounted.
             let _ = esker_cli::terminal::answer("New store: all disks are empty\n");
         }

@@ -9,8 +9,8 @@ use esker_index::outcome::{Outcome, Refusal};
 use esker_index::query::{Answer, Query};
 use esker_jobs::Pacer;
 use esker_rpc::{
-    BackupReply, BackupRequest, Control, ControlError, DataLoss, DisksRequest, Formation, Hello,
-    IdentityKeyBytes, Metadata, MetadataError, Proposal, RootKeysRequest, SettingsChange,
+    BackupReply, BackupRequest, Control, ControlError, DataLoss, DisksRequest, ErasureRequest, Formation,
+    Hello, IdentityKeyBytes, Metadata, MetadataError, Proposal, RootKeysRequest, SettingsChange,
 };
 use esker_types::{FormatLevel, GroupId, NodeId, NodeInfo, Timestamp};
 use std::fmt;
@@ -221,6 +221,7 @@ pass_on! {
     replace_identity_key() -> ();
     root_keys(request: RootKeysRequest) -> String;
     disks(request: DisksRequest) -> String;
+    erasure(request: ErasureRequest) -> String;
     add(address: String) -> NodeId;
 }
 

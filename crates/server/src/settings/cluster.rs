@@ -6,7 +6,7 @@ use super::{DiskNode, SettingsError, SettingsSource, invalid, secrets};
 use esker_cli::SecretArgs;
 use esker_client::text_file;
 use esker_tls::PkiFiles;
-use esker_types::{ClusterSettings as Agreed, NodeRole, NodeRoles};
+use esker_types::{ClusterSettings as Agreed, ErasureMode, NodeRole, NodeRoles};
 use std::collections::BTreeSet;
 use std::num::{NonZeroU8, NonZeroU32};
 use std::path::Path;
@@ -67,6 +67,8 @@ pub(crate) struct ClusterSettings {
     pub(crate) weight: Option<NonZeroU32>,
     /// What a cluster that is formed now agrees on.
     pub(crate) agreed: Agreed,
+    /// What a cluster that is formed now codes its blobs with.
+    pub(crate) erasure: ErasureMode,
     /// None: nodes are never given up.
     pub(crate) lost_after: Option<Duration>,
     pub(crate) move_bytes_per_second: u64,
@@ -101,6 +103,7 @@ impl ClusterSettings {
             host: name("host", given.host.as_deref())?.filter(|host| !host.is_empty()),
             weight,
             agreed,
+            erasure: erasure(given).map_err(|why| invalid("erasure", why))?,
             lost_after: Some(lost_after).filter(|time| !time.is_zero()),
             move_bytes_per_second: rate,
         })
@@ -134,6 +137,23 @@ pub(crate) fn check_agreed(agreed: Agreed) -> Result<(), SettingsError> {
         return Err(invalid("voters", what));
     }
     Ok(())
+}
+
+/// Refuses a code with one parity shard, unless the operator has accepted its risk (erasure 2).
+pub(crate) fn check_parity(mode: ErasureMode, is_accepted: bool) -> Result<(), String> {
+    match mode {
+        ErasureMode::Code(code) if code.parity() == 1 && !is_accepted => Err(format!(
+            "{code} has one parity shard, so a bad sector during a rebuild loses data; choose a code with two, or give \
+             --accept-single-parity"
+        )),
+        _ => Ok(()),
+    }
+}
+
+fn erasure(given: &SettingsSource) -> Result<ErasureMode, String> {
+    let mode = given.erasure.as_deref().map(str::parse::<ErasureMode>).transpose();
+    let mode = mode.map_err(|error| error.to_string())?.unwrap_or_default();
+    check_parity(mode, given.accept_single_parity.unwrap_or(false)).map(|()| mode)
 }
 
 fn count(setting: &'static str, given: u8, max: u8) -> Result<NonZeroU8, SettingsError> {
@@ -358,6 +378,9 @@ mod tests {
         refused("voters = 4", "voters: an odd number");
         refused("voters = 0", "voters: 1 to 9");
         refused("replicas = 17", "replicas: 1 to 16");
+        refused("erasure = 'on'", "erasure: expected off, auto, or a code");
+        refused("erasure = '2+1'", "--accept-single-parity");
+        assert!(complete("erasure = '2+1'\naccept_single_parity = true").is_ok());
         refused("weight = 0", "weight: at least 1");
         refused("move_rate = 0", "move_rate: more than 0");
         refused("roles = ['tape']", "is none of gateway, metadata, storage");

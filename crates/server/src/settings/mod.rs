@@ -21,7 +21,7 @@ mod source;
 mod tls;
 mod values;
 
-pub(crate) use cluster::{Beginning, ClusterSettings, Endpoint, Reached, check_agreed};
+pub(crate) use cluster::{Beginning, ClusterSettings, Endpoint, Reached, check_agreed, check_parity};
 pub(crate) use console::ConsoleReached;
 pub(crate) use data_dirs::DataDirs;
 pub(crate) use disks::{DiskNode, Disks, SharedDevice};

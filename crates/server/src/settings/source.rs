@@ -280,6 +280,15 @@ pub(crate) struct SettingsSource {
     #[serde(deserialize_with = "number")]
     pub(super) voters: Option<u8>,
 
+    /// Erasure code for large objects: off, auto, or one such as 4+2; only used when the cluster is formed, `admin cluster set`
+    /// changes it later [default: off]
+    #[arg(long, env = "ESKER_ERASURE", value_name = "off|auto|K+M", help_heading = CLUSTER)]
+    pub(super) erasure: Option<String>,
+
+    /// Allows an --erasure code with one parity shard, which loses data if a sector fails during a rebuild
+    #[arg(long, env = "ESKER_ACCEPT_SINGLE_PARITY", value_name = "true|false", num_args = 0..=1, default_missing_value = "true", help_heading = CLUSTER)]
+    pub(super) accept_single_parity: Option<bool>,
+
     /// Silence after which a node is given up and its data is rebuilt on other nodes; 0 turns this off [default: 1h]
     #[arg(long, alias = "lost-after-seconds", env = "ESKER_LOST_AFTER", value_name = "TIME", help_heading = CLUSTER)]
     #[serde(alias = "lost_after_seconds")]
@@ -432,6 +441,8 @@ impl SettingsSource {
             weight: self.weight.or(other.weight),
             replicas: self.replicas.or(other.replicas),
             voters: self.voters.or(other.voters),
+            erasure: self.erasure.or(other.erasure),
+            accept_single_parity: self.accept_single_parity.or(other.accept_single_parity),
             lost_after: self.lost_after.or(other.lost_after),
             move_rate: self.move_rate.or(other.move_rate),
             maintenance_rate: self.maintenance_rate.or(other.maintenance_rate),

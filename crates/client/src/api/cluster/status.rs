@@ -2,6 +2,7 @@
 //!
 //! Fields are only ever added. Times are durations before the moment of the answer, in seconds; sizes are bytes.
 
+use super::erasure::Erasure;
 use serde::{Deserialize, Serialize};
 
 /// The format of [`Status`]; it grows only if a field changes its meaning.
@@ -53,6 +54,9 @@ pub struct Status {
     pub disks: Vec<ServerDisk>,
     pub groups: Vec<Group>,
     pub data: Data,
+    /// None if erasure coding was never on, or if the index does not answer.
+    #[serde(default)]
+    pub erasure: Option<Erasure>,
     /// What the node that answers does and has done by itself since its start.
     pub work: Work,
 }
@@ -61,15 +65,17 @@ pub struct Status {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Redundancy {
-    /// The fewest reachable copies that any data has.
+    /// The fewest reachable copies that any data has. A stripe counts as one, and one more for each spare shard.
     pub copies: usize,
     /// The same for the index, which includes small objects. Only voters count.
     pub metadata_copies: usize,
     /// None if reads or writes are failing already.
     pub without_outage: Option<Margin>,
+    /// None if reads are failing already, and from earlier releases.
+    pub without_read_outage: Option<Margin>,
     /// None if some data has no reachable copy.
     pub without_data_loss: Option<Margin>,
-    /// The size of the objects that can be added, with all their replicas, until the first node is full.
+    /// The size of the objects that can be added, with all their replicas or shards, until the first node is full.
     pub usable_bytes: u64,
     /// Placement groups that lack a replica. Unlike [`Data::under_replicated`], it includes those with a silent node.
     pub incomplete_groups: u64,

@@ -1,0 +1,114 @@
+//! `esker admin erasure`, and the erasure flags of `esker admin cluster set`.
+
+mod text;
+
+pub(super) use text::summary;
+
+use super::s3_port::{S3Port, command, question};
+use super::{Wanted, read};
+use crate::report::Report;
+use crate::{Error, terminal};
+use clap::Subcommand;
+use esker_client::api::cluster::erasure::{Erasure, Plan};
+use esker_client::{Policy, Request};
+use esker_types::ErasureMode;
+use esker_types::units::parse_rate;
+use serde::de::DeserializeOwned;
+use std::time::Duration;
+use tokio::time::{Instant, sleep};
+
+const ROUTE: &str = "Erasure";
+const POLL: Duration = Duration::from_millis(500);
+/// How often a run says again what it waits for, if that has not changed.
+const REMINDER: Duration = Duration::from_secs(60);
+
+#[derive(Subcommand)]
+pub(super) enum ErasureCommand {
+    /// Shows the space, the fault tolerance and the conversion time of a code; changes nothing
+    Plan {
+        /// auto, or a code such as 4+2 [default: the current code, or auto]
+        code: Option<ErasureMode>,
+    },
+    /// Shows the coded data, the backlog, damaged stripes, and each node's shards
+    Status,
+    /// Codes and recodes all existing data now, without the waiting times and the rate limit
+    Run {
+        /// Starts the run, and does not wait
+        #[arg(long)]
+        detach: bool,
+    },
+}
+
+pub(super) fn rate(text: &str) -> Result<u64, String> {
+    match parse_rate(text).map_err(|error| error.to_string())? {
+        0 => Err("must be more than 0; to stop background coding, use esker job pause coding".to_owned()),
+        rate => Ok(rate),
+    }
+}
+
+async fn ask<T: DeserializeOwned>(port: &S3Port, request: Request) -> Result<T, Error> {
+    read(&port.0.endpoint(), port.send(request).await)
+}
+
+async fn status(port: &S3Port) -> Result<Erasure, Error> {
+    ask(port, question(ROUTE).query("action", "status")).await
+}
+
+/// Sends all settings in one request, so that the server checks them together.
+pub(super) async fn set(port: &S3Port, wanted: &Wanted) -> Result<Report, Error> {
+    let request = command(ROUTE)
+        .query("action", "set")
+        .query_some("mode", wanted.erasure)
+        .query_some("accept_single_parity", wanted.accept_single_parity.then_some(true))
+        .query_some("after_millis", wanted.erasure_after.map(|after| after.as_millis()))
+        .query_some("bytes_per_second", wanted.erasure_rate)
+        .query_some("replicas", wanted.replicas)
+        .query_some("voters", wanted.voters);
+    let erasure: Erasure = ask(port, request.repeatable()).await?;
+    let text = format!(
+        "the settings are changed; esker admin erasure status shows the progress\n{}",
+        text::settings(&erasure)
+    );
+    let document =
+        serde_json::json!({ "replicas": wanted.replicas, "voters": wanted.voters, "erasure": erasure });
+    Ok(Report::indented(text, &document))
+}
+
+pub(super) async fn run(port: &S3Port, given: ErasureCommand) -> Result<Report, Error> {
+    let erasure = match given {
+        ErasureCommand::Plan { code } => {
+            let plan: Plan =
+                ask(port, question(ROUTE).query("action", "plan").query_some("mode", code)).await?;
+            return Ok(Report::indented(text::plan(&plan), &plan));
+        }
+        ErasureCommand::Status => status(port).await?,
+        ErasureCommand::Run { detach } => {
+            let started = ask(port, command(ROUTE).query("action", "run").repeatable()).await?;
+            if detach { started } else { follow(port, started).await? }
+        }
+    };
+    Ok(Report::indented(text::status(&erasure), &erasure))
+}
+
+/// Waits for the end of the run, across elections and restarts.
+async fn follow(port: &S3Port, mut erasure: Erasure) -> Result<Erasure, Error> {
+    let port = S3Port(port.0.clone().with_policy(Policy::BULK));
+    let (mut reported, mut reported_at) = (Vec::new(), Instant::now());
+    while let Some(run) = erasure.run.as_ref().filter(|run| !run.finished) {
+        if let Some(why) = &run.blocked {
+            return Err(Error::Failed(format!("the run can't finish: {why}")));
+        }
+        if run.waiting_for != reported || reported_at.elapsed() >= REMINDER {
+            terminal::waits(&format!(
+                "{}; backlog: {}",
+                run.waiting_for.join("; "),
+                text::backlog(&erasure.backlog)
+            ));
+            (reported, reported_at) = (run.waiting_for.clone(), Instant::now());
+        }
+        sleep(POLL).await;
+        let hint = "the run continues; see esker admin erasure status";
+        erasure = status(&port).await.map_err(|error| error.with_hint(hint.to_owned()))?;
+    }
+    Ok(erasure)
+}

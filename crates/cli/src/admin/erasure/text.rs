@@ -1,0 +1,133 @@
+//! Erasure coding as people read it.
+
+use crate::admin::table::{failures, span};
+use crate::format::{align_right, bytes, counted, table};
+use esker_client::api::cluster::erasure::{Backlog, Erasure, Plan, Walk};
+use std::fmt::Write as _;
+
+fn lines<'a>(lines: impl IntoIterator<Item = (&'a str, String)>) -> String {
+    lines.into_iter().fold(String::new(), |mut text, (name, value)| {
+        let _ = writeln!(text, "{name:<9} {value}");
+        text
+    })
+}
+
+fn code(erasure: &Erasure) -> String {
+    match (&erasure.code, &erasure.misfit) {
+        (Some(code), _) if *code == erasure.mode => code.clone(),
+        (Some(code), _) => format!("{code} ({})", erasure.mode),
+        (None, Some(misfit)) => format!("none: {misfit}"),
+        (None, None) => "off".to_owned(),
+    }
+}
+
+/// One line for `esker admin status`.
+pub(in crate::admin) fn summary(erasure: &Erasure) -> String {
+    let (data, raw) = erasure.codes.iter().fold((0, 0), |sum, it| (sum.0 + it.bytes, sum.1 + it.raw_bytes));
+    let backlog = backlog(&erasure.backlog);
+    format!("{}; {} coded, in {} of raw space; backlog: {backlog}", code(erasure), bytes(data), bytes(raw))
+}
+
+pub(super) fn settings(erasure: &Erasure) -> String {
+    let (after, rate) = (span(erasure.after_seconds), bytes(erasure.bytes_per_second));
+    let paused = if erasure.paused { "paused; " } else { "" };
+    let coding = format!("{paused}of replicas older than {after}, at up to {rate}/s on each node");
+    lines([("code", code(erasure))].into_iter().chain(erasure.code.as_ref().map(|_| ("coding", coding))))
+}
+
+pub(super) fn backlog(backlog: &Backlog) -> String {
+    let parts = [
+        (backlog.uncoded_bytes, "to code"),
+        (backlog.surplus_bytes, "of replicas to delete"),
+        (backlog.to_recode_bytes, "to recode"),
+        (backlog.to_move_bytes, "to move"),
+    ];
+    let parts =
+        parts.iter().filter(|(size, _)| *size > 0).map(|(size, what)| format!("{} {what}", bytes(*size)));
+    let mut parts: Vec<String> = parts.collect();
+    if backlog.disputed_blobs > 0 {
+        parts.push(counted(
+            backlog.disputed_blobs,
+            "blob whose replicas differ",
+            "blobs whose replicas differ",
+        ));
+    }
+    if parts.is_empty() { "none reported".to_owned() } else { parts.join(", ") }
+}
+
+fn walk(walk: &Walk) -> String {
+    let Walk { stripes, damaged, without_spare, unreadable, misplaced, .. } = walk;
+    let when = match (walk.running, walk.age_seconds) {
+        (true, _) => "a check is running".to_owned(),
+        (false, age) => format!("checked {} ago", span(age.unwrap_or(0))),
+    };
+    format!(
+        "{damaged} of {stripes} damaged, {without_spare} without a spare shard, {unreadable} unreadable, {misplaced} misplaced; {when}"
+    )
+}
+
+pub(super) fn status(erasure: &Erasure) -> String {
+    let mut facts = vec![("backlog", backlog(&erasure.backlog))];
+    let left = erasure.backlog.seconds_left.filter(|left| *left > 0);
+    facts.extend(left.map(|left| ("time left", format!("{} at the rate limit", span(left)))));
+    facts.extend(erasure.walk.iter().map(|found| ("stripes", walk(found))));
+    facts.extend(erasure.run.iter().map(|run| {
+        let state = match &run.blocked {
+            _ if run.finished => "finished".to_owned(),
+            Some(why) => format!("stopped: {why}"),
+            None => format!("waiting for {}", run.waiting_for.join("; ")),
+        };
+        ("run", format!("started {}, {state}", run.started))
+    }));
+    facts.extend(erasure.caveats.iter().map(|caveat| ("note", caveat.clone())));
+    let mut text = settings(erasure) + &lines(facts);
+    if !erasure.codes.is_empty() {
+        let mut codes = table(&["CODE", "STRIPES", "DATA", "RAW"]);
+        for it in &erasure.codes {
+            codes.add_row([it.code.clone(), it.stripes.to_string(), bytes(it.bytes), bytes(it.raw_bytes)]);
+        }
+        align_right(&mut codes, &[1, 2, 3]);
+        let _ = writeln!(text, "\n{}", codes.trim_fmt());
+    }
+    let mut nodes =
+        table(&["NODE", "ADDRESS", "STATE", "SHARDS", "SIZE", "TO CODE", "TO DELETE", "REPORTED"]);
+    for node in &erasure.nodes {
+        let reported = |size| node.report_age_seconds.map_or_else(|| "-".to_owned(), |_| bytes(size));
+        nodes.add_row([
+            node.id.clone(),
+            node.address.clone(),
+            if node.silent && node.state != "lost" { "silent".to_owned() } else { node.state.clone() },
+            node.shards.to_string(),
+            bytes(node.shard_bytes),
+            reported(node.uncoded_bytes),
+            reported(node.surplus_bytes),
+            node.report_age_seconds.map_or_else(|| "never".to_owned(), |age| format!("{} ago", span(age))),
+        ]);
+    }
+    align_right(&mut nodes, &[3, 4, 5, 6]);
+    let _ = writeln!(text, "\n{}", nodes.trim_fmt());
+    text
+}
+
+pub(super) fn plan(plan: &Plan) -> String {
+    let against =
+        plan.code.as_ref().map(|_| format!(", against {} with replicas", bytes(plan.replicated_bytes)));
+    let mut facts = vec![
+        ("code", plan.code.clone().unwrap_or_else(|| "none: replicas".to_owned())),
+        ("raw", bytes(plan.raw_bytes)),
+        ("usable", bytes(plan.usable_bytes) + &against.unwrap_or_default()),
+    ];
+    // Rounding leaves a little on any cluster.
+    if plan.unusable_bytes > plan.raw_bytes / 1000 {
+        facts.push((
+            "unusable",
+            format!("{} of raw space, because sizes or weights are uneven", bytes(plan.unusable_bytes)),
+        ));
+    }
+    facts.extend(plan.survives.map(|margin| ("survives", format!("the loss of {}", failures(margin)))));
+    if plan.to_convert_bytes > 0 {
+        let (size, time) = (bytes(plan.to_convert_bytes), span(plan.convert_seconds));
+        facts.push(("convert", format!("up to {size}, which takes {time} at the rate limit")));
+    }
+    lines(facts.into_iter().chain(plan.notes.iter().map(|note| ("note", note.clone()))))
+}

@@ -1,0 +1,138 @@
+//! What a code would mean for this cluster: its space, the failures that it survives, and the time to convert. Pure.
+
+use super::stripe_margin;
+use crate::control::problems::name_of;
+use crate::control::status::{Disk, Node};
+use esker_cli::format::counted;
+use esker_client::api::cluster::erasure::Plan;
+use esker_cluster::ClusterView;
+use esker_index::query::ErasureStatus;
+use esker_types::{Code, ErasureMode, NodeId, NodeRole, NodeState};
+
+/// Plans for `mode`, or else for the current one, with `off` read as `auto`. `nodes` are those of the view, in its order.
+///
+/// # Errors
+/// The code does not fit, or the size of a node is unknown.
+pub(super) fn plan(
+    view: &ClusterView,
+    rows: &ErasureStatus,
+    nodes: &[Node],
+    mode: Option<ErasureMode>,
+) -> Result<Plan, String> {
+    let (settings, topology) = (view.erasure().settings, view.stripe_topology(|_| false));
+    let code = match (mode, settings.mode) {
+        (Some(ErasureMode::Code(code)), _) | (None, ErasureMode::Code(code)) => Some(code),
+        (Some(ErasureMode::Off), _) => None,
+        (Some(ErasureMode::Auto) | None, _) => topology.auto_code(),
+    };
+    let shares = code.map(|code| topology.shares(code)).transpose().map_err(|misfit| misfit.to_string())?;
+    let active = active_disks(view, nodes)?;
+    let size = |id| active.iter().find(|(other, ..)| *other == id).map(|(.., disk)| disk.capacity_bytes);
+    let raw_bytes: u64 = active.iter().map(|(.., disk)| disk.capacity_bytes).sum();
+    let replicas = u64::from(view.settings().replicas.get()).min(active.len() as u64).max(1);
+    let replicated_bytes = crate::control::redundancy::replicated_bytes(view, size);
+    let mut plan = Plan { raw_bytes, replicated_bytes, ..Plan::default() };
+    let Some((code, shares)) = code.zip(shares) else {
+        plan.usable_bytes = replicated_bytes;
+        plan.unusable_bytes = raw_bytes.saturating_sub(replicated_bytes.saturating_mul(replicas));
+        if mode != Some(ErasureMode::Off) {
+            plan.notes.push(
+                "auto keeps replicas, since no code with two parity shards holds more on these nodes"
+                    .to_owned(),
+            );
+            let single = Code::new(2, 1).ok().filter(|code| topology.shares(*code).is_ok());
+            plan.notes.extend(single.map(|code| {
+                format!("{code} fits, but survives only one failure: esker admin erasure plan {code}")
+            }));
+        }
+        return Ok(plan);
+    };
+    plan.code = Some(code.to_string());
+    plan.usable_bytes = shares.capacity(size);
+    plan.unusable_bytes =
+        raw_bytes.saturating_sub(plan.usable_bytes.div_ceil(code.data() as u64) * code.width() as u64);
+    let holders: Vec<_> = active.iter().map(|(_, node, _)| ((&*node.zone, &*node.host), false)).collect();
+    plan.survives = stripe_margin(code.parity(), topology.limits(code), &holders);
+    let live_bytes: u64 =
+        nodes.iter().filter_map(|node| node.disk.as_ref()).map(|disk| disk.live_bytes).sum();
+    let shard_bytes: u64 = rows.nodes.iter().map(|(_, tally)| tally.bytes).sum();
+    // Short blobs get fewer data shards under any code (erasure 3), and can't be told from those of an earlier code.
+    let is_current =
+        |other: Code| other == code || (view.code() == Some(code) && other.parity() == code.parity());
+    let to_recode: u64 =
+        rows.codes.iter().filter(|(other, _)| !is_current(*other)).map(|(_, it)| it.bytes).sum();
+    plan.to_convert_bytes = live_bytes.saturating_sub(shard_bytes) / replicas + to_recode;
+    let rate = settings.bytes_per_second.saturating_mul(active.len() as u64);
+    plan.convert_seconds = plan.to_convert_bytes.div_ceil(rate.max(1));
+    plan.notes = notes(view, code, active.len());
+    Ok(plan)
+}
+
+fn active_disks<'a>(
+    view: &ClusterView,
+    nodes: &'a [Node],
+) -> Result<Vec<(NodeId, &'a Node, &'a Disk)>, String> {
+    let active = view.nodes().iter().zip(nodes).filter(|((_, record), _)| {
+        record.state == NodeState::Active && record.info.roles.has(NodeRole::Storage)
+    });
+    let with_disk = active.map(|((id, _), node)| match &node.disk {
+        Some(disk) => Ok((*id, node, disk)),
+        None => Err(format!("the size of {} is unknown until it answers", name_of(id, &node.address))),
+    });
+    with_disk.collect()
+}
+
+fn notes(view: &ClusterView, code: Code, nodes: usize) -> Vec<String> {
+    let mut notes = Vec::new();
+    if code.parity() == 1 {
+        notes.push("with one parity shard, a bad sector during a rebuild loses data; it needs --accept-single-parity".to_owned());
+    }
+    if nodes == code.width() {
+        notes.push("no node is spare: while one is down, new data is stored as replicas, and its shards can't be rebuilt".to_owned());
+    }
+    let (voters, replicas) = (view.settings().voters.get(), view.settings().replicas.get());
+    if usize::from(voters / 2) < code.parity() {
+        let (kept, needed) = (counted(voters / 2, "failure", "failures"), 2 * code.parity() + 1);
+        notes.push(format!("the index keeps serving through only {kept}; to match the code it needs {needed} voters (--voters)"));
+    }
+    if usize::from(replicas) <= code.parity() {
+        let copies = counted(replicas, "replica", "replicas");
+        notes.push(format!(
+            "objects below 256 KiB keep {copies}, and so survive fewer failures than coded ones (--replicas)"
+        ));
+    }
+    notes
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::testing::{cluster, settings};
+    use super::*;
+    use crate::control::status::Margin;
+
+    fn planned(hosts: &[(&str, u32)], mode: &str) -> Result<Plan, String> {
+        let (view, nodes) = cluster(hosts, settings("off"));
+        plan(&view, &ErasureStatus::default(), &nodes, mode.parse().ok())
+    }
+
+    // erasure 4
+    #[test]
+    fn a_large_node_beside_small_ones_has_space_that_no_code_can_use() {
+        let plan = planned(&[("a", 4), ("b", 4), ("c", 16)], "2+1").unwrap();
+        assert_eq!((plan.raw_bytes, plan.usable_bytes, plan.unusable_bytes), (24_000, 8_000, 12_000));
+        assert_eq!(plan.survives, Some(Margin { disks: 1, hosts: 1 }));
+    }
+
+    // erasure 2
+    #[test]
+    fn without_a_code_the_plan_is_for_auto() {
+        let machines = [("a", 1), ("a", 1), ("b", 1), ("b", 1), ("c", 1), ("c", 1)];
+        let plan = planned(&machines, "").unwrap();
+        assert_eq!((plan.code.as_deref(), plan.usable_bytes), (Some("4+2"), 4_000));
+        assert_eq!(plan.survives, Some(Margin { disks: 2, hosts: 1 }));
+        assert!(plan.notes.iter().any(|note| note.contains("5 voters")), "{:?}", plan.notes);
+        let three = planned(&machines[1..4], "").unwrap();
+        assert!(three.code.is_none() && three.notes[1].contains("2+1 fits"), "{three:?}");
+        assert!(planned(&machines[..4], "4+2").unwrap_err().contains("use 2+2"));
+    }
+}

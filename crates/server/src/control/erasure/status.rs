@@ -1,0 +1,331 @@
+//! The state of erasure coding for operators, from the index's counters and the reports of nodes and the walk. Pure.
+
+use crate::control::problems::name_of;
+use crate::control::status::{Margin, Node, UNREADABLE};
+use esker_cli::format::counted;
+use esker_client::api::cluster::erasure::{Backlog, CodeUsage, Erasure, NodeShards, Run, Walk};
+use esker_cluster::ClusterView;
+use esker_cluster::stripe::{NodeReport, WalkReport};
+use esker_index::query::ErasureStatus;
+use esker_index::records::{ReportRecord, ReportSource, Tally};
+use esker_s3::times::format_iso8601;
+use esker_types::{Code, ErasureMode, NodeRole, Timestamp};
+
+/// Stripes are walked daily, so this is overdue.
+const WALK_AGE_SECONDS_MAX: u64 = 2 * 86_400;
+
+/// A storage node, with its rows.
+struct Holder<'a> {
+    node: &'a Node,
+    shards: Tally,
+    report: NodeReport,
+    reported_at: Option<Timestamp>,
+}
+
+impl Holder<'_> {
+    fn name(&self) -> String {
+        name_of(&self.node.id, &self.node.address)
+    }
+
+    fn is_silent(&self) -> bool {
+        self.node.reachable == Some(false)
+    }
+
+    /// Only a node with replicas has any to code.
+    fn codes(&self) -> bool {
+        self.node.state != "lost" && self.node.placement_groups > 0
+    }
+}
+
+/// `nodes` are those of the view, in its order.
+pub(in crate::control) fn status(
+    view: &ClusterView,
+    rows: &ErasureStatus,
+    nodes: &[Node],
+    now: Timestamp,
+) -> Erasure {
+    let settings = view.erasure().settings;
+    let holders = holders(view, rows, nodes);
+    let walk = report(rows, ReportSource::Walk).map(WalkReport::from_record);
+    let run = (settings.run_at != Timestamp(0)).then(|| run(view, &holders, walk.unwrap_or_default()));
+    let is_limited = blocked(view).is_none() && run.as_ref().is_none_or(|run| run.finished);
+    let mut status = Erasure {
+        mode: settings.mode.to_string(),
+        code: view.code().map(|code| code.to_string()),
+        misfit: misfit(view),
+        after_seconds: settings.after.as_secs(),
+        bytes_per_second: settings.bytes_per_second,
+        paused: settings.paused,
+        codes: rows.codes.iter().map(|(code, tally)| code_usage(*code, *tally)).collect(),
+        backlog: backlog(&holders, walk.unwrap_or_default(), is_limited.then_some(settings.bytes_per_second)),
+        walk: walk.map(|walk| shown_walk(walk, now)),
+        nodes: holders.iter().map(|holder| shown_node(holder, now)).collect(),
+        run,
+        caveats: Vec::new(),
+    };
+    status.caveats = caveats(&status, &holders);
+    status
+}
+
+fn report(rows: &ErasureStatus, source: ReportSource) -> Option<&ReportRecord> {
+    rows.reports.iter().find(|(other, _)| *other == source).map(|(_, record)| record)
+}
+
+fn holders<'a>(view: &ClusterView, rows: &ErasureStatus, nodes: &'a [Node]) -> Vec<Holder<'a>> {
+    let holders = view.nodes().iter().zip(nodes).filter_map(|((id, record), node)| {
+        let shards = rows.nodes.iter().find(|(other, _)| other == id).map(|(_, tally)| *tally);
+        let stores = record.takes_part() && record.info.roles.has(NodeRole::Storage);
+        // A lost node's backlog has passed to others.
+        let row = report(rows, ReportSource::Node(*id)).filter(|_| stores);
+        (stores || shards.is_some()).then(|| Holder {
+            node,
+            shards: shards.unwrap_or_default(),
+            report: row.map(NodeReport::from_record).unwrap_or_default(),
+            reported_at: row.map(|row| row.at),
+        })
+    });
+    holders.collect()
+}
+
+fn misfit(view: &ClusterView) -> Option<String> {
+    match view.erasure().settings.mode {
+        _ if view.code().is_some() => None,
+        ErasureMode::Off => None,
+        ErasureMode::Auto => {
+            Some("auto keeps replicas on these nodes; see esker admin erasure plan".to_owned())
+        }
+        ErasureMode::Code(code) => {
+            view.stripe_topology(|_| false).shares(code).err().map(|it| it.to_string())
+        }
+    }
+}
+
+/// Why no data is coded in the background.
+pub(super) fn blocked(view: &ClusterView) -> Option<String> {
+    let settings = view.erasure().settings;
+    if settings.mode == ErasureMode::Off {
+        return Some("erasure coding is off; turn it on with esker admin cluster set --erasure".to_owned());
+    }
+    let paused = || "background coding is paused; continue it with esker job resume coding".to_owned();
+    misfit(view).or_else(|| settings.paused.then(paused))
+}
+
+fn run(view: &ClusterView, holders: &[Holder<'_>], walk: WalkReport) -> Run {
+    let run_at = view.erasure().settings.run_at;
+    let behind = holders.iter().filter(|holder| holder.codes() && holder.report.finished_run_at < run_at);
+    let mut waiting_for: Vec<String> = behind
+        .map(|holder| match holder.report {
+            _ if holder.is_silent() => format!("{}, which does not answer", holder.name()),
+            NodeReport { disputed_blobs: 1.., .. } => {
+                format!("{}, which has replicas that differ", holder.name())
+            }
+            _ => holder.name(),
+        })
+        .collect();
+    if walk.finished_run_at < run_at {
+        waiting_for.push("the check of all stripes".to_owned());
+    }
+    // A node that has finished, or has no replicas, may still be needed for shards.
+    let is_named = |holder: &Holder<'_>| holder.codes() && holder.report.finished_run_at < run_at;
+    if !waiting_for.is_empty() {
+        let silent = holders.iter().filter(|it| it.is_silent() && it.node.state != "lost" && !is_named(it));
+        waiting_for.extend(silent.map(|holder| format!("{}, which does not answer", holder.name())));
+    }
+    let finished = waiting_for.is_empty();
+    Run {
+        started: format_iso8601(run_at),
+        finished,
+        waiting_for,
+        blocked: blocked(view).filter(|_| !finished),
+    }
+}
+
+fn code_usage(code: Code, Tally { count, bytes }: Tally) -> CodeUsage {
+    let parity_bytes = bytes.div_ceil(code.data() as u64) * code.parity() as u64;
+    CodeUsage { code: code.to_string(), stripes: count, bytes, raw_bytes: bytes + parity_bytes }
+}
+
+fn backlog(holders: &[Holder<'_>], walk: WalkReport, bytes_per_second: Option<u64>) -> Backlog {
+    let sum = |figure: fn(&NodeReport) -> u64| holders.iter().map(|holder| figure(&holder.report)).sum();
+    let busiest = holders.iter().map(|holder| holder.report.uncoded_bytes).max().unwrap_or(0);
+    Backlog {
+        uncoded_blobs: sum(|report| report.uncoded_blobs),
+        uncoded_bytes: sum(|report| report.uncoded_bytes),
+        surplus_bytes: sum(|report| report.surplus_bytes),
+        disputed_blobs: sum(|report| report.disputed_blobs),
+        to_recode_bytes: walk.to_recode_bytes,
+        to_move_bytes: walk.to_move_bytes,
+        seconds_left: bytes_per_second.map(|rate| busiest.div_ceil(rate.max(1))),
+    }
+}
+
+fn age_seconds(at: Timestamp, now: Timestamp) -> u64 {
+    now.millis().saturating_sub(at.millis()) / 1000
+}
+
+fn shown_walk(walk: WalkReport, now: Timestamp) -> Walk {
+    let WalkReport { stripes, damaged, without_spare, unreadable, misplaced, .. } = walk;
+    let count = |figure: u64| usize::try_from(figure).unwrap_or(usize::MAX);
+    let margin = Margin { disks: count(walk.node_tolerance), hosts: count(walk.host_tolerance) };
+    Walk {
+        running: walk.started_at > walk.finished_at,
+        age_seconds: (walk.finished_at != Timestamp(0)).then(|| age_seconds(walk.finished_at, now)),
+        stripes,
+        damaged,
+        without_spare,
+        unreadable,
+        misplaced,
+        margin: (stripes > 0).then_some(margin),
+    }
+}
+
+fn shown_node(holder: &Holder<'_>, now: Timestamp) -> NodeShards {
+    NodeShards {
+        id: holder.node.id.clone(),
+        address: holder.node.address.clone(),
+        state: holder.node.state.clone(),
+        silent: holder.is_silent(),
+        shards: holder.shards.count,
+        shard_bytes: holder.shards.bytes,
+        uncoded_bytes: holder.report.uncoded_bytes,
+        surplus_bytes: holder.report.surplus_bytes,
+        report_age_seconds: holder.reported_at.map(|at| age_seconds(at, now)),
+    }
+}
+
+/// Reports are written only when they change, so an old one is out of date only if its node is silent.
+fn caveats(status: &Erasure, holders: &[Holder<'_>]) -> Vec<String> {
+    let mut caveats = Vec::new();
+    for holder in holders {
+        let name = holder.name();
+        if holder.is_silent() && (holder.shards.count > 0 || (holder.codes() && status.code.is_some())) {
+            caveats.push(format!(
+                "{name} does not answer: its shards can't be read, and its backlog is out of date"
+            ));
+        } else if holder.reported_at.is_none() && holder.codes() && status.code.is_some() {
+            caveats.push(format!("{name} has not reported its backlog yet"));
+        }
+    }
+    match status.walk.as_ref().and_then(|walk| walk.age_seconds) {
+        _ if status.codes.is_empty() => {}
+        None => caveats.push("the stripes have not been checked yet".to_owned()),
+        Some(age) if age > WALK_AGE_SECONDS_MAX => {
+            caveats.push(format!(
+                "the stripes were last checked {} days ago; see the leader's log",
+                age / 86_400
+            ));
+        }
+        Some(_) => {}
+    }
+    caveats
+}
+
+/// Stripes that have lost redundancy.
+pub(in crate::control) fn problems(status: &Erasure) -> Vec<String> {
+    let mut problems = Vec::new();
+    let Walk { damaged, without_spare, unreadable, .. } =
+        status.walk.clone().filter(|_| !status.codes.is_empty()).unwrap_or_default();
+    if unreadable > 0 {
+        let found = counted(unreadable, "coded blob was found", "coded blobs were found");
+        problems.push(format!(
+            "{found} {UNREADABLE} or enough shards: esker admin erasure verify names the versions"
+        ));
+    }
+    // Lost stripes are never repaired, and must not keep `upgrade check` waiting.
+    if damaged > unreadable {
+        let lacking = counted(damaged - unreadable, "stripe lacks a shard", "stripes lack a shard");
+        let spare = (without_spare > 0)
+            .then(|| format!(", and {without_spare} would not survive the loss of another"));
+        problems.push(lacking + &spare.unwrap_or_default());
+    }
+    for node in status.nodes.iter().filter(|node| node.state == "lost" && unreadable == 0) {
+        let shards = counted(node.shards, "shard", "shards");
+        problems.push(format!("{shards} of the lost node {} must still be rebuilt", node.id));
+    }
+    problems
+}
+
+/// What keeps data from being coded, or spread as its code promises.
+pub(in crate::control) fn warnings(status: &Erasure) -> Vec<String> {
+    let mut warnings = Vec::new();
+    if let Some(misfit) = status.misfit.as_ref().filter(|_| status.mode != "auto") {
+        warnings.push(format!("new data is stored as replicas: {misfit}"));
+    }
+    if status.paused {
+        warnings.push("background coding is paused: esker job resume coding".to_owned());
+    }
+    if let Some(walk) = status.walk.as_ref().filter(|walk| walk.misplaced > 0) {
+        let stripes = counted(walk.misplaced, "stripe has", "stripes have");
+        warnings.push(format!("{stripes} too many shards on one machine or in one zone to survive its loss"));
+    }
+    if status.backlog.disputed_blobs > 0 {
+        let blobs = counted(status.backlog.disputed_blobs, "blob is", "blobs are");
+        warnings.push(format!("{blobs} not coded because the replicas differ: see the nodes' logs"));
+    }
+    warnings
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::testing::{cluster, settings};
+    use super::*;
+    use esker_types::{ErasureSettings, NodeId};
+
+    const THREE: [(&str, u32); 3] = [("a", 1), ("b", 1), ("c", 1)];
+    const RUN_AT: Timestamp = Timestamp(7);
+
+    fn rows(nodes: &[NodeReport], walk: Option<WalkReport>) -> ErasureStatus {
+        let row = |source, figures| (source, ReportRecord { at: Timestamp(1), figures });
+        let nodes =
+            (0..).zip(nodes).map(|(id, report)| row(ReportSource::Node(NodeId(id)), report.figures()));
+        let walk = walk.map(|walk| row(ReportSource::Walk, walk.figures()));
+        let codes = vec![("2+1".parse().unwrap(), Tally { count: 4, bytes: 1000 })];
+        ErasureStatus { codes, reports: nodes.chain(walk).collect(), ..ErasureStatus::default() }
+    }
+
+    #[test]
+    fn a_run_ends_when_every_node_and_the_walk_have_finished_this_one() {
+        let run = |settings: ErasureSettings, finished: [u64; 4], silent: bool| {
+            let (view, mut nodes) = cluster(&THREE, ErasureSettings { run_at: RUN_AT, ..settings });
+            nodes[2].reachable = Some(!silent);
+            let reports =
+                finished.map(|at| NodeReport { finished_run_at: Timestamp(at), ..NodeReport::default() });
+            let walk = WalkReport { finished_run_at: Timestamp(finished[3]), ..WalkReport::default() };
+            status(&view, &rows(&reports[..3], Some(walk)), &nodes, RUN_AT).run.unwrap()
+        };
+        let on = settings("2+1");
+        assert!(run(on, [7; 4], true).finished);
+        assert_eq!(run(on, [7, 6, 7, 7], false).waiting_for, ["node 0000000000000001"]);
+        let silent = "node 0000000000000002, which does not answer";
+        assert_eq!(run(on, [7, 7, 6, 7], true).waiting_for, [silent]);
+        assert_eq!(run(on, [7, 7, 7, 6], true).waiting_for, ["the check of all stripes", silent]);
+        let paused = ErasureSettings { paused: true, ..on };
+        for (settings, why) in [(paused, "paused"), (settings("off"), "off"), (settings("4+2"), "needs 6")] {
+            assert!(run(settings, [6; 4], false).blocked.unwrap().contains(why), "{why}");
+        }
+    }
+
+    #[test]
+    fn figures_come_with_what_they_leave_out() {
+        let (view, mut nodes) = cluster(&THREE, ErasureSettings { bytes_per_second: 10, ..settings("2+1") });
+        nodes[1].reachable = Some(false);
+        let reports = [30, 50].map(|uncoded_bytes| NodeReport { uncoded_bytes, ..NodeReport::default() });
+        let found = status(&view, &rows(&reports, None), &nodes, RUN_AT);
+        assert_eq!((found.backlog.uncoded_bytes, found.backlog.seconds_left), (80, Some(5)));
+        assert_eq!(found.codes[0].raw_bytes, 1500);
+        let [silent, unreported, unchecked] = &found.caveats[..] else { panic!("{:?}", found.caveats) };
+        assert!(silent.contains("01 does not answer") && unreported.contains("02 has not reported"));
+        assert!(unchecked.contains("not been checked"));
+    }
+
+    #[test]
+    fn lost_stripes_are_no_problem_that_waiting_would_solve() {
+        let (view, nodes) = cluster(&THREE, settings("2+1"));
+        let found = |damaged, without_spare, unreadable| {
+            let walk = WalkReport { stripes: 4, damaged, without_spare, unreadable, ..WalkReport::default() };
+            problems(&status(&view, &rows(&[], Some(walk)), &nodes, RUN_AT))
+        };
+        assert_eq!(found(3, 2, 0), ["3 stripes lack a shard, and 2 would not survive the loss of another"]);
+        assert!(matches!(&found(1, 0, 1)[..], [lost] if lost.contains(UNREADABLE)));
+    }
+}
