@@ -50,6 +50,17 @@ impl Proposer {
         self.metadata.propose(group, proposal).await
     }
 
+    /// The same with a deadline that the caller fixed earlier, before the checks that the command relies on.
+    pub async fn propose_until(
+        &self,
+        deadline: Timestamp,
+        group: GroupId,
+        body: CommandBody,
+    ) -> Result<Outcome, MetadataError> {
+        let proposal = Proposal::new(body, Duration::ZERO, &*self.clock, &*self.random);
+        self.metadata.propose(group, Proposal { deadline, ..proposal }).await
+    }
+
     /// Answers a query linearizably.
     pub async fn ask<Q: TypedQuery>(&self, group: GroupId, query: Q) -> Result<Q::Answer, MetadataError> {
         self.metadata.ask(group, query).await
