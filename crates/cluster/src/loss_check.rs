@@ -1,13 +1,18 @@
 //! Decides whether blobs are lost for good, before an operator accepts that.
 //!
 //! Unlike a read, this asks every storage node, because a replica may be left where it no longer belongs. And it gives no
-//! verdict while any node or disk can't be asked.
+//! verdict while any node or disk can't be asked. A coded blob is lost only if it also has fewer than k intact shards.
 
 use crate::nodes::StorageNodes;
+use crate::stripe::{ROW_CHANGES_MAX, StripeRows, claimed_stripes, has_enough_shards};
 use crate::topology_watch::{ViewError, ViewHandle};
-use esker_rpc::{BlobInfo, DiskCondition, DiskUsage, LossStep, Storage, StorageError, Wholeness};
+use esker_index::records::StripeRecord;
+use esker_rpc::{
+    BlobInfo, DiskCondition, DiskUsage, LossStep, MetadataError, Storage, StorageError, Wholeness,
+};
 use esker_types::{BlobId, ByteRange, NodeId};
 use futures::TryStreamExt as _;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::timeout;
@@ -21,6 +26,12 @@ pub enum Undecided {
     /// The current topology could not be read.
     #[error(transparent)]
     View(#[from] ViewError),
+    /// The stripe rows could not be read.
+    #[error(transparent)]
+    Rows(#[from] MetadataError),
+    /// Stripes changed during every check.
+    #[error("the data's shards are being moved or repaired. Try again later")]
+    Changing,
     /// A node did not answer, or failed.
     #[error(
         "node {0} may have the data, but can't be checked: {1}. Bring it back, or declare it lost with `esker admin node replace`"
@@ -42,10 +53,12 @@ pub struct LossCheck {
     pub views: ViewHandle,
     /// All storage nodes.
     pub nodes: Arc<StorageNodes>,
+    /// Which blobs are coded.
+    pub rows: StripeRows,
 }
 
 impl LossCheck {
-    /// Those of these blobs that no node has intact. Takes at most [`LossStep::BLOBS_MAX`].
+    /// Those of these blobs that have neither an intact replica nor k intact shards. Takes at most [`LossStep::BLOBS_MAX`].
     pub async fn lost(&self, step: LossStep, mut blobs: Vec<BlobInfo>) -> Result<Vec<BlobId>, Undecided> {
         let view = self.views.refresh().await?;
         for node in view.storage_nodes() {
@@ -60,7 +73,46 @@ impl LossCheck {
             }
             blobs = not_on(&*storage, step, blobs).await.map_err(failed)?;
         }
-        Ok(ids(&blobs))
+        self.without_stripe(step, ids(&blobs)).await
+    }
+
+    /// Those of the blobs that shards don't give either. Rows are read after the replicas were missed, and again after the
+    /// shards were, because a blob may be coded or its shards moved at any time.
+    async fn without_stripe(&self, step: LossStep, mut blobs: Vec<BlobId>) -> Result<Vec<BlobId>, Undecided> {
+        let mut missed = Vec::new();
+        for _ in 0..=ROW_CHANGES_MAX {
+            let rows = self.rows.coded(&blobs).await?;
+            let coded = blobs.iter().zip(rows).filter_map(|(blob, row)| Some((*blob, row?)));
+            let unchecked: Vec<_> = coded.filter(|stripe| !missed.contains(stripe)).collect();
+            if unchecked.is_empty() {
+                return Ok(blobs);
+            }
+            let readable = self.readable(step, &unchecked).await?;
+            blobs.retain(|blob| !readable.contains(blob));
+            missed.extend(unchecked);
+        }
+        Err(Undecided::Changing)
+    }
+
+    async fn readable(
+        &self,
+        step: LossStep,
+        stripes: &[(BlobId, StripeRecord)],
+    ) -> Result<BTreeSet<BlobId>, Undecided> {
+        let view = self.views.refresh().await?;
+        let mut readable = match step {
+            LossStep::Find => claimed_stripes(&self.nodes, &view, stripes).await,
+            LossStep::Read | LossStep::Accept => BTreeSet::new(),
+        };
+        let failed = |(node, error)| Undecided::Node(node, error);
+        for (blob, record) in stripes {
+            if !readable.contains(blob)
+                && has_enough_shards(&self.nodes, &view, *blob, record).await.map_err(failed)?
+            {
+                readable.insert(*blob);
+            }
+        }
+        Ok(readable)
     }
 }
 

@@ -3,13 +3,16 @@
 //! Such a replica was changed before its node computed the checksums, or by somebody who computed them again. Only a reader
 //! that has the data's key can tell, so the node can't repair it by itself: the reader deletes it and stores the right bytes.
 //! If the reader dies in between, the replica is missing, which the node notices when it compares itself with the others.
+//!
+//! A coded blob is joined from its shards instead, and its replicas are only the fallback.
 
 use crate::nodes::StorageNodes;
 use crate::store::no_view;
+use crate::stripe::{ROW_CHANGES_MAX, RowCache, StripeRecoverer, row_keeps_changing, verdict, view_for};
 use crate::topology_watch::ViewHandle;
 use crate::view::ClusterView;
 use bytes::{Bytes, BytesMut};
-use esker_rpc::{BlobCheck, StorageError};
+use esker_rpc::{BlobCheck, BlobInfo, StorageError};
 use esker_types::{BlobId, ByteRange, NodeId};
 use futures::{StreamExt as _, TryStreamExt as _};
 use std::sync::Arc;
@@ -29,6 +32,8 @@ const PIECE_BYTES: usize = 256 << 10;
 pub(crate) struct Recoverer {
     views: ViewHandle,
     nodes: Arc<StorageNodes>,
+    rows: RowCache,
+    stripes: StripeRecoverer,
     /// For reading or replacing one replica, and for waiting for the turn.
     deadline: Duration,
     /// One blob at a time, since whole replicas are held in memory.
@@ -36,8 +41,14 @@ pub(crate) struct Recoverer {
 }
 
 impl Recoverer {
-    pub(crate) fn new(views: ViewHandle, nodes: Arc<StorageNodes>, deadline: Duration) -> Recoverer {
-        Recoverer { views, nodes, deadline, turn: Arc::new(Semaphore::new(1)) }
+    pub(crate) fn new(
+        views: ViewHandle,
+        nodes: Arc<StorageNodes>,
+        rows: RowCache,
+        deadline: Duration,
+    ) -> Recoverer {
+        let stripes = StripeRecoverer::new(Arc::clone(&nodes));
+        Recoverer { views, nodes, rows, stripes, deadline, turn: Arc::new(Semaphore::new(1)) }
     }
 
     pub(crate) async fn recover(
@@ -53,7 +64,7 @@ impl Recoverer {
         // In a task, so that a client that goes away does not end it between a deletion and its put.
         let task = async move {
             let _turn = turn;
-            let (right, wrong) = this.compare(blob, length, &check).await?;
+            let (right, wrong) = this.find(blob, length, &check).await?;
             for node in wrong {
                 match this.in_time(this.replace(node, blob, &right)).await {
                     Ok(()) => {
@@ -68,7 +79,42 @@ impl Recoverer {
         tokio::spawn(task.in_current_span()).await.map_err(|error| StorageError::Failed(error.to_string()))?
     }
 
-    /// The blob's right bytes, and the nodes that have others.
+    /// The blob's right bytes, and the nodes that have wrong replicas. Follows the row as a read does (erasure 18).
+    async fn find(
+        &self,
+        blob: BlobId,
+        length: u64,
+        check: &BlobCheck,
+    ) -> Result<(Bytes, Vec<NodeId>), StorageError> {
+        let view = self.views.placed().await.map_err(no_view)?;
+        let mut row = self.rows.hint(&view, BlobInfo { blob, length }).await;
+        for _ in 0..=ROW_CHANGES_MAX {
+            let mut shards_error = None;
+            if let Some(record) = row.as_deref() {
+                let view = view_for(&self.views, Some(record)).await?;
+                match self.stripes.recover(&view, blob, record, check).await {
+                    Ok(right) => {
+                        // The repair is about to change the row.
+                        self.rows.expire(blob);
+                        return Ok((right, Vec::new()));
+                    }
+                    Err(error) => shards_error = Some(error),
+                }
+            }
+            let replicas_error = match self.compare(blob, length, check).await {
+                Ok(found) => return Ok(found),
+                Err(error) => error,
+            };
+            let current = self.rows.refresh(blob).await?;
+            if current == row {
+                return Err(verdict(shards_error, replicas_error));
+            }
+            row = current;
+        }
+        Err(row_keeps_changing())
+    }
+
+    /// The bytes of a right replica, and the nodes that have others.
     async fn compare(
         &self,
         blob: BlobId,

@@ -6,7 +6,7 @@ use crate::nodes::StorageNodes;
 use crate::read::{ReadOptions, Reader};
 use crate::recover::Recoverer;
 use crate::replay_body::{ReplayBody, ReplayLimits};
-use crate::stripe::StripeRows;
+use crate::stripe::{RowCache, StripeRows};
 use crate::topology_watch::{ViewError, ViewHandle};
 use crate::write::{WriteOptions, Writer};
 use async_trait::async_trait;
@@ -60,13 +60,15 @@ impl ReplicatedStore {
             each_max: options.write.kept_bytes_max,
             all: Arc::new(Semaphore::new(options.write.kept_bytes_total)),
         };
+        let rows = StripeRows::new(proposer);
+        let cache = RowCache::new(rows.clone());
         ReplicatedStore {
             replay_limits,
             writer: Writer { options: options.write, nodes: Arc::clone(&nodes), lingering },
-            reader: Reader::new(views.clone(), Arc::clone(&nodes), damage, options.read),
-            recoverer: Recoverer::new(views.clone(), Arc::clone(&nodes), options.read.stall),
+            reader: Reader::new(views.clone(), Arc::clone(&nodes), cache.clone(), damage, options.read),
+            recoverer: Recoverer::new(views.clone(), Arc::clone(&nodes), cache, options.read.stall),
             deleter: Deleter::new(nodes),
-            rows: StripeRows::new(proposer),
+            rows,
             views,
         }
     }
@@ -106,7 +108,7 @@ impl BlobStore for ReplicatedStore {
     }
 
     async fn get(&self, blob: BlobInfo, range: ByteRange) -> Result<BlobReader, StorageError> {
-        self.reader.get(blob.blob, range).await
+        self.reader.get(blob, range).await
     }
 
     async fn recover(&self, blob: BlobId, length: u64, check: BlobCheck) -> Result<Bytes, StorageError> {

@@ -2,9 +2,12 @@
 
 use crate::background::counters as background;
 use crate::background::{NodeLiveness, under_replicated_groups, unwritable_groups};
-use crate::read::{READS_HEDGED_TOTAL, REPLICAS_FAILED_TOTAL};
+use crate::read::{
+    DECODED_BYTES_TOTAL, READS_DEGRADED_TOTAL, READS_HEDGED_TOTAL, REPLICAS_FAILED_TOTAL, SHARDS_FAILED_TOTAL,
+};
 use crate::recover::REPLICAS_REPLACED_TOTAL;
 use crate::store::{PUTS_STALE_TOTAL, REPLICAS_LATE_TOTAL};
+use crate::stripe::SHARDS_REPLACED_TOTAL;
 use crate::view::ClusterView;
 use esker_metric::{Metric, label_of};
 use esker_types::{NodeId, NodeState};
@@ -42,8 +45,18 @@ pub const METRICS: &[Metric] = &[
         "Puts that met a move of their placement group, and were repeated or failed",
     ),
     Metric::counter(REPLICAS_LATE_TOTAL, "Replicas that were not on disk yet when their put was answered"),
-    Metric::counter(READS_HEDGED_TOTAL, "Reads that also asked a second replica because the first was slow"),
+    Metric::counter(
+        READS_HEDGED_TOTAL,
+        "Reads that also asked a second replica, or other shards, because the first was slow",
+    ),
     Metric::counter(REPLICAS_FAILED_TOTAL, "Reads of a replica that failed"),
+    Metric::counter(SHARDS_FAILED_TOTAL, "Reads of a shard that failed"),
+    Metric::counter(
+        READS_DEGRADED_TOTAL,
+        "Reads of a coded blob that decoded because a shard was missing or slow",
+    ),
+    Metric::counter(DECODED_BYTES_TOTAL, "Bytes that reads decoded from other shards"),
+    Metric::counter(SHARDS_REPLACED_TOTAL, "Shards that were rebuilt because encrypted data did not decrypt"),
     Metric::counter(
         REPLICAS_REPLACED_TOTAL,
         "Replicas of encrypted data that did not decrypt and were replaced",
@@ -58,7 +71,7 @@ pub const METRICS: &[Metric] = &[
     ),
     Metric::counter(
         esker_rpc::UNREADABLE_BLOBS_TOTAL,
-        "Times that a read or a repair found every replica of a blob missing or corrupt, without accepted losses",
+        "Times that a read or a repair found neither an intact replica of a blob nor enough shards, without accepted losses",
     ),
     Metric::counter(background::REPAIRS_DONE_TOTAL, "Late replicas repaired on this node"),
     Metric::gauge(

@@ -141,6 +141,7 @@ impl BackupService {
     async fn lost(&self, step: LossStep, blobs: Vec<BlobInfo>) -> Result<Bytes, ControlError> {
         let lost = self.loss_check.lost(step, blobs.clone()).await.map_err(|error| match error {
             Undecided::View(error) => unavailable(error),
+            Undecided::Rows(error) => unavailable(error),
             error => ControlError::Refused(error.to_string()),
         })?;
         let reply = blobs.iter().map(|info| u8::from(lost.contains(&info.blob))).collect();

@@ -202,7 +202,11 @@ impl Node {
                 views: access.views.clone(),
                 network: unjoined_node.network.clone(),
                 blobs: blobs.clone(),
-                loss_check: esker_cluster::LossCheck { views: access.views.clone(), nodes },
+                loss_check: esker_cluster::LossCheck {
+                    views: access.views.clone(),
+                    nodes,
+                    rows: blobs.stripe_rows().clone(),
+                },
                 suspects: crate::backup_suspects::Suspects::default(),
             }),
             proposals,

@@ -1,8 +1,9 @@
-//! Blobs without a readable replica. The index records them, so that every node's status shows them, until they are
+//! Blobs with neither a readable replica nor k intact shards. The index records them, so that every node's status shows them, until they are
 //! readable again, deleted, or accepted as lost.
 
 use super::task_context::TaskContext;
 use crate::interrupted::Interrupted;
+use crate::stripe::{StripeRows, claimed_stripes, has_enough_shards};
 use crate::view::ClusterView;
 use esker_index::command::RecordLoss;
 use esker_index::query::{GetLoss, ListUnreadable};
@@ -49,11 +50,21 @@ pub(super) async fn run(context: &TaskContext) {
 }
 
 impl TaskContext {
-    /// Records and counts a blob that has no intact replica.
+    /// Records and counts a blob that has no intact replica, unless its shards may still give it.
     pub(super) async fn note_unreadable(&self, blob: BlobId) {
-        if report_unreadable(&self.proposer, blob).await {
+        if self.lacks_shards(blob).await && report_unreadable(&self.proposer, blob).await {
             self.counters.unreadable.add(1);
         }
+    }
+
+    /// Whether the blob is known to have no stripe, or fewer than k intact shards.
+    async fn lacks_shards(&self, blob: BlobId) -> bool {
+        let rows = StripeRows::new(self.proposer.clone());
+        let Ok(row) = rows.row(blob).await else { return false };
+        let Some(record) = &row else { return true };
+        let Some(view) = self.views.latest() else { return false };
+        has_enough_shards(&self.nodes, &view, blob, record).await == Ok(false)
+            && rows.row(blob).await.is_ok_and(|current| current == row)
     }
 
     /// Records blobs that went with a disk and that no peer could deliver. The node forgets the disk later, and the status
@@ -63,7 +74,10 @@ impl TaskContext {
         // Blobs of placement groups that have moved away were not fetched, and are not missed.
         let own = view.placements().iter().filter(|state| state.replicas.contains(&self.node));
         let groups = GroupFilter { of, groups: own.map(|state| state.group).collect() };
-        let stranded = self.losses.stranded(groups, RecordLoss::BLOBS_MAX).await?;
+        let mut stranded = self.losses.stranded(groups, RecordLoss::BLOBS_MAX).await?;
+        // Coded blobs need no replica.
+        let mut rows = StripeRows::new(self.proposer.clone()).coded(&stranded).await?.into_iter();
+        stranded.retain(|_| rows.next().flatten().is_none());
         for &group in &self.settings.groups {
             let blobs: Vec<BlobId> =
                 stranded.iter().copied().filter(|blob| blob.data.group() == group).collect();
@@ -75,7 +89,7 @@ impl TaskContext {
         Ok(())
     }
 
-    /// Removes the records of blobs that this node has intact, for example because a disk came back.
+    /// Removes the records of blobs that are readable again, for example because a disk came back.
     async fn clear_readable(&self, group: GroupId) -> Result<(), Interrupted> {
         let mut after = None;
         loop {
@@ -83,9 +97,10 @@ impl TaskContext {
             let page = self.proposer.ask(group, query).await?;
             let Some(last) = page.last() else { return Ok(()) };
             after = Some(last.data);
-            let (lengths, mut blobs) = (self.local.stat(&page).await?, Vec::new());
+            let (lengths, mut blobs) = (self.local.stat(&page).await?, self.readable_stripes(&page).await?);
             for (blob, length) in page.into_iter().zip(lengths) {
                 if let Some(length) = length
+                    && !blobs.contains(&blob)
                     && self.is_intact(blob, length).await
                 {
                     blobs.push(blob);
@@ -96,5 +111,25 @@ impl TaskContext {
                 let _ = self.proposer.propose(group, record.into()).await??;
             }
         }
+    }
+
+    /// Those of these blobs that have a shard on this node, and k intact ones in all.
+    async fn readable_stripes(&self, blobs: &[BlobId]) -> Result<Vec<BlobId>, Interrupted> {
+        let rows = StripeRows::new(self.proposer.clone()).coded(blobs).await?;
+        let coded = blobs.iter().zip(rows).filter_map(|(blob, row)| Some((*blob, row?)));
+        let stripes: Vec<_> =
+            coded.filter(|(_, record)| record.shards.iter().any(|shard| shard.node == self.node)).collect();
+        let Some(view) = self.views.latest() else { return Ok(Vec::new()) };
+        // Asking first keeps every round from reading the remains of stripes that are still lost.
+        let claimed = claimed_stripes(&self.nodes, &view, &stripes).await;
+        let mut readable = Vec::new();
+        for (blob, record) in stripes {
+            if claimed.contains(&blob)
+                && has_enough_shards(&self.nodes, &view, blob, &record).await == Ok(true)
+            {
+                readable.push(blob);
+            }
+        }
+        Ok(readable)
     }
 }

@@ -1,26 +1,35 @@
-//! Reads a blob from whichever replica answers first with intact data.
+//! Reads a blob from its shards, or from whichever replica answers first with intact data.
 
 mod attempt;
+mod blob;
+mod shard_stream;
+mod stripe;
 
 use crate::damage::DamageSink;
 use crate::latency::MedianLatency;
 use crate::nodes::StorageNodes;
-use crate::store::no_view;
+use crate::stripe::RowCache;
 use crate::topology_watch::ViewHandle;
-use attempt::ReadAttempt;
-use esker_rpc::{BlobReader, StorageError};
-use esker_types::{BlobId, ByteRange};
+use blob::BlobRead;
+use esker_rpc::{BlobInfo, BlobReader, StorageError};
+use esker_types::ByteRange;
 use futures::StreamExt as _;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Semaphore;
 
-/// Reads that were hedged: they asked a second replica because the first was slow.
+/// Reads that were hedged: they asked another replica or other shards because the first was slow.
 pub(crate) const READS_HEDGED_TOTAL: &str = "esker_cluster_reads_hedged_total";
 /// Replicas that failed to serve a read.
 pub(crate) const REPLICAS_FAILED_TOTAL: &str = "esker_cluster_replica_reads_failed_total";
+/// Shards that failed to serve a read.
+pub(crate) const SHARDS_FAILED_TOTAL: &str = "esker_cluster_shard_reads_failed_total";
+/// Reads of a coded blob that had to decode.
+pub(crate) const READS_DEGRADED_TOTAL: &str = "esker_cluster_reads_degraded_total";
+/// The bytes that they decoded.
+pub(crate) const DECODED_BYTES_TOTAL: &str = "esker_cluster_read_decoded_bytes_total";
 
-/// When a read turns to another replica.
+/// When a read turns to another replica, or to other shards.
 #[derive(Clone, Copy, Debug)]
 pub struct ReadOptions {
     /// A slow replica is hedged: a second one is asked, and the first to answer continues. What is slow depends on how
@@ -49,6 +58,7 @@ impl Default for ReadOptions {
 pub(crate) struct ReadContext {
     pub(crate) views: ViewHandle,
     pub(crate) nodes: Arc<StorageNodes>,
+    pub(crate) rows: RowCache,
     pub(crate) damage: DamageSink,
     pub(crate) options: ReadOptions,
     pub(crate) latency: MedianLatency,
@@ -62,20 +72,28 @@ impl Reader {
     pub(crate) fn new(
         views: ViewHandle,
         nodes: Arc<StorageNodes>,
+        rows: RowCache,
         damage: DamageSink,
         options: ReadOptions,
     ) -> Reader {
         let hedges = Arc::new(Semaphore::new(options.hedges_max));
-        Reader(Arc::new(ReadContext { views, nodes, damage, options, latency: MedianLatency::new(), hedges }))
+        Reader(Arc::new(ReadContext {
+            views,
+            nodes,
+            rows,
+            damage,
+            options,
+            latency: MedianLatency::new(),
+            hedges,
+        }))
     }
 
     /// Reads a range. Returns once the first piece has arrived.
-    pub(crate) async fn get(&self, blob: BlobId, range: ByteRange) -> Result<BlobReader, StorageError> {
+    pub(crate) async fn get(&self, blob: BlobInfo, range: ByteRange) -> Result<BlobReader, StorageError> {
         if range.first > range.last {
             return Err(StorageError::OutOfRange);
         }
-        let view = self.0.views.placed().await.map_err(no_view)?;
-        let mut attempt = ReadAttempt::new(Arc::clone(&self.0), view, blob, range);
+        let mut attempt = BlobRead::open(Arc::clone(&self.0), blob, range).await?;
         let first = attempt.next().await.transpose();
         let rest = futures::stream::unfold(Some(attempt), |state| async move {
             let mut attempt = state?;

@@ -1,6 +1,7 @@
 //! Blobs with replicas on nodes that stall, fail, rot, vanish and move.
 #![allow(missing_docs, unreachable_pub, clippy::unwrap_used)]
 
+mod coded_reads;
 mod deletes;
 mod faults;
 mod memory;

@@ -50,7 +50,7 @@ impl Losses {
 
     /// The client's error for a read that failed.
     pub(crate) async fn explain(&self, version: &ReadVersion, error: ReadError) -> S3Error {
-        // The blob store gives these errors only if every replica answered so.
+        // The blob store gives these errors only if the nodes of all replicas and shards have answered (erasure 18).
         if let (Some(blob), StorageError::NotFound | StorageError::Corrupt(_)) = (error.blob, &error.cause)
             && matches!(Box::pin(self.report(version, blob)).await, Ok(LossState::Accepted))
         {

@@ -1,7 +1,9 @@
 //! Nodes in memory, and a cluster of them.
 
+mod coded_world;
 mod node;
 mod world;
 
+pub use coded_world::CodedWorld;
 pub use node::Fault;
 pub use world::{FakeTopology, World, blob, body, content, record, state};

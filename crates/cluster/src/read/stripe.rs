@@ -1,0 +1,240 @@
+//! Reads a range of a coded blob from the shards that one row names (erasure 18).
+//!
+//! The range is cut into runs, one for each data shard. A run is streamed from that shard, or decoded from the same range
+//! of k others, whose streams advance in lockstep. It can change from one way to the other at any byte.
+
+use super::shard_stream::ShardStream;
+use super::{
+    DECODED_BYTES_TOTAL, READS_DEGRADED_TOTAL, READS_HEDGED_TOTAL, ReadContext, SHARDS_FAILED_TOTAL,
+};
+use crate::damage::Damage;
+use crate::stripe::{is_gone, is_miss, layout_of, too_few_shards};
+use crate::view::ClusterView;
+use bytes::Bytes;
+use esker_erasure::{Coder, Piece};
+use esker_index::records::StripeRecord;
+use esker_rpc::StorageError;
+use esker_types::{BlobId, ByteRange};
+use std::collections::VecDeque;
+use std::future::poll_fn;
+use std::sync::Arc;
+use std::task::Poll;
+use tokio::time::{Instant, sleep_until};
+
+/// A read of shards under way.
+pub(super) struct StripeRead {
+    shards: Shards,
+    /// The runs that are left. The first is being read, and the second is opened early.
+    runs: VecDeque<Run>,
+    is_degraded: bool,
+}
+
+/// A stripe's shards, and this read's experience with them.
+struct Shards {
+    context: Arc<ReadContext>,
+    view: Arc<ClusterView>,
+    blob: BlobId,
+    record: Arc<StripeRecord>,
+    coder: Coder,
+    /// By shard number.
+    states: Vec<ShardState>,
+}
+
+#[derive(Clone, PartialEq, Eq)]
+enum ShardState {
+    Usable,
+    /// It was hedged, so it is chosen last.
+    Slow,
+    Failed(StorageError),
+}
+
+/// The part of the range that one data shard holds.
+struct Run {
+    /// That shard's number.
+    shard: usize,
+    /// The bytes of the shard that are left to return. Every stream is at the first of them.
+    range: ByteRange,
+    streams: Vec<ShardStream>,
+}
+
+impl StripeRead {
+    pub(super) fn new(
+        context: Arc<ReadContext>,
+        view: Arc<ClusterView>,
+        blob: BlobId,
+        record: Arc<StripeRecord>,
+        range: ByteRange,
+    ) -> Result<StripeRead, StorageError> {
+        let layout = layout_of(&record)?;
+        let pieces = layout.pieces(range).ok_or(StorageError::OutOfRange)?;
+        let runs = pieces.map(|Piece { shard, range }| Run { shard, range, streams: Vec::new() }).collect();
+        let states = vec![ShardState::Usable; record.shards.len()];
+        let shards = Shards { context, view, blob, record, coder: layout.coder(), states };
+        Ok(StripeRead { shards, runs, is_degraded: false })
+    }
+
+    /// The next piece; none after the last byte. An error ends the read, and is a [miss](is_miss) only if the nodes of all
+    /// shards have answered or are gone.
+    pub(super) async fn next(&mut self) -> Result<Option<Bytes>, StorageError> {
+        for run in self.runs.iter_mut().take(2) {
+            self.shards.open(run, 1);
+        }
+        let Some(run) = self.runs.front_mut() else { return Ok(None) };
+        self.shards.fill(run).await?;
+        // The other streams would send bytes that are no longer needed.
+        let piece = if run.is_direct_ready() {
+            run.streams.retain(|stream| stream.number == run.shard);
+            std::mem::take(&mut run.streams[0].buffered)
+        } else {
+            run.streams.retain(ShardStream::is_ready);
+            run.streams.truncate(self.shards.coder.data());
+            if !std::mem::replace(&mut self.is_degraded, true) {
+                metrics::counter!(READS_DEGRADED_TOTAL).increment(1);
+            }
+            decode(self.shards.coder, run).await?
+        };
+        run.range.first += piece.len() as u64;
+        if run.range.first > run.range.last {
+            self.runs.pop_front();
+        }
+        Ok(Some(piece))
+    }
+}
+
+impl Shards {
+    /// Waits until the run's own shard or k others have bytes. Failed shards are replaced, and slow ones are hedged.
+    async fn fill(&mut self, run: &mut Run) -> Result<(), StorageError> {
+        let options = self.context.options;
+        let slow_after = self.context.latency.slow_after(options.hedge_min, options.hedge_max);
+        let mut slow_at = Instant::now() + slow_after;
+        let mut hedges = Vec::new();
+        while !run.is_direct_ready() && run.ready_count() < self.coder.data() {
+            self.open(run, 1 + hedges.len());
+            if run.ready_count() == run.streams.len() {
+                return Err(self.failure());
+            }
+            let may_hedge = self.candidates(run).next().is_some();
+            tokio::select! {
+                biased;
+                (at, result) = run.receive() => match result {
+                    Ok(()) => self.states[run.streams[at].number] = ShardState::Usable,
+                    Err(error) => self.on_failure(run.streams.remove(at).number, error),
+                },
+                () = sleep_until(slow_at), if may_hedge => {
+                    slow_at = Instant::now() + slow_after;
+                    if let Ok(permit) = Arc::clone(&self.context.hedges).try_acquire_owned() {
+                        hedges.push(permit);
+                        metrics::counter!(READS_HEDGED_TOTAL).increment(1);
+                        for stream in run.streams.iter().filter(|stream| !stream.is_ready()) {
+                            self.states[stream.number] = ShardState::Slow;
+                        }
+                    }
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Opens streams until the run has so many [ways](Run::ways) to continue, or no shard is left.
+    fn open(&mut self, run: &mut Run, ways: usize) {
+        while run.ways(self.coder) < ways
+            && let Some(number) = self.choose(run)
+        {
+            let shard = self.record.shards[number];
+            match ShardStream::open(&self.context, &self.view, number, shard, run.range) {
+                Ok(stream) => run.streams.push(stream),
+                Err(_) if is_gone(&self.view, shard.node) => {
+                    self.states[number] = ShardState::Failed(StorageError::NotFound);
+                }
+                Err(error) => self.on_failure(number, error),
+            }
+        }
+    }
+
+    /// The shards that have not failed, and that the run does not read yet.
+    fn candidates(&self, run: &Run) -> impl Iterator<Item = usize> {
+        (0..self.states.len()).filter(move |number| {
+            !matches!(self.states[*number], ShardState::Failed(_))
+                && run.streams.iter().all(|stream| stream.number != *number)
+        })
+    }
+
+    /// The best shard to open next: the run's own, then a local one. Unhealthy nodes are the last resort.
+    fn choose(&self, run: &Run) -> Option<usize> {
+        let (nodes, node) = (&self.context.nodes, |number: usize| self.record.shards[number].node);
+        let mut candidates: Vec<usize> = self.candidates(run).collect();
+        candidates.sort_by_key(|&number| {
+            (self.states[number] == ShardState::Slow, number != run.shard, !nodes.is_own(node(number)))
+        });
+        // Lazily, because a node that is due for a probe counts as healthy only once.
+        let healthy = candidates.iter().find(|number| nodes.health().is_healthy(node(**number)));
+        healthy.or(candidates.first()).copied()
+    }
+
+    fn on_failure(&mut self, number: usize, error: StorageError) {
+        let shard = self.record.shards[number];
+        tracing::debug!(node = %shard.node, blob = ?self.blob, number, %error, "could not read a shard");
+        metrics::counter!(SHARDS_FAILED_TOTAL).increment(1);
+        if is_miss(&error) {
+            // The shard is damaged, or it was replaced and the row is stale. Its node checks which.
+            self.context.damage.report(Damage { node: shard.node, blob: shard.blob() });
+            self.context.rows.expire(self.blob);
+        }
+        self.states[number] = ShardState::Failed(error);
+    }
+
+    fn failure(&self) -> StorageError {
+        let errors = self.states.iter().filter_map(|state| match state {
+            ShardState::Failed(error) => Some(error),
+            _ => None,
+        });
+        too_few_shards(&self.record, &errors.cloned().collect::<Vec<_>>())
+    }
+}
+
+impl Run {
+    fn is_direct_ready(&self) -> bool {
+        self.streams.iter().any(|stream| stream.number == self.shard && stream.is_ready())
+    }
+
+    fn ready_count(&self) -> usize {
+        self.streams.iter().filter(|stream| stream.is_ready()).count()
+    }
+
+    /// How many streams would have to stall to stall the run.
+    fn ways(&self, coder: Coder) -> usize {
+        let direct = self.streams.iter().filter(|stream| stream.number == self.shard).count();
+        direct + (self.streams.len() - direct + 1).saturating_sub(coder.data())
+    }
+
+    /// Waits until a stream without bytes has some, or fails. Returns its position.
+    async fn receive(&mut self) -> (usize, Result<(), StorageError>) {
+        poll_fn(|cx| {
+            for (at, stream) in self.streams.iter_mut().enumerate().filter(|(_, stream)| !stream.is_ready()) {
+                if let Poll::Ready(result) = stream.poll_fill(cx) {
+                    return Poll::Ready((at, result));
+                }
+            }
+            Poll::Pending
+        })
+        .await
+    }
+}
+
+/// Decodes as many bytes as all of the run's k streams have.
+async fn decode(coder: Coder, run: &mut Run) -> Result<Bytes, StorageError> {
+    let length = run.streams.iter().map(|stream| stream.buffered.len()).min().unwrap_or(0);
+    let inputs: Vec<(usize, Bytes)> =
+        run.streams.iter_mut().map(|stream| (stream.number, stream.buffered.split_to(length))).collect();
+    let wanted = run.shard;
+    let decoding = esker_env::spawn_blocking(move || {
+        let sources: Vec<_> = inputs.iter().map(|(number, bytes)| (*number, &bytes[..])).collect();
+        let mut bytes = vec![0; length];
+        coder
+            .reconstruct(&sources, &mut [(wanted, &mut bytes[..])])
+            .expect("k distinct shards of one length");
+        Bytes::from(bytes)
+    });
+    metrics::counter!(DECODED_BYTES_TOTAL).increment(length as u64);
+    decoding.await.map_err(|error| StorageError::Failed(format!("decoding failed: {error}")))
+}

@@ -1,0 +1,314 @@
+//! Reading coded blobs (erasure 17, 18).
+
+use crate::support::{CodedWorld, Fault, blob, content, record};
+use bytes::Bytes;
+use esker_cluster::{Damage, Undecided};
+use esker_rpc::{BlobInfo, BlobReader, BlobStore as _, LossStep, StorageError, StripePurpose};
+use esker_types::{BlobId, ByteRange, CHUNK_BYTES, Code, NodeId, NodeState};
+use futures::TryStreamExt as _;
+use futures::future::join_all;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+use tokio::time::{Instant, advance};
+
+/// Not a multiple of any k that is used here.
+const LENGTH: usize = (256 << 10) + 1;
+/// The payload of a shard at 4+2.
+const RUN: u64 = (64 << 10) + 1;
+
+fn info() -> BlobInfo {
+    BlobInfo { blob: blob(1), length: LENGTH as u64 }
+}
+
+fn unavailable() -> StorageError {
+    StorageError::Unavailable("injected".to_owned())
+}
+
+fn corrupt() -> StorageError {
+    StorageError::Corrupt("injected".to_owned())
+}
+
+/// Checks that these bytes and the reader's are the whole blob.
+async fn finish(first: Bytes, reader: BlobReader) {
+    let rest: Vec<Bytes> = reader.try_collect().await.unwrap();
+    assert!([first.to_vec(), rest.concat()].concat() == content(blob(1), LENGTH));
+}
+
+#[tokio::test(start_paused = true)]
+async fn any_m_shards_may_be_missing_and_one_more_is_a_loss() {
+    for (code, length) in [("1+2", LENGTH), ("2+1", LENGTH - 1), ("3+2", LENGTH + 2), ("4+2", LENGTH)] {
+        let (world, info) = (CodedWorld::new().await, BlobInfo { blob: blob(1), length: length as u64 });
+        let parsed: Code = code.parse().unwrap();
+        for missing in 0..1u32 << parsed.width() {
+            let count = missing.count_ones() as usize;
+            if count < parsed.parity() || count > parsed.parity() + 1 {
+                continue;
+            }
+            let stripe = world.code(info, code);
+            let is_missing = |number: &usize| missing >> number & 1 == 1;
+            (0..parsed.width()).filter(is_missing).for_each(|number| world.remove(&stripe.shards[number]));
+            let (whole, run, last) = (world.read_all(info).await, stripe.payload_length(), info.length - 1);
+            if count > parsed.parity() {
+                let is_lost = matches!(whole, Err(StorageError::Corrupt(_) | StorageError::NotFound));
+                assert!(is_lost, "{code} without {missing:b}: {whole:?}");
+                continue;
+            }
+            assert_eq!(whole, Ok(()), "{code} without {missing:b}");
+            for (first, last) in
+                [(0, 0), (run - 1, run.min(last)), (run - 1500, last.min(run + 77)), (last, last)]
+            {
+                assert_eq!(world.read(info, first, last).await, Ok(()), "{code} without {missing:b}");
+            }
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_range_is_read_only_from_the_shards_that_hold_it() {
+    let world = CodedWorld::new().await;
+    world.code(info(), "4+2");
+    world.read(info(), RUN + 10, RUN + 4105).await.unwrap();
+    assert_eq!(world.gets(), [0, 1, 0, 0, 0, 0, 0, 0]);
+    world.read_all(info()).await.unwrap();
+    assert_eq!((world.gets(), world.lookups()), ([1, 2, 1, 1, 0, 0, 0, 0], 1));
+    assert_eq!(world.read(info(), 0, LENGTH as u64).await, Err(StorageError::OutOfRange));
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_next_shard_is_opened_early_and_no_other() {
+    let world = CodedWorld::new().await;
+    world.code(info(), "4+2");
+    let _reader = world.open(info()).await;
+    advance(Duration::from_secs(1)).await;
+    assert_eq!(world.gets(), [1, 1, 0, 0, 0, 0, 0, 0]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_node_that_is_known_to_be_down_is_decoded_around() {
+    let world = CodedWorld::new().await;
+    world.code(info(), "4+2");
+    world.node(2).down();
+    for _ in 0..3 {
+        world.read(info(), RUN, RUN + 4095).await.unwrap();
+    }
+    assert_eq!((world.gets(), world.lookups()), ([3, 1, 3, 3, 3, 0, 0, 0], 1));
+}
+
+#[tokio::test(start_paused = true)]
+async fn shards_that_fail_at_any_byte_are_replaced_without_a_seam() {
+    let faults = [0, 1000, 64_000]
+        .into_iter()
+        .flat_map(|at| [Fault::Fail(at, unavailable()), Fault::Fail(at, corrupt()), Fault::Short(at + 7)])
+        .chain([Fault::Long]);
+    for fault in faults {
+        let world = CodedWorld::new().await;
+        world.code(info(), "4+2");
+        world.node(2).on_gets(fault.clone());
+        world.node(5).on_gets(Fault::Short(20_500));
+        let begun = Instant::now();
+        assert_eq!(world.read(info(), 7, 2 * RUN + 7).await, Ok(()), "{fault:?}");
+        assert_eq!((begun.elapsed(), world.lookups()), (Duration::ZERO, 1), "{fault:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn slow_shards_are_hedged() {
+    for (stalled, at, hedges) in [(&[1][..], 0, 1), (&[1], 30_000, 1), (&[1, 3], 0, 2)] {
+        let world = CodedWorld::new().await;
+        world.code(info(), "4+2");
+        stalled.iter().for_each(|node| world.node(*node).on_gets(Fault::Stall(at)));
+        let begun = Instant::now();
+        world.read(info(), 0, RUN - 1).await.unwrap();
+        assert_eq!(begun.elapsed(), hedges * Duration::from_millis(100), "{stalled:?} at {at}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_slow_shard_is_still_used_when_the_others_fail() {
+    let world = CodedWorld::new().await;
+    world.code(info(), "2+1");
+    world.node(1).on_gets(Fault::Trickle(Duration::from_millis(300)));
+    world.node(3).on_gets(Fault::Fail(3000, unavailable()));
+    assert_eq!((world.read(info(), 0, 9999).await, world.lookups()), (Ok(()), 1));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_blob_is_not_lost_while_a_node_or_the_index_is_silent() {
+    let world = CodedWorld::new().await;
+    let stripe = world.code(info(), "4+2");
+    stripe.shards[..3].iter().for_each(|shard| world.remove(shard));
+    let is_unavailable = async || matches!(world.read_all(info()).await, Err(StorageError::Unavailable(_)));
+    let failing = Fault::Refuse(StorageError::Failed("injected".to_owned()));
+    for (node, fault) in [(4, Fault::Stall(0)), (6, Fault::Stall(0)), (6, failing.clone()), (8, failing)] {
+        world.node(node).on_gets(fault);
+        assert!(is_unavailable().await, "node {node}");
+        world.node(node).heal();
+    }
+    world.index.hangs.store(true, Ordering::Relaxed);
+    assert!(is_unavailable().await);
+    world.index.hangs.store(false, Ordering::Relaxed);
+
+    world.node(6).down();
+    world.index.topology.change(|topology| topology.nodes[5].1.state = NodeState::Lost);
+    world.loss_check.views.refresh().await.unwrap();
+    assert!(matches!(world.read_all(info()).await, Err(StorageError::Corrupt(_))));
+    world.replicate(info());
+    assert_eq!(world.read_all(info()).await, Ok(()));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_deleted_blob_is_not_found() {
+    let world = CodedWorld::new().await;
+    let stripe = world.code(info(), "4+2");
+    world.read(info(), 0, 0).await.unwrap();
+    world.index.rows.lock().unwrap().clear();
+    stripe.shards.iter().for_each(|shard| world.remove(shard));
+    assert_eq!(world.read_all(info()).await, Err(StorageError::NotFound));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_read_follows_shards_that_are_recoded_onto_a_new_node() {
+    let world = CodedWorld::new().await;
+    world.code(info(), "4+2");
+    let mut reader = world.open(info()).await;
+    let first = reader.try_next().await.unwrap().unwrap();
+    world.index.topology.change(|topology| topology.nodes.push(record(NodeId(9), NodeState::Active)));
+    let stripe = world.commit(blob(1), world.write_shards(info(), "2+1", 7));
+    world.remove(&stripe.shards[1]);
+    finish(first, reader).await;
+    assert_eq!(world.lookups(), 2);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_read_continues_from_shards_when_the_replicas_are_deleted() {
+    for world in [CodedWorld::new().await, CodedWorld::unaware().await] {
+        world.replicate(info());
+        world.node(7).on_gets(Fault::Fail(100_000, StorageError::NotFound));
+        let mut reader = world.open(info()).await;
+        let first = reader.try_next().await.unwrap().unwrap();
+        world.code(info(), "4+2");
+        [7, 8].into_iter().for_each(|node| world.node(node).remove(blob(1)));
+        finish(first, reader).await;
+        assert_eq!(world.gets()[..6], [0, 1, 1, 1, 0, 0]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_hanging_replica_does_not_hide_that_the_blob_was_coded() {
+    let world = CodedWorld::new().await;
+    world.replicate(info());
+    world.read(info(), 0, 0).await.unwrap();
+    world.code(info(), "4+2");
+    world.node(7).remove(blob(1));
+    world.node(8).on_gets(Fault::Stall(0));
+    let begun = Instant::now();
+    assert_eq!((world.read_all(info()).await, begun.elapsed()), (Ok(()), Duration::from_secs(2)));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_stale_row_does_not_keep_reads_degraded() {
+    let mut world = CodedWorld::new().await;
+    let mut stripe = world.code(info(), "2+1");
+    world.read(info(), 0, 0).await.unwrap();
+    let (old, new) = (stripe.shards[0], world.write_shards(info(), "2+1", 4).shards[0]);
+    stripe.shards[0] = new;
+    world.index.rows.lock().unwrap().insert(blob(1), stripe.clone());
+    world.remove(&old);
+    for _ in 0..3 {
+        world.read(info(), 0, 0).await.unwrap();
+    }
+    assert_eq!((world.gets(), world.lookups()), ([2, 1, 1, 2, 0, 0, 0, 0], 2));
+    assert_eq!(world.reports(), [Damage { node: NodeId(1), blob: old.blob() }]);
+
+    // A dead node reports no miss, so the row has to expire.
+    world.node(4).down();
+    stripe.shards[0] = world.write_shards(info(), "2+1", 5).shards[0];
+    world.index.rows.lock().unwrap().insert(blob(1), stripe);
+    advance(Duration::from_secs(61)).await;
+    world.read(info(), 0, 0).await.unwrap();
+    assert_eq!(world.gets(), [2, 1, 1, 2, 1, 0, 0, 0]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn rows_are_looked_up_ahead_and_lookups_are_shared() {
+    let world = CodedWorld::new().await;
+    // One small stripe stands in for each full blob.
+    let stripe = world.write_shards(info(), "2+1", 1);
+    let chunk = |chunk| BlobInfo { blob: BlobId { chunk, ..blob(1) }, length: CHUNK_BYTES };
+    world.index.rows.lock().unwrap().extend((0..40).map(|at| (chunk(at).blob, stripe.clone())));
+    for at in 0..40 {
+        let reads = (0..3).map(|_| world.store.get(chunk(at), ByteRange { first: 0, last: 0 }));
+        assert!(join_all(reads).await.iter().all(Result::is_ok));
+    }
+    assert_eq!((world.lookups(), world.gets()), (3, [120, 0, 0, 0, 0, 0, 0, 0]));
+}
+
+#[tokio::test(start_paused = true)]
+async fn blobs_that_can_not_be_coded_cost_no_query() {
+    let small = BlobInfo { blob: blob(1), length: Code::BLOB_BYTES_MIN - 1 };
+    for (world, info) in [(CodedWorld::new().await, small), (CodedWorld::unaware().await, info())] {
+        world.replicate(info);
+        assert_eq!((world.read_all(info).await, world.lookups()), (Ok(()), 0));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn replicas_are_read_without_the_index() {
+    let world = CodedWorld::new().await;
+    world.replicate(info());
+    world.index.hangs.store(true, Ordering::Relaxed);
+    let begun = Instant::now();
+    for _ in 0..2 {
+        assert_eq!((world.read_all(info()).await, begun.elapsed()), (Ok(()), Duration::from_secs(1)));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn recovery_joins_the_right_shards_and_has_the_wrong_ones_rebuilt() {
+    let mut world = CodedWorld::unaware().await;
+    let stripe = world.code(info(), "4+2");
+    let spoil = |world: &CodedWorld, number: usize| {
+        let (shard, node) = (stripe.shards[number].blob(), world.node(number as u64 + 1));
+        let mut bytes = node.has(shard).unwrap().to_vec();
+        bytes[5] ^= 1;
+        node.insert(shard, bytes.into());
+    };
+    let recover = async |world: &CodedWorld| {
+        let check = Box::new(|bytes: Bytes| bytes == content(blob(1), LENGTH));
+        world.store.recover(blob(1), LENGTH as u64, check).await.map(|bytes| bytes.len())
+    };
+    spoil(&world, 0);
+    spoil(&world, 4);
+    world.node(6).down();
+    assert!(matches!(recover(&world).await, Err(StorageError::Unavailable(_))));
+    world.node(6).heal();
+    assert_eq!(recover(&world).await, Ok(LENGTH));
+    let tasks = world.tasks.wait_for(|tasks| !tasks.is_empty()).await.unwrap().clone();
+    let [task] = &tasks[..] else { panic!("{tasks:?}") };
+    assert_eq!((&task.seen, &task.replace[..], task.purpose), (&stripe, &[0, 4][..], StripePurpose::Repair));
+    assert!((1..=8).all(|node| world.node(node).asked("delete") == 0));
+
+    spoil(&world, 1);
+    assert!(matches!(recover(&world).await, Err(StorageError::Corrupt(_))));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_blob_with_k_intact_shards_is_never_lost() {
+    for step in [LossStep::Find, LossStep::Accept] {
+        let world = CodedWorld::unaware().await;
+        let absent = BlobInfo { blob: blob(2), length: 1 };
+        let lost = async || world.loss_check.lost(step, vec![info(), absent]).await;
+        let stripe = world.code(info(), "4+2");
+        stripe.shards[..2].iter().for_each(|shard| world.remove(shard));
+        assert_eq!(lost().await.unwrap(), [blob(2)]);
+        world.remove(&stripe.shards[5]);
+        assert_eq!(lost().await.unwrap(), [blob(1), blob(2)]);
+
+        world.node(6).down();
+        assert!(matches!(lost().await, Err(Undecided::Node(NodeId(6), _))));
+        world.node(6).heal();
+        // The shards move after the check has read their row.
+        world.index.next_rows.lock().unwrap().insert(blob(1), world.write_shards(info(), "2+1", 1));
+        assert_eq!(lost().await.unwrap(), [blob(2)]);
+    }
+}
