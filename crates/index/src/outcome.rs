@@ -6,8 +6,8 @@ pub use refusal::{Refusal, SourceCondition};
 
 use self::refusal::{read_refusal, write_refusal};
 use crate::codec::{Malformed, Reader, Writer};
-use crate::records::{Record, read_version_id, write_version_id};
-use esker_types::{BucketId, DataId, ETag, GroupId, ObjectChecksum, Sequence, Timestamp, VersionId};
+use crate::records::{Record, read_blob, read_version_id, write_blob, write_version_id};
+use esker_types::{BlobId, BucketId, DataId, ETag, GroupId, ObjectChecksum, Sequence, Timestamp, VersionId};
 
 /// What applying a command gave.
 pub type Outcome = Result<Done, Refusal>;
@@ -98,8 +98,8 @@ pub enum Done {
     StripesDropped {
         /// The shards that became garbage, with their payload's length. Nobody reads them, so they may be deleted at once.
         shards: Vec<(DataId, u64)>,
-        /// Whether the data has more stripes.
-        step: Step,
+        /// The blob at which the next command continues; none if this one reached the end.
+        next: Option<BlobId>,
     },
 }
 
@@ -166,21 +166,6 @@ fn read_marker(r: &Reader, number: u8) -> Result<Marker, Malformed> {
     }
 }
 
-fn step_number(step: Step) -> u8 {
-    match step {
-        Step::More => 0,
-        Step::Finished => 1,
-    }
-}
-
-fn read_step(r: &mut Reader) -> Result<Step, Malformed> {
-    match r.u8()? {
-        0 => Ok(Step::More),
-        1 => Ok(Step::Finished),
-        _ => Err(r.malformed()),
-    }
-}
-
 fn write_done(w: &mut Writer, done: &Done) {
     match done {
         Done::BucketCreating { bucket, group } => {
@@ -209,13 +194,16 @@ fn write_done(w: &mut Writer, done: &Done) {
             });
         }
         Done::Step(step) => {
-            w.u8(7).u8(step_number(*step));
+            w.u8(7).u8(match step {
+                Step::More => 0,
+                Step::Finished => 1,
+            });
         }
         Done::StripesSet { refused } => {
             w.u8(80).list(refused, |w, (position, refusal)| write_refusal(w.u32(*position), refusal));
         }
-        Done::StripesDropped { shards, step } => {
-            w.u8(81).u8(step_number(*step)).list(shards, |w, (shard, length)| {
+        Done::StripesDropped { shards, next } => {
+            w.u8(81).option(*next, write_blob).list(shards, |w, (shard, length)| {
                 w.raw(shard.as_bytes()).u64(*length);
             });
         }
@@ -269,7 +257,11 @@ fn read_done(r: &mut Reader, number: u8) -> Result<Done, Malformed> {
         },
         5 => Done::PartWritten { last_modified: r.time()? },
         6 => Done::Condemned { held: r.list(Reader::u32)? },
-        7 => Done::Step(read_step(r)?),
+        7 => Done::Step(match r.u8()? {
+            0 => Step::More,
+            1 => Step::Finished,
+            _ => return Err(r.malformed()),
+        }),
         80 => Done::StripesSet {
             refused: r.list(|r| {
                 let (position, number) = (r.u32()?, r.u8()?);
@@ -277,7 +269,7 @@ fn read_done(r: &mut Reader, number: u8) -> Result<Done, Malformed> {
             })?,
         },
         81 => Done::StripesDropped {
-            step: read_step(r)?,
+            next: r.option(read_blob)?,
             shards: r.list(|r| Ok((DataId::from_bytes(r.array()?), r.u64()?)))?,
         },
         8 => Done::IdentitiesChanged { version: r.u64()? },

@@ -4,9 +4,9 @@
 
 use super::cluster::erasure::note_stripe;
 use super::{Applied, Context, data, refuse};
-use crate::command::{CommandBody, ReclaimStep, SetStripes, StripeChange};
+use crate::command::{CommandBody, DropStripes, ReclaimStep, SetStripes, StripeChange};
 use crate::keys;
-use crate::outcome::{Done, Refusal, Step};
+use crate::outcome::{Done, Refusal};
 use crate::records::{DataRecord, ManifestBody, ManifestRecord, NodeRecord, ShardRef, StripeRecord, Tally};
 use crate::rows::{ReadRows, Rows, RowsError};
 use crate::store::{erasure, load, stripes_from};
@@ -142,17 +142,20 @@ fn release_shards<R: Rows + ?Sized>(context: &mut Context<'_, R>, shards: &[(Dat
     data::add_garbage(context, shards);
 }
 
-pub(crate) fn drop_garbage<R: Rows + ?Sized>(context: &mut Context<'_, R>, steps: &[ReclaimStep]) -> Applied {
+pub(crate) fn drop_garbage<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &DropStripes) -> Applied {
+    let DropStripes { steps, from } = command;
     if steps.len() > CommandBody::RECLAIM_STEPS_MAX {
         refuse!(Refusal::Malformed);
     }
-    let (mut shards, mut step) = (Vec::new(), Step::Finished);
-    'data: for data in data::next_to_reclaim(context.rows, steps)? {
+    let (mut shards, mut next) = (Vec::new(), None);
+    let garbage = data::next_to_reclaim(context.rows, steps)?.into_iter();
+    'data: for data in garbage.skip_while(|data| from.is_some_and(|from| from.data != *data)) {
+        let first = from.filter(|from| from.data == data).unwrap_or(BlobId { data, chunk: 0 });
         // A stripe has two shards or more, so this reads at least one stripe more than fits.
         let most = (CommandBody::SHARDS_MAX - shards.len()) / 2 + 1;
-        for (blob, stripe) in stripes_from(context.rows, BlobId { data, chunk: 0 }, most)? {
+        for (blob, stripe) in stripes_from(context.rows, first, most)? {
             if shards.len() + stripe.shards.len() > CommandBody::SHARDS_MAX {
-                step = Step::More;
+                next = Some(blob);
                 break 'data;
             }
             context.rows.delete(keys::stripe(blob));
@@ -161,7 +164,7 @@ pub(crate) fn drop_garbage<R: Rows + ?Sized>(context: &mut Context<'_, R>, steps
         }
     }
     release_shards(context, &shards);
-    Ok(Ok(Done::StripesDropped { shards, step }))
+    Ok(Ok(Done::StripesDropped { shards, next }))
 }
 
 /// Whether the group can have a stripe row. Most have none, and need not scan for one.

@@ -4,7 +4,7 @@ use super::family::{Payload, Scope, family};
 use super::{CommandBody, Fields, PutReport, ReclaimStep, SetErasure, StoredData};
 use crate::apply::{Applied, Context, staging, stripes};
 use crate::codec::{Malformed, Reader, Writer};
-use crate::records::{Record, StripeRecord};
+use crate::records::{Record, StripeRecord, read_blob, write_blob};
 use crate::rows::Rows;
 use esker_types::{BlobId, DataId, FormatLevel, Timestamp};
 
@@ -105,7 +105,8 @@ impl Payload for SetStripes {
 
     fn write(&self, w: &mut Writer) {
         w.list(&self.changes, |w, StripeChange { blob, seen, new }| {
-            w.raw(blob.data.as_bytes()).u32(blob.chunk).option(seen.as_ref(), |w, seen| seen.write(w));
+            write_blob(w, *blob);
+            w.option(seen.as_ref(), |w, seen| seen.write(w));
             new.write(w);
         });
     }
@@ -113,7 +114,7 @@ impl Payload for SetStripes {
     fn read(r: &mut Reader) -> Result<Self, Malformed> {
         let changes = r.list(|r| {
             Ok(StripeChange {
-                blob: BlobId { data: DataId::from_bytes(r.array()?), chunk: r.u32()? },
+                blob: read_blob(r)?,
                 seen: r.option(StripeRecord::read)?,
                 new: StripeRecord::read(r)?,
             })
@@ -216,6 +217,8 @@ impl Payload for DiscardStaged {
 pub struct DropStripes {
     /// Steps of garbage that is due and that no backup holds, at most [`CommandBody::RECLAIM_STEPS_MAX`].
     pub steps: Vec<ReclaimStep>,
+    /// Where the previous command with these steps stopped, so that no scan steps over the rows that it deleted.
+    pub from: Option<BlobId>,
 }
 
 impl Payload for DropStripes {
@@ -226,14 +229,16 @@ impl Payload for DropStripes {
         w.list(&self.steps, |w, step| {
             w.u64(step.entry).u32(step.reclaimed);
         });
+        w.option(self.from, write_blob);
     }
 
     fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(DropStripes { steps: r.list(|r| Ok(ReclaimStep { entry: r.u64()?, reclaimed: r.u32()? }))? })
+        let steps = r.list(|r| Ok(ReclaimStep { entry: r.u64()?, reclaimed: r.u32()? }))?;
+        Ok(DropStripes { steps, from: r.option(read_blob)? })
     }
 
     fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
-        stripes::drop_garbage(context, &self.steps)
+        stripes::drop_garbage(context, self)
     }
 
     fn level(&self) -> FormatLevel {

@@ -60,7 +60,7 @@ pub(crate) use lock::{
     write_bucket_lock, write_default_retention, write_legal_hold, write_retention, write_version_lock,
 };
 pub(crate) use setting::{read_initial_settings, write_initial_settings};
-pub(crate) use stripe::{code_bytes, read_code, write_code};
+pub(crate) use stripe::{code_bytes, read_blob, read_code, write_blob, write_code};
 pub(crate) use upload::{read_upload_checksum, write_upload_checksum};
 pub(crate) use version::{read_version_id, version_id, write_version_id};
 

@@ -129,3 +129,11 @@ pub(crate) fn write_code(w: &mut Writer, code: Code) -> &mut Writer {
 pub(crate) fn read_code(r: &mut Reader) -> Result<Code, Malformed> {
     Code::new(r.u8()?.into(), r.u8()?.into()).map_err(|_| r.malformed())
 }
+
+pub(crate) fn write_blob(w: &mut Writer, blob: BlobId) {
+    w.raw(blob.data.as_bytes()).u32(blob.chunk);
+}
+
+pub(crate) fn read_blob(r: &mut Reader) -> Result<BlobId, Malformed> {
+    Ok(BlobId { data: DataId::from_bytes(r.array()?), chunk: r.u32()? })
+}

@@ -5,7 +5,8 @@ use esker_index::command::{
     DiscardStaged, DropStripes, NewStripes, PutPart, PutReport, ReclaimStep, SetErasure, SetStripes,
     StageStripes, StoredData, StripeChange, Target,
 };
-use esker_index::outcome::{Done, OutcomeRecord, Refusal, Step};
+use esker_index::keys;
+use esker_index::outcome::{Done, OutcomeRecord, Refusal};
 use esker_index::query::{
     Answer, ErasureStatus, FindStripes, GetErasure, GetErasureStatus, GetStripes, ListStaged, ListStripes,
 };
@@ -51,6 +52,18 @@ fn report() -> ReportRecord {
     ReportRecord { at: Timestamp(5), figures: vec![(1, 2)] }
 }
 
+fn row_keys() -> Named {
+    vec![
+        ("key: stripe", keys::stripe(blob())),
+        ("key: shards of a node", keys::node_shards(NodeId(7))),
+        ("key: stripes of a code", keys::code_stripes(Code::new(4, 2).expect("a code"))),
+        ("key: staged", keys::staged(blob().data)),
+        ("key: settings", keys::erasure()),
+        ("key: report of the walk", keys::report(ReportSource::Walk)),
+        ("key: report of a node", keys::report(ReportSource::Node(NodeId(7)))),
+    ]
+}
+
 fn rows() -> Named {
     vec![
         ("stripe", record_at(LEVEL, stripe(2))),
@@ -66,6 +79,7 @@ fn commands() -> Named {
     let data = blob().data;
     let stripes = NewStripes { staged_before: 1, stripes: vec![(2, stripe(2))] };
     let changes = vec![StripeChange { blob: blob(), seen: Some(stripe(2)), new: stripe(3) }];
+    let steps = vec![ReclaimStep { entry: 1, reclaimed: 2 }];
     let set = SetErasure {
         mode: Some(ErasureMode::Auto),
         after: Some(Duration::new(1, 2)),
@@ -88,7 +102,7 @@ fn commands() -> Named {
         ("set stripes", command(SetStripes { changes }.into())),
         ("stage stripes", command(StageStripes { data, length: 4, stripes }.into())),
         ("discard staged", command(DiscardStaged { data: vec![data], before: Timestamp(5) }.into())),
-        ("drop stripes", command(DropStripes { steps: vec![ReclaimStep { entry: 1, reclaimed: 2 }] }.into())),
+        ("drop stripes", command(DropStripes { steps, from: Some(blob()) }.into())),
         ("set erasure", command(set.into())),
         ("put report", command(report.into())),
         ("part with stripes", command(part.into())),
@@ -98,7 +112,7 @@ fn commands() -> Named {
 fn outcomes() -> Named {
     let outcome = |outcome| record_at(LEVEL, OutcomeRecord(outcome));
     let refused = vec![(0, Refusal::DataNotHeld), (1, Refusal::StripesMoved)];
-    let dropped = Done::StripesDropped { shards: vec![(shard(1), 4)], step: Step::More };
+    let dropped = Done::StripesDropped { shards: vec![(shard(1), 4)], next: Some(blob()) };
     vec![
         ("stripes set", outcome(Ok(Done::StripesSet { refused }))),
         ("stripes dropped", outcome(Ok(dropped))),
@@ -133,6 +147,6 @@ fn queries() -> Named {
 
 #[test]
 fn the_formats_of_erasure_coding_are_golden() {
-    let all = [rows(), commands(), outcomes(), queries()].concat();
+    let all = [row_keys(), rows(), commands(), outcomes(), queries()].concat();
     pinned(&all, &expect_file!["../golden/level-5-erasure.txt"]);
 }
