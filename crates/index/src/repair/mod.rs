@@ -14,11 +14,13 @@ mod buckets;
 mod data;
 mod finding;
 mod lost_and_found;
+mod replay;
 mod stripes;
 mod tables;
 mod versions;
 
 pub use finding::{Finding, Subject};
+pub use replay::ReplayRows;
 
 use crate::keys::{self, RowKind};
 use crate::records::{GroupRecord, Record, SettingKind};
@@ -98,7 +100,7 @@ enum Note {
     Uses,
     /// By manifest id: a garbage entry lists it.
     Garbage,
-    /// By data id: a manifest, a part a stripe or a garbage entry names it.
+    /// By data id: a manifest, a part, a stripe or a garbage entry names it.
     Named,
     /// By data id: it is a shard on the disks.
     Shard,
@@ -171,7 +173,7 @@ impl<'a> Repair<'a> {
         self.note_coded_blobs()?;
         self.restore_manifests()?;
         self.repair_data()?;
-        self.keep_nameless_shards()?;
+        self.settle_nameless_shards()?;
         self.adopt_nameless_data()?;
         self.drop_stripes_without_data()?;
         self.derive_from_stripes()?;

@@ -38,15 +38,14 @@ impl Repair<'_> {
         })
     }
 
-    /// If stripe rows may be lost or stale, holds the shards that nothing names. They may be all that is left of a blob, and
-    /// can still be joined by their trailers (erasure 29).
-    pub(super) fn keep_nameless_shards(&mut self) -> Result<(), RowsError> {
-        if self.damage.commits == LostCommits::None && !self.is_damaged(RowKind::Stripe.tag()) {
-            return Ok(());
-        }
+    /// If stripe rows may be lost or stale, keeps the shards that nothing names. They may be all that is left of a blob, and
+    /// can still be joined by their trailers (erasure 29). Otherwise such shards have only lost their garbage entry, and
+    /// become orphans.
+    pub(super) fn settle_nameless_shards(&mut self) -> Result<(), RowsError> {
+        let may_be_used = self.damage.commits != LostCommits::None || self.is_damaged(RowKind::Stripe.tag());
         self.each(&Note::Shard.of(&[]), |repair, note, _| {
             let row = keys::data(DataId::from_bytes(field(note, 2)?));
-            if !repair.has(&row)? {
+            if may_be_used && !repair.has(&row)? {
                 repair.save(row, &DataRecord::Held);
             }
             Ok(())
@@ -55,9 +54,19 @@ impl Repair<'_> {
         self.each(RowKind::Data.tag(), |repair, row, value| {
             let id = DataId::from_bytes(field(row, 1)?);
             let note = Note::Named.of(id.as_bytes());
-            if id.is_shard() && !repair.has(&note)? && decode::<DataRecord>(row, value)?.is_held() {
+            if !id.is_shard() || repair.has(&note)? {
+                return Ok(());
+            }
+            let record: DataRecord = decode(row, value)?;
+            if may_be_used && record.is_held() {
+                if record == DataRecord::Held {
+                    // Its blob is unknown. It names itself instead, so that a later repair does not take it for garbage.
+                    repair.save(row.to_vec(), &DataRecord::Shard(BlobId { data: id, chunk: 0 }));
+                }
                 repair.rows.put(note, Vec::new());
                 shards += 1;
+            } else if record == DataRecord::Held {
+                repair.rows.delete(row.to_vec());
             }
             Ok(())
         })?;

@@ -14,7 +14,7 @@ use esker_index::command::{Command, CommandBody, ErasureCommand, SetStripes};
 use esker_index::keys;
 use esker_index::outcome::{Done, Refusal};
 use esker_index::records::{GroupRecord, Record as _};
-use esker_index::repair::{Damage, Finding, LostCommits, Repair, RepairRows, Rules};
+use esker_index::repair::{Damage, Finding, LostCommits, Repair, RepairRows, ReplayRows, Rules};
 use esker_index::rows::{Overlay, ReadRows, RowsError};
 use esker_kv::Gap;
 use esker_types::{BlobId, GroupId, RequestId, Timestamp};
@@ -164,7 +164,8 @@ fn without_changes(command: &Command, refused: &[(u32, Refusal)]) -> Command {
 
 /// Applies a command wholly or not at all. False if it needs a row that is lost, or is discarded.
 fn apply(rows: &mut dyn RepairRows, command: &Command, refusals: Refusals) -> io::Result<bool> {
-    let mut overlay = Overlay::new(&*rows);
+    let base = ReplayRows::new(&*rows, command);
+    let mut overlay = Overlay::new(&base);
     match esker_index::apply(&mut overlay, GroupId::DIRECTORY, command) {
         Ok(Err(_)) if refusals == Refusals::Discarded => return Ok(false),
         Ok(Ok(Done::StripesSet { refused })) if refusals == Refusals::Discarded && !refused.is_empty() => {
