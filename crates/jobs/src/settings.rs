@@ -18,6 +18,8 @@ pub struct JobSettings {
     pub calendar: Calendar,
     /// How long deleted data stays readable for requests under way. The group enforces a minimum of its own.
     pub garbage_grace: Duration,
+    /// How long an upload may go without staging stripes before its staged data is discarded.
+    pub orphan_age: Duration,
     /// How often the topology is checked for work when it does not change.
     pub topology_interval: Duration,
     /// How many placement groups a new cluster gets.
@@ -44,6 +46,7 @@ impl Default for JobSettings {
             new_buckets: VersioningState::Unversioned,
             calendar: Calendar::default(),
             garbage_grace: 60 * MINUTE,
+            orphan_age: 24 * 60 * MINUTE,
             topology_interval: Duration::from_secs(1),
             placement_groups: PLACEMENT_GROUPS,
             nodes_expected: NonZeroUsize::MIN,

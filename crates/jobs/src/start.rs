@@ -125,8 +125,8 @@ fn all(components: &JobComponents, settings: &Arc<JobSettings>) -> Vec<Box<dyn L
             steps: Steps::default(),
             is_behind: false,
         }));
-        let (blobs, grace) = (Arc::clone(&blobs), settings.garbage_grace);
-        jobs.push(Box::new(Garbage { group, proposer, blobs, interval, grace, resume: None }));
+        let (blobs, grace, orphan_age) = (Arc::clone(&blobs), settings.garbage_grace, settings.orphan_age);
+        jobs.push(Box::new(Garbage { group, proposer, blobs, interval, grace, orphan_age, resume: None }));
     }
     jobs
 }

@@ -123,6 +123,7 @@ fn job_settings(settings: &Settings, settled: &Settled, peers: usize) -> JobSett
         new_buckets: settings.new_buckets,
         calendar: crate::clock::calendar(),
         garbage_grace: settings.garbage_grace,
+        orphan_age: settings.orphan_age,
         nodes_expected: expected.unwrap_or(NonZeroUsize::MIN),
         lost_after: cluster.lost_after,
         ..JobSettings::default()

@@ -5,6 +5,8 @@
 //!
 //! Entries are worked off in batches: one call to each storage node and one command for each batch. If a node doesn't
 //! confirm all of a batch, that batch waits while the others continue, so that the nodes that are up free their space.
+//!
+//! Stripes are dropped when the group refuses to reclaim their data, so garbage without any costs nothing extra (erasure 16).
 
 mod batches;
 
@@ -16,11 +18,11 @@ use crate::telemetry::GARBAGE_RECLAIMED_BYTES;
 use async_trait::async_trait;
 use batches::{Batch, batches};
 use esker_cluster::{ClusterView, Interrupted};
-use esker_index::command::{CommandBody, ReclaimSteps};
+use esker_index::command::{CommandBody, DiscardStaged, DropStripes, ReclaimSteps};
 use esker_index::outcome::{Done, Refusal};
-use esker_index::query::{ListGarbage, ListGarbageAfter};
+use esker_index::query::{ListGarbage, ListGarbageAfter, ListStaged};
 use esker_rpc::{BlobStore, Proposer};
-use esker_types::{GroupId, Timestamp};
+use esker_types::{BlobId, GroupId, Timestamp};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -37,6 +39,8 @@ pub(crate) struct Garbage {
     pub(crate) interval: Duration,
     /// How long deleted data stays for those who still read it.
     pub(crate) grace: Duration,
+    /// How long staged data may go without progress before its upload counts as abandoned.
+    pub(crate) orphan_age: Duration,
     /// The entry after which the next round begins; none for the oldest.
     pub(crate) resume: Option<u64>,
 }
@@ -55,8 +59,11 @@ impl LeaderJob for Garbage {
         Pause::Interval(self.interval)
     }
 
-    async fn round(&mut self, _view: &ClusterView) -> Result<(), Interrupted> {
-        self.collect().await
+    async fn round(&mut self, view: &ClusterView) -> Result<(), Interrupted> {
+        if self.may_have_stripes(view) {
+            self.discard_abandoned().await?;
+        }
+        self.collect(view).await
     }
 }
 
@@ -67,10 +74,31 @@ enum Reclaimed {
 }
 
 impl Garbage {
+    /// Whether the group can have stripes or staged data. A stale view only delays their collection.
+    fn may_have_stripes(&self, view: &ClusterView) -> bool {
+        self.group == GroupId::DIRECTORY && view.erasure().ever_on
+    }
+
+    fn ago(&self, age: Duration) -> Timestamp {
+        let micros = u64::try_from(age.as_micros()).unwrap_or(u64::MAX);
+        Timestamp(self.proposer.now().0.saturating_sub(micros))
+    }
+
+    /// Turns the staged data of abandoned uploads into garbage (erasure 37).
+    async fn discard_abandoned(&self) -> Result<(), Interrupted> {
+        let (before, limit) = (self.ago(self.orphan_age), CommandBody::STAGED_MAX);
+        let mut after = None;
+        loop {
+            let data = self.proposer.ask(self.group, ListStaged { before, after, limit }).await?;
+            let Some(last) = data.last() else { return Ok(()) };
+            after = Some(*last);
+            self.proposer.propose(self.group, DiscardStaged { data, before }.into()).await??;
+        }
+    }
+
     /// Collects until nothing is left, or until too many batches wait. The error is that of the last one that waits.
-    async fn collect(&mut self) -> Result<(), Interrupted> {
-        let grace = u64::try_from(self.grace.as_micros()).unwrap_or(u64::MAX);
-        let before = Timestamp(self.proposer.now().0.saturating_sub(grace));
+    async fn collect(&mut self, view: &ClusterView) -> Result<(), Interrupted> {
+        let before = self.ago(self.grace);
         let mut waiting = Vec::new();
         loop {
             let limit = ENTRIES_PER_PAGE;
@@ -82,7 +110,7 @@ impl Garbage {
             };
             let mut early = work.is_empty();
             for batch in batches(work) {
-                match self.reclaim(&batch).await {
+                match self.reclaim(view, &batch).await {
                     // An entry of which there is more to do is read again.
                     Ok(Reclaimed::Done) => {}
                     Ok(Reclaimed::TooEarly) => early = true,
@@ -106,17 +134,50 @@ impl Garbage {
         }
     }
 
-    async fn reclaim(&self, batch: &Batch) -> Result<Reclaimed, Interrupted> {
-        self.blobs.delete(&batch.blobs).await?;
-        let body = ReclaimSteps { steps: batch.steps.clone() }.into();
-        match self.proposer.propose(self.group, body).await? {
-            Ok(Done::Step(_)) => {
-                metrics::counter!(GARBAGE_RECLAIMED_BYTES).increment(batch.bytes);
-                Ok(Reclaimed::Done)
+    async fn reclaim(&self, view: &ClusterView, batch: &Batch) -> Result<Reclaimed, Interrupted> {
+        if let Err(error) = self.blobs.delete(&batch.blobs).await {
+            // The batch waits for a node, but the others can free its shards now.
+            if batch.may_be_coded && self.may_have_stripes(view) {
+                self.drop_stripes(batch).await?;
             }
-            Err(Refusal::TooEarly) => Ok(Reclaimed::TooEarly),
-            Ok(_) => Err(Interrupted::UnexpectedAnswer),
-            Err(refusal) => Err(Interrupted::Refused(refusal)),
+            return Err(error.into());
+        }
+        loop {
+            let body = ReclaimSteps { steps: batch.steps.clone() }.into();
+            match self.proposer.propose(self.group, body).await? {
+                Ok(Done::Step(_)) => {
+                    metrics::counter!(GARBAGE_RECLAIMED_BYTES).increment(batch.bytes);
+                    return Ok(Reclaimed::Done);
+                }
+                // This recurs only if a slow worker adds a stripe in the meantime.
+                Err(Refusal::HasStripes) => self.drop_stripes(batch).await?,
+                Err(Refusal::TooEarly) => return Ok(Reclaimed::TooEarly),
+                Ok(_) => return Err(Interrupted::UnexpectedAnswer),
+                Err(refusal) => return Err(Interrupted::Refused(refusal)),
+            }
+        }
+    }
+
+    /// Drops the batch's stripes. Their data has had its grace, so their shards are deleted at once.
+    async fn drop_stripes(&self, batch: &Batch) -> Result<(), Interrupted> {
+        let mut from = None;
+        loop {
+            let body = DropStripes { steps: batch.steps.clone(), from }.into();
+            let Done::StripesDropped { shards, next } = self.proposer.propose(self.group, body).await??
+            else {
+                return Err(Interrupted::UnexpectedAnswer);
+            };
+            let blobs: Vec<BlobId> = shards.into_iter().map(|(data, _)| BlobId { data, chunk: 0 }).collect();
+            // The shards have a garbage entry of their own now, which waits for any node that fails here.
+            if !blobs.is_empty()
+                && let Err(error) = self.blobs.delete(&blobs).await
+            {
+                tracing::debug!(%error, "could not delete dropped shards on every node; retrying later");
+            }
+            if next.is_none() {
+                return Ok(());
+            }
+            from = next;
         }
     }
 }

@@ -1,11 +1,15 @@
 //! Rounds over the state machine itself and storage nodes that confirm or don't.
 
+mod stripes;
+
 use super::{Garbage, WAITING_MAX};
+use crate::job::LeaderJob as _;
 use async_trait::async_trait;
+use esker_cluster::ClusterView;
 use esker_env::{Clock as _, ManualClock, SeededRandom};
 use esker_index::command::{Command, CommandBody, Discard};
 use esker_index::outcome::Outcome;
-use esker_index::query::{Answer, GetGroupSummary, Query};
+use esker_index::query::{Answer, GetGroupSummary, Query, Topology};
 use esker_rpc::testing::MemoryMetadata;
 use esker_rpc::{
     BlobBody, BlobInfo, BlobReader, BlobStore, Metadata, MetadataError, MetadataExt as _, Proposal, Proposer,
@@ -19,16 +23,24 @@ use uuid::Uuid;
 
 const GROUP: GroupId = GroupId::DIRECTORY;
 const GRACE: Duration = Duration::from_secs(600);
+const ORPHAN_AGE: Duration = Duration::from_secs(86_400);
 
 /// The state machine; counts the commands.
 struct Group {
     memory: MemoryMetadata,
     commands: Mutex<Vec<CommandBody>>,
+    /// Another proposer's command, which commits just before the job's command of this number.
+    racing: Mutex<Option<(usize, Proposal)>>,
 }
 
 #[async_trait]
 impl Metadata for Group {
     async fn propose(&self, group: GroupId, proposal: Proposal) -> Result<Outcome, MetadataError> {
+        let number = self.commands.lock().unwrap().len();
+        let racing = self.racing.lock().unwrap().take_if(|(before, _)| *before == number);
+        if let Some((_, racing)) = racing {
+            self.memory.propose(group, racing).await?.expect("it applies");
+        }
         self.commands.lock().unwrap().push(proposal.body.clone());
         self.memory.propose(group, proposal).await
     }
@@ -84,6 +96,7 @@ struct World {
     clock: Arc<ManualClock>,
     group: Arc<Group>,
     nodes: Arc<Nodes>,
+    view: ClusterView,
     job: Garbage,
 }
 
@@ -91,7 +104,7 @@ impl World {
     fn new() -> World {
         let clock = Arc::new(ManualClock::new(Timestamp::from_millis(1_767_323_045_678)));
         let memory = MemoryMetadata::new(clock.clone());
-        let group = Arc::new(Group { memory, commands: Mutex::default() });
+        let group = Arc::new(Group { memory, commands: Mutex::default(), racing: Mutex::default() });
         let nodes = Arc::new(Nodes::default());
         let job = Garbage {
             group: GROUP,
@@ -99,9 +112,10 @@ impl World {
             blobs: nodes.clone(),
             interval: Duration::from_secs(1),
             grace: GRACE,
+            orphan_age: ORPHAN_AGE,
             resume: None,
         };
-        World { clock, group, nodes, job }
+        World { clock, group, nodes, view: ClusterView::new(Topology::default()), job }
     }
 
     /// Makes one garbage entry of each number: data of so many bytes.
@@ -121,7 +135,7 @@ impl World {
 
     /// Whether a round could do all that it looked at.
     async fn round(&mut self) -> bool {
-        self.job.collect().await.is_ok()
+        self.job.round(&self.view).await.is_ok()
     }
 
     async fn entries(&self) -> u64 {

@@ -244,6 +244,7 @@ fn job_settings(plan: &Plan) -> JobSettings {
     JobSettings {
         upkeep_interval: Duration::from_secs(1),
         garbage_grace: Duration::from_secs(1),
+        orphan_age: ORPHAN_AGE,
         placement_groups: NonZeroU16::new(16).expect("not zero"),
         nodes_expected: NonZeroUsize::new(plan.founders.len()).expect("there are machines"),
         lost_after: None,
