@@ -33,6 +33,7 @@ mod repairs;
 mod row_budget;
 mod row_kinds;
 mod storage_classes;
+mod stripes;
 mod support;
 mod undo_formats;
 mod usage;

@@ -1,5 +1,7 @@
 //! The repair of a corrupt index, after random histories: a range of rows is lost or falls back to older values.
 
+mod stripes;
+
 use crate::support::commands::{command, opening};
 use crate::support::model::Model;
 use bytes::Bytes;
@@ -102,6 +104,22 @@ fn rules(level: FormatLevel) -> Rules {
 
 /// Repairs the rows `now`, of which those in `range` are as they were `earlier`.
 fn repair(now: &Table, earlier: &Table, range: &Range<Vec<u8>>) -> (MemoryRows, Vec<Finding>) {
+    let used = data_in_use(now);
+    let held =
+        now.iter().filter(|(key, value)| key[0] == b'D' && decode::<DataRecord>(value) == DataRecord::Held);
+    let blobs = held.map(|(key, _)| {
+        let data = DataId::from_bytes(key[1..].try_into().expect("an id"));
+        (BlobId { data, chunk: 0 }, used.get(&data).map_or(1, |length| *length.max(&1)))
+    });
+    repair_with_blobs(now, earlier, range, &blobs.collect::<Vec<_>>())
+}
+
+fn repair_with_blobs(
+    now: &Table,
+    earlier: &Table,
+    range: &Range<Vec<u8>>,
+    blobs: &[(BlobId, u64)],
+) -> (MemoryRows, Vec<Finding>) {
     let mut rows = InMemory::default();
     for (key, value) in now.iter().filter(|(key, _)| !range.contains(*key)) {
         rows.put(key.clone(), value.to_vec());
@@ -118,14 +136,8 @@ fn repair(now: &Table, earlier: &Table, range: &Range<Vec<u8>>) -> (MemoryRows, 
     let mut report = |finding| findings.push(finding);
     let mut repair = Repair::new(&mut rows, &damage, &rules, &mut report);
     repair.reconcile().expect("the rows are reconciled");
-    let used = data_in_use(now);
-    for (key, _) in
-        now.iter().filter(|(key, value)| key[0] == b'D' && decode::<DataRecord>(value) == DataRecord::Held)
-    {
-        let data = DataId::from_bytes(key[1..].try_into().expect("an id"));
-        repair
-            .note_blob(BlobId { data, chunk: 0 }, used.get(&data).map_or(1, |length| *length.max(&1)))
-            .expect("a blob");
+    for (blob, length) in blobs {
+        repair.note_blob(*blob, *length).expect("a blob");
     }
     repair.finish().expect("the repair finishes");
     (rows.0, findings)

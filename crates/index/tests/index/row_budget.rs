@@ -4,19 +4,20 @@ use crate::support::requests::{
     BUCKET, complete, create_upload, data, delete, group_at, put, put_part, set_versioning, target, version,
 };
 use crate::support::rows::{Group, ROWS_MAX};
+use crate::support::stripes::{cluster, moved, put_coded, register, stage, stripe_of};
 use bytes::Bytes;
 use esker_index::command::{
-    Attachments, CommandBody, CompleteUpload, CreateUpload, Expected, ExpireObjects, KeyRemovals, NewData,
-    PutAccountQuota, PutBucketLock, PutBucketQuota, PutObject, PutPart, RemoveVersions, StartUndo,
-    StoredData, UndoBatch, UndoKeys, UndoneKey, VersionRemoval,
+    Attachments, CommandBody, CompleteUpload, CreateUpload, Discard, Expected, ExpireObjects, KeyRemovals,
+    NewData, NewStripes, PutAccountQuota, PutBucketLock, PutBucketQuota, PutObject, PutPart, RemoveVersions,
+    SetStripes, StartUndo, StoredData, StripeChange, UndoBatch, UndoKeys, UndoneKey, VersionRemoval,
 };
 use esker_index::keys::RowKind;
 use esker_index::outcome::Done;
-use esker_index::records::{Encryption, UndoEffect, UndoGoal, UndoSpec};
+use esker_index::records::{Encryption, StripeRecord, UndoEffect, UndoGoal, UndoSpec};
 use esker_seal::{DataIdentity, EncryptionMode, Envelope, Salt};
 use esker_types::{
-    BucketLock, FormatLevel, Retention, RetentionMode, Sequence, UploadId, VersionId, VersionLock,
-    VersioningState,
+    BlobId, BucketLock, CHUNK_BYTES, FormatLevel, NodeId, NodeRoles, Retention, RetentionMode, Sequence,
+    UploadId, VersionId, VersionLock, VersioningState,
 };
 use uuid::Uuid;
 
@@ -160,4 +161,76 @@ fn the_largest_batch_of_an_undo_job_fits() {
         UndoBatch { job: 1, revision: 1, undo, effects: vec![UndoEffect::Restored; count], next: None };
     // Version, tags, reference count, envelope count and usage. An undo removes nothing.
     fits(group, batch.into(), count, 5, FEED_ROWS);
+}
+
+const NODES: u64 = CommandBody::NODES_MAX as u64;
+
+/// A stripe that shares as few nodes as possible with those of other chunks.
+fn spread(code: &str, chunk: u32) -> (u32, StripeRecord) {
+    let mut stripe = stripe_of(code, u64::from(chunk) * 100);
+    let first = u64::from(chunk) * stripe.shards.len() as u64;
+    stripe.shards.iter_mut().for_each(|shard| shard.node = NodeId((first + shard.node.0) % NODES));
+    (chunk, stripe)
+}
+
+/// The last command wrote so many rows beside those that any command may write, and there is room for those, too.
+fn wrote(group: &Group, rows: usize) {
+    let common =
+        [RowKind::Outcome, RowKind::Completed, RowKind::CompletedUntil, RowKind::Group, RowKind::Live];
+    let own = group.written.iter().filter(|row| !common.contains(&RowKind::of(row).expect("a kind")));
+    assert_eq!(own.count(), rows);
+    assert!(rows + EXPIRED_ROWS + LIVE_ROWS + REMOVAL_RESERVE + JOB_ROWS + 2 <= ROWS_MAX);
+}
+
+// erasure 9, 35
+#[test]
+fn the_largest_upload_with_stripes_and_the_largest_drop_fit() {
+    let mut group = bucket(1, VersioningState::Suspended);
+    (0..NODES).for_each(|node| register(&mut group, node, NodeRoles::ALL));
+    let stripes = NewStripes { staged_before: 0, stripes: (0..64).map(|n| spread("1+1", n)).collect() };
+    let mut command = put_coded(&key(0), data(999), 65 * CHUNK_BYTES, stripes);
+    let NewData::Stored(stored) = &mut command.object.data else { unreachable!("it has stripes") };
+    stored.late = (0..NODES).map(NodeId).collect();
+    group.run(command.into()).expect("it is put");
+    // 64 stripes, 128 shards, 129 counters and 256 repair rows, beside those of the version and of the one that it replaces.
+    wrote(&group, 577 + 17);
+
+    group.run(put(&key(0), NewData::Empty).into()).expect("it is replaced");
+    let work = group.due(100);
+    assert_eq!(group.drop_stripes(&work).len(), CommandBody::SHARDS_MAX);
+    wrote(&group, 64 + 128 + 129 + 1);
+}
+
+// erasure 9, 13
+#[test]
+fn the_largest_change_of_stripes_fits() {
+    let (mut group, data) = (cluster(NODES), data(1));
+    for first in (0..64).step_by(8) {
+        let stripes = (first..first + 8).map(|chunk| spread("12+4", chunk)).collect();
+        let command = stage(data, 64 * CHUNK_BYTES, NewStripes { staged_before: first, stripes });
+        group.run(command.into()).expect("they are staged");
+    }
+    let change = |(blob, seen): (BlobId, StripeRecord)| {
+        let new = moved(&seen, 0, seen.shards[0].node.0, u64::from(blob.chunk) * 100 + 99);
+        StripeChange { blob, seen: Some(seen), new }
+    };
+    let changes = group.stripes().into_iter().map(change).collect();
+    assert_eq!(group.run(SetStripes { changes }.into()), Ok(Done::StripesSet { refused: Vec::new() }));
+    // Stripes, shards, counters and a garbage entry.
+    wrote(&group, 64 + 128 + 257 + 1);
+}
+
+// erasure 37
+#[test]
+fn the_largest_discard_of_staged_data_fits() {
+    let mut group = cluster(2);
+    for number in 0..=CommandBody::STAGED_MAX as u64 {
+        let stripes = NewStripes { staged_before: 0, stripes: vec![(0, stripe_of("1+1", number * 2))] };
+        group.run(stage(data(number), CHUNK_BYTES, stripes).into()).expect("it is staged");
+    }
+    group
+        .run(Discard { data: (0..500).map(|number| (data(number), 1)).collect() }.into())
+        .expect("it is given up");
+    // One stays staged, for the collector.
+    wrote(&group, 499 + CommandBody::STAGED_MAX + 1);
 }

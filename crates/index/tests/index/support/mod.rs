@@ -18,4 +18,6 @@ pub(crate) mod removals;
 pub(crate) mod requests;
 pub(crate) mod rows;
 pub(crate) mod settings;
+pub(crate) mod stripe_model;
+pub(crate) mod stripes;
 pub(crate) mod usage;
