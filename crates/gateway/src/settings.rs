@@ -139,6 +139,7 @@ impl Settings {
             data_groups: self.data_groups.clone(),
             inline_bytes_max: self.inline_bytes_max,
             unavailable: self.limits.unavailable,
+            ..esker_objects::Settings::default()
         }
     }
 }

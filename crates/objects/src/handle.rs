@@ -60,6 +60,9 @@ pub struct Settings {
     pub inline_bytes_max: usize,
     /// How long a call waits for a leader, and how long a group may be silent before further calls fail at once.
     pub unavailable: Duration,
+    /// How long an upload's stripe waits for others to share its command. An upload without new stripes renews the date of
+    /// its staged data after twice as long.
+    pub stage_after: Duration,
 }
 
 impl Default for Settings {
@@ -71,6 +74,7 @@ impl Default for Settings {
             data_groups: vec![GroupId::DIRECTORY],
             inline_bytes_max: 16 << 10,
             unavailable: Duration::from_secs(6),
+            stage_after: Duration::from_secs(5),
         }
     }
 }
@@ -116,6 +120,7 @@ impl Objects {
             metadata: Arc::clone(&metadata),
             losses: Losses::new(Arc::clone(&metadata)),
             digesters: Arc::default(),
+            stage_after: settings.stage_after,
             clock: Arc::clone(&clock),
             random: Arc::clone(&random),
         };

@@ -22,6 +22,7 @@ use digesters::Digesters;
 use esker_env::{Clock, Random};
 use esker_rpc::BlobStore;
 use std::sync::Arc;
+use std::time::Duration;
 
 /// Stores and reads the bytes of objects.
 pub(crate) struct DataStore {
@@ -32,4 +33,5 @@ pub(crate) struct DataStore {
     pub(crate) digesters: Arc<Digesters>,
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) random: Arc<dyn Random>,
+    pub(crate) stage_after: Duration,
 }

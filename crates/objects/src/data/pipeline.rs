@@ -13,7 +13,7 @@ use esker_s3::body::{BodyReader, BodySummary};
 use esker_s3::checksum::ChecksumState;
 use esker_s3::md5::Md5;
 use esker_s3::{ErrorCode, S3Error};
-use esker_seal::Sealer;
+use esker_seal::{Sealer, sealed_length};
 use esker_types::{Checksum, ChecksumAlgorithm};
 use std::collections::VecDeque;
 use std::future::Future;
@@ -28,12 +28,21 @@ const INLINE_BYTES_MAX: usize = 32 << 10;
 pub trait Source: Send {
     /// The next bytes, never none of them; `None` at the end.
     fn next(&mut self) -> impl Future<Output = Result<Option<Bytes>, S3Error>> + Send;
+
+    /// How many bytes are left, if that is known and they need no decoding.
+    fn remaining(&self) -> Option<u64> {
+        None
+    }
 }
 
 /// Bytes that are already in memory.
 impl Source for Bytes {
     async fn next(&mut self) -> Result<Option<Bytes>, S3Error> {
         Ok(Some(std::mem::take(self)).filter(|bytes| !bytes.is_empty()))
+    }
+
+    fn remaining(&self) -> Option<u64> {
+        Some(self.len() as u64)
     }
 }
 
@@ -45,6 +54,10 @@ impl<S: Source> Source for Option<S> {
             None => Ok(None),
         }
     }
+
+    fn remaining(&self) -> Option<u64> {
+        self.as_ref().map_or(Some(0), Source::remaining)
+    }
 }
 
 /// What is done with the bytes, but for their MD5 and their encryption.
@@ -54,6 +67,11 @@ pub trait Transform: Send + 'static {
 
     /// Checks and summarizes all bytes that were passed on, given their MD5.
     fn finish(self, md5: [u8; 16]) -> Result<BodySummary, S3Error>;
+
+    /// How many bytes it will pass on, if the sender has stated that.
+    fn stated_length(&self) -> Option<u64> {
+        None
+    }
 }
 
 impl Transform for BodyReader {
@@ -66,6 +84,10 @@ impl Transform for BodyReader {
 
     fn finish(self, md5: [u8; 16]) -> Result<BodySummary, S3Error> {
         BodyReader::finish(self, md5)
+    }
+
+    fn stated_length(&self) -> Option<u64> {
+        self.length()
     }
 }
 
@@ -148,6 +170,12 @@ impl<S: Source, T: Transform> Pipeline<S, T> {
     /// Whether what comes out is encrypted.
     pub(crate) fn is_sealed(&self) -> bool {
         self.work.as_ref().is_some_and(|work| work.sealer.is_some())
+    }
+
+    /// How many bytes are expected to come out. To be asked before the first of them.
+    pub(crate) fn expected_length(&self) -> Option<u64> {
+        let length = self.work.as_ref()?.stage.stated_length().or_else(|| self.source.remaining())?;
+        Some(if self.is_sealed() { sealed_length(length) } else { length })
     }
 
     /// The further checksums, once all bytes were taken.

@@ -6,14 +6,14 @@
 use super::DataStore;
 use super::errors::write_error;
 use super::pipeline::{Pipeline, Source, Transform};
-use crate::metadata::Pending;
-use crate::observer;
+use crate::metadata::{Pending, UploadStripes};
+use crate::{observer, refusal};
 use bytes::{Bytes, BytesMut};
-use esker_rpc::{BlobStore, BodyAborted, PutHint, StorageError, StoredBlob};
+use esker_rpc::{BlobStore, BodyAborted, Patience, PutHint, StorageError, StoredBlob};
 use esker_s3::{ErrorCode, S3Error};
 use esker_seal::sealed_length;
 use esker_types::{BlobId, CHUNK_BYTES, DataId, GroupId};
-use futures::StreamExt as _;
+use futures::{StreamExt as _, TryFutureExt as _};
 use std::sync::Arc;
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinSet;
@@ -48,7 +48,7 @@ pub(crate) struct StoreTarget {
 /// pipeline's end to say.
 ///
 /// Memory is bounded by the pieces in flight, about 3 MiB, and bytes are taken only as fast as they are digested
-/// and stored.
+/// and stored. Blobs that are coded also take memory from the blob store's pool.
 pub(crate) async fn store<S: Source, T: Transform>(
     data: &DataStore,
     target: StoreTarget,
@@ -67,28 +67,20 @@ async fn store_pieces<S: Source, T: Transform>(
         false => target.inline_bytes_max,
     };
     let mut small = BytesMut::new();
-    let mut blobs: Option<BlobWriter> = None;
+    let expected = pieces.expected_length();
     while let Some(piece) = pieces.next().await? {
         observer::moved(piece.len());
-        if let Some(blobs) = &mut blobs {
-            blobs.write(piece).await?;
-            continue;
+        if small.len() + piece.len() > inline_bytes_max {
+            let writer = BlobWriter::new(data, target.group, expected);
+            let stripes = Arc::clone(&writer.pending.stripes);
+            // Staging runs beside the body, which may be silent for longer than a stripe may wait.
+            let staging = stripes.keep_staging(data.stage_after).map_err(refusal::s3_error);
+            let (pending, ()) = tokio::try_join!(writer.write_all([small.freeze(), piece], pieces), staging)?;
+            return Ok(Stored::Blobs(pending));
         }
-        if small.len() + piece.len() <= inline_bytes_max {
-            small.extend_from_slice(&piece);
-            continue;
-        }
-        let writer = blobs.insert(BlobWriter::new(data, target.group));
-        if !small.is_empty() {
-            writer.write(small.split().freeze()).await?;
-        }
-        writer.write(piece).await?;
+        small.extend_from_slice(&piece);
     }
-    match blobs {
-        Some(blobs) => blobs.finish().await.map(Stored::Blobs),
-        None if small.is_empty() => Ok(Stored::Empty),
-        None => Ok(Stored::Inline(small.freeze())),
-    }
+    Ok(if small.is_empty() { Stored::Empty } else { Stored::Inline(small.freeze()) })
 }
 
 /// What a blob's sender says to the storage node. A channel that closes without `End` means that the sender is
@@ -107,19 +99,39 @@ struct BlobWriter {
     /// The blob that takes bytes, and how many it has room for.
     current: Option<(mpsc::Sender<Message>, u64)>,
     length: u64,
+    /// The length that the body is expected to have.
+    expected: Option<u64>,
+    patience: Patience,
 }
 
 impl BlobWriter {
-    fn new(data: &DataStore, group: GroupId) -> BlobWriter {
+    fn new(data: &DataStore, group: GroupId, expected: Option<u64>) -> BlobWriter {
         let id = DataId::new(data.clock.now().millis(), group, data.random.u64());
-        let pending = Pending::new(Arc::clone(&data.metadata), id);
         BlobWriter {
             storage: Arc::clone(&data.storage),
             puts: JoinSet::new(),
-            pending,
+            pending: Pending::new(Arc::clone(&data.metadata), Arc::clone(&data.storage), id),
             current: None,
             length: 0,
+            expected,
+            patience: Patience::default(),
         }
+    }
+
+    /// Stores a body whose `first` bytes were taken from the pipeline already.
+    async fn write_all<S: Source, T: Transform>(
+        mut self,
+        first: [Bytes; 2],
+        rest: &mut Pipeline<S, T>,
+    ) -> Result<Pending, S3Error> {
+        for piece in first {
+            self.write(piece).await?;
+        }
+        while let Some(piece) = rest.next().await? {
+            observer::moved(piece.len());
+            self.write(piece).await?;
+        }
+        self.finish().await
     }
 
     async fn write(&mut self, mut bytes: Bytes) -> Result<(), S3Error> {
@@ -158,12 +170,15 @@ impl BlobWriter {
         while self.puts.len() >= BLOBS_IN_FLIGHT {
             self.join_one().await?;
         }
+        self.pending.stripes.room().await;
         let chunk = u32::try_from(self.length / CHUNK_BYTES).map_err(|_| ErrorCode::EntityTooLarge)?;
         let id = BlobId { data: self.pending.data, chunk };
         self.pending.length = (u64::from(chunk) + 1) * CHUNK_BYTES;
         let (sender, receiver) = mpsc::channel(PIECES_WAITING);
-        let storage = Arc::clone(&self.storage);
-        let put = async move { put_blob(&*storage, id, receiver).await };
+        let length = self.expected.map(|expected| expected.saturating_sub(self.length).min(CHUNK_BYTES));
+        let hint = PutHint { length, patience: self.patience.clone() };
+        let (storage, stripes) = (Arc::clone(&self.storage), Arc::clone(&self.pending.stripes));
+        let put = async move { put_blob(&*storage, &stripes, id, hint, receiver).await };
         self.puts.spawn(put.in_current_span());
         Ok(sender)
     }
@@ -200,14 +215,17 @@ impl BlobWriter {
         while !self.puts.is_empty() {
             self.join_one().await?;
         }
+        self.pending.stripes.complete();
         Ok(self.pending)
     }
 }
 
-/// Stores one blob and checks that all of it was taken.
+/// Stores one blob and checks that all of it was taken. Its stripe, if it has one, goes to `stripes`.
 async fn put_blob(
     storage: &dyn BlobStore,
+    stripes: &UploadStripes,
     id: BlobId,
+    hint: PutHint,
     receiver: mpsc::Receiver<Message>,
 ) -> Result<StoredBlob, StorageError> {
     let (count, counted) = oneshot::channel();
@@ -226,7 +244,11 @@ async fn put_blob(
             None => Some((Err(BodyAborted), None)),
         }
     });
-    let stored = storage.put(id, PutHint::default(), body.boxed()).await?;
+    let mut stored = storage.put(id, hint, body.boxed()).await?;
+    // Before the next await, where this task may be cancelled.
+    if let Some(stripe) = stored.stripe.take() {
+        stripes.add(id.chunk, stripe);
+    }
     match counted.await {
         Ok(sent) if sent == stored.length => Ok(stored),
         sent => Err(StorageError::Failed(format!("{} bytes were stored of {sent:?}", stored.length))),

@@ -19,6 +19,8 @@ pub struct VersionReader {
     version: ReadVersion,
     /// The offset of the next byte in the object.
     position: u64,
+    /// The offset at which the range ends.
+    end: u64,
 }
 
 impl VersionReader {
@@ -40,7 +42,13 @@ impl VersionReader {
             data.losses.set_gap(&version, None);
         }
         let reader = ObjectReader::open(&data.storage, manifest, key, range).await?;
-        Ok(VersionReader { reader, losses: Arc::clone(&data.losses), version, position: range.first })
+        Ok(VersionReader {
+            reader,
+            losses: Arc::clone(&data.losses),
+            version,
+            position: range.first,
+            end: range.last + 1,
+        })
     }
 
     /// All bytes of the range, if the object is kept in the index. Nothing is left to read then.
@@ -68,5 +76,9 @@ impl Source for VersionReader {
                 Err(error)
             }
         }
+    }
+
+    fn remaining(&self) -> Option<u64> {
+        self.end.checked_sub(self.position)
     }
 }

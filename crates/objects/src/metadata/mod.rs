@@ -7,16 +7,21 @@
 //! somebody deletes something or adds a disk, and SDKs answer a 503 by sending the whole body again, three to
 //! five times, to a cluster that has no room for it, and by then telling their user to reduce the request rate.
 
+mod pending;
+mod stripes;
+
+pub use pending::Pending;
+pub(crate) use stripes::UploadStripes;
+
 use crate::breaker::Breakers;
 use crate::observer::{self, Stage};
 use esker_env::{Clock, Random};
-use esker_index::command::{CommandBody, Discard, StoredData};
+use esker_index::command::{CommandBody, Discard};
 use esker_index::outcome::{Done, Outcome, Refusal};
 use esker_index::query::TypedQuery;
 use esker_rpc::{Metadata, MetadataError, MetadataExt as _, Proposal};
 use esker_s3::{ErrorCode, S3Error};
-use esker_types::{DataId, FormatLevel, GroupId, NodeId};
-use std::collections::BTreeSet;
+use esker_types::{DataId, FormatLevel, GroupId, Timestamp};
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -114,17 +119,11 @@ impl MetadataClient {
         let this = Arc::clone(self);
         // In a box, since whoever proposes would otherwise be as large as the task.
         let task = Box::pin(async move {
-            let settled = this.settle(group, body).await;
-            match &settled {
-                Err(ProposeError::NotApplied(_)) => drop(pending),
-                // The outcome settled the data; or it may yet, and giving it up is not ours to decide.
-                Ok(_) | Err(ProposeError::Refused(_) | ProposeError::Unknown) => {
-                    if let Some(pending) = pending {
-                        pending.settled();
-                    }
-                }
+            match pending {
+                // In a box of its own, since most commands name no data.
+                Some(pending) => Box::pin(pending.commit(group, body)).await,
+                None => this.settle(group, body, None).await,
             }
-            settled
         });
         let settled =
             observer::stage(Stage::Commit, async { self.tasks.spawn(task.in_current_span()).await });
@@ -137,7 +136,7 @@ impl MetadataClient {
     fn discard(self: &Arc<Self>, group: GroupId, data: Vec<(DataId, u64)>) {
         let this = Arc::clone(self);
         let task = async move {
-            if let Err(error) = this.settle(group, Discard { data }.into()).await {
+            if let Err(error) = this.settle(group, Discard { data }.into(), None).await {
                 tracing::info!(?error, "data was not discarded; a sweep will find it");
             }
         };
@@ -147,10 +146,15 @@ impl MetadataClient {
         }
     }
 
-    /// Proposes until the outcome is known, or will not be known any more.
-    async fn settle(&self, group: GroupId, body: CommandBody) -> Result<Done, ProposeError> {
+    /// Proposes until the outcome is known, or will not be known any more. `deadline` replaces the usual one.
+    async fn settle(
+        &self,
+        group: GroupId,
+        body: CommandBody,
+        deadline: Option<Timestamp>,
+    ) -> Result<Done, ProposeError> {
         let breaker = self.breakers.of(group);
-        match breaker.to_the_end(pin!(self.tries(group, body))).await {
+        match breaker.to_the_end(pin!(self.tries(group, body, deadline))).await {
             Ok(settled) => {
                 match settled {
                     // That it is late needs nobody else to see.
@@ -167,9 +171,18 @@ impl MetadataClient {
         }
     }
 
-    async fn tries(&self, group: GroupId, body: CommandBody) -> Result<Done, ProposeError> {
-        let lifetime = Duration::from_millis(LIFETIME_MILLIS);
-        let proposal = Proposal::new(body, lifetime, &*self.clock, &*self.random);
+    async fn tries(
+        &self,
+        group: GroupId,
+        body: CommandBody,
+        deadline: Option<Timestamp>,
+    ) -> Result<Done, ProposeError> {
+        let mut lifetime = Duration::from_millis(LIFETIME_MILLIS);
+        let mut proposal = Proposal::new(body, lifetime, &*self.clock, &*self.random);
+        if let Some(deadline) = deadline {
+            proposal.deadline = deadline;
+            lifetime = Duration::from_millis(deadline.millis().saturating_sub(self.clock.now().millis()));
+        }
         let mut retry = Retry::new();
         let mut uncertain = false;
         loop {
@@ -193,42 +206,6 @@ impl MetadataClient {
                 tracing::info!(%error, ?group, request = %proposal.request, "a command failed");
                 return Err(failure);
             }
-        }
-    }
-}
-
-/// Stored data that is discarded when this is dropped, unless a command settled it.
-pub struct Pending {
-    metadata: Arc<MetadataClient>,
-    pub(crate) data: DataId,
-    /// Bytes up to which blobs may exist: never less than what was stored.
-    pub(crate) length: u64,
-    /// Nodes that should have some of the blobs, and don't as far as is known.
-    pub(crate) late: BTreeSet<NodeId>,
-    settled: bool,
-}
-
-impl Pending {
-    /// Data of which nothing is stored yet.
-    pub(crate) fn new(metadata: Arc<MetadataClient>, data: DataId) -> Pending {
-        Pending { metadata, data, length: 0, late: BTreeSet::new(), settled: false }
-    }
-
-    /// The data and the nodes that have yet to get some of it, for the command.
-    pub(crate) fn data(&self) -> StoredData {
-        StoredData { late: self.late.iter().copied().collect(), ..StoredData::complete(self.data) }
-    }
-
-    /// A command settled the data, or may still do so.
-    fn settled(mut self) {
-        self.settled = true;
-    }
-}
-
-impl Drop for Pending {
-    fn drop(&mut self) {
-        if !self.settled && self.length > 0 {
-            self.metadata.discard(self.data.group(), vec![(self.data, self.length)]);
         }
     }
 }
