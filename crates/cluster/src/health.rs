@@ -59,6 +59,16 @@ impl Health {
         true
     }
 
+    /// Whether the node has failed, and not answered since.
+    pub(crate) fn is_failing(&self, node: NodeId) -> bool {
+        self.failing().contains_key(&node)
+    }
+
+    /// Whether the pause after the node's last failure still lasts.
+    pub(crate) fn is_paused(&self, node: NodeId) -> bool {
+        self.failing().get(&node).is_some_and(|failing| Instant::now() < failing.until)
+    }
+
     /// The node answered.
     pub fn answered(&self, node: NodeId) {
         self.forget(node);

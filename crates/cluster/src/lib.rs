@@ -43,4 +43,4 @@ pub use telemetry::METRICS;
 pub use topology_watch::{TopologyWatchOptions, TopologyWatcher, ViewError, ViewHandle};
 pub use view::ClusterView;
 pub use wake_up::WakeUp;
-pub use write::WriteOptions;
+pub use write::{ErasureMemory, WriteOptions};

@@ -8,9 +8,12 @@ use crate::recover::Recoverer;
 use crate::replay_body::{ReplayBody, ReplayLimits};
 use crate::stripe::{RowCache, StripeRows};
 use crate::topology_watch::{ViewError, ViewHandle};
-use crate::write::{WriteOptions, Writer};
+use crate::view::ClusterView;
+use crate::write::arrival::{Arrival, Form};
+use crate::write::{ErasureMemory, WriteOptions, Writer};
 use async_trait::async_trait;
 use bytes::Bytes;
+use esker_index::records::StripeRecord;
 use esker_rpc::{
     BlobBody, BlobCheck, BlobInfo, BlobReader, BlobStore, Proposer, PutHint, StorageError, StoredBlob,
 };
@@ -40,6 +43,7 @@ pub struct ReplicatedStore {
     views: ViewHandle,
     rows: StripeRows,
     writer: Writer,
+    arrival: Arrival,
     replay_limits: ReplayLimits,
     reader: Reader,
     recoverer: Recoverer,
@@ -60,10 +64,11 @@ impl ReplicatedStore {
             each_max: options.write.kept_bytes_max,
             all: Arc::new(Semaphore::new(options.write.kept_bytes_total)),
         };
-        let rows = StripeRows::new(proposer);
+        let rows = StripeRows::new(proposer.clone());
         let cache = RowCache::new(rows.clone());
         ReplicatedStore {
             replay_limits,
+            arrival: Arrival::new(proposer, views.clone(), Arc::clone(&nodes), options.write),
             writer: Writer { options: options.write, nodes: Arc::clone(&nodes), lingering },
             reader: Reader::new(views.clone(), Arc::clone(&nodes), cache.clone(), damage, options.read),
             recoverer: Recoverer::new(views.clone(), Arc::clone(&nodes), cache, options.read.stall),
@@ -77,13 +82,22 @@ impl ReplicatedStore {
     pub fn stripe_rows(&self) -> &StripeRows {
         &self.rows
     }
-}
 
-#[async_trait]
-impl BlobStore for ReplicatedStore {
-    async fn put(&self, blob: BlobId, _: PutHint, body: BlobBody) -> Result<StoredBlob, StorageError> {
+    /// Codes uploads in this memory instead of a pool of its own. All stores of a process should share one.
+    #[must_use]
+    pub fn with_erasure_memory(mut self, memory: ErasureMemory) -> ReplicatedStore {
+        self.arrival.memory = memory;
+        self
+    }
+
+    /// Stores a blob on its write quorum.
+    async fn replicate(
+        &self,
+        mut view: Arc<ClusterView>,
+        blob: BlobId,
+        body: BlobBody,
+    ) -> Result<StoredBlob, StorageError> {
         let mut body = ReplayBody::new(body, self.replay_limits.clone());
-        let mut view = self.views.placed().await.map_err(no_view)?;
         let mut attempts = 1;
         loop {
             match self.writer.write(&view, blob, &mut body).await {
@@ -105,6 +119,34 @@ impl BlobStore for ReplicatedStore {
                 Err(error) => return Err(error),
             }
         }
+    }
+}
+
+#[async_trait]
+impl BlobStore for ReplicatedStore {
+    async fn put(&self, blob: BlobId, hint: PutHint, body: BlobBody) -> Result<StoredBlob, StorageError> {
+        let view = self.views.placed().await.map_err(no_view)?;
+        let Some(code) = self.arrival.code_for(&view, blob, &hint) else {
+            return self.replicate(view, blob, body).await;
+        };
+        // In a box, so that it does not enlarge the puts of small blobs.
+        match Box::pin(self.arrival.write(blob, code, hint, body)).await? {
+            Form::Stripe(stripe) => {
+                Ok(StoredBlob { length: stripe.record.length, late: Vec::new(), stripe: Some(stripe) })
+            }
+            Form::Replicas(body, reason) => {
+                let view = self.views.placed().await.map_err(no_view)?;
+                let stored = self.replicate(view, blob, body).await?;
+                if let Some(reason) = reason {
+                    reason.count(stored.length);
+                }
+                Ok(stored)
+            }
+        }
+    }
+
+    async fn confirm(&self, blob: BlobId, stripe: &StripeRecord) -> Result<(), StorageError> {
+        self.arrival.confirm(blob, stripe).await
     }
 
     async fn get(&self, blob: BlobInfo, range: ByteRange) -> Result<BlobReader, StorageError> {

@@ -9,6 +9,7 @@ use crate::recover::REPLICAS_REPLACED_TOTAL;
 use crate::store::{PUTS_STALE_TOTAL, REPLICAS_LATE_TOTAL};
 use crate::stripe::SHARDS_REPLACED_TOTAL;
 use crate::view::ClusterView;
+use crate::write::{arrival, pool};
 use esker_metric::{Metric, label_of};
 use esker_types::{NodeId, NodeState};
 use std::time::Duration;
@@ -45,6 +46,14 @@ pub const METRICS: &[Metric] = &[
         "Puts that met a move of their placement group, and were repeated or failed",
     ),
     Metric::counter(REPLICAS_LATE_TOTAL, "Replicas that were not on disk yet when their put was answered"),
+    Metric::counter(arrival::CODED_BYTES_TOTAL, "Uploaded bytes that were stored as stripes on arrival"),
+    Metric::counter(
+        arrival::FALLBACK_BYTES_TOTAL,
+        "Uploaded bytes that should have been coded on arrival but were stored as replicas, to be coded later",
+    )
+    .by(&[label_of("reason", arrival::Fallback::LABELS)]),
+    Metric::gauge(pool::MEMORY_USED_BYTES, "Bytes of `--erasure-memory` that uploads have reserved"),
+    Metric::gauge(pool::MEMORY_SPARE_BYTES, "Bytes of `--erasure-memory` in buffers that are kept for reuse"),
     Metric::counter(
         READS_HEDGED_TOTAL,
         "Reads that also asked a second replica, or other shards, because the first was slow",

@@ -163,13 +163,16 @@ impl Node {
         let nodes = Arc::new(StorageNodes::new(own, unjoined_node.dial.clone(), HealthOptions::default()));
         let (sink, damage) = DamageSink::channel(DAMAGE_ROOM);
         let options = StoreOptions::default();
-        let blobs = Arc::new(ReplicatedStore::new(
-            access.proposer(world),
-            access.views.clone(),
-            nodes.clone(),
-            sink.clone(),
-            options,
-        ));
+        let blobs = Arc::new(
+            ReplicatedStore::new(
+                access.proposer(world),
+                access.views.clone(),
+                nodes.clone(),
+                sink.clone(),
+                options,
+            )
+            .with_erasure_memory(world.erasure_memory.clone()),
+        );
         let parts = background::BackgroundParts {
             node,
             peers: unjoined_node.founding.own().peers.len(),

@@ -6,6 +6,7 @@ use crate::settings::{Settings, WithoutData};
 use crate::start_error::StartError;
 use crate::unfinished::{is_half_recovered, is_half_restored};
 use esker_cli::terminal;
+use esker_cluster::ErasureMemory;
 use esker_env::{Clock, Disk, DiskSpace, OsDisk, OsRandom, Random};
 use esker_kv::Engine;
 use esker_metadata::Remedy;
@@ -25,11 +26,18 @@ pub(crate) struct World {
     pub(crate) disk: Arc<dyn Disk>,
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) random: Arc<dyn Random>,
+    /// One pool for the process, however many nodes it has.
+    pub(crate) erasure_memory: ErasureMemory,
 }
 
 impl World {
     pub(crate) fn real() -> World {
-        World { disk: Arc::new(OsDisk), clock: crate::clock::clock(), random: Arc::new(OsRandom) }
+        World {
+            disk: Arc::new(OsDisk),
+            clock: crate::clock::clock(),
+            random: Arc::new(OsRandom),
+            erasure_memory: ErasureMemory::default(),
+        }
     }
 }
 

@@ -20,6 +20,7 @@ use crate::started_node::{KeyReport, StartedNode};
 use crate::stop::{self, Ends, Signals};
 use crate::telemetry::{self, Metrics};
 use crate::unjoined_node::{Attachment, UnjoinedNode};
+use esker_cluster::ErasureMemory;
 use esker_console::MetricHistory;
 use esker_gateway::{AuditSink, Components, Gateway, Limits, Listeners, RootCredentials, SecretKey};
 use esker_kv::EngineKind;
@@ -181,7 +182,7 @@ async fn start(settings: &Settings, words: &Words) -> Result<Running, StartError
     raise_open_file_limit();
     let metrics = telemetry::start_metrics(settings)?;
     tokio::spawn(metrics.clone().keep());
-    let world = World::real();
+    let world = World { erasure_memory: ErasureMemory::new(settings.erasure_memory_bytes), ..World::real() };
     let tls = serve_tls(settings, &world)?;
     // Bound first: a second server on the same address is told so before it touches any data.
     let Sockets { s3, console, cluster } = Sockets::bind(settings).await?;

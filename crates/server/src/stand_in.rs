@@ -105,13 +105,16 @@ impl StandIn {
             own.map(|own| RootCredentials::new(own.keys.access_key, SecretKey::new(own.keys.secret_key)));
         Some(Components {
             metadata: access.metadata.clone(),
-            storage: Arc::new(ReplicatedStore::new(
-                access.proposer(world),
-                access.views.clone(),
-                nodes,
-                sink,
-                StoreOptions::default(),
-            )),
+            storage: Arc::new(
+                ReplicatedStore::new(
+                    access.proposer(world),
+                    access.views.clone(),
+                    nodes,
+                    sink,
+                    StoreOptions::default(),
+                )
+                .with_erasure_memory(world.erasure_memory.clone()),
+            ),
             credentials: Arc::new(credentials),
             identity_keys: Arc::new(identity_key),
             audit: self.audit.clone(),

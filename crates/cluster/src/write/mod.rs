@@ -1,10 +1,16 @@
-//! Writes a blob to its replicas.
+//! Writes a blob to its replicas, unless [`arrival`] can code it.
 //!
 //! `durability`'s put session decides when the blob is durable. This module sends the bytes and reports the replicas'
 //! answers to the session. A replica that slows the write down is given up: soon if the write quorum can do without it,
 //! and otherwise after a long time.
 
+pub(crate) mod arrival;
 mod attempt;
+mod collect;
+pub(crate) mod pool;
+mod targets;
+
+pub use pool::ErasureMemory;
 
 use crate::nodes::StorageNodes;
 use crate::replay_body::ReplayBody;
@@ -39,6 +45,12 @@ pub struct WriteOptions {
     pub kept_bytes_max: usize,
     /// How many bytes are kept for all writes together.
     pub kept_bytes_total: usize,
+    /// How long a blob waits for memory to be coded in. Replicas would multiply the work of disks that are busy already.
+    pub memory_wait: Duration,
+    /// How long a blob may take to fill that memory while others wait for it.
+    pub fill_time: Duration,
+    /// How long the last shard of a stripe may take after the k-th.
+    pub shard_lag: Duration,
 }
 
 impl Default for WriteOptions {
@@ -52,6 +64,9 @@ impl Default for WriteOptions {
             lingering_max: 32,
             kept_bytes_max: 1 << 20,
             kept_bytes_total: 32 << 20,
+            memory_wait: Duration::from_secs(2),
+            fill_time: Duration::from_secs(2),
+            shard_lag: Duration::from_secs(2),
         }
     }
 }

@@ -2,6 +2,7 @@
 #![allow(missing_docs, unreachable_pub, clippy::unwrap_used)]
 
 mod coded_reads;
+mod coded_writes;
 mod deletes;
 mod faults;
 mod memory;

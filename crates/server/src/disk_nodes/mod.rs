@@ -168,9 +168,10 @@ impl DiskNodes {
             }
         });
         let proposer = Proposer::new(switch.clone(), switch.clone(), world.random.clone());
+        let blobs = ReplicatedStore::new(proposer, views, storage, sink, StoreOptions::default());
         let backend = Backend {
             metadata: switch.clone(),
-            blobs: Arc::new(ReplicatedStore::new(proposer, views, storage, sink, StoreOptions::default())),
+            blobs: Arc::new(blobs.with_erasure_memory(world.erasure_memory.clone())),
             identity_keys: switch.clone(),
             clock: switch.clone(),
             pacer: switch.pacer(),

@@ -8,6 +8,7 @@ use super::{
     SettingsError, SettingsSource, UpgradeEnd, WithoutData, console, invalid, key_ring, log, oidc, requests,
     secrets, signatures, tls,
 };
+use esker_cluster::ErasureMemory;
 use esker_gateway::{RequestLimits, Transitions};
 use esker_kv::EngineKind;
 use esker_types::VersioningState;
@@ -77,6 +78,7 @@ impl SettingsSource {
             engine: engine(self.engine.as_deref())?,
             inline_bytes: inline_bytes(self.inline_size)?,
             disk_reserve_bytes: self.disk_reserve.map(|size| size.0),
+            erasure_memory_bytes: self.erasure_memory.map_or(ErasureMemory::DEFAULT_BYTES, |size| size.0),
             garbage_grace: time(self.garbage_grace, 3600),
             orphan_age: time(self.orphan_age, 86_400),
             upkeep_interval,

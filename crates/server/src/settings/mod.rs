@@ -165,6 +165,7 @@ pub(crate) struct Settings {
     pub(crate) inline_bytes: usize,
     /// None: in proportion to the disk.
     pub(crate) disk_reserve_bytes: Option<u64>,
+    pub(crate) erasure_memory_bytes: u64,
     pub(crate) garbage_grace: Duration,
     pub(crate) orphan_age: Duration,
     pub(crate) upkeep_interval: Duration,

@@ -174,6 +174,11 @@ pub(crate) struct SettingsSource {
     #[serde(alias = "disk_reserve_bytes")]
     pub(super) disk_reserve: Option<Size>,
 
+    /// Memory in which this process erasure-codes uploads; those that find no room are replicated, and coded later
+    /// [default: 192MiB]
+    #[arg(long, env = "ESKER_ERASURE_MEMORY", value_name = "SIZE")]
+    pub(super) erasure_memory: Option<Size>,
+
     /// How long deleted data is kept for requests that still read it; less than two minutes is only for tests [default: 1h]
     #[arg(long, alias = "garbage-grace-seconds", env = "ESKER_GARBAGE_GRACE", value_name = "TIME")]
     #[serde(alias = "garbage_grace_seconds")]
@@ -418,6 +423,7 @@ impl SettingsSource {
             engine: self.engine.or(other.engine),
             inline_size: self.inline_size.or(other.inline_size),
             disk_reserve: self.disk_reserve.or(other.disk_reserve),
+            erasure_memory: self.erasure_memory.or(other.erasure_memory),
             garbage_grace: self.garbage_grace.or(other.garbage_grace),
             orphan_age: self.orphan_age.or(other.orphan_age),
             upkeep_interval: self.upkeep_interval.or(other.upkeep_interval),

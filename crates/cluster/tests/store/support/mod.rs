@@ -1,9 +1,11 @@
 //! Nodes in memory, and a cluster of them.
 
+mod arrival_world;
 mod coded_world;
 mod node;
 mod world;
 
+pub use arrival_world::{ArrivalWorld, expecting, upload};
 pub use coded_world::CodedWorld;
 pub use node::Fault;
 pub use world::{FakeTopology, World, blob, body, content, record, state};
