@@ -1,21 +1,22 @@
 //! Stripe rows and staged data: random histories, and the races that the rules are there for.
 
-use crate::support::requests::{UPLOAD, copy, data, delete, group_at, target};
+use crate::support::requests::{UPLOAD, copy, data, delete, group_at, target, version};
 use crate::support::rows::Group;
 use crate::support::stripe_model::{History, KEYS};
 use crate::support::stripes::{cluster, moved, put_coded, register, shard, stage, stripe_of};
 use esker_index::backup::{Inventory, portable};
 use esker_index::command::{
-    AbortUpload, Command, CommandBody, Condemn, Discard, DiscardStaged, NewStripes, PutReport, SetErasure,
-    SetNodeState, SetStripes, StripeChange,
+    AbortUpload, Command, CommandBody, Condemn, Discard, DiscardStaged, EncryptVersion, Guard, NewData,
+    NewStripes, PutReport, SetErasure, SetNodeState, SetStripes, StoredData, StripeChange,
 };
 use esker_index::keys::{self, RowKind};
 use esker_index::outcome::{Outcome, Refusal};
 use esker_index::query::{GetErasure, GetErasureStatus, ListStaged, ListStripes};
 use esker_index::records::{
-    DataRecord, LossRecord, Record as _, ReportSource, ShardRef, StripeRecord, Tally,
+    DataRecord, Encryption, LossRecord, Record as _, ReportSource, ShardRef, StripeRecord, Tally,
 };
 use esker_index::rows::{MemoryRows, Rows as _};
+use esker_seal::{DataIdentity, EncryptionMode, Envelope, Salt, sealed_length};
 use esker_types::{
     BlobId, CHUNK_BYTES, DataId, ETagCondition, ErasureMode, FormatLevel, GroupId, NodeId, NodeRole,
     NodeRoles, NodeState, RequestId, Timestamp, VersioningState,
@@ -244,6 +245,43 @@ fn deleting_a_version_whose_manifest_is_lost_frees_its_shards() {
     group.run(delete("a", None).into()).expect("it is deleted");
     assert_eq!(group.garbage(), [data(1)].into());
     assert_all_is_freed(&mut group);
+}
+
+// erasure 35
+#[test]
+fn a_guard_that_fails_makes_garbage_of_staged_data_and_new_shards() {
+    let mut group = cluster(3);
+    group.run(put_coded("a", data(2), 1, NewStripes::default()).into()).expect("it is put");
+    group.run(staging(0..1)).expect("it is staged");
+    group.run(commit(1..2).with(Guard::KeepVersions)).expect_err("it would replace a version");
+    assert_eq!(group.garbage(), &shards(100..103) | &[data(1)].into());
+}
+
+// erasure 35
+#[test]
+fn encrypting_a_version_commits_stripes_of_the_sealed_length() {
+    let (mut group, size, salt) = (cluster(3), 300_000, Salt([2; 32]));
+    group.run(put_coded("a", data(2), size, NewStripes::default()).into()).expect("it is put");
+    let envelope = Envelope {
+        mode: EncryptionMode::Managed,
+        key_name: "key".into(),
+        context: String::new(),
+        bucket_key: false,
+        identity: DataIdentity([4; 16]),
+        salt,
+        sealed_key: [3; Envelope::SEALED_KEY_BYTES],
+    };
+    let sealed = StripeRecord { length: sealed_length(size), ..stripe(0) };
+    let stripes = NewStripes { staged_before: 0, stripes: vec![(0, sealed.clone())] };
+    let command = EncryptVersion {
+        target: target("a"),
+        sequence: version(&group, "a", None).found.expect("it is there").sequence,
+        size,
+        data: NewData::Stored(StoredData { stripes, ..StoredData::complete(data(1)) }),
+        encryption: Box::new(Encryption { envelope, salt: Some(salt) }),
+    };
+    group.run(command.into()).expect("it is encrypted");
+    assert_eq!((group.stripes(), group.garbage()), (vec![(blob(0), sealed)], [data(2)].into()));
 }
 
 // erasure 36

@@ -188,7 +188,7 @@ impl History<'_> {
 
         let new = NewStripes { staged_before, stripes: stripes.clone() };
         let key = KEYS[self.below(KEYS.len())];
-        let is_last = stripes.is_empty() || self.one_in(3);
+        let is_last = new.is_empty() || self.one_in(3);
         let command: CommandBody = match (is_last, key) {
             (false, _) => stage(data, LENGTH, new).into(),
             (true, "part") => {
