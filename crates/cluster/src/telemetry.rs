@@ -87,7 +87,7 @@ pub const METRICS: &[Metric] = &[
         background::REPAIRS_PENDING,
         "Late replicas on this node that the last round could not repair",
     ),
-    Metric::counter(background::DAMAGE_REPAIRED_TOTAL, "Damaged blobs replaced by another node's replica"),
+    Metric::counter(background::DAMAGE_REPAIRED_TOTAL, "Damaged replicas and shards that were replaced"),
     Metric::gauge(background::DAMAGE_PENDING, "Reports of damaged blobs that wait to be checked"),
     Metric::counter(background::ORPHANS_DELETED_TOTAL, "Blobs deleted because no version refers to them"),
     Metric::counter(
@@ -97,6 +97,26 @@ pub const METRICS: &[Metric] = &[
     Metric::counter(
         background::AUDITS_TOTAL,
         "Times that this node compared all its placement groups with their other replicas",
+    ),
+    Metric::counter(background::CODED_BLOBS_TOTAL, "Replicated blobs that this node has coded"),
+    Metric::counter(background::CODED_BYTES_TOTAL, "Bytes of replicated blobs that this node has coded"),
+    Metric::counter(
+        background::CODING_FAILURES_TOTAL,
+        "Attempts to code a replicated blob that failed and will be retried",
+    ),
+    Metric::counter(background::SHARDS_REBUILT_TOTAL, "Shards that this node has written to repair stripes"),
+    Metric::gauge(
+        background::BACKLOG_BLOBS,
+        "Replicated blobs that this node is to code, including those that are not due yet",
+    ),
+    Metric::gauge(background::BACKLOG_BYTES, "Bytes of replicated blobs that this node is to code"),
+    Metric::gauge(
+        background::SURPLUS_BYTES,
+        "Bytes of replicas that this node still keeps although their blobs are coded",
+    ),
+    Metric::gauge(
+        background::DISPUTED_BLOBS,
+        "Blobs that this node does not code because their replicas disagree",
     ),
 ];
 

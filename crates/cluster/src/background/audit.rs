@@ -92,12 +92,17 @@ struct Recovery {
 
 impl Recovery {
     async fn round(&mut self, context: &TaskContext, loss: Loss) -> Result<Recovered, Interrupted> {
-        if self.loss != Some(loss) {
-            *self = Recovery { loss: Some(loss), compared: BTreeSet::new() };
-        }
         // This includes groups that the node is joining: before the loss it may have reported that it had copied one, and
         // that report may still be applied.
         let view = context.views.refresh().await?;
+        // No peer lists this node's shards: only a walk finds the lost ones. It starts at once, since replicas take long.
+        let has_shards = view.erasure().ever_on;
+        if self.loss != Some(loss) {
+            if has_shards {
+                context.request_walk().await?;
+            }
+            *self = Recovery { loss: Some(loss), compared: BTreeSet::new() };
+        }
         let mut plan = placement_tasks::recoveries(&view, context.node);
         plan.retain(|group, _| !self.compared.contains(group));
         if !plan.is_empty() {
@@ -107,6 +112,10 @@ impl Recovery {
             return Ok(Recovered::NotYet);
         }
         context.record_stranded(&view).await?;
+        if has_shards {
+            // That walk could not tell missing shards from unavailable ones, and the loss is about to be forgotten.
+            context.request_walk().await?;
+        }
         context.losses.made_up(loss).await?;
         Ok(Recovered::All)
     }

@@ -21,6 +21,22 @@ pub(crate) const ORPHANS_DELETED_TOTAL: &str = "esker_cluster_orphans_deleted_to
 pub(crate) const STRAYS_DELETED_TOTAL: &str = "esker_cluster_strays_deleted_total";
 /// How often this node compared itself with its peers.
 pub(crate) const AUDITS_TOTAL: &str = "esker_cluster_audits_total";
+/// Replicated blobs that this node has coded.
+pub(crate) const CODED_BLOBS_TOTAL: &str = "esker_erasure_coded_blobs_total";
+/// Bytes of replicated blobs that this node has coded.
+pub(crate) const CODED_BYTES_TOTAL: &str = "esker_erasure_coded_bytes_total";
+/// Attempts to code a replicated blob that failed and will be retried.
+pub(crate) const CODING_FAILURES_TOTAL: &str = "esker_erasure_coding_failures_total";
+/// Shards that this node has written to repair stripes.
+pub(crate) const SHARDS_REBUILT_TOTAL: &str = "esker_erasure_shards_rebuilt_total";
+/// Replicated blobs that this node is to code, including those that are not due yet.
+pub(crate) const BACKLOG_BLOBS: &str = "esker_erasure_backlog_blobs";
+/// Bytes of replicated blobs that this node is to code.
+pub(crate) const BACKLOG_BYTES: &str = "esker_erasure_backlog_bytes";
+/// Bytes of replicas that this node still keeps although their blobs are coded.
+pub(crate) const SURPLUS_BYTES: &str = "esker_erasure_surplus_bytes";
+/// Blobs that this node does not code because their replicas disagree.
+pub(crate) const DISPUTED_BLOBS: &str = "esker_erasure_disputed_blobs";
 
 /// A number that only grows, and the metric that shows it.
 #[derive(Debug)]
@@ -89,6 +105,14 @@ pub(super) struct Counters {
     pub(super) orphans_deleted: Counter,
     pub(super) strays_deleted: Counter,
     pub(super) audits: Counter,
+    pub(super) coded_blobs: Counter,
+    pub(super) coded_bytes: Counter,
+    pub(super) coding_failures: Counter,
+    pub(super) shards_rebuilt: Counter,
+    pub(super) backlog_blobs: Gauge,
+    pub(super) backlog_bytes: Gauge,
+    pub(super) surplus_bytes: Gauge,
+    pub(super) disputed_blobs: Gauge,
 }
 
 impl Default for Counters {
@@ -104,6 +128,14 @@ impl Default for Counters {
             orphans_deleted: Counter::new(ORPHANS_DELETED_TOTAL),
             strays_deleted: Counter::new(STRAYS_DELETED_TOTAL),
             audits: Counter::new(AUDITS_TOTAL),
+            coded_blobs: Counter::new(CODED_BLOBS_TOTAL),
+            coded_bytes: Counter::new(CODED_BYTES_TOTAL),
+            coding_failures: Counter::new(CODING_FAILURES_TOTAL),
+            shards_rebuilt: Counter::new(SHARDS_REBUILT_TOTAL),
+            backlog_blobs: Gauge::new(BACKLOG_BLOBS),
+            backlog_bytes: Gauge::new(BACKLOG_BYTES),
+            surplus_bytes: Gauge::new(SURPLUS_BYTES),
+            disputed_blobs: Gauge::new(DISPUTED_BLOBS),
         }
     }
 }

@@ -19,14 +19,15 @@ const PENDING_MAX: usize = 10_000;
 
 /// What to do with a report after the blob was examined.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Verdict {
+pub(super) enum Verdict {
     /// Nothing is wrong any more, or nothing can be done.
     Close,
     /// Try again later.
     Retry,
 }
 
-/// Runs until it is dropped. Reports about other nodes are ignored, since those find their damage themselves.
+/// Runs until it is dropped. Reports about other nodes' replicas are ignored, since those find their damage themselves.
+/// A shard may be wrong without its node knowing, and any node can replace it.
 pub(super) async fn run(context: &TaskContext, mut reports: mpsc::Receiver<Damage>) {
     let mut pending: BTreeSet<BlobId> = BTreeSet::new();
     loop {
@@ -59,7 +60,7 @@ pub(super) async fn run(context: &TaskContext, mut reports: mpsc::Receiver<Damag
 }
 
 fn note(context: &TaskContext, pending: &mut BTreeSet<BlobId>, Damage { node, blob }: Damage) {
-    if node == context.node && pending.len() < PENDING_MAX {
+    if (node == context.node || blob.data.is_shard()) && pending.len() < PENDING_MAX {
         pending.insert(blob);
         context.counters.damage_pending.set(pending.len() as u64);
     }
@@ -68,6 +69,9 @@ fn note(context: &TaskContext, pending: &mut BTreeSet<BlobId>, Damage { node, bl
 impl TaskContext {
     /// Examines a blob, and replaces it if it is damaged or missing.
     async fn repair_damage(&self, blob: BlobId) -> Verdict {
+        if blob.data.is_shard() {
+            return self.repair_shard(blob.data).await;
+        }
         let Some((view, _)) = self.placed_view() else { return Verdict::Retry };
         if view.placement_of(blob).is_none_or(|state| !state.names(self.node)) {
             return Verdict::Close;
@@ -98,6 +102,7 @@ impl TaskContext {
                 self.counters.damage_repaired.add(1);
                 Verdict::Close
             }
+            Ok(Fetched::Coded) => Verdict::Close,
             Ok(Fetched::Gone | Fetched::Unreadable) => {
                 self.note_unreadable(blob).await;
                 Verdict::Close

@@ -7,8 +7,8 @@
 
 use super::task_context::{PIECE_DEADLINE, TaskContext, within};
 use crate::view::ClusterView;
-use esker_rpc::{BlobBody, BlobInfo, BlobReader, BodyAborted, StorageError};
-use esker_types::{ByteRange, Fence, NodeId};
+use esker_rpc::{BlobBody, BlobInfo, BlobReader, BodyAborted, MetadataError, StorageError};
+use esker_types::{ByteRange, Code, Fence, NodeId};
 use futures::StreamExt as _;
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -17,6 +17,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 pub(super) enum Fetched {
     /// It is on this node's disk.
     Stored,
+    /// It has a stripe, and needs no replica.
+    Coded,
     /// No node has it, and all answered.
     Gone,
     /// All nodes answered, and every replica that was found is damaged.
@@ -36,6 +38,8 @@ pub(super) enum FetchError {
     Unsettled,
     #[error("there are no placement groups yet")]
     NotPlaced,
+    #[error("could not look up whether it is coded: {0}")]
+    Rows(#[from] MetadataError),
 }
 
 /// Why one node did not provide the blob.
@@ -56,6 +60,10 @@ impl TaskContext {
         listed_by: Option<NodeId>,
     ) -> Result<Fetched, FetchError> {
         let fence = view.fence_of(info.blob).ok_or(FetchError::NotPlaced)?;
+        let may_be_coded = info.length >= Code::BLOB_BYTES_MIN;
+        if may_be_coded && self.expects_stripes() && self.rows.row(info.blob).await?.is_some() {
+            return Ok(Fetched::Coded);
+        }
         let mut fetched = Fetched::Gone;
         let lost = listed_by.filter(|source| view.present(*source).is_none());
         let mut unknown = lost.map(FetchError::SourceLost);
@@ -64,6 +72,9 @@ impl TaskContext {
                 Ok(()) => {
                     self.counters.pulled_blobs.add(1);
                     self.counters.pulled_bytes.add(info.length);
+                    if may_be_coded {
+                        self.coding_bookmark.revisit(info.blob);
+                    }
                     return Ok(Fetched::Stored);
                 }
                 Err(Miss::Absent) => {}

@@ -11,7 +11,7 @@ use crate::interrupted::Interrupted;
 use crate::topology::PlacementState;
 use crate::view::ClusterView;
 use esker_rpc::{BlobInfo, GroupFilter, STAT_MAX, StorageError};
-use esker_types::{BlobId, ByteRange, Fence, NodeId, PlacementGroup, majority};
+use esker_types::{BlobId, ByteRange, Code, Fence, NodeId, PlacementGroup, majority};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -109,7 +109,7 @@ impl TaskContext {
         loop {
             let page = self.local.list(Some(&filter), after, STAT_MAX).await?;
             let mut by_group: BTreeMap<PlacementGroup, Vec<BlobInfo>> = BTreeMap::new();
-            for info in page.blobs {
+            for info in self.without_coded(page.blobs).await? {
                 if let Some(group) = PlacementGroup::of(info.blob, of) {
                     by_group.entry(group).or_default().push(info);
                 }
@@ -142,6 +142,17 @@ impl TaskContext {
         Ok(Sweep { clean, left_blobs })
     }
 
+    /// Leaves out coded blobs. Their replicas are not copied, and go only when their shards are confirmed (erasure 14).
+    async fn without_coded(&self, mut blobs: Vec<BlobInfo>) -> Result<Vec<BlobInfo>, Interrupted> {
+        let large: Vec<BlobId> =
+            blobs.iter().filter(|info| info.length >= Code::BLOB_BYTES_MIN).map(|info| info.blob).collect();
+        let rows = self.rows.coded(&large).await?;
+        let coded: BTreeSet<BlobId> =
+            large.into_iter().zip(rows).filter_map(|(blob, row)| row.map(|_| blob)).collect();
+        blobs.retain(|info| !coded.contains(&info.blob));
+        Ok(blobs)
+    }
+
     /// Makes sure that the group's nodes have the blobs. Returns those that a majority has, and every node that answers.
     async fn ensure_replicated(
         &self,
@@ -157,6 +168,11 @@ impl TaskContext {
             for (at, (info, length)) in blobs.iter().zip(lengths).enumerate() {
                 let outcome = match length {
                     Some(length) if length == info.length => Ok(()),
+                    // It may be missing because it has just been coded. The next sweep finds out.
+                    _ if !self.without_coded(vec![*info]).await.is_ok_and(|left| !left.is_empty()) => {
+                        failed[at] = true;
+                        continue;
+                    }
                     _ => self.copy_to(view, *member, *info, placement_tasks::fence_of(state)).await,
                 };
                 match outcome {

@@ -1,11 +1,13 @@
 //! What a node does in the background for its own data: it acknowledges moves of placement groups, copies what it is to
-//! have, deletes what it no longer keeps, repairs what is late or damaged, and compares itself with its peers.
+//! have, deletes what it no longer keeps, repairs what is late or damaged, compares itself with its peers, and
+//! codes blobs.
 //!
 //! Every task reads what is left to do from the topology, from rows or from disk. So each may stop at any point and run
 //! twice, and none knows of the others, with one exception (`moves`). Work that one node does for the whole cluster is
 //! in the crate `jobs`.
 
 mod audit;
+mod coding;
 pub(crate) mod counters;
 mod damage_repair;
 mod fences;
@@ -14,14 +16,19 @@ mod liveness;
 mod misplaced;
 mod moves;
 mod orphans;
+mod passes;
 mod placement_tasks;
 mod pull;
 mod rate_limit;
 mod repair;
+mod report;
 mod settings;
+mod shard_repair;
 mod status;
+mod targets;
 mod task_context;
 mod unreadable;
+mod worker;
 
 pub use liveness::{Liveness, NodeLiveness, under_replicated_groups, unwritable_groups};
 pub use settings::BackgroundSettings;
@@ -31,21 +38,25 @@ pub use unreadable::report_unreadable;
 use crate::damage::Damage;
 use crate::nodes::StorageNodes;
 use crate::planning::pending_moves;
+use crate::stripe::StripeRows;
 use crate::telemetry::{self, Snapshot};
 use crate::topology_watch::ViewHandle;
 use counters::Counters;
-use esker_rpc::Proposer;
+use esker_rpc::{Proposer, StripeWorker};
 use esker_types::NodeId;
+use passes::Bookmark;
 use rate_limit::RateLimit;
+use report::Report;
 use std::fmt;
 use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
 use task_context::TaskContext;
-use tokio::sync::mpsc;
+use tokio::sync::{Semaphore, mpsc};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
+use worker::WorkerService;
 
 /// What the background work needs.
 pub struct BackgroundComponents {
@@ -97,18 +108,31 @@ impl Background {
         };
         let interval = settings.ping_interval;
         if let Some(own) = nodes.own().cloned() {
-            let context = TaskContext {
+            let context = Arc::new(TaskContext {
                 node: own.node,
                 local: own.storage,
                 losses: own.losses,
                 nodes: Arc::clone(&nodes),
                 views: views.clone(),
+                liveness: background.liveness(),
+                rows: StripeRows::new(proposer.clone()),
                 proposer,
                 rate_limit: RateLimit::new(settings.move_bytes_per_second),
+                coding_limit: RateLimit::new(settings.move_bytes_per_second),
+                stripe_memory: Semaphore::new(worker::MEMORY_BYTES),
+                coding_bookmark: Bookmark::default(),
+                report: Report::default(),
                 counters: Arc::clone(&background.counters),
                 settings,
-            };
-            background.spawn_own(stop, &Arc::new(context), damage);
+            });
+            background.spawn_own(stop, &context, damage);
+            let worker: Arc<dyn StripeWorker> = Arc::new(WorkerService { context, stop: stop.clone() });
+            own.worker.fill(&worker);
+            // The slot does not keep the worker alive.
+            background.spawn(stop, async move {
+                let _worker = worker;
+                std::future::pending::<()>().await;
+            });
         }
         let (observed, liveness) = (views.clone(), background.liveness());
         background.spawn(stop, async move { update_gauges(&observed, &liveness, interval).await });
@@ -125,7 +149,7 @@ impl Background {
         context: &Arc<TaskContext>,
         damage: mpsc::Receiver<Damage>,
     ) {
-        let [fences, moves, repair, damage_repair, audit, orphans, unreadable] =
+        let [fences, moves, repair, damage_repair, audit, orphans, unreadable, coding, report] =
             std::array::from_fn(|_| context.clone());
         self.spawn(stop, async move { fences::run(&fences).await });
         self.spawn(stop, async move { moves::run(&moves).await });
@@ -134,6 +158,8 @@ impl Background {
         self.spawn(stop, async move { audit::run(&audit).await });
         self.spawn(stop, async move { orphans::run(&orphans).await });
         self.spawn(stop, async move { unreadable::run(&unreadable).await });
+        self.spawn(stop, async move { coding::run(&coding).await });
+        self.spawn(stop, async move { report::run(&report).await });
     }
 
     fn spawn(&self, stop: &CancellationToken, task: impl Future<Output = ()> + Send + 'static) {

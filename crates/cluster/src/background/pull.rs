@@ -171,7 +171,7 @@ impl TaskContext {
         while let Some((info, outcome)) = fetches.next().await {
             match outcome {
                 // Gone: deleted since it was listed, as the node that listed it confirmed.
-                Ok(Fetched::Stored | Fetched::Gone) => {}
+                Ok(Fetched::Stored | Fetched::Coded | Fetched::Gone) => {}
                 // Nobody waits for such a blob, or a move would never end.
                 Ok(Fetched::Unreadable) => self.note_unreadable(info.blob).await,
                 // The next blob would fail in the same way.

@@ -11,23 +11,37 @@ const BURST: Duration = Duration::from_millis(250);
 /// A token bucket, shared by all background tasks of a node.
 #[derive(Debug)]
 pub(super) struct RateLimit {
+    bucket: Mutex<Bucket>,
+}
+
+#[derive(Debug)]
+struct Bucket {
     bytes_per_second: NonZeroU64,
     /// When the bytes taken so far have been copied at the full rate.
-    free_at: Mutex<Instant>,
+    free_at: Instant,
 }
 
 impl RateLimit {
     pub(super) fn new(bytes_per_second: NonZeroU64) -> RateLimit {
-        RateLimit { bytes_per_second, free_at: Mutex::new(Instant::now()) }
+        RateLimit { bucket: Mutex::new(Bucket { bytes_per_second, free_at: Instant::now() }) }
+    }
+
+    /// Changes the rate. Bytes that were taken at another rate are forgotten.
+    pub(super) fn set_rate(&self, bytes_per_second: NonZeroU64) {
+        let mut bucket = self.bucket.lock().unwrap_or_else(PoisonError::into_inner);
+        if bucket.bytes_per_second != bytes_per_second {
+            *bucket = Bucket { bytes_per_second, free_at: Instant::now() };
+        }
     }
 
     /// Waits until this many bytes may be copied. First come, first served.
     pub(super) async fn take(&self, bytes: u64) {
-        let nanos = u128::from(bytes) * 1_000_000_000 / u128::from(self.bytes_per_second.get());
-        let cost = Duration::from_nanos(u64::try_from(nanos).unwrap_or(u64::MAX));
         let begin = {
             let now = Instant::now();
-            let mut free_at = self.free_at.lock().unwrap_or_else(PoisonError::into_inner);
+            let Bucket { bytes_per_second, free_at } =
+                &mut *self.bucket.lock().unwrap_or_else(PoisonError::into_inner);
+            let nanos = u128::from(bytes) * 1_000_000_000 / u128::from(bytes_per_second.get());
+            let cost = Duration::from_nanos(u64::try_from(nanos).unwrap_or(u64::MAX));
             // What was not used during a pause is lost, except for one burst.
             let begin = now.checked_sub(BURST).map_or(*free_at, |earliest| earliest.max(*free_at));
             *free_at = begin + cost;

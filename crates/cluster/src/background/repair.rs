@@ -106,7 +106,7 @@ impl TaskContext {
             let here = self.local.stat(&names).await?;
             for (info, _) in chunk.iter().zip(here).filter(|(_, here)| here.is_none()) {
                 match self.fetch(&view, *info, None).await {
-                    Ok(Fetched::Stored) => {}
+                    Ok(Fetched::Stored | Fetched::Coded) => {}
                     Ok(Fetched::Gone) => missing += 1,
                     Ok(Fetched::Unreadable) => {
                         self.note_unreadable(info.blob).await;
@@ -130,7 +130,7 @@ impl TaskContext {
         let unheld = self.proposer.ask(data.group(), FindUnheld { data: vec![data] }).await?;
         let deleted = unheld.contains(&data);
         if !deleted {
-            // This also happens while the data is being deleted. Its row goes with the garbage entry then.
+            // This also happens while the data is being coded or deleted. The next round or the garbage entry removes its row.
             tracing::warn!(%data, missing, "no node has some blobs of data that was not deleted");
         }
         Ok(deleted)

@@ -1,9 +1,13 @@
 //! What every task that looks after this node's data needs: its store, the other nodes, the metadata layer.
 
 use super::counters::Counters;
+use super::liveness::Liveness;
+use super::passes::Bookmark;
 use super::rate_limit::RateLimit;
+use super::report::Report;
 use super::settings::BackgroundSettings;
 use crate::nodes::StorageNodes;
+use crate::stripe::StripeRows;
 use crate::topology_watch::ViewHandle;
 use crate::view::ClusterView;
 use esker_rpc::{BlobPage, GroupFilter, Losses, Proposer, STAT_MAX, Storage, StorageError};
@@ -11,6 +15,7 @@ use esker_types::{BlobId, NodeId};
 use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::sync::Semaphore;
 
 pub(super) use crate::deadline::within;
 
@@ -29,13 +34,31 @@ pub(super) struct TaskContext {
     pub(super) losses: Arc<dyn Losses>,
     pub(super) nodes: Arc<StorageNodes>,
     pub(super) views: ViewHandle,
+    pub(super) liveness: Arc<Liveness>,
     pub(super) proposer: Proposer,
+    pub(super) rows: StripeRows,
     pub(super) rate_limit: RateLimit,
+    /// For coding and recoding. Its rate is set from the view before each use.
+    pub(super) coding_limit: RateLimit,
+    /// Bytes for the stripe worker's buffers.
+    pub(super) stripe_memory: Semaphore,
+    pub(super) coding_bookmark: Bookmark,
+    pub(super) report: Report,
     pub(super) counters: Arc<Counters>,
     pub(super) settings: BackgroundSettings,
 }
 
 impl TaskContext {
+    /// Whether a node counts as down.
+    pub(super) fn is_silent(&self, node: NodeId) -> bool {
+        self.liveness.of(node).is_some_and(|liveness| liveness.is_silent())
+    }
+
+    /// Whether the newest view allows that stripes exist. That saves queries, but proves nothing if it is stale.
+    pub(super) fn expects_stripes(&self) -> bool {
+        self.views.latest().is_some_and(|view| view.erasure().ever_on)
+    }
+
     /// Waits for a node's answer, for a bounded time. The outcome counts for the node's health.
     pub(super) async fn ask<T>(
         &self,

@@ -1,0 +1,63 @@
+//! Repairs a shard that a reader or the scrubber found damaged, without waiting for the walk.
+
+use super::damage_repair::Verdict;
+use super::task_context::TaskContext;
+use super::worker::{Change, Failure};
+use crate::interrupted::Interrupted;
+use crate::stripe::{read_shard, stripe_of};
+use esker_index::query::FindStripes;
+use esker_rpc::{StorageError, StripePurpose, StripeTask};
+use esker_types::DataId;
+
+/// How long after it was written a shard may still get its row without being read back (erasure 39), with a margin.
+const COMMIT_MILLIS: u64 = 120_000;
+
+impl TaskContext {
+    /// Examines a shard of any node, and replaces it if it is damaged. The damaged one becomes garbage.
+    pub(super) async fn repair_shard(&self, shard: DataId) -> Verdict {
+        self.try_repair_shard(shard).await.unwrap_or_else(|error| {
+            tracing::info!(%shard, %error, "could not examine a damaged shard; trying again later");
+            Verdict::Retry
+        })
+    }
+
+    async fn try_repair_shard(&self, id: DataId) -> Result<Verdict, Interrupted> {
+        let found = self.proposer.ask(id.group(), FindStripes { shards: vec![id] }).await?;
+        let Some((blob, seen)) = found.into_iter().flatten().next() else {
+            let may_be_committed = self.proposer.now().millis() < id.millis() + COMMIT_MILLIS;
+            return Ok(if may_be_committed { Verdict::Retry } else { Verdict::Close });
+        };
+        let named = (0u8..).zip(seen.shards.iter().copied()).find(|(_, shard)| shard.data == id);
+        let (number, shard) = named.ok_or(Interrupted::UnexpectedAnswer)?;
+        let (view, at) = (self.views.refresh().await?, usize::from(number));
+        match read_shard(&self.nodes, &view, shard, &stripe_of(blob, &seen)?, at).await.map(drop) {
+            // A store that once failed to read a shard no longer claims it, even if it can read it now.
+            Ok(()) if self.stat(&view, shard.node, &[shard.blob()]).await?[0].is_some() => {
+                return Ok(Verdict::Close);
+            }
+            // The walk looks after nodes that are down.
+            Err(StorageError::Unavailable(_)) if shard.node != self.node => return Ok(Verdict::Close),
+            _ => {}
+        }
+        let mut nodes: Vec<_> = seen.shards.iter().map(|shard| shard.node).collect();
+        nodes[at] = self.targets(&view).await?.for_repair(&seen, at);
+        let (code, purpose) = (seen.code, StripePurpose::Repair);
+        let task = StripeTask { blob, seen, code, nodes, replace: vec![number], purpose };
+        let outcome = self.change_stripes(vec![Change::of(task, view.erasure().settings.run_at)]).await.pop();
+        Ok(match outcome.ok_or(Interrupted::UnexpectedAnswer)? {
+            Ok(()) => {
+                tracing::info!(?blob, node = %shard.node, "replaced a damaged shard");
+                self.counters.damage_repaired.add(1);
+                Verdict::Close
+            }
+            Err(Failure::Unreadable) => {
+                self.note_unreadable(blob).await;
+                Verdict::Close
+            }
+            Err(failure) => {
+                tracing::info!(?blob, %failure, "could not replace a damaged shard; trying again later");
+                Verdict::Retry
+            }
+        })
+    }
+}
