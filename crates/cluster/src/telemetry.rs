@@ -105,6 +105,7 @@ pub const METRICS: &[Metric] = &[
         "Attempts to code a replicated blob that failed and will be retried",
     ),
     Metric::counter(background::SHARDS_REBUILT_TOTAL, "Shards that this node has written to repair stripes"),
+    Metric::counter(background::REPLICAS_DELETED_TOTAL, "Replicas deleted because their blobs are coded"),
     Metric::gauge(
         background::BACKLOG_BLOBS,
         "Replicated blobs that this node is to code, including those that are not due yet",

@@ -29,6 +29,8 @@ pub(crate) const CODED_BYTES_TOTAL: &str = "esker_erasure_coded_bytes_total";
 pub(crate) const CODING_FAILURES_TOTAL: &str = "esker_erasure_coding_failures_total";
 /// Shards that this node has written to repair stripes.
 pub(crate) const SHARDS_REBUILT_TOTAL: &str = "esker_erasure_shards_rebuilt_total";
+/// Replicas deleted because their blobs are coded.
+pub(crate) const REPLICAS_DELETED_TOTAL: &str = "esker_erasure_replicas_deleted_total";
 /// Replicated blobs that this node is to code, including those that are not due yet.
 pub(crate) const BACKLOG_BLOBS: &str = "esker_erasure_backlog_blobs";
 /// Bytes of replicated blobs that this node is to code.
@@ -109,6 +111,7 @@ pub(super) struct Counters {
     pub(super) coded_bytes: Counter,
     pub(super) coding_failures: Counter,
     pub(super) shards_rebuilt: Counter,
+    pub(super) replicas_deleted: Counter,
     pub(super) backlog_blobs: Gauge,
     pub(super) backlog_bytes: Gauge,
     pub(super) surplus_bytes: Gauge,
@@ -132,6 +135,7 @@ impl Default for Counters {
             coded_bytes: Counter::new(CODED_BYTES_TOTAL),
             coding_failures: Counter::new(CODING_FAILURES_TOTAL),
             shards_rebuilt: Counter::new(SHARDS_REBUILT_TOTAL),
+            replicas_deleted: Counter::new(REPLICAS_DELETED_TOTAL),
             backlog_blobs: Gauge::new(BACKLOG_BLOBS),
             backlog_bytes: Gauge::new(BACKLOG_BYTES),
             surplus_bytes: Gauge::new(SURPLUS_BYTES),

@@ -74,6 +74,7 @@ impl TaskContext {
                     self.counters.pulled_bytes.add(info.length);
                     if may_be_coded {
                         self.coding_bookmark.revisit(info.blob);
+                        self.surplus_bookmark.revisit(info.blob);
                     }
                     return Ok(Fetched::Stored);
                 }

@@ -25,6 +25,7 @@ mod report;
 mod settings;
 mod shard_repair;
 mod status;
+mod surplus;
 mod targets;
 mod task_context;
 mod unreadable;
@@ -121,6 +122,7 @@ impl Background {
                 coding_limit: RateLimit::new(settings.move_bytes_per_second),
                 stripe_memory: Semaphore::new(worker::MEMORY_BYTES),
                 coding_bookmark: Bookmark::default(),
+                surplus_bookmark: Bookmark::default(),
                 report: Report::default(),
                 counters: Arc::clone(&background.counters),
                 settings,
@@ -149,7 +151,7 @@ impl Background {
         context: &Arc<TaskContext>,
         damage: mpsc::Receiver<Damage>,
     ) {
-        let [fences, moves, repair, damage_repair, audit, orphans, unreadable, coding, report] =
+        let [fences, moves, repair, damage_repair, audit, orphans, unreadable, coding, surplus, report] =
             std::array::from_fn(|_| context.clone());
         self.spawn(stop, async move { fences::run(&fences).await });
         self.spawn(stop, async move { moves::run(&moves).await });
@@ -159,6 +161,7 @@ impl Background {
         self.spawn(stop, async move { orphans::run(&orphans).await });
         self.spawn(stop, async move { unreadable::run(&unreadable).await });
         self.spawn(stop, async move { coding::run(&coding).await });
+        self.spawn(stop, async move { surplus::run(&surplus).await });
         self.spawn(stop, async move { report::run(&report).await });
     }
 

@@ -43,6 +43,7 @@ pub(super) struct TaskContext {
     /// Bytes for the stripe worker's buffers.
     pub(super) stripe_memory: Semaphore,
     pub(super) coding_bookmark: Bookmark,
+    pub(super) surplus_bookmark: Bookmark,
     pub(super) report: Report,
     pub(super) counters: Arc<Counters>,
     pub(super) settings: BackgroundSettings,

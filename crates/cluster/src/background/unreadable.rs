@@ -3,13 +3,16 @@
 
 use super::task_context::TaskContext;
 use crate::interrupted::Interrupted;
-use crate::stripe::{StripeRows, claimed_stripes, has_enough_shards};
+use crate::stripe::{claimed_stripes, has_enough_shards};
 use crate::view::ClusterView;
 use esker_index::command::RecordLoss;
 use esker_index::query::{GetLoss, ListUnreadable};
 use esker_index::records::LossState;
-use esker_rpc::{GroupFilter, Proposer};
+use esker_rpc::{BlobInfo, GroupFilter, Proposer, STAT_MAX};
 use esker_types::{BlobId, FormatLevel, GroupId};
+
+/// How many blobs of a lost disk are looked at for those that are not coded.
+const STRANDED_MAX: usize = 100_000;
 
 /// Records a blob of which every replica is missing or corrupt. Returns whether that needs attention, which it does unless
 /// the loss is known to be accepted.
@@ -59,12 +62,11 @@ impl TaskContext {
 
     /// Whether the blob is known to have no stripe, or fewer than k intact shards.
     async fn lacks_shards(&self, blob: BlobId) -> bool {
-        let rows = StripeRows::new(self.proposer.clone());
-        let Ok(row) = rows.row(blob).await else { return false };
+        let Ok(row) = self.rows.row(blob).await else { return false };
         let Some(record) = &row else { return true };
         let Some(view) = self.views.latest() else { return false };
         has_enough_shards(&self.nodes, &view, blob, record).await == Ok(false)
-            && rows.row(blob).await.is_ok_and(|current| current == row)
+            && self.rows.row(blob).await.is_ok_and(|current| current == row)
     }
 
     /// Records blobs that went with a disk and that no peer could deliver. The node forgets the disk later, and the status
@@ -74,10 +76,20 @@ impl TaskContext {
         // Blobs of placement groups that have moved away were not fetched, and are not missed.
         let own = view.placements().iter().filter(|state| state.replicas.contains(&self.node));
         let groups = GroupFilter { of, groups: own.map(|state| state.group).collect() };
-        let mut stranded = self.losses.stranded(groups, RecordLoss::BLOBS_MAX).await?;
-        // Coded blobs need no replica.
-        let mut rows = StripeRows::new(self.proposer.clone()).coded(&stranded).await?.into_iter();
-        stranded.retain(|_| rows.next().flatten().is_none());
+        let limit = if view.erasure().ever_on { STRANDED_MAX } else { RecordLoss::BLOBS_MAX };
+        let mut stranded = Vec::new();
+        for blobs in self.losses.stranded(groups, limit).await?.chunks(STAT_MAX) {
+            let mut coded = Vec::new();
+            for (&blob, row) in blobs.iter().zip(self.rows.coded(blobs).await?) {
+                match row {
+                    Some(row) => coded.push((BlobInfo { blob, length: row.length }, row)),
+                    None => stranded.push(blob),
+                }
+            }
+            // No list shows these, and the disk would count as having blobs that are nowhere else.
+            self.delete_replicas(&coded).await?;
+        }
+        stranded.truncate(RecordLoss::BLOBS_MAX);
         for &group in &self.settings.groups {
             let blobs: Vec<BlobId> =
                 stranded.iter().copied().filter(|blob| blob.data.group() == group).collect();
@@ -115,7 +127,7 @@ impl TaskContext {
 
     /// Those of these blobs that have a shard on this node, and k intact ones in all.
     async fn readable_stripes(&self, blobs: &[BlobId]) -> Result<Vec<BlobId>, Interrupted> {
-        let rows = StripeRows::new(self.proposer.clone()).coded(blobs).await?;
+        let rows = self.rows.coded(blobs).await?;
         let coded = blobs.iter().zip(rows).filter_map(|(blob, row)| Some((*blob, row?)));
         let stripes: Vec<_> =
             coded.filter(|(_, record)| record.shards.iter().any(|shard| shard.node == self.node)).collect();
