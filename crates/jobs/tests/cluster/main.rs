@@ -3,6 +3,7 @@
 #![allow(missing_docs, unreachable_pub, clippy::unwrap_used, clippy::needless_pass_by_value)]
 
 mod cleaning;
+mod coding;
 mod gone;
 mod late_puts;
 mod losses;
@@ -11,3 +12,4 @@ mod repairs;
 mod retired;
 mod schedules;
 mod support;
+mod worker;

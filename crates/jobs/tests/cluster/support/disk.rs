@@ -26,6 +26,8 @@ const LOOKED_AT_FOR_A_PAGE: usize = 50;
 struct Held {
     blobs: BTreeMap<BlobId, Bytes>,
     rotten: BTreeSet<BlobId>,
+    /// Shards that a read found rotten. The node no longer claims them.
+    suspects: BTreeSet<BlobId>,
     fences: BTreeMap<PlacementGroup, PlacementEpoch>,
 }
 
@@ -44,6 +46,12 @@ pub struct Disk {
     losses: AtomicU64,
     pending: watch::Sender<Option<Loss>>,
     pub deleted: AtomicU64,
+    /// Its size in bytes; 0 for no limit.
+    pub capacity: AtomicU64,
+    /// How often a blob was read, also for its digest.
+    pub reads: AtomicU64,
+    /// How many blobs its lists have shown.
+    pub listed: AtomicU64,
 }
 
 impl Disk {
@@ -98,6 +106,24 @@ impl Disk {
     /// Lets a blob decay.
     pub fn rot(&self, blob: BlobId) {
         self.held.lock().unwrap().rotten.insert(blob);
+    }
+
+    /// Changes a byte of a blob in a way that the node's own checksums don't notice.
+    pub fn falsify(&self, blob: BlobId, at: usize) {
+        let mut held = self.held.lock().unwrap();
+        let mut bytes = held.blobs[&blob].to_vec();
+        bytes[at] ^= 1;
+        held.blobs.insert(blob, bytes.into());
+    }
+
+    /// The bytes that it would give.
+    pub fn intact(&self, blob: BlobId) -> Option<Bytes> {
+        let held = self.held.lock().unwrap();
+        held.blobs.get(&blob).filter(|_| !held.rotten.contains(&blob)).cloned()
+    }
+
+    pub fn live_bytes(&self) -> u64 {
+        self.held.lock().unwrap().blobs.values().map(|bytes| bytes.len() as u64).sum()
     }
 
     /// Loses a blob.
@@ -165,7 +191,10 @@ impl Disk {
             tokio::task::yield_now().await;
         }
         let _ = self.puts_held.subscribe().wait_for(|held| !held).await;
-        if self.full.load(Ordering::SeqCst) {
+        let capacity = self.capacity.load(Ordering::SeqCst);
+        if self.full.load(Ordering::SeqCst)
+            || (capacity > 0 && self.live_bytes() + bytes.len() as u64 > capacity)
+        {
             return Err(StorageError::Full);
         }
         self.check_writable()?;
@@ -203,7 +232,8 @@ impl Storage for Disk {
 
     async fn get(&self, blob: BlobId, range: ByteRange) -> Result<BlobReader, StorageError> {
         tokio::task::yield_now().await;
-        let held = self.held.lock().unwrap();
+        self.reads.fetch_add(1, Ordering::SeqCst);
+        let mut held = self.held.lock().unwrap();
         let absent = || match self.wholeness() {
             Wholeness::Whole => StorageError::NotFound,
             Wholeness::Lacking => StorageError::Unavailable("a disk is out".to_owned()),
@@ -217,6 +247,7 @@ impl Storage for Disk {
         let mut pieces: Vec<Result<Bytes, StorageError>> =
             bytes.chunks(PIECE_BYTES).map(|piece| Ok(bytes.slice_ref(piece))).collect();
         if held.rotten.contains(&blob) {
+            held.suspects.extend(blob.data.is_shard().then_some(blob));
             pieces.pop();
             pieces.push(Err(StorageError::Corrupt("rotten".to_owned())));
         }
@@ -239,7 +270,8 @@ impl Storage for Disk {
         assert!(blobs.len() <= STAT_MAX);
         tokio::task::yield_now().await;
         let held = self.held.lock().unwrap();
-        Ok(blobs.iter().map(|blob| held.blobs.get(blob).map(|bytes| bytes.len() as u64)).collect())
+        let claimed = |blob: &BlobId| held.blobs.get(blob).filter(|_| !held.suspects.contains(blob));
+        Ok(blobs.iter().map(|blob| claimed(blob).map(|bytes| bytes.len() as u64)).collect())
     }
 
     async fn list(
@@ -250,6 +282,7 @@ impl Storage for Disk {
     ) -> Result<BlobPage, StorageError> {
         tokio::task::yield_now().await;
         let page = self.page(filter, after, limit);
+        self.listed.fetch_add(page.blobs.len() as u64, Ordering::SeqCst);
         self.lists_waiting.fetch_add(1, Ordering::SeqCst);
         let _ = self.lists_held.subscribe().wait_for(|held| !held).await;
         self.lists_waiting.fetch_sub(1, Ordering::SeqCst);
@@ -266,11 +299,19 @@ impl Storage for Disk {
     }
 
     async fn usage(&self) -> Result<StorageUsage, StorageError> {
-        let held = self.held.lock().unwrap();
-        let live_bytes = held.blobs.values().map(|bytes| bytes.len() as u64).sum();
+        let (live_bytes, capacity_bytes) = (self.live_bytes(), self.capacity.load(Ordering::SeqCst));
+        let (held, free_bytes) = (self.held.lock().unwrap(), capacity_bytes.saturating_sub(live_bytes));
         let disk = if self.check_writable().is_ok() { DiskState::Sound } else { DiskState::Retired };
         let (blobs, wholeness) = (held.blobs.len() as u64, self.wholeness());
-        Ok(StorageUsage { blobs, live_bytes, disk, wholeness, ..StorageUsage::default() })
+        Ok(StorageUsage {
+            capacity_bytes,
+            free_bytes,
+            blobs,
+            live_bytes,
+            disk,
+            wholeness,
+            ..StorageUsage::default()
+        })
     }
 
     async fn change_stripes(&self, tasks: Vec<StripeTask>) -> Result<Vec<StripeOutcome>, StorageError> {

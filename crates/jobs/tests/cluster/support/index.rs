@@ -2,7 +2,7 @@
 
 use async_trait::async_trait;
 use esker_env::Clock;
-use esker_index::command::{Command, CommandBody, RaiseLevel};
+use esker_index::command::{Command, CommandBody, ErasureCommand, RaiseLevel, SetStripes};
 use esker_index::invariants;
 use esker_index::outcome::Outcome;
 use esker_index::query::{Answer, GetGroupSummary, GetTopology, GroupSummary, Query, QuerySpec, Topology};
@@ -10,7 +10,9 @@ use esker_index::rows::MemoryRows;
 use esker_rpc::{Metadata, MetadataError, Proposal};
 use esker_types::{FormatLevel, GroupId, NodeId, RequestId};
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
+use tokio::sync::watch;
 use uuid::Uuid;
 
 pub struct Index {
@@ -18,6 +20,12 @@ pub struct Index {
     groups: Mutex<BTreeMap<GroupId, MemoryRows>>,
     leader: Mutex<Option<NodeId>>,
     requests: Mutex<u128>,
+    /// The node whose `SetStripes` wait before they are applied.
+    stalled: watch::Sender<Option<NodeId>>,
+    /// Every `SetStripes` that a node proposed.
+    pub stripe_commands: Mutex<Vec<SetStripes>>,
+    /// Whether their outcomes stay unknown to their proposers.
+    pub loses_stripe_replies: AtomicBool,
 }
 
 impl Index {
@@ -27,12 +35,20 @@ impl Index {
             groups: Mutex::default(),
             leader: Mutex::default(),
             requests: Mutex::default(),
+            stalled: watch::Sender::new(None),
+            stripe_commands: Mutex::default(),
+            loses_stripe_replies: AtomicBool::new(false),
         })
     }
 
     /// Which node leads all groups.
     pub fn set_leader(&self, node: Option<NodeId>) {
         *self.leader.lock().unwrap() = node;
+    }
+
+    /// Holds back a node's `SetStripes`, or lets them go on.
+    pub fn stall_stripes_of(&self, node: Option<NodeId>) {
+        self.stalled.send_replace(node);
     }
 
     pub fn leader(&self) -> Option<NodeId> {
@@ -97,11 +113,18 @@ pub struct Seat {
 impl Metadata for Seat {
     async fn propose(&self, group: GroupId, proposal: Proposal) -> Result<Outcome, MetadataError> {
         let Proposal { request, deadline, body } = proposal;
+        let mut is_reply_lost = false;
+        if let CommandBody::Erasure(ErasureCommand::SetStripes(command)) = &body {
+            self.index.stripe_commands.lock().unwrap().push(command.clone());
+            let _ =
+                self.index.stalled.subscribe().wait_for(|node| node.is_none() || *node != self.node).await;
+            is_reply_lost = self.index.loses_stripe_replies.load(Ordering::SeqCst);
+        }
         let command = Command { request, deadline, proposed_at: self.index.clock.now(), body };
         tokio::task::yield_now().await;
         let outcome = self.index.run(group, &command);
         tokio::task::yield_now().await;
-        Ok(outcome)
+        if is_reply_lost { Err(MetadataError::Unknown("the reply was lost".to_owned())) } else { Ok(outcome) }
     }
 
     async fn query(&self, group: GroupId, query: Query) -> Result<Answer, MetadataError> {

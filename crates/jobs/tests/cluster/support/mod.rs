@@ -2,6 +2,7 @@
 
 mod client;
 mod disk;
+mod erasure;
 mod index;
 mod world;
 

@@ -342,12 +342,13 @@ impl World {
         self.index.topology().placements[usize::from(PlacementGroup::of(blob, groups).unwrap().0)].clone()
     }
 
-    /// Blobs that were acknowledged and that a node lacks on which they belong, and which is not lost.
+    /// Replicated blobs that were acknowledged and that a node lacks on which they belong, and which is not lost.
     pub fn missing(&self) -> Vec<(BlobId, NodeId)> {
         let topology = self.index.topology();
         let groups = NonZeroU16::new(self.options.groups).unwrap();
         let mut missing = Vec::new();
-        for (blob, length) in self.client.blobs() {
+        for (blob, length) in self.client.blobs().into_iter().filter(|(blob, _)| self.stripe(*blob).is_none())
+        {
             let state = &topology.placements[usize::from(PlacementGroup::of(blob, groups).unwrap().0)];
             let present = |node: &&NodeId| topology.nodes.iter().any(|(id, r)| id == *node && r.takes_part());
             let lacks = state.replicas.iter().filter(present);
