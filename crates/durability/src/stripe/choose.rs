@@ -1,5 +1,6 @@
 //! Nodes for shards that are written in the background: those furthest below their share (erasure 4).
 
+use super::shares::needs;
 use super::topology::{Limits, Node};
 use super::{Code, Topology};
 use esker_types::NodeId;
@@ -82,18 +83,14 @@ impl Topology {
             Some(shares) => (shares.full, shares.nodes),
             None => (1, self.active().into_iter().map(|node| (node, u128::from(node.weight))).collect()),
         };
-        let needs = |is_within: &dyn Fn(&Node) -> bool| {
-            let within = shares.iter().filter(|(node, _)| is_within(node));
-            within.map(|(_, share)| share).sum::<u128>().div_ceil(full)
-        };
         let candidates =
             shares.iter().filter(|(node, _)| node.takes_shards()).filter_map(|&(node, share)| {
                 Some(Candidate {
                     node,
                     used: u128::from(used(node.id)?),
                     share,
-                    zone_needs: needs(&|other| other.zone == node.zone),
-                    host_needs: needs(&|other| other.host == node.host),
+                    zone_needs: needs(&shares, full, &|other| other.zone == node.zone),
+                    host_needs: needs(&shares, full, &|other| other.host == node.host),
                 })
             });
         candidates.collect()

@@ -3,12 +3,14 @@
 //! Everything starts from a [`Topology`]. All arithmetic is in integers and independent of the order in which nodes are
 //! given, so nodes that see the same cluster reach the same result.
 
+mod balance;
 mod choose;
 mod draw;
 mod fit;
 mod shares;
 mod topology;
 
+pub use balance::Balance;
 pub use esker_types::{Code, InvalidCode};
 pub use fit::Misfit;
 pub use shares::Shares;

@@ -68,9 +68,20 @@ impl Shares {
         u64::try_from(limits.min().unwrap_or(0)).unwrap_or(u64::MAX)
     }
 
+    /// The shards of a stripe that a host or zone needs in order to fill its share.
+    pub(super) fn needs(&self, is_within: &dyn Fn(&Node) -> bool) -> u128 {
+        needs(&self.nodes, self.full, is_within)
+    }
+
     pub(super) fn usable_scaled(&self) -> u128 {
         self.code.data() as u128 * self.full
     }
+}
+
+/// The shares of some nodes, divided by s and rounded up.
+pub(super) fn needs(shares: &[(Node, u128)], full: u128, is_within: &dyn Fn(&Node) -> bool) -> u128 {
+    let within = shares.iter().filter(|(node, _)| is_within(node));
+    within.map(|(_, share)| share).sum::<u128>().div_ceil(full)
 }
 
 /// What nodes, hosts and zones offer for one value of s.

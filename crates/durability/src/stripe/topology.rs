@@ -108,6 +108,16 @@ impl Topology {
             && hosts(&holders).all(|host| host.len() <= limits.host)
     }
 
+    /// Whether `node` is in a host or zone that has too many of the shards on these nodes (erasure 1).
+    pub fn is_crowded(&self, code: Code, stripe: &[NodeId], node: NodeId) -> bool {
+        let (limits, holders) = (self.limits(code), self.among(stripe));
+        let exceeds = |domain: &[Node], limit: usize| {
+            domain.len() > limit && domain.iter().any(|holder| holder.id == node)
+        };
+        zones(&holders).any(|zone| exceeds(zone, limits.zone))
+            || hosts(&holders).any(|host| exceeds(host, limits.host))
+    }
+
     /// What a stripe with intact shards on these nodes survives; `None` if too few are left to read it. Nodes that are
     /// gone do not count.
     pub fn tolerance(&self, code: Code, intact: &[NodeId]) -> Option<Tolerance> {
