@@ -14,7 +14,7 @@ use crate::view::ClusterView;
 use esker_durability::{self as durability, Domain, Eligibility, PlanNode, batch, plan};
 use esker_index::command::PlannedMove;
 use esker_rpc::DiskState;
-use esker_types::{NodeId, NodeRole, NodeState, majority};
+use esker_types::{Code, ErasureMode, NodeId, NodeRole, NodeState, majority};
 use std::collections::BTreeSet;
 use std::num::NonZeroU16;
 use std::time::Duration;
@@ -33,14 +33,19 @@ fn silent_for(liveness: &LivenessOf<'_>, node: NodeId) -> Option<Duration> {
 /// Whether the node's disk takes no more blobs. Such a node is treated like one that is draining: it gets nothing, and
 /// others copy what it has, from it too as long as it can be read.
 fn is_retired(liveness: &LivenessOf<'_>, node: NodeId) -> bool {
-    let usage = liveness(node).and_then(|liveness| liveness.usage);
-    has_failed(liveness, node) || usage.is_some_and(|usage| usage.disk == DiskState::Retired)
+    liveness(node).as_ref().is_some_and(is_drained)
 }
 
-/// Whether the node is a `--disk` that has failed. Its drain is derived from this and never recorded, so it ends when the
-/// disk is back, and can't be confused with one that an operator asked for.
+/// Whether a node is drained without an operator: its disk is retired or has failed, or it is overdue.
+pub fn is_drained(liveness: &NodeLiveness) -> bool {
+    let is_retired = liveness.usage.as_ref().is_some_and(|usage| usage.disk == DiskState::Retired);
+    is_retired || liveness.disk_failed || liveness.overdue
+}
+
+/// Whether the node is a `--disk` that has failed, or is overdue. Its drain is derived from this and never recorded, so it
+/// ends when the node is back, and can't be confused with one that an operator asked for.
 fn has_failed(liveness: &LivenessOf<'_>, node: NodeId) -> bool {
-    liveness(node).is_some_and(|liveness| liveness.disk_failed)
+    liveness(node).is_some_and(|liveness| liveness.disk_failed || liveness.overdue)
 }
 
 /// Whether enough replicas are left to fence the group. Otherwise failed disks may have the only copy of a blob, and a
@@ -139,19 +144,34 @@ fn reachable_set(view: &ClusterView, state: &PlacementState) -> Vec<NodeId> {
     set.iter().filter_map(|node| if keeps_data(view, *node) { Some(*node) } else { spare.next() }).collect()
 }
 
+/// The storage nodes that have been silent for `lost_after`. None while most are silent: then this node is probably the
+/// one that is cut off.
+pub fn long_silent(view: &ClusterView, lost_after: Duration, liveness: &LivenessOf<'_>) -> BTreeSet<NodeId> {
+    let all = view.storage_nodes();
+    let answers = |node: &&NodeId| silent_for(liveness, **node).is_some_and(|silent| silent.is_zero());
+    if all.iter().filter(answers).count() < majority(all.len()) {
+        return BTreeSet::new();
+    }
+    all.into_iter()
+        .filter(|node| silent_for(liveness, *node).is_some_and(|silent| silent >= lost_after))
+        .collect()
+}
+
 /// A node that has been silent for too long, if others can take its place. One at a time, because each loss changes
 /// which other nodes can be spared.
 ///
-/// None while most storage nodes are silent: then this node is probably the one that is cut off. And none whose return
+/// None that is among the `shard_holders`, whose shards are rebuilt first (erasure 21). And none whose return
 /// may be needed: if the replicas that answer, less those that lack data after losing a disk, are too few to have every
 /// blob of a group, the silent node may have the only copy of some, and once it is lost it can't come back. Operators
 /// may know better and decide.
-pub fn lost_node(view: &ClusterView, lost_after: Duration, liveness: &LivenessOf<'_>) -> Option<NodeId> {
-    let all = view.storage_nodes();
+pub fn lost_node(
+    view: &ClusterView,
+    lost_after: Duration,
+    liveness: &LivenessOf<'_>,
+    shard_holders: &BTreeSet<NodeId>,
+) -> Option<NodeId> {
+    let silent = long_silent(view, lost_after, liveness);
     let answers = |node: &NodeId| silent_for(liveness, *node).is_some_and(|silent| silent.is_zero());
-    if all.iter().filter(|node| answers(node)).count() < majority(all.len()) {
-        return None;
-    }
     let has_all =
         |node: &NodeId| answers(node) && !liveness(*node).is_some_and(|liveness| liveness.lacks_data());
     let can_be_spared = |node: NodeId| {
@@ -160,15 +180,26 @@ pub fn lost_node(view: &ClusterView, lost_after: Duration, liveness: &LivenessOf
             others.count() >= state.fences_needed(|_| false)
         })
     };
-    let is_silent = |node: NodeId| silent_for(liveness, node).is_some_and(|silent| silent >= lost_after);
     let mut sets: Vec<Vec<NodeId>> = view.placements().iter().map(final_set).collect();
     // A node that is silent itself can't take another one's place.
-    let nodes = plan_nodes(view, liveness, &is_silent);
+    let nodes = plan_nodes(view, liveness, &|node| silent.contains(&node));
     for change in plan(&nodes, &sets, view.settings().replicas) {
         sets[usize::from(change.group.0)] = change.target;
     }
-    all.into_iter()
-        .find(|node| is_silent(*node) && sets.iter().all(|set| !set.contains(node)) && can_be_spared(*node))
+    let mut candidates = silent.difference(shard_holders).copied();
+    candidates.find(|node| sets.iter().all(|set| !set.contains(node)) && can_be_spared(*node))
+}
+
+/// The code that stripes of the code `old` are recoded to, before rule 3 narrows it; none if they stay as they are.
+///
+/// Coded blobs never return to replicas (erasure 15). So where `auto` has come to mean replicas, stripes that no longer
+/// fit become 1+2, which is three copies.
+pub fn successor(view: &ClusterView, old: Code) -> Option<Code> {
+    view.code().or_else(|| {
+        let (topology, copies) = (view.stripe_topology(|_| false), Code::new(1, 2).ok()?);
+        let is_auto = view.erasure().settings.mode == ErasureMode::Auto;
+        (is_auto && topology.shares(old).is_err() && topology.shares(copies).is_ok()).then_some(copies)
+    })
 }
 
 /// The nodes that a group has, or will have after its move.

@@ -9,10 +9,11 @@ use esker_objects::authorize::Sender;
 use esker_s3::S3Error;
 
 /// The names of the jobs that `start.rs` gives to leaders.
-const LEADER_KINDS: [&str; 8] = [
+const LEADER_KINDS: [&str; 9] = [
     "garbage",
     "lifecycle",
     "placement",
+    "stripes",
     "lost-nodes",
     "departed-nodes",
     "unfinished-buckets",

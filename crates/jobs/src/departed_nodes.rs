@@ -4,6 +4,7 @@
 use crate::job::{LeaderJob, Pause};
 use crate::settings::JobSettings;
 use async_trait::async_trait;
+use esker_cluster::stripe::Census;
 use esker_cluster::{ClusterView, Interrupted, planning};
 use esker_index::command::{ForgetRepairs, SetNodeState};
 use esker_index::outcome::{Done, Step};
@@ -28,6 +29,7 @@ pub trait RaftMembers: Send + Sync + 'static {
 /// Forgets repairs of departed nodes and removes lost ones.
 pub(crate) struct DepartedNodes {
     pub(crate) proposer: Proposer,
+    pub(crate) census: Census,
     pub(crate) members: Arc<dyn RaftMembers>,
     pub(crate) settings: Arc<JobSettings>,
     /// The nodes for which no repair is recorded any more, as far as is known.
@@ -90,6 +92,10 @@ impl DepartedNodes {
         for (node, record) in view.nodes() {
             let is_named = !planning::holds_no_placement(view, *node) || self.members.contains(*node);
             if record.state != NodeState::Lost || is_named || !self.forgotten.contains(node) {
+                continue;
+            }
+            // Rebuilding its shards can take days, and each refusal would be an entry of the log.
+            if self.census.status().await?.nodes.iter().any(|(holder, _)| holder == node) {
                 continue;
             }
             let body = SetNodeState { node: *node, state: NodeState::Removed }.into();

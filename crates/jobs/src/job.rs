@@ -23,6 +23,9 @@ pub(crate) trait LeaderJob: Send + 'static {
 
     /// Does what there is to do now. Dropped when the process stops.
     async fn round(&mut self, view: &ClusterView) -> Result<(), Interrupted>;
+
+    /// Called instead of a round while another node leads.
+    fn stand_by(&mut self) {}
 }
 
 /// When the next round begins.

@@ -1,7 +1,7 @@
 //! The job runner, and all kinds of jobs: long work that no client waits for.
 //!
 //! The leader of a group works for the whole cluster: it deletes garbage, finishes buckets that were left half made, applies
-//! lifecycle rules, decides where blobs belong, and gives up lost nodes. Jobs that act for a user run on any gateway.
+//! lifecycle rules, decides where blobs belong, repairs stripes, and gives up lost nodes. Jobs that act for a user run on any gateway.
 //!
 //! A job reads what is left to do from the topology or from rows, so it may stop at any point, and two nodes that run it at
 //! once do no harm: a command names what it expects, and the group applies it only if that still holds.
@@ -22,6 +22,7 @@ mod runner;
 mod settings;
 mod start;
 mod stored;
+mod stripes;
 mod telemetry;
 mod undo;
 mod unfinished_buckets;
@@ -31,6 +32,6 @@ mod usage_history;
 pub use api::UserJobs;
 pub use departed_nodes::RaftMembers;
 pub use runner::{Jobs, Pacer};
-pub use settings::JobSettings;
+pub use settings::{JobSettings, WalkTiming};
 pub use start::{JobComponents, UserJobComponents};
 pub use telemetry::METRICS;

@@ -1,21 +1,21 @@
-//! Declares storage nodes lost that have been silent for too long, so that others take their places.
+//! Declares storage nodes lost that have been silent for too long, so that others take their places. A node with shards
+//! is drained first, so that it can return for as long as a stripe may need it (erasure 21).
 
 use crate::job::{LeaderJob, Pause};
 use crate::settings::JobSettings;
 use crate::telemetry::NODES_LOST_TOTAL;
 use async_trait::async_trait;
-use esker_cluster::background::Liveness;
+use esker_cluster::stripe::Census;
 use esker_cluster::{ClusterView, Interrupted, ViewHandle, planning};
 use esker_index::command::SetNodeState;
-use esker_rpc::Proposer;
-use esker_types::{GroupId, NodeState};
+use esker_types::{GroupId, NodeId, NodeState};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// Gives up silent nodes, one at a time.
 pub(crate) struct LostNodes {
-    pub(crate) proposer: Proposer,
+    pub(crate) census: Census,
     pub(crate) views: ViewHandle,
-    pub(crate) liveness: Arc<Liveness>,
     pub(crate) settings: Arc<JobSettings>,
 }
 
@@ -38,11 +38,22 @@ impl LeaderJob for LostNodes {
         if view.group_count().is_none() {
             return Ok(());
         }
-        let liveness = |node| self.liveness.of(node);
-        let Some(node) = planning::lost_node(view, lost_after, &liveness) else { return Ok(()) };
+        let liveness = |node| self.census.liveness.of(node);
+        let silent = planning::long_silent(view, lost_after, &liveness);
+        if silent.is_empty() {
+            return Ok(());
+        }
+        let holders: BTreeSet<NodeId> =
+            self.census.status().await?.nodes.iter().map(|(node, _)| *node).collect();
+        let overdue = &silent & &holders;
+        for node in overdue.iter().filter(|node| liveness(**node).is_some_and(|liveness| !liveness.overdue)) {
+            tracing::warn!(%node, ?lost_after, "a node has not answered for too long: rebuilding its data elsewhere");
+        }
+        self.census.liveness.set_overdue(&overdue);
+        let Some(node) = planning::lost_node(view, lost_after, &liveness, &holders) else { return Ok(()) };
         tracing::warn!(%node, ?lost_after, "a node has not answered for too long: declaring it lost");
         let body = SetNodeState { node, state: NodeState::Lost }.into();
-        let _ = self.proposer.propose(GroupId::DIRECTORY, body).await??;
+        let _ = self.census.proposer.propose(GroupId::DIRECTORY, body).await??;
         metrics::counter!(NODES_LOST_TOTAL).increment(1);
         self.views.refresh().await?;
         Ok(())

@@ -30,9 +30,39 @@ pub struct JobSettings {
     pub nodes_wait: Duration,
     /// How many placement groups may move at the same time.
     pub moves_max: usize,
-    /// A storage node that has not answered for this long is declared lost, if others can take its place. None: only
-    /// operators declare nodes lost.
+    /// A storage node that has not answered for this long is declared lost, if others can take its place and once
+    /// its shards are rebuilt. None: only operators declare nodes lost.
     pub lost_after: Option<Duration>,
+    /// When stripes are walked.
+    pub walk: WalkTiming,
+}
+
+/// The times of the walk over all stripes (erasure 20).
+#[derive(Clone, Copy, Debug)]
+pub struct WalkTiming {
+    /// Between two walks if nothing happens.
+    pub interval: Duration,
+    /// How long the nodes must stay the same before old stripes are recoded.
+    pub recode_after: Duration,
+    /// How long after damage the walk is repeated. It must exceed the time for which an upload may commit a shard
+    /// without checking that it still exists (erasure 39).
+    pub repeat_after: Duration,
+    /// The longest wait before work that failed or was blocked is retried.
+    pub retry_max: Duration,
+    /// Between two reports of progress.
+    pub report_interval: Duration,
+}
+
+impl Default for WalkTiming {
+    fn default() -> WalkTiming {
+        WalkTiming {
+            interval: 24 * 60 * MINUTE,
+            recode_after: 24 * 60 * MINUTE,
+            repeat_after: Duration::from_secs(65),
+            retry_max: 30 * MINUTE,
+            report_interval: Duration::from_secs(5),
+        }
+    }
 }
 
 const PLACEMENT_GROUPS: NonZeroU16 = NonZeroU16::new(128).expect("not zero");
@@ -53,6 +83,7 @@ impl Default for JobSettings {
             nodes_wait: Duration::from_secs(30),
             moves_max: 16,
             lost_after: Some(60 * MINUTE),
+            walk: WalkTiming::default(),
         }
     }
 }

@@ -11,13 +11,15 @@ use crate::placement::Placement;
 use crate::runner::{Jobs, Pacer};
 use crate::settings::JobSettings;
 use crate::stored::StoredJobs;
+use crate::stripes::Stripes;
 use crate::undo::Undo;
 use crate::unfinished_buckets::UnfinishedBuckets;
 use crate::usage::Usage;
 use crate::usage_history::UsageHistory;
 use esker_client::Transport;
-use esker_cluster::ViewHandle;
 use esker_cluster::background::Liveness;
+use esker_cluster::stripe::Census;
+use esker_cluster::{StorageNodes, ViewHandle};
 use esker_objects::Objects;
 use esker_objects::jobs::RemovalLog;
 use esker_rpc::{BlobStore, Proposer};
@@ -37,7 +39,9 @@ pub struct JobComponents {
     pub blobs: Arc<dyn BlobStore>,
     /// The topology.
     pub views: ViewHandle,
-    /// Which storage nodes answer.
+    /// All storage nodes.
+    pub nodes: Arc<StorageNodes>,
+    /// Which of them answer.
     pub liveness: Arc<Liveness>,
     /// The members of the Raft groups, as far as this process knows them.
     pub members: Arc<dyn RaftMembers>,
@@ -86,7 +90,8 @@ impl Jobs {
 
 /// Every job of a leader: one of each kind for the cluster, or one for each group that owns data.
 fn all(components: &JobComponents, settings: &Arc<JobSettings>) -> Vec<Box<dyn LeaderJob>> {
-    let JobComponents { proposer, pacer, blobs, views, liveness, members } = components.clone();
+    let JobComponents { proposer, pacer, blobs, views, nodes, liveness, members } = components.clone();
+    let census = Census { proposer: proposer.clone(), nodes, liveness: Arc::clone(&liveness) };
     let mut jobs: Vec<Box<dyn LeaderJob>> = vec![
         Box::new(Placement {
             proposer: proposer.clone(),
@@ -95,9 +100,11 @@ fn all(components: &JobComponents, settings: &Arc<JobSettings>) -> Vec<Box<dyn L
             settings: Arc::clone(settings),
             first_node_at: None,
         }),
-        Box::new(LostNodes { proposer: proposer.clone(), views, liveness, settings: Arc::clone(settings) }),
+        Box::new(Stripes::new(census.clone(), views.clone(), settings)),
+        Box::new(LostNodes { census: census.clone(), views, settings: Arc::clone(settings) }),
         Box::new(DepartedNodes {
             proposer: proposer.clone(),
+            census,
             members,
             settings: Arc::clone(settings),
             forgotten: BTreeSet::new(),

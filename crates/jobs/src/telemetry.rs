@@ -1,8 +1,11 @@
 //! The metrics of the jobs. Their names say to which layer the numbers belong, and stay as they were released.
 
-use esker_metric::{Label, Metric, label};
+use esker_cluster::stripe::WalkReport;
+use esker_metric::{Label, Metric, label, label_of};
+use esker_rpc::StripePurpose;
 
 const BY_KIND: &[Label] = &[label("kind")];
+const BY_PURPOSE: &[Label] = &[label_of("purpose", &["repair", "move", "recode"])];
 
 pub(crate) const RUNNING: &str = "esker_jobs_running";
 pub(crate) const STEPS_TOTAL: &str = "esker_jobs_steps_total";
@@ -25,6 +28,34 @@ pub(crate) const LIFECYCLE_EXPIRED: &str = "esker_lifecycle_objects_expired_tota
 /// Uploads that they aborted.
 pub(crate) const LIFECYCLE_ABORTED: &str = "esker_lifecycle_uploads_aborted_total";
 
+const STRIPES_DAMAGED: &str = "esker_erasure_stripes_damaged";
+const STRIPES_WITHOUT_SPARE: &str = "esker_erasure_stripes_without_spare";
+const STRIPES_UNREADABLE: &str = "esker_erasure_stripes_unreadable";
+const STRIPES_MISPLACED: &str = "esker_erasure_stripes_misplaced";
+const BYTES_TO_MOVE: &str = "esker_erasure_bytes_to_move";
+const BYTES_TO_RECODE: &str = "esker_erasure_bytes_to_recode";
+pub(crate) const WALKS_TOTAL: &str = "esker_erasure_walks_total";
+pub(crate) const STRIPE_CHANGES_TOTAL: &str = "esker_erasure_stripe_changes_total";
+pub(crate) const STRIPE_CHANGE_FAILURES_TOTAL: &str = "esker_erasure_stripe_change_failures_total";
+
+/// Sets the gauges that show the findings of the walk over the stripes.
+pub(crate) fn show_walk(report: &WalkReport) {
+    metrics::gauge!(STRIPES_DAMAGED).set(report.damaged as f64);
+    metrics::gauge!(STRIPES_WITHOUT_SPARE).set(report.without_spare as f64);
+    metrics::gauge!(STRIPES_UNREADABLE).set(report.unreadable as f64);
+    metrics::gauge!(STRIPES_MISPLACED).set(report.misplaced as f64);
+    metrics::gauge!(BYTES_TO_MOVE).set(report.to_move_bytes as f64);
+    metrics::gauge!(BYTES_TO_RECODE).set(report.to_recode_bytes as f64);
+}
+
+pub(crate) fn purpose_label(purpose: StripePurpose) -> &'static str {
+    match purpose {
+        StripePurpose::Repair => "repair",
+        StripePurpose::Move => "move",
+        StripePurpose::Recode => "recode",
+    }
+}
+
 /// The metrics of the jobs.
 pub const METRICS: &[Metric] = &[
     Metric::counter(
@@ -40,6 +71,31 @@ pub const METRICS: &[Metric] = &[
     Metric::counter(LIFECYCLE_ABORTED, "Unfinished uploads that lifecycle rules aborted"),
     Metric::counter(MOVES_BEGUN_TOTAL, "Moves of placement groups that this node started as the leader"),
     Metric::counter(NODES_LOST_TOTAL, "Nodes that this node declared lost as the leader"),
+    Metric::gauge(
+        STRIPES_DAMAGED,
+        "Stripes with a shard that is missing, corrupt or unreachable; 0 except on the leader",
+    ),
+    Metric::gauge(
+        STRIPES_WITHOUT_SPARE,
+        "Stripes that have no reachable shard to spare; 0 except on the leader",
+    ),
+    Metric::gauge(
+        STRIPES_UNREADABLE,
+        "Stripes that have lost too many shards to be read; 0 except on the leader",
+    ),
+    Metric::gauge(
+        STRIPES_MISPLACED,
+        "Stripes with too many shards in one host or zone; 0 except on the leader",
+    ),
+    Metric::gauge(BYTES_TO_MOVE, "Bytes of shards that are still to be moved; 0 except on the leader"),
+    Metric::gauge(
+        BYTES_TO_RECODE,
+        "Bytes of blobs that do not have the present code yet; 0 except on the leader",
+    ),
+    Metric::counter(WALKS_TOTAL, "Walks over all stripes that this node finished as the leader"),
+    Metric::counter(STRIPE_CHANGES_TOTAL, "Stripes that this node had changed as the leader").by(BY_PURPOSE),
+    Metric::counter(STRIPE_CHANGE_FAILURES_TOTAL, "Changes of stripes that failed and will be retried")
+        .by(BY_PURPOSE),
     Metric::gauge(RUNNING, "Jobs that this node is working on").by(BY_KIND),
     Metric::counter(STEPS_TOTAL, "Steps of jobs that succeeded on this node").by(BY_KIND),
     Metric::counter(FAILURES_TOTAL, "Steps of jobs that failed on this node and will be retried").by(BY_KIND),

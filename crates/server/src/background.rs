@@ -61,14 +61,19 @@ impl BackgroundWork {
         }
         maintenance.close();
         let (proposer, views) = (access.proposer(world), access.views.clone());
-        let components =
-            BackgroundComponents { proposer: proposer.clone(), views: views.clone(), nodes, damage };
+        let components = BackgroundComponents {
+            proposer: proposer.clone(),
+            views: views.clone(),
+            nodes: nodes.clone(),
+            damage,
+        };
         let background = Background::start(components, background_settings(settings), &stop);
         let components = JobComponents {
             proposer,
             pacer: access.pacer(),
             blobs,
             views,
+            nodes,
             liveness: background.liveness(),
             members: Arc::new(access.members()),
         };

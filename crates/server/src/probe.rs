@@ -254,7 +254,7 @@ mod tests {
         NodeLiveness {
             silent_for: Duration::from_secs(silent_seconds),
             usage: Some(usage),
-            disk_failed: false,
+            ..NodeLiveness::default()
         }
     }
 

@@ -26,6 +26,8 @@ pub struct NodeLiveness {
     pub usage: Option<StorageUsage>,
     /// Whether it is a `--disk` that its process reports as failed or empty.
     pub disk_failed: bool,
+    /// Whether it has been silent for `--lost-after`, and is drained instead of lost because it has shards (erasure 21).
+    pub overdue: bool,
 }
 
 impl NodeLiveness {
@@ -89,6 +91,13 @@ impl Liveness {
         }
     }
 
+    /// Replaces the nodes that are overdue. A node also stops being so when it answers.
+    pub fn set_overdue(&self, overdue: &BTreeSet<NodeId>) {
+        for (node, liveness) in self.nodes().iter_mut() {
+            liveness.overdue = overdue.contains(node) && !liveness.silent_for.is_zero();
+        }
+    }
+
     /// Pings all storage nodes until it is dropped.
     pub(super) async fn run(&self, views: &ViewHandle, nodes: &StorageNodes, interval: Duration) {
         let mut last_round = Instant::now();
@@ -120,9 +129,7 @@ impl Liveness {
             let old = known.get(&node).cloned().unwrap_or_default();
             let silent_before = old.silent_for;
             let new = match answer {
-                Ok(usage) => {
-                    NodeLiveness { silent_for: Duration::ZERO, usage: Some(usage), disk_failed: false }
-                }
+                Ok(usage) => NodeLiveness { usage: Some(usage), ..NodeLiveness::default() },
                 Err(_) => NodeLiveness { silent_for: silent_before.saturating_add(elapsed), ..old },
             };
             log_change(node, silent_before, new.silent_for);
@@ -172,10 +179,7 @@ mod tests {
         let view = view(&[Active; 4], &[(&[1, 2, 3], &[]), (&[2, 3, 4], &[]), (&[1, 3, 4], &[])]);
         let says = |node: u64, wholeness| {
             let usage = StorageUsage { wholeness, ..StorageUsage::default() };
-            (
-                NodeId(node),
-                NodeLiveness { silent_for: Duration::ZERO, usage: Some(usage), disk_failed: false },
-            )
+            (NodeId(node), NodeLiveness { usage: Some(usage), ..NodeLiveness::default() })
         };
         assert_eq!(under_replicated_groups(&view, &[]), 0);
         let one_lacks = [says(1, Wholeness::Whole), says(2, Wholeness::Lacking)];
@@ -192,10 +196,7 @@ mod tests {
             let disk =
                 |condition: &DiskCondition| DiskUsage { condition: *condition, ..DiskUsage::default() };
             let usage = StorageUsage { disks: disks.iter().map(disk).collect(), ..StorageUsage::default() };
-            (
-                NodeId(node),
-                NodeLiveness { silent_for: Duration::ZERO, usage: Some(usage), disk_failed: false },
-            )
+            (NodeId(node), NodeLiveness { usage: Some(usage), ..NodeLiveness::default() })
         };
         assert_eq!(unwritable_groups(&view, &[node(1, &[Full]), node(2, &[Sound]), node(3, &[])]), 0);
         assert_eq!(unwritable_groups(&view, &[node(1, &[Full]), node(2, &[Full, Sound])]), 0);

@@ -25,7 +25,7 @@ fn retired(nodes: &[u64]) -> impl Fn(NodeId) -> Option<NodeLiveness> {
 }
 
 fn lost_of(view: &ClusterView, after: Duration, silent_for: &SilentFor<'_>) -> Option<NodeId> {
-    lost_node(view, after, &heard(silent_for))
+    lost_node(view, after, &heard(silent_for), &BTreeSet::new())
 }
 
 fn targets(view: &ClusterView, silent_for: &SilentFor<'_>) -> Vec<(u16, Vec<u64>)> {
@@ -158,7 +158,7 @@ fn a_node_whose_disk_is_retired_takes_no_lost_node_s_place() {
         let silent_for = if node == NodeId(3) { HOUR } else { Duration::ZERO };
         Some(NodeLiveness { silent_for, ..retired(&[4])(node)? })
     };
-    assert_eq!(lost_node(&four, HOUR, &liveness), None);
+    assert_eq!(lost_node(&four, HOUR, &liveness, &BTreeSet::new()), None);
     assert_eq!(
         lost_of(&four, HOUR, &|node| liveness(node).map(|liveness| liveness.silent_for)),
         Some(NodeId(3))
@@ -174,14 +174,15 @@ fn a_silent_node_is_not_lost_while_another_replica_lacks_what_it_had_on_a_failed
             let wholeness = if node == NodeId(1) { wholeness } else { Wholeness::Whole };
             Some(NodeLiveness {
                 disk_failed: false,
+                overdue: false,
                 silent_for,
                 usage: Some(StorageUsage { wholeness, ..StorageUsage::default() }),
             })
         }
     };
-    assert_eq!(lost_node(&four, HOUR, &liveness(Wholeness::Whole)), Some(NodeId(3)));
+    assert_eq!(lost_node(&four, HOUR, &liveness(Wholeness::Whole), &BTreeSet::new()), Some(NodeId(3)));
     // What counted on the first and the third alone is on the third alone now.
-    assert_eq!(lost_node(&four, HOUR, &liveness(Wholeness::Lacking)), None);
+    assert_eq!(lost_node(&four, HOUR, &liveness(Wholeness::Lacking), &BTreeSet::new()), None);
 }
 
 /// These nodes are disks that failed a moment ago; the others answer.

@@ -1,6 +1,7 @@
 //! Erasure-coded blobs: the parts that reads, uploads and workers share.
 
 mod cache;
+mod census;
 mod loss;
 mod recover;
 mod reports;
@@ -8,6 +9,7 @@ mod rows;
 mod shards;
 
 pub(crate) use cache::{Row, RowCache, may_be_coded};
+pub use census::{Census, CensusPage, CheckedStripe, Dependents, Presence};
 pub(crate) use loss::{
     ROW_CHANGES_MAX, claimed_stripes, has_enough_shards, is_gone, is_miss, row_keeps_changing,
     too_few_shards, verdict, view_for,

@@ -3,7 +3,8 @@
 //! The numbers of the figures are part of the stored format, and are never reused. A missing figure is 0, and an unknown
 //! one is ignored, so releases can add figures.
 
-use esker_index::records::ReportRecord;
+use esker_index::query::ErasureStatus;
+use esker_index::records::{ReportRecord, ReportSource};
 use esker_types::Timestamp;
 
 /// A storage node's background coding.
@@ -62,11 +63,11 @@ pub struct WalkReport {
     pub finished_run_at: Timestamp,
     /// Stripes that it saw.
     pub stripes: u64,
-    /// Those with a missing or damaged shard.
+    /// Those with a shard that is missing, damaged, or on a node that does not answer.
     pub damaged: u64,
-    /// Those that can be read, but would not survive the loss of another shard.
+    /// Those that are not lost, but have no shard to spare.
     pub without_spare: u64,
-    /// Those with too few shards to be read.
+    /// Those that are lost, whichever nodes return, unless an operator has accepted that.
     pub unreadable: u64,
     /// Those that exceed a limit for nodes, hosts or zones (erasure 1).
     pub misplaced: u64,
@@ -78,9 +79,40 @@ pub struct WalkReport {
     pub node_tolerance: u64,
     /// How many more hosts the weakest stripe can lose. Meaningless without stripes.
     pub host_tolerance: u64,
+    /// When a walk last completed its first count of all stripes.
+    pub surveyed_at: Timestamp,
+    /// Stripes that can't be read now, but can once nodes or disks return.
+    pub unavailable: u64,
+    /// Shards that are still on draining, failed or lost nodes.
+    pub stranded_shards: u64,
+    /// Stripes that the restart of one process would leave below k shards, until they are repaired or moved (erasure 30).
+    pub restart_blockers: u64,
+    /// Stripes for which that is so although they are complete and well placed: the cluster has too few machines.
+    pub on_one_server: u64,
+    /// A digest of the nodes, settings and requests that the latest walk began with. A change of them starts a walk.
+    pub causes_digest: u64,
+    /// A digest of the active storage nodes.
+    pub nodes_digest: u64,
+    /// When a walk first saw that digest.
+    pub nodes_changed_at: Timestamp,
+    /// When to walk again because of recent damage (erasure 39); 0 for never.
+    pub repeat_at: Timestamp,
+    /// When to retry the work that is left; 0 for never.
+    pub retry_at: Timestamp,
 }
 
 impl WalkReport {
+    /// The report among the others; all zero before the first walk.
+    pub fn of(status: &ErasureStatus) -> WalkReport {
+        let found = status.reports.iter().find(|(source, _)| *source == ReportSource::Walk);
+        found.map(|(_, record)| WalkReport::from_record(record)).unwrap_or_default()
+    }
+
+    /// Whether the counts are those of the latest walk. Until its survey ends, they are those of the one before.
+    pub fn is_surveyed(&self) -> bool {
+        self.started_at > Timestamp(0) && self.surveyed_at >= self.started_at
+    }
+
     /// The report in a row.
     pub fn from_record(record: &ReportRecord) -> WalkReport {
         WalkReport {
@@ -97,6 +129,16 @@ impl WalkReport {
             to_recode_bytes: figure(record, 11),
             node_tolerance: figure(record, 12),
             host_tolerance: figure(record, 13),
+            surveyed_at: Timestamp(figure(record, 14)),
+            unavailable: figure(record, 15),
+            stranded_shards: figure(record, 16),
+            restart_blockers: figure(record, 17),
+            on_one_server: figure(record, 18),
+            causes_digest: figure(record, 19),
+            nodes_digest: figure(record, 20),
+            nodes_changed_at: Timestamp(figure(record, 21)),
+            repeat_at: Timestamp(figure(record, 22)),
+            retry_at: Timestamp(figure(record, 23)),
         }
     }
 
@@ -116,6 +158,16 @@ impl WalkReport {
             (11, self.to_recode_bytes),
             (12, self.node_tolerance),
             (13, self.host_tolerance),
+            (14, self.surveyed_at.0),
+            (15, self.unavailable),
+            (16, self.stranded_shards),
+            (17, self.restart_blockers),
+            (18, self.on_one_server),
+            (19, self.causes_digest),
+            (20, self.nodes_digest),
+            (21, self.nodes_changed_at.0),
+            (22, self.repeat_at.0),
+            (23, self.retry_at.0),
         ]
     }
 }
@@ -138,7 +190,7 @@ mod tests {
     #[test]
     fn figures_keep_their_numbers_and_unknown_ones_are_ignored() {
         assert_eq!(NodeReport::from_record(&record(20)).figures(), record(6).figures);
-        assert_eq!(WalkReport::from_record(&record(20)).figures(), record(13).figures);
+        assert_eq!(WalkReport::from_record(&record(30)).figures(), record(23).figures);
     }
 
     #[test]

@@ -22,6 +22,7 @@ pub(super) async fn run(mut job: Box<dyn LeaderJob>, proposer: Proposer, views: 
             }
         } else {
             monitor.reset();
+            job.stand_by();
         }
         match job.pause(&view) {
             Pause::Interval(interval) => tokio::time::sleep(interval).await,

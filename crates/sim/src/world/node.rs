@@ -213,12 +213,16 @@ fn upkeep(
         Some(Mutant::SweepHeld) => Arc::new(SweepHeld(metadata.clone())),
         _ => metadata.clone(),
     };
-    let components =
-        BackgroundComponents { proposer: proposer(own_metadata), views: views.clone(), nodes, damage };
+    let components = BackgroundComponents {
+        proposer: proposer(own_metadata),
+        views: views.clone(),
+        nodes: nodes.clone(),
+        damage,
+    };
     let background = Background::start(components, background_settings(), stop);
     let (proposer, liveness) = (proposer(metadata), background.liveness());
     Jobs::start(
-        &JobComponents { pacer: Pacer::default(), proposer, blobs, views, liveness, members },
+        &JobComponents { pacer: Pacer::default(), proposer, blobs, views, nodes, liveness, members },
         job_settings(plan),
         stop,
     );

@@ -160,7 +160,7 @@ impl World {
         let store = ReplicatedStore::new(
             proposer.clone(),
             views.clone(),
-            nodes,
+            Arc::clone(&nodes),
             DamageSink::none(),
             StoreOptions::default(),
         );
@@ -169,6 +169,7 @@ impl World {
             proposer,
             blobs: Arc::new(store),
             views,
+            nodes,
             liveness: background.liveness(),
             members: Arc::clone(&self.unseated) as Arc<dyn RaftMembers>,
         };

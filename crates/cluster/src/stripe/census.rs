@@ -1,0 +1,330 @@
+//! Compares stripe rows with what their nodes have, for the walk and before a node is given up (erasure 20, 21).
+
+use super::{StripeRows, WalkReport, is_gone, layout_of};
+use crate::background::Liveness;
+use crate::deadline::within;
+use crate::nodes::StorageNodes;
+use crate::view::ClusterView;
+use esker_index::query::{ErasureStatus, GetErasureStatus, ListStripes};
+use esker_index::records::{ShardRef, StripeRecord};
+use esker_rpc::{MetadataError, Proposer, STAT_MAX, Wholeness};
+use esker_types::{BlobId, GroupId, NodeId};
+use futures::future::join_all;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::timeout;
+
+/// How long a node may take to say which shards it has.
+const STAT_DEADLINE: Duration = Duration::from_secs(5);
+/// How long stripes are searched for those that need a node. An operator or a joining node waits meanwhile.
+const SEARCH_DEADLINE: Duration = Duration::from_secs(3);
+
+/// Whether a shard or a replica is where it should be.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Presence {
+    /// Its node has it, and knows of no damage.
+    Intact,
+    /// Its node does not have it, or has left the cluster.
+    Missing,
+    /// Its node does not have it now, but has a disk out that may come back.
+    Offline,
+    /// Its node did not answer.
+    Unknown,
+}
+
+/// A stripe, and what its nodes said.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct CheckedStripe {
+    /// The coded blob.
+    pub blob: BlobId,
+    /// Its row.
+    pub row: StripeRecord,
+    /// Its shards, by number.
+    pub shards: Vec<Presence>,
+    /// Whether any node still has a replica. Unknown unless too few shards are intact, since only then does it matter.
+    pub replica: Presence,
+}
+
+impl CheckedStripe {
+    /// The nodes of its intact shards.
+    pub fn intact_nodes(&self) -> Vec<NodeId> {
+        let shards = self.row.shards.iter().zip(&self.shards);
+        shards.filter(|(_, presence)| **presence == Presence::Intact).map(|(shard, _)| shard.node).collect()
+    }
+
+    /// Whether the blob can be read now.
+    pub fn is_readable(&self) -> bool {
+        self.intact_nodes().len() >= self.row.code.data() || self.replica == Presence::Intact
+    }
+
+    /// Whether the blob stays unreadable even if all nodes and disks return.
+    pub fn is_lost(&self) -> bool {
+        let possible = self.shards.iter().filter(|presence| **presence != Presence::Missing).count();
+        possible < self.row.code.data() && self.replica == Presence::Missing
+    }
+
+    /// Adopts a newer row. Its new shards were read back just before they were committed.
+    fn update(&mut self, row: StripeRecord) {
+        let presence = |shard: &ShardRef| {
+            let kept = self.row.shards.iter().position(|old| old == shard);
+            kept.map_or(Presence::Intact, |number| self.shards[number])
+        };
+        self.shards = row.shards.iter().map(presence).collect();
+        self.row = row;
+    }
+}
+
+/// Consecutive stripes.
+#[derive(Clone, Debug)]
+pub struct CensusPage {
+    /// In order of their blobs. Those that were dropped during the check are left out.
+    pub stripes: Vec<CheckedStripe>,
+    /// Where the next page begins.
+    pub last: BlobId,
+}
+
+/// The stripes that would be unreadable without a node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Dependents {
+    /// There are none.
+    None,
+    /// There are at least so many.
+    AtLeast(usize),
+    /// There may be some: other nodes are missing too, and there are too many stripes to check them all now.
+    Possible,
+}
+
+/// Finds out which shards exist. Cheap to clone.
+#[derive(Clone)]
+pub struct Census {
+    /// The metadata layer.
+    pub proposer: Proposer,
+    /// All storage nodes.
+    pub nodes: Arc<StorageNodes>,
+    /// Which of them answer.
+    pub liveness: Arc<Liveness>,
+}
+
+impl Census {
+    /// Most stripes of a page. A node has one shard of each at most, so one call to it is enough.
+    pub const PAGE_MAX: usize = STAT_MAX;
+
+    /// The counters and reports; empty below the format level of stripes. Linearizable.
+    pub async fn status(&self) -> Result<ErasureStatus, MetadataError> {
+        if !StripeRows::new(self.proposer.clone()).are_supported().await? {
+            return Ok(ErasureStatus::default());
+        }
+        self.proposer.ask(GroupId::DIRECTORY, GetErasureStatus).await
+    }
+
+    /// Checks up to `limit` stripes after a blob; none if there are no more.
+    pub async fn page(
+        &self,
+        view: &ClusterView,
+        after: Option<BlobId>,
+        limit: usize,
+    ) -> Result<Option<CensusPage>, MetadataError> {
+        let rows = self.list(after, limit).await?;
+        let Some(last) = rows.last().map(|(blob, _)| *blob) else { return Ok(None) };
+        Ok(Some(CensusPage { stripes: self.check(view, rows, None).await?, last }))
+    }
+
+    /// Whether any stripe of a node has fewer than k shards on other nodes that answer.
+    pub async fn dependents(&self, view: &ClusterView, node: NodeId) -> Result<Dependents, MetadataError> {
+        let status = self.status().await?;
+        if status.nodes.iter().all(|(holder, _)| *holder != node) {
+            return Ok(Dependents::None);
+        }
+        if let Ok(found) = timeout(SEARCH_DEADLINE, self.search(view, node)).await {
+            return found;
+        }
+        let has_all = |other: NodeId| {
+            let liveness = self.liveness.of(other).filter(|_| other != node && view.present(other).is_some());
+            liveness.is_some_and(|liveness| liveness.silent_for.is_zero() && !liveness.lacks_data())
+        };
+        Ok(estimate(&status, has_all))
+    }
+
+    async fn search(&self, view: &ClusterView, node: NodeId) -> Result<Dependents, MetadataError> {
+        let mut after = None;
+        loop {
+            let mut rows = self.list(after, Census::PAGE_MAX).await?;
+            let Some((last, _)) = rows.last() else { return Ok(Dependents::None) };
+            after = Some(*last);
+            rows.retain(|(_, row)| row.shards.iter().any(|shard| shard.node == node));
+            let stripes = self.check(view, rows, Some(node)).await?;
+            // A stripe that this node's shard can't save does not depend on it.
+            let depends = |stripe: &&CheckedStripe| {
+                let possible = stripe.shards.iter().filter(|presence| **presence != Presence::Missing);
+                !stripe.is_readable() && possible.count() >= stripe.row.code.data()
+            };
+            match stripes.iter().filter(depends).count() {
+                0 => {}
+                found => return Ok(Dependents::AtLeast(found)),
+            }
+        }
+    }
+
+    async fn list(
+        &self,
+        after: Option<BlobId>,
+        limit: usize,
+    ) -> Result<Vec<(BlobId, StripeRecord)>, MetadataError> {
+        let query = ListStripes { after, data: None, limit: limit.min(Census::PAGE_MAX) };
+        self.proposer.ask(GroupId::DIRECTORY, query).await
+    }
+
+    /// Asks the nodes of these stripes, except `ignored`.
+    async fn check(
+        &self,
+        view: &ClusterView,
+        rows: Vec<(BlobId, StripeRecord)>,
+        ignored: Option<NodeId>,
+    ) -> Result<Vec<CheckedStripe>, MetadataError> {
+        let mut wanted = BTreeMap::<NodeId, Vec<(BlobId, u64)>>::new();
+        for (_, row) in &rows {
+            let length = layout_of(row).map_or(0, |layout| layout.shard_length() as u64);
+            for shard in &row.shards {
+                wanted.entry(shard.node).or_default().push((shard.blob(), length));
+            }
+        }
+        let asked: Vec<_> =
+            wanted.iter().map(|(node, blobs)| self.stat(view, *node, blobs, ignored)).collect();
+        let answers = join_all(asked).await.into_iter().map(Vec::into_iter);
+        let mut answers: BTreeMap<NodeId, _> = wanted.keys().copied().zip(answers).collect();
+        let mut stripes = Vec::with_capacity(rows.len());
+        for (blob, row) in rows {
+            let next = |shard: &ShardRef| {
+                answers.get_mut(&shard.node).and_then(Iterator::next).unwrap_or(Presence::Unknown)
+            };
+            let shards = row.shards.iter().map(next).collect();
+            stripes.push(CheckedStripe { blob, row, shards, replica: Presence::Unknown });
+        }
+        self.find_replicas(view, &mut stripes, ignored).await;
+        self.confirm(stripes).await
+    }
+
+    /// Looks for replicas of the blobs that have too few shards. They stay for a while after coding (erasure 14).
+    async fn find_replicas(
+        &self,
+        view: &ClusterView,
+        stripes: &mut [CheckedStripe],
+        ignored: Option<NodeId>,
+    ) {
+        let weak: Vec<&mut CheckedStripe> =
+            stripes.iter_mut().filter(|stripe| !stripe.is_readable()).collect();
+        if weak.is_empty() {
+            return;
+        }
+        let blobs: Vec<(BlobId, u64)> = weak.iter().map(|stripe| (stripe.blob, stripe.row.length)).collect();
+        let asked: Vec<_> =
+            view.storage_nodes().into_iter().map(|node| self.stat(view, node, &blobs, ignored)).collect();
+        let answers = join_all(asked).await;
+        for (at, stripe) in weak.into_iter().enumerate() {
+            if answers.iter().any(|answer| answer[at] == Presence::Intact) {
+                stripe.replica = Presence::Intact;
+            } else if answers.iter().all(|answer| answer[at] == Presence::Missing) {
+                stripe.replica = Presence::Missing;
+            }
+        }
+    }
+
+    /// Reads the rows of incomplete stripes again. A shard that was replaced or collected since the list is not damage.
+    async fn confirm(&self, stripes: Vec<CheckedStripe>) -> Result<Vec<CheckedStripe>, MetadataError> {
+        let is_complete =
+            |stripe: &CheckedStripe| stripe.shards.iter().all(|shard| *shard == Presence::Intact);
+        let blobs: Vec<BlobId> =
+            stripes.iter().filter(|stripe| !is_complete(stripe)).map(|stripe| stripe.blob).collect();
+        let mut rows = StripeRows::new(self.proposer.clone()).coded(&blobs).await?.into_iter();
+        let confirmed = stripes.into_iter().filter_map(|mut stripe| {
+            if !is_complete(&stripe) {
+                stripe.update(rows.next().flatten()?);
+            }
+            Some(stripe)
+        });
+        Ok(confirmed.collect())
+    }
+
+    /// Whether a node has each of these blobs, with this length.
+    async fn stat(
+        &self,
+        view: &ClusterView,
+        node: NodeId,
+        blobs: &[(BlobId, u64)],
+        ignored: Option<NodeId>,
+    ) -> Vec<Presence> {
+        let all = |presence| vec![presence; blobs.len()];
+        if is_gone(view, node) {
+            return all(Presence::Missing);
+        }
+        let liveness = self.liveness.of(node).unwrap_or_default();
+        if ignored == Some(node) || liveness.is_silent() || liveness.disk_failed {
+            return all(Presence::Unknown);
+        }
+        let Ok(storage) = self.nodes.get(view, node) else { return all(Presence::Unknown) };
+        let ids: Vec<BlobId> = blobs.iter().map(|(blob, _)| *blob).collect();
+        let lengths = match within(STAT_DEADLINE, storage.stat(&ids)).await {
+            Ok(lengths) if lengths.len() == blobs.len() => lengths,
+            _ => return all(Presence::Unknown),
+        };
+        let mut absent = Presence::Missing;
+        if lengths.contains(&None) {
+            // The last ping may be older than the loss of a disk.
+            let usage = within(STAT_DEADLINE, storage.usage()).await;
+            if !usage.is_ok_and(|usage| usage.wholeness == Wholeness::Whole) {
+                absent = Presence::Offline;
+            }
+        }
+        let presence = |(found, (_, length)): (Option<u64>, &(BlobId, u64))| {
+            if found == Some(*length) { Presence::Intact } else { absent }
+        };
+        lengths.into_iter().zip(blobs).map(presence).collect()
+    }
+}
+
+/// Judges without reading rows: no stripe depends on a node if every code survives the loss of all nodes that don't have
+/// their data, and the last survey found enough shards of every stripe.
+fn estimate(status: &ErasureStatus, has_all: impl Fn(NodeId) -> bool) -> Dependents {
+    let absent = status.nodes.iter().filter(|(node, _)| !has_all(*node)).count();
+    let report = WalkReport::of(status);
+    let is_survived = status.codes.iter().all(|(code, _)| absent <= code.parity());
+    if is_survived && report.is_surveyed() && report.unavailable == 0 {
+        Dependents::None
+    } else {
+        Dependents::Possible
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use esker_index::records::{ReportRecord, ReportSource, Tally};
+    use esker_types::Timestamp;
+
+    #[test]
+    fn without_a_search_a_node_is_spared_only_if_every_code_and_the_last_survey_allow_it() {
+        let estimate = |codes: &[&str], absent: u64, report: WalkReport| {
+            let status = ErasureStatus {
+                nodes: (1..=6).map(|node| (NodeId(node), Tally::default())).collect(),
+                codes: codes.iter().map(|code| (code.parse().unwrap(), Tally::default())).collect(),
+                reports: vec![(
+                    ReportSource::Walk,
+                    ReportRecord { at: Timestamp(9), figures: report.figures() },
+                )],
+                ..ErasureStatus::default()
+            };
+            estimate(&status, |node| node.0 > absent)
+        };
+        let good =
+            WalkReport { started_at: Timestamp(1), surveyed_at: Timestamp(2), ..WalkReport::default() };
+        assert_eq!(estimate(&["4+2"], 2, good), Dependents::None);
+        assert_eq!(estimate(&["4+2"], 3, good), Dependents::Possible);
+        assert_eq!(estimate(&["2+1", "4+2"], 2, good), Dependents::Possible);
+        assert_eq!(estimate(&["4+2"], 1, WalkReport { unavailable: 1, ..good }), Dependents::Possible);
+        assert_eq!(
+            estimate(&["4+2"], 1, WalkReport { started_at: Timestamp(3), ..good }),
+            Dependents::Possible
+        );
+    }
+}

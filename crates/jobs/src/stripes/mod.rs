@@ -1,0 +1,99 @@
+//! The walk over all stripes: it finds missing shards, and has workers repair, move and recode (erasure 20).
+//!
+//! The leader only plans. Each task names the row that it was planned from, so a stale plan changes nothing.
+
+mod dispatch;
+mod findings;
+mod plan;
+mod schedule;
+mod situation;
+mod walk;
+
+use crate::job::{LeaderJob, Pause};
+use crate::settings::{JobSettings, WalkTiming};
+use crate::telemetry;
+use async_trait::async_trait;
+use esker_cluster::stripe::{Census, WalkReport};
+use esker_cluster::{ClusterView, Interrupted, ViewHandle};
+use esker_types::GroupId;
+use schedule::NEVER;
+use situation::Situation;
+use std::sync::Arc;
+use std::time::Duration;
+use walk::Walk;
+
+/// Without stripes, the job looks for work this many times less often.
+const IDLE_FACTOR: u32 = 10;
+
+/// Keeps stripes complete and well placed.
+pub(crate) struct Stripes {
+    census: Census,
+    views: ViewHandle,
+    /// Between two checks whether a walk is due.
+    interval: Duration,
+    timing: WalkTiming,
+    /// Walks in a row that retried the one before.
+    retries: u32,
+    /// Whether the last round saw no stripes; none if this node does not lead, or coding was never on.
+    is_idle: Option<bool>,
+}
+
+impl Stripes {
+    pub(crate) fn new(census: Census, views: ViewHandle, settings: &JobSettings) -> Stripes {
+        let (interval, timing) = (settings.topology_interval, settings.walk);
+        Stripes { census, views, interval, timing, retries: 0, is_idle: None }
+    }
+
+    async fn situation(&self, view: Arc<ClusterView>) -> Result<Situation, Interrupted> {
+        let status = self.census.status().await?;
+        Ok(Situation {
+            view,
+            status,
+            liveness: self.census.liveness.all().into_iter().collect(),
+            timing: self.timing,
+        })
+    }
+}
+
+#[async_trait]
+impl LeaderJob for Stripes {
+    fn name(&self) -> &'static str {
+        "stripes"
+    }
+
+    fn group(&self) -> GroupId {
+        GroupId::DIRECTORY
+    }
+
+    fn pause(&self, _view: &ClusterView) -> Pause {
+        let factor = if self.is_idle == Some(true) { IDLE_FACTOR } else { 1 };
+        Pause::TopologyChange { at_most: self.interval * factor }
+    }
+
+    async fn round(&mut self, view: &ClusterView) -> Result<(), Interrupted> {
+        let erasure = view.erasure();
+        if !erasure.ever_on && erasure.settings.run_at == NEVER {
+            return Ok(());
+        }
+        let situation = self.situation(self.views.placed().await?).await?;
+        let (old, now) = (WalkReport::of(&situation.status), self.census.proposer.now());
+        telemetry::show_walk(&old);
+        // Until every node was pinged, one that is up can't be told from one that is down.
+        let is_informed =
+            situation.view.storage_nodes().iter().all(|node| situation.liveness.contains_key(node));
+        self.is_idle = Some(situation.status.codes.is_empty() && is_informed);
+        if !is_informed || !schedule::is_due(&old, &situation, now) {
+            return Ok(());
+        }
+        let report = schedule::begin(&old, &situation, now);
+        let is_retry = old.retry_at != NEVER && old.causes_digest == report.causes_digest;
+        self.retries = if is_retry { self.retries.saturating_add(1) } else { 0 };
+        Walk::new(self, &situation, report).run().await
+    }
+
+    fn stand_by(&mut self) {
+        if self.is_idle.take().is_some() {
+            telemetry::show_walk(&WalkReport::default());
+        }
+    }
+}

@@ -1,0 +1,313 @@
+//! What should happen to one stripe (erasure 1, 20, 21). Pure.
+
+#[cfg(test)]
+mod tests;
+
+use super::findings::Findings;
+use super::situation::Situation;
+use esker_cluster::planning;
+use esker_cluster::stripe::{CheckedStripe, Presence};
+use esker_durability::stripe::{Balance, Tolerance, Topology};
+use esker_index::records::StripeRecord;
+use esker_rpc::transport::NodeAddress;
+use esker_rpc::{StripePurpose, StripeTask};
+use esker_types::{Code, NodeId};
+use std::collections::BTreeMap;
+
+/// Why a stripe should change, most urgent first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Urgency {
+    /// It lacks shards, and has so many more than it needs to be read.
+    Repair { spare: usize },
+    /// A host or zone has too many of its shards.
+    Breach,
+    /// It has shards on nodes that are leaving.
+    Drain,
+    /// It has an old code. This comes before balancing, because it places all shards anew.
+    Recode,
+    /// It has shards on nodes above their share.
+    Balance,
+    /// Likewise, but they can only go to nodes that will pass others on.
+    Relay,
+}
+
+/// The decision for one stripe.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Plan {
+    /// Nothing should be done, or nothing can help.
+    Keep,
+    /// It should change, but can't until nodes return or have room.
+    Blocked,
+    /// It should change like this.
+    Change(Urgency, StripeTask),
+}
+
+/// Plans stripes in one situation.
+pub(super) struct Planner<'a> {
+    situation: &'a Situation,
+    topology: Topology,
+    balance: Balance,
+    /// The codes in use, with the codes that replace them.
+    successors: BTreeMap<Code, Option<Code>>,
+    is_recoding_due: bool,
+}
+
+impl<'a> Planner<'a> {
+    pub(super) fn new(situation: &'a Situation, is_recoding_due: bool) -> Planner<'a> {
+        let Situation { view, status, .. } = situation;
+        let topology = view.stripe_topology(|node| situation.has_failed(node));
+        let coded: Vec<(Code, u64)> = status.codes.iter().map(|(code, blobs)| (*code, blobs.bytes)).collect();
+        let used = |node| {
+            status.nodes.iter().find(|(other, _)| *other == node).map_or(0, |(_, shards)| shards.bytes)
+        };
+        let balance = Balance::new(&topology, &coded, used);
+        let successors = coded.iter().map(|(code, _)| (*code, planning::successor(view, *code))).collect();
+        Planner { situation, topology, balance, successors, is_recoding_due }
+    }
+
+    /// The most urgent change that is possible now. A stripe may need another one afterwards.
+    pub(super) fn plan(&self, stripe: &CheckedStripe) -> Plan {
+        if !stripe.is_readable() {
+            return if stripe.is_lost() { Plan::Keep } else { Plan::Blocked };
+        }
+        let change = self.repair(stripe).or_else(|| self.relocate(stripe)).or_else(|| self.recode(stripe));
+        if let Some((urgency, task)) = change.or_else(|| self.rebalance(stripe)) {
+            return Plan::Change(urgency, task);
+        }
+        let is_stuck = |number: usize| {
+            self.needs_rebuild(stripe, number) || self.situation.is_leaving(stripe.row.shards[number].node)
+        };
+        let awaits_recoding = self.is_recoding_due && self.new_code(&stripe.row).is_some();
+        if awaits_recoding || (0..stripe.shards.len()).any(is_stuck) { Plan::Blocked } else { Plan::Keep }
+    }
+
+    /// Whether the operator has paused changes of this kind.
+    pub(super) fn is_paused(&self, urgency: Urgency) -> bool {
+        urgency >= Urgency::Recode && self.situation.view.erasure().settings.paused
+    }
+
+    /// Counts a task that will be carried out, so that the next stripes go to other nodes.
+    pub(super) fn book(&mut self, task: &StripeTask) {
+        for shard in &task.seen.shards {
+            self.balance.remove(shard.node, task.seen.payload_length());
+        }
+        for node in &task.nodes {
+            self.balance.add(*node, task.seen.length.div_ceil(task.code.data() as u64));
+        }
+    }
+
+    /// The bytes that nodes hold beyond their shares.
+    pub(super) fn excess_bytes(&self) -> u64 {
+        self.balance.excess()
+    }
+
+    /// A node that is merely down is waited for. One that is leaving is not.
+    fn needs_rebuild(&self, stripe: &CheckedStripe, number: usize) -> bool {
+        match stripe.shards[number] {
+            Presence::Intact => false,
+            Presence::Missing | Presence::Offline => true,
+            Presence::Unknown => self.situation.is_leaving(stripe.row.shards[number].node),
+        }
+    }
+
+    fn repair(&self, stripe: &CheckedStripe) -> Option<(Urgency, StripeTask)> {
+        let mut draft = Draft::new(stripe);
+        for number in (0..stripe.shards.len()).filter(|number| self.needs_rebuild(stripe, *number)) {
+            let node = draft.nodes[number];
+            let in_place = Some(node).filter(|node| self.situation.has_room(*node));
+            let elsewhere = || {
+                let used = |node| self.room_beside(&stripe.row, node);
+                self.topology.repairs(stripe.row.code, &draft.others(number), used).pop()
+            };
+            // On a draining node, a shard is still better than none.
+            let target =
+                in_place.filter(|node| !self.situation.is_leaving(*node)).or_else(elsewhere).or(in_place);
+            draft.assign(number, target);
+        }
+        Some((Urgency::Repair { spare: spare(stripe) }, draft.into_task(StripePurpose::Repair)?))
+    }
+
+    /// Moves shards off nodes that are leaving, and out of hosts and zones that have too many.
+    fn relocate(&self, stripe: &CheckedStripe) -> Option<(Urgency, StripeTask)> {
+        let (code, mut draft) = (stripe.row.code, Draft::new(stripe));
+        let is_spread = self.topology.is_spread(code, &draft.nodes);
+        let intact = (0..stripe.shards.len()).filter(|number| stripe.shards[*number] == Presence::Intact);
+        // Leaving nodes go first, since that may end the breach too.
+        let (leaving, staying): (Vec<usize>, Vec<usize>) =
+            intact.partition(|number| self.situation.is_leaving(draft.nodes[*number]));
+        for number in leaving.into_iter().chain(staying) {
+            let node = draft.nodes[number];
+            if self.situation.is_leaving(node)
+                || !is_spread && self.topology.is_crowded(code, &draft.nodes, node)
+            {
+                let used = |node| self.room_beside(&stripe.row, node);
+                let target = self.topology.replacements(code, &draft.others(number), used).pop();
+                draft.assign(number, target);
+            }
+        }
+        Some((
+            if is_spread { Urgency::Drain } else { Urgency::Breach },
+            draft.into_task(StripePurpose::Move)?,
+        ))
+    }
+
+    fn recode(&self, stripe: &CheckedStripe) -> Option<(Urgency, StripeTask)> {
+        let row = &stripe.row;
+        let code = self.new_code(row)?;
+        let blocks_drain = row.shards.iter().any(|shard| self.situation.is_draining(shard.node))
+            && self.topology.shares(row.code).is_err();
+        if !blocks_drain && !self.is_recoding_due {
+            return None;
+        }
+        let used = |node| {
+            let freed = if holds(row, node) { row.payload_length() } else { 0 };
+            self.situation.has_room(node).then(|| self.balance.used(node).saturating_sub(freed))
+        };
+        let mut nodes = self.topology.choose(code, used)?;
+        // Reads go to the data shards, which come first. The emptiest nodes should not get them all.
+        nodes.rotate_left(usize::from(row.digest[0]) % code.width());
+        let (replace, purpose) = ((0..=u8::MAX).take(code.width()).collect(), StripePurpose::Recode);
+        let task = StripeTask { blob: stripe.blob, seen: row.clone(), code, nodes, replace, purpose };
+        Some((if blocks_drain { Urgency::Drain } else { Urgency::Recode }, task))
+    }
+
+    fn rebalance(&self, stripe: &CheckedStripe) -> Option<(Urgency, StripeTask)> {
+        if stripe.shards.iter().any(|shard| *shard != Presence::Intact) {
+            return None;
+        }
+        let (row, mut draft) = (&stripe.row, Draft::new(stripe));
+        let has_room = |node| self.situation.has_room(node);
+        // This ends: a node that gets a shard is below its share, and so gives none away.
+        while let Some((number, node)) =
+            self.balance.direct_move(row.code, &draft.nodes, row.payload_length(), has_room)
+        {
+            draft.assign(number, Some(node));
+        }
+        if !draft.replace.is_empty() {
+            return Some((Urgency::Balance, draft.into_task(StripePurpose::Move)?));
+        }
+        let (number, node) =
+            self.balance.relay_move(row.code, &draft.nodes, row.payload_length(), has_room)?;
+        draft.assign(number, Some(node));
+        Some((Urgency::Relay, draft.into_task(StripePurpose::Move)?))
+    }
+
+    /// The code that a stripe should have instead of its own.
+    fn new_code(&self, row: &StripeRecord) -> Option<Code> {
+        let successor = (*self.successors.get(&row.code)?)?;
+        successor.for_length(row.length).filter(|code| *code != row.code)
+    }
+
+    /// The bytes on a node, if it can take a shard of this stripe from another node.
+    fn room_beside(&self, row: &StripeRecord, node: NodeId) -> Option<u64> {
+        (!holds(row, node) && self.situation.has_room(node)).then(|| self.balance.used(node))
+    }
+
+    /// What the report says about a stripe.
+    pub(super) fn assess(&self, stripe: &CheckedStripe) -> Findings {
+        let (row, intact) = (&stripe.row, stripe.intact_nodes());
+        let nodes: Vec<NodeId> = row.shards.iter().map(|shard| shard.node).collect();
+        let stranded_shards = nodes.iter().filter(|node| self.situation.is_leaving(**node)).count() as u64;
+        let counted = Findings { stripes: 1, stranded_shards, ..Findings::default() };
+        if stripe.is_lost() {
+            return Findings { damaged: 1, unreadable: 1, ..counted };
+        }
+        let (is_damaged, is_misplaced) =
+            (intact.len() < nodes.len(), !self.topology.is_spread(row.code, &nodes));
+        let moved =
+            if is_misplaced { self.relocate(stripe).map_or(0, |(_, task)| task.replace.len()) } else { 0 };
+        let needs_one_server = self.most_on_one_server(&intact) > spare(stripe) || !stripe.is_readable();
+        let will_improve = is_damaged || moved > 0;
+        Findings {
+            damaged: is_damaged.into(),
+            without_spare: (spare(stripe) == 0).into(),
+            unavailable: (!stripe.is_readable()).into(),
+            misplaced: is_misplaced.into(),
+            to_move_bytes: stranded_shards.max(moved as u64) * row.payload_length(),
+            to_recode_bytes: self.new_code(row).map_or(0, |_| row.length),
+            restart_blockers: (needs_one_server && will_improve).into(),
+            on_one_server: (needs_one_server && !will_improve).into(),
+            tolerance: self.topology.tolerance(row.code, &intact).or(Some(Tolerance { nodes: 0, hosts: 0 })),
+            ..counted
+        }
+    }
+
+    /// What the report says about a stripe once a task is done.
+    pub(super) fn assess_after(&self, stripe: &CheckedStripe, task: &StripeTask) -> Findings {
+        self.assess(&changed(stripe, task))
+    }
+
+    /// The most of these nodes that one process has, and that its restart takes away (erasure 30).
+    fn most_on_one_server(&self, nodes: &[NodeId]) -> usize {
+        let records = nodes.iter().filter_map(|node| self.situation.view.node(*node));
+        let mut servers: Vec<_> =
+            records.map(|record| NodeAddress::parse(&record.info.address).process()).collect();
+        servers.sort_unstable();
+        servers.chunk_by(|a, b| a == b).map(<[_]>::len).max().unwrap_or(0)
+    }
+}
+
+/// A change of some of a stripe's shards. They are placed one at a time, so that those which find no place still count
+/// against the limits where they are.
+struct Draft<'a> {
+    stripe: &'a CheckedStripe,
+    nodes: Vec<NodeId>,
+    replace: Vec<u8>,
+}
+
+impl<'a> Draft<'a> {
+    fn new(stripe: &'a CheckedStripe) -> Draft<'a> {
+        Draft {
+            stripe,
+            nodes: stripe.row.shards.iter().map(|shard| shard.node).collect(),
+            replace: Vec::new(),
+        }
+    }
+
+    fn others(&self, number: usize) -> Vec<NodeId> {
+        [&self.nodes[..number], &self.nodes[number + 1..]].concat()
+    }
+
+    fn assign(&mut self, number: usize, target: Option<NodeId>) {
+        if let Some(node) = target {
+            self.nodes[number] = node;
+            self.replace.push(u8::try_from(number).expect("a stripe has at most 16 shards"));
+        }
+    }
+
+    /// None if nothing changes.
+    fn into_task(self, purpose: StripePurpose) -> Option<StripeTask> {
+        let Draft { stripe: CheckedStripe { blob, row, .. }, nodes, mut replace } = self;
+        replace.sort_unstable();
+        (!replace.is_empty()).then(|| StripeTask {
+            blob: *blob,
+            seen: row.clone(),
+            code: row.code,
+            nodes,
+            replace,
+            purpose,
+        })
+    }
+}
+
+fn holds(row: &StripeRecord, node: NodeId) -> bool {
+    row.shards.iter().any(|shard| shard.node == node)
+}
+
+/// How many more intact shards a stripe has than it needs.
+fn spare(stripe: &CheckedStripe) -> usize {
+    stripe.intact_nodes().len().saturating_sub(stripe.row.code.data())
+}
+
+/// A stripe after a task, but with old ids for its shards: only the worker knows the new ones.
+fn changed(stripe: &CheckedStripe, task: &StripeTask) -> CheckedStripe {
+    let mut after = stripe.clone();
+    after.row.code = task.code;
+    after.row.shards.resize(task.nodes.len(), stripe.row.shards[0]);
+    after.shards.resize(task.nodes.len(), Presence::Intact);
+    for number in task.replace.iter().map(|number| usize::from(*number)) {
+        after.row.shards[number].node = task.nodes[number];
+        after.shards[number] = Presence::Intact;
+    }
+    after
+}

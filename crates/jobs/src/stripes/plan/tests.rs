@@ -1,0 +1,325 @@
+//! The planner on clusters without IO, in which every task succeeds.
+
+use super::*;
+use crate::settings::WalkTiming;
+use esker_cluster::ClusterView;
+use esker_cluster::background::NodeLiveness;
+use esker_cluster::topology::{self, NodeRecord};
+use esker_index::query::ErasureStatus;
+use esker_index::records::{ErasureRecord, ShardRef, Tally};
+use esker_rpc::StorageUsage;
+use esker_types::{
+    BlobId, CHUNK_BYTES, ClusterSettings, DataId, ErasureSettings, GroupId, NodeInfo, NodeRoles, NodeState,
+};
+use proptest::prelude::*;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+#[derive(Default)]
+struct Cluster {
+    nodes: Vec<(NodeId, NodeRecord)>,
+    liveness: BTreeMap<NodeId, NodeLiveness>,
+    settings: ErasureSettings,
+    stripes: Vec<CheckedStripe>,
+    is_recoding_due: bool,
+}
+
+impl Cluster {
+    /// Nodes 1, 2, 3, …, each a disk of the host with that letter.
+    fn new(hosts: &str, mode: &str) -> Cluster {
+        let mut cluster = Cluster::default();
+        cluster.settings.mode = mode.parse().unwrap();
+        hosts.chars().for_each(|host| cluster.add(host, 1));
+        cluster
+    }
+
+    fn add(&mut self, host: char, weight: u32) {
+        let id = NodeId(self.nodes.len() as u64 + 1);
+        let (address, host) = (format!("{host}:9100/disk{}", id.0), host.to_string());
+        let info = NodeInfo { address, roles: NodeRoles::ALL, zone: String::new(), host, weight };
+        self.nodes.push((id, NodeRecord { info, state: NodeState::Active }));
+        self.liveness
+            .insert(id, NodeLiveness { usage: Some(StorageUsage::default()), ..NodeLiveness::default() });
+    }
+
+    fn store(&mut self, code: Code, nodes: impl IntoIterator<Item = NodeId>) {
+        let data = DataId::shard(1, GroupId::DIRECTORY, 1);
+        let shards = nodes.into_iter().map(|node| ShardRef { node, data }).collect();
+        let chunk = u32::try_from(self.stripes.len()).unwrap();
+        self.stripes.push(CheckedStripe {
+            blob: BlobId { data: DataId::new(1, GroupId::DIRECTORY, 1), chunk },
+            row: StripeRecord { length: CHUNK_BYTES, code, digest: [chunk.to_le_bytes()[0]; 16], shards },
+            shards: vec![Presence::Intact; code.width()],
+            replica: Presence::Missing,
+        });
+    }
+
+    /// With one stripe on these nodes.
+    fn with(mut self, code: &str, nodes: &[u64]) -> Cluster {
+        self.store(code.parse().unwrap(), nodes.iter().copied().map(NodeId));
+        self
+    }
+
+    /// Stores stripes as gateways do, if the code fits.
+    fn upload(&mut self, code: Code, count: u64) {
+        let topology = self.situation().view.stripe_topology(|_| false);
+        for nodes in (0..count).filter_map(|entropy| topology.draw(code, |_| true, entropy)) {
+            self.store(code, nodes);
+        }
+    }
+
+    fn mark(&mut self, node: u64, presence: Presence) {
+        for stripe in &mut self.stripes {
+            if let Some(number) = stripe.row.shards.iter().position(|shard| shard.node.0 == node) {
+                stripe.shards[number] = presence;
+            }
+        }
+    }
+
+    fn stop(&mut self, node: u64) -> &mut NodeLiveness {
+        self.mark(node, Presence::Unknown);
+        let liveness = self.liveness.get_mut(&NodeId(node)).unwrap();
+        liveness.silent_for = Duration::from_secs(60);
+        liveness
+    }
+
+    fn set_state(&mut self, node: u64, state: NodeState) {
+        self.nodes.iter_mut().find(|(id, _)| id.0 == node).unwrap().1.state = state;
+        if state == NodeState::Lost {
+            self.mark(node, Presence::Missing);
+        }
+    }
+
+    fn situation(&self) -> Situation {
+        let (mut nodes, mut codes) = (BTreeMap::<NodeId, Tally>::new(), BTreeMap::<Code, Tally>::new());
+        let count =
+            |tally: &mut Tally, bytes| *tally = Tally { count: tally.count + 1, bytes: tally.bytes + bytes };
+        for CheckedStripe { row, .. } in &self.stripes {
+            count(codes.entry(row.code).or_default(), row.length);
+            row.shards
+                .iter()
+                .for_each(|shard| count(nodes.entry(shard.node).or_default(), row.payload_length()));
+        }
+        let (nodes, codes) = (Vec::from_iter(nodes), Vec::from_iter(codes));
+        let settings = ClusterSettings::default();
+        let topology =
+            topology::Topology { version: 1, settings, nodes: self.nodes.clone(), placements: Vec::new() };
+        let view =
+            ClusterView::with_erasure(topology, ErasureRecord { settings: self.settings, ever_on: true });
+        let status = ErasureStatus { nodes, codes, ..ErasureStatus::default() };
+        Situation {
+            view: Arc::new(view),
+            status,
+            liveness: self.liveness.clone(),
+            timing: WalkTiming::default(),
+        }
+    }
+
+    fn plan(&self) -> Plan {
+        Planner::new(&self.situation(), self.is_recoding_due).plan(&self.stripes[0])
+    }
+
+    /// The urgency of the first stripe's change, and the nodes that get new shards.
+    fn change(&self) -> (Urgency, Vec<u64>) {
+        let Plan::Change(urgency, task) = self.plan() else { panic!("no change: {:?}", self.plan()) };
+        let mut targets: Vec<u64> =
+            task.replace.iter().map(|number| task.nodes[usize::from(*number)].0).collect();
+        targets.sort_unstable();
+        (urgency, targets)
+    }
+
+    fn findings(&self) -> Findings {
+        Planner::new(&self.situation(), false).assess(&self.stripes[0])
+    }
+
+    /// Carries out and checks all tasks in passes, as a walk does, until there are none. Returns the bytes written.
+    fn settle(&mut self) -> u64 {
+        let (mut written, mut limit) = (0, None);
+        for _ in 0..30 {
+            let (situation, before, mut left) = (self.situation(), written, BTreeSet::new());
+            let mut planner = Planner::new(&situation, self.is_recoding_due);
+            for stripe in &mut self.stripes {
+                let Plan::Change(urgency, task) = planner.plan(stripe) else { continue };
+                check(&planner, stripe, urgency, &task);
+                if Some(urgency) > limit {
+                    left.insert(urgency);
+                    continue;
+                }
+                planner.book(&task);
+                *stripe = changed(stripe, &task);
+                written += task.replace.len() as u64 * stripe.row.payload_length();
+            }
+            limit = left.first().copied().or(limit.filter(|_| written > before));
+            if limit.is_none() {
+                return written;
+            }
+        }
+        panic!("the planner does not come to rest");
+    }
+}
+
+/// What must hold for every task.
+fn check(planner: &Planner<'_>, stripe: &CheckedStripe, urgency: Urgency, task: &StripeTask) {
+    let (Planner { situation, topology, .. }, row) = (planner, &stripe.row);
+    assert!(stripe.is_readable() && task.seen == *row);
+    assert_eq!(BTreeSet::from_iter(&task.nodes).len(), task.code.width(), "{task:?}");
+    for (number, node) in task.nodes.iter().enumerate() {
+        if !task.replace.iter().any(|replaced| usize::from(*replaced) == number) {
+            assert_eq!((task.code, *node), (row.code, row.shards[number].node));
+            continue;
+        }
+        let is_in_place = task.purpose == StripePurpose::Repair && row.shards[number].node == *node;
+        assert!(situation.has_room(*node) && (is_in_place || !situation.is_leaving(*node)), "{task:?}");
+        let may_exceed = task.purpose == StripePurpose::Repair && topology.shares(row.code).is_err();
+        let was_crowded = !topology.is_spread(row.code, &Draft::new(stripe).nodes) && task.code == row.code;
+        assert!(may_exceed || was_crowded || !topology.is_crowded(task.code, &task.nodes, *node), "{task:?}");
+        if task.code == row.code && stripe.shards[number] == Presence::Unknown {
+            assert!(
+                situation.is_leaving(row.shards[number].node),
+                "a node that is merely down keeps its shard"
+            );
+        }
+    }
+    if urgency >= Urgency::Balance {
+        assert!(stripe.shards.iter().all(|shard| *shard == Presence::Intact));
+    }
+}
+
+#[test]
+fn a_missing_shard_is_rebuilt_in_place_and_that_of_a_node_that_is_only_down_is_not() {
+    let mut cluster = Cluster::new("abcdefg", "4+2").with("4+2", &[1, 2, 3, 4, 5, 6]);
+    cluster.stop(1);
+    assert_eq!((cluster.plan(), cluster.findings().damaged), (Plan::Keep, 1));
+    cluster.mark(2, Presence::Missing);
+    assert_eq!(cluster.change(), (Urgency::Repair { spare: 0 }, vec![2]));
+    cluster.stop(1).overdue = true;
+    assert_eq!(cluster.change(), (Urgency::Repair { spare: 0 }, vec![2, 7]));
+}
+
+#[test]
+fn a_stripe_as_wide_as_the_cluster_waits_for_the_replacement_of_its_node() {
+    let mut cluster = Cluster::new("aabbcc", "auto").with("4+2", &[1, 2, 3, 4, 5, 6]);
+    cluster.stop(3).disk_failed = true;
+    assert_eq!(cluster.plan(), Plan::Blocked);
+    cluster.set_state(3, NodeState::Lost);
+    cluster.add('b', 1);
+    assert_eq!(cluster.change(), (Urgency::Repair { spare: 1 }, vec![7]));
+}
+
+#[test]
+fn a_stripe_is_lost_only_if_no_returning_node_or_disk_and_no_replica_can_save_it() {
+    let mut cluster = Cluster::new("abc", "2+1").with("2+1", &[1, 2, 3]);
+    cluster.mark(1, Presence::Missing);
+    for absent in [Presence::Unknown, Presence::Offline] {
+        cluster.mark(2, absent);
+        let Findings { unavailable, unreadable, .. } = cluster.findings();
+        assert_eq!((cluster.plan(), unavailable, unreadable), (Plan::Blocked, 1, 0));
+    }
+    cluster.mark(2, Presence::Missing);
+    assert_eq!((cluster.plan(), cluster.findings().unreadable), (Plan::Keep, 1));
+    cluster.stripes[0].replica = Presence::Intact;
+    assert_eq!(cluster.change(), (Urgency::Repair { spare: 0 }, vec![1, 2]));
+}
+
+#[test]
+fn a_third_machine_takes_the_shards_that_the_others_have_too_many() {
+    let mut cluster = Cluster::new("aaabbb", "4+2").with("4+2", &[1, 2, 3, 4, 5, 6]);
+    let restarts = |found: Findings| (found.restart_blockers, found.on_one_server);
+    assert_eq!((cluster.plan(), restarts(cluster.findings())), (Plan::Keep, (0, 1)));
+    cluster.add('c', 1);
+    cluster.add('c', 1);
+    assert_eq!((cluster.change(), restarts(cluster.findings())), ((Urgency::Breach, vec![7, 8]), (1, 0)));
+    cluster.settle();
+    assert_eq!((cluster.findings().misplaced, restarts(cluster.findings())), (0, (0, 0)));
+    cluster.mark(7, Presence::Missing);
+    assert_eq!(restarts(cluster.findings()), (1, 0), "any other machine now has two of five shards");
+}
+
+#[test]
+fn stripes_are_recoded_when_that_is_due_or_a_drain_needs_it_but_never_while_coding_is_off() {
+    let cluster = |mode| Cluster::new("abcdef", mode).with("4+2", &[1, 2, 3, 4, 5, 6]);
+    let mut narrower = cluster("3+2");
+    assert_eq!((narrower.plan(), narrower.findings().to_recode_bytes), (Plan::Keep, CHUNK_BYTES));
+    narrower.is_recoding_due = true;
+    assert_eq!(narrower.change().0, Urgency::Recode);
+
+    let mut drained = cluster("auto");
+    drained.set_state(6, NodeState::Draining);
+    assert_eq!(drained.change(), (Urgency::Drain, vec![1, 2, 3, 4, 5]));
+    drained.set_state(5, NodeState::Draining);
+    drained.set_state(4, NodeState::Draining);
+    assert_eq!(drained.change(), (Urgency::Drain, vec![1, 2, 3]), "three copies");
+
+    let mut off = Cluster { is_recoding_due: true, ..cluster("off") };
+    assert_eq!(off.plan(), Plan::Keep);
+    off.set_state(6, NodeState::Draining);
+    assert_eq!(off.plan(), Plan::Blocked);
+}
+
+#[test]
+fn growing_from_three_to_nine_uneven_nodes_uses_their_space_and_moves_little() {
+    let code: Code = "2+1".parse().unwrap();
+    let machines = || ('a'..='i').zip([1000, 2000, 4000].into_iter().cycle());
+    for step in [1, 2, 3, 6] {
+        let mut cluster = Cluster::new("", "2+1");
+        machines().take(3).for_each(|(host, weight)| cluster.add(host, weight));
+        cluster.upload(code, 1000);
+        while cluster.nodes.len() < 9 {
+            let old = cluster.nodes.len();
+            machines().skip(old).take(step).for_each(|(host, weight)| cluster.add(host, weight));
+            let moved = cluster.settle() as f64;
+            let Situation { view, status, .. } = cluster.situation();
+            let shares = view.stripe_topology(|_| false).shares(code).unwrap();
+            let stored = 1000.0 * CHUNK_BYTES as f64;
+            let due = |node: NodeId| stored * shares.of(node) as f64 / shares.usable() as f64;
+            let newcomers: f64 = cluster.nodes[old..].iter().map(|(node, _)| due(*node)).sum();
+            assert!(moved <= 1.2 * newcomers, "{step}, {old}: moved {moved} for {newcomers}");
+            // The cluster is full when its first node is.
+            for (node, shards) in status.nodes {
+                assert!(due(node) >= 0.95 * shards.bytes as f64, "{step}, {old}: {node} has {shards:?}");
+            }
+        }
+    }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(64))]
+
+    /// `settle` checks every task, and that there is a last one.
+    #[test]
+    fn any_cluster_comes_to_rest_with_nothing_left_that_could_be_placed(
+        old in prop::collection::vec((prop::char::range('a', 'f'), 1..5u32), 3..10),
+        new in prop::collection::vec((prop::char::range('a', 'h'), 1..5u32), 0..4),
+        codes in prop::collection::vec(prop::sample::select(vec!["1+2", "2+1", "2+2", "4+2"]), 1..3),
+        mode in prop::sample::select(vec!["off", "auto", "2+1", "3+2"]),
+        faults in prop::collection::vec((1..4u64, 0..5u8), 0..3),
+        is_recoding_due: bool,
+    ) {
+        let mut cluster = Cluster { is_recoding_due, ..Cluster::new("", mode) };
+        old.iter().for_each(|(host, weight)| cluster.add(*host, *weight));
+        codes.iter().for_each(|code| cluster.upload(code.parse().unwrap(), 30));
+        new.iter().for_each(|(host, weight)| cluster.add(*host, *weight));
+        for (node, fault) in BTreeMap::from_iter(faults) {
+            match fault {
+                0 => cluster.mark(node, Presence::Missing),
+                1 => cluster.stop(node).overdue = false,
+                2 => cluster.stop(node).overdue = true,
+                3 => cluster.set_state(node, NodeState::Draining),
+                _ => cluster.set_state(node, NodeState::Lost),
+            }
+        }
+        cluster.settle();
+        let situation = cluster.situation();
+        let topology = situation.view.stripe_topology(|node| situation.has_failed(node));
+        let has_room = |node| situation.has_room(node).then_some(0);
+        let placeable = |stripe: &&CheckedStripe| topology.choose(stripe.row.code, has_room).is_some();
+        for stripe in cluster.stripes.iter().filter(|stripe| stripe.is_readable()).filter(placeable) {
+            let nodes = Draft::new(stripe).nodes;
+            prop_assert!(!stripe.shards.contains(&Presence::Missing), "{stripe:?}");
+            prop_assert!(nodes.iter().all(|node| !situation.is_leaving(*node)), "{stripe:?}");
+            let is_waiting = stripe.shards.contains(&Presence::Unknown);
+            prop_assert!(is_waiting || topology.is_spread(stripe.row.code, &nodes), "{stripe:?}");
+        }
+    }
+}

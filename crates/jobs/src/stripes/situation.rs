@@ -1,0 +1,67 @@
+//! The cluster at one moment, as the walk's decisions see it. Pure.
+
+use crate::settings::WalkTiming;
+use esker_cluster::background::NodeLiveness;
+use esker_cluster::{ClusterView, planning};
+use esker_index::query::ErasureStatus;
+use esker_types::{NodeId, NodeRole, NodeState};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// The topology, the counters of shards, and which nodes answer.
+#[derive(Clone, Debug)]
+pub(super) struct Situation {
+    pub(super) view: Arc<ClusterView>,
+    pub(super) status: ErasureStatus,
+    /// Lacks nodes that were not pinged yet.
+    pub(super) liveness: BTreeMap<NodeId, NodeLiveness>,
+    pub(super) timing: WalkTiming,
+}
+
+impl Situation {
+    /// Whether the node answers pings, give or take a few.
+    pub(super) fn answers(&self, node: NodeId) -> bool {
+        let liveness = self.liveness.get(&node);
+        liveness.is_some_and(|liveness| {
+            liveness.usage.is_some() && !liveness.is_silent() && !liveness.disk_failed
+        })
+    }
+
+    /// Whether a shard can be written to the node now.
+    pub(super) fn has_room(&self, node: NodeId) -> bool {
+        self.answers(node) && self.view.present(node).is_some() && self.liveness[&node].takes_data()
+    }
+
+    /// Whether the node is drained because its disk has failed or it has been silent for too long (erasure 21, 24).
+    pub(super) fn has_failed(&self, node: NodeId) -> bool {
+        self.liveness.get(&node).is_some_and(planning::is_drained)
+    }
+
+    /// Whether an operator has told the node to give up its data.
+    pub(super) fn is_draining(&self, node: NodeId) -> bool {
+        self.view.present(node).is_some_and(|record| {
+            record.state == NodeState::Draining || !record.info.roles.has(NodeRole::Storage)
+        })
+    }
+
+    /// Whether the node's shards belong elsewhere, for whatever reason.
+    pub(super) fn is_leaving(&self, node: NodeId) -> bool {
+        let is_gone = self.view.node(node).is_some_and(|record| !record.takes_part());
+        is_gone || self.is_draining(node) || self.has_failed(node)
+    }
+
+    /// How many shards are counted on nodes that are leaving.
+    pub(super) fn stranded_shards(&self) -> u64 {
+        self.status
+            .nodes
+            .iter()
+            .filter(|(node, _)| self.is_leaving(*node))
+            .map(|(_, shards)| shards.count)
+            .sum()
+    }
+
+    /// The nodes that can carry out tasks.
+    pub(super) fn workers(&self) -> Vec<NodeId> {
+        self.view.storage_nodes().into_iter().filter(|node| self.answers(*node)).collect()
+    }
+}
