@@ -21,6 +21,7 @@ use crate::stop::{Dismissal, Ends};
 use crate::unjoined_node::UnjoinedNode;
 use esker_client::api::cluster::upgrade::COMMAND;
 use esker_cluster::background::Background;
+use esker_cluster::stripe::Census;
 use esker_cluster::{DamageSink, HealthOptions, OwnStorage, ReplicatedStore, StorageNodes, StoreOptions};
 use esker_env::Clock;
 use esker_gateway::IdentityKeys;
@@ -184,6 +185,8 @@ impl Node {
             damage,
         };
         let background = BackgroundWork::start(parts, settings, settled, world);
+        let liveness = background.background.liveness();
+        let census = Census { proposer: access.proposer(world), nodes: nodes.clone(), liveness };
         let report = Report::new(Sources {
             cluster: settled.cluster,
             node,
@@ -215,6 +218,7 @@ impl Node {
             proposals,
             views: access.views.clone(),
             report,
+            census,
             identity_key: keeper,
             root_keys: root_keys.clone(),
             plain_calls: unjoined_node.plain_calls.clone(),

@@ -148,13 +148,17 @@ pub(super) fn upgrade(upgrade: &Upgrade) -> String {
 
 /// The nodes alone.
 pub(super) fn nodes(status: &Status) -> String {
-    let mut table = table(&[
-        "NODE", "ADDRESS", "STATE", "ROLES", "ZONE", "HOST", "WEIGHT", "SEEN", "GROUPS", "DATA", "FREE",
-    ]);
+    let mut header =
+        vec!["NODE", "ADDRESS", "STATE", "ROLES", "ZONE", "HOST", "WEIGHT", "SEEN", "GROUPS", "DATA", "FREE"];
+    let has_shards = status.nodes.iter().any(|node| node.shards > 0);
+    header.extend(has_shards.then_some("SHARDS"));
+    let mut table = table(&header);
     for node in &status.nodes {
-        table.add_row(node_row(node));
+        let mut row = node_row(node);
+        row.extend(has_shards.then(|| node.shards.to_string()));
+        table.add_row(row);
     }
-    align_right(&mut table, &[6, 7, 8, 9, 10]);
+    align_right(&mut table, &Vec::from_iter(6..header.len()));
     format!("{table}\n")
 }
 

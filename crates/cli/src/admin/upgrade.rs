@@ -62,7 +62,7 @@ pub(super) async fn run(session: &Session, command: UpgradeCommand) -> Result<Re
 }
 
 const MAY_RESTART: &str = "every node answers and has all its data: the next one may be restarted\n";
-const INTERRUPTS: &str = "all disks of a server restart together: that interrupts the service, because the other machines have too few disks for a majority\n";
+const INTERRUPTS: &str = "all disks of a server restart together: that interrupts the service, because the other machines have too few disks for a majority, or for reading erasure-coded data\n";
 
 /// Whether the next node may be restarted.
 #[derive(Default)]
@@ -118,6 +118,9 @@ async fn await_restart(session: &Session, patience: Duration) -> Result<Report, 
 async fn check(session: &Session) -> Result<Check, Error> {
     let status = session.status().await?;
     let mut check = check_servers(&status);
+    if status.stripes_on_one_server > 0 {
+        check.interrupts_service = Some(true);
+    }
     check.reasons.extend(reasons_to_wait(session, &status).await?);
     Ok(check)
 }
@@ -189,6 +192,7 @@ fn owed(status: &Status) -> Vec<String> {
     let mut reasons = status.problems.clone();
     // That count may never fall, so whoever waited for it would wait for ever.
     reasons.retain(|problem| !problem.contains(UNREADABLE));
+    reasons.extend(status.restart_hindrances.iter().cloned());
     let data = &status.data;
     if data.moving > 0 {
         reasons.push(format!("{} placement groups are moving", data.moving));
@@ -261,6 +265,16 @@ mod tests {
             ..Status::default()
         };
         assert_eq!(owed(&status), [lacking]);
+    }
+
+    #[test]
+    fn stripes_that_need_a_server_hold_a_restart_back() {
+        let status = Status {
+            restart_hindrances: vec!["2 stripes lack shards".to_owned()],
+            data: Data { repairs: Some(0), ..Data::default() },
+            ..Status::default()
+        };
+        assert_eq!(owed(&status), status.restart_hindrances);
     }
 
     #[test]

@@ -3,6 +3,7 @@
 use super::changes::ALIVE;
 use super::disks::{self, server_of};
 use super::node::{NodeControl, json};
+use super::shards;
 use super::status::ServerDisk;
 use crate::disks::{DiskSet, DiskState, DiskStatus};
 use esker_cluster::ClusterView;
@@ -135,6 +136,10 @@ impl NodeControl {
                 |node: &NodeId| member.report.silent_for(*node).is_some_and(|silent| silent >= ALIVE);
             absent.extend(view.storage_nodes().into_iter().filter(is_down));
             disks::check_new(&view, &address, &|node| member.report.has_all(node), &absent)?;
+            if let Some(old) = disks::node_at(&view, &address) {
+                shards::take_over(old, &address, self.dependents(&view, old).await?)
+                    .map_err(ControlError::Refused)?;
+            }
         }
         set.start(&path).await.map_err(|error| refused(&format!("can't be used: {error}")))?;
         let mut states = set.states();

@@ -22,7 +22,7 @@ pub(super) fn server_of(address: &str) -> Option<&str> {
 }
 
 /// The node that takes part at an address.
-fn node_at(view: &ClusterView, address: &str) -> Option<NodeId> {
+pub(super) fn node_at(view: &ClusterView, address: &str) -> Option<NodeId> {
     let mut nodes = view.nodes().iter();
     nodes.find(|(_, record)| record.takes_part() && record.info.address == address).map(|(node, _)| *node)
 }
@@ -135,13 +135,17 @@ fn is_given_up(status: &Status, disk: &ServerDisk) -> bool {
 
 fn fate_of_data(status: &Status, disk: &ServerDisk) -> String {
     let Some(settings) = &status.settings else { return "Its data stays as it is".to_owned() };
-    let groups = status.node_of(disk).map_or(0, |node| node.placement_groups);
+    let (groups, shards) = status.node_of(disk).map_or((0, 0), |node| (node.placement_groups, node.shards));
     let usable = status.nodes.iter().filter(|node| {
         let stores = node.state == "active" && node.roles.iter().any(|role| role == "storage");
         stores && node.reachable != Some(false) && !is_out_of_use(status, &node.address)
     });
     let (usable, needed) = (usable.count() as u64, u64::from(settings.replicas));
     match groups {
+        0 if shards > 0 => format!(
+            "{} to be rebuilt, on other disks or on its replacement",
+            counted(shards, "shard has yet", "shards have yet")
+        ),
         0 => "The cluster keeps no data on it any more".to_owned(),
         _ if usable < needed => format!(
             "No other disk can take over its data: {} left for {}",

@@ -14,6 +14,7 @@ mod problems;
 mod redundancy;
 mod report;
 mod root_keys;
+mod shards;
 mod tolerance;
 mod unreadable;
 pub(crate) mod upgrade;

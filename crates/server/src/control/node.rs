@@ -3,7 +3,7 @@
 use super::changes::{self, ALIVE, Presence, Verdict};
 use super::report::Report;
 use super::status::{FORMAT, Status};
-use super::{address, agreed, status, upgrade};
+use super::{address, agreed, shards, status, upgrade};
 use crate::address_book::AddressBook;
 use crate::backup_service::BackupService;
 use crate::disks::DiskSet;
@@ -12,8 +12,10 @@ use crate::identity_key::KeyKeeper;
 use crate::proposals::Proposals;
 use crate::root::RootRow;
 use async_trait::async_trait;
+use esker_cluster::stripe::{Census, Dependents};
 use esker_cluster::{ClusterView, ViewHandle};
 use esker_console::MetricHistory;
+use esker_index::query::ErasureStatus;
 use esker_rpc::transport::{NodeAddress, PlainCalls};
 use esker_rpc::{
     BackupReply, BackupRequest, Control, ControlError, DataLoss, DisksRequest, ErasureRequest, Formation,
@@ -41,6 +43,7 @@ pub(crate) struct Member {
     pub(crate) proposals: Proposals,
     pub(crate) views: ViewHandle,
     pub(crate) report: Report,
+    pub(crate) census: Census,
     pub(crate) identity_key: Arc<KeyKeeper>,
     pub(crate) root_keys: RootRow,
     pub(crate) plain_calls: PlainCalls,
@@ -111,6 +114,21 @@ impl NodeControl {
         let answer = timeout(PRESENCE_TIMEOUT, control.hello()).await;
         let is_there = matches!(answer, Ok(Ok(hello)) if hello.node == node);
         Ok(if is_there { Presence::There } else { Presence::Silent(silent) })
+    }
+
+    /// The counters of shards as they are now.
+    async fn erasure_status(&self) -> Result<ErasureStatus, ControlError> {
+        self.member()?.census.status().await.map_err(|error| ControlError::Unavailable(error.to_string()))
+    }
+
+    /// The stripes that would be unreadable without a node.
+    pub(super) async fn dependents(
+        &self,
+        view: &ClusterView,
+        node: NodeId,
+    ) -> Result<Dependents, ControlError> {
+        let found = self.member()?.census.dependents(view, node).await;
+        found.map_err(|error| ControlError::Unavailable(error.to_string()))
     }
 
     async fn settle(&self, node: NodeId, verdict: Verdict) -> Result<(), ControlError> {
@@ -202,7 +220,12 @@ impl Control for NodeControl {
         upgrade::join(member.proposals.level(), newest)?;
         let answer = address::check_free(&*self.peers, node, &info.address).await?;
         let has_all = |node| member.report.has_all(node);
-        changes::join(&*self.view().await?, node, &info.address, answer, &has_all)?;
+        let view = self.view().await?;
+        changes::join(&view, node, &info.address, answer, &has_all)?;
+        for old in changes::displaced(&view, node, &info.address) {
+            shards::take_over(old, &info.address, self.dependents(&view, old).await?)
+                .map_err(ControlError::Unavailable)?;
+        }
         member.proposals.register(node, info).await
     }
 
@@ -286,7 +309,12 @@ impl Control for NodeControl {
 
     async fn drain(&self, node: NodeId) -> Result<(), ControlError> {
         let view = self.view().await?;
-        self.settle(node, changes::drain(&view, node, &self.absent_nodes(&view).await)?).await
+        let absent = self.absent_nodes(&view).await;
+        let verdict = changes::drain(&view, node, &absent)?;
+        if verdict != Verdict::Done {
+            shards::drain(&view, &self.erasure_status().await?, node, &absent)?;
+        }
+        self.settle(node, verdict).await
     }
 
     async fn undrain(&self, node: NodeId) -> Result<(), ControlError> {
@@ -297,14 +325,20 @@ impl Control for NodeControl {
     async fn remove(&self, node: NodeId) -> Result<(), ControlError> {
         let view = self.view().await?;
         let voters = self.member()?.report.voters();
-        self.settle(node, changes::remove(&view, node, &voters)?).await
+        let verdict = changes::remove(&view, node, &voters)?;
+        shards::remove(&self.erasure_status().await?, node)?;
+        self.settle(node, verdict).await
     }
 
     async fn replace(&self, old: NodeId, new: Option<NodeId>, loss: DataLoss) -> Result<(), ControlError> {
         let view = self.view().await?;
         let presence = self.presence(&view, old).await?;
         let has_all = |node| self.member.get().is_some_and(|member| member.report.has_all(node));
-        self.settle(old, changes::replace(&view, old, new, presence, &has_all, loss)?).await
+        let verdict = changes::replace(&view, old, new, presence, &has_all, loss)?;
+        if verdict != Verdict::Done && loss == DataLoss::Refused {
+            shards::replace(old, self.dependents(&view, old).await?)?;
+        }
+        self.settle(old, verdict).await
     }
 
     async fn change_settings(&self, change: SettingsChange) -> Result<(), ControlError> {

@@ -82,11 +82,14 @@ impl Report {
         signs_of(&status, node).is_some_and(|signs| signs.silent_for.is_zero() && !signs.lacks_data())
     }
 
-    /// Tells the planners of placement and of votes which nodes' disks have failed.
+    /// Tells the planners of placement and of votes which nodes' disks have failed. Overdue nodes give up their
+    /// votes in the same way (erasure 21).
     pub(super) fn set_failed_disks(&self, failed: &BTreeSet<NodeId>) {
-        self.sources.background.liveness().set_failed_disks(failed);
+        let liveness = self.sources.background.liveness();
+        liveness.set_failed_disks(failed);
         if let Some(replicas) = &self.sources.replicas {
-            replicas.set_failed_disks(failed);
+            let overdue = liveness.all().into_iter().filter(|(_, signs)| signs.overdue).map(|(node, _)| node);
+            replicas.set_failed_disks(&overdue.chain(failed.iter().copied()).collect());
         }
     }
 
@@ -159,6 +162,7 @@ impl Report {
             if view.erasure().ever_on && status.groups.iter().all(|group| group.quorum) {
                 let asked = self.sources.metadata.ask(GroupId::DIRECTORY, GetErasureStatus);
                 let rows = timeout(SUMMARY_TIMEOUT, asked).await.ok().and_then(Result::ok);
+                super::shards::complete(&mut status, rows.as_ref());
                 status.erasure = rows.map(|rows| erasure::status(view, &rows, &status.nodes, now));
             }
             let late = self.late_nodes(view, &status.groups).await;
@@ -243,6 +247,7 @@ fn nodes(
             silent_seconds: silent,
             reachable: None,
             placement_groups: groups_with(view, *node) as u64,
+            shards: 0,
             disk: signs.and_then(|signs| signs.usage.clone()).map(|usage| disk(usage, now)),
         };
         let never_answered = match signs {

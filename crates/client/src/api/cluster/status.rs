@@ -47,6 +47,12 @@ pub struct Status {
     /// Whether the index of the node that answers is corrupt.
     #[serde(default)]
     pub index_is_corrupt: bool,
+    /// Why restarting a server now could make erasure-coded data unreadable, for people. These reasons pass by themselves.
+    #[serde(default)]
+    pub restart_hindrances: Vec<String>,
+    /// Stripes that can't be read while one server restarts, however long one waits: there are too few machines.
+    #[serde(default)]
+    pub stripes_on_one_server: u64,
     pub settings: Option<Settings>,
     pub nodes: Vec<Node>,
     /// The disks of the servers that were started with `--disk`. Each is a node, too.
@@ -117,6 +123,9 @@ pub struct Node {
     pub reachable: Option<bool>,
     /// The placement groups that it has, or is to have.
     pub placement_groups: u64,
+    /// The shards of erasure-coded blobs that it has. A drain is complete when this and `placement_groups` are 0.
+    #[serde(default)]
+    pub shards: u64,
     /// What it has room for, as of its last answer; none for nodes without the storage role, and until they answer.
     pub disk: Option<Disk>,
 }

@@ -1,0 +1,231 @@
+//! Which changes of nodes their shards allow, and when a server may restart (erasure 21, 30, 38). Pure.
+
+use super::status::Status;
+use esker_cli::format::counted;
+use esker_cluster::stripe::{Dependents, NodeReport, WalkReport};
+use esker_cluster::topology::Topology;
+use esker_cluster::{ClusterView, planning};
+use esker_index::query::ErasureStatus;
+use esker_index::records::ReportSource;
+use esker_rpc::ControlError;
+use esker_types::{ErasureMode, NodeId, NodeRole, NodeState};
+use std::collections::BTreeSet;
+
+fn shards_on(erasure: &ErasureStatus, node: NodeId) -> u64 {
+    erasure.nodes.iter().find(|(holder, _)| *holder == node).map_or(0, |(_, shards)| shards.count)
+}
+
+/// Whether a node may be drained: the chosen code must fit the others, and its shards must have somewhere to go, if
+/// necessary by recoding. The nodes of `absent` disks can take none.
+pub(super) fn drain(
+    view: &ClusterView,
+    erasure: &ErasureStatus,
+    node: NodeId,
+    absent: &BTreeSet<NodeId>,
+) -> Result<(), ControlError> {
+    if view.node(node).is_none_or(|record| !record.info.roles.has(NodeRole::Storage)) {
+        return Ok(());
+    }
+    let refused =
+        |why: String| ControlError::Refused(format!("node {node} can't be drained: without it, {why}"));
+    let after = while_draining(view, node);
+    let topology = after.stripe_topology(|other| absent.contains(&other));
+    let mut codes = Vec::new();
+    if let ErasureMode::Code(code) = view.erasure().settings.mode {
+        codes.push(code);
+    }
+    let has_shards = shards_on(erasure, node) > 0;
+    for (old, _) in erasure.codes.iter().filter(|_| has_shards) {
+        let successor = topology.shares(*old).err().and_then(|_| planning::successor(&after, *old));
+        codes.push(successor.unwrap_or(*old));
+    }
+    for code in codes {
+        if let Err(misfit) = topology.shares(code) {
+            let command = misfit
+                .alternative()
+                .map(|code| format!(". To recode: esker admin cluster set --erasure {code}"));
+            return Err(refused(format!("the erasure code {misfit}{}", command.unwrap_or_default())));
+        }
+        if has_shards && topology.choose(code, |_| Some(0)).is_none() {
+            return Err(refused(format!(
+                "too few working disks are left for the erasure code {code}. Bring back or replace the failed and missing \
+                 disks first (esker admin disk list), or add a disk"
+            )));
+        }
+    }
+    Ok(())
+}
+
+/// The nodes and settings as they would be.
+fn while_draining(view: &ClusterView, node: NodeId) -> ClusterView {
+    let mut nodes = view.nodes().to_vec();
+    for (_, record) in nodes.iter_mut().filter(|(other, _)| *other == node) {
+        record.state = NodeState::Draining;
+    }
+    let topology =
+        Topology { version: view.version(), settings: view.settings(), nodes, placements: Vec::new() };
+    ClusterView::with_erasure(topology, view.erasure())
+}
+
+/// Whether a node may be removed. The index checks this again, since an upload may still commit a shard.
+pub(super) fn remove(erasure: &ErasureStatus, node: NodeId) -> Result<(), ControlError> {
+    match shards_on(erasure, node) {
+        0 => Ok(()),
+        shards => Err(ControlError::Refused(format!(
+            "node {node} still holds {}: try again when they have moved (esker admin erasure status)",
+            counted(shards, "shard", "shards")
+        ))),
+    }
+}
+
+/// Whether a node may be declared lost without accepting a loss of data.
+pub(super) fn replace(old: NodeId, dependents: Dependents) -> Result<(), ControlError> {
+    let Some(risk) = risk(old, dependents) else { return Ok(()) };
+    Err(ControlError::Refused(format!(
+        "{risk}. Try again when the other nodes answer and have their data, or if the data is gone anyway, with \
+         --accept-data-loss"
+    )))
+}
+
+/// Whether an empty node may take the place of the one that was at its address, or else why not.
+pub(super) fn take_over(old: NodeId, address: &str, dependents: Dependents) -> Result<(), String> {
+    let Some(risk) = risk(old, dependents) else { return Ok(()) };
+    Err(format!(
+        "an empty node can't take over {address}: {risk}. Mount the old disk, or bring back the other nodes first. If the \
+         data is gone for good, give it up: esker admin node replace {old} --accept-data-loss"
+    ))
+}
+
+fn risk(old: NodeId, dependents: Dependents) -> Option<String> {
+    let stripes = match dependents {
+        Dependents::None => return None,
+        Dependents::AtLeast(stripes) => {
+            format!("at least {}", counted(stripes as u64, "stripe has", "stripes have"))
+        }
+        Dependents::Possible => "some stripes may have".to_owned(),
+    };
+    Some(format!("without node {old}, {stripes} too few shards on nodes that answer"))
+}
+
+/// Adds the nodes' shards to a status, and what stripes mean for a restart. `erasure` is none if the index did not answer.
+pub(super) fn complete(status: &mut Status, erasure: Option<&ErasureStatus>) {
+    let Some(erasure) = erasure else {
+        status.restart_hindrances.push("it is not known whether stripes lack shards".to_owned());
+        return;
+    };
+    for (holder, shards) in &erasure.nodes {
+        let id = holder.to_string();
+        status.nodes.iter_mut().filter(|node| node.id == id).for_each(|node| node.shards = shards.count);
+    }
+    if erasure.codes.is_empty() {
+        return;
+    }
+    let report = WalkReport::of(erasure);
+    let is_walk_wanted = erasure.reports.iter().any(|(source, record)| {
+        *source != ReportSource::Walk && NodeReport::from_record(record).walk_wanted_at > report.started_at
+    });
+    status.stripes_on_one_server = report.on_one_server;
+    if !report.is_surveyed() || report.stripes == 0 || is_walk_wanted {
+        status.restart_hindrances.push("stripes are being checked for missing shards".to_owned());
+    } else if report.restart_blockers > 0 {
+        status.restart_hindrances.push(format!(
+            "restarting a server would leave {} unreadable, until shards are rebuilt or moved",
+            counted(report.restart_blockers, "stripe", "stripes")
+        ));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::control::status::Node;
+    use esker_cluster::topology::NodeRecord;
+    use esker_index::records::{ErasureRecord, ReportRecord, Tally};
+    use esker_types::{ClusterSettings, ErasureSettings, NodeInfo, NodeRoles, Timestamp};
+
+    /// Stripes of these codes, with seven shards on node 1.
+    fn stripes(codes: &[&str]) -> ErasureStatus {
+        let tally = Tally { count: 7, bytes: 7 << 20 };
+        ErasureStatus {
+            nodes: codes.iter().take(1).map(|_| (NodeId(1), tally)).collect(),
+            codes: codes.iter().map(|code| (code.parse().unwrap(), tally)).collect(),
+            ..ErasureStatus::default()
+        }
+    }
+
+    /// Why node 1 of so many machines may not be drained; empty if it may.
+    fn refusal(machines: u64, mode: &str, codes: &[&str], absent: &[u64]) -> String {
+        let node = |id: u64| {
+            let (address, host) = (format!("{id}:1"), id.to_string());
+            let info = NodeInfo { address, roles: NodeRoles::ALL, zone: String::new(), host, weight: 1 };
+            (NodeId(id), NodeRecord { info, state: NodeState::Active })
+        };
+        let nodes = (1..=machines).map(node).collect();
+        let topology =
+            Topology { version: 1, settings: ClusterSettings::default(), nodes, placements: Vec::new() };
+        let settings = ErasureSettings { mode: mode.parse().unwrap(), ..ErasureSettings::default() };
+        let view = ClusterView::with_erasure(topology, ErasureRecord { settings, ever_on: true });
+        let absent = absent.iter().copied().map(NodeId).collect();
+        drain(&view, &stripes(codes), NodeId(1), &absent)
+            .err()
+            .map(|error| error.to_string())
+            .unwrap_or_default()
+    }
+
+    #[test]
+    fn a_drain_needs_a_code_that_fits_the_other_nodes() {
+        assert_eq!(refusal(7, "4+2", &["4+2"], &[]), "");
+        for (mode, codes) in [("4+2", &["4+2"][..]), ("4+2", &[]), ("off", &["2+2", "4+2"])] {
+            let why = refusal(6, mode, codes, &[]);
+            assert!(why.contains("but the cluster has 5") && why.ends_with("--erasure 3+2"), "{why}");
+        }
+        assert_eq!(refusal(6, "3+2", &["4+2"], &[]), "", "the stripes are recoded");
+        assert_eq!(refusal(6, "auto", &["4+2"], &[]), "");
+        assert_eq!(refusal(4, "auto", &["2+2"], &[]), "", "to three copies");
+        assert_eq!(refusal(3, "off", &[], &[]), "");
+        assert!(refusal(7, "4+2", &["4+2"], &[2]).contains("too few working disks"));
+        assert_eq!(refusal(7, "4+2", &["4+2"], &[1]), "", "a failed disk itself may be drained");
+    }
+
+    #[test]
+    fn a_node_leaves_only_when_its_stripes_can_do_without_it() {
+        assert!(
+            remove(&stripes(&["4+2"]), NodeId(1)).unwrap_err().to_string().contains("still holds 7 shards")
+        );
+        assert_eq!(remove(&stripes(&["4+2"]), NodeId(2)), Ok(()));
+        assert_eq!(replace(NodeId(1), Dependents::None), Ok(()));
+        assert_eq!(take_over(NodeId(1), "a:1", Dependents::None), Ok(()));
+        for dependents in [Dependents::AtLeast(1), Dependents::Possible] {
+            assert!(replace(NodeId(1), dependents).unwrap_err().to_string().contains("--accept-data-loss"));
+            assert!(take_over(NodeId(1), "a:1", dependents).unwrap_err().contains("--accept-data-loss"));
+        }
+    }
+
+    #[test]
+    fn a_restart_waits_for_a_current_count_and_for_repairs_but_not_for_more_machines() {
+        let status = |walk: WalkReport, wanted_at: u64| {
+            let node = NodeReport { walk_wanted_at: Timestamp(wanted_at), ..NodeReport::default() };
+            let reports =
+                [(ReportSource::Walk, walk.figures()), (ReportSource::Node(NodeId(1)), node.figures())];
+            let reports =
+                reports.map(|(source, figures)| (source, ReportRecord { at: Timestamp(9), figures }));
+            let nodes = vec![Node { id: NodeId(1).to_string(), ..Node::default() }];
+            let mut status = Status { nodes, ..Status::default() };
+            complete(&mut status, Some(&ErasureStatus { reports: reports.to_vec(), ..stripes(&["2+1"]) }));
+            status
+        };
+        let waits = |walk, wanted_at| status(walk, wanted_at).restart_hindrances.concat();
+        let good = WalkReport {
+            started_at: Timestamp(5),
+            surveyed_at: Timestamp(6),
+            stripes: 7,
+            ..WalkReport::default()
+        };
+        assert_eq!((waits(good, 4), status(good, 0).nodes[0].shards), (String::new(), 7));
+        assert!(waits(WalkReport { restart_blockers: 2, ..good }, 0).contains("2 stripes unreadable"));
+        assert!(waits(WalkReport { started_at: Timestamp(7), ..good }, 0).contains("being checked"));
+        assert!(waits(good, 8).contains("being checked"));
+        let one_machine = status(WalkReport { on_one_server: 7, ..good }, 0);
+        assert_eq!((one_machine.restart_hindrances.len(), one_machine.stripes_on_one_server), (0, 7));
+    }
+}
