@@ -1,8 +1,9 @@
 //! Background coding, and the deletion of replicas that follows it (erasure 10, 14, 19, 22).
 
 use crate::support::{Options, World};
-use esker_index::command::SetErasure;
+use esker_index::command::{NewStripes, SetErasure, StageStripes};
 use esker_index::query::{GetErasureStatus, ListUnreadable};
+use esker_index::records::{ShardRef, StripeRecord};
 use esker_rpc::Storage as _;
 use esker_types::{BlobId, CHUNK_BYTES, Code, DataId, GroupId, NodeId, NodeState, Timestamp};
 use std::sync::atomic::Ordering;
@@ -164,6 +165,41 @@ async fn the_next_replica_codes_what_the_first_lacks_or_is_too_silent_for() {
     world.restart(silent);
     world.converted().await;
     world.check_stripes();
+}
+
+#[tokio::test(start_paused = true)]
+async fn blobs_are_coded_while_their_groups_move_and_the_move_ends_without_them() {
+    let (mut world, _) = replicated(nodes(4), 12).await;
+    world.add(NodeId(5));
+    world.disk(NodeId(5)).hold_puts(true);
+    world.set_state(NodeId(1), NodeState::Draining);
+    world.until("groups move", |world| world.moving() > 0).await;
+    // It takes no shards either, so the move can't end before the coding.
+    world.cut_off(NodeId(5), true);
+    world.pass(MINUTE).await;
+    world.code_all("2+1").await;
+    assert!(world.moving() > 0);
+    world.disk(NodeId(5)).hold_puts(false);
+    world.cut_off(NodeId(5), false);
+    world.settle().await;
+    world.converted().await;
+    assert!(unreadable(&world).is_empty());
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_replicas_of_an_upload_that_is_still_staging_are_left_alone() {
+    let (world, _) = replicated(nodes(3), 0).await;
+    let (millis, group) = (world.now().millis(), GroupId::DIRECTORY);
+    let data = DataId::new(millis, group, 1);
+    let shard = |node| ShardRef { node: NodeId(node), data: DataId::shard(millis, group, node) };
+    let (code, shards) = ("2+1".parse().unwrap(), (1..=3).map(shard).collect());
+    let stripes = vec![(0, StripeRecord { length: CHUNK_BYTES, code, digest: [0; 16], shards })];
+    let stage = StageStripes { data, length: CHUNK_BYTES, stripes: NewStripes { staged_before: 0, stripes } };
+    world.index.apply(group, stage.into()).unwrap();
+    world.running().into_iter().for_each(|node| world.disk(node).plant(BlobId { data, chunk: 1 }, LENGTH));
+    world.start_coding("2+1");
+    run(&world).await;
+    assert!(world.index.stripe_commands.lock().unwrap().is_empty());
 }
 
 #[tokio::test(start_paused = true)]
