@@ -3,6 +3,7 @@
 #![allow(missing_docs, unreachable_pub, clippy::unwrap_used, clippy::needless_pass_by_value)]
 
 mod cleaning;
+mod coded_uploads;
 mod coding;
 mod gone;
 mod late_puts;

@@ -4,8 +4,8 @@ use super::index::{Index, Seat};
 use super::world::{Line, Wires};
 use super::{TokioClock, bytes_of};
 use esker_cluster::{
-    DamageSink, HealthOptions, ReplicatedStore, StorageNodes, StoreOptions, TopologyWatchOptions,
-    TopologyWatcher,
+    DamageSink, ErasureMemory, HealthOptions, ReplicatedStore, StorageNodes, StoreOptions,
+    TopologyWatchOptions, TopologyWatcher,
 };
 use esker_env::{Clock, OsRandom, Random, SeededRandom};
 use esker_index::command::{
@@ -57,6 +57,8 @@ impl Client {
         let line = Arc::new(Line { from: None, wires: Arc::clone(wires) });
         let nodes = Arc::new(StorageNodes::new(None, line, HealthOptions::default()));
         let store = ReplicatedStore::new(proposer, views, nodes, DamageSink::none(), StoreOptions::default());
+        // It writes replicas, whatever the cluster's code.
+        let store = store.with_erasure_memory(ErasureMemory::new(0));
         Arc::new(Client {
             index: Arc::clone(index),
             store,

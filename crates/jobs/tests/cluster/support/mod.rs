@@ -3,11 +3,13 @@
 mod client;
 mod disk;
 mod erasure;
+mod gateway;
 mod index;
 mod world;
 
 pub use client::Client;
 pub use disk::Disk;
+pub use gateway::{Gateway, Staging, Upload};
 pub use index::Index;
 pub use world::{Options, World};
 

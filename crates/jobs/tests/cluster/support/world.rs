@@ -235,6 +235,11 @@ impl World {
         self.unseated.0.lock().unwrap().insert(node);
     }
 
+    /// Starts a gateway that is not part of any node.
+    pub fn gateway(&self) -> super::Gateway {
+        super::Gateway::new(&self.index, &self.wires, &self.clock)
+    }
+
     pub fn disk(&self, node: NodeId) -> Arc<Disk> {
         self.wires.disk(node)
     }

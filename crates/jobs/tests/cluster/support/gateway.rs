@@ -1,0 +1,235 @@
+//! The real write path of `objects` in a process of its own, which a test can stall or cut off from the index.
+
+use super::TokioClock;
+use super::index::{Index, Seat};
+use super::world::{Line, Wires};
+use async_trait::async_trait;
+use bytes::Bytes;
+use esker_cluster::{
+    DamageSink, HealthOptions, ReplicatedStore, StorageNodes, StoreOptions, TopologyWatchOptions,
+    TopologyWatcher,
+};
+use esker_env::SeededRandom;
+use esker_index::command::{CommandBody, ErasureCommand};
+use esker_index::outcome::{Outcome, Written};
+use esker_index::query::{Answer, Query};
+use esker_index::records::{Attachments, StripeRecord};
+use esker_objects::data::{CopyDigests, Source};
+use esker_objects::find_version::Wanted;
+use esker_objects::identities::NoIdentityKey;
+use esker_objects::write::{DEFAULT_CHECKSUM, NewVersion};
+use esker_objects::{Components, Objects, Settings};
+use esker_rpc::{
+    BlobBody, BlobInfo, BlobReader, BlobStore, Metadata, MetadataError, Proposal, Proposer, PutHint,
+    StorageError, StoredBlob,
+};
+use esker_s3::S3Error;
+use esker_s3::request::ObjectHeaders;
+use esker_types::{BlobId, BucketName, ByteRange, FormatLevel, GroupId, ObjectKey, WriteCondition};
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+use tokio::sync::mpsc;
+use tokio::task::JoinHandle;
+use tokio_util::sync::CancellationToken;
+
+pub struct Gateway {
+    objects: Arc<Objects>,
+    pub link: Arc<Link>,
+    pub blobs: Arc<Blobs>,
+}
+
+/// What happens to `StageStripes` commands.
+#[derive(Clone, Copy, Debug, Default)]
+pub enum Staging {
+    #[default]
+    Works,
+    /// They are applied, but their replies are lost.
+    Unanswered,
+    /// They don't reach the index.
+    Unavailable,
+}
+
+/// The gateway's way to the index.
+pub struct Link {
+    pub seat: Seat,
+    pub staging: Mutex<Staging>,
+    /// Every try of every command.
+    pub proposals: Mutex<Vec<Proposal>>,
+}
+
+/// The gateway's blob store.
+pub struct Blobs {
+    store: ReplicatedStore,
+    /// How long the process stalls after it has stored its next blob.
+    pub stall: Mutex<Duration>,
+    pub read_backs: AtomicUsize,
+}
+
+/// A PUT whose body the test sends. Dropping it is like a client that hangs up.
+pub struct Upload {
+    body: Option<mpsc::Sender<Result<Bytes, S3Error>>>,
+    sent: Vec<u8>,
+    task: JoinHandle<Result<Written, S3Error>>,
+}
+
+struct Body(mpsc::Receiver<Result<Bytes, S3Error>>);
+
+impl Source for Body {
+    async fn next(&mut self) -> Result<Option<Bytes>, S3Error> {
+        self.0.recv().await.transpose()
+    }
+}
+
+fn names() -> (BucketName, ObjectKey) {
+    (BucketName::parse("bucket").unwrap(), ObjectKey::parse("key").unwrap())
+}
+
+impl Gateway {
+    pub(super) fn new(index: &Arc<Index>, wires: &Arc<Wires>, clock: &Arc<TokioClock>) -> Gateway {
+        let seat = Seat { index: Arc::clone(index), node: None };
+        let link = Arc::new(Link { seat, staging: Mutex::default(), proposals: Mutex::default() });
+        let random = Arc::new(SeededRandom::new(77));
+        let (watcher, views) = TopologyWatcher::new(link.clone(), TopologyWatchOptions::default());
+        tokio::spawn(watcher.run(CancellationToken::new()));
+        let line = Arc::new(Line { from: None, wires: Arc::clone(wires) });
+        let nodes = Arc::new(StorageNodes::new(None, line, HealthOptions::default()));
+        let proposer = Proposer::new(link.clone(), clock.clone(), random.clone());
+        let store = ReplicatedStore::new(proposer, views, nodes, DamageSink::none(), StoreOptions::default());
+        let blobs = Arc::new(Blobs { store, stall: Mutex::default(), read_backs: AtomicUsize::new(0) });
+        let components = Components {
+            metadata: link.clone(),
+            storage: blobs.clone(),
+            identity_keys: Arc::new(NoIdentityKey),
+            clock: clock.clone(),
+            random,
+        };
+        Gateway { objects: Arc::new(Objects::new(components, Settings::default())), link, blobs }
+    }
+
+    /// Begins to write the only key.
+    pub fn put(&self, condition: WriteCondition) -> Upload {
+        let (objects, (sender, body)) = (Arc::clone(&self.objects), mpsc::channel(1));
+        let task = tokio::spawn(async move {
+            let (bucket, key) = names();
+            let new = NewVersion {
+                bucket: &bucket,
+                route: objects.confirmed_route(&bucket).await?,
+                key: &key,
+                headers: &ObjectHeaders::default(),
+                condition: &condition,
+                attachments: &Attachments::default(),
+                encryption: None,
+            };
+            let mut body = objects.pipeline(Body(body), CopyDigests::new(DEFAULT_CHECKSUM));
+            objects.put(new, &mut body, std::convert::identity).await
+        });
+        Upload { body: Some(sender), sent: Vec::new(), task }
+    }
+
+    /// Reads the only key.
+    pub async fn get(&self) -> Result<Vec<u8>, S3Error> {
+        let (bucket, key) = names();
+        let detail = esker_index::query::Detail::Manifest;
+        let wanted = Wanted { bucket: &bucket, key: &key, version: None, detail };
+        let mut object = self.objects.find_unchecked(wanted).await?.for_read(&key)?;
+        let whole = ByteRange::whole(object.record.size);
+        let (mut reader, mut bytes) = (self.objects.read(&mut object, None, whole).await?, Vec::new());
+        while let Some(piece) = reader.next().await? {
+            bytes.extend_from_slice(&piece);
+        }
+        Ok(bytes)
+    }
+
+    /// All tries of `StageStripes` commands so far.
+    pub fn stagings(&self) -> Vec<Proposal> {
+        self.link.proposals.lock().unwrap().iter().filter(|proposal| stages(proposal)).cloned().collect()
+    }
+}
+
+fn stages(proposal: &Proposal) -> bool {
+    matches!(proposal.body, CommandBody::Erasure(ErasureCommand::StageStripes(_)))
+}
+
+impl Upload {
+    /// Sends so many mebibytes, no two of them the same. The write path holds back the last one until more follows.
+    pub async fn send(&mut self, mebibytes: usize) {
+        for _ in 0..mebibytes {
+            let piece = Bytes::from(vec![u8::try_from(self.sent.len() >> 20).unwrap(); 1 << 20]);
+            self.sent.extend_from_slice(&piece);
+            // An upload that has failed takes no more.
+            let _ = self.body.as_ref().unwrap().send(Ok(piece)).await;
+        }
+    }
+
+    /// Lets the body fail.
+    pub async fn fail(&self, error: S3Error) {
+        self.body.as_ref().unwrap().send(Err(error)).await.unwrap();
+    }
+
+    /// Ends the body. Returns all its bytes if the version was written.
+    pub async fn finish(mut self) -> Result<Vec<u8>, S3Error> {
+        self.body = None;
+        (&mut self.task).await.unwrap().map(|_| std::mem::take(&mut self.sent))
+    }
+}
+
+impl Drop for Upload {
+    fn drop(&mut self) {
+        self.task.abort();
+    }
+}
+
+#[async_trait]
+impl Metadata for Link {
+    async fn propose(&self, group: GroupId, proposal: Proposal) -> Result<Outcome, MetadataError> {
+        self.proposals.lock().unwrap().push(proposal.clone());
+        let fate = if stages(&proposal) { *self.staging.lock().unwrap() } else { Staging::Works };
+        match fate {
+            Staging::Works => self.seat.propose(group, proposal).await,
+            Staging::Unanswered => {
+                let _ = self.seat.propose(group, proposal).await;
+                Err(MetadataError::Unknown("injected".to_owned()))
+            }
+            Staging::Unavailable => Err(MetadataError::Unavailable("injected".to_owned())),
+        }
+    }
+
+    async fn query(&self, group: GroupId, query: Query) -> Result<Answer, MetadataError> {
+        self.seat.query(group, query).await
+    }
+
+    fn leads(&self, _: GroupId) -> bool {
+        false
+    }
+
+    fn level(&self, group: GroupId) -> FormatLevel {
+        self.seat.level(group)
+    }
+}
+
+#[async_trait]
+impl BlobStore for Blobs {
+    async fn put(&self, blob: BlobId, hint: PutHint, body: BlobBody) -> Result<StoredBlob, StorageError> {
+        let stored = self.store.put(blob, hint, body).await;
+        let stall = std::mem::take(&mut *self.stall.lock().unwrap());
+        if !stall.is_zero() {
+            // sleep: the stall
+            tokio::time::sleep(stall).await;
+        }
+        stored
+    }
+
+    async fn confirm(&self, blob: BlobId, stripe: &StripeRecord) -> Result<(), StorageError> {
+        self.read_backs.fetch_add(1, Ordering::SeqCst);
+        self.store.confirm(blob, stripe).await
+    }
+
+    async fn get(&self, blob: BlobInfo, range: ByteRange) -> Result<BlobReader, StorageError> {
+        self.store.get(blob, range).await
+    }
+
+    async fn delete(&self, blobs: &[BlobId]) -> Result<(), StorageError> {
+        self.store.delete(blobs).await
+    }
+}
