@@ -8,6 +8,7 @@
 
 mod backup;
 mod certificates;
+mod coded_uploads;
 mod corrupt_index;
 mod disk_commands;
 mod disks;
