@@ -6,11 +6,12 @@ use std::collections::BTreeSet;
 /// The page, which is written from the lists of metrics.
 const PAGE: &str = "docs/metrics.md";
 /// What follows `esker_` in a metric's name, and not in a crate's that is no part of one.
-const PARTS: [&str; 13] = [
+const PARTS: [&str; 14] = [
     "audit",
     "bucket",
     "build",
     "cluster",
+    "erasure",
     "gateway",
     "jobs",
     "kv",
