@@ -166,9 +166,14 @@ impl<'a> Planner<'a> {
         let mut nodes = self.topology.choose(code, used)?;
         // Reads go to the data shards, which come first. The emptiest nodes should not get them all.
         nodes.rotate_left(usize::from(row.digest[0]) % code.width());
-        let (replace, purpose) = ((0..=u8::MAX).take(code.width()).collect(), StripePurpose::Recode);
+        // Workers treat it like the rest of a drain: it obeys the rate of moves, and is never paused.
+        let (urgency, purpose) = match blocks_drain {
+            true => (Urgency::Drain, StripePurpose::Move),
+            false => (Urgency::Recode, StripePurpose::Recode),
+        };
+        let replace = (0..=u8::MAX).take(code.width()).collect();
         let task = StripeTask { blob: stripe.blob, seen: row.clone(), code, nodes, replace, purpose };
-        Some((if blocks_drain { Urgency::Drain } else { Urgency::Recode }, task))
+        Some((urgency, task))
     }
 
     fn rebalance(&self, stripe: &CheckedStripe) -> Option<(Urgency, StripeTask)> {
