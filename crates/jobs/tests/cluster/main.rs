@@ -12,5 +12,6 @@ mod moves;
 mod repairs;
 mod retired;
 mod schedules;
+mod stripes;
 mod support;
 mod worker;

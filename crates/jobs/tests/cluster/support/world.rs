@@ -4,6 +4,7 @@ use super::disk::Remote;
 use super::index::Seat;
 use super::{Client, Disk, Index, TokioClock};
 use esker_cluster::background::{Background, BackgroundComponents, BackgroundSettings};
+use esker_cluster::stripe::Census;
 use esker_cluster::{
     Damage, DamageSink, Dial, HealthOptions, OwnStorage, ReplicatedStore, StorageNodes, StoreOptions,
     TopologyWatchOptions, TopologyWatcher,
@@ -12,7 +13,7 @@ use esker_env::{Clock, OsRandom};
 use esker_index::command::{Reclaim, RegisterNode, SetNodeState};
 use esker_index::outcome::{Done, Step};
 use esker_index::query::{GarbageWork, ListGarbage, PlacementState};
-use esker_jobs::{JobComponents, JobSettings, Jobs, Pacer, RaftMembers};
+use esker_jobs::{JobComponents, JobSettings, Jobs, Pacer, RaftMembers, WalkTiming};
 use esker_rpc::{Proposer, Storage};
 use esker_types::{
     BlobId, FormatLevel, GroupId, NodeId, NodeInfo, NodeRoles, NodeState, PlacementGroup, Timestamp,
@@ -56,6 +57,7 @@ pub struct Process {
     pub background: Background,
     jobs: Jobs,
     pub damage: DamageSink,
+    pub census: Census,
     watcher: JoinHandle<()>,
 }
 
@@ -67,6 +69,7 @@ pub struct Options {
     pub audit_interval: Duration,
     pub orphan_age: Duration,
     pub level: FormatLevel,
+    pub walk: WalkTiming,
 }
 
 impl Default for Options {
@@ -79,6 +82,7 @@ impl Default for Options {
             audit_interval: long,
             orphan_age: long,
             level: FormatLevel::NEWEST,
+            walk: WalkTiming::default(),
         }
     }
 }
@@ -164,6 +168,8 @@ impl World {
             DamageSink::none(),
             StoreOptions::default(),
         );
+        let census =
+            Census { proposer: proposer.clone(), nodes: Arc::clone(&nodes), liveness: background.liveness() };
         let components = JobComponents {
             pacer: Pacer::default(),
             proposer,
@@ -174,7 +180,7 @@ impl World {
             members: Arc::clone(&self.unseated) as Arc<dyn RaftMembers>,
         };
         let jobs = Jobs::start(&components, self.job_settings(), &stop);
-        let old = self.processes.insert(node, Process { stop, background, jobs, damage, watcher });
+        let old = self.processes.insert(node, Process { stop, background, jobs, damage, census, watcher });
         assert!(old.is_none(), "a node has one process");
         self.elect();
     }
@@ -198,6 +204,7 @@ impl World {
             placement_groups: NonZeroU16::new(self.options.groups).unwrap(),
             nodes_expected: NonZeroUsize::new(usize::try_from(self.options.nodes).unwrap()).unwrap(),
             lost_after: self.options.lost_after,
+            walk: self.options.walk,
             ..JobSettings::default()
         }
     }
