@@ -41,8 +41,24 @@ pub(crate) fn folder_of(data: DataId) -> u8 {
     data.as_bytes()[15]
 }
 
+pub(crate) fn blob_folder(folder: u8) -> String {
+    format!("blobs/{folder:02x}")
+}
+
 pub(crate) fn blob_name(blob: BlobId) -> String {
-    format!("blobs/{:02x}/{}-{}", folder_of(blob.data), hex::encode(blob.data.as_bytes()), blob.chunk)
+    format!("{}/{}-{}", blob_folder(folder_of(blob.data)), hex::encode(blob.data.as_bytes()), blob.chunk)
+}
+
+/// A shard is named after its blob and the digest of all its bytes, so no shard can take the place of a different one.
+pub(crate) fn shard_name(blob: BlobId, digest: [u8; 16]) -> String {
+    format!("{}.{}", blob_name(blob), hex::encode(digest))
+}
+
+/// The blob and the digest of the shard that has exactly this name.
+pub(crate) fn parse_shard_name(name: &str) -> Option<(BlobId, [u8; 16])> {
+    let (blob, digest) = name.rsplit_once('.')?;
+    let (blob, digest) = (parse_blob_name(blob)?, hex::decode(digest).ok()?.try_into().ok()?);
+    (shard_name(blob, digest) == name).then_some((blob, digest))
 }
 
 /// The blob that has exactly this name.

@@ -3,11 +3,12 @@
 //! A [`Repository`] holds any number of backups, which share their files:
 //!
 //! ```text
-//! backups/NAME          a catalog: what one backup is of, and its pieces
-//! pieces/XX/SHA256      a run of the index's rows, or of the list of the data that they use
-//! blobs/XX/DATA-CHUNK   a blob, as storage nodes keep it
-//! leases/HOLDER-STATE   who is changing the repository
-//! salvages/CLUSTER      a mark that keeps prunes from deleting blobs
+//! backups/NAME                 a catalog: what one backup is of, and its pieces
+//! pieces/XX/SHA256             a run of the index's rows, or of the list of the data that they use
+//! blobs/XX/DATA-CHUNK          a blob, as storage nodes keep it
+//! blobs/XX/DATA-CHUNK.DIGEST   a shard of that blob, which a salvage saved
+//! leases/HOLDER-STATE          who is changing the repository
+//! salvages/CLUSTER             a mark that keeps prunes from deleting blobs
 //! ```
 //!
 //! **Architecture Invariant:** a file's name decides its content, so backups don't exclude one another, and a file that
@@ -22,6 +23,7 @@ mod piece;
 mod prune;
 mod read;
 mod repository;
+mod shards;
 mod store;
 #[cfg(test)]
 mod tests;
@@ -32,6 +34,7 @@ pub use catalog::{Catalog, Origin};
 pub use lease::{Lease, Purpose};
 pub use prune::Pruned;
 pub use repository::{Check, Repository};
+pub use shards::{BlobReader, Shard};
 pub use store::{Deletion, DirectoryStore, FILE_BYTES_MAX, FileState, Names, Store};
 pub use write::{BlobSource, Copied, IndexWriter};
 
@@ -117,6 +120,14 @@ pub enum Error {
     LeaseRemoved {
         /// Its name.
         backup: String,
+    },
+    /// Shards could not be joined, through no fault of theirs.
+    #[error("can't join the shards of {file}: {why}")]
+    Join {
+        /// The name of their blob in the repository.
+        file: String,
+        /// What failed.
+        why: String,
     },
     /// A row can't be understood.
     #[error("{0}. If the cluster runs a later release of Esker, use that release")]

@@ -1,8 +1,7 @@
 //! Reads a backup, and finds out what it lacks.
 
 use crate::piece::{self, PieceId};
-use crate::{Catalog, Check, Error, FileState, Repository, Row, file};
-use bytes::Bytes;
+use crate::{Catalog, Check, Error, FileState, Origin, Repository, Row, file};
 use esker_index::backup::{Loss, LossFinder};
 use esker_types::{BlobId, DataId, blobs_of};
 use futures::stream::{self, LocalBoxStream, StreamExt as _, TryStreamExt as _};
@@ -18,12 +17,19 @@ impl Repository {
         stream::iter(&catalog.rows).map(|id| self.piece(*id)).buffered(crate::TRANSFERS).boxed_local()
     }
 
-    /// The blobs that a backup's rows use, with their lengths, some at a time.
+    /// The blobs that a backup's rows use, with their lengths, some at a time. The catalog alone decides the order.
     pub fn blobs<'a>(
         &'a self,
         catalog: &'a Catalog,
     ) -> LocalBoxStream<'a, Result<Vec<(BlobId, u64)>, Error>> {
-        self.blobs_listed(&catalog.data)
+        let in_reading_order = move |mut blobs: Vec<(BlobId, u64)>| {
+            // A salvaged backup may consist of shards, which are looked up a folder at a time.
+            if catalog.origin != Origin::Live {
+                blobs.sort_by_key(|(blob, _)| file::folder_of(blob.data));
+            }
+            blobs
+        };
+        self.blobs_listed(&catalog.data).map_ok(in_reading_order).boxed_local()
     }
 
     fn blobs_listed<'a>(
@@ -42,36 +48,47 @@ impl Repository {
         .boxed_local()
     }
 
-    /// A blob's bytes, verified.
-    pub async fn blob(&self, blob: BlobId) -> Result<Bytes, Error> {
-        self.read(&file::blob_name(blob)).await
-    }
-
-    /// The data that a backup uses and the repository lacks, wholly or in part.
+    /// The data that a backup uses and the repository lacks, wholly or in part. A blob that only has shards is joined to find
+    /// out, whatever the [`Check`].
     ///
     /// # Errors
     /// Also if a blob is archived, so that nobody accepts the loss of data that can be brought back.
     pub async fn missing(&self, catalog: &Catalog) -> Result<BTreeSet<DataId>, Error> {
-        self.missing_from(&catalog.data, self.check).await
-    }
-
-    /// The same for the data that these pieces list.
-    pub(crate) async fn missing_from(
-        &self,
-        pieces: &[PieceId],
-        check: Check,
-    ) -> Result<BTreeSet<DataId>, Error> {
-        let (mut missing, mut batches) = (BTreeSet::new(), self.blobs_listed(pieces));
+        let (mut missing, mut batches, reader) = (BTreeSet::new(), self.blobs(catalog), &self.blob_reader());
         while let Some(blobs) = batches.try_next().await? {
-            for ((blob, length), state) in blobs.iter().zip(self.states(&blobs, check).await?) {
-                if state == FileState::Archived {
-                    return Err(Error::Archived(file::blob_name(*blob)));
-                } else if state != file::state_with(*length) {
-                    missing.insert(blob.data);
-                }
+            let joins =
+                stream::iter(self.absent(&blobs, self.check).await?).map(|(blob, length)| async move {
+                    reader.join(blob, length).await.map(|joined| joined.is_none().then_some(blob.data))
+                });
+            let mut joins = joins.buffer_unordered(crate::TRANSFERS);
+            while let Some(lost) = joins.try_next().await? {
+                missing.extend(lost);
             }
         }
         Ok(missing)
+    }
+
+    /// The data that these pieces list, and that lacks a whole blob of the right length.
+    pub(crate) async fn missing_from(&self, pieces: &[PieceId]) -> Result<BTreeSet<DataId>, Error> {
+        let (mut missing, mut batches) = (BTreeSet::new(), self.blobs_listed(pieces));
+        while let Some(blobs) = batches.try_next().await? {
+            missing.extend(self.absent(&blobs, Check::Length).await?.iter().map(|(blob, _)| blob.data));
+        }
+        Ok(missing)
+    }
+
+    /// Those of these blobs that the repository does not have whole.
+    async fn absent(&self, blobs: &[(BlobId, u64)], check: Check) -> Result<Vec<(BlobId, u64)>, Error> {
+        let mut absent = Vec::new();
+        for (&(blob, length), state) in blobs.iter().zip(self.states(blobs, check).await?) {
+            if state == FileState::Archived {
+                return Err(Error::Archived(file::blob_name(blob)));
+            } else if state != file::state_with(length) {
+                absent.push((blob, length));
+            }
+        }
+        absent.sort_by_key(|(blob, _)| file::folder_of(blob.data));
+        Ok(absent)
     }
 
     /// The versions and uploads that use this data, or whose manifest is lost.

@@ -7,7 +7,7 @@ use esker_types::{BlobId, BucketName, ClusterId, DataId, FormatLevel, Sequence, 
 use futures::TryStreamExt as _;
 use std::sync::Arc;
 
-fn repository(disk: &SimDisk) -> Repository {
+pub(crate) fn repository(disk: &SimDisk) -> Repository {
     let (disk, random) = (Arc::new(disk.clone()), Arc::new(SeededRandom::new(1)));
     Repository::new(Box::new(DirectoryStore { disk, root: "/backup".into(), random }), Check::Length)
 }

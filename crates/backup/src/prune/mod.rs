@@ -9,7 +9,7 @@ mod tests;
 
 use crate::piece::PieceId;
 use crate::store::is_temporary;
-use crate::{Catalog, Check, Deletion, Error, Lease, Repository, TRANSFERS, file};
+use crate::{Catalog, Deletion, Error, Lease, Repository, TRANSFERS, file};
 use esker_types::{ClusterId, DataId};
 use futures::stream::{self, StreamExt as _, TryStreamExt as _};
 use plan::{Listed, Plan};
@@ -158,7 +158,7 @@ impl Repository {
         lost: &BTreeSet<DataId>,
     ) -> Result<(), Error> {
         let pieces: Vec<_> = used.data.iter().copied().collect();
-        let missing = &self.missing_from(&pieces, Check::Length).await? - lost;
+        let missing = &self.missing_from(&pieces).await? - lost;
         if missing.is_empty() {
             return Ok(());
         }

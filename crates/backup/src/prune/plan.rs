@@ -52,7 +52,8 @@ pub(super) fn is_unused_piece(name: &str, used: &BTreeSet<PieceId>) -> bool {
     PieceId::parse(name).is_some_and(|id| !used.contains(&id))
 }
 
-/// Whether a file is a blob, and not of this data, which is sorted.
+/// Whether a file is a blob or a shard, and not of this data, which is sorted.
 pub(super) fn is_unused_blob(name: &str, used: &[DataId]) -> bool {
-    file::parse_blob_name(name).is_some_and(|blob| used.binary_search(&blob.data).is_err())
+    let blob = file::parse_blob_name(name).or_else(|| Some(file::parse_shard_name(name)?.0));
+    blob.is_some_and(|blob| used.binary_search(&blob.data).is_err())
 }

@@ -328,21 +328,23 @@ fn a_renewed_lease_keeps_prunes_away_for_hours() {
 }
 
 #[test]
-fn blobs_that_no_catalog_names_stay_until_the_mark_of_a_salvage_is_removed() {
+fn blobs_and_shards_that_no_catalog_names_stay_until_the_mark_of_a_salvage_is_removed() {
     let world = World::new();
     let (cluster, blob) =
         (ClusterId::from_bytes([2; 16]), BlobId { data: DataId::from_bytes([9; 16]), chunk: 0 });
     let salvage = finish(Lease::take(&world.repository, Purpose::Backup, 1, &world.clock)).unwrap();
     finish(salvage.mark_salvage(cluster)).unwrap();
     finish(world.repository.copy_blobs(&[(blob, 1)], &Zeros, &mut Copied::default())).unwrap();
+    let files = [file::blob_name(blob), file::shard_name(blob, [1; 16])];
+    finish(world.repository.write(&files[1], b"shard")).unwrap();
     finish(salvage.end()).unwrap();
 
     let (fresh, mark) = (finish(world.back_up(2, 1)).unwrap(), format!("salvages/{cluster}"));
     assert_eq!(finish(world.prune(&fresh, 1)).unwrap().salvages, [mark.as_str()]);
-    assert!(world.contents().contains(&file::blob_name(blob)));
+    assert!(files.iter().all(|file| world.contents().contains(file)));
     world.store.files().present.remove(&mark);
     finish(world.prune(&fresh, 1)).unwrap();
-    assert!(!world.contents().contains(&file::blob_name(blob)));
+    assert!(!files.iter().any(|file| world.contents().contains(file)));
 }
 
 #[test]

@@ -3,6 +3,8 @@
 
 mod accept_loss;
 mod bucket;
+mod fill;
+mod founders;
 mod keys;
 mod lease;
 mod lineage;
@@ -13,6 +15,7 @@ mod read_ahead;
 mod recover;
 mod report;
 mod restore;
+mod room;
 mod salvage;
 mod take;
 
@@ -75,22 +78,31 @@ struct NodeArgs {
 
 impl NodeArgs {
     fn load(self) -> Result<Settings, SettingsError> {
-        let settings = Settings::load(self.given, self.config.as_deref())?;
+        Settings::load(self.given, self.config.as_deref())
+    }
+
+    /// For a command that works on the files of a single node.
+    fn load_one(self) -> Result<Settings, SettingsError> {
+        let settings = self.load()?;
         if settings.disks.is_some() {
-            let what = "this command works on one directory: name it with --data-dir, and leave disk out. A directory that was \
-                        restored can then be the first --disk of a server";
+            let what =
+                "this command works on one directory at a time: name it with --data-dir, and leave disk out";
             return Err(SettingsError::Value { setting: "disk", what: what.to_owned() });
         }
         Ok(settings)
     }
 }
 
-/// Hides the server's settings from a command's help, except the data directory. All are still accepted.
+/// Hides the server's settings from a command's help, except those that it is about. All are still accepted.
 pub(crate) fn with_short_help(command: clap::Command) -> clap::Command {
+    let shown: &[&str] = match command.get_name() {
+        "restore" => &["data_dir", "disk", "erasure", "accept_single_parity"],
+        _ => &["data_dir"],
+    };
     let settings = SettingsSource::augment_args(clap::Command::new("settings"));
     command.mut_args(|arg| {
         let is_setting = settings.get_arguments().any(|setting| setting.get_id() == arg.get_id());
-        if is_setting && arg.get_id() != "data_dir" { arg.hide(true) } else { arg }
+        if is_setting && !shown.contains(&arg.get_id().as_str()) { arg.hide(true) } else { arg }
     })
 }
 

@@ -12,14 +12,16 @@ use crate::open_stores::{self, Opened, Words, World};
 use crate::start_error::StartError;
 use async_trait::async_trait;
 use clap::Args;
-use esker_backup::{BlobSource, Check, Copied, Error, IndexWriter, Lease, Origin, Purpose, Repository};
+use esker_backup::{
+    BlobSource, Check, Copied, Error, IndexWriter, Lease, Origin, Purpose, Repository, Shard, TRANSFERS,
+};
 use esker_cli::FormatArgs;
 use esker_cli::format::bytes;
 use esker_metadata::RowBatches;
 use esker_rpc::Storage;
 use esker_storage::{DataDir, IndexStart};
 use esker_types::{BlobId, ByteRange, ClusterId, GroupId, NodeRole};
-use futures::TryStreamExt as _;
+use futures::stream::{self, StreamExt as _, TryStreamExt as _};
 use hyper::body::Bytes;
 use serde_json::json;
 use std::collections::BTreeMap;
@@ -48,7 +50,7 @@ pub(crate) struct Salvage {
 
 impl Salvage {
     pub(crate) async fn run(self) -> Result<String, BackupError> {
-        let (settings, world) = (self.node.load()?, World::real());
+        let (settings, world) = (self.node.load_one()?, World::real());
         // This may be the last chance to replace a damaged file.
         let repository = self.location.open(Check::Content).await?;
         let path = &settings.data_dirs.system;
@@ -147,19 +149,50 @@ async fn copy_index(
     Ok(Report::new(&catalog))
 }
 
-/// Copies all blobs, in use or not: the index that is restored may be another node's.
+/// Copies all blobs and shards, in use or not: the index that is restored may be another node's.
 async fn copy_blobs(storage: &dyn Storage, repository: &Repository) -> Result<Copied, BackupError> {
     let (mut copied, mut after) = (Copied::default(), None);
     loop {
         let page = storage.list(None, after, BLOBS_PER_PAGE).await?;
-        let blobs: Vec<_> = page.blobs.iter().map(|info| (info.blob, info.length)).collect();
+        let (shards, blobs): (Vec<_>, Vec<_>) = page
+            .blobs
+            .iter()
+            .map(|info| (info.blob, info.length))
+            .partition(|(blob, _)| blob.data.is_shard());
         repository.copy_blobs(&blobs, &OwnBlobs(storage), &mut copied).await?;
+        let copies =
+            stream::iter(shards).map(|(shard, length)| copy_shard(storage, repository, shard, length));
+        let mut copies = copies.buffer_unordered(TRANSFERS);
+        while let Some(shard) = copies.try_next().await? {
+            copied.bytes += shard.bytes;
+            copied.new_bytes += shard.new_bytes;
+        }
         after = page.next;
         if after.is_none() {
             repository.sync().await?;
             return Ok(copied);
         }
     }
+}
+
+/// Copies a shard unless it is unreadable or wrong. Other nodes may have enough of its stripe (erasure 29).
+async fn copy_shard(
+    storage: &dyn Storage,
+    repository: &Repository,
+    id: BlobId,
+    length: u64,
+) -> Result<Copied, Error> {
+    match OwnBlobs(storage).blob(id, length).await?.map(Shard::parse) {
+        Some(Ok(shard)) => return repository.copy_shard(&shard).await,
+        Some(Err(why)) => {
+            esker_cli::terminal::failure(&BackupError::Refused(format!(
+                "skipped the shard {}: {why}",
+                id.data
+            )));
+        }
+        None => {}
+    }
+    Ok(Copied { bytes: length, ..Copied::default() })
 }
 
 struct OwnBlobs<'a>(&'a dyn Storage);

@@ -27,6 +27,7 @@ use esker_cluster::{
     TopologyWatcher,
 };
 use esker_console::MetricHistory;
+use esker_env::{Disk, DiskResult};
 use esker_rpc::Proposer;
 use esker_rpc::transport::{Listener, Switchboard};
 use esker_types::{ClusterId, ClusterSettings, NodeId};
@@ -35,6 +36,8 @@ use known_disks::KnownDisks;
 use machine::{Machine, Occasion};
 use plan::{Plan, Rules};
 use siblings::SiblingDial;
+use std::collections::BTreeMap;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 use supervisor::Supervisor;
@@ -220,6 +223,24 @@ pub(crate) fn check_not_one_of_several(settings: &Settings, world: &World) -> Re
         )));
     }
     Ok(())
+}
+
+/// Checks that a server could use these disks together, before a restore writes to them.
+pub(crate) async fn check_separate(disks: &Disks) -> Result<(), String> {
+    let surveys = join_all(disks.paths.iter().map(|path| Survey::of(path))).await;
+    for (at, disk) in surveys.iter().enumerate() {
+        for other in &surveys[..at] {
+            plan::check_apart(other, disk)?;
+            plan::check_together(other, disk, disks.shared_device)?;
+        }
+    }
+    Ok(())
+}
+
+/// Lists restored disks on each of them, so that one that is not mounted at the first start is not taken for a new one.
+pub(crate) fn note_restored(disk: &dyn Disk, nodes: BTreeMap<NodeId, PathBuf>) -> DiskResult<()> {
+    let known = KnownDisks { paths: nodes.values().cloned().collect(), nodes };
+    known.paths.iter().try_for_each(|path| known.write(disk, path))
 }
 
 async fn keep_choosing(machine: Arc<Machine>, probe: Arc<ConsoleProbe>) {

@@ -129,7 +129,7 @@ const ARROWS: &[Arrows] = &[
     },
     Arrows {
         package: "esker-backup",
-        normal: &["esker-env", "esker-index", "esker-s3", "esker-types"],
+        normal: &["esker-env", "esker-erasure", "esker-index", "esker-s3", "esker-types"],
         dev: &[],
     },
     Arrows {

@@ -33,6 +33,10 @@ Examples:
 const IN_CLUSTER: &str = "this node is part of a cluster. If other nodes vote, start it: it rebuilds its index from them. If \
      none does, or none has a sound index, `esker salvage` saves what is left for a new cluster";
 
+/// The new index would hold only this node's shards, and the orphan sweep would delete those on the others (erasure 29).
+const CODED: &str = "nothing was changed, because this node has shards of erasure-coded data, and the index no longer says where \
+     the others are. Run `esker salvage` on every node, and then `esker restore`";
+
 #[derive(Args)]
 #[command(after_help = HELP)]
 pub(crate) struct Recover {
@@ -60,7 +64,7 @@ fn parse_name(text: &str) -> Result<(BucketId, BucketName), String> {
 impl Recover {
     pub(crate) async fn run(self) -> Result<String, BackupError> {
         esker_env::write_privately();
-        let (settings, world) = (self.node.load()?, World::real());
+        let (settings, world) = (self.node.load_one()?, World::real());
         let (disk, path, format) = (&*world.disk, &settings.data_dirs.system, self.output.format());
         if !DataDir::has_data(disk, path)? {
             return Err(BackupError::Usage(format!("there is no node's data in {}", path.display())));
@@ -80,6 +84,8 @@ impl Recover {
         let unused = self.name_bucket.iter().find(|(id, name)| !rebuilt.has_named(*id, name));
         let refusal = if rebuilt.recovery.replicas > 1 {
             Some(IN_CLUSTER.to_owned())
+        } else if rebuilt.has_nameless_shards() {
+            Some(CODED.to_owned())
         } else if let Some((id, name)) = unused {
             Some(format!("nothing was changed: bucket {} has not lost its name, or {name} is taken", id.0))
         } else if report.has_losses && !self.accept_data_loss {

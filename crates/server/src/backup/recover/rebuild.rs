@@ -115,6 +115,10 @@ impl Rebuilt {
         self.findings.contains(&Finding::BucketName { id, name: name.clone() })
     }
 
+    pub(super) fn has_nameless_shards(&self) -> bool {
+        self.findings.iter().any(|finding| matches!(finding, Finding::Shards { .. }))
+    }
+
     /// Makes the index durable with a new log, and closes both. Returns the directory that has them.
     pub(super) async fn install(
         self,

@@ -167,7 +167,8 @@ fn line(finding: &Finding) -> String {
         Finding::BatchJobs => "lost: all batch jobs, if there were any".to_owned(),
         Finding::Jobs => "lost: unfinished encrypt, rewrap and empty jobs, if there were any".to_owned(),
         Finding::Shards { shards } => format!(
-            "in doubt: {} that no stripe names will be kept. If coded objects are unreadable, salvage the store and restore it",
+            "in doubt: the index does not name {} on this node. `esker restore` joins shards without it, once `esker salvage` has \
+             run on every node",
             counted(*shards, "shard", "shards")
         ),
         Finding::LostAndFound { bucket, objects } => {

@@ -1,0 +1,326 @@
+//! Writes a backup into the data directories of this machine's nodes.
+//!
+//! A directory has the file [`RESTORING`] from before the first byte is restored until the last one is durable, and no
+//! server starts on it meanwhile.
+
+use super::founders::{OwnNode, not_a_founder};
+use super::new_cluster::{Form, NewCluster};
+use super::{BackupError, room};
+use crate::backup_service::read_whole;
+use crate::open_stores::{self, Opened, Words, World};
+use crate::start_error::StartError;
+use crate::unfinished::{RESTORING, is_half_restored};
+use crate::{disk_nodes, identity_key};
+use esker_backup::{BlobReader, Error, Repository, TRANSFERS};
+use esker_cluster::stripe::{coder_of, record_of};
+use esker_env::{Disk, Permissions, spawn_blocking, write_atomically};
+use esker_erasure::{Layout, Stripe, Trailer, encode};
+use esker_index::backup::is_accepted_loss;
+use esker_index::keys::{self, RowKind};
+use esker_index::records::{ShardRef, StripeRecord};
+use esker_index::rows::ReadRows as _;
+use esker_kv::Engine;
+use esker_metadata::Seed;
+use esker_rpc::{DataLoss, Headroom, Storage as _, StorageError};
+use esker_storage::{DataDir, IndexStart, NodeStore};
+use esker_types::{
+    BlobId, ByteRange, Code, DataId, Fence, FormatLevel, GroupId, NodeId, PlacementEpoch, PlacementGroup,
+};
+use esker_wal::Wal;
+use futures::future::try_join_all;
+use futures::stream::{self, StreamExt as _, TryStreamExt as _};
+use hyper::body::Bytes;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+/// The restore of one machine.
+pub(super) struct Restoring<'a> {
+    pub(super) repository: &'a Repository,
+    pub(super) cluster: &'a NewCluster<'a>,
+    pub(super) own: &'a [OwnNode],
+    pub(super) identity_key: Option<[u8; 32]>,
+    pub(super) loss: DataLoss,
+}
+
+/// A node that is being filled.
+struct Target {
+    dir: Arc<DataDir>,
+    engine: Arc<dyn Engine>,
+    wal: Wal,
+    storage: Arc<NodeStore>,
+    seed: Seed,
+}
+
+impl Restoring<'_> {
+    /// Fills the directories. Returns the data that turned out to be damaged.
+    pub(super) async fn fill(&self, world: &World) -> Result<BTreeSet<DataId>, BackupError> {
+        let disk = &*world.disk;
+        let mut is_resumed = false;
+        for own in self.own {
+            if DataDir::has_data(disk, &own.settings.data_dirs.system)? {
+                self.open_directory(own, disk)?;
+                is_resumed = true;
+            }
+        }
+        if !is_resumed {
+            room::check(self.repository, self.cluster, self.own, disk).await?;
+        }
+        let targets: Vec<Target> =
+            self.own.iter().map(|own| self.claim(own, world)).collect::<Result<_, _>>()?;
+        // Rows first: without them the backup is of no use, and blobs take much longer.
+        self.write_rows(&targets).await?;
+        let damaged = self.write_blobs(&targets).await?;
+        let mut dirs = Vec::new();
+        for target in targets {
+            dirs.push(self.finish(target, disk).await?);
+        }
+        if self.own.iter().any(|own| own.settings.disks.is_some()) {
+            disk_nodes::note_restored(
+                disk,
+                dirs.iter().map(|dir| (dir.node(), dir.path().to_owned())).collect(),
+            )?;
+        }
+        for dir in dirs {
+            disk.remove_file(&dir.path().join(RESTORING))?;
+            disk.sync_dir(dir.path())?;
+        }
+        Ok(damaged)
+    }
+
+    /// Opens a directory that is empty, or that an earlier attempt of this very restore left.
+    fn open_directory(&self, own: &OwnNode, disk: &dyn Disk) -> Result<DataDir, BackupError> {
+        let (path, node) = (&own.settings.data_dirs.system, self.cluster.members[own.position].0);
+        let dir = DataDir::open_as(disk, path, || node)?;
+        let is_unfinished = is_half_restored(disk, path)?;
+        if dir.node() != node || (dir.affiliation().cluster().is_some() && !is_unfinished) {
+            let what = if is_unfinished { "a part of another restore" } else { "a node's data" };
+            return Err(BackupError::Refused(format!(
+                "{} holds {what}: restore into an empty directory",
+                path.display()
+            )));
+        }
+        Ok(dir)
+    }
+
+    fn claim(&self, own: &OwnNode, world: &World) -> Result<Target, BackupError> {
+        let disk = &*world.disk;
+        let dir = Arc::new(self.open_directory(own, disk)?);
+        write_atomically(disk, &dir.path().join(RESTORING), b"", Permissions::Default)?;
+        dir.adopt(disk, self.cluster.id)?;
+        dir.mark_level(disk, FormatLevel::NEWEST)?;
+        let words = Words { index: IndexStart::Recover, replaced: Vec::new() };
+        let opened = open_stores::roles(&own.settings, &words, world, &dir, &[])?;
+        let Opened { engine: Some(engine), wal: Some(wal), storage: Some(storage), .. } = opened else {
+            return Err(not_a_founder());
+        };
+        let seed = Seed::begin(engine.clone(), GroupId::DIRECTORY)?;
+        Ok(Target { dir, engine, wal, storage, seed })
+    }
+
+    /// Makes all of a node durable.
+    async fn finish(&self, target: Target, disk: &dyn Disk) -> Result<Arc<DataDir>, BackupError> {
+        let Target { dir, engine, wal, storage, seed } = target;
+        let voters: Vec<_> =
+            self.cluster.members.iter().map(|(node, info)| (*node, info.address.clone())).collect();
+        seed.install(&wal, &voters).await?;
+        storage.close().await?;
+        engine.sync().map_err(std::io::Error::other)?;
+        if let Some(key) = &self.identity_key {
+            write_atomically(disk, &identity_key::path(dir.path()), key, Permissions::OwnerOnly)?;
+        }
+        dir.mark_member(disk)?;
+        dir.mark_formed(disk)?;
+        Ok(dir)
+    }
+
+    async fn write_rows(&self, targets: &[Target]) -> Result<(), BackupError> {
+        let mut pieces = self.repository.rows(self.cluster.catalog);
+        while let Some(mut rows) = pieces.try_next().await? {
+            rows.iter().try_for_each(|(key, _)| RowKind::of(key).map(drop)).map_err(Error::Row)?;
+            rows.retain(|(key, value)| !is_accepted_loss(key, value));
+            targets.iter().try_for_each(|target| target.seed.put(rows.clone()))?;
+        }
+        for Target { seed, .. } in targets {
+            let commands = self.cluster.commands(&seed.rows()?).map_err(Error::Row)?;
+            commands.iter().try_for_each(|command| seed.apply(command))?;
+        }
+        Ok(())
+    }
+
+    /// Writes blobs and their stripe rows. Every machine does the latter for all blobs, and in the same order.
+    async fn write_blobs(&self, targets: &[Target]) -> Result<BTreeSet<DataId>, BackupError> {
+        let (reader, mut batches) =
+            (&self.repository.blob_reader(), self.repository.blobs(self.cluster.catalog));
+        let (mut damaged, mut stripes, mut commands) = (BTreeSet::new(), Vec::new(), 0);
+        while let Some(blobs) = batches.try_next().await? {
+            let writes = stream::iter(blobs).map(|(blob, length)| async move {
+                (blob, self.write_blob(targets, reader, blob, length).await)
+            });
+            let mut writes = writes.buffered(TRANSFERS);
+            while let Some((blob, written)) = writes.next().await {
+                match written {
+                    Ok(Written::Replicas) => {}
+                    Ok(Written::Stripe(stripe)) => stripes.push((blob, stripe)),
+                    Ok(Written::Nothing) => damaged.extend([blob.data]),
+                    Err(error) => return Err(self.explain(error)),
+                }
+                if stripes.len() == self.cluster.stripes_per_command() {
+                    self.write_stripe_rows(targets, commands, &std::mem::take(&mut stripes))?;
+                    commands += 1;
+                }
+            }
+        }
+        if !stripes.is_empty() {
+            self.write_stripe_rows(targets, commands, &stripes)?;
+        }
+        Ok(damaged)
+    }
+
+    fn explain(&self, error: BackupError) -> BackupError {
+        match error {
+            BackupError::Backup(damage @ Error::Damaged { .. }) => {
+                let then = if self.cluster.code.is_some() {
+                    ". Empty the directories of all nodes first"
+                } else {
+                    ""
+                };
+                BackupError::Refused(format!(
+                    "{damage}. --check lists the objects that are affected, and --accept-data-loss restores the rest{then}"
+                ))
+            }
+            BackupError::Storage(StorageError::Full) => {
+                BackupError::Refused(format!("a disk is full. {}", room::remedy(self.cluster)))
+            }
+            error => error,
+        }
+    }
+
+    async fn write_blob(
+        &self,
+        targets: &[Target],
+        reader: &BlobReader<'_>,
+        blob: BlobId,
+        length: u64,
+    ) -> Result<Written, BackupError> {
+        let may_skip = self.loss == DataLoss::Accepted || self.cluster.lost.contains(&blob.data);
+        match self.cluster.form_of(blob, length) {
+            None => Err(BackupError::Refused(format!("the backup lists the shard {blob:?} as a whole blob"))),
+            Some(Form::Replicas(group)) => {
+                match self.write_replicas(targets, reader, blob, length, group).await {
+                    Err(BackupError::Backup(Error::Damaged { .. })) if may_skip => Ok(Written::Nothing),
+                    written => written.map(|()| Written::Replicas),
+                }
+            }
+            // Never skipped: another machine may have read this blob, and the two would begin with different rows.
+            Some(Form::Stripe(code, shards)) => {
+                let stripe = write_shards(targets, reader, blob, layout(code, length), &shards).await?;
+                Ok(Written::Stripe(record_of(&stripe, code, shards)))
+            }
+        }
+    }
+
+    /// Writes the replicas that belong on this machine and are not there yet.
+    async fn write_replicas(
+        &self,
+        targets: &[Target],
+        reader: &BlobReader<'_>,
+        blob: BlobId,
+        length: u64,
+        group: PlacementGroup,
+    ) -> Result<(), BackupError> {
+        let mut lacking = Vec::new();
+        for storage in self.cluster.replicas(group).into_iter().filter_map(|node| storage_of(targets, node)) {
+            if storage.stat(&[blob]).await?.contains(&None) {
+                lacking.push(storage);
+            }
+        }
+        if !lacking.is_empty() {
+            let (bytes, fence) =
+                (reader.read(blob, length).await?, Fence { group, epoch: PlacementEpoch(1) });
+            let puts = lacking
+                .iter()
+                .map(|storage| storage.put(blob, fence, stream::iter([Ok(bytes.clone())]).boxed()));
+            try_join_all(puts).await?;
+        }
+        Ok(())
+    }
+
+    fn write_stripe_rows(
+        &self,
+        targets: &[Target],
+        number: u64,
+        stripes: &[(BlobId, StripeRecord)],
+    ) -> Result<(), BackupError> {
+        let command = self.cluster.set_stripes(number, stripes);
+        for Target { seed, .. } in targets {
+            seed.apply(&command)?;
+            // The command succeeds even if it refuses some of its changes, whose shards would then be garbage.
+            let rows = seed.rows()?;
+            for (blob, _) in stripes {
+                if rows.get(&keys::stripe(*blob)).map_err(Error::Row)?.is_none() {
+                    return Err(BackupError::Refused(format!(
+                        "the backup's index refuses a stripe for the data {}; restore it with --erasure off",
+                        blob.data
+                    )));
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+/// What became of a blob.
+enum Written {
+    Replicas,
+    Stripe(StripeRecord),
+    /// It is damaged, and its loss is accepted.
+    Nothing,
+}
+
+fn storage_of(targets: &[Target], node: NodeId) -> Option<&NodeStore> {
+    targets.iter().find(|target| target.dir.node() == node).map(|target| &*target.storage)
+}
+
+fn layout(code: Code, length: u64) -> Layout {
+    Layout::new(coder_of(code), length).expect("a blob has 1 to CHUNK_BYTES bytes")
+}
+
+/// Writes the shards that belong on this machine and are not there yet. A machine without any codes the blob too, since its
+/// row needs the digest.
+async fn write_shards(
+    targets: &[Target],
+    reader: &BlobReader<'_>,
+    blob: BlobId,
+    layout: Layout,
+    shards: &[ShardRef],
+) -> Result<Stripe, BackupError> {
+    let (mut lacking, mut present) = (Vec::new(), None);
+    for (number, shard) in shards.iter().enumerate() {
+        let Some(storage) = storage_of(targets, shard.node) else { continue };
+        match storage.stat(&[shard.blob()]).await?.contains(&None) {
+            true => lacking.push((number, storage)),
+            false => present = Some((shard.blob(), storage)),
+        }
+    }
+    if let Some((shard, storage)) = present.filter(|_| lacking.is_empty()) {
+        let end = layout.shard_length() as u64;
+        let range = ByteRange { first: layout.payload_length() as u64, last: end - 1 };
+        let trailer = read_whole(storage.get(shard, range).await).await?;
+        if let Some(trailer) = trailer.and_then(|bytes| Trailer::decode(&bytes).ok()) {
+            return Ok(trailer.stripe);
+        }
+    }
+    let mut buffer = Vec::from(reader.read(blob, layout.length() as u64).await?);
+    let coding = spawn_blocking(move || {
+        buffer.resize(layout.buffer_length(), 0);
+        encode(blob, layout, &mut buffer).map(|encoded| (encoded, Bytes::from(buffer)))
+    });
+    let (encoded, buffer) =
+        coding.await.map_err(StartError::from)?.map_err(|error| BackupError::Refused(error.to_string()))?;
+    let puts = lacking.into_iter().map(|(number, storage)| {
+        let pieces = [buffer.slice(layout.payload(number)), Bytes::from(encoded.trailers[number].clone())];
+        storage.put_shard(shards[number].blob(), Headroom::Upload, stream::iter(pieces.map(Ok)).boxed())
+    });
+    try_join_all(puts).await?;
+    Ok(encoded.stripe)
+}
