@@ -6,7 +6,7 @@ use crate::nodes::StorageNodes;
 use crate::read::{ReadOptions, Reader};
 use crate::recover::Recoverer;
 use crate::replay_body::{ReplayBody, ReplayLimits};
-use crate::stripe::{RowCache, StripeRows};
+use crate::stripe::{RowCache, StripeRows, Verifier};
 use crate::topology_watch::{ViewError, ViewHandle};
 use crate::view::ClusterView;
 use crate::write::arrival::{Arrival, Form};
@@ -16,6 +16,7 @@ use bytes::Bytes;
 use esker_index::records::StripeRecord;
 use esker_rpc::{
     BlobBody, BlobCheck, BlobInfo, BlobReader, BlobStore, Proposer, PutHint, StorageError, StoredBlob,
+    StripeCondition,
 };
 use esker_types::{BlobId, ByteRange};
 use std::sync::Arc;
@@ -48,6 +49,7 @@ pub struct ReplicatedStore {
     reader: Reader,
     recoverer: Recoverer,
     deleter: Deleter,
+    verifier: Verifier,
 }
 
 impl ReplicatedStore {
@@ -67,6 +69,7 @@ impl ReplicatedStore {
         let rows = StripeRows::new(proposer.clone());
         let cache = RowCache::new(rows.clone());
         ReplicatedStore {
+            verifier: Verifier { views: views.clone(), nodes: Arc::clone(&nodes), rows: rows.clone() },
             replay_limits,
             arrival: Arrival::new(proposer, views.clone(), Arc::clone(&nodes), options.write),
             writer: Writer { options: options.write, nodes: Arc::clone(&nodes), lingering },
@@ -155,6 +158,10 @@ impl BlobStore for ReplicatedStore {
 
     async fn recover(&self, blob: BlobId, length: u64, check: BlobCheck) -> Result<Bytes, StorageError> {
         self.recoverer.recover(blob, length, check).await
+    }
+
+    async fn verify(&self, blob: BlobId) -> Result<Option<StripeCondition>, StorageError> {
+        self.verifier.verify(blob).await
     }
 
     async fn delete(&self, blobs: &[BlobId]) -> Result<(), StorageError> {

@@ -100,12 +100,7 @@ impl UserJobs {
                 | (Steer::Cancel, JobStatus::Cancelled)
         );
         match id.split_once(':') {
-            None => {
-                return Err(S3Error::message(
-                    ErrorCode::InvalidRequest,
-                    "The cluster's own jobs can't be paused or cancelled.",
-                ));
-            }
+            None => cluster_jobs::steer(&self.objects, sender, id, steer).await?,
             // Repeating a request is no error.
             Some(_) if has_state => return Ok(job),
             Some(_) if job.state.has_ended() => {

@@ -1,12 +1,20 @@
 //! The cluster's own jobs in the list of all. They never end and have no rows; whoever may see the status sees them.
 
-use crate::request::visible;
+use crate::request::{Steer, visible};
 use esker_access::Action;
-use esker_client::api::jobs::Job;
-use esker_index::query::GetGroupSummary;
+use esker_client::api::jobs::{Job, JobStatus};
+use esker_cluster::stripe::NodeReport;
+use esker_index::command::SetErasure;
+use esker_index::query::{GetErasureStatus, GetGroupSummary, GetTopology};
+use esker_index::records::ReportSource;
 use esker_objects::Objects;
 use esker_objects::authorize::Sender;
-use esker_s3::S3Error;
+use esker_objects::refusal::s3_error;
+use esker_s3::{ErrorCode, S3Error};
+use esker_types::{FormatLevel, GroupId};
+
+/// Background erasure coding, which each storage node does for its own replicas.
+const CODING: &str = "coding";
 
 /// The names of the jobs that `start.rs` gives to leaders.
 const LEADER_KINDS: [&str; 9] = [
@@ -38,5 +46,62 @@ pub(crate) async fn list(objects: &Objects, sender: &Sender<'_>) -> Result<Vec<J
     };
     let leaders = LEADER_KINDS.iter().map(|kind| job(kind, (*kind == "garbage").then_some(garbage)));
     // Each storage node repairs its own replicas, outside the runner.
-    Ok(leaders.chain([job("repair", Some(repairs))]).collect())
+    Ok(leaders.chain([job("repair", Some(repairs))]).chain(coding(objects).await?).collect())
+}
+
+/// None if erasure coding was never on.
+async fn coding(objects: &Objects) -> Result<Option<Job>, S3Error> {
+    let (metadata, group) = (&objects.metadata, GroupId::DIRECTORY);
+    if metadata.level(group) < FormatLevel::Five {
+        return Ok(None);
+    }
+    let status = metadata.ask(group, GetErasureStatus).await?;
+    if !status.erasure.ever_on {
+        return Ok(None);
+    }
+    let nodes =
+        metadata.ask(group, GetTopology { newer_than: 0 }).await?.map(|it| it.nodes).unwrap_or_default();
+    // A lost node's last report stays, though its backlog has passed to others.
+    let is_current =
+        |source| nodes.iter().any(|(id, node)| source == ReportSource::Node(*id) && node.takes_part());
+    let reports = status.reports.iter().filter(|(source, _)| is_current(*source));
+    let (state, action) = match status.erasure.settings.paused {
+        true => (JobStatus::Paused, "resume"),
+        false => (JobStatus::Running, "pause"),
+    };
+    Ok(Some(Job {
+        id: CODING.to_owned(),
+        kind: CODING.to_owned(),
+        state,
+        parameters: [("erasure".to_owned(), status.erasure.settings.mode.to_string())].into(),
+        remaining: Some(reports.map(|(_, record)| NodeReport::from_record(record).uncoded_blobs).sum()),
+        actions: vec![action.to_owned()],
+        ..Job::default()
+    }))
+}
+
+/// Only coding can be paused: the others keep data safe, or free its space.
+pub(crate) async fn steer(
+    objects: &Objects,
+    sender: &Sender<'_>,
+    id: &str,
+    steer: Steer,
+) -> Result<(), S3Error> {
+    let refusal = match (id, steer) {
+        (CODING, Steer::Pause | Steer::Resume) => {
+            sender.may_operate(Action::ChangeSettings)?;
+            let change = SetErasure { paused: Some(steer == Steer::Pause), ..SetErasure::default() };
+            return objects
+                .metadata
+                .propose(GroupId::DIRECTORY, change.into(), None)
+                .await
+                .map(drop)
+                .map_err(s3_error);
+        }
+        (CODING, Steer::Cancel) => {
+            "Coding can't be cancelled. Pause it, or use esker admin cluster set --erasure off."
+        }
+        _ => "The cluster's own jobs can't be paused or cancelled.",
+    };
+    Err(S3Error::message(ErrorCode::InvalidRequest, refusal))
 }

@@ -36,6 +36,7 @@ pub mod route;
 mod telemetry;
 pub mod undo;
 pub mod upload;
+mod verify;
 pub mod view;
 pub mod walk;
 pub mod write;

@@ -2,9 +2,11 @@
 
 use crate::handle::Objects;
 use crate::route::{Route, no_such_bucket};
-use esker_index::query::{KeyFilter, ListUploads, ListVersions, UploadEntry, VersionEntry, VersionMarker};
+use esker_index::query::{
+    KeyFilter, ListDirectory, ListUploads, ListVersions, UploadEntry, VersionEntry, VersionMarker,
+};
 use esker_s3::{ErrorCode, S3Error};
-use esker_types::{BucketName, UploadId, VersionId};
+use esker_types::{BucketName, GroupId, UploadId, VersionId};
 use serde::{Deserialize, Serialize};
 
 /// A pass over a bucket.
@@ -65,6 +67,15 @@ impl Position {
 
     fn behind(&self, key: String, id: Option<impl ToString>) -> Position {
         Position { after: Some((key, id.map(|id| id.to_string()))), ..self.clone() }
+    }
+}
+
+impl Objects {
+    /// The start of a pass over the next bucket by name, or over the first.
+    pub async fn bucket_after(&self, after: Option<String>, list: List) -> Result<Option<Position>, S3Error> {
+        let query = ListDirectory { prefix: String::new(), after, limit: 1 };
+        let page = self.metadata.ask(GroupId::DIRECTORY, query).await?;
+        Ok(page.entries.first().map(|(name, _)| Position::start(name.as_str(), list)))
     }
 }
 

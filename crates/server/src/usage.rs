@@ -1,9 +1,9 @@
 //! How much buckets hold, as metrics: of the largest ones each, and of all others together, so that there are never more
 //! series than that.
 //!
-//! They are read when they are asked for and not kept by the recorder, which would show a bucket for ever that is gone.
+//! With them come the bytes in each erasure code. They are read when they are asked for and not kept by the recorder, which would show a bucket for ever that is gone.
 
-use esker_index::query::{ListUsages, Usage, UsageReport};
+use esker_index::query::{GetErasureStatus, ListUsages, Usage, UsageReport};
 use esker_metric::{Metric, label, label_of};
 use esker_rpc::{Metadata, MetadataExt as _};
 use esker_types::{BucketId, BucketName, FormatLevel, GroupId};
@@ -14,8 +14,9 @@ use tokio::time::timeout;
 
 const BYTES: &str = "esker_bucket_bytes";
 const QUOTA_BYTES: &str = "esker_bucket_quota_bytes";
+const CODED_BYTES: &str = "esker_erasure_stored_bytes";
 
-/// How much buckets hold and may hold.
+/// How much buckets hold and may hold, and how much is coded.
 pub(crate) const METRICS: &[Metric] = &[
     Metric::gauge(
         BYTES,
@@ -24,6 +25,8 @@ pub(crate) const METRICS: &[Metric] = &[
     .by(&[label("bucket"), label_of("kind", &["current", "noncurrent", "uploads"])]),
     Metric::gauge(QUOTA_BYTES, "Most bytes that a bucket may hold, for those of the 100 largest that have a quota")
         .by(&[label("bucket")]),
+    Metric::gauge(CODED_BYTES, "Bytes stored in each erasure code, without parity; only the leader of the metadata group reports them")
+        .by(&[label("code")]),
 ];
 
 /// Buckets that have series of their own.
@@ -74,7 +77,19 @@ async fn look(metadata: &dyn Metadata) -> String {
     if !is_counted || !metadata.leads(GroupId::DIRECTORY) {
         return String::new();
     }
-    timeout(TIME_MAX, read(metadata)).await.ok().flatten().map_or_else(String::new, |buckets| text(&buckets))
+    let buckets = timeout(TIME_MAX, read(metadata)).await.ok().flatten();
+    let codes = timeout(TIME_MAX, coded(metadata)).await.ok().flatten();
+    buckets.map_or_else(String::new, |buckets| text(&buckets)) + &codes.unwrap_or_default()
+}
+
+async fn coded(metadata: &dyn Metadata) -> Option<String> {
+    let mut text = head(CODED_BYTES);
+    if metadata.level(GroupId::DIRECTORY) >= FormatLevel::Five {
+        for (code, tally) in metadata.ask(GroupId::DIRECTORY, GetErasureStatus).await.ok()?.codes {
+            let _ = writeln!(text, "{CODED_BYTES}{{code=\"{code}\"}} {}", tally.bytes);
+        }
+    }
+    Some(text)
 }
 
 async fn read(metadata: &dyn Metadata) -> Option<Vec<(BucketName, UsageReport)>> {

@@ -156,7 +156,7 @@ fn allows_fallback(error: &esker_client::Error) -> bool {
 }
 
 /// Warns of a job that nobody watches, unless the error proves that there is none.
-fn failed_start(error: esker_client::Error) -> Error {
+pub(crate) fn failed_start(error: esker_client::Error) -> Error {
     let is_definite = matches!(error, esker_client::Error::Config(_))
         || error.is("SlowDown")
         || error.status().is_some_and(|status| matches!(status.as_u16(), 300..=499 | 501 | 507));

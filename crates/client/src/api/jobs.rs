@@ -145,7 +145,7 @@ impl Client {
         self.job_call(request(Method::GET, "show").query("id", id)).await
     }
 
-    /// Starts a job of the kind `encrypt`, `rewrap` or `empty`.
+    /// Starts a job of the kind `encrypt`, `rewrap`, `empty` or `verify`.
     pub async fn start_job(&self, kind: &str, parameters: &[(&str, &str)]) -> Result<Job, Error> {
         let start = request(Method::POST, "start").query("kind", kind);
         self.job_call(parameters.iter().fold(start, |start, (name, value)| start.query(name, value))).await

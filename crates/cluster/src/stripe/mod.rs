@@ -7,6 +7,7 @@ mod recover;
 mod reports;
 mod rows;
 mod shards;
+mod verify;
 
 pub(crate) use cache::{Row, RowCache, may_be_coded};
 pub use census::{Census, CensusPage, CheckedStripe, Dependents, Presence};
@@ -18,6 +19,7 @@ pub(crate) use recover::{SHARDS_REPLACED_TOTAL, StripeRecoverer};
 pub use reports::{NodeReport, WalkReport};
 pub use rows::StripeRows;
 pub use shards::{confirm_shard, read_shard, shard_digest, write_shard};
+pub(crate) use verify::Verifier;
 
 use esker_erasure::{Coder, Digest, Layout, Stripe};
 use esker_index::records::{ShardRef, StripeRecord};

@@ -8,6 +8,7 @@ use crate::url::Url;
 use crate::view::format::{bytes, count};
 use crate::view::layout::Page;
 use crate::view::{self, Tone, badge, card, chart};
+use esker_client::api::cluster::erasure::Erasure;
 use esker_client::api::cluster::status::{Data, DataDir, Margin, Node, Redundancy, ServerDiskState, Status};
 use maud::{Markup, html};
 
@@ -75,6 +76,7 @@ pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
             ("Placement groups lacking replicas", figure(&|found| format!("{} of {placement_groups}", found.incomplete_groups))),
             ("Placement groups to move", count(moving + to_move)),
         ]))
+        @if let Some(erasure) = &status.erasure { (card("Erasure coding", "", &coding(erasure, status.redundancy.as_ref()))) }
         (card("Nodes", "", &nodes(cx, &status.nodes)))
         (card("Disks", "", &disks(&status)))
         (card("Metadata groups", "", &groups(&status)))
@@ -91,6 +93,36 @@ fn failures(margin: Option<Margin>, exceeded: &str) -> String {
         Some(Margin { disks: 0, .. }) => "Nothing".to_owned(),
         Some(Margin { disks, hosts }) => {
             format!("{} or {}", counted(disks, "disk"), counted(hosts, "machine"))
+        }
+    }
+}
+
+fn coding(erasure: &Erasure, redundancy: Option<&Redundancy>) -> Markup {
+    let mut code = erasure.code.clone().unwrap_or_else(|| "None".to_owned());
+    if erasure.paused {
+        code.push_str(" (paused)");
+    }
+    let unknown = || "Unknown".to_owned();
+    let reads = redundancy.map_or_else(unknown, |found| failures(found.without_read_outage, "Interrupted"));
+    let damaged = erasure.walk.as_ref().map_or_else(unknown, |walk| count(walk.damaged));
+    html! {
+        (view::figures(&[
+            ("Code for new data", code),
+            ("Waiting to be coded", bytes(erasure.backlog.uncoded_bytes + erasure.backlog.to_recode_bytes)),
+            ("Stripes lacking shards", damaged),
+            ("May fail without stopping reads", reads),
+        ]))
+        @for caveat in &erasure.caveats { p.notice.warning { "Note: " (caveat) } }
+        table {
+            thead { tr { th { "Code" } th.number.wide { "Stripes" } th.number { "Data" } th.number { "Raw space" } } }
+            tbody {
+                @for usage in &erasure.codes {
+                    tr {
+                        td { (usage.code) } td.number.wide { (count(usage.stripes)) }
+                        td.number { (bytes(usage.bytes)) } td.number { (bytes(usage.raw_bytes)) }
+                    }
+                }
+            }
         }
     }
 }

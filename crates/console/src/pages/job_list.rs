@@ -72,7 +72,7 @@ fn cluster_table(jobs: &[&Job]) -> Markup {
     html! {
         table {
             thead { tr { th { "Job" } th.number { "Waiting" } } }
-            tbody { @for job in jobs { tr { td.name { (job.id) } td.number { (job.remaining.map(count).unwrap_or_default()) } } } }
+            tbody { @for job in jobs { tr { td.name { (job.id) @if job.state == JobStatus::Paused { " " (state(job)) } } td.number { (job.remaining.map(count).unwrap_or_default()) } } } }
         }
     }
 }

@@ -2,9 +2,11 @@
 
 use crate::support::people::{call, put_policy, user};
 use crate::support::{Fault, Keys, Reply, World};
-use esker_index::command::{BatchChange, CommandBody, CreateBatchJob, Guard, PutVersioning, StartJob};
+use esker_index::command::{
+    BatchChange, CommandBody, CreateBatchJob, Guard, PutVersioning, SetErasure, StartJob,
+};
 use esker_index::records::{BatchDefinition, BatchId, JobId, JobSpec};
-use esker_types::{BucketName, FormatLevel, GroupId, MfaDelete, VersioningState};
+use esker_types::{BucketName, ErasureMode, FormatLevel, GroupId, MfaDelete, VersioningState};
 use serde_json::{Value, json};
 use std::time::Duration;
 
@@ -311,6 +313,28 @@ async fn a_user_sees_and_steers_only_the_jobs_that_a_policy_allows() {
     }
     ask(&world, &anna, "POST", &format!("resume&id={annas}")).await.expect(409);
     world.get("/_esker/Jobs?action=list").send_anonymously().await.expect(403);
+}
+
+#[tokio::test]
+async fn seeing_the_status_is_not_enough_to_steer_coding_or_verify_stripes() {
+    let (world, root) = (world(None, &["a"]).await, Keys::root());
+    assert!(!listed(&world, &root, "").await.contains(&"coding".to_owned()));
+    let on = SetErasure { mode: Some(ErasureMode::Auto), ..SetErasure::default() };
+    world.objects.metadata.propose(GroupId::DIRECTORY, on.into(), None).await.unwrap();
+    let anna = user(&world, "anna").await;
+    put_policy(&world, "anna", "Allow", "esker:GetStatus").await;
+    assert_eq!(parsed(ask(&world, &root, "POST", "pause&id=coding").await)["state"], "paused");
+    assert_eq!(parsed(ask(&world, &anna, "GET", "show&id=coding").await)["state"], "paused");
+    ask(&world, &anna, "POST", "resume&id=coding").await.expect(403);
+    ask(&world, &anna, "POST", "start&kind=verify").await.expect(403);
+    world.request("POST", "/_esker/Erasure?action=run").signed_by(&anna).send().await.expect(403);
+    assert_ne!(world.get("/_esker/Erasure?action=status").signed_by(&anna).send().await.status, 403);
+    ask(&world, &root, "POST", "cancel&id=coding").await.expect(400);
+
+    let started = parsed(ask(&world, &root, "POST", "start&kind=verify").await);
+    let id = started["id"].as_str().unwrap();
+    assert_eq!(stopped(&world, id).await["state"], "done");
+    ask(&world, &anna, "GET", &format!("show&id={id}")).await.expect(404);
 }
 
 #[tokio::test]

@@ -5,6 +5,7 @@ mod api;
 mod empty;
 mod encrypt;
 mod rewrap;
+mod verify;
 
 use crate::job::{Found, SharedKind, Step, StepError};
 use crate::request::Steer;
@@ -27,8 +28,12 @@ use std::time::Duration;
 use tokio::sync::{Mutex, broadcast};
 
 /// Every kind, by the name that its rows store.
-pub(crate) const KINDS: &[(&str, &dyn Kind)] =
-    &[("encrypt", &encrypt::Encrypt), ("rewrap", &rewrap::Rewrap), ("empty", &empty::Empty)];
+pub(crate) const KINDS: &[(&str, &dyn Kind)] = &[
+    ("encrypt", &encrypt::Encrypt),
+    ("rewrap", &rewrap::Rewrap),
+    ("empty", &empty::Empty),
+    ("verify", &verify::Verify),
+];
 
 // All jobs of a group are read in one message of at most 16 MiB, so a row has to stay below 48 KiB.
 /// A session with its policies and tags takes up to 5 KiB of this.

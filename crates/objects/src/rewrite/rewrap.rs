@@ -5,7 +5,6 @@ use crate::key_ring::MasterKey;
 use crate::route::Route;
 use crate::walk::{List, Position, Walk};
 use esker_index::command::{EnvelopeHolder, NewEnvelope, Rewrap, StepEnd, Target};
-use esker_index::query::ListDirectory;
 use esker_s3::{ErrorCode, S3Error};
 use esker_seal::{EncryptionMode, Envelope, Place};
 use esker_types::{GroupId, ObjectKey};
@@ -39,8 +38,9 @@ impl Objects {
         after: Option<Position>,
     ) -> Result<(Option<(GroupId, Rewrap)>, StepEnd), S3Error> {
         let active = self.rewrap_target(from).await?;
+        // Uploads come first, so that one that completes meanwhile is met as a version.
         let position = match after {
-            None => self.bucket_after(None).await?,
+            None => self.bucket_after(None, List::Uploads).await?,
             given => given,
         };
         let (mut command, mut failures) = (None, Vec::new());
@@ -68,16 +68,9 @@ impl Objects {
         let next = match (next, position.list) {
             (Some(next), _) => Some(next),
             (None, List::Uploads) => Some(Position::start(&position.bucket, List::Versions)),
-            (None, _) => self.bucket_after(Some(position.bucket)).await?,
+            (None, _) => self.bucket_after(Some(position.bucket), List::Uploads).await?,
         };
         Ok((command, StepEnd { next: next.as_ref().map(Position::to_text), failures }))
-    }
-
-    /// The start of the next bucket. Uploads come first, so that one that completes meanwhile is met as a version.
-    async fn bucket_after(&self, after: Option<String>) -> Result<Option<Position>, S3Error> {
-        let query = ListDirectory { prefix: String::new(), after, limit: 1 };
-        let page = self.metadata.ask(GroupId::DIRECTORY, query).await?;
-        Ok(page.entries.first().map(|(name, _)| Position::start(name.as_str(), List::Uploads)))
     }
 
     async fn envelopes(&self, position: &Position) -> Result<(Route, Vec<Held>, Option<Position>), S3Error> {

@@ -202,6 +202,10 @@ impl DiskNodes {
     /// What the cluster agrees on, if all data has as many replicas as that and the disks allow.
     pub(crate) fn achieved(&self) -> Option<ClusterSettings> {
         let view = self.machine.nodes.chosen()?.serving().probe.views.latest()?;
+        // Stripes may survive less than replicas.
+        if view.erasure().ever_on {
+            return None;
+        }
         let wanted = self.machine.states.borrow().len().min(view.settings().replicas.get().into());
         view.placements().iter().all(|state| state.replicas.len() >= wanted).then(|| view.settings())
     }

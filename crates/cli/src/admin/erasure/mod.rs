@@ -6,10 +6,12 @@ pub(super) use text::summary;
 
 use super::s3_port::{S3Port, command, question};
 use super::{Wanted, read};
+use crate::format::counted;
+use crate::location::whole_bucket;
 use crate::report::Report;
-use crate::{Error, terminal};
+use crate::{Error, job, terminal};
 use clap::Subcommand;
-use esker_client::api::cluster::erasure::{Erasure, Plan};
+use esker_client::api::cluster::erasure::{Erasure, Plan, REPAIRED};
 use esker_client::{Policy, Request};
 use esker_types::ErasureMode;
 use esker_types::units::parse_rate;
@@ -34,6 +36,15 @@ pub(super) enum ErasureCommand {
     /// Codes and recodes all existing data now, without the waiting times and the rate limit
     Run {
         /// Starts the run, and does not wait
+        #[arg(long)]
+        detach: bool,
+    },
+    /// Reads all shards, and repairs damaged ones; names the versions at risk, and exits with 1 if there are any
+    Verify {
+        /// Only this bucket
+        #[arg(value_parser = whole_bucket)]
+        bucket: Option<String>,
+        /// Starts the job, prints its id, and does not wait
         #[arg(long)]
         detach: bool,
     },
@@ -81,6 +92,7 @@ pub(super) async fn run(port: &S3Port, given: ErasureCommand) -> Result<Report, 
                 ask(port, question(ROUTE).query("action", "plan").query_some("mode", code)).await?;
             return Ok(Report::indented(text::plan(&plan), &plan));
         }
+        ErasureCommand::Verify { bucket, detach } => return verify(port, bucket.as_deref(), detach).await,
         ErasureCommand::Status => status(port).await?,
         ErasureCommand::Run { detach } => {
             let started = ask(port, command(ROUTE).query("action", "run").repeatable()).await?;
@@ -88,6 +100,25 @@ pub(super) async fn run(port: &S3Port, given: ErasureCommand) -> Result<Report, 
         }
     };
     Ok(Report::indented(text::status(&erasure), &erasure))
+}
+
+async fn verify(port: &S3Port, bucket: Option<&str>, detach: bool) -> Result<Report, Error> {
+    let parameters = Vec::from_iter(bucket.map(|bucket| ("bucket", bucket)));
+    let started = port.0.start_job("verify", &parameters).await.map_err(job::failed_start)?;
+    if detach {
+        return Ok(job::detached(&started));
+    }
+    terminal::note(&format!(
+        "esker: running as the job {}, which continues if this terminal closes",
+        started.id
+    ));
+    let job = job::finish(&port.0, started).await?;
+    let report = Report::indented(text::verified(&job), &job);
+    let at_risk: u64 = job.failures.iter().filter(|it| it.reason != REPAIRED).map(|it| it.count).sum();
+    Ok(match at_risk {
+        0 => report,
+        _ => report.failing(Error::Failed(counted(at_risk, "version is at risk", "versions are at risk"))),
+    })
 }
 
 /// Waits for the end of the run, across elections and restarts.

@@ -3,6 +3,8 @@
 use crate::admin::table::{failures, span};
 use crate::format::{align_right, bytes, counted, table};
 use esker_client::api::cluster::erasure::{Backlog, Erasure, Plan, Walk};
+use esker_client::api::jobs::Job;
+use esker_s3::printable::printable;
 use std::fmt::Write as _;
 
 fn lines<'a>(lines: impl IntoIterator<Item = (&'a str, String)>) -> String {
@@ -106,6 +108,26 @@ pub(super) fn status(erasure: &Erasure) -> String {
     }
     align_right(&mut nodes, &[3, 4, 5, 6]);
     let _ = writeln!(text, "\n{}", nodes.trim_fmt());
+    text
+}
+
+pub(super) fn verified(job: &Job) -> String {
+    let intact = if job.failed == 0 { "; no damage was found" } else { "" };
+    let mut text = format!("verified {}{intact}\n", counted(job.changed, "stripe", "stripes"));
+    for failure in &job.failures {
+        let _ = writeln!(
+            text,
+            "{}, {}",
+            counted(failure.count, "version", "versions"),
+            printable(&failure.reason)
+        );
+        for item in &failure.items {
+            let _ = writeln!(text, "  {}", printable(item));
+        }
+        if failure.count > failure.items.len() as u64 {
+            text.push_str("  the gateways' logs name the others\n");
+        }
+    }
     text
 }
 

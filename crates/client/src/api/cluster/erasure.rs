@@ -3,6 +3,9 @@
 use super::status::Margin;
 use serde::{Deserialize, Serialize};
 
+/// The reason under which a `verify` job lists versions that are no longer at risk.
+pub const REPAIRED: &str = "repaired: damaged shards were rebuilt";
+
 /// The state of erasure coding.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]

@@ -112,23 +112,15 @@ pub(super) fn blocked(view: &ClusterView) -> Option<String> {
 
 fn run(view: &ClusterView, holders: &[Holder<'_>], walk: WalkReport) -> Run {
     let run_at = view.erasure().settings.run_at;
-    let behind = holders.iter().filter(|holder| holder.codes() && holder.report.finished_run_at < run_at);
-    let mut waiting_for: Vec<String> = behind
-        .map(|holder| match holder.report {
-            _ if holder.is_silent() => format!("{}, which does not answer", holder.name()),
-            NodeReport { disputed_blobs: 1.., .. } => {
-                format!("{}, which has replicas that differ", holder.name())
-            }
-            _ => holder.name(),
-        })
-        .collect();
+    let is_behind = |holder: &Holder<'_>| holder.codes() && holder.report.finished_run_at < run_at;
+    let answering = holders.iter().filter(|holder| is_behind(holder) && !holder.is_silent());
+    let mut waiting_for: Vec<String> = answering.map(Holder::name).collect();
     if walk.finished_run_at < run_at {
         waiting_for.push("the check of all stripes".to_owned());
     }
-    // A node that has finished, or has no replicas, may still be needed for shards.
-    let is_named = |holder: &Holder<'_>| holder.codes() && holder.report.finished_run_at < run_at;
-    if !waiting_for.is_empty() {
-        let silent = holders.iter().filter(|it| it.is_silent() && it.node.state != "lost" && !is_named(it));
+    // A node that has finished, or has no replicas, may still be needed for the shards of others.
+    if !waiting_for.is_empty() || holders.iter().any(is_behind) {
+        let silent = holders.iter().filter(|holder| holder.is_silent() && holder.node.state != "lost");
         waiting_for.extend(silent.map(|holder| format!("{}, which does not answer", holder.name())));
     }
     let finished = waiting_for.is_empty();

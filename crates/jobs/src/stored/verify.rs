@@ -1,0 +1,103 @@
+//! `verify`: reads all shards of the versions in one bucket or in all. It counts stripes, and lists the versions that had
+//! damage as its failures.
+
+use super::{Kind, Parameters, Progress, Stored, StoredJobs};
+use crate::request::bucket_name;
+use async_trait::async_trait;
+use esker_access::Action;
+use esker_client::api::cluster::erasure::REPAIRED;
+use esker_index::command::{ChangeJob, StepEnd};
+use esker_objects::Objects;
+use esker_objects::authorize::Sender;
+use esker_objects::route::Route;
+use esker_objects::walk::{List, Position, Walk};
+use esker_rpc::StripeCondition;
+use esker_s3::request::query::Query;
+use esker_s3::{ErrorCode, S3Error};
+
+const VERSIONS_PER_STEP: usize = 100;
+
+pub(super) struct Verify;
+
+/// The result of one page of versions.
+#[derive(Default)]
+struct Page {
+    stripes: u64,
+    failures: Vec<(String, String)>,
+    next: Option<Position>,
+}
+
+#[async_trait]
+impl Kind for Verify {
+    async fn prepare(
+        &self,
+        objects: &Objects,
+        sender: &Sender<'_>,
+        given: &Query,
+    ) -> Result<(Option<Route>, Parameters), S3Error> {
+        sender.may_operate(Action::ChangeSettings)?;
+        let Some(bucket) = given.get("bucket").map(bucket_name).transpose()? else {
+            return Ok((None, Parameters::new()));
+        };
+        Ok((Some(objects.fresh_route(&bucket).await?), [("bucket".to_owned(), bucket.to_string())].into()))
+    }
+
+    // It names keys, which the right to see the status does not cover.
+    async fn may_see(&self, sender: &Sender<'_>, _job: &Stored) -> Result<(), S3Error> {
+        sender.may_operate(Action::ChangeSettings)
+    }
+
+    async fn step(&self, jobs: &StoredJobs, creator: &Sender<'_>, job: &Stored) -> Result<Progress, S3Error> {
+        creator.may_operate(Action::ChangeSettings)?;
+        let objects = &*jobs.objects;
+        let Page { stripes, failures, next } = match job.parameter("bucket") {
+            "" => page_of_all(objects, job.position()?).await?,
+            bucket => {
+                let at = job.position()?.unwrap_or_else(|| Position::start(bucket, List::Versions));
+                page(objects, job.route()?, &at).await?
+            }
+        };
+        if stripes > 0 {
+            jobs.commit(job.group, ChangeJob::Step(job.step(stripes, None)).into()).await?;
+        }
+        let end = StepEnd { next: next.as_ref().map(Position::to_text), failures };
+        Ok(Progress { commands: u64::from(stripes > 0), last: None, end })
+    }
+}
+
+async fn page_of_all(objects: &Objects, at: Option<Position>) -> Result<Page, S3Error> {
+    let at = match at {
+        None => objects.bucket_after(None, List::Versions).await?,
+        given => given,
+    };
+    let Some(at) = at else { return Ok(Page::default()) };
+    let verified = async { page(objects, objects.fresh_route(&at.bucket_name()?).await?, &at).await };
+    let mut page = match verified.await {
+        Err(error) if error.code == ErrorCode::NoSuchBucket => Page::default(),
+        page => page?,
+    };
+    if page.next.is_none() {
+        page.next = objects.bucket_after(Some(at.bucket), List::Versions).await?;
+    }
+    Ok(page)
+}
+
+async fn page(objects: &Objects, route: Route, at: &Position) -> Result<Page, S3Error> {
+    let (entries, next) = Walk { route, prefix: "", limit: VERSIONS_PER_STEP }.versions(objects, at).await?;
+    let mut page = Page { next, ..Page::default() };
+    for entry in &entries {
+        let (stripes, condition) = objects.verify_version(route, entry).await?;
+        page.stripes += stripes;
+        let reason = match condition {
+            StripeCondition::Intact => continue,
+            StripeCondition::Repaired => REPAIRED,
+            StripeCondition::Degraded => "readable, but shards are unreachable or could not be rebuilt",
+            StripeCondition::Unreadable => "too few shards are intact and reachable",
+        };
+        let version = format!("{}/{} (version {})", at.bucket, entry.key, entry.record.id);
+        // The job's row has room for only the first few.
+        tracing::warn!(?version, reason, "verification found a version with damaged or unreachable shards");
+        page.failures.push((version, reason.to_owned()));
+    }
+    Ok(page)
+}
