@@ -120,7 +120,7 @@ fn stripe_margins<'a>(
         };
         stripe_margin(code.parity(), limits, &holders)
     });
-    let found = walk.filter(|walk| walk.damaged > 0).map(|walk| walk.margin.filter(|_| walk.unreadable == 0));
+    let found = walk.filter(|walk| walk.damaged > 0).map(|walk| walk.margin);
     Some(margins.chain(found).collect())
 }
 

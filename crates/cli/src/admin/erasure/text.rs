@@ -58,13 +58,13 @@ pub(super) fn backlog(backlog: &Backlog) -> String {
 }
 
 fn walk(walk: &Walk) -> String {
-    let Walk { stripes, damaged, without_spare, unreadable, misplaced, .. } = walk;
+    let Walk { stripes, damaged, without_spare, unavailable, unreadable, misplaced, .. } = walk;
     let when = match (walk.running, walk.age_seconds) {
         (true, _) => "a check is running".to_owned(),
         (false, age) => format!("checked {} ago", span(age.unwrap_or(0))),
     };
     format!(
-        "{damaged} of {stripes} damaged, {without_spare} without a spare shard, {unreadable} unreadable, {misplaced} misplaced; {when}"
+        "{damaged} of {stripes} damaged, {without_spare} without a spare shard, {unavailable} unreachable, {unreadable} lost, {misplaced} misplaced; {when}"
     )
 }
 

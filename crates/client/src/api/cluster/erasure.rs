@@ -79,11 +79,13 @@ pub struct Walk {
     pub damaged: u64,
     /// Those that would not survive the loss of another shard.
     pub without_spare: u64,
+    /// Those that can't be read until nodes or disks return.
+    pub unavailable: u64,
     /// Those that are lost.
     pub unreadable: u64,
     /// Those with too many shards on one machine or in one zone.
     pub misplaced: u64,
-    /// What the weakest stripe could still lose; none without stripes.
+    /// What the weakest stripe could still lose; none without stripes, or if one can't be read.
     pub margin: Option<Margin>,
 }
 

@@ -156,7 +156,7 @@ fn age_seconds(at: Timestamp, now: Timestamp) -> u64 {
 }
 
 fn shown_walk(walk: WalkReport, now: Timestamp) -> Walk {
-    let WalkReport { stripes, damaged, without_spare, unreadable, misplaced, .. } = walk;
+    let WalkReport { stripes, damaged, without_spare, unavailable, unreadable, misplaced, .. } = walk;
     let count = |figure: u64| usize::try_from(figure).unwrap_or(usize::MAX);
     let margin = Margin { disks: count(walk.node_tolerance), hosts: count(walk.host_tolerance) };
     Walk {
@@ -165,9 +165,10 @@ fn shown_walk(walk: WalkReport, now: Timestamp) -> Walk {
         stripes,
         damaged,
         without_spare,
+        unavailable,
         unreadable,
         misplaced,
-        margin: (stripes > 0).then_some(margin),
+        margin: (stripes > 0 && unavailable + unreadable == 0).then_some(margin),
     }
 }
 
@@ -229,10 +230,6 @@ pub(in crate::control) fn problems(status: &Erasure) -> Vec<String> {
         let spare = (without_spare > 0)
             .then(|| format!(", and {without_spare} would not survive the loss of another"));
         problems.push(lacking + &spare.unwrap_or_default());
-    }
-    for node in status.nodes.iter().filter(|node| node.state == "lost" && unreadable == 0) {
-        let shards = counted(node.shards, "shard", "shards");
-        problems.push(format!("{shards} of the lost node {} must still be rebuilt", node.id));
     }
     problems
 }
