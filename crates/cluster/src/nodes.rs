@@ -5,9 +5,11 @@ use crate::deadline::within;
 use crate::health::{Health, HealthOptions};
 use crate::view::ClusterView;
 use async_trait::async_trait;
-use esker_rpc::{Losses, Storage, StorageError, StripeOutcome, StripeTask, StripeWorker, WorkerSlot};
+use esker_rpc::{
+    Losses, Storage, StorageError, StorageUsage, StripeOutcome, StripeTask, StripeWorker, WorkerSlot,
+};
 use esker_types::NodeId;
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// Makes clients of other nodes. A client connects when it is first used, and reconnects by itself.
@@ -17,6 +19,12 @@ pub trait Dial: Send + Sync + 'static {
 
     /// Whether the node is on another disk of this process.
     fn is_sibling(&self, _node: NodeId) -> bool {
+        false
+    }
+
+    /// Whether the client of this address calls its node directly. Unlike [`is_sibling`](Self::is_sibling), this holds
+    /// whatever state that node is in.
+    fn is_in_process(&self, _address: &str) -> bool {
         false
     }
 }
@@ -39,6 +47,8 @@ pub struct StorageNodes {
     own: Option<OwnStorage>,
     dial: Arc<dyn Dial>,
     health: Health,
+    /// The nodes whose last answer to a ping said that they have no room.
+    full: Mutex<BTreeSet<NodeId>>,
     dialled: Mutex<Dialled>,
 }
 
@@ -57,7 +67,13 @@ struct Client {
 impl StorageNodes {
     /// All storage nodes, as seen from a process that may have one of its own.
     pub fn new(own: Option<OwnStorage>, dial: Arc<dyn Dial>, health: HealthOptions) -> StorageNodes {
-        StorageNodes { own, dial, health: Health::new(health), dialled: Mutex::default() }
+        StorageNodes {
+            own,
+            dial,
+            health: Health::new(health),
+            full: Mutex::default(),
+            dialled: Mutex::default(),
+        }
     }
 
     /// This process's storage node.
@@ -68,6 +84,17 @@ impl StorageNodes {
     /// Whether the node is in this process.
     pub fn is_own(&self, node: NodeId) -> bool {
         self.own.as_ref().is_some_and(|own| own.node == node)
+    }
+
+    /// Whether the node is this process's own, or on another of its disks and running.
+    pub(crate) fn is_near(&self, node: NodeId) -> bool {
+        self.is_own(node) || self.dial.is_sibling(node)
+    }
+
+    /// Whether the node gets the very bytes that it is sent, and can therefore keep their memory alive.
+    pub(crate) fn shares_memory(&self, view: &ClusterView, node: NodeId) -> bool {
+        self.is_own(node)
+            || view.node(node).is_some_and(|record| self.dial.is_in_process(&record.info.address))
     }
 
     /// The node to read from first: this one, or one of these replicas that is in the same process.
@@ -116,6 +143,25 @@ impl StorageNodes {
     /// Which nodes have failed recently.
     pub fn health(&self) -> &Health {
         &self.health
+    }
+
+    /// Notes the outcome of a regular ping.
+    pub fn note_ping(&self, node: NodeId, answer: &Result<StorageUsage, StorageError>) {
+        self.health.note(node, answer);
+        if answer.as_ref().is_ok_and(StorageUsage::is_full) {
+            self.full().insert(node);
+        } else {
+            self.full().remove(&node);
+        }
+    }
+
+    /// Whether the node said at its last [ping](Self::note_ping) that it has no room.
+    pub(crate) fn is_full(&self, node: NodeId) -> bool {
+        self.full().contains(&node)
+    }
+
+    fn full(&self) -> MutexGuard<'_, BTreeSet<NodeId>> {
+        self.full.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn dialled(&self) -> MutexGuard<'_, Dialled> {

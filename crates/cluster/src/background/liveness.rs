@@ -120,7 +120,7 @@ impl Liveness {
                 Ok(storage) => within(limit, storage.usage()).await,
                 Err(error) => Err(error),
             };
-            nodes.health().note(node, &answer);
+            nodes.note_ping(node, &answer);
             (node, answer)
         };
         let answers = futures::future::join_all(all.iter().map(|node| ping(*node))).await;

@@ -11,7 +11,8 @@ use esker_types::{Code, NodeId};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// A full or hanging disk shows only when it is written to, which costs every upload under way a delay. So it is tried rarely.
+/// A hanging disk shows only when it is written to, as does a full one in a process that sends no pings. That costs every
+/// upload under way a delay, so it is tried rarely.
 const AVOIDED: HealthOptions =
     HealthOptions { pause_first: Duration::from_secs(4), pause_max: Duration::from_secs(60) };
 const PING_DEADLINE: Duration = Duration::from_secs(2);
@@ -30,7 +31,8 @@ impl Targets {
 
     /// The nodes of a new stripe, by shard number; none if too few are available.
     pub(super) fn draw(&self, view: &ClusterView, code: Code, entropy: u64) -> Option<Vec<NodeId>> {
-        let is_available = |node| self.answers(view, node) && !self.avoided.is_paused(node);
+        let is_available =
+            |node| self.answers(view, node) && !self.avoided.is_paused(node) && !self.nodes.is_full(node);
         view.stripe_topology(|_| false).draw(code, is_available, entropy)
     }
 

@@ -2,7 +2,10 @@
 
 use crate::support::{ArrivalWorld, Fault, blob, content, expecting, upload};
 use esker_cluster::ErasureMemory;
-use esker_rpc::{BlobBody, BlobStore as _, BodyAborted, PutHint, StorageError, StoredBlob};
+use esker_rpc::{
+    BlobBody, BlobStore as _, BodyAborted, DiskCondition, DiskUsage, PutHint, StorageError, StorageUsage,
+    StoredBlob,
+};
 use esker_types::{FormatLevel, NodeId};
 use futures::{StreamExt as _, stream};
 use std::time::Duration;
@@ -109,6 +112,25 @@ async fn a_hanging_disk_delays_few_blobs_although_its_node_answers() {
         assert_eq!(code(&world.put(blob(number), 256 * KIB).await), None);
     }
     assert!(world.node(2).asked("put_shard") <= 5);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_stuck_disk_of_this_process_keeps_none_of_the_pool() {
+    let world = ArrivalWorld::new(3, "2+1").await;
+    world.node(2).on_puts(Fault::Stuck);
+    assert_eq!(code(&world.put(blob(1), LENGTH).await), None);
+    assert_eq!((world.node(2).asked("put_shard"), world.memory.used_bytes()), (1, 0));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_node_is_not_drawn_while_its_pings_say_that_it_is_full() {
+    let world = ArrivalWorld::new(3, "2+1").await;
+    for (number, condition, shards) in [(1, DiskCondition::Full, 0), (2, DiskCondition::Sound, 1)] {
+        let disks = vec![DiskUsage { condition, ..DiskUsage::default() }];
+        world.clients.note_ping(NodeId(3), &Ok(StorageUsage { disks, ..StorageUsage::default() }));
+        world.put(blob(number), MIB).await;
+        assert_eq!(world.node(3).asked("put_shard"), shards);
+    }
 }
 
 #[tokio::test(start_paused = true)]

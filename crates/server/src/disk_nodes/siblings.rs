@@ -33,6 +33,10 @@ impl Dial for SiblingDial {
     fn is_sibling(&self, node: NodeId) -> bool {
         self.nodes.get(node).is_some_and(|node| !node.is_stalled())
     }
+
+    fn is_in_process(&self, address: &str) -> bool {
+        self.switchboard.is_local(address)
+    }
 }
 
 /// Looks its node up for each call, so that it neither keeps a stopped one alive nor misses a restarted one.

@@ -19,10 +19,11 @@ use futures::{StreamExt as _, stream};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// Nodes 1 to n, of which the first three keep all replicas.
+/// Nodes 1 to n, of which the first three keep all replicas. Node 2 is another disk of this process.
 pub struct ArrivalWorld {
     nodes: Vec<Arc<FakeNode>>,
     proposer: Proposer,
+    pub clients: Arc<StorageNodes>,
     pub memory: ErasureMemory,
     pub store: ReplicatedStore,
 }
@@ -32,6 +33,10 @@ struct Network(Vec<Arc<FakeNode>>);
 impl Dial for Network {
     fn storage(&self, node: NodeId, _: &str) -> Arc<dyn Storage> {
         Arc::new(Client(Arc::clone(&self.0[usize::try_from(node.0).unwrap() - 1])))
+    }
+
+    fn is_in_process(&self, address: &str) -> bool {
+        address == "node-2"
     }
 }
 
@@ -68,10 +73,10 @@ impl ArrivalWorld {
         let views = ViewHandle::fixed(ClusterView::with_erasure(topology, erasure));
         let nodes: Vec<Arc<FakeNode>> = (0..count).map(|_| Arc::default()).collect();
         let storage = StorageNodes::new(None, Arc::new(Network(nodes.clone())), HealthOptions::default());
-        let options = StoreOptions::default();
+        let (clients, options) = (Arc::new(storage), StoreOptions::default());
         let store =
-            ReplicatedStore::new(proposer.clone(), views, Arc::new(storage), DamageSink::none(), options);
-        ArrivalWorld { nodes, proposer, store: store.with_erasure_memory(memory.clone()), memory }
+            ReplicatedStore::new(proposer.clone(), views, Arc::clone(&clients), DamageSink::none(), options);
+        ArrivalWorld { nodes, proposer, clients, store: store.with_erasure_memory(memory.clone()), memory }
     }
 
     /// A node by its number.

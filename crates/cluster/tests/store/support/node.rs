@@ -23,12 +23,26 @@ pub enum Fault {
     Fail(usize, StorageError),
     /// It says nothing any more after so many bytes, until it is [released](FakeNode::release).
     Stall(usize),
+    /// A put gives its first piece and the rest of its body to a thread that never returns.
+    Stuck,
     /// Each piece takes so long.
     Trickle(Duration),
     /// A read ends after so many bytes as if that were all; a put says that it stored so many.
     Short(usize),
     /// A read gives one byte more than was asked for.
     Long,
+}
+
+/// What a [stuck](Fault::Stuck) put keeps, even after it is dropped.
+struct Stuck {
+    _piece: Option<Bytes>,
+    _body: BlobBody,
+}
+
+impl std::fmt::Debug for Stuck {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("Stuck")
+    }
 }
 
 #[derive(Debug, Default)]
@@ -43,6 +57,7 @@ pub struct FakeNode {
     /// Blobs for whose deletion it was asked, with repetitions.
     pub deletions: Mutex<Vec<BlobId>>,
     released: watch::Sender<bool>,
+    stuck: Mutex<Vec<Stuck>>,
     /// How many puts ended, in whatever way, and how many of them saw their sender give up.
     pub ended: watch::Sender<(usize, usize)>,
 }
@@ -132,6 +147,11 @@ impl FakeNode {
         kind.check(blob)?;
         let fault = self.begin(if blob.data.is_shard() { "put_shard" } else { "put" }, &self.puts)?;
         self.check_fence(kind)?;
+        if fault == Some(Fault::Stuck) {
+            let piece = body.next().await.and_then(Result::ok);
+            self.stuck.lock().unwrap().push(Stuck { _piece: piece, _body: body });
+            return std::future::pending().await;
+        }
         let mut bytes = BytesMut::new();
         loop {
             self.meet(fault.as_ref(), bytes.len()).await?;
