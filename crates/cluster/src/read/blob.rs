@@ -18,6 +18,7 @@ use tokio::time::sleep;
 pub(super) struct BlobRead {
     context: Arc<ReadContext>,
     blob: BlobId,
+    length: u64,
     may_be_coded: bool,
     /// The bytes that are left to return.
     rest: ByteRange,
@@ -51,6 +52,7 @@ impl BlobRead {
         Ok(BlobRead {
             context,
             blob: info.blob,
+            length: info.length,
             may_be_coded: may_be_coded(&view, info),
             rest: range,
             round,
@@ -85,6 +87,14 @@ impl BlobRead {
 
     /// Finds another source after the current one has failed, or else the read's error.
     async fn change_source(&mut self, error: StorageError) -> Result<(), StorageError> {
+        // Only a miss needs the row for its verdict. The failed replicas have just had the view refreshed.
+        let info = BlobInfo { blob: self.blob, length: self.length };
+        if self.round.row.is_none()
+            && !is_miss(&error)
+            && self.context.views.latest().is_some_and(|view| !may_be_coded(&view, info))
+        {
+            return Err(error);
+        }
         let row = match self.context.rows.refresh(self.blob).await {
             Ok(row) if row != self.round.row => {
                 self.row_changes += 1;

@@ -6,6 +6,7 @@ mod shard_stream;
 mod stripe;
 
 use crate::damage::DamageSink;
+use crate::health::{Health, HealthOptions};
 use crate::latency::MedianLatency;
 use crate::nodes::StorageNodes;
 use crate::stripe::RowCache;
@@ -63,6 +64,8 @@ pub(crate) struct ReadContext {
     pub(crate) options: ReadOptions,
     pub(crate) latency: MedianLatency,
     pub(crate) hedges: Arc<Semaphore>,
+    /// Nodes whose shards lost to a hedge. Their general health does not show it, since a hanging disk answers pings.
+    pub(crate) slow: Health,
 }
 
 /// Reads blobs.
@@ -85,6 +88,7 @@ impl Reader {
             options,
             latency: MedianLatency::new(),
             hedges,
+            slow: Health::new(HealthOptions::default()),
         }))
     }
 

@@ -86,6 +86,7 @@ async fn forward(
         let piece = within(stall, next).await?;
         if remaining == range.length() {
             context.nodes.health().answered(shard.node);
+            context.slow.answered(shard.node);
             context.latency.record(started.elapsed());
         }
         remaining -= piece.len() as u64;

@@ -21,10 +21,14 @@ use std::sync::Arc;
 use std::task::Poll;
 use tokio::time::{Instant, sleep_until};
 
+/// The next run is opened when the current one has at most this left, one stream's window. Any earlier, a slow client would
+/// keep its streams full for long, also in the blob that its reader has opened ahead.
+const OPEN_AHEAD_BYTES: u64 = 512 << 10;
+
 /// A read of shards under way.
 pub(super) struct StripeRead {
     shards: Shards,
-    /// The runs that are left. The first is being read, and the second is opened early.
+    /// The runs that are left. The first is being read, and the second is opened shortly before it ends.
     runs: VecDeque<Run>,
     is_degraded: bool,
 }
@@ -76,7 +80,8 @@ impl StripeRead {
     /// The next piece; none after the last byte. An error ends the read, and is a [miss](is_miss) only if the nodes of all
     /// shards have answered or are gone.
     pub(super) async fn next(&mut self) -> Result<Option<Bytes>, StorageError> {
-        for run in self.runs.iter_mut().take(2) {
+        let ends_soon = self.runs.front().is_some_and(|run| run.range.length() <= OPEN_AHEAD_BYTES);
+        for run in self.runs.iter_mut().take(1 + usize::from(ends_soon)) {
             self.shards.open(run, 1);
         }
         let Some(run) = self.runs.front_mut() else { return Ok(None) };
@@ -132,6 +137,12 @@ impl Shards {
                 }
             }
         }
+        if !hedges.is_empty() {
+            let waiting = run.streams.iter().filter(|stream| !stream.is_ready());
+            for loser in waiting.filter(|stream| self.states[stream.number] == ShardState::Slow) {
+                self.context.slow.failed(self.record.shards[loser.number].node);
+            }
+        }
         Ok(())
     }
 
@@ -159,16 +170,17 @@ impl Shards {
         })
     }
 
-    /// The best shard to open next: the run's own, then a local one. Unhealthy nodes are the last resort.
+    /// The best shard to open next: the run's own, then a local one. Slow nodes come next, and unhealthy ones last.
     fn choose(&self, run: &Run) -> Option<usize> {
         let (nodes, node) = (&self.context.nodes, |number: usize| self.record.shards[number].node);
         let mut candidates: Vec<usize> = self.candidates(run).collect();
         candidates.sort_by_key(|&number| {
-            (self.states[number] == ShardState::Slow, number != run.shard, !nodes.is_own(node(number)))
+            (self.states[number] == ShardState::Slow, number != run.shard, !nodes.is_near(node(number)))
         });
         // Lazily, because a node that is due for a probe counts as healthy only once.
-        let healthy = candidates.iter().find(|number| nodes.health().is_healthy(node(**number)));
-        healthy.or(candidates.first()).copied()
+        let is_healthy = |number: &&usize| nodes.health().is_healthy(node(**number));
+        let mut prompt = candidates.iter().filter(|number| self.context.slow.is_healthy(node(**number)));
+        prompt.find(is_healthy).or_else(|| candidates.iter().find(is_healthy)).or(candidates.first()).copied()
     }
 
     fn on_failure(&mut self, number: usize, error: StorageError) {

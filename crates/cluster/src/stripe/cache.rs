@@ -13,7 +13,7 @@ use std::collections::{HashMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::sync::watch;
-use tokio::time::{Instant, timeout};
+use tokio::time::{Instant, timeout, timeout_at};
 use tracing::Instrument as _;
 
 /// Most blobs in the cache. The widest row takes about 600 bytes.
@@ -24,10 +24,10 @@ const READ_AHEAD_BLOBS: u32 = 16;
 const LIFETIME: Duration = Duration::from_secs(60);
 /// How long after a failed lookup the next one is tried.
 const RETRY_PAUSE: Duration = Duration::from_secs(10);
-/// How long reads wait for a hint before they continue without it.
+/// How long after a lookup began reads continue without it. It goes on, for the sake of the following blobs.
 const HINT_DEADLINE: Duration = Duration::from_secs(1);
-/// How long a read that has missed waits for the current row.
-const REFRESH_DEADLINE: Duration = Duration::from_secs(10);
+/// For one query.
+const LOOKUP_DEADLINE: Duration = Duration::from_secs(10);
 
 /// A blob's stripe row; none if it is not coded.
 pub(crate) type Row = Option<Arc<StripeRecord>>;
@@ -56,9 +56,16 @@ struct Entry {
 enum EntryState {
     #[default]
     Expired,
-    /// A lookup is under way, and closes this channel when it ends.
-    Pending(watch::Receiver<()>),
+    Pending(Lookup),
     ValidUntil(Instant),
+}
+
+/// A lookup under way.
+#[derive(Clone)]
+struct Lookup {
+    /// Closed when it ends.
+    done: watch::Receiver<()>,
+    awaited_until: Instant,
 }
 
 /// Whether a read should look for the blob's row before it has missed.
@@ -77,7 +84,7 @@ impl RowCache {
             return None;
         }
         if let Some(mut lookup) = self.pending_lookup(info) {
-            let _closed = lookup.changed().await;
+            let _closed = timeout_at(lookup.awaited_until, lookup.done.changed()).await;
         }
         self.entries().by_blob.get(&info.blob).and_then(|entry| entry.row.clone())
     }
@@ -85,7 +92,7 @@ impl RowCache {
     /// The blob's current row. Linearizable.
     pub(crate) async fn refresh(&self, blob: BlobId) -> Result<Row, StorageError> {
         let failed = |error| StorageError::Unavailable(format!("can't read the blob's stripe row: {error}"));
-        let row = within(REFRESH_DEADLINE, async { self.rows.row(blob).await.map_err(failed) }).await?;
+        let row = within(LOOKUP_DEADLINE, async { self.rows.row(blob).await.map_err(failed) }).await?;
         let row = row.map(Arc::new);
         let state = EntryState::ValidUntil(Instant::now() + LIFETIME);
         *self.entries().entry(blob) = Entry { row: row.clone(), state };
@@ -102,7 +109,7 @@ impl RowCache {
     }
 
     /// The lookup to wait for, which is started if necessary; none if the cached row is valid.
-    fn pending_lookup(&self, BlobInfo { blob, length }: BlobInfo) -> Option<watch::Receiver<()>> {
+    fn pending_lookup(&self, BlobInfo { blob, length }: BlobInfo) -> Option<Lookup> {
         let now = Instant::now();
         let mut entries = self.entries();
         match &entries.entry(blob).state {
@@ -113,7 +120,8 @@ impl RowCache {
         // Only the last blob of a data id is short.
         let count = if length < CHUNK_BYTES { 1 } else { READ_AHEAD_BLOBS };
         let chunks = (0..count).filter_map(|ahead| blob.chunk.checked_add(ahead));
-        let (done, lookup) = watch::channel(());
+        let (done, receiver) = watch::channel(());
+        let lookup = Lookup { done: receiver, awaited_until: now + HINT_DEADLINE };
         let mut blobs = Vec::new();
         for blob in chunks.map(|chunk| BlobId { chunk, ..blob }) {
             let entry = entries.entry(blob);
@@ -135,7 +143,7 @@ impl RowCache {
 
     /// If the index does not answer, the previous hints stay in use, so that a long read does not wait at every blob.
     async fn look_up(self, blobs: Vec<BlobId>, _done: watch::Sender<()>) {
-        let answer = timeout(HINT_DEADLINE, self.rows.coded(&blobs)).await;
+        let answer = timeout(LOOKUP_DEADLINE, self.rows.coded(&blobs)).await;
         let (rows, lifetime) = match answer {
             Ok(Ok(rows)) => (rows, LIFETIME),
             _ => (Vec::new(), RETRY_PAUSE),

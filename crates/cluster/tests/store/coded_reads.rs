@@ -75,12 +75,45 @@ async fn a_range_is_read_only_from_the_shards_that_hold_it() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_next_shard_is_opened_early_and_no_other() {
+async fn the_next_shard_is_opened_shortly_before_it_is_needed_and_no_other() {
+    let (world, info) = (CodedWorld::new().await, BlobInfo { blob: blob(1), length: 4 * 600_000 });
+    world.code(info, "4+2");
+    let (mut reader, mut read) = (world.open(info).await, 0);
+    for (until, second) in [(50_000, 0), (100_000, 1)] {
+        while read < until {
+            read += reader.try_next().await.unwrap().unwrap().len();
+        }
+        advance(Duration::from_secs(1)).await;
+        assert_eq!(world.gets(), [1, second, 0, 0, 0, 0, 0, 0]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn decoding_prefers_the_other_disks_of_this_process() {
+    let world = CodedWorld::new().await;
+    world.index.topology.change(|topology| topology.nodes.push(record(NodeId(9), NodeState::Active)));
+    world.commit(blob(1), world.write_shards(info(), "2+2", 6));
+    world.node(6).down();
+    world.read(info(), 0, 0).await.unwrap();
+    assert_eq!([7, 8, 9].map(|node| world.node(node).asked("get")), [1, 0, 1]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_node_that_lost_to_a_hedge_is_decoded_around_until_it_is_prompt_again() {
     let world = CodedWorld::new().await;
     world.code(info(), "4+2");
-    let _reader = world.open(info()).await;
+    world.node(1).on_gets(Fault::Stall(0));
+    let begun = Instant::now();
+    for _ in 0..3 {
+        world.read(info(), 0, 0).await.unwrap();
+    }
+    assert_eq!((begun.elapsed(), world.gets()), (Duration::from_millis(100), [1, 3, 3, 3, 3, 0, 0, 0]));
+    world.node(1).heal();
     advance(Duration::from_secs(1)).await;
-    assert_eq!(world.gets(), [1, 1, 0, 0, 0, 0, 0, 0]);
+    for _ in 0..3 {
+        world.read(info(), 0, 0).await.unwrap();
+    }
+    assert_eq!(world.gets(), [4, 3, 3, 3, 3, 0, 0, 0]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -241,6 +274,32 @@ async fn rows_are_looked_up_ahead_and_lookups_are_shared() {
         assert!(join_all(reads).await.iter().all(Result::is_ok));
     }
     assert_eq!((world.lookups(), world.gets()), (3, [120, 0, 0, 0, 0, 0, 0, 0]));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_slow_lookup_still_serves_the_following_blobs() {
+    let world = CodedWorld::new().await;
+    let stripe = world.write_shards(info(), "2+1", 1);
+    let chunk = |chunk| BlobInfo { blob: BlobId { chunk, ..blob(1) }, length: CHUNK_BYTES };
+    world.index.rows.lock().unwrap().extend((0..16).map(|at| (chunk(at).blob, stripe.clone())));
+    *world.index.delay.lock().unwrap() = Duration::from_millis(1500);
+    for at in 0..16 {
+        assert!(world.store.get(chunk(at), ByteRange { first: 0, last: 0 }).await.is_ok());
+    }
+    assert_eq!(world.lookups(), 2, "only the first blob misses its replicas and asks again");
+}
+
+#[tokio::test(start_paused = true)]
+async fn unreachable_replicas_cost_a_query_only_once_coding_was_on() {
+    let world = CodedWorld::unaware().await;
+    [7, 8].into_iter().for_each(|node| world.node(node).down());
+    assert_eq!((world.read_all(info()).await, world.lookups()), (Err(unavailable()), 0));
+
+    // The read begins with a view that does not know of this.
+    world.index.ever_on.store(true, Ordering::Relaxed);
+    world.index.topology.change(|_| {});
+    world.code(info(), "4+2");
+    assert_eq!(world.read_all(info()).await, Ok(()));
 }
 
 #[tokio::test(start_paused = true)]

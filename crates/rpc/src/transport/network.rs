@@ -41,7 +41,7 @@ impl Windows {
     pub(super) fn of(plane: Plane) -> Windows {
         let (stream, streams) = match plane {
             Plane::Raft => (2 << 20, 64),
-            // Each client that downloads slowly keeps two.
+            // Each client that downloads slowly keeps two, at times three of coded blobs, and k for each that is decoded.
             Plane::Data => (512 << 10, 2048),
         };
         Windows { stream, connection: stream * streams, streams }

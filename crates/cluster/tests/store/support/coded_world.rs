@@ -23,6 +23,7 @@ use futures::TryStreamExt as _;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::{CancellationToken, DropGuard};
 
@@ -35,7 +36,9 @@ pub struct StripeIndex {
     pub next_rows: Mutex<BTreeMap<BlobId, StripeRecord>>,
     /// Queries for rows are never answered.
     pub hangs: AtomicBool,
-    ever_on: bool,
+    /// How long each query for rows takes.
+    pub delay: Mutex<Duration>,
+    pub ever_on: AtomicBool,
     lookups: AtomicUsize,
 }
 
@@ -52,6 +55,11 @@ impl Metadata for StripeIndex {
                 if self.hangs.load(Ordering::Relaxed) {
                     std::future::pending::<()>().await;
                 }
+                let delay = *self.delay.lock().unwrap();
+                if !delay.is_zero() {
+                    // sleep: the delay
+                    tokio::time::sleep(delay).await;
+                }
                 let mut rows = self.rows.lock().unwrap();
                 let answer = blobs.iter().map(|blob| rows.get(blob).cloned()).collect();
                 rows.append(&mut self.next_rows.lock().unwrap());
@@ -59,7 +67,10 @@ impl Metadata for StripeIndex {
             }
             Query::GetErasure(_) => {
                 let topology = self.topology.ask(group, GetTopology { newer_than: 0 }).await?.unwrap();
-                let record = ErasureRecord { ever_on: self.ever_on, ..ErasureRecord::default() };
+                let record = ErasureRecord {
+                    ever_on: self.ever_on.load(Ordering::Relaxed),
+                    ..ErasureRecord::default()
+                };
                 Ok(Answer::GetErasure((record, topology.version)))
             }
             query => self.topology.query(group, query).await,
@@ -81,6 +92,10 @@ impl Dial for Network {
     fn storage(&self, node: NodeId, _: &str) -> Arc<dyn Storage> {
         Arc::new(Client(Arc::clone(&self.0[usize::try_from(node.0).unwrap() - 1])))
     }
+
+    fn is_sibling(&self, node: NodeId) -> bool {
+        node == NodeId(9)
+    }
 }
 
 /// A worker that only records its tasks.
@@ -95,7 +110,8 @@ impl StripeWorker for RecordingWorker {
     }
 }
 
-/// Node 1 is the process's own. Nodes 1 to 6 are for shards, and 7 and 8 for replicas. Node 9 has not joined yet.
+/// Node 1 is the process's own. Nodes 1 to 6 are for shards, and 7 and 8 for replicas. Node 9, another disk of
+/// this process, has not joined yet.
 pub struct CodedWorld {
     pub index: Arc<StripeIndex>,
     pub store: ReplicatedStore,
@@ -110,7 +126,7 @@ pub struct CodedWorld {
 
 impl CodedWorld {
     pub async fn new() -> CodedWorld {
-        CodedWorld::start(StripeIndex { ever_on: true, ..StripeIndex::default() }).await
+        CodedWorld::start(StripeIndex { ever_on: true.into(), ..StripeIndex::default() }).await
     }
 
     /// Its view says that coding was never on, even after blobs are coded.
