@@ -5,7 +5,7 @@ use esker_index::query::GarbageWork;
 use esker_types::{BlobId, Code, blobs_of};
 
 /// Most blobs of one batch, unless a single entry has more: about what a node deletes with one call.
-const BLOBS_MAX: usize = 1000;
+pub(super) const BLOBS_MAX: usize = 1000;
 
 /// Entries that are deleted together, and then reclaimed by one command.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -16,7 +16,7 @@ mod tests;
 use crate::job::{LeaderJob, Pause};
 use crate::telemetry::GARBAGE_RECLAIMED_BYTES;
 use async_trait::async_trait;
-use batches::{Batch, batches};
+use batches::{BLOBS_MAX, Batch, batches};
 use esker_cluster::{ClusterView, Interrupted};
 use esker_index::command::{CommandBody, DiscardStaged, DropStripes, ReclaimSteps};
 use esker_index::outcome::{Done, Refusal};
@@ -160,17 +160,20 @@ impl Garbage {
 
     /// Drops the batch's stripes. Their data has had its grace, so their shards are deleted at once.
     async fn drop_stripes(&self, batch: &Batch) -> Result<(), Interrupted> {
-        let mut from = None;
+        let (mut from, mut blobs) = (None, Vec::new());
         loop {
             let body = DropStripes { steps: batch.steps.clone(), from }.into();
             let Done::StripesDropped { shards, next } = self.proposer.propose(self.group, body).await??
             else {
                 return Err(Interrupted::UnexpectedAnswer);
             };
-            let blobs: Vec<BlobId> = shards.into_iter().map(|(data, _)| BlobId { data, chunk: 0 }).collect();
+            blobs.extend(shards.into_iter().map(|(data, _)| BlobId { data, chunk: 0 }));
+            // Each call costs every node a sync, so it takes the shards of several commands.
+            let is_due = next.is_none() || blobs.len() + CommandBody::SHARDS_MAX > BLOBS_MAX;
             // The shards have a garbage entry of their own now, which waits for any node that fails here.
-            if !blobs.is_empty()
-                && let Err(error) = self.blobs.delete(&blobs).await
+            if is_due
+                && !blobs.is_empty()
+                && let Err(error) = self.blobs.delete(&std::mem::take(&mut blobs)).await
             {
                 tracing::debug!(%error, "could not delete dropped shards on every node; retrying later");
             }

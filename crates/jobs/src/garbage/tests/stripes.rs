@@ -92,12 +92,21 @@ async fn shards_are_deleted_with_their_data_and_no_row_is_left() {
     assert_eq!((world.stripes().await, world.deleted()), (100, 0), "readers may still need them");
     assert!(world.round_after(GRACE / 2).await);
     assert!(world.has_deleted(&shards(1, 0..100)));
-    assert_eq!(world.counts(), (5, 6), "four steps of 32 stripes, between two attempts to reclaim");
+    assert_eq!(world.counts(), (2, 6), "four steps of 32 stripes, between two attempts to reclaim");
 
     assert!(world.round_after(GRACE).await);
     assert_eq!((world.stripes().await, world.entries().await), (0, 0));
     let ids: Vec<DataId> = shards(1, 0..100).iter().map(|blob| blob.data).chain([data(1)]).collect();
     assert_eq!(world.group.memory.ask(GROUP, FindUnheld { data: ids.clone() }).await.unwrap(), ids);
+}
+
+#[tokio::test]
+async fn dropped_shards_are_deleted_about_a_thousand_at_a_time() {
+    let mut world = World::staging(1, 300).await;
+    world.discard(1..2, 0).await;
+    assert!(world.round_after(GRACE).await);
+    assert!(world.has_deleted(&shards(1, 0..300)));
+    assert_eq!(world.counts().0, 3, "one call for the replicas, and two for 1,200 shards");
 }
 
 #[tokio::test]
