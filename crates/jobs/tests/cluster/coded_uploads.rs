@@ -146,14 +146,38 @@ async fn late_copies_of_a_staging_command_change_nothing() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_upload_fails_unless_staging_is_known_to_have_worked() {
-    for fate in [Staging::Unanswered, Staging::Unavailable] {
+async fn an_upload_fails_if_the_outcome_of_staging_stays_unknown() {
+    let (world, gateway) = start(3, "2+1").await;
+    *gateway.link.staging.lock().unwrap() = Staging::Unanswered;
+    let result = begun(&world, &gateway, 20).await.finish().await;
+    let tries = gateway.stagings();
+    assert!(tries.len() > 1 && tries.iter().all(|next| next.deadline == tries[0].deadline));
+    check_failed(&world, &gateway, result, ErrorCode::ServiceUnavailable).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_upload_outlasts_an_outage_that_ends_before_its_body() {
+    for (seconds, is_read_back) in [(20, false), (70, true)] {
         let (world, gateway) = start(3, "2+1").await;
-        *gateway.link.staging.lock().unwrap() = fate;
-        let result = begun(&world, &gateway, 20).await.finish().await;
-        let tries = gateway.stagings();
-        assert!(tries.len() > 1 && tries.iter().all(|next| next.deadline == tries[0].deadline));
-        check_failed(&world, &gateway, result, ErrorCode::ServiceUnavailable).await;
+        *gateway.link.staging.lock().unwrap() = Staging::Unavailable;
+        let upload = begun(&world, &gateway, seconds).await;
+        *gateway.link.staging.lock().unwrap() = Staging::Works;
+        pass(&world, 10).await;
+        assert_eq!(staged(&world).len(), 1);
+        check_written(&world, &gateway, upload).await;
+        assert_eq!(gateway.blobs.read_backs.load(Ordering::SeqCst) > 0, is_read_back);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_upload_that_can_not_go_on_without_staging_does_not_wait_for_ever() {
+    // At this width, 9 blobs are too many for the last command, and 16 hold up the body.
+    for blobs in [9, 19] {
+        let (world, gateway) = start(16, "14+2").await;
+        *gateway.link.staging.lock().unwrap() = Staging::Unavailable;
+        let mut upload = gateway.put(WriteCondition::NONE);
+        upload.send(blobs * 8).await;
+        check_failed(&world, &gateway, upload.finish().await, ErrorCode::ServiceUnavailable).await;
     }
 }
 

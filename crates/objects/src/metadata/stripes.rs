@@ -1,23 +1,28 @@
 //! An upload's stripes on their way into the index: early if the upload is long, otherwise with its version or part
 //! (erasure 35 to 37, 39).
 //!
-//! A stripe is proposed in one command, under one deadline. If that command does not succeed, the upload fails.
+//! A stripe reaches the log in one command, under one deadline. If that command does not succeed, the upload fails.
 
 use super::{LIFETIME_MILLIS, MetadataClient, ProposeError};
 use esker_index::command::{CommandBody, NewStripes, StageStripes};
 use esker_index::outcome::Refusal;
+use esker_index::query::GetErasure;
 use esker_rpc::{BlobStore, WrittenStripe};
 use esker_s3::ErrorCode;
 use esker_types::{BlobId, CHUNK_BYTES, DataId, Timestamp};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
-use tokio::time::{Instant, timeout_at};
+use tokio::time::{Instant, timeout, timeout_at};
 
 /// A shard is read back if its command may be applied later than this after it was sent.
 const UNCHECKED_MILLIS_MAX: u64 = 60_000;
 /// The lifetime of a command whose shards are read back, which includes the reading.
 const CHECKED_LIFETIME_MILLIS: u64 = 30_000;
+/// The pause after a staging command that did not reach the index.
+const RETRY_PAUSE: Duration = Duration::from_secs(1);
+/// How long a body may be held up by an unavailable index. S3 clients usually give up after a minute.
+const BLOCKED_MAX: Duration = Duration::from_secs(30);
 
 /// The stripes of one upload. The shards of those that no command has settled are discarded when this is dropped.
 pub(crate) struct UploadStripes {
@@ -54,7 +59,19 @@ enum Next {
     Finish,
 }
 
+/// The end of an attempt to stage, unless it fails the upload.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Attempt {
+    Done,
+    /// No command reached the log, so no refusal has discarded its shards, and they can be proposed again.
+    Unavailable,
+}
+
 impl State {
+    fn has_room(&self) -> bool {
+        self.shards() < 2 * CommandBody::SHARDS_MAX
+    }
+
     fn shards(&self) -> usize {
         self.unstaged.iter().map(|next| next.stripe.record.shards.len()).sum()
     }
@@ -107,7 +124,7 @@ impl UploadStripes {
     /// Waits while two commands' worth of stripes are unstaged, so that a body can't outrun a slow index.
     pub(crate) async fn room(&self) {
         // The sender is `self`'s.
-        let _ = self.state.subscribe().wait_for(|state| state.shards() < 2 * CommandBody::SHARDS_MAX).await;
+        let _ = self.state.subscribe().wait_for(State::has_room).await;
     }
 
     /// Notes that no further stripe will be added.
@@ -130,13 +147,37 @@ impl UploadStripes {
             };
             if is_due {
                 // In a box, since few uploads get here.
-                Box::pin(self.stage()).await?;
+                Box::pin(self.stage_patiently()).await?;
                 last_command = Instant::now();
             }
         }
     }
 
-    async fn stage(&self) -> Result<(), ProposeError> {
+    /// Stages once, and outlasts an outage of the index for as long as the client has a body to send.
+    async fn stage_patiently(&self) -> Result<(), ProposeError> {
+        let unavailable = Err(ProposeError::NotApplied(ErrorCode::ServiceUnavailable));
+        let was_complete = self.state.borrow().complete;
+        let (mut attempt, mut blocked_since) = (self.stage().await?, None);
+        while attempt == Attempt::Unavailable {
+            let is_blocked = !self.state.borrow().has_room();
+            if was_complete
+                || is_blocked && blocked_since.get_or_insert_with(Instant::now).elapsed() >= BLOCKED_MAX
+            {
+                return unavailable;
+            }
+            if timeout(RETRY_PAUSE, self.state.subscribe().wait_for(|state| state.complete)).await.is_ok() {
+                // The remaining commands get one attempt each, like that of any upload.
+                return Ok(());
+            }
+            // A query goes first, since each attempt may have to read its shards back.
+            if self.metadata.ask(self.data.group(), GetErasure).await.is_ok() {
+                attempt = self.stage().await?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn stage(&self) -> Result<Attempt, ProposeError> {
         let (stripes, staged_end) = {
             let state = self.state.borrow();
             (state.new_stripes(), state.staged_end)
@@ -153,12 +194,13 @@ impl UploadStripes {
                     state.unstaged.drain(..count).for_each(|_| state.staged += 1);
                     state.staged_end = length;
                 });
-                Ok(())
+                Ok(Attempt::Done)
             }
             // A renewal changes no count, so the upload can continue without knowing its fate.
             Err(
                 ProposeError::NotApplied(_) | ProposeError::Unknown | ProposeError::Refused(Refusal::Expired),
-            ) if count == 0 => Ok(()),
+            ) if count == 0 => Ok(Attempt::Done),
+            Err(ProposeError::NotApplied(ErrorCode::ServiceUnavailable)) => Ok(Attempt::Unavailable),
             // Whatever became of this command, the version's will not be applied.
             Err(ProposeError::Unknown) => Err(ProposeError::NotApplied(ErrorCode::ServiceUnavailable)),
             Err(error) => Err(error),
