@@ -34,11 +34,32 @@ const REQUIRED: &[&str] = &[
     "folder emptied",
     "held version left by a job",
     "later version left by a job",
+    "object copied",
+    "coded on arrival",
+    "shards of an upload discarded",
+    "stripes staged",
+    "staged data committed",
+    "staged data discarded",
+    "coded in the background",
+    "replica of a coded blob deleted",
+    "degraded read",
+    "shard repaired",
+    "shard moved",
+    "stripe recoded",
+    "stripe change refused",
+    "stripes dropped",
+    "node with shards drained",
 ];
 
 /// How often the runs of a sweep reached each required event.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub struct Coverage([AtomicU64; REQUIRED.len()]);
+
+impl Default for Coverage {
+    fn default() -> Coverage {
+        Coverage([const { AtomicU64::new(0) }; REQUIRED.len()])
+    }
+}
 
 impl Coverage {
     /// Adds the counts in what a run printed.

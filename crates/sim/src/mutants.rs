@@ -2,10 +2,12 @@
 
 use async_trait::async_trait;
 use clap::ValueEnum;
-use esker_index::command::{CommandBody, DataCommand, Guard, JobCommand, ObjectCommand, UndoCommand};
+use esker_index::command::{
+    CommandBody, DataCommand, ErasureCommand, Guard, JobCommand, ObjectCommand, UndoCommand,
+};
 use esker_index::outcome::{Done, Outcome, Refusal};
 use esker_index::query::{Answer, FindUnheld, Query};
-use esker_index::records::StripeRecord;
+use esker_index::records::{ShardRef, StripeRecord};
 use esker_rpc::testing::Delegate;
 use esker_rpc::{
     BlobBody, BlobInfo, BlobReader, BlobStore, Headroom, Metadata, MetadataError, Proposal, PutHint, Storage,
@@ -13,7 +15,8 @@ use esker_rpc::{
 };
 use esker_types::{BlobId, ByteRange, Fence, FormatLevel, GroupId, VersionLock};
 use futures::StreamExt as _;
-use std::sync::Arc;
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, PoisonError};
 
 use crate::invariants::MachineRows;
 use crate::world::machine::Machine;
@@ -47,6 +50,19 @@ pub enum Mutant {
     SkipEncryption,
     /// The job that empties a folder also removes what is written after its start.
     EmptyLaterWrites,
+    /// An upload's shard counts as stored although its node failed.
+    PartialStripes,
+    /// Nodes delete their replicas for stripes that were never committed.
+    UncommittedStripes,
+    /// Workers delete the shards of a stripe that was refused.
+    DeleteRefusedShards,
+}
+
+impl Mutant {
+    /// Whether it shows only in a seed with erasure coding.
+    pub fn needs_coding(self) -> bool {
+        matches!(self, Mutant::PartialStripes | Mutant::UncommittedStripes | Mutant::DeleteRefusedShards)
+    }
 }
 
 /// Blobs whose late replicas are kept secret.
@@ -127,6 +143,88 @@ impl Metadata for SweepHeld {
 
     fn level(&self, group: GroupId) -> FormatLevel {
         self.0.level(group)
+    }
+}
+
+/// A metadata layer that deletes the new shards of a refused change, although an earlier copy of it may have committed them.
+pub struct DeleteRefusedShards {
+    /// The right one.
+    pub metadata: Arc<dyn Metadata>,
+    /// Where it deletes them.
+    pub blobs: Arc<dyn BlobStore>,
+}
+
+#[async_trait]
+impl Metadata for DeleteRefusedShards {
+    async fn propose(&self, group: GroupId, proposal: Proposal) -> Result<Outcome, MetadataError> {
+        let outcome = self.metadata.propose(group, proposal.clone()).await?;
+        if let CommandBody::Erasure(ErasureCommand::SetStripes(set)) = proposal.body
+            && let Ok(Done::StripesSet { refused }) = &outcome
+        {
+            let changes = refused.iter().map(|(at, _)| &set.changes[*at as usize]);
+            let first_stripes = changes.filter(|change| change.seen.is_none());
+            let shards: Vec<_> = first_stripes.flat_map(|it| &it.new.shards).map(ShardRef::blob).collect();
+            // One node that deletes its shard is enough.
+            let _ = self.blobs.delete(&shards).await;
+        }
+        Ok(outcome)
+    }
+
+    async fn query(&self, group: GroupId, query: Query) -> Result<Answer, MetadataError> {
+        self.metadata.query(group, query).await
+    }
+
+    fn leads(&self, group: GroupId) -> bool {
+        self.metadata.leads(group)
+    }
+
+    fn level(&self, group: GroupId) -> FormatLevel {
+        self.metadata.level(group)
+    }
+}
+
+/// A metadata layer that keeps a worker's stripes to itself, and answers as if they were committed.
+pub struct UncommittedStripes {
+    metadata: Arc<dyn Metadata>,
+    stripes: Mutex<BTreeMap<BlobId, StripeRecord>>,
+}
+
+impl UncommittedStripes {
+    /// Stands before the right one.
+    pub fn new(metadata: Arc<dyn Metadata>) -> UncommittedStripes {
+        UncommittedStripes { metadata, stripes: Mutex::default() }
+    }
+}
+
+#[async_trait]
+impl Metadata for UncommittedStripes {
+    async fn propose(&self, group: GroupId, proposal: Proposal) -> Result<Outcome, MetadataError> {
+        let CommandBody::Erasure(ErasureCommand::SetStripes(set)) = proposal.body else {
+            return self.metadata.propose(group, proposal).await;
+        };
+        let mut stripes = self.stripes.lock().unwrap_or_else(PoisonError::into_inner);
+        stripes.extend(set.changes.into_iter().map(|change| (change.blob, change.new)));
+        Ok(Ok(Done::StripesSet { refused: Vec::new() }))
+    }
+
+    async fn query(&self, group: GroupId, query: Query) -> Result<Answer, MetadataError> {
+        let blobs = if let Query::GetStripes(get) = &query { get.blobs.clone() } else { Vec::new() };
+        let mut answer = self.metadata.query(group, query).await?;
+        if let Answer::GetStripes(rows) = &mut answer {
+            let stripes = self.stripes.lock().unwrap_or_else(PoisonError::into_inner);
+            for (blob, row) in blobs.iter().zip(rows).filter(|(_, row)| row.is_none()) {
+                *row = stripes.get(blob).cloned();
+            }
+        }
+        Ok(answer)
+    }
+
+    fn leads(&self, group: GroupId) -> bool {
+        self.metadata.leads(group)
+    }
+
+    fn level(&self, group: GroupId) -> FormatLevel {
+        self.metadata.level(group)
     }
 }
 
@@ -220,12 +318,11 @@ impl Delegate for Careless {
         headroom: Headroom,
         body: BlobBody,
     ) -> Result<u64, StorageError> {
-        if self.mutant != Mutant::EarlyAck {
+        if self.mutant != Mutant::PartialStripes || headroom != Headroom::Upload {
             return self.storage.put_shard(shard, headroom, body).await;
         }
-        let (storage, (length, body)) = (self.storage.clone(), buffer(body).await?);
-        tokio::spawn(async move { storage.put_shard(shard, headroom, body).await });
-        Ok(length)
+        let (length, body) = buffer(body).await?;
+        Ok(self.storage.put_shard(shard, headroom, body).await.unwrap_or(length))
     }
 
     async fn fence(&self, fences: &[Fence]) -> Result<(), StorageError> {

@@ -55,7 +55,7 @@ pub fn run(seed: u64, mutant: Option<Mutant>) -> Report {
         PANICS.lock().unwrap_or_else(PoisonError::into_inner).push(panic.to_string());
     }));
     let random = SeededRandom::new(seed);
-    let scale = Scale::draw(seed, &random.fork());
+    let scale = Scale::draw(seed, mutant, &random.fork());
     let pace = DiskPace::new(scale.disk_delay_max);
     let (delays, of_disks) = (random.fork(), pace.clone());
     let _one = OneThread::begin(move || of_disks.next(&delays));

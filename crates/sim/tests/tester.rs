@@ -85,6 +85,21 @@ fn later_writes_that_a_job_empties_are_found() {
     found("empty-later-writes", "0..24", "which was later");
 }
 
+#[test]
+fn stripes_that_lack_a_shard_are_found() {
+    found("partial-stripes", "6..24", "a shard that was never stored");
+}
+
+#[test]
+fn replicas_that_go_before_their_stripe_is_committed_are_found() {
+    found("uncommitted-stripes", "6..24", "which it has to have");
+}
+
+#[test]
+fn shards_that_are_deleted_although_a_stripe_names_them_are_found() {
+    found("delete-refused-shards", "6..24", "which is in use");
+}
+
 /// That enough seeds do reach everything is checked by the sweep of `cargo xtask verify`.
 #[test]
 fn a_sweep_that_misses_a_feature_fails() {

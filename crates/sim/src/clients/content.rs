@@ -4,6 +4,7 @@ use bytes::Bytes;
 use esker_checker::Value;
 use esker_env::{Random as _, SeededRandom};
 use esker_index::records::ObjectRecord;
+use esker_types::CHUNK_BYTES;
 use esker_types::limits::PART_BYTES_MIN;
 use esker_types::placement::mix;
 use std::sync::LazyLock;
@@ -12,7 +13,7 @@ use std::sync::LazyLock;
 pub const INLINE_BYTES_MAX: usize = 1024;
 /// The header that stores an object's value.
 const HEADER: &str = "x-amz-meta-value";
-/// Values from this one on are long enough for an upload of two parts.
+/// Values from this one on are long enough for an upload of two parts, and from twice this one on for two blobs.
 const LARGE: u64 = 1_000_000_000;
 /// A prime, so that no block, fragment or part is a copy of another.
 const NOISE_BYTES: usize = 65_537;
@@ -42,7 +43,12 @@ pub fn large(value: Value) -> Value {
 
 /// Whether a value is [`large`].
 pub fn is_large(value: Value) -> bool {
-    value.0 >= LARGE
+    value.0 / LARGE == 1
+}
+
+/// A value that is as unique as this one, and so long that its first blob is complete well before its end.
+pub fn long(value: Value) -> Value {
+    Value(value.0 + 2 * LARGE)
 }
 
 /// Values are drawn in the order of these numbers.
@@ -50,11 +56,14 @@ pub fn serial(value: Value) -> u64 {
     value.0 % LARGE
 }
 
-/// How many bytes a value has: none to a few fragments, unless it is [`large`].
+/// How many bytes a value has: none to a few fragments, unless it is [`large`] or [`long`].
 pub fn length(value: Value) -> usize {
     let random = usize::try_from(mix(value.0) >> 32).unwrap_or(0);
     match random % 8 {
         _ if is_large(value) => usize::try_from(PART_BYTES_MIN).unwrap_or(0) + 1 + random % (80 << 10),
+        _ if value.0 >= 2 * LARGE => {
+            usize::try_from(CHUNK_BYTES).unwrap_or(0) + (1 << 20) + 1 + random % (80 << 10)
+        }
         0 => 0,
         1..=3 => random / 8 % INLINE_BYTES_MAX + 1,
         4..=6 => INLINE_BYTES_MAX + 1 + random / 8 % (16 << 10),

@@ -1,7 +1,7 @@
 //! Reads an object, and compares its plaintext with what was written.
 
 use super::content::{bytes, is_large, length, value_of};
-use super::session::Session;
+use super::session::{Session, WriteOptions};
 use bytes::{Bytes, BytesMut};
 use esker_checker::{ReadOutcome, Value};
 use esker_index::query::Detail;
@@ -92,6 +92,24 @@ impl Session {
             VersionId::Null => None,
         };
         Ok(ReadOutcome::Found(value, id))
+    }
+
+    /// Copies a key's object from another bucket, as the gateway does: it reads and writes the bytes. Returns the value, unless
+    /// there is none or it is large.
+    pub async fn copy(
+        &self,
+        from: &Session,
+        key: &ObjectKey,
+        options: &WriteOptions,
+    ) -> Result<Option<Value>, S3Error> {
+        let Some(mut object) = from.find(key, None).await? else { return Ok(None) };
+        let (value, range) = (value_of(&object.record), ByteRange::whole(object.record.size));
+        if is_large(value) {
+            return Ok(None);
+        }
+        let data_key = self.objects.object_key(&object, None)?;
+        let reader = self.objects.read(&mut object, data_key.as_ref(), range).await?;
+        self.put_from(key, value, reader, options).await.map(|_| Some(value))
     }
 
     async fn find(

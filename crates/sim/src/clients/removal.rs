@@ -28,7 +28,7 @@ impl Session {
     /// A request failed, or the past is wrong.
     pub async fn write_and_remove(&self, client: u32) -> Result<Remembered, Unread> {
         let key = ObjectKey::parse(KEY).expect("a good key");
-        let (value, options) = (self.small_value(INLINE_BYTES_MAX), self.options(client));
+        let (value, options) = (self.new_value(INLINE_BYTES_MAX), self.options(client));
         let keeps_past = self.level() >= FormatLevel::Three;
         let written = self.put(&key, value, &options).await?;
         let (id, at) = (written.shown_id, written.sequence);

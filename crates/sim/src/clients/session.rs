@@ -1,16 +1,15 @@
 //! A client's calls to [`Objects`], which the gateway makes for the requests of real ones.
 
-use super::content::{bytes, headers, length, value_of};
+use super::content::{INLINE_BYTES_MAX, bytes, headers, length, value_of};
 use super::removal;
 use crate::oracle::Oracle;
-use bytes::Bytes;
 use esker_checker::{Entry, Listed, Value};
 use esker_index::command::{Governance, PutVersioning};
 use esker_index::outcome::Written;
 use esker_index::query::{KeyFilter, ListVersions, VersionEntry};
 use esker_index::records::Attachments;
 use esker_objects::Objects;
-use esker_objects::data::{CopyDigests, Pipeline};
+use esker_objects::data::{CopyDigests, Pipeline, Source};
 use esker_objects::delete::Deletion;
 use esker_objects::encryption::NewEncryption;
 use esker_objects::new_bucket::{Beginnings, NewBucket};
@@ -20,7 +19,7 @@ use esker_s3::S3Error;
 use esker_s3::bucket_encryption::BucketEncryption;
 use esker_s3::request::{Encryption, ObjectHeaders};
 use esker_types::{
-    BucketLock, BucketName, FormatLevel, GroupId, ObjectKey, StorageClass, VersionId, VersionLock,
+    BucketLock, BucketName, Code, FormatLevel, GroupId, ObjectKey, StorageClass, VersionId, VersionLock,
     VersioningState, WriteCondition,
 };
 use std::convert::identity;
@@ -52,6 +51,8 @@ pub struct Session {
     pub bucket: BucketName,
     /// Knows what reads must find.
     pub oracle: Oracle,
+    /// Whether the seed has erasure coding, which needs longer values.
+    pub has_coding: bool,
 }
 
 /// What a write states besides its key and its value.
@@ -98,11 +99,14 @@ impl Session {
         WriteOptions { condition: WriteCondition::NONE, author, lock: VersionLock::default(), storage_class }
     }
 
-    /// A new value of at most so many bytes.
-    pub fn small_value(&self, bytes_max: usize) -> Value {
+    /// A new value of at most so many bytes. If it may be a blob and the seed has erasure coding, every fourth is long enough to be
+    /// coded instead.
+    pub fn new_value(&self, bytes_max: usize) -> Value {
+        let is_coded = self.has_coding && bytes_max > INLINE_BYTES_MAX && self.objects.random.chance(1, 4);
+        let lengths = if is_coded { Code::BLOB_BYTES_MIN..=u64::MAX } else { 0..=bytes_max as u64 };
         loop {
             let value = self.oracle.new_value();
-            if length(value) <= bytes_max {
+            if lengths.contains(&(length(value) as u64)) {
                 return value;
             }
         }
@@ -130,6 +134,17 @@ impl Session {
         value: Value,
         options: &WriteOptions,
     ) -> Result<Written, S3Error> {
+        self.put_from(key, value, bytes(value), options).await
+    }
+
+    /// Puts a value whose bytes come from a source.
+    pub async fn put_from(
+        &self,
+        key: &ObjectKey,
+        value: Value,
+        source: impl Source,
+        options: &WriteOptions,
+    ) -> Result<Written, S3Error> {
         let (route, encryption) = self.destination().await?;
         let new = NewVersion {
             bucket: &self.bucket,
@@ -140,7 +155,7 @@ impl Session {
             attachments: &options.attachments(),
             encryption: encryption.as_ref(),
         };
-        self.objects.put(new, &mut self.body(bytes(value)), identity).await
+        self.objects.put(new, &mut self.body(source), identity).await
     }
 
     /// The route and the encryption of a new object: SSE-S3 once the cluster has an active key.
@@ -153,8 +168,8 @@ impl Session {
         ))
     }
 
-    pub(super) fn body(&self, bytes: Bytes) -> Pipeline<Bytes, CopyDigests> {
-        self.objects.pipeline(bytes, CopyDigests::new(DEFAULT_CHECKSUM))
+    pub(super) fn body<S: Source>(&self, source: S) -> Pipeline<S, CopyDigests> {
+        self.objects.pipeline(source, CopyDigests::new(DEFAULT_CHECKSUM))
     }
 
     /// Deletes a key, or removes one of its versions. Returns the id of the delete marker or of that version.

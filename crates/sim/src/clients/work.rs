@@ -86,7 +86,7 @@ impl Work {
         let options = WriteOptions { condition: stated, ..options };
         let value = match self.random.below(20) {
             0..7 => {
-                let value = self.oracle().new_value();
+                let value = self.session.new_value(usize::MAX);
                 let put = async { self.written(value, self.session.put(&key, value, &options).await) };
                 self.write(&key, Attempt::Put(value, condition), &options, put).await.then_some(value)
             }
@@ -134,7 +134,8 @@ impl Work {
     /// Uploads a value in parts. To the checker only its completion is a write. Returns the value if that succeeded.
     async fn upload(&self, key: &ObjectKey, condition: Condition, options: &WriteOptions) -> Option<Value> {
         let is_large = condition == Condition::Always && self.gateway.plan.take_large_upload();
-        let value = if is_large { large(self.oracle().new_value()) } else { self.oracle().new_value() };
+        let value =
+            if is_large { large(self.oracle().new_value()) } else { self.session.new_value(usize::MAX) };
         let prepared = timeout(PATIENCE, self.session.prepare(key, value, options)).await.ok()?;
         self.note(format_args!("{key} has an upload of {value}: {:?}", prepared.as_ref().map(drop)));
         if is_large && prepared.is_err() {

@@ -4,11 +4,13 @@ mod ambush;
 mod disks;
 mod kinds;
 mod slow_bodies;
+mod stalls;
 
 pub use ambush::Ambush;
 pub use disks::Illness;
 pub use kinds::{Fault, Harm, draw};
 pub use slow_bodies::SlowBodies;
+pub use stalls::Stalls;
 
 use crate::world::{Cluster, End};
 use esker_env::{Random as _, SeededRandom};
@@ -50,6 +52,7 @@ pub struct Trouble {
     current: Vec<(Duration, Fault)>,
     /// A second disk that is lost may be the last one that has something.
     wiped: Wiped,
+    began: Duration,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -61,7 +64,7 @@ enum Wiped {
 impl Trouble {
     /// No fault yet.
     pub fn new(random: SeededRandom, pace: DiskPace, begin: Duration) -> Trouble {
-        Trouble { random, pace, next: begin, current: Vec::new(), wiped: Wiped::NotYet }
+        Trouble { random, pace, next: begin, current: Vec::new(), wiped: Wiped::NotYet, began: begin }
     }
 
     /// Ends what is over, and begins what is due.
@@ -87,7 +90,10 @@ impl Trouble {
             return;
         }
         self.next = now + Duration::from_millis(100 + self.random.below(1_900));
-        let fault = draw(&self.random, cluster);
+        let fault = match self.is_wipe_due(cluster) {
+            true => Fault::Crash(kinds::below(&self.random, cluster.machines.len()), End::Wipe),
+            false => draw(&self.random, cluster),
+        };
         if self.allows(cluster, &fault) {
             let times = if matches!(fault, Fault::Drain(_)) { DRAIN_TIMES } else { 1 };
             let length = Duration::from_millis(300 + self.random.below(6_000)) * times;
@@ -110,6 +116,13 @@ impl Trouble {
         cluster.note("--- healed");
     }
 
+    /// Chance alone wipes a disk mostly at the start, when there are no shards to repair yet.
+    fn is_wipe_due(&self, cluster: &Cluster) -> bool {
+        let percent = cluster.scale.features.coding.as_ref().and_then(|coding| coding.wipe_percent);
+        let at = percent.map(|percent| self.began + cluster.scale.trouble * percent / 100);
+        self.wiped == Wiped::NotYet && at.is_some_and(|at| at <= cluster.elapsed())
+    }
+
     fn allows(&mut self, cluster: &Cluster, fault: &Fault) -> bool {
         let same = |other: &Fault| match (fault, other) {
             (Fault::Crash(at, _) | Fault::Disk(at, _), Fault::Crash(other, _) | Fault::Disk(other, _)) => {
@@ -128,10 +141,11 @@ impl Trouble {
         }
         if let Fault::Crash(_, End::Wipe) = fault {
             let calm = self.current.is_empty() && cluster.machines.len() > 2 && self.wiped == Wiped::NotYet;
-            if calm {
+            let allowed = calm || self.is_wipe_due(cluster);
+            if allowed {
                 self.wiped = Wiped::Once;
             }
-            return calm;
+            return allowed;
         }
         true
     }

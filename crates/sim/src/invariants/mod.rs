@@ -64,6 +64,7 @@ impl Invariants {
         self.states.look(cluster)?;
         self.states.all_equal(cluster)?;
         self.expiry.look(cluster)?;
+        cluster.plan.watch.judge_rest()?;
         self.expiry.count_held(&cluster.oracle);
         newest_level::check(cluster)
     }

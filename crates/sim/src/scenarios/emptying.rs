@@ -78,7 +78,7 @@ async fn write(host: &Gateway, session: &Session, count: usize) -> Known {
         }
         let legal_hold = host.random.chance(1, 8).then_some(LegalHold::On);
         let options = WriteOptions { lock: VersionLock { retention: None, legal_hold }, ..options };
-        let written = session.put(&key, session.small_value(bytes_max), &options).await.ok()?;
+        let written = session.put(&key, session.new_value(bytes_max), &options).await.ok()?;
         Some((written.sequence, name.starts_with(FOLDER) && legal_hold.is_none()))
     };
     let written: Vec<_> = futures::stream::iter(0..count).map(write).buffered(WRITERS).collect().await;

@@ -45,7 +45,7 @@ pub(super) async fn run(host: &Gateway, session: &Session) {
             let deleted = session.delete(&key, None, &options).await;
             host.note(format_args!("{BUCKET}: {key} is deleted: {deleted:?}"));
         } else {
-            let (value, lock) = (session.small_value(VALUE_BYTES_MAX), draw_lock(random, last_written));
+            let (value, lock) = (session.new_value(VALUE_BYTES_MAX), draw_lock(random, last_written));
             host.oracle.locked(value, lock);
             let written = session.put(&key, value, &WriteOptions { lock, ..options }).await;
             let date = written.map(|written| written.last_modified);

@@ -5,6 +5,7 @@
 
 pub mod emptying;
 pub mod encryption;
+pub mod erasure;
 pub mod expiry;
 mod job_client;
 pub mod undo;
@@ -20,6 +21,7 @@ pub async fn run(host: &Gateway, session: &Session) {
     tokio::join!(
         emptying::run(host, session),
         encryption::run(host, session),
+        erasure::run(host, session),
         expiry::run(host, session),
         undo::run(host, session)
     );

@@ -50,9 +50,8 @@ pub(super) async fn run(host: &Gateway, session: &Session) {
     host.retry(async || session.enable_versioning().await).await;
     let now = async || host.retry(async || session.objects.bucket(&session.bucket).await).await.1.sequence;
     let mut moments = vec![now().await];
-    let put = async |at| {
-        session.put(&key(at), session.small_value(INLINE_BYTES_MAX), &session.options(CLIENT)).await
-    };
+    let put =
+        async |at| session.put(&key(at), session.new_value(INLINE_BYTES_MAX), &session.options(CLIENT)).await;
     let filled = futures::stream::iter(0..keys).map(|at| host.retry(async move || put(at).await));
     let mut known: BTreeSet<_> = filled.buffered(FILLERS).map(|written| written.sequence).collect().await;
     loop {
@@ -90,7 +89,7 @@ async fn write(host: &Gateway, session: &Session, keys: u64) -> Vec<Sequence> {
         let (key, options) = (key(host.random.below(keys)), session.options(CLIENT));
         if host.random.chance(1, 3) {
             let _ = session.delete(&key, None, &options).await;
-        } else if let Ok(written) = session.put(&key, session.small_value(VALUE_BYTES_MAX), &options).await {
+        } else if let Ok(written) = session.put(&key, session.new_value(VALUE_BYTES_MAX), &options).await {
             acknowledged.push(written.sequence);
         }
     }

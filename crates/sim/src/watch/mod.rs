@@ -5,17 +5,25 @@
 
 mod deletions;
 mod fences;
+mod known;
+mod stripes;
+
+pub use stripes::{ParityReads, Witness};
 
 use crate::oracle::Oracle;
 use crate::world::machine::Machine;
 use async_trait::async_trait;
 use deletions::Suspicion;
 use esker_rpc::testing::Delegate;
-use esker_rpc::{BlobBody, Storage, StorageError, StripeOutcome, StripeTask, StripeWorker as _, WorkerSlot};
+use esker_rpc::{
+    BlobBody, Headroom, Storage, StorageError, StripeOutcome, StripeTask, StripeWorker as _, WorkerSlot,
+};
 use esker_types::{BlobId, Fence, NodeId, PlacementEpoch, PlacementGroup};
 use fences::Flight;
+use known::Known;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use stripes::Stripes;
 
 /// What all storage nodes have promised, and what they do. It outlives their processes.
 #[derive(Debug)]
@@ -34,6 +42,9 @@ struct State {
     flights: BTreeMap<u64, Flight>,
     /// Deletions that look wrong.
     suspicions: Vec<Suspicion>,
+    /// The newest rows that any machine was seen to have.
+    known: Known,
+    stripes: Stripes,
 }
 
 impl Watch {
@@ -75,6 +86,17 @@ impl Delegate for Watched {
         let result = self.storage.put(blob, fence, body).await;
         flight.land(&result);
         result
+    }
+
+    async fn put_shard(
+        &self,
+        shard: BlobId,
+        headroom: Headroom,
+        body: BlobBody,
+    ) -> Result<u64, StorageError> {
+        let length = self.storage.put_shard(shard, headroom, body).await?;
+        self.watch.lock().stripes.note_stored(self.node, shard.data);
+        Ok(length)
     }
 
     async fn delete(&self, blobs: &[BlobId]) -> Result<(), StorageError> {

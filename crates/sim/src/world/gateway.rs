@@ -6,14 +6,15 @@ use super::machine::cluster;
 use super::plan::{Plan, Versioning};
 use crate::clients::content::INLINE_BYTES_MAX;
 use crate::clients::{BUCKET, Session, Work, work};
-use crate::faults::{Ambush, SlowBodies};
+use crate::faults::{Ambush, SlowBodies, Stalls};
 use crate::mutants::{ForgetLate, Forgetful, Mutant};
 use crate::oracle::Oracle;
 use crate::scenarios::encryption;
 use crate::trace::Trace;
+use crate::watch::Witness;
 use esker_cluster::{
-    DamageSink, HealthOptions, ReplicatedStore, StorageNodes, StoreOptions, TopologyWatchOptions,
-    TopologyWatcher, ViewHandle,
+    DamageSink, ErasureMemory, HealthOptions, ReplicatedStore, StorageNodes, StoreOptions,
+    TopologyWatchOptions, TopologyWatcher, ViewHandle,
 };
 use esker_env::{Random as _, SeededRandom};
 use esker_jobs::{Jobs, Pacer, UserJobComponents};
@@ -33,6 +34,9 @@ use tokio_util::sync::CancellationToken;
 pub const CLIENTS_MAX: u32 = 100;
 /// Between two attempts, and between two looks at what is awaited.
 pub const PAUSE: Duration = Duration::from_millis(200);
+
+/// An upload stages the stripes that are this old.
+pub const STAGE_AFTER: Duration = Duration::from_secs(1);
 
 /// What a gateway is given. It outlives the gateway's processes.
 pub struct Gateway {
@@ -164,13 +168,19 @@ pub fn reach(gateway: &Arc<Gateway>) -> turmoil::Result<Reach> {
     let clock = metadata.clock();
     let (keeper, views) = TopologyWatcher::new(metadata.clone(), TopologyWatchOptions::default());
     tokio::spawn(keeper.run(CancellationToken::new()));
-    let dial = Arc::new(Others { network, mutant: gateway.plan.mutant });
+    let watch = gateway.plan.watch.clone();
+    let dial = Arc::new(Others { network, mutant: gateway.plan.mutant, watch: Some(watch.clone()) });
+    let metadata = Arc::new(Witness { metadata, watch });
+    let mut metadata: Arc<dyn Metadata> = Arc::new(Stalls { metadata, random: random.clone() });
     let nodes = Arc::new(StorageNodes::new(None, dial, HealthOptions::default()));
     let options = StoreOptions::default();
     let proposer = Proposer::new(metadata.clone(), clock.clone(), random.clone());
-    let store = ReplicatedStore::new(proposer, views.clone(), nodes.clone(), DamageSink::none(), options);
+    let mut store = ReplicatedStore::new(proposer, views.clone(), nodes.clone(), DamageSink::none(), options);
+    if gateway.clients > 0 && gateway.number > 0 {
+        // Its uploads are left to background coding.
+        store = store.with_erasure_memory(ErasureMemory::new(0));
+    }
     let mut storage: Arc<dyn BlobStore> = Arc::new(store);
-    let mut metadata: Arc<dyn Metadata> = metadata;
     if let Some(mutant) = gateway.plan.mutant {
         metadata = Arc::new(Forgetful { metadata, mutant });
         if mutant == Mutant::ForgetLate {
@@ -185,6 +195,7 @@ pub fn reach(gateway: &Arc<Gateway>) -> turmoil::Result<Reach> {
         cluster: cluster(),
         key_ring: gateway.plan.scale.features.key_percent.map(|_| encryption::key_ring()),
         inline_bytes_max: INLINE_BYTES_MAX,
+        stage_after: STAGE_AFTER,
         ..Settings::default()
     };
     let components = Components { metadata, storage, identity_keys: Arc::new(NoIdentityKey), clock, random };
@@ -194,6 +205,7 @@ pub fn reach(gateway: &Arc<Gateway>) -> turmoil::Result<Reach> {
         objects,
         bucket: BucketName::parse(BUCKET).expect("a good name"),
         oracle: gateway.oracle.clone(),
+        has_coding: gateway.plan.scale.features.coding.is_some(),
     };
     Ok(Reach { session, views, nodes })
 }

@@ -3,6 +3,7 @@
 use super::machine::cluster;
 use super::net::SimConnect;
 use crate::mutants::{Careless, Mutant};
+use crate::watch::{ParityReads, Watch};
 use esker_cluster::Dial;
 use esker_env::Clock;
 use esker_jobs::RaftMembers;
@@ -27,12 +28,17 @@ pub struct Others {
     pub network: Network,
     /// A mistake that it makes.
     pub mutant: Option<Mutant>,
+    /// Who counts its degraded reads, if it is a gateway.
+    pub watch: Option<Arc<Watch>>,
 }
 
 impl Dial for Others {
     fn storage(&self, node: NodeId, address: &str) -> Arc<dyn Storage> {
         let storage = RemoteStorage::new(&self.network, node, address);
-        let storage = Arc::new(storage.expect("machines have good addresses"));
+        let mut storage: Arc<dyn Storage> = Arc::new(storage.expect("machines have good addresses"));
+        if let Some(watch) = self.watch.clone() {
+            storage = Arc::new(ParityReads { storage, watch });
+        }
         match self.mutant {
             Some(mutant) => Arc::new(Careless { storage, mutant }),
             None => storage,

@@ -2,6 +2,7 @@
 
 pub mod clock;
 mod cluster;
+pub mod coding;
 pub mod engine;
 pub mod gateway;
 pub mod link;

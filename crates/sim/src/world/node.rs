@@ -4,16 +4,17 @@ use super::link::{KnownMembers, Others, network};
 use super::machine::{DIR, Machine, ProcessParts, cluster};
 use super::net;
 use super::plan::Plan;
-use crate::mutants::{Careless, Mutant, StaleReads, SweepHeld};
+use crate::faults::Stalls;
+use crate::mutants::{Careless, DeleteRefusedShards, Mutant, StaleReads, SweepHeld, UncommittedStripes};
 use crate::scenarios::expiry::DAY_SECONDS;
-use crate::watch::Watched;
+use crate::watch::{Watched, Witness};
 use esker_cluster::background::{Background, BackgroundComponents, BackgroundSettings};
 use esker_cluster::{
     DamageSink, HealthOptions, OwnStorage, ReplicatedStore, StorageNodes, StoreOptions, TopologyWatchOptions,
     TopologyWatcher,
 };
 use esker_index::command::{CommandBody, RegisterNode};
-use esker_jobs::{JobComponents, JobSettings, Jobs, Pacer};
+use esker_jobs::{JobComponents, JobSettings, Jobs, Pacer, WalkTiming};
 use esker_kv::Engine;
 use esker_metadata::{
     Components, Formation, MetadataHandle, MetadataNode, Peer, RaftPlane, Runtime, Settings,
@@ -42,7 +43,7 @@ const PAUSE: Duration = Duration::from_millis(300);
 /// So often the rows are synced, in entries.
 const ENTRIES_PER_SNAPSHOT: u64 = 100;
 /// Longer than clients are patient, so that their uploads mostly succeed.
-const ORPHAN_AGE: Duration = Duration::from_secs(20);
+pub const ORPHAN_AGE: Duration = Duration::from_secs(20);
 /// What of a disk is left to those who free space.
 const DISK_RESERVE_BYTES: u64 = 1 << 20;
 
@@ -194,10 +195,11 @@ fn upkeep(
     stop: &CancellationToken,
 ) {
     let (clock, members) = (handle.group_clock(), Arc::new(KnownMembers(handle.clone())));
-    let metadata: Arc<dyn Metadata> = Arc::new(handle);
+    let metadata = Arc::new(Witness { metadata: Arc::new(handle), watch: plan.watch.clone() });
+    let metadata: Arc<dyn Metadata> = Arc::new(Stalls { metadata, random: given.random.clone() });
     let (keeper, views) = TopologyWatcher::new(metadata.clone(), TopologyWatchOptions::default());
     tokio::spawn(keeper.run(stop.clone()));
-    let dial = Arc::new(Others { network, mutant: plan.mutant });
+    let dial = Arc::new(Others { network, mutant: plan.mutant, watch: None });
     let nodes = Arc::new(StorageNodes::new(Some(own), dial, HealthOptions::default()));
     let (sink, damage) = DamageSink::channel(1024);
     let proposer = |metadata| Proposer::new(metadata, clock.clone(), given.random.clone());
@@ -211,6 +213,10 @@ fn upkeep(
     ));
     let own_metadata: Arc<dyn Metadata> = match plan.mutant {
         Some(Mutant::SweepHeld) => Arc::new(SweepHeld(metadata.clone())),
+        Some(Mutant::DeleteRefusedShards) => {
+            Arc::new(DeleteRefusedShards { metadata: metadata.clone(), blobs: blobs.clone() })
+        }
+        Some(Mutant::UncommittedStripes) => Arc::new(UncommittedStripes::new(metadata.clone())),
         _ => metadata.clone(),
     };
     let components = BackgroundComponents {
@@ -252,6 +258,7 @@ fn job_settings(plan: &Plan) -> JobSettings {
         placement_groups: NonZeroU16::new(16).expect("not zero"),
         nodes_expected: NonZeroUsize::new(plan.founders.len()).expect("there are machines"),
         lost_after: None,
+        walk: WalkTiming { retry_max: Duration::from_secs(8), ..WalkTiming::default() },
         calendar,
         ..JobSettings::default()
     }

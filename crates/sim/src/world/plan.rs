@@ -1,8 +1,9 @@
 //! What a simulation is made of, as its seed decides it.
 
+use super::coding::Coding;
 use crate::clients;
 use crate::mutants::Mutant;
-use crate::scenarios::{emptying, expiry, undo};
+use crate::scenarios::{emptying, erasure, expiry, undo};
 use crate::watch::Watch;
 use esker_env::{Random, SeededRandom};
 use esker_rpc::grpc::RemoteMetadata;
@@ -46,11 +47,13 @@ pub struct Features {
     pub undo_keys: Option<u64>,
     /// How many versions are written before the first `empty` job; none if there is no bucket for these jobs.
     pub emptied_versions: Option<usize>,
+    /// How blobs are coded; none if they stay replicas.
+    pub coding: Option<Coding>,
 }
 
 impl Features {
     /// They take turns, so that a few seeds in a row have them all.
-    fn draw(seed: u64, random: &SeededRandom) -> Features {
+    fn draw(seed: u64, mutant: Option<Mutant>, random: &SeededRandom) -> Features {
         Features {
             key_percent: (seed % 2 == 1).then(|| u32::try_from(random.below(70)).unwrap_or(0)),
             rotation: seed % 4 == 3,
@@ -66,6 +69,8 @@ impl Features {
             } else {
                 emptying::FEW_VERSIONS
             }),
+            // Coding makes a run slower, and does not help to find the other mistakes.
+            coding: Coding::draw(seed, random).filter(|_| mutant.is_none_or(Mutant::needs_coding)),
         }
     }
 
@@ -81,6 +86,7 @@ impl Features {
             self.lifecycle.then_some(expiry::BUCKET),
             self.undo_keys.map(|_| undo::BUCKET),
             self.emptied_versions.map(|_| emptying::BUCKET),
+            self.coding.as_ref().map(|_| erasure::BUCKET),
         ]
         .into_iter()
         .flatten()
@@ -122,12 +128,12 @@ pub struct Scale {
 
 impl Scale {
     /// What the seed says.
-    pub fn draw(seed: u64, random: &SeededRandom) -> Scale {
+    pub fn draw(seed: u64, mutant: Option<Mutant>, random: &SeededRandom) -> Scale {
         let pick =
             |choices: &[u64]| choices[usize::try_from(random.below(choices.len() as u64)).unwrap_or(0)];
         let count = |choices: &[u64]| usize::try_from(pick(choices)).unwrap_or(1);
         let machines = count(&[1, 3, 3, 3, 3, 4, 5]);
-        Scale {
+        let mut scale = Scale {
             machines,
             machines_max: machines + count(&[0, 1, 2]),
             gateways: count(&[1, 2, 2]),
@@ -141,8 +147,20 @@ impl Scale {
             disk_delay_max: Duration::from_millis(pick(&[0, 1, 5])),
             first_level: first_level(random),
             upgrade_percent: u32::try_from(10 + random.below(70)).unwrap_or(0),
-            features: Features::draw(seed, random),
+            features: Features::draw(seed, mutant, random),
+        };
+        // Drawn last, so that it changes nothing else of the seed.
+        if let Some(coding) = &scale.features.coding {
+            // Without a spare machine, a long upload would rarely find the nodes for its stripe.
+            let machines_min = if coding.long_uploads.is_some() { 4 } else { 3 };
+            scale.machines = count(&[3, 4, 4, 4, 5, 5, 6]).max(machines_min);
+            scale.machines_max = scale.machines + count(&[0, 1]);
+            scale.upgrade_percent /= 2;
+            // The longer values and the copies take the time that this saves.
+            scale.clients = 2;
+            scale.trouble = scale.trouble.min(Duration::from_secs(20));
         }
+        scale
     }
 
     /// How long after the trouble began the level is raised, if it is.

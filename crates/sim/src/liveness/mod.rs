@@ -1,5 +1,7 @@
 //! When nothing fails any more, all becomes well: in bounded time, and nothing is missing.
 
+mod stripes;
+
 use crate::clients::content::{INLINE_BYTES_MAX, value_of};
 use crate::clients::{Portion, Remembered, Session, Unread, key};
 use crate::oracle::{Attempt, Oracle, Told};
@@ -12,7 +14,7 @@ use esker_index::query::{GetGroupSummary, GetUsage, VersionEntry};
 use esker_objects::upload::Upload;
 use esker_types::{BlobId, FormatLevel, GroupId, NodeId, ObjectKey};
 use futures::{StreamExt as _, TryStreamExt as _};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -50,11 +52,18 @@ pub async fn check(reach: &Reach, end: &End<'_>) -> Result<(), String> {
     }
     abort_uploads(reach).await?;
     let blobs = nothing_is_missing(reach, end).await?;
+    if let Some(coding) = &end.scale.features.coding {
+        stripes::run_ends(reach, &blobs).await?;
+        if coding.drains {
+            stripes::drain_ends(reach).await?;
+        }
+        all_are_stored(reach, &blobs).await?;
+    }
     match end.scale.ending {
         Ending::Complete => Ok(()),
         Ending::Clean => {
             eventually(CLEAN_LIMIT, CLEAN_PAUSE, async || left_over(reach, &blobs).await).await?;
-            every_replica_has(reach, &blobs).await
+            all_are_stored(reach, &blobs).await
         }
     }
 }
@@ -148,7 +157,7 @@ async fn abort_uploads(reach: &Reach) -> Result<(), String> {
     let session = &reach.session;
     for (key, id) in session.open_uploads().await.map_err(text)? {
         let blobs = session.blobs_of_upload(&key, id).await.map_err(text)?;
-        every_replica_has(reach, &blobs.into_iter().collect()).await?;
+        all_are_stored(reach, &blobs.into_iter().collect()).await?;
         session
             .objects
             .abort_upload(Upload { bucket: &session.bucket, key: &key, id })
@@ -177,7 +186,7 @@ async fn nothing_is_missing(reach: &Reach, end: &End<'_>) -> Result<BTreeMap<Blo
         let reads = futures::stream::iter(&versions).map(|version| read(session, version));
         blobs.extend(reads.buffered(READERS).try_concat().await?);
     }
-    every_replica_has(reach, &blobs).await?;
+    all_are_stored(reach, &blobs).await?;
     Ok(blobs)
 }
 
@@ -199,13 +208,15 @@ fn text(error: impl std::fmt::Display) -> String {
 }
 
 /// Waits for repairs only while one of these blobs is missing. A repair of garbage stays listed for a minute, until the garbage
-/// is reclaimed, and to wait for that would triple the length of a run.
-async fn every_replica_has(reach: &Reach, blobs: &BTreeMap<BlobId, u64>) -> Result<(), String> {
+/// is reclaimed, and to wait for that would triple the length of a run. A coded blob needs its shards instead of replicas.
+async fn all_are_stored(reach: &Reach, blobs: &BTreeMap<BlobId, u64>) -> Result<(), String> {
     let begin = Instant::now();
     loop {
         let summary =
             reach.session.objects.metadata.ask(GroupId::DIRECTORY, GetGroupSummary).await.map_err(text)?;
-        let Some(missing) = missing_replica(reach, blobs).await? else { return Ok(()) };
+        let Some(missing) = missing_replica(reach, blobs).await? else {
+            return eventually(REST_LIMIT, 4 * PAUSE, async || stripes::flaw(reach, blobs).await).await;
+        };
         if summary.repairs == 0 || begin.elapsed() >= REST_LIMIT {
             return Err(format!("{missing}; {} repairs are listed", summary.repairs));
         }
@@ -220,34 +231,43 @@ async fn missing_replica(reach: &Reach, blobs: &BTreeMap<BlobId, u64>) -> Result
         let state = view.placement_of(*blob).ok_or("blobs have no places")?;
         state.replicas.iter().for_each(|node| wanted.entry(*node).or_default().push(*blob));
     }
+    let mut missing = Vec::new();
     for (node, wanted) in wanted {
         let storage = reach.nodes.get(&view, node).map_err(text)?;
         let lengths = storage.stat(&wanted).await.map_err(|error| format!("{node}: {error}"))?;
-        if let Some((blob, found)) =
-            wanted.iter().zip(lengths).find(|(blob, found)| *found != Some(blobs[blob]))
-        {
-            return Ok(Some(format!(
-                "node {node} should have {blob:?} of {} bytes, and has {found:?}",
-                blobs[blob]
-            )));
-        }
+        let found = wanted.into_iter().zip(lengths).filter(|(blob, found)| *found != Some(blobs[blob]));
+        missing.extend(found.map(|(blob, found)| (node, blob, found)));
     }
-    Ok(None)
+    // Asked last, since a replica may go as soon as its blob has a row.
+    let coded = stripes::rows(reach).await?;
+    Ok(missing.iter().find(|(_, blob, _)| !coded.contains_key(blob)).map(|(node, blob, found)| {
+        format!("node {node} should have {blob:?} of {} bytes, and has {found:?}", blobs[blob])
+    }))
 }
 
-/// Garbage, a repair, or a blob on a node that should not have it, if there is any.
+/// Garbage, a repair, staged data, or a replica or shard on a node that should not have it, if there is any.
 async fn left_over(reach: &Reach, blobs: &BTreeMap<BlobId, u64>) -> Result<Option<String>, String> {
     match reach.session.objects.metadata.ask(GroupId::DIRECTORY, GetGroupSummary).await {
         Ok(summary) if (summary.garbage_entries, summary.garbage_bytes, summary.repairs) == (0, 0, 0) => {}
         other => return Ok(Some(format!("{other:?}"))),
     }
+    if let Some(staged) = stripes::staged(reach).await? {
+        return Ok(Some(staged));
+    }
+    let coded = stripes::rows(reach).await?;
+    if let Some(blob) = coded.keys().find(|blob| !blobs.contains_key(blob)) {
+        return Ok(Some(format!("{blob:?} is not in use, and has a stripe")));
+    }
+    let named = coded.values().flat_map(|stripe| &stripe.shards);
+    let shards: BTreeSet<_> = named.map(|shard| (shard.node, shard.blob())).collect();
     let view = reach.views.refresh().await.map_err(|error| error.to_string())?;
     for (node, _) in view.nodes().iter().filter(|(node, _)| view.present(*node).is_some()) {
         let storage = reach.nodes.get(&view, *node).map_err(|error| error.to_string())?;
         let page = storage.list(None, None, BLOBS_MAX).await.map_err(|error| format!("{node}: {error}"))?;
         let wanted = |blob: BlobId| {
-            blobs.contains_key(&blob)
-                && view.placement_of(blob).is_some_and(|state| state.replicas.contains(node))
+            let is_replica = view.placement_of(blob).is_some_and(|state| state.replicas.contains(node));
+            is_replica && blobs.contains_key(&blob) && !coded.contains_key(&blob)
+                || shards.contains(&(*node, blob))
         };
         if let Some(info) = page.blobs.iter().find(|info| !wanted(info.blob)) {
             return Ok(Some(format!("{node} has {info:?}")));

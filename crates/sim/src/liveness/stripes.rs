@@ -1,0 +1,108 @@
+//! When nothing fails any more, every blob that may be coded gets a complete stripe of the cluster's code, and drains end.
+
+use super::{PAUSE, REST_LIMIT, eventually, text};
+use crate::world::gateway::Reach;
+use esker_cluster::stripe::layout_of;
+use esker_cluster::{ClusterView, planning};
+use esker_index::command::{CommandBody, SetErasure, SetNodeState};
+use esker_index::query::{GetErasureStatus, ListStaged, ListStripes};
+use esker_index::records::StripeRecord;
+use esker_types::{BlobId, GroupId, NodeId, NodeState, Timestamp};
+use std::collections::BTreeMap;
+
+/// More stripes than any simulation makes.
+const STRIPES_MAX: usize = 100_000;
+/// The replicas of a placement group.
+const REPLICAS: usize = 3;
+
+/// All stripe rows.
+pub(super) async fn rows(reach: &Reach) -> Result<BTreeMap<BlobId, StripeRecord>, String> {
+    let all = ListStripes { after: None, data: None, limit: STRIPES_MAX };
+    let rows = reach.session.objects.metadata.ask(GroupId::DIRECTORY, all).await.map_err(text)?;
+    Ok(rows.into_iter().collect())
+}
+
+/// A shard of these blobs that is missing or misplaced, if there is any (erasure 1).
+pub(super) async fn flaw(reach: &Reach, blobs: &BTreeMap<BlobId, u64>) -> Result<Option<String>, String> {
+    let view = reach.views.refresh().await.map_err(text)?;
+    let topology = view.stripe_topology(|_| false);
+    let mut wanted = BTreeMap::<NodeId, Vec<(BlobId, BlobId, u64)>>::new();
+    for (blob, stripe) in rows(reach).await?.iter().filter(|(blob, _)| blobs.contains_key(blob)) {
+        let nodes: Vec<NodeId> = stripe.shards.iter().map(|shard| shard.node).collect();
+        let is_present = nodes.iter().all(|node| view.present(*node).is_some());
+        if stripe.length != blobs[blob] || !is_present || !topology.is_spread(stripe.code, &nodes) {
+            return Ok(Some(format!("{blob:?} of {} bytes has the stripe {stripe:?}", blobs[blob])));
+        }
+        let length = layout_of(stripe).map_err(text)?.shard_length() as u64;
+        for shard in &stripe.shards {
+            wanted.entry(shard.node).or_default().push((*blob, shard.blob(), length));
+        }
+    }
+    for (node, wanted) in wanted {
+        let shards: Vec<BlobId> = wanted.iter().map(|(_, shard, _)| *shard).collect();
+        let found = reach.nodes.get(&view, node).map_err(text)?.stat(&shards).await.map_err(text)?;
+        let lacking = wanted.iter().zip(found).find(|((.., length), found)| *found != Some(*length));
+        if let Some(((blob, shard, length), found)) = lacking {
+            return Ok(Some(format!(
+                "{node} has {found:?} of {length} bytes of {shard:?}, a shard of {blob:?}"
+            )));
+        }
+    }
+    Ok(None)
+}
+
+/// Starts an `erasure run`, and waits until each blob has the code that its length allows (erasure 3, 19, 20).
+pub(super) async fn run_ends(reach: &Reach, blobs: &BTreeMap<BlobId, u64>) -> Result<(), String> {
+    let run_at = Some(reach.session.objects.now());
+    propose(reach, SetErasure { run_at, ..SetErasure::default() }.into()).await?;
+    eventually(REST_LIMIT, 4 * PAUSE, async || {
+        let code = reach.views.refresh().await.map_err(text)?.code().ok_or("no code fits the nodes")?;
+        let rows = rows(reach).await?;
+        let mut codes = blobs
+            .iter()
+            .map(|(blob, length)| (blob, code.for_length(*length), rows.get(blob).map(|stripe| stripe.code)));
+        let behind = codes.find(|(_, wanted, found)| wanted != found);
+        Ok(behind.map(|(blob, wanted, found)| format!("{blob:?} has the code {found:?}, not {wanted:?}")))
+    })
+    .await
+}
+
+/// Drains the node with the most shards, if the others can take them, and waits until nothing names it.
+pub(super) async fn drain_ends(reach: &Reach) -> Result<(), String> {
+    let metadata = &reach.session.objects.metadata;
+    let status = async || metadata.ask(GroupId::DIRECTORY, GetErasureStatus).await.map_err(text);
+    let (view, before) = (reach.views.refresh().await.map_err(text)?, status().await?);
+    let codes = before.codes.iter().map(|(code, _)| *code).chain(view.code());
+    let needed = codes.map(esker_types::Code::width).fold(REPLICAS, usize::max);
+    let fullest = before.nodes.iter().filter(|(node, _)| view.present(*node).is_some());
+    let Some(&(node, _)) = fullest.max_by_key(|(_, shards)| shards.count).filter(|_| active(&view) > needed)
+    else {
+        return Ok(());
+    };
+    propose(reach, SetNodeState { node, state: NodeState::Draining }.into()).await?;
+    eventually(REST_LIMIT, 4 * PAUSE, async || {
+        let view = reach.views.refresh().await.map_err(text)?;
+        let shards = status().await?.nodes.into_iter().find(|(other, _)| *other == node);
+        let is_empty = shards.is_none() && planning::holds_no_placement(&view, node);
+        Ok((!is_empty).then(|| format!("the drain of {node}, with {shards:?}")))
+    })
+    .await?;
+    reach.session.oracle.saw("node with shards drained");
+    Ok(())
+}
+
+fn active(view: &ClusterView) -> usize {
+    view.nodes().iter().filter(|(_, record)| record.state == NodeState::Active).count()
+}
+
+/// Staged data, if there is any.
+pub(super) async fn staged(reach: &Reach) -> Result<Option<String>, String> {
+    let all = ListStaged { before: Timestamp(u64::MAX), after: None, limit: 1 };
+    let staged = reach.session.objects.metadata.ask(GroupId::DIRECTORY, all).await.map_err(text)?;
+    Ok(staged.first().map(|data| format!("{data:?} is staged")))
+}
+
+async fn propose(reach: &Reach, body: CommandBody) -> Result<(), String> {
+    let proposed = reach.session.objects.metadata.propose(GroupId::DIRECTORY, body, None).await;
+    proposed.map(drop).map_err(|error| format!("{error:?} when all was well"))
+}

@@ -1,0 +1,132 @@
+//! An operator who turns erasure coding on and keeps changing its settings, and clients who copy objects and upload slowly.
+//!
+//! The [watch](crate::watch) checks every stripe and every deletion, and the end of the run reads all that was written here.
+
+use super::CLIENT;
+use crate::clients::content::{bytes, long};
+use crate::clients::{self, Session, WriteOptions, key};
+use crate::world::coding::{UploadEnd, draw_mode};
+use crate::world::gateway::{Gateway, PAUSE, STAGE_AFTER, await_level};
+use crate::world::node::ORPHAN_AGE;
+use bytes::Bytes;
+use esker_env::Random as _;
+use esker_index::command::SetErasure;
+use esker_objects::data::Source;
+use esker_objects::refusal::s3_error;
+use esker_s3::{ErrorCode, S3Error};
+use esker_types::{ETagCondition, ErasureMode, FormatLevel, GroupId, ObjectKey, WriteCondition};
+use std::time::Duration;
+use tokio::time::{sleep, timeout};
+
+/// The bucket of copies and long uploads. It keeps no versions, so its stripes also become garbage.
+pub const BUCKET: &str = "coded";
+/// The longest `--erasure-after`.
+const AFTER_MILLIS_MAX: u64 = 3_000;
+/// The longest time between two changes of the settings, and between two copies.
+const CHANGE_MILLIS_MAX: u64 = 8_000;
+const COPY_MILLIS_MAX: u64 = 2_000;
+/// A slow body comes in such pieces, and pauses before the last one.
+const PIECE_BYTES: usize = 64 << 10;
+
+pub(super) async fn run(host: &Gateway, session: &Session) {
+    let scale = &host.plan.scale;
+    let Some(coding) = &scale.features.coding else { return };
+    sleep(scale.trouble * coding.start_percent / 100).await;
+    await_level(session, FormatLevel::Five).await;
+    let after = Some(Duration::from_millis(host.random.below(AFTER_MILLIS_MAX)));
+    let mode = Some(draw_mode(scale.machines, &host.random));
+    set(host, session, SetErasure { mode, after, ..SetErasure::default() }).await;
+    let session = &session.in_bucket(BUCKET);
+    host.retry(async || session.create(None).await).await;
+    let [under_faults, after_faults] = coding.long_uploads.map_or([None; 2], |ends| ends.map(Some));
+    let settled = async {
+        operate(host, session).await;
+        upload_slowly(host, session, after_faults).await;
+    };
+    tokio::join!(settled, copy(host, session), upload_slowly(host, session, under_faults));
+}
+
+/// Waits for a random time. False if clients are told to stop.
+async fn wait(host: &Gateway, millis_max: u64) -> bool {
+    let (time, mut go_on) = (Duration::from_millis(host.random.below(millis_max)), host.go_on.clone());
+    timeout(time, go_on.wait_for(|go_on| !go_on)).await.is_err()
+}
+
+async fn set(host: &Gateway, session: &Session, change: SetErasure) {
+    let metadata = &session.objects.metadata;
+    let propose = async || metadata.propose(GroupId::DIRECTORY, change.clone().into(), None).await;
+    host.retry(async || propose().await.map_err(s3_error)).await;
+    host.note(format_args!("operator: {change:?}"));
+}
+
+/// Changes the settings until clients stop, and leaves coding on.
+async fn operate(host: &Gateway, session: &Session) {
+    let (random, unchanged) = (&host.random, SetErasure::default);
+    let mode = || Some(draw_mode(host.plan.scale.machines, random));
+    let mut is_off = false;
+    while wait(host, CHANGE_MILLIS_MAX).await {
+        let change = match random.below(8) {
+            _ if is_off => SetErasure { mode: mode(), ..unchanged() },
+            0 => SetErasure { mode: Some(ErasureMode::Off), ..unchanged() },
+            1 | 2 => SetErasure { mode: mode(), ..unchanged() },
+            3 => SetErasure { paused: Some(true), ..unchanged() },
+            4 | 5 => SetErasure { paused: Some(false), ..unchanged() },
+            _ => SetErasure { run_at: Some(session.objects.now()), paused: Some(false), ..unchanged() },
+        };
+        is_off = change.mode == Some(ErasureMode::Off);
+        set(host, session, change).await;
+    }
+    let mode = if is_off { mode() } else { None };
+    set(host, session, SetErasure { mode, paused: Some(false), ..unchanged() }).await;
+}
+
+/// Copies the clients' objects, which are read and coded anew while their own stripes change.
+async fn copy(host: &Gateway, session: &Session) {
+    let source = session.in_bucket(clients::BUCKET);
+    while wait(host, COPY_MILLIS_MAX).await {
+        let key = key(host.random.below(host.plan.scale.keys as u64));
+        let copied = session.copy(&source, &key, &session.options(CLIENT)).await;
+        host.note(format_args!("{BUCKET}: {key} is copied: {copied:?}"));
+        if matches!(copied, Ok(Some(_))) {
+            host.oracle.saw("object copied");
+        }
+    }
+}
+
+/// Uploads more than one blob, and pauses long enough for the first one's stripe to be staged.
+async fn upload_slowly(host: &Gateway, session: &Session, end: Option<UploadEnd>) {
+    let Some(end) = end else { return };
+    // The gateway's view has yet to hear of the settings.
+    sleep(2 * PAUSE).await;
+    let value = long(host.oracle.new_value());
+    let key = ObjectKey::parse(format!("long-{}", value.0)).expect("a good key");
+    let if_match = (end == UploadEnd::Refused).then_some(ETagCondition::Any);
+    let condition = WriteCondition { if_match, ..WriteCondition::NONE };
+    let options = WriteOptions { condition, ..session.options(CLIENT) };
+    let written = session.put_from(&key, value, SlowBody { rest: bytes(value), end }, &options).await;
+    host.note(format_args!("{BUCKET}: {key} was to be {end:?}: {:?}", written.as_ref().map(drop)));
+    if written.is_ok() && matches!(end, UploadEnd::Refused | UploadEnd::Broken) {
+        host.oracle.wrong(format!("{key} was committed, although it was {end:?}"));
+    }
+}
+
+struct SlowBody {
+    rest: Bytes,
+    end: UploadEnd,
+}
+
+impl Source for SlowBody {
+    async fn next(&mut self) -> Result<Option<Bytes>, S3Error> {
+        match self.rest.len() {
+            0 => return Ok(None),
+            1..=PIECE_BYTES => {}
+            _ => return Ok(Some(self.rest.split_to(PIECE_BYTES))),
+        }
+        let stall = if self.end == UploadEnd::Stalled { ORPHAN_AGE } else { Duration::ZERO };
+        sleep(STAGE_AFTER + Duration::from_secs(3) + stall).await;
+        match self.end {
+            UploadEnd::Broken => Err(ErrorCode::IncompleteBody.into()),
+            _ => Source::next(&mut self.rest).await,
+        }
+    }
+}

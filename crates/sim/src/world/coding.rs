@@ -1,0 +1,65 @@
+//! How a seed uses erasure coding.
+
+use esker_env::{Random as _, SeededRandom};
+use esker_types::{Code, ErasureMode};
+
+/// Data and parity shards. Each survives the one disk that a run wipes.
+const CODES: [(usize, usize); 4] = [(2, 1), (2, 2), (3, 2), (1, 2)];
+/// `auto` means replicas for fewer machines.
+const AUTO_MACHINES_MIN: usize = 4;
+
+/// The erasure coding of a simulation.
+#[derive(Clone, Debug)]
+pub struct Coding {
+    /// After how many percent of the trouble coding is turned on, at the earliest. It also needs format level 5.
+    pub start_percent: u32,
+    /// After how many percent a machine is wiped, unless chance has wiped one before.
+    pub wipe_percent: Option<u32>,
+    /// How the uploads end that are long enough to stage stripes: one under faults, one after them. None if there are none.
+    pub long_uploads: Option<[UploadEnd; 2]>,
+    /// Whether a node is drained to the end, once all has healed.
+    pub drains: bool,
+}
+
+/// What becomes of a long upload after it has staged stripes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum UploadEnd {
+    /// It is committed.
+    Committed,
+    /// Its condition fails.
+    Refused,
+    /// Its body fails.
+    Broken,
+    /// It stalls until its data may have been discarded, and then tries to commit.
+    Stalled,
+}
+
+impl Coding {
+    /// Two seeds in five have coding. They meet every other feature, since none of those takes turns of five.
+    pub(super) fn draw(seed: u64, random: &SeededRandom) -> Option<Coding> {
+        use UploadEnd::{Broken, Committed, Refused, Stalled};
+        let percent = |low, high: u64| u32::try_from(low + random.below(high - low)).unwrap_or(0);
+        [1, 3].contains(&(seed % 5)).then(|| Coding {
+            start_percent: if random.chance(1, 2) { 0 } else { percent(10, 60) },
+            wipe_percent: random.chance(1, 2).then(|| percent(50, 95)),
+            long_uploads: match seed % 30 {
+                1 => Some([Stalled, Committed]),
+                8 => Some([Committed, Refused]),
+                16 => Some([Broken, Stalled]),
+                23 => Some([Refused, Broken]),
+                _ => None,
+            },
+            drains: random.chance(1, 2),
+        })
+    }
+}
+
+/// A mode that codes blobs on so many machines. Mostly it leaves a machine over, or every fault would stop all coding.
+pub fn draw_mode(machines: usize, random: &SeededRandom) -> ErasureMode {
+    let width_max = if machines > 3 && random.chance(2, 3) { machines - 1 } else { machines };
+    let codes = CODES.iter().filter_map(|(data, parity)| Code::new(*data, *parity).ok());
+    let mut modes: Vec<ErasureMode> =
+        codes.filter(|code| code.width() <= width_max).map(ErasureMode::Code).collect();
+    modes.extend((width_max >= AUTO_MACHINES_MIN).then_some(ErasureMode::Auto));
+    modes[usize::try_from(random.below(modes.len() as u64)).unwrap_or(0)]
+}
