@@ -25,6 +25,8 @@ secret:
 # know (addresses, peers, disks, keys) is not among them.
 settings:
   new_buckets: versioned
+  # Erasure coding, which `auto` uses from four nodes on (docs/erasure.md). Only read at the first install. Quote "off".
+  # erasure: auto
 
 # More environment variables of the nodes, as Kubernetes has them.
 env: []
