@@ -56,7 +56,7 @@ fn shards_are_named_exactly_once(state: &State, stripes: &Stripes) -> Result<(),
     ensure(stray.is_none(), || format!("a shard is held, but no stripe names it: {stray:?}"))
 }
 
-/// The counters are what the stripes say, and no stripe names a removed node.
+/// The counters are what the stripes say.
 fn counters_agree<R: ReadRows + ?Sized>(rows: &R, stripes: &Stripes) -> Result<(), String> {
     let mut expected: BTreeMap<Vec<u8>, Tally> = BTreeMap::new();
     for (row, bytes) in stripes.values().flat_map(keys::stripe_tallies) {
@@ -66,12 +66,7 @@ fn counters_agree<R: ReadRows + ?Sized>(rows: &R, stripes: &Stripes) -> Result<(
     for kind in [RowKind::NodeShards, RowKind::CodeStripes] {
         counted.append(&mut read(rows, kind, |row| Some(row.to_vec()))?);
     }
-    ensure(counted == expected, || format!("stripes add up to {expected:?}, counted {counted:?}"))?;
-    for node in counted.keys().filter_map(|row| keys::split_node_shards(row)) {
-        let removed = rows.get(&keys::removed_node(node)).map_err(|e| e.to_string())?;
-        ensure(removed.is_none(), || format!("a stripe names the removed node {node}"))?;
-    }
-    Ok(())
+    ensure(counted == expected, || format!("stripes add up to {expected:?}, counted {counted:?}"))
 }
 
 /// The list of staged data repeats the data's rows, and each has the stripes that it counts. A worker may have added more.

@@ -128,7 +128,7 @@ pub enum Refusal {
     /// The cluster does not know the node.
     #[error("the cluster does not know the node")]
     NoSuchNode,
-    /// A placement group or a stripe names the node.
+    /// A placement group names the node, or a stripe does and it is not lost.
     #[error("the node has data that is to be moved first")]
     NodeInUse,
     /// A placement or a new shard names a node that takes no data: unknown, gone, or without the storage role.

@@ -376,6 +376,17 @@ fn a_lost_node_keeps_its_shards_but_takes_no_new_one() {
     assert_eq!(status.codes, [(stripe(0).code, Tally { count: 1, bytes: CHUNK_BYTES })]);
 }
 
+// erasure 38
+#[test]
+fn a_lost_node_can_be_removed_although_a_stripe_names_it() {
+    let mut group = with_object();
+    assert_eq!(set_state(&mut group, 0, NodeState::Removed), Err(Refusal::NodeInUse));
+    set_state(&mut group, 0, NodeState::Lost).expect("it is lost");
+    set_state(&mut group, 0, NodeState::Removed).expect("its shard is gone anyway");
+    assert_eq!(group.set_stripe(blob(0), Some(&stripe(0)), &moved(&stripe(0), 0, 3, 20)), Ok(()));
+    assert!(group.answer(&GetErasureStatus).nodes.iter().all(|(node, _)| *node != NodeId(0)));
+}
+
 #[test]
 fn settings_change_one_at_a_time_and_a_report_goes_with_its_node() {
     let mut group = cluster(2);

@@ -60,7 +60,10 @@ pub(crate) fn set_state<R: Rows + ?Sized>(context: &mut Context<'_, R>, command:
     match (record.state, state) {
         (NodeState::Lost, NodeState::Active | NodeState::Draining) => refuse!(Refusal::NodeGone),
         (_, NodeState::Removed) => {
-            if placed(context.rows, node)? || context.rows.get(&keys::node_shards(node))?.is_some() {
+            // A lost node's shards are gone already, and a stripe that can't be rebuilt names it for good (erasure 38).
+            let has_shards =
+                record.state != NodeState::Lost && context.rows.get(&keys::node_shards(node))?.is_some();
+            if has_shards || placed(context.rows, node)? {
                 refuse!(Refusal::NodeInUse);
             }
             let report = keys::report(ReportSource::Node(node));

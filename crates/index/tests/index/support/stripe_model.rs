@@ -306,7 +306,7 @@ impl History<'_> {
         let is_named =
             self.stripes.values().flat_map(|stripe| &stripe.shards).any(|shard| shard.node == node);
         let applies = match state {
-            NodeState::Removed => !is_named,
+            NodeState::Removed => !is_named || was == NodeState::Lost,
             _ => was != NodeState::Lost || state == was,
         };
         self.run(SetNodeState { node, state }, applies);
