@@ -133,7 +133,16 @@ fn all(components: &JobComponents, settings: &Arc<JobSettings>) -> Vec<Box<dyn L
             is_behind: false,
         }));
         let (blobs, grace, orphan_age) = (Arc::clone(&blobs), settings.garbage_grace, settings.orphan_age);
-        jobs.push(Box::new(Garbage { group, proposer, blobs, interval, grace, orphan_age, resume: None }));
+        jobs.push(Box::new(Garbage {
+            group,
+            proposer,
+            blobs,
+            interval,
+            grace,
+            orphan_age,
+            resume: None,
+            tried: None,
+        }));
     }
     jobs
 }

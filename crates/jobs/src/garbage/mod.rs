@@ -43,6 +43,8 @@ pub(crate) struct Garbage {
     pub(crate) orphan_age: Duration,
     /// The entry after which the next round begins; none for the oldest.
     pub(crate) resume: Option<u64>,
+    /// The last entry that has waited for a node. The nodes that were up have deleted everything up to it.
+    pub(crate) tried: Option<u64>,
 }
 
 #[async_trait]
@@ -97,41 +99,49 @@ impl Garbage {
     }
 
     /// Collects until nothing is left, or until too many batches wait. The error is that of the last one that waits.
+    ///
+    /// A silent node that has shards may be waited for indefinitely (erasure 21), while its rebuild lengthens the queue. So
+    /// where there may be stripes, only retries are limited, and every round reaches the entries that were never tried.
     async fn collect(&mut self, view: &ClusterView) -> Result<(), Interrupted> {
-        let before = self.ago(self.grace);
-        let mut waiting = Vec::new();
-        loop {
-            let limit = ENTRIES_PER_PAGE;
-            let work = match self.resume {
+        let (before, limit) = (self.ago(self.grace), ENTRIES_PER_PAGE);
+        let (mut after, mut counted, mut waiting) = (self.resume, 0, None);
+        'pages: loop {
+            let work = match after {
                 None => self.proposer.ask(self.group, ListGarbage { before, limit }).await?,
                 Some(after) => {
                     self.proposer.ask(self.group, ListGarbageAfter { before, after, limit }).await?
                 }
             };
-            let mut early = work.is_empty();
+            if work.is_empty() {
+                break;
+            }
             for batch in batches(work) {
                 match self.reclaim(view, &batch).await {
                     // An entry of which there is more to do is read again.
-                    Ok(Reclaimed::Done) => {}
-                    Ok(Reclaimed::TooEarly) => early = true,
-                    Err(Interrupted::Storage(error)) => {
-                        self.resume = batch.last();
-                        waiting.push(error);
-                    }
+                    Ok(Reclaimed::Done) => continue,
+                    // Later entries are younger.
+                    Ok(Reclaimed::TooEarly) => break 'pages,
+                    Err(Interrupted::Storage(error)) => (after, waiting) = (batch.last(), Some(error)),
                     Err(error) => return Err(error),
                 }
-                if early || waiting.len() == WAITING_MAX {
-                    break;
+                if self.may_have_stripes(view) && after > self.tried {
+                    self.tried = after;
+                    continue;
+                }
+                (self.resume, counted) = (after, counted + 1);
+                if counted == WAITING_MAX {
+                    if !self.may_have_stripes(view) {
+                        break 'pages;
+                    }
+                    after = self.tried;
+                    continue 'pages;
                 }
             }
-            if early {
-                // Later entries are younger.
-                self.resume = None;
-            }
-            if early || waiting.len() == WAITING_MAX {
-                return waiting.pop().map_or(Ok(()), |error| Err(error.into()));
-            }
         }
+        if counted < WAITING_MAX {
+            self.resume = None;
+        }
+        waiting.map_or(Ok(()), |error| Err(error.into()))
     }
 
     async fn reclaim(&self, view: &ClusterView, batch: &Batch) -> Result<Reclaimed, Interrupted> {

@@ -114,6 +114,7 @@ impl World {
             grace: GRACE,
             orphan_age: ORPHAN_AGE,
             resume: None,
+            tried: None,
         };
         World { clock, group, nodes, view: ClusterView::new(Topology::default()), job }
     }

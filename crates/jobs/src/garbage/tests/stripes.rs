@@ -1,6 +1,6 @@
 //! Garbage that has stripes, and staged data (erasure 16, 37).
 
-use super::{GRACE, GROUP, ORPHAN_AGE, World, data};
+use super::{GRACE, GROUP, ORPHAN_AGE, WAITING_MAX, World, data};
 use esker_cluster::ClusterView;
 use esker_env::SeededRandom;
 use esker_index::command::{
@@ -144,6 +144,25 @@ async fn while_a_node_is_down_the_others_free_their_shards() {
     world.keep([]);
     assert!(world.round().await);
     assert!(world.has_deleted(&all));
+    assert_eq!(world.entries().await, 0);
+}
+
+#[tokio::test]
+async fn a_long_queue_that_waits_for_a_node_does_not_delay_new_garbage() {
+    let mut world = World::staging(0, 1).await;
+    let old = WAITING_MAX as u64 * 300;
+    world.keep(1..=old + 1);
+    world.discard(1..old + 1, 1).await;
+    assert!(!world.round_after(GRACE).await);
+    assert_eq!(world.counts().0, WAITING_MAX * 3, "each batch is tried once");
+
+    world.discard(old + 1..old + 2, 1).await;
+    assert!(!world.round_after(GRACE).await);
+    assert!(world.nodes.asked.lock().unwrap().contains(&BlobId { data: data(old + 1), chunk: 0 }));
+    assert_eq!(world.counts().0, WAITING_MAX * 4 + 1, "retries are limited");
+
+    world.keep([]);
+    assert!(world.round().await && world.round().await);
     assert_eq!(world.entries().await, 0);
 }
 
