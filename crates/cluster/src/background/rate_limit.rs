@@ -34,9 +34,9 @@ impl RateLimit {
         }
     }
 
-    /// Waits until this many bytes may be copied. First come, first served.
+    /// Waits until this many bytes may be copied. First come, first served. A wait that is cancelled costs nothing.
     pub(super) async fn take(&self, bytes: u64) {
-        let begin = {
+        let (begin, mut charge) = {
             let now = Instant::now();
             let Bucket { bytes_per_second, free_at } =
                 &mut *self.bucket.lock().unwrap_or_else(PoisonError::into_inner);
@@ -45,15 +45,48 @@ impl RateLimit {
             // What was not used during a pause is lost, except for one burst.
             let begin = now.checked_sub(BURST).map_or(*free_at, |earliest| earliest.max(*free_at));
             *free_at = begin + cost;
-            begin
+            (begin, Charge { limit: self, bytes_per_second: *bytes_per_second, refund: cost })
         };
         sleep_until(begin).await;
+        charge.keep();
+    }
+}
+
+/// Time that was taken from a bucket in advance, and is given back on drop.
+struct Charge<'a> {
+    limit: &'a RateLimit,
+    bytes_per_second: NonZeroU64,
+    refund: Duration,
+}
+
+impl Charge<'_> {
+    fn keep(&mut self) {
+        self.refund = Duration::ZERO;
+    }
+}
+
+impl Drop for Charge<'_> {
+    fn drop(&mut self) {
+        let mut bucket = self.limit.bucket.lock().unwrap_or_else(PoisonError::into_inner);
+        if bucket.bytes_per_second == self.bytes_per_second {
+            bucket.free_at = bucket.free_at.checked_sub(self.refund).unwrap_or(bucket.free_at);
+        }
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn waits_that_are_cancelled_leave_no_debt() {
+        let (rate_limit, begin) = (RateLimit::new(NonZeroU64::MIN), Instant::now());
+        rate_limit.take(100).await;
+        let waits = futures::future::join_all([100; 8].map(|bytes| rate_limit.take(bytes)));
+        tokio::time::timeout(Duration::from_secs(50), waits).await.unwrap_err();
+        rate_limit.take(100).await;
+        assert_eq!(begin.elapsed().as_secs(), 100);
+    }
 
     #[tokio::test(start_paused = true)]
     async fn a_burst_is_free_and_the_rest_takes_its_time() {
