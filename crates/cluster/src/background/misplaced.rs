@@ -144,6 +144,10 @@ impl TaskContext {
 
     /// Leaves out coded blobs. Their replicas are not copied, and go only when their shards are confirmed (erasure 14).
     async fn without_coded(&self, mut blobs: Vec<BlobInfo>) -> Result<Vec<BlobInfo>, Interrupted> {
+        // A stale view only costs copies: no replica is deleted here before its group's nodes have it.
+        if !self.expects_stripes() {
+            return Ok(blobs);
+        }
         let large: Vec<BlobId> =
             blobs.iter().filter(|info| info.length >= Code::BLOB_BYTES_MIN).map(|info| info.blob).collect();
         let rows = self.rows.coded(&large).await?;

@@ -8,7 +8,7 @@ use crate::view::ClusterView;
 use esker_index::command::RecordLoss;
 use esker_index::query::{GetLoss, ListUnreadable};
 use esker_index::records::LossState;
-use esker_rpc::{BlobInfo, GroupFilter, Proposer, STAT_MAX};
+use esker_rpc::{BlobInfo, GroupFilter, MetadataError, Proposer, STAT_MAX};
 use esker_types::{BlobId, FormatLevel, GroupId};
 
 /// How many blobs of a lost disk are looked at for those that are not coded.
@@ -55,18 +55,25 @@ pub(super) async fn run(context: &TaskContext) {
 impl TaskContext {
     /// Records and counts a blob that has no intact replica, unless its shards may still give it.
     pub(super) async fn note_unreadable(&self, blob: BlobId) {
-        if self.lacks_shards(blob).await && report_unreadable(&self.proposer, blob).await {
+        let needs_attention = match self.lacks_shards(blob).await {
+            Ok(lacks_shards) => lacks_shards && report_unreadable(&self.proposer, blob).await,
+            Err(error) => {
+                tracing::error!(?blob, %error, "a blob has no intact replica, and the index did not say whether it is coded");
+                !self.expects_stripes()
+            }
+        };
+        if needs_attention {
             self.counters.unreadable.add(1);
         }
     }
 
     /// Whether the blob is known to have no stripe, or fewer than k intact shards.
-    async fn lacks_shards(&self, blob: BlobId) -> bool {
-        let Ok(row) = self.rows.row(blob).await else { return false };
-        let Some(record) = &row else { return true };
-        let Some(view) = self.views.latest() else { return false };
-        has_enough_shards(&self.nodes, &view, blob, record).await == Ok(false)
-            && self.rows.row(blob).await.is_ok_and(|current| current == row)
+    async fn lacks_shards(&self, blob: BlobId) -> Result<bool, MetadataError> {
+        let row = self.rows.row(blob).await?;
+        let Some(record) = &row else { return Ok(true) };
+        let Some(view) = self.views.latest() else { return Ok(false) };
+        Ok(has_enough_shards(&self.nodes, &view, blob, record).await == Ok(false)
+            && self.rows.row(blob).await? == row)
     }
 
     /// Records blobs that went with a disk and that no peer could deliver. The node forgets the disk later, and the status
