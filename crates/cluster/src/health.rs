@@ -66,7 +66,14 @@ impl Health {
 
     /// Whether the pause after the node's last failure still lasts.
     pub(crate) fn is_paused(&self, node: NodeId) -> bool {
-        self.failing().get(&node).is_some_and(|failing| Instant::now() < failing.until)
+        self.failed_within(node, 1)
+    }
+
+    /// Whether fewer than so many of the node's pauses have passed since its last failure.
+    pub(crate) fn failed_within(&self, node: NodeId, pauses: u32) -> bool {
+        let lasts =
+            |failing: &Failing| Instant::now() + failing.pause < failing.until + failing.pause * pauses;
+        self.failing().get(&node).is_some_and(lasts)
     }
 
     /// The node answered.

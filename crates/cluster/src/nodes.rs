@@ -11,6 +11,12 @@ use esker_rpc::{
 use esker_types::NodeId;
 use std::collections::{BTreeSet, HashMap};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+/// A hanging disk shows only when it is written to, as does a full one in a process that sends no pings. That costs every
+/// upload under way a delay, so it is tried rarely.
+const AVOIDED: HealthOptions =
+    HealthOptions { pause_first: Duration::from_secs(4), pause_max: Duration::from_secs(60) };
 
 /// Makes clients of other nodes. A client connects when it is first used, and reconnects by itself.
 pub trait Dial: Send + Sync + 'static {
@@ -49,6 +55,7 @@ pub struct StorageNodes {
     health: Health,
     /// The nodes whose last answer to a ping said that they have no room.
     full: Mutex<BTreeSet<NodeId>>,
+    avoided: Health,
     dialled: Mutex<Dialled>,
 }
 
@@ -72,6 +79,7 @@ impl StorageNodes {
             dial,
             health: Health::new(health),
             full: Mutex::default(),
+            avoided: Health::new(AVOIDED),
             dialled: Mutex::default(),
         }
     }
@@ -162,6 +170,11 @@ impl StorageNodes {
 
     fn full(&self) -> MutexGuard<'_, BTreeSet<NodeId>> {
         self.full.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Which nodes were too slow for a shard or refused one. Their general health does not show it, since they answer pings.
+    pub(crate) fn avoided(&self) -> &Health {
+        &self.avoided
     }
 
     fn dialled(&self) -> MutexGuard<'_, Dialled> {

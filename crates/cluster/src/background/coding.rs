@@ -13,9 +13,10 @@ use esker_index::command::CommandBody;
 use esker_index::query::{FindUnheld, GetErasureStatus, ListStaged};
 use esker_index::records::ReportSource;
 use esker_rpc::{BlobInfo, STAT_MAX, StorageError};
-use esker_types::{BlobId, Code, DataId, GroupId, NodeId, Timestamp};
-use std::collections::BTreeSet;
+use esker_types::{BlobId, ByteRange, Code, DataId, GroupId, NodeId, Timestamp};
+use std::collections::{BTreeSet, VecDeque};
 use std::ops::ControlFlow;
+use tokio::time::Instant;
 
 /// Blobs that are placed from one reading of the counters.
 const BATCH: usize = 16;
@@ -60,9 +61,10 @@ impl Coder<'_> {
         let (context, settings) = (self.context, pass.view.erasure().settings);
         let finished = context.report().await?.finished_run_at;
         (self.run_at, self.progress) = (Some(settings.run_at).filter(|at| *at > finished), Progress::None);
-        let disputed: Vec<BlobId> = self.disputed.iter().copied().filter(|_| !pass.is_complete()).collect();
-        let lengths = context.local.stat(&disputed).await?;
-        self.disputed = disputed.into_iter().zip(lengths).filter_map(|(blob, it)| it.map(|_| blob)).collect();
+        if pass.is_complete() {
+            self.disputed.clear();
+        }
+        self.forget_deleted().await?;
 
         let survey = self.survey(pass).await?;
         let finished = if self.finishes_run(&survey).await? { settings.run_at } else { finished };
@@ -78,6 +80,24 @@ impl Coder<'_> {
         Ok(self.progress)
     }
 
+    /// Ends the disputes about blobs that this node no longer has.
+    async fn forget_deleted(&mut self) -> Result<(), Interrupted> {
+        let (local, disputed) = (&self.context.local, self.disputed.iter().copied().collect::<Vec<_>>());
+        let lengths = local.stat(&disputed).await?;
+        for (blob, length) in disputed.into_iter().zip(lengths) {
+            // A store does not claim a corrupt replica that it still has.
+            if length.is_none()
+                && matches!(
+                    local.get(blob, ByteRange { first: 0, last: 0 }).await,
+                    Err(StorageError::NotFound)
+                )
+            {
+                self.disputed.remove(&blob);
+            }
+        }
+        Ok(())
+    }
+
     async fn survey(&self, pass: &mut Pass) -> Result<Survey, Interrupted> {
         let (context, mut survey) = (self.context, Survey::default());
         let is_on = pass.view.code().is_some();
@@ -88,11 +108,10 @@ impl Coder<'_> {
             page.uncoded.retain(|info| is_on && !self.disputed.contains(&info.blob));
             page.coded.retain(|(info, _)| self.is_in_run(info.blob));
             // Other nodes' blobs too, since those nodes may fail or leave the placement group.
-            let first_coded = page.coded.first().map(|(info, _)| info);
-            for info in page.uncoded.first().into_iter().chain(first_coded) {
+            for info in page.uncoded.iter().chain(page.coded.iter().map(|(info, _)| info)) {
                 context.coding_bookmark.revisit(info.blob);
             }
-            let (own, others) = context.divide(page.uncoded).await?;
+            let (own, others) = context.divide(page.uncoded, &mut pass.cursor).await?;
             let in_run =
                 |blobs: &[BlobInfo]| blobs.iter().filter(|info| self.is_in_run(info.blob)).count() as u64;
             survey.own_in_run += in_run(&own) + page.coded.len() as u64;
@@ -128,27 +147,30 @@ impl Coder<'_> {
             || self.context.is_space_low()
     }
 
-    async fn code_from(&mut self, pass: &Pass, first: BlobId, code: Code) -> Result<(), Interrupted> {
-        let mut cursor = Cursor::at(first.data.millis());
-        while let Some(mut page) = self.context.next_page(&mut cursor).await? {
+    async fn code_from(&mut self, pass: &mut Pass, first: BlobId, code: Code) -> Result<(), Interrupted> {
+        let mut cursor = pass.cursor_at(first);
+        'pages: while let Some(mut page) = self.context.next_page(&mut cursor).await? {
             page.uncoded.retain(|info| !self.disputed.contains(&info.blob));
-            let (own, _) = self.context.divide(page.uncoded).await?;
-            for batch in own.chunks(BATCH) {
-                if self.code_batch(pass, batch, code).await?.is_break() {
-                    return Ok(());
+            let mut queue = VecDeque::from(self.context.divide(page.uncoded, &mut cursor).await?.0);
+            while !queue.is_empty() {
+                if self.code_batch(pass, &mut queue, code).await?.is_break() {
+                    break 'pages;
                 }
             }
         }
+        pass.cursor.searched += cursor.searched;
         Ok(())
     }
 
-    /// Breaks if the next batch would fare no better.
+    /// Codes the first blobs of the queue, and puts back those that other nodes may take. Breaks if the next batch would fare
+    /// no better.
     async fn code_batch(
         &mut self,
         pass: &Pass,
-        batch: &[BlobInfo],
+        queue: &mut VecDeque<BlobInfo>,
         code: Code,
     ) -> Result<ControlFlow<()>, Interrupted> {
+        let batch: Vec<BlobInfo> = queue.drain(..queue.len().min(BATCH)).collect();
         let context = self.context;
         let Some(view) = context.views.latest().filter(|view| pass.is_current(view)) else {
             return Ok(ControlFlow::Break(()));
@@ -161,13 +183,16 @@ impl Coder<'_> {
             Some(Change::coding(*info, code, nodes, finished_run_at))
         };
         let changes: Vec<Change> = batch.iter().map_while(plan).collect();
-        let flow =
-            if changes.len() < batch.len() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) };
+        if changes.is_empty() {
+            return Ok(ControlFlow::Break(()));
+        }
+        batch[changes.len()..].iter().rev().for_each(|info| queue.push_front(*info));
         let outcomes = context.change_stripes(changes).await;
         let (mut settled, mut obstacle) = (Vec::new(), None);
-        for (info, outcome) in batch.iter().zip(outcomes) {
+        for (info, outcome) in batch.iter().zip(outcomes).rev() {
             match self.note(*info, outcome) {
                 Ok(is_settled) => settled.extend(is_settled.then_some(info.length)),
+                Err(Failure::Target { node, .. }) if !targets.is_last_resort(node) => queue.push_front(*info),
                 Err(failure) => obstacle = Some(failure),
             }
         }
@@ -179,7 +204,7 @@ impl Coder<'_> {
         };
         context.update_report(update).await?;
         match obstacle {
-            None => Ok(flow),
+            None => Ok(ControlFlow::Continue(())),
             // Space comes back as replicas are deleted, so a pass that made progress is soon followed by the next.
             Some(_) if self.progress == Progress::Some => Ok(ControlFlow::Break(())),
             Some(Failure::Target { error, .. }) => Err(error.into()),
@@ -218,8 +243,15 @@ impl Coder<'_> {
 
 impl TaskContext {
     /// The committed ones of these replicas: those that this node is to code, and those that others are.
-    async fn divide(&self, blobs: Vec<BlobInfo>) -> Result<(Vec<BlobInfo>, Vec<BlobInfo>), Interrupted> {
+    async fn divide(
+        &self,
+        blobs: Vec<BlobInfo>,
+        cursor: &mut Cursor,
+    ) -> Result<(Vec<BlobInfo>, Vec<BlobInfo>), Interrupted> {
+        let begin = Instant::now();
         let blobs = self.committed(blobs).await?;
+        // Not the questions to other nodes: one timeout would delay the next pass by a multiple of it.
+        cursor.searched += begin.elapsed();
         let Some((view, _)) = self.placed_view() else { return Ok((Vec::new(), blobs)) };
         // The nodes that precede this one. A group that moves is coded by its old nodes, since they have its blobs.
         let preceding = |blob: BlobId| {

@@ -10,9 +10,9 @@ use crate::view::ClusterView;
 use esker_rpc::{BlobInfo, StorageError};
 use esker_types::{BlobId, ByteRange};
 use futures::StreamExt as _;
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use tokio::sync::mpsc;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
 /// Most blobs that wait to be examined. Further reports are dropped.
 const PENDING_MAX: usize = 10_000;
@@ -29,7 +29,8 @@ pub(super) enum Verdict {
 /// Runs until it is dropped. Reports about other nodes' replicas are ignored, since those find their damage themselves.
 /// A shard may be wrong without its node knowing, and any node can replace it.
 pub(super) async fn run(context: &TaskContext, mut reports: mpsc::Receiver<Damage>) {
-    let mut pending: BTreeSet<BlobId> = BTreeSet::new();
+    // With the earliest time of the next try.
+    let mut pending: BTreeMap<BlobId, Instant> = BTreeMap::new();
     loop {
         if pending.is_empty() {
             match reports.recv().await {
@@ -38,7 +39,7 @@ pub(super) async fn run(context: &TaskContext, mut reports: mpsc::Receiver<Damag
                 None => return,
             }
         } else {
-            // A new report also brings the next try for the others forward.
+            // A new report also brings the next try for other replicas forward.
             match timeout(context.settings.repair_retry, reports.recv()).await {
                 Ok(Some(report)) => note(context, &mut pending, report),
                 Ok(None) => tokio::time::sleep(context.settings.repair_retry).await,
@@ -48,10 +49,17 @@ pub(super) async fn run(context: &TaskContext, mut reports: mpsc::Receiver<Damag
         while let Ok(report) = reports.try_recv() {
             note(context, &mut pending, report);
         }
-        let mut left = BTreeSet::new();
-        for blob in std::mem::take(&mut pending) {
-            if context.repair_damage(blob).await == Verdict::Retry {
-                left.insert(blob);
+        let mut left = BTreeMap::new();
+        for (blob, due) in std::mem::take(&mut pending) {
+            if Instant::now() < due {
+                left.insert(blob, due);
+            } else if context.repair_damage(blob).await == Verdict::Retry {
+                // A try for a shard reads its whole stripe.
+                let is_costly = blob.data.is_shard();
+                left.insert(
+                    blob,
+                    if is_costly { Instant::now() + context.settings.repair_retry } else { due },
+                );
             }
         }
         pending = left;
@@ -59,9 +67,9 @@ pub(super) async fn run(context: &TaskContext, mut reports: mpsc::Receiver<Damag
     }
 }
 
-fn note(context: &TaskContext, pending: &mut BTreeSet<BlobId>, Damage { node, blob }: Damage) {
+fn note(context: &TaskContext, pending: &mut BTreeMap<BlobId, Instant>, Damage { node, blob }: Damage) {
     if (node == context.node || blob.data.is_shard()) && pending.len() < PENDING_MAX {
-        pending.insert(blob);
+        pending.entry(blob).or_insert_with(Instant::now);
         context.counters.damage_pending.set(pending.len() as u64);
     }
 }

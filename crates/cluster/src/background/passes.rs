@@ -1,8 +1,8 @@
 //! Passes over this node's replicas that are large enough for coding, and the pauses between them.
 //!
-//! Blobs are listed in the order in which their uploads began. A pass starts at the oldest one that the pass before left
-//! unsettled, so an idle store is not listed at all, however many small blobs it has. Only a start, a change of the
-//! settings and the daily audit interval bring a pass over everything.
+//! Blobs are listed in the order in which their uploads began. A pass covers what the pass before left unsettled, so an idle
+//! store is not listed at all, however many small blobs it has. Only a start, a change of the settings and the daily audit
+//! interval bring a pass over everything.
 
 use super::task_context::TaskContext;
 use crate::interrupted::Interrupted;
@@ -11,8 +11,8 @@ use crate::wake_up::WakeUp;
 use esker_index::records::{ErasureRecord, StripeRecord};
 use esker_rpc::{BlobInfo, STAT_MAX};
 use esker_types::{BlobId, Code, DataId, GroupId};
-use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::collections::BTreeSet;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -21,36 +21,72 @@ const RECENT_MILLIS: u64 = 15 * 60 * 1000;
 /// A pause is at least so many times as long as the search before it: while there is work, and after a while without.
 const PAUSE_PER_SEARCH: (u32, u32) = (4, 100);
 
-/// Where the next pass of a task starts, as the time of a data id.
+/// Most unsettled blobs that are remembered one by one.
+pub(super) const SINGLES_MAX: usize = STAT_MAX;
+
+/// What the next pass of a task covers.
 #[derive(Debug, Default)]
-pub(super) struct Bookmark(AtomicU64);
+pub(super) struct Bookmark(Mutex<Scope>);
+
+/// Some single blobs, and all from a certain time on. So an old blob that never settles, such as a disputed one or an
+/// orphan, does not make every pass list all that follows it.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+struct Scope {
+    singles: BTreeSet<BlobId>,
+    /// The time of a data id.
+    from: u64,
+}
 
 impl Bookmark {
     /// Makes the next pass cover this blob.
     pub(super) fn revisit(&self, blob: BlobId) {
-        self.rewind(blob.data.millis());
+        let mut scope = self.scope();
+        if scope.singles.len() < SINGLES_MAX {
+            scope.singles.insert(blob);
+        } else if !scope.singles.contains(&blob) {
+            scope.from = scope.from.min(blob.data.millis());
+        }
     }
 
-    fn rewind(&self, millis: u64) {
-        self.0.fetch_min(millis, Ordering::Relaxed);
+    /// Makes the next pass cover all that an interrupted one was to.
+    fn restore(&self, Scope { singles, from }: Scope) {
+        singles.into_iter().for_each(|blob| self.revisit(blob));
+        let mut scope = self.scope();
+        scope.from = scope.from.min(from);
+    }
+
+    /// Returns the scope of a pass, and starts collecting that of the next.
+    fn take(&self, from: u64) -> Scope {
+        std::mem::replace(&mut self.scope(), Scope { singles: BTreeSet::new(), from })
+    }
+
+    fn scope(&self) -> MutexGuard<'_, Scope> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-/// A position in the list of this node's blobs.
+impl Scope {
+    /// Before its blobs whose uploads began at this time or later.
+    fn cursor(&self, millis: u64) -> Cursor {
+        let is_single = |blob: &BlobId| (millis..self.from).contains(&blob.data.millis());
+        let data = DataId::from_bytes((u128::from(millis.max(self.from)) << 80).to_be_bytes());
+        Cursor {
+            singles: self.singles.iter().copied().filter(is_single).collect(),
+            after: Some(BlobId { data, chunk: 0 }),
+            searched: Duration::ZERO,
+        }
+    }
+}
+
+/// A position among the blobs of a pass.
 #[derive(Debug)]
 pub(super) struct Cursor {
+    /// They make the first page.
+    singles: Vec<BlobId>,
     /// None at the end.
     after: Option<BlobId>,
     /// The time spent on listing blobs and looking up their rows.
-    searched: Duration,
-}
-
-impl Cursor {
-    /// Before the uploads that began at this time.
-    pub(super) fn at(millis: u64) -> Cursor {
-        let data = DataId::from_bytes((u128::from(millis) << 80).to_be_bytes());
-        Cursor { after: Some(BlobId { data, chunk: 0 }), searched: Duration::ZERO }
-    }
+    pub(super) searched: Duration,
 }
 
 /// Some replicas, in order.
@@ -65,22 +101,33 @@ impl TaskContext {
     pub(super) async fn next_page(&self, cursor: &mut Cursor) -> Result<Option<Page>, Interrupted> {
         let Some(after) = cursor.after else { return Ok(None) };
         let begin = Instant::now();
-        let mut listed = self.local.list(None, Some(after), STAT_MAX).await?;
-        listed.blobs.retain(|BlobInfo { blob, length }| {
+        let singles = std::mem::take(&mut cursor.singles);
+        let mut listed: Vec<BlobInfo> = if singles.is_empty() {
+            let page = self.local.list(None, Some(after), STAT_MAX).await?;
+            cursor.after = page.next;
+            page.blobs
+        } else {
+            let lengths = self.local.stat(&singles).await?;
+            singles
+                .into_iter()
+                .zip(lengths)
+                .filter_map(|(blob, it)| Some(BlobInfo { blob, length: it? }))
+                .collect()
+        };
+        listed.retain(|BlobInfo { blob, length }| {
             *length >= Code::BLOB_BYTES_MIN
                 && !blob.data.is_shard()
                 && blob.data.group() == GroupId::DIRECTORY
         });
-        let blobs: Vec<BlobId> = listed.blobs.iter().map(|info| info.blob).collect();
+        let blobs: Vec<BlobId> = listed.iter().map(|info| info.blob).collect();
         let rows = self.rows.coded(&blobs).await?;
         let mut page = Page::default();
-        for (info, row) in listed.blobs.into_iter().zip(rows) {
+        for (info, row) in listed.into_iter().zip(rows) {
             match row {
                 Some(row) => page.coded.push((info, row)),
                 None => page.uncoded.push(info),
             }
         }
-        cursor.after = listed.next;
         cursor.searched += begin.elapsed();
         Ok(Some(page))
     }
@@ -97,13 +144,18 @@ impl TaskContext {
 pub(super) struct Pass {
     pub(super) view: Arc<ClusterView>,
     pub(super) cursor: Cursor,
-    from: u64,
+    scope: Scope,
 }
 
 impl Pass {
+    /// A second cursor, which starts at this blob's upload.
+    pub(super) fn cursor_at(&self, blob: BlobId) -> Cursor {
+        self.scope.cursor(blob.data.millis())
+    }
+
     /// Whether it covers all blobs.
     pub(super) fn is_complete(&self) -> bool {
-        self.from == 0
+        self.scope.from == 0
     }
 
     /// Whether the settings are still those that the pass began with.
@@ -146,16 +198,16 @@ impl<'a> Passes<'a> {
             }
         };
         let recent = self.context.proposer.now().millis().saturating_sub(RECENT_MILLIS);
-        let mut from = self.bookmark.0.swap(recent, Ordering::Relaxed);
+        let mut scope = self.bookmark.take(recent);
         let interval = self.context.settings.audit_interval;
         if self
             .complete
             .is_none_or(|(settings, at)| settings != settings_of(&view) || at.elapsed() >= interval)
         {
             (self.complete, self.fruitless) = (Some((settings_of(&view), Instant::now())), 0);
-            from = 0;
+            scope = Scope::default();
         }
-        Pass { view, cursor: Cursor::at(from), from }
+        Pass { view, cursor: scope.cursor(0), scope }
     }
 
     /// Waits until the next pass is due. A change of the settings ends the pause, and so does space that becomes low.
@@ -173,7 +225,7 @@ impl<'a> Passes<'a> {
             }
             Err(error) => {
                 tracing::warn!(%error, "erasure coding was interrupted; trying again");
-                self.bookmark.rewind(pass.from);
+                self.bookmark.restore(pass.scope.clone());
                 settings.repair_retry
             }
         };
@@ -207,8 +259,21 @@ mod tests {
     fn a_cursor_starts_just_before_the_uploads_of_its_time() {
         let blob =
             |millis, entropy| BlobId { data: DataId::new(millis, GroupId::DIRECTORY, entropy), chunk: 0 };
-        let after = Cursor::at(1_767_323_045_678).after.unwrap();
+        let after = Scope::default().cursor(1_767_323_045_678).after.unwrap();
         assert!(blob(1_767_323_045_677, u64::MAX) < after && after < blob(1_767_323_045_678, 0));
+    }
+
+    #[test]
+    fn a_bookmark_covers_every_revisited_blob_and_lists_only_from_the_first_that_it_has_no_room_for() {
+        let blob = |millis| BlobId { data: DataId::new(millis, GroupId::DIRECTORY, 1), chunk: 0 };
+        let (bookmark, count) = (Bookmark::default(), SINGLES_MAX as u64);
+        bookmark.take(9000);
+        (1..=count + 5).chain([1]).for_each(|millis| bookmark.revisit(blob(millis)));
+        let scope = bookmark.take(9000);
+        assert_eq!((scope.from, scope.cursor(0).singles.len()), (count + 1, SINGLES_MAX));
+        assert_eq!(scope.cursor(count).singles, [blob(count)]);
+        bookmark.restore(scope.clone());
+        assert_eq!(bookmark.take(9000), scope);
     }
 
     #[test]

@@ -59,10 +59,16 @@ impl TaskContext {
 
     /// Asks for a walk of all stripes (erasure 20). The request is committed on return.
     pub(super) async fn request_walk(&self) -> Result<(), Interrupted> {
+        self.request_walk_soon().await?;
+        self.store_report().await
+    }
+
+    /// Asks for a walk with the next report, so that many requests cost one command.
+    pub(super) async fn request_walk_soon(&self) -> Result<(), Interrupted> {
         let now = self.proposer.now();
         self.update_report(|report| report.walk_wanted_at = now.max(report.walk_wanted_at.plus_millis(1)))
-            .await?;
-        self.store_report().await
+            .await
+            .map(drop)
     }
 
     async fn load_report(&self) -> Result<std::sync::Mutex<NodeReport>, Interrupted> {

@@ -39,11 +39,13 @@ impl TaskContext {
             Err(StorageError::Unavailable(_)) if shard.node != self.node => return Ok(Verdict::Close),
             _ => {}
         }
-        let mut nodes: Vec<_> = seen.shards.iter().map(|shard| shard.node).collect();
-        nodes[at] = self.targets(&view).await?.for_repair(&seen, at);
+        let nodes = seen.shards.iter().map(|shard| shard.node).collect();
         let (code, purpose) = (seen.code, StripePurpose::Repair);
         let task = StripeTask { blob, seen, code, nodes, replace: vec![number], purpose };
-        let outcome = self.change_stripes(vec![Change::of(task, view.erasure().settings.run_at)]).await.pop();
+        let (mut change, targets) =
+            (Change::of(task, view.erasure().settings.run_at), self.targets(&view).await?);
+        change.redirect(&targets);
+        let outcome = self.change_stripes(vec![change]).await.pop();
         Ok(match outcome.ok_or(Interrupted::UnexpectedAnswer)? {
             Ok(()) => {
                 tracing::info!(?blob, node = %shard.node, "replaced a damaged shard");
@@ -52,6 +54,12 @@ impl TaskContext {
             }
             Err(Failure::Unreadable) => {
                 self.note_unreadable(blob).await;
+                Verdict::Close
+            }
+            // Each further try would decode the stripe in vain. The walk waits for a node with room.
+            Err(Failure::Target { node, error }) if targets.is_last_resort(node) => {
+                tracing::warn!(?blob, %node, %error, "no node takes the replacement of a damaged shard");
+                self.request_walk_soon().await?;
                 Verdict::Close
             }
             Err(failure) => {

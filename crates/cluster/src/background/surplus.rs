@@ -2,7 +2,7 @@
 //!
 //! This is a task of its own, so that it keeps up with all nodes that code: coding frees no space before it has.
 
-use super::passes::{Pass, Passes, Progress};
+use super::passes::{Pass, Passes, Progress, SINGLES_MAX};
 use super::task_context::TaskContext;
 use crate::interrupted::Interrupted;
 use crate::stripe::layout_of;
@@ -19,7 +19,8 @@ use tokio::time::Instant;
 const CONFIRMATION_AGE_MAX: Duration = Duration::from_secs(60);
 /// Nodes code in the order of the list. A pass that has deleted something ends so many uncoded replicas beyond the furthest
 /// coded one, instead of looking up the whole backlog.
-const LOOK_AHEAD: usize = 2000;
+/// They are more than the bookmark remembers one by one, so the next pass covers the rest.
+const LOOK_AHEAD: usize = 2 * SINGLES_MAX;
 
 /// Runs until it is dropped.
 pub(super) async fn run(context: &TaskContext) {
@@ -41,11 +42,11 @@ impl TaskContext {
         let (mut progress, mut surplus_bytes, mut ahead) = (Progress::None, 0, 0);
         let is_coding = pass.view.code().is_some();
         while let Some(page) = self.next_page(&mut pass.cursor).await? {
-            if let Some(info) = page.uncoded.first().filter(|_| is_coding) {
+            for info in page.uncoded.iter().filter(|_| is_coding) {
                 self.surplus_bookmark.revisit(info.blob);
             }
             let kept = self.delete_replicas(&page.coded).await?;
-            if let Some(info) = kept.first() {
+            for info in &kept {
                 self.surplus_bookmark.revisit(info.blob);
             }
             surplus_bytes += kept.iter().map(|info| info.length).sum::<u64>();

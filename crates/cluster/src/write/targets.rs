@@ -3,7 +3,6 @@
 //! A stripe needs every one of its nodes, so an upload is never the request that finds out whether a node is back.
 
 use crate::deadline::within;
-use crate::health::{Health, HealthOptions};
 use crate::nodes::StorageNodes;
 use crate::view::ClusterView;
 use esker_rpc::StorageError;
@@ -11,28 +10,23 @@ use esker_types::{Code, NodeId};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// A hanging disk shows only when it is written to, as does a full one in a process that sends no pings. That costs every
-/// upload under way a delay, so it is tried rarely.
-const AVOIDED: HealthOptions =
-    HealthOptions { pause_first: Duration::from_secs(4), pause_max: Duration::from_secs(60) };
 const PING_DEADLINE: Duration = Duration::from_secs(2);
 
 /// Draws nodes, and learns from their answers.
 pub(super) struct Targets {
     nodes: Arc<StorageNodes>,
-    /// Nodes that were too slow for a shard or refused one. Their general health does not show it, since they answer pings.
-    avoided: Health,
 }
 
 impl Targets {
     pub(super) fn new(nodes: Arc<StorageNodes>) -> Targets {
-        Targets { nodes, avoided: Health::new(AVOIDED) }
+        Targets { nodes }
     }
 
     /// The nodes of a new stripe, by shard number; none if too few are available.
     pub(super) fn draw(&self, view: &ClusterView, code: Code, entropy: u64) -> Option<Vec<NodeId>> {
-        let is_available =
-            |node| self.answers(view, node) && !self.avoided.is_paused(node) && !self.nodes.is_full(node);
+        let is_available = |node| {
+            self.answers(view, node) && !self.nodes.avoided().is_paused(node) && !self.nodes.is_full(node)
+        };
         view.stripe_topology(|_| false).draw(code, is_available, entropy)
     }
 
@@ -57,16 +51,16 @@ impl Targets {
     /// Notes a node's answer to a shard.
     pub(super) fn note(&self, node: NodeId, answer: &Result<(), StorageError>) {
         match answer {
-            Ok(()) => self.avoided.answered(node),
+            Ok(()) => self.nodes.avoided().answered(node),
             // It is used again as soon as it answers a ping.
             Err(StorageError::Unavailable(_)) => {}
-            Err(_) => self.avoided.failed(node),
+            Err(_) => self.nodes.avoided().failed(node),
         }
     }
 
     /// Notes that a node did not store a shard in time.
     pub(super) fn note_slow(&self, node: NodeId) {
         self.nodes.health().failed(node);
-        self.avoided.failed(node);
+        self.nodes.avoided().failed(node);
     }
 }

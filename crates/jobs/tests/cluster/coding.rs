@@ -305,3 +305,71 @@ async fn a_lost_disk_asks_for_a_walk_and_a_restart_does_not_take_that_back() {
     run(&world).await;
     assert_eq!(world.node_report(NodeId(2)).walk_wanted_at, wanted_at);
 }
+
+#[tokio::test(start_paused = true)]
+async fn coding_avoids_a_node_that_answers_pings_but_stores_no_shard() {
+    for hangs in [true, false] {
+        let (world, _) = replicated(nodes(4), 12).await;
+        let (disk, begin) = (world.disk(NodeId(1)), world.now());
+        disk.hold_puts(hangs);
+        disk.set_full(!hangs);
+        world.code_all("2+1").await;
+        assert!(world.now() < begin.plus_millis(120_000));
+        world.check_stripes();
+
+        disk.hold_puts(false);
+        disk.set_full(false);
+        world.pass(20 * MINUTE).await;
+        world.client.upload(LENGTH).await.unwrap();
+        world.converted().await;
+        assert!(disk.blobs().iter().any(|blob| blob.data.is_shard()), "it is used again");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn blobs_that_cannot_be_coded_neither_hold_up_a_run_nor_make_nodes_list_again() {
+    let (world, blobs) = replicated(nodes(3), 3).await;
+    let [corrupt, disputed, sound] = blobs[..] else { unreachable!() };
+    let orphan = BlobId { data: DataId::new(sound.data.millis(), GroupId::DIRECTORY, 1), chunk: 0 };
+    world.disk(NodeId(1)).falsify(disputed, 0);
+    world.disk(NodeId(2)).falsify(disputed, 1);
+    for disk in world.running().into_iter().map(|node| world.disk(node)) {
+        disk.rot(corrupt);
+        disk.suspect(corrupt);
+        disk.plant(orphan, LENGTH);
+    }
+    world.start_coding("2+1");
+    run(&world).await;
+    assert_eq!((world.stripes().len(), world.replicas(corrupt).len()), (1, 3));
+
+    let listed = || total(&world, |node| world.disk(node).listed.swap(0, Ordering::SeqCst));
+    world.pass(20 * MINUTE).await;
+    listed();
+    world.pass(5 * MINUTE).await;
+    assert_eq!(listed(), 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_old_blob_is_coded_when_it_is_due_although_no_pass_lists_it_any_more() {
+    let (world, _) = replicated(nodes(3), 2).await;
+    let (mode, after) = (Some("2+1".parse().unwrap()), Some(20 * MINUTE));
+    world.set_erasure(SetErasure { mode, after, ..SetErasure::default() });
+    world.pass(18 * MINUTE).await;
+    assert_eq!((world.stripes().len(), backlog(&world)), (0, 2));
+    world.converted().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_coded_blob_on_a_dead_disk_is_deleted_there_and_only_an_uncoded_one_is_recorded() {
+    let (world, blobs) = replicated(nodes(3), 2).await;
+    let [coded, lost] = blobs[..] else { unreachable!() };
+    world.running().into_iter().for_each(|node| world.disk(node).lose(lost));
+    world.start_coding("2+1");
+    world
+        .until("one is coded", |world| world.stripe(coded).is_some() && world.replicas(coded).is_empty())
+        .await;
+    let disk = world.disk(NodeId(2));
+    disk.strand(&blobs);
+    world.until("it counts as whole", |_| disk.is_whole()).await;
+    assert_eq!((unreadable(&world), disk.stranded_blobs()), (vec![lost], vec![lost]));
+}

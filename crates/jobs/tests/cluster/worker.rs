@@ -268,10 +268,8 @@ async fn a_damaged_shard_is_replaced_without_a_walk_even_while_coding_is_paused(
     world.disk(rotten.node).set_full(true);
     world.report(rotten.node, rotten.blob());
     world.report(intact.node, intact.blob());
-    world.pass(MINUTE).await;
-    assert_eq!(world.stripe(blob), Some(row.clone()));
-    world.disk(rotten.node).set_full(false);
     world.until("it is replaced", |world| garbage_ids(world) == ids(&[rotten])).await;
+    assert_eq!(world.stripe(blob).unwrap().shards[0].node, spare(&world, &row), "its own node refuses it");
 
     // Only a reader, on any node, can notice this.
     world.disk(wrong.node).falsify(wrong.blob(), 0);
@@ -291,4 +289,68 @@ async fn a_stripe_beyond_repair_is_recorded_until_enough_shards_are_back() {
     assert_eq!(unreadable(&world), blobs);
     world.disk(shards[1].node).falsify(shards[1].blob(), 0);
     world.until("the record is cleared", |world| unreadable(world).is_empty()).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_damaged_shard_that_no_node_takes_is_left_to_the_walk() {
+    let (world, blobs) = replicated(nodes(3), 1).await;
+    world.code_all("2+1").await;
+    let [rotten, kept, _] = world.stripe(blobs[0]).unwrap().shards[..] else { unreachable!() };
+    world.disk(rotten.node).rot(rotten.blob());
+    world.disk(rotten.node).set_full(true);
+    let (reported_at, before) = (world.now(), world.disk(kept.node).reads.load(Ordering::SeqCst));
+    world.report(rotten.node, rotten.blob());
+    world.pass(5 * MINUTE).await;
+    assert!(world.node_report(rotten.node).walk_wanted_at >= reported_at);
+    assert_eq!(world.disk(kept.node).reads.load(Ordering::SeqCst), before + 2);
+    assert_eq!(world.process(rotten.node).background.status().damage_pending, 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_repair_in_place_goes_elsewhere_once_its_node_has_failed_to_store_it() {
+    let (world, blob, row) = coded().await;
+    world.disk(row.shards[0].node).hold_puts(true);
+    assert_failed(change(&world, repair(blob, &row, 0)).await, "did not store");
+    assert_eq!(change(&world, repair(blob, &row, 0)).await, StripeOutcome::Done);
+    assert_eq!(world.stripe(blob).unwrap().shards[0].node, spare(&world, &row));
+    world.check_stripes();
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_repair_or_move_may_change_the_code_and_ignores_the_pause_and_the_erasure_rate() {
+    let (world, blob, row) = coded().await;
+    world.set_erasure(SetErasure { paused: Some(true), bytes_per_second: Some(1), ..SetErasure::default() });
+    assert_failed(change(&world, recode(blob, &row, "2+1", &[1, 2, 3])).await, "paused");
+    world.set_state(row.shards[0].node, NodeState::Draining);
+    let others: Vec<u64> = (1..=5).filter(|node| *node != row.shards[0].node.0).collect();
+    for (purpose, code, width) in [(StripePurpose::Move, "2+1", 3), (StripePurpose::Repair, "2+2", 4)] {
+        let task =
+            StripeTask { purpose, ..recode(blob, &world.stripe(blob).unwrap(), code, &others[..width]) };
+        assert_eq!(change(&world, task).await, StripeOutcome::Done);
+        assert_eq!(world.stripe(blob).unwrap().code.to_string(), code);
+        world.check_stripes();
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn changes_that_exceed_the_workers_memory_wait_before_they_read() {
+    let (world, _) = replicated(nodes(3), 0).await;
+    // A repair of one at 1+2 reserves 24 of the 64 MiB.
+    for _ in 0..3 {
+        world.client.upload(4 << 20).await.unwrap();
+    }
+    world.code_all("1+2").await;
+    let disks = || world.running().into_iter().map(|node| world.disk(node));
+    let reads = || disks().map(|disk| disk.reads.swap(0, Ordering::SeqCst)).sum::<u64>();
+    disks().for_each(|disk| disk.hold_puts(true));
+    reads();
+    let stripes = world.stripes();
+    let repairs: Vec<_> =
+        stripes.iter().map(|(blob, row)| start(&world, NodeId(1), repair(*blob, row, 0))).collect();
+    world.pass(Duration::from_secs(10)).await;
+    assert_eq!(reads(), 4, "two repairs have read two shards each");
+    disks().for_each(|disk| disk.hold_puts(false));
+    for repair in repairs {
+        assert_eq!(repair.await.unwrap(), StripeOutcome::Done);
+    }
 }

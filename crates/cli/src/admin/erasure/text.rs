@@ -50,8 +50,8 @@ pub(super) fn backlog(backlog: &Backlog) -> String {
     if backlog.disputed_blobs > 0 {
         parts.push(counted(
             backlog.disputed_blobs,
-            "blob whose replicas differ",
-            "blobs whose replicas differ",
+            "blob whose replicas differ or are corrupt",
+            "blobs whose replicas differ or are corrupt",
         ));
     }
     if parts.is_empty() { "none reported".to_owned() } else { parts.join(", ") }

@@ -84,6 +84,7 @@ impl TaskContext {
     async fn read_back(&self, view: &ClusterView, written: &Written) -> Result<(), Failure> {
         let confirm = |(shard, digest): (ShardRef, BlobDigest)| async move {
             let confirmed = within(READ_BACK, confirm_shard(&self.nodes, view, shard, digest)).await;
+            self.note_target(shard.node, &confirmed);
             confirmed.map_err(|error| Failure::Target { node: shard.node, error })
         };
         try_join_all(written.shards.iter().copied().map(confirm)).await.map(drop)

@@ -10,6 +10,7 @@ mod source;
 
 pub(super) use service::WorkerService;
 
+use super::targets::Targets;
 use super::task_context::TaskContext;
 use crate::interrupted::Interrupted;
 use crate::stripe::{record_of, write_shard};
@@ -111,6 +112,25 @@ impl Change {
         };
         let info = BlobInfo { blob, length: seen.length };
         Change { info, seen: Some(seen), code, nodes, replace, purpose: Some(purpose), finished_run_at }
+    }
+
+    /// The shards that it repairs on the nodes that have them now.
+    fn in_place(&self) -> Vec<usize> {
+        let is_repair = self.purpose == Some(StripePurpose::Repair) && self.validate().is_ok();
+        let Some(row) = self.kept_row().filter(|_| is_repair) else { return Vec::new() };
+        self.replace
+            .iter()
+            .copied()
+            .filter(|number| row.shards.get(*number).is_some_and(|it| it.node == self.nodes[*number]))
+            .collect()
+    }
+
+    /// Moves repairs in place to other nodes if their own are unlikely to take them. So whoever finds a wrong shard needs to
+    /// know nothing about targets.
+    pub(super) fn redirect(&mut self, targets: &Targets) {
+        for number in self.in_place() {
+            self.nodes[number] = targets.for_repair(self.code, &self.nodes, self.nodes[number]);
+        }
     }
 
     /// The row, if its shards can stay.
@@ -252,10 +272,13 @@ impl TaskContext {
         shards: &Shards,
     ) -> Result<Written, Failure> {
         let blob = change.info.blob;
-        // A full node is likely to refuse. It goes first, so that such attempts leave no garbage on the others.
-        let is_full = |number: &usize| self.liveness.of(change.nodes[*number]).is_some_and(|it| it.is_full());
+        // Nodes that are likely to refuse go first, so that such attempts leave no garbage on the others.
+        let is_doubtful = |number: &usize| {
+            let node = change.nodes[*number];
+            self.avoids(node) || self.liveness.of(node).is_some_and(|it| it.is_full())
+        };
         let (first, second): (Vec<usize>, Vec<usize>) =
-            change.replace.union(&shards.wrong).copied().partition(is_full);
+            change.replace.union(&shards.wrong).copied().partition(is_doubtful);
         let mut added = Vec::new();
         let mut failure = None;
         for numbers in [first, second] {
@@ -271,6 +294,10 @@ impl TaskContext {
             };
             for (number, shard, stored) in join_all(numbers.into_iter().map(write)).await {
                 let node = shard.node;
+                // A success counts only when the shard has been read back.
+                if stored.is_err() {
+                    self.note_target(node, &stored);
+                }
                 match stored {
                     Ok(()) => added.push((number, shard)),
                     Err(error) if change.replace.contains(&number) => {

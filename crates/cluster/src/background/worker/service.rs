@@ -29,8 +29,15 @@ impl WorkerService {
     async fn run(&self, tasks: Vec<StripeTask>) -> Vec<StripeOutcome> {
         let recodes = tasks.iter().any(|task| task.purpose == StripePurpose::Recode);
         let finished_run_at = if recodes { self.finished_run_at().await } else { Timestamp(u64::MAX) };
-        let change = |task: StripeTask| Change::of(task, finished_run_at);
-        let outcomes = self.context.change_stripes(tasks.into_iter().map(change).collect()).await;
+        let mut changes: Vec<Change> =
+            tasks.into_iter().map(|task| Change::of(task, finished_run_at)).collect();
+        if changes.iter().any(|change| !change.in_place().is_empty())
+            && let Some(view) = self.context.views.latest()
+            && let Ok(targets) = self.context.targets(&view).await
+        {
+            changes.iter_mut().for_each(|change| change.redirect(&targets));
+        }
+        let outcomes = self.context.change_stripes(changes).await;
         let outcome = |outcome: Result<(), Failure>| match outcome {
             Ok(()) => StripeOutcome::Done,
             Err(Failure::Superseded) => StripeOutcome::Superseded,

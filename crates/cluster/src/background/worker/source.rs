@@ -204,7 +204,9 @@ fn elect(votes: &[Vote]) -> Result<BlobDigest, Failure> {
         None => Err(first_unanswered(votes).unwrap_or_else(|| match digests.first() {
             Some(first) if count(first) < digests.len() => Failure::Disputed("its replicas differ"),
             None if votes.iter().all(|(_, vote)| *vote == Err(StorageError::NotFound)) => Failure::Superseded,
-            _ => source("too few of its replicas are intact"),
+            None => Failure::Disputed("none of its replicas is intact"),
+            // The others are restored from the intact ones.
+            Some(_) => source("too few of its replicas are intact"),
         })),
     }
 }
@@ -303,8 +305,8 @@ mod tests {
         for (expected, cases) in [
             ("a", &["a", "aa", "aaa", "baa", "a-a", "?aa", "aa!", "ababa"][..]),
             ("A", &["aAA"]),
-            ("disputed", &["ab", "abc", "ab-", "a!b", "aabb", "aaA"]),
-            ("later", &["a-", "a--", "a!!", "ab?", "a??", "!--", "?--"]),
+            ("disputed", &["ab", "abc", "ab-", "a!b", "aabb", "aaA", "!!!", "!--"]),
+            ("later", &["a-", "a--", "a!!", "ab?", "a??", "!!?", "?--"]),
             ("gone", &["---"]),
         ] {
             for votes in cases {

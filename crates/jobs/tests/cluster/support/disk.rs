@@ -28,6 +28,8 @@ struct Held {
     rotten: BTreeSet<BlobId>,
     /// Shards that a read found rotten. The node no longer claims them.
     suspects: BTreeSet<BlobId>,
+    /// Blobs that are only on a disk that is out of use.
+    stranded: BTreeSet<BlobId>,
     fences: BTreeMap<PlacementGroup, PlacementEpoch>,
 }
 
@@ -136,6 +138,21 @@ impl Disk {
         self.held.lock().unwrap().blobs.retain(|blob, _| !lost(*blob));
         let loss = Loss(self.losses.fetch_add(1, Ordering::SeqCst) + 1);
         self.pending.send_replace(Some(loss));
+    }
+
+    /// Loses a disk that still lists these blobs.
+    pub fn strand(&self, blobs: &[BlobId]) {
+        self.held.lock().unwrap().stranded.extend(blobs);
+        self.lose_part(|blob| blobs.contains(&blob));
+    }
+
+    pub fn stranded_blobs(&self) -> Vec<BlobId> {
+        self.held.lock().unwrap().stranded.iter().copied().collect()
+    }
+
+    /// Makes it stop claiming a blob, as a store does that has found it corrupt.
+    pub fn suspect(&self, blob: BlobId) {
+        self.held.lock().unwrap().suspects.insert(blob);
     }
 
     /// Whether it has told that it lacks nothing any more.
@@ -262,6 +279,7 @@ impl Storage for Disk {
                 self.deleted.fetch_add(1, Ordering::SeqCst);
             }
             held.rotten.remove(blob);
+            held.stranded.remove(blob);
         }
         Ok(())
     }
@@ -323,6 +341,10 @@ impl Storage for Disk {
 impl Losses for Disk {
     fn pending(&self) -> watch::Receiver<Option<Loss>> {
         self.pending.subscribe()
+    }
+
+    async fn stranded(&self, groups: GroupFilter, limit: usize) -> Result<Vec<BlobId>, StorageError> {
+        Ok(self.stranded_blobs().into_iter().filter(|blob| groups.holds(*blob)).take(limit).collect())
     }
 
     async fn made_up(&self, loss: Loss) -> Result<(), StorageError> {

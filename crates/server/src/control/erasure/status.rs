@@ -249,7 +249,9 @@ pub(in crate::control) fn warnings(status: &Erasure) -> Vec<String> {
     }
     if status.backlog.disputed_blobs > 0 {
         let blobs = counted(status.backlog.disputed_blobs, "blob is", "blobs are");
-        warnings.push(format!("{blobs} not coded because the replicas differ: see the nodes' logs"));
+        warnings.push(format!(
+            "{blobs} not coded because the replicas differ or are corrupt: see the nodes' logs"
+        ));
     }
     warnings
 }
