@@ -23,6 +23,7 @@ use esker_types::{
     VersioningState, WriteCondition,
 };
 use std::convert::identity;
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 /// The bucket whose history the checker sees.
@@ -103,7 +104,11 @@ impl Session {
     /// coded instead.
     pub fn new_value(&self, bytes_max: usize) -> Value {
         let is_coded = self.has_coding && bytes_max > INLINE_BYTES_MAX && self.objects.random.chance(1, 4);
-        let lengths = if is_coded { Code::BLOB_BYTES_MIN..=u64::MAX } else { 0..=bytes_max as u64 };
+        self.value_of_length(if is_coded { Code::BLOB_BYTES_MIN..=u64::MAX } else { 0..=bytes_max as u64 })
+    }
+
+    /// A new value whose length is in this range.
+    pub fn value_of_length(&self, lengths: RangeInclusive<u64>) -> Value {
         loop {
             let value = self.oracle.new_value();
             if lengths.contains(&(length(value) as u64)) {

@@ -11,10 +11,13 @@ use crate::world::node::ORPHAN_AGE;
 use bytes::Bytes;
 use esker_env::Random as _;
 use esker_index::command::SetErasure;
+use esker_index::query::GetStripes;
 use esker_objects::data::Source;
 use esker_objects::refusal::s3_error;
 use esker_s3::{ErrorCode, S3Error};
-use esker_types::{ETagCondition, ErasureMode, FormatLevel, GroupId, ObjectKey, WriteCondition};
+use esker_types::{
+    Code, ETagCondition, ErasureMode, FormatLevel, GroupId, ObjectKey, VersionId, WriteCondition,
+};
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
 
@@ -25,6 +28,8 @@ const AFTER_MILLIS_MAX: u64 = 3_000;
 /// The longest time between two changes of the settings, and between two copies.
 const CHANGE_MILLIS_MAX: u64 = 8_000;
 const COPY_MILLIS_MAX: u64 = 2_000;
+/// How many puts may find that the gateway does not code yet.
+const PROBES_MAX: usize = 8;
 /// A slow body comes in such pieces, and pauses before the last one.
 const PIECE_BYTES: usize = 64 << 10;
 
@@ -41,6 +46,9 @@ pub(super) async fn run(host: &Gateway, session: &Session) {
     let [under_faults, after_faults] = coding.long_uploads.map_or([None; 2], |ends| ends.map(Some));
     let settled = async {
         operate(host, session).await;
+        if after_faults.is_some() {
+            await_coding(host, session).await;
+        }
         upload_slowly(host, session, after_faults).await;
     };
     tokio::join!(settled, copy(host, session), upload_slowly(host, session, under_faults));
@@ -90,6 +98,26 @@ async fn copy(host: &Gateway, session: &Session) {
         if matches!(copied, Ok(Some(_))) {
             host.oracle.saw("object copied");
         }
+    }
+}
+
+/// Puts objects until one is coded at once, or for some seconds. A gateway avoids nodes for a while after they have failed.
+async fn await_coding(host: &Gateway, session: &Session) {
+    let key = ObjectKey::parse("probe").expect("a good key");
+    let stripe = async || {
+        session
+            .put(&key, session.value_of_length(Code::BLOB_BYTES_MIN..=u64::MAX), &session.options(CLIENT))
+            .await
+            .ok()?;
+        let blobs =
+            session.blobs_of(&key, VersionId::Null).await.ok()?.iter().map(|(blob, _)| *blob).collect();
+        session.objects.metadata.ask(GroupId::DIRECTORY, GetStripes { blobs }).await.ok()?.pop()?
+    };
+    for _ in 0..PROBES_MAX {
+        if stripe().await.is_some() {
+            return host.note(format_args!("{BUCKET}: uploads are coded"));
+        }
+        sleep(Duration::from_secs(1)).await;
     }
 }
 
