@@ -13,6 +13,7 @@ mod corrupt_index;
 mod disk_commands;
 mod disks;
 mod encryption;
+mod erasure;
 mod erasure_backup;
 mod forming;
 mod freezes;

@@ -1,0 +1,155 @@
+//! Erasure coding as an operator meets it: planning, turning it on, converting, and losing a node.
+
+use e2e::bucket::{Bucket, State};
+use e2e::cluster::{Cluster, Options, PATIENCE};
+use e2e::payload;
+use e2e::program::{Finished, esker_aws};
+use serde_json::{Value, json};
+use std::os::unix::fs::FileExt as _;
+use std::path::PathBuf;
+
+const OBJECT_BYTES: usize = 3 << 20;
+
+fn admin(cluster: &Cluster, command: &str) -> Finished {
+    cluster.admin_signed(0, &command.split(' ').collect::<Vec<_>>())
+}
+
+fn parsed(finished: Finished) -> Value {
+    serde_json::from_str(&finished.success()).expect("JSON")
+}
+
+#[track_caller]
+fn refused(finished: &Finished, because: &str) {
+    assert!(finished.code == Some(1) && finished.stderr.contains(because), "{because}: {}", finished.stderr);
+}
+
+async fn put(bucket: &Bucket, numbers: std::ops::Range<u64>) {
+    for number in numbers {
+        bucket.put(&number.to_string(), &payload::bytes(number, OBJECT_BYTES)).await;
+    }
+}
+
+async fn check(bucket: &Bucket, numbers: std::ops::Range<u64>) {
+    for number in numbers {
+        assert!(
+            bucket.get(&number.to_string()).await == Some(payload::bytes(number, OBJECT_BYTES)),
+            "{number}"
+        );
+    }
+}
+
+/// The paths and contents of all nodes' segment files.
+fn segments(cluster: &Cluster) -> impl Iterator<Item = (PathBuf, Vec<u8>)> {
+    let dirs = cluster.nodes().iter().map(|node| node.data_dir().join("segments"));
+    let paths = dirs.flat_map(|dir| dir.read_dir().expect("it is ours")).flatten().map(|entry| entry.path());
+    paths.filter_map(|path| std::fs::read(&path).ok().map(|bytes| (path, bytes)))
+}
+
+/// As `du` counts, but without the empty space that segments allocate in advance.
+fn written_bytes(cluster: &Cluster) -> usize {
+    let blocks =
+        |bytes: &[u8]| bytes.chunks(4096).filter(|block| block.iter().any(|byte| *byte != 0)).count();
+    segments(cluster).map(|(_, bytes)| blocks(&bytes) * 4096).sum()
+}
+
+/// Flips a bit in the one place where a node stores these bytes.
+fn damage(cluster: &Cluster, known: &[u8]) {
+    let found = segments(cluster).find_map(|(path, bytes)| {
+        Some((path, bytes.windows(known.len()).position(|window| window == known)? as u64))
+    });
+    let (path, at) = found.expect("a data shard has them");
+    let file = std::fs::OpenOptions::new().write(true).open(path).expect("it is ours");
+    file.write_all_at(&[known[0] ^ 1], at).expect("it is ours");
+}
+
+// erasure 1, 30
+#[test]
+fn a_store_forms_only_with_a_code_that_fits_and_an_unfinished_upgrade_has_none() {
+    let mut machine = Cluster::stopped_alone(Options::nodes(0).node_per_disk(4));
+    machine.node_mut(0).start_with(&["--erasure", "4+2"]);
+    assert!(!machine.node_mut(0).await_exit(PATIENCE).success());
+    assert!(machine.node(0).logs().contains("use 2+2"), "{}", machine.node(0).logs());
+    machine.node_mut(0).start_with(&["--erasure", "auto"]);
+    machine.await_ready();
+    machine.await_erasure(0, "the code", |status| status["code"] == "2+2");
+
+    let mut held = Cluster::stopped_alone(Options::nodes(0).erasure("auto").args(&["--hold-upgrade"]));
+    held.node_mut(0).start();
+    held.await_ready();
+    refused(&admin(&held, "cluster set --erasure auto"), "esker admin upgrade finish");
+    assert_eq!(parsed(admin(&held, "erasure status --json"))["mode"], "off");
+}
+
+// erasure 1, 2, 19
+#[tokio::test(flavor = "multi_thread")]
+async fn three_nodes_refuse_what_does_not_fit_and_convert_their_replicas() {
+    let cluster = Cluster::of(3);
+    let bucket = Bucket::create(cluster.node(0), State::Enabled).await;
+    put(&bucket, 0..4).await;
+    refused(&admin(&cluster, "erasure run"), "is off");
+    refused(&admin(&cluster, "cluster set --erasure 4+1 --replicas 2"), "use 2+1");
+    refused(&admin(&cluster, "cluster set --erasure 2+1"), "--accept-single-parity");
+    refused(&admin(&cluster, "cluster set --erasure auto --voters 4"), "odd number");
+    let plan = parsed(admin(&cluster, "erasure plan 2+1 --json"));
+    assert_eq!(plan["survives"], json!({"disks": 1, "hosts": 1}));
+    let unchanged = parsed(admin(&cluster, "status --json"));
+    assert_eq!((&unchanged["settings"]["replicas"], &unchanged["erasure"]), (&json!(3), &Value::Null));
+
+    let set = "cluster set --erasure 2+1 --accept-single-parity --erasure-after 1h --voters 5 --json";
+    assert_eq!(parsed(admin(&cluster, set))["erasure"]["after_seconds"], 3600);
+    assert_eq!(parsed(admin(&cluster, "status --json"))["settings"]["voters"], 5);
+    let steer = |action| parsed(esker_aws(cluster.node(1), &["job", action, "coding", "--json"]));
+    assert_eq!(steer("pause")["state"], "paused");
+    refused(&admin(&cluster, "erasure run"), "esker job resume coding");
+    assert_eq!(steer("resume")["state"], "running");
+    assert_eq!(parsed(admin(&cluster, "erasure verify --json"))["changed"], 0);
+
+    // The harness has a deadline, and the command that waits has none.
+    cluster.run_erasure(0);
+    let done = parsed(admin(&cluster, "erasure run --json"));
+    assert_eq!(
+        done["codes"],
+        json!([{"code": "2+1", "stripes": 4, "bytes": 12 << 20, "raw_bytes": 18 << 20}])
+    );
+    cluster.await_status(0, "only shards are left", PATIENCE, |status| {
+        let blobs: Vec<_> = status.nodes().iter().map(|node| node.blobs).collect();
+        if blobs == [Some(4); 3] { Ok(()) } else { Err(format!("{blobs:?}")) }
+    });
+    check(&bucket, 0..4).await;
+    assert_eq!(parsed(admin(&cluster, "erasure verify --json"))["changed"], 4);
+}
+
+// erasure 18, 31
+#[tokio::test(flavor = "multi_thread")]
+async fn three_nodes_at_two_plus_one_take_half_the_space_and_serve_without_one() {
+    let mut cluster = Cluster::start(Options::nodes(3).erasure("2+1"));
+    cluster.await_erasure(0, "the code", |status| status["code"] == "2+1");
+    let bucket = Bucket::create(cluster.node(0), State::Enabled).await;
+    put(&bucket, 0..8).await;
+    let (stored, sent) = (written_bytes(&cluster), 8 * OBJECT_BYTES);
+    assert!((sent * 150..=sent * 156).contains(&(stored * 100)), "{stored} bytes for {sent}");
+
+    damage(&cluster, &payload::bytes(3, OBJECT_BYTES)[100_000..100_032]);
+    let repaired = admin(&cluster, "erasure verify").success();
+    assert!(repaired.contains("1 version, repaired") && repaired.contains("/3 (version "), "{repaired}");
+
+    cluster.node_mut(2).kill9();
+    cluster.await_status(0, "no spare shard", PATIENCE, |status| {
+        let margin = &status.value()["redundancy"]["without_data_loss"];
+        if *margin == json!({"disks": 0, "hosts": 0}) { Ok(()) } else { Err(status.to_string()) }
+    });
+    cluster.await_served(&bucket.name).await;
+    put(&bucket, 8..9).await;
+    check(&bucket, 0..9).await;
+    let verified = admin(&cluster, &format!("erasure verify {}", bucket.name));
+    refused(&verified, "8 versions are at risk");
+    assert!(verified.stdout.contains(&format!("{}/7 (version ", bucket.name)), "{}", verified.stdout);
+    let waiting = parsed(admin(&cluster, "erasure run --detach --json"))["run"]["waiting_for"].to_string();
+    assert!(waiting.contains("does not answer"), "{waiting}");
+
+    cluster.node_mut(2).start();
+    cluster.await_erasure(0, "the end of the run", |status| status["run"]["finished"] == true);
+    assert_eq!(cluster.coded_bytes(0), 9 * OBJECT_BYTES as u64);
+    cluster.await_healthy();
+    admin(&cluster, "erasure verify").success();
+}
