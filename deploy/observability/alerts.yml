@@ -100,6 +100,34 @@ groups:
         annotations:
           summary: "{{ $value }} late replicas of {{ $labels.job }} are not repaired"
           description: "They are repaired within minutes if their node is there and takes data."
+      - alert: EskerShardsMissing
+        expr: max by (job) (esker_erasure_stripes_damaged) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} stripes of {{ $labels.job }} lack a shard"
+          description: "A node is down, or its shards are not rebuilt yet. If no other node can take them, replace it or add one. `esker admin erasure status` names it."
+      - alert: EskerNoSpareShard
+        expr: max by (job) (esker_erasure_stripes_without_spare) > 0
+        for: 15m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} stripes of {{ $labels.job }} have no spare shard"
+          description: "One more failure makes them unreadable. Bring back or replace the nodes that are down, and restart no others."
+      - alert: EskerCodingBacklogGrows
+        expr: sum by (job) (delta(esker_erasure_backlog_bytes[1h])) > 0
+        for: 3h
+        labels: {severity: warning}
+        annotations:
+          summary: "Replicas of {{ $labels.job }} arrive faster than they are coded"
+          description: "They take more space meanwhile. Look for a node that is down, a paused job `coding`, or too low an --erasure-rate."
+      - alert: EskerReplicasDisagree
+        expr: sum by (job) (esker_erasure_disputed_blobs) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The replicas of {{ $value }} blobs of {{ $labels.job }} differ"
+          description: "No majority has the same bytes, so they are not coded. The log names them. Check the nodes' memory, and compare the objects with a backup."
 
   - name: esker-disks
     rules:

@@ -634,3 +634,76 @@ tests:
       - eval_time: 9m
         alertname: EskerCertificateExpires
         exp_alerts: []
+  - name: "EskerShardsMissing: a node stays away for an hour"
+    interval: 1m
+    input_series:
+      - {series: 'esker_erasure_stripes_damaged{job="esker", instance="a:9001"}', values: "0 7x59 0x20"}
+      - {series: 'esker_erasure_stripes_damaged{job="esker", instance="b:9001"}', values: "0x190"}
+    alert_rule_test:
+      - eval_time: 20m
+        alertname: EskerShardsMissing
+        exp_alerts: []
+      - eval_time: 40m
+        alertname: EskerShardsMissing
+        exp_alerts:
+          - exp_labels: {job: esker, severity: warning}
+            exp_annotations:
+              summary: "7 stripes of esker lack a shard"
+              description: "A node is down, or its shards are not rebuilt yet. If no other node can take them, replace it or add one. `esker admin erasure status` names it."
+      - eval_time: 70m
+        alertname: EskerShardsMissing
+        exp_alerts: []
+  - name: "EskerNoSpareShard: a restart is too short, but an outage is not"
+    interval: 1m
+    input_series:
+      - {series: 'esker_erasure_stripes_without_spare{job="esker", instance="a:9001"}', values: "0 7x4 0x4 7x39 0x30"}
+      - {series: 'esker_erasure_stripes_without_spare{job="esker", instance="b:9001"}', values: "0x190"}
+    alert_rule_test:
+      - eval_time: 20m
+        alertname: EskerNoSpareShard
+        exp_alerts: []
+      - eval_time: 30m
+        alertname: EskerNoSpareShard
+        exp_alerts:
+          - exp_labels: {job: esker, severity: critical}
+            exp_annotations:
+              summary: "7 stripes of esker have no spare shard"
+              description: "One more failure makes them unreadable. Bring back or replace the nodes that are down, and restart no others."
+      - eval_time: 60m
+        alertname: EskerNoSpareShard
+        exp_alerts: []
+  - name: "EskerCodingBacklogGrows: it grows for three hours"
+    interval: 1m
+    input_series:
+      - {series: 'esker_erasure_backlog_bytes{job="esker", instance="a:9001"}', values: "0+100x190"}
+      - {series: 'esker_erasure_backlog_bytes{job="esker", instance="b:9001"}', values: "0x190"}
+    alert_rule_test:
+      - eval_time: 2h
+        alertname: EskerCodingBacklogGrows
+        exp_alerts: []
+      - eval_time: 3h5m
+        alertname: EskerCodingBacklogGrows
+        exp_alerts:
+          - exp_labels: {job: esker, severity: warning}
+            exp_annotations:
+              summary: "Replicas of esker arrive faster than they are coded"
+              description: "They take more space meanwhile. Look for a node that is down, a paused job `coding`, or too low an --erasure-rate."
+  - name: "EskerReplicasDisagree: seven blobs are disputed until they are deleted"
+    interval: 1m
+    input_series:
+      - {series: 'esker_erasure_disputed_blobs{job="esker", instance="a:9001"}', values: "0 7x59 0x20"}
+      - {series: 'esker_erasure_disputed_blobs{job="esker", instance="b:9001"}', values: "0x190"}
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: EskerReplicasDisagree
+        exp_alerts: []
+      - eval_time: 40m
+        alertname: EskerReplicasDisagree
+        exp_alerts:
+          - exp_labels: {job: esker, severity: warning}
+            exp_annotations:
+              summary: "The replicas of 7 blobs of esker differ"
+              description: "No majority has the same bytes, so they are not coded. The log names them. Check the nodes' memory, and compare the objects with a backup."
+      - eval_time: 70m
+        alertname: EskerReplicasDisagree
+        exp_alerts: []

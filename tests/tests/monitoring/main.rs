@@ -14,5 +14,6 @@ mod forgetting;
 mod network;
 mod nodes;
 mod rules;
+mod stripes;
 mod syncs;
 mod watched;
