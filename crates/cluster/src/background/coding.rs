@@ -144,6 +144,8 @@ impl Coder<'_> {
         let age = self.context.proposer.now().millis().saturating_sub(blob.data.millis());
         u128::from(age) >= view.erasure().settings.after.as_millis()
             || self.is_in_run(blob)
+            // A late replica can arrive after this node has finished the run, and the other nodes still wait for it.
+            || blob.data.millis() < view.erasure().settings.run_at.millis()
             || self.context.is_space_low()
     }
 
