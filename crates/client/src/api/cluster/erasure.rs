@@ -103,7 +103,7 @@ pub struct NodeShards {
     pub shard_bytes: u64,
     pub uncoded_bytes: u64,
     pub surplus_bytes: u64,
-    /// How long ago it last reported a change; none if it never has.
+    /// How long ago it last reported a change; none if it never had a backlog.
     pub report_age_seconds: Option<u64>,
 }
 

@@ -186,7 +186,7 @@ fn shown_node(holder: &Holder<'_>, now: Timestamp) -> NodeShards {
     }
 }
 
-/// Reports are written only when they change, so an old one is out of date only if its node is silent.
+/// Reports are written only when they change, so an old or missing one is out of date only if its node is silent.
 fn caveats(status: &Erasure, holders: &[Holder<'_>]) -> Vec<String> {
     let mut caveats = Vec::new();
     for holder in holders {
@@ -195,8 +195,6 @@ fn caveats(status: &Erasure, holders: &[Holder<'_>]) -> Vec<String> {
             caveats.push(format!(
                 "{name} does not answer: its shards can't be read, and its backlog is out of date"
             ));
-        } else if holder.reported_at.is_none() && holder.codes() && status.code.is_some() {
-            caveats.push(format!("{name} has not reported its backlog yet"));
         }
     }
     match status.walk.as_ref().and_then(|walk| walk.age_seconds) {
@@ -304,8 +302,8 @@ mod tests {
         let found = status(&view, &rows(&reports, None), &nodes, RUN_AT);
         assert_eq!((found.backlog.uncoded_bytes, found.backlog.seconds_left), (80, Some(5)));
         assert_eq!(found.codes[0].raw_bytes, 1500);
-        let [silent, unreported, unchecked] = &found.caveats[..] else { panic!("{:?}", found.caveats) };
-        assert!(silent.contains("01 does not answer") && unreported.contains("02 has not reported"));
+        let [silent, unchecked] = &found.caveats[..] else { panic!("{:?}", found.caveats) };
+        assert!(silent.contains("01 does not answer"));
         assert!(unchecked.contains("not been checked"));
     }
 
