@@ -13,8 +13,8 @@ use tokio::task::JoinSet;
 
 /// Between two requests, so that they leave the machine to the nodes.
 const THINK: Duration = Duration::from_millis(20);
-/// Small objects, which the index keeps, and blobs of the storage nodes.
-const LENGTHS: [usize; 3] = [500, 40_000, 5_000];
+/// Small objects, which the index keeps, and blobs of the storage nodes, one of which is large enough to be coded.
+const LENGTHS: [usize; 5] = [300_000, 500, 40_000, 5_000, 500];
 
 /// Running applications.
 pub struct Applications {
@@ -46,14 +46,17 @@ impl Applications {
     }
 }
 
-/// Writes new objects, and reads each of them, until it is told to stop or something fails.
+/// Writes new objects, and reads each of them or else an earlier one, until it is told to stop or something fails.
 async fn run(client: &Client, bucket: &str, number: u64, stop: &AtomicBool) -> Result<usize, String> {
+    let object = |at: usize| {
+        (format!("application-{number}/{at}"), payload::bytes(number, LENGTHS[at % LENGTHS.len()]))
+    };
     let mut objects = 0;
     while !stop.load(Ordering::Relaxed) {
-        let key = format!("application-{number}/{objects}");
-        let body = payload::bytes(number, LENGTHS[objects % LENGTHS.len()]);
-        let put = client.put_object().bucket(bucket).key(&key).body(body.clone().into()).send().await;
+        let (key, body) = object(objects);
+        let put = client.put_object().bucket(bucket).key(&key).body(body.into()).send().await;
         put.map_err(|error| format!("PutObject {key}: {error:?}"))?;
+        let (key, body) = object(if objects % 2 == 0 { objects } else { objects / 2 });
         let got = client.get_object().bucket(bucket).key(&key).send().await;
         let got = got.map_err(|error| format!("GetObject {key}: {error:?}"))?;
         let read = got.body.collect().await.map_err(|error| format!("the body of {key}: {error:?}"))?;

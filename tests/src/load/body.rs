@@ -7,6 +7,30 @@ use esker_checker::Value;
 const LENGTHS: [usize; 8] = [64, 300, 64, 2_000, 300, 20_000, 40_000, 150_000];
 /// Objects above this are blobs of the storage nodes; smaller ones are kept in the index.
 const INLINE_BYTES: usize = 16_384;
+/// In values with this bit, the largest of the lengths is replaced by one that is erasure-coded.
+const CODED_BIT: u64 = 1 << 48;
+const CODED_LENGTH: usize = 300_000;
+
+/// How large the largest objects of a client are.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Sizes {
+    /// Too small to be erasure-coded.
+    Replicated,
+    /// One in eight is large enough.
+    Coded,
+}
+
+impl Sizes {
+    /// The value with this number, which is below 2^48.
+    pub(super) fn value(self, number: u64) -> Value {
+        Value(if self == Sizes::Coded { number | CODED_BIT } else { number })
+    }
+}
+
+/// A value that is large enough to be coded, another for each number.
+pub(super) fn coded_value(number: u64) -> Value {
+    Sizes::Coded.value(number * 8 + 7)
+}
 
 /// The bytes of a value. Every one is different.
 pub fn body(value: Value) -> Vec<u8> {
@@ -21,7 +45,10 @@ pub fn is_blob(value: Value) -> bool {
 }
 
 fn length(value: Value) -> usize {
-    LENGTHS[usize::try_from(value.0 % 8).expect("it is below 8")]
+    match value.0 % 8 {
+        7 if value.0 & CODED_BIT != 0 => CODED_LENGTH,
+        at => LENGTHS[usize::try_from(at).expect("it is below 8")],
+    }
 }
 
 /// The value whose bytes these are; none if they are no value's.
@@ -41,7 +68,7 @@ mod tests {
 
     #[test]
     fn a_value_is_known_by_its_bytes_and_by_nothing_else() {
-        for value in (0..20).map(Value) {
+        for value in (0..20).map(Value).chain([coded_value(1)]) {
             let mut bytes = body(value);
             assert_eq!(value_of(&bytes), Some(value));
             *bytes.last_mut().expect("it is not empty") ^= 1;

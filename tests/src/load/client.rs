@@ -56,7 +56,7 @@ impl Client {
             choices,
             connection: Connection::new(address, PATIENCE),
             record,
-            value: Value(u64::from(number + 1) << 32),
+            value: options.sizes.value(u64::from(number + 1) << 32),
             seen: HashMap::new(),
         }
     }

@@ -10,7 +10,7 @@ mod gaps;
 mod record;
 mod versions;
 
-pub use body::{body, etag_of, is_blob};
+pub use body::{Sizes, body, etag_of, is_blob};
 pub use features::{Exercised, Features, KeyRing};
 pub use gaps::longest_gap;
 pub use record::{Event, Kind, Record};
@@ -35,6 +35,8 @@ pub struct Options {
     pub keys: u32,
     /// What the choices of all clients are made from.
     pub seed: u64,
+    /// How large their objects are.
+    pub sizes: Sizes,
 }
 
 /// Clients at work. Dropping it stops them.

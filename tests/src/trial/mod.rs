@@ -5,6 +5,7 @@
 //! Further clients use encryption, Object Lock, lifecycle rules and undo (see [`Features`]), unless the cluster starts with a
 //! released binary.
 
+mod coding;
 mod gaps;
 mod judged;
 mod turn;
@@ -16,10 +17,11 @@ pub use verdict::{Verdict, judge};
 
 use crate::cluster::{Cluster, Options, PATIENCE};
 use crate::connection::Connection;
-use crate::load::{self, Features, KeyRing, Kind, Load};
+use crate::load::{self, Features, KeyRing, Kind, Load, Sizes};
 use crate::request::Request;
 use crate::wait::eventually;
 use crate::{bucket, digest, report};
+use coding::Coding;
 use esker_checker::Moment;
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
@@ -44,6 +46,7 @@ pub struct Trial {
     load: Load,
     features: Option<Features>,
     ring: KeyRing,
+    coding: Option<Coding>,
     /// The cluster.
     pub cluster: Cluster,
     bucket: String,
@@ -64,6 +67,21 @@ impl Trial {
     /// The same, with or without a key ring.
     #[track_caller]
     pub fn start_with(name: &str, options: Options, ring: KeyRing) -> Trial {
+        Trial::launch(name, options, ring, Sizes::Replicated)
+    }
+
+    /// The same with larger objects, and with this `--erasure`. It is set under load, so that the first of them are coded in
+    /// the background and the later ones on arrival.
+    #[track_caller]
+    pub fn start_coded(name: &str, options: Options, ring: KeyRing, mode: &str) -> Trial {
+        let mut trial = Trial::launch(name, options, ring, Sizes::Coded);
+        trial.await_writes(100);
+        trial.coding = Some(Coding::start(&trial.cluster, mode));
+        trial
+    }
+
+    #[track_caller]
+    fn launch(name: &str, options: Options, ring: KeyRing, sizes: Sizes) -> Trial {
         let turn = Turn::wait();
         let has_features = options.runs_tested_binary();
         let cluster = Cluster::start(if has_features { Features::configure(options, ring) } else { options });
@@ -72,11 +90,22 @@ impl Trial {
         let gateways: Vec<_> = cluster.nodes().iter().map(crate::cluster::Node::s3).collect();
         let seed = seed();
         report::note(&format!("{name}: seed {seed}"));
-        let features = has_features.then(|| Features::start(&cluster, &bucket, ring, seed));
-        let options = load::Options { bucket: bucket.clone(), clients_per_gateway: 2, keys: 12, seed };
+        let features = has_features.then(|| Features::start(&cluster, &bucket, ring, sizes, seed));
+        let options = load::Options { bucket: bucket.clone(), clients_per_gateway: 2, keys: 12, seed, sizes };
         let load = Load::start(options, &gateways);
         let (down, recoveries, name) = (BTreeSet::new(), Vec::new(), name.to_owned());
-        let trial = Trial { name, load, features, ring, cluster, bucket, down, recoveries, _turn: turn };
+        let trial = Trial {
+            name,
+            load,
+            features,
+            ring,
+            coding: None,
+            cluster,
+            bucket,
+            down,
+            recoveries,
+            _turn: turn,
+        };
         trial.await_served_since(trial.now());
         trial
     }
@@ -98,6 +127,7 @@ impl Trial {
 
     /// Kills a node. Returns when.
     pub fn kill(&mut self, index: usize) -> Moment {
+        self.coding.iter_mut().for_each(|coding| coding.remember(self.cluster.node(index)));
         let now = self.expect_down(index);
         self.cluster.node_mut(index).kill9();
         now
@@ -273,7 +303,8 @@ impl Trial {
     /// Ends the load and judges all that clients saw. The nodes run on.
     #[track_caller]
     pub fn finish(self) -> Judged {
-        let Trial { name, load, features, ring, cluster, bucket, down, recoveries, _turn } = self;
+        self.coding.iter().for_each(|coding| self.note(&coding.finish(&self.cluster, &self.up())));
+        let Trial { name, load, features, ring, coding: _, cluster, bucket, down, recoveries, _turn } = self;
         if !recoveries.is_empty() {
             let (times, spread) = (recoveries.len(), gaps::spread(recoveries));
             report::note(&format!("{name}: whole again {times} times, after {spread}"));

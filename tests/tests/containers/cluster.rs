@@ -113,7 +113,13 @@ fn a_leader_that_is_cut_off_serves_nothing_stale_and_comes_back() {
     make_bucket(gateways[0], &bucket);
     let seed = seed();
     note(&format!("containers: seed {seed}"));
-    let options = load::Options { bucket: bucket.clone(), clients_per_gateway: 2, keys: 8, seed };
+    let options = load::Options {
+        bucket: bucket.clone(),
+        clients_per_gateway: 2,
+        keys: 8,
+        seed,
+        sizes: load::Sizes::Replicated,
+    };
     let load = Load::start(options, &gateways);
     await_served(&load, &[0, 1, 2], load.now());
 

@@ -2,6 +2,8 @@
 
 use crate::mounts::Image;
 use e2e::cluster::{Cluster, Options, PATIENCE, Status};
+use e2e::http::metric;
+use e2e::load::KeyRing;
 use e2e::report::by_length;
 use e2e::server::scratch_dir;
 use e2e::trial::{Gaps, Trial};
@@ -15,11 +17,8 @@ fn mount(root: &Path, disk: usize) -> Image {
     Image::sized(root.join(format!("node-1/d{disk}")), by_length(2 << 30, 16 << 30))
 }
 
-fn start(name: &str, root: &Path) -> Trial {
-    let trial = Trial::start(name, Options::nodes(1).data(root.to_owned()).node_per_disk(DISKS));
-    trial.await_writes(100);
-    await_three_voters(&trial);
-    trial
+fn machine(root: &Path) -> Options {
+    Options::nodes(1).data(root.to_owned()).node_per_disk(DISKS)
 }
 
 fn listed<'a>(status: &'a Status, address: &str) -> &'a Value {
@@ -89,7 +88,13 @@ fn finish(trial: Trial) {
 fn each_of_four_disks_is_destroyed_in_turn_and_replaced_without_a_restart() {
     let root = scratch_dir();
     let mut images: Vec<Image> = (1..=DISKS).map(|disk| mount(root.path(), disk)).collect();
-    let mut trial = start("four disks, each destroyed in turn", root.path());
+    let mut trial = Trial::start_coded(
+        "four disks at 2+2, each destroyed in turn",
+        machine(root.path()),
+        KeyRing::Present,
+        "2+2",
+    );
+    await_three_voters(&trial);
     let mut gaps = Vec::new();
     for round in 0..by_length(DISKS, 3 * DISKS) {
         let (disk, image) = (round % DISKS + 1, images.remove(0));
@@ -110,6 +115,7 @@ fn each_of_four_disks_is_destroyed_in_turn_and_replaced_without_a_restart() {
         images.push(mount(root.path(), disk));
         replace(&mut trial, disk);
     }
+    assert!(metric(trial.cluster.node(0), "esker_erasure_shards_rebuilt_total") > 0);
     trial.note(&format!("a disk destroyed, {}", Gaps::distribution(&gaps)));
     finish(trial);
 }
@@ -118,7 +124,9 @@ fn each_of_four_disks_is_destroyed_in_turn_and_replaced_without_a_restart() {
 fn a_disk_that_hangs_is_given_up_by_its_server_and_used_again_once_it_answers() {
     let root = scratch_dir();
     let images: Vec<Image> = (1..=DISKS).map(|disk| mount(root.path(), disk)).collect();
-    let mut trial = start("four disks, one of which hangs", root.path());
+    let mut trial = Trial::start("four disks, one of which hangs", machine(root.path()));
+    trial.await_writes(100);
+    await_three_voters(&trial);
     for round in 0..by_length(1, 4) {
         let addresses = trial.cluster.node(0).addresses();
         let leader = trial.cluster.await_status(0, "a disk leads", PATIENCE, |status| {

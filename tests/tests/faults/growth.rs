@@ -1,12 +1,19 @@
 //! Nodes that are added, drained and removed under load.
 
 use e2e::cluster::{Options, PATIENCE};
+use e2e::load::KeyRing;
 use e2e::trial::Trial;
+use serde_json::Value;
 
 #[test]
 fn a_fourth_node_takes_its_share_under_load_and_gives_it_back_when_it_is_drained() {
-    let mut trial = Trial::start("three nodes, a fourth comes and goes", Options::nodes(3));
-    trial.await_writes(200);
+    let mut trial = Trial::start_coded(
+        "three nodes at 2+1, a fourth comes and goes",
+        Options::nodes(3),
+        KeyRing::Present,
+        "2+1",
+    );
+    trial.await_writes(100);
     let fourth = trial.cluster.add();
     let address = trial.cluster.node(fourth).cluster_address();
     let share = trial.cluster.await_status(0, "the fourth has its share", PATIENCE, |status| {
@@ -20,13 +27,22 @@ fn a_fourth_node_takes_its_share_under_load_and_gives_it_back_when_it_is_drained
     trial.use_gateway(fourth);
     trial.await_whole();
     trial.calm(20);
+    let shards = |status: &Value| {
+        let mut nodes = status["nodes"].as_array().into_iter().flatten();
+        nodes.find(|node| node["address"] == address).and_then(|node| node["shards"].as_u64()).unwrap_or(0)
+    };
+    trial.cluster.await_erasure(0, "the fourth has shards", |status| shards(status) > 5);
     trial.cluster.admin(0, &["node", "drain", &address]).success();
-    trial.cluster.await_status(0, "the fourth is empty", PATIENCE, |status| {
+    let moved =
+        trial.cluster.await_erasure(0, "the fourth's shards have moved", |status| shards(status) == 0);
+    // Its old shards stay for the grace period: at most one of each stripe, whereas it had more replicas than that.
+    let stripes = moved["codes"][0]["stripes"].as_u64().expect("a number");
+    trial.cluster.await_status(0, "the fourth has no replicas", PATIENCE, |status| {
         let node = status.nodes().into_iter().find(|node| node.address == address);
         let node = node.ok_or("it is unknown")?;
         match (status.data("moving"), node.placement_groups, node.blobs) {
-            (Some(0), 0, Some(0)) => Ok(()),
-            waiting => Err(format!("moving, its groups, its blobs: {waiting:?}")),
+            (Some(0), 0, Some(blobs)) if blobs <= stripes => Ok(()),
+            waiting => Err(format!("moving, its groups, its blobs: {waiting:?}; {stripes} stripes")),
         }
     });
     trial.calm(20);

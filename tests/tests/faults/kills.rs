@@ -1,8 +1,11 @@
 //! Nodes that are killed while clients write and read.
 
+use e2e::applications::Applications;
 use e2e::cluster::Options;
+use e2e::http::metric;
+use e2e::load::KeyRing;
 use e2e::report::by_length;
-use e2e::trial::{Gaps, Trial};
+use e2e::trial::{Gaps, Trial, make_bucket};
 use std::time::Duration;
 
 /// Most that a gateway may be without an answer while another node takes over.
@@ -11,18 +14,36 @@ const GAP_MAX: Duration = Duration::from_secs(6);
 /// Most that a node may need for the few writes that it missed.
 const WHOLE_MAX: Duration = Duration::from_secs(20);
 
-#[test]
-fn each_node_in_turn_is_killed_and_nothing_acknowledged_is_lost() {
-    let mut trial = Trial::start("three nodes, each killed in turn", Options::nodes(3));
+#[tokio::test(flavor = "multi_thread")]
+async fn each_node_in_turn_is_killed_and_nothing_acknowledged_is_lost() {
+    let mut trial = Trial::start_coded(
+        "three nodes at 2+1, each killed in turn",
+        Options::nodes(3),
+        KeyRing::Present,
+        "2+1",
+    );
+    make_bucket(trial.cluster.node(0).s3(), "applications");
+    let mut degraded_reads = 0;
     for victim in 0..3 {
+        // Not through the victim: an SDK does not retry a download that breaks off.
+        let others = [1, 2].map(|step| (victim + step) % 3);
+        let gateways = others.map(|index| trial.cluster.node(index));
+        let applications = Applications::start(1, &gateways, "applications").await;
+        trial.calm(10);
         let killed = trial.kill(victim);
         let gap = trial.gap_since(killed);
         assert!(gap.writes <= GAP_MAX && gap.reads <= GAP_MAX, "after node {victim} was killed: {gap}");
         trial.calm(30);
+        let objects = applications.finish().await.unwrap_or_else(|failure| panic!("a user sees: {failure}"));
+        assert!(objects > 0, "the application never ran");
+        for index in others {
+            degraded_reads += metric(trial.cluster.node(index), "esker_cluster_reads_degraded_total");
+        }
         let whole = trial.revive(victim);
         assert!(whole <= WHOLE_MAX, "what node {victim} missed was there only after {whole:?}");
-        trial.calm(30);
+        trial.calm(20);
     }
+    assert!(degraded_reads > 0, "no read had to do without a shard");
     trial.finish();
 }
 

@@ -7,6 +7,7 @@
     reason = "the tests watch the product from outside: real clock, real files"
 )]
 
+mod abandoned;
 mod absences;
 mod backup_bucket;
 mod backup_pruning;

@@ -5,7 +5,7 @@ use super::{Exercised, Feature};
 use crate::cluster::{Cluster, Options, PATIENCE};
 use crate::digest::{base64, md5_base64};
 use crate::http::{Response, send};
-use crate::load::{body, is_blob};
+use crate::load::{Sizes, body, is_blob};
 use crate::payload;
 use crate::request::Request;
 use crate::wait::eventually;
@@ -51,6 +51,7 @@ pub(super) fn configure(options: Options, ring: KeyRing) -> Options {
 pub(super) struct Encryption {
     bucket: String,
     modes: &'static [Mode],
+    sizes: Sizes,
     attempts: usize,
     /// Each value has a key of its own, so a write without an answer disturbs nothing.
     acknowledged: Vec<(Value, Mode)>,
@@ -58,11 +59,17 @@ pub(super) struct Encryption {
 
 impl Encryption {
     #[track_caller]
-    pub(super) fn prepare(cluster: &Cluster, bucket: String, ring: KeyRing) -> Encryption {
+    pub(super) fn prepare(cluster: &Cluster, bucket: String, ring: KeyRing, sizes: Sizes) -> Encryption {
         send(cluster.node(0), Request::new("PUT", &format!("/{bucket}"))).expect_status(200);
         send(cluster.node(0), put(&format!("/{bucket}?encryption"), ALLOW_SSE_C)).expect_status(200);
         if ring == KeyRing::Absent {
-            return Encryption { bucket, modes: &[Mode::Customer], attempts: 0, acknowledged: Vec::new() };
+            return Encryption {
+                bucket,
+                modes: &[Mode::Customer],
+                sizes,
+                attempts: 0,
+                acknowledged: Vec::new(),
+            };
         }
         // Encryption begins once every gateway has announced its ring.
         let probe =
@@ -72,7 +79,7 @@ impl Encryption {
             begun.unwrap_or_else(|why| panic!("{why}"));
         }
         let modes = &[Mode::S3, Mode::Kms, Mode::Customer];
-        Encryption { bucket, modes, attempts: 0, acknowledged: Vec::new() }
+        Encryption { bucket, modes, sizes, attempts: 0, acknowledged: Vec::new() }
     }
 
     fn path(&self, value: Value) -> String {
@@ -100,7 +107,8 @@ impl Encryption {
 impl Feature for Encryption {
     fn step(&mut self, session: &mut Session) -> Result<(), String> {
         self.attempts += 1;
-        let (value, mode) = (Value(self.attempts as u64), self.modes[session.below(self.modes.len())]);
+        let (value, mode) =
+            (self.sizes.value(self.attempts as u64), self.modes[session.below(self.modes.len())]);
         let request = put(&self.path(value), body(value));
         let request = match mode {
             Mode::S3 => request,

@@ -7,7 +7,7 @@ use super::session::{NO_ROOM, Session, ok, put};
 use super::{Exercised, Feature};
 use crate::cluster::Node;
 use crate::http::send;
-use crate::load::{body, is_blob};
+use crate::load::{Sizes, body, is_blob};
 use crate::request::Request;
 use esker_checker::Value as Content;
 use serde_json::Value;
@@ -44,6 +44,7 @@ fn poll(session: &mut Session, started: &Value) -> Result<Option<Value>, String>
 /// Fills one folder after the other, and has a job empty it.
 pub(super) struct Emptying {
     bucket: String,
+    sizes: Sizes,
     folders: usize,
     writes: u64,
     /// The versions that must stay, each as the request that reads it.
@@ -55,10 +56,10 @@ pub(super) struct Emptying {
 
 impl Emptying {
     #[track_caller]
-    pub(super) fn prepare(node: &Node, bucket: String) -> Emptying {
+    pub(super) fn prepare(node: &Node, bucket: String, sizes: Sizes) -> Emptying {
         let create = Request::new("PUT", &format!("/{bucket}"));
         send(node, create.header("x-amz-bucket-object-lock-enabled", "true")).expect_status(200);
-        Emptying { bucket, folders: 0, writes: 0, kept: Vec::new(), removed: 0, later: 0 }
+        Emptying { bucket, sizes, folders: 0, writes: 0, kept: Vec::new(), removed: 0, later: 0 }
     }
 
     /// Writes a version with this legal hold; none if the outcome is unknown.
@@ -69,7 +70,7 @@ impl Emptying {
         hold: &str,
     ) -> Result<Option<(Request, Content)>, String> {
         self.writes += 1;
-        let (path, content) = (format!("/{}/{key}", self.bucket), Content(self.writes));
+        let (path, content) = (format!("/{}/{key}", self.bucket), self.sizes.value(self.writes));
         let request = put(&path, body(content)).header("x-amz-object-lock-legal-hold", hold);
         let Ok(response) = session.attempt(request) else { return Ok(None) };
         let response = ok(&format!("a write of {path}"), response)?;

@@ -7,15 +7,18 @@ mod encryption;
 mod jobs;
 mod retention;
 mod session;
+mod sharing;
 mod undo;
 
 pub use encryption::KeyRing;
 
+use super::Sizes;
 use crate::cluster::{Cluster, Options};
 use encryption::Encryption;
 use jobs::{Emptying, Rotation};
 use retention::Retention;
 use session::{Session, Shared};
+use sharing::Sharing;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::thread::JoinHandle;
@@ -61,20 +64,23 @@ impl Features {
 
     /// Prepares buckets whose names begin with `prefix` on a healthy cluster, and starts the clients.
     #[track_caller]
-    pub fn start(cluster: &Cluster, prefix: &str, ring: KeyRing, seed: u64) -> Features {
-        let encryption = Encryption::prepare(cluster, format!("{prefix}-encrypted"), ring);
+    pub fn start(cluster: &Cluster, prefix: &str, ring: KeyRing, sizes: Sizes, seed: u64) -> Features {
+        let encryption = Encryption::prepare(cluster, format!("{prefix}-encrypted"), ring, sizes);
         let retention = Retention::prepare(cluster.node(0), format!("{prefix}-retained"));
         let (undo, trigger) = Undo::prepare(cluster.node(0), format!("{prefix}-undone"));
-        let emptying = Emptying::prepare(cluster.node(0), format!("{prefix}-emptied"));
+        let emptying = Emptying::prepare(cluster.node(0), format!("{prefix}-emptied"), sizes);
+        let sharing =
+            (sizes == Sizes::Coded).then(|| Sharing::prepare(cluster.node(0), format!("{prefix}-shared")));
         let shared = Arc::new(Shared::new(cluster.nodes().iter().map(crate::cluster::Node::s3).collect()));
-        let session = |number: u64| Session::new(shared.clone(), seed.wrapping_mul(5).wrapping_add(number));
-        let clients = vec![
+        let session = |number: u64| Session::new(shared.clone(), seed.wrapping_mul(6).wrapping_add(number));
+        let mut clients = vec![
             ("encryption", spawn(encryption, session(0))),
             ("locks and lifecycle", spawn(retention, session(1))),
             ("undo", spawn(undo, session(2))),
             ("emptying", spawn(emptying, session(3))),
             ("rotation", spawn(Rotation::new(ring), session(4))),
         ];
+        clients.extend(sharing.map(|sharing| ("sharing", spawn(sharing, session(5)))));
         Features { shared, clients, trigger: Some(trigger) }
     }
 
