@@ -5,6 +5,7 @@
 )]
 
 mod backups;
+mod conversion;
 mod data;
 mod finishing;
 mod interface;
