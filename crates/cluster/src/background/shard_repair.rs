@@ -5,7 +5,7 @@ use super::task_context::TaskContext;
 use super::worker::{Change, Failure};
 use crate::interrupted::Interrupted;
 use crate::stripe::{read_shard, stripe_of};
-use esker_index::query::FindStripes;
+use esker_index::query::{FindStripes, FindUnheld};
 use esker_rpc::{StorageError, StripePurpose, StripeTask};
 use esker_types::DataId;
 
@@ -22,9 +22,11 @@ impl TaskContext {
     }
 
     async fn try_repair_shard(&self, id: DataId) -> Result<Verdict, Interrupted> {
+        // Asked first: a shard that is held now, and that no stripe names afterwards, is garbage.
+        let may_be_committed = self.proposer.now().millis() < id.millis() + COMMIT_MILLIS
+            && !self.proposer.ask(id.group(), FindUnheld { data: vec![id] }).await?.is_empty();
         let found = self.proposer.ask(id.group(), FindStripes { shards: vec![id] }).await?;
         let Some((blob, seen)) = found.into_iter().flatten().next() else {
-            let may_be_committed = self.proposer.now().millis() < id.millis() + COMMIT_MILLIS;
             return Ok(if may_be_committed { Verdict::Retry } else { Verdict::Close });
         };
         let named = (0u8..).zip(seen.shards.iter().copied()).find(|(_, shard)| shard.data == id);
