@@ -30,7 +30,7 @@ fn changed_bytes_of_a_replica_are_never_read_and_are_repaired() {
     judged.cluster.await_healthy();
     judged.read_all_through(1);
     let lines = judged.cluster.node(1).lines();
-    let damaged: Vec<_> = lines.iter().filter(|line| line.contains("do not verify")).collect();
+    let damaged: Vec<_> = lines.iter().filter(|line| line.contains("does not verify")).collect();
     assert!(damaged.is_empty(), "{damaged:?}");
 }
 
