@@ -165,10 +165,15 @@ fn without_changes(command: &Command, refused: &[(u32, Refusal)]) -> Command {
 /// Applies a command wholly or not at all. False if it needs a row that is lost, or is discarded.
 fn apply(rows: &mut dyn RepairRows, command: &Command, refusals: Refusals) -> io::Result<bool> {
     let base = ReplayRows::new(&*rows, command);
+    // Such a command changes nothing, and gets its first outcome again whatever its body.
+    let outcome_row = base.get(&keys::outcome(command.deadline, command.request));
+    let is_repeated = outcome_row.map_err(io::Error::other)?.is_some();
     let mut overlay = Overlay::new(&base);
     match esker_index::apply(&mut overlay, GroupId::DIRECTORY, command) {
         Ok(Err(_)) if refusals == Refusals::Discarded => return Ok(false),
-        Ok(Ok(Done::StripesSet { refused })) if refusals == Refusals::Discarded && !refused.is_empty() => {
+        Ok(Ok(Done::StripesSet { refused }))
+            if refusals == Refusals::Discarded && !refused.is_empty() && !is_repeated =>
+        {
             return apply(rows, &without_changes(command, &refused), refusals).map(|_| false);
         }
         Ok(_) => {}
@@ -188,4 +193,42 @@ fn time(rows: &dyn ReadRows) -> Result<Timestamp, RowsError> {
     let row = keys::group();
     let group = rows.get(&row)?.map(GroupRecord::decode).transpose();
     Ok(group.map_err(|error| RowsError::corrupt(&row, error.to_string()))?.unwrap_or_default().time)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use esker_index::command::{RaiseLevel, StripeChange};
+    use esker_index::records::{ShardRef, StripeRecord};
+    use esker_kv::{EngineKind, Options};
+    use esker_types::{Code, DataId, FormatLevel, NodeId};
+
+    fn command(number: u128, body: CommandBody) -> Command {
+        let request = RequestId(uuid::Uuid::from_u128(number));
+        Command { request, deadline: Timestamp(2), proposed_at: Timestamp(1), body }
+    }
+
+    #[test]
+    fn a_refused_stripe_makes_no_garbage_and_one_that_was_refused_before_ends_too() {
+        let folder = tempfile::tempdir().unwrap();
+        let engine = esker_kv::open(EngineKind::Fjall, folder.path(), &Options::default()).unwrap();
+        let seed = Seed::begin(engine, GroupId::DIRECTORY).unwrap();
+        seed.apply(&command(0, RaiseLevel { level: FormatLevel::Five }.into())).unwrap();
+        let view = SeedView::new(&seed).unwrap();
+        let mut rows = SeedRows::new(&view);
+
+        let shard = ShardRef { node: NodeId(1), data: DataId::shard(1, GroupId::DIRECTORY, 1) };
+        let other = ShardRef { node: NodeId(2), data: DataId::shard(2, GroupId::DIRECTORY, 2) };
+        let code = Code::new(1, 1).unwrap();
+        let new = StripeRecord { length: 1, code, digest: [0; 16], shards: vec![shard, other] };
+        let blob = BlobId { data: DataId::new(1, GroupId::DIRECTORY, 3), chunk: 0 };
+        let set = SetStripes { changes: vec![StripeChange { blob, seen: None, new }] };
+        assert!(!apply(&mut rows, &command(1, set.clone().into()), Refusals::Discarded).unwrap());
+        assert_eq!(rows.get(&keys::data(shard.data)).unwrap(), None);
+
+        let set = command(2, set.into());
+        assert!(apply(&mut rows, &set, Refusals::Applied).unwrap());
+        assert!(rows.get(&keys::data(shard.data)).unwrap().is_some());
+        assert!(apply(&mut rows, &set, Refusals::Discarded).unwrap());
+    }
 }
