@@ -5,6 +5,8 @@ use crate::directory::metadata_nodes;
 use esker_backup::wire;
 use esker_cluster::background::report_unreadable;
 use esker_cluster::{LossCheck, Undecided, ViewHandle};
+use esker_env::spawn_blocking;
+use esker_erasure::Digest;
 use esker_iam::LineageMark;
 use esker_index::backup::Inventory;
 use esker_index::command::{
@@ -12,14 +14,14 @@ use esker_index::command::{
 };
 use esker_index::outcome::Refusal;
 use esker_index::query::{GetLoss, ListIdentities};
-use esker_index::records::LossState;
+use esker_index::records::{LossState, StripeRecord};
 use esker_metadata::{MetadataHandle, RowBatches};
 use esker_rpc::transport::Network;
 use esker_rpc::{
     BackupReply, BackupRequest, BlobInfo, BlobReader, BlobStore, ControlError, LossStep, Proposer,
     StorageError, UNREADABLE_BLOBS_TOTAL,
 };
-use esker_types::{BlobId, ClusterId, FormatLevel, GroupId, blobs_of};
+use esker_types::{BlobId, ClusterId, Code, FormatLevel, GroupId, blobs_of};
 use futures::stream::{self, StreamExt as _, TryStreamExt as _};
 use hyper::body::Bytes;
 use std::collections::BTreeSet;
@@ -55,7 +57,10 @@ impl BackupService {
             BackupRequest::Blob(blob, range) => {
                 // A backup reads whole blobs.
                 let info = BlobInfo { blob, length: range.last.saturating_add(1) };
-                let read = read_all(self.blobs.get(info, range).await).await;
+                let read = match read_all(self.blobs.get(info, range).await).await {
+                    Ok(bytes) => checked(&*self.blobs, blob, bytes, self.stripe_row(info).await?).await,
+                    failed => failed,
+                };
                 let may_be_beyond_end = blob.chunk > 0 && read == Err(StorageError::NotFound);
                 let bytes = unless_lost(read).map_err(unavailable)?;
                 // The backup's hold rules out that it was just deleted.
@@ -69,6 +74,15 @@ impl BackupService {
             BackupRequest::Lost(step, blobs) => self.lost(step, blobs).await?,
         };
         Ok(stream::iter([Ok(reply)]).boxed())
+    }
+
+    /// The blob's stripe row. Costs no query for a small blob, or if coding has never been on.
+    async fn stripe_row(&self, info: BlobInfo) -> Result<Option<StripeRecord>, ControlError> {
+        let was_never_on = self.views.latest().is_some_and(|view| !view.erasure().ever_on);
+        if was_never_on || info.length < Code::BLOB_BYTES_MIN {
+            return Ok(None);
+        }
+        self.loss_check.rows.row(info.blob).await.map_err(unavailable)
     }
 
     /// Gives the store a mark of its own, unless it has one. If identities change meanwhile, the client retries.
@@ -194,6 +208,25 @@ fn unavailable(error: impl std::fmt::Display) -> ControlError {
     ControlError::Unavailable(error.to_string())
 }
 
+/// The bytes that were read, or the right ones if they don't match the stripe's digest. A read trusts the nodes' checksums, and
+/// no later backup would replace a wrong file.
+async fn checked(
+    blobs: &dyn BlobStore,
+    blob: BlobId,
+    bytes: Bytes,
+    row: Option<StripeRecord>,
+) -> Result<Bytes, StorageError> {
+    let Some(StripeRecord { length, digest, .. }) = row.filter(|row| row.length == bytes.len() as u64) else {
+        return Ok(bytes);
+    };
+    let (is_right, read) = (move |bytes: Bytes| Digest::of(&bytes).0 == digest, bytes.clone());
+    match spawn_blocking(move || is_right(read)).await {
+        Ok(true) => Ok(bytes),
+        Ok(false) => blobs.recover(blob, length, Box::new(is_right)).await,
+        Err(error) => Err(StorageError::Failed(error.to_string())),
+    }
+}
+
 /// All bytes of a blob; none if it is lost or damaged.
 pub(crate) async fn read_whole(
     reader: Result<BlobReader, StorageError>,
@@ -211,5 +244,47 @@ fn unless_lost(read: Result<Bytes, StorageError>) -> Result<Option<Bytes>, Stora
         Ok(bytes) => Ok(Some(bytes)),
         Err(StorageError::NotFound | StorageError::Corrupt(_)) => Ok(None),
         Err(error) => Err(error),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use esker_rpc::{BlobBody, BlobCheck, PutHint, StoredBlob};
+    use esker_types::{ByteRange, DataId};
+
+    /// Has only these bytes to recover.
+    struct Spare(&'static str);
+
+    #[async_trait::async_trait]
+    impl BlobStore for Spare {
+        async fn put(&self, _: BlobId, _: PutHint, _: BlobBody) -> Result<StoredBlob, StorageError> {
+            unreachable!()
+        }
+
+        async fn get(&self, _: BlobInfo, _: ByteRange) -> Result<BlobReader, StorageError> {
+            unreachable!()
+        }
+
+        async fn recover(&self, _: BlobId, _: u64, check: BlobCheck) -> Result<Bytes, StorageError> {
+            check(self.0.into()).then(|| self.0.into()).ok_or(StorageError::Corrupt(String::new()))
+        }
+
+        async fn delete(&self, _: &[BlobId]) -> Result<(), StorageError> {
+            unreachable!()
+        }
+    }
+
+    #[tokio::test]
+    async fn a_coded_blob_is_backed_up_only_with_the_digest_of_its_row() {
+        let blob = BlobId { data: DataId::from_bytes([1; 16]), chunk: 0 };
+        let (code, digest) = (Code::new(1, 1).unwrap(), Digest::of(b"right").0);
+        let row = StripeRecord { length: 5, code, digest, shards: Vec::new() };
+        for (read, spare, saved) in
+            [("right", "wrong", Some("right")), ("wrong", "right", Some("right")), ("wrong", "wrong", None)]
+        {
+            let bytes = checked(&Spare(spare), blob, read.into(), Some(row.clone())).await;
+            assert_eq!(unless_lost(bytes), Ok(saved.map(Bytes::from)));
+        }
     }
 }
