@@ -33,10 +33,6 @@ Examples:
 const IN_CLUSTER: &str = "this node is part of a cluster. If other nodes vote, start it: it rebuilds its index from them. If \
      none does, or none has a sound index, `esker salvage` saves what is left for a new cluster";
 
-/// The new index would hold only this node's shards, and the orphan sweep would delete those on the others (erasure 29).
-const CODED: &str = "nothing was changed, because this node has shards of erasure-coded data, and the index no longer says where \
-     the others are. Run `esker salvage` on every node, and then `esker restore`";
-
 #[derive(Args)]
 #[command(after_help = HELP)]
 pub(crate) struct Recover {
@@ -82,10 +78,8 @@ impl Recover {
             Rebuilt::make(&settings, &world, &dir, self.name_bucket.iter().cloned().collect()).await?;
         let report = rebuilt.report();
         let unused = self.name_bucket.iter().find(|(id, name)| !rebuilt.has_named(*id, name));
-        let refusal = if rebuilt.recovery.replicas > 1 {
+        let refusal = if rebuilt.recovery.replicas > 1 || rebuilt.may_have_shards_elsewhere()? {
             Some(IN_CLUSTER.to_owned())
-        } else if rebuilt.has_nameless_shards() {
-            Some(CODED.to_owned())
         } else if let Some((id, name)) = unused {
             Some(format!("nothing was changed: bucket {} has not lost its name, or {name} is taken", id.0))
         } else if report.has_losses && !self.accept_data_loss {

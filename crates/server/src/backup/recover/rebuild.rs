@@ -8,7 +8,8 @@ use crate::settings::Settings;
 use crate::start_error::StartError;
 use esker_gateway::{BUCKET_SETTINGS, POLICY_SETTING, closed_policy};
 use esker_index::command::{CommandBody, RaiseLevel, SetClusterSettings};
-use esker_index::keys;
+use esker_index::keys::{self, RowKind};
+use esker_index::records::{ErasureRecord, Record as _};
 use esker_index::repair::{Finding, Rules};
 use esker_index::rows::{ReadRows, RowsError};
 use esker_kv::{Engine, EngineKind, KvError, Options};
@@ -19,6 +20,7 @@ use esker_types::{BlobId, BucketId, BucketName, FormatLevel, GroupId, NodeRole};
 use esker_wal::{Wal, WalError};
 use std::collections::BTreeMap;
 use std::io;
+use std::ops::ControlFlow;
 use std::path::PathBuf;
 use std::sync::Arc;
 use tokio::runtime::Handle;
@@ -115,8 +117,10 @@ impl Rebuilt {
         self.findings.contains(&Finding::BucketName { id, name: name.clone() })
     }
 
-    pub(super) fn has_nameless_shards(&self) -> bool {
-        self.findings.iter().any(|finding| matches!(finding, Finding::Shards { .. }))
+    /// Whether other nodes may have shards, which the orphan sweep would delete if the new index lacks their rows (erasure 29).
+    pub(super) fn may_have_shards_elsewhere(&self) -> Result<bool, BackupError> {
+        let has_nameless = self.findings.iter().any(|finding| matches!(finding, Finding::Shards { .. }));
+        Ok(has_nameless || may_be_coded(&self.seed.rows()?).map_err(io::Error::other)?)
     }
 
     /// Makes the index durable with a new log, and closes both. Returns the directory that has them.
@@ -161,6 +165,21 @@ fn old_log(world: &World, dir: &DataDir) -> Result<Option<Wal>, BackupError> {
     }
 }
 
+/// Whether there is a stripe, or coding has been on and there are several nodes. A lone node may have `auto`, and no shards.
+fn may_be_coded(rows: &dyn ReadRows) -> Result<bool, RowsError> {
+    let has_at_least = |wanted: usize, kind: RowKind| {
+        let mut count = 0;
+        rows.scan(kind.tag(), &keys::prefix_end(kind.tag()), &mut |_, _| {
+            count += 1;
+            if count < wanted { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
+        })?;
+        Ok::<_, RowsError>(count >= wanted)
+    };
+    let record = rows.get(&keys::erasure())?.map(ErasureRecord::decode);
+    let was_on = record.is_some_and(|record| record.map_or(true, |record| record.ever_on));
+    Ok(has_at_least(1, RowKind::Stripe)? || (was_on && has_at_least(2, RowKind::Node)?))
+}
+
 fn blobs_of<'a>(
     storage: &'a NodeStore,
     runtime: &'a Handle,
@@ -192,5 +211,34 @@ fn rules(level: FormatLevel, names: BTreeMap<BucketId, BucketName>) -> Rules {
         grants_access: esker_iam::is_credential_row,
         names,
         level,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use esker_index::rows::{MemoryRows, Rows as _};
+    use esker_types::{DataId, NodeId};
+
+    #[test]
+    fn a_stripe_or_coding_on_several_nodes_rules_out_a_lone_node() {
+        let on = (
+            keys::erasure(),
+            ErasureRecord { ever_on: true, ..ErasureRecord::default() }.encode(FormatLevel::Five),
+        );
+        let [one, two] = [1, 2].map(|node| (keys::node(NodeId(node)), Vec::new()));
+        let stripe = (keys::stripe(BlobId { data: DataId::from_bytes([1; 16]), chunk: 0 }), Vec::new());
+        for (present, is_coded) in [
+            (vec![&on, &one], false),
+            (vec![&one, &two], false),
+            (vec![&on, &one, &two], true),
+            (vec![&stripe], true),
+        ] {
+            let mut rows = MemoryRows::default();
+            for (key, value) in present {
+                rows.put(key.clone(), value.clone());
+            }
+            assert_eq!(may_be_coded(&rows).unwrap(), is_coded);
+        }
     }
 }

@@ -167,8 +167,8 @@ fn line(finding: &Finding) -> String {
         Finding::BatchJobs => "lost: all batch jobs, if there were any".to_owned(),
         Finding::Jobs => "lost: unfinished encrypt, rewrap and empty jobs, if there were any".to_owned(),
         Finding::Shards { shards } => format!(
-            "in doubt: the index does not name {} on this node. `esker restore` joins shards without it, once `esker salvage` has \
-             run on every node",
+            "in doubt: the index does not name {} on this node. Once `esker salvage` has run on every node, `esker restore` joins \
+             those whose version and manifest survived. The others are not restored, not even into lost-and-found",
             counted(*shards, "shard", "shards")
         ),
         Finding::LostAndFound { bucket, objects } => {
