@@ -238,7 +238,7 @@ pub(crate) async fn check_separate(disks: &Disks) -> Result<(), String> {
             plan::check_together(other, disk, disks.shared_device)?;
         }
     }
-    Ok(())
+    plan::check_all_present(&surveys)
 }
 
 /// Lists restored disks on each of them, so that one that is not mounted at the first start is not taken for a new one.

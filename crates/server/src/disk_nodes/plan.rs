@@ -118,8 +118,8 @@ pub(super) fn check_together(one: &Survey, other: &Survey, shared: SharedDevice)
     Ok(())
 }
 
-/// A store forms only if no disk can be hiding one.
-fn check_all_empty(disks: &[Survey], rules: Rules) -> Result<(), String> {
+/// Checks that all disks are usable, and that none is missing beside others: it would be created on its parent's file system.
+pub(super) fn check_all_present(disks: &[Survey]) -> Result<(), String> {
     let is_all_missing = disks.iter().all(|disk| disk.content == Content::Missing);
     for disk in disks {
         let why = match &disk.content {
@@ -127,11 +127,16 @@ fn check_all_empty(disks: &[Survey], rules: Rules) -> Result<(), String> {
             Content::Missing if !is_all_missing => MISSING,
             _ => continue,
         };
-        return Err(format!(
-            "{} can't be used: {why}. No other disk has a store, and a new one is made only if all disks are empty",
-            disk.path.display()
-        ));
+        return Err(format!("{} can't be used: {why}", disk.path.display()));
     }
+    Ok(())
+}
+
+/// A store forms only if no disk can be hiding one.
+fn check_all_empty(disks: &[Survey], rules: Rules) -> Result<(), String> {
+    check_all_present(disks).map_err(|why| {
+        format!("{why}. No other disk has a store, and a new one is made only if all disks are empty")
+    })?;
     match rules.without_data {
         WithoutData::Create => Ok(()),
         WithoutData::Refuse => {
