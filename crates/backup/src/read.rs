@@ -1,7 +1,7 @@
 //! Reads a backup, and finds out what it lacks.
 
 use crate::piece::{self, PieceId};
-use crate::{Catalog, Check, Error, FileState, Origin, Repository, Row, file};
+use crate::{Catalog, Check, Error, FileState, Repository, Row, file};
 use esker_index::backup::{Loss, LossFinder};
 use esker_types::{BlobId, DataId, blobs_of};
 use futures::stream::{self, LocalBoxStream, StreamExt as _, TryStreamExt as _};
@@ -22,14 +22,19 @@ impl Repository {
         &'a self,
         catalog: &'a Catalog,
     ) -> LocalBoxStream<'a, Result<Vec<(BlobId, u64)>, Error>> {
-        let in_reading_order = move |mut blobs: Vec<(BlobId, u64)>| {
-            // A salvaged backup may consist of shards, which are looked up a folder at a time.
-            if catalog.origin != Origin::Live {
-                blobs.sort_by_key(|(blob, _)| file::folder_of(blob.data));
-            }
+        self.blobs_listed(&catalog.data)
+    }
+
+    /// The same in the order for a [`BlobReader`](crate::BlobReader), which looks shards up a folder at a time.
+    pub fn blobs_by_folder<'a>(
+        &'a self,
+        catalog: &'a Catalog,
+    ) -> LocalBoxStream<'a, Result<Vec<(BlobId, u64)>, Error>> {
+        let sorted = |mut blobs: Vec<(BlobId, u64)>| {
+            blobs.sort_by_key(|(blob, _)| file::folder_of(blob.data));
             blobs
         };
-        self.blobs_listed(&catalog.data).map_ok(in_reading_order).boxed_local()
+        self.blobs(catalog).map_ok(sorted).boxed_local()
     }
 
     fn blobs_listed<'a>(
@@ -52,14 +57,19 @@ impl Repository {
     /// out, whatever the [`Check`].
     ///
     /// # Errors
-    /// Also if a blob is archived, so that nobody accepts the loss of data that can be brought back.
+    /// Also if a blob is archived and has too few shards, so that nobody accepts the loss of data that can be brought back.
     pub async fn missing(&self, catalog: &Catalog) -> Result<BTreeSet<DataId>, Error> {
-        let (mut missing, mut batches, reader) = (BTreeSet::new(), self.blobs(catalog), &self.blob_reader());
+        let (mut missing, mut batches, reader) =
+            (BTreeSet::new(), self.blobs_by_folder(catalog), &self.blob_reader());
         while let Some(blobs) = batches.try_next().await? {
-            let joins =
-                stream::iter(self.absent(&blobs, self.check).await?).map(|(blob, length)| async move {
-                    reader.join(blob, length).await.map(|joined| joined.is_none().then_some(blob.data))
-                });
+            let joins = stream::iter(self.absent(&blobs, self.check).await?).map(
+                |(blob, length, state)| async move {
+                    match reader.join(blob, length).await? {
+                        Some(_) => Ok(None),
+                        None => lost_unless_archived(blob, state == FileState::Archived).map(Some),
+                    }
+                },
+            );
             let mut joins = joins.buffer_unordered(crate::TRANSFERS);
             while let Some(lost) = joins.try_next().await? {
                 missing.extend(lost);
@@ -72,22 +82,25 @@ impl Repository {
     pub(crate) async fn missing_from(&self, pieces: &[PieceId]) -> Result<BTreeSet<DataId>, Error> {
         let (mut missing, mut batches) = (BTreeSet::new(), self.blobs_listed(pieces));
         while let Some(blobs) = batches.try_next().await? {
-            missing.extend(self.absent(&blobs, Check::Length).await?.iter().map(|(blob, _)| blob.data));
+            for (blob, _, state) in self.absent(&blobs, Check::Length).await? {
+                missing.insert(lost_unless_archived(blob, state == FileState::Archived)?);
+            }
         }
         Ok(missing)
     }
 
-    /// Those of these blobs that the repository does not have whole.
-    async fn absent(&self, blobs: &[(BlobId, u64)], check: Check) -> Result<Vec<(BlobId, u64)>, Error> {
+    /// Those of these blobs that the repository does not have whole, with what it has instead.
+    async fn absent(
+        &self,
+        blobs: &[(BlobId, u64)],
+        check: Check,
+    ) -> Result<Vec<(BlobId, u64, FileState)>, Error> {
         let mut absent = Vec::new();
         for (&(blob, length), state) in blobs.iter().zip(self.states(blobs, check).await?) {
-            if state == FileState::Archived {
-                return Err(Error::Archived(file::blob_name(blob)));
-            } else if state != file::state_with(length) {
-                absent.push((blob, length));
+            if state != file::state_with(length) {
+                absent.push((blob, length, state));
             }
         }
-        absent.sort_by_key(|(blob, _)| file::folder_of(blob.data));
         Ok(absent)
     }
 
@@ -119,4 +132,8 @@ impl Repository {
         let name = id.name();
         piece::decode(&name, self.read(&name).await?)
     }
+}
+
+fn lost_unless_archived(blob: BlobId, is_archived: bool) -> Result<DataId, Error> {
+    if is_archived { Err(Error::Archived(file::blob_name(blob))) } else { Ok(blob.data) }
 }

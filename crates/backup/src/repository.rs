@@ -79,6 +79,14 @@ impl Repository {
         file::decode(name, &self.store.get(name).await?.ok_or_else(|| Error::damaged(name, "is missing"))?)
     }
 
+    /// None if the file is missing, damaged or archived.
+    pub(crate) async fn read_if_intact(&self, name: &str) -> Result<Option<Bytes>, Error> {
+        match self.read(name).await {
+            Err(Error::Damaged { .. } | Error::Archived(_)) => Ok(None),
+            read => read.map(Some),
+        }
+    }
+
     /// Whether a file with so much content is present.
     pub(crate) async fn has(&self, name: &str, length: u64) -> Result<bool, Error> {
         let state = match self.check {

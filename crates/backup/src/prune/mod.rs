@@ -106,8 +106,10 @@ impl Lease<'_> {
     ) -> Result<(), Error> {
         for folder in folders.iter().map(|folder| format!("{parent}/{folder:02x}")) {
             let names = self.repository().store.list(&folder).await?;
-            let names = names.iter().map(|name| format!("{folder}/{name}"));
-            let unused: Vec<_> = names.filter(|name| is_unused(name) || is_temporary(name)).collect();
+            let names = names.into_iter().map(|name| format!("{folder}/{name}"));
+            let (mut unused, used): (Vec<String>, Vec<String>) =
+                names.partition(|name| is_unused(name) || is_temporary(name));
+            unused.extend(self.repository().redundant_shards(&used).await?);
             pruned.deletion = pruned.deletion.max(self.delete(&unused).await?);
             pruned.files += unused.len() as u64;
         }

@@ -348,6 +348,27 @@ fn blobs_and_shards_that_no_catalog_names_stay_until_the_mark_of_a_salvage_is_re
 }
 
 #[test]
+fn shards_of_data_in_use_go_once_their_whole_blob_is_intact_and_right() {
+    let world = World::new();
+    let fresh = finish(world.back_up(1, 0b111)).unwrap();
+    let blobs: Vec<_> = objects(0b111).map(|data| BlobId { data, chunk: 0 }).collect();
+    let layout = esker_erasure::Layout::new(esker_erasure::Coder::new(1, 1).unwrap(), 1).unwrap();
+    // All whole blobs are one zero, so the second is wrong. The third rots.
+    for (blob, byte) in blobs.iter().zip([0, 1, 0]) {
+        let mut buffer = vec![0; layout.buffer_length()];
+        buffer[0] = byte;
+        let trailers = esker_erasure::encode(*blob, layout, &mut buffer).unwrap().trailers;
+        let shard = [&buffer[layout.payload(0)], &trailers[0][..]].concat();
+        finish(world.repository.write(&file::shard_name(*blob, [1; 16]), &shard)).unwrap();
+    }
+    world.store.files().present.insert(file::blob_name(blobs[2]), file::encode("another name", &[0]));
+    finish(world.prune(&fresh, 1)).unwrap();
+    let has_shard = |blob: &BlobId| world.contents().contains(&file::shard_name(*blob, [1; 16]));
+    assert_eq!(blobs.iter().map(has_shard).collect::<Vec<_>>(), [false, true, true]);
+    assert_eq!(world.whole_backups().len(), 1);
+}
+
+#[test]
 fn a_backup_fails_if_a_prune_with_a_fast_clock_took_its_lease_for_spent() {
     let world = World::new();
     let fresh = finish(world.back_up(1, 1)).unwrap();

@@ -2,6 +2,7 @@
 //!
 //! Only their trailers identify them. The salvaged index may be older than the stripes, and a backup has no stripe rows anyway.
 
+mod compare;
 #[cfg(test)]
 mod tests;
 
@@ -27,14 +28,20 @@ impl Shard {
         stripe.verify(number, &bytes)?;
         Ok(Shard { stripe, number, bytes })
     }
+
+    /// Whether these are the bytes that it was coded from.
+    fn is_part_of(&self, whole: &[u8]) -> bool {
+        whole.len() == self.stripe.layout.length() && Digest::of(whole) == self.stripe.digest
+    }
 }
 
 impl Repository {
-    /// Saves a shard, unless the repository has it or its whole blob. Returns what that took.
+    /// Saves a shard, unless the repository has it or the whole blob that it was coded from. Returns what that took.
     pub async fn copy_shard(&self, shard: &Shard) -> Result<Copied, Error> {
-        let (Stripe { blob, layout, .. }, bytes) = (shard.stripe, shard.bytes.len() as u64);
+        let (blob, bytes) = (shard.stripe.blob, shard.bytes.len() as u64);
         let name = file::shard_name(blob, Digest::of(&shard.bytes).0);
-        if self.has(&file::blob_name(blob), layout.length() as u64).await? || self.has(&name, bytes).await? {
+        let whole = self.read_if_intact(&file::blob_name(blob)).await?;
+        if whole.is_some_and(|whole| shard.is_part_of(&whole)) || self.has(&name, bytes).await? {
             return Ok(Copied { bytes, ..Copied::default() });
         }
         self.write(&name, &shard.bytes).await?;
@@ -48,7 +55,7 @@ impl Repository {
 }
 
 /// Reads blobs, and joins those that only have shards. It remembers the shards of one folder, so it is fastest in the order of
-/// [`Repository::blobs`].
+/// [`Repository::blobs_by_folder`].
 pub struct BlobReader<'a> {
     repository: &'a Repository,
     listed: Mutex<Listing>,
@@ -72,7 +79,7 @@ impl BlobReader<'_> {
         let damage = match self.repository.read(&name).await {
             Ok(bytes) if bytes.len() as u64 == length => return Ok(bytes),
             Ok(_) => Error::damaged(&name, "has the wrong length"),
-            Err(damage @ Error::Damaged { .. }) => damage,
+            Err(damage @ (Error::Damaged { .. } | Error::Archived(_))) => damage,
             Err(error) => return Err(error),
         };
         self.join(blob, length).await?.ok_or(damage)

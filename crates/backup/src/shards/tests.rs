@@ -99,6 +99,25 @@ async fn a_whole_blob_needs_no_shards_and_a_damaged_one_is_joined() {
     assert!(is_readable(&repository, 0).await);
 }
 
+#[tokio::test]
+async fn a_wrong_replica_gives_way_to_shards_whichever_is_saved_first() {
+    let (all, name, wrong) = (shards(0, 2, 2), file::blob_name(blob(0)), content(1));
+    for before in [0, 2] {
+        let repository = repository(&SimDisk::new());
+        save(&repository, &all[..before]).await;
+        repository.write(&name, &wrong).await.unwrap();
+        save(&repository, &all[before..2]).await;
+        save(&repository, &shards(1, 2, 2)[..1]).await;
+        repository.write(&file::blob_name(blob(1)), &content(1)).await.unwrap();
+
+        let aside = format!("{name}.wrong");
+        assert_eq!(repository.set_aside_wrong_blobs().await.unwrap(), [aside.as_str()]);
+        assert!(is_readable(&repository, 0).await && is_readable(&repository, 1).await);
+        assert!(repository.set_aside_wrong_blobs().await.unwrap().is_empty());
+        assert_eq!(repository.read(&aside).await.unwrap(), wrong);
+    }
+}
+
 #[test]
 fn the_name_of_a_shard_is_golden() {
     let name = "blobs/05/05050505050505050505050505050505-6.abababababababababababababababab";

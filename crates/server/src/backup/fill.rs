@@ -55,6 +55,10 @@ impl Restoring<'_> {
     /// Fills the directories. Returns the data that turned out to be damaged.
     pub(super) async fn fill(&self, world: &World) -> Result<BTreeSet<DataId>, BackupError> {
         let disk = &*world.disk;
+        if let Some(dirs) = self.filled_and_partly_marked(disk)? {
+            dirs.iter().try_for_each(|dir| unmark(dir, disk))?;
+            return Ok(BTreeSet::new());
+        }
         let mut is_resumed = false;
         for own in self.own {
             if DataDir::has_data(disk, &own.settings.data_dirs.system)? {
@@ -80,11 +84,31 @@ impl Restoring<'_> {
                 dirs.iter().map(|dir| (dir.node(), dir.path().to_owned())).collect(),
             )?;
         }
-        for dir in dirs {
-            disk.remove_file(&dir.path().join(RESTORING))?;
-            disk.sync_dir(dir.path())?;
-        }
+        dirs.iter().try_for_each(|dir| unmark(dir, disk))?;
         Ok(damaged)
+    }
+
+    /// The directories that are still marked, if this very restore stopped while it removed its marks. Nothing else may be
+    /// written then: the others may have run since.
+    fn filled_and_partly_marked(&self, disk: &dyn Disk) -> Result<Option<Vec<DataDir>>, BackupError> {
+        let mut marked = Vec::new();
+        for own in self.own {
+            let (path, node) = (&own.settings.data_dirs.system, self.cluster.members[own.position].0);
+            if !DataDir::has_data(disk, path)? {
+                return Ok(None);
+            }
+            let dir = DataDir::open_as(disk, path, || node)?;
+            if dir.node() != node
+                || dir.affiliation().cluster() != Some(self.cluster.id)
+                || !dir.is_formed(disk)?
+            {
+                return Ok(None);
+            }
+            if is_half_restored(disk, path)? {
+                marked.push(dir);
+            }
+        }
+        Ok((1..self.own.len()).contains(&marked.len()).then_some(marked))
     }
 
     /// Opens a directory that is empty, or that an earlier attempt of this very restore left.
@@ -150,7 +174,7 @@ impl Restoring<'_> {
     /// Writes blobs and their stripe rows. Every machine does the latter for all blobs, and in the same order.
     async fn write_blobs(&self, targets: &[Target]) -> Result<BTreeSet<DataId>, BackupError> {
         let (reader, mut batches) =
-            (&self.repository.blob_reader(), self.repository.blobs(self.cluster.catalog));
+            (&self.repository.blob_reader(), self.repository.blobs_by_folder(self.cluster.catalog));
         let (mut damaged, mut stripes, mut commands) = (BTreeSet::new(), Vec::new(), 0);
         while let Some(blobs) = batches.try_next().await? {
             let writes = stream::iter(blobs).map(|(blob, length)| async move {
@@ -275,6 +299,11 @@ enum Written {
     Stripe(StripeRecord),
     /// It is damaged, and its loss is accepted.
     Nothing,
+}
+
+fn unmark(dir: &DataDir, disk: &dyn Disk) -> Result<(), BackupError> {
+    disk.remove_file(&dir.path().join(RESTORING))?;
+    Ok(disk.sync_dir(dir.path())?)
 }
 
 fn storage_of(targets: &[Target], node: NodeId) -> Option<&NodeStore> {

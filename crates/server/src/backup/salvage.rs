@@ -170,6 +170,10 @@ async fn copy_blobs(storage: &dyn Storage, repository: &Repository) -> Result<Co
         after = page.next;
         if after.is_none() {
             repository.sync().await?;
+            for file in repository.set_aside_wrong_blobs().await? {
+                let why = format!("set a blob aside as {file}: it is not what its shards were coded from");
+                esker_cli::terminal::failure(&BackupError::Refused(why));
+            }
             return Ok(copied);
         }
     }
