@@ -25,9 +25,14 @@ impl Objects {
         }
         let (key, version) = (entry.key.clone(), Some(entry.record.id));
         let query = GetVersion { bucket: route.bucket, key, version, detail: Detail::Manifest };
-        let manifest = self.metadata.ask(route.group, query).await?.and_then(|answer| answer.manifest);
-        let Some(ManifestBody::Extents(extents)) = manifest.map(|manifest| manifest.body) else {
-            return Ok((stripes, worst));
+        let Some(answer) = self.metadata.ask(route.group, query).await? else { return Ok((stripes, worst)) };
+        // The version may have been deleted or replaced since it was listed.
+        let object = answer.found.as_ref().and_then(|found| found.record.object());
+        let has_data = object.is_some_and(|object| object.size > 0);
+        let extents = match answer.manifest.map(|manifest| manifest.body) {
+            Some(ManifestBody::Extents(extents)) => extents,
+            None if has_data => return Ok((stripes, StripeCondition::Unreadable)),
+            Some(ManifestBody::Inline(_)) | None => return Ok((stripes, worst)),
         };
         for extent in extents {
             for (blob, length) in blobs_of(extent.data, extent.offset + extent.length) {

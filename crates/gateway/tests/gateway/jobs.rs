@@ -5,8 +5,9 @@ use crate::support::{Fault, Keys, Reply, World};
 use esker_index::command::{
     BatchChange, CommandBody, CreateBatchJob, Guard, PutVersioning, SetErasure, StartJob,
 };
+use esker_index::query::{Detail, GetVersion};
 use esker_index::records::{BatchDefinition, BatchId, JobId, JobSpec};
-use esker_types::{BucketName, ErasureMode, FormatLevel, GroupId, MfaDelete, VersioningState};
+use esker_types::{BucketName, ErasureMode, FormatLevel, GroupId, MfaDelete, ObjectKey, VersioningState};
 use serde_json::{Value, json};
 use std::time::Duration;
 
@@ -335,6 +336,43 @@ async fn seeing_the_status_is_not_enough_to_steer_coding_or_verify_stripes() {
     let id = started["id"].as_str().unwrap();
     assert_eq!(stopped(&world, id).await["state"], "done");
     ask(&world, &anna, "GET", &format!("show&id={id}")).await.expect(404);
+}
+
+#[tokio::test]
+async fn verification_names_keys_and_so_needs_an_action_of_its_own() {
+    let world = world(None, &["a"]).await;
+    let (anna, ben) = (user(&world, "anna").await, user(&world, "ben").await);
+    put_policy(&world, "anna", "Allow", "esker:ChangeSettings").await;
+    put_policy(&world, "ben", "Allow", "esker:VerifyData").await;
+    for bucket in ["", "&bucket=bucket", "&bucket=missing"] {
+        ask(&world, &anna, "POST", &format!("start&kind=verify{bucket}")).await.expect(403);
+    }
+    let started = parsed(ask(&world, &ben, "POST", "start&kind=verify").await);
+    let id = started["id"].as_str().unwrap();
+    assert_eq!(stopped(&world, id).await["state"], "done");
+    assert_eq!(listed(&world, &ben, "&ended=true").await, [id]);
+    assert!(listed(&world, &anna, "&ended=true").await.is_empty());
+    ask(&world, &anna, "GET", &format!("show&id={id}")).await.expect(404);
+    ask(&world, &anna, "POST", &format!("cancel&id={id}")).await.expect(404);
+}
+
+#[tokio::test]
+async fn verification_reports_a_version_without_a_manifest() {
+    let world = world(None, &[]).await;
+    for key in ["intact", "lost"] {
+        world.put(&format!("/bucket/{key}"), vec![7u8; 300_000]).send().await.expect(200);
+    }
+    let route = world.objects.fresh_route(&BucketName::parse("bucket").unwrap()).await.unwrap();
+    let key = ObjectKey::parse("lost").unwrap();
+    let query = GetVersion { bucket: route.bucket, key, version: None, detail: Detail::Manifest };
+    let found = world.objects.metadata.ask(route.group, query).await.unwrap().unwrap().found.unwrap();
+    let manifest = found.record.object().unwrap().manifest.unwrap();
+    world.metadata.lose_manifest(route.group, manifest);
+
+    let started = parsed(ask(&world, &Keys::root(), "POST", "start&kind=verify").await);
+    let job = stopped(&world, started["id"].as_str().unwrap()).await;
+    assert_eq!(job["failed"], 1, "{job}");
+    assert!(job["failures"][0]["items"][0].as_str().unwrap().starts_with("bucket/lost "), "{job}");
 }
 
 #[tokio::test]

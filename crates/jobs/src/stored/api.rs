@@ -150,7 +150,10 @@ impl StoredJobs {
 
 /// Admits a sender who may start one of the operators' kinds of job.
 fn admit_operator(sender: &Sender<'_>) -> Result<(), S3Error> {
-    sender.may_operate(Action::RewrapEnvelopes).or_else(|_| sender.may_operate(Action::EncryptBucket))
+    sender
+        .may_operate(Action::RewrapEnvelopes)
+        .or_else(|_| sender.may_operate(Action::EncryptBucket))
+        .or_else(|_| sender.may_operate(Action::VerifyData))
 }
 
 /// `job` is none if it can't be decoded. Operators see such a job, so that they can cancel it.

@@ -16,6 +16,8 @@ use esker_s3::request::query::Query;
 use esker_s3::{ErrorCode, S3Error};
 
 const VERSIONS_PER_STEP: usize = 100;
+/// A step that fails is repeated and forgets what it has repaired, so it ends with the version that reaches this size.
+const BYTES_PER_STEP: u64 = 1 << 30;
 
 pub(super) struct Verify;
 
@@ -35,20 +37,20 @@ impl Kind for Verify {
         sender: &Sender<'_>,
         given: &Query,
     ) -> Result<(Option<Route>, Parameters), S3Error> {
-        sender.may_operate(Action::ChangeSettings)?;
+        sender.may_operate(Action::VerifyData)?;
         let Some(bucket) = given.get("bucket").map(bucket_name).transpose()? else {
             return Ok((None, Parameters::new()));
         };
         Ok((Some(objects.fresh_route(&bucket).await?), [("bucket".to_owned(), bucket.to_string())].into()))
     }
 
-    // It names keys, which the right to see the status does not cover.
+    // It names keys of all accounts, which the rights to see the status and change settings don't cover.
     async fn may_see(&self, sender: &Sender<'_>, _job: &Stored) -> Result<(), S3Error> {
-        sender.may_operate(Action::ChangeSettings)
+        sender.may_operate(Action::VerifyData)
     }
 
     async fn step(&self, jobs: &StoredJobs, creator: &Sender<'_>, job: &Stored) -> Result<Progress, S3Error> {
-        creator.may_operate(Action::ChangeSettings)?;
+        creator.may_operate(Action::VerifyData)?;
         let objects = &*jobs.objects;
         let Page { stripes, failures, next } = match job.parameter("bucket") {
             "" => page_of_all(objects, job.position()?).await?,
@@ -83,7 +85,13 @@ async fn page_of_all(objects: &Objects, at: Option<Position>) -> Result<Page, S3
 }
 
 async fn page(objects: &Objects, route: Route, at: &Position) -> Result<Page, S3Error> {
-    let (entries, next) = Walk { route, prefix: "", limit: VERSIONS_PER_STEP }.versions(objects, at).await?;
+    let list = |limit| Walk { route, prefix: "", limit }.versions(objects, at);
+    let (mut entries, mut next) = list(VERSIONS_PER_STEP).await?;
+    let sizes = entries.iter().map(|entry| entry.record.object().map_or(0, |object| object.size));
+    let limit = versions_in_step(sizes);
+    if limit < entries.len() {
+        (entries, next) = list(limit).await?;
+    }
     let mut page = Page { next, ..Page::default() };
     for entry in &entries {
         let (stripes, condition) = objects.verify_version(route, entry).await?;
@@ -92,7 +100,7 @@ async fn page(objects: &Objects, route: Route, at: &Position) -> Result<Page, S3
             StripeCondition::Intact => continue,
             StripeCondition::Repaired => REPAIRED,
             StripeCondition::Degraded => "readable, but shards are unreachable or could not be rebuilt",
-            StripeCondition::Unreadable => "too few shards are intact and reachable",
+            StripeCondition::Unreadable => "too few shards are intact and reachable, or the manifest is lost",
         };
         let version = format!("{}/{} (version {})", at.bucket, entry.key, entry.record.id);
         // The job's row has room for only the first few.
@@ -100,4 +108,23 @@ async fn page(objects: &Objects, route: Route, at: &Position) -> Result<Page, S3
         page.failures.push((version, reason.to_owned()));
     }
     Ok(page)
+}
+
+/// How many versions of these sizes a step takes.
+fn versions_in_step(sizes: impl Iterator<Item = u64>) -> usize {
+    let bytes_before = sizes.scan(0u64, |sum, size| Some(std::mem::replace(sum, sum.saturating_add(size))));
+    bytes_before.take_while(|bytes| *bytes < BYTES_PER_STEP).count()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_step_ends_with_the_version_that_fills_it() {
+        let taken = |sizes: &[u64]| versions_in_step(sizes.iter().copied());
+        assert_eq!(taken(&[1, 0, 1]), 3);
+        assert_eq!(taken(&[BYTES_PER_STEP / 2; 5]), 2);
+        assert_eq!(taken(&[5 << 40, 1]), 1);
+    }
 }

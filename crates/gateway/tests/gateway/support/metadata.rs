@@ -3,11 +3,13 @@
 use async_trait::async_trait;
 use esker_env::Clock;
 use esker_index::command::{Command, CommandBody, RaiseLevel};
+use esker_index::keys;
 use esker_index::outcome::Outcome;
 use esker_index::query::{Answer, Detail, GetVersion, Query};
-use esker_index::rows::MemoryRows;
+use esker_index::records::{LossRecord, Record as _};
+use esker_index::rows::{MemoryRows, Rows as _};
 use esker_rpc::{Metadata, MetadataError, Proposal};
-use esker_types::{FormatLevel, GroupId, RequestId};
+use esker_types::{FormatLevel, GroupId, ManifestId, RequestId};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
@@ -105,6 +107,14 @@ impl FakeMetadata {
         let body = RaiseLevel { level }.into();
         let proposal = Proposal { request, deadline: self.clock.now().plus_millis(1_000), body };
         self.apply(GroupId::DIRECTORY, proposal).unwrap();
+    }
+
+    /// Leaves a manifest as a repair of the index does that found its row gone.
+    pub fn lose_manifest(&self, group: GroupId, manifest: ManifestId) {
+        let mut groups = self.groups.lock().unwrap();
+        let rows = groups.get_mut(&group).unwrap();
+        rows.delete(keys::manifest(manifest));
+        rows.put(keys::lost_manifest(manifest), LossRecord::ManifestLost.encode(FormatLevel::NEWEST));
     }
 
     /// What was applied so far.
