@@ -85,7 +85,7 @@ pub(crate) async fn run(cx: &Context, command: JobCommand) -> Result<Report, Err
         JobCommand::Watch { id } => {
             let job = with_failed_tasks(client, watch(client, client.job(&id).await?).await?).await;
             let report = Report::new(details(&job), &job);
-            return Ok(match (job.state, job.failed) {
+            return Ok(match (job.state, job.unresolved()) {
                 (JobStatus::Done, 0) => report,
                 (JobStatus::Done, failed) => {
                     report.failing(Error::Failed(format!("{id} had to leave {failed}")))

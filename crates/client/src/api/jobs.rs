@@ -1,5 +1,6 @@
 //! `/_esker/Jobs`: the jobs of every kind.
 
+use super::cluster::erasure::REPAIRED;
 use crate::{Client, Error, Method, Refusal, Request};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -88,6 +89,12 @@ pub struct JobPage {
 }
 
 impl Job {
+    /// How many items still need attention. `verify` also lists the versions that it has repaired as failures.
+    pub fn unresolved(&self) -> u64 {
+        let repaired = self.failures.iter().filter(|failure| failure.reason == REPAIRED);
+        self.failed.saturating_sub(repaired.map(|failure| failure.count).sum())
+    }
+
     /// What it works on, in a few words. Users' text is not yet safe to print.
     pub fn subject(&self) -> String {
         let get = |name: &str| self.parameters.get(name).map(String::as_str);
@@ -154,5 +161,20 @@ impl Client {
     /// Carries out one of a job's [`actions`](Job::actions).
     pub async fn steer_job(&self, id: &str, action: &str) -> Result<Job, Error> {
         self.job_call(request(Method::POST, action).query("id", id).repeatable()).await
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn repaired_versions_need_no_attention() {
+        let failure =
+            |reason: &str, count| JobFailure { reason: reason.to_owned(), count, items: Vec::new() };
+        let unresolved = |failed, failures| Job { failed, failures, ..Job::default() }.unresolved();
+        assert_eq!(unresolved(3, vec![failure(REPAIRED, 3)]), 0);
+        assert_eq!(unresolved(5, vec![failure(REPAIRED, 3), failure("locked", 2)]), 2);
+        assert_eq!(unresolved(4, Vec::new()), 4);
     }
 }

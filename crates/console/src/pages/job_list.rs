@@ -90,7 +90,7 @@ fn state(job: &Job) -> Markup {
     match job.state {
         JobStatus::Running => badge(Tone::Plain, "Running"),
         JobStatus::Paused => badge(Tone::Warning, "Paused"),
-        JobStatus::Done if job.failed > 0 => badge(Tone::Warning, "Done in part"),
+        JobStatus::Done if job.unresolved() > 0 => badge(Tone::Warning, "Done in part"),
         JobStatus::Done => badge(Tone::Good, "Done"),
         JobStatus::Cancelled => badge(Tone::Plain, "Cancelled"),
         JobStatus::Failed => badge(Tone::Warning, "Failed"),

@@ -11,7 +11,7 @@ use crate::location::whole_bucket;
 use crate::report::Report;
 use crate::{Error, job, terminal};
 use clap::Subcommand;
-use esker_client::api::cluster::erasure::{Erasure, Plan, REPAIRED};
+use esker_client::api::cluster::erasure::{Erasure, Plan};
 use esker_client::{Policy, Request};
 use esker_types::ErasureMode;
 use esker_types::units::parse_rate;
@@ -53,6 +53,7 @@ pub(super) enum ErasureCommand {
 pub(super) fn rate(text: &str) -> Result<u64, String> {
     match parse_rate(text).map_err(|error| error.to_string())? {
         0 => Err("must be more than 0; to stop background coding, use esker job pause coding".to_owned()),
+        _ if text.parse::<u64>().is_ok() => Err(format!("needs a unit, as in {text}MiB/s")),
         rate => Ok(rate),
     }
 }
@@ -114,10 +115,11 @@ async fn verify(port: &S3Port, bucket: Option<&str>, detach: bool) -> Result<Rep
     ));
     let job = job::finish(&port.0, started).await?;
     let report = Report::indented(text::verified(&job), &job);
-    let at_risk: u64 = job.failures.iter().filter(|it| it.reason != REPAIRED).map(|it| it.count).sum();
-    Ok(match at_risk {
+    Ok(match job.unresolved() {
         0 => report,
-        _ => report.failing(Error::Failed(counted(at_risk, "version is at risk", "versions are at risk"))),
+        at_risk => {
+            report.failing(Error::Failed(counted(at_risk, "version is at risk", "versions are at risk")))
+        }
     })
 }
 
