@@ -11,6 +11,8 @@ use esker_types::{ErasureMode, FormatLevel, NodeId};
 use std::time::Duration;
 
 const RETRY_PAUSE: Duration = Duration::from_millis(300);
+/// Few, because a founder that is gone for good must not keep the others from serving.
+const LEVEL_RETRIES: usize = 3;
 
 /// Refuses a code that a new store of so many nodes can't hold. A cluster with an address may be waiting for nodes that
 /// join, so its status reports the misfit instead.
@@ -22,6 +24,39 @@ pub(crate) fn check(settings: &ClusterSettings, nodes: usize) -> Result<(), Stri
     };
     let topology = Topology::new(&(0..nodes as u64).map(node).collect::<Vec<_>>());
     topology.shares(code).map(drop).map_err(|misfit| format!("{misfit} (each --disk is a node)"))
+}
+
+/// Tries to raise the format level, and again while the code `is_blocked`: a founder may miss one call.
+pub(crate) async fn reach_level<F: Future<Output = ()>>(
+    raise: impl Fn() -> F,
+    is_blocked: impl Fn() -> bool,
+) {
+    raise().await;
+    for _ in 0..LEVEL_RETRIES {
+        if !is_blocked() {
+            return;
+        }
+        tokio::time::sleep(RETRY_PAUSE).await;
+        raise().await;
+    }
+}
+
+/// Warns if the flag names a code and the cluster has never had one.
+pub(crate) async fn warn_if_unused(mode: ErasureMode, views: ViewHandle) {
+    if mode == ErasureMode::Off {
+        return;
+    }
+    let view = loop {
+        match views.refresh().await {
+            Ok(view) => break view,
+            Err(_) => tokio::time::sleep(RETRY_PAUSE).await,
+        }
+    };
+    if !view.erasure().ever_on {
+        tracing::warn!(
+            "erasure coding is off, because --erasure applies only while a cluster is formed: run esker admin cluster set --erasure {mode}"
+        );
+    }
 }
 
 /// Commits the mode, unless the cluster has had one.
@@ -49,5 +84,21 @@ pub(crate) async fn commit(mode: ErasureMode, proposals: &Proposals, views: &Vie
         };
         tracing::info!(error, "waiting to set the erasure code");
         tokio::time::sleep(RETRY_PAUSE).await;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::cell::Cell;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_missed_call_is_repeated_but_a_dead_founder_is_not_awaited() {
+        for (needed, expected) in [(0, 1), (2, 2), (usize::MAX, 1 + LEVEL_RETRIES)] {
+            let attempts = Cell::new(0);
+            let raise = || async { attempts.set(attempts.get() + 1) };
+            reach_level(raise, || attempts.get() < needed).await;
+            assert_eq!(attempts.get(), expected);
+        }
     }
 }

@@ -4,6 +4,7 @@ use crate::background::{self, BackgroundWork};
 use crate::backup_service::BackupService;
 use crate::control::{Member, Report, Sources, level, name_of};
 use crate::damaged_index;
+use crate::first_code;
 use crate::forming::{Answer, Settled, ask};
 use crate::identity_key::{InForce, KeyKeeper};
 use crate::index_scrub::IndexScrub;
@@ -32,7 +33,7 @@ use esker_metadata::{MetadataHandle, MetadataNode};
 use esker_rpc::transport::NodeAddress;
 use esker_rpc::{BlobStore, Control, Metadata};
 use esker_storage::{Affiliation, DataDirError, NodeStore, Origin};
-use esker_types::{FormatLevel, NodeRole};
+use esker_types::{ErasureMode, FormatLevel, NodeRole};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
@@ -110,16 +111,20 @@ impl Node {
         }
         let registrar =
             Arc::new(registrar(&unjoined_node, settled, settings, world, &access, storage.as_ref())?);
+        let is_restart = matches!(unjoined_node.dir.affiliation(), Affiliation::Member(_));
         tokio::select! {
-            taken = take_in(&unjoined_node, settled, settings, &registrar) => taken?,
+            taken = take_in(&unjoined_node, settled, settings, world, &registrar) => taken?,
             error = damaged_index::blocks_start(engine.as_deref().filter(|_| others.is_empty())) => return Err(error),
         }
         let (given, gone) = watch::channel(None);
         access.go_on(follow(registrar.clone(), given));
 
-        end_upgrade(&unjoined_node, settled, settings, world, &registrar).await;
-        if settled.begins.is_some() {
-            crate::first_code::commit(settings.cluster.erasure, &registrar.proposals, &access.views).await;
+        if settled.begins.is_none() {
+            end_upgrade(&unjoined_node, settled, settings, world, &registrar).await;
+        }
+        // At a first start, the node that begins the cluster may not have set the code yet.
+        if is_restart {
+            access.go_on(first_code::warn_if_unused(settings.cluster.erasure, access.views.clone()));
         }
         access.go_on(level::follow(
             registrar.proposals.clone(),
@@ -388,6 +393,7 @@ async fn take_in(
     unjoined_node: &UnjoinedNode,
     settled: &Settled,
     settings: &Settings,
+    world: &World,
     registrar: &Registrar,
 ) -> Result<(), StartError> {
     let alone = settings.cluster.address().is_empty();
@@ -403,6 +409,15 @@ async fn take_in(
         }
     }
     registrar.register().await?;
+    // Before the mark, after which no restart would repeat this.
+    if settled.begins.is_some() {
+        let end_upgrade = || end_upgrade(unjoined_node, settled, settings, world, registrar);
+        let is_finished = || registrar.proposals.level() >= FormatLevel::NEWEST;
+        let mode = settings.cluster.erasure;
+        let is_needed = mode != ErasureMode::Off && settings.upgrade != UpgradeEnd::Held;
+        first_code::reach_level(end_upgrade, || is_needed && !is_finished()).await;
+        first_code::commit(mode, &registrar.proposals, &registrar.views).await;
+    }
     unjoined_node.founding.mark_member().await.map_err(crate::forming::SettleError::from)?;
     Ok(())
 }
