@@ -11,6 +11,7 @@ use esker_types::{
     BlobId, ClusterSettings, Code, ErasureMode, Fence, NodeId, NodeRole, NodeState, PlacementGroup, majority,
 };
 use std::collections::BTreeSet;
+use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::num::NonZeroU16;
 
 /// The topology at one moment.
@@ -63,6 +64,18 @@ impl ClusterView {
     /// does not fit the active nodes.
     pub fn code(&self) -> Option<Code> {
         self.code
+    }
+
+    /// Covers what decides the code, the limits and the shares. Another release may hash differently, which only costs a
+    /// walk and postpones recoding.
+    pub fn nodes_digest(&self) -> u64 {
+        let mut hasher = DefaultHasher::new();
+        for (node, record) in self.nodes() {
+            if record.state == NodeState::Active && record.info.roles.has(NodeRole::Storage) {
+                (node.0, record.info.weight, &record.info.zone, &record.info.host).hash(&mut hasher);
+            }
+        }
+        hasher.finish()
     }
 
     /// The storage nodes, arranged for placing stripes. Those for which `failed` is true take no shards, but still count

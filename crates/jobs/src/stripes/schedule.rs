@@ -7,7 +7,7 @@ use crate::settings::WalkTiming;
 use esker_cluster::background::NodeLiveness;
 use esker_cluster::stripe::{NodeReport, WalkReport};
 use esker_index::records::ReportSource;
-use esker_types::{NodeRole, NodeState, Timestamp};
+use esker_types::Timestamp;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::time::Duration;
 
@@ -37,7 +37,7 @@ pub(super) fn is_outdated(report: &WalkReport, situation: &Situation, now: Times
 
 /// The report of a walk that begins now. It keeps the old findings until there are new ones.
 pub(super) fn begin(old: &WalkReport, situation: &Situation, now: Timestamp) -> WalkReport {
-    let (causes_digest, nodes_digest) = (causes_digest(situation), nodes_digest(situation));
+    let (causes_digest, nodes_digest) = (causes_digest(situation), situation.view.nodes_digest());
     let repeat_at = match old.repeat_at {
         _ if causes_digest != old.causes_digest => later(now, situation.timing.repeat_after),
         at if at > now => at,
@@ -73,21 +73,9 @@ pub(super) fn retry_at(
 
 /// Whether old stripes take the present code now. Waiting saves recoding everything for each of several new nodes.
 pub(super) fn is_recoding_due(report: &WalkReport, situation: &Situation, now: Timestamp) -> bool {
-    let is_settled = report.nodes_digest == nodes_digest(situation)
+    let is_settled = report.nodes_digest == situation.view.nodes_digest()
         && now >= later(report.nodes_changed_at, situation.timing.recode_after);
     is_settled || situation.view.erasure().settings.run_at > report.finished_run_at
-}
-
-/// Covers what decides the code and the shares. Another release may hash differently, which only costs a walk and
-/// postpones recoding.
-fn nodes_digest(situation: &Situation) -> u64 {
-    let mut hasher = DefaultHasher::new();
-    for (node, record) in situation.view.nodes() {
-        if record.state == NodeState::Active && record.info.roles.has(NodeRole::Storage) {
-            (node.0, record.info.weight, &record.info.zone, &record.info.host).hash(&mut hasher);
-        }
-    }
-    hasher.finish()
 }
 
 /// Covers everything whose change calls for a walk. The topology's version would not do: it also changes with each move
@@ -95,7 +83,7 @@ fn nodes_digest(situation: &Situation) -> u64 {
 fn causes_digest(situation: &Situation) -> u64 {
     let Situation { view, status, liveness, .. } = situation;
     let (settings, mut hasher) = (view.erasure().settings, DefaultHasher::new());
-    (nodes_digest(situation), status.codes.is_empty()).hash(&mut hasher);
+    (situation.view.nodes_digest(), status.codes.is_empty()).hash(&mut hasher);
     (settings.mode.to_string(), settings.paused, settings.run_at.0).hash(&mut hasher);
     for node in view.storage_nodes() {
         let lacks_data = liveness.get(&node).is_some_and(NodeLiveness::lacks_data);

@@ -17,7 +17,7 @@ const LAG_ENTRIES_MAX: u64 = 1_000;
 type Host<'a> = (&'a str, &'a str);
 
 /// `late` are the storage nodes that have missed writes, and `corrupt` is a node whose index is corrupt. None until
-/// placement, voters and storage nodes are known.
+/// placement, voters, storage nodes and stripes are known.
 pub(super) fn redundancy(
     view: &ClusterView,
     status: &Status,
@@ -90,31 +90,25 @@ fn stripe_margins<'a>(
     status: &Status,
     holder: impl Fn(NodeId) -> Option<(Host<'a>, bool)>,
 ) -> Option<Vec<Option<Margin>>> {
-    let erasure = status.erasure.as_ref();
     if !view.erasure().ever_on {
         return Some(Vec::new());
     }
-    let codes: Vec<Code> = match erasure {
-        Some(erasure) => {
-            erasure.codes.iter().filter_map(|usage| usage.code.parse().ok()).chain(view.code()).collect()
-        }
-        None => vec![view.code()?],
-    };
-    let has_shards = |id: NodeId| {
-        erasure.is_none_or(|it| it.nodes.iter().any(|node| node.shards > 0 && node.id == id.to_string()))
-    };
+    let erasure = status.erasure.as_ref()?;
+    let codes: Vec<Code> =
+        erasure.codes.iter().filter_map(|usage| usage.code.parse().ok()).chain(view.code()).collect();
+    let has_shards =
+        |id: NodeId| erasure.nodes.iter().any(|node| node.shards > 0 && node.id == id.to_string());
     let holders: Vec<_> = view
         .nodes()
         .iter()
-        .filter(|(_, record)| {
-            record.info.roles.has(NodeRole::Storage) && (record.takes_part() || erasure.is_some())
-        })
+        .filter(|(_, record)| record.info.roles.has(NodeRole::Storage))
         .filter_map(|(id, _)| holder(*id).filter(|(_, is_missing)| !is_missing || has_shards(*id)))
         .collect();
-    let walk = erasure.filter(|erasure| !erasure.codes.is_empty()).and_then(|erasure| erasure.walk.as_ref());
+    let walk = erasure.walk.as_ref().filter(|_| !erasure.codes.is_empty());
     let topology = view.stripe_topology(|_| false);
     let margins = codes.into_iter().map(|code| {
-        let limits = match walk.is_some_and(|walk| walk.misplaced > 0) {
+        // Old stripes may exceed the limits that a new host or zone brings.
+        let limits = match walk.is_some_and(|walk| walk.misplaced > 0 || walk.nodes_changed) {
             true => Limits { zone: code.width(), host: code.width() },
             false => topology.limits(code),
         };
@@ -122,6 +116,13 @@ fn stripe_margins<'a>(
     });
     let found = walk.filter(|walk| walk.damaged > 0).map(|walk| walk.margin);
     Some(margins.chain(found).collect())
+}
+
+/// The problem, if there may be stripes and the index has not said which.
+pub(super) fn unknown_stripes(view: &ClusterView, status: &Status) -> Option<String> {
+    (view.erasure().ever_on && status.erasure.is_none()).then(|| {
+        "the index did not answer, so it is not known whether stripes lack shards or how much may still fail".to_owned()
+    })
 }
 
 /// The disks of a server restart together.
@@ -425,6 +426,28 @@ mod tests {
         assert_eq!(margins(&view, &damaged), [margin(1, 0); 3]);
         [2, 5, 6].into_iter().for_each(|node| status.nodes[node].reachable = Some(false));
         assert_eq!(margins(&view, &status), [margin(0, 0); 3], "a machine has at most two shards");
+    }
+
+    #[test]
+    fn a_third_machine_counts_only_once_the_old_stripes_have_been_checked() {
+        let (view, mut status) =
+            coded(&["a/1", "b/1", "c/1", "a/2", "b/2", "c/2", "a/3", "b/3"], &[0, 1, 2], "4+2", "4+2");
+        for (nodes_changed, hosts) in [(true, 0), (false, 1)] {
+            status.erasure.as_mut().unwrap().walk = Some(Walk { nodes_changed, ..Walk::default() });
+            let found = redundancy(&view, &status, &BTreeSet::new(), None).expect("all is known");
+            assert_eq!(found.without_data_loss, margin(2, hosts));
+        }
+    }
+
+    #[test]
+    fn without_the_state_of_stripes_no_margin_is_claimed_and_that_is_a_problem() {
+        let (view, mut status) = coded(&["a", "b", "c"], &[0, 1, 2], "1+2", "2+1");
+        assert_eq!(unknown_stripes(&view, &status), None);
+        status.erasure = None;
+        assert_eq!(redundancy(&view, &status, &BTreeSet::new(), None), None);
+        assert!(unknown_stripes(&view, &status).is_some());
+        let (view, status) = cluster(&["a"], &[0], &[&[0]]);
+        assert_eq!(unknown_stripes(&view, &status), None, "coding was never on");
     }
 
     #[test]

@@ -5,7 +5,7 @@ use super::changes::groups_with;
 use super::disks;
 use super::erasure;
 use super::problems::problems;
-use super::redundancy::{redundancy, warnings};
+use super::redundancy::{redundancy, unknown_stripes, warnings};
 use super::root_keys;
 use super::status::{
     Data, DataDir, Disk, FORMAT, Follower, Group, Node, Scrub, ServerDisk, Settings, Status, Work,
@@ -173,6 +173,8 @@ impl Report {
         status.warnings.extend(disks::warnings(&status));
         status.warnings.extend(status.erasure.iter().flat_map(erasure::warnings));
         status.problems = problems(&status, &self.sources.address_book.all());
+        let unknown = view.as_deref().and_then(|view| unknown_stripes(view, &status));
+        status.problems.extend(unknown);
         status.problems.splice(..0, self.corrupt_index());
         status.healthy = status.problems.is_empty();
         status

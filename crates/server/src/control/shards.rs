@@ -41,9 +41,10 @@ pub(super) fn drain(
     }
     for code in codes {
         if let Err(misfit) = topology.shares(code) {
-            let command = misfit
-                .alternative()
-                .map(|code| format!(". To recode: esker admin cluster set --erasure {code}"));
+            let command = misfit.alternative().map(|code| {
+                let consent = if code.parity() == 1 { " --accept-single-parity" } else { "" };
+                format!(". To recode: esker admin cluster set --erasure {code}{consent}")
+            });
             return Err(refused(format!("the erasure code {misfit}{}", command.unwrap_or_default())));
         }
         if has_shards && topology.choose(code, |_| Some(0)).is_none() {

@@ -85,6 +85,8 @@ pub struct Walk {
     pub unreadable: u64,
     /// Those with too many shards on one machine or in one zone.
     pub misplaced: u64,
+    /// Whether nodes were added, removed or relabelled since these were counted.
+    pub nodes_changed: bool,
     /// What the weakest stripe could still lose; none without stripes, or if one can't be read.
     pub margin: Option<Margin>,
 }

@@ -58,7 +58,7 @@ pub(in crate::control) fn status(
         paused: settings.paused,
         codes: rows.codes.iter().map(|(code, tally)| code_usage(*code, *tally)).collect(),
         backlog: backlog(&holders, walk.unwrap_or_default(), is_limited.then_some(settings.bytes_per_second)),
-        walk: walk.map(|walk| shown_walk(walk, now)),
+        walk: walk.map(|walk| shown_walk(view, walk, now)),
         nodes: holders.iter().map(|holder| shown_node(holder, now)).collect(),
         run,
         caveats: Vec::new(),
@@ -155,7 +155,7 @@ fn age_seconds(at: Timestamp, now: Timestamp) -> u64 {
     now.millis().saturating_sub(at.millis()) / 1000
 }
 
-fn shown_walk(walk: WalkReport, now: Timestamp) -> Walk {
+fn shown_walk(view: &ClusterView, walk: WalkReport, now: Timestamp) -> Walk {
     let WalkReport { stripes, damaged, without_spare, unavailable, unreadable, misplaced, .. } = walk;
     let count = |figure: u64| usize::try_from(figure).unwrap_or(usize::MAX);
     let margin = Margin { disks: count(walk.node_tolerance), hosts: count(walk.host_tolerance) };
@@ -168,6 +168,7 @@ fn shown_walk(walk: WalkReport, now: Timestamp) -> Walk {
         unavailable,
         unreadable,
         misplaced,
+        nodes_changed: walk.nodes_digest != view.nodes_digest() || walk.surveyed_at < walk.nodes_changed_at,
         margin: (stripes > 0 && unavailable + unreadable == 0).then_some(margin),
     }
 }
@@ -206,6 +207,9 @@ fn caveats(status: &Erasure, holders: &[Holder<'_>]) -> Vec<String> {
                 age / 86_400
             ));
         }
+        Some(_) if status.walk.as_ref().is_some_and(|walk| walk.nodes_changed) => {
+            caveats.push("the stripes have not been checked since the nodes changed".to_owned());
+        }
         Some(_) => {}
     }
     caveats
@@ -214,7 +218,7 @@ fn caveats(status: &Erasure, holders: &[Holder<'_>]) -> Vec<String> {
 /// Stripes that have lost redundancy.
 pub(in crate::control) fn problems(status: &Erasure) -> Vec<String> {
     let mut problems = Vec::new();
-    let Walk { damaged, without_spare, unreadable, .. } =
+    let Walk { damaged, without_spare, unavailable, unreadable, .. } =
         status.walk.clone().filter(|_| !status.codes.is_empty()).unwrap_or_default();
     if unreadable > 0 {
         let found = counted(unreadable, "coded blob was found", "coded blobs were found");
@@ -222,9 +226,17 @@ pub(in crate::control) fn problems(status: &Erasure) -> Vec<String> {
             "{found} {UNREADABLE} or enough shards: esker admin erasure verify names the versions"
         ));
     }
+    if unavailable > 0 {
+        let stripes = counted(unavailable, "stripe has", "stripes have");
+        problems.push(format!(
+            "reads fail: {stripes} too few shards on nodes that answer; bring back nodes or disks"
+        ));
+    }
     // Lost stripes are never repaired, and must not keep `upgrade check` waiting.
-    if damaged > unreadable {
-        let lacking = counted(damaged - unreadable, "stripe lacks a shard", "stripes lack a shard");
+    let readable = damaged.saturating_sub(unreadable + unavailable);
+    let without_spare = without_spare.saturating_sub(unavailable);
+    if readable > 0 {
+        let lacking = counted(readable, "stripe lacks a shard", "stripes lack a shard");
         let spare = (without_spare > 0)
             .then(|| format!(", and {without_spare} would not survive the loss of another"));
         problems.push(lacking + &spare.unwrap_or_default());
@@ -305,6 +317,32 @@ mod tests {
         let [silent, unchecked] = &found.caveats[..] else { panic!("{:?}", found.caveats) };
         assert!(silent.contains("01 does not answer"));
         assert!(unchecked.contains("not been checked"));
+    }
+
+    #[test]
+    fn counts_are_out_of_date_until_a_survey_has_covered_the_present_nodes() {
+        let (view, _) = cluster(&THREE, settings("2+1"));
+        let (before, _) = cluster(&[("a", 1), ("b", 1), ("b", 1)], settings("2+1"));
+        let has_changed = |seen: &ClusterView, surveyed_at| {
+            let walk = WalkReport {
+                nodes_digest: seen.nodes_digest(),
+                nodes_changed_at: Timestamp(5),
+                surveyed_at: Timestamp(surveyed_at),
+                ..WalkReport::default()
+            };
+            shown_walk(&view, walk, RUN_AT).nodes_changed
+        };
+        assert!(has_changed(&before, 6), "no walk has begun since");
+        assert!(has_changed(&view, 4), "the survey is under way");
+        assert!(!has_changed(&view, 6));
+    }
+
+    #[test]
+    fn unreachable_stripes_are_not_said_to_survive() {
+        let walk = Walk { damaged: 2, without_spare: 2, unavailable: 2, ..Walk::default() };
+        let found =
+            problems(&Erasure { codes: vec![CodeUsage::default()], walk: Some(walk), ..Erasure::default() });
+        assert!(matches!(&found[..], [only] if only.starts_with("reads fail: 2 stripes")), "{found:?}");
     }
 
     #[test]
