@@ -21,7 +21,9 @@ fn text(path: &Path) -> &str {
     path.to_str().expect("a plain path")
 }
 
-fn with_ring(options: Options) -> Options {
+/// Adds a key ring, and has garbage collected at once: shards that balancing replaced would count as stored for an hour.
+fn configured(options: Options) -> Options {
+    let options = options.env("ESKER_GARBAGE_GRACE", "0").env("ESKER_UPKEEP_INTERVAL", "1");
     options.env("ESKER_KEY_RING", &format!("key = {}\n", base64(&bytes(1, 32))))
 }
 
@@ -42,7 +44,7 @@ fn fill(cluster: &Cluster) {
         |target: &str, body: &[u8]| send(node, Request::new("PUT", target).body(body)).expect_status(200);
     make_bucket(node.s3(), "bucket");
     put("/bucket?versioning", b"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>");
-    let lengths = [0, 100, 300_000, 9 * MIB].into_iter().chain((0..SMALL).map(|_| 200_000));
+    let lengths = [0, 100, 300_000, 8 * MIB + 300_000].into_iter().chain((0..SMALL).map(|_| 200_000));
     for (seed, length) in (0..).zip(lengths) {
         put("/bucket/key", &bytes(seed, length));
     }
@@ -61,14 +63,13 @@ fn fill(cluster: &Cluster) {
     upload("unfinished", &[500_000]);
 }
 
-/// Checks that all large blobs are coded, and awaits the last replicas of the small ones.
+/// Checks that all large blobs are coded, and awaits that the nodes have exactly their shards and the replicas of the small ones.
 fn await_stored(cluster: &Cluster, width: u64) {
     let status = cluster.erasure(0).expect("a status");
     assert_eq!(status["codes"][0]["stripes"], CODED, "{status:#}");
     cluster.await_status(0, "all replicas and shards", PATIENCE, |status| {
-        // A placement group that moves leaves its old replicas for a while.
         let stored: u64 = status.nodes().iter().filter_map(|node| node.blobs).sum();
-        if stored >= CODED * width + SMALL * 3 { Ok(()) } else { Err(format!("only {stored}")) }
+        if stored == CODED * width + SMALL * 3 { Ok(()) } else { Err(format!("{stored} are stored")) }
     });
 }
 
@@ -93,7 +94,7 @@ fn destroy_while_stopped(cluster: &mut Cluster, disks: [usize; 2]) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_store_is_backed_up_while_it_is_coded_and_restored_with_and_without_a_code() {
-    let source = started(Cluster::stopped_alone(with_ring(Options::nodes(0).node_per_disk(4))));
+    let source = started(Cluster::stopped_alone(configured(Options::nodes(0).node_per_disk(4))));
     fill(&source);
     let (expected, [before, during, after]) = (seen(&source).await, [(); 3].map(|()| scratch_dir()));
     let back_up = |repository: &Path| {
@@ -110,7 +111,7 @@ async fn a_store_is_backed_up_while_it_is_coded_and_restored_with_and_without_a_
     let key = source.node(0).disk(1).join("identity.key");
     let restore = |repository| ["restore", repository, "--identity-key", text(&key)];
 
-    let mut lone = Cluster::stopped_alone(with_ring(Options::nodes(0)));
+    let mut lone = Cluster::stopped_alone(configured(Options::nodes(0)));
     let full = run(lone.node(0).command(&restore(text(during.path()))).args(["--disk-reserve", "1000TiB"]));
     assert!(full.failure().contains("--erasure"));
     run(&mut lone.node(0).command(&restore(text(during.path())))).success();
@@ -119,11 +120,16 @@ async fn a_store_is_backed_up_while_it_is_coded_and_restored_with_and_without_a_
     assert_eq!(seen(&lone).await, expected);
 
     // With five nodes, each lacks a shard of some stripes, and must have their rows all the same.
-    let five = Cluster::stopped(with_ring(Options::nodes(5))).expect("addresses");
-    let restore =
-        |index, code| run(five.node(index).command(&restore(text(after.path()))).args(["--erasure", code]));
-    assert!(restore(0, "4+2").failure().contains("use 3+2") && !five.node(0).data_dir().exists());
-    (0..5).for_each(|index| _ = restore(index, "2+2").success());
+    let five = Cluster::stopped(configured(Options::nodes(5))).expect("addresses");
+    let too_wide = run(five.node(0).command(&restore(text(after.path()))).args(["--erasure", "4+2"]));
+    assert!(too_wide.failure().contains("use 3+2") && !five.node(0).data_dir().exists());
+    let (after, restore) = (text(after.path()), ["--identity-key", text(&key), "--erasure", "2+2"]);
+    std::thread::scope(|scope| {
+        for node in five.nodes() {
+            let mut command = node.command(&["restore", after]);
+            scope.spawn(move || run(command.args(restore)).success());
+        }
+    });
     let five = started(five);
     await_stored(&five, 4);
     for node in five.nodes() {
@@ -132,10 +138,10 @@ async fn a_store_is_backed_up_while_it_is_coded_and_restored_with_and_without_a_
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn six_disks_at_4_plus_2_lose_nothing_with_any_two_of_them() {
+async fn six_disks_at_4_plus_2_lose_nothing_with_two_voters_or_with_a_voter_and_another_disk() {
     let machine = || {
         let options = Options::nodes(0).node_per_disk(6).args(&["--erasure", "4+2", "--voters", "3"]);
-        Cluster::stopped_alone(with_ring(options))
+        Cluster::stopped_alone(configured(options))
     };
     let (mut old, repository) = (started(machine()), scratch_dir());
     fill(&old);
@@ -158,9 +164,20 @@ async fn six_disks_at_4_plus_2_lose_nothing_with_any_two_of_them() {
     check().success();
 
     let restore = ["restore", repository, "--identity-key", text(&key), "--accept-data-loss"];
-    assert!(run(&mut old.node(0).command(&restore)).failure().contains("restore into an empty directory"));
     let new = machine();
-    run(&mut new.node(0).command(&restore)).success();
+    let (restore, disk) = (|| run(&mut new.node(0).command(&restore)), |disk: usize| new.node(0).disk(disk));
+    (1..=6).for_each(|number| std::fs::create_dir_all(disk(number)).expect("a directory"));
+    std::fs::remove_dir(disk(6)).expect("it is empty");
+    assert!(restore().failure().contains("mount the disk") && !disk(6).exists());
+    std::fs::create_dir(disk(6)).expect("a directory");
+    restore().success();
+    // It continues if it stopped before it removed its marks, or between two of them.
+    for marked in [1..=6, 5..=6] {
+        marked.for_each(|number| std::fs::write(disk(number).join("restoring"), "").expect("a mark"));
+        restore().success();
+        assert!((1..=6).all(|number| !disk(number).join("restoring").exists()));
+    }
+    assert!(restore().failure().contains("restore into an empty directory"));
     let mut new = started(new);
     await_stored(&new, 6);
 
