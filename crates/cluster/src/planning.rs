@@ -160,7 +160,7 @@ pub fn long_silent(view: &ClusterView, lost_after: Duration, liveness: &Liveness
 /// A node that has been silent for too long, if others can take its place. One at a time, because each loss changes
 /// which other nodes can be spared.
 ///
-/// None that is among the `shard_holders`, whose shards are rebuilt first (erasure 21). And none whose return
+/// None that is among the `needed`, which stripes name or may depend on (erasure 21). And none whose return
 /// may be needed: if the replicas that answer, less those that lack data after losing a disk, are too few to have every
 /// blob of a group, the silent node may have the only copy of some, and once it is lost it can't come back. Operators
 /// may know better and decide.
@@ -168,7 +168,7 @@ pub fn lost_node(
     view: &ClusterView,
     lost_after: Duration,
     liveness: &LivenessOf<'_>,
-    shard_holders: &BTreeSet<NodeId>,
+    needed: &BTreeSet<NodeId>,
 ) -> Option<NodeId> {
     let silent = long_silent(view, lost_after, liveness);
     let answers = |node: &NodeId| silent_for(liveness, *node).is_some_and(|silent| silent.is_zero());
@@ -186,7 +186,7 @@ pub fn lost_node(
     for change in plan(&nodes, &sets, view.settings().replicas) {
         sets[usize::from(change.group.0)] = change.target;
     }
-    let mut candidates = silent.difference(shard_holders).copied();
+    let mut candidates = silent.difference(needed).copied();
     candidates.find(|node| sets.iter().all(|set| !set.contains(node)) && can_be_spared(*node))
 }
 

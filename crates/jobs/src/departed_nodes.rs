@@ -4,7 +4,7 @@
 use crate::job::{LeaderJob, Pause};
 use crate::settings::JobSettings;
 use async_trait::async_trait;
-use esker_cluster::stripe::Census;
+use esker_cluster::stripe::{Census, current_report};
 use esker_cluster::{ClusterView, Interrupted, planning};
 use esker_index::command::{ForgetRepairs, SetNodeState};
 use esker_index::outcome::{Done, Step};
@@ -86,6 +86,18 @@ impl DepartedNodes {
         Ok(())
     }
 
+    /// Whether a stripe that is not lost may still name a lost node (erasure 38). The report has one sum for all such nodes.
+    async fn awaits_rebuild(&self, view: &ClusterView, node: NodeId) -> Result<bool, Interrupted> {
+        let status = self.census.status().await?;
+        if status.nodes.iter().all(|(holder, _)| *holder != node) {
+            return Ok(false);
+        }
+        let gone = status.nodes.iter().filter(|(holder, _)| view.present(*holder).is_none());
+        let shards: u64 = gone.map(|(_, shards)| shards.count).sum();
+        let report = current_report(view, &status, &|other| self.census.liveness.of(other));
+        Ok(report.is_none_or(|report| shards > report.abandoned_shards))
+    }
+
     /// Removes lost nodes that nothing names. A member of a Raft group stays until another node takes its seat, since
     /// removing it here would take the seat away.
     async fn remove_lost(&self, view: &ClusterView) -> Result<(), Interrupted> {
@@ -94,8 +106,7 @@ impl DepartedNodes {
             if record.state != NodeState::Lost || is_named || !self.forgotten.contains(node) {
                 continue;
             }
-            // Rebuilding its shards can take days, and each refusal would be an entry of the log.
-            if self.census.status().await?.nodes.iter().any(|(holder, _)| holder == node) {
+            if self.awaits_rebuild(view, *node).await? {
                 continue;
             }
             let body = SetNodeState { node: *node, state: NodeState::Removed }.into();

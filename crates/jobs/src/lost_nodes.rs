@@ -5,7 +5,7 @@ use crate::job::{LeaderJob, Pause};
 use crate::settings::JobSettings;
 use crate::telemetry::NODES_LOST_TOTAL;
 use async_trait::async_trait;
-use esker_cluster::stripe::Census;
+use esker_cluster::stripe::{Census, Dependents, WalkReport, estimate_dependents};
 use esker_cluster::{ClusterView, Interrupted, ViewHandle, planning};
 use esker_index::command::SetNodeState;
 use esker_types::{GroupId, NodeId, NodeState};
@@ -40,17 +40,26 @@ impl LeaderJob for LostNodes {
         }
         let liveness = |node| self.census.liveness.of(node);
         let silent = planning::long_silent(view, lost_after, &liveness);
-        if silent.is_empty() {
+        // Silence is measured anew after a restart, so the report must say which of these were overdue before.
+        let unheard =
+            self.census.liveness.all().into_iter().filter(|(_, it)| it.usage.is_none() && !it.overdue);
+        let unheard: BTreeSet<NodeId> = unheard.map(|(node, _)| node).collect();
+        if silent.is_empty() && (unheard.is_empty() || !view.erasure().ever_on) {
             return Ok(());
         }
-        let holders: BTreeSet<NodeId> =
-            self.census.status().await?.nodes.iter().map(|(node, _)| *node).collect();
-        let overdue = &silent & &holders;
-        for node in overdue.iter().filter(|node| liveness(**node).is_some_and(|liveness| !liveness.overdue)) {
-            tracing::warn!(%node, ?lost_after, "a node has not answered for too long: rebuilding its data elsewhere");
+        let status = self.census.status().await?;
+        let is_needed = |node: &NodeId| {
+            status.nodes.iter().any(|(holder, _)| holder == node)
+                || estimate_dependents(view, &status, &liveness, *node) != Dependents::None
+        };
+        let needed: BTreeSet<NodeId> = silent.into_iter().filter(is_needed).collect();
+        let remembered = WalkReport::of(&status).overdue.into_iter().flatten();
+        for node in remembered.filter(|node| unheard.contains(node)).chain(needed.iter().copied()) {
+            if self.census.liveness.set_overdue(node) {
+                tracing::warn!(%node, ?lost_after, "a node has not answered for too long: rebuilding its data elsewhere");
+            }
         }
-        self.census.liveness.set_overdue(&overdue);
-        let Some(node) = planning::lost_node(view, lost_after, &liveness, &holders) else { return Ok(()) };
+        let Some(node) = planning::lost_node(view, lost_after, &liveness, &needed) else { return Ok(()) };
         tracing::warn!(%node, ?lost_after, "a node has not answered for too long: declaring it lost");
         let body = SetNodeState { node, state: NodeState::Lost }.into();
         let _ = self.census.proposer.propose(GroupId::DIRECTORY, body).await??;

@@ -4,7 +4,7 @@ use crate::job::{LeaderJob, Pause};
 use crate::settings::JobSettings;
 use crate::telemetry::MOVES_BEGUN_TOTAL;
 use async_trait::async_trait;
-use esker_cluster::background::Liveness;
+use esker_cluster::background::{Liveness, NodeLiveness};
 use esker_cluster::{ClusterView, Interrupted, ViewHandle, planning};
 use esker_index::command::{CreatePlacement, MovePlacement};
 use esker_rpc::Proposer;
@@ -71,7 +71,13 @@ impl Placement {
     }
 
     async fn begin_moves(&self, view: &ClusterView) -> Result<(), Interrupted> {
-        let liveness = |node| self.liveness.of(node);
+        // After a restart, a node with shards may seem new although it has been dead for days (erasure 21).
+        let liveness = |node| match self.liveness.of(node).unwrap_or_default() {
+            unheard if unheard.usage.is_none() && view.erasure().ever_on => {
+                Some(NodeLiveness { silent_for: Duration::MAX, ..unheard })
+            }
+            known => Some(known),
+        };
         let moves = planning::moves(view, self.settings.moves_max, &liveness);
         if moves.is_empty() {
             return Ok(());

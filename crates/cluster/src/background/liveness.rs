@@ -26,7 +26,7 @@ pub struct NodeLiveness {
     pub usage: Option<StorageUsage>,
     /// Whether it is a `--disk` that its process reports as failed or empty.
     pub disk_failed: bool,
-    /// Whether it has been silent for `--lost-after`, and is drained instead of lost because it has shards (erasure 21).
+    /// Whether it has been silent for `--lost-after`, and is drained instead of lost because stripes may need it (erasure 21).
     pub overdue: bool,
 }
 
@@ -34,6 +34,17 @@ impl NodeLiveness {
     /// Whether the node counts as down.
     pub fn is_silent(&self) -> bool {
         self.silent_for >= SILENCE
+    }
+
+    /// Whether it is of no use to ask the node for data.
+    pub fn is_down(&self) -> bool {
+        self.is_silent() || self.disk_failed
+    }
+
+    /// How many bytes the node can take and still have a tenth free; none if its size is not known.
+    pub fn spare_bytes(&self) -> Option<u64> {
+        let usage = self.usage.as_ref().filter(|usage| usage.capacity_bytes > 0)?;
+        Some(usage.free_bytes.saturating_sub(usage.capacity_bytes / 10))
     }
 
     /// Whether the node answers and has a disk that takes data.
@@ -91,11 +102,11 @@ impl Liveness {
         }
     }
 
-    /// Replaces the nodes that are overdue. A node also stops being so when it answers.
-    pub fn set_overdue(&self, overdue: &BTreeSet<NodeId>) {
-        for (node, liveness) in self.nodes().iter_mut() {
-            liveness.overdue = overdue.contains(node) && !liveness.silent_for.is_zero();
-        }
+    /// Marks a silent node as overdue until it answers. Returns whether that is new.
+    pub fn set_overdue(&self, node: NodeId) -> bool {
+        let mut nodes = self.nodes();
+        let silent = nodes.get_mut(&node).filter(|liveness| !liveness.silent_for.is_zero());
+        silent.is_some_and(|liveness| !std::mem::replace(&mut liveness.overdue, true))
     }
 
     /// Pings all storage nodes until it is dropped.

@@ -181,6 +181,7 @@ fn a_silent_node_is_not_lost_while_another_replica_lacks_what_it_had_on_a_failed
         }
     };
     assert_eq!(lost_node(&four, HOUR, &liveness(Wholeness::Whole), &BTreeSet::new()), Some(NodeId(3)));
+    assert_eq!(lost_node(&four, HOUR, &liveness(Wholeness::Whole), &BTreeSet::from([NodeId(3)])), None);
     // What counted on the first and the third alone is on the third alone now.
     assert_eq!(lost_node(&four, HOUR, &liveness(Wholeness::Lacking), &BTreeSet::new()), None);
 }

@@ -1,12 +1,12 @@
 //! Compares stripe rows with what their nodes have, for the walk and before a node is given up (erasure 20, 21).
 
-use super::{StripeRows, WalkReport, is_gone, layout_of};
+use super::{Dependents, StripeRows, estimate_dependents, is_gone, layout_of};
 use crate::background::Liveness;
 use crate::deadline::within;
 use crate::nodes::StorageNodes;
 use crate::view::ClusterView;
-use esker_index::query::{ErasureStatus, GetErasureStatus, ListStripes};
-use esker_index::records::{ShardRef, StripeRecord};
+use esker_index::query::{ErasureStatus, GetErasureStatus, GetLoss, ListStripes};
+use esker_index::records::{LossState, ShardRef, StripeRecord};
 use esker_rpc::{MetadataError, Proposer, STAT_MAX, Wholeness};
 use esker_types::{BlobId, GroupId, NodeId};
 use futures::future::join_all;
@@ -60,8 +60,18 @@ impl CheckedStripe {
 
     /// Whether the blob stays unreadable even if all nodes and disks return.
     pub fn is_lost(&self) -> bool {
-        let possible = self.shards.iter().filter(|presence| **presence != Presence::Missing).count();
-        possible < self.row.code.data() && self.replica == Presence::Missing
+        self.needs_replica() && self.replica == Presence::Missing
+    }
+
+    /// Whether it has too few shards even if all nodes and disks return.
+    fn needs_replica(&self) -> bool {
+        self.shards.iter().filter(|presence| **presence != Presence::Missing).count() < self.row.code.data()
+    }
+
+    /// Whether the blob is unreadable, and a node that was not asked may have a shard or a replica that saves it.
+    fn may_need(&self, node: NodeId) -> bool {
+        let has_shard = self.row.shards.iter().any(|shard| shard.node == node);
+        !self.is_readable() && !self.is_lost() && (has_shard || self.needs_replica())
     }
 
     /// Adopts a newer row. Its new shards were read back just before they were committed.
@@ -82,17 +92,6 @@ pub struct CensusPage {
     pub stripes: Vec<CheckedStripe>,
     /// Where the next page begins.
     pub last: BlobId,
-}
-
-/// The stripes that would be unreadable without a node.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Dependents {
-    /// There are none.
-    None,
-    /// There are at least so many.
-    AtLeast(usize),
-    /// There may be some: other nodes are missing too, and there are too many stripes to check them all now.
-    Possible,
 }
 
 /// Finds out which shards exist. Cheap to clone.
@@ -130,36 +129,29 @@ impl Census {
         Ok(Some(CensusPage { stripes: self.check(view, rows, None).await?, last }))
     }
 
-    /// Whether any stripe of a node has fewer than k shards on other nodes that answer.
+    /// Whether any stripe would be unreadable without a node, given the other nodes that answer.
     pub async fn dependents(&self, view: &ClusterView, node: NodeId) -> Result<Dependents, MetadataError> {
         let status = self.status().await?;
-        if status.nodes.iter().all(|(holder, _)| *holder != node) {
+        // A node without shards may still have the last replica of a stripe.
+        let may_have_data = status.nodes.iter().any(|(holder, _)| *holder == node)
+            || !status.codes.is_empty() && view.storage_nodes().contains(&node);
+        if !may_have_data || is_gone(view, node) {
             return Ok(Dependents::None);
         }
         if let Ok(found) = timeout(SEARCH_DEADLINE, self.search(view, node)).await {
             return found;
         }
-        let has_all = |other: NodeId| {
-            let liveness = self.liveness.of(other).filter(|_| other != node && view.present(other).is_some());
-            liveness.is_some_and(|liveness| liveness.silent_for.is_zero() && !liveness.lacks_data())
-        };
-        Ok(estimate(&status, has_all))
+        Ok(estimate_dependents(view, &self.status().await?, &|other| self.liveness.of(other), node))
     }
 
     async fn search(&self, view: &ClusterView, node: NodeId) -> Result<Dependents, MetadataError> {
         let mut after = None;
         loop {
-            let mut rows = self.list(after, Census::PAGE_MAX).await?;
+            let rows = self.list(after, Census::PAGE_MAX).await?;
             let Some((last, _)) = rows.last() else { return Ok(Dependents::None) };
             after = Some(*last);
-            rows.retain(|(_, row)| row.shards.iter().any(|shard| shard.node == node));
             let stripes = self.check(view, rows, Some(node)).await?;
-            // A stripe that this node's shard can't save does not depend on it.
-            let depends = |stripe: &&CheckedStripe| {
-                let possible = stripe.shards.iter().filter(|presence| **presence != Presence::Missing);
-                !stripe.is_readable() && possible.count() >= stripe.row.code.data()
-            };
-            match stripes.iter().filter(depends).count() {
+            match stripes.iter().filter(|stripe| stripe.may_need(node)).count() {
                 0 => {}
                 found => return Ok(Dependents::AtLeast(found)),
             }
@@ -202,7 +194,21 @@ impl Census {
             stripes.push(CheckedStripe { blob, row, shards, replica: Presence::Unknown });
         }
         self.find_replicas(view, &mut stripes, ignored).await;
+        self.give_up_accepted(&mut stripes).await?;
         self.confirm(stripes).await
+    }
+
+    /// Once a loss is accepted, a node that does not answer is no longer hoped to have a replica.
+    async fn give_up_accepted(&self, stripes: &mut [CheckedStripe]) -> Result<(), MetadataError> {
+        for stripe in stripes {
+            if stripe.needs_replica() && stripe.replica == Presence::Unknown {
+                let loss = self.proposer.ask(GroupId::DIRECTORY, GetLoss { data: stripe.blob.data }).await?;
+                if loss == LossState::Accepted {
+                    stripe.replica = Presence::Missing;
+                }
+            }
+        }
+        Ok(())
     }
 
     /// Looks for replicas of the blobs that have too few shards. They stay for a while after coding (erasure 14).
@@ -259,7 +265,7 @@ impl Census {
             return all(Presence::Missing);
         }
         let liveness = self.liveness.of(node).unwrap_or_default();
-        if ignored == Some(node) || liveness.is_silent() || liveness.disk_failed {
+        if ignored == Some(node) || liveness.is_down() {
             return all(Presence::Unknown);
         }
         let Ok(storage) = self.nodes.get(view, node) else { return all(Presence::Unknown) };
@@ -280,51 +286,5 @@ impl Census {
             if found == Some(*length) { Presence::Intact } else { absent }
         };
         lengths.into_iter().zip(blobs).map(presence).collect()
-    }
-}
-
-/// Judges without reading rows: no stripe depends on a node if every code survives the loss of all nodes that don't have
-/// their data, and the last survey found enough shards of every stripe.
-fn estimate(status: &ErasureStatus, has_all: impl Fn(NodeId) -> bool) -> Dependents {
-    let absent = status.nodes.iter().filter(|(node, _)| !has_all(*node)).count();
-    let report = WalkReport::of(status);
-    let is_survived = status.codes.iter().all(|(code, _)| absent <= code.parity());
-    if is_survived && report.is_surveyed() && report.unavailable == 0 {
-        Dependents::None
-    } else {
-        Dependents::Possible
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use esker_index::records::{ReportRecord, ReportSource, Tally};
-    use esker_types::Timestamp;
-
-    #[test]
-    fn without_a_search_a_node_is_spared_only_if_every_code_and_the_last_survey_allow_it() {
-        let estimate = |codes: &[&str], absent: u64, report: WalkReport| {
-            let status = ErasureStatus {
-                nodes: (1..=6).map(|node| (NodeId(node), Tally::default())).collect(),
-                codes: codes.iter().map(|code| (code.parse().unwrap(), Tally::default())).collect(),
-                reports: vec![(
-                    ReportSource::Walk,
-                    ReportRecord { at: Timestamp(9), figures: report.figures() },
-                )],
-                ..ErasureStatus::default()
-            };
-            estimate(&status, |node| node.0 > absent)
-        };
-        let good =
-            WalkReport { started_at: Timestamp(1), surveyed_at: Timestamp(2), ..WalkReport::default() };
-        assert_eq!(estimate(&["4+2"], 2, good), Dependents::None);
-        assert_eq!(estimate(&["4+2"], 3, good), Dependents::Possible);
-        assert_eq!(estimate(&["2+1", "4+2"], 2, good), Dependents::Possible);
-        assert_eq!(estimate(&["4+2"], 1, WalkReport { unavailable: 1, ..good }), Dependents::Possible);
-        assert_eq!(
-            estimate(&["4+2"], 1, WalkReport { started_at: Timestamp(3), ..good }),
-            Dependents::Possible
-        );
     }
 }

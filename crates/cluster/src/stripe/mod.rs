@@ -2,6 +2,7 @@
 
 mod cache;
 mod census;
+mod dependents;
 mod loss;
 mod recover;
 mod reports;
@@ -10,7 +11,8 @@ mod shards;
 mod verify;
 
 pub(crate) use cache::{Row, RowCache, may_be_coded};
-pub use census::{Census, CensusPage, CheckedStripe, Dependents, Presence};
+pub use census::{Census, CensusPage, CheckedStripe, Presence};
+pub use dependents::{Dependents, current_report, estimate_dependents, health_digest};
 pub(crate) use loss::{
     ROW_CHANGES_MAX, claimed_stripes, has_enough_shards, is_gone, is_miss, row_keeps_changing,
     too_few_shards, verdict, view_for,

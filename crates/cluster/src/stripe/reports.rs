@@ -5,7 +5,10 @@
 
 use esker_index::query::ErasureStatus;
 use esker_index::records::{ReportRecord, ReportSource};
-use esker_types::Timestamp;
+use esker_types::{NodeId, Timestamp};
+
+/// The number of the first figure of [`WalkReport::overdue`].
+const OVERDUE_FIRST: u8 = 26;
 
 /// A storage node's background coding.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -99,6 +102,13 @@ pub struct WalkReport {
     pub repeat_at: Timestamp,
     /// When to retry the work that is left; 0 for never.
     pub retry_at: Timestamp,
+    /// The [`health_digest`](super::health_digest) that held for all of the pass that made the counts; 0 once they are
+    /// out of date.
+    pub counted_digest: u64,
+    /// Shards that lost stripes have on lost or removed nodes. They are never rebuilt.
+    pub abandoned_shards: u64,
+    /// The nodes that were overdue when the latest walk began, so that a restart does not forget them (erasure 21).
+    pub overdue: [Option<NodeId>; 8],
 }
 
 impl WalkReport {
@@ -108,13 +118,14 @@ impl WalkReport {
         found.map(|(_, record)| WalkReport::from_record(record)).unwrap_or_default()
     }
 
-    /// Whether the counts are those of the latest walk. Until its survey ends, they are those of the one before.
+    /// Whether the counts still hold, as far as the leader has noticed. A walk that only repeats another keeps them valid.
     pub fn is_surveyed(&self) -> bool {
-        self.started_at > Timestamp(0) && self.surveyed_at >= self.started_at
+        self.counted_digest != 0
     }
 
     /// The report in a row.
     pub fn from_record(record: &ReportRecord) -> WalkReport {
+        let mut overdue = (OVERDUE_FIRST..).map(|number| figure(record, number));
         WalkReport {
             started_at: Timestamp(figure(record, 1)),
             finished_at: Timestamp(figure(record, 2)),
@@ -139,12 +150,15 @@ impl WalkReport {
             nodes_changed_at: Timestamp(figure(record, 21)),
             repeat_at: Timestamp(figure(record, 22)),
             retry_at: Timestamp(figure(record, 23)),
+            counted_digest: figure(record, 24),
+            abandoned_shards: figure(record, 25),
+            overdue: std::array::from_fn(|_| overdue.next().filter(|id| *id != 0).map(NodeId)),
         }
     }
 
     /// The figures of its row, for `PutReport`.
     pub fn figures(&self) -> Vec<(u8, u64)> {
-        vec![
+        let mut figures = vec![
             (1, self.started_at.0),
             (2, self.finished_at.0),
             (3, self.topology_version),
@@ -168,7 +182,11 @@ impl WalkReport {
             (21, self.nodes_changed_at.0),
             (22, self.repeat_at.0),
             (23, self.retry_at.0),
-        ]
+            (24, self.counted_digest),
+            (25, self.abandoned_shards),
+        ];
+        figures.extend((OVERDUE_FIRST..).zip(self.overdue.into_iter().flatten().map(|node| node.0)));
+        figures
     }
 }
 
@@ -190,7 +208,7 @@ mod tests {
     #[test]
     fn figures_keep_their_numbers_and_unknown_ones_are_ignored() {
         assert_eq!(NodeReport::from_record(&record(20)).figures(), record(6).figures);
-        assert_eq!(WalkReport::from_record(&record(30)).figures(), record(23).figures);
+        assert_eq!(WalkReport::from_record(&record(40)).figures(), record(33).figures);
     }
 
     #[test]

@@ -7,6 +7,7 @@ mod findings;
 mod plan;
 mod schedule;
 mod situation;
+mod strikes;
 mod walk;
 
 use crate::job::{LeaderJob, Pause};
@@ -20,6 +21,7 @@ use schedule::NEVER;
 use situation::Situation;
 use std::sync::Arc;
 use std::time::Duration;
+use strikes::Strikes;
 use walk::Walk;
 
 /// Without stripes, the job looks for work this many times less often.
@@ -34,6 +36,7 @@ pub(crate) struct Stripes {
     timing: WalkTiming,
     /// Walks in a row that retried the one before.
     retries: u32,
+    strikes: Strikes,
     /// Whether the last round saw no stripes; none if this node does not lead, or coding was never on.
     is_idle: Option<bool>,
 }
@@ -41,7 +44,7 @@ pub(crate) struct Stripes {
 impl Stripes {
     pub(crate) fn new(census: Census, views: ViewHandle, settings: &JobSettings) -> Stripes {
         let (interval, timing) = (settings.topology_interval, settings.walk);
-        Stripes { census, views, interval, timing, retries: 0, is_idle: None }
+        Stripes { census, views, interval, timing, retries: 0, strikes: Strikes::default(), is_idle: None }
     }
 
     async fn situation(&self, view: Arc<ClusterView>) -> Result<Situation, Interrupted> {
@@ -50,6 +53,7 @@ impl Stripes {
             view,
             status,
             liveness: self.census.liveness.all().into_iter().collect(),
+            strikes: self.strikes.clone(),
             timing: self.timing,
         })
     }

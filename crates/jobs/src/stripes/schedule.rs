@@ -4,9 +4,7 @@
 
 use super::situation::Situation;
 use crate::settings::WalkTiming;
-use esker_cluster::background::NodeLiveness;
-use esker_cluster::stripe::{NodeReport, WalkReport};
-use esker_index::records::ReportSource;
+use esker_cluster::stripe::WalkReport;
 use esker_types::Timestamp;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::time::Duration;
@@ -21,6 +19,7 @@ pub(super) fn is_due(report: &WalkReport, situation: &Situation, now: Timestamp)
     let has_passed = |at: Timestamp| report.started_at < at && at <= now;
     was_interrupted
         || is_outdated(report, situation, now)
+        || is_retry_due(report, now)
         || has_passed(later(report.started_at, situation.timing.interval))
         || report.to_recode_bytes > 0 && has_passed(later(report.nodes_changed_at, situation.timing.recode_after))
         // An upload that had not heard of a drain may have committed a shard since.
@@ -29,10 +28,13 @@ pub(super) fn is_due(report: &WalkReport, situation: &Situation, now: Timestamp)
 
 /// Whether stripes that the latest walk has passed may need repair by now.
 pub(super) fn is_outdated(report: &WalkReport, situation: &Situation, now: Timestamp) -> bool {
-    let has_come = |at: Timestamp| at != NEVER && at <= now;
     report.causes_digest != causes_digest(situation)
-        || has_come(report.repeat_at)
-        || has_come(report.retry_at)
+        || !report.is_surveyed()
+        || report.repeat_at != NEVER && report.repeat_at <= now
+}
+
+pub(super) fn is_retry_due(report: &WalkReport, now: Timestamp) -> bool {
+    report.retry_at != NEVER && report.retry_at <= now
 }
 
 /// The report of a walk that begins now. It keeps the old findings until there are new ones.
@@ -43,6 +45,10 @@ pub(super) fn begin(old: &WalkReport, situation: &Situation, now: Timestamp) -> 
         at if at > now => at,
         _ => NEVER,
     };
+    // A node that this process has never heard may not have been marked again yet.
+    let mut overdue = situation.liveness.iter().filter(|(node, liveness)| {
+        liveness.overdue || liveness.usage.is_none() && old.overdue.contains(&Some(**node))
+    });
     WalkReport {
         // Clocks of different leaders may disagree, and the order of these times says how far a walk has come.
         started_at: now.max(Timestamp(old.finished_at.max(old.surveyed_at).0 + 1)),
@@ -52,6 +58,8 @@ pub(super) fn begin(old: &WalkReport, situation: &Situation, now: Timestamp) -> 
         nodes_digest,
         repeat_at,
         retry_at: NEVER,
+        counted_digest: if causes_digest == old.causes_digest { old.counted_digest } else { 0 },
+        overdue: std::array::from_fn(|_| overdue.next().map(|(node, _)| *node)),
         ..*old
     }
 }
@@ -81,21 +89,12 @@ pub(super) fn is_recoding_due(report: &WalkReport, situation: &Situation, now: T
 /// Covers everything whose change calls for a walk. The topology's version would not do: it also changes with each move
 /// of a placement group.
 fn causes_digest(situation: &Situation) -> u64 {
-    let Situation { view, status, liveness, .. } = situation;
+    let Situation { view, status, .. } = situation;
     let (settings, mut hasher) = (view.erasure().settings, DefaultHasher::new());
-    (situation.view.nodes_digest(), status.codes.is_empty()).hash(&mut hasher);
+    (view.nodes_digest(), situation.health_digest(), status.codes.is_empty()).hash(&mut hasher);
     (settings.mode.to_string(), settings.paused, settings.run_at.0).hash(&mut hasher);
     for node in view.storage_nodes() {
-        let lacks_data = liveness.get(&node).is_some_and(NodeLiveness::lacks_data);
-        (node.0, situation.answers(node), situation.has_failed(node), lacks_data).hash(&mut hasher);
-    }
-    for (source, record) in &status.reports {
-        if let ReportSource::Node(node) = source {
-            let wanted_at = NodeReport::from_record(record).walk_wanted_at;
-            if wanted_at != NEVER {
-                (node.0, wanted_at.0).hash(&mut hasher);
-            }
-        }
+        (situation.answers(node), situation.has_failed(node)).hash(&mut hasher);
     }
     hasher.finish()
 }

@@ -1,7 +1,9 @@
 //! The cluster at one moment, as the walk's decisions see it. Pure.
 
+use super::strikes::Strikes;
 use crate::settings::WalkTiming;
 use esker_cluster::background::NodeLiveness;
+use esker_cluster::stripe::health_digest;
 use esker_cluster::{ClusterView, planning};
 use esker_index::query::ErasureStatus;
 use esker_types::{NodeId, NodeRole, NodeState};
@@ -15,6 +17,7 @@ pub(super) struct Situation {
     pub(super) status: ErasureStatus,
     /// Lacks nodes that were not pinged yet.
     pub(super) liveness: BTreeMap<NodeId, NodeLiveness>,
+    pub(super) strikes: Strikes,
     pub(super) timing: WalkTiming,
 }
 
@@ -22,14 +25,33 @@ impl Situation {
     /// Whether the node answers pings, give or take a few.
     pub(super) fn answers(&self, node: NodeId) -> bool {
         let liveness = self.liveness.get(&node);
-        liveness.is_some_and(|liveness| {
-            liveness.usage.is_some() && !liveness.is_silent() && !liveness.disk_failed
-        })
+        liveness.is_some_and(|liveness| liveness.usage.is_some() && !liveness.is_down())
     }
 
     /// Whether a shard can be written to the node now.
     pub(super) fn has_room(&self, node: NodeId) -> bool {
         self.answers(node) && self.view.present(node).is_some() && self.liveness[&node].takes_data()
+    }
+
+    /// Whether the node has room for work that can wait. Replaced shards are freed only after the grace period, so such work
+    /// could otherwise fill the nodes, and stop uploads.
+    pub(super) fn has_spare_room(&self, node: NodeId) -> bool {
+        self.has_room(node) && self.liveness[&node].spare_bytes() != Some(0)
+    }
+
+    /// Whether the node may take a shard into its reserve, even if it is full (erasure 22).
+    pub(super) fn is_writable(&self, node: NodeId) -> bool {
+        self.answers(node) && self.view.present(node).is_some() && !self.has_failed(node)
+    }
+
+    /// Changes when a count of shards becomes out of date.
+    pub(super) fn health_digest(&self) -> u64 {
+        health_digest(&self.view, &self.status, &|node| self.liveness.get(&node).cloned())
+    }
+
+    /// Whether the node is lost or removed.
+    pub(super) fn is_gone(&self, node: NodeId) -> bool {
+        self.view.node(node).is_some_and(|record| !record.takes_part())
     }
 
     /// Whether the node is drained because its disk has failed or it has been silent for too long (erasure 21, 24).
@@ -46,8 +68,7 @@ impl Situation {
 
     /// Whether the node's shards belong elsewhere, for whatever reason.
     pub(super) fn is_leaving(&self, node: NodeId) -> bool {
-        let is_gone = self.view.node(node).is_some_and(|record| !record.takes_part());
-        is_gone || self.is_draining(node) || self.has_failed(node)
+        self.is_gone(node) || self.is_draining(node) || self.has_failed(node)
     }
 
     /// How many shards are counted on nodes that are leaving.

@@ -21,7 +21,7 @@ use tokio::time::Instant;
 
 /// A walk under way.
 pub(super) struct Walk<'a> {
-    job: &'a Stripes,
+    job: &'a mut Stripes,
     /// The `erasure run` that was the latest when it began.
     run_at: Timestamp,
     report: WalkReport,
@@ -47,6 +47,8 @@ struct Pass {
     /// The most urgent change that it left for another pass.
     next: Option<Urgency>,
     is_unbalanced: bool,
+    /// Time spent on waves of tasks that changed something.
+    progress_time: Duration,
     /// Whether any of its tasks was done.
     has_changed: bool,
     /// Whether it met a change that is paused.
@@ -58,7 +60,7 @@ struct Pass {
 }
 
 impl<'a> Walk<'a> {
-    pub(super) fn new(job: &'a Stripes, situation: &Situation, report: WalkReport) -> Walk<'a> {
+    pub(super) fn new(job: &'a mut Stripes, situation: &Situation, report: WalkReport) -> Walk<'a> {
         Walk {
             job,
             run_at: situation.view.erasure().settings.run_at,
@@ -119,14 +121,20 @@ impl<'a> Walk<'a> {
     async fn pass(&mut self, limit: Option<Urgency>) -> Result<Option<Pass>, Interrupted> {
         let mut pass = Pass { limit, ..Pass::default() };
         let (mut after, mut rows) = (None, Census::PAGE_MAX);
+        // The health that all pages so far were checked in, or 0 if it has changed.
+        let mut steady_health = None;
         loop {
             if !self.job.census.proposer.leads(GroupId::DIRECTORY) {
                 return Ok(None);
             }
             let situation = self.job.situation(self.job.views.refresh().await?).await?;
-            // Starting over costs a survey, so a node that keeps coming and going must not stop all work.
-            let may_start_over = limit.is_some() && after.is_some() && self.work_time >= self.survey_time;
-            if may_start_over && schedule::is_outdated(&self.report, &situation, self.now()) {
+            let health = situation.health_digest();
+            steady_health = Some(if steady_health.is_none_or(|first| first == health) { health } else { 0 });
+            if self.report.is_surveyed() && self.report.counted_digest != health {
+                self.report.counted_digest = 0;
+                self.publish().await?;
+            }
+            if limit.is_some() && after.is_some() && self.should_start_over(&pass, &situation) {
                 return Ok(None);
             }
             let is_recoding_due = schedule::is_recoding_due(&self.report, &situation, self.now());
@@ -134,6 +142,7 @@ impl<'a> Walk<'a> {
             let page = self.job.census.page(&situation.view, after, rows).await?;
             if page.is_none() {
                 (self.findings, self.is_unbalanced) = (pass.findings, pass.is_unbalanced);
+                self.report.counted_digest = steady_health.unwrap_or(0);
             }
             let is_last = page.is_none();
             if let Some(page) = page {
@@ -154,6 +163,16 @@ impl<'a> Walk<'a> {
         }
     }
 
+    /// Starting over costs a survey. So neither a node that keeps coming and going nor tasks that keep failing may stop all
+    /// other work.
+    fn should_start_over(&self, pass: &Pass, situation: &Situation) -> bool {
+        let (report, now) = (&self.report, self.now());
+        self.work_time >= self.survey_time && schedule::is_outdated(report, situation, now)
+            || pass.has_changed
+                && pass.progress_time >= self.survey_time
+                && schedule::is_retry_due(report, now)
+    }
+
     /// Handles stripes until every worker has a full call. Returns the last one, and how many they were.
     async fn handle(
         &mut self,
@@ -172,10 +191,7 @@ impl<'a> Walk<'a> {
                     chosen.push(stripe);
                     tasks.push(task);
                 }
-                None if stripe.is_lost() => {
-                    self.count_lost(pass, stripe.blob, planner.assess(&stripe)).await?;
-                }
-                None => pass.findings.add(&planner.assess(&stripe)),
+                None => self.count(pass, stripe.blob, planner.assess(&stripe)).await?,
             }
             if let Some(task) =
                 tasks.last().filter(|_| tasks.len() >= workers.len() * StripeTask::PER_CALL_MAX)
@@ -187,6 +203,10 @@ impl<'a> Walk<'a> {
         let begun = Instant::now();
         let outcomes = dispatch::run(&self.job.census, &situation.view, &workers, &tasks).await;
         self.work_time += begun.elapsed();
+        if outcomes.contains(&StripeOutcome::Done) {
+            pass.progress_time += begun.elapsed();
+        }
+        self.job.strikes.note(&tasks, &outcomes);
         for ((stripe, task), outcome) in chosen.into_iter().zip(tasks).zip(outcomes) {
             self.settle(pass, planner, &stripe, &task, outcome).await?;
         }
@@ -202,41 +222,35 @@ impl<'a> Walk<'a> {
         outcome: StripeOutcome,
     ) -> Result<(), Interrupted> {
         let (before, purpose) = (planner.assess(stripe), telemetry::purpose_label(task.purpose));
-        match outcome {
+        let found = match outcome {
             StripeOutcome::Done => {
                 let after = planner.assess_after(stripe, task);
                 self.findings.replace(&before, &after);
-                pass.findings.add(&after);
                 pass.has_changed = true;
                 self.has_repaired |= task.purpose == StripePurpose::Repair;
                 metrics::counter!(STRIPE_CHANGES_TOTAL, "purpose" => purpose).increment(1);
+                after
             }
             StripeOutcome::Superseded => {
-                pass.findings.add(&before);
                 pass.is_blocked = true;
+                before
             }
-            StripeOutcome::Unreadable => {
-                let Findings { stripes, stranded_shards, .. } = before;
-                let lost =
-                    Findings { stripes, stranded_shards, damaged: 1, unreadable: 1, ..Findings::default() };
-                self.count_lost(pass, stripe.blob, lost).await?;
-            }
+            StripeOutcome::Unreadable => planner.assess_lost(&stripe.row),
             StripeOutcome::Failed(why) => {
-                pass.findings.add(&before);
                 (pass.failures, pass.last_failure) = (pass.failures + 1, why);
                 metrics::counter!(STRIPE_CHANGE_FAILURES_TOTAL, "purpose" => purpose).increment(1);
+                before
             }
-        }
-        Ok(())
+        };
+        self.count(pass, stripe.blob, found).await
     }
 
-    /// Records a lost blob, so that operators see its versions. Once they have accepted the loss, it is no longer damage.
-    async fn count_lost(
-        &mut self,
-        pass: &mut Pass,
-        blob: BlobId,
-        found: Findings,
-    ) -> Result<(), Interrupted> {
+    /// Also records a lost blob, so that operators see its versions. Once they have accepted the loss, it is no longer damage.
+    async fn count(&mut self, pass: &mut Pass, blob: BlobId, found: Findings) -> Result<(), Interrupted> {
+        if found.unreadable == 0 {
+            pass.findings.add(&found);
+            return Ok(());
+        }
         let proposer = &self.job.census.proposer;
         let is_accepted = match self.last_loss {
             Some((data, is_accepted)) if data == blob.data => is_accepted,

@@ -12,6 +12,7 @@ mod moves;
 mod repairs;
 mod retired;
 mod schedules;
+mod stripe_faults;
 mod stripes;
 mod support;
 mod worker;

@@ -12,15 +12,15 @@ use esker_rpc::{StripeOutcome, StripePurpose, StripeTask};
 use esker_types::{BlobId, Code, GroupId, NodeId, NodeState, Timestamp};
 use std::time::Duration;
 
-const MINUTE: Duration = Duration::from_secs(60);
-const LOST_AFTER: Option<Duration> = Some(Duration::from_secs(120));
+pub const MINUTE: Duration = Duration::from_secs(60);
+pub const LOST_AFTER: Option<Duration> = Some(Duration::from_secs(120));
 
-fn nodes(nodes: u64) -> Options {
+pub fn nodes(nodes: u64) -> Options {
     Options { nodes, groups: 16, ..Options::default() }
 }
 
 /// A cluster with so many stripes, in which no walk is due.
-async fn coded(options: Options, code: &str, stripes: usize) -> World {
+pub async fn coded(options: Options, code: &str, stripes: usize) -> World {
     let world = World::start(options).await;
     for _ in 0..stripes {
         world.client.upload(Code::BLOB_BYTES_MIN).await.unwrap();
@@ -30,12 +30,12 @@ async fn coded(options: Options, code: &str, stripes: usize) -> World {
     world
 }
 
-fn report(world: &World) -> WalkReport {
+pub fn report(world: &World) -> WalkReport {
     WalkReport::of(&world.index.ask(&GetErasureStatus))
 }
 
 /// Waits for a walk that began after now, and for those that it scheduled.
-async fn rested(world: &World) {
+pub async fn rested(world: &World) {
     let (now, never) = (world.now(), Timestamp(0));
     world
         .until("walks have ended", |world| {
@@ -45,7 +45,7 @@ async fn rested(world: &World) {
         .await;
 }
 
-fn shards_on(world: &World, node: NodeId) -> Vec<ShardRef> {
+pub fn shards_on(world: &World, node: NodeId) -> Vec<ShardRef> {
     world.stripes().into_iter().flat_map(|(_, row)| row.shards).filter(|shard| shard.node == node).collect()
 }
 
@@ -53,24 +53,24 @@ fn count_with(world: &World, code: &str) -> usize {
     world.stripes().iter().filter(|(_, row)| row.code.to_string() == code).count()
 }
 
-fn lose(world: &World, shard: ShardRef) {
+pub fn lose(world: &World, shard: ShardRef) {
     world.disk(shard.node).lose(shard.blob());
 }
 
-fn is_complete(world: &World, blob: BlobId) -> bool {
+pub fn is_complete(world: &World, blob: BlobId) -> bool {
     world.stripe(blob).unwrap().shards.iter().all(|shard| world.disk(shard.node).has(shard.blob()))
 }
 
 /// Also starts a walk, as any change of the settings does.
-fn set_paused(world: &World, paused: bool) {
+pub fn set_paused(world: &World, paused: bool) {
     world.set_erasure(SetErasure { paused: Some(paused), ..SetErasure::default() });
 }
 
-fn remove(world: &World, node: NodeId) -> Result<(), Refusal> {
+pub fn remove(world: &World, node: NodeId) -> Result<(), Refusal> {
     world.index.apply(GroupId::DIRECTORY, SetNodeState { node, state: NodeState::Removed }.into()).map(drop)
 }
 
-async fn dependents(world: &World, node: NodeId) -> Dependents {
+pub async fn dependents(world: &World, node: NodeId) -> Dependents {
     let census = &world.process(world.running()[0]).census;
     census.dependents(&ClusterView::new(world.index.topology()), node).await.unwrap()
 }
@@ -78,7 +78,7 @@ async fn dependents(world: &World, node: NodeId) -> Dependents {
 #[tokio::test(start_paused = true)]
 async fn the_regular_walk_rebuilds_a_missing_shard_in_place_and_retries_until_that_works() {
     let walk = WalkTiming { interval: 5 * MINUTE, ..WalkTiming::default() };
-    let world = coded(Options { walk, ..nodes(4) }, "2+1", 4).await;
+    let world = coded(Options { walk, ..nodes(3) }, "2+1", 4).await;
     let (blob, row) = world.stripes().remove(1);
     let disk = world.disk(row.shards[0].node);
     lose(&world, row.shards[0]);
@@ -211,11 +211,12 @@ async fn a_lost_blob_is_recorded_and_counted_until_the_loss_is_accepted() {
     set_paused(&world, true);
     world.until("it is counted", |world| report(world).unreadable == 1).await;
     assert_eq!(world.index.ask(&ListUnreadable { after: None, limit: 10 }), [blob]);
-    assert_eq!(dependents(&world, row.shards[2].node).await, Dependents::None, "its shard saves nothing");
+    assert_eq!(dependents(&world, row.shards[2].node).await, Dependents::AtLeast(1), "it may have a replica");
     let accept = RecordLoss { state: LossState::Accepted, blobs: vec![blob] };
     world.index.apply(GroupId::DIRECTORY, accept.into()).unwrap();
     rested(&world).await;
     assert_eq!((report(&world).stripes, report(&world).damaged, report(&world).unreadable), (3, 0, 0));
+    assert_eq!(dependents(&world, row.shards[2].node).await, Dependents::None, "its shard saves nothing");
 }
 
 #[tokio::test(start_paused = true)]

@@ -312,7 +312,9 @@ impl Control for NodeControl {
         let absent = self.absent_nodes(&view).await;
         let verdict = changes::drain(&view, node, &absent)?;
         if verdict != Verdict::Done {
-            shards::drain(&view, &self.erasure_status().await?, node, &absent)?;
+            let (erasure, liveness) = (self.erasure_status().await?, &self.member()?.census.liveness);
+            shards::drain(&view, &erasure, node, &absent)?;
+            shards::room_to_recode(&view, &erasure, node, &|other| liveness.of(other)?.spare_bytes())?;
         }
         self.settle(node, verdict).await
     }

@@ -7,7 +7,7 @@ use super::status::{Disk, Group, Margin, Node, Redundancy, Status};
 use super::tolerance::{self, Member, NodeSet, Replica};
 use esker_cluster::ClusterView;
 use esker_durability::stripe::Limits;
-use esker_types::{Code, NodeId, NodeInfo, NodeRole, majority};
+use esker_types::{Code, NodeId, NodeInfo, NodeRole, NodeState, majority};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A voter that is further behind is catching up. Every follower of a busy leader lacks a few entries.
@@ -101,7 +101,8 @@ fn stripe_margins<'a>(
     let holders: Vec<_> = view
         .nodes()
         .iter()
-        .filter(|(_, record)| record.info.roles.has(NodeRole::Storage))
+        // Only lost stripes name a removed node.
+        .filter(|(_, record)| record.info.roles.has(NodeRole::Storage) && record.state != NodeState::Removed)
         .filter_map(|(id, _)| holder(*id).filter(|(_, is_missing)| !is_missing || has_shards(*id)))
         .collect();
     let walk = erasure.walk.as_ref().filter(|_| !erasure.codes.is_empty());
@@ -284,7 +285,7 @@ mod tests {
     use esker_cluster::topology::{NodeRecord, PlacementState, Topology};
     use esker_index::records::ErasureRecord;
     use esker_types::ErasureSettings;
-    use esker_types::{ClusterSettings, NodeInfo, NodeRoles, NodeState, PlacementEpoch, PlacementGroup};
+    use esker_types::{ClusterSettings, NodeInfo, NodeRoles, PlacementEpoch, PlacementGroup};
 
     fn ids(numbers: &[u64]) -> Vec<NodeId> {
         numbers.iter().copied().map(NodeId).collect()

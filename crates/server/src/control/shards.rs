@@ -1,14 +1,14 @@
 //! Which changes of nodes their shards allow, and when a server may restart (erasure 21, 30, 38). Pure.
 
 use super::status::Status;
-use esker_cli::format::counted;
+use esker_cli::format::{self, counted};
 use esker_cluster::stripe::{Dependents, NodeReport, WalkReport};
 use esker_cluster::topology::Topology;
 use esker_cluster::{ClusterView, planning};
 use esker_index::query::ErasureStatus;
 use esker_index::records::ReportSource;
 use esker_rpc::ControlError;
-use esker_types::{ErasureMode, NodeId, NodeRole, NodeState};
+use esker_types::{Code, ErasureMode, NodeId, NodeRole, NodeState};
 use std::collections::BTreeSet;
 
 fn shards_on(erasure: &ErasureStatus, node: NodeId) -> u64 {
@@ -57,6 +57,38 @@ pub(super) fn drain(
     Ok(())
 }
 
+/// Whether the other nodes have room for the stripes that a drain recodes. `spare_bytes` is none where it is not known.
+pub(super) fn room_to_recode(
+    view: &ClusterView,
+    erasure: &ErasureStatus,
+    node: NodeId,
+    spare_bytes: &dyn Fn(NodeId) -> Option<u64>,
+) -> Result<(), ControlError> {
+    let after = while_draining(view, node);
+    let topology = after.stripe_topology(|_| false);
+    let stored = |code: Code, bytes: u64| bytes / code.data() as u64 * code.width() as u64;
+    let (mut old_bytes, mut new_bytes) = (0, 0);
+    for (old, blobs) in erasure.codes.iter().filter(|(old, _)| topology.shares(*old).is_err()) {
+        old_bytes += stored(*old, blobs.bytes);
+        new_bytes += stored(planning::successor(&after, *old).unwrap_or(*old), blobs.bytes);
+    }
+    let Some((_, leaving)) = erasure.nodes.iter().find(|(holder, _)| *holder == node && old_bytes > 0) else {
+        return Ok(());
+    };
+    let needed = (new_bytes + leaving.bytes).saturating_sub(old_bytes);
+    let stays = |other: &NodeId| after.node(*other).is_some_and(|record| record.state == NodeState::Active);
+    let spare: Option<u64> = after.storage_nodes().into_iter().filter(stays).map(spare_bytes).sum();
+    match spare.filter(|spare| *spare < needed) {
+        None => Ok(()),
+        Some(spare) => Err(ControlError::Refused(format!(
+            "node {node} can't be drained: recoding for fewer nodes needs {} more on the others, which can spare {}. Add \
+             a node or delete data first",
+            format::bytes(needed),
+            format::bytes(spare)
+        ))),
+    }
+}
+
 /// The nodes and settings as they would be.
 fn while_draining(view: &ClusterView, node: NodeId) -> ClusterView {
     let mut nodes = view.nodes().to_vec();
@@ -81,31 +113,34 @@ pub(super) fn remove(erasure: &ErasureStatus, node: NodeId) -> Result<(), Contro
 
 /// Whether a node may be declared lost without accepting a loss of data.
 pub(super) fn replace(old: NodeId, dependents: Dependents) -> Result<(), ControlError> {
-    let Some(risk) = risk(old, dependents) else { return Ok(()) };
-    Err(ControlError::Refused(format!(
-        "{risk}. Try again when the other nodes answer and have their data, or if the data is gone anyway, with \
-         --accept-data-loss"
-    )))
+    let remedy = "Try again when the other nodes answer and have their data, or if the data is gone anyway, with \
+                  --accept-data-loss";
+    give_up(old, dependents, remedy).map_err(ControlError::Refused)
 }
 
 /// Whether an empty node may take the place of the one that was at its address, or else why not.
 pub(super) fn take_over(old: NodeId, address: &str, dependents: Dependents) -> Result<(), String> {
-    let Some(risk) = risk(old, dependents) else { return Ok(()) };
-    Err(format!(
-        "an empty node can't take over {address}: {risk}. Mount the old disk, or bring back the other nodes first. If the \
-         data is gone for good, give it up: esker admin node replace {old} --accept-data-loss"
-    ))
+    let remedy = format!(
+        "Mount the old disk, or bring back the other nodes first. If the data is gone for good, give it up: esker admin \
+         node replace {old} --accept-data-loss"
+    );
+    give_up(old, dependents, &remedy).map_err(|why| format!("an empty node can't take over {address}: {why}"))
 }
 
-fn risk(old: NodeId, dependents: Dependents) -> Option<String> {
+fn give_up(old: NodeId, dependents: Dependents, remedy: &str) -> Result<(), String> {
     let stripes = match dependents {
-        Dependents::None => return None,
+        Dependents::None => return Ok(()),
         Dependents::AtLeast(stripes) => {
             format!("at least {}", counted(stripes as u64, "stripe has", "stripes have"))
         }
         Dependents::Possible => "some stripes may have".to_owned(),
+        Dependents::Unchecked => {
+            return Err(format!(
+                "stripes are being checked to see whether any needs node {old}; try again later"
+            ));
+        }
     };
-    Some(format!("without node {old}, {stripes} too few shards on nodes that answer"))
+    Err(format!("without node {old}, {stripes} too few shards on nodes that answer. {remedy}"))
 }
 
 /// Adds the nodes' shards to a status, and what stripes mean for a restart. `erasure` is none if the index did not answer.
@@ -154,8 +189,7 @@ mod tests {
         }
     }
 
-    /// Why node 1 of so many machines may not be drained; empty if it may.
-    fn refusal(machines: u64, mode: &str, codes: &[&str], absent: &[u64]) -> String {
+    fn cluster(machines: u64, mode: &str) -> ClusterView {
         let node = |id: u64| {
             let (address, host) = (format!("{id}:1"), id.to_string());
             let info = NodeInfo { address, roles: NodeRoles::ALL, zone: String::new(), host, weight: 1 };
@@ -165,7 +199,12 @@ mod tests {
         let topology =
             Topology { version: 1, settings: ClusterSettings::default(), nodes, placements: Vec::new() };
         let settings = ErasureSettings { mode: mode.parse().unwrap(), ..ErasureSettings::default() };
-        let view = ClusterView::with_erasure(topology, ErasureRecord { settings, ever_on: true });
+        ClusterView::with_erasure(topology, ErasureRecord { settings, ever_on: true })
+    }
+
+    /// Why node 1 of so many machines may not be drained; empty if it may.
+    fn refusal(machines: u64, mode: &str, codes: &[&str], absent: &[u64]) -> String {
+        let view = cluster(machines, mode);
         let absent = absent.iter().copied().map(NodeId).collect();
         drain(&view, &stripes(codes), NodeId(1), &absent)
             .err()
@@ -189,6 +228,18 @@ mod tests {
     }
 
     #[test]
+    fn a_drain_that_recodes_needs_room_for_the_new_code() {
+        let tally = |mebibytes: u64| Tally { count: 1, bytes: mebibytes << 20 };
+        let (nodes, codes) = (vec![(NodeId(1), tally(30))], vec![("2+2".parse().unwrap(), tally(60))]);
+        let erasure = ErasureStatus { nodes, codes, ..ErasureStatus::default() };
+        let fits = |machines, spare: Option<u64>| {
+            room_to_recode(&cluster(machines, "auto"), &erasure, NodeId(1), &|_| spare).is_ok()
+        };
+        assert!(fits(4, Some(30 << 20)) && !fits(4, Some(29 << 20)), "each of three goes from 30 to 60 MiB");
+        assert!(fits(4, None) && fits(5, Some(0)));
+    }
+
+    #[test]
     fn a_node_leaves_only_when_its_stripes_can_do_without_it() {
         assert!(
             remove(&stripes(&["4+2"]), NodeId(1)).unwrap_err().to_string().contains("still holds 7 shards")
@@ -196,6 +247,8 @@ mod tests {
         assert_eq!(remove(&stripes(&["4+2"]), NodeId(2)), Ok(()));
         assert_eq!(replace(NodeId(1), Dependents::None), Ok(()));
         assert_eq!(take_over(NodeId(1), "a:1", Dependents::None), Ok(()));
+        let unchecked = take_over(NodeId(1), "a:1", Dependents::Unchecked).unwrap_err();
+        assert!(unchecked.ends_with("try again later") && !unchecked.contains("--accept"), "{unchecked}");
         for dependents in [Dependents::AtLeast(1), Dependents::Possible] {
             assert!(replace(NodeId(1), dependents).unwrap_err().to_string().contains("--accept-data-loss"));
             assert!(take_over(NodeId(1), "a:1", dependents).unwrap_err().contains("--accept-data-loss"));
@@ -216,15 +269,12 @@ mod tests {
             status
         };
         let waits = |walk, wanted_at| status(walk, wanted_at).restart_hindrances.concat();
-        let good = WalkReport {
-            started_at: Timestamp(5),
-            surveyed_at: Timestamp(6),
-            stripes: 7,
-            ..WalkReport::default()
-        };
+        let good =
+            WalkReport { started_at: Timestamp(5), counted_digest: 1, stripes: 7, ..WalkReport::default() };
         assert_eq!((waits(good, 4), status(good, 0).nodes[0].shards), (String::new(), 7));
         assert!(waits(WalkReport { restart_blockers: 2, ..good }, 0).contains("2 stripes unreadable"));
-        assert!(waits(WalkReport { started_at: Timestamp(7), ..good }, 0).contains("being checked"));
+        assert!(waits(WalkReport { counted_digest: 0, ..good }, 0).contains("being checked"));
+        assert_eq!(waits(WalkReport { started_at: Timestamp(7), ..good }, 0), "", "a retry");
         assert!(waits(good, 8).contains("being checked"));
         let one_machine = status(WalkReport { on_one_server: 7, ..good }, 0);
         assert_eq!((one_machine.restart_hindrances.len(), one_machine.stripes_on_one_server), (0, 7));

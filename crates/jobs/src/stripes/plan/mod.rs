@@ -67,8 +67,12 @@ impl<'a> Planner<'a> {
 
     /// The most urgent change that is possible now. A stripe may need another one afterwards.
     pub(super) fn plan(&self, stripe: &CheckedStripe) -> Plan {
+        if stripe.is_lost() {
+            // What is left of it must not hold up a drain. Copying a shard needs no others.
+            return self.relocate(stripe).map_or(Plan::Keep, |(urgency, task)| Plan::Change(urgency, task));
+        }
         if !stripe.is_readable() {
-            return if stripe.is_lost() { Plan::Keep } else { Plan::Blocked };
+            return Plan::Blocked;
         }
         let change = self.repair(stripe).or_else(|| self.relocate(stripe)).or_else(|| self.recode(stripe));
         if let Some((urgency, task)) = change.or_else(|| self.rebalance(stripe)) {
@@ -113,15 +117,19 @@ impl<'a> Planner<'a> {
     fn repair(&self, stripe: &CheckedStripe) -> Option<(Urgency, StripeTask)> {
         let mut draft = Draft::new(stripe);
         for number in (0..stripe.shards.len()).filter(|number| self.needs_rebuild(stripe, *number)) {
-            let node = draft.nodes[number];
-            let in_place = Some(node).filter(|node| self.situation.has_room(*node));
-            let elsewhere = || {
-                let used = |node| self.room_beside(&stripe.row, node);
-                self.topology.repairs(stripe.row.code, &draft.others(number), used).pop()
+            let among = |fits: &dyn Fn(NodeId) -> bool| {
+                let in_place = Some(draft.nodes[number]).filter(|node| fits(*node));
+                let elsewhere = || {
+                    let used = |node| self.used_beside(&stripe.row, node).filter(|_| fits(node));
+                    self.topology.repairs(stripe.row.code, &draft.others(number), used).pop()
+                };
+                // On a draining node, a shard is still better than none.
+                in_place.filter(|node| !self.situation.is_leaving(*node)).or_else(elsewhere).or(in_place)
             };
-            // On a draining node, a shard is still better than none.
-            let target =
-                in_place.filter(|node| !self.situation.is_leaving(*node)).or_else(elsewhere).or(in_place);
+            let target = self.situation.strikes.avoid(|is_sound| {
+                among(&|node| is_sound(node) && self.situation.has_room(node))
+                    .or_else(|| among(&|node| is_sound(node) && self.situation.is_writable(node)))
+            });
             draft.assign(number, target);
         }
         Some((Urgency::Repair { spare: spare(stripe) }, draft.into_task(StripePurpose::Repair)?))
@@ -140,8 +148,11 @@ impl<'a> Planner<'a> {
             if self.situation.is_leaving(node)
                 || !is_spread && self.topology.is_crowded(code, &draft.nodes, node)
             {
-                let used = |node| self.room_beside(&stripe.row, node);
-                let target = self.topology.replacements(code, &draft.others(number), used).pop();
+                let target = self.situation.strikes.avoid(|is_sound| {
+                    let fits = |node| is_sound(node) && self.situation.has_room(node);
+                    let used = |node| self.used_beside(&stripe.row, node).filter(|_| fits(node));
+                    self.topology.replacements(code, &draft.others(number), used).pop()
+                });
                 draft.assign(number, target);
             }
         }
@@ -154,23 +165,27 @@ impl<'a> Planner<'a> {
     fn recode(&self, stripe: &CheckedStripe) -> Option<(Urgency, StripeTask)> {
         let row = &stripe.row;
         let code = self.new_code(row)?;
-        let blocks_drain = row.shards.iter().any(|shard| self.situation.is_draining(shard.node))
-            && self.topology.shares(row.code).is_err();
-        if !blocks_drain && !self.is_recoding_due {
+        let nodes = || row.shards.iter().map(|shard| shard.node);
+        let is_too_wide = || self.topology.shares(row.code).is_err();
+        // Workers never pause a repair or a move, and apply the rate of moves to them.
+        let (urgency, purpose) = if nodes().any(|node| self.situation.is_gone(node)) && is_too_wide() {
+            (Urgency::Repair { spare: spare(stripe) }, StripePurpose::Repair)
+        } else if nodes().any(|node| self.situation.is_draining(node)) && is_too_wide() {
+            (Urgency::Drain, StripePurpose::Move)
+        } else if self.is_recoding_due {
+            (Urgency::Recode, StripePurpose::Recode)
+        } else {
             return None;
-        }
-        let used = |node| {
-            let freed = if holds(row, node) { row.payload_length() } else { 0 };
-            self.situation.has_room(node).then(|| self.balance.used(node).saturating_sub(freed))
         };
-        let mut nodes = self.topology.choose(code, used)?;
+        let mut nodes = self.situation.strikes.avoid(|is_sound| {
+            self.topology.choose(code, |node| {
+                let freed = if holds(row, node) { row.payload_length() } else { 0 };
+                let fits = is_sound(node) && self.situation.has_spare_room(node);
+                fits.then(|| self.balance.used(node).saturating_sub(freed))
+            })
+        })?;
         // Reads go to the data shards, which come first. The emptiest nodes should not get them all.
         nodes.rotate_left(usize::from(row.digest[0]) % code.width());
-        // Workers treat it like the rest of a drain: it obeys the rate of moves, and is never paused.
-        let (urgency, purpose) = match blocks_drain {
-            true => (Urgency::Drain, StripePurpose::Move),
-            false => (Urgency::Recode, StripePurpose::Recode),
-        };
         let replace = (0..=u8::MAX).take(code.width()).collect();
         let task = StripeTask { blob: stripe.blob, seen: row.clone(), code, nodes, replace, purpose };
         Some((urgency, task))
@@ -181,7 +196,7 @@ impl<'a> Planner<'a> {
             return None;
         }
         let (row, mut draft) = (&stripe.row, Draft::new(stripe));
-        let has_room = |node| self.situation.has_room(node);
+        let has_room = |node| self.situation.has_spare_room(node);
         // This ends: a node that gets a shard is below its share, and so gives none away.
         while let Some((number, node)) =
             self.balance.direct_move(row.code, &draft.nodes, row.payload_length(), has_room)
@@ -203,20 +218,19 @@ impl<'a> Planner<'a> {
         successor.for_length(row.length).filter(|code| *code != row.code)
     }
 
-    /// The bytes on a node, if it can take a shard of this stripe from another node.
-    fn room_beside(&self, row: &StripeRecord, node: NodeId) -> Option<u64> {
-        (!holds(row, node) && self.situation.has_room(node)).then(|| self.balance.used(node))
+    /// The bytes on a node, unless it has a shard of this stripe.
+    fn used_beside(&self, row: &StripeRecord, node: NodeId) -> Option<u64> {
+        (!holds(row, node)).then(|| self.balance.used(node))
     }
 
     /// What the report says about a stripe.
     pub(super) fn assess(&self, stripe: &CheckedStripe) -> Findings {
         let (row, intact) = (&stripe.row, stripe.intact_nodes());
+        if stripe.is_lost() {
+            return self.assess_lost(row);
+        }
         let nodes: Vec<NodeId> = row.shards.iter().map(|shard| shard.node).collect();
         let stranded_shards = nodes.iter().filter(|node| self.situation.is_leaving(**node)).count() as u64;
-        let counted = Findings { stripes: 1, stranded_shards, ..Findings::default() };
-        if stripe.is_lost() {
-            return Findings { damaged: 1, unreadable: 1, ..counted };
-        }
         let (is_damaged, is_misplaced) =
             (intact.len() < nodes.len(), !self.topology.is_spread(row.code, &nodes));
         let moved =
@@ -233,7 +247,22 @@ impl<'a> Planner<'a> {
             restart_blockers: (needs_one_server && will_improve).into(),
             on_one_server: (needs_one_server && !will_improve).into(),
             tolerance: self.topology.tolerance(row.code, &intact).or(Some(Tolerance { nodes: 0, hosts: 0 })),
-            ..counted
+            stripes: 1,
+            stranded_shards,
+            ..Findings::default()
+        }
+    }
+
+    /// What the report says about a stripe that can't be rebuilt.
+    pub(super) fn assess_lost(&self, row: &StripeRecord) -> Findings {
+        let nodes = || row.shards.iter().map(|shard| shard.node);
+        Findings {
+            stripes: 1,
+            damaged: 1,
+            unreadable: 1,
+            stranded_shards: nodes().filter(|node| self.situation.is_leaving(*node)).count() as u64,
+            abandoned_shards: nodes().filter(|node| self.situation.is_gone(*node)).count() as u64,
+            ..Findings::default()
         }
     }
 

@@ -2,12 +2,13 @@
 
 use super::*;
 use crate::settings::WalkTiming;
+use crate::stripes::strikes::Strikes;
 use esker_cluster::ClusterView;
 use esker_cluster::background::NodeLiveness;
 use esker_cluster::topology::{self, NodeRecord};
 use esker_index::query::ErasureStatus;
 use esker_index::records::{ErasureRecord, ShardRef, Tally};
-use esker_rpc::StorageUsage;
+use esker_rpc::{DiskCondition, DiskUsage, StorageUsage, StripeOutcome};
 use esker_types::{
     BlobId, CHUNK_BYTES, ClusterSettings, DataId, ErasureSettings, GroupId, NodeInfo, NodeRoles, NodeState,
 };
@@ -22,6 +23,7 @@ struct Cluster {
     liveness: BTreeMap<NodeId, NodeLiveness>,
     settings: ErasureSettings,
     stripes: Vec<CheckedStripe>,
+    strikes: Strikes,
     is_recoding_due: bool,
 }
 
@@ -112,6 +114,7 @@ impl Cluster {
             view: Arc::new(view),
             status,
             liveness: self.liveness.clone(),
+            strikes: self.strikes.clone(),
             timing: WalkTiming::default(),
         }
     }
@@ -162,14 +165,16 @@ impl Cluster {
 /// What must hold for every task.
 fn check(planner: &Planner<'_>, stripe: &CheckedStripe, urgency: Urgency, task: &StripeTask) {
     let (Planner { situation, topology, .. }, row) = (planner, &stripe.row);
-    assert!(stripe.is_readable() && task.seen == *row);
+    assert!(task.seen == *row && (stripe.is_readable() || task.purpose == StripePurpose::Move));
     assert_eq!(BTreeSet::from_iter(&task.nodes).len(), task.code.width(), "{task:?}");
     for (number, node) in task.nodes.iter().enumerate() {
         if !task.replace.iter().any(|replaced| usize::from(*replaced) == number) {
             assert_eq!((task.code, *node), (row.code, row.shards[number].node));
             continue;
         }
-        let is_in_place = task.purpose == StripePurpose::Repair && row.shards[number].node == *node;
+        let is_in_place = task.purpose == StripePurpose::Repair
+            && task.code == row.code
+            && row.shards[number].node == *node;
         assert!(situation.has_room(*node) && (is_in_place || !situation.is_leaving(*node)), "{task:?}");
         let may_exceed = task.purpose == StripePurpose::Repair && topology.shares(row.code).is_err();
         let was_crowded = !topology.is_spread(row.code, &Draft::new(stripe).nodes) && task.code == row.code;
@@ -255,6 +260,49 @@ fn stripes_are_recoded_when_that_is_due_or_a_drain_needs_it_but_never_while_codi
     assert_eq!(off.plan(), Plan::Keep);
     off.set_state(6, NodeState::Draining);
     assert_eq!(off.plan(), Plan::Blocked);
+}
+
+#[test]
+fn a_stripe_that_a_lost_node_leaves_too_wide_is_recoded_as_a_repair() {
+    let mut cluster = Cluster::new("abcdef", "auto").with("4+2", &[1, 2, 3, 4, 5, 6]);
+    cluster.set_state(6, NodeState::Lost);
+    assert_eq!(cluster.change(), (Urgency::Repair { spare: 1 }, vec![1, 2, 3, 4, 5]));
+}
+
+#[test]
+fn recoding_leaves_a_tenth_free_and_a_repair_takes_a_full_node_if_there_is_no_other() {
+    let fill = |cluster: &mut Cluster, node: u64, free_bytes, condition| {
+        let disks = vec![DiskUsage { condition, ..DiskUsage::default() }];
+        let usage = StorageUsage { capacity_bytes: 100, free_bytes, disks, ..StorageUsage::default() };
+        cluster.liveness.get_mut(&NodeId(node)).unwrap().usage = Some(usage);
+    };
+    let mut cluster =
+        Cluster { is_recoding_due: true, ..Cluster::new("abcd", "2+2").with("2+1", &[1, 2, 3]) };
+    fill(&mut cluster, 4, 11, DiskCondition::Sound);
+    assert_eq!(cluster.change().0, Urgency::Recode);
+    fill(&mut cluster, 4, 9, DiskCondition::Sound);
+    assert_eq!(cluster.plan(), Plan::Blocked);
+
+    cluster.mark(1, Presence::Missing);
+    fill(&mut cluster, 1, 1, DiskCondition::Full);
+    assert_eq!(cluster.change().1, [4]);
+    fill(&mut cluster, 4, 1, DiskCondition::Full);
+    assert_eq!(cluster.change().1, [1]);
+}
+
+#[test]
+fn a_node_that_fails_every_task_is_singled_out_among_their_targets() {
+    for broken in 1..=5 {
+        let cluster = Cluster::new("abcde", "2+2").with("2+1", &[1, 2, 3]);
+        let mut cluster = Cluster { is_recoding_due: true, ..cluster };
+        let succeeds = (0..20).any(|_| {
+            let Plan::Change(_, task) = cluster.plan() else { panic!("it has given up") };
+            let is_done = !task.nodes.contains(&NodeId(broken));
+            cluster.strikes.note(&[task], &[StripeOutcome::Failed(String::new())]);
+            is_done
+        });
+        assert!(succeeds, "node {broken} is chosen for ever");
+    }
 }
 
 #[test]

@@ -1,0 +1,140 @@
+//! Whether stripes need a node, judged by the walk's report instead of their rows (erasure 21). Pure.
+
+use super::{NodeReport, WalkReport};
+use crate::background::NodeLiveness;
+use crate::planning::LivenessOf;
+use crate::view::ClusterView;
+use esker_index::query::ErasureStatus;
+use esker_index::records::ReportSource;
+use esker_types::{NodeId, Timestamp};
+use std::hash::{DefaultHasher, Hash as _, Hasher as _};
+
+/// The stripes that would be unreadable without a node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Dependents {
+    /// There are none.
+    None,
+    /// There are at least so many.
+    AtLeast(usize),
+    /// There may be some: other nodes or shards are missing too.
+    Possible,
+    /// That is not known until the walk has counted the stripes without the node.
+    Unchecked,
+}
+
+/// Covers what makes a count of shards out of date: the storage nodes, which of them are down or lack data, and the damage
+/// that they have announced. Never 0. Another release may hash differently, which only makes a count seem out of date.
+pub fn health_digest(view: &ClusterView, status: &ErasureStatus, liveness: &LivenessOf<'_>) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    for node in view.storage_nodes() {
+        let liveness = liveness(node).unwrap_or_default();
+        // Processes remember different last words of a node that is down.
+        (node.0, liveness.is_down(), !liveness.is_down() && liveness.lacks_data()).hash(&mut hasher);
+    }
+    for (source, record) in &status.reports {
+        if let ReportSource::Node(node) = source {
+            let wanted_at = NodeReport::from_record(record).walk_wanted_at;
+            if wanted_at != Timestamp(0) {
+                (node.0, wanted_at.0).hash(&mut hasher);
+            }
+        }
+    }
+    hasher.finish() | 1
+}
+
+/// The walk's report, if it counted all stripes with the nodes as they are now.
+pub fn current_report(
+    view: &ClusterView,
+    status: &ErasureStatus,
+    liveness: &LivenessOf<'_>,
+) -> Option<WalkReport> {
+    Some(WalkReport::of(status)).filter(|it| it.counted_digest == health_digest(view, status, liveness))
+}
+
+/// No stripe needs a node if the walk found all of them readable while it was down. Those that were committed behind the
+/// walk were complete, so it is enough that their codes survive the loss of all absent nodes.
+pub fn estimate_dependents(
+    view: &ClusterView,
+    status: &ErasureStatus,
+    liveness: &LivenessOf<'_>,
+    node: NodeId,
+) -> Dependents {
+    if status.codes.is_empty() {
+        return Dependents::None;
+    }
+    let is_down = liveness(node).is_some_and(|liveness| liveness.is_down());
+    let Some(report) = current_report(view, status, liveness).filter(|_| is_down) else {
+        return Dependents::Unchecked;
+    };
+    // Nodes that are gone take no new shards, and the walk has counted their old ones as missing.
+    let is_absent = |other: NodeId| {
+        let has_all = |it: NodeLiveness| it.silent_for.is_zero() && !it.is_down() && !it.lacks_data();
+        view.present(other).is_some() && !liveness(other).is_some_and(has_all)
+    };
+    let absent = status.nodes.iter().filter(|(other, _)| is_absent(*other)).count();
+    if report.unavailable == 0 && status.codes.iter().all(|(code, _)| absent <= code.parity()) {
+        Dependents::None
+    } else {
+        Dependents::Possible
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::small_clusters::view;
+    use esker_index::records::{ReportRecord, Tally};
+    use esker_types::NodeState::{Active, Lost};
+    use std::time::Duration;
+
+    fn down(nodes: &[u64]) -> impl Fn(NodeId) -> Option<NodeLiveness> {
+        move |node| {
+            let silent_for = Duration::from_secs(if nodes.contains(&node.0) { 60 } else { 0 });
+            Some(NodeLiveness { silent_for, ..NodeLiveness::default() })
+        }
+    }
+
+    /// Four active nodes and a lost one, all with shards.
+    fn five() -> ClusterView {
+        view(&[Active, Active, Active, Active, Lost], &[])
+    }
+
+    /// After a walk that ran while these nodes were down.
+    fn counted(code: &str, nodes: &[u64], unavailable: u64) -> ErasureStatus {
+        let mut status = ErasureStatus {
+            nodes: (1..=5).map(|node| (NodeId(node), Tally::default())).collect(),
+            codes: vec![(code.parse().unwrap(), Tally::default())],
+            ..ErasureStatus::default()
+        };
+        let counted_digest = health_digest(&five(), &status, &down(nodes));
+        let report = WalkReport { counted_digest, unavailable, without_spare: 1, ..WalkReport::default() };
+        status
+            .reports
+            .push((ReportSource::Walk, ReportRecord { at: Timestamp(9), figures: report.figures() }));
+        status
+    }
+
+    fn of_first(status: &ErasureStatus, nodes: &[u64]) -> Dependents {
+        estimate_dependents(&five(), status, &down(nodes), NodeId(1))
+    }
+
+    #[test]
+    fn only_a_count_that_is_newer_than_every_absence_and_all_damage_is_evidence() {
+        assert_eq!(of_first(&counted("2+1", &[1], 0), &[1]), Dependents::None);
+        assert_eq!(of_first(&counted("2+1", &[], 0), &[1]), Dependents::Unchecked);
+        assert_eq!(of_first(&counted("2+1", &[], 0), &[]), Dependents::Unchecked, "its shards were counted");
+        assert_eq!(of_first(&counted("2+2", &[1], 0), &[1, 2]), Dependents::Unchecked);
+
+        let mut damaged = counted("2+1", &[1], 0);
+        let figures = NodeReport { walk_wanted_at: Timestamp(8), ..NodeReport::default() }.figures();
+        damaged.reports.push((ReportSource::Node(NodeId(2)), ReportRecord { at: Timestamp(9), figures }));
+        assert_eq!(of_first(&damaged, &[1]), Dependents::Unchecked);
+    }
+
+    #[test]
+    fn every_stripe_must_be_readable_and_every_code_survive_the_absent_nodes() {
+        assert_eq!(of_first(&counted("2+2", &[1, 2], 0), &[1, 2]), Dependents::None);
+        assert_eq!(of_first(&counted("2+1", &[1, 2], 0), &[1, 2]), Dependents::Possible);
+        assert_eq!(of_first(&counted("2+2", &[1], 1), &[1]), Dependents::Possible);
+    }
+}
