@@ -37,7 +37,7 @@ impl Metadata for Stalls {
             CommandBody::Erasure(ErasureCommand::SetStripes(_)) => match self.random.below(12) {
                 0 => sleep(Duration::from_millis(self.random.below(STALL_MILLIS_MAX))).await,
                 // The worker hears only the refusal of the second copy, while its shards are in use (erasure 13).
-                1 => self.propose_copy(group, &proposal).await,
+                1..4 => self.propose_copy(group, &proposal).await,
                 _ => {}
             },
             // Most uploads can't renew the date of their staged data, as if their gateway had stalled (erasure 37).

@@ -4,11 +4,12 @@
 
 use super::CLIENT;
 use crate::clients::content::{bytes, long};
-use crate::clients::{self, Session, WriteOptions, key};
+use crate::clients::{self, Portion, Session, Unread, WriteOptions, key};
 use crate::world::coding::{UploadEnd, draw_mode};
 use crate::world::gateway::{Gateway, PAUSE, STAGE_AFTER, await_level};
 use crate::world::node::ORPHAN_AGE;
 use bytes::Bytes;
+use esker_checker::ReadOutcome;
 use esker_env::Random as _;
 use esker_index::command::SetErasure;
 use esker_index::query::GetStripes;
@@ -28,6 +29,9 @@ const AFTER_MILLIS_MAX: u64 = 3_000;
 /// The longest time between two changes of the settings, and between two copies.
 const CHANGE_MILLIS_MAX: u64 = 8_000;
 const COPY_MILLIS_MAX: u64 = 2_000;
+/// How many objects are read again and again, and the longest time between two reads.
+const KEPT_OBJECTS: u64 = 2;
+const READ_MILLIS_MAX: u64 = 1_000;
 /// How many puts may find that the gateway does not code yet.
 const PROBES_MAX: usize = 8;
 /// A slow body comes in such pieces, and pauses before the last one.
@@ -51,7 +55,12 @@ pub(super) async fn run(host: &Gateway, session: &Session) {
         }
         upload_slowly(host, session, after_faults).await;
     };
-    tokio::join!(settled, copy(host, session), upload_slowly(host, session, under_faults));
+    tokio::join!(
+        settled,
+        copy(host, session),
+        reread(host, session),
+        upload_slowly(host, session, under_faults)
+    );
 }
 
 /// Waits for a random time. False if clients are told to stop.
@@ -97,6 +106,22 @@ async fn copy(host: &Gateway, session: &Session) {
         host.note(format_args!("{BUCKET}: {key} is copied: {copied:?}"));
         if matches!(copied, Ok(Some(_))) {
             host.oracle.saw("object copied");
+        }
+    }
+}
+
+/// Keeps reading a few objects that stay. The clients overwrite theirs so soon that they rarely read a stripe whose node is down.
+async fn reread(host: &Gateway, session: &Session) {
+    let kept = |number| ObjectKey::parse(format!("kept-{number}")).expect("a good key");
+    for number in 0..KEPT_OBJECTS {
+        let value = session.value_of_length(Code::BLOB_BYTES_MIN..=u64::MAX);
+        host.retry(async || session.put(&kept(number), value, &session.options(CLIENT)).await).await;
+    }
+    while wait(host, READ_MILLIS_MAX).await {
+        let key = kept(host.random.below(KEPT_OBJECTS));
+        match session.get(&key, None, Portion::Any).await {
+            Ok(ReadOutcome::Found(..)) | Err(Unread::Failed(_)) => {}
+            other => host.oracle.wrong(format!("{key} was read as {other:?}")),
         }
     }
 }
