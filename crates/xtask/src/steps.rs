@@ -59,7 +59,7 @@ pub(crate) const STEPS: &[Step] = &[
     },
     Step { name: "unit and property tests", budget: 400, run: unit_tests },
     Step { name: "documentation", budget: 200, run: documentation },
-    Step { name: "simulation", budget: 100, run: simulation },
+    Step { name: "simulation", budget: 150, run: simulation },
     Step { name: "fuzzing, briefly", budget: 50, run: fuzzing },
     Step { name: "end to end: one node", budget: 600, run: end_to_end_scenarios },
     Step { name: "end to end: clusters", budget: 600, run: end_to_end_clusters },
