@@ -144,8 +144,10 @@ async fn three_nodes_at_two_plus_one_take_half_the_space_and_serve_without_one()
     let verified = admin(&cluster, &format!("erasure verify {}", bucket.name));
     refused(&verified, "8 versions are at risk");
     assert!(verified.stdout.contains(&format!("{}/7 (version ", bucket.name)), "{}", verified.stdout);
-    let waiting = parsed(admin(&cluster, "erasure run --detach --json"))["run"]["waiting_for"].to_string();
-    assert!(waiting.contains("does not answer"), "{waiting}");
+    admin(&cluster, "erasure run --detach").success();
+    cluster.await_erasure(0, "the run names the silent node", |status| {
+        status["run"]["waiting_for"].to_string().contains("does not answer")
+    });
 
     cluster.node_mut(2).start();
     cluster.await_erasure(0, "the end of the run", |status| status["run"]["finished"] == true);
