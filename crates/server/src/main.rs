@@ -138,6 +138,8 @@ enum Command {
     AcceptLoss(Box<backup::AcceptLoss>),
     /// Repairs a stopped lone node whose index or log is corrupt
     Recover(Box<backup::Recover>),
+    /// Empties the further data directories of a stopped node, so that each can be a --disk
+    SplitDisks(Box<backup::SplitDisks>),
     /// Checks a node's health, for containers and load balancers
     #[command(after_help = health::HELP)]
     Health(health::Ask),
@@ -161,6 +163,7 @@ fn command() -> clap::Command {
         .mut_subcommand("restore", backup::with_short_help)
         .mut_subcommand("recover", backup::with_short_help)
         .mut_subcommand("salvage", backup::with_short_help)
+        .mut_subcommand("split-disks", backup::with_short_help)
 }
 
 fn main() -> ExitCode {
@@ -185,6 +188,7 @@ fn main() -> ExitCode {
         Command::AcceptLoss(given) => run_brief(given.run(), backup::BackupError::exit_code),
         Command::Salvage(given) => run_brief(given.run(), backup::BackupError::exit_code),
         Command::Recover(given) => run_brief(given.run(), backup::BackupError::exit_code),
+        Command::SplitDisks(given) => run_brief(given.run(), backup::BackupError::exit_code),
         Command::Health(ask) => run_brief(health::run(ask), health::HealthError::exit_code),
         Command::Completions(given) => manual::completions(&given, command()),
         Command::Man(given) => manual::man(&given, command()),

@@ -219,13 +219,14 @@ fn log(world: &World, dir: &DataDir, engine: &dyn Engine) -> Result<Wal, StartEr
     Ok(wal)
 }
 
-pub(crate) fn disks(
+/// What the node's blobs are opened from.
+pub(crate) fn opening(
     settings: &Settings,
     words: &Words,
     world: &World,
     dir: &Arc<DataDir>,
     engine: &Arc<dyn Engine>,
-) -> Result<NodeStore, StartError> {
+) -> Opening {
     let components = esker_storage::Components {
         disk: world.disk.clone(),
         engine: engine.clone(),
@@ -240,16 +241,24 @@ pub(crate) fn disks(
         buffer_bytes: settings.share_of(StorageOptions::default().buffer_bytes),
         ..StorageOptions::default()
     };
-    esker_storage::lost_fences::check(&*world.disk, dir).map_err(NodeOpenError::System)?;
     let data_dirs = settings.data_dirs.others.clone();
-    let (start, replaced) = (words.index, words.replaced.clone());
-    let Disks { store, reports } =
-        match NodeStore::open(&Opening { components, options, start, data_dirs, replaced }) {
-            Err(NodeOpenError::System(gone @ OpenError::SegmentsGone(_))) => {
-                return Err(StartError::SegmentsGone(gone));
-            }
-            opened => opened?,
-        };
+    Opening { components, options, start: words.index, data_dirs, replaced: words.replaced.clone() }
+}
+
+pub(crate) fn disks(
+    settings: &Settings,
+    words: &Words,
+    world: &World,
+    dir: &Arc<DataDir>,
+    engine: &Arc<dyn Engine>,
+) -> Result<NodeStore, StartError> {
+    esker_storage::lost_fences::check(&*world.disk, dir).map_err(NodeOpenError::System)?;
+    let Disks { store, reports } = match NodeStore::open(&opening(settings, words, world, dir, engine)) {
+        Err(NodeOpenError::System(gone @ OpenError::SegmentsGone(_))) => {
+            return Err(StartError::SegmentsGone(gone));
+        }
+        opened => opened?,
+    };
     for (disk, report) in reports {
         let file = |number: &u64| esker_storage::segment_path(&disk.join("segments"), *number);
         let missing: Vec<PathBuf> = report.missing_segments.iter().map(file).collect();

@@ -43,7 +43,10 @@ mod usage;
 pub use esker_rpc::testing::storage_contract as contract;
 
 pub use datadir::{Affiliation, ClusterChoice, DataDir, DataDirError, Identity, Origin};
-pub use disks::{DiskId, NodeOpenError, NodeStore, Opened, Opening, Rescue, RosterError, Unusable};
+pub use disks::{
+    DiskId, NodeOpenError, NodeStore, Opened, Opening, Release, ReleaseError, Rescue, RosterError, Unusable,
+    has_data_disks,
+};
 pub use esker_types::ClusterId;
 pub use log::segment_path;
 pub use maintain::{CompactReport, Round, ScrubReport, SegmentFacts, Throttle};

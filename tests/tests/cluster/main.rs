@@ -30,5 +30,6 @@ mod restarts;
 mod root_keys;
 mod secrets;
 mod settings;
+mod split_disks;
 mod traces;
 mod undo;

@@ -13,8 +13,8 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::time::{Duration, SystemTime};
 
-/// The commands without `--json`, and those that need a stopped node, which `corrupt_index` tests.
-const NOT_COVERED: [&str; 5] = ["server", "bench", "completions", "salvage", "recover"];
+/// The commands without `--json`, and those that need a stopped node, which `corrupt_index` and `split_disks` test.
+const NOT_COVERED: [&str; 6] = ["server", "bench", "completions", "salvage", "recover", "split-disks"];
 
 /// A node with the versioned bucket `photos`, and the command lines that were run against it with `--json`.
 pub(crate) struct Terminal {

@@ -39,6 +39,9 @@ pub(super) fn of(settings: &Settings, disk: &dyn Disk) -> Result<Founders, Backu
         let own = vec![OwnNode { position: own, settings: settings.clone() }];
         return Ok(Founders { all: machines.into_iter().enumerate().map(founder).collect(), own });
     };
+    if !settings.data_dirs.others.is_empty() {
+        return Err(BackupError::Usage("restore to either --data-dir or --disk, not both".to_owned()));
+    }
     let weights = match (machines.len(), given.weight) {
         (1, None) => weights(&sizes(disks, disk)?),
         _ => vec![FULL_WEIGHT; disks.paths.len()],

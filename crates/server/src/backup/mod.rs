@@ -1,4 +1,4 @@
-//! `esker backup`, `esker restore`, `esker salvage`, `esker recover` and `esker accept-loss`.
+//! `esker backup`, `esker restore`, `esker salvage`, `esker recover`, `esker accept-loss` and `esker split-disks`.
 //! The format is in `esker_backup`.
 
 mod accept_loss;
@@ -17,19 +17,22 @@ mod report;
 mod restore;
 mod room;
 mod salvage;
+mod split;
 mod take;
 
 pub(crate) use accept_loss::AcceptLoss;
 pub(crate) use recover::Recover;
 pub(crate) use restore::Restore;
 pub(crate) use salvage::Salvage;
+pub(crate) use split::SplitDisks;
 pub(crate) use take::Backup;
 
 use crate::settings::{Settings, SettingsError, SettingsSource};
 use crate::start_error::StartError;
 use clap::Args;
 use esker_rpc::StorageError;
-use std::path::PathBuf;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 /// Why a command failed.
@@ -93,10 +96,24 @@ impl NodeArgs {
     }
 }
 
+/// Refuses to make files that the server could not read, as `sudo esker recover` would.
+fn check_owner(data_dir: &Path, command: &str) -> Result<(), BackupError> {
+    // The node itself made this file, whereas the directory may be a mount point of root's.
+    let Ok(owner) = data_dir.join("lock").metadata().map(|found| found.uid()) else { return Ok(()) };
+    if owner == rustix::process::geteuid().as_raw() {
+        return Ok(());
+    }
+    Err(BackupError::Usage(format!(
+        "the files in {} belong to user {owner}; run this as that user: sudo -u '#{owner}' esker {command} …",
+        data_dir.display()
+    )))
+}
+
 /// Hides the server's settings from a command's help, except those that it is about. All are still accepted.
 pub(crate) fn with_short_help(command: clap::Command) -> clap::Command {
     let shown: &[&str] = match command.get_name() {
         "restore" => &["data_dir", "disk", "erasure", "accept_single_parity"],
+        "split-disks" => &["data_dir", "disk", "move_rate"],
         _ => &["data_dir"],
     };
     let settings = SettingsSource::augment_args(clap::Command::new("settings"));

@@ -268,8 +268,8 @@ pub(super) fn warnings(view: &ClusterView, voters: &[NodeId], nodes: &[Node]) ->
         let dirs = node.disk.as_ref().map_or(0, |disk| disk.data_dirs.len());
         if dirs > 1 {
             warnings.push(format!(
-                "{} has {dirs} data directories but keeps only one copy, so losing any of these disks loses data: use RAID, or \
-                 replicas on other nodes",
+                "{} has {dirs} data directories but keeps only one copy, so losing any of these disks loses data: use RAID, \
+                 replicas on other nodes, or `esker split-disks`",
                 name_of(&node.id, &node.address)
             ));
         }

@@ -103,7 +103,8 @@ impl Machine {
         };
         let (others, is_restarted) = ([siblings, seeds].concat(), occasion == Occasion::Rebuild);
         settings.cluster.disk_node = Some(DiskNode { address, others, disks, is_restarted });
-        settings.data_dirs = DataDirs { system: path, others: Vec::new() };
+        settings.data_dirs =
+            DataDirs { system: path, others: self.settings.data_dirs.others_of_disk(disk).to_vec() };
         // The plan has judged all disks together.
         settings.without_data = WithoutData::Create;
         settings

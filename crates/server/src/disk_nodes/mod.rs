@@ -82,7 +82,9 @@ impl DiskNodes {
     ) -> Result<DiskNodes, StartError> {
         let ProcessParts { listener, probe, waiting, history, leaving } = parts;
         let endpoint = settings.cluster.endpoint.as_ref();
-        let surveys = join_all(disks.paths.iter().map(|path| Survey::of(path))).await;
+        let others = |disk| settings.data_dirs.others_of_disk(disk);
+        let surveys =
+            join_all((0..).zip(&disks.paths).map(|(disk, path)| Survey::of(path, others(disk)))).await;
         let (shared_device, without_data) = (disks.shared_device, settings.without_data);
         let rules = Rules { shared_device, without_data, is_reachable: endpoint.is_some() };
         let Plan { has_member, states, known } = plan::plan(&surveys, rules).map_err(StartError::Disk)?;
@@ -231,7 +233,7 @@ pub(crate) fn check_not_one_of_several(settings: &Settings, world: &World) -> Re
 
 /// Checks that a server could use these disks together, before a restore writes to them.
 pub(crate) async fn check_separate(disks: &Disks) -> Result<(), String> {
-    let surveys = join_all(disks.paths.iter().map(|path| Survey::of(path))).await;
+    let surveys = join_all(disks.paths.iter().map(|path| Survey::of(path, &[]))).await;
     for (at, disk) in surveys.iter().enumerate() {
         for other in &surveys[..at] {
             plan::check_apart(other, disk)?;

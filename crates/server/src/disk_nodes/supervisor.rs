@@ -162,7 +162,8 @@ impl Supervisor {
     async fn admit(&self) -> Result<(), String> {
         timeout(RELEASE_TIMEOUT, self.await_release()).await.map_err(|_| NOT_RELEASED.to_owned())?;
         let machine = &self.machine;
-        let survey = Survey::of(&machine.status(self.disk).path).await;
+        let others = machine.settings.data_dirs.others_of_disk(self.disk);
+        let survey = Survey::of(&machine.status(self.disk).path, others).await;
         match &survey.content {
             Content::Missing => return Err(MISSING.to_owned()),
             Content::Unusable(why) => return Err(why.clone()),

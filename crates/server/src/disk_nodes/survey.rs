@@ -6,7 +6,7 @@ use crate::rejoin;
 use crate::root::LastStart;
 use esker_env::{Disk, OsDisk, OsRandom};
 use esker_storage::lost_marker::Owner;
-use esker_storage::{Affiliation, DataDir, DataDirError, datadir};
+use esker_storage::{Affiliation, DataDir, DataDirError, datadir, has_data_disks};
 use esker_types::{FormatLevel, NodeId};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -42,11 +42,12 @@ pub(super) enum Content {
 }
 
 impl Survey {
-    /// Looks on a thread of its own, which is left behind if the disk hangs.
-    pub(super) async fn of(path: &Path) -> Survey {
-        let ((sender, survey), owned) = (oneshot::channel(), path.to_owned());
+    /// Looks on a thread of its own, which is left behind if the disk hangs. `others` are the further data directories that
+    /// its node is given.
+    pub(super) async fn of(path: &Path, others: &[PathBuf]) -> Survey {
+        let ((sender, survey), owned, others) = (oneshot::channel(), path.to_owned(), others.to_vec());
         let thread = std::thread::Builder::new().name("disk-survey".to_owned());
-        let why = match thread.spawn(move || drop(sender.send(look(&OsDisk, &owned)))) {
+        let why = match thread.spawn(move || drop(sender.send(look(&OsDisk, &owned, &others)))) {
             Ok(_) => match tokio::time::timeout(Duration::from_secs(HANG_SECONDS), survey).await {
                 Ok(Ok(survey)) => return survey,
                 _ => format!("it did not answer for {HANG_SECONDS} s"),
@@ -59,19 +60,19 @@ impl Survey {
     }
 }
 
-fn look(disk: &dyn Disk, path: &Path) -> Survey {
+fn look(disk: &dyn Disk, path: &Path, others: &[PathBuf]) -> Survey {
     let resolved = |part: &Path| Some(part.canonicalize().ok()?.join(path.strip_prefix(part).ok()?));
     Survey {
         path: path.to_owned(),
         real_path: path.ancestors().find_map(resolved).unwrap_or_else(|| path.to_owned()),
         device: path.ancestors().find_map(|part| disk.space(part).ok()).map(|space| space.file_system),
-        content: content(disk, path).unwrap_or_else(|error| Content::Unusable(error.to_string())),
+        content: content(disk, path, others).unwrap_or_else(|error| Content::Unusable(error.to_string())),
         known: KnownDisks::read(disk, path),
         last_start: LastStart::read(disk, path).unwrap_or(LastStart::Corrupt),
     }
 }
 
-fn content(disk: &dyn Disk, path: &Path) -> Result<Content, DataDirError> {
+fn content(disk: &dyn Disk, path: &Path, others: &[PathBuf]) -> Result<Content, DataDirError> {
     if disk.list(path).is_err_and(|error| error.is_not_found()) {
         return Ok(Content::Missing);
     }
@@ -84,8 +85,8 @@ fn content(disk: &dyn Disk, path: &Path) -> Result<Content, DataDirError> {
         return datadir::refuse_foreign_files(disk, path).map(|()| Content::Empty);
     }
     let dir = DataDir::open(disk, path, &OsRandom)?;
-    if disk.metadata(&dir.disks())?.is_some() {
-        let why = "its node has further data directories: keep giving them all with --data-dir";
+    if others.is_empty() && has_data_disks(disk, &dir)? {
+        let why = "its node has further data directories: give them all with --data-dir, or empty them with `esker split-disks`";
         return Ok(Content::Unusable(why.to_owned()));
     }
     Ok(Content::Node { node: dir.node(), affiliation: dir.affiliation(), level: dir.level() })

@@ -41,7 +41,7 @@ impl SettingsSource {
         let collector = Collector::complete(self.otlp_endpoint, self.otlp_sample_ratio)?;
         Ok(Settings {
             data_dirs: DataDirs::complete(
-                if disks.is_some() { &[] } else { self.data_dir.as_slice() },
+                if disks.is_some() && self.data_dir.len() == 1 { &[] } else { self.data_dir.as_slice() },
                 cluster.roles,
             )?,
             disks,

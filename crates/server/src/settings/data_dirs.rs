@@ -44,6 +44,11 @@ impl DataDirs {
         }
         Ok(DataDirs { system: system.clone(), others: others.to_vec() })
     }
+
+    /// The further directories of the node on a `--disk`. Only the first can have any.
+    pub(crate) fn others_of_disk(&self, disk: usize) -> &[PathBuf] {
+        if disk == 0 { &self.others } else { &[] }
+    }
 }
 
 fn can_be_noted(dir: &Path) -> bool {

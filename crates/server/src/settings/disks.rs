@@ -14,7 +14,7 @@ const IMAGE_DATA_DIR: &str = "/data";
 /// The disks of a process.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Disks {
-    /// Absolute, and valid UTF-8.
+    /// Absolute, and valid UTF-8. If there are several data directories too, the first of those comes first.
     pub(crate) paths: Vec<PathBuf>,
     pub(crate) shared_device: SharedDevice,
 }
@@ -48,14 +48,23 @@ impl Disks {
             return Ok(None);
         }
         check_others(given, cluster)?;
+        // Several data directories are one node, which has yet to be split.
+        let unsplit = if given.data_dir.len() > 1 { given.data_dir.as_slice() } else { &[] };
         let mut paths: Vec<PathBuf> = Vec::new();
+        for dir in unsplit {
+            paths.push(checked(dir, &paths, cluster).map_err(|why| invalid("data_dir", why))?);
+        }
         for pattern in &given.disk {
             for path in expand(pattern).map_err(|why| invalid("disk", why))? {
                 paths.push(checked(&path, &paths, cluster).map_err(|why| invalid("disk", why))?);
             }
         }
-        let is_unused = |dir: &Path| matches!(DataDir::has_data(&OsDisk, dir), Ok(false));
-        check_data_dirs(&given.data_dir, &paths, is_unused)?;
+        if unsplit.is_empty() {
+            let is_unused = |dir: &Path| matches!(DataDir::has_data(&OsDisk, dir), Ok(false));
+            check_data_dirs(&given.data_dir, &paths, is_unused)?;
+        } else {
+            paths.drain(1..unsplit.len());
+        }
         let shared_device = match given.allow_shared_device {
             Some(true) => SharedDevice::Allowed,
             _ => SharedDevice::Refused,
@@ -78,7 +87,7 @@ fn check_others(given: &SettingsSource, cluster: &ClusterSettings) -> Result<(),
     Err(invalid("disk", why))
 }
 
-/// Refuses data directories beside disks, except for the image's default, unless a store in it would be left behind.
+/// Refuses a data directory beside disks, except for the image's default, unless a store in it would be left behind.
 fn check_data_dirs(
     dirs: &[PathBuf],
     disks: &[PathBuf],
@@ -89,7 +98,7 @@ fn check_data_dirs(
         [dir] if dir == Path::new(IMAGE_DATA_DIR) && (disks.contains(dir) || is_unused(dir)) => Ok(()),
         _ => Err(invalid(
             "disk",
-            "can't be combined with data_dir yet: give only one of them (see also ESKER_DATA_DIR and the configuration \
+            "can't be combined with a single data_dir: give only one of them (see also ESKER_DATA_DIR and the configuration \
              file). To keep a store, name its directory as one of the disks",
         )),
     }
@@ -165,6 +174,11 @@ mod tests {
     }
 
     #[test]
+    fn several_data_directories_are_the_first_disk() {
+        assert_eq!(paths("disk = '/d{3...4}'\ndata_dir = ['/d1', '/d2']").unwrap(), ["/d1", "/d3", "/d4"]);
+    }
+
+    #[test]
     fn mistakes_are_refused_with_the_remedy() {
         for (text, because) in [
             ("disk = '/d{1..4}'", "three dots"),
@@ -178,7 +192,8 @@ mod tests {
             ("disk = ['/d', '/d/e']", "lie in one another"),
             ("disk = \"/d\\n\"", "control characters"),
             ("disk = ''", "empty"),
-            ("disk = '/d'\ndata_dir = '/e'", "combined with data_dir"),
+            ("disk = '/d'\ndata_dir = '/e'", "combined with a single data_dir"),
+            ("disk = '/f'\ndata_dir = ['/e', '/f']", "/f is given twice"),
             ("disk = '/d'\nhold_upgrade = true", "combined with hold_upgrade"),
         ] {
             let error = paths(text).expect_err(text);

@@ -17,8 +17,8 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 
 pub(crate) const MARKER: &str = "esker.disk";
-const MARKER_BYTES_MAX: u64 = 4096;
-const SEGMENTS: &str = "segments";
+pub(super) const MARKER_BYTES_MAX: u64 = 4096;
+pub(super) const SEGMENTS: &str = "segments";
 /// What may lie in a directory that counts as empty: what this module leaves when a start is cut short, and what `mkfs`
 /// makes.
 const IGNORED: [&str; 4] = [LOCK, SEGMENTS, ".esker.disk.tmp", "lost+found"];

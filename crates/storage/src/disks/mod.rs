@@ -8,6 +8,7 @@
 //! * `open`: taking them into use. `unit`: a disk in use, or out of use. `node`: the store above them.
 //! * `choose`, `merge`: where a blob goes, and lists of several disks as one; pure. `claims`: puts under way.
 //! * `rescue`: what a retired disk has goes to the others. `tracker`: what must come from other nodes.
+//! * `release`: taking disks away from a stopped node.
 //!
 //! A disk is **sound** (in use, perhaps full), **retired** (it failed while in use: read, not written, until the node is
 //! started again) or **out** (it could not be used at the start). The rows of all of them are on the system disk.
@@ -29,6 +30,7 @@ mod marker;
 mod merge;
 mod node;
 mod open;
+mod release;
 mod rescue;
 mod roster;
 mod storage;
@@ -40,6 +42,7 @@ pub(crate) use data_disk::{DataDisk, MARKER};
 pub use data_disk::{DiskId, Unusable};
 pub use node::NodeStore;
 pub use open::{NodeOpenError, Opened, Opening};
+pub use release::{Release, ReleaseError};
 pub use rescue::Rescue;
-pub use roster::RosterError;
 pub(crate) use roster::RosterFile;
+pub use roster::{RosterError, has_data_disks};

@@ -96,7 +96,7 @@ impl NodeStore {
         outcome
     }
 
-    async fn page(&self, at: usize, after: Option<BlobId>) -> Result<Vec<BlobInfo>, StorageError> {
+    pub(super) async fn page(&self, at: usize, after: Option<BlobId>) -> Result<Vec<BlobInfo>, StorageError> {
         self.look(move |units| Ok(units.0[at].index().list(None, after, PAGE)?.blobs)).await
     }
 
@@ -126,7 +126,7 @@ impl NodeStore {
     }
 
     /// Copies all that can be read on a retired disk.
-    async fn empty(&self, at: usize, unit: &Unit) -> Result<(), StorageError> {
+    pub(super) async fn empty(&self, at: usize, unit: &Unit) -> Result<(), StorageError> {
         let (mut after, mut copied, mut unreadable) = (None, 0_u64, 0_u64);
         loop {
             let page = self.page(at, after).await?;

@@ -111,6 +111,15 @@ fn decode_entry(text: &str) -> Option<Entry> {
     Some(Entry { id: DiskId::parse(id)?, used, path: PathBuf::from(path) })
 }
 
+/// Whether a node has data disks, or may have since its list can't be read. The file's existence doesn't tell: it outlives the
+/// last disk, and also records a loss on the system disk.
+pub fn has_data_disks(disk: &dyn Disk, dir: &DataDir) -> DiskResult<bool> {
+    Ok(match read_file(disk, &dir.disks(), FILE_BYTES_MAX)?.map(|bytes| decode(&bytes)) {
+        Some(Ok(roster)) => !roster.disks.is_empty(),
+        Some(Err(_)) | None => dir.had_disks(),
+    })
+}
+
 /// The file, and what it says.
 #[derive(Debug)]
 pub(crate) struct RosterFile {

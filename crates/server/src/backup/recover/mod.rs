@@ -7,7 +7,7 @@ mod swap;
 pub(super) use rebuild::Rebuilt;
 pub(super) use report::RecoveryReport;
 
-use super::{BackupError, NodeArgs};
+use super::{BackupError, NodeArgs, check_owner};
 use crate::address_book::AddressBook;
 use crate::open_stores::{self, World};
 use crate::start_error::StartError;
@@ -65,7 +65,7 @@ impl Recover {
         if !DataDir::has_data(disk, path)? {
             return Err(BackupError::Usage(format!("there is no node's data in {}", path.display())));
         }
-        swap::check_owner(path)?;
+        check_owner(path, "recover")?;
         let dir = open_stores::data_dir(&settings, &world)?;
         if is_half_recovered(disk, path)? {
             return Ok(result(path, None, Some(&swap::finish(&world, path)?)).output(format));

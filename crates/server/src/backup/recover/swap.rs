@@ -8,24 +8,10 @@ use crate::open_stores::World;
 use crate::unfinished::RECOVERED;
 use esker_env::{Disk, DiskResult, Permissions, write_atomically};
 use esker_s3::times::format_amz_date;
-use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 pub(super) const BUILDING: &str = "recovering";
 pub(super) const NEW: &str = "new";
-
-/// Refuses to make files that the server could not read, as `sudo esker recover` would.
-pub(super) fn check_owner(data_dir: &Path) -> Result<(), BackupError> {
-    // The node itself made this file, whereas the directory may be a mount point of root's.
-    let Ok(owner) = data_dir.join("lock").metadata().map(|found| found.uid()) else { return Ok(()) };
-    if owner == rustix::process::geteuid().as_raw() {
-        return Ok(());
-    }
-    Err(BackupError::Usage(format!(
-        "the files in {} belong to user {owner}; run this as that user: sudo -u '#{owner}' esker recover …",
-        data_dir.display()
-    )))
-}
 
 /// Commits the recovery whose durable files are in `building`.
 pub(super) fn begin(disk: &dyn Disk, building: &Path, report: &str) -> DiskResult<()> {

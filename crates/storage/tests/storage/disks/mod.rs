@@ -4,4 +4,5 @@ mod contract;
 mod failing;
 mod model;
 mod moving;
+mod releasing;
 mod starting;

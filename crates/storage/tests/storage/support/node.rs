@@ -32,13 +32,17 @@ impl Node {
     }
 
     pub(crate) fn try_open_with(&self, start: IndexStart) -> Result<Opened, NodeOpenError> {
-        NodeStore::open(&Opening {
+        NodeStore::open(&self.opening(start))
+    }
+
+    pub(crate) fn opening(&self, start: IndexStart) -> Opening {
+        Opening {
             components: self.world.components(),
             options: self.world.options.clone(),
             start,
             data_dirs: self.data_dirs.clone(),
             replaced: self.replaced.clone(),
-        })
+        }
     }
 
     pub(crate) fn open(&self) -> NodeStore {

@@ -1,0 +1,139 @@
+//! `esker split-disks`: empties the further data directories of a stopped node, so that each can be a `--disk`.
+
+use super::{BackupError, NodeArgs, check_owner};
+use crate::open_stores::{self, Words, World};
+use crate::settings::Settings;
+use crate::start_error::StartError;
+use crate::unfinished::is_half_recovered;
+use clap::Args;
+use esker_cli::format::bytes;
+use esker_cli::{FormatArgs, Report, terminal};
+use esker_storage::{DataDir, DataDirError, IndexStart, Opening, Release, ReleaseError};
+use serde_json::json;
+use std::path::PathBuf;
+use std::time::Duration;
+
+const PROGRESS_PAUSE: Duration = Duration::from_secs(30);
+
+const HELP: &str = "\
+For a stopped node with several data directories. It takes the same settings as `esker server`. It copies the data of the named \
+directories to the others, erases them once every copy is durable, and prints the flags to start the server with. If it is \
+interrupted, run it again.
+
+Examples:
+  esker split-disks --data-dir /mnt/d1,/mnt/d2,/mnt/d3,/mnt/d4
+  esker split-disks --config /etc/esker/esker.toml /mnt/d3 /mnt/d4";
+
+#[derive(Args)]
+#[command(after_help = HELP)]
+pub(crate) struct SplitDisks {
+    /// The data directories to empty [default: all but the first]
+    #[arg(value_name = "DIR")]
+    leaving: Vec<PathBuf>,
+    #[command(flatten)]
+    output: FormatArgs,
+    #[command(flatten)]
+    node: NodeArgs,
+}
+
+impl SplitDisks {
+    pub(crate) async fn run(self) -> Result<String, BackupError> {
+        esker_env::write_privately();
+        let settings = self.node.load()?;
+        let others = &settings.data_dirs.others;
+        if others.is_empty() {
+            let what = "give all data directories of the node with --data-dir. A node that has only one needs no split: \
+                        name it as one of the disks";
+            return Err(BackupError::Usage(what.to_owned()));
+        }
+        if let Some(dir) = self.leaving.iter().find(|dir| !others.contains(dir)) {
+            return Err(BackupError::Usage(format!(
+                "{} is not among the data directories after the first, which keeps the log and the index",
+                dir.display()
+            )));
+        }
+        let is_leaving = |dir: &PathBuf| self.leaving.is_empty() || self.leaving.contains(dir);
+        let (leaving, staying): (Vec<_>, Vec<_>) = others.iter().cloned().partition(is_leaving);
+        let release =
+            Release::prepare(&opening(&settings)?, &leaving).await.map_err(|error| explain(&error))?;
+        let moved_bytes = release.bytes_left();
+        let progress = async {
+            loop {
+                terminal::waits(&format!("{} left to move", bytes(release.bytes_left())));
+                tokio::time::sleep(PROGRESS_PAUSE).await;
+            }
+        };
+        tokio::select! {
+            done = release.run() => done.map_err(|error| explain(&error))?,
+            () = progress => {}
+        }
+        Ok(report(&settings, &staying, &leaving, moved_bytes).output(self.output.format()))
+    }
+}
+
+/// Locks the node, and opens its index.
+fn opening(settings: &Settings) -> Result<Opening, BackupError> {
+    let (world, path) = (World::real(), &settings.data_dirs.system);
+    let empty = || {
+        let path = path.display();
+        BackupError::Usage(format!(
+            "there is no node in {path}: the directory with the file esker.marker must come first"
+        ))
+    };
+    if !DataDir::has_data(&*world.disk, path)? {
+        return Err(empty());
+    }
+    check_owner(path, "split-disks")?;
+    let dir = open_stores::data_dir(settings, &world).map_err(|error| match error {
+        StartError::DataDir(locked @ DataDirError::Locked(_)) => {
+            BackupError::Refused(format!("{locked}: stop the server first"))
+        }
+        error => error.into(),
+    })?;
+    dir.affiliation().cluster().ok_or_else(empty)?;
+    if is_half_recovered(&*world.disk, path)? || esker_kv::is_aside(&dir.kv())? {
+        let why = "the node's index is being rebuilt: let that finish first";
+        return Err(BackupError::Refused(why.to_owned()));
+    }
+    let engine = esker_kv::open(settings.engine, &dir.kv(), &esker_kv::Options::default())?;
+    let words = Words { index: IndexStart::Recover, replaced: Vec::new() };
+    Ok(open_stores::opening(settings, &words, &world, &dir, &engine))
+}
+
+fn explain(error: &ReleaseError) -> BackupError {
+    BackupError::Refused(match error {
+        ReleaseError::NoRoom { needed_bytes, room_bytes } => format!(
+            "nothing was moved: the data needs {}, and the directories that stay have room for {}. Delete data, or split in \
+             steps by naming fewer directories, as docs/disks.md describes",
+            bytes(*needed_bytes),
+            bytes(*room_bytes)
+        ),
+        ReleaseError::Unreadable { .. } => format!(
+            "{error}, so no directory was erased. Start the server as before, list the affected versions with \
+             `esker accept-loss --read-all`, and run this again once they are deleted and past their grace period"
+        ),
+        ReleaseError::Unusable { .. } | ReleaseError::Missing(_) | ReleaseError::NoRoster => {
+            error.to_string()
+        }
+        _ => format!("{error}. Nothing is lost; fix the cause, and run this again"),
+    })
+}
+
+fn report(settings: &Settings, staying: &[PathBuf], emptied: &[PathBuf], moved_bytes: u64) -> Report {
+    // The first of them is this node.
+    let siblings = settings.disks.iter().flat_map(|disks| disks.paths.iter().skip(1));
+    let node = [&settings.data_dirs.system].into_iter().chain(staying);
+    let node: Vec<String> = node.map(|dir| dir.display().to_string()).collect();
+    let (data_dirs, mut disks) = if staying.is_empty() { (Vec::new(), node) } else { (node, Vec::new()) };
+    disks.extend(emptied.iter().chain(siblings).map(|dir| dir.display().to_string()));
+    let flags =
+        [("--data-dir", &data_dirs), ("--disk", &disks)].into_iter().filter(|(_, dirs)| !dirs.is_empty());
+    let flags: Vec<String> = flags.map(|(flag, dirs)| format!("{flag} {}", dirs.join(","))).collect();
+    let text = format!(
+        "Moved {}. Start the server with these directories instead of the former ones:\n  {}\n`esker admin status` \
+         then shows how many disks may fail.\n",
+        bytes(moved_bytes),
+        flags.join(" ")
+    );
+    Report::indented(text, &json!({ "moved_bytes": moved_bytes, "data_dirs": data_dirs, "disks": disks }))
+}
