@@ -36,9 +36,12 @@ extraVolumes: []
 extraVolumeMounts: []
 
 storage:
-  # Volumes of each node. The first also has the log and the index; the others have data alone, and may fail on their own.
-  # This and the other values here can't be changed later, except by hand: Kubernetes fixes a StatefulSet's volumes.
+  # Volumes of each pod. This and the other values here can't be changed later, except by hand: Kubernetes fixes a
+  # StatefulSet's volumes.
   disks: 1
+  # true: each volume is a node (--disk), so any of them may fail, and erasure codes can use them all.
+  # false: a pod is one node (--data-dir), which is lost with its first volume.
+  nodePerDisk: false
   size: 100Gi
   # By default the cluster's own choice. Use SSDs: a write waits until it is on disk.
   className: ""

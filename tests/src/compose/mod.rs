@@ -52,6 +52,12 @@ impl Env {
         ])
     }
 
+    /// With another setting.
+    pub fn with(mut self, name: &'static str, value: &str) -> Env {
+        self.0.push((name, value.to_owned()));
+        self
+    }
+
     /// Without a setting.
     pub fn without(mut self, name: &str) -> Env {
         self.0.retain(|(other, _)| *other != name);

@@ -82,6 +82,21 @@ fn scheduled_backups_have_their_destination_their_own_keys_and_the_cas_that_they
 }
 
 #[test]
+fn volumes_are_data_directories_of_one_node_unless_each_is_to_be_a_node() {
+    let charts = ["disks", "node-per-disk"]
+        .map(|name| Chart::new("esker").values(&deploy(&format!("helm/esker/ci/{name}-values.yaml"))));
+    let expected = [("ESKER_DATA_DIR", "ESKER_DISK"), ("ESKER_DISK", "ESKER_DATA_DIR")];
+    for (manifests, (set, unset)) in render_all(&charts).iter().zip(expected) {
+        let node = &manifests.set()["spec"]["template"]["spec"]["containers"][0];
+        let env = node["env"].as_array().expect("a list");
+        assert!(env.contains(&json!({ "name": set, "value": "/data,/data-2,/data-3,/data-4" })), "{env:?}");
+        assert!(!names(&node["env"]).contains(&unset));
+        assert_eq!(env.contains(&json!({ "name": "ESKER_ERASURE", "value": "4+2" })), set == "ESKER_DISK");
+        assert_eq!(names(&node["volumeMounts"]), ["data", "data-2", "data-3", "data-4"]);
+    }
+}
+
+#[test]
 fn ports_probes_and_scrapes_follow_the_addresses_in_the_settings() {
     let values = [
         "settings.address=0.0.0.0:8000",
@@ -169,6 +184,7 @@ fn values_that_can_not_work_are_refused_with_the_reason() {
         (&["nodes=2"][..], "one, or at least three"),
         (&["node=3"], "additional properties 'node' not allowed"),
         (&["settings.peers=a:1"], "invalid propertyName 'peers'"),
+        (&["settings.disk=/data"], "invalid propertyName 'disk'"),
         (&["storage.disks=0"], "minimum"),
         (&["settings.metrics_address=127.0.0.1:9002"], "can't probe a loopback address"),
         (&["backup.keep=0"], "minimum"),

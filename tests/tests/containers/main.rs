@@ -8,6 +8,7 @@
 
 mod chart;
 mod cluster;
+mod disks;
 mod image;
 mod package;
 mod pods;

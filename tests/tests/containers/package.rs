@@ -6,10 +6,15 @@ use e2e::server::{binary, scratch_dir};
 use std::path::Path;
 use std::process::Command;
 
-/// As its user, and with the settings that come with it.
+/// As its user, and with the settings that come with it; then with the disks that they suggest.
 const TRY: &str = "
 dpkg --install /packages/*.deb
 runuser -u esker -- esker server --config /etc/esker/esker.toml --check-config
+install -d -o esker /mnt/d1 /mnt/d2 /mnt/d3 /mnt/d4
+sed -i -E 's/^data_dir = .*/allow_shared_device = true/; s/^#(disk|erasure) = /\\1 = /' /etc/esker/esker.toml
+runuser -u esker -- esker server --config /etc/esker/esker.toml &
+timeout 60 sh -c 'until esker health --address 127.0.0.1:9001; do sleep 0.2; done'
+ls /mnt/d*/esker.marker
 test -s /usr/share/man/man1/esker-server.1.gz
 grep -q -- --peers /usr/share/bash-completion/completions/esker
 rm /etc/esker/esker.toml
@@ -27,5 +32,5 @@ fn the_debian_package_installs_what_a_node_needs() {
     run(&mut command).success();
     let volume = format!("{}:/packages:ro", folder.path().display());
     let said = docker_ok(&["run", "--rm", "--volume", &volume, &debian_image(), "sh", "-ec", TRY]);
-    assert!(said.contains("The settings are valid"), "{said}");
+    assert!(said.contains("The settings are valid") && said.contains("/mnt/d4/esker.marker"), "{said}");
 }

@@ -5,6 +5,7 @@ use crate::terminal;
 use crate::{Error, Host};
 use esker_client::api::cluster::status::Node;
 use esker_rpc::ControlError;
+use esker_rpc::transport::NodeAddress;
 use esker_types::NodeId;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
@@ -13,6 +14,11 @@ const PAUSE: Duration = Duration::from_secs(1);
 /// How often somebody who waits is told what for.
 const TELL_INTERVAL: Duration = Duration::from_secs(10);
 
+/// Whether a node is in the process with this address, as its only one or on one of its disks.
+fn is_at(node: &Node, address: &str) -> bool {
+    NodeAddress::parse(&node.address).process() == Some(address)
+}
+
 /// Those of the addresses at which the cluster has a node that was not removed.
 pub async fn members_at(
     reach: ClusterAccess,
@@ -20,8 +26,9 @@ pub async fn members_at(
     addresses: &[String],
 ) -> Result<Vec<String>, Error> {
     let nodes = reach.connect(host)?.status().await?.nodes;
-    let members = nodes.into_iter().filter(|node| node.state != "removed").map(|node| node.address);
-    Ok(members.filter(|address| addresses.contains(address)).collect())
+    let has_member =
+        |address: &&String| nodes.iter().any(|node| node.state != "removed" && is_at(node, address));
+    Ok(addresses.iter().filter(has_member).cloned().collect())
 }
 
 /// Drains and removes the nodes at these addresses. Returns those of the addresses at which the cluster knew a node.
@@ -31,7 +38,8 @@ pub async fn members_at(
 pub async fn retire(reach: ClusterAccess, host: &Host, addresses: &[String]) -> Result<Vec<String>, Error> {
     let session = reach.connect(host)?;
     let status = session.status().await?;
-    let known: Vec<&Node> = status.nodes.iter().filter(|node| addresses.contains(&node.address)).collect();
+    let known: Vec<&Node> =
+        status.nodes.iter().filter(|node| addresses.iter().any(|address| is_at(node, address))).collect();
     let mut left = Vec::new();
     let mut drained = Vec::new();
     for node in known.iter().filter(|node| node.state != "removed") {
@@ -46,11 +54,7 @@ pub async fn retire(reach: ClusterAccess, host: &Host, addresses: &[String]) -> 
         left.push(id);
     }
     await_removed(&session, left).await?;
-    Ok(addresses
-        .iter()
-        .filter(|address| known.iter().any(|node| node.address == **address))
-        .cloned()
-        .collect())
+    Ok(addresses.iter().filter(|address| known.iter().any(|node| is_at(node, address))).cloned().collect())
 }
 
 async fn undrain(session: &Session, nodes: &[NodeId]) {

@@ -70,7 +70,7 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: spec.nodeName
-            - name: ESKER_DATA_DIR
+            - name: {{ empty .Values.storage.nodePerDisk | ternary "ESKER_DATA_DIR" "ESKER_DISK" }}
               value: {{ range $index, $disk := $disks }}{{ if $index }},{{ end }}/{{ $disk }}{{ end }}
             {{- include "esker.secretEnv" (list . "ESKER_CLUSTER_SECRET" "cluster-secret") | nindent 12 }}
             {{- include "esker.secretEnv" (list . "ESKER_ROOT_ACCESS_KEY" "root-access-key") | nindent 12 }}

@@ -1,0 +1,77 @@
+//! A node for each disk, with an erasure code, in Compose and in the chart's pods.
+
+use e2e::bucket::{Bucket, State};
+use e2e::compose::{Env, PATIENCE, Project};
+use e2e::kubernetes::{Keys, Release};
+use e2e::program::esker_aws;
+use e2e::report::{Length, length};
+use e2e::server::scratch_dir;
+use e2e::serves::Serves;
+use e2e::wait::eventually;
+use e2e::{payload, sdk};
+use serde_json::Value;
+use std::fs;
+
+const USER: u32 = 65532;
+
+/// Stores a large object, and awaits that it has this code.
+async fn put_coded(server: &impl Serves, code: &str) -> (Bucket, Vec<u8>) {
+    let (bucket, body) = (Bucket::create(server, State::Unversioned).await, payload::bytes(1, 9 << 20));
+    let await_status = |what: &str, is_reached: &dyn Fn(&Value) -> bool| {
+        let reached = eventually(what, PATIENCE, || {
+            let told = esker_aws(server, &["admin", "erasure", "status", "--json"]);
+            let status = serde_json::from_str(&told.stdout).map_err(|_| told.stderr)?;
+            if is_reached(&status) { Ok(()) } else { Err(format!("{status:#}")) }
+        });
+        reached.unwrap_or_else(|why| panic!("{why}"));
+    };
+    bucket.put("large", &body).await;
+    await_status("the store has its code", &|status| status["code"] == code);
+    // The upload may have come before the code.
+    esker_aws(server, &["admin", "erasure", "run"]).success();
+    await_status("the object is coded", &|status| {
+        status["codes"][0]["code"] == code && status["codes"][0]["bytes"].as_u64() >= Some(8 << 20)
+    });
+    (bucket, body)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_container_with_four_disks_codes_a_large_object_and_serves_it_without_the_first() {
+    let (root, mut env) = (scratch_dir(), Env::of("disks.yml").with("ESKER_ALLOW_SHARED_DEVICE", "true"));
+    for name in ["HOST_DISK_1", "HOST_DISK_2", "HOST_DISK_3", "HOST_DISK_4"] {
+        let disk = root.path().join(name);
+        fs::create_dir(&disk).expect("it is ours");
+        std::os::unix::fs::chown(&disk, Some(USER), Some(USER)).expect("these tests are root's");
+        env = env.with(name, &disk.to_string_lossy());
+    }
+    let project = Project::start(&env);
+    project.container("esker").await_whole(4);
+    let (bucket, body) = put_coded(&project.published("esker"), "2+2").await;
+
+    project.down();
+    fs::remove_dir_all(root.path().join("HOST_DISK_1")).expect("it is ours");
+    project.up();
+    project.container("esker").await_healthy(PATIENCE);
+    let bucket = Bucket { client: sdk::client(&project.published("esker")), ..bucket };
+    assert!(bucket.get("large").await == Some(body));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn pods_with_two_disks_each_code_a_large_object_and_are_not_dropped_undrained() {
+    let values = |nodes: &[&'static str]| {
+        let disks = ["storage.disks=2", "storage.nodePerDisk=true", "settings.allow_shared_device=true"];
+        [nodes, &disks, &["settings.erasure=4+2"]].concat()
+    };
+    let mut release = Release::install(Keys::Given, &values(&["nodes=3"])).await;
+    release.pod(0).await_whole(6);
+    let (bucket, body) = put_coded(&release, "4+2").await;
+    let refused = release.upgrade(&values(&["nodes=1"])).expect_err("it drops four nodes");
+    assert!(refused.contains("shrinkTo=1"), "{refused}");
+    if length() == Length::Long {
+        release.upgrade(&values(&["nodes=4"])).unwrap_or_else(|why| panic!("{why}"));
+        release.pod(0).await_whole(8);
+        release.upgrade(&values(&["nodes=3", "shrinkTo=3"])).unwrap_or_else(|why| panic!("{why}"));
+        release.pod(0).await_whole(6);
+    }
+    assert!(bucket.get("large").await == Some(body));
+}
