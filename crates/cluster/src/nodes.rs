@@ -105,6 +105,13 @@ impl StorageNodes {
             || view.node(node).is_some_and(|record| self.dial.is_in_process(&record.info.address))
     }
 
+    /// Whether the node has left, failed its last request, or is a disk of this process that is not running.
+    pub(crate) fn seems_down(&self, view: &ClusterView, node: NodeId) -> bool {
+        view.present(node).is_none()
+            || self.health.is_failing(node)
+            || self.shares_memory(view, node) && !self.is_near(node)
+    }
+
     /// The node to read from first: this one, or one of these replicas that is in the same process.
     pub(crate) fn nearest(&self, replicas: &[NodeId]) -> Option<NodeId> {
         let sibling = || {

@@ -60,6 +60,14 @@ impl BlobRead {
         })
     }
 
+    /// An offset beyond the first piece at which the read is likely to fail.
+    pub(super) fn doubtful_offset(&self) -> Option<u64> {
+        match &self.round.source {
+            Source::Shards(read) => read.doubtful_offset(),
+            Source::Replicas(_) => None,
+        }
+    }
+
     /// The next piece; none after the last byte. An error ends the read.
     pub(super) async fn next(&mut self) -> Result<Option<Bytes>, StorageError> {
         loop {

@@ -98,6 +98,11 @@ impl Reader {
             return Err(StorageError::OutOfRange);
         }
         let mut attempt = BlobRead::open(Arc::clone(&self.0), blob, range).await?;
+        // A reply that has begun can only be cut off, and the first shard may be there although the others are not.
+        if let Some(first) = attempt.doubtful_offset() {
+            let range = ByteRange { first, last: first };
+            Box::pin(async { BlobRead::open(Arc::clone(&self.0), blob, range).await?.next().await }).await?;
+        }
         let first = attempt.next().await.transpose();
         let rest = futures::stream::unfold(Some(attempt), |state| async move {
             let mut attempt = state?;

@@ -77,6 +77,15 @@ impl StripeRead {
         Ok(StripeRead { shards, runs, is_degraded: false })
     }
 
+    /// If too many nodes seem to be down for decoding, the offset of the first later run that needs one of them.
+    pub(super) fn doubtful_offset(&self) -> Option<u64> {
+        let Shards { context, view, record, .. } = &self.shards;
+        let is_down = |number: usize| context.nodes.seems_down(view, record.shards[number].node);
+        let run = self.runs.iter().skip(1).find(|run| is_down(run.shard))?;
+        let down = (0..record.shards.len()).filter(|number| is_down(*number)).count();
+        (down > record.code.parity()).then(|| run.shard as u64 * record.payload_length() + run.range.first)
+    }
+
     /// The next piece; none after the last byte. An error ends the read, and is a [miss](is_miss) only if the nodes of all
     /// shards have answered or are gone.
     pub(super) async fn next(&mut self) -> Result<Option<Bytes>, StorageError> {

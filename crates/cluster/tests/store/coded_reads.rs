@@ -190,6 +190,29 @@ async fn a_blob_is_not_lost_while_a_node_or_the_index_is_silent() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_read_that_needs_nodes_which_are_known_to_be_down_fails_before_its_first_byte() {
+    let world = CodedWorld::new().await;
+    world.code(info(), "4+2");
+    let open = async || world.store.get(info(), ByteRange::whole(LENGTH as u64).unwrap()).await.map(drop);
+    for node in [4, 5, 6] {
+        world.node(node).down();
+        world.loss_check.nodes.health().failed(NodeId(node));
+    }
+    assert!(matches!(open().await, Err(StorageError::Unavailable(_))));
+    assert_eq!(world.read(info(), 0, 3 * RUN - 1).await, Ok(()), "this range needs none of them");
+    world.node(6).heal();
+    assert_eq!(world.read_all(info()).await, Ok(()), "one is back, which nobody knew");
+
+    world.index.topology.change(|topology| {
+        topology.nodes[3..6].iter_mut().for_each(|(_, node)| node.state = NodeState::Lost);
+    });
+    world.loss_check.views.refresh().await.unwrap();
+    assert!(matches!(open().await, Err(StorageError::Corrupt(_))));
+    world.replicate(info());
+    assert_eq!(world.read_all(info()).await, Ok(()));
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_deleted_blob_is_not_found() {
     let world = CodedWorld::new().await;
     let stripe = world.code(info(), "4+2");
