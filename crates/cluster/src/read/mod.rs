@@ -42,6 +42,8 @@ pub struct ReadOptions {
     pub hedges_max: usize,
     /// A replica that sends nothing for this long is given up.
     pub stall: Duration,
+    /// How many bytes all reads together may fetch ahead for decoding. Without that memory, a read decodes block by block.
+    pub decode_ahead_bytes: usize,
 }
 
 impl Default for ReadOptions {
@@ -51,6 +53,7 @@ impl Default for ReadOptions {
             hedge_max: Duration::from_secs(2),
             hedges_max: 32,
             stall: Duration::from_secs(10),
+            decode_ahead_bytes: 128 << 20,
         }
     }
 }
@@ -64,6 +67,8 @@ pub(crate) struct ReadContext {
     pub(crate) options: ReadOptions,
     pub(crate) latency: MedianLatency,
     pub(crate) hedges: Arc<Semaphore>,
+    /// One permit for each byte of [`ReadOptions::decode_ahead_bytes`].
+    pub(crate) decode_ahead: Arc<Semaphore>,
     /// Nodes whose shards lost to a hedge. Their general health does not show it, since a hanging disk answers pings.
     pub(crate) slow: Health,
 }
@@ -88,6 +93,7 @@ impl Reader {
             options,
             latency: MedianLatency::new(),
             hedges,
+            decode_ahead: Arc::new(Semaphore::new(options.decode_ahead_bytes)),
             slow: Health::new(HealthOptions::default()),
         }))
     }

@@ -10,7 +10,7 @@ use esker_types::ByteRange;
 use futures::TryStreamExt as _;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
-use tokio::sync::mpsc;
+use tokio::sync::{OwnedSemaphorePermit, mpsc};
 use tokio::time::Instant;
 use tokio_util::task::AbortOnDropHandle;
 use tracing::Instrument as _;
@@ -22,10 +22,13 @@ type Sender = mpsc::Sender<Result<Bytes, StorageError>>;
 pub(super) struct ShardStream {
     /// The shard's number in its stripe.
     pub(super) number: usize,
+    /// The offset at which its range ends.
+    pub(super) last: u64,
     /// Bytes that have arrived and were not consumed yet.
     pub(super) buffered: Bytes,
     pieces: mpsc::Receiver<Result<Bytes, StorageError>>,
     _task: AbortOnDropHandle<()>,
+    _memory: Option<OwnedSemaphorePermit>,
 }
 
 impl ShardStream {
@@ -35,6 +38,7 @@ impl ShardStream {
         number: usize,
         shard: ShardRef,
         range: ByteRange,
+        memory: Option<OwnedSemaphorePermit>,
     ) -> Result<ShardStream, StorageError> {
         let storage = context.nodes.get(view, shard.node)?;
         let (context, (sender, pieces)) = (Arc::clone(context), mpsc::channel(1));
@@ -46,7 +50,14 @@ impl ShardStream {
             }
         };
         let task = AbortOnDropHandle::new(tokio::spawn(task.in_current_span()));
-        Ok(ShardStream { number, buffered: Bytes::new(), pieces, _task: task })
+        Ok(ShardStream {
+            number,
+            last: range.last,
+            buffered: Bytes::new(),
+            pieces,
+            _task: task,
+            _memory: memory,
+        })
     }
 
     pub(super) fn is_ready(&self) -> bool {

@@ -19,11 +19,16 @@ use std::collections::VecDeque;
 use std::future::poll_fn;
 use std::sync::Arc;
 use std::task::Poll;
+use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::{Instant, sleep_until};
 
 /// The next run is opened when the current one has at most this left, one stream's window. Any earlier, a slow client would
 /// keep its streams full for long, also in the blob that its reader has opened ahead.
 const OPEN_AHEAD_BYTES: u64 = 512 << 10;
+/// The most that a stream holds while its client pauses: its window, and two pieces.
+const STREAM_BYTES_MAX: u32 = 1 << 20;
+/// A block of storage. Up to 15 streams of this length hold no more than one of any length.
+const STEP_BYTES: u64 = 64 << 10;
 
 /// A read of shards under way.
 pub(super) struct StripeRead {
@@ -108,6 +113,7 @@ impl StripeRead {
             decode(self.shards.coder, run).await?
         };
         run.range.first += piece.len() as u64;
+        run.streams.retain(|stream| stream.last >= run.range.first);
         if run.range.first > run.range.last {
             self.runs.pop_front();
         }
@@ -161,7 +167,8 @@ impl Shards {
             && let Some(number) = self.choose(run)
         {
             let shard = self.record.shards[number];
-            match ShardStream::open(&self.context, &self.view, number, shard, run.range) {
+            let (range, memory) = self.next_range(run, number);
+            match ShardStream::open(&self.context, &self.view, number, shard, range, memory) {
                 Ok(stream) => run.streams.push(stream),
                 Err(_) if is_gone(&self.view, shard.node) => {
                     self.states[number] = ShardState::Failed(StorageError::NotFound);
@@ -169,6 +176,19 @@ impl Shards {
                 Err(error) => self.on_failure(number, error),
             }
         }
+    }
+
+    /// What to ask a shard for. The k streams of a decoded run can hold a whole blob for as long as their client takes, so
+    /// they share a budget. Without it they advance a step at a time, since waiting would let slow clients stop all others.
+    fn next_range(&self, run: &Run, number: usize) -> (ByteRange, Option<OwnedSemaphorePermit>) {
+        let ByteRange { first, last } = run.range;
+        if number == run.shard || run.range.length() <= STEP_BYTES {
+            return (run.range, None);
+        }
+        let bytes = u32::try_from(run.range.length()).unwrap_or(u32::MAX).min(STREAM_BYTES_MAX);
+        let memory = Arc::clone(&self.context.decode_ahead).try_acquire_many_owned(bytes).ok();
+        let last = if memory.is_some() { last } else { (first + 1).next_multiple_of(STEP_BYTES) - 1 };
+        (ByteRange { first, last }, memory)
     }
 
     /// The shards that have not failed, and that the run does not read yet.

@@ -2,7 +2,7 @@
 
 use crate::support::{CodedWorld, Fault, blob, content, record};
 use bytes::Bytes;
-use esker_cluster::{Damage, Undecided};
+use esker_cluster::{Damage, ReadOptions, Undecided};
 use esker_rpc::{BlobInfo, BlobReader, BlobStore as _, LossStep, StorageError, StripePurpose};
 use esker_types::{BlobId, ByteRange, CHUNK_BYTES, Code, NodeId, NodeState};
 use futures::TryStreamExt as _;
@@ -141,6 +141,40 @@ async fn shards_that_fail_at_any_byte_are_replaced_without_a_seam() {
         let begun = Instant::now();
         assert_eq!(world.read(info(), 7, 2 * RUN + 7).await, Ok(()), "{fault:?}");
         assert_eq!((begun.elapsed(), world.lookups()), (Duration::ZERO, 1), "{fault:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn while_a_paused_client_has_the_memory_for_decoding_others_decode_block_by_block() {
+    let (run, options) = (300_000, ReadOptions { decode_ahead_bytes: 1_200_000, ..ReadOptions::default() });
+    let (world, info) =
+        (CodedWorld::reading_with(options).await, BlobInfo { blob: blob(1), length: 4 * run });
+    world.remove(&world.code(info, "4+2").shards[0]);
+    let calls = async || {
+        let before = world.node(3).asked("get");
+        world.read(info, 7, run - 1).await.unwrap();
+        world.node(3).asked("get") - before
+    };
+    assert_eq!(calls().await, 1);
+    let paused = world.open(info).await;
+    assert_eq!(calls().await, 5);
+    drop(paused);
+    assert_eq!(calls().await, 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn decoding_block_by_block_survives_shards_that_fail_or_stall() {
+    let info = BlobInfo { blob: blob(1), length: 4 * 200_000 - 1 };
+    // With the second budget, two streams of a run are long and two are short.
+    for decode_ahead_bytes in [0, 400_000] {
+        for fault in [Fault::Fail(30_000, corrupt()), Fault::Short(70), Fault::Stall(0), Fault::Stall(30_000)]
+        {
+            let options = ReadOptions { decode_ahead_bytes, ..ReadOptions::default() };
+            let world = CodedWorld::reading_with(options).await;
+            world.code(info, "4+2");
+            [1, 4].into_iter().for_each(|node| world.node(node).on_gets(fault.clone()));
+            assert_eq!(world.read(info, 65_535, info.length - 1).await, Ok(()), "{fault:?}");
+        }
     }
 }
 

@@ -6,8 +6,8 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use esker_cluster::stripe::{coder_of, record_of};
 use esker_cluster::{
-    Damage, DamageSink, Dial, HealthOptions, LossCheck, OwnStorage, ReplicatedStore, StorageNodes,
-    StoreOptions, TopologyWatchOptions, TopologyWatcher,
+    Damage, DamageSink, Dial, HealthOptions, LossCheck, OwnStorage, ReadOptions, ReplicatedStore,
+    StorageNodes, StoreOptions, TopologyWatchOptions, TopologyWatcher,
 };
 use esker_env::{ManualClock, SeededRandom};
 use esker_erasure::{Layout, encode};
@@ -126,15 +126,19 @@ pub struct CodedWorld {
 
 impl CodedWorld {
     pub async fn new() -> CodedWorld {
-        CodedWorld::start(StripeIndex { ever_on: true.into(), ..StripeIndex::default() }).await
+        CodedWorld::reading_with(ReadOptions::default()).await
+    }
+
+    pub async fn reading_with(read: ReadOptions) -> CodedWorld {
+        CodedWorld::start(StripeIndex { ever_on: true.into(), ..StripeIndex::default() }, read).await
     }
 
     /// Its view says that coding was never on, even after blobs are coded.
     pub async fn unaware() -> CodedWorld {
-        CodedWorld::start(StripeIndex::default()).await
+        CodedWorld::start(StripeIndex::default(), ReadOptions::default()).await
     }
 
-    async fn start(index: StripeIndex) -> CodedWorld {
+    async fn start(index: StripeIndex, read: ReadOptions) -> CodedWorld {
         let index = Arc::new(index);
         index.topology.change(|topology| {
             topology.nodes = (1..=8).map(|id| record(NodeId(id), NodeState::Active)).collect();
@@ -159,8 +163,8 @@ impl CodedWorld {
         let (sink, damage) = DamageSink::channel(100);
         let clock = Arc::new(ManualClock::new(Timestamp(0)));
         let proposer = Proposer::new(Arc::clone(&index) as _, clock, Arc::new(SeededRandom::new(1)));
-        let store =
-            ReplicatedStore::new(proposer, views.clone(), Arc::clone(&nodes), sink, StoreOptions::default());
+        let options = StoreOptions { read, ..StoreOptions::default() };
+        let store = ReplicatedStore::new(proposer, views.clone(), Arc::clone(&nodes), sink, options);
         let loss_check = LossCheck { views, nodes, rows: store.stripe_rows().clone() };
         let (shard_ids, running) = (AtomicU64::new(0), (stop.drop_guard(), worker));
         CodedWorld { index, store, loss_check, tasks, nodes: fakes, damage, shard_ids, _running: running }
