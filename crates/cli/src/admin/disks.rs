@@ -82,25 +82,32 @@ fn find<'a>(disks: &'a [ServerDisk], name: &str) -> Result<&'a ServerDisk, Error
 
 /// The table of disks.
 pub(super) fn list(status: &Status) -> String {
-    let mut table = table(&["DISK", "STATE", "NODE", "VOTES", "GROUPS", "DATA", "FREE", "REASON"]);
+    let mut header = vec!["DISK", "STATE", "NODE", "VOTES", "GROUPS"];
+    let has_shards = status.nodes.iter().any(|node| node.shards > 0);
+    header.extend(has_shards.then_some("SHARDS").into_iter().chain(["DATA", "FREE", "REASON"]));
+    let mut table = table(&header);
     for disk in &status.disks {
         let node = status.node_of(disk);
         let is_running = disk.state == ServerDiskState::Running;
         let is_draining = is_running && node.is_some_and(|node| node.state == "draining");
         let usage = node.filter(|node| is_running && !node.is_silent()).and_then(|node| node.disk.as_ref());
         let or_dash = |text: Option<String>| text.unwrap_or_else(|| "-".to_owned());
-        table.add_row(vec![
+        let mut row = vec![
             disk.address.clone(),
             if is_draining { "draining" } else { disk.state.name() }.to_owned(),
             or_dash(disk.node.clone()),
             votes(status, disk).to_owned(),
             or_dash(node.map(|node| node.placement_groups.to_string())),
+        ];
+        row.extend(has_shards.then(|| or_dash(node.map(|node| node.shards.to_string()))));
+        row.extend([
             or_dash(usage.map(|usage| bytes(usage.live_bytes))),
             or_dash(usage.map(|usage| bytes(usage.free_bytes))),
             disk.reason.clone(),
         ]);
+        table.add_row(row);
     }
-    align_right(&mut table, &[4, 5, 6]);
+    align_right(&mut table, &Vec::from_iter(4..header.len() - 1));
     table.trim_fmt()
 }
 
@@ -118,7 +125,7 @@ fn votes(status: &Status, disk: &ServerDisk) -> &'static str {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use esker_client::api::cluster::status::Group;
+    use esker_client::api::cluster::status::{Group, Node};
 
     #[test]
     fn a_vote_that_is_not_known_is_not_shown_as_none() {
@@ -130,6 +137,18 @@ mod tests {
         };
         assert_eq!(shown(vec!["a".to_owned()]), ["yes", "no", "?"]);
         assert_eq!(shown(Vec::new()), ["?"; 3]);
+    }
+
+    #[test]
+    fn a_disk_without_groups_does_not_look_empty_while_it_has_shards() {
+        let shown = |shards| {
+            let disks = vec![ServerDisk { node: Some("a".to_owned()), ..ServerDisk::default() }];
+            let nodes = vec![Node { id: "a".to_owned(), shards, ..Node::default() }];
+            let text = list(&Status { disks, nodes, ..Status::default() });
+            text.split_whitespace().collect::<Vec<_>>().join(" ")
+        };
+        assert!(shown(7).contains("GROUPS SHARDS DATA") && shown(7).ends_with("0 7 - -"), "{}", shown(7));
+        assert!(shown(0).contains("GROUPS DATA") && shown(0).ends_with("0 - -"), "{}", shown(0));
     }
 
     #[test]
