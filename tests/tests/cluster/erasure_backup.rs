@@ -1,16 +1,19 @@
-//! Backups of erasure-coded stores, restores that write shards, and the way back when voters and their shards are destroyed.
+//! Backups of erasure-coded stores, restores that write shards, and the way back when any two disks are destroyed.
 
 use e2e::cluster::{Cluster, Options, PATIENCE};
-use e2e::digest::{base64, etag};
+use e2e::digest::{base64, etag, sha256_hex};
 use e2e::http::send;
 use e2e::payload::bytes;
 use e2e::program::{esker_aws, run};
+use e2e::report::{by_length, note};
 use e2e::request::Request;
 use e2e::server::{esker, scratch_dir};
 use e2e::trial::make_bucket;
+use e2e::wait::eventually;
 use e2e::{contents, sdk};
 use serde_json::Value;
 use std::path::Path;
+use std::process::Command;
 
 const MIB: usize = 1 << 20;
 /// How many of the blobs that [`fill`] writes are large enough to be coded, and how many are not.
@@ -37,16 +40,22 @@ async fn seen(cluster: &Cluster) -> Value {
     contents::seen(&sdk::patient_client(cluster.node(0))).await
 }
 
-/// Writes encrypted versions of all sizes, a multipart object, and an upload that stays unfinished.
-fn fill(cluster: &Cluster) {
+/// Writes encrypted versions of all sizes, a multipart object, and an upload that stays unfinished. Returns what clients see.
+async fn fill(cluster: &Cluster) -> Value {
     let node = cluster.node(0);
+    let has_key = eventually("a key is active", PATIENCE, || {
+        let keys = esker_aws(node, &["admin", "key", "list"]).stdout;
+        if keys.contains("active") { Ok(()) } else { Err(keys) }
+    });
+    has_key.unwrap_or_else(|why| panic!("{why}"));
     let put =
         |target: &str, body: &[u8]| send(node, Request::new("PUT", target).body(body)).expect_status(200);
     make_bucket(node.s3(), "bucket");
     put("/bucket?versioning", b"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>");
     let lengths = [0, 100, 300_000, 8 * MIB + 300_000].into_iter().chain((0..SMALL).map(|_| 200_000));
-    for (seed, length) in (0..).zip(lengths) {
-        put("/bucket/key", &bytes(seed, length));
+    let mut bodies: Vec<Vec<u8>> = (0..).zip(lengths).map(|(seed, length)| bytes(seed, length)).collect();
+    for body in &bodies {
+        put("/bucket/key", body);
     }
     let upload = |key: &str, lengths: &[usize]| {
         let begun = send(node, Request::new("POST", &format!("/bucket/{key}?uploads")));
@@ -61,6 +70,15 @@ fn fill(cluster: &Cluster) {
     };
     send(node, upload("parts", &[5 * MIB, 400_000])).expect_status(200);
     upload("unfinished", &[500_000]);
+
+    bodies.push([bytes(101, 5 * MIB), bytes(102, 400_000)].concat());
+    let seen = seen(cluster).await;
+    let versions = seen["bucket"]["versions"].as_array().expect("a list");
+    for digest in bodies.iter().map(|body| sha256_hex(body)) {
+        let version = versions.iter().find(|version| version["sha256"] == digest);
+        assert!(version.is_some_and(|version| version["ServerSideEncryption"] == "AES256"), "{seen:#}");
+    }
+    seen
 }
 
 /// Checks that all large blobs are coded, and awaits that the nodes have exactly their shards and the replicas of the small ones.
@@ -73,20 +91,35 @@ fn await_stored(cluster: &Cluster, width: u64) {
     });
 }
 
-/// Awaits that three disks vote, and returns their numbers and then those of the others.
-fn disks_by_vote(cluster: &Cluster) -> (Vec<usize>, Vec<usize>) {
-    cluster.await_status(0, "three disks vote", PATIENCE, |status| {
+/// Awaits that so many disks vote, and returns their numbers and then those of the others.
+fn disks_by_vote(cluster: &Cluster, count: usize) -> (Vec<usize>, Vec<usize>) {
+    cluster.await_status(0, "all voters are chosen", PATIENCE, |status| {
         let votes = |disk: &usize| {
             let node = status.active(&cluster.node(0).disk_address(*disk));
             node.is_some_and(|node| status.voters(0).contains(&node.id))
         };
         let (voters, others): (Vec<_>, Vec<_>) = (1..=6).partition(votes);
-        if voters.len() == 3 { Ok((voters, others)) } else { Err(status.to_string()) }
+        if voters.len() == count { Ok((voters, others)) } else { Err(status.to_string()) }
     })
 }
 
-fn destroy_while_stopped(cluster: &mut Cluster, disks: [usize; 2]) {
+fn six_disks(voters: &str) -> Cluster {
+    let options = Options::nodes(0).node_per_disk(6).args(&["--erasure", "4+2", "--voters", voters]);
+    Cluster::stopped_alone(configured(options))
+}
+
+/// Fills six disks and stops their server, with no repair pending. Returns what clients saw, and the disks by vote.
+async fn fill_and_stop(cluster: &mut Cluster, voters: usize) -> (Value, (Vec<usize>, Vec<usize>)) {
+    let expected = fill(cluster).await;
+    // A slow disk makes an upload fall back to replicas.
+    cluster.run_erasure(0);
+    await_stored(cluster, 6);
+    let disks = disks_by_vote(cluster, voters);
     assert!(cluster.node_mut(0).stop().success(), "{}", cluster.node(0).logs());
+    (expected, disks)
+}
+
+fn destroy(cluster: &Cluster, disks: [usize; 2]) {
     for disk in disks {
         std::fs::remove_dir_all(cluster.node(0).unmount(disk)).expect("the disk is ours");
     }
@@ -94,9 +127,9 @@ fn destroy_while_stopped(cluster: &mut Cluster, disks: [usize; 2]) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_store_is_backed_up_while_it_is_coded_and_restored_with_and_without_a_code() {
-    let source = started(Cluster::stopped_alone(configured(Options::nodes(0).node_per_disk(4))));
-    fill(&source);
-    let (expected, [before, during, after]) = (seen(&source).await, [(); 3].map(|()| scratch_dir()));
+    let replicated = Options::nodes(0).node_per_disk(4).args(&["--erasure", "off"]);
+    let source = started(Cluster::stopped_alone(configured(replicated)));
+    let (expected, [before, during, after]) = (fill(&source).await, [(); 3].map(|()| scratch_dir()));
     let back_up = |repository: &Path| {
         let report = esker_aws(source.node(0), &["backup", text(repository), "--json"]).success();
         serde_json::from_str::<Value>(&report).expect("JSON")["new_bytes"].as_u64().expect("a number")
@@ -138,21 +171,31 @@ async fn a_store_is_backed_up_while_it_is_coded_and_restored_with_and_without_a_
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn six_disks_at_4_plus_2_lose_nothing_with_two_voters_or_with_a_voter_and_another_disk() {
-    let machine = || {
-        let options = Options::nodes(0).node_per_disk(6).args(&["--erasure", "4+2", "--voters", "3"]);
-        Cluster::stopped_alone(configured(options))
-    };
-    let (mut old, repository) = (started(machine()), scratch_dir());
-    fill(&old);
-    // A slow disk makes an upload fall back to replicas.
-    old.run_erasure(0);
-    let expected = seen(&old).await;
-    await_stored(&old, 6);
+async fn six_disks_at_4_plus_2_with_five_voters_serve_every_version_without_any_two() {
+    let (mut machine, original) = (started(six_disks("5")), scratch_dir());
+    let (expected, (voters, others)) = fill_and_stop(&mut machine, 5).await;
+    // A disk's path is its node's address, so every copy takes the original's place.
+    let (place, original) = (machine.node(0).data_dir().to_owned(), original.path().join("disks"));
+    std::fs::rename(&place, &original).expect("the disks are ours");
 
-    // Two voters take the majority with them.
-    let (voters, others) = disks_by_vote(&old);
-    destroy_while_stopped(&mut old, [voters[0], voters[1]]);
+    let all = (1..=6).flat_map(|first| (first + 1..=6).map(move |second| [first, second]));
+    for pair in by_length(vec![[voters[0], others[0]], [voters[1], voters[4]]], all.collect()) {
+        machine.node_mut(0).kill9();
+        machine.node_mut(0).wipe();
+        run(Command::new("cp").args(["-a", "--sparse=always"]).args([&original, &place])).success();
+        destroy(&machine, pair);
+        machine.node_mut(0).start();
+        machine.node(0).await_line("Ready", PATIENCE);
+        assert_eq!(seen(&machine).await, expected, "without the disks {pair:?}");
+        note(&format!("six disks at 4+2, of which {voters:?} vote: everything is read without {pair:?}"));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn six_disks_at_4_plus_2_are_salvaged_and_restored_without_two_of_three_voters() {
+    let (mut old, repository) = (started(six_disks("3")), scratch_dir());
+    let (expected, (voters, others)) = fill_and_stop(&mut old, 3).await;
+    destroy(&old, [voters[0], voters[1]]);
     let (repository, key) = (text(repository.path()), old.node(0).disk(voters[2]).join("identity.key"));
     let salvage =
         |disk: usize| run(esker().args(["salvage", repository, "--data-dir", text(&old.node(0).disk(disk))]));
@@ -164,7 +207,7 @@ async fn six_disks_at_4_plus_2_lose_nothing_with_two_voters_or_with_a_voter_and_
     check().success();
 
     let restore = ["restore", repository, "--identity-key", text(&key), "--accept-data-loss"];
-    let new = machine();
+    let new = six_disks("3");
     let (restore, disk) = (|| run(&mut new.node(0).command(&restore)), |disk: usize| new.node(0).disk(disk));
     (1..=6).for_each(|number| std::fs::create_dir_all(disk(number)).expect("a directory"));
     std::fs::remove_dir(disk(6)).expect("it is empty");
@@ -178,13 +221,10 @@ async fn six_disks_at_4_plus_2_lose_nothing_with_two_voters_or_with_a_voter_and_
         assert!((1..=6).all(|number| !disk(number).join("restoring").exists()));
     }
     assert!(restore().failure().contains("restore into an empty directory"));
-    let mut new = started(new);
+    let new = started(new);
     await_stored(&new, 6);
-
-    // With a majority left, the store just starts.
-    let (voters, others) = disks_by_vote(&new);
-    destroy_while_stopped(&mut new, [voters[0], others[0]]);
-    new.node_mut(0).start();
-    new.node(0).await_line("Ready", PATIENCE);
     assert_eq!(seen(&new).await, expected);
+    // Reads of a whole store leave the restored parity untouched.
+    let verified = new.admin_signed(0, &["erasure", "verify", "--json"]).success();
+    assert!(!verified.contains("repaired"), "{verified}");
 }
