@@ -4,6 +4,7 @@ use e2e::bucket::{Bucket, State};
 use e2e::cluster::{Cluster, Options, PATIENCE};
 use e2e::payload;
 use e2e::program::{Finished, esker_aws};
+use e2e::wait::eventually;
 use serde_json::{Value, json};
 use std::os::unix::fs::FileExt as _;
 use std::path::PathBuf;
@@ -122,12 +123,19 @@ async fn three_nodes_refuse_what_does_not_fit_and_convert_their_replicas() {
 // erasure 18, 31
 #[tokio::test(flavor = "multi_thread")]
 async fn three_nodes_at_two_plus_one_take_half_the_space_and_serve_without_one() {
-    let mut cluster = Cluster::start(Options::nodes(3).erasure("2+1"));
+    let eager = ["--garbage-grace", "0s", "--upkeep-interval", "1s"];
+    let mut cluster = Cluster::start(Options::nodes(3).erasure("2+1").args(&eager));
     cluster.await_erasure(0, "the code", |status| status["code"] == "2+1");
     let bucket = Bucket::create(cluster.node(0), State::Enabled).await;
     put(&bucket, 0..8).await;
-    let (stored, sent) = (written_bytes(&cluster), 8 * OBJECT_BYTES);
-    assert!((sent * 150..=sent * 156).contains(&(stored * 100)), "{stored} bytes for {sent}");
+    // On a busy machine an upload falls back to replicas, and leaves its first shards as garbage.
+    cluster.run_erasure(0);
+    let halved = eventually("only shards are left", PATIENCE, || {
+        let (stored, sent) = (written_bytes(&cluster), 8 * OBJECT_BYTES);
+        let is_half = (sent * 150..=sent * 156).contains(&(stored * 100));
+        if is_half { Ok(()) } else { Err(format!("{stored} bytes for {sent}")) }
+    });
+    halved.unwrap_or_else(|why| panic!("{why}"));
 
     damage(&cluster, &payload::bytes(3, OBJECT_BYTES)[100_000..100_032]);
     let repaired = admin(&cluster, "erasure verify").success();
