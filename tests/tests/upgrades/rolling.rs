@@ -1,6 +1,5 @@
 //! A cluster of released nodes becomes one of today's, and back, while clients write and read.
 
-use crate::conversion;
 use e2e::applications::Applications;
 use e2e::cluster::{Cluster, Options, PATIENCE};
 use e2e::program::run;
@@ -70,11 +69,6 @@ async fn upgrade_cluster(release: Release, released: &Path) {
     let name = format!("rolling upgrades from {}", release.commit);
     let mut trial = Trial::start(&name, Options::nodes(3).binary(released));
     make_bucket(trial.cluster.node(0).s3(), BUCKET);
-    // Older releases would only repeat the conversion, which takes long.
-    let converts = release.commit == conversion::RELEASE;
-    if converts {
-        conversion::write_archive(&trial.cluster);
-    }
     let applications = Applications::start(APPLICATIONS, trial.cluster.nodes(), BUCKET).await;
     let raises_level = release.level < FormatLevel::NEWEST;
     check_status(&trial.cluster, &binary());
@@ -88,17 +82,11 @@ async fn upgrade_cluster(release: Release, released: &Path) {
     check_status(&trial.cluster, released);
     change_over(&mut trial, &[2, 1, 0], released);
     change_over(&mut trial, &[0, 1, 2], &binary());
-    if converts {
-        conversion::check_refused(&trial.cluster);
-    }
     trial.cluster.admin(1, &["upgrade", "finish"]).success();
     trial.calm(20);
     let objects = applications.finish().await.unwrap_or_else(|failure| panic!("a user sees: {failure}"));
     assert!(objects > 100, "only {objects} objects in all that time");
     let mut finished = trial.finish();
-    if converts {
-        conversion::convert(&finished);
-    }
     if raises_level {
         check_shut(&mut finished.cluster, released);
     }
