@@ -1,6 +1,7 @@
 //! Bytes that a disk changed.
 
-use e2e::cluster::Options;
+use e2e::cluster::{Options, PATIENCE};
+use e2e::http::metric;
 use e2e::load::KeyRing;
 use e2e::payload::Payload;
 use e2e::trial::Trial;
@@ -32,6 +33,33 @@ fn changed_bytes_of_a_replica_are_never_read_and_are_repaired() {
     let lines = judged.cluster.node(1).lines();
     let damaged: Vec<_> = lines.iter().filter(|line| line.contains("does not verify")).collect();
     assert!(damaged.is_empty(), "{damaged:?}");
+}
+
+#[test]
+fn changed_bytes_of_shards_are_never_read_and_are_rebuilt() {
+    let name = "three nodes at 2+1, bytes of one changed";
+    let mut trial = Trial::start_coded(name, Options::nodes(3), KeyRing::Absent, "2+1");
+    trial.await_writes(200);
+    // While it runs, only the checksums of reads can notice. Most of the bytes are those of shards.
+    let flipped = flip(&trial.cluster.node(1).data_dir().join("segments"));
+    trial.note(&format!("{flipped} bytes of the segments of one node were changed"));
+    trial.calm(30);
+    // Nobody reads parity, but a node scrubs when it starts.
+    trial.kill(1);
+    trial.revive(1);
+    let address = trial.cluster.node(1).cluster_address();
+    trial.cluster.await_status(1, "a round of scrubbing", PATIENCE, |status| {
+        let mut nodes = status.value()["nodes"].as_array().into_iter().flatten();
+        let has_scrubbed = nodes
+            .any(|node| node["address"] == address && node["disk"]["scrub"]["rounds"].as_u64() > Some(0));
+        if has_scrubbed { Ok(()) } else { Err(status.to_string()) }
+    });
+    let cluster = trial.finish().cluster;
+    let rebuilt = cluster.nodes().iter().map(|node| metric(node, "esker_erasure_shards_rebuilt_total"));
+    assert!(rebuilt.sum::<u64>() > 0);
+    // This reads every shard, and would repair what is still damaged.
+    let verified = cluster.admin_signed(0, &["erasure", "verify", "--json"]).success();
+    assert!(!verified.contains("repaired"), "{verified}");
 }
 
 /// Changes bytes where there is data; how many.
