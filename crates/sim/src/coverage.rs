@@ -49,6 +49,9 @@ const REQUIRED: &[&str] = &[
     "stripe change refused",
     "stripes dropped",
     "node with shards drained",
+    "rotten shard replaced",
+    "node with shards lost by silence",
+    "stripe kept within the limits",
 ];
 
 /// How often the runs of a sweep reached each required event.

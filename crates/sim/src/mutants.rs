@@ -56,12 +56,20 @@ pub enum Mutant {
     UncommittedStripes,
     /// Workers delete the shards of a stripe that was refused.
     DeleteRefusedShards,
+    /// Nodes don't scrub, so damage that no read meets stays.
+    NeverScrub,
 }
 
 impl Mutant {
     /// Whether it shows only in a seed with erasure coding.
     pub fn needs_coding(self) -> bool {
-        matches!(self, Mutant::PartialStripes | Mutant::UncommittedStripes | Mutant::DeleteRefusedShards)
+        matches!(
+            self,
+            Mutant::PartialStripes
+                | Mutant::UncommittedStripes
+                | Mutant::DeleteRefusedShards
+                | Mutant::NeverScrub
+        )
     }
 }
 

@@ -6,6 +6,7 @@ use crate::invariants::{EqualStates, Invariants};
 use crate::liveness::{self, End};
 use crate::mutants::Mutant;
 use crate::world::Cluster;
+use crate::world::coding::Hardship;
 use crate::world::gateway::reach;
 use crate::world::plan::Scale;
 use esker_env::{OneThread, SeededRandom};
@@ -21,6 +22,10 @@ const FORM_LIMIT: Duration = Duration::from_secs(60);
 /// Clients go on for so long after the last fault, and have so long to end.
 const CALM: Duration = Duration::from_secs(3);
 const END_LIMIT: Duration = Duration::from_secs(90);
+/// A silent node's shards are rebuilt, and the node is given up, within this time.
+const LOST_LIMIT: Duration = Duration::from_secs(150);
+/// So often an operator looks for nodes that were given up.
+const REPLACE_INTERVAL: Duration = Duration::from_millis(500);
 /// The look at the end takes no longer.
 const AUDIT_LIMIT: Duration = Duration::from_secs(800);
 /// Replicas agree within this time when nobody writes.
@@ -62,6 +67,7 @@ pub fn run(seed: u64, mutant: Option<Mutant>) -> Report {
     let mut run = Run {
         cluster: Cluster::start(seed, scale.clone(), mutant, &random.fork()),
         invariants: Invariants::default(),
+        replace_due: None,
     };
     let verdict = run.all(&random, pace);
     let cluster = &run.cluster;
@@ -80,12 +86,19 @@ pub fn run(seed: u64, mutant: Option<Mutant>) -> Report {
 struct Run {
     cluster: Cluster,
     invariants: Invariants,
+    /// When lost nodes are replaced next. Until all has healed they keep running, if they can.
+    replace_due: Option<Duration>,
 }
 
 impl Run {
     fn all(&mut self, random: &SeededRandom, pace: DiskPace) -> Result<(), String> {
         self.cluster.raise_level(self.cluster.scale.first_level);
         self.until(FORM_LIMIT, "the cluster is formed", Cluster::is_ready)?;
+        let hardship = self.cluster.scale.features.hardship();
+        if matches!(hardship, Some(Hardship::Crowding(_))) {
+            // The limits apply only once the third host or zone is known.
+            self.until(FORM_LIMIT, "all nodes are registered", Cluster::is_complete)?;
+        }
         let mut trouble = Trouble::new(random.fork(), pace, self.cluster.elapsed());
         let end = self.cluster.elapsed() + self.cluster.scale.trouble;
         let mut upgrade = self.cluster.scale.upgrade_after().map(|after| self.cluster.elapsed() + after);
@@ -98,9 +111,14 @@ impl Run {
             self.step()?;
         }
         trouble.heal(&mut self.cluster);
+        let has_silence = matches!(hardship, Some(Hardship::Silence(_)));
+        self.replace_due = has_silence.then(|| self.cluster.elapsed());
         self.pass(CALM)?;
         self.cluster.end_clients();
         self.until(END_LIMIT, "all clients and jobs have ended", Cluster::is_done)?;
+        if has_silence {
+            self.until(LOST_LIMIT, "the silent node is back or given up", Cluster::is_complete)?;
+        }
         self.audit()?;
         let agreed = |cluster: &Cluster| EqualStates::default().all_equal(cluster).is_ok();
         self.until(AGREE_LIMIT, "all machines have applied the same entries", agreed)?;
@@ -110,6 +128,10 @@ impl Run {
 
     fn step(&mut self) -> Result<(), String> {
         self.cluster.step()?;
+        if self.replace_due.is_some_and(|due| due <= self.cluster.elapsed()) {
+            self.replace_due = Some(self.cluster.elapsed() + REPLACE_INTERVAL);
+            self.cluster.replace_lost();
+        }
         if let Some(panic) = PANICS.lock().unwrap_or_else(PoisonError::into_inner).first() {
             return Err(format!("a panic: {panic}"));
         }
@@ -139,11 +161,14 @@ impl Run {
     fn audit(&mut self) -> Result<(), String> {
         let (gateway, oracle) = (self.cluster.steady.clone(), self.cluster.oracle.clone());
         let (scale, time) = (self.cluster.scale.clone(), self.cluster.time.clone());
+        let watch = self.cluster.plan.watch.clone();
         let verdict = Rc::new(RefCell::new(None));
         let place = verdict.clone();
         self.cluster.aside("auditor", async move {
             let reach = reach(&gateway)?;
-            let result = liveness::check(&reach, &End { oracle: &oracle, scale: &scale, time: &time }).await;
+            let result =
+                liveness::check(&reach, &End { oracle: &oracle, scale: &scale, time: &time, watch: &watch })
+                    .await;
             *place.borrow_mut() = Some(result);
             std::future::pending().await
         });

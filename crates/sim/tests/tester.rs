@@ -100,6 +100,11 @@ fn shards_that_are_deleted_although_a_stripe_names_them_are_found() {
     found("delete-refused-shards", "6..24", "which is in use");
 }
 
+#[test]
+fn rotten_shards_that_nobody_replaces_are_found() {
+    found("never-scrub", "18..60", "is still rotten");
+}
+
 /// That enough seeds do reach everything is checked by the sweep of `cargo xtask verify`.
 #[test]
 fn a_sweep_that_misses_a_feature_fails() {

@@ -3,6 +3,7 @@
 mod ambush;
 mod disks;
 mod kinds;
+mod rot;
 mod slow_bodies;
 mod stalls;
 
@@ -12,6 +13,7 @@ pub use kinds::{Fault, Harm, draw};
 pub use slow_bodies::SlowBodies;
 pub use stalls::Stalls;
 
+use crate::world::coding::{Absence, Coding, Hardship};
 use crate::world::{Cluster, End};
 use esker_env::{Random as _, SeededRandom};
 use esker_types::NodeState;
@@ -22,6 +24,10 @@ use std::time::Duration;
 
 /// A drain takes so many times as long as another fault, since data has to move.
 const DRAIN_TIMES: u32 = 3;
+/// After how many percent of the trouble a machine falls silent: late enough to have shards, early enough to be overdue.
+const SILENCE_PERCENT: u32 = 55;
+/// The end of the silent machine's fault.
+const UNTIL_HEALED: Duration = Duration::MAX;
 
 /// How slow the disks are at the moment. Clones are the same.
 #[derive(Clone, Debug)]
@@ -90,16 +96,24 @@ impl Trouble {
             return;
         }
         self.next = now + Duration::from_millis(100 + self.random.below(1_900));
+        if cluster.scale.features.hardship() == Some(Hardship::Rot) {
+            rot::strike(cluster, &self.random);
+        }
+        let is_silence = self.is_silence_due(cluster);
         let fault = match self.is_wipe_due(cluster) {
+            _ if is_silence => {
+                Fault::Crash(kinds::below(&self.random, cluster.scale.machines), End::PowerLoss)
+            }
             true => Fault::Crash(kinds::below(&self.random, cluster.machines.len()), End::Wipe),
             false => draw(&self.random, cluster),
         };
         if self.allows(cluster, &fault) {
             let times = if matches!(fault, Fault::Drain(_)) { DRAIN_TIMES } else { 1 };
             let length = Duration::from_millis(300 + self.random.below(6_000)) * times;
-            cluster.note(format_args!("--- {fault:?} for {:.1} s", length.as_secs_f64()));
+            let lasts = if is_silence { "long".to_owned() } else { format!("{:.1} s", length.as_secs_f64()) };
+            cluster.note(format_args!("--- {fault:?} for {lasts}"));
             self.begin(cluster, &fault);
-            self.current.push((now + length, fault));
+            self.current.push((if is_silence { UNTIL_HEALED } else { now + length }, fault));
         }
     }
 
@@ -108,19 +122,31 @@ impl Trouble {
         self.current.is_empty()
     }
 
-    /// Ends everything.
+    /// Ends everything. In place of a machine that is off for good, another one joins.
     pub fn heal(&mut self, cluster: &mut Cluster) {
-        for (_, fault) in std::mem::take(&mut self.current) {
-            self.end(cluster, &fault);
+        let is_permanent = cluster.scale.features.hardship() == Some(Hardship::Silence(Absence::Permanent));
+        for (end, fault) in std::mem::take(&mut self.current) {
+            if end == UNTIL_HEALED && is_permanent {
+                cluster.join();
+            } else {
+                self.end(cluster, &fault);
+            }
         }
         cluster.note("--- healed");
     }
 
     /// Chance alone wipes a disk mostly at the start, when there are no shards to repair yet.
     fn is_wipe_due(&self, cluster: &Cluster) -> bool {
-        let percent = cluster.scale.features.coding.as_ref().and_then(|coding| coding.wipe_percent);
+        let coding = cluster.scale.features.coding.as_ref().filter(|coding| coding.may_wipe());
+        let percent = coding.and_then(|coding| coding.wipe_percent);
         let at = percent.map(|percent| self.began + cluster.scale.trouble * percent / 100);
         self.wiped == Wiped::NotYet && at.is_some_and(|at| at <= cluster.elapsed())
+    }
+
+    fn is_silence_due(&self, cluster: &Cluster) -> bool {
+        matches!(cluster.scale.features.hardship(), Some(Hardship::Silence(_)))
+            && self.began + cluster.scale.trouble * SILENCE_PERCENT / 100 <= cluster.elapsed()
+            && self.current.iter().all(|(end, _)| *end != UNTIL_HEALED)
     }
 
     fn allows(&mut self, cluster: &Cluster, fault: &Fault) -> bool {
@@ -137,6 +163,11 @@ impl Trouble {
         match fault {
             Fault::Drain(_) if cluster.machines.len() <= 3 => return false,
             Fault::Join if cluster.machines.len() >= cluster.scale.machines_max => return false,
+            Fault::Crash(_, End::Wipe)
+                if !cluster.scale.features.coding.as_ref().is_none_or(Coding::may_wipe) =>
+            {
+                return false;
+            }
             _ => {}
         }
         if let Fault::Crash(_, End::Wipe) = fault {

@@ -6,6 +6,7 @@ use crate::clients::content::{INLINE_BYTES_MAX, value_of};
 use crate::clients::{Portion, Remembered, Session, Unread, key};
 use crate::oracle::{Attempt, Oracle, Told};
 use crate::scenarios::expiry;
+use crate::watch::Watch;
 use crate::world::clock::SimTime;
 use crate::world::gateway::Reach;
 use crate::world::plan::{Ending, Scale, Versioning};
@@ -53,11 +54,14 @@ pub async fn check(reach: &Reach, end: &End<'_>) -> Result<(), String> {
     abort_uploads(reach).await?;
     let blobs = nothing_is_missing(reach, end).await?;
     if let Some(coding) = &end.scale.features.coding {
+        stripes::rot_is_repaired(reach, &blobs, end.watch).await?;
         stripes::run_ends(reach, &blobs).await?;
         if coding.drains {
             stripes::drain_ends(reach).await?;
         }
         all_are_stored(reach, &blobs).await?;
+        eventually(REST_LIMIT, 4 * PAUSE, async || stripes::wrong_shard(reach, &blobs, |_| true).await)
+            .await?;
     }
     match end.scale.ending {
         Ending::Complete => Ok(()),
@@ -76,6 +80,8 @@ pub struct End<'a> {
     pub scale: &'a Scale,
     /// The time.
     pub time: &'a SimTime,
+    /// Who knows which shards have rotted.
+    pub watch: &'a Watch,
 }
 
 impl End<'_> {

@@ -1,19 +1,23 @@
 //! When nothing fails any more, every blob that may be coded gets a complete stripe of the cluster's code, and drains end.
 
 use super::{PAUSE, REST_LIMIT, eventually, text};
+use crate::watch::Watch;
 use crate::world::gateway::Reach;
-use esker_cluster::stripe::layout_of;
+use esker_cluster::stripe::{layout_of, read_shard, stripe_of};
 use esker_cluster::{ClusterView, planning};
 use esker_index::command::{CommandBody, SetErasure, SetNodeState};
 use esker_index::query::{GetErasureStatus, ListStaged, ListStripes};
-use esker_index::records::StripeRecord;
+use esker_index::records::{ShardRef, StripeRecord};
 use esker_types::{BlobId, GroupId, NodeId, NodeState, Timestamp};
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 /// More stripes than any simulation makes.
 const STRIPES_MAX: usize = 100_000;
 /// The replicas of a placement group.
 const REPLICAS: usize = 3;
+/// Scrubbing finds a rotten shard, and a worker replaces it, within this time.
+const ROT_LIMIT: Duration = Duration::from_secs(100);
 
 /// All stripe rows.
 pub(super) async fn rows(reach: &Reach) -> Result<BTreeMap<BlobId, StripeRecord>, String> {
@@ -49,6 +53,49 @@ pub(super) async fn flaw(reach: &Reach, blobs: &BTreeMap<BlobId, u64>) -> Result
         }
     }
     Ok(None)
+}
+
+/// Reads the chosen shards of these blobs, and returns one that does not have its stripe's bytes, if there is any.
+pub(super) async fn wrong_shard(
+    reach: &Reach,
+    blobs: &BTreeMap<BlobId, u64>,
+    is_chosen: impl Fn(&ShardRef) -> bool,
+) -> Result<Option<String>, String> {
+    let view = &reach.views.refresh().await.map_err(text)?;
+    for (blob, row) in rows(reach).await?.iter().filter(|(blob, _)| blobs.contains_key(blob)) {
+        let stripe = &stripe_of(*blob, row).map_err(text)?;
+        let chosen = row.shards.iter().enumerate().filter(|(_, shard)| is_chosen(shard));
+        let reads = chosen.map(async |(number, shard)| {
+            let read = read_shard(&reach.nodes, view, *shard, stripe, number).await;
+            read.err().map(|error| format!("{shard:?}, a shard of {blob:?}: {error}"))
+        });
+        if let Some(wrong) = futures::future::join_all(reads).await.into_iter().flatten().next() {
+            return Ok(Some(wrong));
+        }
+    }
+    Ok(None)
+}
+
+/// Waits until no stripe of these blobs names a rotten shard. It reads none meanwhile, which would tell its node of the damage.
+pub(super) async fn rot_is_repaired(
+    reach: &Reach,
+    blobs: &BTreeMap<BlobId, u64>,
+    watch: &Watch,
+) -> Result<(), String> {
+    let is_rotten = |shard: &ShardRef| watch.is_rotten(shard.data);
+    let replaced = eventually(ROT_LIMIT, 4 * PAUSE, async || {
+        let rows = rows(reach).await?;
+        let is_damaged =
+            rows.iter().any(|(blob, row)| blobs.contains_key(blob) && row.shards.iter().any(is_rotten));
+        Ok(is_damaged.then(String::new))
+    });
+    if replaced.await.is_ok() {
+        return Ok(());
+    }
+    // Compaction may have copied a shard just before it rotted.
+    wrong_shard(reach, blobs, is_rotten)
+        .await?
+        .map_or(Ok(()), |wrong| Err(format!("this is still rotten: {wrong}")))
 }
 
 /// Starts an `erasure run`, and waits until each blob has the code that its length allows (erasure 3, 19, 20).

@@ -43,7 +43,7 @@ pub(super) async fn run(host: &Gateway, session: &Session) {
     sleep(scale.trouble * coding.start_percent / 100).await;
     await_level(session, FormatLevel::Five).await;
     let after = Some(Duration::from_millis(host.random.below(AFTER_MILLIS_MAX)));
-    let mode = Some(draw_mode(scale.machines, &host.random));
+    let mode = Some(draw_mode(scale, &host.random));
     set(host, session, SetErasure { mode, after, ..SetErasure::default() }).await;
     let session = &session.in_bucket(BUCKET);
     host.retry(async || session.create(None).await).await;
@@ -79,7 +79,7 @@ async fn set(host: &Gateway, session: &Session, change: SetErasure) {
 /// Changes the settings until clients stop, and leaves coding on.
 async fn operate(host: &Gateway, session: &Session) {
     let (random, unchanged) = (&host.random, SetErasure::default);
-    let mode = || Some(draw_mode(host.plan.scale.machines, random));
+    let mode = || Some(draw_mode(&host.plan.scale, random));
     let mut is_off = false;
     while wait(host, CHANGE_MILLIS_MAX).await {
         let change = match random.below(8) {

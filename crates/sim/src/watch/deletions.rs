@@ -83,7 +83,7 @@ impl Watch {
 
     /// Reads the newest rows of all machines, and checks their stripes. Power cuts can take machines back to older rows than
     /// were known before; those are ignored.
-    fn read_rows(&self, state: &mut State) -> Result<(), String> {
+    pub(super) fn read_rows(&self, state: &mut State) -> Result<(), String> {
         let rows = MachineRows::newest(&state.machines)
             .filter(|rows| rows.applied != state.known.applied && rows.time() >= state.known.time);
         if let Some(rows) = rows {

@@ -6,11 +6,13 @@
 mod deletions;
 mod fences;
 mod known;
+mod nodes;
 mod stripes;
 
 pub use stripes::{ParityReads, Witness};
 
 use crate::oracle::Oracle;
+use crate::world::coding::Hardship;
 use crate::world::machine::Machine;
 use async_trait::async_trait;
 use deletions::Suspicion;
@@ -45,12 +47,15 @@ struct State {
     /// The newest rows that any machine was seen to have.
     known: Known,
     stripes: Stripes,
+    /// Whether the limits for hosts or zones apply to every new stripe.
+    has_limits: bool,
 }
 
 impl Watch {
     /// Nothing was promised yet. What is wrong is told the oracle.
-    pub fn new(oracle: Oracle) -> Watch {
-        Watch { oracle, state: Mutex::default() }
+    pub fn new(oracle: Oracle, hardship: Option<Hardship>) -> Watch {
+        let has_limits = matches!(hardship, Some(Hardship::Crowding(_)));
+        Watch { oracle, state: Mutex::new(State { has_limits, ..State::default() }) }
     }
 
     /// A machine has come, whose rows say what may be deleted.

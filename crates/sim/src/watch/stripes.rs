@@ -5,8 +5,8 @@ use super::known::Known;
 use crate::oracle::Oracle;
 use async_trait::async_trait;
 use esker_index::command::{
-    CommandBody, DataCommand, EncryptionCommand, ErasureCommand, NewData, ObjectCommand, StoredData,
-    StripeChange, UploadCommand,
+    ClusterCommand, CommandBody, DataCommand, EncryptionCommand, ErasureCommand, NewData, ObjectCommand,
+    StoredData, StripeChange, UploadCommand,
 };
 use esker_index::outcome::{Done, Outcome};
 use esker_index::query::{Answer, Query};
@@ -30,6 +30,8 @@ pub(super) struct Stripes {
     parity: BTreeSet<DataId>,
     /// Data that was staged, and is not known to be discarded.
     staged: BTreeSet<DataId>,
+    /// The shards in which a bit was flipped.
+    rotten: BTreeSet<DataId>,
 }
 
 impl Stripes {
@@ -39,6 +41,10 @@ impl Stripes {
 
     pub(super) fn is_coded(&self, blob: BlobId) -> bool {
         self.coded.contains(&blob)
+    }
+
+    pub(super) fn has_stored(&self, node: NodeId) -> bool {
+        self.stored.iter().any(|(holder, _)| *holder == node)
     }
 
     pub(super) fn note_stored(&mut self, node: NodeId, shard: DataId) {
@@ -101,10 +107,35 @@ fn new_stripes(body: &CommandBody) -> Vec<(BlobId, &StripeRecord)> {
 }
 
 impl Watch {
+    /// The committed stripes of all data in use.
+    pub fn stripes_in_use(&self) -> Vec<StripeRecord> {
+        let state = &mut *self.lock();
+        if let Err(wrong) = self.read_rows(state) {
+            self.oracle.wrong(wrong);
+        }
+        let in_use = state.known.stripes.iter().filter(|(blob, _)| state.known.in_use.contains(&blob.data));
+        in_use.map(|(_, stripe)| stripe.clone()).collect()
+    }
+
+    /// A bit of a shard was flipped.
+    pub fn note_rotten(&self, shard: DataId) {
+        self.lock().stripes.rotten.insert(shard);
+    }
+
+    /// Whether a bit of a shard was flipped.
+    pub fn is_rotten(&self, shard: DataId) -> bool {
+        self.lock().stripes.rotten.contains(&shard)
+    }
+
     /// A command is about to be proposed. From here on it may be committed.
     fn looks_at_proposal(&self, body: &CommandBody) {
-        let stripes = &mut self.lock().stripes;
+        if let CommandBody::Cluster(ClusterCommand::SetNodeState(change)) = body {
+            self.looks_at_node_state(change);
+        }
+        let state = &mut *self.lock();
         for (blob, stripe) in new_stripes(body) {
+            self.looks_at_spread(state, blob, stripe);
+            let stripes = &mut state.stripes;
             if let Err(wrong) = stripes.check_stored(blob, stripe) {
                 self.oracle.wrong(wrong);
             }
@@ -152,9 +183,11 @@ impl Watch {
     fn kind_of(&self, change: &StripeChange) -> &'static str {
         let nodes: Vec<NodeId> = self.lock().machines.iter().map(|machine| machine.node()).collect();
         let is_wiped = |shard: &ShardRef| !nodes.contains(&shard.node);
+        let is_mended = |shard: &ShardRef| self.is_rotten(shard.data) && !change.new.shards.contains(shard);
         match &change.seen {
             None => "coded in the background",
             Some(seen) if seen.code != change.new.code => "stripe recoded",
+            Some(seen) if seen.shards.iter().any(is_mended) => "rotten shard replaced",
             Some(seen) if seen.shards.iter().any(is_wiped) => "shard repaired",
             Some(_) => "shard moved",
         }

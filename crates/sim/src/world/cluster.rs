@@ -6,11 +6,13 @@ use super::machine::{Failure, Machine};
 use super::node;
 use super::operator;
 use super::plan::{Plan, Scale};
+use crate::invariants::MachineRows;
 use crate::mutants::Mutant;
 use crate::oracle::Oracle;
 use crate::trace::Trace;
 use crate::watch::Watch;
 use esker_env::SeededRandom;
+use esker_index::query::{GetTopology, NodeRecord};
 use esker_types::{FormatLevel, NodeId, NodeState};
 use std::future::Future;
 use std::sync::{Arc, Mutex};
@@ -52,9 +54,8 @@ impl Cluster {
     /// All machines and gateways, switched on.
     pub fn start(seed: u64, scale: Scale, mutant: Option<Mutant>, random: &SeededRandom) -> Cluster {
         let (time, trace, oracle) = (SimTime::default(), Trace::default(), Oracle::default());
-        let machines: Vec<Arc<Machine>> =
-            (1..=scale.machines).map(|number| machine(number, &time, random)).collect();
-        let watch = Arc::new(Watch::new(oracle.clone()));
+        let machines: Vec<Arc<Machine>> = (0..scale.machines).map(|at| machine(at, &time, random)).collect();
+        let watch = Arc::new(Watch::new(oracle.clone(), scale.features.hardship()));
         machines.iter().for_each(|machine| watch.add(machine.clone()));
         let founders: Vec<(NodeId, String)> =
             machines.iter().map(|machine| (machine.node(), machine.address())).collect();
@@ -183,11 +184,36 @@ impl Cluster {
 
     /// Another machine comes.
     pub fn join(&mut self) {
-        let machine = machine(self.machines.len() + 1, &self.time, &self.random);
+        let machine = machine(self.machines.len(), &self.time, &self.random);
         self.plan.watch.add(machine.clone());
         self.machines.push(machine.clone());
         self.tell_members();
         self.switch_on_machine(machine);
+    }
+
+    /// Empties the machines whose nodes were declared lost, and starts them as new ones, as their operator must.
+    pub fn replace_lost(&mut self) {
+        for (node, _) in self.nodes().into_iter().filter(|(_, record)| !record.takes_part()) {
+            let Some(at) = self.machines.iter().position(|machine| machine.node() == node) else { continue };
+            self.note(format_args!("--- {} was given up, and is emptied", self.machines[at].name));
+            self.crash(at, End::Wipe);
+            self.restart(at);
+        }
+    }
+
+    /// Whether every machine runs, and its node takes part.
+    pub fn is_complete(&self) -> bool {
+        let nodes = self.nodes();
+        self.machines.iter().all(|machine| {
+            machine.process().is_some()
+                && nodes.iter().any(|(node, record)| *node == machine.node() && record.takes_part())
+        })
+    }
+
+    fn nodes(&self) -> Vec<(NodeId, NodeRecord)> {
+        let rows = MachineRows::newest(&self.machines);
+        let topology = rows.and_then(|rows| rows.ask(&GetTopology { newer_than: 0 }).ok()?);
+        topology.map(|topology| topology.nodes).unwrap_or_default()
     }
 
     fn tell_members(&self) {
@@ -253,8 +279,8 @@ pub enum End {
     Wipe,
 }
 
-fn machine(number: usize, time: &SimTime, random: &SeededRandom) -> Arc<Machine> {
-    Arc::new(Machine::new(format!("node-{number}"), time.clone(), random.fork()))
+fn machine(at: usize, time: &SimTime, random: &SeededRandom) -> Arc<Machine> {
+    Arc::new(Machine::new(at, time.clone(), random.fork()))
 }
 
 fn network(seed: u64, scale: &Scale) -> Sim<'static> {

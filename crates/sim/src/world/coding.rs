@@ -1,5 +1,7 @@
 //! How a seed uses erasure coding.
 
+use super::plan::Scale;
+use crate::mutants::Mutant;
 use esker_env::{Random as _, SeededRandom};
 use esker_types::{Code, ErasureMode};
 
@@ -19,6 +21,45 @@ pub struct Coding {
     pub long_uploads: Option<[UploadEnd; 2]>,
     /// Whether a node is drained to the end, once all has healed.
     pub drains: bool,
+    /// What else it has to cope with.
+    pub hardship: Option<Hardship>,
+}
+
+/// A seed has at most one of these, since together they could take more than a code survives.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Hardship {
+    /// Bits of shards flip on their disks, and nodes scrub and compact.
+    Rot,
+    /// Silent nodes are given up, and one machine is off from mid-run until all else heals.
+    Silence(Absence),
+    /// Machines share hosts or zones, so that the limits of erasure 1 bind.
+    Crowding(Domain),
+}
+
+/// What becomes of the machine that is off.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Absence {
+    /// It returns, long overdue.
+    Temporary,
+    /// Another one joins, and it stays off until it is declared lost.
+    Permanent,
+}
+
+/// What machines share.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Domain {
+    /// A host, as `--disk`s do.
+    Host,
+    /// A zone.
+    Zone,
+}
+
+/// The machines that a crowded cluster begins with.
+pub const CROWDED_MACHINES: usize = 5;
+
+/// The host or zone of a machine, by its position. The first has more machines than any code has parity shards.
+pub fn domain_of(at: usize) -> usize {
+    [0, 1, 2, 0, 0, 1][at % 6]
 }
 
 /// What becomes of a long upload after it has staged stripes.
@@ -36,7 +77,7 @@ pub enum UploadEnd {
 
 impl Coding {
     /// Two seeds in five have coding. They meet every other feature, since none of those takes turns of five.
-    pub(super) fn draw(seed: u64, random: &SeededRandom) -> Option<Coding> {
+    pub(super) fn draw(seed: u64, mutant: Option<Mutant>, random: &SeededRandom) -> Option<Coding> {
         use UploadEnd::{Broken, Committed, Refused, Stalled};
         let percent = |low, high: u64| u32::try_from(low + random.below(high - low)).unwrap_or(0);
         [1, 3].contains(&(seed % 5)).then(|| Coding {
@@ -50,16 +91,35 @@ impl Coding {
                 _ => None,
             },
             drains: random.chance(1, 2),
+            hardship: match (mutant, seed % 11) {
+                (Some(Mutant::NeverScrub), _) | (None, 0 | 3 | 4) => Some(Hardship::Rot),
+                (None, 2 | 9) => Some(Hardship::Silence(Absence::Permanent)),
+                (None, 10) => Some(Hardship::Silence(Absence::Temporary)),
+                (None, 6) => Some(Hardship::Crowding(Domain::Host)),
+                (None, 7) => Some(Hardship::Crowding(Domain::Zone)),
+                _ => None,
+            },
         })
+    }
+
+    /// Whether a run may wipe a machine. Rot and silence use up the redundancy that this needs.
+    pub fn may_wipe(&self) -> bool {
+        match self.hardship {
+            Some(Hardship::Rot) => self.wipe_percent.is_some(),
+            Some(Hardship::Silence(_)) => false,
+            Some(Hardship::Crowding(_)) | None => true,
+        }
     }
 }
 
 /// A mode that codes blobs on so many machines. Mostly it leaves a machine over, or every fault would stop all coding.
-pub fn draw_mode(machines: usize, random: &SeededRandom) -> ErasureMode {
-    let width_max = if machines > 3 && random.chance(2, 3) { machines - 1 } else { machines };
+pub fn draw_mode(scale: &Scale, random: &SeededRandom) -> ErasureMode {
+    let (machines, hardship) = (scale.machines, scale.features.hardship());
+    let is_crowded = matches!(hardship, Some(Hardship::Crowding(_)));
+    let width_max = if is_crowded || machines > 3 && random.chance(2, 3) { machines - 1 } else { machines };
     let codes = CODES.iter().filter_map(|(data, parity)| Code::new(*data, *parity).ok());
     let mut modes: Vec<ErasureMode> =
         codes.filter(|code| code.width() <= width_max).map(ErasureMode::Code).collect();
-    modes.extend((width_max >= AUTO_MACHINES_MIN).then_some(ErasureMode::Auto));
+    modes.extend((width_max >= AUTO_MACHINES_MIN && !is_crowded).then_some(ErasureMode::Auto));
     modes[usize::try_from(random.below(modes.len() as u64)).unwrap_or(0)]
 }

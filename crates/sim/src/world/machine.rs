@@ -24,6 +24,8 @@ pub fn cluster() -> ClusterId {
 pub struct Machine {
     /// What the network calls it.
     pub name: String,
+    /// Its position among the cluster's machines.
+    pub at: usize,
     /// Its clock.
     pub clock: Arc<SimClock>,
     random: SeededRandom,
@@ -61,9 +63,10 @@ pub enum Failure {
 
 impl Machine {
     /// A machine with an empty disk, whose node has its id already.
-    pub fn new(name: String, time: SimTime, random: SeededRandom) -> Machine {
+    pub fn new(at: usize, time: SimTime, random: SeededRandom) -> Machine {
         let parts = MachineState::empty(&random);
-        Machine { name, clock: Arc::new(SimClock::new(time)), random, parts: Mutex::new(parts) }
+        let name = format!("node-{}", at + 1);
+        Machine { name, at, clock: Arc::new(SimClock::new(time)), random, parts: Mutex::new(parts) }
     }
 
     fn lock(&self) -> MutexGuard<'_, MachineState> {

@@ -1,5 +1,6 @@
 //! What runs on a machine: a node with all roles but the gateway's, wired as the server wires it.
 
+use super::coding::{Domain, Hardship, domain_of};
 use super::link::{KnownMembers, Others, network};
 use super::machine::{DIR, Machine, ProcessParts, cluster};
 use super::net;
@@ -10,8 +11,8 @@ use crate::scenarios::expiry::DAY_SECONDS;
 use crate::watch::{Watched, Witness};
 use esker_cluster::background::{Background, BackgroundComponents, BackgroundSettings};
 use esker_cluster::{
-    DamageSink, HealthOptions, OwnStorage, ReplicatedStore, StorageNodes, StoreOptions, TopologyWatchOptions,
-    TopologyWatcher,
+    Damage, DamageSink, HealthOptions, OwnStorage, ReplicatedStore, StorageNodes, StoreOptions,
+    TopologyWatchOptions, TopologyWatcher,
 };
 use esker_index::command::{CommandBody, RegisterNode};
 use esker_jobs::{JobComponents, JobSettings, Jobs, Pacer, WalkTiming};
@@ -24,7 +25,7 @@ use esker_rpc::transport::{Guard, Network, Plane, Routes, serve};
 use esker_rpc::{Metadata, Proposal, Proposer, Storage, WorkerSlot};
 use esker_s3::lifecycle::Calendar;
 use esker_storage::{ClusterChoice, DataDir, IndexStart, SegmentStore, StorageOptions};
-use esker_types::{GroupId, NodeInfo, NodeRoles};
+use esker_types::{BlobId, GroupId, NodeId, NodeInfo, NodeRoles};
 use esker_wal::{Wal, WalOptions};
 use std::num::{NonZeroU16, NonZeroU32, NonZeroUsize};
 use std::path::Path;
@@ -44,6 +45,10 @@ const PAUSE: Duration = Duration::from_millis(300);
 const ENTRIES_PER_SNAPSHOT: u64 = 100;
 /// Longer than clients are patient, so that their uploads mostly succeed.
 pub const ORPHAN_AGE: Duration = Duration::from_secs(20);
+/// Shorter than many faults, so that nodes also become overdue and return.
+const LOST_AFTER: Duration = Duration::from_secs(4);
+/// Where shards rot, this stands for the week between two rounds of scrubbing, and for the day between two walks.
+const INSPECTION_INTERVAL: Duration = Duration::from_secs(10);
 /// What of a disk is left to those who free space.
 const DISK_RESERVE_BYTES: u64 = 1 << 20;
 
@@ -70,7 +75,7 @@ async fn live(machine: &Arc<Machine>, plan: Arc<Plan>) -> Result<String, Box<dyn
     let dir = Arc::new(dir);
     let network = network(dir.node(), given.clock.clone())?;
     let engine: Arc<dyn Engine> = Arc::new(given.engine.clone());
-    let storage = Arc::new(segments(&given, &dir, &engine)?);
+    let store = Arc::new(segments(&given, &dir, &engine)?);
     let wal = log(&given, &dir)?;
 
     let mut settings = Settings::new(cluster().0, dir.node());
@@ -93,7 +98,7 @@ async fn live(machine: &Arc<Machine>, plan: Arc<Plan>) -> Result<String, Box<dyn
         served = Arc::new(StaleReads { metadata: served, machine: machine.clone() });
     }
     let routes = with_metadata(Routes::default(), served, clock.clone());
-    let mut storage: Arc<dyn Storage> = storage;
+    let mut storage: Arc<dyn Storage> = store.clone();
     if let Some(mutant) = plan.mutant {
         storage = Arc::new(Careless { storage, mutant });
     }
@@ -113,10 +118,18 @@ async fn live(machine: &Arc<Machine>, plan: Arc<Plan>) -> Result<String, Box<dyn
         losses: Arc::new(esker_rpc::NoLosses::default()),
         worker,
     };
-    upkeep(&plan, &given, own, handle.clone(), network, &stop);
+    let sink = upkeep(&plan, &given, own, handle.clone(), network, &stop);
+    if plan.scale.features.hardship() == Some(Hardship::Rot) && plan.mutant != Some(Mutant::NeverScrub) {
+        tokio::spawn(maintain(store, dir.node(), sink, stop.clone()));
+    }
     let mut failure = handle.failure();
     let why = failure.wait_for(Option::is_some).await.ok().and_then(|why| why.clone());
     Ok(format!("a replica failed: {}", why.unwrap_or_default()))
+}
+
+async fn maintain(store: Arc<SegmentStore>, node: NodeId, sink: DamageSink, stop: CancellationToken) {
+    let report = |blobs: &[BlobId]| blobs.iter().for_each(|blob| sink.report(Damage { node, blob: *blob }));
+    store.run_maintenance(&stop, report).await;
 }
 
 fn log(given: &ProcessParts, dir: &DataDir) -> Result<Wal, esker_wal::WalError> {
@@ -142,6 +155,8 @@ fn segments(
         segment_bytes: SEGMENT_BYTES,
         allocate_bytes: SEGMENT_BYTES / 4,
         delete_reserve_bytes: 64 << 10,
+        maintenance_interval: Duration::from_secs(2),
+        scrub_interval: INSPECTION_INTERVAL,
         ..StorageOptions::default()
     };
     Ok(SegmentStore::open(components, options, IndexStart::Recover)?.0)
@@ -167,13 +182,13 @@ async fn begin(
 /// Makes the cluster know the node, through whoever answers.
 async fn register(machine: &Machine, plan: &Plan, given: &ProcessParts, network: &Network) {
     let metadata = plan.remote(network);
-    let info = NodeInfo {
-        address: machine.address(),
-        roles: NodeRoles::ALL,
-        zone: String::new(),
-        host: machine.name.clone(),
-        weight: 100,
+    let shared = format!("domain-{}", domain_of(machine.at));
+    let (zone, host) = match plan.scale.features.hardship() {
+        Some(Hardship::Crowding(Domain::Zone)) => (shared, machine.name.clone()),
+        Some(Hardship::Crowding(Domain::Host)) => (String::new(), shared),
+        _ => (String::new(), machine.name.clone()),
     };
+    let info = NodeInfo { address: machine.address(), roles: NodeRoles::ALL, zone, host, weight: 100 };
     let body = CommandBody::from(RegisterNode { node: machine.node(), info });
     loop {
         let proposal = Proposal::new(body.clone(), LIFETIME, &*metadata.clock(), &*given.random);
@@ -186,6 +201,7 @@ async fn register(machine: &Machine, plan: &Plan, given: &ProcessParts, network:
     }
 }
 
+/// Starts the background work, and returns where damage is reported to it.
 fn upkeep(
     plan: &Plan,
     given: &ProcessParts,
@@ -193,7 +209,7 @@ fn upkeep(
     handle: MetadataHandle,
     network: Network,
     stop: &CancellationToken,
-) {
+) -> DamageSink {
     let (clock, members) = (handle.group_clock(), Arc::new(KnownMembers(handle.clone())));
     let metadata = Arc::new(Witness { metadata: Arc::new(handle), watch: plan.watch.clone() });
     let metadata: Arc<dyn Metadata> = Arc::new(Stalls { metadata, random: given.random.clone() });
@@ -208,7 +224,7 @@ fn upkeep(
         proposer(metadata.clone()),
         views.clone(),
         nodes.clone(),
-        sink,
+        sink.clone(),
         options,
     ));
     let own_metadata: Arc<dyn Metadata> = match plan.mutant {
@@ -232,6 +248,7 @@ fn upkeep(
         job_settings(plan),
         stop,
     );
+    sink
 }
 
 fn background_settings() -> BackgroundSettings {
@@ -251,14 +268,17 @@ fn job_settings(plan: &Plan) -> JobSettings {
         Some(Mutant::ExpireNever) => Calendar::default(),
         _ => Calendar::with_days_of(DAY_SECONDS),
     };
+    let (hardship, walk) = (plan.scale.features.hardship(), WalkTiming::default());
+    // A start drops a rotten shard of an unsealed segment as torn, and only a walk misses it then.
+    let interval = if hardship == Some(Hardship::Rot) { INSPECTION_INTERVAL } else { walk.interval };
     JobSettings {
         upkeep_interval: Duration::from_secs(1),
         garbage_grace: Duration::from_secs(1),
         orphan_age: ORPHAN_AGE,
         placement_groups: NonZeroU16::new(16).expect("not zero"),
         nodes_expected: NonZeroUsize::new(plan.founders.len()).expect("there are machines"),
-        lost_after: None,
-        walk: WalkTiming { retry_max: Duration::from_secs(8), ..WalkTiming::default() },
+        lost_after: matches!(hardship, Some(Hardship::Silence(_))).then_some(LOST_AFTER),
+        walk: WalkTiming { interval, retry_max: Duration::from_secs(8), ..walk },
         calendar,
         ..JobSettings::default()
     }

@@ -1,6 +1,6 @@
 //! What a simulation is made of, as its seed decides it.
 
-use super::coding::Coding;
+use super::coding::{CROWDED_MACHINES, Coding, Hardship};
 use crate::clients;
 use crate::mutants::Mutant;
 use crate::scenarios::{emptying, erasure, expiry, undo};
@@ -70,8 +70,13 @@ impl Features {
                 emptying::FEW_VERSIONS
             }),
             // Coding makes a run slower, and does not help to find the other mistakes.
-            coding: Coding::draw(seed, random).filter(|_| mutant.is_none_or(Mutant::needs_coding)),
+            coding: Coding::draw(seed, mutant, random).filter(|_| mutant.is_none_or(Mutant::needs_coding)),
         }
+    }
+
+    /// What a seed with coding has to cope with besides the usual faults.
+    pub fn hardship(&self) -> Option<Hardship> {
+        self.coding.as_ref()?.hardship
     }
 
     /// Whether any job runs on gateways.
@@ -154,11 +159,17 @@ impl Scale {
             // Without a spare machine, a long upload would rarely find the nodes for its stripe.
             let machines_min = if coding.long_uploads.is_some() { 4 } else { 3 };
             scale.machines = count(&[3, 4, 4, 4, 5, 5, 6]).max(machines_min);
+            if matches!(coding.hardship, Some(Hardship::Crowding(_))) {
+                scale.machines = CROWDED_MACHINES;
+            }
             scale.machines_max = scale.machines + count(&[0, 1]);
             scale.upgrade_percent /= 2;
             // The longer values and the copies take the time that this saves.
             scale.clients = 2;
-            scale.trouble = scale.trouble.min(Duration::from_secs(20));
+            scale.trouble = match coding.hardship {
+                Some(Hardship::Silence(_)) => Duration::from_secs(20),
+                _ => scale.trouble.min(Duration::from_secs(20)),
+            };
         }
         scale
     }
