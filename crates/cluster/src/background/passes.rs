@@ -216,20 +216,24 @@ impl<'a> Passes<'a> {
         let (settings, was_low) = (&context.settings, context.is_space_low());
         self.fruitless =
             if matches!(outcome, Ok(Progress::Some)) { 0 } else { self.fruitless.saturating_add(1) };
-        let longest = match outcome {
+        let (busy, idle) = PAUSE_PER_SEARCH;
+        let (longest, per_search_max) = match outcome {
             Ok(_) => {
                 let report = context.report().await;
                 let is_urgent = was_low || report.is_ok_and(|report| report.finished_run_at < erasure.run_at);
                 let due_within = if is_urgent { Duration::ZERO } else { erasure.after };
-                due_within.max(settings.repair_interval).min(settings.repair_retry)
+                // One slow answer of the index would otherwise hold up a run for a hundred times as long.
+                let per_search_max = if is_urgent { busy } else { idle };
+                (due_within.max(settings.repair_interval).min(settings.repair_retry), per_search_max)
             }
             Err(error) => {
                 tracing::warn!(%error, "erasure coding was interrupted; trying again");
                 self.bookmark.restore(pass.scope.clone());
-                settings.repair_retry
+                (settings.repair_retry, busy)
             }
         };
-        let until = Instant::now() + pause(self.fruitless, settings.retry, longest, pass.cursor.searched);
+        let until = Instant::now()
+            + pause(self.fruitless, settings.retry, longest, pass.cursor.searched, per_search_max);
         while Instant::now() < until
             && self.wake_up.view().is_some_and(|view| pass.is_current(&view))
             && (was_low || !context.is_space_low())
@@ -246,9 +250,15 @@ fn settings_of(view: &ClusterView) -> (ErasureRecord, Option<Code>) {
 }
 
 /// Doubles with each fruitless pass, and keeps searching to a small part of the time.
-fn pause(fruitless: u32, shortest: Duration, longest: Duration, searched: Duration) -> Duration {
-    let (backoff, (busy, idle)) = (1 << fruitless.min(16), PAUSE_PER_SEARCH);
-    (shortest * backoff).min(longest).max(searched * idle.min(busy * backoff))
+fn pause(
+    fruitless: u32,
+    shortest: Duration,
+    longest: Duration,
+    searched: Duration,
+    per_search_max: u32,
+) -> Duration {
+    let (backoff, (busy, _)) = (1 << fruitless.min(16), PAUSE_PER_SEARCH);
+    (shortest * backoff).min(longest).max(searched * per_search_max.min(busy * backoff))
 }
 
 #[cfg(test)]
@@ -277,12 +287,15 @@ mod tests {
     }
 
     #[test]
-    fn a_long_search_without_work_takes_a_hundredth_of_the_time() {
-        let seconds = |searched| {
+    fn a_long_search_without_work_takes_a_hundredth_of_the_time_unless_it_is_urgent() {
+        let (busy, idle) = PAUSE_PER_SEARCH;
+        let seconds = |searched, max| {
             let [shortest, longest, searched] = [1, 30, searched].map(Duration::from_secs);
-            [0, 1, 4, 5, u32::MAX].map(|fruitless| pause(fruitless, shortest, longest, searched).as_secs())
+            [0, 1, 4, 5, u32::MAX]
+                .map(|fruitless| pause(fruitless, shortest, longest, searched, max).as_secs())
         };
-        assert_eq!(seconds(0), [1, 2, 16, 30, 30]);
-        assert_eq!(seconds(10), [40, 80, 640, 1000, 1000]);
+        assert_eq!(seconds(0, idle), [1, 2, 16, 30, 30]);
+        assert_eq!(seconds(10, idle), [40, 80, 640, 1000, 1000]);
+        assert_eq!(seconds(10, busy), [40; 5]);
     }
 }
