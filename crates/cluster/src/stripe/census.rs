@@ -74,6 +74,13 @@ impl CheckedStripe {
         !self.is_readable() && !self.is_lost() && (has_shard || self.needs_replica())
     }
 
+    /// Counts as missing whatever is not known to be intact.
+    fn give_up(&mut self) {
+        let all = self.shards.iter_mut().chain([&mut self.replica]);
+        all.filter(|presence| **presence != Presence::Intact)
+            .for_each(|presence| *presence = Presence::Missing);
+    }
+
     /// Adopts a newer row. Its new shards were read back just before they were committed.
     fn update(&mut self, row: StripeRecord) {
         let presence = |shard: &ShardRef| {
@@ -198,14 +205,22 @@ impl Census {
         self.confirm(stripes).await
     }
 
-    /// Once a loss is accepted, a node that does not answer is no longer hoped to have a replica.
+    /// Once a loss is accepted, a node that does not answer is no longer hoped to have a shard or a replica. It may well be
+    /// one of those that lost theirs.
     async fn give_up_accepted(&self, stripes: &mut [CheckedStripe]) -> Result<(), MetadataError> {
+        let mut asked = None;
         for stripe in stripes {
-            if stripe.needs_replica() && stripe.replica == Presence::Unknown {
-                let loss = self.proposer.ask(GroupId::DIRECTORY, GetLoss { data: stripe.blob.data }).await?;
-                if loss == LossState::Accepted {
-                    stripe.replica = Presence::Missing;
-                }
+            if stripe.is_readable() || stripe.is_lost() || !stripe.shards.contains(&Presence::Missing) {
+                continue;
+            }
+            let data = stripe.blob.data;
+            let loss = match asked {
+                Some((last, loss)) if last == data => loss,
+                _ => self.proposer.ask(GroupId::DIRECTORY, GetLoss { data }).await?,
+            };
+            asked = Some((data, loss));
+            if loss == LossState::Accepted {
+                stripe.give_up();
             }
         }
         Ok(())

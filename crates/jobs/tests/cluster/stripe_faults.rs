@@ -7,8 +7,11 @@ use crate::stripes::{
 use crate::support::{Options, World};
 use esker_cluster::ClusterView;
 use esker_cluster::stripe::{Dependents, estimate_dependents};
+use esker_index::command::RecordLoss;
+use esker_index::outcome::Refusal;
 use esker_index::query::GetErasureStatus;
-use esker_types::{NodeId, NodeState};
+use esker_index::records::LossState;
+use esker_types::{GroupId, NodeId, NodeState};
 
 /// The answer in a store that is too large to search.
 fn estimate(world: &World, node: NodeId) -> Dependents {
@@ -72,6 +75,30 @@ async fn a_lost_stripe_holds_up_neither_a_drain_nor_the_removal_of_a_lost_node()
     world.until("its shard has moved", |world| shards_on(world, drained).is_empty()).await;
     world.moved().await;
     assert_eq!(remove(&world, drained), Ok(()));
+}
+
+/// erasure 21
+#[tokio::test(start_paused = true)]
+async fn a_node_that_lost_its_shard_of_a_lost_stripe_can_be_given_up_once_that_is_accepted() {
+    let mut world = coded(nodes(4), "2+1", 1).await;
+    let (blob, row) = world.stripes().remove(0);
+    let drained = row.shards[0].node;
+    row.shards[..2].iter().for_each(|shard| lose(&world, *shard));
+    world.set_state(drained, NodeState::Draining);
+    world.until("it is counted", |world| report(world).unreadable == 1).await;
+    assert_eq!(remove(&world, drained), Err(Refusal::NodeInUse));
+
+    world.kill(drained).await;
+    world.until("it is in doubt", |world| estimate(world, drained) == Dependents::Possible).await;
+    assert_eq!(dependents(&world, drained).await, Dependents::AtLeast(1));
+    let accept = RecordLoss { state: LossState::Accepted, blobs: vec![blob] };
+    world.index.apply(GroupId::DIRECTORY, accept.into()).unwrap();
+    assert_eq!(dependents(&world, drained).await, Dependents::None);
+    world.until("the report agrees", |world| estimate(world, drained) == Dependents::None).await;
+
+    world.set_state(drained, NodeState::Lost);
+    world.unseat(drained);
+    world.until("it is removed", |world| world.state_of(drained) == NodeState::Removed).await;
 }
 
 #[tokio::test(start_paused = true)]
