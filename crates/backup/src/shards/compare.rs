@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 enum Verdict {
     Right,
     Wrong(Bytes),
-    /// The file can't be read, or none of the shards can.
+    /// The file can't be read, or no shard of its length can.
     Unknown,
 }
 
@@ -58,7 +58,12 @@ impl Repository {
         for name in shards {
             match self.read_if_intact(name).await?.map(Shard::parse) {
                 Some(Ok(shard)) if shard.is_part_of(&whole) => return Ok(Verdict::Right),
-                Some(Ok(shard)) if shard.stripe.blob == blob => verdict = Verdict::Wrong(whole.clone()),
+                // With another length, either may be the wrong one. A restore knows the right length, and picks by it.
+                Some(Ok(shard))
+                    if shard.stripe.blob == blob && shard.stripe.layout.length() == whole.len() =>
+                {
+                    verdict = Verdict::Wrong(whole.clone());
+                }
                 _ => {}
             }
         }

@@ -118,6 +118,17 @@ async fn a_wrong_replica_gives_way_to_shards_whichever_is_saved_first() {
     }
 }
 
+/// A worker that codes truncated replicas has written its shards before the index refuses their length.
+#[tokio::test]
+async fn shards_of_another_length_do_not_displace_a_blob() {
+    let (repository, longer) = (repository(&SimDisk::new()), [content(0), vec![7]].concat());
+    repository.write(&file::blob_name(blob(0)), &longer).await.unwrap();
+    save(&repository, &shards(0, 2, 2)).await;
+    assert!(repository.set_aside_wrong_blobs().await.unwrap().is_empty());
+    assert_eq!(repository.blob_reader().read(blob(0), LENGTH + 1).await.unwrap(), longer);
+    assert!(is_readable(&repository, 0).await, "if the shards have the right length, they are joined");
+}
+
 #[test]
 fn the_name_of_a_shard_is_golden() {
     let name = "blobs/05/05050505050505050505050505050505-6.abababababababababababababababab";
