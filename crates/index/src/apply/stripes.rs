@@ -5,11 +5,11 @@
 use super::cluster::erasure::note_stripe;
 use super::{Applied, Context, data, refuse};
 use crate::command::{CommandBody, DropStripes, ReclaimStep, SetStripes, StripeChange};
-use crate::keys;
+use crate::keys::{self, RowKind};
 use crate::outcome::{Done, Refusal};
 use crate::records::{DataRecord, ManifestBody, ManifestRecord, NodeRecord, ShardRef, StripeRecord, Tally};
 use crate::rows::{ReadRows, Rows, RowsError};
-use crate::store::{erasure, load, stripes_from};
+use crate::store::{erasure, load, rows_under, stripes_from};
 use esker_types::{BlobId, CHUNK_BYTES, DataId, FormatLevel, GroupId, NodeRole};
 
 /// What a check gives: nothing, a refusal, or rows that can't be read.
@@ -148,8 +148,8 @@ pub(crate) fn drop_garbage<R: Rows + ?Sized>(context: &mut Context<'_, R>, comma
         refuse!(Refusal::Malformed);
     }
     let (mut shards, mut next) = (Vec::new(), None);
-    let garbage = data::next_to_reclaim(context.rows, steps)?.into_iter();
-    'data: for data in garbage.skip_while(|data| from.is_some_and(|from| from.data != *data)) {
+    let garbage = if any_exist(context)? { data::next_to_reclaim(context.rows, steps)? } else { Vec::new() };
+    'data: for data in garbage.into_iter().skip_while(|data| from.is_some_and(|from| from.data != *data)) {
         let first = from.filter(|from| from.data == data).unwrap_or(BlobId { data, chunk: 0 });
         // A stripe has two shards or more, so this reads at least one stripe more than fits.
         let most = (CommandBody::SHARDS_MAX - shards.len()) / 2 + 1;
@@ -167,9 +167,12 @@ pub(crate) fn drop_garbage<R: Rows + ?Sized>(context: &mut Context<'_, R>, comma
     Ok(Ok(Done::StripesDropped { shards, next }))
 }
 
-/// Whether the group can have a stripe row. Most have none, and need not scan for one.
-fn may_exist<R: Rows + ?Sized>(context: &Context<'_, R>) -> Result<bool, RowsError> {
-    Ok(context.group.level >= FormatLevel::Five && erasure(context.rows)?.ever_on)
+/// Whether the group has a stripe row. Many have none although coding is on, and need not scan for one for each data id.
+fn any_exist<R: Rows + ?Sized>(context: &Context<'_, R>) -> Result<bool, RowsError> {
+    // The counters are a few rows. A scan of the stripes themselves would step over the tombstones of all dropped ones.
+    Ok(context.group.level >= FormatLevel::Five
+        && erasure(context.rows)?.ever_on
+        && !rows_under(context.rows, RowKind::CodeStripes.tag(), 1)?.is_empty())
 }
 
 /// Whether these steps would reclaim data that has a stripe row, whose shards would then be held for ever.
@@ -177,7 +180,7 @@ pub(super) fn block_reclaim<R: Rows + ?Sized>(
     context: &Context<'_, R>,
     steps: &[ReclaimStep],
 ) -> Result<bool, RowsError> {
-    if may_exist(context)? {
+    if any_exist(context)? {
         for data in data::next_to_reclaim(context.rows, steps)? {
             if !stripes_from(context.rows, BlobId { data, chunk: 0 }, 1)?.is_empty() {
                 return Ok(true);
@@ -192,7 +195,7 @@ pub(super) fn coded_end<R: Rows + ?Sized>(
     context: &Context<'_, R>,
     data: DataId,
 ) -> Result<Option<u64>, RowsError> {
-    if !may_exist(context)? {
+    if !any_exist(context)? {
         return Ok(None);
     }
     let stripes = stripes_from(context.rows, BlobId { data, chunk: 0 }, usize::MAX)?;

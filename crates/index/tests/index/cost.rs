@@ -7,8 +7,9 @@ use crate::support::requests;
 use crate::support::rows::Group;
 use bytes::Bytes;
 use esker_index::command::{
-    Command, CommandBody, DeleteObject, Expected, KeyRemovals, NewData, NewObject, PutObject, PutVersioning,
-    RaiseLevel, RemoveVersions, Target, VersionRemoval,
+    Command, CommandBody, DeleteObject, Discard, DropStripes, Expected, KeyRemovals, NewData, NewObject,
+    PutObject, PutVersioning, RaiseLevel, ReclaimStep, ReclaimSteps, RemoveVersions, SetErasure, Target,
+    VersionRemoval,
 };
 use esker_index::keys;
 use esker_index::outcome::{Done, Marker, Outcome};
@@ -16,8 +17,8 @@ use esker_index::query::{KeyFilter, ListCurrent, ListVersions, TypedQuery};
 use esker_index::rows::{MemoryRows, Overlay, ReadRows, RowsError, Visit};
 use esker_kv::{MemoryEngine, Tombstones};
 use esker_types::{
-    BucketId, ETag, FormatLevel, GroupId, ObjectKey, RequestId, Timestamp, VersionId, VersioningState,
-    WriteCondition,
+    BucketId, ETag, ErasureMode, FormatLevel, GroupId, ObjectKey, RequestId, Timestamp, VersionId,
+    VersioningState, WriteCondition,
 };
 use std::cell::Cell;
 use std::sync::Arc;
@@ -274,10 +275,14 @@ impl ReadRows for Reads<'_> {
 
 /// Rows that a small PUT reads, looks for and writes.
 fn cost_of_put(group: &Group, key: &str) -> [usize; 3] {
+    cost_of(group, requests::put(key, NewData::Inline("12345".into())).into())
+}
+
+/// The same for any command.
+fn cost_of(group: &Group, body: CommandBody) -> [usize; 3] {
     let rows = Reads { rows: &group.rows, gets: Cell::new(0), scans: Cell::new(0) };
     let mut overlay = Overlay::new(&rows);
     let (proposed_at, deadline) = (group.now, group.now.plus_millis(30_000));
-    let body = requests::put(key, NewData::Inline("12345".into())).into();
     let command = Command { request: RequestId(uuid::Uuid::from_u128(1 << 90)), deadline, proposed_at, body };
     esker_index::apply(&mut overlay, group.id, &command).expect("rows can be read").expect("it is stored");
     let written = overlay.len();
@@ -309,4 +314,18 @@ fn to_count_usage_a_put_reads_and_writes_one_more_row() {
     assert_eq!(new_counted, [gets + 1, scans, written + 1]);
     let [gets, scans, written] = overwrite;
     assert_eq!(overwrite_counted, [gets + 1, scans + 1, written + 1]);
+}
+
+#[test]
+fn without_stripes_coding_costs_a_batch_of_garbage_one_scan() {
+    let [off, auto] = [ErasureMode::Off, ErasureMode::Auto].map(|mode| {
+        let mut group = requests::group_at(FormatLevel::Five, VersioningState::Unversioned);
+        group.run(SetErasure { mode: Some(mode), ..SetErasure::default() }.into()).expect("it is set");
+        let data = (0..50).map(|number| (requests::data(number), 1 << 20)).collect();
+        group.run(Discard { data }.into()).expect("it is garbage");
+        let steps = vec![ReclaimStep { entry: group.due(1)[0].entry, reclaimed: 0 }];
+        let dropping = DropStripes { steps: steps.clone(), from: None };
+        [cost_of(&group, dropping.into())[1], cost_of(&group, ReclaimSteps { steps }.into())[1]]
+    });
+    assert_eq!(auto, off.map(|scans| scans + 1));
 }
