@@ -35,6 +35,8 @@ pub struct JobSettings {
     pub lost_after: Option<Duration>,
     /// When stripes are walked.
     pub walk: WalkTiming,
+    /// Shards are not moved to even out less than this on a node, unless that is more than half of its share.
+    pub balance_floor_bytes: u64,
 }
 
 /// The times of the walk over all stripes (erasure 20).
@@ -84,6 +86,7 @@ impl Default for JobSettings {
             moves_max: 16,
             lost_after: Some(60 * MINUTE),
             walk: WalkTiming::default(),
+            balance_floor_bytes: 64 << 20,
         }
     }
 }

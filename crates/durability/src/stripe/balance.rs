@@ -29,6 +29,8 @@ struct Load {
     node: Node,
     used: u64,
     target: u64,
+    /// How far from its target it may be.
+    slack: u64,
 }
 
 impl Load {
@@ -45,15 +47,23 @@ impl Load {
     }
 
     fn is_near_target(&self) -> bool {
-        self.used.abs_diff(self.target) <= self.target / SLACK
+        self.used.abs_diff(self.target) <= self.slack
     }
 }
 
 impl Balance {
     /// `coded` has the bytes of the blobs under each code, and `used` gives the bytes of a node's shards.
-    pub fn new(topology: &Topology, coded: &[(Code, u64)], used: impl Fn(NodeId) -> u64) -> Balance {
+    ///
+    /// A node may also be `floor_bytes` from its target, since chance alone skews a small store by far more than 2 %. It may
+    /// never be off by more than half, so that a new node gets shards even there.
+    pub fn new(
+        topology: &Topology,
+        coded: &[(Code, u64)],
+        used: impl Fn(NodeId) -> u64,
+        floor_bytes: u64,
+    ) -> Balance {
         let active = topology.active();
-        let load = |node: &Node| (node.id, Load { node: *node, used: used(node.id), target: 0 });
+        let load = |node: &Node| (node.id, Load { node: *node, used: used(node.id), target: 0, slack: 0 });
         let mut balance = Balance { loads: active.iter().map(load).collect(), shares: BTreeMap::new() };
         // Each code has shares of its own: a wide stripe needs the small nodes more than a narrow one does.
         for &(code, blob_bytes) in coded {
@@ -71,6 +81,9 @@ impl Balance {
                     .and_modify(|load| load.target = load.target.saturating_add(target));
             }
             balance.shares.extend(shares.map(|shares| (code, shares)));
+        }
+        for load in balance.loads.values_mut() {
+            load.slack = floor_bytes.clamp(load.target / SLACK, load.target / 2);
         }
         balance
     }

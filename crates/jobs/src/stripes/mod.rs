@@ -34,6 +34,7 @@ pub(crate) struct Stripes {
     /// Between two checks whether a walk is due.
     interval: Duration,
     timing: WalkTiming,
+    balance_floor_bytes: u64,
     /// Walks in a row that retried the one before.
     retries: u32,
     strikes: Strikes,
@@ -44,7 +45,16 @@ pub(crate) struct Stripes {
 impl Stripes {
     pub(crate) fn new(census: Census, views: ViewHandle, settings: &JobSettings) -> Stripes {
         let (interval, timing) = (settings.topology_interval, settings.walk);
-        Stripes { census, views, interval, timing, retries: 0, strikes: Strikes::default(), is_idle: None }
+        Stripes {
+            census,
+            views,
+            interval,
+            timing,
+            balance_floor_bytes: settings.balance_floor_bytes,
+            retries: 0,
+            strikes: Strikes::default(),
+            is_idle: None,
+        }
     }
 
     async fn situation(&self, view: Arc<ClusterView>) -> Result<Situation, Interrupted> {
@@ -55,6 +65,7 @@ impl Stripes {
             liveness: self.census.liveness.all().into_iter().collect(),
             strikes: self.strikes.clone(),
             timing: self.timing,
+            balance_floor_bytes: self.balance_floor_bytes,
         })
     }
 }

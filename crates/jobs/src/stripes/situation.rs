@@ -19,6 +19,7 @@ pub(super) struct Situation {
     pub(super) liveness: BTreeMap<NodeId, NodeLiveness>,
     pub(super) strikes: Strikes,
     pub(super) timing: WalkTiming,
+    pub(super) balance_floor_bytes: u64,
 }
 
 impl Situation {

@@ -279,6 +279,7 @@ fn job_settings(plan: &Plan) -> JobSettings {
         nodes_expected: NonZeroUsize::new(plan.founders.len()).expect("there are machines"),
         lost_after: matches!(hardship, Some(Hardship::Silence(_))).then_some(LOST_AFTER),
         walk: WalkTiming { interval, retry_max: Duration::from_secs(8), ..walk },
+        balance_floor_bytes: 0,
         calendar,
         ..JobSettings::default()
     }

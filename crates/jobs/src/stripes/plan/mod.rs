@@ -60,7 +60,7 @@ impl<'a> Planner<'a> {
         let used = |node| {
             status.nodes.iter().find(|(other, _)| *other == node).map_or(0, |(_, shards)| shards.bytes)
         };
-        let balance = Balance::new(&topology, &coded, used);
+        let balance = Balance::new(&topology, &coded, used, situation.balance_floor_bytes);
         let successors = coded.iter().map(|(code, _)| (*code, planning::successor(view, *code))).collect();
         Planner { situation, topology, balance, successors, is_recoding_due }
     }

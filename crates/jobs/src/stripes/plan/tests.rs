@@ -1,7 +1,7 @@
 //! The planner on clusters without IO, in which every task succeeds.
 
 use super::*;
-use crate::settings::WalkTiming;
+use crate::settings::{JobSettings, WalkTiming};
 use crate::stripes::strikes::Strikes;
 use esker_cluster::ClusterView;
 use esker_cluster::background::NodeLiveness;
@@ -25,6 +25,7 @@ struct Cluster {
     stripes: Vec<CheckedStripe>,
     strikes: Strikes,
     is_recoding_due: bool,
+    balance_floor_bytes: u64,
 }
 
 impl Cluster {
@@ -116,6 +117,7 @@ impl Cluster {
             liveness: self.liveness.clone(),
             strikes: self.strikes.clone(),
             timing: WalkTiming::default(),
+            balance_floor_bytes: self.balance_floor_bytes,
         }
     }
 
@@ -331,6 +333,22 @@ fn growing_from_three_to_nine_uneven_nodes_uses_their_space_and_moves_little() {
     }
 }
 
+#[test]
+fn a_small_store_is_balanced_only_for_a_new_node() {
+    let small = |balance_floor_bytes| {
+        let mut cluster = Cluster { balance_floor_bytes, ..Cluster::new("abcde", "2+1") };
+        cluster.upload("2+1".parse().unwrap(), 50);
+        cluster
+    };
+    assert!(small(0).settle() > 0, "chance has left it uneven");
+    let mut cluster = small(JobSettings::default().balance_floor_bytes);
+    assert_eq!(cluster.settle(), 0);
+    cluster.add('f', 1);
+    cluster.settle();
+    let (newcomer, shards) = cluster.situation().status.nodes[5];
+    assert_eq!((newcomer, shards.count), (NodeId(6), 13), "half of its 25");
+}
+
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(64))]
 
@@ -343,8 +361,9 @@ proptest! {
         mode in prop::sample::select(vec!["off", "auto", "2+1", "3+2"]),
         faults in prop::collection::vec((1..4u64, 0..5u8), 0..3),
         is_recoding_due: bool,
+        balance_floor_bytes in prop::sample::select(vec![0, 2 * CHUNK_BYTES]),
     ) {
-        let mut cluster = Cluster { is_recoding_due, ..Cluster::new("", mode) };
+        let mut cluster = Cluster { is_recoding_due, balance_floor_bytes, ..Cluster::new("", mode) };
         old.iter().for_each(|(host, weight)| cluster.add(*host, *weight));
         codes.iter().for_each(|code| cluster.upload(code.parse().unwrap(), 30));
         new.iter().for_each(|(host, weight)| cluster.add(*host, *weight));

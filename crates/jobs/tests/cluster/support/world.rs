@@ -205,6 +205,8 @@ impl World {
             nodes_expected: NonZeroUsize::new(usize::try_from(self.options.nodes).unwrap()).unwrap(),
             lost_after: self.options.lost_after,
             walk: self.options.walk,
+            // A few small stripes stand for a large store.
+            balance_floor_bytes: 0,
             ..JobSettings::default()
         }
     }
