@@ -8,7 +8,7 @@ use esker_index::records::{ReportRecord, ReportSource};
 use esker_types::{NodeId, Timestamp};
 
 /// The number of the first figure of [`WalkReport::overdue`].
-const OVERDUE_FIRST: u8 = 26;
+const OVERDUE_FIRST: u8 = 27;
 
 /// A storage node's background coding.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -107,6 +107,8 @@ pub struct WalkReport {
     pub counted_digest: u64,
     /// Shards that lost stripes have on lost or removed nodes. They are never rebuilt.
     pub abandoned_shards: u64,
+    /// Shards that lost stripes have on draining nodes. Those that a finished walk has left there can't be moved.
+    pub stuck_shards: u64,
     /// The nodes that were overdue when the latest walk began, so that a restart does not forget them (erasure 21).
     pub overdue: [Option<NodeId>; 8],
 }
@@ -152,6 +154,7 @@ impl WalkReport {
             retry_at: Timestamp(figure(record, 23)),
             counted_digest: figure(record, 24),
             abandoned_shards: figure(record, 25),
+            stuck_shards: figure(record, 26),
             overdue: std::array::from_fn(|_| overdue.next().filter(|id| *id != 0).map(NodeId)),
         }
     }
@@ -184,6 +187,7 @@ impl WalkReport {
             (23, self.retry_at.0),
             (24, self.counted_digest),
             (25, self.abandoned_shards),
+            (26, self.stuck_shards),
         ];
         figures.extend((OVERDUE_FIRST..).zip(self.overdue.into_iter().flatten().map(|node| node.0)));
         figures
@@ -208,7 +212,7 @@ mod tests {
     #[test]
     fn figures_keep_their_numbers_and_unknown_ones_are_ignored() {
         assert_eq!(NodeReport::from_record(&record(20)).figures(), record(6).figures);
-        assert_eq!(WalkReport::from_record(&record(40)).figures(), record(33).figures);
+        assert_eq!(WalkReport::from_record(&record(40)).figures(), record(34).figures);
     }
 
     #[test]

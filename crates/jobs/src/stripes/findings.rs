@@ -17,6 +17,7 @@ pub(super) struct Findings {
     pub(super) to_recode_bytes: u64,
     pub(super) stranded_shards: u64,
     pub(super) abandoned_shards: u64,
+    pub(super) stuck_shards: u64,
     pub(super) restart_blockers: u64,
     pub(super) on_one_server: u64,
     /// The weakest stripe's. Lost stripes have none: they have nothing left to lose.
@@ -51,6 +52,7 @@ impl Findings {
             to_recode_bytes: with(self.to_recode_bytes, other.to_recode_bytes),
             stranded_shards: with(self.stranded_shards, other.stranded_shards),
             abandoned_shards: with(self.abandoned_shards, other.abandoned_shards),
+            stuck_shards: with(self.stuck_shards, other.stuck_shards),
             restart_blockers: with(self.restart_blockers, other.restart_blockers),
             on_one_server: with(self.on_one_server, other.on_one_server),
             tolerance: self.tolerance,
@@ -70,6 +72,7 @@ impl Findings {
             to_recode_bytes: self.to_recode_bytes,
             stranded_shards: self.stranded_shards,
             abandoned_shards: self.abandoned_shards,
+            stuck_shards: self.stuck_shards,
             restart_blockers: self.restart_blockers,
             on_one_server: self.on_one_server,
             node_tolerance: self.tolerance.map_or(0, |tolerance| tolerance.nodes as u64),

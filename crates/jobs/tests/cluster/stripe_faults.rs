@@ -86,7 +86,7 @@ async fn a_node_that_lost_its_shard_of_a_lost_stripe_can_be_given_up_once_that_i
     row.shards[..2].iter().for_each(|shard| lose(&world, *shard));
     world.set_state(drained, NodeState::Draining);
     world.until("it is counted", |world| report(world).unreadable == 1).await;
-    assert_eq!(remove(&world, drained), Err(Refusal::NodeInUse));
+    assert_eq!((remove(&world, drained), report(&world).stuck_shards), (Err(Refusal::NodeInUse), 1));
 
     world.kill(drained).await;
     world.until("it is in doubt", |world| estimate(world, drained) == Dependents::Possible).await;

@@ -102,13 +102,22 @@ fn while_draining(view: &ClusterView, node: NodeId) -> ClusterView {
 
 /// Whether a node may be removed. The index checks this again, since an upload may still commit a shard.
 pub(super) fn remove(erasure: &ErasureStatus, node: NodeId) -> Result<(), ControlError> {
-    match shards_on(erasure, node) {
-        0 => Ok(()),
-        shards => Err(ControlError::Refused(format!(
-            "node {node} still holds {}: try again when they have moved (esker admin erasure status)",
-            counted(shards, "shard", "shards")
-        ))),
+    let (shards, walk) = (shards_on(erasure, node), WalkReport::of(erasure));
+    if shards == 0 {
+        return Ok(());
     }
+    let remedy = if walk.started_at <= walk.finished_at && shards <= walk.stuck_shards {
+        format!(
+            "shards of lost stripes can't always be moved. If these stay, run esker accept-loss, stop the node, and run \
+             esker admin node replace {node}"
+        )
+    } else {
+        "try again when they have moved (esker admin erasure status)".to_owned()
+    };
+    Err(ControlError::Refused(format!(
+        "node {node} still holds {}: {remedy}",
+        counted(shards, "shard", "shards")
+    )))
 }
 
 /// Whether a node may be declared lost without accepting a loss of data.
@@ -237,6 +246,21 @@ mod tests {
         };
         assert!(fits(4, Some(30 << 20)) && !fits(4, Some(29 << 20)), "each of three goes from 30 to 60 MiB");
         assert!(fits(4, None) && fits(5, Some(0)));
+    }
+
+    #[test]
+    fn a_drain_that_lost_stripes_hold_up_names_the_way_out() {
+        let names_it = |stuck_shards, started_at| {
+            let walk =
+                WalkReport { stuck_shards, started_at, finished_at: Timestamp(2), ..WalkReport::default() };
+            let reports =
+                vec![(ReportSource::Walk, ReportRecord { at: started_at, figures: walk.figures() })];
+            let refusal = remove(&ErasureStatus { reports, ..stripes(&["4+2"]) }, NodeId(1)).unwrap_err();
+            refusal.to_string().contains("accept-loss")
+        };
+        assert!(names_it(7, Timestamp(1)));
+        assert!(!names_it(6, Timestamp(1)), "another shard is still to move");
+        assert!(!names_it(7, Timestamp(3)), "the walk may still copy them");
     }
 
     #[test]

@@ -262,6 +262,7 @@ impl<'a> Planner<'a> {
             unreadable: 1,
             stranded_shards: nodes().filter(|node| self.situation.is_leaving(*node)).count() as u64,
             abandoned_shards: nodes().filter(|node| self.situation.is_gone(*node)).count() as u64,
+            stuck_shards: nodes().filter(|node| self.situation.is_draining(*node)).count() as u64,
             ..Findings::default()
         }
     }
