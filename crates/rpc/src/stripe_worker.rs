@@ -29,6 +29,12 @@ impl StripeTask {
     pub const PER_CALL_MAX: usize = 16;
     /// How long a caller waits for the outcomes of one call.
     pub const CALL_DEADLINE: Duration = Duration::from_secs(300);
+
+    /// Rebuilds these shards on their own nodes. The worker picks another node for one that is unlikely to take its shard.
+    pub fn repair(blob: BlobId, seen: StripeRecord, replace: Vec<u8>) -> StripeTask {
+        let nodes = seen.shards.iter().map(|shard| shard.node).collect();
+        StripeTask { blob, code: seen.code, seen, nodes, replace, purpose: StripePurpose::Repair }
+    }
 }
 
 /// Why a stripe changes.

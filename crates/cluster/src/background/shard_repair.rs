@@ -6,7 +6,7 @@ use super::worker::{Change, Failure};
 use crate::interrupted::Interrupted;
 use crate::stripe::{read_shard, stripe_of};
 use esker_index::query::{FindStripes, FindUnheld};
-use esker_rpc::{StorageError, StripePurpose, StripeTask};
+use esker_rpc::{StorageError, StripeTask};
 use esker_types::DataId;
 
 /// How long after it was written a shard may still get its row without being read back (erasure 39), with a margin.
@@ -41,9 +41,7 @@ impl TaskContext {
             Err(StorageError::Unavailable(_)) if shard.node != self.node => return Ok(Verdict::Close),
             _ => {}
         }
-        let nodes = seen.shards.iter().map(|shard| shard.node).collect();
-        let (code, purpose) = (seen.code, StripePurpose::Repair);
-        let task = StripeTask { blob, seen, code, nodes, replace: vec![number], purpose };
+        let task = StripeTask::repair(blob, seen, vec![number]);
         let (mut change, targets) =
             (Change::of(task, view.erasure().settings.run_at), self.targets(&view).await?);
         change.redirect(&targets);

@@ -9,7 +9,7 @@ use crate::view::ClusterView;
 use bytes::Bytes;
 use esker_erasure::{JoinError, Stripe, join};
 use esker_index::records::StripeRecord;
-use esker_rpc::{BlobCheck, StorageError, StripeOutcome, StripePurpose, StripeTask};
+use esker_rpc::{BlobCheck, StorageError, StripeOutcome, StripeTask};
 use esker_types::BlobId;
 use futures::future::join_all;
 use std::collections::BTreeSet;
@@ -81,14 +81,8 @@ impl StripeRecoverer {
                 return;
             }
         }
-        let task = StripeTask {
-            blob,
-            seen: record.clone(),
-            code: record.code,
-            nodes: record.shards.iter().map(|shard| shard.node).collect(),
-            replace: wrong.iter().filter_map(|number| u8::try_from(*number).ok()).collect(),
-            purpose: StripePurpose::Repair,
-        };
+        let replace = wrong.iter().filter_map(|number| u8::try_from(*number).ok()).collect();
+        let task = StripeTask::repair(blob, record.clone(), replace);
         let (this, shards) = (self.clone(), task.replace.clone());
         let repair = async move {
             match worker.change(vec![task]).await.as_deref() {

@@ -9,7 +9,7 @@ use crate::store::no_view;
 use crate::topology_watch::ViewHandle;
 use crate::view::ClusterView;
 use esker_index::records::StripeRecord;
-use esker_rpc::{StorageError, StripeCondition, StripeOutcome, StripePurpose, StripeTask};
+use esker_rpc::{StorageError, StripeCondition, StripeOutcome, StripeTask};
 use esker_types::{BlobId, NodeId};
 use futures::future::join_all;
 use std::sync::Arc;
@@ -99,7 +99,7 @@ impl Verifier {
         Ok(Shards { intact, damaged, has_corrupt })
     }
 
-    /// Has shards rebuilt on their own nodes, and returns whether they were. Choosing other nodes is the walk's job.
+    /// Has shards rebuilt, and returns whether they were.
     async fn repair(
         &self,
         view: &ClusterView,
@@ -108,18 +108,9 @@ impl Verifier {
         intact: &[NodeId],
         replace: Vec<u8>,
     ) -> bool {
-        let nodes: Vec<NodeId> = seen.shards.iter().map(|shard| shard.node).collect();
-        let worker = intact.first().copied().unwrap_or(nodes[usize::from(replace[0])]);
-        let task = StripeTask {
-            blob,
-            seen: seen.clone(),
-            code: seen.code,
-            nodes,
-            replace,
-            purpose: StripePurpose::Repair,
-        };
-        let call = async { self.nodes.worker(view, worker)?.change(vec![task]).await };
-        let outcome = within(StripeTask::CALL_DEADLINE, call).await;
+        let worker = intact.first().copied().unwrap_or(seen.shards[usize::from(replace[0])].node);
+        let task = StripeTask::repair(blob, seen.clone(), replace);
+        let outcome = async { self.nodes.worker(view, worker)?.change(vec![task]).await }.await;
         match outcome.as_deref() {
             Ok([StripeOutcome::Done]) => return true,
             Ok([StripeOutcome::Superseded]) => {}
