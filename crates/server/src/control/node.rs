@@ -328,7 +328,7 @@ impl Control for NodeControl {
         let view = self.view().await?;
         let voters = self.member()?.report.voters();
         let verdict = changes::remove(&view, node, &voters)?;
-        shards::remove(&self.erasure_status().await?, node)?;
+        shards::remove(&self.erasure_status().await?, node, verdict)?;
         self.settle(node, verdict).await
     }
 

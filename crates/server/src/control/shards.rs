@@ -1,5 +1,6 @@
 //! Which changes of nodes their shards allow, and when a server may restart (erasure 21, 30, 38). Pure.
 
+use super::changes::Verdict;
 use super::status::Status;
 use esker_cli::format::{self, counted};
 use esker_cluster::stripe::{Dependents, NodeReport, WalkReport};
@@ -101,9 +102,10 @@ fn while_draining(view: &ClusterView, node: NodeId) -> ClusterView {
 }
 
 /// Whether a node may be removed. The index checks this again, since an upload may still commit a shard.
-pub(super) fn remove(erasure: &ErasureStatus, node: NodeId) -> Result<(), ControlError> {
+pub(super) fn remove(erasure: &ErasureStatus, node: NodeId, verdict: Verdict) -> Result<(), ControlError> {
     let (shards, walk) = (shards_on(erasure, node), WalkReport::of(erasure));
-    if shards == 0 {
+    // Lost stripes may name a removed node for good.
+    if shards == 0 || verdict == Verdict::Done {
         return Ok(());
     }
     let remedy = if walk.started_at <= walk.finished_at && shards <= walk.stuck_shards {
@@ -188,6 +190,8 @@ mod tests {
     use esker_index::records::{ErasureRecord, ReportRecord, Tally};
     use esker_types::{ClusterSettings, ErasureSettings, NodeInfo, NodeRoles, Timestamp};
 
+    const REMOVAL: Verdict = Verdict::Propose(NodeState::Removed);
+
     /// Stripes of these codes, with seven shards on node 1.
     fn stripes(codes: &[&str]) -> ErasureStatus {
         let tally = Tally { count: 7, bytes: 7 << 20 };
@@ -255,7 +259,8 @@ mod tests {
                 WalkReport { stuck_shards, started_at, finished_at: Timestamp(2), ..WalkReport::default() };
             let reports =
                 vec![(ReportSource::Walk, ReportRecord { at: started_at, figures: walk.figures() })];
-            let refusal = remove(&ErasureStatus { reports, ..stripes(&["4+2"]) }, NodeId(1)).unwrap_err();
+            let refusal =
+                remove(&ErasureStatus { reports, ..stripes(&["4+2"]) }, NodeId(1), REMOVAL).unwrap_err();
             refusal.to_string().contains("accept-loss")
         };
         assert!(names_it(7, Timestamp(1)));
@@ -266,9 +271,13 @@ mod tests {
     #[test]
     fn a_node_leaves_only_when_its_stripes_can_do_without_it() {
         assert!(
-            remove(&stripes(&["4+2"]), NodeId(1)).unwrap_err().to_string().contains("still holds 7 shards")
+            remove(&stripes(&["4+2"]), NodeId(1), REMOVAL)
+                .unwrap_err()
+                .to_string()
+                .contains("still holds 7 shards")
         );
-        assert_eq!(remove(&stripes(&["4+2"]), NodeId(2)), Ok(()));
+        assert_eq!(remove(&stripes(&["4+2"]), NodeId(2), REMOVAL), Ok(()));
+        assert_eq!(remove(&stripes(&["4+2"]), NodeId(1), Verdict::Done), Ok(()), "it was removed already");
         assert_eq!(replace(NodeId(1), Dependents::None), Ok(()));
         assert_eq!(take_over(NodeId(1), "a:1", Dependents::None), Ok(()));
         let unchecked = take_over(NodeId(1), "a:1", Dependents::Unchecked).unwrap_err();
