@@ -32,6 +32,10 @@ impl fmt::Display for Misfit {
             write!(f, " with at most {} of them in any one host or zone", code.parity())?;
         }
         match alternative {
+            Some(alternative) if alternative.parity() == 1 => write!(
+                f,
+                "; add nodes, or use {alternative} with --accept-single-parity, which survives only one failure"
+            ),
             Some(alternative) => write!(f, "; use {alternative}, or add nodes"),
             None => write!(f, "; add nodes or disks"),
         }

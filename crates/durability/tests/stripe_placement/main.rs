@@ -123,7 +123,8 @@ fn a_code_that_does_not_fit_is_refused_with_one_that_does() {
         |counts: &[usize], text| Topology::new(&disks(counts)).shares(code(text)).unwrap_err().to_string();
     let too_few = "4+2 needs 6 active storage nodes, but the cluster has";
     assert_eq!(refusal(&[1; 5], "4+2"), format!("{too_few} 5; use 3+2, or add nodes"));
-    assert_eq!(refusal(&[1; 3], "4+2"), format!("{too_few} 3; use 2+1, or add nodes"));
+    let single = "use 2+1 with --accept-single-parity, which survives only one failure";
+    assert_eq!(refusal(&[1; 3], "4+2"), format!("{too_few} 3; add nodes, or {single}"));
     assert_eq!(refusal(&[1], "4+2"), format!("{too_few} 1; add nodes or disks"));
     assert_eq!(
         refusal(&[4; 3], "6+2"),
