@@ -50,7 +50,7 @@ x-founder: &founder
   <<: *environment
   # Counts at the first start only; a node that has a cluster keeps it.
   ESKER_PEERS: node1.cluster:9100,node2.cluster:9100,node3.cluster:9100
-  ESKER_ERASURE: ${ESKER_ERASURE:-off}
+  ESKER_ERASURE: ${ESKER_ERASURE:-}
   ESKER_ACCEPT_SINGLE_PARITY: ${ESKER_ACCEPT_SINGLE_PARITY:-false}
 
 services:

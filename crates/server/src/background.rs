@@ -119,7 +119,7 @@ fn job_settings(settings: &Settings, settled: &Settled, peers: usize) -> JobSett
     };
     let expected = match founders > 0 && !cluster.roles.has(NodeRole::Storage) {
         // The nodes that form the cluster keep no data, and storage nodes join later.
-        true => Some(NonZeroUsize::from(cluster.agreed.replicas)),
+        true => Some(NonZeroUsize::from(cluster.new_cluster.replicas)),
         false => NonZeroUsize::new(founders),
     };
     JobSettings {

@@ -7,23 +7,28 @@ use esker_cluster::ViewHandle;
 use esker_durability::Domain;
 use esker_durability::stripe::{NodeStatus, StripeNode, Topology};
 use esker_index::command::SetErasure;
-use esker_types::{ErasureMode, FormatLevel, NodeId};
+use esker_types::{ErasureMode, FormatLevel, NodeId, NodeRole};
 use std::time::Duration;
 
 const RETRY_PAUSE: Duration = Duration::from_millis(300);
 /// Few, because a founder that is gone for good must not keep the others from serving.
 const LEVEL_RETRIES: usize = 3;
+/// How long a new node leaves to the one that begins the cluster to set its code.
+pub(crate) const FORMING_TIME: Duration = Duration::from_secs(30);
 
-/// Refuses a code that a new store of so many nodes can't hold. A cluster with an address may be waiting for nodes that
-/// join, so its status reports the misfit instead.
+/// Refuses a named code that so many founders can't hold. Their hosts and zones are not known yet, so status reports a breach of
+/// those limits. Founders without the storage role expect other nodes to join.
 pub(crate) fn check(settings: &ClusterSettings, nodes: usize) -> Result<(), String> {
-    let (ErasureMode::Code(code), None) = (settings.erasure, &settings.endpoint) else { return Ok(()) };
+    let stores = settings.roles.has(NodeRole::Storage);
+    let (ErasureMode::Code(code), true) = (settings.new_cluster.mode(), stores) else { return Ok(()) };
     let node = |id| {
         let domain = Domain { zone: String::new(), host: String::new() };
         StripeNode { id: NodeId(id), weight: 1, domain, status: NodeStatus::Healthy }
     };
     let topology = Topology::new(&(0..nodes as u64).map(node).collect::<Vec<_>>());
-    topology.shares(code).map(drop).map_err(|misfit| format!("{misfit} (each --disk is a node)"))
+    topology.shares(code).map(drop).map_err(|misfit| {
+        format!("{misfit} (each --disk is a node). Without --erasure, the code follows the number of nodes")
+    })
 }
 
 /// Tries to raise the format level, and again while the code `is_blocked`: a founder may miss one call.
@@ -41,35 +46,34 @@ pub(crate) async fn reach_level<F: Future<Output = ()>>(
     }
 }
 
-/// Warns if the flag names a code and the cluster has never had one.
-pub(crate) async fn warn_if_unused(mode: ErasureMode, views: ViewHandle) {
-    if mode == ErasureMode::Off {
-        return;
-    }
+/// Warns, after `delay`, if the cluster has another mode than the flag.
+pub(crate) async fn warn_if_ignored(given: ErasureMode, delay: Duration, views: ViewHandle) {
+    tokio::time::sleep(delay).await;
     let view = loop {
         match views.refresh().await {
             Ok(view) => break view,
             Err(_) => tokio::time::sleep(RETRY_PAUSE).await,
         }
     };
-    if !view.erasure().ever_on {
+    let mode = view.erasure().settings.mode;
+    if mode != given {
         tracing::warn!(
-            "erasure coding is off, because --erasure applies only while a cluster is formed: run esker admin cluster set --erasure {mode}"
+            "--erasure {given} is ignored, because it applies only while a cluster is formed, and this one has {mode}: remove the setting, or run esker admin cluster set --erasure {given}"
         );
     }
 }
 
-/// Commits the mode, unless the cluster has had one.
+/// Commits the mode, unless the cluster has one.
 pub(crate) async fn commit(mode: ErasureMode, proposals: &Proposals, views: &ViewHandle) {
     if mode == ErasureMode::Off {
         return;
     }
     loop {
         let error = match views.refresh().await {
-            Ok(view) if view.erasure().ever_on => return,
+            Ok(view) if view.erasure().settings.mode != ErasureMode::Off => return,
             Ok(_) if proposals.level() < FormatLevel::Five => {
-                tracing::warn!(
-                    "--erasure has no effect before the upgrade is finished: run {COMMAND}, then esker admin cluster set --erasure {mode}"
+                tracing::info!(
+                    "erasure coding is off below format level 5. To turn it on, run {COMMAND}, then esker admin cluster set --erasure {mode}"
                 );
                 return;
             }

@@ -122,9 +122,9 @@ impl Node {
         if settled.begins.is_none() {
             end_upgrade(&unjoined_node, settled, settings, world, &registrar).await;
         }
-        // At a first start, the node that begins the cluster may not have set the code yet.
-        if is_restart {
-            access.go_on(first_code::warn_if_unused(settings.cluster.erasure, access.views.clone()));
+        if let Some(given) = settings.cluster.new_cluster.erasure {
+            let delay = if is_restart { Duration::ZERO } else { first_code::FORMING_TIME };
+            access.go_on(first_code::warn_if_ignored(given, delay, access.views.clone()));
         }
         access.go_on(level::follow(
             registrar.proposals.clone(),
@@ -401,8 +401,10 @@ async fn take_in(
     if member && !alone {
         return Ok(());
     }
-    if settled.begins.is_some() {
-        let agreed = CommandBody::from(SetClusterSettings { settings: settings.cluster.agreed });
+    let given = settings.cluster.new_cluster;
+    if let Some(founders) = &settled.begins {
+        let agreed = given.agreed(founders.iter().map(|(_, address)| address.as_str()));
+        let agreed = CommandBody::from(SetClusterSettings { settings: agreed });
         while let Err(error) = registrar.proposals.propose(agreed.clone()).await {
             tracing::info!(%error, "waiting for the cluster's first group");
             tokio::time::sleep(PAUSE).await;
@@ -413,7 +415,9 @@ async fn take_in(
     if settled.begins.is_some() {
         let end_upgrade = || end_upgrade(unjoined_node, settled, settings, world, registrar);
         let is_finished = || registrar.proposals.level() >= FormatLevel::NEWEST;
-        let mode = settings.cluster.erasure;
+        // A store of the first release begins its cluster now, but is an upgraded one.
+        let is_upgraded = unjoined_node.dir.predates_clusters();
+        let mode = if is_upgraded { given.erasure.unwrap_or(ErasureMode::Off) } else { given.mode() };
         let is_needed = mode != ErasureMode::Off && settings.upgrade != UpgradeEnd::Held;
         first_code::reach_level(end_upgrade, || is_needed && !is_finished()).await;
         first_code::commit(mode, &registrar.proposals, &registrar.views).await;

@@ -249,9 +249,6 @@ impl Process<'_> {
         let unjoined_node = UnjoinedNode::open(settings, world, attachment, self.waiting.clone()).await?;
         self.record(unjoined_node.control.metrics.clone());
         let settled = unjoined_node.settle(settings, world).await?;
-        if settled.begins.is_some() {
-            crate::first_code::check(&settings.cluster, 1).map_err(StartError::Erasure)?;
-        }
         let audit = audit_log(settings, world)?;
         if let Some(s3) = s3.filter(|_| settings.cluster.endpoint.is_some()) {
             let stand_in = StandIn {

@@ -138,7 +138,9 @@ impl UnjoinedNode {
     pub(crate) async fn settle(&self, settings: &Settings, world: &World) -> Result<Settled, StartError> {
         let others = Others(self.network.clone());
         let beginning = &settings.cluster.beginning;
-        let settled = settle(&self.founding, beginning, &others, &*world.random, &self.waiting).await?;
+        let suffice = |founders| crate::first_code::check(&settings.cluster, founders);
+        let settled =
+            settle(&self.founding, beginning, &suffice, &others, &*world.random, &self.waiting).await?;
         if let Err(other) = self.network.identity().cluster.set(settled.cluster) {
             unreachable!("the process belongs to {other}, and nobody else sets its cluster");
         }

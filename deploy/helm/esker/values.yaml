@@ -25,8 +25,8 @@ secret:
 # know (addresses, peers, disks, keys) is not among them.
 settings:
   new_buckets: versioned
-  # Erasure coding, which `auto` uses from four nodes on (docs/erasure.md). Only read at the first install. Quote "off".
-  # erasure: auto
+  # By default, large objects are erasure-coded from four nodes on (docs/erasure.md). Only read at the first install.
+  # erasure: "off"
 
 # More environment variables of the nodes, as Kubernetes has them.
 env: []

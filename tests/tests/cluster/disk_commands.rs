@@ -88,7 +88,7 @@ async fn three_servers_spread_their_votes_and_any_of_them_replaces_drains_and_re
         let voting = status.nodes().into_iter().filter(|node| voters.contains(&node.id));
         let servers: BTreeSet<_> =
             voting.map(|node| node.address.split('/').next().map(str::to_owned)).collect();
-        if (voters.len(), servers.len()) == (3, 3) && margin["hosts"] == 1 {
+        if (voters.len(), servers.len()) == (5, 3) && margin["hosts"] == 1 {
             Ok(())
         } else {
             Err(status.to_string())

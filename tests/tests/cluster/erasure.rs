@@ -1,7 +1,7 @@
 //! Erasure coding as an operator meets it: planning, turning it on, converting, and losing a node.
 
 use e2e::bucket::{Bucket, State};
-use e2e::cluster::{Cluster, Options, PATIENCE};
+use e2e::cluster::{Cluster, Node, Options, PATIENCE};
 use e2e::payload;
 use e2e::program::{Finished, esker_aws};
 use e2e::wait::eventually;
@@ -70,15 +70,43 @@ fn a_store_forms_only_with_a_code_that_fits_and_an_unfinished_upgrade_has_none()
     machine.node_mut(0).start_with(&["--erasure", "4+2"]);
     assert!(!machine.node_mut(0).await_exit(PATIENCE).success());
     assert!(machine.node(0).logs().contains("use 2+2"), "{}", machine.node(0).logs());
-    machine.node_mut(0).start_with(&["--erasure", "auto"]);
+    machine.node_mut(0).start();
     machine.await_ready();
-    machine.await_erasure(0, "the code", |status| status["code"] == "2+2");
+    machine.await_erasure(0, "the default", |status| status["code"] == "2+2");
+    machine.stop();
+    machine.node_mut(0).start_with(&["--erasure", "off"]);
+    machine.node(0).await_line("--erasure off is ignored", PATIENCE);
 
-    let mut held = Cluster::stopped_alone(Options::nodes(0).erasure("auto").args(&["--hold-upgrade"]));
+    let cluster = Cluster::launch(Options::nodes(3).erasure("4+2")).expect("addresses");
+    cluster.await_status(0, "the refusal", PATIENCE, |status| {
+        let logs: String = cluster.nodes().iter().map(Node::logs).collect();
+        assert!(status.nodes().is_empty(), "{status}");
+        if logs.contains("use 2+1 with --accept-single-parity") { Ok(()) } else { Err(logs) }
+    });
+
+    let mut held = Cluster::stopped_alone(Options::nodes(0).args(&["--hold-upgrade"]));
     held.node_mut(0).start();
     held.await_ready();
     refused(&admin(&held, "cluster set --erasure auto"), "esker admin upgrade finish");
     assert_eq!(parsed(admin(&held, "erasure status --json"))["mode"], "off");
+}
+
+// erasure 2
+#[tokio::test(flavor = "multi_thread")]
+async fn a_store_shows_nothing_of_coding_until_it_has_grown_to_four_disks_and_then_codes() {
+    let mut machine = Cluster::machine(1);
+    let bucket = Bucket::create(machine.node(0), State::Enabled).await;
+    put(&bucket, 0..1).await;
+    let shown = admin(&machine, "status").success() + &esker_aws(machine.node(0), &["job", "list"]).success();
+    assert!(!shown.contains("erasure") && !shown.contains("coding"), "{shown}");
+    machine.stop();
+    (2..=4).for_each(|disk| std::fs::create_dir(machine.node(0).disk(disk)).expect("a new disk"));
+    machine.node_mut(0).set_disks(4);
+    machine.node_mut(0).start();
+    machine.await_healthy();
+    let codes = &machine.run_erasure(0)["codes"];
+    assert_eq!((&codes[0]["code"], &codes[0]["stripes"]), (&json!("2+2"), &json!(1)));
+    check(&bucket, 0..1).await;
 }
 
 // erasure 1, 2, 19
@@ -87,7 +115,7 @@ async fn three_nodes_refuse_what_does_not_fit_and_convert_their_replicas() {
     let cluster = Cluster::of(3);
     let bucket = Bucket::create(cluster.node(0), State::Enabled).await;
     put(&bucket, 0..4).await;
-    refused(&admin(&cluster, "erasure run"), "is off");
+    refused(&admin(&cluster, "erasure run"), "auto keeps replicas");
     refused(&admin(&cluster, "cluster set --erasure 4+1 --replicas 2"), "use 2+1");
     refused(&admin(&cluster, "cluster set --erasure 2+1"), "--accept-single-parity");
     refused(&admin(&cluster, "cluster set --erasure auto --voters 4"), "odd number");

@@ -457,10 +457,10 @@ fn admin(terminal: &Terminal) {
         ("admin key rewrap", "/changed", json!(0)),
         ("admin key encrypt s3://photos", "/changed", json!(0)),
         ("admin erasure plan", "/code", Value::Null),
-        ("admin erasure status", "/mode", json!("off")),
+        ("admin erasure status", "/mode", json!("auto")),
         ("admin erasure verify", "/state", json!("done")),
     ]);
-    assert_eq!(terminal.document("admin erasure run", 1), Value::Null, "coding is off");
+    assert_eq!(terminal.document("admin erasure run", 1), Value::Null, "one node has no code");
     assert!(terminal.get("admin root-key", "/pairs/0/id").is_string());
     // A lone node refuses these.
     let changes = ["drain", "remove", "replace"].map(|verb| format!("node {verb} {node}"));

@@ -10,7 +10,8 @@ use std::time::Duration;
 pub struct ErasureRecord {
     /// The settings.
     pub settings: ErasureSettings,
-    /// Whether coding was ever on, or a stripe was ever written. Until then nobody has to look for stripe rows.
+    /// Whether coding was ever on, or a stripe was ever written. Until then nobody has to look for stripe rows. `auto` counts
+    /// as on from the fourth storage node.
     pub ever_on: bool,
 }
 

@@ -387,9 +387,22 @@ fn a_lost_node_can_be_removed_although_a_stripe_names_it() {
     assert!(group.answer(&GetErasureStatus).nodes.iter().all(|(node, _)| *node != NodeId(0)));
 }
 
+// erasure 2
+#[test]
+fn auto_counts_as_on_from_the_fourth_storage_node() {
+    let mut group = cluster(3);
+    let auto = SetErasure { mode: Some(ErasureMode::Auto), ..SetErasure::default() };
+    group.run(auto.into()).expect("it is set");
+    set_state(&mut group, 0, NodeState::Lost).expect("it is given up");
+    register(&mut group, 3, NodeRoles::ALL);
+    assert!(!group.answer(&GetErasure).0.ever_on, "a replacement is no fourth node");
+    register(&mut group, 4, NodeRoles::ALL);
+    assert!(group.answer(&GetErasure).0.ever_on);
+}
+
 #[test]
 fn settings_change_one_at_a_time_and_a_report_goes_with_its_node() {
-    let mut group = cluster(2);
+    let mut group = cluster(4);
     let (default, version) = group.answer(&GetErasure);
     assert!(!default.ever_on);
     let mode = |mode| SetErasure { mode: Some(mode), ..SetErasure::default() };

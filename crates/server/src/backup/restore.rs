@@ -66,8 +66,10 @@ impl Restore {
     pub(crate) async fn run(self) -> Result<String, BackupError> {
         let settings = (!self.list && !self.check).then(|| self.node.load()).transpose()?;
         // A damaged blob can get no stripe row, so all nodes must know of it before they derive their rows.
-        let is_coded = settings.as_ref().is_some_and(|settings| settings.cluster.erasure != ErasureMode::Off);
-        let reads_all = self.check || (is_coded && self.accept_data_loss);
+        // So a restore codes only when it is asked to.
+        let erasure =
+            settings.as_ref().and_then(|it| it.cluster.new_cluster.erasure).unwrap_or(ErasureMode::Off);
+        let reads_all = self.check || (erasure != ErasureMode::Off && self.accept_data_loss);
         let repository =
             self.location.open_existing(if reads_all { Check::Content } else { Check::Length }).await?;
         let format = self.output.format();
@@ -102,8 +104,8 @@ impl Restore {
         let founders = founders::of(&settings, &*world.disk)?;
         let secrets = if key.is_some() { Secrets::Kept } else { Secrets::Lost };
         let loss = if self.accept_data_loss { DataLoss::Accepted } else { DataLoss::Refused };
+        let agreed = settings.cluster.new_cluster.agreed(founders.all.iter().map(|it| it.address.as_str()));
         let plan = |missing| {
-            let (agreed, erasure) = (settings.cluster.agreed, settings.cluster.erasure);
             NewCluster::new(&catalog, &founders.all, agreed, erasure, secrets, missing)
                 .map_err(|misfit| BackupError::Usage(format!("nothing was restored: {misfit}")))
         };
@@ -174,7 +176,11 @@ fn conclusion(settings: &Settings, founders: &Founders, cluster: &NewCluster<'_>
     };
     let coding = match cluster.code {
         Some(code) => format!("Its data is erasure-coded with {code}.\n"),
-        None if settings.cluster.erasure == ErasureMode::Off => String::new(),
+        None if settings.cluster.new_cluster.erasure.is_none() && founders.all.len() > 3 => {
+            "Its data has replicas. To save space once it runs: esker admin cluster set --erasure auto\n"
+                .to_owned()
+        }
+        None if cluster.erasure == ErasureMode::Off => String::new(),
         None => "Its data has replicas, since `auto` chooses no code for these nodes.\n".to_owned(),
     };
     let next = match founders.own.len() == founders.all.len() {

@@ -19,7 +19,7 @@ use crate::node_network::{Credentials, Others};
 use crate::open_stores::World;
 use crate::probe::ConsoleProbe;
 use crate::root::{self, Agreement, OwnKeys};
-use crate::settings::{Disks, Settings, SharedDevice};
+use crate::settings::{Beginning, Disks, Settings, SharedDevice};
 use crate::start_error::StartError;
 use crate::started_node::KeyReport;
 use esker_cluster::{
@@ -89,7 +89,9 @@ impl DiskNodes {
         let rules = Rules { shared_device, without_data, is_reachable: endpoint.is_some() };
         let Plan { has_member, states, known } = plan::plan(&surveys, rules).map_err(StartError::Disk)?;
         if surveys.iter().all(|survey| survey.node().is_none()) {
-            crate::first_code::check(&settings.cluster, surveys.len()).map_err(StartError::Erasure)?;
+            if settings.cluster.beginning == Beginning::Alone {
+                crate::first_code::check(&settings.cluster, surveys.len()).map_err(StartError::Erasure)?;
+            }
             // Whoever expected data looks for disks that are not mounted.
             let _ = esker_cli::terminal::answer("New store: all disks are empty\n");
         }
@@ -204,8 +206,11 @@ impl DiskNodes {
     /// What the cluster agrees on, if all data has as many replicas as that and the disks allow.
     pub(crate) fn achieved(&self) -> Option<ClusterSettings> {
         let view = self.machine.nodes.chosen()?.serving().probe.views.latest()?;
-        // Stripes may survive less than replicas.
-        if view.erasure().ever_on {
+        // Stripes may survive less than replicas: old ones may lack shards, and new ones have too little parity.
+        let is_new = self.occasion == Occasion::FirstStart
+            && self.machine.settings.cluster.beginning == Beginning::Alone;
+        let spare = usize::from(view.settings().replicas.get() - 1) / 2;
+        if view.erasure().ever_on && !(is_new && view.code().is_none_or(|code| code.parity() >= spare)) {
             return None;
         }
         let wanted = self.machine.states.borrow().len().min(view.settings().replicas.get().into());

@@ -33,6 +33,9 @@ pub(crate) trait Peers: Send + Sync + 'static {
     fn control(&self, address: &str) -> Result<Arc<dyn Control>, String>;
 }
 
+/// Whether so many founders suffice for the settings, or else why not.
+type Suffice<'a> = dyn Fn(usize) -> Result<(), String> + Sync + 'a;
+
 /// Why a node got no cluster.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum SettleError {
@@ -43,6 +46,8 @@ pub(crate) enum SettleError {
          ESKER_CLUSTER_SECRET)"
     )]
     Denied { seed: String, why: String },
+    #[error("erasure: {0}")]
+    TooFew(String),
     #[error("the node is stopping")]
     Stopped,
 }
@@ -59,6 +64,7 @@ pub(crate) struct Settled {
 pub(crate) async fn settle(
     founding: &Arc<Founding>,
     beginning: &Beginning,
+    suffice: &Suffice<'_>,
     peers: &dyn Peers,
     random: &dyn Random,
     waiting: &Waiting,
@@ -75,12 +81,13 @@ pub(crate) async fn settle(
         }
         let reason = match beginning {
             Beginning::Alone => {
+                suffice(1).map_err(SettleError::TooFew)?;
                 let members = vec![(own.node, own.address)];
                 founding.plan(Formation { cluster: new_cluster(random), members }).await?;
                 founding.begin().await?;
                 continue;
             }
-            Beginning::Peers(_) => form(founding, peers, random, waiting).await?,
+            Beginning::Peers(_) => form(founding, suffice, peers, random, waiting).await?,
             Beginning::Join(seeds) => join(founding, seeds, peers).await?,
             Beginning::AwaitJoin => Some("an operator to add this node (esker admin node add)".to_owned()),
         };
@@ -94,6 +101,7 @@ pub(crate) async fn settle(
 /// One round of forming a cluster. Returns what it waits for, if it does.
 async fn form(
     founding: &Arc<Founding>,
+    suffice: &Suffice<'_>,
     peers: &dyn Peers,
     random: &dyn Random,
     waiting: &Waiting,
@@ -113,6 +121,11 @@ async fn form(
         Decision::Wait(reason) => return Ok(Some(reason)),
         Decision::Proceed => {}
         Decision::Plan { cluster, members } => {
+            // It does not end, since a peer may come back with more disks.
+            if let Err(why) = suffice(members.len()) {
+                waiting.warn(&format!("the cluster is not formed, because the erasure code {why}"));
+                return Ok(Some(format!("a restart with an --erasure that fits: {why}")));
+            }
             let cluster = cluster.unwrap_or_else(|| new_cluster(random));
             founding.plan(Formation { cluster, members }).await?;
         }

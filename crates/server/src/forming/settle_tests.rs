@@ -105,7 +105,9 @@ fn start(net: &Net, disk: &SimDisk, address: &str, beginning: &Beginning, seed: 
 }
 
 async fn settled(net: &Net, founding: &Arc<Founding>, beginning: &Beginning, seed: u64) -> Settled {
-    settle(founding, beginning, net, &SeededRandom::new(seed), &Waiting::default()).await.unwrap()
+    settle(founding, beginning, &|_| Ok(()), net, &SeededRandom::new(seed), &Waiting::default())
+        .await
+        .unwrap()
 }
 
 #[tokio::test(start_paused = true)]
@@ -234,13 +236,13 @@ async fn a_node_that_joins_with_a_wrong_secret_ends_and_peers_with_different_one
     let (random, waiting) = (SeededRandom::new(1), Waiting::default());
     let join = Beginning::Join(vec!["a:1".to_owned()]);
     let joining = start(&Net::default(), &SimDisk::new(), "b:1", &join, 2);
-    let end = settle(&joining, &join, &Strangers, &random, &waiting).await;
+    let end = settle(&joining, &join, &|_| Ok(()), &Strangers, &random, &waiting).await;
     let Err(SettleError::Denied { seed, why }) = end else { panic!("{end:?}") };
     assert_eq!((seed.as_str(), why.as_str()), ("a:1", "another secret"));
 
     let forming = start(&Net::default(), &SimDisk::new(), "a:1", &peers(), 1);
     let beginning = peers();
-    let settling = settle(&forming, &beginning, &Strangers, &random, &waiting);
+    let settling = settle(&forming, &beginning, &|_| Ok(()), &Strangers, &random, &waiting);
     let end = tokio::time::timeout(Duration::from_secs(100), settling).await;
     assert!(end.is_err(), "any of them may be the one that is wrong");
     let reason = waiting.reason().expect("it waits");

@@ -1,6 +1,7 @@
 //! The settings that are about other nodes, and which of them contradict each other.
 
 use super::addresses::{listen, peers, reachable, seeds};
+use super::new_cluster::NewClusterSettings;
 use super::tls::pki;
 use super::{DiskNode, SettingsError, SettingsSource, invalid, secrets};
 use esker_cli::SecretArgs;
@@ -65,10 +66,7 @@ pub(crate) struct ClusterSettings {
     pub(crate) host: Option<String>,
     /// None: the disk's size in GiB.
     pub(crate) weight: Option<NonZeroU32>,
-    /// What a cluster that is formed now agrees on.
-    pub(crate) agreed: Agreed,
-    /// What a cluster that is formed now codes its blobs with.
-    pub(crate) erasure: ErasureMode,
+    pub(crate) new_cluster: NewClusterSettings,
     /// None: nodes are never given up.
     pub(crate) lost_after: Option<Duration>,
     pub(crate) move_bytes_per_second: u64,
@@ -80,11 +78,12 @@ impl ClusterSettings {
         let endpoint = endpoint(given)?;
         let beginning = beginning(given, endpoint.as_ref())?;
         check_roles(roles, &beginning, endpoint.as_ref())?;
-        let agreed = Agreed {
+        let new_cluster = NewClusterSettings {
             replicas: count("replicas", given.replicas.unwrap_or(3), REPLICAS_MAX)?,
-            voters: count("voters", given.voters.unwrap_or(3), VOTERS_MAX)?,
+            voters: given.voters.map(|voters| count("voters", voters, VOTERS_MAX)).transpose()?,
+            erasure: erasure(given).map_err(|why| invalid("erasure", why))?,
         };
-        check_agreed(agreed)?;
+        check_agreed(new_cluster.agreed([]))?;
         let weight = match given.weight {
             None => None,
             Some(weight) => Some(NonZeroU32::new(weight).ok_or_else(|| invalid("weight", "at least 1"))?),
@@ -102,8 +101,7 @@ impl ClusterSettings {
             zone: name("zone", given.zone.as_deref())?.unwrap_or_default(),
             host: name("host", given.host.as_deref())?.filter(|host| !host.is_empty()),
             weight,
-            agreed,
-            erasure: erasure(given).map_err(|why| invalid("erasure", why))?,
+            new_cluster,
             lost_after: Some(lost_after).filter(|time| !time.is_zero()),
             move_bytes_per_second: rate,
         })
@@ -150,10 +148,11 @@ pub(crate) fn check_parity(mode: ErasureMode, is_accepted: bool) -> Result<(), S
     }
 }
 
-fn erasure(given: &SettingsSource) -> Result<ErasureMode, String> {
-    let mode = given.erasure.as_deref().map(str::parse::<ErasureMode>).transpose();
-    let mode = mode.map_err(|error| error.to_string())?.unwrap_or_default();
-    check_parity(mode, given.accept_single_parity.unwrap_or(false)).map(|()| mode)
+fn erasure(given: &SettingsSource) -> Result<Option<ErasureMode>, String> {
+    // Compose passes a variable that is not set as an empty one.
+    let Some(text) = given.erasure.as_deref().filter(|text| !text.is_empty()) else { return Ok(None) };
+    let mode = text.parse::<ErasureMode>().map_err(|error| error.to_string())?;
+    check_parity(mode, given.accept_single_parity.unwrap_or(false)).map(|()| Some(mode))
 }
 
 fn count(setting: &'static str, given: u8, max: u8) -> Result<NonZeroU8, SettingsError> {
@@ -342,7 +341,8 @@ mod tests {
     fn a_node_is_alone_unless_it_is_told_of_others() {
         let alone = complete("").expect("nothing is needed");
         assert_eq!((alone.beginning, alone.endpoint, alone.roles), (Beginning::Alone, None, NodeRoles::ALL));
-        let agreed = (alone.agreed.replicas.get(), alone.agreed.voters.get());
+        let agreed = alone.new_cluster.agreed([""]);
+        let agreed = (agreed.replicas.get(), agreed.voters.get());
         assert_eq!((agreed, alone.lost_after), ((3, 3), Some(Duration::from_secs(3600))));
     }
 

@@ -12,6 +12,7 @@ mod disks;
 mod key_ring;
 mod log;
 mod names;
+mod new_cluster;
 mod oidc;
 mod pages;
 mod requests;

@@ -280,13 +280,13 @@ pub(crate) struct SettingsSource {
     pub(super) replicas: Option<u8>,
 
     /// Metadata nodes that vote, an odd number; only used when the cluster is formed, `admin cluster set` changes it
-    /// later [default: 3]
+    /// later [default: 3, or 5 if six or more nodes or disks form it]
     #[arg(long, env = "ESKER_VOTERS", value_name = "NUMBER", help_heading = CLUSTER)]
     #[serde(deserialize_with = "number")]
     pub(super) voters: Option<u8>,
 
     /// Erasure code for large objects: off, auto, or one such as 4+2; only used when the cluster is formed, `admin cluster set`
-    /// changes it later [default: off]
+    /// changes it later [default: auto, or off if --replicas is not 3, and in a restore]
     #[arg(long, env = "ESKER_ERASURE", value_name = "off|auto|K+M", help_heading = CLUSTER)]
     pub(super) erasure: Option<String>,
 

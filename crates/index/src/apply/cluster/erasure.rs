@@ -1,14 +1,17 @@
 //! The settings for erasure coding, and reports on its progress.
 
-use super::changed;
+use super::{changed, nodes};
 use crate::apply::{Applied, Context, done, refuse};
 use crate::command::{PutReport, SetErasure};
 use crate::keys;
 use crate::outcome::Refusal;
-use crate::records::{ErasureRecord, ReportRecord, ReportSource};
-use crate::rows::{Rows, RowsError};
+use crate::records::{ErasureRecord, NodeRecord, ReportRecord, ReportSource};
+use crate::rows::{ReadRows, Rows, RowsError};
 use crate::store::erasure;
-use esker_types::{ErasureMode, ErasureSettings};
+use esker_types::{ErasureMode, ErasureSettings, FormatLevel, NodeRole};
+
+/// `auto` means replicas on fewer storage nodes (erasure 2).
+const AUTO_NODES_MIN: usize = 4;
 
 pub(crate) fn set<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &SetErasure) -> Applied {
     if command.bytes_per_second == Some(0) {
@@ -22,11 +25,33 @@ pub(crate) fn set<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &SetE
         paused: command.paused.unwrap_or(old.settings.paused),
         run_at: command.run_at.unwrap_or(old.settings.run_at),
     };
-    let new = ErasureRecord { settings, ever_on: old.ever_on || settings.mode != ErasureMode::Off };
+    let new = ErasureRecord { settings, ever_on: old.ever_on || may_code(context.rows, settings.mode)? };
     if new != old {
         save(context, &new)?;
     }
     done()
+}
+
+/// Small clusters have `auto` by default, and must not pay for lookups and upkeep of stripes that they can't have.
+fn may_code<R: ReadRows + ?Sized>(rows: &R, mode: ErasureMode) -> Result<bool, RowsError> {
+    let stores = |node: &&NodeRecord| node.takes_part() && node.info.roles.has(NodeRole::Storage);
+    Ok(match mode {
+        ErasureMode::Off => false,
+        ErasureMode::Auto => nodes(rows)?.values().filter(stores).count() >= AUTO_NODES_MIN,
+        ErasureMode::Code(_) => true,
+    })
+}
+
+/// Notes that `auto` has got enough nodes. The caller raises the topology's version.
+pub(super) fn note_nodes<R: Rows + ?Sized>(context: &mut Context<'_, R>) -> Result<(), RowsError> {
+    if context.group.level < FormatLevel::Five {
+        return Ok(());
+    }
+    let record = erasure(context.rows)?;
+    if !record.ever_on && may_code(context.rows, record.settings.mode)? {
+        context.save(keys::erasure(), &ErasureRecord { ever_on: true, ..record });
+    }
+    Ok(())
 }
 
 /// Notes that a stripe exists. One can be written while coding was never on, as by a restore, and must still be found.

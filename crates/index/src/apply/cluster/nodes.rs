@@ -1,6 +1,6 @@
 //! Which nodes there are, and how they stand.
 
-use super::{changed, nodes};
+use super::{changed, erasure, nodes};
 use crate::apply::{Applied, Context, done, refuse};
 use crate::command::{CommandBody, RegisterNode, SetNodeState};
 use crate::keys;
@@ -43,6 +43,7 @@ pub(crate) fn register<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: 
             context.save(keys::node(other), &record);
         }
     }
+    erasure::note_nodes(context)?;
     changed(context)?;
     done()
 }

@@ -89,7 +89,8 @@ impl Rebuilt {
         let commands = |rows: &dyn ReadRows| {
             let mut commands: Vec<CommandBody> = vec![RaiseLevel { level: FormatLevel::NEWEST }.into()];
             if rows.get(&keys::topology())?.is_none() {
-                commands.push(SetClusterSettings { settings: settings.cluster.agreed }.into());
+                commands
+                    .push(SetClusterSettings { settings: settings.cluster.new_cluster.agreed([]) }.into());
             }
             Ok::<_, RowsError>(commands)
         };
@@ -165,7 +166,7 @@ fn old_log(world: &World, dir: &DataDir) -> Result<Option<Wal>, BackupError> {
     }
 }
 
-/// Whether there is a stripe, or coding has been on and there are several nodes. A lone node may have `auto`, and no shards.
+/// Whether there is a stripe, or coding has been on and there are several nodes.
 fn may_be_coded(rows: &dyn ReadRows) -> Result<bool, RowsError> {
     let has_at_least = |wanted: usize, kind: RowKind| {
         let mut count = 0;
