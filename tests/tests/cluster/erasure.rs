@@ -109,6 +109,46 @@ async fn a_store_shows_nothing_of_coding_until_it_has_grown_to_four_disks_and_th
     check(&bucket, 0..1).await;
 }
 
+// erasure 2, 21
+#[tokio::test(flavor = "multi_thread")]
+async fn six_disks_outlive_two_voters_by_default_and_each_is_replaced_with_one_command() {
+    let mut machine = Cluster::machine(6);
+    let bucket = Bucket::create(machine.node(0), State::Enabled).await;
+    put(&bucket, 0..2).await;
+    assert_eq!(machine.run_erasure(0)["codes"][0]["code"], "4+2");
+    let voters = machine.await_status(0, "five disks vote", PATIENCE, |status| {
+        let node = |disk: &usize| status.active(&machine.node(0).disk_address(*disk));
+        let votes = |disk: &usize| node(disk).is_some_and(|node| status.voters(0).contains(&node.id));
+        Some((1..=6).filter(votes).collect::<Vec<_>>())
+            .filter(|it| it.len() == 5)
+            .ok_or_else(|| status.to_string())
+    });
+    machine.stop();
+    for disk in &voters[..2] {
+        std::fs::remove_dir_all(machine.node(0).unmount(*disk)).expect("the disk is destroyed");
+    }
+    machine.node_mut(0).start();
+    machine.node(0).await_line("Ready", PATIENCE);
+
+    let await_reply = |command: &str, words: &str| {
+        machine.await_status(0, command, PATIENCE, |_| {
+            let Finished { stdout, stderr, .. } = admin(&machine, command);
+            let reply = stdout + &stderr;
+            if reply.contains(words) { Ok(reply) } else { Err(reply) }
+        })
+    };
+    let [first, second] =
+        [0, 1].map(|at| format!("disk replace {}", machine.node(0).disk_address(voters[at])));
+    let refusal = await_reply(&first, "Only recent writes are at stake, and no coded data");
+    assert!(refusal.contains(&format!("esker admin {first} --accept-data-loss")), "{refusal}");
+    for replace in [first, second] {
+        await_reply(&format!("{replace} --accept-data-loss"), "when it has its share");
+    }
+    machine.await_healthy_within(2 * PATIENCE);
+    admin(&machine, "erasure verify").success();
+    check(&bucket, 0..2).await;
+}
+
 // erasure 1, 2, 19
 #[tokio::test(flavor = "multi_thread")]
 async fn three_nodes_refuse_what_does_not_fit_and_convert_their_replicas() {

@@ -68,7 +68,7 @@ fn replace(trial: &mut Trial, disk: usize) {
     trial.cluster.await_status(0, "the disk is accepted", PATIENCE * 3, |_| {
         let done = trial.cluster.admin(0, &["disk", "replace", &path]);
         // Under load, the other disks may be late or electing, and the old node may still be closing its files.
-        let transient = ["only the old disk has", "place yet", "no quorum", "still waits"];
+        let transient = ["data that only node", "place yet", "no quorum", "still waits"];
         if transient.iter().any(|why| done.stderr.contains(why)) {
             return Err(done.stderr);
         }

@@ -6,7 +6,7 @@ use crate::format::{align_right, bytes, table};
 use crate::report::Report;
 use clap::Subcommand;
 use esker_client::api::cluster::status::{ServerDisk, ServerDiskState, Status};
-use esker_rpc::DisksRequest;
+use esker_rpc::{ControlError, DataLoss, DisksRequest};
 use serde_json::json;
 
 const NO_DISKS: &str = "no server was started with --disk; esker admin status shows data directories";
@@ -20,6 +20,9 @@ pub(super) enum DiskCommand {
         /// The disk's path, or HOST:PORT/PATH if several servers have that path
         #[arg(value_name = "PATH")]
         disk: String,
+        /// Gives the old disk up even if it may have the only copy of some data; without this, the refusal says which
+        #[arg(long)]
+        accept_data_loss: bool,
     },
     /// Moves a disk's data and vote to other disks, so that it can be removed
     Drain {
@@ -36,7 +39,10 @@ pub(super) async fn run(session: &Session, command: DiskCommand) -> Result<Repor
             let text = if status.disks.is_empty() { NO_DISKS.to_owned() } else { list(&status) };
             Ok(Report::indented(text + "\n", &json!({ "disks": status.disks })))
         }
-        DiskCommand::Replace { disk } => replace(session, &find(&status.disks, &disk)?.address).await,
+        DiskCommand::Replace { disk, accept_data_loss } => {
+            let loss = if accept_data_loss { DataLoss::Accepted } else { DataLoss::Refused };
+            replace(session, find(&status.disks, &disk)?, loss).await
+        }
         DiskCommand::Drain { disk } => {
             let ServerDisk { address, node, .. } = find(&status.disks, &disk)?;
             let unused = || {
@@ -49,8 +55,17 @@ pub(super) async fn run(session: &Session, command: DiskCommand) -> Result<Repor
     }
 }
 
-async fn replace(session: &Session, address: &str) -> Result<Report, Error> {
-    let reply = session.control.disks(DisksRequest::Replace(address.to_owned())).await;
+async fn replace(session: &Session, disk: &ServerDisk, loss: DataLoss) -> Result<Report, Error> {
+    let address = &disk.address;
+    let start = || session.control.disks(DisksRequest::Replace(address.clone()));
+    let mut reply = start().await;
+    // Only when the server asks for it: the directory may hold the old disk again, or be refused for another reason.
+    let needs_consent =
+        matches!(&reply, Err(ControlError::Refused(why)) if why.ends_with("--accept-data-loss"));
+    if let (true, DataLoss::Accepted, Some(old)) = (needs_consent, loss, &disk.node) {
+        session.control.replace(session.node(old).await?, None, loss).await.map_err(session.failed())?;
+        reply = start().await;
+    }
     let disks: Vec<ServerDisk> = read(&session.endpoint, reply)?;
     let disk = find(&disks, address)?;
     let progress = if disk.state == ServerDiskState::Running { "in use" } else { disk.state.name() };

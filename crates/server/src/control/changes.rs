@@ -5,7 +5,7 @@
 use super::address::Answer;
 use esker_cluster::ClusterView;
 use esker_cluster::topology::NodeRecord;
-use esker_rpc::{ControlError, DataLoss};
+use esker_rpc::ControlError;
 use esker_types::{NodeId, NodeRole, NodeState};
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -192,14 +192,12 @@ pub(super) fn remove(
     Ok(Verdict::Propose(NodeState::Removed))
 }
 
-/// Whether a node may be declared lost.
+/// Whether a node may be declared lost, apart from the data that it may take with it.
 pub(super) fn replace(
     view: &ClusterView,
     old: NodeId,
     new: Option<NodeId>,
     presence: Presence,
-    has_all: &HasAll<'_>,
-    loss: DataLoss,
 ) -> Result<Verdict, ControlError> {
     let record = registered(view, old)?;
     if let Some(new) = new {
@@ -235,13 +233,6 @@ pub(super) fn replace(
     }
     if record.info.roles.has(NodeRole::Metadata) && others(view, old, NodeRole::Metadata) == 0 {
         return Err(refused(format!("node {old} is the last metadata node: nothing can take its place")));
-    }
-    let groups = only_with(view, old, has_all);
-    if groups > 0 && loss == DataLoss::Refused {
-        return Err(refused(format!(
-            "{groups} placement groups may have data that only node {old} has: others do not answer, or lack some. Try again \
-             when they have everything, or if the data is gone anyway, with --accept-data-loss"
-        )));
     }
     Ok(Verdict::Propose(NodeState::Lost))
 }
@@ -286,15 +277,6 @@ mod tests {
     #[track_caller]
     fn why(verdict: Result<Verdict, ControlError>) -> String {
         verdict.expect_err("refused").to_string()
-    }
-
-    fn replace(
-        view: &ClusterView,
-        old: NodeId,
-        new: Option<NodeId>,
-        presence: Presence,
-    ) -> Result<Verdict, ControlError> {
-        super::replace(view, old, new, presence, &|_| true, DataLoss::Refused)
     }
 
     /// Whether the node is to try again, with this in the reason.
@@ -362,7 +344,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_is_declared_lost_only_if_it_is_silent_and_others_have_its_data() {
+    fn a_node_is_declared_lost_only_if_it_is_silent() {
         let nodes = [(1, Active), (2, Active), (3, Lost)];
         let silent = Presence::Silent(Duration::from_secs(60));
         let both = view(&nodes, &[1, 2]);
@@ -373,14 +355,6 @@ mod tests {
         );
         let crashed = why(replace(&both, NodeId(1), None, Presence::Silent(Duration::from_secs(4))));
         assert!(crashed.contains("did 4 s ago") && crashed.contains("try again in 7 s"), "{crashed}");
-        let last = view(&nodes, &[1, 3]);
-        assert!(why(replace(&last, NodeId(1), None, silent)).contains("only node"));
-        let accepted = super::replace(&last, NodeId(1), None, silent, &|_| true, DataLoss::Accepted);
-        assert_eq!(accepted, Ok(Verdict::Propose(Lost)));
-        // Of three, any two have every blob, and one alone may not.
-        let three = [(1, Active), (2, Active), (3, Active)];
-        assert_eq!(replace(&view(&three, &[1, 2, 3]), NodeId(1), None, silent), Ok(Verdict::Propose(Lost)));
-        assert!(why(replace(&view(&nodes, &[1, 2, 3]), NodeId(1), None, silent)).contains("only node"));
         assert!(why(replace(&both, NodeId(1), Some(NodeId(3)), silent)).contains("can't take the place"));
         assert!(why(replace(&both, NodeId(1), Some(NodeId(1)), silent)).contains("can't take the place"));
         assert_eq!(replace(&both, NodeId(3), None, silent), Ok(Verdict::Done));

@@ -3,7 +3,6 @@
 use super::changes::ALIVE;
 use super::disks::{self, server_of};
 use super::node::{NodeControl, json};
-use super::shards;
 use super::status::ServerDisk;
 use crate::disks::{DiskSet, DiskState, DiskStatus};
 use esker_cluster::ClusterView;
@@ -135,10 +134,10 @@ impl NodeControl {
             let is_down =
                 |node: &NodeId| member.report.silent_for(*node).is_some_and(|silent| silent >= ALIVE);
             absent.extend(view.storage_nodes().into_iter().filter(is_down));
-            disks::check_new(&view, &address, &|node| member.report.has_all(node), &absent)?;
             if let Some(old) = disks::node_at(&view, &address) {
-                shards::take_over(old, &address, self.dependents(&view, old).await?)
-                    .map_err(ControlError::Refused)?;
+                let (dependents, has_all) =
+                    (self.dependents(&view, old).await?, |node| member.report.has_all(node));
+                disks::check_new(&view, (old, &address), &has_all, &absent, dependents)?;
             }
         }
         set.start(&path).await.map_err(|error| refused(&format!("can't be used: {error}")))?;

@@ -2,9 +2,11 @@
 //! be replaced. Pure.
 
 use super::changes::{HasAll, only_with};
+use super::stakes;
 use super::status::{Group, ServerDisk, ServerDiskState, Status};
 use esker_cli::format::counted;
 use esker_cluster::ClusterView;
+use esker_cluster::stripe::Dependents;
 use esker_rpc::ControlError;
 use esker_rpc::transport::NodeAddress;
 use esker_types::{NodeId, majority};
@@ -185,30 +187,32 @@ pub(super) fn warnings(status: &Status) -> Vec<String> {
     status.disks.iter().filter_map(warning).collect()
 }
 
-/// Whether an empty directory may take the place of the disk at an address, whose node is then lost for good. Nodes that
+/// Whether an empty directory may take the place of the disk at an address, whose node `old` is then lost for good. Nodes that
 /// are not `absent` are expected to answer and catch up by themselves.
 pub(super) fn check_new(
     view: &ClusterView,
-    address: &str,
+    (old, address): (NodeId, &str),
     has_all: &HasAll<'_>,
     absent: &BTreeSet<NodeId>,
+    dependents: Dependents,
 ) -> Result<(), ControlError> {
-    let Some(old) = node_at(view, address) else { return Ok(()) };
-    match only_with(view, old, has_all) {
-        0 => Ok(()),
-        groups if only_with(view, old, &|node| !absent.contains(&node)) == 0 => {
-            Err(ControlError::Refused(format!(
-                "{address} is empty, and can't take the old disk's place yet: the other disks are still starting or rebuilding, \
-             and have not confirmed that they hold the data of {}. Wait, and try again; esker admin status shows the progress",
-                counted(groups as u64, "placement group", "placement groups")
-            )))
-        }
-        groups => Err(ControlError::Refused(format!(
-            "{address} is empty, and {groups} placement groups may have data that only the old disk has. Mount the old disk, or \
-             bring back the other disks first. If the data is gone for good, give it up: esker admin node replace {old} \
-             --accept-data-loss"
-        ))),
+    let groups = only_with(view, old, has_all);
+    // Until all that will answer do, the stakes look higher than they are.
+    let is_awaited = |node: &NodeId| *node != old && !absent.contains(node) && !has_all(*node);
+    if groups > 0 && only_with(view, old, &|node| !absent.contains(&node)) == 0
+        || dependents != Dependents::None && view.storage_nodes().iter().any(is_awaited)
+    {
+        return Err(ControlError::Refused(format!(
+            "{address} is empty, and can't take the old disk's place yet: the other disks are still starting or rebuilding, \
+             and have not confirmed that they hold its data. Wait, and try again; esker admin status shows the progress"
+        )));
     }
+    let remedy = format!(
+        "Mount the old disk or another failed one, if you can. If they are gone for good, run: esker admin disk replace \
+         {address} --accept-data-loss"
+    );
+    stakes::check(view, old, has_all, dependents, &remedy)
+        .map_err(|why| ControlError::Refused(format!("{address} is empty, and {why}")))
 }
 
 #[cfg(test)]
@@ -348,18 +352,18 @@ mod tests {
     #[test]
     fn an_empty_disk_replaces_only_one_whose_data_others_have() {
         let view = view(&["/0", "/1", "/2", "/3"]);
-        let without_1 = |node: NodeId| node != NodeId(1);
-        let early =
-            check_new(&view, "/0", &without_1, &BTreeSet::new()).expect_err("1 may lack data").to_string();
-        assert!(early.contains("Wait, and try again") && !early.contains("data-loss"), "{early}");
-        let absent = BTreeSet::from([NodeId(1)]);
-        let check_new = |view, address, has_all: &HasAll<'_>| check_new(view, address, has_all, &absent);
-        assert_eq!(check_new(&view, "/0", &|_| true), Ok(()));
-        let refused = check_new(&view, "/0", &without_1);
-        assert!(matches!(refused, Err(ControlError::Refused(why)) if why.contains("only the old disk")));
-        assert_eq!(
-            (check_new(&view, "/3", &without_1), check_new(&view, "/9", &without_1)),
-            (Ok(()), Ok(()))
-        );
+        let refusal = |old, down: u64, absent: &[u64], dependents| {
+            let (has_all, absent) =
+                (|node: NodeId| node.0 != down, absent.iter().copied().map(NodeId).collect());
+            let checked = check_new(&view, (NodeId(old), "/d"), &has_all, &absent, dependents);
+            checked.err().map(|error| error.to_string()).unwrap_or_default()
+        };
+        for early in [refusal(0, 1, &[], Dependents::None), refusal(0, 3, &[], Dependents::AtLeast(1))] {
+            assert!(early.contains("Wait, and try again") && !early.contains("data-loss"), "{early}");
+        }
+        for why in [refusal(0, 1, &[1], Dependents::None), refusal(0, 3, &[3], Dependents::AtLeast(1))] {
+            assert!(why.ends_with("esker admin disk replace /d --accept-data-loss"), "{why}");
+        }
+        assert_eq!(refusal(0, 3, &[], Dependents::None) + &refusal(3, 1, &[1], Dependents::None), "");
     }
 }

@@ -15,6 +15,7 @@ mod redundancy;
 mod report;
 mod root_keys;
 mod shards;
+mod stakes;
 mod tolerance;
 mod unreadable;
 pub(crate) mod upgrade;

@@ -3,7 +3,7 @@
 use super::changes::{self, ALIVE, Presence, Verdict};
 use super::report::Report;
 use super::status::{FORMAT, Status};
-use super::{address, agreed, shards, status, upgrade};
+use super::{address, agreed, shards, stakes, status, upgrade};
 use crate::address_book::AddressBook;
 use crate::backup_service::BackupService;
 use crate::disks::DiskSet;
@@ -223,8 +223,14 @@ impl Control for NodeControl {
         let view = self.view().await?;
         changes::join(&view, node, &info.address, answer, &has_all)?;
         for old in changes::displaced(&view, node, &info.address) {
-            shards::take_over(old, &info.address, self.dependents(&view, old).await?)
-                .map_err(ControlError::Unavailable)?;
+            let remedy = format!(
+                "Mount the old disk, or bring back the other nodes first. If they are gone for good, run: esker admin node \
+                 replace {old} --accept-data-loss"
+            );
+            let dependents = self.dependents(&view, old).await?;
+            stakes::check(&view, old, &has_all, dependents, &remedy).map_err(|why| {
+                ControlError::Unavailable(format!("an empty node can't take over {}: {why}", info.address))
+            })?;
         }
         member.proposals.register(node, info).await
     }
@@ -336,9 +342,14 @@ impl Control for NodeControl {
         let view = self.view().await?;
         let presence = self.presence(&view, old).await?;
         let has_all = |node| self.member.get().is_some_and(|member| member.report.has_all(node));
-        let verdict = changes::replace(&view, old, new, presence, &has_all, loss)?;
+        let verdict = changes::replace(&view, old, new, presence)?;
         if verdict != Verdict::Done && loss == DataLoss::Refused {
-            shards::replace(old, self.dependents(&view, old).await?)?;
+            let remedy = format!(
+                "Try again when the other nodes answer and have their data. If they are gone for good, run: esker admin \
+                 node replace {old} --accept-data-loss"
+            );
+            let dependents = self.dependents(&view, old).await?;
+            stakes::check(&view, old, &has_all, dependents, &remedy).map_err(ControlError::Refused)?;
         }
         self.settle(old, verdict).await
     }

@@ -3,7 +3,7 @@
 use super::changes::Verdict;
 use super::status::Status;
 use esker_cli::format::{self, counted};
-use esker_cluster::stripe::{Dependents, NodeReport, WalkReport};
+use esker_cluster::stripe::{NodeReport, WalkReport};
 use esker_cluster::topology::Topology;
 use esker_cluster::{ClusterView, planning};
 use esker_index::query::ErasureStatus;
@@ -122,38 +122,6 @@ pub(super) fn remove(erasure: &ErasureStatus, node: NodeId, verdict: Verdict) ->
     )))
 }
 
-/// Whether a node may be declared lost without accepting a loss of data.
-pub(super) fn replace(old: NodeId, dependents: Dependents) -> Result<(), ControlError> {
-    let remedy = "Try again when the other nodes answer and have their data, or if the data is gone anyway, with \
-                  --accept-data-loss";
-    give_up(old, dependents, remedy).map_err(ControlError::Refused)
-}
-
-/// Whether an empty node may take the place of the one that was at its address, or else why not.
-pub(super) fn take_over(old: NodeId, address: &str, dependents: Dependents) -> Result<(), String> {
-    let remedy = format!(
-        "Mount the old disk, or bring back the other nodes first. If the data is gone for good, give it up: esker admin \
-         node replace {old} --accept-data-loss"
-    );
-    give_up(old, dependents, &remedy).map_err(|why| format!("an empty node can't take over {address}: {why}"))
-}
-
-fn give_up(old: NodeId, dependents: Dependents, remedy: &str) -> Result<(), String> {
-    let stripes = match dependents {
-        Dependents::None => return Ok(()),
-        Dependents::AtLeast(stripes) => {
-            format!("at least {}", counted(stripes as u64, "stripe has", "stripes have"))
-        }
-        Dependents::Possible => "some stripes may have".to_owned(),
-        Dependents::Unchecked => {
-            return Err(format!(
-                "stripes are being checked to see whether any needs node {old}; try again later"
-            ));
-        }
-    };
-    Err(format!("without node {old}, {stripes} too few shards on nodes that answer. {remedy}"))
-}
-
 /// Adds the nodes' shards to a status, and what stripes mean for a restart. `erasure` is none if the index did not answer.
 pub(super) fn complete(status: &mut Status, erasure: Option<&ErasureStatus>) {
     let Some(erasure) = erasure else {
@@ -269,7 +237,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_leaves_only_when_its_stripes_can_do_without_it() {
+    fn a_node_leaves_only_when_it_has_no_shards() {
         assert!(
             remove(&stripes(&["4+2"]), NodeId(1), REMOVAL)
                 .unwrap_err()
@@ -278,14 +246,6 @@ mod tests {
         );
         assert_eq!(remove(&stripes(&["4+2"]), NodeId(2), REMOVAL), Ok(()));
         assert_eq!(remove(&stripes(&["4+2"]), NodeId(1), Verdict::Done), Ok(()), "it was removed already");
-        assert_eq!(replace(NodeId(1), Dependents::None), Ok(()));
-        assert_eq!(take_over(NodeId(1), "a:1", Dependents::None), Ok(()));
-        let unchecked = take_over(NodeId(1), "a:1", Dependents::Unchecked).unwrap_err();
-        assert!(unchecked.ends_with("try again later") && !unchecked.contains("--accept"), "{unchecked}");
-        for dependents in [Dependents::AtLeast(1), Dependents::Possible] {
-            assert!(replace(NodeId(1), dependents).unwrap_err().to_string().contains("--accept-data-loss"));
-            assert!(take_over(NodeId(1), "a:1", dependents).unwrap_err().contains("--accept-data-loss"));
-        }
     }
 
     #[test]
