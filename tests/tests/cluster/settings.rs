@@ -79,7 +79,11 @@ async fn a_drain_that_is_taken_back_leaves_the_node_with_its_share_and_a_lost_no
     let bucket = Bucket::create(cluster.node(0), State::Unversioned).await;
     fill(&bucket, 0..40).await;
     let address = cluster.node(3).cluster_address();
-    cluster.admin(0, &["node", "drain", &address]).success();
+    cluster.await_status(0, "the default code", PATIENCE, |status| {
+        if status.value()["erasure"]["code"] == "2+2" { Ok(()) } else { Err(status.to_string()) }
+    });
+    let drained = cluster.admin(0, &["node", "drain", &address]);
+    assert!(drained.code == Some(0) && drained.stderr.contains("from 2+2 to three copies"), "{drained:?}");
     let find = |status: &Status| status.nodes().into_iter().find(|node| node.address == address);
     let draining = cluster.await_status(0, "some of its groups have gone", PATIENCE, |status| {
         let node = find(status).ok_or("it is unknown")?;

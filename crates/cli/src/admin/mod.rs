@@ -4,6 +4,7 @@ mod cluster_access;
 mod disks;
 mod erasure;
 mod keys;
+mod narrowing;
 mod nodes;
 mod retire;
 mod root_keys;
@@ -307,8 +308,10 @@ async fn change_nodes(session: &Session, command: NodeCommand) -> Result<Report,
 }
 
 async fn drain(session: &Session, name: &str) -> Result<Report, Error> {
-    let node = session.node(name).await?;
+    let before = session.status().await?;
+    let node = nodes::find(&before, name)?;
     session.control.drain(node).await.map_err(session.failed())?;
+    narrowing::tell(session, &before, node).await;
     let text = format!("node {node} is draining; when it is empty, esker admin node remove {node}\n");
     Ok(changed(node, "draining", text))
 }

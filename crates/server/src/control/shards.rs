@@ -69,7 +69,11 @@ pub(super) fn room_to_recode(
     let topology = after.stripe_topology(|_| false);
     let stored = |code: Code, bytes: u64| bytes / code.data() as u64 * code.width() as u64;
     let (mut old_bytes, mut new_bytes) = (0, 0);
-    for (old, blobs) in erasure.codes.iter().filter(|(old, _)| topology.shares(*old).is_err()) {
+    // `auto` may narrow although the old code still fits, and its stripes then follow within a day.
+    let narrower = after.code().filter(|new| Some(*new) != view.code());
+    let is_recoded =
+        |old: Code| topology.shares(old).is_err() || narrower.is_some_and(|new| new.data() < old.data());
+    for (old, blobs) in erasure.codes.iter().filter(|(old, _)| is_recoded(*old)) {
         old_bytes += stored(*old, blobs.bytes);
         new_bytes += stored(planning::successor(&after, *old).unwrap_or(*old), blobs.bytes);
     }
@@ -218,6 +222,10 @@ mod tests {
         };
         assert!(fits(4, Some(30 << 20)) && !fits(4, Some(29 << 20)), "each of three goes from 30 to 60 MiB");
         assert!(fits(4, None) && fits(5, Some(0)));
+        let wide = ErasureStatus { codes: vec![("6+2".parse().unwrap(), tally(60))], ..erasure.clone() };
+        let fits =
+            |machines| room_to_recode(&cluster(machines, "auto"), &wide, NodeId(1), &|_| Some(0)).is_ok();
+        assert!(fits(10) && !fits(9), "6+2 fits eight nodes, but auto takes 4+2");
     }
 
     #[test]
