@@ -128,10 +128,12 @@ fn cluster_reasons(
     let unwritable = unwritable_groups(view, signs);
     if unwritable > 0 {
         // What an operator can do something about comes first.
-        reasons.extend(signs.iter().filter(|(_, liveness)| liveness.is_full()).map(|(node, _)| {
-            let address = view.node(*node).map(|record| record.info.address.as_str()).unwrap_or_default();
-            format!("no disk of {} has room for data", name_of(*node, address))
-        }));
+        reasons.extend(signs.iter().filter(|(_, liveness)| liveness.is_full() && !liveness.disk_failed).map(
+            |(node, _)| {
+                let address = view.node(*node).map(|record| record.info.address.as_str()).unwrap_or_default();
+                format!("no disk of {} has room for data", name_of(*node, address))
+            },
+        ));
         let all = view.placements().len();
         reasons.push(format!(
             "of {unwritable} of {all} placement groups, no majority of the nodes answers and takes data"

@@ -72,7 +72,9 @@ fn a_store_forms_only_with_a_code_that_fits_and_an_unfinished_upgrade_has_none()
     assert!(machine.node(0).logs().contains("use 2+2"), "{}", machine.node(0).logs());
     machine.node_mut(0).start();
     machine.await_ready();
-    machine.await_erasure(0, "the default", |status| status["code"] == "2+2");
+    machine.await_erasure(0, "the default, and a backlog that is known", |status| {
+        status["code"] == "2+2" && status["backlog"]["unknown_nodes"] == 0
+    });
     machine.stop();
     machine.node_mut(0).start_with(&["--erasure", "off"]);
     machine.node(0).await_line("--erasure off is ignored", PATIENCE);
@@ -161,6 +163,9 @@ async fn three_nodes_refuse_what_does_not_fit_and_convert_their_replicas() {
     refused(&admin(&cluster, "cluster set --erasure auto --voters 4"), "odd number");
     let plan = parsed(admin(&cluster, "erasure plan 2+1 --json"));
     assert_eq!(plan["survives"], json!({"disks": 1, "hosts": 1}));
+    let wide = admin(&cluster, "erasure plan 4+2");
+    refused(&wide, "needs 6");
+    assert!(wide.stdout.contains("1.50 times"), "{}", wide.stdout);
     let unchanged = parsed(admin(&cluster, "status --json"));
     assert_eq!((&unchanged["settings"]["replicas"], &unchanged["erasure"]), (&json!(3), &Value::Null));
 

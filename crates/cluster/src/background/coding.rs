@@ -74,6 +74,9 @@ impl Coder<'_> {
             (report.disputed_blobs, report.finished_run_at) = (disputed_blobs, finished);
         };
         context.update_report(update).await?;
+        if pass.view.code().is_some() {
+            context.publish_report();
+        }
         if let (Some(first), Some(code), false) = (survey.first_due, pass.view.code(), settings.paused) {
             self.code_from(pass, first, code).await?;
         }

@@ -57,6 +57,11 @@ impl TaskContext {
         Ok(*report)
     }
 
+    /// Has the report stored even if it has not changed, so that operators can tell an empty backlog from an unknown one.
+    pub(super) fn publish_report(&self) {
+        self.report.changed.notify_one();
+    }
+
     /// Asks for a walk of all stripes (erasure 20). The request is committed on return.
     pub(super) async fn request_walk(&self) -> Result<(), Interrupted> {
         self.request_walk_soon().await?;

@@ -104,7 +104,11 @@ fn coding(erasure: &Erasure, redundancy: Option<&Redundancy>) -> Markup {
     }
     let unknown = || "Unknown".to_owned();
     let reads = redundancy.map_or_else(unknown, |found| failures(found.without_read_outage, "Interrupted"));
-    let damaged = erasure.walk.as_ref().map_or_else(unknown, |walk| count(walk.damaged));
+    let damaged = erasure
+        .walk
+        .as_ref()
+        .filter(|walk| !walk.outdated || walk.damaged > 0)
+        .map_or_else(unknown, |walk| count(walk.damaged));
     html! {
         (view::figures(&[
             ("Code for new data", code),

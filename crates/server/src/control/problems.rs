@@ -74,7 +74,9 @@ fn taking_part(status: &Status) -> impl Iterator<Item = &Node> {
 
 /// Full disks, and whether writes fail.
 fn of_writes(status: &Status) -> Vec<String> {
-    let full = taking_part(status).filter(|node| node.disk.as_ref().is_some_and(|disk| disk.full));
+    // A failed disk has no room either, but freeing some would not help.
+    let in_use = taking_part(status).filter(|node| !disks::is_out_of_use(status, &node.address));
+    let full = in_use.filter(|node| node.disk.as_ref().is_some_and(|disk| disk.full && !disk.retired));
     let mut problems: Vec<String> = full
         .map(|node| {
             let who = name_of(&node.id, &node.address);
@@ -139,7 +141,7 @@ fn of_disks(node: &Node, disk: &Disk) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::control::status::{Follower, Group, Settings};
+    use crate::control::status::{Follower, Group, ServerDisk, ServerDiskState, Settings};
 
     #[test]
     fn a_failed_disk_of_several_is_told_with_what_is_only_there() {
@@ -211,9 +213,17 @@ mod tests {
         let data = Data { placement_groups: 128, unwritable: 128, ..Data::default() };
         let settings = Some(Settings { replicas: 3, voters: 3 });
         let nodes = vec![node("00a", false), node("00b", true)];
-        let told = problems(&Status { data, settings, nodes, ..Status::default() }, &[]);
+        let status = Status { data, settings, nodes, ..Status::default() };
+        let told = problems(&status, &[]);
         assert!(told[0].contains("no disk of node 00b has room for data"), "{told:?}");
         assert!(told[1].contains("writes fail: for 128 of 128"), "{told:?}");
+        let disks = vec![ServerDisk {
+            state: ServerDiskState::Failed,
+            node: Some("00b".to_owned()),
+            ..ServerDisk::default()
+        }];
+        let told = problems(&Status { disks, ..status }, &[]).concat();
+        assert!(told.contains("failed") && !told.contains("free space"), "{told}");
     }
 
     #[test]

@@ -163,7 +163,8 @@ impl Report {
                 let asked = self.sources.metadata.ask(GroupId::DIRECTORY, GetErasureStatus);
                 let rows = timeout(SUMMARY_TIMEOUT, asked).await.ok().and_then(Result::ok);
                 super::shards::complete(&mut status, rows.as_ref());
-                status.erasure = rows.map(|rows| erasure::status(view, &rows, &status.nodes, now));
+                let liveness = |node| signs_of(&work, node).cloned();
+                status.erasure = rows.map(|rows| erasure::status(view, &rows, &status.nodes, &liveness, now));
             }
             let late = self.late_nodes(view, &status.groups).await;
             let corrupt = self.corrupt_index().is_some().then_some(*node);

@@ -91,7 +91,11 @@ pub(super) async fn run(port: &S3Port, given: ErasureCommand) -> Result<Report, 
         ErasureCommand::Plan { code } => {
             let plan: Plan =
                 ask(port, question(ROUTE).query("action", "plan").query_some("mode", code)).await?;
-            return Ok(Report::indented(text::plan(&plan), &plan));
+            let report = Report::indented(text::plan(&plan), &plan);
+            return Ok(match plan.misfit {
+                Some(misfit) => report.failing(Error::Failed(misfit)),
+                None => report,
+            });
         }
         ErasureCommand::Verify { bucket, detach } => return verify(port, bucket.as_deref(), detach).await,
         ErasureCommand::Status => status(port).await?,

@@ -54,7 +54,10 @@ pub(super) fn backlog(backlog: &Backlog) -> String {
             "blobs whose replicas differ or are corrupt",
         ));
     }
-    if parts.is_empty() { "none reported".to_owned() } else { parts.join(", ") }
+    if backlog.unknown_nodes > 0 {
+        parts.push(format!("unknown for {}", counted(backlog.unknown_nodes, "node", "nodes")));
+    }
+    if parts.is_empty() { "none".to_owned() } else { parts.join(", ") }
 }
 
 fn walk(walk: &Walk) -> String {
@@ -63,9 +66,13 @@ fn walk(walk: &Walk) -> String {
         (true, _) => "a check is running".to_owned(),
         (false, age) => format!("checked {} ago", span(age.unwrap_or(0))),
     };
-    format!(
-        "{damaged} of {stripes} damaged, {without_spare} without a spare shard, {unavailable} unreachable, {unreadable} lost, {misplaced} misplaced; {when}"
-    )
+    let counts = format!(
+        "{damaged} of {stripes} damaged, {without_spare} without a spare shard, {unavailable} unreachable, {unreadable} lost, {misplaced} misplaced"
+    );
+    match walk.outdated {
+        true => format!("not known until they are checked again; the last check found {counts}"),
+        false => format!("{counts}; {when}"),
+    }
 }
 
 pub(super) fn status(erasure: &Erasure) -> String {
@@ -137,8 +144,10 @@ pub(super) fn plan(plan: &Plan) -> String {
     let mut facts = vec![
         ("code", plan.code.clone().unwrap_or_else(|| "none: replicas".to_owned())),
         ("raw", bytes(plan.raw_bytes)),
-        ("usable", bytes(plan.usable_bytes) + &against.unwrap_or_default()),
     ];
+    if plan.misfit.is_none() {
+        facts.push(("usable", bytes(plan.usable_bytes) + &against.unwrap_or_default()));
+    }
     // Rounding leaves a little on any cluster.
     if plan.unusable_bytes > plan.raw_bytes / 1000 {
         facts.push((

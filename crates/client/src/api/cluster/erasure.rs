@@ -64,6 +64,8 @@ pub struct Backlog {
     /// How long the busiest node needs for its uncoded blobs at the rate limit. None while coding is stopped, or runs without
     /// the limit.
     pub seconds_left: Option<u64>,
+    /// The nodes whose part is not known, because they don't answer or have yet to report.
+    pub unknown_nodes: u64,
 }
 
 /// The latest check of all stripes.
@@ -87,6 +89,8 @@ pub struct Walk {
     pub misplaced: u64,
     /// Whether nodes were added, removed or relabelled since these were counted.
     pub nodes_changed: bool,
+    /// Whether nodes have gone down, come back or found damage since the stripes were counted.
+    pub outdated: bool,
     /// What the weakest stripe could still lose; none without stripes, or if one can't be read.
     pub margin: Option<Margin>,
 }
@@ -142,6 +146,8 @@ pub struct Plan {
     pub to_convert_bytes: u64,
     /// How long that takes if all nodes work at the rate limit.
     pub convert_seconds: u64,
+    /// Why the code can't be set on these nodes. The figures then leave it out.
+    pub misfit: Option<String>,
     /// What else to consider, for people.
     pub notes: Vec<String>,
 }

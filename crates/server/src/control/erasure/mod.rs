@@ -44,7 +44,8 @@ pub(super) async fn answer(
 
 async fn current(member: &Member) -> Result<Erasure, ControlError> {
     let view = member.views.refresh().await.map_err(|error| ControlError::Unavailable(error.to_string()))?;
-    Ok(status(&view, &rows(member).await?, &member.report.nodes(&view), member.report.now()))
+    let (rows, liveness) = (rows(member).await?, |node| member.census.liveness.of(node));
+    Ok(status(&view, &rows, &member.report.nodes(&view), &liveness, member.report.now()))
 }
 
 async fn rows(member: &Member) -> Result<ErasureStatus, ControlError> {

@@ -5,7 +5,8 @@ use crate::control::status::{Margin, Node, UNREADABLE};
 use esker_cli::format::counted;
 use esker_client::api::cluster::erasure::{Backlog, CodeUsage, Erasure, NodeShards, Run, Walk};
 use esker_cluster::ClusterView;
-use esker_cluster::stripe::{NodeReport, WalkReport};
+use esker_cluster::planning::LivenessOf;
+use esker_cluster::stripe::{NodeReport, WalkReport, current_report};
 use esker_index::query::ErasureStatus;
 use esker_index::records::{ReportRecord, ReportSource, Tally};
 use esker_s3::times::format_iso8601;
@@ -27,8 +28,9 @@ impl Holder<'_> {
         name_of(&self.node.id, &self.node.address)
     }
 
+    /// From its first missed ping.
     fn is_silent(&self) -> bool {
-        self.node.reachable == Some(false)
+        self.node.reachable == Some(false) || self.node.silent_seconds.is_some_and(|silent| silent > 0.0)
     }
 
     /// Only a node with replicas has any to code.
@@ -42,6 +44,7 @@ pub(in crate::control) fn status(
     view: &ClusterView,
     rows: &ErasureStatus,
     nodes: &[Node],
+    liveness: &LivenessOf<'_>,
     now: Timestamp,
 ) -> Erasure {
     let settings = view.erasure().settings;
@@ -49,6 +52,11 @@ pub(in crate::control) fn status(
     let walk = report(rows, ReportSource::Walk).map(WalkReport::from_record);
     let run = (settings.run_at != Timestamp(0)).then(|| run(view, &holders, walk.unwrap_or_default()));
     let is_limited = blocked(view).is_none() && run.as_ref().is_none_or(|run| run.finished);
+    let has_unseen_loss = |holder: &Holder<'_>| {
+        holder.is_silent() && holder.shards.count > 0 && walk.is_some_and(|it| it.damaged == 0)
+    };
+    let outdated = !rows.codes.is_empty()
+        && (current_report(view, rows, liveness).is_none() || holders.iter().any(has_unseen_loss));
     let mut status = Erasure {
         mode: settings.mode.to_string(),
         code: view.code().map(|code| code.to_string()),
@@ -58,11 +66,16 @@ pub(in crate::control) fn status(
         paused: settings.paused,
         codes: rows.codes.iter().map(|(code, tally)| code_usage(*code, *tally)).collect(),
         backlog: backlog(&holders, walk.unwrap_or_default(), is_limited.then_some(settings.bytes_per_second)),
-        walk: walk.map(|walk| shown_walk(view, walk, now)),
+        walk: walk.map(|walk| Walk { outdated, ..shown_walk(view, walk, now) }),
         nodes: holders.iter().map(|holder| shown_node(holder, now)).collect(),
         run,
         caveats: Vec::new(),
     };
+    let is_unknown =
+        |holder: &&Holder<'_>| holder.codes() && (holder.is_silent() || holder.reported_at.is_none());
+    if status.code.is_some() {
+        status.backlog.unknown_nodes = holders.iter().filter(is_unknown).count() as u64;
+    }
     status.caveats = caveats(&status, &holders);
     status
 }
@@ -148,6 +161,7 @@ fn backlog(holders: &[Holder<'_>], walk: WalkReport, bytes_per_second: Option<u6
         to_recode_bytes: walk.to_recode_bytes,
         to_move_bytes: walk.to_move_bytes,
         seconds_left: bytes_per_second.map(|rate| busiest.div_ceil(rate.max(1))),
+        unknown_nodes: 0,
     }
 }
 
@@ -169,6 +183,7 @@ fn shown_walk(view: &ClusterView, walk: WalkReport, now: Timestamp) -> Walk {
         unreadable,
         misplaced,
         nodes_changed: walk.nodes_digest != view.nodes_digest() || walk.surveyed_at < walk.nodes_changed_at,
+        outdated: false,
         margin: (stripes > 0 && unavailable + unreadable == 0).then_some(margin),
     }
 }
@@ -270,6 +285,7 @@ pub(in crate::control) fn warnings(status: &Erasure) -> Vec<String> {
 mod tests {
     use super::super::testing::{cluster, settings};
     use super::*;
+    use esker_cluster::background::NodeLiveness;
     use esker_types::{ErasureSettings, NodeId};
 
     const THREE: [(&str, u32); 3] = [("a", 1), ("b", 1), ("c", 1)];
@@ -292,7 +308,7 @@ mod tests {
             let reports =
                 finished.map(|at| NodeReport { finished_run_at: Timestamp(at), ..NodeReport::default() });
             let walk = WalkReport { finished_run_at: Timestamp(finished[3]), ..WalkReport::default() };
-            status(&view, &rows(&reports[..3], Some(walk)), &nodes, RUN_AT).run.unwrap()
+            status(&view, &rows(&reports[..3], Some(walk)), &nodes, &|_| None, RUN_AT).run.unwrap()
         };
         let on = settings("2+1");
         assert!(run(on, [7; 4], true).finished);
@@ -309,10 +325,11 @@ mod tests {
     #[test]
     fn figures_come_with_what_they_leave_out() {
         let (view, mut nodes) = cluster(&THREE, ErasureSettings { bytes_per_second: 10, ..settings("2+1") });
-        nodes[1].reachable = Some(false);
+        nodes[1].silent_seconds = Some(1.0);
         let reports = [30, 50].map(|uncoded_bytes| NodeReport { uncoded_bytes, ..NodeReport::default() });
-        let found = status(&view, &rows(&reports, None), &nodes, RUN_AT);
+        let found = status(&view, &rows(&reports, None), &nodes, &|_| None, RUN_AT);
         assert_eq!((found.backlog.uncoded_bytes, found.backlog.seconds_left), (80, Some(5)));
+        assert_eq!(found.backlog.unknown_nodes, 2, "one is silent, and one has not reported");
         assert_eq!(found.codes[0].raw_bytes, 1500);
         let [silent, unchecked] = &found.caveats[..] else { panic!("{:?}", found.caveats) };
         assert!(silent.contains("01 does not answer"));
@@ -338,6 +355,18 @@ mod tests {
     }
 
     #[test]
+    fn counts_are_out_of_date_once_a_node_is_down_that_was_up() {
+        let (view, nodes) = cluster(&THREE, settings("2+1"));
+        let counted_digest = esker_cluster::stripe::health_digest(&view, &rows(&[], None), &|_| None);
+        let rows = rows(&[], Some(WalkReport { counted_digest, ..WalkReport::default() }));
+        let is_outdated = |disk_failed| {
+            let liveness = |_| Some(NodeLiveness { disk_failed, ..NodeLiveness::default() });
+            status(&view, &rows, &nodes, &liveness, RUN_AT).walk.unwrap().outdated
+        };
+        assert!(is_outdated(true) && !is_outdated(false));
+    }
+
+    #[test]
     fn unreachable_stripes_are_not_said_to_survive() {
         let walk = Walk { damaged: 2, without_spare: 2, unavailable: 2, ..Walk::default() };
         let found =
@@ -350,7 +379,7 @@ mod tests {
         let (view, nodes) = cluster(&THREE, settings("2+1"));
         let found = |damaged, without_spare, unreadable| {
             let walk = WalkReport { stripes: 4, damaged, without_spare, unreadable, ..WalkReport::default() };
-            problems(&status(&view, &rows(&[], Some(walk)), &nodes, RUN_AT))
+            problems(&status(&view, &rows(&[], Some(walk)), &nodes, &|_| None, RUN_AT))
         };
         assert_eq!(found(3, 2, 0), ["3 stripes lack a shard, and 2 would not survive the loss of another"]);
         assert!(matches!(&found(1, 0, 1)[..], [lost] if lost.contains(UNREADABLE)));
