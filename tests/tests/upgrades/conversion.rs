@@ -59,6 +59,7 @@ fn upgrade(cluster: &mut Cluster) {
 
 /// Converts to 2+1 while a client without retries reads the old objects and writes new ones. Returns how many it wrote.
 fn convert(cluster: &Cluster, old: u64) -> u64 {
+    cluster.await_erasure(0, "an upgrade leaves coding off", |status| status["mode"] == "off");
     cluster.set_erasure(0, "2+1");
     cluster.admin_signed(0, &["erasure", "run", "--detach"]).success();
     let mut new = 0;
