@@ -91,6 +91,11 @@ impl Process {
         self.console
     }
 
+    /// Where it keeps its data.
+    pub fn dir(&self) -> Option<&Path> {
+        self.dir.as_deref()
+    }
+
     /// The processor time that it took so far, in user and in system mode.
     ///
     /// # Errors
@@ -134,15 +139,20 @@ impl Process {
         Ok((name, text))
     }
 
+    /// Sends it a signal.
+    ///
+    /// # Errors
+    /// It ended.
+    pub fn signal(&self, signal: Signal) -> Result<(), ProcessError> {
+        kill_process(Pid::from_child(&self.child), signal).map_err(|errno| io("kill", errno.into()))
+    }
+
     /// Asks it to drain and exit, and waits for that. Its directory stays, to be removed by whoever is given it.
     ///
     /// # Errors
     /// It can't be told, or not waited for.
     pub fn stop(mut self) -> Result<(ExitStatus, Option<PathBuf>), ProcessError> {
-        let pid = i32::try_from(self.child.id()).ok().and_then(Pid::from_raw);
-        if let Some(pid) = pid {
-            kill_process(pid, Signal::TERM).map_err(|errno| io("kill", errno.into()))?;
-        }
+        self.signal(Signal::TERM)?;
         let status = self.child.wait().map_err(|source| io("wait", source))?;
         Ok((status, self.dir.take()))
     }

@@ -12,7 +12,7 @@ const SIZE: usize = 4 << 10;
 const CLIENTS: usize = 16;
 
 pub(super) async fn run(cx: &Context) -> Result<Vec<Row>, RunError> {
-    let (alone, nodes) = (cx.esker()?, cx.cluster(3)?);
+    let (alone, nodes) = (cx.esker()?, cx.cluster(3, &[])?);
     for address in [alone.s3(), nodes[0].s3()] {
         make_bucket(address, "bench").await?;
     }

@@ -27,7 +27,7 @@ impl<'a> Subject<'a> {
         self.run(clients, Until::Time { warm_up: cx.scale.warm_up, counted: cx.scale.counted }).await
     }
 
-    async fn run(&self, clients: usize, until: Until) -> Result<Turn, RunError> {
+    pub(super) async fn run(&self, clients: usize, until: Until) -> Result<Turn, RunError> {
         let addresses: Vec<SocketAddr> = self.processes.iter().map(|process| process.s3()).collect();
         let before = RefCell::new(None);
         let begin = || {

@@ -5,7 +5,7 @@ use crate::client::connection::{CallError, Connection};
 use crate::client::sign::{ACCESS_KEY, Call, REGION, SECRET_KEY};
 use crate::process::{Process, ProcessError, program};
 use esker_env::{Disk, OsDisk};
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
 use std::net::{Ipv4Addr, TcpListener};
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -46,12 +46,15 @@ pub struct Context {
     baseline: Option<PathBuf>,
     scratch: PathBuf,
     directories: Cell<u32>,
+    /// The subnets of all clusters so far, since several run at once.
+    claims: RefCell<Vec<TcpListener>>,
 }
 
 impl Context {
     /// Two programs and a directory for everything that they store.
     pub fn new(scale: Scale, esker: PathBuf, floor: PathBuf, scratch: PathBuf) -> Context {
-        Context { scale, esker, floor, baseline: None, scratch, directories: Cell::new(0) }
+        let (directories, claims) = Default::default();
+        Context { scale, esker, floor, baseline: None, scratch, directories, claims }
     }
 
     /// The same with an earlier binary to compare with.
@@ -110,28 +113,63 @@ impl Context {
     }
 
     /// Nodes that form a cluster on this machine. They are ready when this returns.
-    pub fn cluster(&self, count: u8) -> Result<Vec<Process>, RunError> {
-        let (subnet, _claim) = subnet()?;
-        let address = |node: u8, port| format!("{}:{port}", Ipv4Addr::new(127, subnet[0], subnet[1], node));
-        let peers: Vec<String> = (1..=count).map(|node| address(node, CLUSTER_PORT)).collect();
+    pub fn cluster(&self, count: u8, flags: &[&str]) -> Result<Vec<Process>, RunError> {
+        let subnet = self.subnet()?;
+        let hosts = (1..=count).map(|node| Ipv4Addr::new(127, subnet[0], subnet[1], node));
+        let peers: Vec<String> = hosts.clone().map(|host| format!("{host}:{CLUSTER_PORT}")).collect();
         let mut starts = Vec::new();
-        for node in 1..=count {
+        for host in hosts {
             let dir = self.directory()?;
-            let mut command = server(&self.esker, &dir);
-            command.args([
-                "--address",
-                &address(node, S3_PORT),
-                "--console-address",
-                &address(node, CONSOLE_PORT),
-            ]);
-            command.args(["--cluster-address", &address(node, CLUSTER_PORT), "--peers", &peers.join(",")]);
-            command.env("ESKER_CLUSTER_SECRET", "the secret of a measured cluster");
+            let mut command = member(&self.esker, &dir, host);
+            command.args(["--peers", &peers.join(",")]).args(flags);
             // None is ready before all are there.
             starts.push(std::thread::spawn(move || Process::start(command, Some(dir))));
         }
         let started = starts.into_iter().map(|start| start.join().expect("starting does not panic"));
         Ok(started.collect::<Result<_, _>>()?)
     }
+
+    /// A new node in the cluster of another.
+    pub fn join(&self, other: &Process, flags: &[&str]) -> Result<Process, RunError> {
+        let (subnet, dir) = (self.subnet()?, self.directory()?);
+        let mut command = member(&self.esker, &dir, Ipv4Addr::new(127, subnet[0], subnet[1], 1));
+        command.args(["--join", &format!("{}:{CLUSTER_PORT}", other.s3().ip())]).args(flags);
+        Ok(Process::start(command, Some(dir))?)
+    }
+
+    /// Runs an operator's command, such as `admin status`, against a node.
+    pub fn command(&self, node: &Process, line: &str) -> Result<(), RunError> {
+        let mut command = program(&self.esker);
+        command.args(line.split(' ')).env("AWS_ENDPOINT_URL", format!("http://{}", node.s3()));
+        command.env("AWS_ACCESS_KEY_ID", ACCESS_KEY).env("AWS_SECRET_ACCESS_KEY", SECRET_KEY);
+        output(command.env("AWS_REGION", REGION)).map(drop)
+    }
+
+    fn subnet(&self) -> Result<[u8; 2], RunError> {
+        let (subnet, claim) = subnet()?;
+        self.claims.borrow_mut().push(claim);
+        Ok(subnet)
+    }
+}
+
+/// What a command prints, if it succeeds.
+pub(super) fn output(command: &mut Command) -> Result<String, RunError> {
+    let output = command.output()?;
+    match output.status.success() {
+        true => Ok(String::from_utf8_lossy(&output.stdout).into_owned()),
+        false => Err(RunError::Wrong(String::from_utf8_lossy(&output.stderr).into_owned())),
+    }
+}
+
+fn member(binary: &Path, dir: &Path, host: Ipv4Addr) -> Command {
+    let mut command = server(binary, dir);
+    let ports =
+        [("--address", S3_PORT), ("--console-address", CONSOLE_PORT), ("--cluster-address", CLUSTER_PORT)];
+    for (flag, port) in ports {
+        command.args([flag, &format!("{host}:{port}")]);
+    }
+    command.env("ESKER_CLUSTER_SECRET", "the secret of a measured cluster");
+    command
 }
 
 fn server(binary: &Path, dir: &Path) -> Command {

@@ -11,11 +11,12 @@ use futures::future::try_join_all;
 use http::Method;
 use http::header::CONTENT_LENGTH;
 use std::fmt::Write as _;
+use std::time::Duration;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 
 const MIB: f64 = (1 << 20) as f64;
-const UPLOADS: usize = 64;
+pub(super) const UPLOADS: usize = 64;
 const UPLOAD_BYTES: u64 = 1 << 30;
 
 pub(super) async fn run(cx: &Context) -> Result<Vec<Row>, RunError> {
@@ -23,8 +24,7 @@ pub(super) async fn run(cx: &Context) -> Result<Vec<Row>, RunError> {
     make_bucket(esker.s3(), "bench").await?;
     let idle = esker.rss_bytes()? as f64 / MIB;
     let sent = cx.scale.upload_bytes;
-    let piece = Payload::of_size(256 << 10);
-    try_join_all((0..UPLOADS).map(|number| upload(&esker, number, sent, &piece))).await?;
+    try_join_all((0..UPLOADS).map(|number| upload(&esker, number, UPLOAD_BYTES, sent, &|| None))).await?;
     let peak = esker.rss_peak_bytes()? as f64 / MIB;
     let how = match sent == UPLOAD_BYTES {
         true => "all stored".to_owned(),
@@ -44,12 +44,18 @@ pub(super) async fn run(cx: &Context) -> Result<Vec<Row>, RunError> {
     ])
 }
 
-/// A PUT of 1 GiB, or the beginning of one: the client goes away after `sent` bytes.
-async fn upload(esker: &Process, number: usize, sent: u64, piece: &Payload) -> Result<(), RunError> {
+/// A PUT of `whole` bytes, or the beginning of one: the client goes away after `sent` bytes. It may pause before each 256 KiB.
+pub(super) async fn upload(
+    esker: &Process,
+    number: usize,
+    whole: u64,
+    sent: u64,
+    pause: &dyn Fn() -> Option<Duration>,
+) -> Result<(), RunError> {
+    let piece = Payload::of_size(256 << 10);
     let call = Call::put(format!("/bench/{number}"), &Payload::unsigned());
     let request = Signer::new(esker.s3()).sign(&call);
-    let mut head =
-        format!("{} {} HTTP/1.1\r\ncontent-length: {UPLOAD_BYTES}\r\n", request.method(), request.uri());
+    let mut head = format!("{} {} HTTP/1.1\r\ncontent-length: {whole}\r\n", request.method(), request.uri());
     for (name, value) in request.headers().iter().filter(|(name, _)| *name != CONTENT_LENGTH) {
         // Writing to a text can't fail.
         let _ = write!(head, "{name}: {}\r\n", value.to_str().unwrap_or_default());
@@ -58,6 +64,9 @@ async fn upload(esker: &Process, number: usize, sent: u64, piece: &Payload) -> R
     stream.write_all(format!("{head}\r\n").as_bytes()).await?;
     let mut left = sent;
     while left > 0 {
+        if let Some(pause) = pause() {
+            tokio::time::sleep(pause).await;
+        }
         let bytes = piece.bytes();
         let length = usize::try_from(left).unwrap_or(usize::MAX).min(bytes.len());
         if let Err(error) = stream.write_all(&bytes[..length]).await {
@@ -65,19 +74,17 @@ async fn upload(esker: &Process, number: usize, sent: u64, piece: &Payload) -> R
             let mut told = String::new();
             let _ = stream.read_to_string(&mut told).await;
             let sent = sent - left;
-            return Err(RunError::Wrong(format!("a PUT of 1 GiB ended after {sent} bytes: {error}; {told}")));
+            return Err(RunError::Wrong(format!("a PUT ended after {sent} bytes: {error}; {told}")));
         }
         left -= length as u64;
     }
-    if sent < UPLOAD_BYTES {
+    if sent < whole {
         return Ok(());
     }
     let mut start = [0; 12];
     stream.read_exact(&mut start).await?;
     match start.ends_with(b" 200") {
         true => Ok(()),
-        false => {
-            Err(RunError::Wrong(format!("a PUT of 1 GiB was answered: {}", String::from_utf8_lossy(&start))))
-        }
+        false => Err(RunError::Wrong(format!("a PUT was answered: {}", String::from_utf8_lossy(&start)))),
     }
 }

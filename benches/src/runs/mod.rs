@@ -10,6 +10,7 @@ mod contention;
 mod context;
 mod copy;
 mod encryption;
+mod erasure;
 mod get;
 mod growth;
 mod histogram;
@@ -57,13 +58,29 @@ pub enum Scenario {
     Cluster,
     /// What a node holds in memory.
     Memory,
+    /// Puts of 16 MiB at 2+1, against three replicas.
+    ErasureRate,
+    /// The same with smaller objects, one client, or a failed node.
+    ErasureWrites,
+    /// Large gets of coded objects.
+    ErasureReads,
+    /// What a code costs small requests.
+    ErasureSmall,
+    /// What coded objects write to disks, and occupy there.
+    ErasureSpace,
+    /// The memory that coding many uploads takes.
+    ErasurePeak,
+    /// The rates of conversion and repair.
+    ErasureUpkeep,
+    /// What conversion costs small requests.
+    ErasureMeanwhile,
     /// Ten million versions.
     Growth,
 }
 
 impl Scenario {
     /// All of them, in the order of the table.
-    pub const ALL: [Scenario; 15] = [
+    pub const ALL: [Scenario; 23] = [
         Scenario::Put,
         Scenario::Get,
         Scenario::EncryptedSmall,
@@ -78,6 +95,14 @@ impl Scenario {
         Scenario::Copy,
         Scenario::Cluster,
         Scenario::Memory,
+        Scenario::ErasureRate,
+        Scenario::ErasureWrites,
+        Scenario::ErasureReads,
+        Scenario::ErasureSmall,
+        Scenario::ErasureSpace,
+        Scenario::ErasurePeak,
+        Scenario::ErasureUpkeep,
+        Scenario::ErasureMeanwhile,
         Scenario::Growth,
     ];
 
@@ -98,6 +123,14 @@ impl Scenario {
             Scenario::Copy => "copy",
             Scenario::Cluster => "cluster",
             Scenario::Memory => "memory",
+            Scenario::ErasureRate => "erasure-rate",
+            Scenario::ErasureWrites => "erasure-writes",
+            Scenario::ErasureReads => "erasure-reads",
+            Scenario::ErasureSmall => "erasure-small",
+            Scenario::ErasureSpace => "erasure-space",
+            Scenario::ErasurePeak => "erasure-peak",
+            Scenario::ErasureUpkeep => "erasure-upkeep",
+            Scenario::ErasureMeanwhile => "erasure-meanwhile",
             Scenario::Growth => "growth",
         }
     }
@@ -119,6 +152,14 @@ impl Scenario {
             Scenario::Copy => copy::run(cx).await,
             Scenario::Cluster => cluster::run(cx).await,
             Scenario::Memory => memory::run(cx).await,
+            Scenario::ErasureRate => erasure::speed::rate(cx).await,
+            Scenario::ErasureWrites => erasure::speed::writes(cx).await,
+            Scenario::ErasureReads => erasure::speed::reads(cx).await,
+            Scenario::ErasureSmall => erasure::speed::small(cx).await,
+            Scenario::ErasureSpace => erasure::cost::space(cx).await,
+            Scenario::ErasurePeak => erasure::cost::peak(cx).await,
+            Scenario::ErasureUpkeep => erasure::upkeep::rates(cx).await,
+            Scenario::ErasureMeanwhile => erasure::upkeep::meanwhile(cx).await,
             Scenario::Growth => growth::run(cx).await,
         };
         rows.unwrap_or_else(|error| vec![Row::without(self.name(), Verdict::Failed(error.to_string()))])

@@ -7,7 +7,7 @@ use std::time::Duration;
 pub enum Length {
     /// About a minute, to show that everything works. Its figures mean nothing.
     Brief,
-    /// Up to half an hour.
+    /// Up to forty minutes.
     Full,
     /// With ten million versions and whole gibibytes: hours.
     Long,
@@ -38,6 +38,8 @@ pub struct Scale {
     pub pairs: usize,
     /// Bytes that each of the concurrent uploads sends before it is cut off; all 1 GiB if that is it.
     pub upload_bytes: u64,
+    /// Objects of 16 MiB in a store whose space or conversion is measured.
+    pub stored_objects: u64,
     /// Versions that a node holds when it has grown; none: it isn't measured.
     pub grown_versions: Option<u64>,
 }
@@ -58,6 +60,7 @@ impl Scale {
             parts: 10_000,
             pairs: 101,
             upload_bytes: 128 << 20,
+            stored_objects: 256,
             grown_versions: None,
         };
         match length {
@@ -74,6 +77,7 @@ impl Scale {
                 parts: 100,
                 pairs: 5,
                 upload_bytes: 1 << 20,
+                stored_objects: 8,
                 grown_versions: Some(3_000),
                 ..full
             },

@@ -16,7 +16,7 @@ pub(crate) struct BenchArgs {
     /// Do everything once and as small as it can be, to see that it works; writes nothing
     #[arg(long, conflicts_with = "long")]
     brief: bool,
-    /// Add ten million versions and whole gibibytes, which needs hours and 80 GiB of disk
+    /// Add ten million versions and whole gibibytes, which needs hours and 200 GiB of disk
     #[arg(long)]
     long: bool,
     /// Only compare small PUTs and GETs with those of an earlier binary; writes nothing

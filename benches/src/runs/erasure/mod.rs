@@ -1,0 +1,126 @@
+//! Erasure coding: three nodes at 2+1 on one machine, against three nodes with three replicas.
+
+pub(super) mod cost;
+pub(super) mod speed;
+pub(super) mod upkeep;
+
+use super::compare::Subject;
+use super::context::{Context, RunError, metrics};
+use crate::client::connection::Connection;
+use crate::client::drive::{Until, Work};
+use crate::client::setup::{make_bucket, spread};
+use crate::client::sign::{Call, Payload};
+use crate::process::Process;
+use std::time::Duration;
+use tokio::time::{Instant, sleep};
+
+const KIB: usize = 1 << 10;
+const MIB: usize = 1 << 20;
+/// The size of a large object: two full blobs.
+const LARGE: usize = 16 * MIB;
+/// Clients of large objects, three for each node.
+const CLIENTS: usize = 9;
+const CODED: &[&str] = &["--erasure", "2+1", "--accept-single-parity", "true"];
+const REPLICATED: &[&str] = &["--erasure", "off"];
+const CODED_ON_ARRIVAL: &str = "esker_erasure_arrival_coded_bytes_total";
+const CODED_LATER: &str = "esker_erasure_coded_bytes_total";
+const FALLEN_BACK: &str = "esker_erasure_arrival_fallback_bytes_total";
+/// How long background work may take.
+const PATIENCE: Duration = Duration::from_secs(300);
+
+/// The nodes of a cluster that serve requests, with a bucket.
+struct Store(Vec<Process>);
+
+impl Store {
+    async fn new(cx: &Context, flags: &[&str]) -> Result<Store, RunError> {
+        let store = Store(cx.cluster(3, flags)?);
+        make_bucket(store.0[0].s3(), "bench").await?;
+        store.await_service().await?;
+        if flags == CODED {
+            store.await_coding().await?;
+        }
+        Ok(store)
+    }
+
+    /// Waits until each node stores a blob, which it can't during an election.
+    async fn await_service(&self) -> Result<(), RunError> {
+        for node in &self.0 {
+            until("a node to store a blob", async || probe(node).await).await?;
+        }
+        Ok(())
+    }
+
+    /// Waits until each node codes uploads, which needs an answer from all others first.
+    async fn await_coding(&self) -> Result<(), RunError> {
+        for node in &self.0 {
+            let codes = async || Ok(probe(node).await? && metric(node, CODED_ON_ARRIVAL).await? > 0.0);
+            until("a node to code uploads", codes).await?;
+        }
+        Ok(())
+    }
+
+    fn subject<'a>(&'a self, call: &'a dyn Fn(u64) -> Call) -> Subject<'a> {
+        Subject { processes: self.0.iter().collect(), work: Work::new(call) }
+    }
+
+    /// Stores the objects that [`get`] reads. Returns their number per second.
+    async fn fill(&self, clients: usize, count: u64, size: usize) -> Result<f64, RunError> {
+        let body = Payload::of_size(size);
+        let call = |number| Call::put(format!("/bench/{size}/{number}"), &body);
+        let begun = Instant::now();
+        self.subject(&call).run(clients, Until::Requests(count)).await?;
+        Ok(count as f64 / begun.elapsed().as_secs_f64())
+    }
+
+    /// A metric's sum over all nodes.
+    async fn total(&self, name: &str) -> Result<f64, RunError> {
+        let mut total = 0.0;
+        for node in &self.0 {
+            total += metric(node, name).await?;
+        }
+        Ok(total)
+    }
+
+    /// How much of the uploads was coded on arrival, in words.
+    async fn coded_share(&self) -> Result<String, RunError> {
+        let (coded, other) = (self.total(CODED_ON_ARRIVAL).await?, self.total(FALLEN_BACK).await?);
+        Ok(format!("{:.0} % coded on arrival", 100.0 * coded / (coded + other)))
+    }
+}
+
+/// PUTs of new objects.
+fn put(size: usize) -> impl Fn(u64) -> Call {
+    let body = Payload::of_size(size);
+    move |number| Call::put(format!("/bench/{:016x}", spread(number)), &body)
+}
+
+/// GETs of the `count` objects of a size that [`Store::fill`] has stored.
+fn get(count: u64, size: usize) -> impl Fn(u64) -> Call {
+    move |number| Call::get(format!("/bench/{size}/{}", spread(number) % count))
+}
+
+/// Whether a node stores the smallest object that can be coded.
+async fn probe(node: &Process) -> Result<bool, RunError> {
+    let call = Call::put("/bench/probe", &Payload::of_size(256 * KIB));
+    Ok(Connection::open(node.s3()).await?.call(&call, &[200, 503]).await?.status == 200)
+}
+
+/// A metric's sum over its labels.
+async fn metric(node: &Process, name: &str) -> Result<f64, RunError> {
+    let text = metrics(node).await?;
+    let series =
+        text.lines().filter_map(|line| line.strip_prefix(name)).filter(|rest| rest.starts_with([' ', '{']));
+    Ok(series.filter_map(|rest| rest.rsplit_once(' ')?.1.parse::<f64>().ok()).sum())
+}
+
+/// Returns the time at which `happened` first held.
+async fn until(what: &str, happened: impl AsyncFn() -> Result<bool, RunError>) -> Result<Instant, RunError> {
+    let deadline = Instant::now() + PATIENCE;
+    while !happened().await? {
+        if Instant::now() > deadline {
+            return Err(RunError::Wrong(format!("waited {PATIENCE:?} for {what}")));
+        }
+        sleep(Duration::from_millis(100)).await;
+    }
+    Ok(Instant::now())
+}
