@@ -129,7 +129,11 @@ impl Keeper {
         let answer = read.await.map_err(|error| Interrupted::Topology(error.to_string()))?;
         if let Some(newer) = answer.map_err(Interrupted::Topology)? {
             for (node, record) in &newer.nodes {
-                if record.takes_part() {
+                // An unchanged row may be older than what the node itself has said. When all nodes move at once, the first
+                // registration would otherwise restore the others' old addresses, and cost the group its quorum.
+                let is_unchanged = (known.nodes.iter())
+                    .any(|(id, before)| id == node && before.info.address == record.info.address);
+                if record.takes_part() && !is_unchanged {
                     self.group.peers().learn(*node, &record.info.address);
                 }
             }

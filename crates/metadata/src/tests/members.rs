@@ -149,6 +149,29 @@ async fn a_node_that_moved_to_another_address_is_found_there() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn an_address_that_a_node_has_yet_to_register_outlasts_other_changes_of_the_topology() {
+    let mut cluster = three().await;
+    let bucket = cluster.client(0).create_bucket("alpha").await;
+    // Once it has added a learner, the leader has read the old addresses.
+    let fourth = cluster.join().await;
+    cluster.wait_members(&[0, 1, 2], &[fourth]).await;
+    let moved = (cluster.leader().await + 1) % 3;
+    cluster.kill(moved).await;
+    cluster.start_elsewhere(moved).await;
+    for node in cluster.running() {
+        cluster.client(node).0.learn_address(node_id(moved), &cluster.addresses[moved].to_string());
+    }
+    let fifth = cluster.join().await;
+    cluster.wait_members(&[0, 1, 2], &[fourth, fifth]).await;
+
+    let leader = cluster.client(cluster.leader().await);
+    leader.put(bucket, "after").await;
+    cluster.client(moved).wait_applied(leader.applied()).await;
+    assert!(cluster.client(moved).exists(bucket, "after").await);
+    cluster.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_lost_voter_keeps_its_seat_until_another_node_takes_it() {
     let mut cluster = three().await;
     let bucket = cluster.client(0).create_bucket("alpha").await;
