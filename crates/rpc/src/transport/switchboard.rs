@@ -65,9 +65,12 @@ impl Switchboard {
         }
     }
 
-    /// Whether an address is in this process.
+    /// Whether an address is in this process. A bare path stays local after the process gains a cluster address, because
+    /// the topology and the views of it name the nodes that way until each has registered again.
     pub fn is_local(&self, address: &str) -> bool {
-        NodeAddress::parse(address).process() == self.process.as_deref()
+        let address = NodeAddress::parse(address);
+        address.process() == self.process.as_deref()
+            || (address.process().is_none() && address.disk().is_some())
     }
 
     /// How the node on a disk connects until `cut_off` is cancelled: in memory within the process, and otherwise by `remote`.
@@ -180,6 +183,16 @@ mod tests {
         assert_eq!((who(&network, "/d2").await, who(&network, "/d3").await), (None, Some(3)));
         first.cancel();
         assert_eq!(who(&network, "/d3").await, None);
+    }
+
+    #[tokio::test]
+    async fn siblings_are_found_at_the_addresses_from_before_their_process_had_one() {
+        let switchboard = Switchboard::new(Some("machine:9100"));
+        let [first, _] = [1, 2].map(|node| attach(&switchboard, node));
+        let connect = switchboard.connector("/d1", Arc::new(TcpConnect), first);
+        let network = Network::new(identity(1, 7), connect, Handle::current());
+        assert_eq!((who(&network, "/d2").await, who(&network, "machine:9100/d2").await), (Some(2), Some(2)));
+        assert!(!switchboard.is_local("other:9100/d2") && !switchboard.is_local(""));
     }
 
     #[tokio::test]
