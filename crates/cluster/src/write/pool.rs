@@ -52,8 +52,8 @@ pub(super) struct Buffer {
 }
 
 impl ErasureMemory {
-    /// Sixteen full blobs at 2+1 or 4+2.
-    pub const DEFAULT_BYTES: u64 = 192 << 20;
+    /// Eight full blobs at 2+1 or 4+2.
+    pub const DEFAULT_BYTES: u64 = 96 << 20;
 
     /// A pool of this size. Nothing is allocated before it is needed.
     pub fn new(bytes: u64) -> ErasureMemory {

@@ -175,7 +175,7 @@ pub(crate) struct SettingsSource {
     pub(super) disk_reserve: Option<Size>,
 
     /// Memory in which this process erasure-codes uploads; those that find no room are replicated, and coded later
-    /// [default: 192MiB]
+    /// [default: 96MiB]
     #[arg(long, env = "ESKER_ERASURE_MEMORY", value_name = "SIZE")]
     pub(super) erasure_memory: Option<Size>,
 
