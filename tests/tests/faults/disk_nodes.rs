@@ -68,7 +68,7 @@ fn replace(trial: &mut Trial, disk: usize) {
     trial.cluster.await_status(0, "the disk is accepted", PATIENCE * 3, |_| {
         let done = trial.cluster.admin(0, &["disk", "replace", &path]);
         // Under load, the other disks may be late or electing, and the old node may still be closing its files.
-        let transient = ["data that only node", "place yet", "no quorum", "still waits"];
+        let transient = ["data that only node", "place yet", "no quorum", "still waits", "being checked"];
         if transient.iter().any(|why| done.stderr.contains(why)) {
             return Err(done.stderr);
         }
@@ -90,7 +90,8 @@ fn each_of_four_disks_is_destroyed_in_turn_and_replaced_without_a_restart() {
     let mut images: Vec<Image> = (1..=DISKS).map(|disk| mount(root.path(), disk)).collect();
     let mut trial = Trial::start_coded(
         "four disks at 2+2, each destroyed in turn",
-        machine(root.path()),
+        // By default all would be coded on arrival, and nothing in the background.
+        machine(root.path()).erasure("off"),
         KeyRing::Present,
         "2+2",
     );
