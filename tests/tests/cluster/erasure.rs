@@ -143,6 +143,12 @@ async fn six_disks_outlive_two_voters_by_default_and_each_is_replaced_with_one_c
         [0, 1].map(|at| format!("disk replace {}", machine.node(0).disk_address(voters[at])));
     let refusal = await_reply(&first, "Only recent writes are at stake, and no coded data");
     assert!(refusal.contains(&format!("esker admin {first} --accept-data-loss")), "{refusal}");
+    // Consent gives nothing up while the directory can't take the disk's place.
+    let mount_point = machine.node(0).disk(voters[0]);
+    std::fs::remove_dir(&mount_point).expect("it is empty");
+    await_reply(&format!("{first} --accept-data-loss"), "can't be used");
+    std::fs::create_dir(&mount_point).expect("its place is free");
+    await_reply(&first, "Only recent writes are at stake");
     for replace in [first, second] {
         await_reply(&format!("{replace} --accept-data-loss"), "when it has its share");
     }

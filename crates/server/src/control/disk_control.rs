@@ -115,6 +115,7 @@ impl NodeControl {
             }
             DiskState::Failed(_) | DiskState::Empty | DiskState::Removed => {}
         }
+        let unusable = |error| refused(&format!("can't be used: {error}"));
         let dir = path.clone();
         let look = tokio::task::spawn_blocking(move || DataDir::has_data(&OsDisk, &dir));
         let has_data = match timeout(LOOK_TIMEOUT, look).await {
@@ -137,10 +138,15 @@ impl NodeControl {
             if let Some(old) = disks::node_at(&view, &address) {
                 let (dependents, has_all) =
                     (self.dependents(&view, old).await?, |node| member.report.has_all(node));
-                disks::check_new(&view, (old, &address), &has_all, &absent, dependents)?;
+                let verdict = disks::check_new(&view, (old, &address), &has_all, &absent, dependents);
+                if verdict.is_err() {
+                    // Nobody is asked to give up the old disk for a directory that can't replace it: it may only be unmounted.
+                    set.check(&path).await.map_err(unusable)?;
+                }
+                verdict?;
             }
         }
-        set.start(&path).await.map_err(|error| refused(&format!("can't be used: {error}")))?;
+        set.start(&path).await.map_err(unusable)?;
         let mut states = set.states();
         let has_started = |all: &Vec<DiskStatus>| {
             all.iter().all(|disk| disk.path != path || disk.state != DiskState::Starting)

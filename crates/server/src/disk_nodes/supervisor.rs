@@ -84,7 +84,7 @@ impl Supervisor {
             let event = tokio::select! {
                 event = timeout(Duration::from_secs(1), events.recv()) => event,
                 Some(request) = self.requests.recv() => {
-                    let _ = request.send(Err(DiskError::InUse(machine.status(disk).path)));
+                    let _ = request.answer.send(Err(DiskError::InUse(machine.status(disk).path)));
                     continue;
                 }
             };
@@ -150,17 +150,27 @@ impl Supervisor {
             // The machine has a sender.
             let Some(request) = self.requests.recv().await else { return std::future::pending().await };
             let path = self.machine.status(self.disk).path;
-            let granted = self.admit().await.map_err(|why| DiskError::Unusable { path, why });
-            let _ = request.send(granted.clone());
-            if granted.is_ok() {
+            let result = if request.is_dry_run { self.check().await.map(drop) } else { self.admit().await };
+            let is_granted = result.is_ok() && !request.is_dry_run;
+            let _ = request.answer.send(result.map_err(|why| DiskError::Unusable { path, why }));
+            if is_granted {
                 return;
             }
         }
     }
 
-    /// Checks that a node can start on what is in the directory now, and marks the disk as starting.
+    /// Marks the disk as starting, if a node can start on it.
     async fn admit(&self) -> Result<(), String> {
         timeout(RELEASE_TIMEOUT, self.await_release()).await.map_err(|_| NOT_RELEASED.to_owned())?;
+        let (machine, survey) = (&self.machine, self.check().await?);
+        machine.known.send_modify(|known| _ = known.paths.insert(survey.path.clone()));
+        machine.surveys.send_modify(|all| all[self.disk] = survey);
+        machine.set_state(self.disk, DiskState::Starting);
+        Ok(())
+    }
+
+    /// Checks that a node can start on what is in the directory now.
+    async fn check(&self) -> Result<Survey, String> {
         let machine = &self.machine;
         let others = machine.settings.data_dirs.others_of_disk(self.disk);
         let survey = Survey::of(&machine.status(self.disk).path, others).await;
@@ -175,10 +185,7 @@ impl Supervisor {
             check_apart(other, &survey)?;
             check_together(other, &survey, machine.shared_device)?;
         }
-        machine.known.send_modify(|known| _ = known.paths.insert(survey.path.clone()));
-        machine.surveys.send_modify(|all| all[self.disk] = survey);
-        machine.set_state(self.disk, DiskState::Starting);
-        Ok(())
+        Ok(survey)
     }
 
     /// The last node opens files by their paths, so it must be gone before another one uses them.

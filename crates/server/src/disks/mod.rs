@@ -70,7 +70,11 @@ pub(crate) enum DiskError {
 }
 
 /// A request to start a disk's node, and where its answer goes.
-pub(crate) type StartRequest = oneshot::Sender<Result<(), DiskError>>;
+pub(crate) struct StartRequest {
+    /// Only check the directory, and start nothing.
+    pub(crate) is_dry_run: bool,
+    pub(crate) answer: oneshot::Sender<Result<(), DiskError>>,
+}
 
 /// All disks of the process. Cheap to clone.
 #[derive(Clone)]
@@ -101,9 +105,19 @@ impl DiskSet {
     /// Starts a node on a disk whose node is not running: the same node if the directory has one, and otherwise a new node
     /// that replaces the old one at this address. Returns once the disk is [`Starting`](DiskState::Starting).
     pub(crate) async fn start(&self, path: &Path) -> Result<(), DiskError> {
+        self.request(path, false).await
+    }
+
+    /// Whether [`start`](Self::start) would accept what is in the directory now.
+    pub(crate) async fn check(&self, path: &Path) -> Result<(), DiskError> {
+        self.request(path, true).await
+    }
+
+    async fn request(&self, path: &Path, is_dry_run: bool) -> Result<(), DiskError> {
         let index = self.states.borrow().iter().position(|disk| disk.path == path);
         let index = index.ok_or_else(|| DiskError::Unknown(path.to_owned()))?;
-        let (request, answer) = oneshot::channel();
+        let (sender, answer) = oneshot::channel();
+        let request = StartRequest { is_dry_run, answer: sender };
         self.requests[index].send(request).await.map_err(|_| DiskError::Stopping)?;
         answer.await.unwrap_or(Err(DiskError::Stopping))
     }
