@@ -202,4 +202,11 @@ async fn a_split_that_could_lose_data_is_refused_and_leaves_the_node_as_it_was()
     old.cluster.node_mut(0).start();
     old.cluster.await_ready();
     old.assert_all_there(&old.cluster).await;
+
+    old.cluster.stop();
+    let files = old.dirs[1..].iter().flat_map(|dir| with_data(dir).0.into_keys());
+    let lost = files.max().expect("a further directory has data");
+    fs::remove_file(&lost).expect("it is ours");
+    refused(&mut split(&old.dirs), &lost.display().to_string());
+    assert!(old.dirs[1..].iter().all(|dir| dir.join("esker.disk").exists()), "a directory was erased");
 }

@@ -112,6 +112,10 @@ fn explain(error: &ReleaseError) -> BackupError {
             "{error}, so no directory was erased. Start the server as before, list the affected versions with \
              `esker accept-loss --read-all`, and run this again once they are deleted and past their grace period"
         ),
+        ReleaseError::LostSegments(_) => format!(
+            "nothing was moved: {error}. Put them back if you can, start the server as before, and check the versions with \
+             `esker accept-loss`. Running this again splits the node without their data"
+        ),
         ReleaseError::Unusable { .. } | ReleaseError::Missing(_) | ReleaseError::NoRoster => {
             error.to_string()
         }

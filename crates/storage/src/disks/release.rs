@@ -9,13 +9,14 @@
 
 use super::data_disk::{Look, MARKER, MARKER_BYTES_MAX, SEGMENTS, Unusable, look};
 use super::marker::{self, DiskMarker};
-use super::open::{NodeOpenError, Opening};
+use super::open::{NodeOpenError, Opened, Opening};
 use super::roster::{RosterError, RosterFile};
 use super::unit::{FileSystems, Unit, UnitState};
 use super::{DiskId, NodeStore};
 use crate::index::Index;
 use crate::options::Components;
 use crate::place::Keyspaces;
+use crate::segment_path;
 use esker_env::{Disk, DiskError, read_file};
 use esker_kv::KvError;
 use esker_rpc::StorageError;
@@ -43,6 +44,9 @@ pub enum ReleaseError {
         .0.display()
     )]
     Missing(PathBuf),
+    /// Opening found that segments are gone. The index no longer names their blobs, so a second run does not find this again.
+    #[error("segment files are missing or can't be read: {}", .0.join(", "))]
+    LostSegments(Vec<String>),
     /// Nothing says which disks the node has.
     #[error("the node's list of disks is corrupt or missing: start the server once, which writes it again")]
     NoRoster,
@@ -95,7 +99,18 @@ impl Release {
     pub async fn prepare(opening: &Opening, leaving: &[PathBuf]) -> Result<Release, ReleaseError> {
         let components = opening.components.clone();
         let (data_dirs, erased) = find(opening, leaving)?;
-        let store = NodeStore::open(&Opening { data_dirs: data_dirs.clone(), ..opening.clone() })?.store;
+        let Opened { store, reports } =
+            NodeStore::open(&Opening { data_dirs: data_dirs.clone(), ..opening.clone() })?;
+        let mut lost = Vec::new();
+        for (path, report) in reports.iter().filter(|(_, report)| report.may_have_lost()) {
+            let numbers = report.missing_segments.iter().chain(&report.damaged_segments);
+            lost.extend(
+                numbers.map(|number| segment_path(&path.join(SEGMENTS), *number).display().to_string()),
+            );
+        }
+        if !lost.is_empty() {
+            return Err(ReleaseError::LostSegments(lost));
+        }
         // The system disk comes first, and the others in the given order.
         let positions = (1..).zip(&data_dirs).filter(|(_, path)| leaving.contains(path));
         let release = Release { components, store, emptied: positions.map(|(at, _)| at).collect(), erased };
