@@ -7,7 +7,9 @@ use esker_index::command::{
 };
 use esker_index::query::{Detail, GetVersion};
 use esker_index::records::{BatchDefinition, BatchId, JobId, JobSpec};
-use esker_types::{BucketName, ErasureMode, FormatLevel, GroupId, MfaDelete, ObjectKey, VersioningState};
+use esker_types::{
+    BucketName, Code, ErasureMode, FormatLevel, GroupId, MfaDelete, ObjectKey, VersioningState,
+};
 use serde_json::{Value, json};
 use std::time::Duration;
 
@@ -320,7 +322,7 @@ async fn a_user_sees_and_steers_only_the_jobs_that_a_policy_allows() {
 async fn seeing_the_status_is_not_enough_to_steer_coding_or_verify_stripes() {
     let (world, root) = (world(None, &["a"]).await, Keys::root());
     assert!(!listed(&world, &root, "").await.contains(&"coding".to_owned()));
-    let on = SetErasure { mode: Some(ErasureMode::Auto), ..SetErasure::default() };
+    let on = SetErasure { mode: Some(ErasureMode::Code(Code::new(2, 1).unwrap())), ..SetErasure::default() };
     world.objects.metadata.propose(GroupId::DIRECTORY, on.into(), None).await.unwrap();
     let anna = user(&world, "anna").await;
     put_policy(&world, "anna", "Allow", "esker:GetStatus").await;

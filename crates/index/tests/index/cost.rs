@@ -17,7 +17,7 @@ use esker_index::query::{KeyFilter, ListCurrent, ListVersions, TypedQuery};
 use esker_index::rows::{MemoryRows, Overlay, ReadRows, RowsError, Visit};
 use esker_kv::{MemoryEngine, Tombstones};
 use esker_types::{
-    BucketId, ETag, ErasureMode, FormatLevel, GroupId, ObjectKey, RequestId, Timestamp, VersionId,
+    BucketId, Code, ETag, ErasureMode, FormatLevel, GroupId, ObjectKey, RequestId, Timestamp, VersionId,
     VersioningState, WriteCondition,
 };
 use std::cell::Cell;
@@ -318,7 +318,7 @@ fn to_count_usage_a_put_reads_and_writes_one_more_row() {
 
 #[test]
 fn without_stripes_coding_costs_a_batch_of_garbage_one_scan() {
-    let [off, auto] = [ErasureMode::Off, ErasureMode::Auto].map(|mode| {
+    let [off, on] = [ErasureMode::Off, ErasureMode::Code(Code::new(2, 1).expect("a code"))].map(|mode| {
         let mut group = requests::group_at(FormatLevel::Five, VersioningState::Unversioned);
         group.run(SetErasure { mode: Some(mode), ..SetErasure::default() }.into()).expect("it is set");
         let data = (0..50).map(|number| (requests::data(number), 1 << 20)).collect();
@@ -327,5 +327,5 @@ fn without_stripes_coding_costs_a_batch_of_garbage_one_scan() {
         let dropping = DropStripes { steps: steps.clone(), from: None };
         [cost_of(&group, dropping.into())[1], cost_of(&group, ReclaimSteps { steps }.into())[1]]
     });
-    assert_eq!(auto, off.map(|scans| scans + 1));
+    assert_eq!(on, off.map(|scans| scans + 1));
 }
