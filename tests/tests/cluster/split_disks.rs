@@ -206,7 +206,8 @@ async fn a_split_that_could_lose_data_is_refused_and_leaves_the_node_as_it_was()
     old.cluster.stop();
     let files = old.dirs[1..].iter().flat_map(|dir| with_data(dir).0.into_keys());
     let lost = files.max().expect("a further directory has data");
-    fs::remove_file(&lost).expect("it is ours");
+    // Under a wrong number it is as good as gone, and the directory does not look like an unmounted disk.
+    fs::rename(&lost, lost.with_file_name("000000009999.seg")).expect("it is ours");
     refused(&mut split(&old.dirs), &lost.display().to_string());
     assert!(old.dirs[1..].iter().all(|dir| dir.join("esker.disk").exists()), "a directory was erased");
 }
