@@ -203,11 +203,15 @@ async fn a_split_that_could_lose_data_is_refused_and_leaves_the_node_as_it_was()
     old.cluster.await_ready();
     old.assert_all_there(&old.cluster).await;
 
+    // A directory that has lost its only segment looks like an unmounted disk, so each needs a second one.
+    let bucket = Bucket { client: sdk::client(old.cluster.node(0)), name: old.bucket.clone() };
+    for number in 0..VERSIONS {
+        bucket.put_id("later", &body(number)).await;
+    }
     old.cluster.stop();
-    let files = old.dirs[1..].iter().flat_map(|dir| with_data(dir).0.into_keys());
-    let lost = files.max().expect("a further directory has data");
-    // Under a wrong number it is as good as gone, and the directory does not look like an unmounted disk.
-    fs::rename(&lost, lost.with_file_name("000000009999.seg")).expect("it is ours");
+    let files = old.dirs[1..].iter().map(|dir| with_data(dir).0).find(|files| files.len() > 1);
+    let lost = files.and_then(|files| files.into_keys().next()).expect("a directory has two segments");
+    fs::remove_file(&lost).expect("it is ours");
     refused(&mut split(&old.dirs), &lost.display().to_string());
     assert!(old.dirs[1..].iter().all(|dir| dir.join("esker.disk").exists()), "a directory was erased");
 }
