@@ -76,7 +76,7 @@ impl Recoverer {
             }
             Ok(right)
         };
-        tokio::spawn(task.in_current_span()).await.map_err(|error| StorageError::Failed(error.to_string()))?
+        tokio::spawn(task.in_current_span()).await?
     }
 
     /// The blob's right bytes, and the nodes that have wrong replicas. Follows the row as a read does (erasure 18).

@@ -8,6 +8,7 @@ use esker_types::{BlobId, ByteRange, Fence, PlacementEpoch, PlacementGroup};
 use futures::stream::BoxStream;
 use std::collections::BTreeSet;
 use std::num::NonZeroU16;
+use tokio::task::JoinError;
 
 /// The sender of a blob's bytes gave up; the blob must not exist.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -54,6 +55,17 @@ pub enum StorageError {
     /// The disk failed.
     #[error("the disk failed: {0}")]
     Failed(String),
+}
+
+/// A runtime that shuts down cancels new tasks while it still polls others for a moment. That says nothing about the data.
+impl From<JoinError> for StorageError {
+    fn from(error: JoinError) -> StorageError {
+        if error.is_cancelled() {
+            StorageError::Unavailable("the process is ending".to_owned())
+        } else {
+            StorageError::Failed(error.to_string())
+        }
+    }
 }
 
 /// A blob as lists show it.

@@ -6,7 +6,7 @@ use crate::format::record::{HEADER_BYTES, checksum_bytes};
 use crate::format::{BLOCK_BYTES, FRAGMENT_BYTES, Fragment, FragmentKind, Record};
 use crate::index::{BlobRow, Location};
 use crate::log::storage_error;
-use crate::put::{blocking, ended_early};
+use crate::put::blocking;
 use crate::telemetry;
 use bytes::Bytes;
 use esker_env::DiskError;
@@ -212,7 +212,7 @@ pub(crate) async fn get(
 ) -> Result<BlobReader, StorageError> {
     let looked = core.clone();
     let found = core.lookups.run(move || looked.index.row(blob)).await;
-    let row = found.map_err(|error| ended_early(&error))??;
+    let row = found??;
     let row = row.ok_or(StorageError::NotFound)?;
     if range.first > range.last || range.last >= row.length {
         return Err(StorageError::OutOfRange);

@@ -10,7 +10,6 @@ use esker_types::BlobId;
 use futures::StreamExt as _;
 use std::sync::Arc;
 use tokio::sync::{AcquireError, Semaphore};
-use tokio::task::JoinError;
 
 /// What a put needs of its store.
 #[derive(Clone, Copy)]
@@ -27,15 +26,11 @@ pub(crate) struct Putter<'a> {
 pub(crate) async fn blocking<T: Send + 'static>(
     job: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T, StorageError> {
-    esker_env::spawn_blocking(job).await.map_err(|error| ended_early(&error))
+    Ok(esker_env::spawn_blocking(job).await?)
 }
 
 fn closed(_: AcquireError) -> StorageError {
     StorageError::Failed("the store is closed".into())
-}
-
-pub(crate) fn ended_early(error: &JoinError) -> StorageError {
-    StorageError::Failed(format!("a disk job ended early: {error}"))
 }
 
 impl Putter<'_> {

@@ -277,5 +277,5 @@ async fn decode(coder: Coder, run: &mut Run) -> Result<Bytes, StorageError> {
         Bytes::from(bytes)
     });
     metrics::counter!(DECODED_BYTES_TOTAL).increment(length as u64);
-    decoding.await.map_err(|error| StorageError::Failed(format!("decoding failed: {error}")))
+    Ok(decoding.await?)
 }

@@ -57,7 +57,7 @@ impl StripeRecoverer {
             }
         }
         let joined = esker_env::spawn_blocking(move || join_shards(&stripe, &found)).await;
-        let (bytes, forged) = match joined.map_err(|error| StorageError::Failed(error.to_string()))? {
+        let (bytes, forged) = match joined? {
             Ok(joined) => joined,
             Err(error @ JoinError::CheckFailed(_)) => return Err(StorageError::Failed(error.to_string())),
             Err(_) => return Err(too_few_shards(record, &errors)),

@@ -256,8 +256,12 @@ impl<T: Transform> Work<T> {
             let ready = self.seal(ready);
             Ok((self, ready))
         };
-        // The blocking pool fails only if the runtime shuts down.
-        spawn_blocking(run).await.unwrap_or(Err(ErrorCode::InternalError.into()))
+        match spawn_blocking(run).await {
+            Ok(done) => done,
+            // The process is ending, and another gateway can take the request.
+            Err(error) if error.is_cancelled() => Err(ErrorCode::ServiceUnavailable.into()),
+            Err(_) => Err(ErrorCode::InternalError.into()),
+        }
     }
 
     fn check(&mut self, batch: Batch) -> Result<VecDeque<Bytes>, S3Error> {
@@ -316,6 +320,20 @@ mod tests {
             assert_eq!(md5, Md5::of(&expected));
             assert_eq!(checksum, Some(ChecksumState::of(ChecksumAlgorithm::Crc32, &expected)));
         }
+    }
+
+    #[test]
+    fn work_that_an_ending_process_cancels_is_no_internal_error() {
+        let runtime = tokio::runtime::Builder::new_current_thread().build().expect("a runtime");
+        let ended = runtime.handle().clone();
+        drop(runtime);
+        let copied = CopyDigests::new(ChecksumAlgorithm::Crc32);
+        let mut pipeline = Pipeline::new(Scripted(pieces(1, BATCH_BYTES)), copied, &Arc::default());
+        let written = ended.block_on(pipeline.next()).expect_err("nothing digests it");
+        assert_eq!(written.code, ErrorCode::ServiceUnavailable);
+
+        let read = ended.block_on(ended.spawn_blocking(|| ())).expect_err("nothing reads");
+        assert_eq!(crate::data::errors::read_error(&read.into()).code, ErrorCode::ServiceUnavailable);
     }
 
     #[tokio::test]

@@ -141,7 +141,7 @@ impl ObjectReader {
         let Source::Blobs { storage, current, next, rest } = &mut self.0 else { return Ok(()) };
         *current = None;
         if let Some((id, remaining, opening)) = next.take() {
-            let opened = opening.await.map_err(|error| StorageError::Failed(error.to_string()))?;
+            let opened = opening.await.map_err(StorageError::from)?;
             let opened = opened.inspect_err(|error| tracing::info!(?id, %error, "cannot read a blob"));
             let reader = opened.map_err(ReadError::of(id))?;
             *current = Some(Blob { id, reader, remaining });

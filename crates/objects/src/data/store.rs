@@ -192,7 +192,7 @@ impl BlobWriter {
                 Ok(())
             }
             Some(Ok(Err(error))) => Err(write_error(&error)),
-            Some(Err(error)) => Err(write_error(&StorageError::Failed(error.to_string()))),
+            Some(Err(error)) => Err(write_error(&error.into())),
         }
     }
 

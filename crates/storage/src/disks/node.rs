@@ -4,7 +4,7 @@ use super::claims::Claims;
 use super::tracker::Tracker;
 use super::unit::{Unit, UnitState, Units};
 use crate::maintain::Throttle;
-use crate::put::{blocking, ended_early};
+use crate::put::blocking;
 use crate::store::SegmentStore;
 use esker_rpc::{Storage as _, StorageError};
 use esker_types::BlobId;
@@ -120,7 +120,7 @@ impl NodeStore {
                         None => Ok(()),
                     }
                 });
-                deletion.await.map_err(|error| ended_early(&error))??;
+                deletion.await??;
             }
         }
         if self.units.0.iter().all(|unit| unit.sound().is_some()) {
