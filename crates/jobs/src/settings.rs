@@ -46,6 +46,8 @@ pub struct WalkTiming {
     pub interval: Duration,
     /// How long the nodes must stay the same before old stripes are recoded.
     pub recode_after: Duration,
+    /// How long a lost node's replacement is awaited before stripes that need one are recoded to do without.
+    pub replacement_wait: Duration,
     /// How long after damage the walk is repeated. It must exceed the time for which an upload may commit a shard
     /// without checking that it still exists (erasure 39).
     pub repeat_after: Duration,
@@ -60,6 +62,7 @@ impl Default for WalkTiming {
         WalkTiming {
             interval: 24 * 60 * MINUTE,
             recode_after: 24 * 60 * MINUTE,
+            replacement_wait: 60 * MINUTE,
             repeat_after: Duration::from_secs(65),
             retry_max: 30 * MINUTE,
             report_interval: Duration::from_secs(5),

@@ -149,11 +149,16 @@ async fn six_disks_outlive_two_voters_by_default_and_each_is_replaced_with_one_c
     await_reply(&format!("{first} --accept-data-loss"), "can't be used");
     std::fs::create_dir(&mount_point).expect("its place is free");
     await_reply(&first, "Only recent writes are at stake");
-    for replace in [first, second] {
+    for (replace, disk) in [first, second].into_iter().zip(voters) {
         await_reply(&format!("{replace} --accept-data-loss"), "when it has its share");
+        machine.await_status(0, "the new disk has joined", PATIENCE, |status| {
+            status.active(&machine.node(0).disk_address(disk)).map(drop).ok_or_else(|| status.to_string())
+        });
     }
     machine.await_healthy_within(2 * PATIENCE);
     admin(&machine, "erasure verify").success();
+    let codes = &parsed(admin(&machine, "erasure status --json"))["codes"];
+    assert!(codes[0]["code"] == "4+2" && codes[1].is_null(), "nothing was recoded: {codes}");
     check(&bucket, 0..2).await;
 }
 

@@ -2,6 +2,7 @@
 //!
 //! The schedule is part of the stored report, so a new leader continues it.
 
+use super::plan::Recoding;
 use super::situation::Situation;
 use crate::settings::WalkTiming;
 use esker_cluster::stripe::WalkReport;
@@ -79,11 +80,18 @@ pub(super) fn retry_at(
     later(now, delay)
 }
 
-/// Whether old stripes take the present code now. Waiting saves recoding everything for each of several new nodes.
-pub(super) fn is_recoding_due(report: &WalkReport, situation: &Situation, now: Timestamp) -> bool {
-    let is_settled = report.nodes_digest == situation.view.nodes_digest()
-        && now >= later(report.nodes_changed_at, situation.timing.recode_after);
-    is_settled || situation.view.erasure().settings.run_at > report.finished_run_at
+/// Which stripes take the present code now. Waiting saves recoding everything for each of several changes of nodes.
+pub(super) fn recoding(report: &WalkReport, situation: &Situation, now: Timestamp) -> Recoding {
+    let Situation { view, timing, .. } = situation;
+    let is_settled_for =
+        |time| report.nodes_digest == view.nodes_digest() && now >= later(report.nodes_changed_at, time);
+    if is_settled_for(timing.recode_after) || view.erasure().settings.run_at > report.finished_run_at {
+        Recoding::All
+    } else if is_settled_for(timing.replacement_wait) {
+        Recoding::Damaged
+    } else {
+        Recoding::Urgent
+    }
 }
 
 /// Covers everything whose change calls for a walk. The topology's version would not do: it also changes with each move

@@ -137,8 +137,8 @@ impl<'a> Walk<'a> {
             if limit.is_some() && after.is_some() && self.should_start_over(&pass, &situation) {
                 return Ok(None);
             }
-            let is_recoding_due = schedule::is_recoding_due(&self.report, &situation, self.now());
-            let mut planner = Planner::new(&situation, is_recoding_due);
+            let recoding = schedule::recoding(&self.report, &situation, self.now());
+            let mut planner = Planner::new(&situation, recoding);
             let page = self.job.census.page(&situation.view, after, rows).await?;
             if page.is_none() {
                 (self.findings, self.is_unbalanced) = (pass.findings, pass.is_unbalanced);

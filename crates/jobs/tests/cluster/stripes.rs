@@ -163,6 +163,24 @@ async fn a_replaced_node_is_rebuilt_on_the_newcomer_and_only_then_removed() {
     world.check_stripes();
 }
 
+/// erasure 20
+#[tokio::test(start_paused = true)]
+async fn stripes_wait_for_the_replacement_of_a_lost_node_before_they_take_a_narrower_code() {
+    let walk = WalkTiming { replacement_wait: 3 * MINUTE, retry_max: MINUTE, ..WalkTiming::default() };
+    let mut world = coded(Options { walk, ..nodes(5) }, "3+2", 4).await;
+    world.start_coding("auto");
+    let old = NodeId(5);
+    world.kill(old).await;
+    world.set_state(old, NodeState::Lost);
+    world.unseat(old);
+    world.pass(2 * MINUTE).await;
+    assert_eq!((count_with(&world, "3+2"), report(&world).damaged), (4, 4));
+    world.until("it is removed", |world| world.state_of(old) == NodeState::Removed).await;
+    assert_eq!(count_with(&world, "2+2"), 4);
+    world.check_stripes();
+    world.client.read_all().await;
+}
+
 /// erasure 38
 #[tokio::test(start_paused = true)]
 async fn a_shard_that_lands_on_a_drained_node_holds_up_its_removal_until_it_has_moved_too() {

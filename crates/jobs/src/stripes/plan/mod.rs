@@ -31,6 +31,18 @@ pub(super) enum Urgency {
     Relay,
 }
 
+/// Which stripes of an old code are recoded now (erasure 20). Each includes those before it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum Recoding {
+    /// Those that hold up a drain, or that lost nodes have left without a spare shard and without a place to rebuild one.
+    #[default]
+    Urgent,
+    /// Those that can't be rebuilt because a lost node was not replaced.
+    Damaged,
+    /// Every one.
+    All,
+}
+
 /// The decision for one stripe.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Plan {
@@ -49,11 +61,11 @@ pub(super) struct Planner<'a> {
     balance: Balance,
     /// The codes in use, with the codes that replace them.
     successors: BTreeMap<Code, Option<Code>>,
-    is_recoding_due: bool,
+    recoding: Recoding,
 }
 
 impl<'a> Planner<'a> {
-    pub(super) fn new(situation: &'a Situation, is_recoding_due: bool) -> Planner<'a> {
+    pub(super) fn new(situation: &'a Situation, recoding: Recoding) -> Planner<'a> {
         let Situation { view, status, .. } = situation;
         let topology = view.stripe_topology(|node| situation.has_failed(node));
         let coded: Vec<(Code, u64)> = status.codes.iter().map(|(code, blobs)| (*code, blobs.bytes)).collect();
@@ -62,7 +74,7 @@ impl<'a> Planner<'a> {
         };
         let balance = Balance::new(&topology, &coded, used, situation.balance_floor_bytes);
         let successors = coded.iter().map(|(code, _)| (*code, planning::successor(view, *code))).collect();
-        Planner { situation, topology, balance, successors, is_recoding_due }
+        Planner { situation, topology, balance, successors, recoding }
     }
 
     /// The most urgent change that is possible now. A stripe may need another one afterwards.
@@ -81,7 +93,7 @@ impl<'a> Planner<'a> {
         let is_stuck = |number: usize| {
             self.needs_rebuild(stripe, number) || self.situation.is_leaving(stripe.row.shards[number].node)
         };
-        let awaits_recoding = self.is_recoding_due && self.new_code(&stripe.row).is_some();
+        let awaits_recoding = self.recoding == Recoding::All && self.new_code(&stripe.row).is_some();
         if awaits_recoding || (0..stripe.shards.len()).any(is_stuck) { Plan::Blocked } else { Plan::Keep }
     }
 
@@ -169,10 +181,14 @@ impl<'a> Planner<'a> {
         let is_too_wide = || self.topology.shares(row.code).is_err();
         // Workers never pause a repair or a move, and apply the rate of moves to them.
         let (urgency, purpose) = if nodes().any(|node| self.situation.is_gone(node)) && is_too_wide() {
+            // An operator gives a node up to replace it. Rebuilding its shard then writes far less, and needs no more space.
+            if self.recoding == Recoding::Urgent && spare(stripe) > 0 {
+                return None;
+            }
             (Urgency::Repair { spare: spare(stripe) }, StripePurpose::Repair)
         } else if nodes().any(|node| self.situation.is_draining(node)) && is_too_wide() {
             (Urgency::Drain, StripePurpose::Move)
-        } else if self.is_recoding_due {
+        } else if self.recoding == Recoding::All {
             (Urgency::Recode, StripePurpose::Recode)
         } else {
             return None;

@@ -24,7 +24,7 @@ struct Cluster {
     settings: ErasureSettings,
     stripes: Vec<CheckedStripe>,
     strikes: Strikes,
-    is_recoding_due: bool,
+    recoding: Recoding,
     balance_floor_bytes: u64,
 }
 
@@ -122,7 +122,7 @@ impl Cluster {
     }
 
     fn plan(&self) -> Plan {
-        Planner::new(&self.situation(), self.is_recoding_due).plan(&self.stripes[0])
+        Planner::new(&self.situation(), self.recoding).plan(&self.stripes[0])
     }
 
     /// The urgency of the first stripe's change, and the nodes that get new shards.
@@ -135,7 +135,7 @@ impl Cluster {
     }
 
     fn findings(&self) -> Findings {
-        Planner::new(&self.situation(), false).assess(&self.stripes[0])
+        Planner::new(&self.situation(), self.recoding).assess(&self.stripes[0])
     }
 
     /// Carries out and checks all tasks in passes, as a walk does, until there are none. Returns the bytes written.
@@ -143,7 +143,7 @@ impl Cluster {
         let (mut written, mut limit) = (0, None);
         for _ in 0..30 {
             let (situation, before, mut left) = (self.situation(), written, BTreeSet::new());
-            let mut planner = Planner::new(&situation, self.is_recoding_due);
+            let mut planner = Planner::new(&situation, self.recoding);
             for stripe in &mut self.stripes {
                 let Plan::Change(urgency, task) = planner.plan(stripe) else { continue };
                 check(&planner, stripe, urgency, &task);
@@ -248,7 +248,9 @@ fn stripes_are_recoded_when_that_is_due_or_a_drain_needs_it_but_never_while_codi
     let cluster = |mode| Cluster::new("abcdef", mode).with("4+2", &[1, 2, 3, 4, 5, 6]);
     let mut narrower = cluster("3+2");
     assert_eq!((narrower.plan(), narrower.findings().to_recode_bytes), (Plan::Keep, CHUNK_BYTES));
-    narrower.is_recoding_due = true;
+    narrower.recoding = Recoding::Damaged;
+    assert_eq!(narrower.plan(), Plan::Keep);
+    narrower.recoding = Recoding::All;
     assert_eq!(narrower.change().0, Urgency::Recode);
 
     let mut drained = cluster("auto");
@@ -258,17 +260,38 @@ fn stripes_are_recoded_when_that_is_due_or_a_drain_needs_it_but_never_while_codi
     drained.set_state(4, NodeState::Draining);
     assert_eq!(drained.change(), (Urgency::Drain, vec![1, 2, 3]), "three copies");
 
-    let mut off = Cluster { is_recoding_due: true, ..cluster("off") };
+    let mut off = Cluster { recoding: Recoding::All, ..cluster("off") };
     assert_eq!(off.plan(), Plan::Keep);
     off.set_state(6, NodeState::Draining);
     assert_eq!(off.plan(), Plan::Blocked);
 }
 
 #[test]
-fn a_stripe_that_a_lost_node_leaves_too_wide_is_recoded_as_a_repair() {
+fn a_stripe_that_a_lost_node_leaves_too_wide_is_recoded_once_it_has_waited_or_has_no_spare_shard() {
     let mut cluster = Cluster::new("abcdef", "auto").with("4+2", &[1, 2, 3, 4, 5, 6]);
     cluster.set_state(6, NodeState::Lost);
+    assert_eq!(cluster.plan(), Plan::Blocked);
+    cluster.recoding = Recoding::Damaged;
     assert_eq!(cluster.change(), (Urgency::Repair { spare: 1 }, vec![1, 2, 3, 4, 5]));
+
+    cluster.recoding = Recoding::Urgent;
+    cluster.set_state(5, NodeState::Lost);
+    assert_eq!(cluster.change(), (Urgency::Repair { spare: 0 }, vec![1, 2, 3, 4]));
+}
+
+#[test]
+fn replacing_two_of_six_disks_writes_two_shards() {
+    let mut cluster = Cluster::new("aaaaaa", "auto").with("4+2", &[1, 2, 3, 4, 5, 6]);
+    let failed = [2, 5];
+    for disk in failed {
+        cluster.stop(disk).disk_failed = true;
+    }
+    for disk in failed {
+        cluster.set_state(disk, NodeState::Lost);
+        assert_eq!(cluster.settle(), 0);
+        cluster.add('a', 1);
+        assert_eq!(cluster.settle(), CHUNK_BYTES / 4);
+    }
 }
 
 #[test]
@@ -279,7 +302,7 @@ fn recoding_leaves_a_tenth_free_and_a_repair_takes_a_full_node_if_there_is_no_ot
         cluster.liveness.get_mut(&NodeId(node)).unwrap().usage = Some(usage);
     };
     let mut cluster =
-        Cluster { is_recoding_due: true, ..Cluster::new("abcd", "2+2").with("2+1", &[1, 2, 3]) };
+        Cluster { recoding: Recoding::All, ..Cluster::new("abcd", "2+2").with("2+1", &[1, 2, 3]) };
     fill(&mut cluster, 4, 11, DiskCondition::Sound);
     assert_eq!(cluster.change().0, Urgency::Recode);
     fill(&mut cluster, 4, 9, DiskCondition::Sound);
@@ -296,7 +319,7 @@ fn recoding_leaves_a_tenth_free_and_a_repair_takes_a_full_node_if_there_is_no_ot
 fn a_node_that_fails_every_task_is_singled_out_among_their_targets() {
     for broken in 1..=5 {
         let cluster = Cluster::new("abcde", "2+2").with("2+1", &[1, 2, 3]);
-        let mut cluster = Cluster { is_recoding_due: true, ..cluster };
+        let mut cluster = Cluster { recoding: Recoding::All, ..cluster };
         let succeeds = (0..20).any(|_| {
             let Plan::Change(_, task) = cluster.plan() else { panic!("it has given up") };
             let is_done = !task.nodes.contains(&NodeId(broken));
@@ -360,10 +383,10 @@ proptest! {
         codes in prop::collection::vec(prop::sample::select(vec!["1+2", "2+1", "2+2", "4+2"]), 1..3),
         mode in prop::sample::select(vec!["off", "auto", "2+1", "3+2"]),
         faults in prop::collection::vec((1..4u64, 0..5u8), 0..3),
-        is_recoding_due: bool,
+        recoding in prop::sample::select(vec![Recoding::Urgent, Recoding::Damaged, Recoding::All]),
         balance_floor_bytes in prop::sample::select(vec![0, 2 * CHUNK_BYTES]),
     ) {
-        let mut cluster = Cluster { is_recoding_due, balance_floor_bytes, ..Cluster::new("", mode) };
+        let mut cluster = Cluster { recoding, balance_floor_bytes, ..Cluster::new("", mode) };
         old.iter().for_each(|(host, weight)| cluster.add(*host, *weight));
         codes.iter().for_each(|code| cluster.upload(code.parse().unwrap(), 30));
         new.iter().for_each(|(host, weight)| cluster.add(*host, *weight));
