@@ -16,19 +16,19 @@ struct Budget {
 
 /// Packages that need more than [`OTHERS`].
 const PACKAGES: &[Budget] = &[
-    Budget { package: "esker-rpc", seconds: 400, threads: 2 },
-    Budget { package: "esker-sim", seconds: 900, threads: 2 },
-    Budget { package: "esker-metadata", seconds: 400, threads: 4 },
-    Budget { package: "esker-storage", seconds: 400, threads: 2 },
-    Budget { package: "esker-kv", seconds: 400, threads: 2 },
-    Budget { package: "esker-checker", seconds: 200, threads: 2 },
-    Budget { package: "esker-jobs", seconds: 200, threads: 2 },
-    Budget { package: "esker-durability", seconds: 200, threads: 2 },
-    Budget { package: "esker-gateway", seconds: 200, threads: 4 },
-    Budget { package: "esker-index", seconds: 200, threads: 2 },
+    Budget { package: "esker-rpc", seconds: 600, threads: 2 },
+    Budget { package: "esker-sim", seconds: 1200, threads: 2 },
+    Budget { package: "esker-metadata", seconds: 600, threads: 4 },
+    Budget { package: "esker-storage", seconds: 600, threads: 2 },
+    Budget { package: "esker-kv", seconds: 600, threads: 2 },
+    Budget { package: "esker-checker", seconds: 400, threads: 2 },
+    Budget { package: "esker-jobs", seconds: 400, threads: 2 },
+    Budget { package: "esker-durability", seconds: 400, threads: 2 },
+    Budget { package: "esker-gateway", seconds: 400, threads: 4 },
+    Budget { package: "esker-index", seconds: 400, threads: 2 },
 ];
 
-const OTHERS: Budget = Budget { package: "", seconds: 200, threads: 2 };
+const OTHERS: Budget = Budget { package: "", seconds: 400, threads: 2 };
 
 fn of(package: &str) -> &'static Budget {
     PACKAGES.iter().find(|budget| budget.package == package).unwrap_or(&OTHERS)

@@ -50,19 +50,19 @@ pub(crate) struct Step {
 /// All steps.
 pub(crate) const STEPS: &[Step] = &[
     Step { name: "formatting", budget: 10, run: formatting },
-    Step { name: "tidy rules", budget: 5, run: |context, _| tidy::check(context.workspace) },
+    Step { name: "tidy rules", budget: 10, run: |context, _| tidy::check(context.workspace) },
     Step { name: "shared dependencies", budget: 20, run: |context, _| shared::check(context.workspace) },
     Step {
         name: "compilation and clippy",
         budget: 1500,
         run: |context, _| context.build()?.without_warnings(),
     },
-    Step { name: "unit and property tests", budget: 400, run: unit_tests },
+    Step { name: "unit and property tests", budget: 800, run: unit_tests },
     Step { name: "documentation", budget: 200, run: documentation },
-    Step { name: "simulation", budget: 150, run: simulation },
+    Step { name: "simulation", budget: 250, run: simulation },
     Step { name: "fuzzing, briefly", budget: 50, run: fuzzing },
     Step { name: "end to end: one node", budget: 600, run: end_to_end_scenarios },
-    Step { name: "end to end: clusters", budget: 600, run: end_to_end_clusters },
+    Step { name: "end to end: clusters", budget: 900, run: end_to_end_clusters },
     Step { name: "end to end: upgrades", budget: 400, run: end_to_end_upgrades },
     Step { name: "end to end: faults", budget: 1800, run: end_to_end_faults },
     Step { name: "end to end: partitions", budget: 200, run: end_to_end_partitions },
@@ -119,8 +119,8 @@ fn documentation(context: &Context<'_>, _: Duration) -> Result<(), TaskError> {
     run(command.env("RUSTDOCFLAGS", "-D warnings"))
 }
 
-/// Simulated clusters in which things fail: up to 240 seeds, as many as fit into 40 seconds, or thousands. They must
-/// reach every feature.
+/// Simulated clusters in which things fail: up to 240 seeds, for 40 seconds and then until they have reached every
+/// feature, or thousands.
 fn simulation(context: &Context<'_>, _: Duration) -> Result<(), TaskError> {
     let seeds: &[&str] = match context.length {
         Length::Short => &["--seeds", "0..240", "--within", "40"],

@@ -97,7 +97,7 @@ fn tally(results: Vec<(TestProgram, Result<Ended, TaskError>)>) -> Result<(), Ta
     for tally in &tallies {
         let budget = budgets::of_package(&tally.package).as_secs();
         let Tally { package, passed, failed, took } = tally;
-        println!("{:>7.1} s of {budget:>3}  {package}: {passed} passed, {failed} failed", took.as_secs_f64());
+        println!("{:>7.1} s of {budget:>4}  {package}: {passed} passed, {failed} failed", took.as_secs_f64());
     }
     if failures.is_empty() { Ok(()) } else { Err(TaskError::Check(failures.join("; "))) }
 }
