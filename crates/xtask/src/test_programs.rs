@@ -66,6 +66,9 @@ fn run_one(program: &TestProgram, long: bool) -> Result<Ended, TaskError> {
     command.env("RUST_TEST_THREADS", threads.to_string());
     if long {
         command.env("ESKER_LONG", "1");
+    } else {
+        // A short run judges a change, so it must not fail on a rare case that has nothing to do with it.
+        command.env("PROPTEST_RNG_SEED", "1");
     }
     let limit = (!long).then(|| budgets::of_package(&program.package));
     supervise(&mut command, Limits { time: limit, threads })
