@@ -8,7 +8,9 @@ use crate::unfinished::is_half_recovered;
 use clap::Args;
 use esker_cli::format::bytes;
 use esker_cli::{FormatArgs, Report, terminal};
-use esker_storage::{DataDir, DataDirError, IndexStart, Opening, Release, ReleaseError};
+use esker_storage::{
+    DataDir, DataDirError, IndexStart, NodeOpenError, Opening, Release, ReleaseError, lost_fences,
+};
 use serde_json::json;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -95,6 +97,8 @@ fn opening(settings: &Settings) -> Result<Opening, BackupError> {
         let why = "the node's index is being rebuilt: let that finish first";
         return Err(BackupError::Refused(why.to_owned()));
     }
+    // A corrupt file would keep the store from opening. No other node puts here, and the next start derives the fences.
+    lost_fences::check(&*world.disk, &dir).map_err(|error| StartError::from(NodeOpenError::System(error)))?;
     let engine = esker_kv::open(settings.engine, &dir.kv(), &esker_kv::Options::default())?;
     let words = Words { index: IndexStart::Recover, replaced: Vec::new() };
     Ok(open_stores::opening(settings, &words, &world, &dir, &engine))
