@@ -1,8 +1,9 @@
 //! `esker split-disks`: empties the further data directories of a stopped node, so that each can be a `--disk`.
 
 use super::{BackupError, NodeArgs, check_owner};
+use crate::address_book::AddressBook;
 use crate::open_stores::{self, Words, World};
-use crate::settings::Settings;
+use crate::settings::{Settings, UpgradeEnd};
 use crate::start_error::StartError;
 use crate::unfinished::is_half_recovered;
 use clap::Args;
@@ -11,6 +12,7 @@ use esker_cli::{FormatArgs, Report, terminal};
 use esker_storage::{
     DataDir, DataDirError, IndexStart, NodeOpenError, Opening, Release, ReleaseError, lost_fences,
 };
+use esker_types::FormatLevel;
 use serde_json::json;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -97,11 +99,32 @@ fn opening(settings: &Settings) -> Result<Opening, BackupError> {
         let why = "the node's index is being rebuilt: let that finish first";
         return Err(BackupError::Refused(why.to_owned()));
     }
+    let known =
+        AddressBook::open(world.disk.clone(), path, settings.cluster.seeds()).map_err(StartError::from)?;
+    check_level(settings, dir.level(), &known.all()).map_err(BackupError::Refused)?;
     // A corrupt file would keep the store from opening. No other node puts here, and the next start derives the fences.
     lost_fences::check(&*world.disk, &dir).map_err(|error| StartError::from(NodeOpenError::System(error)))?;
     let engine = esker_kv::open(settings.engine, &dir.kv(), &esker_kv::Options::default())?;
     let words = Words { index: IndexStart::Recover, replaced: Vec::new() };
     Ok(open_stores::opening(settings, &words, &world, &dir, &engine))
+}
+
+/// Refuses a store that the emptied disks could not join. A node alone finishes its upgrade at its next start.
+///
+/// `others` are the addresses that the node knows: the command may have been given its directories and no other setting.
+fn check_level(settings: &Settings, level: FormatLevel, others: &[String]) -> Result<(), String> {
+    let remedy = if level >= FormatLevel::Five {
+        return Ok(());
+    } else if settings.cluster.endpoint.is_some() || !others.is_empty() {
+        "start the server as before, and run `esker admin upgrade finish`"
+    } else if settings.upgrade == UpgradeEnd::Held {
+        "remove hold_upgrade from the settings, which lets the next start finish the upgrade"
+    } else {
+        return Ok(());
+    };
+    Err(format!(
+        "nothing was moved: the store is at format level {level}, and --disk needs level 5. First {remedy}"
+    ))
 }
 
 fn explain(error: &ReleaseError) -> BackupError {
@@ -144,4 +167,24 @@ fn report(settings: &Settings, staying: &[PathBuf], emptied: &[PathBuf], moved_b
         flags.join(" ")
     );
     Report::indented(text, &json!({ "moved_bytes": moved_bytes, "data_dirs": data_dirs, "disks": disks }))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn settings(text: &str) -> Settings {
+        Settings::complete_from(toml::from_str(text).expect(text)).expect(text)
+    }
+
+    #[test]
+    fn an_upgrade_must_be_finished_unless_the_next_start_does_that() {
+        let (alone, held, others) = (settings(""), settings("hold_upgrade = true"), ["b:9100".to_owned()]);
+        for level in [FormatLevel::One, FormatLevel::Four] {
+            assert_eq!(check_level(&alone, level, &[]), Ok(()));
+            assert!(check_level(&alone, level, &others).unwrap_err().contains("upgrade finish"));
+            assert!(check_level(&held, level, &[]).unwrap_err().contains("remove hold_upgrade"));
+        }
+        assert_eq!(check_level(&held, FormatLevel::Five, &others), Ok(()));
+    }
 }
