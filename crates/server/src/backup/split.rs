@@ -9,12 +9,13 @@ use crate::unfinished::is_half_recovered;
 use clap::Args;
 use esker_cli::format::bytes;
 use esker_cli::{FormatArgs, Report, terminal};
+use esker_env::OsDisk;
 use esker_storage::{
     DataDir, DataDirError, IndexStart, NodeOpenError, Opening, Release, ReleaseError, lost_fences,
 };
 use esker_types::FormatLevel;
 use serde_json::json;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 const PROGRESS_PAUSE: Duration = Duration::from_secs(30);
@@ -44,18 +45,9 @@ impl SplitDisks {
     pub(crate) async fn run(self) -> Result<String, BackupError> {
         esker_env::write_privately();
         let settings = self.node.load()?;
+        let has_node = |dir: &Path| matches!(DataDir::has_data(&OsDisk, dir), Ok(true));
+        check_dirs(&settings, &self.leaving, has_node).map_err(BackupError::Usage)?;
         let others = &settings.data_dirs.others;
-        if others.is_empty() {
-            let what = "give all data directories of the node with --data-dir. A node that has only one needs no split: \
-                        name it as one of the disks";
-            return Err(BackupError::Usage(what.to_owned()));
-        }
-        if let Some(dir) = self.leaving.iter().find(|dir| !others.contains(dir)) {
-            return Err(BackupError::Usage(format!(
-                "{} is not among the data directories after the first, which keeps the log and the index",
-                dir.display()
-            )));
-        }
         let is_leaving = |dir: &PathBuf| self.leaving.is_empty() || self.leaving.contains(dir);
         let (leaving, staying): (Vec<_>, Vec<_>) = others.iter().cloned().partition(is_leaving);
         let release =
@@ -72,6 +64,55 @@ impl SplitDisks {
             () = progress => {}
         }
         Ok(report(&settings, &staying, &leaving, moved_bytes).output(self.output.format()))
+    }
+}
+
+/// Checks that the arguments name a node with further data directories, and that `leaving` are among those.
+fn check_dirs(
+    settings: &Settings,
+    leaving: &[PathBuf],
+    has_node: impl Fn(&Path) -> bool,
+) -> Result<(), String> {
+    const EXAMPLE: &str = "as in --data-dir /mnt/d1,/mnt/d2";
+    let (system, others) = (&settings.data_dirs.system, &settings.data_dirs.others);
+    let is_range = |dir: &&PathBuf| dir.to_string_lossy().contains('{') && !dir.exists();
+    if let Some(dir) = [system].into_iter().chain(others).chain(leaving).find(is_range) {
+        return Err(format!(
+            "{} does not exist, and only --disk expands braces: write out each directory, {EXAMPLE}",
+            dir.display()
+        ));
+    }
+    if others.is_empty() {
+        return Err(match &settings.disks {
+            Some(disks) if disks.paths.len() > 1 && disks.paths.iter().all(|dir| has_node(dir)) => {
+                "each of these disks already has its own node, so there is nothing to split: give them to `esker server` \
+                 with --disk".to_owned()
+            }
+            Some(_) => format!(
+                "--disk is for disks that are already split off: give the node's directories with --data-dir instead, {EXAMPLE}"
+            ),
+            None => format!(
+                "give all data directories of the node, separated by commas, {EXAMPLE}. A node that has only one needs no \
+                 split: name it as one of the disks"
+            ),
+        });
+    }
+    // Otherwise the directories are in the wrong order, which opening reports.
+    if has_node(system)
+        && let Some(dir) = others.iter().find(|dir| has_node(dir))
+    {
+        return Err(format!(
+            "{} already has its own node, so it needs no split: give it with --disk instead of --data-dir. If that leaves \
+             one data directory, the store is converted: give all of them to `esker server` with --disk",
+            dir.display()
+        ));
+    }
+    match leaving.iter().find(|dir| !others.contains(dir)) {
+        Some(dir) => Err(format!(
+            "{} is not among the data directories after the first, which keeps the log and the index",
+            dir.display()
+        )),
+        None => Ok(()),
     }
 }
 
@@ -175,6 +216,29 @@ mod tests {
 
     fn settings(text: &str) -> Settings {
         Settings::complete_from(toml::from_str(text).expect(text)).expect(text)
+    }
+
+    #[test]
+    fn mistaken_directories_are_refused_with_the_remedy() {
+        // The directories whose names begin with `n` have nodes.
+        let check = |text: &str, leaving: &[&str]| {
+            let leaving: Vec<PathBuf> = leaving.iter().map(PathBuf::from).collect();
+            check_dirs(&settings(text), &leaving, |dir| dir.to_string_lossy().starts_with("/n"))
+        };
+        for (text, because) in [
+            ("data_dir = '/d{1...4}'", "only --disk expands braces"),
+            ("data_dir = '/n1'", "give all data directories"),
+            ("disk = ['/n1', '/d2']", "with --data-dir instead"),
+            ("disk = '/n{1...4}'", "nothing to split"),
+            ("data_dir = ['/n1', '/d2', '/n3']", "/n3 already has its own node"),
+        ] {
+            let why = check(text, &[]).expect_err(text);
+            assert!(why.contains(because), "{text}: {why}");
+        }
+        let between_steps = "data_dir = ['/n1', '/d2']\ndisk = '/n{3...4}'";
+        assert_eq!(check(between_steps, &["/d2"]), Ok(()));
+        assert!(check(between_steps, &["/d{2...2}"]).unwrap_err().contains("braces"));
+        assert!(check(between_steps, &["/n1"]).unwrap_err().contains("not among"));
     }
 
     #[test]
