@@ -245,7 +245,7 @@ pub(crate) async fn check_separate(disks: &Disks) -> Result<(), String> {
             plan::check_together(other, disk, disks.shared_device)?;
         }
     }
-    plan::check_all_present(&surveys)
+    plan::check_all_present(&surveys, plan::MISSING)
 }
 
 /// Lists restored disks on each of them, so that one that is not mounted at the first start is not taken for a new one.

@@ -29,6 +29,10 @@ pub(super) struct Plan {
 
 pub(super) const MISSING: &str = "the directory does not exist: mount the disk, or create the directory";
 
+/// After a split only the first disk has the store, so creating a mistyped path would begin a new store on the others.
+const MISSING_STORE: &str = "the directory does not exist: correct the path, or mount the disk. Create it only if you want a new, \
+                             empty store";
+
 /// # Errors
 /// The process must not start, and why.
 pub(super) fn plan(disks: &[Survey], rules: Rules) -> Result<Plan, String> {
@@ -119,12 +123,13 @@ pub(super) fn check_together(one: &Survey, other: &Survey, shared: SharedDevice)
 }
 
 /// Checks that all disks are usable, and that none is missing beside others: it would be created on its parent's file system.
-pub(super) fn check_all_present(disks: &[Survey]) -> Result<(), String> {
+/// `missing` is what to say of such a disk.
+pub(super) fn check_all_present(disks: &[Survey], missing: &str) -> Result<(), String> {
     let is_all_missing = disks.iter().all(|disk| disk.content == Content::Missing);
     for disk in disks {
         let why = match &disk.content {
             Content::Unusable(why) => why.as_str(),
-            Content::Missing if !is_all_missing => MISSING,
+            Content::Missing if !is_all_missing => missing,
             _ => continue,
         };
         return Err(format!("{} can't be used: {why}", disk.path.display()));
@@ -134,7 +139,7 @@ pub(super) fn check_all_present(disks: &[Survey]) -> Result<(), String> {
 
 /// A store forms only if no disk can be hiding one.
 fn check_all_empty(disks: &[Survey], rules: Rules) -> Result<(), String> {
-    check_all_present(disks).map_err(|why| {
+    check_all_present(disks, MISSING_STORE).map_err(|why| {
         format!("{why}. No other disk has a store, and a new one is made only if all disks are empty")
     })?;
     match rules.without_data {
@@ -245,6 +250,11 @@ mod tests {
             assert!(!planned.has_member && planned.states.iter().all(DiskState::is_active), "{letters}");
         }
         refused(&disks("ee"), Rules { without_data: WithoutData::Refuse, ..RULES }, "require_data");
+    }
+
+    #[test]
+    fn a_missing_directory_beside_empty_ones_may_be_the_mistyped_path_of_the_store() {
+        refused(&disks("mee"), RULES, "/d1 can't be used: the directory does not exist: correct the path");
     }
 
     #[test]
