@@ -201,9 +201,16 @@ fn report(settings: &Settings, staying: &[PathBuf], emptied: &[PathBuf], moved_b
     let flags =
         [("--data-dir", &data_dirs), ("--disk", &disks)].into_iter().filter(|(_, dirs)| !dirs.is_empty());
     let flags: Vec<String> = flags.map(|(flag, dirs)| format!("{flag} {}", dirs.join(","))).collect();
+    // Between steps, the store keeps to one replica.
+    let next = if staying.is_empty() {
+        "An upgraded store keeps full replicas until you turn on erasure coding, which saves space from four disks on:\n  \
+         esker admin cluster set --erasure auto\n"
+    } else {
+        ""
+    };
     let text = format!(
         "Moved {}. Start the server with these directories instead of the former ones:\n  {}\n`esker admin status` \
-         then shows how many disks may fail.\n",
+         then shows how many disks may fail.\n{next}",
         bytes(moved_bytes),
         flags.join(" ")
     );
