@@ -1,7 +1,7 @@
 //! `esker admin key`: the keys that encrypt stored data.
 
 use super::s3_port::{self, S3Port, question};
-use super::{ClusterAccess, control_error, read};
+use super::{ClusterAccess, read, with_admin_code};
 use crate::format::table;
 use crate::location::whole_bucket;
 use crate::report::Report;
@@ -74,17 +74,6 @@ pub(super) async fn run(reach: ClusterAccess, command: KeyCommand) -> Result<Rep
     }
     let port = reach.gateway()?;
     carry_out(&port, command).await.map_err(|error| with_admin_code(&port.0.endpoint(), error))
-}
-
-/// Gives the errors of jobs the exit codes that `esker admin` has for the same replies.
-fn with_admin_code(endpoint: &str, error: Error) -> Error {
-    match error {
-        Error::Refused(refusal) => control_error(endpoint, s3_port::refused(refusal)),
-        Error::WithHint { error, hint } => {
-            Error::WithHint { error: Box::new(with_admin_code(endpoint, *error)), hint }
-        }
-        error => error,
-    }
 }
 
 async fn carry_out(port: &S3Port, command: KeyCommand) -> Result<Report, Error> {

@@ -187,6 +187,17 @@ fn control_error(endpoint: &str, error: ControlError) -> Error {
     }
 }
 
+/// Gives the errors of jobs the exit codes that `esker admin` has for the same replies.
+fn with_admin_code(endpoint: &str, error: Error) -> Error {
+    match error {
+        Error::Refused(refusal) => control_error(endpoint, s3_port::refused(refusal)),
+        Error::WithHint { error, hint } => {
+            Error::WithHint { error: Box::new(with_admin_code(endpoint, *error)), hint }
+        }
+        error => error,
+    }
+}
+
 /// Reads what the node at `endpoint` answered.
 fn read<T: DeserializeOwned>(endpoint: &str, answer: Result<String, ControlError>) -> Result<T, Error> {
     let json = answer.map_err(|error| control_error(endpoint, error))?;

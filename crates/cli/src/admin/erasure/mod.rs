@@ -5,7 +5,7 @@ mod text;
 pub(super) use text::summary;
 
 use super::s3_port::{S3Port, command, question};
-use super::{Wanted, read};
+use super::{Wanted, read, with_admin_code};
 use crate::format::counted;
 use crate::location::whole_bucket;
 use crate::report::Report;
@@ -97,7 +97,10 @@ pub(super) async fn run(port: &S3Port, given: ErasureCommand) -> Result<Report, 
                 None => report,
             });
         }
-        ErasureCommand::Verify { bucket, detach } => return verify(port, bucket.as_deref(), detach).await,
+        ErasureCommand::Verify { bucket, detach } => {
+            let verified = verify(port, bucket.as_deref(), detach).await;
+            return verified.map_err(|error| with_admin_code(&port.0.endpoint(), error));
+        }
         ErasureCommand::Status => status(port).await?,
         ErasureCommand::Run { detach } => {
             let started = ask(port, command(ROUTE).query("action", "run").repeatable()).await?;
