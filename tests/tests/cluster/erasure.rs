@@ -146,7 +146,7 @@ async fn six_disks_outlive_two_voters_by_default_and_each_is_replaced_with_one_c
     // Consent gives nothing up while the directory can't take the disk's place.
     let mount_point = machine.node(0).disk(voters[0]);
     std::fs::remove_dir(&mount_point).expect("it is empty");
-    await_reply(&format!("{first} --accept-data-loss"), "can't be used");
+    await_reply(&format!("{first} --accept-data-loss"), "is not usable");
     std::fs::create_dir(&mount_point).expect("its place is free");
     await_reply(&first, "Only recent writes are at stake");
     for (replace, disk) in [first, second].into_iter().zip(voters) {

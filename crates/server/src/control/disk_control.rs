@@ -4,7 +4,7 @@ use super::changes::ALIVE;
 use super::disks::{self, server_of};
 use super::node::{NodeControl, json};
 use super::status::ServerDisk;
-use crate::disks::{DiskSet, DiskState, DiskStatus};
+use crate::disks::{DiskError, DiskSet, DiskState, DiskStatus};
 use esker_cluster::ClusterView;
 use esker_env::OsDisk;
 use esker_rpc::{ControlError, DisksRequest};
@@ -115,7 +115,10 @@ impl NodeControl {
             }
             DiskState::Failed(_) | DiskState::Empty | DiskState::Removed => {}
         }
-        let unusable = |error| refused(&format!("can't be used: {error}"));
+        let unusable = |error| match error {
+            DiskError::Unusable { why, .. } => refused(&format!("is not usable: {why}")),
+            error => refused(&format!("was not started: {error}")),
+        };
         let dir = path.clone();
         let look = tokio::task::spawn_blocking(move || DataDir::has_data(&OsDisk, &dir));
         let has_data = match timeout(LOOK_TIMEOUT, look).await {
