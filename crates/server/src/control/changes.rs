@@ -240,38 +240,7 @@ pub(super) fn replace(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use esker_cluster::topology::{PlacementState, Topology};
-    use esker_types::{ClusterSettings, NodeInfo, NodeRoles, PlacementEpoch, PlacementGroup};
-
-    fn node(state: NodeState, roles: NodeRoles) -> NodeRecord {
-        let info = NodeInfo {
-            address: "a:1".to_owned(),
-            roles,
-            zone: String::new(),
-            host: "h".to_owned(),
-            weight: 1,
-        };
-        NodeRecord { info, state }
-    }
-
-    fn view(nodes: &[(u64, NodeState)], replicas: &[u64]) -> ClusterView {
-        let nodes = nodes.iter().map(|(id, state)| (NodeId(*id), node(*state, NodeRoles::ALL))).collect();
-        let placement = PlacementState {
-            group: PlacementGroup(0),
-            epoch: PlacementEpoch(1),
-            replicas: replicas.iter().copied().map(NodeId).collect(),
-            target: Vec::new(),
-            fenced: Vec::new(),
-            copied: Vec::new(),
-        };
-        ClusterView::new(Topology {
-            version: 1,
-            settings: ClusterSettings::default(),
-            nodes,
-            placements: vec![placement],
-        })
-    }
-
+    use crate::control::testing::view;
     use NodeState::{Active, Draining, Lost, Removed};
 
     #[track_caller]

@@ -219,33 +219,8 @@ pub(super) fn check_new(
 mod tests {
     use super::*;
     use crate::control::status::{Node, Settings};
+    use crate::control::testing::view_at;
     use ServerDiskState::{Empty, Failed, Removed, Running, Starting, Unknown};
-    use esker_cluster::topology::{NodeRecord, PlacementState, Topology};
-    use esker_types::{ClusterSettings, NodeInfo, NodeRoles, NodeState, PlacementEpoch, PlacementGroup};
-
-    /// Nodes 0, 1, 2, … at these addresses; the first three have the only placement group.
-    fn view(addresses: &[&str]) -> ClusterView {
-        let record = |address: &&str| {
-            let (address, zone, host) = ((*address).to_owned(), String::new(), String::new());
-            let info = NodeInfo { address, roles: NodeRoles::ALL, zone, host, weight: 1 };
-            NodeRecord { info, state: NodeState::Active }
-        };
-        let placement = PlacementState {
-            group: PlacementGroup(0),
-            epoch: PlacementEpoch(1),
-            replicas: (0..3).map(NodeId).collect(),
-            target: Vec::new(),
-            fenced: Vec::new(),
-            copied: Vec::new(),
-        };
-        let nodes = (0..).map(NodeId).zip(addresses.iter().map(record)).collect();
-        ClusterView::new(Topology {
-            version: 1,
-            settings: ClusterSettings::default(),
-            nodes,
-            placements: vec![placement],
-        })
-    }
 
     fn disk(address: &str, state: ServerDiskState) -> ServerDisk {
         ServerDisk {
@@ -258,7 +233,7 @@ mod tests {
 
     #[test]
     fn only_disks_that_their_server_reports_as_out_of_use_are_drained() {
-        let view = view(&["/0", "/1", "/2", "/3", "/4", "/5"]);
+        let view = view_at(&["/0", "/1", "/2", "/3", "/4", "/5"]);
         let states = [Running, Failed, Starting, Empty, Unknown, Removed, Failed];
         let disks: Vec<_> =
             states.iter().enumerate().map(|(at, state)| disk(&format!("/{at}"), *state)).collect();
@@ -267,7 +242,7 @@ mod tests {
 
     #[test]
     fn a_disk_that_was_left_out_or_swapped_for_its_predecessor_is_absent_and_a_problem_at_once() {
-        let view = view(&["/0", "/1", "/2", "b:1/3"]);
+        let view = view_at(&["/0", "/1", "/2", "b:1/3"]);
         let holding = |node, disk| ServerDisk { node: Some(NodeId(node).to_string()), ..disk };
         let reported = vec![holding(9, disk("/0", Removed)), holding(2, disk("/2", Running))];
         assert_eq!(absent_nodes(&view, reported.clone()), BTreeSet::from([0, 1].map(NodeId)));
@@ -296,7 +271,7 @@ mod tests {
 
     #[test]
     fn disks_that_nobody_reports_are_listed_with_the_reason_and_one_that_is_not_known_yet_is_starting() {
-        let listed = complete(&view(&["a:1/x", "a:1/y", "b:1/x", "c:1"]), vec![disk("a:1/y", Running)]);
+        let listed = complete(&view_at(&["a:1/x", "a:1/y", "b:1/x", "c:1"]), vec![disk("a:1/y", Running)]);
         let [left_out, replaced, silent] = &listed[..] else { panic!("{listed:?}") };
         assert_eq!((left_out.state, &*left_out.reason), (Unknown, "its server was started without it"));
         assert_eq!((replaced.state, replaced.node.clone()), (Starting, Some(NodeId(1).to_string())));
@@ -351,7 +326,7 @@ mod tests {
 
     #[test]
     fn an_empty_disk_replaces_only_one_whose_data_others_have() {
-        let view = view(&["/0", "/1", "/2", "/3"]);
+        let view = view_at(&["/0", "/1", "/2", "/3"]);
         let refusal = |old, down: u64, absent: &[u64], dependents| {
             let (has_all, absent) =
                 (|node: NodeId| node.0 != down, absent.iter().copied().map(NodeId).collect());

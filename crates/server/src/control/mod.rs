@@ -16,6 +16,8 @@ mod report;
 mod root_keys;
 mod shards;
 mod stakes;
+#[cfg(test)]
+mod testing;
 mod tolerance;
 mod unreadable;
 pub(crate) mod upgrade;

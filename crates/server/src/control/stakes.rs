@@ -67,29 +67,12 @@ fn without_replica(view: &ClusterView, old: NodeId, has_all: &HasAll<'_>) -> usi
 #[cfg(test)]
 mod tests {
     use super::*;
-    use esker_cluster::topology::{NodeRecord, PlacementState, Topology};
-    use esker_types::{ClusterSettings, NodeInfo, NodeRoles, NodeState, PlacementEpoch, PlacementGroup};
+    use crate::control::testing::view;
+    use esker_types::NodeState::{Active, Lost};
 
     /// Why node 0 may not be given up; empty if it may. There is one placement group, and node 3 is lost.
     fn refusal(replicas: &[u64], answering: &[u64], dependents: Dependents) -> String {
-        let node = |id| {
-            let (address, zone, host) = (String::new(), String::new(), String::new());
-            let info = NodeInfo { address, roles: NodeRoles::ALL, zone, host, weight: 1 };
-            (
-                NodeId(id),
-                NodeRecord { info, state: if id == 3 { NodeState::Lost } else { NodeState::Active } },
-            )
-        };
-        let placements = vec![PlacementState {
-            group: PlacementGroup(0),
-            epoch: PlacementEpoch(1),
-            replicas: replicas.iter().copied().map(NodeId).collect(),
-            target: Vec::new(),
-            fenced: Vec::new(),
-            copied: Vec::new(),
-        }];
-        let (settings, nodes) = (ClusterSettings::default(), (0..4).map(node).collect());
-        let view = ClusterView::new(Topology { version: 1, settings, nodes, placements });
+        let view = view(&[(0, Active), (1, Active), (2, Active), (3, Lost)], replicas);
         check(&view, NodeId(0), &|node| answering.contains(&node.0), dependents, "Accept")
             .err()
             .unwrap_or_default()
