@@ -139,6 +139,8 @@ impl NodeControl {
                 |node: &NodeId| member.report.silent_for(*node).is_some_and(|silent| silent >= ALIVE);
             absent.extend(view.storage_nodes().into_iter().filter(is_down));
             if let Some(old) = disks::node_at(&view, &address) {
+                absent.insert(old);
+                let absent = disks::with_stalled(&view, &absent, |node| member.report.lacks_data(node));
                 let (dependents, has_all) =
                     (self.dependents(&view, old).await?, |node| member.report.has_all(node));
                 let verdict = disks::check_new(&view, (old, &address), &has_all, &absent, dependents);

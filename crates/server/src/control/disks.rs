@@ -187,6 +187,19 @@ pub(super) fn warnings(status: &Status) -> Vec<String> {
     status.disks.iter().filter_map(warning).collect()
 }
 
+/// The `absent` nodes, and those that can't recover lost data without them. A recovery ends only when every node of its
+/// placement groups has answered or is lost, so a replacement that waited for it would wait for ever.
+pub(super) fn with_stalled(
+    view: &ClusterView,
+    absent: &BTreeSet<NodeId>,
+    lacks_data: impl Fn(NodeId) -> bool,
+) -> BTreeSet<NodeId> {
+    let groups = absent.iter().flat_map(|node| view.groups_with(*node));
+    let peers: BTreeSet<NodeId> =
+        groups.flat_map(|state| state.replicas.iter().chain(&state.target)).copied().collect();
+    peers.into_iter().filter(|node| lacks_data(*node)).chain(absent.iter().copied()).collect()
+}
+
 /// Whether an empty directory may take the place of the disk at an address, whose node `old` is then lost for good. Nodes that
 /// are not `absent` are expected to answer and catch up by themselves.
 pub(super) fn check_new(
@@ -340,5 +353,18 @@ mod tests {
             assert!(why.ends_with("esker admin disk replace /d --accept-data-loss"), "{why}");
         }
         assert_eq!(refusal(0, 3, &[], Dependents::None) + &refusal(3, 1, &[1], Dependents::None), "");
+    }
+
+    #[test]
+    fn a_replacement_asks_for_consent_instead_of_waiting_for_a_recovery_that_needs_the_old_disk() {
+        let view = view_at(&["/0", "/1", "/2", "/3"]);
+        let refusal = |lacking: u64| {
+            let absent = with_stalled(&view, &BTreeSet::from([NodeId(0)]), |node| node.0 == lacking);
+            let has_all = |node: NodeId| node.0 != lacking;
+            let checked = check_new(&view, (NodeId(0), "/0"), &has_all, &absent, Dependents::Possible);
+            checked.expect_err("refused").to_string()
+        };
+        assert!(refusal(1).ends_with("--accept-data-loss"), "{}", refusal(1));
+        assert!(refusal(3).contains("Wait, and try again"), "it shares no group with the old disk");
     }
 }

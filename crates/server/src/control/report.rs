@@ -82,6 +82,11 @@ impl Report {
         signs_of(&status, node).is_some_and(|signs| signs.silent_for.is_zero() && !signs.lacks_data())
     }
 
+    /// Whether a storage node last said that it is recovering data that it lost.
+    pub(super) fn lacks_data(&self, node: NodeId) -> bool {
+        signs_of(&self.sources.background.status(), node).is_some_and(NodeLiveness::lacks_data)
+    }
+
     /// Tells the planners of placement and of votes which nodes' disks have failed. Overdue nodes give up their
     /// votes in the same way (erasure 21).
     pub(super) fn set_failed_disks(&self, failed: &BTreeSet<NodeId>) {
