@@ -33,6 +33,16 @@ impl Holder<'_> {
         self.node.reachable == Some(false) || self.node.silent_seconds.is_some_and(|silent| silent > 0.0)
     }
 
+    /// Why it may hold up a run, its own part or that of others.
+    fn obstacle(&self) -> Option<&'static str> {
+        let is_full = self.node.disk.as_ref().is_some_and(|disk| disk.full && !disk.retired);
+        match self.node.state.as_str() {
+            "lost" => None,
+            _ if self.is_silent() => Some("does not answer"),
+            _ => is_full.then_some("has no room for data"),
+        }
+    }
+
     /// Only a node with replicas has any to code.
     fn codes(&self) -> bool {
         self.node.state != "lost" && self.node.placement_groups > 0
@@ -126,15 +136,15 @@ pub(super) fn blocked(view: &ClusterView) -> Option<String> {
 fn run(view: &ClusterView, holders: &[Holder<'_>], walk: WalkReport) -> Run {
     let run_at = view.erasure().settings.run_at;
     let is_behind = |holder: &Holder<'_>| holder.codes() && holder.report.finished_run_at < run_at;
-    let answering = holders.iter().filter(|holder| is_behind(holder) && !holder.is_silent());
-    let mut waiting_for: Vec<String> = answering.map(Holder::name).collect();
+    let working = holders.iter().filter(|holder| is_behind(holder) && holder.obstacle().is_none());
+    let mut waiting_for: Vec<String> = working.map(Holder::name).collect();
     if walk.finished_run_at < run_at {
         waiting_for.push("the check of all stripes".to_owned());
     }
     // A node that has finished, or has no replicas, may still be needed for the shards of others.
     if !waiting_for.is_empty() || holders.iter().any(is_behind) {
-        let silent = holders.iter().filter(|holder| holder.is_silent() && holder.node.state != "lost");
-        waiting_for.extend(silent.map(|holder| format!("{}, which does not answer", holder.name())));
+        let hindered = holders.iter().filter_map(|holder| holder.obstacle().map(|why| (holder.name(), why)));
+        waiting_for.extend(hindered.map(|(name, why)| format!("{name}, which {why}")));
     }
     let finished = waiting_for.is_empty();
     Run {
@@ -320,6 +330,22 @@ mod tests {
         for (settings, why) in [(paused, "paused"), (settings("off"), "off"), (settings("4+2"), "needs 6")] {
             assert!(run(settings, [6; 4], false).blocked.unwrap().contains(why), "{why}");
         }
+    }
+
+    #[test]
+    fn an_unfinished_run_names_the_nodes_without_room() {
+        let (view, mut nodes) = cluster(&THREE, ErasureSettings { run_at: RUN_AT, ..settings("2+1") });
+        nodes[2].disk.as_mut().unwrap().full = true;
+        let waiting_for = |finished: [u64; 3]| {
+            let reports =
+                finished.map(|at| NodeReport { finished_run_at: Timestamp(at), ..NodeReport::default() });
+            let walk = WalkReport { finished_run_at: RUN_AT, ..WalkReport::default() };
+            status(&view, &rows(&reports, Some(walk)), &nodes, &|_| None, RUN_AT).run.unwrap().waiting_for
+        };
+        let full = "node 0000000000000002, which has no room for data";
+        assert_eq!(waiting_for([7, 7, 6]), [full]);
+        assert_eq!(waiting_for([7, 6, 7]), ["node 0000000000000001", full]);
+        assert!(waiting_for([7; 3]).is_empty());
     }
 
     #[test]
