@@ -60,7 +60,8 @@ pub(super) fn backlog(backlog: &Backlog) -> String {
     if parts.is_empty() { "none".to_owned() } else { parts.join(", ") }
 }
 
-fn walk(walk: &Walk) -> String {
+/// `stripes_now` is exact, while the walk's counts are as old as the walk.
+fn walk(walk: &Walk, stripes_now: u64) -> String {
     let Walk { stripes, damaged, without_spare, unavailable, unreadable, misplaced, .. } = walk;
     let when = match (walk.running, walk.age_seconds) {
         (true, _) => "a check is running".to_owned(),
@@ -71,15 +72,20 @@ fn walk(walk: &Walk) -> String {
     );
     match walk.outdated {
         true => format!("not known until they are checked again; the last check found {counts}"),
-        false => format!("{counts}; {when}"),
+        false if walk.running || stripes_now <= *stripes => format!("{counts}; {when}"),
+        false if *stripes == 0 => format!("{stripes_now} not checked yet; there were none when last {when}"),
+        false => format!("{counts}; {when}; at least {} not checked yet", stripes_now - stripes),
     }
 }
 
 pub(super) fn status(erasure: &Erasure) -> String {
-    let mut facts = vec![("backlog", backlog(&erasure.backlog))];
+    let caveat =
+        if erasure.code.is_some() { " (as last reported; may leave out recent uploads)" } else { "" };
+    let mut facts = vec![("backlog", backlog(&erasure.backlog) + caveat)];
     let left = erasure.backlog.seconds_left.filter(|left| *left > 0);
     facts.extend(left.map(|left| ("time left", format!("{} at the rate limit", span(left)))));
-    facts.extend(erasure.walk.iter().map(|found| ("stripes", walk(found))));
+    let stripes: u64 = erasure.codes.iter().map(|code| code.stripes).sum();
+    facts.extend(erasure.walk.iter().map(|found| ("stripes", walk(found, stripes))));
     facts.extend(erasure.run.iter().map(|run| {
         let state = match &run.blocked {
             _ if run.finished => "finished".to_owned(),
@@ -161,4 +167,19 @@ pub(super) fn plan(plan: &Plan) -> String {
         facts.push(("convert", format!("up to {size}, which takes {time} at the rate limit")));
     }
     lines(facts.into_iter().chain(plan.notes.iter().map(|note| ("note", note.clone()))))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn stripes_that_are_newer_than_the_last_check_are_not_counted_as_intact() {
+        let shown = |stripes, now| walk(&Walk { stripes, age_seconds: Some(5), ..Walk::default() }, now);
+        assert!(shown(0, 7).starts_with("7 not checked yet") && !shown(0, 7).contains("damaged"));
+        assert!(
+            shown(4, 7).starts_with("0 of 4 damaged") && shown(4, 7).ends_with("at least 3 not checked yet")
+        );
+        assert!(shown(7, 4).ends_with(" ago"), "deleted stripes leave none unchecked");
+    }
 }
