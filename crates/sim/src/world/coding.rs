@@ -77,10 +77,14 @@ pub enum UploadEnd {
 
 impl Coding {
     /// Two seeds in five have coding. They meet every other feature, since none of those takes turns of five.
+    pub fn is_in(seed: u64) -> bool {
+        [1, 3].contains(&(seed % 5))
+    }
+
     pub(super) fn draw(seed: u64, mutant: Option<Mutant>, random: &SeededRandom) -> Option<Coding> {
         use UploadEnd::{Broken, Committed, Refused, Stalled};
         let percent = |low, high: u64| u32::try_from(low + random.below(high - low)).unwrap_or(0);
-        [1, 3].contains(&(seed % 5)).then(|| Coding {
+        Coding::is_in(seed).then(|| Coding {
             start_percent: if random.chance(1, 2) { 0 } else { percent(10, 60) },
             wipe_percent: random.chance(1, 2).then(|| percent(50, 95)),
             long_uploads: match seed % 30 {
