@@ -137,12 +137,12 @@ impl Context {
         Ok(Process::start(command, Some(dir))?)
     }
 
-    /// Runs an operator's command, such as `admin status`, against a node.
-    pub fn command(&self, node: &Process, line: &str) -> Result<(), RunError> {
+    /// Runs an operator's command, such as `admin status`, against a node, and returns what it prints.
+    pub fn command(&self, node: &Process, line: &str) -> Result<String, RunError> {
         let mut command = program(&self.esker);
         command.args(line.split(' ')).env("AWS_ENDPOINT_URL", format!("http://{}", node.s3()));
         command.env("AWS_ACCESS_KEY_ID", ACCESS_KEY).env("AWS_SECRET_ACCESS_KEY", SECRET_KEY);
-        output(command.env("AWS_REGION", REGION)).map(drop)
+        output(command.env("AWS_REGION", REGION))
     }
 
     fn subnet(&self) -> Result<[u8; 2], RunError> {

@@ -24,7 +24,7 @@ pub(in crate::runs) async fn space(cx: &Context) -> Result<Vec<Row>, RunError> {
         let before = device_bytes_written(dirs[0])?;
         store.fill(clients, bytes / size as u64, size).await?;
         if store.total(FALLEN_BACK).await? > 0.0 {
-            cx.command(&store.0[0], "admin erasure run")?;
+            store.convert(cx).await?;
         }
         let written = device_bytes_written(dirs[0])? - before;
         let du = output(Command::new("du").args(["--summarize", "--block-size=1"]).args(&dirs))?;

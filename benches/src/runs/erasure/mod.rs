@@ -59,6 +59,14 @@ impl Store {
         Ok(())
     }
 
+    /// Has all replicas coded and deleted. Without `--detach`, the command would wait without a deadline.
+    async fn convert(&self, cx: &Context) -> Result<(), RunError> {
+        cx.command(&self.0[0], "admin erasure run --detach")?;
+        let status = || cx.command(&self.0[0], "admin erasure status --json");
+        let finished = async || Ok(status()?.replace(' ', "").contains(r#""finished":true"#));
+        until("the end of the run", finished).await.map(drop)
+    }
+
     fn subject<'a>(&'a self, call: &'a dyn Fn(u64) -> Call) -> Subject<'a> {
         Subject { processes: self.0.iter().collect(), work: Work::new(call) }
     }

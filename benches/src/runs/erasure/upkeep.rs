@@ -18,7 +18,7 @@ pub(in crate::runs) async fn rates(cx: &Context) -> Result<Vec<Row>, RunError> {
     cx.command(&store.0[0], SET_CODE)?;
     cx.command(&store.0[0], "admin erasure run --detach")?;
     let converted = growth(&store, CODED_LATER, (count * LARGE as u64) as f64).await? / MIB as f64;
-    cx.command(&store.0[0], "admin erasure run")?;
+    store.convert(cx).await?;
 
     // Every stripe loses one shard, which only the new node can take.
     store.0.truncate(2);
