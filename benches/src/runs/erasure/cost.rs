@@ -16,21 +16,28 @@ use std::time::Duration;
 /// A slow client's pause before each 256 KiB. A blob then fills for longer than it may keep memory that others wait for.
 const SLOW_PAUSE: Duration = Duration::from_millis(250);
 
+/// An upload that falls back to replicas leaves its first shards as garbage, which would otherwise stay for an hour.
+const EAGER: &[&str] = &["--garbage-grace", "0s", "--upkeep-interval", "1s"];
+
 pub(in crate::runs) async fn space(cx: &Context) -> Result<Vec<Row>, RunError> {
-    let (bytes, mut rows) = (cx.scale.stored_objects * LARGE as u64, Vec::new());
-    for (clients, size) in [(CLIENTS, LARGE), (64, LARGE), (1, MIB), (64, MIB)] {
-        let store = Store::new(cx, CODED).await?;
+    let (all, mut rows) = (cx.scale.stored_objects * LARGE as u64, Vec::new());
+    // A single client is slow, and so stores less.
+    let loads = [(CLIENTS, LARGE, all), (64, LARGE, all), (1, MIB, all / 2), (64, MIB, all)];
+    for (clients, size, bytes) in loads {
+        let store = Store::new(cx, &[CODED, EAGER].concat()).await?;
         let dirs: Vec<&Path> = store.0.iter().filter_map(Process::dir).collect();
+        // Mostly what nodes allocate in advance, which does not grow with the data.
+        let empty = occupied_bytes(&dirs)?;
         let before = device_bytes_written(dirs[0])?;
         store.fill(clients, bytes / size as u64, size).await?;
         if store.total(FALLEN_BACK).await? > 0.0 {
             store.convert(cx).await?;
         }
         let written = device_bytes_written(dirs[0])? - before;
-        let du = output(Command::new("du").args(["--summarize", "--block-size=1"]).args(&dirs))?;
-        let occupied: f64 = du.lines().filter_map(|line| line.split('\t').next()?.parse::<f64>().ok()).sum();
-        let measured = format!("{} MiB, {}", bytes >> 20, store.coded_share().await?);
-        for (what, figure, bound) in [("bytes written", written, 1.65), ("space", occupied, 1.56)] {
+        let added = occupied_bytes(&dirs)? - empty;
+        let (share, empty_mebibytes) = (store.coded_share().await?, empty / MIB as f64);
+        let measured = format!("{} MiB, {share}; the empty store took {empty_mebibytes:.0} MiB", bytes >> 20);
+        for (what, figure, bound) in [("bytes written", written, 1.65), ("space added", added, 1.56)] {
             let what = format!("2+1, PUT {}, {clients} at once: {what}", texts::size(size));
             rows.push(
                 Row::new(what, figure / bytes as f64, Unit::Times, Target::AtMost(bound)).measured(&measured),
@@ -38,6 +45,11 @@ pub(in crate::runs) async fn space(cx: &Context) -> Result<Vec<Row>, RunError> {
         }
     }
     Ok(rows)
+}
+
+fn occupied_bytes(dirs: &[&Path]) -> Result<f64, RunError> {
+    let du = output(Command::new("du").args(["--summarize", "--block-size=1"]).args(dirs))?;
+    Ok(du.lines().filter_map(|line| line.split('\t').next()?.parse::<f64>().ok()).sum())
 }
 
 /// All that was written to the device of a directory, so the file system's journal counts too, as does any other program.

@@ -36,7 +36,7 @@ impl Store {
         let store = Store(cx.cluster(3, flags)?);
         make_bucket(store.0[0].s3(), "bench").await?;
         store.await_service().await?;
-        if flags == CODED {
+        if flags.starts_with(CODED) {
             store.await_coding().await?;
         }
         Ok(store)
