@@ -6,9 +6,15 @@ use crate::client::drive::Until;
 use crate::row::{Row, Target, Unit, Verdict};
 use crate::runs::context::{Context, RunError};
 use crate::sample::Series;
+use std::time::Duration;
+use tokio::time::sleep;
 
 const SET_CODE: &str = "admin cluster set --erasure 2+1 --accept-single-parity";
 const REBUILT: &str = "esker_erasure_shards_rebuilt_total";
+/// How long nodes may take to learn of a new setting.
+const SETTING_DELAY: Duration = Duration::from_secs(1);
+/// A conversion that commits nothing for this long has stopped.
+const QUIET: Duration = Duration::from_secs(2);
 
 /// Both are timed from the first blob to the last, and compared with the PUTs that stored the replicas.
 pub(in crate::runs) async fn rates(cx: &Context) -> Result<Vec<Row>, RunError> {
@@ -41,6 +47,16 @@ async fn growth(store: &Store, counter: &str, end: f64) -> Result<f64, RunError>
     Ok((end - first) / (ended - begun).as_secs_f64())
 }
 
+/// Blobs that are under way when conversion is paused are still finished, which takes seconds.
+async fn await_quiet(store: &Store) -> Result<(), RunError> {
+    let is_quiet = async || {
+        let before = store.total(CODED_LATER).await?;
+        sleep(QUIET).await;
+        Ok(store.total(CODED_LATER).await? <= before)
+    };
+    until("conversion to pause", is_quiet).await.map(drop)
+}
+
 /// One cluster, whose conversion is paused for every other turn: it would slow a second cluster down just as much.
 pub(in crate::runs) async fn meanwhile(cx: &Context) -> Result<Vec<Row>, RunError> {
     let (store, count) = (Store::new(cx, REPLICATED).await?, cx.scale.stored_objects);
@@ -66,6 +82,9 @@ pub(in crate::runs) async fn meanwhile(cx: &Context) -> Result<Vec<Row>, RunErro
             if side == 0 {
                 until("conversion", async || Ok(store.total(CODED_LATER).await? > before || ended().await?))
                     .await?;
+                sleep(SETTING_DELAY).await;
+            } else {
+                await_quiet(&store).await?;
             }
             for (_, _, subject, series) in &mut loads {
                 series[side].0.push(subject.run(SMALL_CLIENTS, turn).await?.sample);
