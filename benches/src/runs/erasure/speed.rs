@@ -8,7 +8,8 @@ use crate::runs::texts;
 use crate::sample::Series;
 use rustix::process::Signal;
 
-pub(super) const SMALL_CLIENTS: usize = 16;
+/// As many for each node, so that it does not matter which one leads.
+pub(super) const SMALL_CLIENTS: usize = 15;
 pub(super) const SMALL_OBJECTS: u64 = 200;
 pub(super) const SMALL_SIZES: [usize; 2] = [4 * KIB, 64 * KIB];
 
