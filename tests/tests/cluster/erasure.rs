@@ -182,7 +182,9 @@ async fn three_nodes_refuse_what_does_not_fit_and_convert_their_replicas() {
 
     let set = "cluster set --erasure 2+1 --accept-single-parity --erasure-after 1h --voters 5 --json";
     assert_eq!(parsed(admin(&cluster, set))["erasure"]["after_seconds"], 3600);
-    assert_eq!(parsed(admin(&cluster, "status --json"))["settings"]["voters"], 5);
+    cluster.await_status(0, "the leader's view has the voters", PATIENCE, |status| {
+        if status.value()["settings"]["voters"] == 5 { Ok(()) } else { Err(status.to_string()) }
+    });
     let steer = |action| parsed(esker_aws(cluster.node(1), &["job", action, "coding", "--json"]));
     assert_eq!(steer("pause")["state"], "paused");
     refused(&admin(&cluster, "erasure run"), "esker job resume coding");
