@@ -10,6 +10,8 @@ use std::os::unix::fs::FileExt as _;
 use std::path::PathBuf;
 
 const OBJECT_BYTES: usize = 3 << 20;
+/// Shards that were discarded or refused would otherwise count as stored for an hour.
+const EAGER_GARBAGE: [&str; 4] = ["--garbage-grace", "0s", "--upkeep-interval", "1s"];
 
 fn admin(cluster: &Cluster, command: &str) -> Finished {
     cluster.admin_signed(0, &command.split(' ').collect::<Vec<_>>())
@@ -165,7 +167,7 @@ async fn six_disks_outlive_two_voters_by_default_and_each_is_replaced_with_one_c
 // erasure 1, 2, 19
 #[tokio::test(flavor = "multi_thread")]
 async fn three_nodes_refuse_what_does_not_fit_and_convert_their_replicas() {
-    let cluster = Cluster::of(3);
+    let cluster = Cluster::start(Options::nodes(3).args(&EAGER_GARBAGE));
     let bucket = Bucket::create(cluster.node(0), State::Enabled).await;
     put(&bucket, 0..4).await;
     refused(&admin(&cluster, "erasure run"), "auto keeps replicas");
@@ -209,8 +211,7 @@ async fn three_nodes_refuse_what_does_not_fit_and_convert_their_replicas() {
 // erasure 18, 31
 #[tokio::test(flavor = "multi_thread")]
 async fn three_nodes_at_two_plus_one_take_half_the_space_and_serve_without_one() {
-    let eager = ["--garbage-grace", "0s", "--upkeep-interval", "1s"];
-    let mut cluster = Cluster::start(Options::nodes(3).erasure("2+1").args(&eager));
+    let mut cluster = Cluster::start(Options::nodes(3).erasure("2+1").args(&EAGER_GARBAGE));
     cluster.await_erasure(0, "the code", |status| status["code"] == "2+1");
     let bucket = Bucket::create(cluster.node(0), State::Enabled).await;
     put(&bucket, 0..8).await;
