@@ -11,6 +11,8 @@ async fn a_node_that_is_down_leaves_stripes_without_a_spare_shard_and_uploads_un
     let mut watched = Watched::start(Options::nodes(3).erasure("2+1"), OF_STRIPES).await;
     let bucket = Bucket::create(watched.cluster.node(0), State::Unversioned).await;
     bucket.put("coded", &payload::bytes(1, 1 << 20)).await;
+    // The upload falls back to replicas if a node is slow, or if the gateway has not seen the code yet.
+    watched.cluster.run_erasure(0);
     watched.await_that("the coded bytes", |prometheus| {
         match prometheus.query("esker_erasure_stored_bytes{code=\"2+1\"} == 1048576")?.len() {
             1 => Ok(()),
