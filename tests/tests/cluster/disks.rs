@@ -19,7 +19,7 @@ fn start(cluster: &mut Cluster) {
 }
 
 /// Awaits that the nodes of these disks answer: the process may be ready before they all do.
-fn await_answering(cluster: &Cluster, disks: impl Iterator<Item = usize>) {
+pub(crate) fn await_answering(cluster: &Cluster, disks: impl Iterator<Item = usize>) {
     for address in disks.map(|disk| cluster.node(0).disk_address(disk)) {
         cluster.await_status(0, "the disk answers", PATIENCE, |status| {
             let answers = status.nodes().iter().any(|node| node.address == address && node.blobs.is_some());

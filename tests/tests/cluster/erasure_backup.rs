@@ -1,5 +1,6 @@
 //! Backups of erasure-coded stores, restores that write shards, and the way back when any two disks are destroyed.
 
+use super::disks::await_answering;
 use e2e::cluster::{Cluster, Options, PATIENCE};
 use e2e::digest::{base64, etag, sha256_hex};
 use e2e::http::send;
@@ -186,6 +187,7 @@ async fn six_disks_at_4_plus_2_with_five_voters_serve_every_version_without_any_
         destroy(&machine, pair);
         machine.node_mut(0).start();
         machine.node(0).await_line("Ready", PATIENCE);
+        await_answering(&machine, (1..=6).filter(|disk| !pair.contains(disk)));
         assert_eq!(seen(&machine).await, expected, "without the disks {pair:?}");
         note(&format!("six disks at 4+2, of which {voters:?} vote: everything is read without {pair:?}"));
     }
