@@ -59,17 +59,18 @@ fn leading_disk(cluster: &Cluster) -> usize {
     })
 }
 
-/// Awaits that no machine has a majority of so many votes, as it may at first.
-fn await_votes_spread(cluster: &Cluster, votes: usize) {
-    cluster.await_status(0, "the votes are spread", PATIENCE, |status| {
+/// Awaits that no machine has a majority of so many votes or of any group's replicas, as it may at first.
+fn await_spread(cluster: &Cluster, votes: usize) {
+    cluster.await_status(0, "votes and replicas are spread", PATIENCE, |status| {
         let ids = status.voters(0);
         let voters = status.nodes().into_iter().filter(|node| ids.contains(&node.id));
         let voters: Vec<String> = voters.map(|node| node.address).collect();
         let held = |node: &Node| node.addresses().iter().filter(|address| voters.contains(address)).count();
-        if voters.len() == votes && cluster.nodes().iter().all(|node| held(node) <= votes / 2) {
+        let are_spread = voters.len() == votes && cluster.nodes().iter().all(|node| held(node) <= votes / 2);
+        if are_spread && status.value()["redundancy"]["without_outage"]["hosts"] == 1 {
             Ok(())
         } else {
-            Err(format!("{voters:?}"))
+            Err(status.to_string())
         }
     });
 }
@@ -170,7 +171,7 @@ async fn machines_with_and_without_disks_form_one_cluster_that_outlives_any_of_t
     (0..3).for_each(|index| cluster.node_mut(index).start());
     cluster.await_healthy();
     assert_eq!(cluster.status(2).expect("a status").nodes().len(), 5);
-    await_votes_spread(&cluster, 3);
+    await_spread(&cluster, 3);
     let bucket = Bucket::create(cluster.node(1), State::Unversioned).await;
     fill(&bucket, 0..20).await;
     cluster.node_mut(0).kill9();
@@ -185,7 +186,7 @@ async fn machines_with_and_without_disks_form_one_cluster_that_outlives_any_of_t
 #[tokio::test(flavor = "multi_thread")]
 async fn three_machines_with_two_disks_each_outlive_the_leaders() {
     let mut cluster = Cluster::start(Options::nodes(3).node_per_disk(2));
-    await_votes_spread(&cluster, 5);
+    await_spread(&cluster, 5);
     let leader = eventually("a leader", PATIENCE, || cluster.leader(0)).expect("there is one");
     let bucket = Bucket::create(cluster.node((leader + 1) % 3), State::Unversioned).await;
     fill(&bucket, 0..20).await;
