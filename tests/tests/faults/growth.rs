@@ -46,6 +46,8 @@ fn a_fourth_node_takes_its_share_under_load_and_gives_it_back_when_it_is_drained
         }
     });
     trial.calm(20);
+    // A write that was under way may have given it another shard, which would have the removal refused (erasure 38).
+    trial.cluster.await_erasure(0, "late shards have moved", |status| shards(status) == 0);
     trial.expect_down(fourth);
     trial.cluster.admin(0, &["node", "remove", &address]).success();
     trial.cluster.node_mut(fourth).await_exit(PATIENCE);
