@@ -52,8 +52,10 @@ fn a_gateway_that_is_killed_in_a_long_upload_leaves_no_shards_behind() {
     cluster.await_ready();
     // Garbage stays for a minute whatever the grace period, until every command that may name it has expired.
     let freed = eventually("the upload's space is free", PATIENCE * 3, || {
-        let live: Vec<u64> =
-            cluster.nodes().iter().map(|node| metric(node, "esker_storage_live_bytes")).collect();
+        // Not the metric, which is up to 30 s old.
+        let status = cluster.status(0)?;
+        let live_bytes = |at: usize| status.value()["nodes"][at]["disk"]["live_bytes"].as_u64().unwrap_or(0);
+        let live = [0, 1, 2].map(live_bytes);
         let is_one_shard = |bytes: &u64| (before / 2..before / 2 + (64 << 10)).contains(bytes);
         match cluster.coded_bytes(0) {
             coded if coded == before && live.iter().all(is_one_shard) => Ok(()),
