@@ -123,7 +123,8 @@ impl BlobRead {
                 self.round.row.clone()
             }
             Ok(_) => return Err(verdict(self.round.shards_error.take(), error)),
-            Err(unknown) => return Err(if is_miss(&error) { unknown } else { error }),
+            // The blob may be intact in shards that only the row names.
+            Err(unknown) => return Err(unknown),
         };
         self.round = Round::begin(&self.context, self.blob, row, self.rest).await?;
         Ok(())

@@ -380,6 +380,17 @@ async fn replicas_are_read_without_the_index() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn failing_disks_are_no_verdict_on_a_blob_whose_row_is_unknown() {
+    let world = CodedWorld::new().await;
+    world.code(info(), "4+2");
+    world.index.hangs.store(true, Ordering::Relaxed);
+    for node in 1..=8 {
+        world.node(node).on_gets(Fault::Refuse(StorageError::Failed("injected".to_owned())));
+    }
+    assert!(matches!(world.read_all(info()).await, Err(StorageError::Unavailable(_))));
+}
+
+#[tokio::test(start_paused = true)]
 async fn recovery_joins_the_right_shards_and_has_the_wrong_ones_rebuilt() {
     let mut world = CodedWorld::unaware().await;
     let stripe = world.code(info(), "4+2");
