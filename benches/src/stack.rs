@@ -207,6 +207,7 @@ async fn start(dir: PathBuf, stop: CancellationToken) -> Result<(SocketAddr, Sta
         random,
         probe: Arc::new(Silent),
         control: None,
+        client_requests: Arc::default(),
     };
     let settings =
         esker_gateway::Settings { region: REGION.to_owned(), ..esker_gateway::Settings::default() };

@@ -59,6 +59,7 @@ async fn main() -> std::io::Result<()> {
         random: Arc::new(OsRandom),
         probe: Arc::new(Ready),
         control: None,
+        client_requests: Arc::default(),
     };
     let listeners = Listeners { s3: TcpListener::bind(&address).await?, console: None };
     println!("listening on http://{}", listeners.s3.local_addr()?);

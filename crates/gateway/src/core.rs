@@ -8,6 +8,7 @@ use crate::throttle::Throttle;
 use esker_objects::Objects;
 use std::ops::Deref;
 use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
 
 /// The objects, the gateway's settings, and the little that it remembers between requests: nothing that a
 /// second gateway would need.
@@ -19,6 +20,7 @@ pub(crate) struct Core {
     pub(crate) key_uses: KeyUses,
     pub(crate) documents: DocumentRoom,
     pub(crate) throttle: Arc<Throttle>,
+    pub(crate) client_requests: Arc<AtomicU64>,
 }
 
 impl Deref for Core {

@@ -21,6 +21,7 @@ use esker_tls::ServerTls;
 use futures::future::BoxFuture;
 use std::fmt;
 use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
@@ -46,6 +47,8 @@ pub struct Components {
     pub probe: Arc<dyn Probe>,
     /// What operators ask; none if there is nobody to answer them.
     pub control: Option<Arc<dyn Control>>,
+    /// Counts requests, so that background work can yield to them.
+    pub client_requests: Arc<AtomicU64>,
 }
 
 impl fmt::Debug for Components {
@@ -94,6 +97,7 @@ impl Gateway {
             random,
             probe,
             control,
+            client_requests,
         } = components;
         let (limits, tls) = (settings.limits.clone(), settings.tls.clone());
         let components = esker_objects::Components { metadata, storage, identity_keys, clock, random };
@@ -106,6 +110,7 @@ impl Gateway {
             audit: audit.map(|sink| Arc::new(AuditLog::new(sink))),
             key_uses: KeyUses::new(Arc::clone(&objects)),
             documents: DocumentRoom::default(),
+            client_requests,
             objects,
             settings,
         });

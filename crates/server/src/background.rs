@@ -66,6 +66,7 @@ impl BackgroundWork {
             views: views.clone(),
             nodes: nodes.clone(),
             damage,
+            client_requests: world.client_requests.clone(),
         };
         let background = Background::start(components, background_settings(settings), &stop);
         let components = JobComponents {

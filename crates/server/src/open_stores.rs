@@ -19,6 +19,7 @@ use esker_wal::{Wal, WalError, WalOptions};
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
 
 /// What the operating system gives.
 #[derive(Clone)]
@@ -28,6 +29,8 @@ pub(crate) struct World {
     pub(crate) random: Arc<dyn Random>,
     /// One pool for the process, however many nodes it has.
     pub(crate) erasure_memory: ErasureMemory,
+    /// How many requests the gateway of this process has received.
+    pub(crate) client_requests: Arc<AtomicU64>,
 }
 
 impl World {
@@ -37,6 +40,7 @@ impl World {
             clock: crate::clock::clock(),
             random: Arc::new(OsRandom),
             erasure_memory: ErasureMemory::default(),
+            client_requests: Arc::default(),
         }
     }
 }

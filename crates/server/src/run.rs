@@ -485,6 +485,7 @@ fn components(
         random: world.random.clone(),
         probe,
         control: Some(backend.control.clone()),
+        client_requests: world.client_requests.clone(),
     }
 }
 

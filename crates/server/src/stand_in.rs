@@ -122,6 +122,7 @@ impl StandIn {
             random: world.random.clone(),
             probe: self.probe.clone(),
             control: Some(self.control.clone()),
+            client_requests: world.client_requests.clone(),
         })
     }
 }

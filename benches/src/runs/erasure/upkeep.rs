@@ -11,8 +11,6 @@ use tokio::time::sleep;
 
 const SET_CODE: &str = "admin cluster set --erasure 2+1 --accept-single-parity";
 const REBUILT: &str = "esker_erasure_shards_rebuilt_total";
-/// How long nodes may take to learn of a new setting.
-const SETTING_DELAY: Duration = Duration::from_secs(1);
 /// A conversion that commits nothing for this long has stopped.
 const QUIET: Duration = Duration::from_secs(2);
 
@@ -71,8 +69,8 @@ pub(in crate::runs) async fn meanwhile(cx: &Context) -> Result<Vec<Row>, RunErro
             loads.push((method, *size, subject, [Series::default(), Series::default()]));
         }
     }
-    // Short, so that the data lasts for all rounds.
-    let turn = Until::Time { warm_up: cx.scale.warm_up / 2, counted: cx.scale.counted / 6 };
+    // Long enough for a blob and the rest after it.
+    let turn = Until::Time { warm_up: cx.scale.warm_up, counted: cx.scale.counted };
     let ended = async || Ok::<_, RunError>(store.total(CODED_LATER).await? >= (count * LARGE as u64) as f64);
     cx.command(&store.0[0], &format!("{SET_CODE} --erasure-after 0s"))?;
     for _ in 0..cx.scale.rounds {
@@ -80,9 +78,12 @@ pub(in crate::runs) async fn meanwhile(cx: &Context) -> Result<Vec<Row>, RunErro
             let before = store.total(CODED_LATER).await?;
             cx.command(&store.0[0], command)?;
             if side == 0 {
-                until("conversion", async || Ok(store.total(CODED_LATER).await? > before || ended().await?))
-                    .await?;
-                sleep(SETTING_DELAY).await;
+                // Under load, as the turns are: the blobs that an idle node begins are finished at full speed.
+                let has_begun = async || {
+                    loads[0].2.run(SMALL_CLIENTS, turn).await?;
+                    Ok(store.total(CODED_LATER).await? > before || ended().await?)
+                };
+                until("conversion", has_begun).await?;
             } else {
                 await_quiet(&store).await?;
             }

@@ -30,6 +30,7 @@ mod targets;
 mod task_context;
 mod unreadable;
 mod worker;
+mod yielding;
 
 pub use liveness::{Liveness, NodeLiveness, under_replicated_groups, unwritable_groups};
 pub use settings::BackgroundSettings;
@@ -51,6 +52,7 @@ use report::Report;
 use std::fmt;
 use std::future::Future;
 use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 use task_context::TaskContext;
 use tokio::sync::{Semaphore, mpsc};
@@ -58,6 +60,7 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use worker::WorkerService;
+use yielding::Yielding;
 
 /// What the background work needs.
 pub struct BackgroundComponents {
@@ -69,6 +72,8 @@ pub struct BackgroundComponents {
     pub nodes: Arc<StorageNodes>,
     /// Replicas that were found damaged or missing.
     pub damage: mpsc::Receiver<Damage>,
+    /// How many requests the gateway of this process has received.
+    pub client_requests: Arc<AtomicU64>,
 }
 
 impl fmt::Debug for BackgroundComponents {
@@ -99,7 +104,7 @@ impl Background {
         settings: BackgroundSettings,
         stop: &CancellationToken,
     ) -> Background {
-        let BackgroundComponents { proposer, views, nodes, damage } = components;
+        let BackgroundComponents { proposer, views, nodes, damage, client_requests } = components;
         let background = Background {
             own: nodes.own().map(|own| own.node),
             views: views.clone(),
@@ -120,6 +125,7 @@ impl Background {
                 proposer,
                 rate_limit: RateLimit::new(settings.move_bytes_per_second),
                 coding_limit: RateLimit::new(settings.move_bytes_per_second),
+                yielding: Yielding::new(client_requests),
                 stripe_memory: Semaphore::new(worker::MEMORY_BYTES),
                 coding_bookmark: Bookmark::default(),
                 surplus_bookmark: Bookmark::default(),

@@ -6,6 +6,7 @@ use super::passes::Bookmark;
 use super::rate_limit::RateLimit;
 use super::report::Report;
 use super::settings::BackgroundSettings;
+use super::yielding::Yielding;
 use crate::nodes::StorageNodes;
 use crate::stripe::StripeRows;
 use crate::topology_watch::ViewHandle;
@@ -40,6 +41,7 @@ pub(super) struct TaskContext {
     pub(super) rate_limit: RateLimit,
     /// For coding and recoding. Its rate is set from the view before each use.
     pub(super) coding_limit: RateLimit,
+    pub(super) yielding: Yielding,
     /// Bytes for the stripe worker's buffers.
     pub(super) stripe_memory: Semaphore,
     pub(super) coding_bookmark: Bookmark,

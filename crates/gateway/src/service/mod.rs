@@ -32,6 +32,7 @@ use http_body_util::Either;
 use hyper::body::Incoming;
 use hyper::http::request::Parts;
 use hyper::http::{HeaderValue, Method, Request, StatusCode, Version, header};
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, OnceLock};
 use tracing::Instrument as _;
 
@@ -60,6 +61,7 @@ struct Progress {
 
 impl Handler for S3Service {
     fn handle(self: Arc<Self>, request: Request<Incoming>, peer: Peer) -> impl Future<Output = Reply> + Send {
+        self.core.client_requests.fetch_add(1, Ordering::Relaxed);
         self.receive(request.map(Either::Left), peer)
     }
 

@@ -240,6 +240,7 @@ fn upkeep(
         views: views.clone(),
         nodes: nodes.clone(),
         damage,
+        client_requests: Arc::default(),
     };
     let background = Background::start(components, background_settings(), stop);
     let (proposer, liveness) = (proposer(metadata), background.liveness());

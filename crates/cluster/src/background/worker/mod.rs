@@ -12,6 +12,7 @@ pub(super) use service::WorkerService;
 
 use super::targets::Targets;
 use super::task_context::TaskContext;
+use super::yielding::Step;
 use crate::interrupted::Interrupted;
 use crate::stripe::{record_of, write_shard};
 use crate::view::ClusterView;
@@ -217,7 +218,7 @@ impl TaskContext {
     async fn prepare(&self, view: &ClusterView, change: &Change) -> Result<Written, Failure> {
         change.validate()?;
         // Before memory is taken, so that coding at a low rate does not hold up repairs.
-        self.wait_for_turn(change).await?;
+        let _step = self.wait_for_turn(change).await?;
         self.check_row(change).await?;
         let _memory =
             self.stripe_memory.acquire_many(change.memory()).await.expect("the pool is never closed");
@@ -232,10 +233,11 @@ impl TaskContext {
         if self.rows.row(change.info.blob).await? == change.seen { Ok(()) } else { Err(Failure::Superseded) }
     }
 
-    async fn wait_for_turn(&self, change: &Change) -> Result<(), Failure> {
+    /// Returns a step if the change has to run alone, for the sake of clients.
+    async fn wait_for_turn(&self, change: &Change) -> Result<Option<Step<'_>>, Failure> {
         if matches!(change.purpose, Some(StripePurpose::Repair | StripePurpose::Move)) {
             self.rate_limit.take(change.cost()).await;
-            return Ok(());
+            return Ok(None);
         }
         let mut wake_up = WakeUp::new(&self.views);
         loop {
@@ -248,7 +250,7 @@ impl TaskContext {
             let is_in_run = settings.run_at > change.finished_run_at
                 && change.info.blob.data.millis() <= settings.run_at.millis();
             if is_in_run || (change.seen.is_none() && self.is_space_low()) {
-                return Ok(());
+                return Ok(None);
             }
             self.coding_limit.set_rate(NonZeroU64::new(settings.bytes_per_second).unwrap_or(NonZeroU64::MIN));
             // At a low rate the wait is long, and must not outlast that rate.
@@ -257,9 +259,12 @@ impl TaskContext {
                     wake_up.changed().await;
                 }
             };
-            if let Either::Left(_) = select(pin!(self.coding_limit.take(change.cost())), pin!(changed)).await
-            {
-                return Ok(());
+            let turn = async {
+                self.coding_limit.take(change.cost()).await;
+                self.yielding.step().await
+            };
+            if let Either::Left((step, _)) = select(pin!(turn), pin!(changed)).await {
+                return Ok(step);
             }
         }
     }

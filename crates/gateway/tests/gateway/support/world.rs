@@ -85,6 +85,7 @@ impl World {
             random: Arc::new(OsRandom),
             probe: Arc::new(FixedProbe),
             control: None,
+            client_requests: Arc::default(),
         };
         let shutdown = CancellationToken::new();
         let gateway = Gateway::new(components, settings);

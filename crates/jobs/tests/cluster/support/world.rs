@@ -159,6 +159,7 @@ impl World {
             views: views.clone(),
             nodes: Arc::clone(&nodes),
             damage: reports,
+            client_requests: Arc::default(),
         };
         let background = Background::start(components, self.background_settings(), &stop);
         let store = ReplicatedStore::new(
