@@ -166,7 +166,7 @@ async fn a_replaced_node_is_rebuilt_on_the_newcomer_and_only_then_removed() {
 /// erasure 20
 #[tokio::test(start_paused = true)]
 async fn stripes_wait_for_the_replacement_of_a_lost_node_before_they_take_a_narrower_code() {
-    let walk = WalkTiming { replacement_wait: 3 * MINUTE, retry_max: MINUTE, ..WalkTiming::default() };
+    let walk = WalkTiming { replacement_wait: 3 * MINUTE, ..WalkTiming::default() };
     let mut world = coded(Options { walk, ..nodes(5) }, "3+2", 4).await;
     world.start_coding("auto");
     let old = NodeId(5);

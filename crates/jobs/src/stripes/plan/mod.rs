@@ -179,12 +179,11 @@ impl<'a> Planner<'a> {
         let code = self.new_code(row)?;
         let nodes = || row.shards.iter().map(|shard| shard.node);
         let is_too_wide = || self.topology.shares(row.code).is_err();
+        // An operator gives a node up to replace it. Rebuilding its shard then writes far less, and needs no more space.
+        let may_wait = self.recoding == Recoding::Urgent && spare(stripe) > 0;
+        let is_abandoned = !may_wait && nodes().any(|node| self.situation.is_gone(node));
         // Workers never pause a repair or a move, and apply the rate of moves to them.
-        let (urgency, purpose) = if nodes().any(|node| self.situation.is_gone(node)) && is_too_wide() {
-            // An operator gives a node up to replace it. Rebuilding its shard then writes far less, and needs no more space.
-            if self.recoding == Recoding::Urgent && spare(stripe) > 0 {
-                return None;
-            }
+        let (urgency, purpose) = if is_abandoned && is_too_wide() {
             (Urgency::Repair { spare: spare(stripe) }, StripePurpose::Repair)
         } else if nodes().any(|node| self.situation.is_draining(node)) && is_too_wide() {
             (Urgency::Drain, StripePurpose::Move)

@@ -275,6 +275,8 @@ fn a_stripe_that_a_lost_node_leaves_too_wide_is_recoded_once_it_has_waited_or_ha
     assert_eq!(cluster.change(), (Urgency::Repair { spare: 1 }, vec![1, 2, 3, 4, 5]));
 
     cluster.recoding = Recoding::Urgent;
+    cluster.set_state(5, NodeState::Draining);
+    assert_eq!(cluster.change(), (Urgency::Drain, vec![1, 2, 3, 4]));
     cluster.set_state(5, NodeState::Lost);
     assert_eq!(cluster.change(), (Urgency::Repair { spare: 0 }, vec![1, 2, 3, 4]));
 }
