@@ -223,7 +223,7 @@ async fn checked(
     match spawn_blocking(move || is_right(read)).await {
         Ok(true) => Ok(bytes),
         Ok(false) => blobs.recover(blob, length, Box::new(is_right)).await,
-        Err(error) => Err(StorageError::Failed(error.to_string())),
+        Err(error) => Err(error.into()),
     }
 }
 
