@@ -33,13 +33,16 @@ impl Holder<'_> {
         self.node.reachable == Some(false) || self.node.silent_seconds.is_some_and(|silent| silent > 0.0)
     }
 
+    fn is_full(&self) -> bool {
+        self.node.disk.as_ref().is_some_and(|disk| disk.full && !disk.retired)
+    }
+
     /// Why it may hold up a run, its own part or that of others.
     fn obstacle(&self) -> Option<&'static str> {
-        let is_full = self.node.disk.as_ref().is_some_and(|disk| disk.full && !disk.retired);
         match self.node.state.as_str() {
             "lost" => None,
             _ if self.is_silent() => Some("does not answer"),
-            _ => is_full.then_some("has no room for data"),
+            _ => self.is_full().then_some("has no room for data"),
         }
     }
 
@@ -217,10 +220,15 @@ fn caveats(status: &Erasure, holders: &[Holder<'_>]) -> Vec<String> {
     let mut caveats = Vec::new();
     for holder in holders {
         let name = holder.name();
-        if holder.is_silent() && (holder.shards.count > 0 || (holder.codes() && status.code.is_some())) {
+        if holder.node.state == "lost" {
+            caveats.push(format!("{name} was given up: its shards are not all rebuilt yet"));
+        } else if holder.is_silent() && (holder.shards.count > 0 || (holder.codes() && status.code.is_some()))
+        {
             caveats.push(format!(
                 "{name} does not answer: its shards can't be read, and its backlog is out of date"
             ));
+        } else if holder.is_full() && status.backlog.seconds_left.is_some_and(|left| left > 0) {
+            caveats.push(format!("{name} is full, so coding may stall: delete data, or add disks"));
         }
     }
     match status.walk.as_ref().and_then(|walk| walk.age_seconds) {
@@ -346,6 +354,18 @@ mod tests {
         assert_eq!(waiting_for([7, 7, 6]), [full]);
         assert_eq!(waiting_for([7, 6, 7]), ["node 0000000000000001", full]);
         assert!(waiting_for([7; 3]).is_empty());
+    }
+
+    #[test]
+    fn a_backlog_comes_with_the_nodes_that_have_no_room_for_it() {
+        let (view, mut nodes) = cluster(&THREE, ErasureSettings { bytes_per_second: 10, ..settings("2+1") });
+        nodes[2].disk.as_mut().unwrap().full = true;
+        let is_noted = |uncoded_bytes| {
+            let reports = [NodeReport { uncoded_bytes, ..NodeReport::default() }];
+            let found = status(&view, &rows(&reports, None), &nodes, &|_| None, RUN_AT);
+            found.caveats.iter().any(|caveat| caveat.starts_with("node 0000000000000002 is full"))
+        };
+        assert!(is_noted(100) && !is_noted(0));
     }
 
     #[test]
