@@ -122,14 +122,20 @@ impl Trouble {
         self.current.is_empty()
     }
 
-    /// Ends everything. In place of a machine that is off for good, another one joins.
+    /// Ends everything. In place of a machine that is off for good, another one joins. But one that may have the last
+    /// replica of a blob is never given up, so its operator has to bring it back.
     pub fn heal(&mut self, cluster: &mut Cluster) {
         let is_permanent = cluster.scale.features.hardship() == Some(Hardship::Silence(Absence::Permanent));
         for (end, fault) in std::mem::take(&mut self.current) {
-            if end == UNTIL_HEALED && is_permanent {
-                cluster.join();
-            } else {
-                self.end(cluster, &fault);
+            match fault {
+                Fault::Crash(at, _) if end == UNTIL_HEALED && is_permanent => {
+                    cluster.join();
+                    if cluster.shares_replicas_with_lost_node(at) {
+                        cluster.oracle.saw("silent node needed after another was given up");
+                        self.end(cluster, &fault);
+                    }
+                }
+                _ => self.end(cluster, &fault),
             }
         }
         cluster.note("--- healed");

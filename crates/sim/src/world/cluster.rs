@@ -12,7 +12,7 @@ use crate::oracle::Oracle;
 use crate::trace::Trace;
 use crate::watch::Watch;
 use esker_env::SeededRandom;
-use esker_index::query::{GetTopology, NodeRecord};
+use esker_index::query::{GetTopology, NodeRecord, Topology};
 use esker_types::{FormatLevel, NodeId, NodeState};
 use std::future::Future;
 use std::sync::{Arc, Mutex};
@@ -210,10 +210,22 @@ impl Cluster {
         })
     }
 
+    /// Whether a placement group has its replicas on this machine and on a node that was given up. A write quorum may
+    /// have been just these two.
+    pub fn shares_replicas_with_lost_node(&self, at: usize) -> bool {
+        let Some(Topology { nodes, placements, .. }) = self.topology() else { return false };
+        let mut groups = placements.iter().filter(|group| group.replicas.contains(&self.machines[at].node()));
+        groups.any(|group| {
+            nodes.iter().any(|(node, record)| !record.takes_part() && group.replicas.contains(node))
+        })
+    }
+
     fn nodes(&self) -> Vec<(NodeId, NodeRecord)> {
-        let rows = MachineRows::newest(&self.machines);
-        let topology = rows.and_then(|rows| rows.ask(&GetTopology { newer_than: 0 }).ok()?);
-        topology.map(|topology| topology.nodes).unwrap_or_default()
+        self.topology().map(|topology| topology.nodes).unwrap_or_default()
+    }
+
+    fn topology(&self) -> Option<Topology> {
+        MachineRows::newest(&self.machines)?.ask(&GetTopology { newer_than: 0 }).ok()?
     }
 
     fn tell_members(&self) {
