@@ -113,7 +113,6 @@ pub(crate) struct Authenticator {
     /// The node's own keys of root, until the cluster has agreed on some.
     credentials: Arc<dyn Credentials>,
     identities: Arc<Identities>,
-    region: String,
     hosting: Hosting,
     signature_v2: SignatureV2,
     keys: Mutex<Generations<(String, CredentialScope), CachedKey>>,
@@ -127,8 +126,7 @@ impl Authenticator {
         hosting: Hosting,
     ) -> Authenticator {
         let keys = Mutex::new(Generations::new(SIGNING_KEYS_MAX));
-        let (region, signature_v2) = (settings.region.clone(), settings.signature_v2);
-        Authenticator { credentials, identities, region, hosting, signature_v2, keys }
+        Authenticator { credentials, identities, hosting, signature_v2: settings.signature_v2, keys }
     }
 
     /// Verifies a request's signature. `None`: it has none.
@@ -154,7 +152,7 @@ impl Authenticator {
                 let Verified { payload, access_key } = request.verify(&secret.0)?;
                 return Ok(Some(Authenticated { caller, payload, signed, access_key }));
             }
-            let signed = SignedRequest::parse(head, now, &self.region)?;
+            let signed = SignedRequest::parse(head, now, arrival.core.settings.regions())?;
             signed.map(|signed| self.verify(signed, now, turn)).transpose()
         })
     }
@@ -201,7 +199,7 @@ impl Authenticator {
             return self.accept(actor, now).map(Some);
         }
         self.with_each_secret(|turn| {
-            let signed = SignedRequest::parse_call(head, body, now, &self.region)?;
+            let signed = SignedRequest::parse_call(head, body, now, arrival.core.settings.regions())?;
             signed.map(|signed| self.verify(signed, now, turn)).transpose()
         })
     }
@@ -240,11 +238,12 @@ impl Authenticator {
     /// `InvalidAccessKeyId`, and what `SignedForm` says.
     pub(crate) fn authenticate_form(
         &self,
+        arrival: Arrival<'_>,
         form: &Form,
-        now: Timestamp,
     ) -> Result<Option<(Authenticated, Vec<u8>)>, S3Error> {
+        let (regions, now) = (arrival.core.settings.regions(), arrival.at);
         self.with_each_secret(|turn| {
-            let Some(signed) = SignedForm::parse(form, &self.region)? else { return Ok(None) };
+            let Some(signed) = SignedForm::parse(form, regions)? else { return Ok(None) };
             let version = match (signed.is_version_2(), self.signature_v2) {
                 (true, SignatureV2::Refused) => return Err(version_2_refused()),
                 (true, SignatureV2::Accepted) => SignatureVersion::V2,

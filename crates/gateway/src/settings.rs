@@ -2,6 +2,7 @@
 
 use crate::throttle::RequestLimits;
 use esker_access::IpRange;
+use esker_s3::auth::Regions;
 use esker_s3::bucket_encryption::CustomerKeys;
 use esker_s3::lifecycle::Calendar;
 use esker_seal::KeyRing;
@@ -16,8 +17,10 @@ use std::time::Duration;
 pub struct Settings {
     /// The cluster that it belongs to, whose id makes that of the first account.
     pub cluster: ClusterId,
-    /// The region that signatures must name.
+    /// The region that replies report, and that requests must name.
     pub region: String,
+    /// Whether signatures and new buckets may name any other region, too.
+    pub any_region: bool,
     /// Domains under which `BUCKET.DOMAIN` names a bucket; lower case, without ports. May be empty.
     pub domains: Vec<String>,
     /// Whether Signature Version 2 is accepted.
@@ -130,6 +133,11 @@ pub struct Limits {
 }
 
 impl Settings {
+    /// The regions that requests may name.
+    pub(crate) fn regions(&self) -> Regions<'_> {
+        if self.any_region { Regions::Any(&self.region) } else { Regions::Own(&self.region) }
+    }
+
     /// The part that concerns objects.
     pub(crate) fn of_objects(&self) -> esker_objects::Settings {
         esker_objects::Settings {
@@ -150,6 +158,7 @@ impl Default for Settings {
         Settings {
             cluster: objects.cluster,
             region: objects.region,
+            any_region: false,
             domains: Vec::new(),
             signature_v2: SignatureV2::Accepted,
             new_buckets: VersioningState::Unversioned,

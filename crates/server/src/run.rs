@@ -433,6 +433,7 @@ fn gateway_settings(
     esker_gateway::Settings {
         cluster,
         region: settings.region.clone(),
+        any_region: settings.any_region,
         domains: settings.domains.clone(),
         signature_v2: settings.signature_v2,
         new_buckets: settings.new_buckets,

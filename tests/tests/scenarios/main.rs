@@ -38,6 +38,7 @@ mod lists;
 mod lost_files;
 mod malformed_xml;
 mod metrics;
+mod minio_clients;
 mod multipart;
 mod multipart_checksums;
 mod multipart_copy;

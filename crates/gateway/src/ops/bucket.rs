@@ -67,7 +67,8 @@ pub(super) async fn create(
     let (name, region) = (&input.bucket, &cx.core.settings.region);
     let (configuration, location) = {
         let document = body.document(cx).await?;
-        (read::create_bucket_configuration(&document, region), read::location_constraint(&document))
+        let regions = cx.core.settings.regions();
+        (read::create_bucket_configuration(&document, regions), read::location_constraint(&document))
     };
     let tags = configuration.as_ref().map_or_else(|_| TagSet::default(), TagSet::clone);
     cx.allowed.may_create(name, &tags, location.as_deref())?;

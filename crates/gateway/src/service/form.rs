@@ -60,7 +60,7 @@ impl S3Service {
         upload: &mut FormUpload,
         progress: &mut Progress,
     ) -> Result<Allowed<'a>, S3Error> {
-        let signed = self.authenticator.authenticate_form(&upload.form, arrival.at);
+        let signed = self.authenticator.authenticate_form(arrival, &upload.form);
         let signed = signed.map_err(|error| self.throttle.failed(arrival.address(), error))?;
         let (signed, policy) = signed.unzip();
         let sender = arrival.sender(signed.as_ref());

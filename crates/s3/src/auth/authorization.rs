@@ -2,7 +2,7 @@
 
 use super::credential::{Place, Service};
 use super::payload::ClaimedPayload;
-use super::{Claim, date, unsupported_mechanism};
+use super::{Claim, Regions, date, unsupported_mechanism};
 use crate::error::{ErrorCode, S3Error};
 use crate::request::headers::header_single;
 use crate::request::target::RequestHead;
@@ -53,7 +53,7 @@ pub(super) fn access_key(head: &RequestHead<'_>, services: &[Service]) -> Result
 pub(super) fn parse(
     head: &RequestHead<'_>,
     now: Timestamp,
-    regions: &[&str],
+    regions: Regions<'_>,
     services: &[Service],
     body: Body<'_>,
 ) -> Result<Claim, S3Error> {

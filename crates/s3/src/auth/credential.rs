@@ -1,5 +1,6 @@
 //! `Credential`: who signed, and the scope that the signing key is good for.
 
+use super::Regions;
 use crate::error::{ErrorCode, S3Error};
 use crate::times::format_amz_date;
 use http::{HeaderName, HeaderValue};
@@ -116,16 +117,16 @@ impl Place {
         Ok((access_key.to_owned(), scope))
     }
 
-    /// Checks a scope against the request's time and the regions that are accepted, the server's own first.
+    /// Checks a scope against the request's time and the regions that are accepted.
     pub(super) fn check_scope(
         self,
         scope: &CredentialScope,
         time: u64,
-        regions: &[&str],
+        regions: Regions<'_>,
     ) -> Result<(), S3Error> {
-        if !regions.contains(&scope.region.as_str()) {
+        if !regions.accepts(&scope.region) {
             // s3-rules 35: clients retry with the region that the error names.
-            let expected = regions.first().copied().unwrap_or_default();
+            let expected = regions.own();
             let what = format!("the region '{}' is wrong; expecting '{expected}'", scope.region);
             let error = self.malformed(&what).with_extra("Region", expected);
             // The reply to a HEAD has no body that could say it.

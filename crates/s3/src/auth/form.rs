@@ -3,7 +3,7 @@
 //! Source: S3 API reference, "Authenticating Requests in Browser-Based Uploads Using POST"; object-api 25.
 
 use super::credential::{Place, Service};
-use super::{CredentialScope, SigningKey, several_mechanisms, unsupported_mechanism, version_2};
+use super::{CredentialScope, Regions, SigningKey, several_mechanisms, unsupported_mechanism, version_2};
 use crate::error::{ErrorCode, S3Error};
 use crate::form::Form;
 use crate::times::parse_amz_date;
@@ -32,14 +32,14 @@ impl SignedForm {
     /// # Errors
     /// `InvalidArgument` that names a missing field, or for fields of both versions; `InvalidRequest` for other algorithms;
     /// `AuthorizationQueryParametersError` for another region or day.
-    pub fn parse(form: &Form, region: &str) -> Result<Option<SignedForm>, S3Error> {
+    pub fn parse<'r>(form: &Form, regions: impl Into<Regions<'r>>) -> Result<Option<SignedForm>, S3Error> {
         let has_any = |names: &[&str]| names.iter().any(|name| form.get(name).is_some());
         let (access_key, version_4, signature) = match (has_any(&OF_VERSION_2), has_any(&OF_VERSION_4)) {
             (true, true) => return Err(several_mechanisms()),
             (true, false) => (form.needed("awsaccesskeyid")?.to_owned(), None, "signature"),
             (false, false) if form.get("policy").is_none() => return Ok(None),
             (false, _) => {
-                let (access_key, scope, time) = SignedForm::credential(form, region)?;
+                let (access_key, scope, time) = SignedForm::credential(form, regions.into())?;
                 (access_key, Some((scope, time)), "x-amz-signature")
             }
         };
@@ -54,7 +54,7 @@ impl SignedForm {
     }
 
     /// The access key, scope and time of a signature of version 4.
-    fn credential(form: &Form, region: &str) -> Result<(String, CredentialScope, u64), S3Error> {
+    fn credential(form: &Form, regions: Regions<'_>) -> Result<(String, CredentialScope, u64), S3Error> {
         if form.needed("x-amz-algorithm")? != "AWS4-HMAC-SHA256" {
             return Err(unsupported_mechanism());
         }
@@ -68,7 +68,7 @@ impl SignedForm {
                 "X-Amz-Date must be formatted as in 20260102T030405Z",
             )
         })?;
-        Place::Query.check_scope(&scope, time, &[region])?;
+        Place::Query.check_scope(&scope, time, regions)?;
         Ok((access_key, scope, time))
     }
 
@@ -150,6 +150,7 @@ mod tests {
         assert_eq!(code(&[("key", "k")], "us-east-1"), Ok(false));
         assert_eq!(code(&FIELDS, "us-east-1"), Ok(true));
         assert_eq!(code(&FIELDS, "eu-west-1"), Err(ErrorCode::AuthorizationQueryParametersError));
+        assert!(SignedForm::parse(&form(&FIELDS), Regions::Any("eu-west-1")).is_ok());
         for missing in 0..FIELDS.len() {
             let mut fields = FIELDS.to_vec();
             fields.remove(missing);

@@ -10,6 +10,7 @@ mod date;
 mod form;
 mod payload;
 mod presigned;
+mod regions;
 mod signer;
 mod signing;
 mod version_2;
@@ -17,6 +18,7 @@ mod version_2;
 pub use credential::{CredentialScope, Service};
 pub use form::SignedForm;
 pub use payload::{Payload, TrailerMode};
+pub use regions::Regions;
 pub use signer::Signer;
 pub use signing::{ChunkSigner, SigningKey};
 pub use version_2::SignedV2;
@@ -59,8 +61,6 @@ pub enum SignaturePlace {
 
 /// The services whose calls are forms, and not operations on buckets and objects.
 const CALLED: [Service; 2] = [Service::Iam, Service::Sts];
-/// The region that clients sign calls for which belong to none.
-const GLOBAL_REGION: &str = "us-east-1";
 
 /// A request whose signature is right.
 #[derive(Clone, Debug)]
@@ -86,22 +86,23 @@ struct Claim {
 impl SignedRequest {
     /// Parses and checks a request's signature data. `None`: the request is anonymous.
     ///
-    /// `region` is the server's. To look for a bucket's region, clients sign `?location` for us-east-1, so that
+    /// `regions` are the server's. To look for a bucket's region, clients sign `?location` for us-east-1, so that
     /// one is accepted too (s3-rules 35).
     ///
     /// # Errors
     /// `AuthorizationHeaderMalformed`, `AuthorizationQueryParametersError`, `AccessDenied`,
     /// `RequestTimeTooSkewed`, `InvalidRequest` for other signature versions, `InvalidArgument`.
-    pub fn parse(
+    pub fn parse<'r>(
         head: &RequestHead<'_>,
         now: Timestamp,
-        region: &str,
+        regions: impl Into<Regions<'r>>,
     ) -> Result<Option<SignedRequest>, S3Error> {
         let query = Query::parse(head.query)?;
         let by_query = presigned::is_presigned(&query);
         let by_header = head.headers.contains_key(http::header::AUTHORIZATION);
         let location = head.method == http::Method::GET && query.has("location");
-        let regions: &[&str] = if location { &[region, GLOBAL_REGION] } else { &[region] };
+        let regions: Regions<'_> = regions.into();
+        let regions = if location { regions.or_global() } else { regions };
         let claim = match (by_header, by_query) {
             (true, true) => return Err(several_mechanisms()),
             (true, false) => authorization::parse(head, now, regions, &[Service::S3], Body::Unknown)?,
@@ -119,18 +120,19 @@ impl SignedRequest {
     ///
     /// # Errors
     /// As [`SignedRequest::parse`]; `XAmzContentSHA256Mismatch` if the body is not what was signed.
-    pub fn parse_call(
+    pub fn parse_call<'r>(
         head: &RequestHead<'_>,
         body: &[u8],
         now: Timestamp,
-        region: &str,
+        regions: impl Into<Regions<'r>>,
     ) -> Result<Option<SignedRequest>, S3Error> {
         if !head.headers.contains_key(http::header::AUTHORIZATION) {
             return Ok(None);
         }
         let query = Query::parse(head.query)?;
-        let (regions, hash) = ([region, GLOBAL_REGION], hex::encode(Sha256::digest(body)));
-        let claim = authorization::parse(head, now, &regions, &CALLED, Body::Hashed(&hash))?;
+        let regions: Regions<'_> = regions.into();
+        let hash = hex::encode(Sha256::digest(body));
+        let claim = authorization::parse(head, now, regions.or_global(), &CALLED, Body::Hashed(&hash))?;
         SignedRequest::new(head, &query, claim, SignaturePlace::Header).map(Some)
     }
 

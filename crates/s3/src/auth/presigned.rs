@@ -2,7 +2,7 @@
 
 use super::credential::{Place, Service};
 use super::payload::ClaimedPayload;
-use super::{Claim, date, unsupported_mechanism};
+use super::{Claim, Regions, date, unsupported_mechanism};
 use crate::error::{ErrorCode, S3Error};
 use crate::request::headers::header_single;
 use crate::request::query::Query;
@@ -35,7 +35,7 @@ pub(super) fn parse(
     head: &RequestHead<'_>,
     query: &Query,
     now: Timestamp,
-    regions: &[&str],
+    regions: Regions<'_>,
 ) -> Result<Claim, S3Error> {
     let error =
         |message: &'static str| S3Error::message(ErrorCode::AuthorizationQueryParametersError, message);

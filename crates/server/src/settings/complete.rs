@@ -58,6 +58,7 @@ impl SettingsSource {
             pages,
             tls: tls::files(self.tls_cert, self.tls_key)?,
             region: region(self.region)?,
+            any_region: self.any_region == Some(true),
             domains: self.domain.iter().map(|domain| domain.to_ascii_lowercase()).collect(),
             signature_v2: signatures::signature_v2(self.signature_v2),
             new_buckets: match self.new_buckets.unwrap_or_default() {

@@ -149,6 +149,7 @@ pub(crate) struct Settings {
     /// None: clients speak HTTP.
     pub(crate) tls: Option<CertificateFiles>,
     pub(crate) region: String,
+    pub(crate) any_region: bool,
     pub(crate) domains: Vec<String>,
     pub(crate) signature_v2: SignatureV2,
     pub(crate) new_buckets: VersioningState,

@@ -77,6 +77,11 @@ pub(crate) struct SettingsSource {
     #[arg(long, env = "ESKER_REGION", value_name = "NAME")]
     pub(super) region: Option<String>,
 
+    /// Accept any region in signatures and as the location of new buckets, as MinIO does without a region. Replies still
+    /// report --region [default: false]
+    #[arg(long, env = "ESKER_ANY_REGION", value_name = "true|false", num_args = 0..=1, default_missing_value = "true")]
+    pub(super) any_region: Option<bool>,
+
     /// Domain under which buckets are hosts (BUCKET.DOMAIN); may be repeated
     #[arg(long = "domain", env = "ESKER_DOMAIN", value_name = "DOMAIN", value_delimiter = ',')]
     #[serde(deserialize_with = "list")]
@@ -406,6 +411,7 @@ impl SettingsSource {
             tls_cert: self.tls_cert.or(other.tls_cert),
             tls_key: self.tls_key.or(other.tls_key),
             region: self.region.or(other.region),
+            any_region: self.any_region.or(other.any_region),
             domain: filled(self.domain, other.domain),
             signature_v2: self.signature_v2.or(other.signature_v2),
             new_buckets: self.new_buckets.or(other.new_buckets),

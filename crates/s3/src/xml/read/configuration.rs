@@ -1,17 +1,21 @@
 //! `CreateBucketConfiguration` and `VersioningConfiguration`.
 
+use crate::auth::Regions;
 use crate::error::{ErrorCode, S3Error};
 use crate::tags::TagSet;
 use crate::xml::read::tagging::bucket_tags;
 use crate::xml::tree::Element;
 use esker_types::{MfaDelete, VersioningState};
 
-/// Reads the body of CreateBucket, which may be empty, and checks its location against the server's region
+/// Reads the body of CreateBucket, which may be empty, and checks its location against the server's regions
 /// (s3-rules 30). What it says of the new bucket are its tags.
 ///
 /// # Errors
 /// `MalformedXML`, `IllegalLocationConstraintException`, `NotImplemented` for directory buckets; those of tags.
-pub fn create_bucket_configuration(body: &[u8], region: &str) -> Result<TagSet, S3Error> {
+pub fn create_bucket_configuration<'r>(
+    body: &[u8],
+    regions: impl Into<Regions<'r>>,
+) -> Result<TagSet, S3Error> {
     if body.trim_ascii().is_empty() {
         return Ok(TagSet::default());
     }
@@ -27,7 +31,7 @@ pub fn create_bucket_configuration(body: &[u8], region: &str) -> Result<TagSet, 
     let location = root.child_text("LocationConstraint")?.unwrap_or_default().trim();
     // S3's old name of the region.
     let location = if location == "EU" { "eu-west-1" } else { location };
-    if location.is_empty() || location == region {
+    if location.is_empty() || Regions::accepts(regions.into(), location) {
         return root.child("Tags")?.map_or_else(|| Ok(TagSet::default()), bucket_tags);
     }
     let message = format!(
