@@ -4,7 +4,8 @@ use crate::network::Network;
 use crate::retry::{jittered, retry_after};
 use crate::transport::root_cause;
 use crate::{
-    Body, Credentials, Endpoint, Error, Policy, Proxies, Refusal, Request, Transport, TransportError,
+    Body, Credentials, Endpoint, Error, Fields as _, Policy, Proxies, Refusal, Request, Transport,
+    TransportError,
 };
 use bytes::Bytes;
 use esker_env::{Clock as _, OsDisk, SystemClock};
@@ -17,8 +18,8 @@ use serde::de::DeserializeOwned;
 use sha2::{Digest as _, Sha256};
 use std::fmt;
 use std::path::Path;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout_at};
@@ -33,6 +34,8 @@ pub struct Client {
     endpoint: Option<Endpoint>,
     credentials: Option<Credentials>,
     region: String,
+    /// The region that the server asked for instead.
+    corrected_region: Arc<OnceLock<String>>,
     policy: Policy,
     /// Until the server has answered once, a refused connection is not retried: the address is probably wrong.
     has_answered: Arc<AtomicBool>,
@@ -51,12 +54,13 @@ struct Outcome {
     refusal: Option<Refusal>,
 }
 
-/// Where the next attempt goes. Only redirects change it.
+/// Where the next attempt goes. Only redirects and errors that name a region change it.
 struct Route {
     endpoint: Option<Endpoint>,
     target: String,
     region: String,
     redirects: usize,
+    is_region_corrected: bool,
 }
 
 impl Client {
@@ -85,6 +89,7 @@ impl Client {
             endpoint: None,
             credentials: None,
             region: String::new(),
+            corrected_region: Arc::default(),
             policy: Policy::INTERACTIVE,
             has_answered: Arc::default(),
         }
@@ -93,7 +98,8 @@ impl Client {
     /// The same client, signing with Signature Version 4.
     #[must_use]
     pub fn signed(self, credentials: Credentials, region: &str) -> Client {
-        Client { credentials: Some(credentials), region: region.to_owned(), ..self }
+        let (region, corrected_region) = (region.to_owned(), Arc::default());
+        Client { credentials: Some(credentials), region, corrected_region, ..self }
     }
 
     /// The same client with other deadlines and retries.
@@ -109,7 +115,7 @@ impl Client {
 
     /// The region that it signs for.
     pub fn region(&self) -> &str {
-        &self.region
+        self.corrected_region.get().unwrap_or(&self.region)
     }
 
     /// Returns a successful reply with its whole body.
@@ -154,8 +160,9 @@ impl Client {
             Some(bytes) => hex::encode(Sha256::digest(bytes)),
             None => "UNSIGNED-PAYLOAD".to_owned(),
         };
-        let (endpoint, region) = (self.endpoint.clone(), self.region.clone());
-        let mut route = Route { endpoint, target: request.target.clone(), region, redirects: 0 };
+        let (endpoint, target, region) =
+            (self.endpoint.clone(), request.target.clone(), self.region().to_owned());
+        let mut route = Route { endpoint, target, region, redirects: 0, is_region_corrected: false };
         let mut pauses = self.policy.pauses_millis.iter().copied().map(Duration::from_millis);
         let mut is_in_doubt = false;
         loop {
@@ -175,6 +182,8 @@ impl Client {
             let (should_retry, pause_min) = match &attempt {
                 Ok(Outcome { refusal: None, .. }) => (false, Duration::ZERO),
                 Ok(Outcome { reply, .. }) if can_resend && self.follow(reply, &mut route) => continue,
+                // In this order, so that the request after a streamed one has the right region.
+                Ok(Outcome { reply, .. }) if self.correct_region(reply, &mut route) && can_resend => continue,
                 Ok(Outcome { reply, refusal: Some(refusal) }) => {
                     // A request with an expired token was not carried out, so any may be sent again.
                     let renews = refusal.is_expired_token()
@@ -217,10 +226,27 @@ impl Client {
             && route.redirects < REDIRECTS_MAX
             && own.may_redirect_to(&endpoint);
         if follows {
-            let region = header("x-amz-bucket-region").unwrap_or(&route.region).to_owned();
-            *route = Route { endpoint: Some(endpoint), target, region, redirects: route.redirects + 1 };
+            route.region = header("x-amz-bucket-region").unwrap_or(&route.region).to_owned();
+            (route.endpoint, route.target) = (Some(endpoint), target);
+            route.redirects += 1;
         }
         follows
+    }
+
+    /// Switches to the region that an error names, once in a call. Such a request was not carried out, so any may be sent
+    /// again. Later calls start with the first region that this server has named.
+    fn correct_region(&self, reply: &Response<Body>, route: &mut Route) -> bool {
+        if self.credentials.is_none() || route.is_region_corrected {
+            return false;
+        }
+        let Some(region) = expected_region(reply).filter(|region| *region != route.region) else {
+            return false;
+        };
+        if route.redirects == 0 {
+            self.corrected_region.get_or_init(|| region.clone());
+        }
+        (route.region, route.is_region_corrected) = (region, true);
+        true
     }
 
     async fn prepare(
@@ -282,6 +308,19 @@ impl Outcome {
     fn success(self) -> Result<Response<Body>, Error> {
         self.refusal.map_or(Ok(self.reply), |refusal| Err(Error::Refused(refusal)))
     }
+}
+
+/// The region that a 400 says to sign for. The reply to a HEAD has it only in a header (s3-rules 35).
+fn expected_region(reply: &Response<Body>) -> Option<String> {
+    if reply.status() != StatusCode::BAD_REQUEST {
+        return None;
+    }
+    let in_header = reply.headers().get("x-amz-bucket-region").and_then(|value| value.to_str().ok());
+    let in_body = || Element::parse_reply(reply.body().bytes()?, "Error").ok()?.optional("Region");
+    // It goes into headers, and commands print it.
+    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_');
+    let is_name = |text: &String| (1..=64).contains(&text.len()) && text.bytes().all(is_plain);
+    in_header.map(str::to_owned).or_else(in_body).filter(is_name)
 }
 
 /// Whether a failed attempt leaves it open if the server carried out the request.

@@ -1,6 +1,7 @@
 //! Clients and probes that were set up for MinIO. The requests are those that `mc --debug` shows.
 
 use e2e::http::send_unsigned;
+use e2e::program::esker_aws;
 use e2e::request::Request;
 use e2e::server::{Options, Server};
 use e2e::sigv4::Signer;
@@ -29,4 +30,11 @@ fn rule_35_with_any_region_every_signature_may_name_another_region() {
     let wrong = Signer { secret_key: "wrong".to_owned(), ..signer("auto") };
     answer(wrong.sign(list())).expect_error(403, "SignatureDoesNotMatch");
     answer(signer(&"r".repeat(65)).sign(list())).expect_error(400, "AuthorizationHeaderMalformed");
+}
+
+#[test]
+fn commands_find_the_region_of_the_server() {
+    let server = Server::start_with(Options::default().args(&["--region", "eu-west-1"]));
+    esker_aws(&server, &["bucket", "add", "photos"]).success();
+    assert!(esker_aws(&server, &["usage"]).success().contains("photos"));
 }

@@ -107,6 +107,23 @@ async fn a_temporary_redirect_is_signed_again_and_others_are_explained() {
 }
 
 #[tokio::test]
+async fn a_call_is_retried_once_with_the_region_that_an_error_names() {
+    let wrong = |region: &str| reply(400, &[], &format!("<Error><Region>{region}</Region></Error>"));
+    let of_head = reply(400, &[("x-amz-bucket-region", "sa")], "");
+    let (url, seen) = serve(vec![wrong("ap"), reply(200, &[], ""), of_head, wrong("af"), wrong("a/b")]).await;
+    let client = signing(&url, Proxies::default());
+    client.send(Request::bucket(Method::POST, "bucket")).await.unwrap();
+    assert_eq!(client.region(), "ap");
+    client.send(get()).await.expect_err("a second correction is not followed");
+    client.send(get()).await.expect_err("that is no region");
+    let seen = seen.lock().unwrap();
+    assert_eq!(seen.len(), 5);
+    for ((_, request), region) in seen.iter().zip(["eu", "ap", "ap", "sa", "ap"]) {
+        assert_eq!(signer(request, region), "key");
+    }
+}
+
+#[tokio::test]
 async fn a_proxy_gets_whole_urls_for_http_and_connect_for_https() {
     let (proxy, seen) = serve(vec![reply(200, &[], ""), reply(407, &[], "")]).await;
     let with_password = proxy.replace("//", "//user:password@");
