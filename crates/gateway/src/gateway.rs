@@ -43,7 +43,7 @@ pub struct Components {
     pub clock: Arc<dyn Clock>,
     /// Where randomness comes from.
     pub random: Arc<dyn Random>,
-    /// What the console asks.
+    /// What health checks ask.
     pub probe: Arc<dyn Probe>,
     /// What operators ask; none if there is nobody to answer them.
     pub control: Option<Arc<dyn Control>>,
@@ -114,7 +114,9 @@ impl Gateway {
             objects,
             settings,
         });
-        let service = Arc::new(S3Service::new(core, authenticator, hosting, RequestMeter::new(), control));
+        let service =
+            S3Service::new(core, authenticator, hosting, RequestMeter::new(), control, Arc::clone(&probe));
+        let service = Arc::new(service);
         let console = Arc::new(HealthService::new(ConsoleContent { probe: Some(probe), pages: None }));
         Gateway { service, console, limits, tls }
     }

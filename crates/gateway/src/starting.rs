@@ -2,15 +2,17 @@
 //! nothing waits with it.
 
 use crate::net::{Handler, Peer, Port, Wire, serve};
-use crate::reply::{Reply, ReplyBody, xml};
+use crate::reply::{Reply, ReplyBody, empty, xml};
 use crate::request_body::RequestBody;
 use crate::settings::Limits;
 use crate::telemetry::Meter;
+use esker_s3::request::minio::{HealthCheck, MinioRequest};
+use esker_s3::request::{Hosting, RequestHead};
 use esker_s3::{ErrorCode, S3Error};
 use esker_tls::ServerTls;
 use http_body_util::Either;
 use hyper::body::Incoming;
-use hyper::http::{HeaderValue, Method, Request, Version, header};
+use hyper::http::{HeaderValue, Method, Request, StatusCode, Version, header};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::net::TcpListener;
@@ -24,18 +26,21 @@ const RETRY_AFTER_SECONDS: u64 = 1;
 struct Starting {
     /// How long no byte of a body may come.
     idle: Duration,
+    hosting: Hosting,
 }
 
-/// Answers every request with 503 until `shutdown`, when a gateway takes over the address.
+/// Answers every request but MinIO's liveness check with 503 until `shutdown`, when a gateway takes over the address.
+/// `domains` are those of the gateway's settings.
 pub async fn serve_starting(
     listener: TcpListener,
     limits: Limits,
+    domains: Vec<String>,
     tls: Option<ServerTls>,
     shutdown: CancellationToken,
 ) {
     let limits = Limits { drain: DRAIN, ..limits };
-    serve(listener, Arc::new(Starting { idle: limits.idle }), &limits, Port::new(tls, &limits), shutdown)
-        .await;
+    let starting = Arc::new(Starting { idle: limits.idle, hosting: Hosting { domains } });
+    serve(listener, starting, &limits, Port::new(tls, &limits), shutdown).await;
 }
 
 impl Handler for Starting {
@@ -55,6 +60,12 @@ impl Handler for Starting {
         *reply.status_mut() = error.status();
         if head.method == Method::HEAD {
             *reply.body_mut() = ReplyBody::Empty;
+        }
+        let minio =
+            MinioRequest::of(&RequestHead::new(&head.method, &head.uri, &head.headers), &self.hosting);
+        // A supervisor must not restart a node whose recovery takes long.
+        if minio == Some(MinioRequest::Health(HealthCheck::Live)) && peer.wire != Wire::PlainToTls {
+            reply = empty(StatusCode::OK);
         }
         let headers = reply.headers_mut();
         headers.insert(header::SERVER, HeaderValue::from_static("Esker"));
@@ -86,7 +97,7 @@ mod tests {
             let _client = TcpStream::connect(gateway.local_addr().unwrap()).unwrap();
             let started = CancellationToken::new();
             started.cancel();
-            serve_starting(twin, Limits::default(), None, started).await;
+            serve_starting(twin, Limits::default(), Vec::new(), None, started).await;
             gateway.accept().expect("the connection still waits");
         }
     }

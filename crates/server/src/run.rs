@@ -197,6 +197,7 @@ async fn start(settings: &Settings, words: &Words) -> Result<Running, StartError
         tokio::spawn(esker_gateway::serve_starting(
             twin(s3, settings)?,
             limits(settings),
+            settings.domains.clone(),
             tls.clone(),
             starting.clone(),
         ));

@@ -63,6 +63,14 @@ fn a_node_that_waits_to_be_added_is_live_and_not_ready() {
         try_exchange(address, request, PATIENCE).expect("it answers at once")
     };
     reply(node.s3()).expect_error(503, "ServiceUnavailable");
+    // s3-rules 39
+    for (check, status) in [("live", 200), ("ready", 503), ("cluster", 503)] {
+        let request =
+            format!("GET /minio/health/{check} HTTP/1.1\r\nhost: node\r\nconnection: close\r\n\r\n");
+        try_exchange(node.s3(), request.as_bytes(), PATIENCE)
+            .expect("it answers at once")
+            .expect_status(status);
+    }
     let page = reply(node.console());
     assert!(page.status == 200 && page.text().contains("/health/ready"), "{}", page.text());
 }

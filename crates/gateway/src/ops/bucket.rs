@@ -113,7 +113,8 @@ async fn refuse_to_create(cx: OpContext<'_>, name: &BucketName, error: S3Error) 
 }
 
 /// Seals the incarnation, which is when the bucket is gone; then gives back the name, and cleans up behind.
-pub(super) async fn delete(cx: OpContext<'_>, name: &BucketName) -> Result<Reply, S3Error> {
+pub(super) async fn delete(cx: OpContext<'_>, input: &operation::DeleteBucket) -> Result<Reply, S3Error> {
+    let name = &input.bucket;
     let (mut route, mut freshness) = cx.core.route(name).await?;
     loop {
         let seal = SealBucket { bucket: route.bucket }.into();
@@ -123,9 +124,7 @@ pub(super) async fn delete(cx: OpContext<'_>, name: &BucketName) -> Result<Reply
                 route = cx.core.next_route(name, route, freshness).await?;
                 freshness = Freshness::Fresh;
             }
-            Err(ProposeError::Refused(Refusal::BucketNotEmpty)) => {
-                return Err(S3Error::new(ErrorCode::BucketNotEmpty).with_extra("BucketName", name.as_str()));
-            }
+            Err(ProposeError::Refused(Refusal::BucketNotEmpty)) => return Err(not_empty(input)),
             Err(error) => return Err(s3_error(error)),
         }
     }
@@ -135,6 +134,13 @@ pub(super) async fn delete(cx: OpContext<'_>, name: &BucketName) -> Result<Reply
     }
     purge(cx, route);
     Ok(empty(StatusCode::NO_CONTENT))
+}
+
+fn not_empty(input: &operation::DeleteBucket) -> S3Error {
+    let forced = "The bucket is not empty, and MinIO's forced delete is not implemented. Use \
+                  `esker bucket remove BUCKET --with-all-versions`.";
+    let message = if input.is_forced { forced } else { ErrorCode::BucketNotEmpty.default_message() };
+    S3Error::message(ErrorCode::BucketNotEmpty, message).with_extra("BucketName", input.bucket.as_str())
 }
 
 /// Aborts what uploads are left and removes the incarnation, in the background. A background job finishes it if

@@ -129,7 +129,7 @@ pub(crate) async fn run(
         Operation::ListBuckets(input) => Box::pin(bucket::list(cx, &input)).await,
         Operation::CreateBucket(input) => Box::pin(bucket::create(cx, &input, body()?)).await,
         Operation::HeadBucket(input) => bucket::head(cx, &input.bucket).await,
-        Operation::DeleteBucket(input) => Box::pin(bucket::delete(cx, &input.bucket)).await,
+        Operation::DeleteBucket(input) => Box::pin(bucket::delete(cx, &input)).await,
         Operation::GetBucketLocation(input) => bucket::location(cx, &input.bucket).await,
         Operation::GetBucketVersioning(input) => versioning::get(cx, &input.bucket).await,
         Operation::PutBucketVersioning(input) => Box::pin(versioning::put(cx, &input, body()?)).await,

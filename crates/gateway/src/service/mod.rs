@@ -3,6 +3,7 @@
 mod admission;
 mod form;
 mod local;
+mod minio;
 mod operate;
 
 pub use local::LocalClient;
@@ -13,6 +14,7 @@ use crate::calls::{self, Calls, Doors};
 use crate::core::Core;
 use crate::cors::{Cors, Sender};
 use crate::error_reply::error_reply;
+use crate::health::Probe;
 use crate::net::{Handler, Peer, Wire, client_address, client_scheme};
 use crate::operator::OperatorAction;
 use crate::reply::{EXTENDED_REQUEST_ID, REQUEST_ID, Reply};
@@ -25,6 +27,7 @@ use esker_objects::headers::{ascii, http_date};
 use esker_objects::jobs::JobApi;
 use esker_objects::observer;
 use esker_rpc::Control;
+use esker_s3::request::minio::MinioRequest;
 use esker_s3::request::{Hosting, RequestHead};
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::Timestamp;
@@ -49,6 +52,7 @@ pub(crate) struct S3Service {
     hosting: Hosting,
     requests: RequestMeter,
     control: Option<Arc<dyn Control>>,
+    probe: Arc<dyn Probe>,
     pub(crate) jobs: OnceLock<Arc<dyn JobApi>>,
 }
 
@@ -77,6 +81,7 @@ impl S3Service {
         hosting: Hosting,
         requests: RequestMeter,
         control: Option<Arc<dyn Control>>,
+        probe: Arc<dyn Probe>,
     ) -> S3Service {
         let throttle = Arc::clone(&core.throttle);
         S3Service {
@@ -88,6 +93,7 @@ impl S3Service {
             hosting,
             requests,
             control,
+            probe,
             jobs: OnceLock::new(),
         }
     }
@@ -129,10 +135,7 @@ impl S3Service {
             knowledge: Knowledge::Current,
         };
         let result = match self.let_in(arrival) {
-            Ok(()) => {
-                self.core.identities.await_first_look().await;
-                self.dispatch(arrival, &mut body, &id, &mut progress).await
-            }
+            Ok(()) => self.dispatch(arrival, &mut body, &id, &mut progress).await,
             Err(error) => Err(error),
         };
         let mut reply = result.unwrap_or_else(|error| error_reply(&head, &error, &id));
@@ -169,6 +172,13 @@ impl S3Service {
         id: &str,
         progress: &mut Progress,
     ) -> Result<Reply, S3Error> {
+        let minio = MinioRequest::of(&arrival.request_head(), &self.hosting);
+        if let Some(request) = minio
+            && let Some(reply) = Box::pin(self.answer_minio(arrival, request, progress)).await?
+        {
+            return Ok(reply);
+        }
+        self.core.identities.await_first_look().await;
         let destination = self.destination(arrival.head);
         // Operators must get an answer from a node that has no quorum.
         if !matches!(destination, Destination::Operator(_)) {

@@ -22,6 +22,7 @@ mod lists;
 mod locks;
 mod losses;
 mod malformed;
+mod minio;
 mod multipart;
 mod outcomes;
 mod part_checksums;

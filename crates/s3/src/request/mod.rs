@@ -13,6 +13,7 @@ pub mod hoisted;
 pub mod list;
 mod list_inputs;
 pub(crate) mod lock;
+pub mod minio;
 mod multipart;
 pub(crate) mod object;
 pub mod object_headers;

@@ -15,8 +15,8 @@ use crate::request::operation::{
 use crate::request::query::Query;
 use crate::request::target::{Hosting, RequestHead, Resource};
 use crate::request::{
-    attributes, conditions, control, copy, list_inputs, multipart, object, subresource, undo, unsupported,
-    view,
+    attributes, conditions, control, copy, list_inputs, minio, multipart, object, subresource, undo,
+    unsupported, view,
 };
 use esker_types::{BucketName, Moment, ObjectKey};
 use http::{HeaderMap, HeaderValue, Method, header};
@@ -73,6 +73,7 @@ impl Request {
             Resource::Object(bucket, key) => on_object(head.method, bucket, key, parts)?,
         };
         unsupported::refuse(&operation, &headers)?;
+        minio::refuse_headers(&operation, &headers)?;
         let at = view::of_request(named, &operation, head.method, &headers)?;
         let owner = |name: &str| header_text(&headers, name);
         Ok(Request {
@@ -165,7 +166,9 @@ fn in_bucket(method: &Method, bucket: BucketName, parts: HeadParts<'_>) -> Resul
             })
         }
         ("HEAD", _) => Operation::HeadBucket(HeadBucket { bucket }),
-        ("DELETE", _) => Operation::DeleteBucket(DeleteBucket { bucket }),
+        ("DELETE", _) => {
+            Operation::DeleteBucket(DeleteBucket { bucket, is_forced: minio::is_forced(parts.headers) })
+        }
         ("POST", Some("delete")) => {
             let bypass = GovernanceBypass::parse(parts.headers);
             Operation::DeleteObjects(DeleteObjects { bucket, bypass, mfa: mfa(parts.headers) })

@@ -34,6 +34,8 @@ pub struct HeadBucket {
 pub struct DeleteBucket {
     /// The bucket.
     pub bucket: BucketName,
+    /// Whether a client of MinIO asks to delete its contents too, which is refused (s3-rules 41).
+    pub is_forced: bool,
 }
 
 /// `GET /bucket?location`
