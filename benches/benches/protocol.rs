@@ -12,7 +12,7 @@ use esker_s3::body::{BodyKind, BodyPlan, BodyReader};
 use esker_s3::checksum::ChecksumState;
 use esker_s3::chunked::{AwsChunkedDecoder, ChunkedMode};
 use esker_s3::md5::{Feed, Md5, update_all};
-use esker_s3::request::operation::{ListObjectVersions, ListObjectsV2, OwnerField};
+use esker_s3::request::operation::{ListObjectVersions, ListObjectsV2, MetadataField, OwnerField};
 use esker_s3::request::{Caller, EncodingType, Hosting, Request, RequestHead};
 use esker_s3::xml::read::delete_objects;
 use esker_s3::xml::results::{
@@ -44,6 +44,7 @@ fn xml(c: &mut Criterion) {
         start_after: None,
         continuation: None,
         owner: OwnerField::Omit,
+        metadata: MetadataField::Omit,
         encoding: EncodingType::Url,
     };
     let entry = |n| ObjectEntry {
@@ -54,6 +55,7 @@ fn xml(c: &mut Criterion) {
         size: 1 << 20,
         storage_class: ReportedClass::Stored(StorageClass::Standard),
         owner: None,
+        details: None,
     };
     let contents = (0..1000).map(entry).collect();
     let next = Some("photos/z".to_owned());
@@ -76,6 +78,7 @@ fn versions(group: &mut BenchmarkGroup<'_, WallTime>) {
         delimiter: None,
         max_keys: 1000,
         marker: None,
+        metadata: MetadataField::Omit,
         encoding: EncodingType::Url,
     };
     let owner = || Owner { id: "root".to_owned(), display_name: "root".to_owned() };
@@ -91,6 +94,7 @@ fn versions(group: &mut BenchmarkGroup<'_, WallTime>) {
             storage_class: ReportedClass::Stored(StorageClass::Standard),
             checksum: None,
         },
+        details: None,
     };
     let versions = (0..1000).map(entry).collect();
     let result = ListVersionsResult { request: &request, versions, common_prefixes: Vec::new(), next: None };

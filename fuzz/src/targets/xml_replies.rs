@@ -7,7 +7,9 @@ use crate::leaves::{is_xml, leaves, readable, texts};
 use esker_s3::encoding::{Plus, decode};
 use esker_s3::request::EncodingType;
 use esker_s3::request::list::decode_token;
-use esker_s3::request::operation::{ListObjectVersions, ListObjectsV2, OwnerField, VersionsMarker};
+use esker_s3::request::operation::{
+    ListObjectVersions, ListObjectsV2, MetadataField, OwnerField, VersionsMarker,
+};
 use esker_s3::xml::results::{
     DeleteMarkerEffect, DeleteOutcome, DeleteResult, InitiateMultipartUploadResult, ListObjectsV2Result,
     ListVersionsResult, ObjectEntry, Owner, ReportedClass, VersionEntry, VersionKind,
@@ -85,6 +87,7 @@ fn objects(keys: &[ObjectKey], text: &str, encoding: EncodingType) {
         start_after: Some(text.to_owned()),
         continuation: None,
         owner: OwnerField::Include,
+        metadata: MetadataField::Omit,
         encoding,
     };
     let entry = |key: &ObjectKey| ObjectEntry {
@@ -95,6 +98,7 @@ fn objects(keys: &[ObjectKey], text: &str, encoding: EncodingType) {
         size: 1,
         storage_class: ReportedClass::Stored(StorageClass::Standard),
         owner: Some(owner()),
+        details: None,
     };
     let next = keys.last().map(|key| key.as_str().to_owned());
     let result = ListObjectsV2Result {
@@ -119,6 +123,7 @@ fn versions(keys: &[ObjectKey], text: &str, encoding: EncodingType) {
         delimiter: None,
         max_keys: 1000,
         marker: marker.clone(),
+        metadata: MetadataField::Omit,
         encoding,
     };
     let entry = |key: &ObjectKey| VersionEntry {
@@ -128,6 +133,7 @@ fn versions(keys: &[ObjectKey], text: &str, encoding: EncodingType) {
         last_modified: Timestamp(0),
         owner: owner(),
         kind: VersionKind::DeleteMarker,
+        details: None,
     };
     let result = ListVersionsResult {
         request: &request,

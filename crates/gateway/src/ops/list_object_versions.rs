@@ -1,12 +1,14 @@
 //! ListObjectVersions.
 
 use super::OpContext;
+use super::list_details::{self, Details};
 use super::list_objects::{checksum_kind, storage_class};
 use crate::reply::{Reply, xml};
 use esker_index::query::{
     self, KeyFilter, ListVersions, Listed, PastEntry, PastMarker, PastPage, VersionMarker, VersionsPage,
 };
 use esker_index::records::VersionBody;
+use esker_objects::find_version::Naming;
 use esker_objects::view::Listing;
 use esker_s3::S3Error;
 use esker_s3::request::operation::{ListObjectVersions, VersionsMarker};
@@ -28,11 +30,10 @@ pub(super) async fn run(cx: OpContext<'_>, request: &ListObjectVersions) -> Resu
     };
     let (_, page) = cx.core.ask(bucket, query).await?;
     let VersionsPage { entries, common_prefixes, next } = page;
-    let owner = cx.owner()?;
-    let present = |entry| shown(cx, PastEntry { entry, removed: None }, &owner);
+    let entries: Vec<_> = entries.into_iter().map(|entry| PastEntry { entry, removed: None }).collect();
     let result = ListVersionsResult {
         request,
-        versions: entries.into_iter().map(present).collect(),
+        versions: versions(cx, request, entries).await?,
         common_prefixes,
         next: next.map(|next| VersionsMarker { key: next.key, version: next.version }),
     };
@@ -56,21 +57,30 @@ async fn run_at(
     });
     let listing = Listing { bucket: &request.bucket, filter, after, limit: usize::from(request.max_keys) };
     let PastPage { entries, common_prefixes, next } = cx.core.list_at(Listed::Versions, listing, at).await?;
-    let owner = cx.owner()?;
     let marker = |next: PastMarker| {
         let version = next.version.map(|sequence| VersionId::Id(VersionUuid::new(sequence, 0)));
         VersionsMarker { key: next.key, version }
     };
     let result = ListVersionsResult {
         request,
-        versions: entries.into_iter().map(|entry| shown(cx, entry, &owner)).collect(),
+        versions: versions(cx, request, entries).await?,
         common_prefixes,
         next: next.map(marker),
     };
     Ok(xml(result.to_xml()))
 }
 
-fn shown(cx: OpContext<'_>, entry: PastEntry, owner: &Owner) -> VersionEntry {
+async fn versions(
+    cx: OpContext<'_>,
+    request: &ListObjectVersions,
+    entries: Vec<PastEntry>,
+) -> Result<Vec<VersionEntry>, S3Error> {
+    let mut details = list_details::of_page(cx, &entries, request.metadata, Naming::ById).await?.into_iter();
+    let owner = cx.owner()?;
+    Ok(entries.into_iter().map(|entry| shown(cx, entry, &owner, details.next().flatten())).collect())
+}
+
+fn shown(cx: OpContext<'_>, entry: PastEntry, owner: &Owner, details: Details) -> VersionEntry {
     let storage_class = storage_class(&entry);
     let query::VersionEntry { key, record, latest, .. } = entry.entry;
     let owner = cx.owner_shown(&record, owner);
@@ -90,5 +100,6 @@ fn shown(cx: OpContext<'_>, entry: PastEntry, owner: &Owner) -> VersionEntry {
         last_modified: record.last_modified,
         owner,
         kind,
+        details,
     }
 }

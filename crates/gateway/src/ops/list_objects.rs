@@ -1,8 +1,10 @@
 //! ListObjects and ListObjectsV2.
 
 use super::OpContext;
+use super::list_details::{self, Details};
 use crate::reply::{Reply, xml};
 use esker_index::query::{CurrentPage, KeyFilter, ListCurrent, Listed, PastEntry, PastMarker, PastPage};
+use esker_objects::find_version::Naming;
 use esker_objects::view::Listing;
 use esker_s3::S3Error;
 use esker_s3::request::operation::{ListObjects, ListObjectsV2, OwnerField};
@@ -19,7 +21,7 @@ pub(super) async fn v1(cx: OpContext<'_>, request: &ListObjects) -> Result<Reply
         request,
         next: page.next.clone(),
         common_prefixes: page.common_prefixes.clone(),
-        contents: contents(cx, page, Some(&cx.owner()?)),
+        contents: contents(cx, page, Some(&cx.owner()?), Vec::new()),
     };
     Ok(xml(result.to_xml()))
 }
@@ -29,13 +31,14 @@ pub(super) async fn v2(cx: OpContext<'_>, request: &ListObjectsV2) -> Result<Rep
     let filter = KeyFilter { prefix: prefix.clone(), delimiter: delimiter.clone() };
     let after = request.resume_after().map(str::to_owned);
     let page = page(cx, bucket, filter, after, *max_keys).await?;
+    let details = list_details::of_page(cx, &page.entries, request.metadata, Naming::AsCurrent).await?;
     let owner = cx.owner()?;
     let shown = (request.owner == OwnerField::Include).then_some(&owner);
     let result = ListObjectsV2Result {
         request,
         next: page.next.clone(),
         common_prefixes: page.common_prefixes.clone(),
-        contents: contents(cx, page, shown),
+        contents: contents(cx, page, shown, details),
     };
     Ok(xml(result.to_xml()))
 }
@@ -69,8 +72,15 @@ async fn page(
     Ok(Page { entries, common_prefixes, next })
 }
 
-fn contents(cx: OpContext<'_>, page: Page, shown_owner: Option<&Owner>) -> Vec<ObjectEntry> {
+fn contents(
+    cx: OpContext<'_>,
+    page: Page,
+    shown_owner: Option<&Owner>,
+    details: Vec<Details>,
+) -> Vec<ObjectEntry> {
+    let mut details = details.into_iter();
     let entry = |listed: PastEntry| {
+        let details = details.next().flatten();
         let storage_class = storage_class(&listed);
         let entry = listed.entry;
         let object = entry.record.object()?;
@@ -82,6 +92,7 @@ fn contents(cx: OpContext<'_>, page: Page, shown_owner: Option<&Owner>) -> Vec<O
             storage_class,
             owner: shown_owner.map(|owner| cx.owner_shown(&entry.record, owner)),
             key: entry.key,
+            details,
         })
     };
     page.entries.into_iter().filter_map(entry).collect()

@@ -15,6 +15,7 @@ mod download;
 mod encryption;
 mod get_object;
 mod lifecycle;
+mod list_details;
 mod list_object_versions;
 mod list_objects;
 mod mfa_delete;

@@ -244,3 +244,16 @@ async fn a_refusal_of_public_access_names_what_lifts_it() {
     let policy = r#"{"Statement":{"Effect":"Allow","Principal":"*","Action":"s3:GetObject","Resource":"arn:aws:s3:::bucket/*"}}"#;
     names(world.configure("/bucket?policy=", policy).send().await, "esker bucket publish");
 }
+
+// s3-rules 42
+#[tokio::test]
+async fn lists_show_the_metadata_of_objects_whose_acl_allows_reading() {
+    let world = world("ObjectWriter").await;
+    set(&world, "/bucket?acl=", "public-read").await.expect(200);
+    for acl in ["private", "public-read"] {
+        let put = world.put(&format!("/bucket/{acl}"), "x").header("x-amz-acl", acl);
+        put.header("x-amz-meta-acl", acl).send().await.expect(200);
+    }
+    let list = world.get("/bucket?list-type=2&metadata=true").send_anonymously().await.expect(200);
+    assert_eq!(list.elements("X-Amz-Meta-Acl"), ["public-read"]);
+}

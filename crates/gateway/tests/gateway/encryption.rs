@@ -490,3 +490,16 @@ async fn an_upload_meets_a_policy_that_requires_encryption_only_if_it_asked_for_
     first_request_counts(&world.0, &key_id, "alias/second", &format!("{OWN}:aws:kms {key_id}:alias/second"))
         .await;
 }
+
+// s3-rules 42
+#[tokio::test]
+async fn lists_show_no_metadata_of_objects_with_a_clients_key() {
+    let world = Encrypting::with_ring().await;
+    for (mode, name) in [(Customer, "customer"), (Managed, "managed")] {
+        let put = mode.write(world.request("PUT", &format!("/bucket/{name}"))).body("x");
+        put.header("x-amz-meta-mode", name).header("x-amz-tagging", name).send().await.expect(200);
+    }
+    let list = world.request("GET", "/bucket?list-type=2&metadata=true").send().await.expect(200);
+    assert_eq!(list.elements("X-Amz-Meta-Mode"), ["managed"]);
+    assert_eq!(list.elements("UserTags").len(), 1);
+}

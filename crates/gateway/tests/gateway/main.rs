@@ -18,6 +18,7 @@ mod encryption;
 mod forms;
 mod headers;
 mod jobs;
+mod list_details;
 mod lists;
 mod locks;
 mod losses;

@@ -9,7 +9,7 @@ use esker_access::{
     Acl, Action, CannedAcl, CanonicalId, Context, Grant, Grantee, Key, KeyName, ObjectAccess, Permission,
 };
 use esker_index::command::{SeenVersion, Target};
-use esker_index::query::VersionAnswer;
+use esker_index::query::{VersionAnswer, VersionEntry};
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::{BucketId, BucketName, Moment, ObjectKey, VersionId};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -169,6 +169,21 @@ impl Sender<'_> {
         // The bucket's account replaces and deletes whatever is there.
         let by_access = bucket.has_acls() && !(replaces(action) && is_own);
         by_access || !replaces(action) && self.asks_for_tags(action, bucket)
+    }
+
+    /// Looks up the very version that a list shows. `None`: it was removed or replaced since.
+    pub(super) async fn look_up_listed(
+        &self,
+        action: Action,
+        bucket: &BucketAccess,
+        entry: &VersionEntry,
+        at: Option<Moment>,
+    ) -> Result<Option<Arc<Existing>>, S3Error> {
+        let named = (&bucket.name, &entry.key, Some(entry.record.id.to_owned()), at);
+        let existing = self.look_up(action, Owner::Bucket(bucket), named).await?;
+        let seen = self.seen.find(bucket.id, &entry.key, Some(entry.record.id.to_owned()));
+        let sequence = seen.and_then(|(seen, _)| seen.state).map(|state| state.sequence);
+        Ok((at.is_some() || sequence == Some(entry.sequence)).then_some(existing))
     }
 
     /// Looks it up, whether or not a decision depends on it.

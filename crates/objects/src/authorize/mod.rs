@@ -11,6 +11,7 @@ mod existing;
 mod find;
 mod given;
 mod guard;
+mod listed;
 mod operations;
 mod origin;
 mod sender;
@@ -20,6 +21,7 @@ mod uploads;
 pub use creator::{Creator, Delegate};
 pub use given::Given;
 pub use guard::Task;
+pub use listed::Readable;
 pub use origin::{Actor, Authenticated, Identity, Scheme, SignedBy, TlsVersion};
 pub use sender::{Knowledge, Sender};
 

@@ -4,7 +4,7 @@ use crate::error::S3Error;
 use crate::request::list::{EncodingType, decode_token, page_size};
 use crate::request::operation::{
     Continuation, ListBuckets, ListMultipartUploads, ListObjectVersions, ListObjects, ListObjectsV2,
-    OwnerField, UploadsMarker, VersionsMarker,
+    MetadataField, OwnerField, UploadsMarker, VersionsMarker,
 };
 use crate::request::query::Query;
 use crate::request::version::parse_version_id;
@@ -14,6 +14,8 @@ use esker_types::{BucketName, UploadId};
 /// [`LIST_KEYS_MAX`] as page sizes are counted.
 pub(super) const PAGE_MAX: u16 = 1000;
 const _: () = assert!(LIST_KEYS_MAX == PAGE_MAX as usize);
+/// With metadata, an entry may cost a lookup and tens of kilobytes.
+const METADATA_PAGE_MAX: u16 = 250;
 
 pub(super) fn list_buckets(query: &Query) -> Result<ListBuckets, S3Error> {
     // s3-rules 32
@@ -55,14 +57,16 @@ pub(super) fn list_objects_v2(bucket: BucketName, query: &Query) -> Result<ListO
         Some(value) if value.eq_ignore_ascii_case("true") => OwnerField::Include,
         _ => OwnerField::Omit,
     };
+    let (metadata, page_max) = metadata_field(query);
     Ok(ListObjectsV2 {
         bucket,
         prefix: text(query, "prefix"),
         delimiter: non_empty(query, "delimiter").map(str::to_owned),
-        max_keys: page_size("max-keys", query.get("max-keys"), PAGE_MAX)?,
+        max_keys: page_size("max-keys", query.get("max-keys"), page_max)?,
         start_after: non_empty(query, "start-after").map(str::to_owned),
         continuation,
         owner,
+        metadata,
         encoding: EncodingType::parse(query.get("encoding-type"))?,
     })
 }
@@ -78,12 +82,14 @@ pub(super) fn list_object_versions(bucket: BucketName, query: &Query) -> Result<
             return Err(S3Error::invalid_argument("version-id-marker", version.to_string(), message));
         }
     };
+    let (metadata, page_max) = metadata_field(query);
     Ok(ListObjectVersions {
         bucket,
         prefix: text(query, "prefix"),
         delimiter: non_empty(query, "delimiter").map(str::to_owned),
-        max_keys: page_size("max-keys", query.get("max-keys"), PAGE_MAX)?,
+        max_keys: page_size("max-keys", query.get("max-keys"), page_max)?,
         marker,
+        metadata,
         encoding: EncodingType::parse(query.get("encoding-type"))?,
     })
 }
@@ -108,6 +114,14 @@ pub(super) fn list_multipart_uploads(
         marker,
         encoding: EncodingType::parse(query.get("encoding-type"))?,
     })
+}
+
+/// Whether a list has metadata, and the longest page that it may have then.
+fn metadata_field(query: &Query) -> (MetadataField, u16) {
+    match query.get("metadata") {
+        Some("true") => (MetadataField::Include, METADATA_PAGE_MAX),
+        _ => (MetadataField::Omit, PAGE_MAX),
+    }
 }
 
 fn parse_upload_marker(text: &str) -> Result<UploadId, S3Error> {

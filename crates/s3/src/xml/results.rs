@@ -2,10 +2,12 @@
 
 pub use super::delete_result::{DeleteMarkerEffect, DeleteOutcome, DeleteResult};
 
+use crate::request::ObjectHeaders;
 use crate::request::operation::{
     GetObjectAttributes, ListMultipartUploads, ListObjectVersions, ListObjects, ListObjectsV2, ListParts,
     UploadsMarker, VersionsMarker,
 };
+use crate::tags::TagSet;
 use esker_types::{
     BucketName, Checksum, ChecksumAlgorithm, ChecksumType, ETag, MfaDelete, ObjectChecksum, ObjectKey,
     StorageClass, Timestamp, UploadId, VersionId, VersioningState,
@@ -100,6 +102,15 @@ pub enum ReportedClass {
     Gone,
 }
 
+/// What `metadata=true` adds to an entry of a list (s3-rules 42).
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct EntryDetails {
+    /// Its stored headers; `None` if the caller may not see them.
+    pub headers: Option<ObjectHeaders>,
+    /// Its tags; empty if the caller may not see them.
+    pub tags: TagSet,
+}
+
 /// One object of a list of current versions.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ObjectEntry {
@@ -117,6 +128,8 @@ pub struct ObjectEntry {
     pub storage_class: ReportedClass,
     /// Its owner; `None` leaves the element out.
     pub owner: Option<Owner>,
+    /// Its metadata and tags, if they were asked for.
+    pub details: Option<Box<EntryDetails>>,
 }
 
 /// `ListBucketResult` of ListObjects.
@@ -174,6 +187,8 @@ pub struct VersionEntry {
     pub owner: Owner,
     /// What distinguishes an object from a delete marker.
     pub kind: VersionKind,
+    /// Its metadata and tags, if they were asked for.
+    pub details: Option<Box<EntryDetails>>,
 }
 
 /// An object or a delete marker.

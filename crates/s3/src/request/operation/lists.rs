@@ -50,6 +50,8 @@ pub struct ListObjectsV2 {
     pub continuation: Option<Continuation>,
     /// Whether entries name their owner.
     pub owner: OwnerField,
+    /// Whether entries have their metadata and tags.
+    pub metadata: MetadataField,
     /// How the reply writes keys.
     pub encoding: EncodingType,
 }
@@ -82,6 +84,15 @@ pub enum OwnerField {
     Omit,
 }
 
+/// Whether a list's entries carry `<UserMetadata>` and `<UserTags>`, as MinIO's do with `metadata=true` (s3-rules 42).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum MetadataField {
+    /// They do.
+    Include,
+    /// They do not.
+    Omit,
+}
+
 /// `GET /bucket?versions`
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ListObjectVersions {
@@ -95,6 +106,8 @@ pub struct ListObjectVersions {
     pub max_keys: u16,
     /// Where to resume.
     pub marker: Option<VersionsMarker>,
+    /// Whether entries have their metadata and tags.
+    pub metadata: MetadataField,
     /// How the reply writes keys.
     pub encoding: EncodingType,
 }

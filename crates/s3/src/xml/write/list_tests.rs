@@ -3,7 +3,7 @@
 use super::tests::{bucket, check, etag, key, owner, time};
 use crate::request::list::EncodingType;
 use crate::request::operation::{
-    Continuation, ListObjectVersions, ListObjects, ListObjectsV2, OwnerField, VersionsMarker,
+    Continuation, ListObjectVersions, ListObjects, ListObjectsV2, MetadataField, OwnerField, VersionsMarker,
 };
 use crate::xml::results::*;
 use esker_types::{
@@ -22,6 +22,7 @@ fn entry(text: &str, owner: Option<Owner>) -> ObjectEntry {
         size: 7,
         storage_class: ReportedClass::Stored(StorageClass::Standard),
         owner,
+        details: None,
     }
 }
 
@@ -98,6 +99,7 @@ fn objects_v2_url_encoded() {
         start_after: Some("a b\u{1}".to_owned()),
         continuation: Some(Continuation { token: "AWE+/=".to_owned(), resume_after: "a".to_owned() }),
         owner: OwnerField::Omit,
+        metadata: MetadataField::Omit,
         encoding: EncodingType::Url,
     };
     let result = ListObjectsV2Result {
@@ -144,6 +146,7 @@ fn versions_request() -> ListObjectVersions {
         delimiter: None,
         max_keys: 3,
         marker: None,
+        metadata: MetadataField::Omit,
         encoding: EncodingType::Plain,
     }
 }
@@ -163,6 +166,7 @@ fn versions_and_delete_markers_are_interleaved() {
         last_modified: Timestamp(784_111_777_120_000 + micros),
         owner: owner(),
         kind,
+        details: None,
     };
     let object = || VersionKind::Object {
         etag: etag(),

@@ -65,6 +65,7 @@ fn contents(w: &mut Writer, entries: &[ObjectEntry], encoding: EncodingType) {
                 w.owner("Owner", owner);
             }
             w.plain("StorageClass", entry.storage_class.name());
+            w.entry_details(entry.details.as_deref());
         });
     }
 }

@@ -7,6 +7,7 @@ mod common;
 mod cors;
 mod delete;
 mod encryption;
+mod entry_details;
 mod error;
 mod lifecycle;
 mod lists;

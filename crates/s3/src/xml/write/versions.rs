@@ -51,5 +51,6 @@ fn version_entry(w: &mut Writer, entry: &VersionEntry, encoding: EncodingType) {
             w.plain("StorageClass", storage_class.name());
         }
         w.owner("Owner", &entry.owner);
+        w.entry_details(entry.details.as_deref());
     });
 }
