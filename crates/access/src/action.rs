@@ -76,7 +76,7 @@ actions! {
         GetAccountQuota PutAccountQuota
         AddNode ChangeSettings CreateAccount DeleteAccount DrainNode FinishUpgrade GetStatus ListAccounts ListRootKeys
         PutBucketQuota RemoveNode ReplaceIdentityKey ReplaceNode ResetRootKeys RetireRootKey UndrainNode UpdateAccount
-        UpgradeCluster CreateBackup AcceptDataLoss VerifyData
+        UpgradeCluster CreateBackup AcceptDataLoss VerifyData Import
     }
 }
 
