@@ -123,7 +123,8 @@ impl Signer {
         request.body(encoded)
     }
 
-    fn date_time(&self) -> String {
+    /// The value of `x-amz-date`.
+    pub fn date_time(&self) -> String {
         let format = format_description!("[year][month][day]T[hour][minute][second]Z");
         self.time.format(&format).expect("the format fits every time")
     }
@@ -132,7 +133,8 @@ impl Signer {
         self.date_time()[..8].to_owned()
     }
 
-    fn scope(&self) -> String {
+    /// What follows the access key in a credential.
+    pub fn scope(&self) -> String {
         format!("{}/{}/{}/aws4_request", self.date(), self.region, self.service)
     }
 
@@ -141,7 +143,8 @@ impl Signer {
         format!("AWS4-HMAC-SHA256\n{}\n{}\n{hash}", self.date_time(), self.scope())
     }
 
-    fn signature(&self, text: &str) -> String {
+    /// The signature of a string to sign, or of a form's policy.
+    pub fn signature(&self, text: &str) -> String {
         let mut key = format!("AWS4{}", self.secret_key).into_bytes();
         for part in [self.date().as_str(), &self.region, self.service, "aws4_request"] {
             key = hmac(&key, part);

@@ -72,7 +72,7 @@ actions! {
     "sts" { AssumeRole AssumeRoleWithWebIdentity GetCallerIdentity GetFederationToken GetSessionToken SetSourceIdentity TagSession }
     "esker" {
         ActivateEncryptionKey EncryptBucket ListEncryptionKeys RewrapEnvelopes
-        RecoverAccount
+        RecoverAccount ImportAccessKey
         GetAccountQuota PutAccountQuota
         AddNode ChangeSettings CreateAccount DeleteAccount DrainNode FinishUpgrade GetStatus ListAccounts ListRootKeys
         PutBucketQuota RemoveNode ReplaceIdentityKey ReplaceNode ResetRootKeys RetireRootKey UndrainNode UpdateAccount
@@ -112,6 +112,7 @@ impl Action {
             | Action::UpdateAccount
             | Action::DeleteAccount
             | Action::RecoverAccount
+            | Action::ImportAccessKey
             | Action::ReplaceIdentityKey
             | Action::ResetRootKeys
             | Action::RetireRootKey => true,
@@ -279,6 +280,7 @@ mod tests {
             ("iam:AttachUserPolicy", true),
             ("iam:TagUser", true),
             ("esker:CreateAccount", true),
+            ("esker:ImportAccessKey", true),
             ("iam:GetUser", false),
             ("iam:ListAccessKeys", false),
             ("s3:PutBucketPolicy", false),

@@ -3,8 +3,9 @@
 
 use esker_s3::printable::printable_lines;
 use indicatif::{ProgressBar, ProgressStyle};
+use rustix::termios::{LocalModes, OptionalActions, tcgetattr, tcsetattr};
 use std::error::Error;
-use std::io::{IsTerminal as _, Write as _};
+use std::io::{BufRead as _, IsTerminal as _, Read as _, Write as _};
 use std::process::ExitCode;
 
 /// Tells the user something that is not part of the result.
@@ -40,6 +41,39 @@ pub fn confirm(plan: &str, question: &str) -> Result<bool, crate::Error> {
     let mut answer = String::new();
     let _ = std::io::stdin().read_line(&mut answer);
     Ok(matches!(answer.trim().to_lowercase().as_str(), "y" | "yes"))
+}
+
+/// Reads a secret from standard input: one line, without its line end. A terminal gets a prompt, and does not echo.
+pub(crate) fn read_secret(name: &str) -> Result<String, crate::Error> {
+    const BYTES_MAX: u64 = 4_096;
+    let (stdin, mut text) = (std::io::stdin(), String::new());
+    let mut input = stdin.lock().take(BYTES_MAX);
+    let read = if stdin.is_terminal() {
+        without_echo(|| {
+            let _ = writeln!(std::io::stderr(), "Enter the {name} (it is not shown):");
+            input.read_line(&mut text)
+        })
+    } else {
+        input.read_to_string(&mut text)
+    };
+    read.map_err(|error| crate::Error::Usage(format!("the {name} can't be read: {error}")))?;
+    let mut lines = text.strip_prefix(esker_client::text_file::MARK).unwrap_or(&text).lines();
+    match (lines.next(), lines.next()) {
+        (Some(line), None) if !line.is_empty() && input.limit() > 0 => Ok(line.to_owned()),
+        _ => Err(crate::Error::Usage(format!(
+            "standard input must hold the {name}: one line, and nothing else"
+        ))),
+    }
+}
+
+fn without_echo<T>(read: impl FnOnce() -> std::io::Result<T>) -> std::io::Result<T> {
+    let before = tcgetattr(std::io::stdin())?;
+    let mut silent = before.clone();
+    silent.local_modes.remove(LocalModes::ECHO);
+    tcsetattr(std::io::stdin(), OptionalActions::Now, &silent)?;
+    let result = read();
+    tcsetattr(std::io::stdin(), OptionalActions::Now, &before)?;
+    result
 }
 
 /// Prints a part of a result.

@@ -5,8 +5,8 @@ use esker_s3::auth::Service;
 use esker_s3::encoding::encode;
 use esker_s3::xml::Element;
 
-/// How the names of calls begin that change nothing, or only issue temporary keys.
-const REPEATABLE: [&str; 4] = ["Get", "List", "Simulate", "AssumeRole"];
+/// How the names of calls begin that change nothing, only issue temporary keys, or are idempotent.
+const REPEATABLE: [&str; 5] = ["Get", "List", "Simulate", "AssumeRole", "ImportAccessKey"];
 
 impl Client {
     /// Makes a call of IAM, and returns its result element; an empty one if the call has no output.

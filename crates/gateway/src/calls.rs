@@ -57,6 +57,15 @@ fn parameters(head: &RequestHead<'_>, body: &[u8]) -> Vec<u8> {
     [head.query.as_bytes(), b"&", body].concat()
 }
 
+/// Reads a signed call. A secret key is refused in the URL, which proxies log.
+fn parse_signed(head: &RequestHead<'_>, body: &[u8]) -> Result<Call, ApiError> {
+    if head.query.split('&').any(|pair| pair.starts_with("SecretAccessKey=")) {
+        let message = "SecretAccessKey must not be in the URL; send it in the body of a POST.";
+        return Err(ApiError::new(ErrorCode::InvalidInput, message));
+    }
+    Call::parse(&parameters(head, body))
+}
+
 /// What a call must pass before it is decided.
 #[derive(Clone, Copy)]
 pub(crate) struct Doors<'a> {
@@ -144,7 +153,7 @@ impl Calls {
         let signed = authenticate()?;
         let sender = arrival.sender(signed.as_ref());
         request_trace::signed_by(&sender.caller.principal);
-        let call = Call::parse(&parameters(&head, &body))?;
+        let call = parse_signed(&head, &body)?;
         if let Some(signed) = &signed {
             core.key_uses.note(signed, call.service().name());
             count(throttle, signed, &call).map_err(|error| refusal(&error))?;

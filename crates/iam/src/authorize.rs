@@ -177,7 +177,8 @@ impl Request<'_> {
         self.authorize_for(self.operation.action, resource)
     }
 
-    fn authorize_for(&self, action: Action, resource: Resource<'_>) -> Result<(), ApiError> {
+    /// Whether the caller may do something else that the call implies.
+    pub(crate) fn authorize_for(&self, action: Action, resource: Resource<'_>) -> Result<(), ApiError> {
         let context = LazyLock::new(|| self.condition_context());
         let request = esker_access::Request {
             principal: &self.context.caller.principal,

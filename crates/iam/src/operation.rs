@@ -4,8 +4,8 @@
 //! ignored: one that is misspelt may be the one that limits something.
 
 use crate::answer::{
-    accounts, attachments, boundaries, devices, documents, entities, groups, keys, policies, providers,
-    simulations, sts, tags, tenants, user_removal, versions, web_identity,
+    accounts, attachments, boundaries, devices, documents, entities, groups, keys, new_keys, policies,
+    providers, simulations, sts, tags, tenants, user_removal, versions, web_identity,
 };
 use crate::call::Service;
 use crate::context::Request;
@@ -141,8 +141,10 @@ pub(crate) static OPERATIONS: &[Operation] = &[
     call(Action::RemoveUserFromGroup, GROUP, "GroupName UserName", groups::remove),
     call(Action::ListGroupsForUser, USER, "UserName Marker MaxItems", groups::list_for_user),
 
-    // `Policy` and `DurationSeconds` are ours: they make the key of a service.
-    call(Action::CreateAccessKey, On::UserOrCaller, "UserName Policy DurationSeconds", keys::create),
+    // All parameters but `UserName` are ours, and so is the second call.
+    call(Action::CreateAccessKey, On::UserOrCaller, "UserName Service Policy DurationSeconds Name Description Status", new_keys::create),
+    call(Action::ImportAccessKey, USER,
+        "UserName AccessKeyId SecretAccessKey Service Policy DurationSeconds ExpirationDate Name Description Status", new_keys::import),
     call(Action::ListAccessKeys, On::UserOrCaller, "UserName Marker MaxItems", keys::list),
     call(Action::UpdateAccessKey, On::UserOrCaller, "UserName AccessKeyId Status", keys::update),
     call(Action::DeleteAccessKey, On::UserOrCaller, "UserName AccessKeyId", keys::delete),

@@ -31,7 +31,7 @@ pub(crate) struct Token {
     /// Managed policies that limit the session as well.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) policies: Vec<EntityId>,
-    /// The service key that the session began with, and ends with.
+    /// The reference of the service key that the session began with, and ends with.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) service_key: Option<String>,
 }
@@ -183,10 +183,7 @@ pub(crate) fn caller(directory: &Directory, token: &Token, now: Timestamp) -> Op
     });
     let managed = token.policies.iter().map(|id| directory.attached(id));
     let service_key = match &token.service_key {
-        Some(id) => {
-            let key = directory.access_key(id).filter(|key| key.is_valid_at(now))?;
-            Some(directory.ceiling(key)?)
-        }
+        Some(reference) => Some(directory.ceiling(directory.valid_key(reference, now)?)?),
         None => None,
     };
     Some(Caller {

@@ -1,6 +1,6 @@
 //! Who signed a request, in a form that can be stored, for work that goes on after the request.
 
-use crate::directory::{Caller, Directory};
+use crate::directory::{AccessKey, Caller, Directory};
 use crate::session::{self, Token};
 use esker_access::{AccountId, Principal};
 use esker_types::Timestamp;
@@ -17,7 +17,7 @@ pub struct Signer(Credential);
 enum Credential {
     /// The keys of the root of the account with this id.
     Root(String),
-    /// A user's access key.
+    /// The reference of a user's access key.
     Key(String),
     /// A temporary key.
     Session(Box<Token>),
@@ -32,8 +32,8 @@ impl Signer {
         }
     }
 
-    pub(crate) fn key(id: &str) -> Signer {
-        Signer(Credential::Key(id.to_owned()))
+    pub(crate) fn key(key: &AccessKey) -> Signer {
+        Signer(Credential::Key(key.reference()))
     }
 
     pub(crate) fn session(token: &Token) -> Signer {
@@ -49,9 +49,7 @@ impl Signer {
             Credential::Root(account) => {
                 Some(Arc::new(Caller::root(directory.account(AccountId::parse(account)?)?.clone())))
             }
-            Credential::Key(id) => {
-                directory.caller_of_key(directory.access_key(id).filter(|key| key.is_valid_at(now))?)
-            }
+            Credential::Key(reference) => directory.caller_of_key(directory.valid_key(reference, now)?),
             Credential::Session(token) => session::caller(directory, token, now).map(Arc::new),
         }
     }

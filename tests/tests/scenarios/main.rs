@@ -26,6 +26,7 @@ mod encodings;
 mod encryption;
 mod engine_sled;
 mod floods;
+mod given_keys;
 mod health;
 mod jobs;
 mod keys;

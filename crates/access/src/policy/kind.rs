@@ -13,8 +13,10 @@ pub enum PolicyKind<'a> {
     OfGroup,
     /// One that belongs to a role.
     OfRole,
-    /// One that limits a session or a service key.
+    /// One that limits a session, or a service key below format level 5.
     Session,
+    /// One that limits a service key. It travels in no token, so it may be longer.
+    ServiceKey,
     /// Who may take on a role.
     Trust,
     /// The policy of the bucket with this name.
@@ -28,7 +30,7 @@ impl PolicyKind<'_> {
     /// Most characters without white space; of those that belong to one user, group or role, for all of them together.
     pub const fn length_max(self) -> usize {
         match self {
-            PolicyKind::Managed => 6_144,
+            PolicyKind::Managed | PolicyKind::ServiceKey => 6_144,
             PolicyKind::OfUser | PolicyKind::Session | PolicyKind::Trust => 2_048,
             PolicyKind::OfGroup => 5_120,
             PolicyKind::OfRole => 10_240,

@@ -1,18 +1,17 @@
 //! `esker key`
 
-use super::WantedPolicy;
+use super::KeyArgs;
 use super::disabled::DisabledUsers;
 use super::grants;
 use super::policies::{self, Chosen};
-use crate::Error;
 use crate::format::table;
 use crate::report::Report;
+use crate::{Error, terminal};
 use esker_client::{Client, Fields as _};
 use esker_s3::xml::Element;
 use serde::Serialize;
 use serde_json::{Value, json};
 use std::fmt;
-use std::time::Duration;
 
 /// Whether requests with a key are accepted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -66,28 +65,61 @@ pub(super) async fn of(client: &Client, user: &str) -> Result<Vec<Element>, Erro
     Ok(client.iam_list("ListAccessKeys", &[("UserName", user)], "AccessKeyMetadata").await?)
 }
 
-pub(super) async fn add(
-    client: &Client,
-    user: &str,
-    wanted: &WantedPolicy,
-    expires: Option<Duration>,
-) -> Result<Report, Error> {
-    let mut parameters = vec![("UserName", user.to_owned())];
-    if let Some(policy) = &wanted.policy {
-        let document = match policies::choose(client, policy, &wanted.bucket).await? {
-            Chosen::Limited(grant) => {
-                grants::warn_of_missing_buckets(client, &grant).await;
-                grant.document()
-            }
-            Chosen::Whole(arn) => policies::document(client, &arn).await?,
-        };
-        parameters.push(("Policy", document));
+pub(super) async fn add(client: &Client, args: &KeyArgs) -> Result<Report, Error> {
+    let (user, policy) = (args.user.as_str(), policy(client, args).await?);
+    let seconds = args.expires.map(|time| time.as_secs().to_string());
+    // Earlier releases refuse parameters that they don't know, so only the given ones are sent.
+    let options = [
+        ("UserName", Some(user)),
+        ("Service", args.service.then_some("true")),
+        ("Policy", policy.as_deref()),
+        ("DurationSeconds", seconds.as_deref()),
+        ("Name", args.name.as_deref()),
+        ("Description", args.description.as_deref()),
+        ("Status", args.disabled.then_some("Inactive")),
+    ];
+    let parameters: Vec<_> = options.into_iter().filter_map(|(name, value)| Some((name, value?))).collect();
+    if let Some(id) = &args.access_key_id {
+        return import(client, user, id, &parameters).await;
     }
-    parameters.extend(expires.map(|time| ("DurationSeconds", time.as_secs().to_string())));
-    let parameters: Vec<_> = parameters.iter().map(|(name, value)| (*name, value.as_str())).collect();
     let key = NewKey::read(client, &client.iam("CreateAccessKey", &parameters).await?, "AccessKey");
     let until = key.expires.as_ref().map(|end| format!("The key ends at {end}. ")).unwrap_or_default();
-    Ok(Report::new(format!("{until}{key}"), &json!({ "user": user, "key": key })))
+    Ok(Report::new(format!("{until}{key}"), &json!({ "user": user, "key": key, "added": true })))
+}
+
+/// The document that limits a new key.
+async fn policy(client: &Client, args: &KeyArgs) -> Result<Option<String>, Error> {
+    if let Some(file) = &args.policy_file {
+        let text = policies::read_file(file)?;
+        // IAM takes an empty document for none, and the key would have no limit.
+        if text.is_empty() {
+            return Err(Error::Usage(format!("{} is empty; it must hold a policy", file.display())));
+        }
+        return Ok(Some(text));
+    }
+    let Some(name) = &args.wanted.policy else { return Ok(None) };
+    Ok(Some(match policies::choose(client, name, &args.wanted.bucket).await? {
+        Chosen::Limited(grant) => {
+            grants::warn_of_missing_buckets(client, &grant).await;
+            grant.document()
+        }
+        Chosen::Whole(arn) => policies::document(client, &arn).await?,
+    }))
+}
+
+async fn import(client: &Client, user: &str, id: &str, options: &[(&str, &str)]) -> Result<Report, Error> {
+    let secret = terminal::read_secret("secret key")?;
+    let mut parameters = vec![("AccessKeyId", id), ("SecretAccessKey", secret.as_str())];
+    parameters.extend_from_slice(options);
+    let reply = client.iam("ImportAccessKey", &parameters).await?;
+    let is_new = reply.field("Created") == "true";
+    let (rows, keys) = describe(&[reply.into_child("AccessKey")], None);
+    let text = if is_new {
+        format!("key {id} of {user} is added\n")
+    } else {
+        format!("{user} already has the key {id}; nothing was changed, and it stays like this:\n\n{rows}")
+    };
+    Ok(Report::new(text, &json!({ "user": user, "key": keys.first(), "added": is_new })))
 }
 
 /// Lists the keys of one user, or of all.
@@ -128,18 +160,23 @@ pub(super) fn describe(listed: &[Element], is_user_disabled: Option<bool>) -> (S
     (format!("{rows}\n"), keys)
 }
 
-const HEADER: [&str; 5] = ["KEY", "STATUS", "CREATED", "ENDS", "LIMITED"];
+const HEADER: [&str; 7] = ["KEY", "STATUS", "CREATED", "ENDS", "LIMITED", "SERVICE", "NAME"];
 
 /// A key as cells below [`HEADER`], and as JSON.
 fn entry(key: &Element, is_user_disabled: Option<bool>) -> (Vec<&str>, Value) {
     let [id, status, created] = ["AccessKeyId", "Status", "CreateDate"].map(|name| key.field(name));
     let (ends, limited) =
         (Some(key.field("ExpirationDate")).filter(|ends| !ends.is_empty()), key.find("Policy").is_some());
-    let mut cells = vec![id, status, created, ends.unwrap_or("-"), if limited { "yes" } else { "no" }];
+    // Releases up to 0.4.1 don't send `Service`.
+    let service = limited || key.field("Service") == "true";
+    let name = Some(key.field("Name")).filter(|name| !name.is_empty());
+    let [is_limited, is_service] = [limited, service].map(|it| if it { "yes" } else { "no" });
+    let mut cells =
+        vec![id, status, created, ends.unwrap_or("-"), is_limited, is_service, name.unwrap_or("-")];
     cells.extend((is_user_disabled == Some(true)).then_some("(user disabled)"));
     let document = json!({
         "accessKey": id, "status": status, "created": created, "expires": ends, "limited": limited,
-        "userDisabled": is_user_disabled,
+        "userDisabled": is_user_disabled, "service": service, "name": name, "description": key.optional("Description"),
     });
     (cells, document)
 }

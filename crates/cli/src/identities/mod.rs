@@ -15,7 +15,7 @@ mod users;
 
 pub(crate) use groups::{GroupCommand, run as run_group};
 
-use clap::{Args, Subcommand};
+use clap::{ArgGroup, Args, Subcommand};
 use esker_types::units::parse_duration;
 use std::io::IsTerminal as _;
 use std::path::PathBuf;
@@ -42,6 +42,7 @@ Exit codes: 0 done, 1 refused or failed, 2 wrong usage, 3 no answer.
 Examples:
   esker user add anna --policy read-only --bucket photos
   esker key add anna --policy append-only --bucket backups --expires 90d
+  esker key add anna --service --name ci --access-key-id ci@example.com < secret.txt
   esker policy add reports reports.json && esker group attach staff reports
   esker policy explain --user anna --action s3:PutObject --resource photos/a.jpg";
 
@@ -92,18 +93,40 @@ pub(crate) struct WantedPolicy {
     bucket: Vec<String>,
 }
 
+#[derive(Args)]
+#[command(group(ArgGroup::new("service_key").args(["service", "policy", "policy_file"]).multiple(true)))]
+pub(crate) struct KeyArgs {
+    /// The user's name
+    user: String,
+    /// Imports the key with this id instead of generating one; its secret is read from standard input
+    #[arg(long, value_name = "KEY")]
+    access_key_id: Option<String>,
+    /// Makes a service key, as a policy does: a user can have 100 of them, and they can't change users or keys
+    #[arg(long)]
+    service: bool,
+    #[command(flatten)]
+    wanted: WantedPolicy,
+    /// What is allowed, as a JSON document
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["policy", "bucket"])]
+    policy_file: Option<PathBuf>,
+    /// When a service key ends, such as 90d
+    #[arg(long, value_name = "TIME", requires = "service_key", value_parser = lifetime)]
+    expires: Option<Duration>,
+    /// A name that lists show
+    #[arg(long, value_name = "NAME")]
+    name: Option<String>,
+    /// What the key is for
+    #[arg(long, value_name = "TEXT")]
+    description: Option<String>,
+    /// Adds the key disabled
+    #[arg(long)]
+    disabled: bool,
+}
+
 #[derive(Subcommand)]
 pub(crate) enum KeyCommand {
-    /// Makes another key for a user; with a policy it never does more than that, whatever the user may do
-    Add {
-        /// The user's name
-        user: String,
-        #[command(flatten)]
-        wanted: WantedPolicy,
-        /// When a key with a policy of its own ends, such as 90d
-        #[arg(long, value_name = "TIME", requires = "policy", value_parser = lifetime)]
-        expires: Option<Duration>,
-    },
+    /// Makes another key for a user, or imports an existing one; with a policy it never does more than that
+    Add(KeyArgs),
     /// Lists the keys of a user, or of all users
     List {
         /// The user's name
@@ -317,7 +340,7 @@ pub(crate) async fn run_user(cx: &Context, command: UserCommand) -> Result<Repor
 pub(crate) async fn run_key(cx: &Context, command: KeyCommand) -> Result<Report, Error> {
     let client = &cx.client;
     match command {
-        KeyCommand::Add { user, wanted, expires } => keys::add(client, &user, &wanted, expires).await,
+        KeyCommand::Add(args) => keys::add(client, &args).await,
         KeyCommand::List { user } => keys::list(client, user.as_deref()).await,
         KeyCommand::Disable { key } => keys::set_status(client, &key, keys::Status::Inactive).await,
         KeyCommand::Enable { key } => keys::set_status(client, &key, keys::Status::Active).await,

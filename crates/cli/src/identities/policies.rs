@@ -65,6 +65,10 @@ fn refuse_built_in(name: &str) -> Result<(), Error> {
     }
 }
 
+pub(super) fn read_file(file: &Path) -> Result<String, Error> {
+    text_file::read(file, FILE_BYTES_MAX).map_err(|error| Error::Usage(error.to_string()))
+}
+
 /// Creates a policy, or gives an existing one a new document if `may_replace`.
 pub(super) async fn add(
     client: &Client,
@@ -73,7 +77,7 @@ pub(super) async fn add(
     may_replace: bool,
 ) -> Result<Report, Error> {
     refuse_built_in(name)?;
-    let text = text_file::read(file, FILE_BYTES_MAX).map_err(|error| Error::Usage(error.to_string()))?;
+    let text = read_file(file)?;
     let document = ("PolicyDocument", text.as_str());
     let (arn, is_new) = match client.iam("CreatePolicy", &[("PolicyName", name), document]).await {
         Ok(reply) => (reply.field("Policy/Arn").to_owned(), true),

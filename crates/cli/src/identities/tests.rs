@@ -296,7 +296,7 @@ async fn a_key_can_be_limited_disabled_and_removed() {
     assert_eq!(store.run(&format!("key disable {key}")).await, format!("key {key} of anna is disabled\n"));
     let listed = store.run("key list anna").await;
     let row = listed.lines().find(|line| line.contains(key)).expect("listed");
-    assert!(row.contains("Inactive") && row.trim_end().ends_with("yes"), "{row}");
+    assert!(row.contains("Inactive") && row.split_whitespace().skip(4).eq(["yes", "yes", "-"]), "{row}");
     assert_eq!(store.run(&format!("key enable {key}")).await, format!("key {key} of anna is enabled\n"));
     assert_eq!(store.run(&format!("key remove {key}")).await, format!("key {key} of anna is removed\n"));
     assert!(!store.run("key list anna").await.contains(key));

@@ -2,7 +2,7 @@
 
 use super::describe::{Extent, boundary, describe, document, tags};
 use super::entities::count_max;
-use super::{attachments, groups, keys, policies, versions};
+use super::{attachments, groups, new_keys, policies, versions};
 use crate::context::{Request, Subject};
 use crate::directory::{Directory, Managed};
 use crate::error::{ApiError, ErrorCode, refuse};
@@ -28,7 +28,7 @@ pub(crate) fn summary(request: &Request<'_>) -> Result<Reply, ApiError> {
         ("RolesQuota", count_max(EntityKind::Role)),
         ("PoliciesQuota", count_max(EntityKind::Policy)),
         ("GroupsPerUserQuota", groups::GROUPS_MAX),
-        ("AccessKeysPerUserQuota", keys::KEYS_MAX),
+        ("AccessKeysPerUserQuota", new_keys::KEYS_MAX),
         ("VersionsPerPolicyQuota", versions::VERSIONS_MAX),
         ("AttachedPoliciesPerUserQuota", attachments::POLICIES_MAX),
         ("AttachedPoliciesPerGroupQuota", attachments::POLICIES_MAX),

@@ -1,71 +1,12 @@
-//! Users' access keys, and the keys of services.
+//! Lists, disables and deletes users' access keys.
 
 use crate::context::Request;
 use crate::directory::AccessKey;
 use crate::error::{ApiError, ErrorCode, refuse};
 use crate::reply::{Element, Page, Reply, list as list_of, parent, text, time};
-use crate::rows::{Entity, Format, KeyRow, KeyStatus, Row, RowName, Seconds};
-use crate::seal::Purpose;
-use esker_access::PolicyKind;
+use crate::rows::{KeyRow, KeyStatus, Row, RowName};
 
-/// Most keys of a user.
-pub(super) const KEYS_MAX: usize = 2;
-
-/// How long the key of a service may last, in seconds: up to ten years.
-const SERVICE_SECONDS: std::ops::RangeInclusive<u32> = 900..=315_360_000;
-
-pub(crate) fn create(request: &Request<'_>) -> Result<Reply, ApiError> {
-    let (user, inputs) = (request.entity()?, request.inputs);
-    if request.directory().keys_of(&user.id).len() >= KEYS_MAX {
-        return refuse(
-            ErrorCode::LimitExceeded,
-            format!("Cannot exceed quota for AccessKeysPerUser: {KEYS_MAX}"),
-        );
-    }
-    let policy = inputs.get("Policy").filter(|text| !text.is_empty());
-    if policy.is_some() {
-        inputs.policy("Policy", PolicyKind::Session, None)?;
-    }
-    let seconds = inputs.number("DurationSeconds", SERVICE_SECONDS)?;
-    if seconds.is_some() && policy.is_none() {
-        let message = "Only the key of a service expires, which has a Policy of its own.";
-        return refuse(ErrorCode::ValidationError, message);
-    }
-    let ((name, row), shown) = new(request, user, seconds, policy)?;
-    Ok(Reply::new(vec![parent("AccessKey", shown)]).put(name, row))
-}
-
-/// A new key of a user: its row, and what is shown of it, with the secret.
-pub(super) fn new(
-    request: &Request<'_>,
-    user: &Entity,
-    seconds: Option<u32>,
-    policy: Option<&str>,
-) -> Result<((RowName, Row), Vec<Element>), ApiError> {
-    let entropy = request.context.entropy;
-    let id = format!("AKIA{}", entropy.id());
-    let secret = entropy.secret();
-    let sealed = request.context.key.seal(Purpose::AccessKey, &id, entropy.salt(), secret.as_bytes());
-    let Some(sealed) = sealed.filter(|_| request.directory().access_key(&id).is_none()) else {
-        return refuse(ErrorCode::ServiceFailure, "The new key can't be stored. Please try again.");
-    };
-    let created = Seconds::from(request.now());
-    let row = KeyRow {
-        version: Format,
-        user: user.id.clone(),
-        created,
-        status: KeyStatus::Active,
-        secret: sealed,
-        expires: seconds.map(|seconds| Seconds(created.0 + u64::from(seconds))),
-        policy: policy.map(str::to_owned),
-        used: None,
-    };
-    let mut shown = describe(&user.arn.name, &id, &row);
-    shown.push(text("SecretAccessKey", secret));
-    Ok(((RowName::Key(id), Row::Key(row)), shown))
-}
-
-fn describe(user: &str, id: &str, row: &KeyRow) -> Vec<Element> {
+pub(super) fn describe(user: &str, id: &str, row: &KeyRow) -> Vec<Element> {
     let status = match row.status {
         KeyStatus::Active => "Active",
         KeyStatus::Inactive => "Inactive",
@@ -79,7 +20,18 @@ fn describe(user: &str, id: &str, row: &KeyRow) -> Vec<Element> {
     // Ours; clients of AWS skip them.
     elements.extend(row.policy.as_ref().map(|policy| super::describe::document("Policy", policy)));
     elements.extend(row.expires.map(|at| time("ExpirationDate", at)));
+    elements.extend(row.is_service_key().then(|| text("Service", true)));
+    elements.extend(row.name.as_ref().map(|name| text("Name", name)));
+    elements.extend(row.description.as_ref().map(|description| text("Description", description)));
     elements
+}
+
+pub(super) fn parse_status(status: &str) -> Result<KeyStatus, ApiError> {
+    match status {
+        "Active" => Ok(KeyStatus::Active),
+        "Inactive" => Ok(KeyStatus::Inactive),
+        _ => refuse(ErrorCode::ValidationError, "Status must be Active or Inactive."),
+    }
 }
 
 pub(crate) fn list(request: &Request<'_>) -> Result<Reply, ApiError> {
@@ -94,11 +46,7 @@ pub(crate) fn list(request: &Request<'_>) -> Result<Reply, ApiError> {
 
 pub(crate) fn update(request: &Request<'_>) -> Result<Reply, ApiError> {
     let key = own_key(request)?;
-    let status = match request.inputs.required("Status")? {
-        "Active" => KeyStatus::Active,
-        "Inactive" => KeyStatus::Inactive,
-        _ => return refuse(ErrorCode::ValidationError, "Status must be Active or Inactive."),
-    };
+    let status = parse_status(request.inputs.required("Status")?)?;
     let row = KeyRow { status, ..KeyRow::clone(&key.row) };
     Ok(Reply::default().put(RowName::Key(key.id().to_owned()), Row::Key(row)))
 }

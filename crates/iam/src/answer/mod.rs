@@ -9,6 +9,7 @@ pub(crate) mod documents;
 pub(crate) mod entities;
 pub(crate) mod groups;
 pub(crate) mod keys;
+pub(crate) mod new_keys;
 pub(crate) mod policies;
 pub(crate) mod providers;
 pub(crate) mod simulations;

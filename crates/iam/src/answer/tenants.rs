@@ -1,7 +1,7 @@
 //! Further accounts of a cluster, each with buckets, users and policies of its own. Only the first account makes and
 //! removes them.
 
-use super::{keys, sts};
+use super::{new_keys, sts};
 use crate::context::Request;
 use crate::error::{ApiError, ErrorCode, name_some, refuse};
 use crate::reply::{Element, Page, Reply, list as list_of, parent, text};
@@ -67,7 +67,7 @@ pub(crate) fn create(request: &Request<'_>) -> Result<Reply, ApiError> {
         boundary: None,
         details: Details::User { groups: Vec::new() },
     };
-    let (key, shown) = keys::new(request, &user, None, None)?;
+    let (key, shown) = new_keys::generate(request, &user, new_keys::plain(request, &user))?;
     let reply = Reply::new(vec![parent("Account", describe(&account)), parent("AccessKey", shown)]);
     let reply = reply.put(RowName::Account(Some(id)), Row::Account(AccountRow::from(&account)));
     Ok(reply.put_entity(user).put(key.0, key.1))

@@ -11,12 +11,15 @@ use std::sync::{Arc, PoisonError, RwLock, Weak};
 /// How long after a recorded use of a key the next one is recorded.
 const USE_PERIOD_SECONDS: u64 = 3_600;
 
+/// The ceiling of a service key without a policy. Like any ceiling, it rules out changes of identities.
+const EVERYTHING: &str = r#"{"Statement":{"Effect":"Allow","Action":"*","Resource":"*"}}"#;
+
 /// A user's access key.
 #[derive(Debug)]
 pub struct AccessKey {
     id: Arc<str>,
     pub(crate) row: Arc<KeyRow>,
-    /// What a service key must not go beyond.
+    /// The ceiling. Every service key has one, and no other key.
     pub(super) policy: Option<Arc<Policy>>,
     /// Every request needs it, so it is put together only once for each version of the directory. Versions share their
     /// keys, so it comes with the tables that it was derived from.
@@ -25,7 +28,8 @@ pub struct AccessKey {
 
 impl AccessKey {
     pub(super) fn new(id: &str, row: KeyRow) -> Result<AccessKey, MalformedPolicy> {
-        let policy = row.policy.as_ref().map(|text| Policy::parse(text, PolicyKind::Session)).transpose()?;
+        let text = row.policy.as_deref().or(row.service.then_some(EVERYTHING));
+        let policy = text.map(|text| Policy::parse(text, PolicyKind::ServiceKey)).transpose()?;
         Ok(AccessKey {
             id: id.into(),
             row: Arc::new(row),
@@ -34,9 +38,23 @@ impl AccessKey {
         })
     }
 
-    /// Its id, `AKIA…`.
+    /// The name of the row of the key with this id.
+    pub fn row_name(id: &str) -> String {
+        RowName::Key(id.to_owned()).to_string()
+    }
+
+    /// Its id: `AKIA…`, or the one that it was imported with.
     pub fn id(&self) -> &str {
         &self.id
+    }
+
+    /// How session tokens and jobs name it. An id can be imported again after its key was removed, even by another account,
+    /// and that must not revive them. No id contains a comma.
+    pub(crate) fn reference(&self) -> String {
+        match &self.row.incarnation {
+            Some(incarnation) => format!("{},{incarnation}", self.id),
+            None => self.id.to_string(),
+        }
     }
 
     /// The id of its user.
@@ -63,17 +81,23 @@ impl AccessKey {
     pub fn record(&self, used: &KeyUse) -> Option<(String, Option<Bytes>)> {
         self.is_use_news(used.at.into()).then(|| {
             let row = Row::Key(KeyRow { used: Some(used.clone()), ..KeyRow::clone(&self.row) });
-            (RowName::Key(self.id.to_string()).to_string(), Some(row.encode()))
+            (AccessKey::row_name(&self.id), Some(row.encode()))
         })
     }
 
-    /// Whether it is the key of a service, with a policy of its own.
+    /// Whether it is a service key.
     pub fn is_service_key(&self) -> bool {
-        self.row.policy.is_some()
+        self.row.is_service_key()
     }
 }
 
 impl Directory {
+    /// The key with this [reference](AccessKey::reference), if requests may be signed with it at this time.
+    pub(crate) fn valid_key(&self, reference: &str, now: Timestamp) -> Option<&AccessKey> {
+        let id = reference.split_once(',').map_or(reference, |(id, _)| id);
+        self.access_key(id).filter(|key| key.reference() == reference && key.is_valid_at(now))
+    }
+
     /// Who signs with a key. `None`: its user, or a policy that would limit it, is gone.
     pub fn caller_of_key(&self, key: &AccessKey) -> Option<Arc<Caller>> {
         if let (tables, caller) = &*key.caller.read().unwrap_or_else(PoisonError::into_inner)

@@ -80,13 +80,13 @@ impl Directory {
     /// Who signs with a key.
     pub(super) fn collect_caller(&self, key: &AccessKey) -> Option<Caller> {
         let user = self.entity(key.user().as_str())?;
-        let signer = Some(Signer::key(key.id()));
+        let signer = Some(Signer::key(key));
         Some(Caller { service_key: self.ceiling(key), signer, ..self.caller_as_user(user)? })
     }
 
-    /// The policy of a service key.
+    /// The policy of a service key. Its name is the key's reference, which session tokens keep.
     pub(crate) fn ceiling(&self, key: &AccessKey) -> Option<Attached> {
-        key.policy.clone().map(|policy| Attached { name: key.id().into(), policy })
+        key.policy.clone().map(|policy| Attached { name: key.reference().into(), policy })
     }
 
     pub(crate) fn caller_as_user(&self, user: &Entity) -> Option<Caller> {

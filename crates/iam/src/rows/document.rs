@@ -72,12 +72,28 @@ pub(crate) struct KeyRow {
     /// From when on the key of a service does not count any more.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) expires: Option<Seconds>,
-    /// The ceiling that makes it the key of a service.
+    /// The ceiling of a service key. A key that has one is a service key.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) policy: Option<String>,
     /// From format level 4 on.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) used: Option<KeyUse>,
+    /// Makes it a service key even without a policy. This and the following need format level 5.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) service: bool,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) name: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) description: Option<String>,
+    /// Random. It distinguishes an imported key from earlier and later ones with the same id.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) incarnation: Option<String>,
+}
+
+impl KeyRow {
+    pub(crate) fn is_service_key(&self) -> bool {
+        self.service || self.policy.is_some()
+    }
 }
 
 /// When an access key signed a request, and for which service.

@@ -166,7 +166,10 @@ fn the_key_of_a_service_never_does_more_than_its_policy() {
     assert!(
         key.is_valid_at(world.now.plus_millis(899_999)) && !key.is_valid_at(world.now.plus_millis(900_000))
     );
-    assert_eq!(world.refused("CreateAccessKey UserName=anna DurationSeconds=900"), ErrorCode::LimitExceeded);
+    assert_eq!(
+        world.refused("CreateAccessKey UserName=anna DurationSeconds=900"),
+        ErrorCode::ValidationError
+    );
 }
 
 // access 34

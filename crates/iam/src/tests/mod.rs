@@ -5,6 +5,7 @@ mod costs;
 mod golden;
 mod identities;
 mod invariants;
+mod keys;
 mod permissions;
 mod properties;
 mod samples;

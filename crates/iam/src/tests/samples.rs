@@ -34,10 +34,11 @@ pub(super) fn sample(operation: &Operation, mut pick: impl FnMut(usize) -> usize
             }
             "AuthenticationCode1" | "AuthenticationCode2" => "123456".to_owned(),
             "VersionId" => one_of(&["v1", "v2", "v3"]),
-            "SetAsDefault" | "Cascade" => one_of(&["true", "false"]),
+            "SetAsDefault" | "Cascade" | "Service" => one_of(&["true", "false"]),
             "Status" => one_of(&["Active", "Inactive"]),
             "DurationSeconds" | "MaxSessionDuration" => "3600".to_owned(),
             "RoleSessionName" | "SourceIdentity" | "Name" => "sam".to_owned(),
+            "SecretAccessKey" => "12345678".to_owned(),
             "ClientID" => one_of(&["web", "cli"]),
             // What is in lists, or can be left out.
             _ => {

@@ -7,7 +7,7 @@ use crate::settings::RootKeys as Keys;
 use esker_client::api::cluster::root_keys::{MadeKeys, Shown, ShownPair};
 use esker_env::{Clock, Random};
 use esker_gateway::IdentityKeys as _;
-use esker_iam::{IdentityKey, RootKey, RootKeys};
+use esker_iam::{AccessKey, IdentityKey, RootKey, RootKeys};
 use esker_index::command::ChangeIdentities;
 use esker_index::outcome::Refusal;
 use esker_index::query::ListIdentities;
@@ -47,6 +47,26 @@ pub(crate) async fn read_row(metadata: &dyn Metadata) -> Result<(u64, Option<Roo
     let unreadable = || MetadataError::Failed("the row of the root keys can't be read".to_owned());
     let keys = row.map(|(_, value)| RootKeys::read(value).ok_or_else(unreadable)).transpose()?;
     Ok((page.version, keys))
+}
+
+/// Whether a user has this access key. Only from format level 5 on can an id be chosen.
+///
+/// # Errors
+/// Nobody answers.
+pub(super) async fn is_key_of_user(metadata: &dyn Metadata, access_key: &str) -> Result<bool, MetadataError> {
+    if metadata.level(GroupId::DIRECTORY) < FormatLevel::Five {
+        return Ok(false);
+    }
+    let wanted = AccessKey::row_name(access_key);
+    let mut after = wanted.clone();
+    after.pop();
+    loop {
+        let page = metadata.ask(GroupId::DIRECTORY, ListIdentities { after: Some(after) }).await?;
+        match page.entries.last() {
+            Some((last, _)) if page.more && *last < wanted => after = last.clone(),
+            _ => return Ok(page.entries.iter().any(|(name, _)| *name == wanted)),
+        }
+    }
 }
 
 /// The row, as a node reaches it.

@@ -2,7 +2,7 @@
 
 use super::decide::{Decision, Known, Own, decide};
 use super::last_start::LastStart;
-use super::row::{RowError, read_row};
+use super::row::{RowError, is_key_of_user, read_row};
 use super::{OwnKeys, RootRow, Source};
 use crate::settings::RootKeys as Keys;
 use esker_env::{Disk, DiskError};
@@ -100,6 +100,10 @@ impl Settling {
         let used = self.own.as_ref().filter(|_| self.is_old || cluster.is_none()).map(|own| &own.keys);
         let access_keys = || pairs.iter().map(|pair| pair.access_key.clone()).collect::<Vec<String>>();
         let decision = decide(&Own { given, used, last: &last }, cluster.as_deref());
+        if self.yields_to_user(&decision, &pairs).await? {
+            // The start is not noted, so the next one tries these keys again.
+            return Ok(Some(Agreement::Ignored(access_keys())));
+        }
         let agreement = match decision {
             Decision::Agreed if given.is_some() => Agreement::Own,
             Decision::Agreed => match &self.own {
@@ -153,6 +157,27 @@ impl Settling {
         };
         self.note_start().await?;
         Ok(Some(agreement))
+    }
+
+    /// Whether new root keys are ignored because they would shadow a user's access key. They are not if root has no others, as
+    /// after a restore: it would be locked out.
+    async fn yields_to_user(&self, decision: &Decision, pairs: &[RootKey]) -> Result<bool, RowError> {
+        let (Decision::Add(keys) | Decision::Replace(keys, _)) = decision else { return Ok(false) };
+        let access_key = keys.access_key.as_str();
+        if !is_key_of_user(&*self.row.metadata, access_key).await? {
+            return Ok(false);
+        }
+        let has_others = pairs.iter().any(|pair| pair.until().is_none());
+        let outcome = if has_others {
+            "the root keys in this node's settings are ignored"
+        } else {
+            "root has no other keys, so the user can't sign with it"
+        };
+        tracing::error!(
+            access_key,
+            "a user has root's new access key: {outcome}. Give root another one, or remove the user's, and restart"
+        );
+        Ok(has_others)
     }
 
     async fn last_start(&self) -> Result<LastStart, SettleError> {

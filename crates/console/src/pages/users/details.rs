@@ -126,7 +126,11 @@ fn key_list(cx: &Context<'_>, here: &Url, keys: &[Element]) -> Markup {
                 (Tone::Good, "Active", "Inactive", "Disable")
             } else { (Tone::Plain, "Disabled", "Active", "Enable") };
             div.item {
-                span.grow { code { (id) } " " (badge(tone, state)) }
+                span.grow {
+                    code { (id) } " " (badge(tone, state))
+                    @if key.field("Service") == "true" { " " (badge(Tone::Plain, "Service")) }
+                    @if let Some(name) = key.optional("Name") { " " span.muted title=(key.field("Description")) { (name) } }
+                }
                 span.wide.muted { (time_text(key.field("CreateDate"))) }
                 (cx.form(
                     &here.action("UpdateAccessKey"),
