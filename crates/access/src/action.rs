@@ -74,6 +74,7 @@ actions! {
         ActivateEncryptionKey EncryptBucket ListEncryptionKeys RewrapEnvelopes
         RecoverAccount ImportAccessKey
         GetAccountQuota PutAccountQuota
+        ListPermittedBuckets
         AddNode ChangeSettings CreateAccount DeleteAccount DrainNode FinishUpgrade GetStatus ListAccounts ListRootKeys
         PutBucketQuota RemoveNode ReplaceIdentityKey ReplaceNode ResetRootKeys RetireRootKey UndrainNode UpdateAccount
         UpgradeCluster CreateBackup AcceptDataLoss VerifyData Import

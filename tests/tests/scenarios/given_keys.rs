@@ -1,4 +1,4 @@
-//! Key pairs that come from another store, and service keys.
+//! Key pairs that come from another store, service keys, and the list of the buckets that a key may use.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -167,4 +167,43 @@ fn new_root_keys_wait_until_no_user_has_their_access_key() {
     esker_aws(&server, &["key", "remove", "app"]).success();
     server.restart();
     as_new_root(&server).expect_status(200);
+}
+
+// access 68
+#[test]
+fn a_user_may_list_only_the_permitted_buckets() {
+    let server = start(Options::default());
+    for bucket in ["/hidden", "/home", "/logs", "/private"] {
+        send(&server, Request::new("PUT", bucket)).expect_status(200);
+    }
+    esker_aws(&server, &["user", "add", "bob"]).success();
+    add_key(&server, "bob --access-key-id bob").success();
+    let list = |query: &str| send_as(&server, "bob", Request::new("GET", &format!("/?{query}")));
+    let put_policy = |name: &str, statement: Value| {
+        let document = encode(&json!({ "Statement": statement }).to_string());
+        let form = format!("Action=PutUserPolicy&UserName=bob&PolicyName={name}&PolicyDocument={document}");
+        call(&server, Signer::root(&server), Request::new("POST", "/").body(form)).expect_status(200);
+    };
+    let on = |effect: &str, action: &str, bucket: &str| json!({ "Effect": effect, "Action": action, "Resource": format!("arn:aws:s3:::{bucket}") });
+    let mut home = on("Allow", "s3:ListBucket", "home");
+    home["Condition"] = json!({ "StringEquals": { "s3:prefix": ["", "bob/"] } });
+    put_policy(
+        "own",
+        json!([home, on("Allow", "s3:*", "photos"), on("Allow", "s3:GetBucketLocation", "logs")]),
+    );
+    list("").expect_error(403, "AccessDenied");
+
+    put_policy("list", json!({ "Effect": "Allow", "Action": "esker:ListPermittedBuckets", "Resource": "*" }));
+    assert_eq!(list("").elements("Name"), ["home", "logs", "photos"]);
+    let first = list("max-buckets=2");
+    assert_eq!(first.elements("Name"), ["home", "logs"]);
+    let token = first.element("ContinuationToken").expect("there is more");
+    let last = list(&format!("max-buckets=1&continuation-token={token}"));
+    assert_eq!(last.elements("Name"), ["photos"]);
+    assert_eq!(last.element("ContinuationToken"), None, "only hidden buckets follow");
+
+    put_policy("all", on("Allow", "s3:ListAllMyBuckets", "*"));
+    assert_eq!(list("").elements("Name").len(), 5);
+    put_policy("all", on("Deny", "s3:ListAllMyBuckets", "*"));
+    list("").expect_error(403, "AccessDenied");
 }

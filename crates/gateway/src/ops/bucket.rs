@@ -26,23 +26,31 @@ const BUCKET_ARN: HeaderName = HeaderName::from_static("x-amz-bucket-arn");
 /// The region in which S3 takes the creation of a bucket that its caller has already as a success.
 const LENIENT_REGION: &str = "us-east-1";
 
+/// So that a small page takes few queries to skip the buckets that it hides.
+const DIRECTORY_PAGE_MIN: usize = 1_000;
+
 pub(super) async fn list(cx: OpContext<'_>, input: &ListBuckets) -> Result<Reply, S3Error> {
     let region = &cx.core.settings.region;
     let elsewhere = input.bucket_region.as_ref().is_some_and(|wanted| wanted != region);
-    let query = ListDirectory {
-        prefix: input.prefix.clone(),
-        after: input.resume_after.clone(),
-        limit: input.max_buckets.map_or(LIST_BUCKETS_MAX, usize::from),
-    };
-    let page = cx.core.metadata.ask(GroupId::DIRECTORY, query).await?;
-    let (entries, more) = if elsewhere { (Vec::new(), false) } else { (page.entries, page.more) };
-    let next = entries.last().map(|(name, _)| name.clone()).filter(|_| more);
-    let account = cx.owner_name()?;
-    let buckets = entries
-        .into_iter()
-        .filter(|(_, entry)| entry.owner == account)
-        .map(|(name, entry)| BucketEntry { name, created: entry.created, region: region.clone() })
-        .collect();
+    let limit = input.max_buckets.map_or(LIST_BUCKETS_MAX, usize::from);
+    let (account, shows_all) = (cx.owner_name()?, cx.allowed.lists_all_buckets());
+    let (mut buckets, mut after, mut more) = (Vec::new(), input.resume_after.clone(), !elsewhere);
+    // The continuation token names a bucket, so a page must end with one that the sender may see.
+    while more && buckets.len() <= limit {
+        let query =
+            ListDirectory { prefix: input.prefix.clone(), after, limit: DIRECTORY_PAGE_MIN.max(limit) };
+        let page = cx.core.metadata.ask(GroupId::DIRECTORY, query).await?;
+        after = page.entries.last().map(|(name, _)| name.to_string());
+        more = page.more;
+        for (name, entry) in page.entries {
+            if entry.owner == account && (shows_all || cx.allowed.may_use_bucket(&name)) {
+                buckets.push(BucketEntry { name, created: entry.created, region: region.clone() });
+            }
+        }
+    }
+    let is_truncated = buckets.len() > limit;
+    buckets.truncate(limit);
+    let next = buckets.last().filter(|_| is_truncated).map(|bucket| bucket.name.clone());
     let result = ListBucketsResult { owner: cx.owner()?, buckets, next, prefix: input.prefix.clone() };
     Ok(xml(result.to_xml()))
 }

@@ -62,7 +62,9 @@ async fn own_buckets(
         )
         .await,
     )?;
-    let Some(account) = allowed.and_then(|allowed| Some(allowed.account()?.id)) else {
+    let Some(account) =
+        allowed.filter(Allowed::lists_all_buckets).and_then(|allowed| Some(allowed.account()?.id))
+    else {
         return Ok(Vec::new());
     };
     let (mut buckets, mut after) = (Vec::new(), after.map(str::to_owned));

@@ -5,6 +5,7 @@
 
 mod allowed;
 mod bucket;
+mod bucket_list;
 mod context;
 mod creator;
 mod existing;
@@ -141,7 +142,7 @@ impl<'a> Sender<'a> {
                 On::Source => facts.source.map(|from| (&from.bucket, &from.key, from.version, from.at)),
                 _ => facts.bucket.zip(facts.key).map(|(name, key)| (name, key, facts.version, request.at)),
             };
-            let need = Need::new(need.action, resource, Owner::of(bucket));
+            let need = Need::new(self.or_permitted_list(need.action), resource, Owner::of(bucket));
             if self.waits_for_body(row, &need) {
                 continue;
             }
