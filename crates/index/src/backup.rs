@@ -69,7 +69,7 @@ impl Inventory {
             RowKind::Group => self.group = decode(key, value)?,
             RowKind::Bucket => {
                 let bucket: BucketRecord = decode(key, value)?;
-                if bucket.phase == BucketPhase::Open {
+                if bucket.phase != BucketPhase::Sealed {
                     self.buckets.push((bucket.name, bucket.sequence));
                 }
             }
@@ -99,7 +99,7 @@ pub struct Loss {
 }
 
 /// What a [`Loss`] is about.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum LostItem {
     /// A version.
     Version(VersionId),

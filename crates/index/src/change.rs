@@ -9,13 +9,15 @@ use esker_types::{BucketLock, MfaDelete, ObjectKey, Sequence, VersioningState};
 pub enum Change<'a> {
     /// The bucket was created with these settings.
     Created(&'a InitialSettings),
+    /// Its import finished at this boundary, and it is open.
+    Filled(Sequence),
     /// The empty bucket was deleted. Its rows are purged later.
     Deleted,
     /// A part of its configuration was replaced.
     Configured(Configuration<'a>),
     /// An object or a delete marker was added, with these tags and this ACL.
     Added(Version<'a>, Option<&'a TagsRecord>, Option<&'a AclRecord>),
-    /// A version was removed, or replaced by a new null version.
+    /// A version was removed, or replaced by a new null version or an imported one with its id.
     Removed(Version<'a>),
     /// An attribute of a version was replaced.
     Updated(Version<'a>, Attribute<'a>),

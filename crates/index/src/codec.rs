@@ -140,6 +140,12 @@ impl Writer {
         self.raw(&etag.md5()).u16(etag.parts().unwrap_or(0))
     }
 
+    /// The entity tag of an object, which clients see. An opaque one is followed by its text.
+    pub fn object_etag(&mut self, etag: &ETag) -> &mut Writer {
+        self.etag(etag);
+        if etag.is_opaque() { self.text(&etag.to_string()) } else { self }
+    }
+
     /// A checksum: its algorithm's number and its digest.
     pub fn checksum(&mut self, checksum: &Checksum) -> &mut Writer {
         self.u8(algorithm_number(checksum.algorithm())).raw(checksum.digest())
@@ -330,6 +336,17 @@ impl Reader {
             0 => ETag::of_body(md5),
             parts => ETag::of_parts(md5, parts),
         })
+    }
+
+    /// The entity tag of an object.
+    pub fn object_etag(&mut self) -> Result<ETag, Malformed> {
+        let fingerprint = self.etag()?;
+        if !fingerprint.is_opaque() {
+            return Ok(fingerprint);
+        }
+        let text = self.text()?;
+        let etag = ETag::parse_any(&text).ok();
+        etag.filter(|etag| *etag == fingerprint && etag.to_string() == text).ok_or(Malformed(self.what))
     }
 
     /// A storage class.

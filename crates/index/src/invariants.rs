@@ -5,6 +5,7 @@
 mod cluster;
 mod encryption;
 mod identities;
+mod import;
 mod jobs;
 mod losses;
 mod past;
@@ -34,9 +35,10 @@ pub fn check<R: ReadRows + ?Sized>(rows: &R) -> Result<(), String> {
         at_most_one_null_version(&state, rows, *bucket)?;
         live_index_agrees(&state, rows, *bucket, record)?;
         past::check(rows, *bucket, record)?;
-        if record.phase == BucketPhase::Open {
+        if record.phase != BucketPhase::Sealed {
             undo::check(rows, *bucket)?;
             let none = KeyVersions::new();
+            import::check(rows, *bucket, record, state.versions.get(bucket).unwrap_or(&none))?;
             usage::check(rows, *bucket, record, state.versions.get(bucket).unwrap_or(&none))?;
         }
     }
@@ -162,6 +164,7 @@ impl State {
             RowKind::Upload | RowKind::EnvelopeCount | RowKind::Usage | RowKind::AccountUsage => {}
             RowKind::Stripe | RowKind::NodeShards | RowKind::CodeStripes => {}
             RowKind::Staged | RowKind::Erasure => {}
+            RowKind::Origin | RowKind::ImportedId | RowKind::ImportedHour => {}
             // These have no invariant, except that a bucket's rows need their bucket.
             RowKind::Directory | RowKind::Outcome | RowKind::GarbageHold | RowKind::Report => {}
             RowKind::Completed | RowKind::CompletedUntil | RowKind::UsageHistory => {}
@@ -180,7 +183,8 @@ fn ensure(holds: bool, what: impl FnOnce() -> String) -> Result<(), String> {
     if holds { Ok(()) } else { Err(what()) }
 }
 
-/// Sequences and dates strictly rise together; every id carries its sequence; the bucket's counters are right.
+/// Except for imported versions, sequences and dates strictly rise together, and every id carries its sequence. The bucket's
+/// counters are right.
 fn versions_are_totally_ordered(
     state: &State,
     bucket: BucketId,
@@ -190,12 +194,14 @@ fn versions_are_totally_ordered(
     let keys = state.versions.get(&bucket).unwrap_or(&none);
     let mut by_sequence: BTreeMap<Sequence, Timestamp> = BTreeMap::new();
     for versions in keys.values() {
-        for (sequence, version) in versions {
+        for (sequence, version) in versions.iter().filter(|(sequence, _)| !record.is_imported_at(**sequence))
+        {
             let twice = by_sequence.insert(*sequence, version.last_modified).is_some();
             ensure(!twice, || format!("sequence {} is taken twice", sequence.0))?;
-            if let VersionId::Id(id) = version.id {
-                ensure(id.sequence() == *sequence, || format!("id {id} is at sequence {}", sequence.0))?;
-            }
+            let id = &version.id;
+            ensure(*id == VersionId::Null || id.carries(*sequence), || {
+                format!("id {id} is at sequence {}", sequence.0)
+            })?;
         }
     }
     let dates: Vec<Timestamp> = by_sequence.values().copied().collect();
@@ -204,7 +210,7 @@ fn versions_are_totally_ordered(
     ensure(dates.last().is_none_or(|last| *last <= record.last_modified), || "a date is too new".into())?;
     let last = by_sequence.keys().next_back();
     ensure(last.is_none_or(|last| *last <= record.sequence), || "a sequence is too new".into())?;
-    let count = by_sequence.len() as u64;
+    let count: u64 = keys.values().map(|versions| versions.len() as u64).sum();
     ensure(count == record.versions, || format!("{count} versions, but {} are counted", record.versions))
 }
 

@@ -175,15 +175,15 @@ fn write_done(w: &mut Writer, done: &Done) {
             w.u8(2);
         }
         Done::Written(written) => {
-            w.u8(3).option(written.shown_id, write_version_id);
-            w.u64(written.sequence.0).time(written.last_modified).etag(&written.etag);
+            w.u8(3).option(written.shown_id.as_ref(), write_version_id);
+            w.u64(written.sequence.0).time(written.last_modified).object_etag(&written.etag);
             w.option(written.checksum.as_ref(), |w, c| {
                 w.object_checksum(c);
             });
-            w.option(written.source_id, write_version_id).u64(written.size);
+            w.option(written.source_id.as_ref(), write_version_id).u64(written.size);
         }
         Done::Deleted { version, marker } => {
-            w.u8(4).option(*version, write_version_id).u8(marker_number(*marker));
+            w.u8(4).option(version.as_ref(), write_version_id).u8(marker_number(*marker));
         }
         Done::PartWritten { last_modified } => {
             w.u8(5).time(*last_modified);
@@ -219,7 +219,7 @@ fn write_done(w: &mut Writer, done: &Done) {
             });
         }
         Done::VersionChanged { version } => {
-            w.u8(9).option(*version, write_version_id);
+            w.u8(9).option(version.as_ref(), write_version_id);
         }
         Done::Batch { outcomes } => {
             w.u8(10).list(outcomes, |w, outcome| match outcome {
@@ -243,7 +243,7 @@ fn read_done(r: &mut Reader, number: u8) -> Result<Done, Malformed> {
             shown_id: r.option(read_version_id)?,
             sequence: Sequence(r.u64()?),
             last_modified: r.time()?,
-            etag: r.etag()?,
+            etag: r.object_etag()?,
             checksum: r.option(Reader::object_checksum)?,
             source_id: r.option(read_version_id)?,
             size: r.u64()?,

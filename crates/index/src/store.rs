@@ -7,13 +7,23 @@ use crate::records::{
 };
 use crate::rows::{ReadRows, RowsError};
 use bytes::Bytes;
-use esker_types::{BlobId, BucketId, FormatLevel, ManifestId, ObjectKey, Sequence, VersionId};
+use esker_types::{BlobId, BucketId, FormatLevel, ManifestId, ObjectKey, Sequence, VersionId, VersionUuid};
 use std::ops::ControlFlow;
 
 pub(crate) fn load<T: Record, R: ReadRows + ?Sized>(rows: &R, key: &[u8]) -> Result<Option<T>, RowsError> {
     rows.get(key)?
         .map(|value| T::decode(value).map_err(|e| RowsError::corrupt(key, e.to_string())))
         .transpose()
+}
+
+/// A number that is a row's whole value.
+pub(crate) fn number(row: &[u8], value: &[u8]) -> Result<u64, RowsError> {
+    let bytes = <[u8; 8]>::try_from(value).map_err(|_| RowsError::corrupt(row, "not a number"))?;
+    Ok(u64::from_be_bytes(bytes))
+}
+
+pub(crate) fn load_number<R: ReadRows + ?Sized>(rows: &R, row: &[u8]) -> Result<Option<u64>, RowsError> {
+    rows.get(row)?.map(|value| number(row, &value)).transpose()
 }
 
 /// The format level of the group that has these rows.
@@ -59,13 +69,13 @@ pub(crate) fn envelope_counts<R: ReadRows + ?Sized>(rows: &R) -> Result<Vec<(Str
     Ok(counts.into_iter().map(|(name, EnvelopeCount(count))| (name, count)).collect())
 }
 
-/// The incarnation, if it takes commands.
+/// The incarnation, if clients can see it: it is open or filling.
 pub(crate) fn open_bucket<R: ReadRows + ?Sized>(
     rows: &R,
     bucket: BucketId,
 ) -> Result<Option<BucketRecord>, RowsError> {
     let record: Option<BucketRecord> = load(rows, &keys::bucket(bucket))?;
-    Ok(record.filter(|record| record.phase == BucketPhase::Open))
+    Ok(record.filter(|record| record.phase != BucketPhase::Sealed))
 }
 
 /// How a bucket keeps its history.
@@ -144,11 +154,45 @@ pub(crate) fn null_sequence<R: ReadRows + ?Sized>(
     bucket: BucketId,
     key: &[u8],
 ) -> Result<Option<Sequence>, RowsError> {
-    let row = keys::null(bucket, key);
-    let Some(value) = rows.get(&row)? else { return Ok(None) };
-    let bytes =
-        <[u8; 8]>::try_from(value.as_ref()).map_err(|_| RowsError::corrupt(&row, "not a sequence"))?;
-    Ok(Some(Sequence(u64::from_be_bytes(bytes))))
+    Ok(load_number(rows, &keys::null(bucket, key))?.map(Sequence))
+}
+
+/// The sequence in the row of an id: `null`, or an imported one. Buckets that were never imported read no row for other ids.
+pub(crate) fn indexed_sequence<R: ReadRows + ?Sized>(
+    rows: &R,
+    (bucket, record): (BucketId, &BucketRecord),
+    key: &[u8],
+    id: &VersionId,
+) -> Result<Option<Sequence>, RowsError> {
+    match id {
+        VersionId::Null => null_sequence(rows, bucket, key),
+        _ if record.is_imported() => {
+            Ok(load_number(rows, &keys::imported_id(bucket, key, id))?.map(Sequence))
+        }
+        _ => Ok(None),
+    }
+}
+
+/// The place in a key's order that an id stands for, whether or not its version is still there. None if that is unknown.
+pub(crate) fn locate<R: ReadRows + ?Sized>(
+    rows: &R,
+    (bucket, record): (BucketId, &BucketRecord),
+    key: &[u8],
+    id: &VersionId,
+) -> Result<Option<Sequence>, RowsError> {
+    if let VersionId::Id(uuid) = id {
+        let sequence = uuid.sequence();
+        let is_hidden = *uuid == VersionUuid::new(sequence, 0);
+        if !record.is_imported() || is_hidden || carried(rows, bucket, key, id)?.is_some() {
+            return Ok(Some(sequence));
+        }
+    }
+    let indexed = indexed_sequence(rows, (bucket, record), key, id)?;
+    // Another store's id may look like ours, so only one from after the import is believed without a row.
+    let native = if let VersionId::Id(uuid) = id { VersionUuid::from_uuid(uuid.uuid()) } else { None };
+    let native = native.map(|uuid| uuid.sequence());
+    Ok(indexed
+        .or(native.filter(|sequence| !record.is_imported_at(*sequence) && *sequence <= record.sequence)))
 }
 
 /// The tags of a version of this key.
@@ -188,27 +232,63 @@ pub(crate) fn state_of<R: ReadRows + ?Sized>(
     rows: &R,
     bucket: BucketId,
     key: &ObjectKey,
-    named: Option<VersionId>,
+    named: Option<&VersionId>,
 ) -> Result<Option<VersionState>, RowsError> {
-    let found = match named {
-        None => newest(rows, bucket, key.as_bytes())?,
-        Some(id) => version(rows, bucket, key.as_bytes(), id)?,
+    let key = key.as_bytes();
+    let mut found = match named {
+        None => newest(rows, bucket, key)?,
+        Some(id) => carried(rows, bucket, key, id)?,
     };
+    if let (None, Some(id)) = (&found, named)
+        && let Some(record) = open_bucket(rows, bucket)?
+    {
+        found = indexed(rows, (bucket, &record), key, id)?;
+    }
     Ok(found.map(|(sequence, record)| record.state(sequence)))
 }
 
 /// The version of a key that has this id.
 pub(crate) fn version<R: ReadRows + ?Sized>(
     rows: &R,
+    bucket: (BucketId, &BucketRecord),
+    key: &[u8],
+    id: &VersionId,
+) -> Result<Option<Placed>, RowsError> {
+    match carried(rows, bucket.0, key, id)? {
+        None => indexed(rows, bucket, key, id),
+        found => Ok(found),
+    }
+}
+
+/// The version with this id, if the id carries its sequence.
+pub(crate) fn carried<R: ReadRows + ?Sized>(
+    rows: &R,
     bucket: BucketId,
     key: &[u8],
-    id: VersionId,
+    id: &VersionId,
 ) -> Result<Option<Placed>, RowsError> {
-    let sequence = match id {
-        VersionId::Null => null_sequence(rows, bucket, key)?,
-        VersionId::Id(id) => Some(id.sequence()),
-    };
-    let Some(sequence) = sequence else { return Ok(None) };
+    let VersionId::Id(uuid) = id else { return Ok(None) };
+    version_at(rows, bucket, key, id, uuid.sequence())
+}
+
+/// The version with this id, if a row has its sequence.
+fn indexed<R: ReadRows + ?Sized>(
+    rows: &R,
+    bucket: (BucketId, &BucketRecord),
+    key: &[u8],
+    id: &VersionId,
+) -> Result<Option<Placed>, RowsError> {
+    let Some(sequence) = indexed_sequence(rows, bucket, key, id)? else { return Ok(None) };
+    version_at(rows, bucket.0, key, id, sequence)
+}
+
+fn version_at<R: ReadRows + ?Sized>(
+    rows: &R,
+    bucket: BucketId,
+    key: &[u8],
+    id: &VersionId,
+    sequence: Sequence,
+) -> Result<Option<Placed>, RowsError> {
     let record: Option<VersionRecord> = load(rows, &keys::version(bucket, key, sequence))?;
-    Ok(record.filter(|record| record.id == id).map(|record| (sequence, record)))
+    Ok(record.filter(|record| record.id == *id).map(|record| (sequence, record)))
 }

@@ -12,7 +12,7 @@
 /// | 2 | 0.2.0 (`8d76959`) | the id `null` for copies into suspended buckets, the name of a copy's failed condition, several checksums for a part, settings of buckets; nodes call one another by TLS alone |
 /// | 3 | 0.3.0 (`0c978fe`) | identities, writes that remove no version, authors and tags of versions, Object Lock, lifecycle rules, usage, pasts |
 /// | 4 | 0.4.0 (`7e00831`), 0.4.1 (`b9f015f`) | encrypted objects, five more checksums, undo and batch jobs, settings of pasts, quotas of accounts, daily usage, holds on garbage, web identities, the last use of keys |
-/// | 5 | not yet | unreadable data and accepted losses, undo jobs with owners, the holds on a key, stored jobs, any combination of guards, optional fields of commands, federated users, imported and named access keys, five more managed policies, the removal of accounts, the mark of a store's backups, nodes for single disks, storage classes, the condition headers of uploads, a checksum in `root-keys.given`, erasure coding: shards, stripes, staged data, settings and reports |
+/// | 5 | not yet | unreadable data and accepted losses, undo jobs with owners, the holds on a key, stored jobs, any combination of guards, optional fields of commands, federated users, imported and named access keys, five more managed policies, the removal of accounts, the mark of a store's backups, nodes for single disks, storage classes, the condition headers of uploads, a checksum in `root-keys.given`, erasure coding: shards, stripes, staged data, settings and reports; imports: filling buckets, foreign version ids, opaque entity tags, the secrets of jobs |
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum FormatLevel {
     /// Level 1. What says no level is at this one.

@@ -43,4 +43,4 @@ pub use placement::{Fence, PlacementEpoch, PlacementGroup, majority};
 pub use range::{ByteRange, RangeSpec};
 pub use storage_class::StorageClass;
 pub use timestamp::Timestamp;
-pub use version::{InvalidVersionId, Sequence, VersionId, VersionUuid};
+pub use version::{ForeignId, InvalidVersionId, Sequence, VersionId, VersionUuid};

@@ -1,9 +1,13 @@
 //! Version order and version ids.
 
+use crate::FormatLevel;
 use std::fmt;
+use std::sync::Arc;
 use uuid::Uuid;
 
 /// The place of a mutation in its bucket's total order: 1 for the first, +1 for each that commits.
+///
+/// An imported version has its date in microseconds instead, which versions of other keys may share (import 12).
 ///
 /// Fits 60 bits, since that is what a version id carries of it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -37,7 +41,7 @@ impl VersionUuid {
         (high & 0xf000 == 0x8000 && low >> 62 == 0b10).then_some(VersionUuid(uuid))
     }
 
-    /// The sequence at which the version was made.
+    /// The sequence at which the version was made. Meaningless if the id was imported: see [`VersionId::carries`].
     pub fn sequence(&self) -> Sequence {
         let (high, _) = self.0.as_u64_pair();
         Sequence(SEQUENCE_MAX - (high >> 16 << 12 | (high & 0xfff)))
@@ -66,13 +70,37 @@ impl fmt::Debug for VersionUuid {
     }
 }
 
+/// An imported version's id that is neither `null` nor a lower-case hyphenated UUID (import 15).
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
+pub struct ForeignId(Arc<str>);
+
+impl ForeignId {
+    /// Longest id, in bytes.
+    pub const BYTES_MAX: usize = 1024;
+
+    /// Accepts visible ASCII, unless [`VersionId::parse`] does: each text is only one kind of id.
+    pub fn parse(text: &str) -> Result<ForeignId, InvalidVersionId> {
+        let is_valid = (1..=ForeignId::BYTES_MAX).contains(&text.len())
+            && text.bytes().all(|byte| byte.is_ascii_graphic())
+            && VersionId::parse(text).is_err();
+        if is_valid { Ok(ForeignId(text.into())) } else { Err(InvalidVersionId) }
+    }
+
+    /// The id as text.
+    pub fn as_str(&self) -> &str {
+        &self.0
+    }
+}
+
 /// What a client calls a version.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub enum VersionId {
     /// The one version of a key whose id is the literal `null`.
     Null,
-    /// A version with an id of its own.
+    /// A version with an id of its own: made here, or an imported UUID.
     Id(VersionUuid),
+    /// An imported version with any other id. Needs format level 5.
+    Foreign(ForeignId),
 }
 
 /// The text is neither `null` nor a version id's text form.
@@ -90,6 +118,30 @@ impl VersionId {
         parse_hyphenated(text).map(VersionId::from_uuid).ok_or(InvalidVersionId)
     }
 
+    /// Parses any id that an imported version can have.
+    pub fn parse_any(text: &str) -> Result<VersionId, InvalidVersionId> {
+        VersionId::parse(text).or_else(|_| ForeignId::parse(text).map(VersionId::Foreign))
+    }
+
+    /// Whether the id alone finds a version at this sequence. `null` never does, and imported ids hardly ever.
+    pub fn carries(&self, sequence: Sequence) -> bool {
+        matches!(self, VersionId::Id(id) if id.sequence() == sequence)
+    }
+
+    /// The id that resumes a list of versions behind this one: its own if that carries the sequence, else a hidden one that does.
+    #[must_use]
+    pub fn marker(&self, sequence: Sequence) -> VersionId {
+        if self.carries(sequence) { self.clone() } else { VersionId::Id(VersionUuid::new(sequence, 0)) }
+    }
+
+    /// The lowest format level at which all nodes can read it.
+    pub fn level(&self) -> FormatLevel {
+        match self {
+            VersionId::Null | VersionId::Id(_) => FormatLevel::One,
+            VersionId::Foreign(_) => FormatLevel::Five,
+        }
+    }
+
     /// The id with these bits, whether or not the server ever made it.
     pub fn from_uuid(uuid: Uuid) -> VersionId {
         VersionId::Id(VersionUuid(uuid))
@@ -101,6 +153,7 @@ impl fmt::Display for VersionId {
         match self {
             VersionId::Null => f.write_str("null"),
             VersionId::Id(id) => id.fmt(f),
+            VersionId::Foreign(id) => f.write_str(id.as_str()),
         }
     }
 }
@@ -128,6 +181,23 @@ mod tests {
             ["", "NULL", "FFFFFFFF-ffff-8ffe-8123-456789abcdef", "ffffffffffff8ffe8123456789abcdef", "x"]
         {
             assert_eq!(VersionId::parse(text), Err(InvalidVersionId), "{text:?}");
+        }
+    }
+
+    // import 15
+    #[test]
+    fn any_visible_text_is_exactly_one_kind_of_id() {
+        let (upper, longest) = ("FFFFFFFF-ffff-8ffe-8123-456789abcdef", "x".repeat(ForeignId::BYTES_MAX));
+        for text in ["NULL", "3/L4kqtJl+rmSpXd.3d", upper, &longest] {
+            let id = VersionId::parse_any(text).expect("it is an id");
+            assert_eq!((id.to_string().as_str(), id.level()), (text, FormatLevel::Five));
+        }
+        for text in ["null", "0b5f2c1e-7a44-4d0b-9c57-2f6e8a1d3b90"] {
+            assert_eq!(VersionId::parse_any(text), VersionId::parse(text));
+            assert_eq!(ForeignId::parse(text), Err(InvalidVersionId));
+        }
+        for text in ["", "a b", "a\n", "é", &format!("{longest}x")] {
+            assert_eq!(VersionId::parse_any(text), Err(InvalidVersionId), "{text:?}");
         }
     }
 

@@ -29,7 +29,7 @@ pub(super) fn count_tags(object: &mut ObjectRecord, tags: Vec<(String, String)>)
 
 /// An object's version that a command is to change.
 pub(super) struct Found {
-    bucket: BucketRecord,
+    pub(super) bucket: BucketRecord,
     sequence: Sequence,
     record: VersionRecord,
     /// What is to be changed of the record.
@@ -40,13 +40,13 @@ pub(super) struct Found {
 pub(super) fn find<R: Rows + ?Sized>(
     context: &Context<'_, R>,
     target: &Target,
-    named: Option<VersionId>,
+    named: Option<&VersionId>,
 ) -> Result<Result<Found, Refusal>, RowsError> {
-    let Some(bucket) = context.bucket(target.bucket)? else { return Ok(Err(Refusal::NoSuchBucket)) };
+    let bucket = or_refuse!(context.bucket(target.bucket)?);
     let key = target.key.as_bytes();
     let (found, missing) = match named {
         None => (newest(context.rows, target.bucket, key)?, Refusal::NoSuchKey),
-        Some(id) => (version(context.rows, target.bucket, key, id)?, Refusal::NoSuchVersion),
+        Some(id) => (version(context.rows, (target.bucket, &bucket), key, id)?, Refusal::NoSuchVersion),
     };
     Ok(match found {
         None => Err(missing),
@@ -77,7 +77,7 @@ pub(crate) fn put_tags<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: 
     if !are_tags(tags) {
         refuse!(Refusal::Malformed);
     }
-    let mut found = or_refuse!(find(context, target, *version)?);
+    let mut found = or_refuse!(find(context, target, version.as_ref())?);
     let tags = count_tags(&mut found.object, tags.clone());
     save(context, target, found, Attribute::Tags(tags.as_ref()))
 }
@@ -87,7 +87,7 @@ pub(crate) fn put_acl<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &
     if !is_acl(acl.as_ref()) {
         refuse!(Refusal::Malformed);
     }
-    let mut found = or_refuse!(find(context, target, *version)?);
+    let mut found = or_refuse!(find(context, target, version.as_ref())?);
     found.record.access.has_acl = acl.is_some();
     let acl = acl.clone().map(|acl| AclRecord { acl });
     save(context, target, found, Attribute::Acl(acl.as_ref()))

@@ -12,22 +12,23 @@ use crate::keys::{self, Purge, RowKind};
 use crate::live::Tree;
 use crate::outcome::{Done, Refusal, Step};
 use crate::records::{
-    BucketPhase, BucketRecord, BucketUsage, DirectoryEntry, DirectoryState, InitialSettings, SettingKind,
-    SettingRecord,
+    BucketPhase, BucketRecord, BucketUsage, DirectoryEntry, DirectoryState, InitialSettings, Origin,
+    OriginRecord, SettingKind, SettingRecord,
 };
 use crate::rows::{Rows, RowsError};
 use crate::store::{load, rows_under};
 use esker_types::{BucketId, FormatLevel, MfaDelete, Sequence, Timestamp, VersioningState};
 
-fn check_initial(settings: &InitialSettings) -> Result<(), Refusal> {
+fn check_initial(settings: &InitialSettings, origin: Option<&Origin>) -> Result<(), Refusal> {
     let bytes: usize = settings.iter().map(|(_, value)| value.len()).sum();
-    if bytes <= CommandBody::SETTING_BYTES_MAX { Ok(()) } else { Err(Refusal::Malformed) }
+    let is_bounded = origin.is_none_or(|origin| origin.source.len() <= Origin::SOURCE_BYTES_MAX);
+    if is_bounded && bytes <= CommandBody::SETTING_BYTES_MAX { Ok(()) } else { Err(Refusal::Malformed) }
 }
 
 pub(crate) fn create<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &CreateBucket) -> Applied {
-    let CreateBucket { name, owner, group, lock, settings } = command;
+    let CreateBucket { name, owner, group, lock, settings, origin } = command;
     or_refuse!(locks::check(*lock));
-    or_refuse!(check_initial(settings));
+    or_refuse!(check_initial(settings, origin.as_ref()));
     if accounts::is_removed(context, owner)? {
         refuse!(Refusal::AccountRemoved);
     }
@@ -44,24 +45,28 @@ pub(crate) fn create<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &C
         id,
         group: *group,
         owner: owner.clone(),
-        created: context.time(),
+        created: origin.as_ref().map_or(context.time(), |origin| origin.created.min(context.time())),
         state: DirectoryState::Creating,
         lock: *lock,
         settings: settings.clone(),
+        origin: origin.clone(),
     };
     context.save(row, &entry);
     Ok(Ok(Done::BucketCreating { bucket: id, group: *group }))
 }
 
 pub(crate) fn open<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &OpenBucket) -> Applied {
-    let OpenBucket { bucket, name, owner, lock, settings } = command;
+    let OpenBucket { bucket, name, owner, lock, settings, origin } = command;
     or_refuse!(locks::check(*lock));
-    or_refuse!(check_initial(settings));
+    or_refuse!(check_initial(settings, origin.as_ref()));
     if load::<BucketRecord, _>(context.rows, &keys::bucket(*bucket))?.is_none() {
+        // If the directory is in this group, it decides: two creators of one name may each try to open the incarnation.
+        let entry: Option<DirectoryEntry> = load(context.rows, &keys::directory(name.as_str()))?;
+        let origin = entry.filter(|entry| entry.id == *bucket).map_or(origin.clone(), |entry| entry.origin);
         let mut record = BucketRecord {
             name: name.clone(),
             owner: owner.clone(),
-            phase: BucketPhase::Open,
+            phase: if origin.is_some() { BucketPhase::Filling } else { BucketPhase::Open },
             versioning: match lock {
                 Some(_) => VersioningState::Enabled,
                 None => VersioningState::Unversioned,
@@ -74,7 +79,11 @@ pub(crate) fn open<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &Ope
             lock: *lock,
             usage: BucketUsage::default(),
             mfa_delete: None,
+            boundary: None,
         };
+        if let Some(origin) = origin {
+            context.save(keys::origin(*bucket), &OriginRecord { origin, boundary: None });
+        }
         past::begin(context, *bucket, &record);
         changes::commit(context, *bucket, &mut record, Change::Created(settings));
     }
@@ -96,7 +105,7 @@ pub(crate) fn activate<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: 
 }
 
 pub(crate) fn seal<R: Rows + ?Sized>(context: &mut Context<'_, R>, bucket: BucketId) -> Applied {
-    let Some(mut record) = context.bucket(bucket)? else { refuse!(Refusal::NoSuchBucket) };
+    let Some(mut record) = context.bucket_for_upkeep(bucket)? else { refuse!(Refusal::NoSuchBucket) };
     if record.versions > 0 {
         refuse!(Refusal::BucketNotEmpty);
     }
@@ -121,7 +130,7 @@ const PURGED_PER_STEP: usize = 200;
 pub(crate) fn purge<R: Rows + ?Sized>(context: &mut Context<'_, R>, bucket: BucketId) -> Applied {
     match load::<BucketRecord, _>(context.rows, &keys::bucket(bucket))? {
         None => return Ok(Ok(Done::Step(Step::Finished))),
-        Some(record) if record.phase == BucketPhase::Open => refuse!(Refusal::Malformed),
+        Some(record) if record.phase != BucketPhase::Sealed => refuse!(Refusal::Malformed),
         Some(_) => {}
     }
     if let Some((row, _)) = rows_under(context.rows, &keys::bucket_uploads(bucket), 1)?.pop() {
@@ -154,7 +163,7 @@ pub(crate) fn put_versioning<R: Rows + ?Sized>(
     if state == VersioningState::Unversioned {
         refuse!(Refusal::Malformed);
     }
-    let Some(mut record) = context.bucket(bucket)? else { refuse!(Refusal::NoSuchBucket) };
+    let mut record = or_refuse!(context.bucket(bucket)?);
     if record.lock.is_some() && state != VersioningState::Enabled {
         refuse!(Refusal::InvalidBucketState);
     }
@@ -185,7 +194,7 @@ pub(crate) fn put_setting<R: Rows + ?Sized>(
     if value.as_ref().is_some_and(|value| value.len() > CommandBody::SETTING_BYTES_MAX) {
         refuse!(Refusal::Malformed);
     }
-    let Some(mut record) = context.bucket(*bucket)? else { refuse!(Refusal::NoSuchBucket) };
+    let mut record = or_refuse!(context.bucket(*bucket)?);
     if known.is_some_and(|known| known != record.settings) {
         refuse!(Refusal::SettingsMoved);
     }

@@ -7,7 +7,7 @@ use crate::change::{Attribute, Change, Configuration, Version};
 use crate::keys;
 use crate::records::{BucketPhase, BucketRecord, Record, SettingRecord};
 use crate::rows::Rows;
-use esker_types::BucketId;
+use esker_types::{BucketId, Timestamp};
 
 /// Makes a change that has passed all checks. Callers of `Added` and `Removed` still have counters to update, and save the
 /// bucket themselves, once for all versions of a key.
@@ -25,6 +25,12 @@ pub(super) fn commit<R: Rows + ?Sized>(
             for (kind, value) in settings {
                 context.save(keys::bucket_setting(id, *kind), &SettingRecord { value: value.clone() });
             }
+            context.save_bucket(id, bucket);
+        }
+        Change::Filled(boundary) => {
+            (bucket.phase, bucket.boundary) = (BucketPhase::Open, Some(boundary));
+            (bucket.sequence, bucket.last_modified) = (boundary, Timestamp(boundary.0));
+            bucket.settings += 1;
             context.save_bucket(id, bucket);
         }
         Change::Deleted => {

@@ -23,7 +23,7 @@ type Found = BTreeMap<Vec<u8>, Usage>;
 
 pub(crate) fn count<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &CountUsage) -> Applied {
     let id = command.bucket;
-    let Some(mut bucket) = context.bucket(id)? else { refuse!(Refusal::NoSuchBucket) };
+    let Some(mut bucket) = context.bucket_for_upkeep(id)? else { refuse!(Refusal::NoSuchBucket) };
     let Some(from) = bucket.usage.counted_below.take() else { return Ok(Ok(Done::Step(Step::Finished))) };
     let mut found = Found::new();
     // Uploads come first, because their row keys do.

@@ -85,7 +85,7 @@ fn save<R: Rows + ?Sized>(
     record: &VersionRecord,
 ) -> Result<(), RowsError> {
     let missing = || RowsError::corrupt(&keys::bucket(*id), "a version has no open bucket");
-    let mut bucket = context.bucket(*id)?.ok_or_else(missing)?;
+    let mut bucket = context.bucket_for_upkeep(*id)?.ok_or_else(missing)?;
     let change = Change::Updated(Version { key, sequence, record }, Attribute::Encryption);
     changes::commit(context, *id, &mut bucket, change);
     Ok(())
@@ -113,7 +113,7 @@ pub(crate) fn encrypt_version<R: Rows + ?Sized>(
     context: &mut Context<'_, R>,
     command: &EncryptVersion,
 ) -> Applied {
-    let EncryptVersion { target, sequence, size, data: new, encryption } = command;
+    let EncryptVersion { target, sequence, size, data: new, encryption, plain } = command;
     if !is_well_formed(command) {
         refuse!(Refusal::Malformed);
     }
@@ -121,8 +121,13 @@ pub(crate) fn encrypt_version<R: Rows + ?Sized>(
     let Some(mut version) = load::<VersionRecord, _>(context.rows, &row)? else {
         refuse!(Refusal::NoSuchVersion)
     };
+    let is_imported =
+        context.bucket_for_upkeep(target.bucket)?.is_some_and(|bucket| bucket.is_imported_at(*sequence));
     let object = match &mut version.body {
         VersionBody::Object(object) if object.envelope.is_some() => refuse!(Refusal::SourceEncryption),
+        VersionBody::Object(object) if (is_imported || plain.is_some()) && object.manifest != *plain => {
+            refuse!(Refusal::VersionMoved)
+        }
         VersionBody::Object(object) if object.size == *size => object,
         VersionBody::Object(_) | VersionBody::DeleteMarker => refuse!(Refusal::Malformed),
     };

@@ -16,9 +16,12 @@ pub(crate) fn all<R: ReadRows + ?Sized>(rows: &R, kind: RowKind) -> Result<Vec<J
 }
 
 pub(crate) fn start<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &StartJob) -> Applied {
-    let StartJob { job: id, spec } = command.clone();
+    let StartJob { job: id, spec, secret } = command.clone();
+    if secret.as_ref().is_some_and(|secret| secret.len() > JobRecord::SECRET_BYTES_MAX) {
+        refuse!(Refusal::Malformed);
+    }
     if let Some(bucket) = spec.bucket
-        && context.bucket(bucket)?.is_none()
+        && context.bucket_for_upkeep(bucket)?.is_none()
     {
         refuse!(Refusal::NoSuchBucket);
     }
@@ -41,6 +44,7 @@ pub(crate) fn start<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &St
         changed: 0,
         failed: 0,
         failures: Vec::new(),
+        secret,
     };
     save(context, job)?;
     done()
@@ -123,6 +127,7 @@ fn save<R: Rows + ?Sized>(context: &mut Context<'_, R>, mut job: JobRecord) -> R
         context.save(keys::job(job.id), &job);
         return Ok(());
     }
+    job.secret = None;
     let mut ended = all(context.rows, RowKind::EndedJob)?;
     ended.sort_by_key(|old| std::cmp::Reverse(old.updated));
     for (newer, old) in (1..).zip(ended) {

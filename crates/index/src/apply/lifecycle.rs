@@ -1,9 +1,8 @@
 //! How far lifecycle rules were applied.
 
-use super::{Applied, Context, done, refuse};
+use super::{Applied, Context, done, or_refuse};
 use crate::command::PutLifecycleWalk;
 use crate::keys;
-use crate::outcome::Refusal;
 use crate::rows::Rows;
 
 pub(crate) fn put_walk<R: Rows + ?Sized>(
@@ -11,9 +10,7 @@ pub(crate) fn put_walk<R: Rows + ?Sized>(
     command: &PutLifecycleWalk,
 ) -> Applied {
     let PutLifecycleWalk { bucket, walk } = command;
-    if context.bucket(*bucket)?.is_none() {
-        refuse!(Refusal::NoSuchBucket);
-    }
+    or_refuse!(context.bucket(*bucket)?);
     context.save(keys::lifecycle_walk(*bucket), walk);
     done()
 }

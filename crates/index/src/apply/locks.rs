@@ -7,6 +7,7 @@ use super::{Applied, Context, changes, done, or_refuse, refuse};
 use crate::change::{Attribute, Change, Configuration};
 use crate::command::{Governance, PutBucketLock, PutLegalHold, PutRetention, Target};
 use crate::outcome::Refusal;
+use crate::records::BucketPhase;
 use crate::rows::{Rows, RowsError};
 use esker_types::{
     BucketLock, LegalHold, Retention, RetentionMode, RetentionPeriod, Timestamp, VersionId, VersionLock,
@@ -36,7 +37,7 @@ pub(crate) fn put_bucket_lock<R: Rows + ?Sized>(
 ) -> Applied {
     let PutBucketLock { bucket, lock } = *command;
     or_refuse!(check(Some(lock)));
-    let Some(mut record) = context.bucket(bucket)? else { refuse!(Refusal::NoSuchBucket) };
+    let mut record = or_refuse!(context.bucket(bucket)?);
     if record.versioning != VersioningState::Enabled {
         refuse!(Refusal::InvalidBucketState);
     }
@@ -50,26 +51,29 @@ pub(crate) fn put_bucket_lock<R: Rows + ?Sized>(
 fn find_lockable<R: Rows + ?Sized>(
     context: &Context<'_, R>,
     target: &Target,
-    named: Option<VersionId>,
+    named: Option<&VersionId>,
 ) -> Result<Result<Found, Refusal>, RowsError> {
     // Whatever the key holds, a bucket without Object Lock is told so.
     match context.bucket(target.bucket)? {
-        Some(bucket) if bucket.lock.is_none() => Ok(Err(Refusal::NoObjectLock)),
+        Ok(bucket) if bucket.lock.is_none() => Ok(Err(Refusal::NoObjectLock)),
         _ => find(context, target, named),
     }
 }
 
-/// A retention that binds can be prolonged, and nothing else.
+/// A retention that binds can be prolonged, and nothing else. None binds while its bucket is filling.
 pub(crate) fn put_retention<R: Rows + ?Sized>(
     context: &mut Context<'_, R>,
     command: &PutRetention,
 ) -> Applied {
     let PutRetention { target, version, retention, governance } = command;
-    let mut found = or_refuse!(find_lockable(context, target, *version)?);
+    let mut found = or_refuse!(find_lockable(context, target, version.as_ref())?);
     let prolongs =
         |old: Retention| retention.is_some_and(|new| new.mode == old.mode && new.until >= old.until);
     let now = context.time();
-    if found.object.lock.retention.is_some_and(|old| binds(old, *governance, now) && !prolongs(old)) {
+    let are_binding = found.bucket.phase != BucketPhase::Filling;
+    if are_binding
+        && found.object.lock.retention.is_some_and(|old| binds(old, *governance, now) && !prolongs(old))
+    {
         refuse!(Refusal::VersionLocked);
     }
     found.object.lock.retention = *retention;
@@ -81,7 +85,7 @@ pub(crate) fn put_legal_hold<R: Rows + ?Sized>(
     command: &PutLegalHold,
 ) -> Applied {
     let PutLegalHold { target, version, hold } = command;
-    let mut found = or_refuse!(find_lockable(context, target, *version)?);
+    let mut found = or_refuse!(find_lockable(context, target, version.as_ref())?);
     found.object.lock.legal_hold = Some(*hold);
     save(context, target, found, Attribute::LegalHold)
 }

@@ -16,6 +16,7 @@ pub(crate) mod encryption;
 mod expiry;
 pub(crate) mod holds;
 pub(crate) mod identities;
+pub(crate) mod import;
 pub(crate) mod jobs;
 pub(crate) mod lifecycle;
 pub(crate) mod locks;
@@ -39,7 +40,7 @@ use crate::change::Change;
 use crate::command::Command;
 use crate::keys;
 use crate::outcome::{Done, Outcome, OutcomeRecord, Refusal};
-use crate::records::{BucketRecord, GroupRecord, Record};
+use crate::records::{BucketPhase, BucketRecord, GroupRecord, Record};
 use crate::rows::{Rows, RowsError};
 use crate::store::{load, open_bucket};
 use esker_types::{BucketId, GroupId, Timestamp};
@@ -75,12 +76,25 @@ pub(crate) struct Context<'a, R: Rows + ?Sized> {
     pub(crate) removals: Removals,
     pub(crate) mfa_code: MfaCode,
     pub(crate) traces: past::Traces,
+    /// The phase of the buckets that the command may change: filling if it is an import's, else open.
+    pub(crate) phase: BucketPhase,
     observer: &'a mut dyn FnMut(BucketId, Change<'_>),
 }
 
 impl<R: Rows + ?Sized> Context<'_, R> {
-    /// The incarnation, if it takes commands.
-    pub(crate) fn bucket(&self, bucket: BucketId) -> Result<Option<BucketRecord>, RowsError> {
+    /// The incarnation, if this command may change it. This is the one place that keeps clients from changing a filling
+    /// bucket, and imports from changing an open one (import 35).
+    pub(crate) fn bucket(&self, bucket: BucketId) -> Result<Result<BucketRecord, Refusal>, RowsError> {
+        Ok(match open_bucket(self.rows, bucket)? {
+            None => Err(Refusal::NoSuchBucket),
+            Some(record) if record.phase == self.phase => Ok(record),
+            Some(record) if record.phase == BucketPhase::Filling => Err(Refusal::BucketFilling),
+            Some(_) => Err(Refusal::BucketNotFilling),
+        })
+    }
+
+    /// The incarnation, open or filling, for a command that leaves its contents and its configuration as they are.
+    pub(crate) fn bucket_for_upkeep(&self, bucket: BucketId) -> Result<Option<BucketRecord>, RowsError> {
         open_bucket(self.rows, bucket)
     }
 
@@ -128,6 +142,7 @@ pub fn apply_observed<R: Rows + ?Sized>(
         removals: Removals::Allowed,
         mfa_code: MfaCode::Missing,
         traces: past::Traces::Written,
+        phase: BucketPhase::Open,
         observer,
     };
 

@@ -12,8 +12,7 @@ use crate::records::{Encryption, ManifestBody, ManifestRecord, ObjectRecord, Ver
 use crate::rows::{ReadRows, Rows, RowsError};
 use crate::store::{newest, open_bucket, tags_of, version};
 use esker_types::{
-    ETagCondition, Extent, FormatLevel, ManifestId, Sequence, VersionId, VersionLock, VersioningState,
-    WriteCondition,
+    ETagCondition, Extent, FormatLevel, ManifestId, Sequence, VersionId, VersioningState, WriteCondition,
 };
 
 /// Decides a write's condition against the key's newest version. A delete marker counts as no object.
@@ -58,7 +57,7 @@ pub(super) fn written<R: Rows + ?Sized>(
         VersioningState::Suspended => context.group.level >= FormatLevel::Two,
     };
     Ok(Ok(Done::Written(Written {
-        shown_id: is_shown.then_some(record.id),
+        shown_id: is_shown.then(|| record.id.clone()),
         sequence,
         last_modified: record.last_modified,
         etag: object.etag.clone(),
@@ -79,7 +78,7 @@ pub(crate) fn put<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &PutO
     {
         refuse!(Refusal::Malformed);
     }
-    let Some(mut bucket) = context.bucket(target.bucket)? else { refuse!(Refusal::NoSuchBucket) };
+    let mut bucket = or_refuse!(context.bucket(target.bucket)?);
     or_refuse!(attachments::check(&bucket, attachments));
     or_refuse!(check_condition(context.rows, target, condition)?);
     let permission = or_refuse!(Addition::to(context, &bucket, target)?);
@@ -90,18 +89,7 @@ pub(crate) fn put<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &PutO
         data::save_manifest(context, id, &record);
         id
     });
-    let body = VersionBody::Object(ObjectRecord {
-        size: object.size,
-        etag: object.etag.clone(),
-        checksum: object.checksum.clone(),
-        parts: None,
-        manifest,
-        headers: object.headers.clone(),
-        tags: 0,
-        lock: VersionLock::default(),
-        envelope: None,
-        storage_class: attachments.storage_class,
-    });
+    let body = VersionBody::Object(object.record(manifest, attachments.storage_class));
     let new = NewVersion { body, attachments: attachments.clone(), entropy: *entropy };
     let (sequence, record) = versions::add(context, &mut bucket, target, permission, new)?;
     written(context, bucket.versioning, sequence, &record)
@@ -134,7 +122,7 @@ pub(super) fn new_manifest<R: Rows + ?Sized>(
 
 pub(crate) fn copy<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &CopyObject) -> Applied {
     let CopyObject { target, source, version: named, source_condition, headers, condition, .. } = command;
-    let Some(mut bucket) = context.bucket(target.bucket)? else { refuse!(Refusal::NoSuchBucket) };
+    let mut bucket = or_refuse!(context.bucket(target.bucket)?);
     let Some(source_bucket) = open_bucket(context.rows, source.bucket)? else {
         refuse!(Refusal::NoSuchBucket)
     };
@@ -142,7 +130,7 @@ pub(crate) fn copy<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &Cop
     let source_key = source.key.as_bytes();
     let found = match named {
         None => newest(context.rows, source.bucket, source_key)?,
-        Some(id) => version(context.rows, source.bucket, source_key, *id)?,
+        Some(id) => version(context.rows, (source.bucket, &source_bucket), source_key, id)?,
     };
     let (sequence, found, object) = match (found, named) {
         (None, None) => refuse!(Refusal::NoSuchKey),
@@ -226,12 +214,12 @@ fn check_source(
 
 pub(crate) fn delete<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &DeleteObject) -> Applied {
     let DeleteObject { target, version: named, condition, entropy, author, governance } = command;
-    let Some(bucket) = context.bucket(target.bucket)? else { refuse!(Refusal::NoSuchBucket) };
+    let bucket = or_refuse!(context.bucket(target.bucket)?);
     if *governance == Governance::Bypassed && bucket.lock.is_none() {
         refuse!(Refusal::NoObjectLock);
     }
     match named {
-        Some(id) => delete_version(context, bucket, command, *id),
+        Some(id) => delete_version(context, bucket, command, id.clone()),
         None => {
             let attachments = Attachments::by(author.clone());
             let marker = NewVersion { body: VersionBody::DeleteMarker, attachments, entropy: *entropy };
@@ -247,7 +235,7 @@ fn delete_version<R: Rows + ?Sized>(
     id: VersionId,
 ) -> Applied {
     let DeleteObject { target, condition, governance, .. } = command;
-    let found = version(context.rows, target.bucket, target.key.as_bytes(), id)?;
+    let found = version(context.rows, (target.bucket, &bucket), target.key.as_bytes(), &id)?;
     let Some(found) = found else {
         if condition.is_some() {
             refuse!(Refusal::NoSuchVersion);

@@ -4,17 +4,18 @@
 //! `Was`, and `Then` if it was current, so that what was current as of any sequence is the newest row of the key at or below
 //! it. Removals are forgotten oldest first, so that every row that is left finds those it refers to.
 
-use super::{Applied, Context, changes, done, refuse};
+use super::{Applied, Context, changes, done, or_refuse};
 use crate::change::{Change, Configuration};
 use crate::command::{PutHistory, Target};
-use crate::keys;
-use crate::outcome::Refusal;
+use crate::keys::{self, RowKind};
 use crate::past;
-use crate::records::{BucketRecord, PastRecord, Record as _, RemovalRecord, RemovedVersion, TraceRecord};
+use crate::records::{
+    BucketPhase, BucketRecord, PastRecord, Record as _, RemovalRecord, RemovedVersion, TraceRecord,
+};
 use crate::rows::{Rows, RowsError};
-use crate::store::{Placed, history, rows_under};
+use crate::store::{Placed, history, load, rows_under};
 use bytes::Bytes;
-use esker_types::{BucketId, FormatLevel, Sequence, Timestamp, VersioningState};
+use esker_types::{BucketId, FormatLevel, Sequence, Timestamp, VersionId, VersioningState};
 use std::ops::ControlFlow;
 
 const DAY_MILLIS: u64 = 24 * 3600 * 1000;
@@ -35,7 +36,9 @@ pub(crate) enum Traces {
 }
 
 fn keeps_past<R: Rows + ?Sized>(context: &Context<'_, R>, bucket: &BucketRecord) -> bool {
-    context.group.level >= FormatLevel::Three && bucket.versioning != VersioningState::Unversioned
+    context.group.level >= FormatLevel::Three
+        && bucket.versioning != VersioningState::Unversioned
+        && bucket.phase != BucketPhase::Filling
 }
 
 /// Takes the next place in the bucket's order, and a date: always above every earlier date of the bucket. From level 3 on it is
@@ -58,12 +61,15 @@ pub(super) fn order<R: Rows + ?Sized>(
     (bucket.sequence, bucket.last_modified)
 }
 
-/// The same for a change that makes no version. Before level 3 those had no date.
+/// The same for a change that makes no version. Before level 3 those had no date, and in a filling bucket they have no place.
 pub(super) fn order_other<R: Rows + ?Sized>(
     context: &mut Context<'_, R>,
     id: BucketId,
     bucket: &mut BucketRecord,
 ) {
+    if bucket.phase == BucketPhase::Filling {
+        return;
+    }
     if context.group.level >= FormatLevel::Three {
         order(context, id, bucket);
     } else {
@@ -77,6 +83,26 @@ pub(super) fn begin<R: Rows + ?Sized>(context: &mut Context<'_, R>, id: BucketId
         let record = beginning(bucket, context.time());
         context.save(keys::past(id), &record);
     }
+}
+
+/// Begins the past of a bucket whose import has just finished: before the hour of its first version (import 16).
+pub(super) fn begin_imported<R: Rows + ?Sized>(
+    context: &mut Context<'_, R>,
+    id: BucketId,
+    bucket: &BucketRecord,
+) -> Result<(), RowsError> {
+    if !keeps_past(context, bucket) {
+        return Ok(());
+    }
+    let mut past = beginning(bucket, context.time());
+    if let Some((row, _)) = rows_under(context.rows, &RowKind::ImportedHour.of_bucket(id), 1)?.pop() {
+        let hour =
+            keys::split_imported_hour(&row).ok_or_else(|| RowsError::corrupt(&row, "bad key of an hour"))?;
+        let before = hour.saturating_sub(1);
+        (past.exact_from, past.exact_since) = (Sequence(before), Timestamp(before));
+    }
+    context.save(keys::past(id), &past);
+    Ok(())
 }
 
 /// Begins the past of all buckets that keep versions already.
@@ -134,13 +160,19 @@ pub(super) fn removed<R: Rows + ?Sized>(
     {
         past.exact_from = past.exact_from.max(exact_from);
         past.exact_since = past.exact_since.max(exact_since);
-        forget(context, id, &mut past)?;
+        forget(context, id, bucket, &mut past)?;
         context.save(keys::past(id), &past);
         return Ok(());
     }
     if newer.is_none() {
         context
             .save(keys::trace(id, key, removed), &TraceRecord::Then(current.map(|(sequence, _)| sequence)));
+    }
+    // Views still find it by its imported id (import 15).
+    if version.id != VersionId::Null
+        && let Some(row) = keys::id_row(id, key, &version.id, made)
+    {
+        context.rows.put(row, made.0.to_be_bytes().to_vec());
     }
     let object = version.object().map(|object| (object.size, object.etag.clone()));
     let was =
@@ -157,7 +189,7 @@ pub(super) fn removed<R: Rows + ?Sized>(
     };
     context.save(keys::removal(id, removed), &removal);
     past.removals += 1;
-    forget(context, id, &mut past)?;
+    forget(context, id, bucket, &mut past)?;
     context.save(keys::past(id), &past);
     Ok(())
 }
@@ -166,6 +198,7 @@ pub(super) fn removed<R: Rows + ?Sized>(
 fn forget<R: Rows + ?Sized>(
     context: &mut Context<'_, R>,
     id: BucketId,
+    bucket: &BucketRecord,
     past: &mut PastRecord,
 ) -> Result<(), RowsError> {
     let (now, is_low) = (context.time(), context.traces == Traces::Omitted);
@@ -193,7 +226,13 @@ fn forget<R: Rows + ?Sized>(
     failed.map_or(Ok(()), Err)?;
     for (sequence, removal) in due {
         context.rows.delete(keys::removal(id, sequence));
-        context.rows.delete(keys::trace(id, &removal.key, removal.made));
+        let was = keys::trace(id, &removal.key, removal.made);
+        if bucket.is_imported_at(removal.made)
+            && let Some(TraceRecord::Was(version)) = load(context.rows, &was)?
+        {
+            context.rows.delete(keys::imported_id(id, &removal.key, &version.id));
+        }
+        context.rows.delete(was);
         if removal.was_current {
             context.rows.delete(keys::trace(id, &removal.key, sequence));
         }
@@ -206,7 +245,7 @@ fn forget<R: Rows + ?Sized>(
 }
 
 pub(crate) fn put_history<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &PutHistory) -> Applied {
-    let Some(mut bucket) = context.bucket(command.bucket)? else { refuse!(Refusal::NoSuchBucket) };
+    let mut bucket = or_refuse!(context.bucket(command.bucket)?);
     let mut settings = history(context.rows, command.bucket)?;
     settings.days = command.days.unwrap_or(settings.days);
     settings.is_lifecycle_paused = command.is_lifecycle_paused.unwrap_or(settings.is_lifecycle_paused);

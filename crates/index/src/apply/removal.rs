@@ -5,7 +5,7 @@ use super::{Context, locks};
 use crate::command::{Governance, Target};
 use crate::keys;
 use crate::outcome::{Marker, Refusal};
-use crate::records::{BucketRecord, VersionRecord};
+use crate::records::{BucketPhase, BucketRecord, VersionRecord};
 use crate::rows::{Rows, RowsError};
 use crate::store::{Placed, load, null_sequence};
 use esker_types::{MfaDelete, VersioningState};
@@ -44,6 +44,10 @@ impl Removal {
         version: Placed,
         governance: Governance,
     ) -> Result<Removal, Refusal> {
+        // Locks and MFA delete bind only once an import has finished (import 35).
+        if bucket.phase == BucketPhase::Filling {
+            return Removal::unlocked(context, version);
+        }
         let removal = Removal::without_code(context, version, governance)?;
         match (bucket.mfa_delete, context.mfa_code) {
             (Some(MfaDelete::Enabled), MfaCode::Missing) => Err(Refusal::NeedsMfaCode),
@@ -59,8 +63,12 @@ impl Removal {
         if record.object().is_some_and(|object| locks::keeps(object.lock, governance, context.time())) {
             return Err(Refusal::VersionLocked);
         }
+        Removal::unlocked(context, (sequence, record))
+    }
+
+    fn unlocked<R: Rows + ?Sized>(context: &Context<'_, R>, version: Placed) -> Result<Removal, Refusal> {
         match context.removals {
-            Removals::Allowed => Ok(Removal((sequence, record))),
+            Removals::Allowed => Ok(Removal(version)),
             Removals::Refused => Err(Refusal::RemovesVersion),
         }
     }

@@ -3,7 +3,7 @@
 use super::removal::Removal;
 use super::undo_jobs::Holds;
 use super::versions::{self, NewVersion};
-use super::{Applied, Context, objects, refuse};
+use super::{Applied, Context, objects, or_refuse, refuse};
 use crate::command::{
     Attachments, CommandBody, Expected, ExpireObjects, Governance, KeyRemovals, RemoveVersions, Target,
     VersionRemoval,
@@ -33,7 +33,7 @@ pub(crate) fn remove<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &R
     if !is_well_formed(&command.keys) {
         refuse!(Refusal::Malformed);
     }
-    let Some(mut bucket) = context.bucket(command.bucket)? else { refuse!(Refusal::NoSuchBucket) };
+    let mut bucket = or_refuse!(context.bucket(command.bucket)?);
     // Clients name versions by id; only lifecycle rules expect anything else.
     let mut named = command.keys.iter().flat_map(|key| &key.versions);
     let holds = match named.all(|version| matches!(version.expected, Expected::Id(_))) {
@@ -48,7 +48,7 @@ pub(crate) fn remove<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &R
         let held = holds.versions(context.rows, &target)?;
         for version in &key.versions {
             let decided = match are_retained && !held.contains(&version.sequence) {
-                true => permission(context, &bucket, &target, *version)?,
+                true => permission(context, &bucket, &target, version)?,
                 false => Err(Refusal::PreconditionFailed),
             };
             outcomes.push(decided.map(|permission| {
@@ -86,15 +86,15 @@ fn permission<R: Rows + ?Sized>(
     context: &Context<'_, R>,
     bucket: &BucketRecord,
     target: &Target,
-    VersionRemoval { sequence, expected }: VersionRemoval,
+    &VersionRemoval { sequence, ref expected }: &VersionRemoval,
 ) -> Result<Result<Removal, Refusal>, RowsError> {
     let key = target.key.as_bytes();
     let row = |sequence| keys::version(target.bucket, key, sequence);
     let Some(record) = load::<VersionRecord, _>(context.rows, &row(sequence))? else {
         return Ok(Err(Refusal::NoSuchVersion));
     };
-    let holds = match expected {
-        Expected::Id(id) => record.id == id,
+    let holds = match *expected {
+        Expected::Id(ref id) => record.id == *id,
         Expected::Noncurrent { successor } => {
             successor > sequence && context.rows.get(&row(successor))?.is_some()
         }
@@ -112,9 +112,7 @@ pub(crate) fn expire<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &E
     if command.objects.len() > CommandBody::REMOVALS_MAX {
         refuse!(Refusal::Malformed);
     }
-    if context.bucket(command.bucket)?.is_none() {
-        refuse!(Refusal::NoSuchBucket);
-    }
+    or_refuse!(context.bucket(command.bucket)?);
     let holds = Holds::of(context, command.bucket)?;
     let mut outcomes = Vec::with_capacity(command.objects.len());
     for (key, current) in &command.objects {
@@ -137,7 +135,7 @@ fn expire_one<R: Rows + ?Sized>(
     current: Sequence,
     entropy: u64,
 ) -> Applied {
-    let Some(bucket) = context.bucket(target.bucket)? else { refuse!(Refusal::NoSuchBucket) };
+    let bucket = or_refuse!(context.bucket(target.bucket)?);
     let newest = newest(context.rows, target.bucket, target.key.as_bytes())?;
     if !newest.is_some_and(|(sequence, record)| sequence == current && record.object().is_some()) {
         refuse!(Refusal::PreconditionFailed);

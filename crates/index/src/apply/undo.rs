@@ -30,7 +30,7 @@ pub(super) fn check<R: Rows + ?Sized>(
     if command.keys.len() > CommandBody::UNDO_KEYS_MAX {
         refuse!(Refusal::Malformed);
     }
-    let Some(bucket) = context.bucket(command.bucket)? else { refuse!(Refusal::NoSuchBucket) };
+    let bucket = or_refuse!(context.bucket(command.bucket)?);
     // Otherwise a new version could replace one.
     if bucket.versioning != VersioningState::Enabled {
         refuse!(Refusal::InvalidBucketState);

@@ -19,7 +19,7 @@ const PAGES_PER_START: usize = 400;
 
 pub(crate) fn start<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &StartUndo) -> Applied {
     let StartUndo { bucket, spec } = command;
-    let Some(record) = context.bucket(*bucket)? else { refuse!(Refusal::NoSuchBucket) };
+    let record = or_refuse!(context.bucket(*bucket)?);
     if record.versioning != VersioningState::Enabled {
         refuse!(Refusal::InvalidBucketState);
     }
@@ -158,9 +158,7 @@ pub(crate) fn set_state<R: Rows + ?Sized>(context: &mut Context<'_, R>, command:
     if matches!(state, UndoState::Done | UndoState::Forgotten) {
         refuse!(Refusal::Malformed);
     }
-    if context.bucket(*bucket)?.is_none() {
-        refuse!(Refusal::NoSuchBucket);
-    }
+    or_refuse!(context.bucket(*bucket)?);
     let job: Option<UndoJob> = load(context.rows, &keys::undo_job(*bucket, *id))?;
     let can_change =
         |job: &UndoJob| !job.state.has_ended() && revision.is_none_or(|seen| seen == job.revision);

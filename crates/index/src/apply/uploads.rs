@@ -15,13 +15,15 @@ use crate::records::{
 use crate::rows::{ReadRows, Rows, RowsError};
 use crate::store::load;
 use esker_types::limits::{OBJECT_BYTES_MAX, PART_BYTES_MIN, PART_NUMBER_MAX, PUT_BYTES_MAX};
-use esker_types::{BucketId, Checksum, ChecksumAlgorithm, DataId, Extent, ManifestId, UploadId, VersionLock};
+use esker_types::{
+    BucketId, Checksum, ChecksumAlgorithm, DataId, Extent, ManifestId, ObjectChecksum, UploadId, VersionLock,
+};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 
 pub(crate) fn create<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &CreateUpload) -> Applied {
     let CreateUpload { target, upload, headers, checksum, attachments, condition_headers } = command;
-    let Some(mut bucket) = context.bucket(target.bucket)? else { refuse!(Refusal::NoSuchBucket) };
+    let mut bucket = or_refuse!(context.bucket(target.bucket)?);
     or_refuse!(attachments::check(&bucket, attachments));
     let record = UploadRecord {
         initiated: context.time(),
@@ -44,7 +46,7 @@ pub(crate) fn create<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &C
     done()
 }
 
-fn find<R: ReadRows + ?Sized>(
+pub(super) fn find<R: ReadRows + ?Sized>(
     rows: &R,
     target: &Target,
     upload: UploadId,
@@ -63,7 +65,7 @@ pub(crate) fn put_part<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: 
     {
         refuse!(Refusal::Malformed);
     }
-    let Some(mut bucket) = context.bucket(target.bucket)? else { refuse!(Refusal::NoSuchBucket) };
+    let mut bucket = or_refuse!(context.bucket(target.bucket)?);
     let Some(record) = find(context.rows, target, *upload)? else { refuse!(Refusal::NoSuchUpload) };
     // Data of one object is encrypted with one key, or not at all.
     if salt.is_some() != (record.attachments.encryption.is_some() && stored.is_some()) {
@@ -196,7 +198,7 @@ fn uncount<R: Rows + ?Sized>(
 
 pub(crate) fn abort<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &AbortUpload) -> Applied {
     let AbortUpload { target, upload } = command;
-    let Some(mut bucket) = context.bucket(target.bucket)? else { refuse!(Refusal::NoSuchBucket) };
+    let mut bucket = or_refuse!(context.bucket(target.bucket)?);
     if find(context.rows, target, *upload)?.is_none() {
         refuse!(Refusal::NoSuchUpload);
     }
@@ -230,7 +232,7 @@ fn choose_parts(
     }
 }
 
-fn check_size(parts: &[PartRecord], stated: Option<u64>) -> Result<u64, Refusal> {
+pub(super) fn check_size(parts: &[PartRecord], stated: Option<u64>) -> Result<u64, Refusal> {
     let actual = parts.iter().map(|part| part.size).sum();
     if actual > OBJECT_BYTES_MAX {
         return Err(Refusal::EntityTooLarge);
@@ -246,7 +248,7 @@ const COMPLETED_MILLIS: u64 = 7 * 24 * 3600 * 1000;
 
 pub(crate) fn complete<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &CompleteUpload) -> Applied {
     let CompleteUpload { target, upload, parts, etag, checksum, size, condition, entropy } = command;
-    let Some(mut bucket) = context.bucket(target.bucket)? else { refuse!(Refusal::NoSuchBucket) };
+    let mut bucket = or_refuse!(context.bucket(target.bucket)?);
     if let Some(replayed) = replay(context.rows, target, *upload, parts)? {
         return Ok(replayed);
     }
@@ -258,19 +260,7 @@ pub(crate) fn complete<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: 
     or_refuse!(objects::check_condition(context.rows, target, condition)?);
     let permission = or_refuse!(Addition::to(context, &bucket, target)?);
 
-    let taken = take_parts(context, target.bucket, *upload)?;
-    uncount(context, &mut bucket, target, *upload, &taken)?;
-    let used: BTreeSet<DataId> = chosen.iter().filter_map(|part| part.data).collect();
-    let mut unused = stored(&taken);
-    unused.retain(|(id, _)| !used.contains(id));
-    data::add_garbage(context, &unused);
-    take_row(context, keys::upload(target.bucket, target.key.as_bytes(), *upload))?;
-    let manifest = ManifestId(upload.0);
-    let algorithm = checksum.as_ref().map(|checksum| checksum.value.algorithm());
-    let mut contents = manifest_of(&chosen, algorithm);
-    let salts = chosen.iter().filter_map(|part| part.salt).collect();
-    contents.encryption = record.attachments.encryption.as_ref().map(|encryption| encryption.of_data(salts));
-    data::save_manifest(context, manifest, &contents);
+    let manifest = assemble(context, &mut bucket, target, (*upload, &record), &chosen, checksum.as_ref())?;
     let begun = record.for_decisions().map(|values| (target.key.clone(), values));
     let body = VersionBody::Object(ObjectRecord {
         size: actual_size,
@@ -291,6 +281,30 @@ pub(crate) fn complete<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: 
     let completed = CompletedRecord { fingerprint, outcome: OutcomeRecord(outcome.clone()), upload: begun };
     remember(context, target, *upload, &completed);
     Ok(outcome)
+}
+
+/// Ends an upload, and makes a manifest of the chosen parts for an object with this checksum. The others become garbage.
+pub(super) fn assemble<R: Rows + ?Sized>(
+    context: &mut Context<'_, R>,
+    bucket: &mut BucketRecord,
+    target: &Target,
+    (upload, record): (UploadId, &UploadRecord),
+    chosen: &[PartRecord],
+    checksum: Option<&ObjectChecksum>,
+) -> Result<ManifestId, RowsError> {
+    let taken = take_parts(context, target.bucket, upload)?;
+    uncount(context, bucket, target, upload, &taken)?;
+    let used: BTreeSet<DataId> = chosen.iter().filter_map(|part| part.data).collect();
+    let mut unused = stored(&taken);
+    unused.retain(|(id, _)| !used.contains(id));
+    data::add_garbage(context, &unused);
+    take_row(context, keys::upload(target.bucket, target.key.as_bytes(), upload))?;
+    let manifest = ManifestId(upload.0);
+    let mut contents = manifest_of(chosen, checksum.map(|checksum| checksum.value.algorithm()));
+    let salts = chosen.iter().filter_map(|part| part.salt).collect();
+    contents.encryption = record.attachments.encryption.as_ref().map(|encryption| encryption.of_data(salts));
+    data::save_manifest(context, manifest, &contents);
+    Ok(manifest)
 }
 
 /// The manifest of an object made of these parts. Of a part's checksums it has the only one, or that of the object's algorithm.

@@ -4,12 +4,12 @@
 //! random would get a row for each. A prefix gets a row only while there is none for the others, so that all that is under
 //! it is counted in one place.
 
-use super::{Applied, Context, account_quota, changes, done, refuse};
+use super::{Applied, Context, account_quota, changes, done, or_refuse, refuse};
 use crate::change::{Change, Configuration};
 use crate::command::{PutBucketQuota, SampleUsage, Target};
 use crate::keys;
 use crate::outcome::Refusal;
-use crate::records::{Amount, BucketRecord, Usage, UsageHistory, VersionBody, VersionRecord};
+use crate::records::{Amount, BucketPhase, BucketRecord, Usage, UsageHistory, VersionBody, VersionRecord};
 use crate::rows::{Rows, RowsError};
 use crate::store::{Placed, load};
 use esker_types::{BucketId, Sequence, UploadId};
@@ -20,7 +20,7 @@ pub(crate) const PREFIXES_MAX: u32 = 1_000;
 const SAMPLES_MAX: usize = 366;
 
 pub(crate) fn sample<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &SampleUsage) -> Applied {
-    let Some(bucket) = context.bucket(command.bucket)? else { refuse!(Refusal::NoSuchBucket) };
+    let Some(bucket) = context.bucket_for_upkeep(command.bucket)? else { refuse!(Refusal::NoSuchBucket) };
     let row = keys::usage_history(command.bucket);
     let UsageHistory(mut samples) = load::<UsageHistory, _>(context.rows, &row)?.unwrap_or_default();
     if let Err(place) = samples.binary_search_by_key(&command.day, |(day, _)| *day) {
@@ -140,14 +140,14 @@ fn put<R: Rows + ?Sized>(context: &mut Context<'_, R>, row: Vec<u8>, usage: Usag
 }
 
 /// Whether a bucket and its account may take so many bytes, if others go for them. What frees space is always allowed. A
-/// bucket's own quota counts only once everything in it is counted.
+/// bucket's own quota counts only once everything in it is counted, and no quota binds an import (import 2).
 pub(super) fn check_quota<R: Rows + ?Sized>(
     context: &Context<'_, R>,
     bucket: &BucketRecord,
     added: u64,
     freed: u64,
 ) -> Result<Result<(), Refusal>, RowsError> {
-    if added <= freed {
+    if added <= freed || bucket.phase == BucketPhase::Filling {
         return Ok(Ok(()));
     }
     let exceeds = |held: u64, quota: Option<u64>| {
@@ -165,7 +165,7 @@ pub(super) fn check_quota<R: Rows + ?Sized>(
 }
 
 pub(crate) fn put_quota<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &PutBucketQuota) -> Applied {
-    let Some(mut bucket) = context.bucket(command.bucket)? else { refuse!(Refusal::NoSuchBucket) };
+    let mut bucket = or_refuse!(context.bucket(command.bucket)?);
     changes::commit(
         context,
         command.bucket,

@@ -1,4 +1,4 @@
-//! Adding and removing versions: the one place that does so, and updates the null row, the live-key index, the bucket's
+//! Adding and removing versions: the one place that does so, and updates the rows of ids, the live-key index, the bucket's
 //! counters and its past with them, so that they can't disagree.
 
 use super::removal::{Addition, Removal};
@@ -8,11 +8,12 @@ use crate::change::{Change, Version};
 use crate::command::Target;
 use crate::keys;
 use crate::records::{
-    AclRecord, Attachments, BucketRecord, Usage, VersionAccess, VersionBody, VersionRecord, version_id,
+    AclRecord, Attachments, BucketPhase, BucketRecord, Usage, VersionAccess, VersionBody, VersionRecord,
+    version_id,
 };
 use crate::rows::{Rows, RowsError};
-use crate::store::{Placed, newest};
-use esker_types::{Sequence, VersionId, VersionLock, VersioningState};
+use crate::store::{Placed, load_number, newest};
+use esker_types::{Sequence, VersioningState};
 
 /// A version that has no place yet.
 pub(super) struct NewVersion {
@@ -31,7 +32,6 @@ pub(super) fn add<R: Rows + ?Sized>(
     permission: Addition,
     new: NewVersion,
 ) -> Result<(Sequence, VersionRecord), RowsError> {
-    let key = target.key.as_bytes();
     let (sequence, last_modified) = past::order(context, target.bucket, bucket);
     let id = version_id(bucket.versioning, sequence, new.entropy);
     let replaced = permission.into_replaced();
@@ -46,17 +46,75 @@ pub(super) fn add<R: Rows + ?Sized>(
         change = change - usage::of_version(bucket, target, &replaced, Rank::Older);
         past::removed(context, target, bucket, replaced, Some((sequence, last_modified)))?;
     }
+    let NewVersion { body, mut attachments, .. } = new;
+    let default = bucket.lock.and_then(|lock| lock.default).map(|default| default.of_version(last_modified));
+    attachments.lock.retention = attachments.lock.retention.or(default);
+    let record = VersionRecord { id, last_modified, author: None, access: VersionAccess::default(), body };
+    let added = put_row(context, bucket, target, (sequence, record), attachments)?;
+    change = change + usage::of_version(bucket, target, &added, Rank::Newest);
+    usage::change(context, bucket, target, change)?;
+    context.save_bucket(target.bucket, bucket);
+    Ok(added)
+}
+
+/// Adds a version to a filling bucket, at any free place among its key's. Saves the bucket.
+pub(super) fn insert<R: Rows + ?Sized>(
+    context: &mut Context<'_, R>,
+    bucket: &mut BucketRecord,
+    target: &Target,
+    (sequence, record): Placed,
+    attachments: Attachments,
+) -> Result<(), RowsError> {
+    let current = newest(context.rows, target.bucket, target.key.as_bytes())?;
+    let (mut change, mut rank) = (Usage::default(), Rank::Older);
+    if current.as_ref().is_none_or(|(current, _)| *current < sequence) {
+        rank = Rank::Newest;
+        set_live(context, bucket, target, record.object().is_some())?;
+        if let Some(current) = &current {
+            change = change - usage::of_promotion(bucket, target, current);
+        }
+    }
+    bucket.sequence = bucket.sequence.max(sequence);
+    bucket.last_modified = bucket.last_modified.max(record.last_modified);
+    count_imported(context, target, sequence, 1)?;
+    let added = put_row(context, bucket, target, (sequence, record), attachments)?;
+    change = change + usage::of_version(bucket, target, &added, rank);
+    usage::change(context, bucket, target, change)?;
+    context.save_bucket(target.bucket, bucket);
+    Ok(())
+}
+
+/// Counts an imported version in the hour of its date, for timelines (import 17).
+fn count_imported<R: Rows + ?Sized>(
+    context: &mut Context<'_, R>,
+    target: &Target,
+    sequence: Sequence,
+    by: i64,
+) -> Result<(), RowsError> {
+    let row = keys::imported_hour(target.bucket, sequence);
+    match load_number(context.rows, &row)?.unwrap_or(0).saturating_add_signed(by) {
+        0 => context.rows.delete(row),
+        count => context.rows.put(row, count.to_be_bytes().to_vec()),
+    }
+    Ok(())
+}
+
+/// Gives a version its attachments, and writes its rows. Returns what it is.
+fn put_row<R: Rows + ?Sized>(
+    context: &mut Context<'_, R>,
+    bucket: &mut BucketRecord,
+    target: &Target,
+    (sequence, mut record): Placed,
+    attachments: Attachments,
+) -> Result<Placed, RowsError> {
     // The body has its storage class already, so that a restored version keeps its own.
-    let Attachments { author, owner, acl, tags, lock, encryption, storage_class: _ } = new.attachments;
-    let access = VersionAccess { owner, ..VersionAccess::default() };
-    let mut record = VersionRecord { id, last_modified, author, access, body: new.body };
+    let Attachments { author, owner, acl, tags, lock, encryption, storage_class: _ } = attachments;
+    (record.author, record.access.owner) = (author, owner);
     let (mut tags_row, mut acl_row) = (None, None);
     if let VersionBody::Object(object) = &mut record.body {
         (tags_row, acl_row) = (attachments::count_tags(object, tags), acl.map(|acl| AclRecord { acl }));
         record.access.has_acl = acl_row.is_some();
-        let default =
-            bucket.lock.and_then(|lock| lock.default).map(|default| default.of_version(last_modified));
-        object.lock = VersionLock { retention: lock.retention.or(default), ..lock };
+        object.lock = lock;
         // What is copied or restored has its data's envelope already.
         object.envelope = encryption.map(|new| Box::new(new.envelope)).or(object.envelope.take());
     }
@@ -68,15 +126,11 @@ pub(super) fn add<R: Rows + ?Sized>(
         bucket,
         Change::Added(version, tags_row.as_ref(), acl_row.as_ref()),
     );
-    if id == VersionId::Null {
-        context.rows.put(keys::null(target.bucket, key), sequence.0.to_be_bytes().to_vec());
+    if let Some(row) = keys::id_row(target.bucket, target.key.as_bytes(), &record.id, sequence) {
+        context.rows.put(row, sequence.0.to_be_bytes().to_vec());
     }
     bucket.versions += 1;
-    let added = (sequence, record);
-    change = change + usage::of_version(bucket, target, &added, Rank::Newest);
-    usage::change(context, bucket, target, change)?;
-    context.save_bucket(target.bucket, bucket);
-    Ok(added)
+    Ok((sequence, record))
 }
 
 /// What a key's current object counts for being current. It is looked for before its rows are touched.
@@ -98,7 +152,8 @@ fn of_current<R: Rows + ?Sized>(
     }
 }
 
-/// Removes versions of a key for good, in this order. Each removal takes a place in the bucket's. Saves the bucket.
+/// Removes versions of a key for good, in this order. Each removal takes a place in the bucket's, unless that is filling.
+/// Saves the bucket.
 pub(super) fn remove<R: Rows + ?Sized>(
     context: &mut Context<'_, R>,
     bucket: &mut BucketRecord,
@@ -144,8 +199,11 @@ fn take_row<R: Rows + ?Sized>(
     let (sequence, record) = permission.into_version();
     let version = Version { key: &target.key, sequence, record: &record };
     changes::commit(context, target.bucket, bucket, Change::Removed(version));
-    if record.id == VersionId::Null {
-        context.rows.delete(keys::null(target.bucket, key));
+    if let Some(row) = keys::id_row(target.bucket, key, &record.id, sequence) {
+        context.rows.delete(row);
+    }
+    if bucket.phase == BucketPhase::Filling {
+        count_imported(context, target, sequence, -1)?;
     }
     bucket.versions = bucket
         .versions

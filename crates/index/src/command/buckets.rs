@@ -1,7 +1,7 @@
 //! Buckets: the directory of their names (group 0) and the incarnations that order versions.
 
 use super::family::{Payload, Scope, family};
-use super::{CommandBody, CountUsage, PutAccountQuota, PutBucketQuota, SampleUsage};
+use super::{CommandBody, CountUsage, Fields, Origin, PutAccountQuota, PutBucketQuota, SampleUsage};
 use crate::apply::{Applied, Context, buckets, locks};
 use crate::codec::{Malformed, Reader, Writer};
 use crate::records::{
@@ -33,6 +33,19 @@ pub struct CreateBucket {
     pub lock: Option<BucketLock>,
     /// The settings that it will have from then on, at most [`CommandBody::SETTING_BYTES_MAX`] together.
     pub settings: InitialSettings,
+    /// What it is imported from, if it is to be filling.
+    pub origin: Option<Origin>,
+}
+
+/// The tag of an optional field of [`CreateBucket`] and [`OpenBucket`].
+const ORIGIN: u8 = 1;
+
+fn origin_field(origin: Option<&Origin>) -> Fields {
+    Fields::default().with(ORIGIN, origin, |w, origin| origin.write(w))
+}
+
+fn read_origin_field(tag: u8, r: &mut Reader) -> Result<Origin, Malformed> {
+    if tag == ORIGIN { Origin::read(r) } else { Err(r.malformed()) }
 }
 
 impl Payload for CreateBucket {
@@ -56,6 +69,7 @@ impl Payload for CreateBucket {
             group: GroupId(r.u16()?),
             lock: None,
             settings: Vec::new(),
+            origin: None,
         })
     }
 
@@ -66,6 +80,14 @@ impl Payload for CreateBucket {
 
     fn is_extended(&self) -> bool {
         self.lock.is_some() || !self.settings.is_empty()
+    }
+
+    fn fields(&self) -> Fields {
+        origin_field(self.origin.as_ref())
+    }
+
+    fn read_field(&mut self, tag: u8, r: &mut Reader) -> Result<(), Malformed> {
+        read_origin_field(tag, r).map(|origin| self.origin = Some(origin))
     }
 
     fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
@@ -86,6 +108,8 @@ pub struct OpenBucket {
     pub lock: Option<BucketLock>,
     /// Its first settings.
     pub settings: InitialSettings,
+    /// The origin in its directory entry. With one it is filling.
+    pub origin: Option<Origin>,
 }
 
 impl Payload for OpenBucket {
@@ -108,6 +132,7 @@ impl Payload for OpenBucket {
             owner: r.text()?,
             lock: None,
             settings: Vec::new(),
+            origin: None,
         })
     }
 
@@ -118,6 +143,14 @@ impl Payload for OpenBucket {
 
     fn is_extended(&self) -> bool {
         self.lock.is_some() || !self.settings.is_empty()
+    }
+
+    fn fields(&self) -> Fields {
+        origin_field(self.origin.as_ref())
+    }
+
+    fn read_field(&mut self, tag: u8, r: &mut Reader) -> Result<(), Malformed> {
+        read_origin_field(tag, r).map(|origin| self.origin = Some(origin))
     }
 
     fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {

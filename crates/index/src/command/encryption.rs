@@ -8,7 +8,7 @@ use crate::codec::{Malformed, Reader, Writer};
 use crate::records::{Encryption, read_envelope, write_envelope};
 use crate::rows::Rows;
 use esker_seal::{Envelope, Salt, sealed_length};
-use esker_types::{DataId, FormatLevel, Sequence, UploadId};
+use esker_types::{DataId, FormatLevel, ManifestId, Sequence, UploadId};
 
 family! {
     /// Commands about the encryption of what is stored already.
@@ -94,7 +94,7 @@ impl Payload for Rewrap {
 pub struct EncryptVersion {
     /// The object.
     pub target: Target,
-    /// The version's place in the order, which no other version ever has.
+    /// The version's place in the order.
     pub sequence: Sequence,
     /// Length of the plaintext in bytes.
     pub size: u64,
@@ -102,7 +102,13 @@ pub struct EncryptVersion {
     pub data: NewData,
     /// Its envelope, which a key of the ring opens, and its salt.
     pub encryption: Box<Encryption>,
+    /// The manifest whose bytes were read; `VersionMoved` if the version has another. Needs level 5. An imported version needs
+    /// it, because an import can put other bytes at the same sequence.
+    pub plain: Option<ManifestId>,
 }
+
+/// The tag of an optional field of [`EncryptVersion`].
+const PLAIN: u8 = 1;
 
 impl Payload for EncryptVersion {
     const NUMBER: u8 = 105;
@@ -121,15 +127,20 @@ impl Payload for EncryptVersion {
             size: r.u64()?,
             data: NewData::read(r)?,
             encryption: Box::new(Encryption::read(r)?),
+            plain: None,
         })
     }
 
     fn fields(&self) -> Fields {
-        with_stripes(Fields::default(), self.data.stored())
+        let fields = Fields::default().with(PLAIN, self.plain, |w, plain| _ = w.raw(plain.as_bytes()));
+        with_stripes(fields, self.data.stored())
     }
 
     fn read_field(&mut self, tag: u8, r: &mut Reader) -> Result<(), Malformed> {
-        read_stripes_field(self.data.stored_mut(), tag, r)
+        match tag {
+            PLAIN => r.array().map(|id| self.plain = Some(ManifestId::from_bytes(id))),
+            _ => read_stripes_field(self.data.stored_mut(), tag, r),
+        }
     }
 
     fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {

@@ -5,10 +5,10 @@
 
 use super::{BucketCommand, CommandBody, JobStep, ObjectCommand, Target};
 use crate::apply::past::Traces;
-use crate::apply::{Applied, Context, MfaCode, Removals, batch, jobs, refuse};
+use crate::apply::{Applied, Context, MfaCode, Removals, batch, jobs, or_refuse, refuse};
 use crate::codec::{Malformed, Reader, Writer};
 use crate::outcome::Refusal;
-use crate::records::{BatchId, Record as _, VersionState, read_version_id, write_version_id};
+use crate::records::{BatchId, BucketPhase, Record as _, VersionState, read_version_id, write_version_id};
 use crate::rows::Rows;
 use crate::store::state_of;
 use esker_types::{BucketId, FormatLevel, Sequence, VersionId};
@@ -28,6 +28,10 @@ pub enum Guard {
     },
     /// A stored job is running and has this revision. Its progress commits with the command, unless that is refused.
     Job(JobStep),
+    /// The command is an import's: `BucketNotFilling` unless its bucket is filling. Locks, MFA delete and quotas don't bind it,
+    /// and its removals leave no traces. Only for the commands of imports, a bucket's configuration, tags, retention, legal
+    /// holds, removals by id, and uploads except for their completion (import 35).
+    Filler,
     /// The versions whose tags, owner or ACL allowed the command are unchanged. At most [`Guard::VERSIONS_MAX`].
     IfUnchanged(Vec<SeenVersion>),
     /// The bucket's configuration is unchanged, so that a deleted lifecycle rule removes nothing more. Only for commands on
@@ -49,6 +53,7 @@ pub enum Guard {
 const WITHOUT_TRACES: u8 = 124;
 const BATCH_TASK: u8 = 142;
 const JOB: u8 = 212;
+const FILLER: u8 = 230;
 const IF_UNCHANGED: u8 = 63;
 const AS_CONFIGURED: u8 = 62;
 const KEEP_VERSIONS: u8 = 60;
@@ -56,7 +61,7 @@ const MFA_VERIFIED: u8 = 61;
 
 /// The order of evaluation, and so the precedence of refusals. A new guard may go anywhere, but these never swap.
 const ORDER: &[u8] =
-    &[WITHOUT_TRACES, BATCH_TASK, JOB, IF_UNCHANGED, AS_CONFIGURED, KEEP_VERSIONS, MFA_VERIFIED];
+    &[WITHOUT_TRACES, BATCH_TASK, JOB, FILLER, IF_UNCHANGED, AS_CONFIGURED, KEEP_VERSIONS, MFA_VERIFIED];
 
 impl Guard {
     /// Most versions that a command can depend on.
@@ -68,6 +73,7 @@ impl Guard {
             Guard::WithoutTraces => (WITHOUT_TRACES, FormatLevel::Four),
             Guard::BatchTask { .. } => (BATCH_TASK, FormatLevel::Four),
             Guard::Job(_) => (JOB, FormatLevel::Five),
+            Guard::Filler => (FILLER, FormatLevel::Five),
             Guard::IfUnchanged(_) => (IF_UNCHANGED, FormatLevel::Three),
             Guard::AsConfigured { .. } => (AS_CONFIGURED, FormatLevel::Three),
             Guard::KeepVersions => (KEEP_VERSIONS, FormatLevel::Three),
@@ -82,7 +88,7 @@ impl Guard {
     fn write(&self, w: &mut Writer) {
         w.u8(self.format().0);
         match self {
-            Guard::WithoutTraces | Guard::KeepVersions | Guard::MfaVerified => w,
+            Guard::WithoutTraces | Guard::Filler | Guard::KeepVersions | Guard::MfaVerified => w,
             Guard::BatchTask { id, task } => {
                 id.write(w);
                 w.u64(*task)
@@ -102,6 +108,7 @@ impl Guard {
             WITHOUT_TRACES => Guard::WithoutTraces,
             BATCH_TASK => Guard::BatchTask { id: BatchId::read(r)?, task: r.u64()? },
             JOB => Guard::Job(JobStep::read(r)?),
+            FILLER => Guard::Filler,
             IF_UNCHANGED => Guard::IfUnchanged(r.list(SeenVersion::read)?),
             AS_CONFIGURED => Guard::AsConfigured { bucket: BucketId(r.u64()?), settings: r.u64()? },
             KEEP_VERSIONS => Guard::KeepVersions,
@@ -121,20 +128,25 @@ fn apply<R: Rows + ?Sized>(context: &mut Context<'_, R>, guards: &[Guard], comma
         Guard::BatchTask { .. } if matches!(command, CommandBody::Batch(_)) => refuse!(Refusal::Malformed),
         Guard::BatchTask { id, task } => return batch::task(context, *id, *task, next),
         // As for a task. Purging a bucket changes jobs, too.
-        Guard::Job(_) if matches!(command, CommandBody::Job(_) | CommandBody::Bucket(_)) => {
+        Guard::Job(_)
+            if matches!(command, CommandBody::Job(_) | CommandBody::Bucket(_))
+                && !rest.contains(&Guard::Filler) =>
+        {
             refuse!(Refusal::Malformed)
         }
         Guard::Job(step) => return jobs::step(context, step, next),
+        Guard::Filler if !command.serves_import() => refuse!(Refusal::Malformed),
+        Guard::Filler => context.phase = BucketPhase::Filling,
         Guard::IfUnchanged(versions) if versions.len() > Guard::VERSIONS_MAX => refuse!(Refusal::Malformed),
         Guard::IfUnchanged(versions) => {
             for SeenVersion { target, version, state } in versions {
-                if state_of(context.rows, target.bucket, &target.key, *version)? != *state {
+                if state_of(context.rows, target.bucket, &target.key, version.as_ref())? != *state {
                     refuse!(Refusal::VersionMoved);
                 }
             }
         }
         Guard::AsConfigured { bucket, settings } => {
-            let Some(bucket) = context.bucket(*bucket)? else { refuse!(Refusal::NoSuchBucket) };
+            let bucket = or_refuse!(context.bucket(*bucket)?);
             if bucket.settings != *settings {
                 refuse!(Refusal::PreconditionFailed);
             }
@@ -274,7 +286,7 @@ pub struct SeenVersion {
 impl SeenVersion {
     fn write(&self, w: &mut Writer) {
         self.target.write(w);
-        w.option(self.version, write_version_id).option(self.state, |w, state| {
+        w.option(self.version.as_ref(), write_version_id).option(self.state, |w, state| {
             w.u64(state.sequence.0).u32(state.changes);
         });
     }

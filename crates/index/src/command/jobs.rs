@@ -1,7 +1,7 @@
 //! Jobs: starting and steering them, and committing their steps.
 
-use super::CommandBody;
 use super::family::{Payload, family};
+use super::{CommandBody, Fields};
 use crate::apply::{Applied, Context, done, jobs};
 use crate::codec::{Malformed, Reader, Writer};
 use crate::records::undo::{write_number, write_text};
@@ -23,7 +23,12 @@ pub struct StartJob {
     pub job: JobId,
     /// What it is to do.
     pub spec: JobSpec,
+    /// Sealed keys that it needs until it ends, at most [`JobRecord::SECRET_BYTES_MAX`](crate::records::JobRecord::SECRET_BYTES_MAX).
+    pub secret: Option<Bytes>,
 }
+
+/// The tag of an optional field of [`StartJob`].
+const SECRET: u8 = 1;
 
 /// A job's progress. As a guard, it commits together with the command or not at all. `JobChanged` unless the job is running
 /// and has this revision.
@@ -96,7 +101,18 @@ impl Payload for StartJob {
     }
 
     fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(StartJob { job: JobId(r.u32()?), spec: JobSpec::read(r)? })
+        Ok(StartJob { job: JobId(r.u32()?), spec: JobSpec::read(r)?, secret: None })
+    }
+
+    fn fields(&self) -> Fields {
+        Fields::default().with(SECRET, self.secret.as_ref(), |w, secret| _ = w.bytes(secret))
+    }
+
+    fn read_field(&mut self, tag: u8, r: &mut Reader) -> Result<(), Malformed> {
+        match tag {
+            SECRET => r.bytes().map(|secret| self.secret = Some(secret)),
+            _ => Err(r.malformed()),
+        }
     }
 
     fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {

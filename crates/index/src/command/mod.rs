@@ -13,6 +13,7 @@ mod family;
 mod fields;
 mod guards;
 mod identities;
+mod import;
 mod jobs;
 mod lifecycle;
 mod objects;
@@ -48,6 +49,7 @@ use esker_types::{DataId, FormatLevel, RequestId, Timestamp};
 use fields::{Extensible, Fields};
 pub use guards::{Guard, Guarded, SeenVersion};
 pub use identities::{ChangeIdentities, IdentityCommand};
+pub use import::{FinishFilling, ImportCommand, UploadedObject, VersionContent, WriteVersion};
 pub use jobs::{ChangeJob, JobCommand, JobStep, StartJob, StepEnd};
 pub use lifecycle::{LifecycleCommand, PutLifecycleWalk};
 pub use objects::{CopyObject, DeleteObject, ObjectCommand, PutObject};
@@ -66,7 +68,7 @@ pub use values::{
 };
 pub use versions::{PutAcl, PutLegalHold, PutRetention, PutTags, VersionCommand};
 
-pub use crate::records::{Attachments, InitialSettings};
+pub use crate::records::{Attachments, InitialSettings, Origin};
 
 /// A command and what makes its application exact: applied in time or never, and at most once.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -116,6 +118,8 @@ pub enum CommandBody {
     Lifecycle(LifecycleCommand),
     /// Erasure coding.
     Erasure(ErasureCommand),
+    /// Filling buckets.
+    Import(ImportCommand),
     /// Any other, with guards. See [`CommandBody::with`].
     Guarded(Guarded),
 }
@@ -137,6 +141,7 @@ macro_rules! each_family {
             CommandBody::Version($command) => $value,
             CommandBody::Lifecycle($command) => $value,
             CommandBody::Erasure($command) => $value,
+            CommandBody::Import($command) => $value,
             CommandBody::Guarded($guarded) => $of_guarded,
         }
     };
@@ -182,7 +187,11 @@ impl CommandBody {
     /// The lowest level of a group that takes it: a replica of an earlier release could not read it in the log.
     pub fn level(&self) -> FormatLevel {
         let level = each_family!(self, command => command.level(), guarded => guarded.level());
-        if self.fields().is_empty() { level } else { level.max(FormatLevel::Five) }
+        if self.fields().is_empty() && !self.has_foreign_values() {
+            level
+        } else {
+            level.max(FormatLevel::Five)
+        }
     }
 
     /// Stored data that is garbage if the command is refused, with its length in bytes.
@@ -219,6 +228,7 @@ impl CommandBody {
             BatchCommand::read,
             JobCommand::read,
             ErasureCommand::read,
+            ImportCommand::read,
         ];
         for read in families {
             if let Some(command) = read(r, number)? {

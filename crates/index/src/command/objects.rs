@@ -153,7 +153,7 @@ impl Payload for CopyObject {
     fn write(&self, w: &mut Writer) {
         self.target.write(w);
         self.source.write(w);
-        w.option(self.version, write_version_id);
+        w.option(self.version.as_ref(), write_version_id);
         self.source_condition.write(w);
         w.option(self.headers.as_ref(), |w, headers| {
             w.pairs(headers);
@@ -246,7 +246,7 @@ impl Payload for DeleteObject {
 
     fn write(&self, w: &mut Writer) {
         self.target.write(w);
-        w.option(self.version, write_version_id);
+        w.option(self.version.as_ref(), write_version_id);
         write_etags(w, self.condition.as_ref());
         w.u64(self.entropy);
         if self.is_extended() {

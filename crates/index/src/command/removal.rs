@@ -30,16 +30,16 @@ pub struct KeyRemovals {
 }
 
 /// A version that is to go.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct VersionRemoval {
-    /// Its place in the bucket's order, which no other version ever has.
+    /// Its place in the bucket's order, which no other version of the key has once the bucket is open.
     pub sequence: Sequence,
     /// What else must hold. All of a key's versions are looked at before the first one goes.
     pub expected: Expected,
 }
 
 /// What must hold of a version that is to go.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Expected {
     /// It has this id.
     Id(VersionId),
@@ -56,7 +56,7 @@ pub enum Expected {
 impl VersionRemoval {
     fn write(&self, w: &mut Writer) {
         w.u64(self.sequence.0);
-        match self.expected {
+        match &self.expected {
             Expected::Id(id) => write_version_id(w.u8(0), id),
             Expected::Noncurrent { successor } => {
                 w.u8(1).u64(successor.0);

@@ -2,11 +2,11 @@
 
 use super::{Attachments, Fields, NewStripes};
 use crate::codec::{Malformed, Reader, Writer};
-use crate::records::{read_nodes, write_nodes};
+use crate::records::{ObjectRecord, read_nodes, write_nodes};
 use bytes::Bytes;
 use esker_types::{
-    BucketId, Checksum, DataId, ETag, ETagCondition, NodeId, ObjectChecksum, ObjectKey, PlacementEpoch,
-    PlacementGroup, WriteCondition,
+    BucketId, Checksum, DataId, ETag, ETagCondition, ManifestId, NodeId, ObjectChecksum, ObjectKey,
+    PlacementEpoch, PlacementGroup, StorageClass, VersionLock, WriteCondition,
 };
 
 /// A key in a bucket.
@@ -136,8 +136,24 @@ pub struct NewObject {
 }
 
 impl NewObject {
+    /// Its record, before it has its attachments.
+    pub(crate) fn record(&self, manifest: Option<ManifestId>, storage_class: StorageClass) -> ObjectRecord {
+        ObjectRecord {
+            size: self.size,
+            etag: self.etag.clone(),
+            checksum: self.checksum.clone(),
+            parts: None,
+            manifest,
+            headers: self.headers.clone(),
+            tags: 0,
+            lock: VersionLock::default(),
+            envelope: None,
+            storage_class,
+        }
+    }
+
     pub(super) fn write(&self, w: &mut Writer) {
-        w.u64(self.size).etag(&self.etag);
+        w.u64(self.size).object_etag(&self.etag);
         w.option(self.checksum.as_ref(), |w, checksum| {
             w.object_checksum(checksum);
         });
@@ -148,7 +164,7 @@ impl NewObject {
     pub(super) fn read(r: &mut Reader) -> Result<NewObject, Malformed> {
         Ok(NewObject {
             size: r.u64()?,
-            etag: r.etag()?,
+            etag: r.object_etag()?,
             checksum: r.option(Reader::object_checksum)?,
             headers: r.pairs()?,
             data: NewData::read(r)?,

@@ -35,7 +35,7 @@ impl Payload for PutTags {
 
     fn write(&self, w: &mut Writer) {
         self.target.write(w);
-        w.option(self.version, write_version_id).pairs(&self.tags);
+        w.option(self.version.as_ref(), write_version_id).pairs(&self.tags);
     }
 
     fn read(r: &mut Reader) -> Result<Self, Malformed> {
@@ -74,7 +74,7 @@ impl Payload for PutRetention {
 
     fn write(&self, w: &mut Writer) {
         self.target.write(w);
-        write_retention(w.option(self.version, write_version_id), self.retention);
+        write_retention(w.option(self.version.as_ref(), write_version_id), self.retention);
         self.governance.write(w);
     }
 
@@ -113,7 +113,7 @@ impl Payload for PutLegalHold {
 
     fn write(&self, w: &mut Writer) {
         self.target.write(w);
-        write_legal_hold(w.option(self.version, write_version_id), self.hold);
+        write_legal_hold(w.option(self.version.as_ref(), write_version_id), self.hold);
     }
 
     fn read(r: &mut Reader) -> Result<Self, Malformed> {
@@ -150,7 +150,7 @@ impl Payload for PutAcl {
 
     fn write(&self, w: &mut Writer) {
         self.target.write(w);
-        w.option(self.version, write_version_id).option(self.acl.as_ref(), |w, acl| {
+        w.option(self.version.as_ref(), write_version_id).option(self.acl.as_ref(), |w, acl| {
             w.bytes(acl);
         });
     }

@@ -76,7 +76,7 @@ pub(super) fn check_accounts<R: ReadRows + ?Sized>(
 ) -> Result<(), String> {
     for (row, value) in rows_under(rows, &keys::account_usage(""), usize::MAX).map_err(|e| e.to_string())? {
         let counted = AccountUsage::decode(value).map_err(|e| e.to_string())?.bytes;
-        let open = buckets.values().filter(|bucket| bucket.phase == BucketPhase::Open);
+        let open = buckets.values().filter(|bucket| bucket.phase != BucketPhase::Sealed);
         let own = open.filter(|bucket| keys::account_usage(&bucket.owner) == row);
         let held = own.map(|bucket| bucket.usage.total.bytes()).fold(0, u64::wrapping_add);
         ensure(held == counted, || format!("{held} bytes, but {} says {counted}", row.escape_ascii()))?;

@@ -213,7 +213,13 @@ row_kinds! {
     UndoJob = [b'u'], Bucket(InSteps), Nothing, DropPast;
     /// Bucket id: `HistoryRecord`.
     History = [b'w', 1], Bucket(InSteps), Nothing, Reconcile;
+    /// Bucket id, key, version id: the sequence of an imported version, or of its trace, whose id does not carry it.
+    ImportedId = [b'i', 0], Bucket(InSteps), Nothing, Reconcile;
+    /// Bucket id, the first microsecond of an hour: how many versions were imported with dates in it.
+    ImportedHour = [b'i', 1], Bucket(InSteps), Nothing, Reconcile;
 
+    /// Bucket id: `OriginRecord` of an imported bucket.
+    Origin = [b'i', 2], Bucket(Last), Nothing, Reconcile;
     /// Bucket id: `PastRecord`.
     Past = [b'r'], Bucket(Last), Nothing, DropPast;
     /// Bucket id: `LifecycleWalk`.

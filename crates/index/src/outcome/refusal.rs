@@ -48,6 +48,21 @@ pub enum Refusal {
     /// Object Lock needs a bucket that keeps versions, and goes on needing it.
     #[error("Object Lock needs versioning")]
     InvalidBucketState,
+    /// The bucket is being imported, and takes only the import's changes (import 2).
+    #[error("the bucket is being imported")]
+    BucketFilling,
+    /// The command is an import's, and the bucket is open.
+    #[error("the bucket is not being imported")]
+    BucketNotFilling,
+    /// An import can't finish while it has unfinished uploads.
+    #[error("the bucket has unfinished uploads")]
+    UploadsInProgress,
+    /// Another version of the key has the date of an imported one.
+    #[error("another version of the key has this date")]
+    DateTaken,
+    /// The date of an imported version is 0, or after the group's time.
+    #[error("the date is not between 1970 and now")]
+    DateOutOfRange,
     /// MFA delete is on, and no code was given.
     #[error("it takes a code of an MFA device")]
     NeedsMfaCode,
@@ -246,6 +261,11 @@ pub(super) fn write_refusal(w: &mut Writer, refusal: &Refusal) {
         Refusal::BatchTaskSettled => w.u8(184),
         Refusal::SourceDataLost => w.u8(200),
         Refusal::JobChanged => w.u8(210),
+        Refusal::BucketFilling => w.u8(220),
+        Refusal::BucketNotFilling => w.u8(221),
+        Refusal::UploadsInProgress => w.u8(222),
+        Refusal::DateTaken => w.u8(223),
+        Refusal::DateOutOfRange => w.u8(224),
         Refusal::AccountNotEmpty => w.u8(230),
         Refusal::AccountRemoved => w.u8(231),
         Refusal::DataNotHeld => w.u8(240),
@@ -312,6 +332,11 @@ pub(super) fn read_refusal(r: &mut Reader, number: u8) -> Result<Refusal, Malfor
         184 => Refusal::BatchTaskSettled,
         200 => Refusal::SourceDataLost,
         210 => Refusal::JobChanged,
+        220 => Refusal::BucketFilling,
+        221 => Refusal::BucketNotFilling,
+        222 => Refusal::UploadsInProgress,
+        223 => Refusal::DateTaken,
+        224 => Refusal::DateOutOfRange,
         230 => Refusal::AccountNotEmpty,
         231 => Refusal::AccountRemoved,
         240 => Refusal::DataNotHeld,

@@ -1,17 +1,11 @@
 //! From times to sequences, and back to where the past begins.
 
 use crate::keys;
-use crate::records::{BucketRecord, PastRecord};
+use crate::records::{BucketPhase, BucketRecord, PastRecord};
 use crate::rows::{ReadRows, RowsError};
-use crate::store::load;
+use crate::store::{load, number};
 use esker_types::{BucketId, Sequence, Timestamp, VersioningState};
 use std::ops::ControlFlow;
-
-/// A number that is a row's whole value.
-fn number(row: &[u8], value: &[u8]) -> Result<u64, RowsError> {
-    let bytes = <[u8; 8]>::try_from(value).map_err(|_| RowsError::corrupt(row, "not a number"))?;
-    Ok(u64::from_be_bytes(bytes))
-}
 
 /// The last change that is dated before this second.
 pub(crate) fn at_time<R: ReadRows + ?Sized>(
@@ -20,6 +14,10 @@ pub(crate) fn at_time<R: ReadRows + ?Sized>(
     bucket: &BucketRecord,
     second: u64,
 ) -> Result<Sequence, RowsError> {
+    // An imported version's sequence is its date (import 16).
+    if bucket.boundary.is_some_and(|boundary| second <= Timestamp(boundary.0).seconds()) {
+        return Ok(Sequence((second * 1_000_000).saturating_sub(1)));
+    }
     if bucket.last_modified.seconds() < second {
         return Ok(bucket.sequence);
     }
@@ -32,13 +30,13 @@ pub(crate) fn at_time<R: ReadRows + ?Sized>(
     found.map(Sequence)
 }
 
-/// Where a bucket's past begins; none if it never kept versions, or the group keeps no pasts yet.
+/// Where a bucket's past begins; none if it never kept versions or is filling, or the group keeps no pasts yet.
 pub(crate) fn begins<R: ReadRows + ?Sized>(
     rows: &R,
     id: BucketId,
     bucket: &BucketRecord,
 ) -> Result<Option<PastRecord>, RowsError> {
-    if bucket.versioning == VersioningState::Unversioned {
+    if bucket.versioning == VersioningState::Unversioned || bucket.phase == BucketPhase::Filling {
         return Ok(None);
     }
     if let Some(past) = load(rows, &keys::past(id))? {

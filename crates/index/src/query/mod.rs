@@ -10,6 +10,7 @@ mod erasure;
 mod garbage;
 mod grouped;
 mod identities;
+mod import;
 mod jobs;
 mod lifecycle;
 mod losses;
@@ -31,6 +32,7 @@ pub use erasure::*;
 pub use garbage::*;
 pub use grouped::KeyFilter;
 pub use identities::*;
+pub use import::{CountChanges, GetOrigin, LocateVersion};
 pub use jobs::{GetJob, ListJobs};
 pub use lifecycle::*;
 pub use losses::*;
@@ -55,6 +57,7 @@ spec::queries! {
     ListUndoJobs, GetNextBatch, ListSkippedKeys, GetHistory, GetSequences, ListHolds, ListRunningUndos,
     GetBatchJob, ListBatchJobs, ListDueBatchJobs, ListBatchFailures,
     ListJobs, GetJob,
+    GetOrigin, LocateVersion, CountChanges,
     GetLoss, ListUnreadable,
     GetStripes, ListStripes, FindStripes, ListStaged, GetErasure, GetErasureStatus,
 }

@@ -80,7 +80,7 @@ pub enum MomentAnswer {
     NotYet,
     /// The bucket's past begins later: from this sequence on, and for times after this one.
     TooEarly(Sequence, Timestamp),
-    /// The bucket never kept versions.
+    /// The bucket never kept versions, or is filling.
     NoPast,
 }
 
@@ -103,7 +103,7 @@ wire! {
 /// Why a bucket can't be read as of a sequence.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PastError {
-    /// The bucket never kept versions.
+    /// The bucket never kept versions, or is filling.
     NoPast,
     /// The past as of the sequence has been forgotten: it is exact from this one on, and for times after this one.
     Forgotten(Sequence, Timestamp),
@@ -156,8 +156,12 @@ impl QuerySpec for GetPastVersion {
 
     fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
         View::read(rows, self.bucket, self.at, self.at, |view| {
-            view.version(&self.key, self.version).map(Box::new)
+            view.version(&self.key, self.version.as_ref()).map(Box::new)
         })
+    }
+
+    fn level(&self) -> FormatLevel {
+        self.version.as_ref().map_or(Self::LEVEL, |id| id.level().max(Self::LEVEL))
     }
 
     fn is_lookup(&self) -> bool {

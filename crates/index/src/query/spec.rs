@@ -35,6 +35,11 @@ pub trait QuerySpec: Wire + Clone + Send + Sync + 'static {
         Self::IS_LOOKUP
     }
 
+    /// [`LEVEL`](QuerySpec::LEVEL), or the higher one that its values need.
+    fn level(&self) -> FormatLevel {
+        Self::LEVEL
+    }
+
     /// Writes an answer with its tag.
     fn write_answer(answer: &Self::Answer, w: &mut Writer) {
         answer.write_to(w.raw(Self::ANSWER_TAG));

@@ -164,7 +164,7 @@ impl QuerySpec for GetHistory {
 pub struct History {
     /// Its settings.
     pub settings: HistoryRecord,
-    /// Where its past begins; none if it never kept versions.
+    /// Where its past begins; none if it never kept versions, or is filling.
     pub past: Option<PastRecord>,
     /// Its last change.
     pub sequence: Sequence,

@@ -6,11 +6,11 @@ use super::wire::{wire, wire_records};
 use super::{KeyFilter, QuerySpec, Wire};
 use crate::codec::{Malformed, Reader, Writer};
 use crate::keys;
-use crate::records::{ManifestRecord, VersionRecord};
+use crate::records::{BucketRecord, ManifestRecord, VersionRecord};
 use crate::rows::{ReadRows, RowsError};
-use crate::store::{acl_of, manifest_of, newest, null_sequence, open_bucket, tags_of, version};
+use crate::store::{acl_of, locate, manifest_of, newest, open_bucket, tags_of, version};
 use bytes::Bytes;
-use esker_types::{BucketId, FormatLevel, ObjectKey, Sequence, VersionId, VersionUuid, VersioningState};
+use esker_types::{BucketId, FormatLevel, ObjectKey, Sequence, VersionId, VersioningState};
 use std::ops::ControlFlow;
 
 wire_records! { versioned: VersionRecord, ManifestRecord }
@@ -36,13 +36,13 @@ impl QuerySpec for GetVersion {
     type Answer = Option<VersionAnswer>;
 
     fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
-        let Self { bucket, ref key, version: named, detail } = *self;
+        let Self { bucket, ref key, version: ref named, detail } = *self;
         let Some(record) = open_bucket(rows, bucket)? else { return Ok(None) };
         let newest = newest(rows, bucket, key.as_bytes())?;
         let newest_sequence = newest.as_ref().map(|(sequence, _)| *sequence);
         let found = match named {
             None => newest,
-            Some(id) => version(rows, bucket, key.as_bytes(), id)?,
+            Some(id) => version(rows, (bucket, &record), key.as_bytes(), id)?,
         };
         let manifest_id =
             found.as_ref().and_then(|(_, record)| record.object()).and_then(|object| object.manifest);
@@ -71,6 +71,10 @@ impl QuerySpec for GetVersion {
             key_exists: newest_sequence.is_some(),
             settings: record.settings,
         }))
+    }
+
+    fn level(&self) -> FormatLevel {
+        self.version.as_ref().map_or(Self::LEVEL, VersionId::level)
     }
 
     fn write_answer(answer: &Self::Answer, w: &mut Writer) {
@@ -175,16 +179,14 @@ impl QuerySpec for ListVersions {
 
     fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
         let Self { bucket, ref filter, ref after, limit } = *self;
-        if open_bucket(rows, bucket)?.is_none() {
-            return Ok(None);
-        }
+        let Some(record) = open_bucket(rows, bucket)? else { return Ok(None) };
         let mut page = VersionsPage::default();
         if limit == 0 {
             return Ok(Some(page));
         }
         let start = match after {
             None => keys::bucket_versions(bucket),
-            Some(marker) => start_after(rows, bucket, marker)?,
+            Some(marker) => start_after(rows, (bucket, &record), marker)?,
         };
         let after_key = after.as_ref().map(|marker| marker.key.as_str());
         let from = |text: &[u8]| keys::versions_from(bucket, text);
@@ -214,6 +216,10 @@ impl QuerySpec for ListVersions {
         })?;
         Ok(Some(page))
     }
+
+    fn level(&self) -> FormatLevel {
+        self.after.as_ref().and_then(|marker| marker.version.as_ref()).map_or(Self::LEVEL, VersionId::level)
+    }
 }
 
 /// Where a list of versions resumes.
@@ -221,8 +227,8 @@ impl QuerySpec for ListVersions {
 pub struct VersionMarker {
     /// A key or a common prefix; need not exist.
     pub key: String,
-    /// Which of the key's versions was the last one shown; none for the key's oldest. An id that ends a page
-    /// at the null version is a [`VersionUuid`] of its hidden sequence.
+    /// Which of the key's versions was the last one shown; none for the key's oldest. A page ends with
+    /// [`VersionId::marker`], which stays valid if a null or an imported version is replaced or removed.
     pub version: Option<VersionId>,
 }
 wire! { VersionMarker { key, version } }
@@ -246,35 +252,22 @@ fn end_of(page: &VersionsPage) -> Option<VersionMarker> {
     match page.entries.last() {
         Some(entry) if group.is_none_or(|group| group.as_str() < entry.key.as_str()) => Some(VersionMarker {
             key: entry.key.as_str().to_owned(),
-            version: Some(marker_id(entry.sequence, &entry.record)),
+            version: Some(entry.record.id.marker(entry.sequence)),
         }),
         _ => group.map(|group| VersionMarker { key: group.clone(), version: None }),
     }
 }
 
-/// The id by which a page that ends at this version is resumed. For the null version, which may be rewritten
-/// meanwhile, it is one of the place where that version is now.
-fn marker_id(sequence: Sequence, record: &VersionRecord) -> VersionId {
-    match record.id {
-        VersionId::Null => VersionId::Id(VersionUuid::new(sequence, 0)),
-        id @ VersionId::Id(_) => id,
-    }
-}
-
 fn start_after<R: ReadRows + ?Sized>(
     rows: &R,
-    bucket: BucketId,
+    (bucket, record): (BucketId, &BucketRecord),
     marker: &VersionMarker,
 ) -> Result<Vec<u8>, RowsError> {
     let key = marker.key.as_bytes();
-    let sequence = match marker.version {
-        None => return Ok(keys::prefix_end(&keys::key_versions(bucket, key))),
-        Some(VersionId::Id(id)) => Some(id.sequence()),
-        Some(VersionId::Null) => null_sequence(rows, bucket, key)?,
-    };
-    Ok(match sequence {
+    let Some(id) = &marker.version else { return Ok(keys::prefix_end(&keys::key_versions(bucket, key))) };
+    Ok(match locate(rows, (bucket, record), key, id)? {
         Some(sequence) => [keys::version(bucket, key, sequence), vec![0]].concat(),
-        // The null version that ended the page is gone: rather show a version twice than leave one out.
+        // The null or imported version that ended the page is gone: rather show a version twice than leave one out.
         None => keys::key_versions(bucket, key),
     })
 }

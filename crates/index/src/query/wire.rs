@@ -82,7 +82,7 @@ wire! {
     NodeId: |id, w| w.u64(id.0), |r| r.u64().map(NodeId);
     DataId: |id, w| w.raw(id.as_bytes()), |r| r.array().map(DataId::from_bytes);
     UploadId: |id, w| w.raw(id.as_bytes()), |r| r.array().map(UploadId::from_bytes);
-    VersionId: |id, w| write_version_id(w, *id), |r| read_version_id(r);
+    VersionId: |id, w| write_version_id(w, id), |r| read_version_id(r);
     BucketName: |name, w| w.text(name.as_str()), |r| BucketName::parse(&r.text()?).map_err(|_| r.malformed());
     ObjectKey: |key, w| w.text(key.as_str()), |r| ObjectKey::parse(r.text()?).map_err(|_| r.malformed());
     SettingKind: |kind, w| w.u8(kind.0), |r| r.u8().map(SettingKind);

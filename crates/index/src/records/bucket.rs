@@ -1,7 +1,8 @@
 //! Rows of buckets: what a name stands for, and what orders an incarnation's versions.
 
+use super::undo::{read_sequence, write_sequence};
 use super::{
-    BucketUsage, InitialSettings, Record, read_bucket_lock, read_initial_settings, write_bucket_lock,
+    BucketUsage, InitialSettings, Origin, Record, read_bucket_lock, read_initial_settings, write_bucket_lock,
     write_initial_settings,
 };
 use crate::codec::{Malformed, Reader, Writer};
@@ -28,7 +29,7 @@ pub struct DirectoryEntry {
     pub group: GroupId,
     /// The account that owns it.
     pub owner: String,
-    /// When it was created.
+    /// When it was created, at its source if it is imported.
     pub created: Timestamp,
     /// How far creation has come.
     pub state: DirectoryState,
@@ -36,11 +37,17 @@ pub struct DirectoryEntry {
     pub lock: Option<BucketLock>,
     /// The settings with which its incarnation opens, until it is open. Only groups of level 3 know them.
     pub settings: InitialSettings,
+    /// What it is or was imported from. With one its incarnation opens as filling, whoever finishes its creation.
+    pub origin: Option<Origin>,
 }
 
 impl Record for DirectoryEntry {
     const NAME: &'static str = "bucket directory entry";
-    const VERSIONS: [u8; FormatLevel::ALL.len()] = [1, 1, 2, 2, 2];
+    const VERSIONS: [u8; FormatLevel::ALL.len()] = [1, 1, 2, 2, 3];
+
+    fn format_level(&self, group: FormatLevel) -> FormatLevel {
+        if self.origin.is_some() { FormatLevel::Five } else { group.min(FormatLevel::Four) }
+    }
 
     fn write(&self, w: &mut Writer) {
         w.u64(self.id.0).u16(self.group.0).text(&self.owner).time(self.created);
@@ -52,16 +59,19 @@ impl Record for DirectoryEntry {
             write_bucket_lock(w, self.lock);
             write_initial_settings(w, &self.settings);
         }
+        if let Some(origin) = &self.origin {
+            origin.write(w);
+        }
     }
 
     fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        let first = Self::read_old(r, 1)?;
-        Ok(DirectoryEntry { lock: read_bucket_lock(r)?, settings: read_initial_settings(r)?, ..first })
+        let second = Self::read_old(r, 2)?;
+        Ok(DirectoryEntry { origin: Some(Origin::read(r)?), ..second })
     }
 
-    /// The fields of version 1, with which version 2 begins.
-    fn read_old(r: &mut Reader, _version: u8) -> Result<Self, Malformed> {
-        Ok(DirectoryEntry {
+    /// Each version begins with the fields of the one before.
+    fn read_old(r: &mut Reader, version: u8) -> Result<Self, Malformed> {
+        let first = DirectoryEntry {
             id: BucketId(r.u64()?),
             group: GroupId(r.u16()?),
             owner: r.text()?,
@@ -73,7 +83,12 @@ impl Record for DirectoryEntry {
             },
             lock: None,
             settings: Vec::new(),
-        })
+            origin: None,
+        };
+        if version == 1 {
+            return Ok(first);
+        }
+        Ok(DirectoryEntry { lock: read_bucket_lock(r)?, settings: read_initial_settings(r)?, ..first })
     }
 }
 
@@ -82,6 +97,8 @@ impl Record for DirectoryEntry {
 pub enum BucketPhase {
     /// It does.
     Open,
+    /// It is being imported: clients may read it, and only the import changes it. No bucket returns to this phase (import 35).
+    Filling,
     /// It was deleted while empty: it answers as if it were gone, and is cleaned up step by step.
     Sealed,
 }
@@ -97,7 +114,7 @@ pub struct BucketRecord {
     pub phase: BucketPhase,
     /// Whether it keeps versions.
     pub versioning: VersioningState,
-    /// The sequence of the last mutation.
+    /// The sequence of the last mutation. While it is filling, the highest that was imported.
     pub sequence: Sequence,
     /// The largest `last_modified` ever given out.
     pub last_modified: Timestamp,
@@ -114,17 +131,36 @@ pub struct BucketRecord {
     pub usage: BucketUsage,
     /// Its MFA delete, if that was ever set. Only groups of level 3 know it.
     pub mfa_delete: Option<MfaDelete>,
+    /// The sequence, and the date in microseconds, at which its import finished (import 14).
+    pub boundary: Option<Sequence>,
+}
+
+impl BucketRecord {
+    /// Whether it is or was filled by an import.
+    pub fn is_imported(&self) -> bool {
+        self.phase == BucketPhase::Filling || self.boundary.is_some()
+    }
+
+    /// Whether a version at this sequence is an imported one.
+    pub fn is_imported_at(&self, sequence: Sequence) -> bool {
+        self.phase == BucketPhase::Filling || self.boundary.is_some_and(|boundary| sequence <= boundary)
+    }
 }
 
 impl Record for BucketRecord {
     const NAME: &'static str = "bucket record";
-    const VERSIONS: [u8; FormatLevel::ALL.len()] = [1, 2, 3, 3, 3];
+    const VERSIONS: [u8; FormatLevel::ALL.len()] = [1, 2, 3, 3, 4];
+
+    fn format_level(&self, group: FormatLevel) -> FormatLevel {
+        if self.is_imported() { FormatLevel::Five } else { group.min(FormatLevel::Four) }
+    }
 
     fn write(&self, w: &mut Writer) {
         w.text(self.name.as_str()).text(&self.owner);
         w.u8(match self.phase {
             BucketPhase::Open => 0,
             BucketPhase::Sealed => 1,
+            BucketPhase::Filling => 2,
         });
         w.u8(versioning_number(self.versioning));
         w.u64(self.sequence.0).time(self.last_modified).u64(self.versions);
@@ -137,22 +173,28 @@ impl Record for BucketRecord {
             self.usage.write(w);
             w.option(self.mfa_delete, write_mfa_delete);
         }
+        if self.is_imported() {
+            write_sequence(w, self.boundary);
+        }
     }
 
     fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        let second = Self::read_old(r, 2)?;
-        let (lock, usage) = (read_bucket_lock(r)?, BucketUsage::read(r)?);
-        Ok(BucketRecord { lock, usage, mfa_delete: r.option(read_mfa_delete)?, ..second })
+        let mut record = Self::read_old(r, 4)?;
+        record.boundary = read_sequence(r)?;
+        // A bucket that was never imported would have two encodings.
+        let is_valid = (record.phase == BucketPhase::Filling) == record.boundary.is_none();
+        if is_valid { Ok(record) } else { Err(r.malformed()) }
     }
 
     /// Each version begins with the fields of the one before.
     fn read_old(r: &mut Reader, version: u8) -> Result<Self, Malformed> {
-        let first = BucketRecord {
+        let mut record = BucketRecord {
             name: BucketName::parse(&r.text()?).map_err(|_| r.malformed())?,
             owner: r.text()?,
             phase: match r.u8()? {
                 0 => BucketPhase::Open,
                 1 => BucketPhase::Sealed,
+                2 if version == 4 => BucketPhase::Filling,
                 _ => return Err(r.malformed()),
             },
             versioning: read_versioning(r)?,
@@ -164,8 +206,16 @@ impl Record for BucketRecord {
             lock: None,
             usage: BucketUsage::uncounted(),
             mfa_delete: None,
+            boundary: None,
         };
-        Ok(if version == 1 { first } else { BucketRecord { settings: r.u64()?, ..first } })
+        if version > 1 {
+            record.settings = r.u64()?;
+        }
+        if version > 2 {
+            (record.lock, record.usage) = (read_bucket_lock(r)?, BucketUsage::read(r)?);
+            record.mfa_delete = r.option(read_mfa_delete)?;
+        }
+        Ok(record)
     }
 }
 

@@ -4,7 +4,7 @@ use super::Record;
 use super::undo::{write_number, write_text};
 use crate::codec::{Malformed, Reader, Writer};
 use bytes::Bytes;
-use esker_types::{BucketId, Timestamp};
+use esker_types::{BucketId, FormatLevel, Timestamp};
 
 /// Identifies a job. Random, so that it reveals nothing about other jobs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -118,9 +118,13 @@ pub struct JobRecord {
     pub failed: u64,
     /// Those, by their first few reasons.
     pub failures: Vec<JobFailure>,
+    /// Sealed keys that it needs, opaque to the index. Erased when the job ends (import 1).
+    pub secret: Option<Bytes>,
 }
 
 impl JobRecord {
+    /// Longest secret, in bytes.
+    pub const SECRET_BYTES_MAX: usize = 4 << 10;
     /// Most running or paused jobs of one owner in a group.
     pub const OWN_UNFINISHED_MAX: usize = 16;
     /// Most running or paused jobs in a group.
@@ -172,6 +176,11 @@ impl JobRecord {
 
 impl Record for JobRecord {
     const NAME: &'static str = "job";
+    const VERSIONS: [u8; FormatLevel::ALL.len()] = [1, 1, 1, 1, 2];
+
+    fn format_level(&self, _group: FormatLevel) -> FormatLevel {
+        if self.secret.is_some() { FormatLevel::Five } else { FormatLevel::One }
+    }
 
     fn write(&self, w: &mut Writer) {
         self.state.write(self.spec.write(w.u32(self.id.0)));
@@ -181,9 +190,17 @@ impl Record for JobRecord {
                 w.text(item);
             });
         });
+        if let Some(secret) = &self.secret {
+            w.bytes(secret);
+        }
     }
 
     fn read(r: &mut Reader) -> Result<Self, Malformed> {
+        let first = Self::read_old(r, 1)?;
+        Ok(JobRecord { secret: Some(r.bytes()?), ..first })
+    }
+
+    fn read_old(r: &mut Reader, _version: u8) -> Result<Self, Malformed> {
         Ok(JobRecord {
             id: JobId(r.u32()?),
             spec: JobSpec::read(r)?,
@@ -197,6 +214,7 @@ impl Record for JobRecord {
             failures: r.list(|r| {
                 Ok(JobFailure { reason: r.text()?, count: r.u64()?, items: r.list(Reader::text)? })
             })?,
+            secret: None,
         })
     }
 }

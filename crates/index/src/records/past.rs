@@ -102,10 +102,10 @@ impl Record for TraceRecord {
     fn write(&self, w: &mut Writer) {
         match self {
             TraceRecord::Was(version) => {
-                write_version_id(w.u8(0), version.id);
+                write_version_id(w.u8(0), &version.id);
                 w.time(version.last_modified).u64(version.removed.0).time(version.removed_at);
                 w.option(version.object.as_ref(), |w, (size, etag)| {
-                    w.u64(*size).etag(etag);
+                    w.u64(*size).object_etag(etag);
                 });
             }
             TraceRecord::Then(current) => {
@@ -123,7 +123,7 @@ impl Record for TraceRecord {
                 last_modified: r.time()?,
                 removed: Sequence(r.u64()?),
                 removed_at: r.time()?,
-                object: r.option(|r| Ok((r.u64()?, r.etag()?)))?,
+                object: r.option(|r| Ok((r.u64()?, r.object_etag()?)))?,
             }),
             1 => TraceRecord::Then(r.option(|r| Ok(Sequence(r.u64()?)))?),
             _ => return Err(r.malformed()),

@@ -6,8 +6,8 @@ use super::{Record, read_version_lock, write_version_lock};
 use crate::codec::{Malformed, Reader, Writer};
 use esker_seal::Envelope;
 use esker_types::{
-    ETag, FormatLevel, ManifestId, ObjectChecksum, Sequence, StorageClass, Timestamp, VersionId, VersionLock,
-    VersionUuid, VersioningState,
+    ETag, ForeignId, FormatLevel, ManifestId, ObjectChecksum, Sequence, StorageClass, Timestamp, VersionId,
+    VersionLock, VersionUuid, VersioningState,
 };
 
 /// An immutable object: everything that HEAD shows.
@@ -91,14 +91,14 @@ impl Record for VersionRecord {
     }
 
     fn write(&self, w: &mut Writer) {
-        write_version_id(w, self.id);
+        write_version_id(w, &self.id);
         w.time(self.last_modified);
         match &self.body {
             VersionBody::DeleteMarker => {
                 w.u8(0);
             }
             VersionBody::Object(object) => {
-                w.u8(1).u64(object.size).etag(&object.etag);
+                w.u8(1).u64(object.size).object_etag(&object.etag);
                 w.option(object.checksum.as_ref(), |w, c| {
                     w.object_checksum(c);
                 });
@@ -164,7 +164,7 @@ fn read_first_fields(r: &mut Reader) -> Result<VersionRecord, Malformed> {
             0 => VersionBody::DeleteMarker,
             1 => VersionBody::Object(ObjectRecord {
                 size: r.u64()?,
-                etag: r.etag()?,
+                etag: r.object_etag()?,
                 checksum: r.option(Reader::object_checksum)?,
                 parts: Some(r.u16()?).filter(|parts| *parts > 0),
                 manifest: r.option(|r| Ok(ManifestId::from_bytes(r.array()?)))?,
@@ -179,10 +179,11 @@ fn read_first_fields(r: &mut Reader) -> Result<VersionRecord, Malformed> {
     })
 }
 
-pub(crate) fn write_version_id(w: &mut Writer, id: VersionId) {
+pub(crate) fn write_version_id(w: &mut Writer, id: &VersionId) {
     match id {
         VersionId::Null => w.u8(0),
         VersionId::Id(id) => w.u8(1).raw(id.uuid().as_bytes()),
+        VersionId::Foreign(id) => w.u8(2).text(id.as_str()),
     };
 }
 
@@ -190,6 +191,7 @@ pub(crate) fn read_version_id(r: &mut Reader) -> Result<VersionId, Malformed> {
     match r.u8()? {
         0 => Ok(VersionId::Null),
         1 => Ok(VersionId::from_uuid(uuid::Uuid::from_bytes(r.array()?))),
+        2 => ForeignId::parse(&r.text()?).map(VersionId::Foreign).map_err(|_| r.malformed()),
         _ => Err(r.malformed()),
     }
 }

@@ -4,8 +4,8 @@ use super::{Finding, Repair, bucket_of, decode, malformed};
 use crate::keys::{self, Owner, Remedy, RowKind};
 use crate::live::Tree;
 use crate::records::{
-    BucketPhase, BucketRecord, BucketUsage, DirectoryEntry, DirectoryState, HistoryRecord, PastRecord,
-    SettingKind, SettingRecord,
+    BucketPhase, BucketRecord, BucketUsage, DirectoryEntry, DirectoryState, HistoryRecord, OriginRecord,
+    PastRecord, SettingKind, SettingRecord,
 };
 use crate::rows::RowsError;
 use crate::store::{history, load, rows_under};
@@ -37,6 +37,7 @@ impl Bucket {
             lock: None,
             usage: BucketUsage::uncounted(),
             mfa_delete: None,
+            boundary: None,
         };
         Bucket { id, record, is_in_doubt: false, is_renamed: false }
     }
@@ -67,7 +68,7 @@ impl Repair<'_> {
         let mut taken = BTreeSet::new();
         for mut bucket in buckets.into_values().rev() {
             self.group.last_bucket = self.group.last_bucket.max(bucket.id.0);
-            if bucket.record.phase == BucketPhase::Open && !taken.insert(bucket.name()) {
+            if bucket.record.phase != BucketPhase::Sealed && !taken.insert(bucket.name()) {
                 (bucket.record.name, bucket.is_renamed) = (self.unused_name("recovered", bucket.id)?, true);
             }
             self.repair_bucket(bucket)?;
@@ -137,7 +138,7 @@ impl Repair<'_> {
     }
 
     fn repair_bucket(&mut self, mut bucket: Bucket) -> Result<(), RowsError> {
-        let is_open = bucket.record.phase == BucketPhase::Open;
+        let is_open = bucket.record.phase != BucketPhase::Sealed;
         if !is_open {
             // It was empty when it was sealed.
             self.delete_under(&keys::bucket_versions(bucket.id))?;
@@ -148,11 +149,15 @@ impl Repair<'_> {
         if bucket.is_renamed {
             (self.report)(Finding::BucketName { id: bucket.id, name: bucket.name() });
         }
+        if is_open {
+            self.repair_origin(&mut bucket)?;
+        }
         let has_changed = self.repair_versions(&mut bucket)?;
         self.repair_uploads(&bucket)?;
         if is_open {
             self.repair_settings(&mut bucket)?;
             self.repair_past(&bucket, has_changed || bucket.is_in_doubt)?;
+            self.index_traces(&bucket)?;
         }
         let counts = || RowKind::with_remedy(Remedy::DropUsage);
         let mut sources = counts().chain([RowKind::Upload, RowKind::Parts]);
@@ -176,15 +181,17 @@ impl Repair<'_> {
         }
         let row = keys::directory(record.name.as_str());
         let named: Option<DirectoryEntry> = load(self.rows, &row)?;
-        if record.phase == BucketPhase::Open && named.is_none_or(|entry| entry.id != id) {
+        if record.phase != BucketPhase::Sealed && named.is_none_or(|entry| entry.id != id) {
+            let origin = load::<OriginRecord, _>(self.rows, &keys::origin(id))?.map(|record| record.origin);
             let entry = DirectoryEntry {
                 id,
                 group: GroupId::DIRECTORY,
                 owner: record.owner.clone(),
-                created: self.group.time,
+                created: origin.as_ref().map_or(self.group.time, |origin| origin.created),
                 state: DirectoryState::Active,
                 lock: record.lock,
                 settings: Vec::new(),
+                origin,
             };
             self.save(row, &entry);
         }
@@ -234,7 +241,10 @@ impl Repair<'_> {
         if is_inexact {
             prefixes.iter().try_for_each(|prefix| self.delete_under(prefix))?;
         }
-        if is_inexact && record.versioning != VersioningState::Unversioned {
+        if is_inexact
+            && record.phase == BucketPhase::Open
+            && record.versioning != VersioningState::Unversioned
+        {
             let (exact_from, exact_since) = (record.sequence, record.last_modified.max(self.group.time));
             self.save(
                 keys::past(id),

@@ -37,6 +37,8 @@ pub enum Finding {
     Uploads(BucketName),
     /// The bucket's versioning state, default retention, MFA delete and quota may be lost or stale. Versioning is enabled.
     Bucket(BucketName),
+    /// The imported bucket lost the record of its source. If it is filling, its import can't be resumed.
+    Origin(BucketName),
     /// The bucket lost its name and its owner.
     BucketName { id: BucketId, name: BucketName },
     /// Buckets with these names may be missing altogether.

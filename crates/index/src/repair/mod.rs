@@ -13,6 +13,7 @@
 mod buckets;
 mod data;
 mod finding;
+mod import;
 mod lost_and_found;
 mod replay;
 mod stripes;

@@ -47,7 +47,7 @@ impl Repair<'_> {
         let mut held: BTreeMap<Vec<u8>, u64> = BTreeMap::new();
         self.each(&keys::buckets(), |_, row, value| {
             let bucket: BucketRecord = decode(row, value)?;
-            if bucket.phase == BucketPhase::Open {
+            if bucket.phase != BucketPhase::Sealed {
                 let bytes = held.entry(keys::account_usage(&bucket.owner)).or_default();
                 *bytes = bytes.wrapping_add(bucket.usage.total.bytes());
             }

@@ -1,12 +1,12 @@
-//! Repairs a bucket's versions, and derives its null rows, live-key index and counters from them.
+//! Repairs a bucket's versions, and derives the rows of their ids, the live-key index and counters from them.
 
 use super::buckets::Bucket;
 use super::{Finding, Note, Repair, Subject, decode, malformed};
 use crate::keys::{self, RowKind};
 use crate::live::{Step, Tree};
-use crate::records::{TagsRecord, VersionBody, VersionRecord};
+use crate::records::{BucketPhase, TagsRecord, VersionBody, VersionRecord};
 use crate::rows::RowsError;
-use crate::store::{load, newest};
+use crate::store::{carried, indexed_sequence, load, newest};
 use esker_types::{BucketLock, LegalHold, Sequence, VersionId, VersionLock, VersioningState};
 use std::ops::Bound;
 
@@ -17,6 +17,7 @@ impl Repair<'_> {
         let mut has_changed = self.report_lost_keys(bucket);
         self.delete_under(&keys::live(id))?;
         self.delete_under(&RowKind::Null.of_bucket(id))?;
+        self.reset_imported_rows(bucket)?;
         let counted = std::mem::take(&mut bucket.record.versions);
         bucket.record.live = Tree::new();
         let mut last_key = None;
@@ -24,7 +25,7 @@ impl Repair<'_> {
             let (key, sequence) = keys::split_version(row).ok_or_else(|| malformed(row))?;
             let mut version: VersionRecord = decode(row, value)?;
             has_changed |= repair.is_stale(row)?;
-            let is_replaced = version.id == VersionId::Null && repair.has(&keys::null(id, &key))?;
+            let is_replaced = repair.is_replaced(bucket, row, (&key, sequence), &version.id)?;
             if is_replaced || repair.is_known_deleted(row, &version)? {
                 repair.rows.delete(row.to_vec());
                 return Ok(());
@@ -84,6 +85,21 @@ impl Repair<'_> {
         has_lost
     }
 
+    /// Whether another version of the key has this id, and is the one that stays.
+    fn is_replaced(
+        &self,
+        bucket: &Bucket,
+        row: &[u8],
+        (key, sequence): (&[u8], Sequence),
+        id: &VersionId,
+    ) -> Result<bool, RowsError> {
+        let mut other = indexed_sequence(self.rows, (bucket.id, &bucket.record), key, id)?;
+        if other.is_none() && !id.carries(sequence) && self.is_stale(row)? {
+            other = carried(self.rows, bucket.id, key, id)?.map(|(other, _)| other);
+        }
+        Ok(other.is_some_and(|other| other != sequence))
+    }
+
     /// Whether the version is stale and its manifest was released, which happens only after its last version is removed.
     fn is_known_deleted(&self, row: &[u8], version: &VersionRecord) -> Result<bool, RowsError> {
         let Some(manifest) = version.object().and_then(|object| object.manifest) else { return Ok(false) };
@@ -104,7 +120,7 @@ impl Repair<'_> {
         sequence: Sequence,
         version: &mut VersionRecord,
     ) -> Result<bool, RowsError> {
-        let subject = Subject { bucket: bucket.name(), key: key.to_vec(), version: version.id };
+        let subject = Subject { bucket: bucket.name(), key: key.to_vec(), version: version.id.clone() };
         let is_stale = self.is_stale(&keys::version(bucket.id, key, sequence))?;
         if is_stale {
             (self.report)(Finding::StaleVersion(subject.clone()));
@@ -151,9 +167,11 @@ impl Repair<'_> {
         record.versions += 1;
         record.sequence = record.sequence.max(sequence);
         record.last_modified = record.last_modified.max(version.last_modified);
-        if version.id == VersionId::Null {
-            self.rows.put(keys::null(bucket.id, key), sequence.0.to_be_bytes().to_vec());
-        } else if record.versioning == VersioningState::Unversioned {
+        self.index_id(bucket.id, (key, sequence), &version.id);
+        if record.phase == BucketPhase::Filling {
+            self.count(keys::imported_hour(bucket.id, sequence), 1)?;
+        }
+        if version.id != VersionId::Null && record.versioning == VersioningState::Unversioned {
             record.versioning = VersioningState::Enabled;
         }
         let Some(object) = version.object() else { return Ok(()) };

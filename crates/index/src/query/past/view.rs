@@ -10,7 +10,7 @@ use crate::records::{
     BucketRecord, ObjectRecord, RemovedVersion, TraceRecord, VersionAccess, VersionBody, VersionRecord,
 };
 use crate::rows::{ReadRows, RowsError};
-use crate::store::{load, manifest_of, null_sequence, open_bucket, tags_of};
+use crate::store::{indexed_sequence, load, manifest_of, null_sequence, open_bucket, tags_of};
 use esker_types::{BucketId, ObjectKey, Sequence, StorageClass, VersionId, VersionLock};
 
 /// A bucket as of a sequence.
@@ -60,7 +60,7 @@ impl<'a, R: ReadRows + ?Sized> View<'a, R> {
     pub(super) fn version(
         &self,
         key: &ObjectKey,
-        named: Option<VersionId>,
+        named: Option<&VersionId>,
     ) -> Result<PastVersion, RowsError> {
         let bytes = key.as_bytes();
         let current = past::state(self.rows, self.bucket, bytes, self.at)?.and_then(|key| key.current);
@@ -88,22 +88,38 @@ impl<'a, R: ReadRows + ?Sized> View<'a, R> {
     fn named(
         &self,
         key: &[u8],
-        id: VersionId,
+        id: &VersionId,
         current: Option<(Sequence, Version)>,
     ) -> Result<Option<(Sequence, Version)>, RowsError> {
-        let sequence = match id {
-            VersionId::Id(id) => id.sequence(),
+        let found = match id {
             VersionId::Null => return self.null_version(key, current),
+            VersionId::Id(uuid) => self.named_at(key, id, uuid.sequence())?,
+            VersionId::Foreign(_) => None,
         };
+        if found.is_none()
+            && let Some(sequence) = indexed_sequence(self.rows, (self.bucket, &self.record), key, id)?
+        {
+            return self.named_at(key, id, sequence);
+        }
+        Ok(found)
+    }
+
+    /// The version at this sequence, if it was there and has this id.
+    fn named_at(
+        &self,
+        key: &[u8],
+        id: &VersionId,
+        sequence: Sequence,
+    ) -> Result<Option<(Sequence, Version)>, RowsError> {
         if sequence > self.at {
             return Ok(None);
         }
         let kept: Option<VersionRecord> = load(self.rows, &keys::version(self.bucket, key, sequence))?;
         if let Some(record) = kept {
-            return Ok((record.id == id).then_some((sequence, Version::Kept(record))));
+            return Ok((record.id == *id).then_some((sequence, Version::Kept(record))));
         }
         Ok(match load(self.rows, &keys::trace(self.bucket, key, sequence))? {
-            Some(TraceRecord::Was(version)) if version.id == id && version.removed > self.at => {
+            Some(TraceRecord::Was(version)) if version.id == *id && version.removed > self.at => {
                 Some((sequence, Version::Removed(version)))
             }
             _ => None,

@@ -38,7 +38,7 @@ wire! { PlannedKey { key, effect, expected, source } }
 wire! { UndoEffect: |effect, w| w.u8(*effect as u8), |r| UndoEffect::read(r); }
 
 /// A version that comes back, with what decides which permissions that takes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UndoSource {
     /// Its place in the order.
     pub sequence: Sequence,
@@ -53,7 +53,7 @@ impl UndoSource {
     pub(crate) fn of(sequence: Sequence, record: &VersionRecord) -> UndoSource {
         UndoSource {
             sequence,
-            id: record.id,
+            id: record.id.clone(),
             has_tags: record.object().is_some_and(|object| object.tags > 0),
         }
     }

@@ -1,0 +1,108 @@
+//! Repairs what imported buckets have: their phase, their origin, and the rows of their ids.
+
+use super::buckets::Bucket;
+use super::{Finding, Repair, decode, malformed};
+use crate::keys::{self, RowKind};
+use crate::records::{BucketPhase, DirectoryEntry, Origin, OriginRecord, TraceRecord, VersionRecord};
+use crate::rows::RowsError;
+use crate::store::load;
+use esker_types::{BucketId, FormatLevel, Sequence, Timestamp, VersionId};
+
+impl Repair<'_> {
+    /// Decides whether a bucket is filling, by its own row or else by its origin's. If both are in doubt it opens: locks must
+    /// not stop binding in a bucket whose import had finished.
+    pub(super) fn repair_origin(&mut self, bucket: &mut Bucket) -> Result<(), RowsError> {
+        let row = keys::origin(bucket.id);
+        let stored: Option<OriginRecord> = load(self.rows, &row)?;
+        let entry: Option<DirectoryEntry> = load(self.rows, &keys::directory(bucket.record.name.as_str()))?;
+        let named = entry.filter(|entry| entry.id == bucket.id).and_then(|entry| entry.origin);
+        let mut boundary = bucket.record.boundary.or(stored.as_ref().and_then(|stored| stored.boundary));
+        let is_filling = boundary.is_none()
+            && match bucket.is_in_doubt {
+                true => stored.is_some() && !self.is_stale(&row)?,
+                false => bucket.record.phase == BucketPhase::Filling,
+            };
+        let origin = stored.map(|stored| stored.origin).or(named);
+        if bucket.is_in_doubt && !is_filling && boundary.is_none() && self.group.level >= FormatLevel::Five {
+            let was_imported = origin.is_some() || bucket.record.is_imported();
+            boundary = self.last_imported(bucket.id)?.or(was_imported.then_some(Sequence(0)));
+        }
+        let record = &mut bucket.record;
+        record.phase = if is_filling { BucketPhase::Filling } else { BucketPhase::Open };
+        record.boundary = boundary;
+        if let Some(boundary) = boundary {
+            record.sequence = record.sequence.max(boundary);
+            record.last_modified = record.last_modified.max(Timestamp(boundary.0));
+        }
+        if !record.is_imported() {
+            self.rows.delete(row);
+            return Ok(());
+        }
+        if origin.is_none() {
+            (self.report)(Finding::Origin(bucket.name()));
+        }
+        let origin = origin.unwrap_or(Origin { source: String::new(), created: self.group.time });
+        self.save(row, &OriginRecord { origin, boundary });
+        Ok(())
+    }
+
+    /// The highest sequence that is its version's date. From the boundary on, dates only get further ahead of sequences.
+    fn last_imported(&mut self, bucket: BucketId) -> Result<Option<Sequence>, RowsError> {
+        let mut last = None;
+        self.each(&keys::bucket_versions(bucket), |_, row, value| {
+            let (_, sequence) = keys::split_version(row).ok_or_else(|| malformed(row))?;
+            if decode::<VersionRecord>(row, value)?.last_modified.0 == sequence.0 {
+                last = last.max(Some(sequence));
+            }
+            Ok(())
+        })?;
+        Ok(last)
+    }
+
+    /// Deletes the rows that will be derived from versions again. An import may replace a version with an older one, so the
+    /// order does not tell which of two with one id is real: those that can't be stale get their ids' rows first.
+    pub(super) fn reset_imported_rows(&mut self, bucket: &Bucket) -> Result<(), RowsError> {
+        let (id, versions) = (bucket.id, keys::bucket_versions(bucket.id));
+        self.delete_under(&RowKind::ImportedId.of_bucket(id))?;
+        if bucket.record.boundary.is_none() {
+            self.delete_under(&RowKind::ImportedHour.of_bucket(id))?;
+        }
+        if !bucket.record.is_imported() || !self.is_damaged(&versions) {
+            return Ok(());
+        }
+        self.each(&versions, |repair, row, value| {
+            let (key, sequence) = keys::split_version(row).ok_or_else(|| malformed(row))?;
+            let version: VersionRecord = decode(row, value)?;
+            if let Some(id_row) = keys::id_row(id, &key, &version.id, sequence)
+                && !repair.is_stale(row)?
+                && !repair.has(&id_row)?
+            {
+                repair.index_id(id, (&key, sequence), &version.id);
+            }
+            Ok(())
+        })
+    }
+
+    /// Gives the imported ids of removed versions their rows again, as far as their traces are left.
+    pub(super) fn index_traces(&mut self, bucket: &Bucket) -> Result<(), RowsError> {
+        if bucket.record.boundary.is_none() {
+            return Ok(());
+        }
+        self.each(&RowKind::Trace.of_bucket(bucket.id), |repair, row, value| {
+            let (key, sequence) = keys::split_version(row).ok_or_else(|| malformed(row))?;
+            if let TraceRecord::Was(version) = decode(row, value)?
+                && version.id != VersionId::Null
+            {
+                repair.index_id(bucket.id, (&key, sequence), &version.id);
+            }
+            Ok(())
+        })
+    }
+
+    /// Writes the row of an id that needs one.
+    pub(super) fn index_id(&mut self, bucket: BucketId, (key, sequence): (&[u8], Sequence), id: &VersionId) {
+        if let Some(row) = keys::id_row(bucket, key, id, sequence) {
+            self.rows.put(row, sequence.0.to_be_bytes().to_vec());
+        }
+    }
+}
