@@ -79,7 +79,7 @@ impl QuerySpec for ListUsages {
         let start = after.map_or(keys::buckets(), |after| keys::prefix_end(&keys::bucket(after)));
         collect(rows, &start, &end, limit, &mut |row, value| {
             let record: BucketRecord = decode(row, value.clone())?;
-            let is_open = record.phase == BucketPhase::Open;
+            let is_open = record.phase != BucketPhase::Sealed;
             let report = report_of(&record.usage, Vec::new());
             Ok(if is_open { Some((bucket_of(row)?, record.name, report)) } else { None })
         })
@@ -131,7 +131,7 @@ pub(crate) fn of_account<R: ReadRows + ?Sized>(rows: &R, owner: &str) -> Result<
     let start = keys::buckets();
     let sizes = collect(rows, &start, &keys::prefix_end(&start), usize::MAX, &mut |row, value| {
         let record: BucketRecord = decode(row, value.clone())?;
-        Ok((record.owner == owner && record.phase == BucketPhase::Open).then(|| record.usage.total.bytes()))
+        Ok((record.owner == owner && record.phase != BucketPhase::Sealed).then(|| record.usage.total.bytes()))
     })?;
     Ok(AccountUsage { bytes: sizes.into_iter().fold(0, u64::wrapping_add), quota: None })
 }
