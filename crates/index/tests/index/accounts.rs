@@ -22,7 +22,8 @@ fn name(text: &str) -> BucketName {
 
 fn bucket(text: &str, owner: &str) -> CommandBody {
     let (name, owner) = (name(text), owner.to_owned());
-    CreateBucket { name, owner, group: GroupId::DIRECTORY, lock: None, settings: Vec::new() }.into()
+    CreateBucket { name, owner, group: GroupId::DIRECTORY, lock: None, settings: Vec::new(), origin: None }
+        .into()
 }
 
 fn job(id: BatchId) -> CommandBody {

@@ -36,11 +36,11 @@ fn tags_are_replaced_without_a_new_version_and_markers_have_none() {
     let before = version(&group, "a", None);
     assert_eq!(before.tags, tags(&["a", "b"]));
 
-    let id = before.found.as_ref().map(|found| found.record.id);
+    let id = before.found.as_ref().map(|found| found.record.id.clone());
     let retag = |version, keys: &[&str]| PutTags { target: target("a"), version, tags: tags(keys) };
-    for (named, keys) in [(None, vec!["c"]), (id, vec![]), (id, vec!["d"])] {
+    for (named, keys) in [(None, vec!["c"]), (id.clone(), vec![]), (id.clone(), vec!["d"])] {
         let changed = group.run(retag(named, &keys).into());
-        assert_eq!(changed, Ok(Done::VersionChanged { version: id }));
+        assert_eq!(changed, Ok(Done::VersionChanged { version: id.clone() }));
         assert_eq!(version(&group, "a", None).tags, tags(&keys));
     }
     let mut after = version(&group, "a", None).found.expect("it is there");

@@ -84,7 +84,7 @@ fn portable_rows_are_a_valid_index_that_names_the_data_in_use_and_its_users() {
     assert_eq!(esker_index::invariants::check(&rows), Ok(()));
     assert_eq!(used, [1, 2, 4].map(|number| (data(number), 5)));
     let null = LostItem::Version(VersionId::Null);
-    let expected = [("upload", LostItem::Upload(UPLOAD)), ("copy", null), ("lost", null)];
+    let expected = [("upload", LostItem::Upload(UPLOAD)), ("copy", null.clone()), ("lost", null)];
     assert_eq!(lost, expected.map(|(key, item)| (key.to_owned(), item)));
 }
 

@@ -181,8 +181,10 @@ fn to_empty_a_key_costs_as_many_steps_as_it_has_versions() {
     let before = bucket.engine.steps();
     for some in ids.chunks(CommandBody::REMOVALS_MAX) {
         let removal = |id: &VersionId| match id {
-            VersionId::Id(uuid) => VersionRemoval { sequence: uuid.sequence(), expected: Expected::Id(*id) },
-            VersionId::Null => panic!("versioning is enabled"),
+            VersionId::Id(uuid) => {
+                VersionRemoval { sequence: uuid.sequence(), expected: Expected::Id(id.clone()) }
+            }
+            _ => panic!("versioning is enabled"),
         };
         let versions = some.iter().map(removal).collect();
         let keys = vec![KeyRemovals { key: target("key").key, retained: vec![], versions }];

@@ -143,6 +143,7 @@ fn encrypt(sequence: Sequence, number: u64) -> EncryptVersion {
         size: 5,
         data: NewData::Stored(StoredData::complete(data(number))),
         encryption,
+        plain: None,
     }
 }
 

@@ -114,6 +114,7 @@ fn records_are_golden() {
                 state: DirectoryState::Active,
                 lock: None,
                 settings: vec![],
+                origin: None,
             }),
         ),
         (
@@ -131,6 +132,7 @@ fn records_are_golden() {
                 lock: None,
                 usage: BucketUsage::uncounted(),
                 mfa_delete: None,
+                boundary: None,
             }),
         ),
         (
@@ -356,13 +358,24 @@ fn commands_are_golden() {
                     group: GroupId(3),
                     lock: None,
                     settings: vec![],
+                    origin: None,
                 }
                 .into(),
             ),
         ),
         (
             "open bucket",
-            command(OpenBucket { bucket, name: name(), owner: owner(), lock: None, settings: vec![] }.into()),
+            command(
+                OpenBucket {
+                    bucket,
+                    name: name(),
+                    owner: owner(),
+                    lock: None,
+                    settings: vec![],
+                    origin: None,
+                }
+                .into(),
+            ),
         ),
         ("activate bucket", command(ActivateBucket { name: name(), bucket }.into())),
         ("seal bucket", command(SealBucket { bucket }.into())),

@@ -42,7 +42,7 @@ fn nothing_goes_by_a_plain_delete_by_its_id_or_by_being_replaced() {
             put("a", stored(9)).into(),
             copy("a", "a").into(),
             complete("a").into(),
-            delete("a", null).into(),
+            delete("a", null.clone()).into(),
             delete("a", None).into(),
         ];
         for command in ways {
@@ -59,7 +59,7 @@ fn nothing_goes_by_a_plain_delete_by_its_id_or_by_being_replaced() {
     for command in adding {
         assert!(keep(&mut group, command.clone()).is_ok(), "{command:?}");
     }
-    assert_eq!(keep(&mut group, delete("a", null)), Err(Refusal::RemovesVersion));
+    assert_eq!(keep(&mut group, delete("a", null.clone())), Err(Refusal::RemovesVersion));
 }
 
 #[test]

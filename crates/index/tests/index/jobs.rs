@@ -28,7 +28,7 @@ fn spec(owner: &str) -> JobSpec {
 }
 
 fn start(group: &mut Group, id: u32, owner: &str) -> Outcome {
-    group.run(StartJob { job: JobId(id), spec: spec(owner) }.into())
+    group.run(StartJob { job: JobId(id), spec: spec(owner), secret: None }.into())
 }
 
 fn started() -> Group {
@@ -91,7 +91,7 @@ fn items_that_a_command_refuses_are_not_counted() {
     let mut group = started();
     group.run(put("a", NewData::Empty).into()).expect("it is stored");
     let found = version(&group, "a", None).found.expect("it exists");
-    let removal = |sequence| VersionRemoval { sequence, expected: Expected::Id(found.record.id) };
+    let removal = |sequence| VersionRemoval { sequence, expected: Expected::Id(found.record.id.clone()) };
     let versions = vec![removal(found.sequence), removal(Sequence(99))];
     let keys = vec![KeyRemovals { key: target("a").key, retained: Vec::new(), versions }];
     let remove = CommandBody::from(RemoveVersions { bucket: BUCKET, keys });
@@ -162,6 +162,31 @@ fn jobs_need_level_5() {
     assert_eq!(write(&mut group, "a", step(0, None)), Err(Refusal::Malformed));
 }
 
+// import 1
+#[test]
+fn a_secret_is_kept_until_its_job_ends_in_any_way() {
+    let ends: [fn(&mut Group) -> Outcome; 3] = [
+        |group| group.run(ChangeJob::Step(step(2, None)).into()),
+        |group| set(group, JOB, JobState::Cancelled),
+        |group| {
+            group.run(SealBucket { bucket: BUCKET }.into())?;
+            while group.run(PurgeBucket { bucket: BUCKET }.into())? == Done::Step(Step::More) {}
+            Ok(Done::Nothing)
+        },
+    ];
+    let start = |length| StartJob { job: JOB, spec: spec("o"), secret: Some(vec![7; length].into()) };
+    for end in ends {
+        let mut group = group_at(FormatLevel::Five, VersioningState::Enabled);
+        assert_eq!(group.run(start(JobRecord::SECRET_BYTES_MAX + 1).into()), Err(Refusal::Malformed));
+        group.run(start(JobRecord::SECRET_BYTES_MAX).into()).expect("it starts");
+        set(&mut group, JOB, JobState::Paused(None)).expect("it was running");
+        set(&mut group, JOB, JobState::Running).expect("it was paused");
+        assert_eq!(job(&group).secret, start(JobRecord::SECRET_BYTES_MAX).secret);
+        end(&mut group).expect("it ends");
+        assert_eq!((job(&group).state.has_ended(), job(&group).secret), (true, None));
+    }
+}
+
 #[test]
 fn the_bytes_of_jobs_are_golden() {
     let (level, state) = (FormatLevel::Five, JobState::Paused(Some("why".into())));
@@ -176,13 +201,14 @@ fn the_bytes_of_jobs_are_golden() {
         changed: 5,
         failed: 6,
         failures: vec![JobFailure { reason: "r".into(), count: 6, items: vec!["i".into()] }],
+        secret: None,
     };
     let end = Some(StepEnd { next: Some("n".into()), failures: vec![("i".into(), "r".into())] });
     let removal = CommandBody::from(RemoveVersions { bucket: BUCKET, keys: Vec::new() });
     let set_state =
         |state| ChangeJob::State { job: JOB, revision: Some(2), state, creator: Some("c".into()) };
     let all = [
-        ("start", golden::command(StartJob { job: JOB, spec: spec("o") }.into())),
+        ("start", golden::command(StartJob { job: JOB, spec: spec("o"), secret: None }.into())),
         ("step", golden::command(ChangeJob::Step(JobStep { end, ..step(2, None) }).into())),
         ("guard", golden::command(removal.with(Guard::Job(JobStep { end: None, ..step(2, None) })))),
         ("renew", golden::command(ChangeJob::Renew(JOB).into())),

@@ -132,7 +132,8 @@ fn group_at(level: FormatLevel) -> Group {
     };
     for command in [
         RaiseLevel { level }.into(),
-        OpenBucket { bucket: BUCKET, name, owner: "root".into(), lock: None, settings: vec![] }.into(),
+        OpenBucket { bucket: BUCKET, name, owner: "root".into(), lock: None, settings: vec![], origin: None }
+            .into(),
         PutVersioning { bucket: BUCKET, state: VersioningState::Suspended, mfa_delete: None }.into(),
         PutObject {
             target: target("a"),
@@ -315,6 +316,7 @@ fn what_level_2_adds_is_golden() {
         lock: None,
         usage: BucketUsage::uncounted(),
         mfa_delete: None,
+        boundary: None,
     };
     let setting =
         PutBucketSetting { bucket: BUCKET, kind: SettingKind(1), value: Some(Bytes::from("a")), known: None };

@@ -41,7 +41,8 @@ fn buckets_with_rules_are_found_among_others() {
     let others = [BucketId(2), BucketId(3), BucketId(u64::MAX)];
     for bucket in others {
         let name = BucketName::parse(&format!("bucket{}", bucket.0)).expect("a name");
-        let open = OpenBucket { bucket, name, owner: "root".into(), lock: None, settings: vec![] };
+        let open =
+            OpenBucket { bucket, name, owner: "root".into(), lock: None, settings: vec![], origin: None };
         group.run(open.into()).expect("it opens");
     }
     set(&mut group, BUCKET, SettingKind(1), "policy");

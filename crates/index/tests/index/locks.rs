@@ -89,13 +89,14 @@ fn a_bucket_has_lock_and_versioning_from_its_first_moment() {
         group: GroupId::DIRECTORY,
         lock,
         settings: vec![],
+        origin: None,
     };
     group.run(create.into()).expect("the name is free");
     let entry = group.answer(&GetDirectoryEntry { name: name.clone() }).expect("it exists");
     assert_eq!(entry.lock, lock);
     let bucket = BucketId(2);
     group
-        .run(OpenBucket { bucket, name, owner, lock: entry.lock, settings: vec![] }.into())
+        .run(OpenBucket { bucket, name, owner, lock: entry.lock, settings: vec![], origin: None }.into())
         .expect("it opens");
     let summary = group.answer(&GetBucket { bucket }).expect("it exists");
     assert_eq!((summary.lock, summary.versioning), (lock, VersioningState::Enabled));
@@ -142,18 +143,18 @@ fn a_locked_version_goes_when_nothing_holds_it_any_more() {
     let held = add(&mut group, VersionLock { legal_hold: Some(LegalHold::On), ..NO_LOCK });
     assert!(group.run(delete("a", None).into()).is_ok(), "a plain delete adds a marker");
 
-    for id in [ids[0], ids[1], held] {
+    for id in [ids[0].clone(), ids[1].clone(), held.clone()] {
         assert_eq!(remove(&mut group, id, Governance::Respected), Err(Refusal::VersionLocked));
     }
-    for id in [ids[1], held] {
+    for id in [ids[1].clone(), held.clone()] {
         assert_eq!(remove(&mut group, id, Governance::Bypassed), Err(Refusal::VersionLocked));
     }
-    assert!(remove(&mut group, ids[0], Governance::Bypassed).is_ok());
+    assert!(remove(&mut group, ids[0].clone(), Governance::Bypassed).is_ok());
     group.now = until;
-    assert!(remove(&mut group, ids[1], Governance::Respected).is_ok(), "its time is over");
-    let free = PutLegalHold { target: target("a"), version: Some(held), hold: LegalHold::Off };
-    assert_eq!(group.run(free.into()), Ok(Done::VersionChanged { version: Some(held) }));
-    assert_eq!(lock_of(&group, "a", Some(held)).legal_hold, Some(LegalHold::Off));
+    assert!(remove(&mut group, ids[1].clone(), Governance::Respected).is_ok(), "its time is over");
+    let free = PutLegalHold { target: target("a"), version: Some(held.clone()), hold: LegalHold::Off };
+    assert_eq!(group.run(free.into()), Ok(Done::VersionChanged { version: Some(held.clone()) }));
+    assert_eq!(lock_of(&group, "a", Some(held.clone())).legal_hold, Some(LegalHold::Off));
     assert!(remove(&mut group, held, Governance::Respected).is_ok());
 }
 
@@ -177,9 +178,10 @@ fn retention_can_be_prolonged_and_only_governance_can_be_bypassed() {
     ] {
         for (governance, is_free) in [(Respected, without), (Bypassed, with)] {
             let id = add(&mut group, VersionLock { retention: retain(old, until), ..NO_LOCK });
-            let change = PutRetention { target: target("a"), version: Some(id), retention: new, governance };
+            let change =
+                PutRetention { target: target("a"), version: Some(id.clone()), retention: new, governance };
             let expected = match is_free {
-                true => Ok(Done::VersionChanged { version: Some(id) }),
+                true => Ok(Done::VersionChanged { version: Some(id.clone()) }),
                 false => Err(Refusal::VersionLocked),
             };
             assert_eq!(group.run(change.into()), expected, "{old:?} to {new:?}, {governance:?}");
@@ -202,7 +204,7 @@ fn a_bucket_without_lock_takes_none() {
     let commands: [CommandBody; 4] = [
         PutObject { attachments: attachments.clone(), ..put("a", NewData::Empty) }.into(),
         CreateUpload { attachments, ..create_upload("a") }.into(),
-        PutLegalHold { target: target.clone(), version, hold: LegalHold::Off }.into(),
+        PutLegalHold { target: target.clone(), version: None, hold: LegalHold::Off }.into(),
         PutRetention { target, version, retention: None, governance }.into(),
     ];
     for command in commands {
@@ -223,8 +225,16 @@ fn locks_are_golden() {
     group.run(put_lock(years)).expect("it has a default");
     let (name, lock) = (|| BucketName::parse("photos").expect("a name"), Some(BucketLock { default: years }));
     let owner = || "root".to_owned();
-    let create = CreateBucket { name: name(), owner: owner(), group: GroupId(3), lock, settings: vec![] };
-    let open = OpenBucket { bucket: BUCKET, name: name(), owner: owner(), lock, settings: vec![] };
+    let create = CreateBucket {
+        name: name(),
+        owner: owner(),
+        group: GroupId(3),
+        lock,
+        settings: vec![],
+        origin: None,
+    };
+    let open =
+        OpenBucket { bucket: BUCKET, name: name(), owner: owner(), lock, settings: vec![], origin: None };
     let entry = DirectoryEntry {
         id: BUCKET,
         group: GroupId(3),
@@ -233,11 +243,15 @@ fn locks_are_golden() {
         state: DirectoryState::Creating,
         lock,
         settings: vec![],
+        origin: None,
     };
     let refusal = |refusal| record_at(FormatLevel::Three, OutcomeRecord(Err(refusal)));
     let all = [
         ("put with lock", golden::command(PutObject { attachments, ..put("a", NewData::Empty) }.into())),
-        ("delete with bypass", golden::command(DeleteObject { governance, ..delete("a", id) }.into())),
+        (
+            "delete with bypass",
+            golden::command(DeleteObject { governance, ..delete("a", id.clone()) }.into()),
+        ),
         ("put bucket lock", {
             golden::command(put_lock(default(RetentionMode::Governance, RetentionPeriod::Days(30))))
         }),
@@ -245,7 +259,9 @@ fn locks_are_golden() {
         ("open bucket with lock", golden::command(open.into())),
         ("directory entry", record_at(FormatLevel::Three, entry)),
         ("put retention", {
-            golden::command(PutRetention { target: target("a"), version: id, retention, governance }.into())
+            golden::command(
+                PutRetention { target: target("a"), version: id.clone(), retention, governance }.into(),
+            )
         }),
         ("put legal hold", {
             golden::command(PutLegalHold { target: target("a"), version: id, hold: LegalHold::On }.into())

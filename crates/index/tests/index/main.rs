@@ -13,6 +13,8 @@ mod garbage;
 mod guarded;
 mod guards;
 mod identities;
+mod import;
+mod import_formats;
 mod jobs;
 mod levels;
 mod lifecycle;

@@ -100,7 +100,7 @@ impl Bucket {
         self.page(KeyFilter::default(), Some(marker), 100)
             .entries
             .iter()
-            .map(|entry| entry.record.id)
+            .map(|entry| entry.record.id.clone())
             .collect()
     }
 }
@@ -113,11 +113,11 @@ fn target(key: &str) -> Target {
 fn a_list_resumes_exactly_after_a_version_that_was_deleted_meanwhile() {
     let mut bucket = Bucket::new(Some(VersioningState::Enabled));
     let ids: Vec<VersionId> = (0..5).map(|_| bucket.put("key")).collect();
-    bucket.delete("key", ids[2]);
-    assert_eq!(bucket.after("key", Some(ids[2])), [ids[1], ids[0]]);
-    assert_eq!(bucket.after("key", Some(ids[3])), [ids[1], ids[0]]);
+    bucket.delete("key", ids[2].clone());
+    assert_eq!(bucket.after("key", Some(ids[2].clone())), [ids[1].clone(), ids[0].clone()]);
+    assert_eq!(bucket.after("key", Some(ids[3].clone())), [ids[1].clone(), ids[0].clone()]);
     assert_eq!(bucket.after("key", None), []);
-    assert_eq!(bucket.after("kex", None), [ids[4], ids[3], ids[1], ids[0]]);
+    assert_eq!(bucket.after("kex", None), [ids[4].clone(), ids[3].clone(), ids[1].clone(), ids[0].clone()]);
 }
 
 #[test]
@@ -215,8 +215,15 @@ fn a_sealed_bucket_is_gone_and_is_cleaned_up_in_steps() {
     assert_eq!(steps.count(), 4, "three uploads and the settings");
     assert_eq!(bucket.host.answer(&ListUnfinished { limit: 9 }), vec![]);
     // The name is free again, and stands for another incarnation.
-    let create =
-        CreateBucket { name, owner: "other".into(), group: GroupId(0), lock: None, settings: vec![] }.into();
+    let create = CreateBucket {
+        name,
+        owner: "other".into(),
+        group: GroupId(0),
+        lock: None,
+        settings: vec![],
+        origin: None,
+    }
+    .into();
     assert_eq!(bucket.run(create), Ok(Done::BucketCreating { bucket: BucketId(3), group: GroupId(0) }));
 }
 

@@ -81,8 +81,15 @@ fn what_mfa_delete_and_first_settings_add_is_golden() {
     let name = || BucketName::parse("photos").expect("a name");
     let settings = vec![(SettingKind(5), "a=b".into())];
     let (owner, lock, group) = ("root".to_owned(), None, GroupId(3));
-    let create = CreateBucket { name: name(), owner: owner.clone(), group, lock, settings: settings.clone() };
-    let open = OpenBucket { bucket: BUCKET, name: name(), owner, lock, settings };
+    let create = CreateBucket {
+        name: name(),
+        owner: owner.clone(),
+        group,
+        lock,
+        settings: settings.clone(),
+        origin: None,
+    };
+    let open = OpenBucket { bucket: BUCKET, name: name(), owner, lock, settings, origin: None };
     let conditional = PutBucketSetting { bucket: BUCKET, kind: SettingKind(5), value: None, known: Some(7) };
     let refusal = |refusal| record_at(FormatLevel::Three, OutcomeRecord(Err(refusal)));
     let mut group = group_at(FormatLevel::Three, VersioningState::Enabled);

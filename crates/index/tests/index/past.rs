@@ -56,7 +56,7 @@ fn line(entry: &PastEntry) -> Line {
     let PastEntry { entry, .. } = entry;
     let etag = entry.record.object().map(|object| object.etag.clone());
     let date = entry.record.last_modified;
-    (entry.key.as_str().to_owned(), entry.sequence, entry.record.id, date, etag, entry.latest)
+    (entry.key.as_str().to_owned(), entry.sequence, entry.record.id.clone(), date, etag, entry.latest)
 }
 
 fn objects(copy: &[Line]) -> BTreeMap<String, ETag> {
@@ -95,8 +95,15 @@ impl Bucket {
         bucket.run(RaiseLevel { level }.into()).expect("it is raised");
         bucket
             .run(
-                OpenBucket { bucket: BUCKET, name, owner: "root".into(), lock: None, settings: vec![] }
-                    .into(),
+                OpenBucket {
+                    bucket: BUCKET,
+                    name,
+                    owner: "root".into(),
+                    lock: None,
+                    settings: vec![],
+                    origin: None,
+                }
+                .into(),
             )
             .expect("it opens");
         if versioning != VersioningState::Unversioned {
@@ -168,7 +175,7 @@ impl Bucket {
                 let versions = self.present().into_iter().filter(|line| line.0 == KEYS[key]);
                 let ids: Vec<VersionId> = versions.map(|line| line.2).collect();
                 if let Some(id) = ids.get(number) {
-                    self.delete(key, Some(*id));
+                    self.delete(key, Some(id.clone()));
                 }
             }
             Step::RemoveOldest(key, count) => {
@@ -258,7 +265,7 @@ impl Bucket {
             };
             let mut versions = copy.iter().filter(|line| line.0 == *name);
             assert_eq!(read(None), versions.clone().find(|line| line.5).cloned(), "{name} at {at:?}");
-            assert!(versions.all(|line| read(Some(line.2)).as_ref() == Some(line)));
+            assert!(versions.all(|line| read(Some(line.2.clone())).as_ref() == Some(line)));
         }
     }
 }

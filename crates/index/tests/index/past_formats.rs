@@ -135,7 +135,15 @@ impl Store {
         let name = BucketName::parse("bucket").expect("a name");
         store.run(RaiseLevel { level: LEVEL }.into());
         store.run(
-            OpenBucket { bucket: BUCKET, name, owner: "root".into(), lock: None, settings: vec![] }.into(),
+            OpenBucket {
+                bucket: BUCKET,
+                name,
+                owner: "root".into(),
+                lock: None,
+                settings: vec![],
+                origin: None,
+            }
+            .into(),
         );
         store.run(PutVersioning { bucket: BUCKET, state: VersioningState::Enabled, mfa_delete: None }.into());
         store

@@ -16,7 +16,7 @@ use expect_test::expect_file;
 fn places(group: &Group) -> Vec<(Sequence, VersionId)> {
     let query = ListVersions { bucket: BUCKET, filter: KeyFilter::default(), after: None, limit: 1000 };
     let page = group.answer(&query).expect("it exists");
-    page.entries.iter().map(|entry| (entry.sequence, entry.record.id)).collect()
+    page.entries.iter().map(|entry| (entry.sequence, entry.record.id.clone())).collect()
 }
 
 fn sequences(group: &Group) -> Vec<Sequence> {
@@ -36,7 +36,7 @@ fn object(group: &mut Group) -> Sequence {
 fn of_a(retained: &[Sequence], versions: &[(Sequence, Expected)]) -> RemoveVersions {
     let removal = |(sequence, expected): &(Sequence, Expected)| VersionRemoval {
         sequence: *sequence,
-        expected: *expected,
+        expected: expected.clone(),
     };
     let versions = versions.iter().map(removal).collect();
     let key = KeyRemovals { key: target("a").key, retained: retained.to_vec(), versions };
@@ -59,7 +59,7 @@ fn since(successor: Sequence) -> Expected {
 fn a_version_whose_successor_is_gone_is_not_noncurrent_since_then() {
     let mut group = group_at(FormatLevel::Three, VersioningState::Enabled);
     let [first, second, third, last] = [(); 4].map(|()| object(&mut group));
-    let id = places(&group)[2].1;
+    let id = places(&group)[2].1.clone();
     let other = VersionId::Null;
     assert_eq!(group.run(of_a(&[], &[(second, Expected::Id(other))]).into()), batch(&[CHANGED]));
     assert_eq!(group.run(of_a(&[], &[(second, Expected::Id(id))]).into()), batch(&[REMOVED]));
@@ -101,7 +101,7 @@ fn a_write_in_between_wins_over_expiration() {
         assert_eq!(group.run(expire(newer)), batch(&[Ok(marker)]));
         assert!(version(&group, "a", None).found.is_none_or(|found| found.record.object().is_none()));
         assert_eq!(places(&group).len(), left, "{state:?}");
-        if let Some((marker, _)) = places(&group).first().copied() {
+        if let Some((marker, _)) = places(&group).first().cloned() {
             assert_eq!(group.run(expire(marker)), batch(&[CHANGED]), "it is a marker already");
             let expired = of_a(&[], &[(marker, Expected::Newest)]);
             assert_eq!(group.run(expired.into()), batch(&[Ok(Marker::Removed)]));
@@ -152,7 +152,9 @@ fn a_command_whose_versions_do_not_rise_is_malformed() {
     let mut group = group_at(FormatLevel::Three, VersioningState::Enabled);
     let [first, second, third] = [(); 3].map(|()| object(&mut group));
     let (one, other) = ((first, since(second)), (second, since(third)));
-    for command in [of_a(&[], &[other, one]), of_a(&[], &[one, one]), of_a(&[first], &[other])] {
+    for command in
+        [of_a(&[], &[other.clone(), one.clone()]), of_a(&[], &[one.clone(), one]), of_a(&[first], &[other])]
+    {
         assert_eq!(group.run(command.clone().into()), Err(Refusal::Malformed), "{command:?}");
     }
     assert_eq!(sequences(&group), [third, second, first]);

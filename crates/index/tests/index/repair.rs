@@ -1,5 +1,6 @@
 //! The repair of a corrupt index, after random histories: a range of rows is lost or falls back to older values.
 
+mod import;
 mod stripes;
 
 use crate::support::commands::{command, opening};
@@ -185,7 +186,7 @@ fn versions_are_kept_or_announced(
             );
             continue;
         };
-        let subject = Subject { bucket: bucket.expect("it has a bucket"), key, version: was.id };
+        let subject = Subject { bucket: bucket.expect("it has a bucket"), key, version: was.id.clone() };
         let is_announced =
             [Finding::StaleVersion, Finding::Tags, Finding::Acl].map(|kind| kind(subject.clone()));
         assert!(

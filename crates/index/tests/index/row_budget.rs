@@ -1,5 +1,6 @@
 //! The largest commands that proposers make stay within the limit of rows, with every feature on and with room for more.
 
+use crate::support::import::{fill, filling, finish, foreign, write};
 use crate::support::requests::{
     BUCKET, complete, create_upload, data, delete, group_at, put, put_part, set_versioning, target, version,
 };
@@ -9,7 +10,8 @@ use bytes::Bytes;
 use esker_index::command::{
     Attachments, CommandBody, CompleteUpload, CreateUpload, Discard, Expected, ExpireObjects, KeyRemovals,
     NewData, NewStripes, PutAccountQuota, PutBucketLock, PutBucketQuota, PutObject, PutPart, RemoveVersions,
-    SetStripes, StartUndo, StoredData, StripeChange, UndoBatch, UndoKeys, UndoneKey, VersionRemoval,
+    SetStripes, StartUndo, StoredData, StripeChange, UndoBatch, UndoKeys, UndoneKey, VersionContent,
+    VersionRemoval, WriteVersion,
 };
 use esker_index::keys::RowKind;
 use esker_index::outcome::Done;
@@ -28,15 +30,13 @@ const LIVE_ROWS: usize = 3;
 const FEED_ROWS: usize = 1;
 /// Reserved per removal: the version that a snapshot keeps, and its entry in the queue for release.
 const KEPT_ROWS: usize = 2;
-/// Reserved per removal: the imported ids of the two older removals that it forgets.
-const IMPORTED_ID_ROWS: usize = 2;
 /// Reserved per command: the rows of the job whose cursor it advances.
 const JOB_ROWS: usize = 4;
 /// Any command may expire 32 outcomes, and 16 completed uploads of two rows each.
 const EXPIRED_ROWS: usize = 64;
 
 const REMOVALS: usize = CommandBody::REMOVALS_PROPOSED_MAX;
-const REMOVAL_RESERVE: usize = FEED_ROWS + KEPT_ROWS + IMPORTED_ID_ROWS;
+const REMOVAL_RESERVE: usize = FEED_ROWS + KEPT_ROWS;
 
 /// Each key has a top-level prefix, and so a row of usage, of its own.
 fn key(number: usize) -> String {
@@ -46,6 +46,35 @@ fn key(number: usize) -> String {
 fn current(group: &Group, key: &str) -> (Sequence, VersionId) {
     let found = version(group, key, None).found.expect("it is there");
     (found.sequence, found.record.id)
+}
+
+fn attachments(number: usize, lock: VersionLock) -> Attachments {
+    let salt = Salt([2; 32]);
+    let envelope = Envelope {
+        mode: EncryptionMode::Managed,
+        key_name: format!("key-{number}"),
+        context: String::new(),
+        bucket_key: false,
+        identity: DataIdentity([4; 16]),
+        salt,
+        sealed_key: [3; Envelope::SEALED_KEY_BYTES],
+    };
+    Attachments {
+        tags: vec![("a".into(), "b".into())],
+        acl: Some(Bytes::from_static(b"acl")),
+        lock,
+        encryption: Some(Box::new(Encryption { envelope, salt: Some(salt) })),
+        ..Attachments::default()
+    }
+}
+
+fn complete_uploads(group: &mut Group) {
+    for number in 1..=16 {
+        let upload = UploadId(Uuid::from_u128(number.into()));
+        group.run(CreateUpload { upload, ..create_upload("upload") }.into()).expect("it begins");
+        group.run(PutPart { upload, ..put_part("upload", data(number)) }.into()).expect("it is stored");
+        group.run(CompleteUpload { upload, ..complete("upload") }.into()).expect("it completes");
+    }
 }
 
 /// A bucket with quotas, a backlog of all that expires, and objects that share no row: each has tags, an ACL, stored data and
@@ -59,12 +88,7 @@ fn bucket(objects: usize, versioning: VersioningState) -> Group {
         group.run(put("old", NewData::Empty).into()).expect("it is stored");
         group.run(delete("old", Some(current(&group, "old").1)).into()).expect("it is removed");
     }
-    for number in 1..=16 {
-        let upload = UploadId(Uuid::from_u128(number.into()));
-        group.run(CreateUpload { upload, ..create_upload("upload") }.into()).expect("it begins");
-        group.run(PutPart { upload, ..put_part("upload", data(number)) }.into()).expect("it is stored");
-        group.run(CompleteUpload { upload, ..complete("upload") }.into()).expect("it completes");
-    }
+    complete_uploads(&mut group);
     let mut lock = VersionLock::default();
     if versioning == VersioningState::Enabled {
         group
@@ -75,23 +99,7 @@ fn bucket(objects: usize, versioning: VersioningState) -> Group {
     }
     set_versioning(&mut group, versioning);
     for number in 0..objects {
-        let salt = Salt([2; 32]);
-        let envelope = Envelope {
-            mode: EncryptionMode::Managed,
-            key_name: format!("key-{number}"),
-            context: String::new(),
-            bucket_key: false,
-            identity: DataIdentity([4; 16]),
-            salt,
-            sealed_key: [3; Envelope::SEALED_KEY_BYTES],
-        };
-        let attachments = Attachments {
-            tags: vec![("a".into(), "b".into())],
-            acl: Some(Bytes::from_static(b"acl")),
-            lock,
-            encryption: Some(Box::new(Encryption { envelope, salt: Some(salt) })),
-            ..Attachments::default()
-        };
+        let attachments = attachments(number, lock);
         let stored = NewData::Stored(StoredData::complete(data(100 + number as u64)));
         group.run(PutObject { attachments, ..put(&key(number), stored) }.into()).expect("it is stored");
     }
@@ -125,6 +133,31 @@ fn the_largest_command_of_delete_objects_fits() {
     let command = remove_all(&group, Expected::Id);
     // Version, tags, ACL, garbage, envelope count and usage; three rows of the past, and six of two forgotten removals.
     fits(group, command, REMOVALS, 15, REMOVAL_RESERVE);
+}
+
+// import 15
+#[test]
+fn the_largest_removal_of_imported_versions_fits() {
+    let mut group = filling();
+    for number in 0..2 * REMOVALS {
+        fill(&mut group, write("old", foreign(&number.to_string()), 1 + number as u64))
+            .expect("it is written");
+    }
+    for number in 0..REMOVALS {
+        let stored = NewData::Stored(StoredData::complete(data(100 + number as u64)));
+        let content = VersionContent::Object(put("a", stored).object);
+        let attachments = attachments(number, VersionLock::default());
+        let command = WriteVersion { content, attachments, ..write(&key(number), foreign("id"), 1) };
+        fill(&mut group, command).expect("it is written");
+    }
+    finish(&mut group);
+    for _ in 0..2 * REMOVALS {
+        group.run(delete("old", Some(current(&group, "old").1)).into()).expect("it is removed");
+    }
+    complete_uploads(&mut group);
+    let command = remove_all(&group, Expected::Id);
+    // The rows of three ids come on top: its own, and those of the two removals that it forgets.
+    fits(group, command, REMOVALS, 18, REMOVAL_RESERVE);
 }
 
 #[test]

@@ -1,7 +1,8 @@
 //! What follows from the table of row kinds: the removal of a bucket, and errors for rows that are not in it.
 
+use crate::support::import::{fill, filling, finish, foreign, write};
 use crate::support::requests::{
-    BUCKET, complete, create_upload, data, delete, group_at, put, put_part, set_versioning, target,
+    BUCKET, complete, create_upload, data, delete, put, put_part, set_versioning, target,
 };
 use crate::support::rows::Group;
 use bytes::Bytes;
@@ -17,12 +18,15 @@ use esker_index::records::{
     LifecycleWalk, Record as _, SettingKind, UndoEffect, UndoGoal, UndoSpec, VersionRecord,
 };
 use esker_index::rows::Rows as _;
-use esker_types::{BucketId, FormatLevel, Sequence, Timestamp, UploadId, VersionId, VersioningState};
+use esker_types::{BucketId, Sequence, Timestamp, UploadId, VersionId, VersioningState};
 use uuid::Uuid;
 
 /// A bucket with a row of every kind that buckets own.
 fn full_bucket() -> Group {
-    let mut group = group_at(FormatLevel::NEWEST, VersioningState::Unversioned);
+    let mut group = filling();
+    fill(&mut group, write("imported", foreign("id"), 1)).expect("it is written");
+    finish(&mut group);
+    set_versioning(&mut group, VersioningState::Suspended);
     let (tags, acl) = (vec![("a".into(), "b".into())], Some(Bytes::from_static(b"acl")));
     let attachments = Attachments { tags, acl, ..Attachments::default() };
     group.run(PutObject { attachments, ..put("null", NewData::Empty) }.into()).expect("it is stored");

@@ -279,6 +279,7 @@ fn encrypting_a_version_commits_stripes_of_the_sealed_length() {
         size,
         data: NewData::Stored(StoredData { stripes, ..StoredData::complete(data(1)) }),
         encryption: Box::new(Encryption { envelope, salt: Some(salt) }),
+        plain: None,
     };
     group.run(command.into()).expect("it is encrypted");
     assert_eq!((group.stripes(), group.garbage()), (vec![(blob(0), sealed)], [data(2)].into()));

@@ -195,6 +195,7 @@ fn usage_is_golden() {
         lock: None,
         mfa_delete: None,
         usage: BucketUsage { total, prefixes: 2, counted_below, quota: Some(3) },
+        boundary: None,
     };
     let prefixes = vec![("a/".to_owned(), total)];
     let report = UsageReport { total, is_complete: true, quota: Some(3), prefixes };
@@ -241,7 +242,10 @@ fn an_accounts_buckets_share_its_quota() {
     for (bucket, owner) in [(2, "root"), (3, "other")] {
         let (bucket, name) = (BucketId(bucket), BucketName::parse(owner).expect("a name"));
         group
-            .run(OpenBucket { bucket, name, owner: owner.into(), lock: None, settings: vec![] }.into())
+            .run(
+                OpenBucket { bucket, name, owner: owner.into(), lock: None, settings: vec![], origin: None }
+                    .into(),
+            )
             .expect("it opens");
     }
     let put_in = |bucket, size, number| {

@@ -96,6 +96,7 @@ fn directory_entry() -> DirectoryEntry {
         state: DirectoryState::Creating,
         lock: None,
         settings: vec![],
+        origin: None,
     }
 }
 

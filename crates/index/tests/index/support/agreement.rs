@@ -19,7 +19,7 @@ use esker_types::{BucketId, DataId, NodeId, ObjectKey};
 fn shows(entry: &VersionEntry, line: &Line) {
     let Line::Version { key, version, latest } = line else { panic!("{line:?} is not a version") };
     assert_eq!(entry.key.as_str(), key);
-    assert_eq!((entry.sequence, entry.record.id), (version.sequence, version.id));
+    assert_eq!((entry.sequence, &entry.record.id), (version.sequence, &version.id));
     assert_eq!((entry.record.last_modified, entry.latest), (version.date, *latest));
     shows_attachments(entry, version);
     match (entry.record.object(), &version.object) {
@@ -49,7 +49,7 @@ fn versions_agree(host: &Host, id: BucketId, bucket: &Bucket) {
             versions.last().map(|version| version.sequence)
         );
         for (i, version) in versions.iter().enumerate() {
-            let found = ask(Some(version.id)).found.expect("the version is found");
+            let found = ask(Some(version.id.clone())).found.expect("the version is found");
             let line =
                 Line::Version { key: key.into(), version: version.clone(), latest: i + 1 == versions.len() };
             shows(&found, &line);

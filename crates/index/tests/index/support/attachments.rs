@@ -86,13 +86,13 @@ impl Model {
         match command {
             VersionCommand::PutTags(PutTags { target, version, tags }) => {
                 are_bounded(&Attachments { tags: tags.clone(), ..Attachments::default() })?;
-                self.change(target, *version, |version| {
+                self.change(target, version.as_ref(), |version| {
                     version.attachments.tags.clone_from(tags);
                     Ok(())
                 })
             }
             VersionCommand::PutAcl(PutAcl { target, version, acl }) => {
-                self.change(target, *version, |version| {
+                self.change(target, version.as_ref(), |version| {
                     version.attachments.acl.clone_from(acl);
                     Ok(())
                 })
@@ -107,7 +107,7 @@ impl Model {
     pub(super) fn change(
         &mut self,
         target: &Target,
-        id: Option<VersionId>,
+        id: Option<&VersionId>,
         change: impl FnOnce(&mut Version) -> Result<(), Refusal>,
     ) -> Outcome {
         let bucket = self.open(target.bucket)?;
@@ -115,14 +115,14 @@ impl Model {
         let versions = bucket.keys.get_mut(target.key.as_str()).into_iter().flatten();
         let found = match id {
             None => versions.last().ok_or(Refusal::NoSuchKey)?,
-            Some(id) => versions.into_iter().find(|v| v.id == id).ok_or(Refusal::NoSuchVersion)?,
+            Some(id) => versions.into_iter().find(|v| v.id == *id).ok_or(Refusal::NoSuchVersion)?,
         };
         if found.object.is_none() {
             return Err(Refusal::IsDeleteMarker);
         }
         change(found)?;
         found.changes += 1;
-        Ok(Done::VersionChanged { version: shown.then_some(found.id) })
+        Ok(Done::VersionChanged { version: shown.then_some(found.id.clone()) })
     }
 }
 
@@ -146,7 +146,7 @@ pub(crate) fn shows_attachments(entry: &VersionEntry, version: &Version) {
 /// The tags and the access control list of a version, asked for by its id.
 pub(crate) fn attachments_agree(host: &Host, target: &Target, version: &Version) {
     let (bucket, key) = (target.bucket, target.key.clone());
-    let query = GetVersion { bucket, key, version: Some(version.id), detail: Detail::Attachments };
+    let query = GetVersion { bucket, key, version: Some(version.id.clone()), detail: Detail::Attachments };
     let answer = host.answer(&query).expect("it exists");
     let Attachments { tags, acl, .. } = version.attachments.clone();
     assert_eq!((answer.tags, answer.acl, answer.manifest), (tags, acl, None));

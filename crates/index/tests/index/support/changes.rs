@@ -7,7 +7,7 @@ use esker_index::keys::{self, Owner, RowKind};
 use esker_index::outcome::Outcome;
 use esker_index::records::{BucketPhase, BucketRecord, Record, SettingRecord};
 use esker_index::rows::{Overlay, ReadRows};
-use esker_types::{BucketId, BucketLock, FormatLevel, GroupId, MfaDelete, VersioningState};
+use esker_types::{BucketId, BucketLock, FormatLevel, GroupId, MfaDelete, Sequence, VersioningState};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Rows with their new values, or none where they are deleted.
@@ -16,6 +16,7 @@ pub(crate) type Written = BTreeMap<Vec<u8>, Option<Bytes>>;
 /// What clients see of an open bucket's own row.
 #[derive(Clone, Copy, Debug, PartialEq)]
 struct Visible {
+    boundary: Option<Sequence>,
     versioning: (VersioningState, Option<MfaDelete>),
     lock: Option<BucketLock>,
     quota: Option<u64>,
@@ -28,7 +29,8 @@ fn visible(rows: &impl ReadRows, id: BucketId) -> Option<Visible> {
 fn of_row(value: Bytes) -> Option<Visible> {
     let bucket = BucketRecord::decode(value).expect("a bucket");
     let versioning = (bucket.versioning, bucket.mfa_delete);
-    (bucket.phase == BucketPhase::Open).then_some(Visible {
+    (bucket.phase != BucketPhase::Sealed).then_some(Visible {
+        boundary: bucket.boundary,
         versioning,
         lock: bucket.lock,
         quota: bucket.usage.quota,
@@ -38,7 +40,20 @@ fn of_row(value: Bytes) -> Option<Visible> {
 /// A new kind that buckets own counts as visible until it is listed here.
 fn is_visible(kind: RowKind) -> bool {
     use RowKind::*;
-    let derived = [Bucket, Null, Live, Usage, UsageHistory, Past, Trace, Removal, Second];
+    let derived = [
+        Bucket,
+        Null,
+        Live,
+        Usage,
+        UsageHistory,
+        Past,
+        Trace,
+        Removal,
+        Second,
+        Origin,
+        ImportedId,
+        ImportedHour,
+    ];
     let unfinished = [Upload, Parts, Completed, LifecycleWalk, UndoJob, UndoJournal, RunningUndo];
     matches!(kind.owner(), Owner::Bucket(_)) && !derived.contains(&kind) && !unfinished.contains(&kind)
 }
@@ -70,6 +85,7 @@ impl Replay {
                 }
             }
             (Change::Created(_), Some(_)) | (_, None) => panic!("{change:?} does not fit bucket {id:?}"),
+            (Change::Filled(boundary), Some(bucket)) => bucket.boundary = Some(boundary),
             (Change::Deleted, _) => *bucket = None,
             (Change::Configured(configuration), Some(bucket)) => match configuration {
                 Configuration::Versioning(state, mfa_delete) => bucket.versioning = (state, mfa_delete),

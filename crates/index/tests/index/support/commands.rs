@@ -70,12 +70,26 @@ pub(crate) fn opening() -> Vec<Command> {
     let mut bodies = Vec::new();
     for n in 1..=2 {
         bodies.push(
-            CreateBucket { name: name(n), owner: owner(), group: GroupId(0), lock: None, settings: vec![] }
-                .into(),
+            CreateBucket {
+                name: name(n),
+                owner: owner(),
+                group: GroupId(0),
+                lock: None,
+                settings: vec![],
+                origin: None,
+            }
+            .into(),
         );
         bodies.push(
-            OpenBucket { bucket: BucketId(n), name: name(n), owner: owner(), lock: None, settings: vec![] }
-                .into(),
+            OpenBucket {
+                bucket: BucketId(n),
+                name: name(n),
+                owner: owner(),
+                lock: None,
+                settings: vec![],
+                origin: None,
+            }
+            .into(),
         );
         bodies.push(ActivateBucket { name: name(n), bucket: BucketId(n) }.into());
     }

@@ -12,7 +12,7 @@ use std::collections::BTreeSet;
 pub(crate) fn if_unchanged(model: &Model, dice: Dice, command: CommandBody) -> CommandBody {
     let target = target(dice, dice.other);
     let version = dice.pick.is_multiple_of(2).then(|| version_id(model, &target, dice));
-    let mut state = model.state(&target, version);
+    let mut state = model.state(&target, version.as_ref());
     if dice.millis.is_multiple_of(8)
         && let Some(state) = &mut state
     {
@@ -42,7 +42,7 @@ impl Model {
                 }
             }
             ([Guard::IfUnchanged(versions)], _) => {
-                if versions.iter().any(|seen| self.state(&seen.target, seen.version) != seen.state) {
+                if versions.iter().any(|seen| self.state(&seen.target, seen.version.as_ref()) != seen.state) {
                     return Err(Refusal::VersionMoved);
                 }
                 self.execute(&inner)
@@ -79,11 +79,11 @@ impl Model {
         outcome
     }
 
-    fn state(&self, target: &Target, named: Option<VersionId>) -> Option<VersionState> {
+    fn state(&self, target: &Target, named: Option<&VersionId>) -> Option<VersionState> {
         let versions = self.buckets.get(&target.bucket)?.keys.get(target.key.as_str())?;
         let found = match named {
             None => versions.last(),
-            Some(id) => versions.iter().find(|version| version.id == id),
+            Some(id) => versions.iter().find(|version| version.id == *id),
         };
         found.map(|version| VersionState { sequence: version.sequence, changes: version.changes })
     }

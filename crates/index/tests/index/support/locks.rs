@@ -110,7 +110,7 @@ impl Model {
         let PutRetention { target, version, retention: new, governance } = put;
         self.has_lock(target.bucket)?;
         let now = self.time;
-        self.change(target, *version, |version| {
+        self.change(target, version.as_ref(), |version| {
             let old = version.attachments.lock.retention;
             let is_longer = match (old, new) {
                 (Some(old), Some(new)) => old.mode == new.mode && old.until <= new.until,
@@ -126,7 +126,7 @@ impl Model {
 
     pub(super) fn put_legal_hold(&mut self, put: &PutLegalHold) -> Outcome {
         self.has_lock(put.target.bucket)?;
-        self.change(&put.target, put.version, |version| {
+        self.change(&put.target, put.version.as_ref(), |version| {
             version.attachments.lock.legal_hold = Some(put.hold);
             Ok(())
         })

@@ -10,6 +10,7 @@ pub(crate) mod engines;
 pub(crate) mod golden;
 pub(crate) mod guarded;
 pub(crate) mod identities;
+pub(crate) mod import;
 pub(crate) mod lists;
 pub(crate) mod locks;
 pub(crate) mod losses;

@@ -110,13 +110,13 @@ impl Bucket {
         self.versions(key).last()?.object.as_ref()
     }
 
-    pub(crate) fn find(&self, key: &str, id: VersionId) -> Option<&Version> {
-        self.versions(key).iter().find(|version| version.id == id)
+    pub(crate) fn find(&self, key: &str, id: &VersionId) -> Option<&Version> {
+        self.versions(key).iter().find(|version| version.id == *id)
     }
 
-    fn forget(&mut self, key: &str, id: VersionId) {
+    fn forget(&mut self, key: &str, id: &VersionId) {
         let versions = self.keys.entry(key.to_owned()).or_default();
-        versions.retain(|version| version.id != id);
+        versions.retain(|version| version.id != *id);
         if versions.is_empty() {
             self.keys.remove(key);
         }
@@ -146,7 +146,7 @@ impl Bucket {
             _ => VersionId::Null,
         };
         if id == VersionId::Null {
-            self.forget(key, VersionId::Null);
+            self.forget(key, &VersionId::Null);
         }
         let default = self.lock.and_then(|lock| lock.default).filter(|_| object.is_some());
         let lock = &mut attachments.lock;
@@ -217,6 +217,8 @@ impl Model {
             CommandBody::Batch(_) | CommandBody::Job(_) => Err(Refusal::Malformed),
             // The model has no stripes, and generates none of these.
             CommandBody::Erasure(_) => Err(Refusal::Malformed),
+            // They have a model of their own, in `import`.
+            CommandBody::Import(_) => Err(Refusal::Malformed),
             CommandBody::Cluster(command) => self.cluster.execute(command),
             CommandBody::Identity(_) if self.cluster.level < FormatLevel::Three => Err(Refusal::Malformed),
             CommandBody::Identity(command) => self.identities.execute(command),

@@ -39,7 +39,7 @@ fn removals(model: &Model, bucket: BucketId, name: &str, dice: Dice) -> KeyRemov
         .zip(all.iter().skip(1).map(Some).chain([None]))
         .map(|(version, successor)| {
             let expected = match (successor, dice.millis % 4) {
-                (_, 0) => Expected::Id(version.id),
+                (_, 0) => Expected::Id(version.id.clone()),
                 (_, 1) if dice.other < 64 => Expected::Newest,
                 (Some(successor), _) => Expected::Noncurrent { successor: successor.sequence },
                 (None, _) => Expected::Newest,
@@ -77,7 +77,7 @@ fn is_in_order(removals: &KeyRemovals) -> bool {
 fn decide(
     all: &[Version],
     removals: &KeyRemovals,
-    named: VersionRemoval,
+    named: &VersionRemoval,
     now: Timestamp,
 ) -> Result<Marker, Refusal> {
     let noncurrent = all.split_last().map_or(&[][..], |(_, noncurrent)| noncurrent);
@@ -89,7 +89,7 @@ fn decide(
     let place = all.iter().position(|version| version.sequence == named.sequence);
     let place = place.ok_or(Refusal::NoSuchVersion)?;
     let holds = match named.expected {
-        Expected::Id(id) => all[place].id == id,
+        Expected::Id(ref id) => all[place].id == *id,
         Expected::Noncurrent { successor } => all[place + 1..].iter().any(|v| v.sequence == successor),
         Expected::Newest => place + 1 == all.len(),
     };
@@ -113,7 +113,7 @@ impl Model {
             let name = removals.key.as_str();
             let all = bucket.keys.remove(name).unwrap_or_default();
             let is_guarded = bucket.mfa_delete == Some(MfaDelete::Enabled);
-            let allowed = |named: &VersionRemoval| match decide(&all, removals, *named, now) {
+            let allowed = |named: &VersionRemoval| match decide(&all, removals, named, now) {
                 Ok(_) if is_guarded => Err(Refusal::NeedsMfaCode),
                 decided => decided,
             };

@@ -22,7 +22,17 @@ pub(crate) fn group_at(level: FormatLevel, versioning: VersioningState) -> Group
     let name = BucketName::parse("bucket").expect("a name");
     group.run(RaiseLevel { level }.into()).expect("the level rises");
     group
-        .run(OpenBucket { bucket: BUCKET, name, owner: "root".into(), lock: None, settings: vec![] }.into())
+        .run(
+            OpenBucket {
+                bucket: BUCKET,
+                name,
+                owner: "root".into(),
+                lock: None,
+                settings: vec![],
+                origin: None,
+            }
+            .into(),
+        )
         .expect("it opens");
     if versioning != VersioningState::Unversioned {
         set_versioning(&mut group, versioning);

@@ -64,7 +64,7 @@ pub(crate) fn usage_agrees(host: &Host, id: BucketId, bucket: &Bucket) {
 impl Bucket {
     /// The bytes of the version that the next one of a key replaces.
     pub(in crate::support) fn replaced_bytes(&self, key: &str) -> u64 {
-        let null = self.find(key, VersionId::Null).filter(|_| self.state != VersioningState::Enabled);
+        let null = self.find(key, &VersionId::Null).filter(|_| self.state != VersioningState::Enabled);
         null.and_then(|version| version.object.as_ref()).map_or(0, |object| object.size)
     }
 

@@ -52,7 +52,7 @@ impl Model {
         self.open(source.bucket)?;
         are_bounded(&copy.attachments)?;
         self.can_lock(target.bucket, &copy.attachments)?;
-        let (source_id, found) = self.source(source, *version, &copy.source_condition)?;
+        let (source_id, found) = self.source(source, version.as_ref(), &copy.source_condition)?;
         let tags = match copy.tagging {
             TaggingDirective::Copy => found.attachments.tags,
             TaggingDirective::Replace => copy.attachments.tags.clone(),
@@ -74,7 +74,7 @@ impl Model {
     fn source(
         &mut self,
         source: &Target,
-        version: Option<VersionId>,
+        version: Option<&VersionId>,
         condition: &CopyCondition,
     ) -> Result<(Option<VersionId>, Version), Refusal> {
         let level = self.cluster.level;
@@ -92,7 +92,7 @@ impl Model {
             let condition = (level > FormatLevel::One).then_some(failed);
             return Err(Refusal::SourcePreconditionFailed { condition });
         }
-        Ok(((bucket.state != VersioningState::Unversioned).then_some(found.id), found.clone()))
+        Ok(((bucket.state != VersioningState::Unversioned).then_some(found.id.clone()), found.clone()))
     }
 
     pub(in crate::support) fn delete(&mut self, delete: &DeleteObject, now: Timestamp) -> Outcome {
@@ -104,10 +104,10 @@ impl Model {
             self.has_lock(target.bucket)?;
         }
         let (level, group_time, has_code) = (self.cluster.level, self.time, self.has_code);
-        let (version, condition) = (*version, condition.as_ref());
+        let (version, condition) = (version.clone(), condition.as_ref());
         let bucket = self.open(target.bucket)?;
         let key = target.key.as_str();
-        if let Some(id) = version {
+        if let Some(id) = &version {
             let Some(found) = bucket.find(key, id).cloned() else {
                 return match condition {
                     Some(_) => Err(Refusal::NoSuchVersion),
@@ -133,9 +133,9 @@ impl Model {
         let condition = WriteCondition { if_match: condition.cloned(), if_none_match: None };
         check(&condition, bucket.current(key))?;
         if bucket.state == VersioningState::Unversioned {
-            if bucket.find(key, VersionId::Null).is_some() {
+            if bucket.find(key, &VersionId::Null).is_some() {
                 bucket.change(level, group_time);
-                bucket.forget(key, VersionId::Null);
+                bucket.forget(key, &VersionId::Null);
             }
             return Ok(Done::Deleted { version: None, marker: Marker::None });
         }
@@ -169,7 +169,7 @@ pub(super) fn written(
     let shown = match state {
         VersioningState::Unversioned => None,
         VersioningState::Suspended if level == FormatLevel::One => None,
-        VersioningState::Suspended | VersioningState::Enabled => Some(version.id),
+        VersioningState::Suspended | VersioningState::Enabled => Some(version.id.clone()),
     };
     Ok(Done::Written(Written {
         shown_id: shown,
