@@ -119,12 +119,12 @@ impl JobPage {
     }
 }
 
-fn request(method: Method, action: &str) -> Request {
+pub(super) fn request(method: Method, action: &str) -> Request {
     Request::operator(method, "Jobs").query("action", action)
 }
 
 impl Client {
-    async fn job_call<T: DeserializeOwned>(&self, request: Request) -> Result<T, Error> {
+    pub(super) async fn job_call<T: DeserializeOwned>(&self, request: Request) -> Result<T, Error> {
         self.json(request).await.map_err(|error| match error {
             // A release without this API takes its path for a bucket's.
             Error::Refused(refusal) if refusal.code == "InvalidBucketName" => Error::Refused(Refusal {

@@ -1,0 +1,74 @@
+//! Starting the jobs of `esker import`, and asking how far a bucket has come.
+
+use super::jobs::{Job, request};
+use crate::{Client, Error, Method};
+use serde::{Deserialize, Serialize};
+
+/// The kind of job that creates a bucket, or catches up with its source.
+pub const COPY: &str = "import-copy";
+/// The kind that compares a bucket with its source, and changes nothing.
+pub const VERIFY: &str = "import-verify";
+/// The kind that copies, verifies and opens a bucket.
+pub const FINISH: &str = "import-finish";
+
+/// The body of the request that starts one of these jobs. It has the source's keys, so none of it travels in the URL.
+#[derive(Clone, Default, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields, rename_all = "camelCase")]
+pub struct ImportRequest {
+    /// The source's endpoint.
+    pub source: String,
+    /// The region for which requests to the source are signed.
+    pub region: String,
+    /// The source's access key ID.
+    pub access_key: String,
+    /// Its secret.
+    pub secret_key: String,
+    /// Its session token, if it is temporary.
+    pub session_token: Option<String>,
+    /// CA certificates to trust for the source, in PEM.
+    pub ca: Option<String>,
+    /// Bytes to read from the source per second, at most.
+    pub rate: Option<u64>,
+    /// Remove locked versions, and more than 1 % of a bucket, if the source no longer has them (import 5).
+    pub yes: bool,
+    /// Keep the public statements of a bucket policy (import 11).
+    pub keep_public: bool,
+    /// Store encrypted versions unencrypted if there is no key ring (import 10).
+    pub unencrypted: bool,
+    /// Open the bucket even if something is not kept (import 7).
+    pub accept_losses: bool,
+    /// Also compare the bytes (import 6).
+    pub data: bool,
+    /// The bucket's quota in bytes.
+    pub quota: Option<u64>,
+    /// Copy only these keys, which the source's lists may hide (import 25). Later passes keep them up to date.
+    pub keys: Vec<String>,
+}
+
+impl ImportRequest {
+    /// How long all `keys` of a request may be together, as JSON.
+    pub const KEYS_BYTES_MAX: usize = 6 * 1024;
+}
+
+/// Where a bucket came from.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct ImportStatus {
+    /// The source's endpoint; none if the bucket was not imported.
+    pub source: Option<String>,
+    /// Whether it still waits for `esker import finish`.
+    pub is_filling: bool,
+}
+
+impl Client {
+    /// Starts a job of the kind [`COPY`], [`VERIFY`] or [`FINISH`], in place of the bucket's unfinished one.
+    pub async fn start_import(&self, kind: &str, bucket: &str, import: &ImportRequest) -> Result<Job, Error> {
+        let start = request(Method::POST, "start").query("kind", kind).query("bucket", bucket);
+        self.job_call(start.body(serde_json::json!(import).to_string())).await
+    }
+
+    /// Where a bucket came from. It needs `esker:Import`.
+    pub async fn import_status(&self, bucket: &str) -> Result<ImportStatus, Error> {
+        self.job_call(request(Method::GET, "origin").query("bucket", bucket)).await
+    }
+}
