@@ -36,11 +36,26 @@ impl Bucket {
         let name = || BucketName::parse("my-bucket").expect("a name");
         let owner = || "root".to_owned();
         bucket.run(
-            CreateBucket { name: name(), owner: owner(), group: GroupId(0), lock: None, settings: vec![] }
-                .into(),
+            CreateBucket {
+                name: name(),
+                owner: owner(),
+                group: GroupId(0),
+                lock: None,
+                settings: vec![],
+                origin: None,
+            }
+            .into(),
         );
         bucket.run(
-            OpenBucket { bucket: BUCKET, name: name(), owner: owner(), lock: None, settings: vec![] }.into(),
+            OpenBucket {
+                bucket: BUCKET,
+                name: name(),
+                owner: owner(),
+                lock: None,
+                settings: vec![],
+                origin: None,
+            }
+            .into(),
         );
         bucket.run(ActivateBucket { name: name(), bucket: BUCKET }.into());
         if versioning != VersioningState::Unversioned {

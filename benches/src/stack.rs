@@ -147,13 +147,17 @@ impl Stack {
             group: GROUP,
             lock: None,
             settings: vec![],
+            origin: None,
         }
         .into();
         let Done::BucketCreating { bucket, .. } = self.propose(create).await? else {
             return Err("a bucket has an incarnation".into());
         };
-        self.propose(OpenBucket { bucket, name: name.clone(), owner, lock: None, settings: vec![] }.into())
-            .await?;
+        self.propose(
+            OpenBucket { bucket, name: name.clone(), owner, lock: None, settings: vec![], origin: None }
+                .into(),
+        )
+        .await?;
         self.propose(ActivateBucket { name, bucket }.into()).await?;
         self.propose(PutVersioning { bucket, state: VersioningState::Enabled, mfa_delete: None }.into())
             .await?;

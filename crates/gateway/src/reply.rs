@@ -166,6 +166,6 @@ impl ReplyExt for Reply {
 }
 
 /// The version id that S3 shows for a write that is no copy: none while versioning is suspended.
-pub(crate) fn unless_null(shown: Option<VersionId>) -> Option<VersionId> {
-    shown.filter(|id| *id != VersionId::Null)
+pub(crate) fn unless_null(shown: Option<&VersionId>) -> Option<VersionId> {
+    shown.filter(|id| **id != VersionId::Null).cloned()
 }

@@ -57,11 +57,12 @@ impl UnfinishedBuckets {
             // Since the list was read its client has finished it, and may have chosen another versioning by now.
             return Ok(());
         }
-        let DirectoryEntry { id: bucket, group, owner, lock, settings, .. } = entry;
-        let open = OpenBucket { bucket, name: name.clone(), owner, lock, settings }.into();
+        let DirectoryEntry { id: bucket, group, owner, lock, settings, origin, .. } = entry;
+        // With Object Lock it keeps versions from the first moment. An import sets the source's versioning.
+        let takes_default = lock.is_none() && origin.is_none();
+        let open = OpenBucket { bucket, name: name.clone(), owner, lock, settings, origin }.into();
         let _ = self.proposer.propose(group, open).await??;
-        // With Object Lock it keeps versions from the first moment.
-        if self.new_buckets != VersioningState::Unversioned && lock.is_none() {
+        if self.new_buckets != VersioningState::Unversioned && takes_default {
             let keep = PutVersioning { bucket, state: self.new_buckets, mfa_delete: None }.into();
             match self.proposer.propose(group, keep).await? {
                 // It was finished and deleted just now.
@@ -142,6 +143,7 @@ mod tests {
             group: GROUP,
             lock: None,
             settings: vec![(kind, tags.clone())],
+            origin: None,
         }
         .into();
         job.proposer.propose(GROUP, create).await.expect("it answers").expect("the name is free");
@@ -208,6 +210,7 @@ mod tests {
                 group: GROUP,
                 lock: None,
                 settings: vec![],
+                origin: None,
             }
             .into();
             job.proposer.propose(GROUP, create).await.expect("it answers").expect("the name is free");

@@ -86,13 +86,20 @@ async fn put(handle: &MetadataHandle, bucket: BucketId, key: String) -> Result<(
 
 async fn create_bucket(handle: &MetadataHandle) -> Result<BucketId, Failure> {
     let (name, owner) = (BucketName::parse("load")?, "owner".to_owned());
-    let create =
-        CreateBucket { name: name.clone(), owner: owner.clone(), group: GROUP, lock: None, settings: vec![] }
-            .into();
+    let create = CreateBucket {
+        name: name.clone(),
+        owner: owner.clone(),
+        group: GROUP,
+        lock: None,
+        settings: vec![],
+        origin: None,
+    }
+    .into();
     let Done::BucketCreating { bucket, .. } = propose(handle, create).await? else {
         return Err("the bucket was not created".into());
     };
-    propose(handle, OpenBucket { bucket, name, owner, lock: None, settings: vec![] }.into()).await?;
+    propose(handle, OpenBucket { bucket, name, owner, lock: None, settings: vec![], origin: None }.into())
+        .await?;
     Ok(bucket)
 }
 

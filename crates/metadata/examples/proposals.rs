@@ -131,13 +131,20 @@ async fn main() -> Result<(), Failure> {
     let mut load =
         Load { handle: node.handle().clone(), clock: Arc::new(SystemClock::new()), bucket: BucketId(0) };
     let (name, owner) = (BucketName::parse("load")?, "owner".to_owned());
-    let create =
-        CreateBucket { name: name.clone(), owner: owner.clone(), group: GROUP, lock: None, settings: vec![] }
-            .into();
+    let create = CreateBucket {
+        name: name.clone(),
+        owner: owner.clone(),
+        group: GROUP,
+        lock: None,
+        settings: vec![],
+        origin: None,
+    }
+    .into();
     let Done::BucketCreating { bucket, .. } = load.propose(create).await? else {
         return Err("the bucket was not created".into());
     };
-    load.propose(OpenBucket { bucket, name, owner, lock: None, settings: vec![] }.into()).await?;
+    load.propose(OpenBucket { bucket, name, owner, lock: None, settings: vec![], origin: None }.into())
+        .await?;
     load.bucket = bucket;
     for (clients, each) in [(1, 500), (64, 150), (256, 50)] {
         measure(&load, Kind::Put, clients, each).await?;

@@ -9,7 +9,7 @@ use esker_s3::S3Error;
 use esker_types::{BucketName, ETagCondition, ObjectKey, VersionId, WriteCondition};
 
 /// A key or a version to delete.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub struct Deletion<'a> {
     /// The bucket.
     pub bucket: &'a BucketName,
@@ -41,7 +41,7 @@ impl Objects {
         let command = |bucket| {
             guard(DeleteObject {
                 target: Target { bucket, key: key.clone() },
-                version,
+                version: version.clone(),
                 condition: condition.cloned(),
                 entropy,
                 author: author.map(str::to_owned),

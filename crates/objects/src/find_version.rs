@@ -71,13 +71,13 @@ impl FoundObject {
 
     /// The version, for a reader of its data.
     pub(crate) fn read_version(&self) -> ReadVersion {
-        ReadVersion::new(self.bucket, &self.key, self.version, &self.record)
+        ReadVersion::new(self.bucket, &self.key, self.version.clone(), &self.record)
     }
 
     /// Whether the same request can find other bytes later.
     pub fn permanence(&self) -> Permanence {
-        match (self.naming, self.version) {
-            (Naming::ById, VersionId::Id(_)) => Permanence::Permanent,
+        match (self.naming, &self.version) {
+            (Naming::ById, VersionId::Id(_) | VersionId::Foreign(_)) => Permanence::Permanent,
             (Naming::ById, VersionId::Null) | (Naming::AsCurrent, _) => Permanence::Replaceable,
         }
     }
@@ -100,7 +100,7 @@ pub enum Naming {
 }
 
 impl Naming {
-    pub(crate) fn of(version: Option<VersionId>) -> Naming {
+    pub(crate) fn of(version: Option<&VersionId>) -> Naming {
         if version.is_some() { Naming::ById } else { Naming::AsCurrent }
     }
 }
@@ -173,8 +173,8 @@ fn absent(naming: Naming, key: &ObjectKey) -> S3Error {
 impl Objects {
     /// Finds a version, or the current one, without checking any permission.
     pub async fn find_unchecked(&self, wanted: Wanted<'_>) -> Result<Found, S3Error> {
-        let (bucket, answer) = self.version(&wanted, wanted.key, wanted.version).await?;
-        Ok(found(bucket, answer, Naming::of(wanted.version)))
+        let (bucket, answer) = self.version(&wanted, wanted.key, wanted.version.as_ref()).await?;
+        Ok(found(bucket, answer, Naming::of(wanted.version.as_ref())))
     }
 
     /// A version, or the current one, with its tags and its access control list. None before level 3, where no version has any.
@@ -182,13 +182,13 @@ impl Objects {
         &self,
         bucket: &BucketName,
         key: &ObjectKey,
-        version: Option<VersionId>,
+        version: Option<&VersionId>,
     ) -> Result<Option<(BucketId, VersionAnswer)>, S3Error> {
         let (route, _) = self.route(bucket).await?;
         if self.metadata.level(route.group) < FormatLevel::Three {
             return Ok(None);
         }
-        let wanted = Wanted { bucket, key, version, detail: Detail::Attachments };
+        let wanted = Wanted { bucket, key, version: version.cloned(), detail: Detail::Attachments };
         self.version(&wanted, key, version).await.map(Some)
     }
 
@@ -196,9 +196,14 @@ impl Objects {
         &self,
         wanted: &Wanted<'_>,
         key: &ObjectKey,
-        version: Option<VersionId>,
+        version: Option<&VersionId>,
     ) -> Result<(BucketId, VersionAnswer), S3Error> {
-        let question = |bucket| GetVersion { bucket, key: key.clone(), version, detail: wanted.detail };
+        let question = |bucket| GetVersion {
+            bucket,
+            key: key.clone(),
+            version: version.cloned(),
+            detail: wanted.detail,
+        };
         let (route, answer) = self.ask(wanted.bucket, question).await?;
         Ok((route.bucket, answer))
     }
@@ -214,8 +219,8 @@ pub(crate) fn found(bucket: BucketId, answer: VersionAnswer, naming: Naming) -> 
         VersionBody::Object(record) => Found::Object(Box::new(FoundObject {
             bucket,
             key,
+            shown_version: (answer.versioning != VersioningState::Unversioned).then(|| version.clone()),
             version,
-            shown_version: (answer.versioning != VersioningState::Unversioned).then_some(version),
             last_modified,
             record,
             author,

@@ -5,7 +5,7 @@ use crate::metadata::{ProposeError, unexpected};
 use crate::refusal::s3_error;
 use crate::route::Route;
 use esker_index::command::{
-    ActivateBucket, CreateBucket, InitialSettings, OpenBucket, PutVersioning, RemoveBucket,
+    ActivateBucket, CreateBucket, InitialSettings, OpenBucket, Origin, PutVersioning, RemoveBucket,
 };
 use esker_index::outcome::{Done, Refusal};
 use esker_index::query::GetBucket;
@@ -24,6 +24,8 @@ pub struct Beginnings {
     pub lock: Option<BucketLock>,
     /// Its configurations, but for those that every bucket has.
     pub settings: InitialSettings,
+    /// What it is imported from. With one it is filling, and its import sets its versioning.
+    pub origin: Option<Origin>,
 }
 
 /// A bucket to create.
@@ -96,8 +98,9 @@ async fn take_name(objects: &Objects, new: NewBucket<'_>) -> Result<Taken, S3Err
     let groups = &objects.settings.data_groups;
     let at = usize::try_from(objects.random.below(groups.len().max(1) as u64)).unwrap_or(0);
     let group = groups.get(at).copied().unwrap_or(GroupId::DIRECTORY);
-    let Beginnings { lock, settings } = asked.clone();
-    let command = CreateBucket { name: name.clone(), owner: owner.to_owned(), group, lock, settings }.into();
+    let Beginnings { lock, settings, origin } = asked.clone();
+    let command =
+        CreateBucket { name: name.clone(), owner: owner.to_owned(), group, lock, settings, origin }.into();
     match objects.metadata.propose(GroupId::DIRECTORY, command, None).await {
         Ok(Done::BucketCreating { bucket, group }) => Ok(Taken::Now(Route { bucket, group }, asked.clone())),
         Ok(other) => Err(unexpected(&other)),
@@ -107,7 +110,8 @@ async fn take_name(objects: &Objects, new: NewBucket<'_>) -> Result<Taken, S3Err
                 // Another's creation stopped half-way, or is under way. Finishing it twice is harmless, as long as both
                 // give the bucket the same lock and settings: whoever asked for them is told that they are there.
                 Some(entry) if entry.id == bucket && entry.state == DirectoryState::Creating => {
-                    let begun = Beginnings { lock: entry.lock, settings: entry.settings };
+                    let begun =
+                        Beginnings { lock: entry.lock, settings: entry.settings, origin: entry.origin };
                     Ok(Taken::Now(route, begun))
                 }
                 // It was shown, and may be deleted by now.
@@ -129,13 +133,15 @@ async fn open_and_show(
     objects: &Objects,
     NewBucket { name, owner, versioning: state, .. }: NewBucket<'_>,
     route: Route,
-    Beginnings { lock, settings }: Beginnings,
+    Beginnings { lock, settings, origin }: Beginnings,
 ) -> Result<Shown, S3Error> {
     let Route { bucket, group } = route;
-    let open = OpenBucket { bucket, name: name.clone(), owner: owner.to_owned(), lock, settings }.into();
+    let keeps_versions = state != VersioningState::Unversioned && origin.is_none();
+    let open =
+        OpenBucket { bucket, name: name.clone(), owner: owner.to_owned(), lock, settings, origin }.into();
     objects.metadata.propose(group, open, None).await.map_err(s3_error)?;
     // Before anybody sees the bucket, so that no write to it goes without a version.
-    if state != VersioningState::Unversioned {
+    if keeps_versions {
         let keep = PutVersioning { bucket, state, mfa_delete: None }.into();
         match objects.metadata.propose(group, keep, None).await {
             Ok(_) => {}

@@ -29,6 +29,13 @@ pub fn account_removed() -> S3Error {
     S3Error::message(ErrorCode::AccessDenied, "The account was removed.")
 }
 
+/// The error for a write, a view or an undo in a filling bucket (import 2).
+pub fn bucket_filling() -> S3Error {
+    let message =
+        "The bucket is being imported. Until `esker import finish` it can't be changed, and has no past.";
+    S3Error::message(ErrorCode::InvalidBucketState, message)
+}
+
 /// What the client is told of a refusal.
 pub fn refused(refusal: Refusal) -> S3Error {
     let code = match refusal {
@@ -88,6 +95,10 @@ pub fn refused(refusal: Refusal) -> S3Error {
             let message = "Object Lock needs a bucket whose versioning is enabled, and keeps it so.";
             return S3Error::message(ErrorCode::InvalidBucketState, message);
         }
+        Refusal::BucketFilling => return bucket_filling(),
+        Refusal::BucketNotFilling => {
+            return S3Error::message(ErrorCode::InvalidBucketState, "The bucket is not being imported.");
+        }
         Refusal::QuotaExceeded => ErrorCode::QuotaExceeded,
         Refusal::AccountQuotaExceeded => {
             let message = "The quota of the bucket's account has no room for this write.";
@@ -141,6 +152,9 @@ pub fn refused(refusal: Refusal) -> S3Error {
         | Refusal::DataNotHeld
         | Refusal::HasStripes
         | Refusal::TooManyNodes
+        | Refusal::UploadsInProgress
+        | Refusal::DateTaken
+        | Refusal::DateOutOfRange
         | Refusal::IdentitiesMoved { .. } => ErrorCode::InternalError,
     };
     code.into()

@@ -25,7 +25,7 @@ impl Allowed<'_> {
         let mut keys = Vec::with_capacity(planned.len());
         for PlannedKey { key, mut effect, expected, source } in planned {
             if effect.adds_version() {
-                match self.may_undo(bucket, &key, source).await {
+                match self.may_undo(bucket, &key, source.as_ref()).await {
                     Err(error) if error.code == ErrorCode::AccessDenied => effect = UndoEffect::Denied,
                     // A lookup that failed is no denial: the batch has to be tried again.
                     decided => decided?,
@@ -41,12 +41,12 @@ impl Allowed<'_> {
         &self,
         bucket: &BucketName,
         key: &ObjectKey,
-        restored: Option<UndoSource>,
+        restored: Option<&UndoSource>,
     ) -> Result<(), S3Error> {
         let needs = match restored {
             None => vec![(Action::DeleteObject, None)],
             Some(source) => {
-                let id = Some(source.id);
+                let id = Some(&source.id);
                 let mut needs = vec![(Action::GetObjectVersion, id), (Action::PutObject, None)];
                 if source.has_tags {
                     needs.extend([(Action::GetObjectVersionTagging, id), (Action::PutObjectTagging, None)]);

@@ -23,7 +23,7 @@ impl Objects {
         if entry.record.object().is_none_or(|object| object.size < OBJECT_BYTES_MIN) {
             return Ok((stripes, worst));
         }
-        let (key, version) = (entry.key.clone(), Some(entry.record.id));
+        let (key, version) = (entry.key.clone(), Some(entry.record.id.clone()));
         let query = GetVersion { bucket: route.bucket, key, version, detail: Detail::Manifest };
         let Some(answer) = self.metadata.ask(route.group, query).await? else { return Ok((stripes, worst)) };
         // The version may have been deleted or replaced since it was listed.

@@ -73,10 +73,12 @@ impl Objects {
         &self,
         bucket: &BucketName,
         key: &ObjectKey,
-        version: Option<VersionId>,
+        version: Option<&VersionId>,
         at: Sequence,
     ) -> Result<PastVersion, S3Error> {
-        Ok(*self.past(bucket, |bucket| GetPastVersion { bucket, key: key.clone(), version, at }).await?)
+        Ok(*self
+            .past(bucket, |bucket| GetPastVersion { bucket, key: key.clone(), version: version.cloned(), at })
+            .await?)
     }
 
     /// Finds what a read names, as of a sequence. `check` is first given the bucket and the number of changes of its
@@ -90,7 +92,7 @@ impl Objects {
         let Wanted { bucket, key, version, detail } = wanted;
         let (route, _) = self.route(bucket).await?;
         let PastVersion { versioning, found: entry, manifest, tags, settings } =
-            self.past_version(bucket, key, version, at).await?;
+            self.past_version(bucket, key, version.as_ref(), at).await?;
         check(route.bucket, settings)?;
         let removed = entry.as_ref().and_then(|entry| entry.removed);
         if let (Some(removed), Some(entry), Detail::Manifest) = (removed, &entry, detail)
@@ -108,7 +110,7 @@ impl Objects {
             acl: None,
             settings,
         };
-        let mut found = found(route.bucket, answer, Naming::of(version));
+        let mut found = found(route.bucket, answer, Naming::of(version.as_ref()));
         if let Found::Object(object) = &mut found {
             object.is_gone = removed.is_some();
         }
@@ -120,7 +122,7 @@ impl Objects {
         &self,
         bucket: &BucketName,
         key: &ObjectKey,
-        version: Option<VersionId>,
+        version: Option<&VersionId>,
         moment: Moment,
     ) -> Result<Vec<(String, String)>, S3Error> {
         let at = self.moment(bucket, moment).await?;
@@ -159,14 +161,14 @@ impl Objects {
     pub async fn pin(&self, source: &mut CopySource, conditions: &mut ReadConditions) -> Result<(), S3Error> {
         let Some(moment) = source.at.take() else { return Ok(()) };
         let at = self.moment(&source.bucket, moment).await?;
-        let found = self.past_version(&source.bucket, &source.key, source.version, at).await?.found;
+        let found = self.past_version(&source.bucket, &source.key, source.version.as_ref(), at).await?.found;
         let absent = || S3Error::new(ErrorCode::NoSuchKey).with_extra("Key", source.key.as_str());
         let PastEntry { entry, removed } = found.ok_or_else(absent)?;
         let object = entry.record.object().ok_or_else(absent)?;
         if let Some(removed) = removed {
             return Err(is_gone(removed));
         }
-        source.version = Some(entry.record.id);
+        source.version = Some(entry.record.id.clone());
         if entry.record.id == VersionId::Null && conditions.if_match.is_none() {
             // Another null version may take its place before it is copied.
             conditions.if_match = Some(ETagCondition::Tags(vec![object.etag.clone()]));

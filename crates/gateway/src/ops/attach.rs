@@ -85,7 +85,7 @@ pub(super) fn governance(
     cx: OpContext<'_>,
     bucket: &BucketName,
     key: &ObjectKey,
-    version: Option<VersionId>,
+    version: Option<&VersionId>,
     bypass: GovernanceBypass,
 ) -> Governance {
     let may_bypass = || cx.allowed.also(Action::BypassGovernanceRetention, bucket, key, version);

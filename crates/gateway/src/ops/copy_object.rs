@@ -73,7 +73,7 @@ pub(super) async fn run(cx: OpContext<'_>, mut input: CopyObject) -> Result<Repl
 /// write (versioning.md, "Writes").
 async fn shown_version(cx: OpContext<'_>, input: &CopyObject, written: &Written) -> Option<VersionId> {
     if written.shown_id.is_some() {
-        return written.shown_id;
+        return written.shown_id.clone();
     }
     let keeps_versions = if input.source.bucket == input.bucket {
         written.source_id.is_some()
@@ -218,7 +218,7 @@ fn share_command(
     let copy = command::CopyObject {
         target: Target { bucket: routes.target.bucket, key: input.key.clone() },
         source: Target { bucket: routes.source.bucket, key: key.clone() },
-        version: *version,
+        version: version.clone(),
         source_condition: copy_condition(&input.source_conditions, cx.core.now()),
         headers: match &input.metadata {
             MetadataDirective::Copy => None,

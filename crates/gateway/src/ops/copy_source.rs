@@ -66,7 +66,7 @@ pub(super) async fn tags(
         return Ok(TagSet::default());
     }
     let CopySource { bucket, key, .. } = source;
-    let wanted = Wanted { bucket, key, version: Some(object.version), detail: Detail::Attachments };
+    let wanted = Wanted { bucket, key, version: Some(object.version.clone()), detail: Detail::Attachments };
     TagSet::new(cx.find(wanted).await?.for_copy(key)?.tags, Tagged::Object)
 }
 
@@ -98,5 +98,5 @@ pub(super) async fn read(
 }
 
 fn wanted(source: &CopySource, detail: Detail) -> Wanted<'_> {
-    Wanted { bucket: &source.bucket, key: &source.key, version: source.version, detail }
+    Wanted { bucket: &source.bucket, key: &source.key, version: source.version.clone(), detail }
 }

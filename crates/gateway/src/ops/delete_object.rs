@@ -24,14 +24,14 @@ pub(super) async fn run(cx: OpContext<'_>, input: &DeleteObject) -> Result<Reply
     };
     let how = Deletion {
         removal: cx.allowed.removal(),
-        governance: governance(cx, bucket, key, *version, bypass),
+        governance: governance(cx, bucket, key, version.as_ref(), bypass),
         mfa_code: match (version, mfa) {
             // In a box, since few clients do this and every deletion would be larger for it.
-            (Some(version), Some(proof)) => Box::pin(use_code(cx, bucket, key, *version, proof)).await?,
+            (Some(version), Some(proof)) => Box::pin(use_code(cx, bucket, key, version, proof)).await?,
             _ => MfaCode::Unused,
         },
     };
-    let (version, marker) = delete(cx, how, bucket, key, *version, if_match.as_ref()).await?;
+    let (version, marker) = delete(cx, how, bucket, key, version.clone(), if_match.as_ref()).await?;
     let reply = empty(StatusCode::NO_CONTENT).with_version(version);
     Ok(match marker {
         Marker::None => reply,
@@ -44,7 +44,7 @@ async fn use_code(
     cx: OpContext<'_>,
     bucket: &BucketName,
     key: &ObjectKey,
-    version: VersionId,
+    version: &VersionId,
     proof: &str,
 ) -> Result<MfaCode, S3Error> {
     if cx.core.bucket(bucket).await?.1.mfa_delete != Some(MfaDelete::Enabled) {

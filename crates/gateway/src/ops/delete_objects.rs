@@ -102,13 +102,13 @@ async fn delete_one(
         Some(_) => Action::DeleteObjectVersion,
         None => Action::DeleteObject,
     };
-    let removal = match cx.allowed.may(action, bucket, &target.key, target.version).await {
+    let removal = match cx.allowed.may(action, bucket, &target.key, target.version.as_ref()).await {
         Ok(removal) => removal,
         Err(error) => return DeleteOutcome::Failed { key, version, error },
     };
-    let governance = governance(cx, bucket, &target.key, target.version, bypass);
+    let governance = governance(cx, bucket, &target.key, target.version.as_ref(), bypass);
     let how = Deletion { removal, governance, mfa_code };
-    match delete(cx, how, bucket, &target.key, target.version, target.if_match.as_ref()).await {
+    match delete(cx, how, bucket, &target.key, target.version.clone(), target.if_match.as_ref()).await {
         Ok((done, marker)) => match effect(done, marker) {
             Ok(marker) => DeleteOutcome::Deleted { key, version: target.version, marker },
             Err(error) => DeleteOutcome::Failed { key, version, error },
@@ -120,7 +120,7 @@ async fn delete_one(
 /// Each key has its line in the audit log.
 fn tell(outcome: &DeleteOutcome) {
     match outcome {
-        DeleteOutcome::Deleted { key, version, .. } => request_trace::deleted(key, *version, None),
+        DeleteOutcome::Deleted { key, version, .. } => request_trace::deleted(key, version.as_ref(), None),
         DeleteOutcome::Failed { key, error, .. } => {
             request_trace::deleted(key, None, Some(error.code.text()));
         }

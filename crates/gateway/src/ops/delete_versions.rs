@@ -55,11 +55,12 @@ pub(super) fn take_named(
 fn named(cx: OpContext<'_>, bucket: &BucketName, (at, entry): &(usize, DeleteEntry)) -> Option<Named> {
     let target = entry.target.as_ref().ok().filter(|target| target.if_match.is_none())?;
     // A null version's place in the order is in its rows alone.
-    let id @ VersionId::Id(uuid) = target.version? else { return None };
+    let Some(VersionId::Id(uuid)) = target.version else { return None };
+    let id = VersionId::Id(uuid);
     // Where that depends on the version, it is left to a command of its own, which checks that it is still the same.
-    let removal = cx.allowed.may_at_once(Action::DeleteObjectVersion, bucket, &target.key, target.version);
+    let removal = cx.allowed.may_at_once(Action::DeleteObjectVersion, bucket, &target.key, Some(&id));
     removal.ok().filter(|removal| *removal == Removal::Allowed)?;
-    let version = VersionRemoval { sequence: uuid.sequence(), expected: Expected::Id(id) };
+    let version = VersionRemoval { sequence: uuid.sequence(), expected: Expected::Id(id.clone()) };
     Some(Named { at: *at, entry: entry.clone(), key: target.key.clone(), version, id })
 }
 
@@ -83,7 +84,7 @@ async fn remove_some(
     let of_key = |versions: &[Named]| KeyRemovals {
         key: versions[0].key.clone(),
         retained: Vec::new(),
-        versions: versions.iter().map(|named| named.version).collect(),
+        versions: versions.iter().map(|named| named.version.clone()).collect(),
     };
     let keys: Vec<KeyRemovals> = versions.chunk_by(|one, next| one.key == next.key).map(of_key).collect();
     let done = cx.core.command(bucket, |bucket| RemoveVersions { bucket, keys: keys.clone() }.into()).await;
@@ -105,8 +106,8 @@ fn removed(outcome: Result<Marker, Refusal>) -> Result<Marker, S3Error> {
 
 fn tell(named: &Named, outcome: Result<Marker, S3Error>) -> DeleteOutcome {
     let DeleteEntry { key, version, .. } = named.entry.clone();
-    match outcome.and_then(|marker| effect(Some(named.id), marker)) {
-        Ok(marker) => DeleteOutcome::Deleted { key, version: Some(named.id), marker },
+    match outcome.and_then(|marker| effect(Some(named.id.clone()), marker)) {
+        Ok(marker) => DeleteOutcome::Deleted { key, version: Some(named.id.clone()), marker },
         Err(error) => DeleteOutcome::Failed { key, version, error },
     }
 }

@@ -67,7 +67,7 @@ pub(super) async fn get(cx: OpContext<'_>, read: &ReadObject) -> Result<Reply, S
             Err(error) => {
                 let cause = error.cause.to_string();
                 let error = cx.core.explain_read(&object, error).await;
-                let (key, version) = (&object.key, object.version);
+                let (key, version) = (&object.key, &object.version);
                 match error.code {
                     ErrorCode::InternalError => {
                         tracing::error!(%key, %version, error = cause, "an object cannot be read");
@@ -89,7 +89,7 @@ async fn with_expiration(cx: OpContext<'_>, reply: Reply, read: &ReadObject, obj
 }
 
 fn wanted(read: &ReadObject, detail: Detail) -> Wanted<'_> {
-    Wanted { bucket: &read.bucket, key: &read.key, version: read.version, detail }
+    Wanted { bucket: &read.bucket, key: &read.key, version: read.version.clone(), detail }
 }
 
 /// Decides conditions (RFC 9110 section 13.2.2), then the range, then the headers.
@@ -161,8 +161,9 @@ fn with_checksum(reply: Reply, selection: &Selection, object: &FoundObject) -> R
 
 /// The headers that name the version.
 fn identified(status: StatusCode, object: &FoundObject) -> Reply {
-    let mut reply =
-        empty(status).with(header::ETAG, object.record.etag.quoted()).with_version(object.shown_version);
+    let mut reply = empty(status)
+        .with(header::ETAG, object.record.etag.quoted())
+        .with_version(object.shown_version.clone());
     reply.headers_mut().insert(header::LAST_MODIFIED, http_date(object.last_modified));
     reply
 }
@@ -172,7 +173,7 @@ fn identified(status: StatusCode, object: &FoundObject) -> Reply {
 fn add_attached(cx: OpContext<'_>, reply: &mut Reply, read: &ReadObject, object: &FoundObject) {
     let FoundObject { key, record, .. } = object;
     // The version may have been named inside of the key.
-    let version = if *key == read.key { read.version } else { Some(object.version) };
+    let version = if *key == read.key { read.version.as_ref() } else { Some(&object.version) };
     let may = |action| cx.allowed.also(action, &read.bucket, key, version);
     let mut add =
         |name, value: &str| drop(reply.headers_mut().insert(HeaderName::from_static(name), ascii(value)));

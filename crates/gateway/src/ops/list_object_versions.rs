@@ -51,7 +51,7 @@ async fn run_at(
         let version = marker.version.map(|version| match version {
             VersionId::Id(id) => id.sequence(),
             // This list never says so. Whoever does sees all of the key's versions, rather than too few.
-            VersionId::Null => Sequence(u64::MAX),
+            VersionId::Null | VersionId::Foreign(_) => Sequence(u64::MAX),
         });
         PastMarker { key: marker.key, version, is_inside: false }
     });

@@ -62,7 +62,7 @@ impl NewBucket {
         {
             add(cx, &mut settings, &BucketEncryption { customer_keys, ..BucketEncryption::default() })?;
         }
-        Ok(NewBucket { beginnings: Beginnings { lock: input.lock, settings }, is_special })
+        Ok(NewBucket { beginnings: Beginnings { lock: input.lock, settings, origin: None }, is_special })
     }
 }
 

@@ -18,7 +18,7 @@ pub(super) async fn get(cx: OpContext<'_>, request: &GetObjectAttributes) -> Res
         true => Detail::Manifest,
         false => Detail::Record,
     };
-    let wanted = Wanted { bucket, key, version: *version, detail };
+    let wanted = Wanted { bucket, key, version: version.clone(), detail };
     let object = cx.find(wanted).await?.for_read(key)?;
     let opened = cx.open(&object, request.customer_key.as_ref())?;
     let result = ObjectAttributesResult {

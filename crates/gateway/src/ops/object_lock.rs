@@ -38,14 +38,17 @@ pub(super) async fn run(
             }
             let ObjectLock { bucket, key, version, .. } = input;
             may_give(cx, input, VersionLock { retention, legal_hold: None }).await?;
-            let (version, governance) = (*version, governance(cx, bucket, key, *version, bypass));
-            change(cx, input, |target| PutRetention { target, version, retention, governance }.into()).await
+            let governance = governance(cx, bucket, key, version.as_ref(), bypass);
+            change(cx, input, |target| {
+                PutRetention { target, version: version.clone(), retention, governance }.into()
+            })
+            .await
         }
         LockAction::PutLegalHold => {
             let hold = read::legal_hold(&body()?.document(cx).await?)?;
-            let version = input.version;
+            let version = &input.version;
             may_give(cx, input, VersionLock { retention: None, legal_hold: Some(hold) }).await?;
-            change(cx, input, |target| PutLegalHold { target, version, hold }.into()).await
+            change(cx, input, |target| PutLegalHold { target, version: version.clone(), hold }.into()).await
         }
     }
 }
@@ -53,7 +56,7 @@ pub(super) async fn run(
 /// Whether the sender may lock a version like this.
 async fn may_give(cx: OpContext<'_>, input: &ObjectLock, lock: VersionLock) -> Result<(), S3Error> {
     let given = Given { lock, ..Given::default() };
-    cx.allowed.may_give(given, Some((&input.key, input.version))).await
+    cx.allowed.may_give(given, Some((&input.key, input.version.as_ref()))).await
 }
 
 /// What keeps a version from being removed.
@@ -67,7 +70,7 @@ async fn lock(cx: OpContext<'_>, input: &ObjectLock) -> Result<VersionLock, S3Er
             "Bucket is missing Object Lock Configuration",
         ));
     }
-    let wanted = Wanted { bucket, key, version: *version, detail: Detail::Record };
+    let wanted = Wanted { bucket, key, version: version.clone(), detail: Detail::Record };
     Ok(cx.find(wanted).await?.for_tagging(key)?.record.lock)
 }
 

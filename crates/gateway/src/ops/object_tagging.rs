@@ -22,7 +22,7 @@ pub(super) async fn get(cx: OpContext<'_>, input: &GetObjectTagging) -> Result<R
     // Before level 3 there are no tags, and not everybody knows the question.
     let has_tags = cx.core.metadata.level(route.group) >= FormatLevel::Three;
     let detail = if has_tags { Detail::Attachments } else { Detail::Record };
-    let wanted = Wanted { bucket, key, version: *version, detail };
+    let wanted = Wanted { bucket, key, version: version.clone(), detail };
     let object = cx.find(wanted).await?.for_tagging(key)?;
     let tags = TagSet::new(object.tags, Tagged::Object)?;
     Ok(xml(write::tagging(&tags)).with_version(object.shown_version))
@@ -32,14 +32,14 @@ pub(super) async fn put(cx: OpContext<'_>, input: &PutObjectTagging, body: OpBod
     let PutObjectTagging { bucket, key, version } = input;
     let tags = read::tagging(&body.document(cx).await?, Tagged::Object)?;
     let given = Given { tags: tags.tags(), ..Given::default() };
-    cx.allowed.may_give(given, Some((key, *version))).await?;
-    let version = replace(cx, bucket, key, *version, &tags, "PUT").await?;
+    cx.allowed.may_give(given, Some((key, version.as_ref()))).await?;
+    let version = replace(cx, bucket, key, version.as_ref(), &tags, "PUT").await?;
     Ok(empty(StatusCode::OK).with_version(version))
 }
 
 pub(super) async fn delete(cx: OpContext<'_>, input: &DeleteObjectTagging) -> Result<Reply, S3Error> {
     let DeleteObjectTagging { bucket, key, version } = input;
-    let version = replace(cx, bucket, key, *version, &TagSet::default(), "DELETE").await?;
+    let version = replace(cx, bucket, key, version.as_ref(), &TagSet::default(), "DELETE").await?;
     Ok(empty(StatusCode::NO_CONTENT).with_version(version))
 }
 
@@ -48,7 +48,7 @@ async fn replace(
     cx: OpContext<'_>,
     bucket: &BucketName,
     key: &ObjectKey,
-    version: Option<VersionId>,
+    version: Option<&VersionId>,
     tags: &TagSet,
     method: &'static str,
 ) -> Result<Option<VersionId>, S3Error> {
@@ -56,7 +56,7 @@ async fn replace(
     cx.core.metadata.needs_level(route.group, FormatLevel::Three)?;
     let command = |bucket| {
         let target = Target { bucket, key: key.clone() };
-        cx.allowed.guarded(PutTags { target, version, tags: tags.tags().to_vec() }.into())
+        cx.allowed.guarded(PutTags { target, version: version.cloned(), tags: tags.tags().to_vec() }.into())
     };
     changed(cx.core.command(bucket, command).await, key, method)
 }

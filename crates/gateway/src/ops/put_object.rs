@@ -17,7 +17,7 @@ pub(super) async fn run(cx: OpContext<'_>, input: PutObject, body: OpBody) -> Re
     let (written, encryption) = write(cx, input, body.body, body.plan).await?;
     let reply = empty(StatusCode::OK)
         .with(header::ETAG, written.etag.quoted())
-        .with_version(unless_null(written.shown_id))
+        .with_version(unless_null(written.shown_id.as_ref()))
         .with_checksum(written.checksum.as_ref());
     Ok(cx.announce_written(encryption.on(reply), expiring, &written).await)
 }

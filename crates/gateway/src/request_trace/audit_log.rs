@@ -95,10 +95,10 @@ impl AuditLog {
         &self,
         origin: Origin,
         notes: &Notes,
-        (key, version): (&str, Option<VersionId>),
+        (key, version): (&str, Option<&VersionId>),
         error: Option<&'static str>,
     ) {
-        let version = version.map(|version| version.to_string());
+        let version = version.map(ToString::to_string);
         let line = Line::of(origin, notes);
         self.write(&Line {
             operation: "DeleteObject",

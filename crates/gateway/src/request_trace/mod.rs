@@ -169,7 +169,7 @@ pub(crate) fn keep(permit: Option<Permit>) {
 }
 
 /// What became of one key of the batch that is worked on.
-pub(crate) fn deleted(key: &str, version: Option<VersionId>, error: Option<&'static str>) {
+pub(crate) fn deleted(key: &str, version: Option<&VersionId>, error: Option<&'static str>) {
     observer::with(|request_trace: &RequestTrace| {
         if let Some((audit, origin)) = &request_trace.audit {
             audit.entry(*origin, &request_trace.notes(), (key, version), error);

@@ -262,7 +262,7 @@ async fn operators_have_room_for_their_jobs_and_can_cancel_unreadable_ones() {
             owner: number.to_string(),
             creator: "?".into(),
         };
-        let start = StartJob { job: JobId(number), spec };
+        let start = StartJob { job: JobId(number), spec, secret: None };
         world.objects.metadata.propose(group, start.into(), None).await.unwrap();
     }
     let (start, unreadable) = ("start&kind=empty&bucket=bucket&prefix=anna/", "empty:00000000");

@@ -85,7 +85,7 @@ impl Judge<'_> {
             }
             if !tags.is_empty() {
                 let state = VersionState { sequence: entry.sequence, changes: entry.record.access.changes };
-                plan.by_tags.insert(entry.sequence, (key.clone(), entry.record.id, state));
+                plan.by_tags.insert(entry.sequence, (key.clone(), entry.record.id.clone(), state));
             }
             let expected = match (due.action, successor) {
                 (Action::ExpireCurrent, _) => {
@@ -103,7 +103,7 @@ impl Judge<'_> {
         removals.reverse();
         for alike in removals.chunk_by(|(one, _), (other, _)| one == other) {
             let retained = above.kept.iter().take(alike[0].0).rev().copied().collect();
-            let versions = alike.iter().map(|(_, removal)| *removal).collect();
+            let versions = alike.iter().map(|(_, removal)| removal.clone()).collect();
             plan.removals.push(KeyRemovals { key: key.clone(), retained, versions });
         }
     }

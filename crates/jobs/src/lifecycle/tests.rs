@@ -87,7 +87,14 @@ impl World {
         let name = BucketName::parse("bucket").expect("a name");
         world.run(RaiseLevel { level: FormatLevel::Three }).await;
         world
-            .run(OpenBucket { bucket: BUCKET, name, owner: "root".to_owned(), lock: None, settings: vec![] })
+            .run(OpenBucket {
+                bucket: BUCKET,
+                name,
+                owner: "root".to_owned(),
+                lock: None,
+                settings: vec![],
+                origin: None,
+            })
             .await;
         world
     }

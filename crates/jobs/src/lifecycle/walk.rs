@@ -245,7 +245,7 @@ impl<'a> Walk<'a> {
         if !has_tags || !self.rules.asks_for_tags(entry.key.as_str()) {
             return Ok(Vec::new());
         }
-        let (bucket, key, version) = (self.bucket.bucket, entry.key.clone(), Some(entry.record.id));
+        let (bucket, key, version) = (self.bucket.bucket, entry.key.clone(), Some(entry.record.id.clone()));
         let answer = self.ask(GetVersion { bucket, key, version, detail: Detail::Attachments }).await?;
         Ok(answer.map(|version| version.tags).unwrap_or_default())
     }

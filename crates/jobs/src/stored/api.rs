@@ -46,7 +46,7 @@ impl StoredJobs {
             return Err(S3Error::message(ErrorCode::InvalidArgument, message));
         }
         let id = JobId(u32::try_from(objects.random.u64() >> 32).unwrap_or_default());
-        self.add(sender, group, StartJob { job: id, spec: spec.clone() }).await?;
+        self.add(sender, group, StartJob { job: id, spec: spec.clone(), secret: None }).await?;
         // Without a runner here, another node takes it.
         let _ = self.handovers.send((group, id));
         // Nothing may fail from here on: the sender would not learn of the job.
@@ -61,6 +61,7 @@ impl StoredJobs {
             changed: 0,
             failed: 0,
             failures: Vec::new(),
+            secret: None,
         }))
     }
 

@@ -152,7 +152,7 @@ impl Emptying<'_> {
                 Action::DeleteObjectVersion,
                 self.bucket,
                 &entry.key,
-                Some(entry.record.id),
+                Some(&entry.record.id),
             ) {
                 Ok(Removal::Allowed) => permitted.push(entry),
                 Ok(Removal::Refused) => {
@@ -178,7 +178,7 @@ impl Emptying<'_> {
     async fn remove_some(&self, versions: &[VersionEntry]) -> Result<Failures, S3Error> {
         let removal = |entry: &VersionEntry| VersionRemoval {
             sequence: entry.sequence,
-            expected: Expected::Id(entry.record.id),
+            expected: Expected::Id(entry.record.id.clone()),
         };
         let keys = versions.chunk_by(|one, next| one.key == next.key).map(|versions| KeyRemovals {
             key: versions[0].key.clone(),
@@ -287,7 +287,7 @@ impl Reporter {
                 creator: &self.creator,
                 bucket: &self.bucket,
                 key: &entry.key,
-                version: entry.record.id,
+                version: entry.record.id.clone(),
                 error,
             });
         }

@@ -206,11 +206,15 @@ impl Client {
             group: GROUP,
             lock: None,
             settings: vec![],
+            origin: None,
         }
         .into();
         let Done::BucketCreating { bucket, .. } = self.done(create).await else { panic!("not a bucket") };
-        self.done(OpenBucket { bucket, name: name.clone(), owner, lock: None, settings: vec![] }.into())
-            .await;
+        self.done(
+            OpenBucket { bucket, name: name.clone(), owner, lock: None, settings: vec![], origin: None }
+                .into(),
+        )
+        .await;
         self.done(ActivateBucket { name, bucket }.into()).await;
         bucket
     }

@@ -79,7 +79,7 @@ impl Allowed<'_> {
         action: Action,
         name: &BucketName,
         key: &ObjectKey,
-        version: Option<VersionId>,
+        version: Option<&VersionId>,
     ) -> Result<Removal, S3Error> {
         let owner = Owner::of(self.bucket.as_deref());
         self.sender.look_again(action, owner, (name, key, version)).await?;
@@ -125,7 +125,7 @@ impl Allowed<'_> {
         action: Action,
         name: &BucketName,
         key: &ObjectKey,
-        version: Option<VersionId>,
+        version: Option<&VersionId>,
     ) -> bool {
         let mut decision = None;
         observer::audited(|notes| decision = notes.decision.clone());
@@ -143,12 +143,12 @@ impl Allowed<'_> {
         action: Action,
         name: &BucketName,
         key: &ObjectKey,
-        version: Option<VersionId>,
+        version: Option<&VersionId>,
     ) -> Result<Removal, S3Error> {
         let owner = Owner::of(self.bucket.as_deref());
         let existing = self.sender.known(action, owner, (key, version))?;
         let need = Need { existing: Some(&existing), ..Need::new(action, object(name, key), owner) };
-        let version = version.map(|version| version.to_string());
+        let version = version.map(ToString::to_string);
         let specific = |context: Context| context.with_some(KeyName::VersionId, version.clone());
         let removes = match action {
             Action::DeleteObject | Action::DeleteObjectVersion | Action::PutObject => Removes::Perhaps,
@@ -158,7 +158,7 @@ impl Allowed<'_> {
     }
 
     /// Whether a read may be about this version, whose id was inside of the key that it named (access 19).
-    pub(crate) async fn may_read_version(&self, key: &ObjectKey, version: VersionId) -> bool {
+    pub(crate) async fn may_read_version(&self, key: &ObjectKey, version: &VersionId) -> bool {
         let asked = Asked { version: true, source_version: true, ..Asked::default() };
         let (on, bucket) = match self.row {
             Row::CopyObject | Row::UploadPartCopy => (On::Source, &self.source),

@@ -120,13 +120,13 @@ impl Sender<'_> {
         };
         let facts = operation.facts();
         let version = match on {
-            On::Source => facts.source.and_then(|source| source.version),
+            On::Source => facts.source.and_then(|source| source.version.as_ref()),
             _ => facts.version,
         };
         // However it was encoded, and whichever version it names.
         let source = facts.source.map(|source| format!("{}/{}", source.bucket, source.key));
         context = context
-            .with_some(KeyName::VersionId, version.map(|version| version.to_string()))
+            .with_some(KeyName::VersionId, version.map(ToString::to_string))
             .with_some(KeyName::ObjectCreationOperation, creates_object(row))
             .with_some(KeyName::CopySource, source);
         if let Operation::ResourceTags(ResourceTags { change: TagsChange::Remove(keys), .. }) = operation {

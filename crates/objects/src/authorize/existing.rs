@@ -15,7 +15,7 @@ use esker_types::{BucketId, BucketName, Moment, ObjectKey, VersionId};
 use std::sync::{Arc, Mutex, PoisonError};
 
 /// A version as a request names it, perhaps as of a moment.
-pub(super) type Named<'q> = (&'q BucketName, &'q ObjectKey, Option<VersionId>, Option<Moment>);
+pub(super) type Named<'q> = (&'q BucketName, &'q ObjectKey, Option<&'q VersionId>, Option<Moment>);
 
 /// What is known of a version.
 #[derive(Debug, Default)]
@@ -35,10 +35,10 @@ impl Seen {
         change(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
-    fn forget(&self, bucket: BucketId, key: &ObjectKey, version: Option<VersionId>) {
+    fn forget(&self, bucket: BucketId, key: &ObjectKey, version: Option<&VersionId>) {
         self.with(|all| {
             all.retain(|(seen, _)| {
-                seen.target.bucket != bucket || seen.target.key != *key || seen.version != version
+                seen.target.bucket != bucket || seen.target.key != *key || seen.version.as_ref() != version
             });
         });
     }
@@ -47,10 +47,10 @@ impl Seen {
         &self,
         bucket: BucketId,
         key: &ObjectKey,
-        version: Option<VersionId>,
+        version: Option<&VersionId>,
     ) -> Option<(SeenVersion, Arc<Existing>)> {
         let is_it = |(seen, _): &&(SeenVersion, _)| {
-            seen.target.bucket == bucket && seen.target.key == *key && seen.version == version
+            seen.target.bucket == bucket && seen.target.key == *key && seen.version.as_ref() == version
         };
         self.with(|all| all.iter().find(is_it).cloned())
     }
@@ -136,7 +136,7 @@ impl Sender<'_> {
         &self,
         action: Action,
         owner: Owner<'_>,
-        (name, key, version): (&BucketName, &ObjectKey, Option<VersionId>),
+        (name, key, version): (&BucketName, &ObjectKey, Option<&VersionId>),
     ) -> Result<(), S3Error> {
         if let Owner::Bucket(bucket) = owner {
             self.seen.forget(bucket.id, key, version);
@@ -152,7 +152,7 @@ impl Sender<'_> {
         &self,
         action: Action,
         owner: Owner<'_>,
-        (key, version): (&ObjectKey, Option<VersionId>),
+        (key, version): (&ObjectKey, Option<&VersionId>),
     ) -> Result<Arc<Existing>, S3Error> {
         let Owner::Bucket(bucket) = owner else { return Ok(Arc::default()) };
         if !self.depends_on_version(action, owner) {
@@ -179,9 +179,9 @@ impl Sender<'_> {
         entry: &VersionEntry,
         at: Option<Moment>,
     ) -> Result<Option<Arc<Existing>>, S3Error> {
-        let named = (&bucket.name, &entry.key, Some(entry.record.id.to_owned()), at);
+        let named = (&bucket.name, &entry.key, Some(&entry.record.id), at);
         let existing = self.look_up(action, Owner::Bucket(bucket), named).await?;
-        let seen = self.seen.find(bucket.id, &entry.key, Some(entry.record.id.to_owned()));
+        let seen = self.seen.find(bucket.id, &entry.key, Some(&entry.record.id));
         let sequence = seen.and_then(|(seen, _)| seen.state).map(|state| state.sequence);
         Ok((at.is_some() || sequence == Some(entry.sequence)).then_some(existing))
     }
@@ -229,7 +229,9 @@ impl Sender<'_> {
             }
         };
         let existing = Arc::new(Existing { tags: answer.tags, access });
-        self.seen.with(|all| all.push((SeenVersion { target, version, state }, Arc::clone(&existing))));
+        self.seen.with(|all| {
+            all.push((SeenVersion { target, version: version.cloned(), state }, Arc::clone(&existing)))
+        });
         Ok(existing)
     }
 }
@@ -249,7 +251,7 @@ impl Allowed<'_> {
         &self,
         bucket: BucketId,
         key: &ObjectKey,
-        version: Option<VersionId>,
+        version: Option<&VersionId>,
         answer: &VersionAnswer,
     ) -> Result<(), S3Error> {
         let now = answer.found.as_ref().map(|found| found.record.state(found.sequence));
@@ -257,14 +259,14 @@ impl Allowed<'_> {
             _ if seen.target.bucket != bucket || seen.target.key != *key => false,
             // However the two requests named it.
             (Some(before), Some(now)) if before.sequence == now.sequence => before != now,
-            (before, now) => seen.version == version && before != now,
+            (before, now) => seen.version.as_ref() == version && before != now,
         };
         if self.sender.seen.with(|all| all.iter().any(has_changed)) { Err(self.outdated()) } else { Ok(()) }
     }
 
     /// What was seen of the versions that a write names, for the index to check.
-    pub(crate) fn seen(&self, named: &[(&Target, Option<VersionId>)]) -> Vec<SeenVersion> {
-        let is_about = |(seen, _): &&(SeenVersion, _)| named.contains(&(&seen.target, seen.version));
+    pub(crate) fn seen(&self, named: &[(&Target, Option<&VersionId>)]) -> Vec<SeenVersion> {
+        let is_about = |(seen, _): &&(SeenVersion, _)| named.contains(&(&seen.target, seen.version.as_ref()));
         self.sender.seen.with(|all| all.iter().filter(is_about).map(|(seen, _)| seen.clone()).collect())
     }
 }

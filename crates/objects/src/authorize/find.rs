@@ -10,19 +10,20 @@ impl Allowed<'_> {
     /// Finds what a read names. A key that has no version at all but ends in `?versionId=ID` names that version of the rest
     /// (s3-rules 37), for those who may read it.
     pub async fn find(&self, wanted: Wanted<'_>) -> Result<Found, S3Error> {
-        let (bucket, answer) = self.sender.objects.version(&wanted, wanted.key, wanted.version).await?;
+        let (bucket, answer) =
+            self.sender.objects.version(&wanted, wanted.key, wanted.version.as_ref()).await?;
         self.check_current(bucket, answer.settings)?;
-        self.check_seen(bucket, wanted.key, wanted.version, &answer)?;
+        self.check_seen(bucket, wanted.key, wanted.version.as_ref(), &answer)?;
         if !answer.key_exists
             && wanted.version.is_none()
             && let Some((key, version)) = embedded_version(wanted.key)
-            && Box::pin(self.may_read_version(&key, version)).await
+            && Box::pin(self.may_read_version(&key, &version)).await
         {
-            let (_, answer) = self.sender.objects.version(&wanted, &key, Some(version)).await?;
-            self.check_seen(bucket, &key, Some(version), &answer)?;
+            let (_, answer) = self.sender.objects.version(&wanted, &key, Some(&version)).await?;
+            self.check_seen(bucket, &key, Some(&version), &answer)?;
             return Ok(found(bucket, answer, Naming::ById));
         }
-        Ok(found(bucket, answer, Naming::of(wanted.version)))
+        Ok(found(bucket, answer, Naming::of(wanted.version.as_ref())))
     }
 
     /// Finds what a read names, as of a sequence.

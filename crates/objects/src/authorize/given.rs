@@ -103,7 +103,7 @@ impl Allowed<'_> {
     pub async fn may_give(
         &self,
         given: Given<'_>,
-        version: Option<(&ObjectKey, Option<VersionId>)>,
+        version: Option<(&ObjectKey, Option<&VersionId>)>,
     ) -> Result<(), S3Error> {
         let bucket = self.bucket.as_deref().ok_or(ErrorCode::InternalError)?;
         let (name, id) = (&bucket.name, version.and_then(|(_, id)| id));
@@ -121,7 +121,7 @@ impl Allowed<'_> {
             let existing = self.sender.existing(need.action, need.owner, about).await?;
             let need = Need { existing: Some(&existing), ..need };
             let specific = |context: Context| {
-                let context = context.with_some(KeyName::VersionId, id.map(|id| id.to_string()));
+                let context = context.with_some(KeyName::VersionId, id.map(ToString::to_string));
                 given.describe(context, self.row, self.sender.arrived_at)
             };
             self.sender.decide(&need, Removes::Never, &specific)?;
@@ -169,12 +169,12 @@ impl Allowed<'_> {
             None => Action::GetObjectTagging,
         };
         let owner = Owner::of(self.source.as_deref());
-        let about = (&source.bucket, &source.key, source.version, source.at);
+        let about = (&source.bucket, &source.key, source.version.as_ref(), source.at);
         let existing = self.sender.existing(action, owner, Some(about)).await?;
         let read = Need::new(action, object(&source.bucket, &source.key), owner);
         let read = Need { existing: Some(&existing), ..read };
         let specific = |context: Context| {
-            context.with_some(KeyName::VersionId, source.version.map(|version| version.to_string()))
+            context.with_some(KeyName::VersionId, source.version.as_ref().map(ToString::to_string))
         };
         self.sender.decide(&read, Removes::Never, &specific)?;
 

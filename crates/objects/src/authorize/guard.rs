@@ -35,18 +35,20 @@ impl Allowed<'_> {
 }
 
 /// The versions that a write is about, as it names them.
-fn named(command: &CommandBody) -> Vec<(&Target, Option<VersionId>)> {
+fn named(command: &CommandBody) -> Vec<(&Target, Option<&VersionId>)> {
     match command.unguarded() {
         CommandBody::Object(ObjectCommand::PutObject(put)) => vec![(&put.target, None)],
         CommandBody::Object(ObjectCommand::CopyObject(CopyObject { target, source, version, .. })) => {
-            vec![(target, None), (source, *version)]
+            vec![(target, None), (source, version.as_ref())]
         }
-        CommandBody::Object(ObjectCommand::DeleteObject(delete)) => vec![(&delete.target, delete.version)],
+        CommandBody::Object(ObjectCommand::DeleteObject(delete)) => {
+            vec![(&delete.target, delete.version.as_ref())]
+        }
         CommandBody::Upload(UploadCommand::CompleteUpload(complete)) => vec![(&complete.target, None)],
-        CommandBody::Version(VersionCommand::PutTags(put)) => vec![(&put.target, put.version)],
-        CommandBody::Version(VersionCommand::PutAcl(put)) => vec![(&put.target, put.version)],
-        CommandBody::Version(VersionCommand::PutRetention(put)) => vec![(&put.target, put.version)],
-        CommandBody::Version(VersionCommand::PutLegalHold(put)) => vec![(&put.target, put.version)],
+        CommandBody::Version(VersionCommand::PutTags(put)) => vec![(&put.target, put.version.as_ref())],
+        CommandBody::Version(VersionCommand::PutAcl(put)) => vec![(&put.target, put.version.as_ref())],
+        CommandBody::Version(VersionCommand::PutRetention(put)) => vec![(&put.target, put.version.as_ref())],
+        CommandBody::Version(VersionCommand::PutLegalHold(put)) => vec![(&put.target, put.version.as_ref())],
         _ => Vec::new(),
     }
 }

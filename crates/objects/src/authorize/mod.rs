@@ -121,8 +121,7 @@ impl<'a> Sender<'a> {
 
         observer::audited(|notes| {
             notes.is_change = is_change(row, &asked);
-            (notes.key, notes.version) =
-                (facts.key.cloned(), facts.version.map(|version| version.to_string()));
+            (notes.key, notes.version) = (facts.key.cloned(), facts.version.map(ToString::to_string));
         });
         if matches!(row, Row::AbortMultipartUpload | Row::ListParts) {
             // In a box, as all that few requests need.
@@ -139,7 +138,9 @@ impl<'a> Sender<'a> {
                 _ => (Resource::Whole, None),
             };
             let about = match on {
-                On::Source => facts.source.map(|from| (&from.bucket, &from.key, from.version, from.at)),
+                On::Source => {
+                    facts.source.map(|from| (&from.bucket, &from.key, from.version.as_ref(), from.at))
+                }
                 _ => facts.bucket.zip(facts.key).map(|(name, key)| (name, key, facts.version, request.at)),
             };
             let need = Need::new(self.or_permitted_list(need.action), resource, Owner::of(bucket));

@@ -15,7 +15,7 @@ use esker_index::query::{Detail, GetVersion, VersionEntry};
 use esker_s3::body::BodySummary;
 use esker_s3::{ErrorCode, S3Error};
 use esker_seal::Place;
-use esker_types::{BucketName, ByteRange, Checksum, ETag, ObjectKey};
+use esker_types::{BucketName, ByteRange, Checksum, ETag, FormatLevel, ObjectKey};
 use std::collections::VecDeque;
 
 impl Objects {
@@ -33,6 +33,8 @@ impl Objects {
         guard: &(dyn Fn(CommandBody) -> CommandBody + Sync),
     ) -> Result<(), S3Error> {
         let mut object = self.unencrypted(route, entry).await?;
+        // An import can put other bytes at the same sequence.
+        let plain = object.record.manifest.filter(|_| self.metadata.level(route.group) >= FormatLevel::Five);
         let whole = ByteRange::whole(object.record.size);
         let reader = self.read(&mut object, None, whole).await?;
         let mut body = self.pipeline(reader, KnownDigests::of(bucket, &object));
@@ -43,10 +45,8 @@ impl Objects {
         let command = |content: &Content, _, data| {
             let target = Target { bucket: route.bucket, key: entry.key.clone() };
             let encryption = master.seal_body(&*self.random, &key, place, content.salt);
-            guard(
-                EncryptVersion { target, sequence: entry.sequence, size: content.size, data, encryption }
-                    .into(),
-            )
+            let (sequence, size) = (entry.sequence, content.size);
+            guard(EncryptVersion { target, sequence, size, data, encryption, plain }.into())
         };
         let to = Destination { bucket, route, inline_bytes_max, key: Some(&key) };
         self.write(to, &mut body, command).await.map(drop)
@@ -54,7 +54,7 @@ impl Objects {
 
     /// The version with its manifest, if it still exists and is unencrypted.
     async fn unencrypted(&self, route: Route, entry: &VersionEntry) -> Result<Box<FoundObject>, S3Error> {
-        let (key, version) = (entry.key.clone(), Some(entry.record.id));
+        let (key, version) = (entry.key.clone(), Some(entry.record.id.clone()));
         let query = GetVersion { bucket: route.bucket, key, version, detail: Detail::Manifest };
         let answer = self.metadata.ask(route.group, query).await?;
         let is_same =

@@ -70,8 +70,8 @@ impl Objects {
         if let Some(page) = &page {
             return Ok((written, page.upload.attachments.envelope().cloned()));
         }
-        let wanted = Wanted { bucket, key, version: written.shown_id, detail: Detail::Manifest };
-        let (_, answer) = self.version(&wanted, key, written.shown_id).await?;
+        let wanted = Wanted { bucket, key, version: written.shown_id.clone(), detail: Detail::Manifest };
+        let (_, answer) = self.version(&wanted, key, written.shown_id.as_ref()).await?;
         let own = answer.found.filter(|found| found.sequence == written.sequence);
         let manifest = answer.manifest.filter(|_| own.is_some());
         check_replay(input, named, &written, &manifest.map(|manifest| manifest.parts).unwrap_or_default())?;

@@ -22,8 +22,15 @@ fn create(clock: &dyn Clock, request: u128, millis: u64) -> Proposal {
     Proposal {
         request: RequestId(Uuid::from_u128(request)),
         deadline: clock.now().plus_millis(millis),
-        body: CreateBucket { name, owner: "owner".to_owned(), group: GROUP, lock: None, settings: vec![] }
-            .into(),
+        body: CreateBucket {
+            name,
+            owner: "owner".to_owned(),
+            group: GROUP,
+            lock: None,
+            settings: vec![],
+            origin: None,
+        }
+        .into(),
     }
 }
 

@@ -34,7 +34,7 @@ pub enum DeleteOutcome {
 }
 
 /// What a delete did with delete markers.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum DeleteMarkerEffect {
     /// Nothing.
     None,

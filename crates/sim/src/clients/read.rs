@@ -57,7 +57,7 @@ impl Session {
         version: Option<VersionId>,
         portion: Portion,
     ) -> Result<ReadOutcome, Unread> {
-        let Some(object) = self.find(key, version).await? else { return Ok(ReadOutcome::NotFound) };
+        let Some(object) = self.find(key, version.clone()).await? else { return Ok(ReadOutcome::NotFound) };
         let (value, is_encrypted) = (value_of(&object.record), object.record.envelope.is_some());
         let wrong = |what| Unread::Wrong(format!("{value} of {key:?}, version {}: {what}", object.version));
         if object.record.size != length(value) as u64 {
@@ -73,7 +73,7 @@ impl Session {
                 Ok(_) => return Err(wrong(format!("{range:?} was read with other bytes"))),
                 // The data may be gone if the version was removed or encrypted meanwhile.
                 Err(Unread::Wrong(what)) => {
-                    let now = self.find(key, version).await?;
+                    let now = self.find(key, version.clone()).await?;
                     let is_same = now.is_some_and(|now| now.record == object.record);
                     return Err(if is_same { wrong(what) } else { Unread::Failed(what) });
                 }
@@ -89,7 +89,7 @@ impl Session {
         }
         let id = match object.version {
             VersionId::Id(id) => Some(id),
-            VersionId::Null => None,
+            VersionId::Null | VersionId::Foreign(_) => None,
         };
         Ok(ReadOutcome::Found(value, id))
     }

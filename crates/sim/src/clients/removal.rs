@@ -31,7 +31,7 @@ impl Session {
         let (value, options) = (self.new_value(INLINE_BYTES_MAX), self.options(client));
         let keeps_past = self.level() >= FormatLevel::Three;
         let written = self.put(&key, value, &options).await?;
-        let (id, at) = (written.shown_id, written.sequence);
+        let (id, at) = (written.shown_id.clone(), written.sequence);
         self.delete(&key, id, &options).await?;
         if !keeps_past {
             return Ok(Remembered::Not);
@@ -49,7 +49,8 @@ fn remembered(answer: &Result<Box<PastVersion>, PastError>, written: &Written) -
         Ok(version) => {
             let found = version.found.as_ref()?;
             let record = &found.entry.record;
-            let is_same = Some(record.id) == written.shown_id && record.object()?.etag == written.etag;
+            let is_same =
+                Some(&record.id) == written.shown_id.as_ref() && record.object()?.etag == written.etag;
             (is_same && found.removed.is_some()).then_some(Remembered::Exactly)
         }
         Err(PastError::Forgotten(..)) => Some(Remembered::Not),

@@ -193,7 +193,7 @@ impl Work {
 fn outcome(result: &Result<Option<VersionId>, S3Error>) -> WriteOutcome {
     match result {
         Ok(Some(VersionId::Id(id))) => WriteOutcome::Done(Some(*id)),
-        Ok(Some(VersionId::Null) | None) => WriteOutcome::Done(None),
+        Ok(Some(VersionId::Null | VersionId::Foreign(_)) | None) => WriteOutcome::Done(None),
         Err(error) if matches!(error.code, ErrorCode::PreconditionFailed | ErrorCode::NoSuchKey) => {
             WriteOutcome::Refused
         }

@@ -199,14 +199,14 @@ async fn nothing_is_missing(reach: &Reach, end: &End<'_>) -> Result<BTreeMap<Blo
 /// Reads all of a version, and returns its blobs.
 async fn read(session: &Session, version: &VersionEntry) -> Result<Vec<(BlobId, u64)>, String> {
     let Some(object) = version.record.object() else { return Ok(Vec::new()) };
-    match session.get(&version.key, Some(version.record.id), Portion::Whole).await {
+    match session.get(&version.key, Some(version.record.id.clone()), Portion::Whole).await {
         Ok(ReadOutcome::Found(value, _)) if value == value_of(object) => {}
         other => return Err(format!("{version:?} was read as {other:?}")),
     }
     if object.parts.is_none() && object.size <= INLINE_BYTES_MAX as u64 {
         return Ok(Vec::new());
     }
-    session.blobs_of(&version.key, version.record.id).await.map_err(text)
+    session.blobs_of(&version.key, version.record.id.clone()).await.map_err(text)
 }
 
 fn text(error: impl std::fmt::Display) -> String {

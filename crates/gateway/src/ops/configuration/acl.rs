@@ -47,7 +47,8 @@ pub(in crate::ops) async fn get_object(cx: OpContext<'_>, input: &GetObjectAcl) 
     // Before level 3 there are no lists, and not everybody knows the question.
     let has_acls = cx.core.metadata.level(route.group) >= FormatLevel::Three;
     let detail = if has_acls { Detail::Attachments } else { Detail::Record };
-    let object = cx.find(Wanted { bucket: name, key, version: *version, detail }).await?.for_read(key)?;
+    let object =
+        cx.find(Wanted { bucket: name, key, version: version.clone(), detail }).await?.for_read(key)?;
     let bucket = cx.allowed.bucket()?;
     let own = &bucket.account.canonical;
     let (owner, acl) = match bucket.has_acls() {
@@ -66,7 +67,7 @@ pub(in crate::ops) async fn put_object(
     body: OpBody,
 ) -> Result<Reply, S3Error> {
     let PutObjectAcl { bucket: name, key, version, acl } = input;
-    let wanted = Wanted { bucket: &name, key: &key, version, detail: Detail::Record };
+    let wanted = Wanted { bucket: &name, key: &key, version: version.clone(), detail: Detail::Record };
     let object = cx.find(wanted).await?.for_put_acl(&key)?;
     let given = given(cx, acl, body).await?;
     let bucket = cx.allowed.bucket()?;
@@ -82,7 +83,7 @@ pub(in crate::ops) async fn put_object(
     let version = if object.key == key { version } else { Some(object.version) };
     let command = |bucket| {
         let target = Target { bucket, key: object.key.clone() };
-        cx.allowed.guarded(PutAcl { target, version, acl: acl.clone() }.into())
+        cx.allowed.guarded(PutAcl { target, version: version.clone(), acl: acl.clone() }.into())
     };
     let version = changed(cx.core.command(&name, command).await, &key, "PUT")?;
     Ok(empty(StatusCode::OK).with_version(version))

@@ -26,7 +26,7 @@ pub(in crate::ops) async fn run(
         etag: written.etag.clone(),
         checksum: written.checksum.clone(),
     };
-    let reply = xml(result.to_xml()).with_version(unless_null(written.shown_id));
+    let reply = xml(result.to_xml()).with_version(unless_null(written.shown_id.as_ref()));
     let shown = cx.shown_of(envelope.as_ref());
     Ok(cx.announce_written(shown.on(reply), cx.expiring(bucket, key), &written).await)
 }

@@ -116,7 +116,7 @@ fn reply(form: &Form, response: &PostResponse<'_>, written: &Written) -> Reply {
             (None, _) => empty(StatusCode::NO_CONTENT).with(header::LOCATION, response.location),
         };
     reply = reply.with(header::ETAG, written.etag.quoted()).with_checksum(written.checksum.as_ref());
-    reply.with_version(unless_null(written.shown_id))
+    reply.with_version(unless_null(written.shown_id.as_ref()))
 }
 
 /// The address that the browser goes to, which is told what was stored; `None` if it is no address of the web.

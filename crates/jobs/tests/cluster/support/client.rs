@@ -204,10 +204,18 @@ fn make_bucket(index: &Index) {
             group: GroupId::DIRECTORY,
             lock: None,
             settings: vec![],
+            origin: None,
         }
         .into(),
-        OpenBucket { bucket: BUCKET, name: name.clone(), owner: owner(), lock: None, settings: vec![] }
-            .into(),
+        OpenBucket {
+            bucket: BUCKET,
+            name: name.clone(),
+            owner: owner(),
+            lock: None,
+            settings: vec![],
+            origin: None,
+        }
+        .into(),
         ActivateBucket { name, bucket: BUCKET }.into(),
         PutVersioning { bucket: BUCKET, state: VersioningState::Enabled, mfa_delete: None }.into(),
     ] {

@@ -15,7 +15,7 @@ pub struct Facts<'a> {
     /// The key that it is about; `None` if it is about the whole bucket, or names its keys in the body.
     pub key: Option<&'a ObjectKey>,
     /// The version of that key that the client named.
-    pub version: Option<VersionId>,
+    pub version: Option<&'a VersionId>,
     /// What it copies.
     pub source: Option<&'a CopySource>,
     /// The kind of its body; `None` if it has none, and one that comes means nothing.
@@ -67,21 +67,25 @@ impl Operation {
             Operation::ListObjectVersions(op) => bucket("ListObjectVersions", &op.bucket, None),
             Operation::ListMultipartUploads(op) => bucket("ListMultipartUploads", &op.bucket, None),
             Operation::DeleteObjects(op) => bucket("DeleteObjects", &op.bucket, Some(DeleteObjects)),
-            Operation::GetObject(op) => version("GetObject", &op.read.bucket, &op.read.key, op.read.version),
+            Operation::GetObject(op) => {
+                version("GetObject", &op.read.bucket, &op.read.key, op.read.version.as_ref())
+            }
             Operation::HeadObject(op) => {
-                version("HeadObject", &op.read.bucket, &op.read.key, op.read.version)
+                version("HeadObject", &op.read.bucket, &op.read.key, op.read.version.as_ref())
             }
             Operation::PutObject(op) => object("PutObject", &op.bucket, &op.key, Some(Object)),
             Operation::PostObject(op) => bucket("PostObject", &op.bucket, Some(Object)),
             Operation::CopyObject(op) => copy("CopyObject", &op.bucket, &op.key, &op.source),
-            Operation::DeleteObject(op) => version("DeleteObject", &op.bucket, &op.key, op.version),
-            Operation::GetObjectTagging(op) => version("GetObjectTagging", &op.bucket, &op.key, op.version),
+            Operation::DeleteObject(op) => version("DeleteObject", &op.bucket, &op.key, op.version.as_ref()),
+            Operation::GetObjectTagging(op) => {
+                version("GetObjectTagging", &op.bucket, &op.key, op.version.as_ref())
+            }
             Operation::PutObjectTagging(op) => {
-                let facts = version("PutObjectTagging", &op.bucket, &op.key, op.version);
+                let facts = version("PutObjectTagging", &op.bucket, &op.key, op.version.as_ref());
                 Facts { body: Some(Configuration), ..facts }
             }
             Operation::DeleteObjectTagging(op) => {
-                version("DeleteObjectTagging", &op.bucket, &op.key, op.version)
+                version("DeleteObjectTagging", &op.bucket, &op.key, op.version.as_ref())
             }
             Operation::ObjectLock(op) => {
                 let (name, body) = match op.action {
@@ -90,14 +94,14 @@ impl Operation {
                     LockAction::GetLegalHold => ("GetObjectLegalHold", None),
                     LockAction::PutLegalHold => ("PutObjectLegalHold", Some(Configuration)),
                 };
-                Facts { body, ..version(name, &op.bucket, &op.key, op.version) }
+                Facts { body, ..version(name, &op.bucket, &op.key, op.version.as_ref()) }
             }
             Operation::GetObjectAttributes(op) => {
-                version("GetObjectAttributes", &op.bucket, &op.key, op.version)
+                version("GetObjectAttributes", &op.bucket, &op.key, op.version.as_ref())
             }
-            Operation::GetObjectAcl(op) => version("GetObjectAcl", &op.bucket, &op.key, op.version),
+            Operation::GetObjectAcl(op) => version("GetObjectAcl", &op.bucket, &op.key, op.version.as_ref()),
             Operation::PutObjectAcl(op) => {
-                let facts = version("PutObjectAcl", &op.bucket, &op.key, op.version);
+                let facts = version("PutObjectAcl", &op.bucket, &op.key, op.version.as_ref());
                 Facts { body: Some(Document), ..facts }
             }
             Operation::CreateMultipartUpload(op) => {
@@ -140,7 +144,7 @@ fn version<'a>(
     name: &'static str,
     of: &'a BucketName,
     key: &'a ObjectKey,
-    version: Option<VersionId>,
+    version: Option<&'a VersionId>,
 ) -> Facts<'a> {
     Facts { version, ..object(name, of, key, None) }
 }

@@ -20,11 +20,11 @@ fn write_outcome(w: &mut Writer, outcome: &DeleteOutcome) {
         DeleteOutcome::Deleted { key, version, marker } => w.element("Deleted", |w| {
             w.text("Key", key);
             if let Some(version) = version {
-                w.plain("VersionId", version);
+                w.text("VersionId", version.to_string());
             }
             if let DeleteMarkerEffect::Added(id) | DeleteMarkerEffect::Removed(id) = marker {
                 w.plain("DeleteMarker", true);
-                w.plain("DeleteMarkerVersionId", id);
+                w.text("DeleteMarkerVersionId", id.to_string());
             }
         }),
         DeleteOutcome::Failed { key, version, error } => w.element("Error", |w| {

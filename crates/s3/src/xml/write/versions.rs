@@ -15,13 +15,13 @@ impl ListVersionsResult<'_> {
             w.list_parameters(&request.prefix, request.delimiter.as_deref(), encoding);
             let marker = request.marker.as_ref();
             w.encoded("KeyMarker", marker.map_or("", |marker| &marker.key), encoding);
-            let version = marker.and_then(|marker| marker.version);
-            w.text("VersionIdMarker", version.map(|id| id.to_string()).unwrap_or_default());
+            let version = marker.and_then(|marker| marker.version.as_ref());
+            w.text("VersionIdMarker", version.map(ToString::to_string).unwrap_or_default());
             if let Some(next) = &self.next {
                 w.encoded("NextKeyMarker", &next.key, encoding);
                 // s3-rules 25: there is none after a common prefix, and never an empty one.
-                if let Some(version) = next.version {
-                    w.plain("NextVersionIdMarker", version);
+                if let Some(version) = &next.version {
+                    w.text("NextVersionIdMarker", version.to_string());
                 }
             }
             w.plain("MaxKeys", request.max_keys);
@@ -41,7 +41,7 @@ fn version_entry(w: &mut Writer, entry: &VersionEntry, encoding: EncodingType) {
     };
     w.element(name, |w| {
         w.encoded("Key", entry.key.as_str(), encoding);
-        w.plain("VersionId", entry.version);
+        w.text("VersionId", entry.version.to_string());
         w.plain("IsLatest", entry.is_latest);
         w.time("LastModified", entry.last_modified);
         if let VersionKind::Object { etag, size, checksum, storage_class } = &entry.kind {

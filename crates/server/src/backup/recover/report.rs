@@ -124,6 +124,9 @@ fn line(finding: &Finding) -> String {
         Finding::Bucket(bucket) => format!(
             "in doubt: {bucket}: its Object Lock configuration, MFA delete and quota; set them again. Versioning is enabled now"
         ),
+        Finding::Origin(bucket) => {
+            format!("lost: {bucket}: the source of its import, which can't be resumed if it is unfinished")
+        }
         Finding::BucketName { id, name } => {
             format!(
                 "lost: the name and owner of bucket {0}; it becomes root's {name}. To choose the name, pass --name-bucket {0}=NAME \
