@@ -7,10 +7,11 @@ use crate::cache::Generations;
 use esker_access::{
     Account, AccountId, Acl, BucketAccess as Access, ObjectAccess, ObjectOwnership, Policy, PublicAccessBlock,
 };
+use esker_index::records::OriginRecord;
 use esker_s3::bucket_encryption::BucketEncryption;
 use esker_s3::lifecycle::LifecycleConfiguration;
 use esker_s3::{ErrorCode, S3Error};
-use esker_types::{BucketId, BucketName};
+use esker_types::{BucketId, BucketName, FormatLevel, Sequence};
 use std::sync::{Arc, Mutex, PoisonError};
 
 /// What rows call the first account.
@@ -26,6 +27,10 @@ pub struct BucketAccess {
     pub name: BucketName,
     /// How often the bucket's configuration had been changed when this was read.
     pub(crate) settings: u64,
+    /// Its group's format level as known then. A node that knew a lower one did not ask for the origin.
+    pub(crate) level: FormatLevel,
+    /// Its import, if it was imported. Finishing that counts as a change of its configuration.
+    pub(crate) origin: Option<OriginRecord>,
     /// The account that owns the bucket.
     pub account: Arc<Account>,
     /// Its name in the bucket's row, by which released clients know it, too.
@@ -48,6 +53,26 @@ impl BucketAccess {
     /// Whether it is what this bucket says after so many changes of its configuration.
     pub(crate) fn is_as_of(&self, bucket: BucketId, settings: u64) -> bool {
         self.id == bucket && self.settings == settings
+    }
+
+    /// Whether it is or was filled by an import, and so may have foreign ids, and UUIDs that don't carry their sequences.
+    pub fn is_imported(&self) -> bool {
+        self.origin.is_some()
+    }
+
+    /// Whether its import has yet to finish.
+    pub fn is_filling(&self) -> bool {
+        self.origin.as_ref().is_some_and(OriginRecord::is_filling)
+    }
+
+    /// The sequence at which its import finished.
+    pub fn boundary(&self) -> Option<Sequence> {
+        self.origin.as_ref()?.boundary
+    }
+
+    /// Whether its past at this sequence was imported, and so lacks what the source had removed for good (import 16).
+    pub fn has_imported_past(&self, at: Sequence) -> bool {
+        self.boundary().is_some_and(|boundary| at < boundary)
     }
 
     /// Whether access control lists count in it.

@@ -5,8 +5,8 @@ use crate::metadata::ProposeError;
 use crate::route::{Freshness, Route, no_such_bucket};
 use esker_index::command::CommandBody;
 use esker_index::outcome::{Done, Refusal};
-use esker_index::query::{BucketSummary, GetBucket, GetDirectoryEntry, TypedQuery};
-use esker_index::records::{DirectoryEntry, DirectoryState};
+use esker_index::query::{BucketSummary, GetBucket, GetDirectoryEntry, GetOrigin, TypedQuery};
+use esker_index::records::{DirectoryEntry, DirectoryState, OriginRecord};
 use esker_s3::S3Error;
 use esker_types::{BucketId, BucketName, FormatLevel, GroupId};
 
@@ -74,6 +74,15 @@ impl Objects {
     /// A bucket's state.
     pub async fn bucket(&self, name: &BucketName) -> Result<(Route, BucketSummary), S3Error> {
         self.ask(name, |bucket| GetBucket { bucket }).await
+    }
+
+    /// A bucket's import; none if it was never imported.
+    pub(crate) async fn origin(&self, name: &BucketName) -> Result<Option<OriginRecord>, S3Error> {
+        let (Route { group, .. }, _) = self.route(name).await?;
+        if self.metadata.level(group) < FormatLevel::Five {
+            return Ok(None);
+        }
+        Ok(self.ask(name, |bucket| GetOrigin { bucket }).await?.1)
     }
 
     /// Asks a bucket's group a query whose answer is none if the incarnation is gone.

@@ -2,6 +2,7 @@
 
 use crate::find_version::{Found, Naming, Wanted, found};
 use crate::handle::Objects;
+use crate::refusal::bucket_filling;
 use esker_index::command::Discard;
 use esker_index::query::{
     Detail, GetPastVersion, KeyFilter, ListPast, Listed, MomentAnswer, PastEntry, PastError, PastMarker,
@@ -40,7 +41,7 @@ impl Objects {
                     let is_later = |time: &Timestamp| matches!(moment, Moment::Second(second) if second <= time.seconds());
                     return Err(too_early(created.filter(is_later), from, since));
                 }
-                MomentAnswer::NoPast => return Err(no_past()),
+                MomentAnswer::NoPast => return Err(self.no_past(bucket).await),
                 MomentAnswer::NotYet => {}
             }
             let is_over = matches!(moment, Moment::Second(second) if second <= self.now().seconds());
@@ -64,9 +65,18 @@ impl Objects {
         query: impl Fn(BucketId) -> Q,
     ) -> Result<T, S3Error> {
         self.ask(name, query).await?.1.map_err(|error| match error {
-            PastError::NoPast => no_past(),
+            PastError::NoPast => never_versioned(),
             PastError::Forgotten(from, since) => too_early(None, from, since),
         })
+    }
+
+    /// The error for a bucket that has no past: it is filling, or never kept versions.
+    pub async fn no_past(&self, name: &BucketName) -> S3Error {
+        match Box::pin(self.origin(name)).await {
+            Ok(Some(origin)) if origin.is_filling() => bucket_filling(),
+            Ok(_) => never_versioned(),
+            Err(error) => error,
+        }
     }
 
     async fn past_version(
@@ -183,8 +193,7 @@ fn is_gone(removed: Timestamp) -> S3Error {
     S3Error::message(ErrorCode::InvalidObjectState, message).with_extra("StorageClass", "GLACIER")
 }
 
-/// The error for a bucket that never kept versions.
-pub fn no_past() -> S3Error {
+fn never_versioned() -> S3Error {
     let message = "The bucket has no past that could be read: versioning was never enabled.";
     S3Error::message(ErrorCode::InvalidRequest, message)
 }

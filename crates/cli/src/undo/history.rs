@@ -8,7 +8,8 @@ use crate::location::{Location, whole_bucket};
 use crate::report::Report;
 use clap::Args;
 use esker_client::Client;
-use esker_client::api::{self, LifecycleState};
+use esker_client::api::{self, LifecycleState, Second};
+use esker_types::Timestamp;
 
 /// How far a bucket's dates may be ahead of the store's clock before times stop naming what people mean, in seconds.
 const AHEAD_SECONDS_MAX: u64 = 5;
@@ -32,8 +33,16 @@ pub(crate) async fn run_history(cx: &Context, given: History) -> Result<Report, 
         None => get(&bucket, "esker-history"),
     };
     let shown: api::History = ask(&cx.client, request).await?;
+    let boundary = shown.boundary.unwrap_or(0);
     let past = match shown.exact_since.zip(shown.exact_from) {
+        Some((since, from)) if from < boundary => format!(
+            "imported since {since}; what the source had removed for good is unknown\n           \
+             exact since {}, changes {boundary} to {}",
+            Second(Timestamp::from_millis((Timestamp(boundary).seconds() + 1) * 1000)),
+            shown.sequence
+        ),
         Some((since, from)) => format!("exact since {since}, changes {from} to {}", shown.sequence),
+        None if shown.filling => "none until esker import finish".to_owned(),
         None => "none, since versioning was never enabled".to_owned(),
     };
     let days = counted(shown.days, "day", "days");

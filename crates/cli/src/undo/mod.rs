@@ -1,5 +1,6 @@
 //! `esker diff` and `esker undo`: what changed in a bucket since a moment, and taking it back.
 
+mod before;
 mod history;
 mod job;
 mod moment;
@@ -41,6 +42,9 @@ Examples:
   esker undo photos/2026/ --to 2026-11-20T14:03:00Z
   esker undo list photos
   esker undo reverse photos 1";
+
+const IMPORTED: &str =
+    "the moment is before the bucket's import finished, so what the source had removed for good is unknown";
 
 const USAGE: &str = "\
 esker undo [OPTIONS] <BUCKET[/PREFIX]> --to <MOMENT>
@@ -95,8 +99,10 @@ pub(crate) struct Undo {
 
 /// Carries out `esker diff`. It prints as it goes, since there may be more than fits into memory.
 pub(crate) async fn run_diff(cx: &Context, given: Diff) -> Result<Report, Error> {
-    let parse = |text: &str| moment::parse(text, cx.host.clock.now()).map_err(Error::Usage);
-    let moments = (parse(&given.from)?, given.to.as_deref().map(parse).transpose()?);
+    let mut moments = (resolve(cx, &given.location, &given.from).await?, None);
+    if let Some(to) = &given.to {
+        moments.1 = Some(resolve(cx, &given.location, to).await?);
+    }
     let mut counts = Counts::default();
     let mut show = |difference: Difference| {
         counts.add(&difference);
@@ -110,11 +116,23 @@ pub(crate) async fn run_diff(cx: &Context, given: Diff) -> Result<Report, Error>
         terminal::note(
             "Incomplete: the moment is no longer known exactly. Only keys that have a version left from before it are shown.",
         );
+    } else if span.is_imported {
+        terminal::note(&format!("Imported: {IMPORTED}."));
     }
     if cx.format == Format::Text {
         terminal::print(&format!("{}, from {} to {}\n", counts.as_diff(), span.start(), span.to))?;
     }
     Ok(Report::default())
+}
+
+/// A moment as the store takes it.
+async fn resolve(cx: &Context, location: &Location, text: &str) -> Result<String, Error> {
+    if let Some(version) = text.trim().strip_prefix("before:")
+        && let Some(sequence) = before::imported_sequence(&cx.client, location, version).await?
+    {
+        return Ok(sequence.saturating_sub(1).to_string());
+    }
+    moment::parse(text, cx.host.clock.now()).map_err(Error::Usage)
 }
 
 /// Visits all differences, and says between which moments they are.
@@ -137,7 +155,13 @@ async fn each_difference(
             (from, accepts_incomplete) = (page.from.to_string(), false);
         }
         if page.next.is_none() {
-            return Ok(Span { moment: from, from: page.from, to: page.to, is_incomplete: page.incomplete });
+            return Ok(Span {
+                moment: from,
+                from: page.from,
+                to: page.to,
+                is_incomplete: page.incomplete,
+                is_imported: page.imported,
+            });
         }
         (to, after) = (Some(page.to.to_string()), page.next);
     }
@@ -146,17 +170,16 @@ async fn each_difference(
 /// Carries out `esker undo`.
 pub(crate) async fn run_undo(cx: &Context, given: Undo) -> Result<Report, Error> {
     match (&given.to, Verb::from_str(&given.place, false)) {
-        (Some(to), _) => {
-            start(cx, moment::parse(to, cx.host.clock.now()).map_err(Error::Usage)?, &given).await
-        }
+        (Some(to), _) => start(cx, to, &given).await,
         (None, Ok(verb)) => job::run(cx, verb, &given).await,
         (None, Err(_)) => Err(Error::Usage(format!("--to is missing\nusage: {USAGE}"))),
     }
 }
 
 /// Plans an undo, asks, and carries it out.
-async fn start(cx: &Context, to: String, given: &Undo) -> Result<Report, Error> {
+async fn start(cx: &Context, to: &str, given: &Undo) -> Result<Report, Error> {
     let (client, location) = (&cx.client, &given.place.parse::<Location>().map_err(Error::Usage)?);
+    let to = resolve(cx, location, to).await?;
     if to.parse::<u64>().is_err() {
         history::check_clock(client, location).await?;
     }
@@ -168,6 +191,11 @@ async fn start(cx: &Context, to: String, given: &Undo) -> Result<Report, Error> 
     };
     let span = each_difference(client, location, (to, None), given.incomplete, &mut add).await?;
     drop(bar);
+    if span.is_imported && !span.is_incomplete {
+        return Err(Error::Failed(format!(
+            "{IMPORTED}; pass --incomplete to restore the versions that are left"
+        )));
+    }
     if plan.is_empty() {
         warnings::note_unknown_prefix(client, location).await;
     } else {

@@ -26,6 +26,8 @@ pub(super) struct Span {
     pub(super) from: u64,
     pub(super) to: u64,
     pub(super) is_incomplete: bool,
+    /// Whether the earlier one is before the end of the bucket's import.
+    pub(super) is_imported: bool,
 }
 
 impl Span {

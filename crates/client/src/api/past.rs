@@ -19,6 +19,15 @@ pub struct History {
     pub sequence: u64,
     /// How far the bucket's dates are ahead of the gateway's clock.
     pub seconds_ahead: u64,
+    /// Whether the bucket is being imported, and has no past yet.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub filling: bool,
+    /// The sequence, and the time in microseconds, at which its import finished.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub boundary: Option<u64>,
+    /// The sequence of the version that the parameters `key` and `version` name, if it is known.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub version_sequence: Option<u64>,
 }
 
 /// Whether a bucket's lifecycle rules are applied.
@@ -65,6 +74,9 @@ pub struct Diff {
     /// Whether the earlier moment is no longer known exactly.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub incomplete: bool,
+    /// Whether it is before the end of the bucket's import. An undo must then accept that it is incomplete.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub imported: bool,
 }
 
 /// A key that differs between two moments.

@@ -22,7 +22,13 @@ const PAGES_MAX: usize = 20;
 /// Reads the plan. If it still has a `next`, it is only the beginning.
 async fn plan(cx: &Context<'_>) -> Result<Diff> {
     let url = diff_url(cx.params.bucket()?, cx.params.text("prefix"), cx.params.required("at")?);
-    cx.store.diff(&url, cx.params.get("base"), None, PAGES_MAX).await
+    let base = cx.params.get("base");
+    let exact = cx.store.diff(&url, base, None, PAGES_MAX).await?;
+    if !exact.imported {
+        return Ok(exact);
+    }
+    // The only undo that the store accepts for such a moment (import 16).
+    cx.store.diff(&url.with("incomplete", true), base, None, PAGES_MAX).await
 }
 
 pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
@@ -36,6 +42,7 @@ pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
     let possible = total - number(Effect::Gone);
     let start = html! {
         @if is_whole { (hidden("planned", &total.to_string())) }
+        @if plan.incomplete { (hidden("incomplete", "true")) }
         button.primary { "Restore " @if is_whole { (plural(possible, "object")) } @else { "everything" } }
     };
     let actions = html! {
@@ -51,6 +58,11 @@ pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
             "Nothing has changed yet. A restore only adds versions, so you can reverse it.",
             actions,
         ))
+        @if plan.imported {
+            p.notice.warning {
+                "This moment is before the bucket’s import finished, so what the source had removed for good is unknown. Each object gets the newest version that is left from before it, and nothing is deleted."
+            }
+        }
         @if !is_whole {
             p.notice.warning {
                 "This folder is too large to preview in full. The figures cover its beginning, and the restore covers all of it. The command esker diff lists everything."
@@ -130,6 +142,7 @@ pub(super) async fn start(cx: &Context<'_>) -> Result<Outcome> {
         .with("to", params.required("at")?)
         .with("base", params.required("base")?);
     let url = url.with("prefix", params.text("prefix")).with_some("planned", params.get("planned"));
+    let url = url.with_some("incomplete", params.get("incomplete"));
     let job: UndoJob = cx.store.json(call::post(&url)).await?;
     Ok(Outcome::Go(jobs::url(bucket, job.id)))
 }

@@ -64,6 +64,9 @@ pub(super) async fn run(cx: OpContext<'_>, input: BatchJobs, body: Option<OpBody
 
 async fn create(cx: OpContext<'_>, account: u64, document: &[u8]) -> Result<Reply, S3Error> {
     let spec = JobSpec::parse(document)?;
+    if let Some((bucket, id)) = &spec.manifest.version {
+        cx.core.check_version_id(bucket, id).await?;
+    }
     if spec.task.storage_class.unless_standard().is_some() {
         cx.core.metadata.needs_level(GroupId::DIRECTORY, FormatLevel::Five)?;
     }

@@ -24,7 +24,11 @@ const KEYS_IN_FLIGHT: usize = 64;
 pub(super) async fn run(cx: OpContext<'_>, input: &DeleteObjects, body: OpBody) -> Result<Reply, S3Error> {
     let DeleteObjects { bucket, bypass, mfa } = input;
     let document = body.document(cx).await?;
-    let request = read::delete_objects(&document)?;
+    let mut request = read::delete_objects(&document)?;
+    let is_imported = cx.allowed.bucket()?.is_imported();
+    if !is_imported {
+        request.refuse_foreign_ids();
+    }
     // A missing bucket is an error of the request, not of each entry.
     let (route, summary) = cx.core.bucket(bucket).await?;
     let bypass = effective_bypass(*bypass, summary.lock);
@@ -43,6 +47,8 @@ pub(super) async fn run(cx: OpContext<'_>, input: &DeleteObjects, body: OpBody) 
     let mut keys = by_key(request.entries);
     // What bypasses retention needs another permission for each, and a code goes with each command.
     let named = match (bypass, mfa_code) {
+        // An imported UUID does not carry its sequence, which that command needs.
+        _ if is_imported => Vec::new(),
         (GovernanceBypass::Yes, _) | (_, MfaCode::Accepted) => Vec::new(),
         (GovernanceBypass::No, MfaCode::Unused) => delete_versions::take_named(cx, bucket, route, &mut keys),
     };

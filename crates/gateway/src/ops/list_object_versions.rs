@@ -5,7 +5,8 @@ use super::list_details::{self, Details};
 use super::list_objects::{checksum_kind, storage_class};
 use crate::reply::{Reply, xml};
 use esker_index::query::{
-    self, KeyFilter, ListVersions, Listed, PastEntry, PastMarker, PastPage, VersionMarker, VersionsPage,
+    self, KeyFilter, ListVersions, Listed, LocateVersion, PastEntry, PastMarker, PastPage, VersionMarker,
+    VersionsPage,
 };
 use esker_index::records::VersionBody;
 use esker_objects::find_version::Naming;
@@ -13,7 +14,7 @@ use esker_objects::view::Listing;
 use esker_s3::S3Error;
 use esker_s3::request::operation::{ListObjectVersions, VersionsMarker};
 use esker_s3::xml::results::{ListVersionsResult, Owner, VersionEntry, VersionKind};
-use esker_types::{Sequence, VersionId, VersionUuid};
+use esker_types::{BucketName, ObjectKey, Sequence, VersionId, VersionUuid};
 
 pub(super) async fn run(cx: OpContext<'_>, request: &ListObjectVersions) -> Result<Reply, S3Error> {
     let ListObjectVersions { bucket, prefix, delimiter, max_keys, marker, .. } = request;
@@ -47,14 +48,10 @@ async fn run_at(
     filter: KeyFilter,
     at: Sequence,
 ) -> Result<Reply, S3Error> {
-    let after = request.marker.clone().map(|marker| {
-        let version = marker.version.map(|version| match version {
-            VersionId::Id(id) => id.sequence(),
-            // This list never says so. Whoever does sees all of the key's versions, rather than too few.
-            VersionId::Null | VersionId::Foreign(_) => Sequence(u64::MAX),
-        });
-        PastMarker { key: marker.key, version, is_inside: false }
-    });
+    let after = match &request.marker {
+        Some(marker) => Some(past_marker(cx, &request.bucket, marker).await?),
+        None => None,
+    };
     let listing = Listing { bucket: &request.bucket, filter, after, limit: usize::from(request.max_keys) };
     let PastPage { entries, common_prefixes, next } = cx.core.list_at(Listed::Versions, listing, at).await?;
     let marker = |next: PastMarker| {
@@ -68,6 +65,27 @@ async fn run_at(
         next: next.map(marker),
     };
     Ok(xml(result.to_xml()))
+}
+
+async fn past_marker(
+    cx: OpContext<'_>,
+    name: &BucketName,
+    marker: &VersionsMarker,
+) -> Result<PastMarker, S3Error> {
+    let sequence = match (&marker.version, ObjectKey::parse(marker.key.clone())) {
+        (None | Some(VersionId::Null), _) => None,
+        (Some(id), Ok(key)) if cx.allowed.bucket()?.is_imported() => {
+            cx.core
+                .ask(name, |bucket| LocateVersion { bucket, key: key.clone(), version: id.clone() })
+                .await?
+                .1
+        }
+        (Some(VersionId::Id(id)), _) => Some(id.sequence()),
+        (Some(VersionId::Foreign(_)), _) => None,
+    };
+    // This list never ends with an id whose place is unknown. Whoever sends one sees all of the key's versions, rather than too few.
+    let version = marker.version.as_ref().map(|_| sequence.unwrap_or(Sequence(u64::MAX)));
+    Ok(PastMarker { key: marker.key.clone(), version, is_inside: false })
 }
 
 async fn versions(

@@ -176,7 +176,9 @@ pub(crate) async fn run(
         Operation::ListParts(input) => multipart::list_parts(cx, &input).await,
         Operation::DiffBucket(input) => Box::pin(undo::diff(cx, &input)).await,
         Operation::GetBucketTimeline(input) => Box::pin(undo::history::timeline(cx, &input)).await,
-        Operation::GetBucketHistory(input) => Box::pin(undo::history::get(cx, &input.bucket)).await,
+        Operation::GetBucketHistory(input) => {
+            Box::pin(undo::history::get(cx, &input.bucket, input.version.as_ref())).await
+        }
         Operation::PutBucketHistory(input) => Box::pin(undo::history::put(cx, &input)).await,
         Operation::UndoJobs(input) => Box::pin(undo::jobs::run(cx, &input)).await,
         Operation::UndoBucket(input) => Box::pin(undo::undo(cx, &input)).await,

@@ -11,7 +11,7 @@ use esker_objects::observer::{self, Stage};
 use esker_s3::auth::Payload;
 use esker_s3::body::BodyPlan;
 use esker_s3::request::hoisted::effective_headers;
-use esker_s3::request::view::AT;
+use esker_s3::request::view::{AT, PAST};
 use esker_s3::request::{Caller, Operation, Request as S3Request};
 use esker_s3::{ErrorCode, S3Error};
 use hyper::http::{HeaderName, Method};
@@ -83,6 +83,10 @@ impl S3Service {
         request_trace::signed_by(&sender.caller.principal);
         self.count(signed.as_ref(), progress)?;
         let request = S3Request::parse(&head, &self.hosting, caller)?;
+        if let Some((bucket, id)) = request.operation.foreign_id() {
+            // In a box, since every request would be larger for it.
+            Box::pin(self.core.check_version_id(bucket, id)).await?;
+        }
         let facts = request.operation.facts();
         progress.operation = facts.name;
         request_trace::understood(facts.name, facts.bucket);
@@ -106,6 +110,9 @@ impl S3Service {
             }
             allowed => allowed?,
         };
+        if !matches!(*head.method, Method::GET | Method::HEAD) {
+            allowed.check_writable()?;
+        }
         Ok(Understood { allowed, request, plan })
     }
 
@@ -153,6 +160,9 @@ impl S3Service {
         Some(run.map_err(|error| allowed.told(error)).map(|mut reply| {
             if let Some(at) = at {
                 reply = reply.with(HeaderName::from_static(AT), at.0.to_string());
+                if allowed.bucket().is_ok_and(|bucket| bucket.has_imported_past(at)) {
+                    reply = reply.with(HeaderName::from_static(PAST), "imported");
+                }
             }
             if *head.method == Method::HEAD {
                 *reply.body_mut() = ReplyBody::Empty;

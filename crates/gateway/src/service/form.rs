@@ -46,6 +46,7 @@ impl S3Service {
             admitted = self.admit_form(arrival, &request, &bucket, &mut upload, progress).await;
         }
         let allowed = admitted?;
+        allowed.check_writable()?;
         let cx = OpContext { core: &self.core, allowed: &allowed, at: None };
         let sent_to = SentTo { scheme: arrival.scheme, host: head.host, path: head.path };
         ops::post_object(cx, bucket, upload, sent_to).await

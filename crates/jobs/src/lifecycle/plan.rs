@@ -44,8 +44,8 @@ pub(super) struct Above {
 pub(super) struct Plan {
     removals: Vec<KeyRemovals>,
     expired: Vec<(ObjectKey, Sequence)>,
-    /// The versions whose tags counted. A client may yet save one by changing them.
-    by_tags: BTreeMap<Sequence, (ObjectKey, VersionId, VersionState)>,
+    /// The versions whose tags counted. A client may yet save one by changing them. Imported keys may share sequences.
+    by_tags: BTreeMap<(ObjectKey, Sequence), (VersionId, VersionState)>,
     /// When the first of the others is due.
     pub(super) next_due: Option<Timestamp>,
 }
@@ -85,7 +85,7 @@ impl Judge<'_> {
             }
             if !tags.is_empty() {
                 let state = VersionState { sequence: entry.sequence, changes: entry.record.access.changes };
-                plan.by_tags.insert(entry.sequence, (key.clone(), entry.record.id.clone(), state));
+                plan.by_tags.insert((key.clone(), entry.sequence), (entry.record.id.clone(), state));
             }
             let expected = match (due.action, successor) {
                 (Action::ExpireCurrent, _) => {
@@ -139,9 +139,13 @@ impl Plan {
     ) -> Vec<(CommandBody, Vec<SeenVersion>)> {
         let most =
             if self.by_tags.is_empty() { CommandBody::REMOVALS_PROPOSED_MAX } else { Guard::VERSIONS_MAX };
-        let seen = |sequence: &Sequence| {
-            let (key, id, state) = self.by_tags.get(sequence)?.clone();
-            Some(SeenVersion { target: Target { bucket, key }, version: Some(id), state: Some(state) })
+        let seen = |key: &ObjectKey, sequence: Sequence| {
+            let (id, state) = self.by_tags.get(&(key.clone(), sequence))?.clone();
+            Some(SeenVersion {
+                target: Target { bucket, key: key.clone() },
+                version: Some(id),
+                state: Some(state),
+            })
         };
         let mut batches: Vec<Vec<KeyRemovals>> = Vec::new();
         for KeyRemovals { key, retained, versions } in self.removals {
@@ -156,12 +160,13 @@ impl Plan {
         }
         let mut commands = Vec::new();
         for keys in batches {
-            let versions = keys.iter().flat_map(|key| &key.versions);
-            let unchanged = versions.filter_map(|version| seen(&version.sequence)).collect();
+            let versions =
+                keys.iter().flat_map(|of| of.versions.iter().map(|version| (&of.key, version.sequence)));
+            let unchanged = versions.filter_map(|(key, sequence)| seen(key, sequence)).collect();
             commands.push((RemoveVersions { bucket, keys }.into(), unchanged));
         }
         for objects in self.expired.chunks(most) {
-            let unchanged = objects.iter().filter_map(|(_, sequence)| seen(sequence)).collect();
+            let unchanged = objects.iter().filter_map(|(key, sequence)| seen(key, *sequence)).collect();
             let expire = ExpireObjects { bucket, objects: objects.to_vec(), entropy: entropy() };
             commands.push((expire.into(), unchanged));
         }

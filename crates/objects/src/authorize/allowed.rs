@@ -165,6 +165,9 @@ impl Allowed<'_> {
             _ => (On::Object, &self.bucket),
         };
         let Some(bucket) = bucket else { return false };
+        if matches!(version, VersionId::Foreign(_)) && !bucket.is_imported() {
+            return false;
+        }
         let id = version.to_string();
         let specific = |context: Context| context.with(KeyName::VersionId, &*id);
         for need in self.row.needs(&asked).iter().filter(|need| need.on == on) {

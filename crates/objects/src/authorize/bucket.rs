@@ -18,11 +18,12 @@ impl Objects {
     pub async fn bucket_access(&self, name: &BucketName) -> Result<Arc<BucketAccess>, S3Error> {
         let (route, settings) = self.settings_of(name).await?;
         let kept = self.accesses.with(|kept| kept.get(&route.bucket));
-        if let Some(access) = kept.filter(|access| access.settings == settings) {
+        let level = self.metadata.level(route.group);
+        if let Some(access) = kept.filter(|access| access.settings == settings && access.level == level) {
             return Ok(access);
         }
         // In a box, since it is rare and every request would be larger for it.
-        let access = Arc::new(Box::pin(self.read_access(name, route.bucket, settings)).await?);
+        let access = Arc::new(Box::pin(self.read_access(name, route.bucket, settings, level)).await?);
         self.accesses.with(|kept| kept.insert(route.bucket, Arc::clone(&access)));
         Ok(access)
     }
@@ -59,6 +60,7 @@ impl Objects {
         name: &BucketName,
         id: BucketId,
         settings: u64,
+        level: FormatLevel,
     ) -> Result<BucketAccess, S3Error> {
         let (_, summary) = self.bucket(name).await?;
         let policy: Option<BucketPolicy> = self.bucket_setting(name).await?;
@@ -76,6 +78,8 @@ impl Objects {
             id,
             name: name.clone(),
             settings,
+            level,
+            origin: self.origin(name).await?,
             account: self.account_named(&summary.owner)?,
             account_name: summary.owner,
             policy: policy.map(|policy| policy.policy),

@@ -12,6 +12,7 @@ mod existing;
 mod find;
 mod given;
 mod guard;
+mod imported;
 mod listed;
 mod operations;
 mod origin;

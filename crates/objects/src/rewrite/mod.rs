@@ -15,7 +15,7 @@ use esker_index::query::{Detail, GetVersion, VersionEntry};
 use esker_s3::body::BodySummary;
 use esker_s3::{ErrorCode, S3Error};
 use esker_seal::Place;
-use esker_types::{BucketName, ByteRange, Checksum, ETag, FormatLevel, ObjectKey};
+use esker_types::{BucketName, ByteRange, Checksum, ETag, FormatLevel, ObjectKey, Sequence};
 use std::collections::VecDeque;
 
 impl Objects {
@@ -37,7 +37,7 @@ impl Objects {
         let plain = object.record.manifest.filter(|_| self.metadata.level(route.group) >= FormatLevel::Five);
         let whole = ByteRange::whole(object.record.size);
         let reader = self.read(&mut object, None, whole).await?;
-        let mut body = self.pipeline(reader, KnownDigests::of(bucket, &object));
+        let mut body = self.pipeline(reader, KnownDigests::of(bucket, &object, entry.sequence));
         let key = DataKey::draw(&*self.random, master.mode);
         let inline_bytes_max = self.settings.inline_bytes_max;
         // Always the incarnation that was read: a later one counts its sequences anew.
@@ -73,20 +73,23 @@ struct KnownDigests {
     bucket: BucketName,
     key: ObjectKey,
     computed: CopyDigests,
-    /// None for an object in parts, whose ETag is no MD5 of its bytes.
+    /// None if it is not known to be the MD5 of the bytes.
     etag: Option<ETag>,
     checksum: Option<Checksum>,
 }
 
 impl KnownDigests {
-    fn of(bucket: &BucketName, object: &FoundObject) -> KnownDigests {
+    fn of(bucket: &BucketName, object: &FoundObject, sequence: Sequence) -> KnownDigests {
         let record = &object.record;
         let checksum = record.checksum.as_ref().filter(|checksum| checksum.composite_of.is_none());
+        // An imported version's sequence is its date. Its ETag may only look like an MD5 (import 9), so its checksum decides.
+        let is_doubtful = sequence.0 == object.last_modified.0 && checksum.is_some();
+        let is_md5 = record.parts.is_none() && record.etag.parts().is_none() && !is_doubtful;
         KnownDigests {
             bucket: bucket.clone(),
             key: object.key.clone(),
             computed: CopyDigests::new(checksum.map_or(DEFAULT_CHECKSUM, |known| known.value.algorithm())),
-            etag: record.parts.is_none().then(|| record.etag.clone()),
+            etag: is_md5.then(|| record.etag.clone()),
             checksum: checksum.map(|known| known.value.clone()),
         }
     }

@@ -8,7 +8,7 @@ use crate::request::version::parse_version_id;
 use crate::tags::{TagSet, Tagged};
 use crate::xml::{Element, Writer};
 use bytes::Bytes;
-use esker_types::BucketName;
+use esker_types::{BucketName, VersionId};
 use http::{Method, Request};
 use std::ops::RangeInclusive;
 
@@ -39,6 +39,8 @@ pub struct JobSpec {
 pub struct ManifestSpec {
     /// What its columns mean; none if its first line decides that.
     pub columns: Option<Columns>,
+    /// Its bucket and its version, if it names one.
+    pub version: Option<(BucketName, VersionId)>,
     target: String,
     etag: String,
 }
@@ -115,17 +117,18 @@ impl ManifestSpec {
         let path = required(location, "ObjectArn")?.text.strip_prefix("arn:aws:s3:::").filter(is_object);
         let path = path.ok_or_else(|| bad_request("ObjectArn must be like arn:aws:s3:::BUCKET/KEY."))?;
         let mut target = format!("/{}", encode_path(path));
-        if let Some(version) = location.child_text("ObjectVersionId")? {
-            parse_version_id(version)?;
-            target += &format!("?versionId={}", encode(version));
+        let id = location.child_text("ObjectVersionId")?.map(parse_version_id).transpose()?;
+        if let Some(id) = &id {
+            target += &format!("?versionId={}", encode(&id.to_string()));
         }
+        let version = path.split_once('/').and_then(|(bucket, _)| BucketName::parse(bucket).ok()).zip(id);
         // A list of ETags, or `*`, would let the manifest change under the job.
         let etag = required(location, "ETag")?.text.trim().trim_matches('"');
         if etag.is_empty() || !etag.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-') {
             return Err(bad_request("The manifest's ETag is malformed."));
         }
         let columns = spec.child("Fields")?.map(Columns::parse).transpose()?;
-        Ok(ManifestSpec { columns, target, etag: format!("\"{etag}\"") })
+        Ok(ManifestSpec { columns, version, target, etag: format!("\"{etag}\"") })
     }
 
     /// The request for some of its bytes, which fails if it has been replaced.

@@ -6,6 +6,9 @@ use crate::times::parse_http_date;
 use esker_types::{ETag, ETagCondition, Timestamp, WriteCondition};
 use http::HeaderMap;
 
+/// Most opaque tags of a condition that can match. One takes two bytes in a request, and ten times as many in a command.
+const OPAQUE_TAGS_MAX: usize = 64;
+
 /// The conditions of a read, or of a copy on its source. Dates are seconds since the epoch.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct ReadConditions {
@@ -133,7 +136,7 @@ pub enum Permanence {
 /// `If-Range` (RFC 9110 section 13.1.5): the range counts only if the object is still this one.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum IfRange {
-    /// The object has this tag. `None`: a weak or foreign tag, which no object has.
+    /// The object has this tag. `None`: a weak or malformed tag, which no object has.
     ETag(Option<ETag>),
     /// The object was last modified in exactly this second.
     Date(u64),
@@ -144,7 +147,7 @@ impl IfRange {
     pub fn parse(text: &str) -> IfRange {
         match parse_http_date(text.trim()) {
             Some(date) => IfRange::Date(date),
-            None => IfRange::ETag(ETag::parse(text.trim()).ok()),
+            None => IfRange::ETag(ETag::parse_any(text.trim()).ok()),
         }
     }
 
@@ -179,12 +182,23 @@ fn parse_etags(text: &str, comparison: Comparison) -> ETagCondition {
     if matches!(text.trim(), "*" | "\"*\"") {
         return ETagCondition::Any;
     }
+    // An opaque tag may contain commas.
+    if text.trim().starts_with('"')
+        && let Ok(tag) = ETag::parse_any(text.trim())
+    {
+        return ETagCondition::Tags(vec![tag]);
+    }
     let tags = text.split(',').map(str::trim).filter_map(|tag| match tag.strip_prefix("W/") {
         Some(_) if comparison == Comparison::Strong => None,
-        Some(weak) => ETag::parse(weak).ok(),
-        None => ETag::parse(tag).ok(),
+        Some(weak) => ETag::parse_any(weak).ok(),
+        None => ETag::parse_any(tag).ok(),
     });
-    ETagCondition::Tags(tags.collect())
+    let mut opaque = 0;
+    let counts = |tag: &ETag| {
+        opaque += usize::from(tag.is_opaque());
+        !tag.is_opaque() || (opaque <= OPAQUE_TAGS_MAX && tag.to_string() != "*")
+    };
+    ETagCondition::Tags(tags.filter(counts).collect())
 }
 
 #[cfg(test)]

@@ -5,7 +5,7 @@ use crate::error::{ErrorCode, S3Error};
 use crate::request::target::parse_key;
 use crate::request::version::parse_version_id;
 use crate::request::view::parse_name;
-use esker_types::{BucketName, ByteRange, Moment, ObjectKey, VersionId};
+use esker_types::{BucketName, ByteRange, ForeignId, Moment, ObjectKey, VersionId};
 
 /// What a copy reads.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -31,7 +31,7 @@ impl CopySource {
     pub fn parse(text: &str) -> Result<CopySource, S3Error> {
         let invalid = || S3Error::invalid_argument("x-amz-copy-source", text, EXPECTED);
         let (path, version) = match text.split_once("?versionId=") {
-            Some((path, id)) => (path, Some(parse_version_id(id)?)),
+            Some((path, id)) => (path, Some(source_version(id)?)),
             None => (text, None),
         };
         if path.starts_with("arn:") {
@@ -47,6 +47,12 @@ impl CopySource {
         let (bucket, at) = parse_name(bucket)?;
         Ok(CopySource { bucket, key: parse_key(key.to_owned())?, version, at })
     }
+}
+
+/// Some clients percent-encode a foreign id here, and others send it as it is, with its `+`.
+fn source_version(text: &str) -> Result<VersionId, S3Error> {
+    let decoded = decode(text, Plus::Literal).ok().and_then(|text| ForeignId::parse(&text).ok());
+    decoded.map_or_else(|| parse_version_id(text), |id| Ok(VersionId::Foreign(id)))
 }
 
 /// Parses `x-amz-copy-source-range`: exactly `bytes=FIRST-LAST`.
@@ -125,7 +131,7 @@ mod tests {
             assert_eq!(source(text), Err(ErrorCode::InvalidArgument), "{text}");
         }
         assert_eq!(source("bucket/k?versionId="), Err(ErrorCode::InvalidArgument));
-        assert_eq!(source("bucket/k?versionId=x"), Err(ErrorCode::InvalidArgument));
+        assert_eq!(source("bucket/k?versionId=x y"), Err(ErrorCode::InvalidArgument));
         assert_eq!(source("Bad_Bucket/k"), Err(ErrorCode::InvalidBucketName));
         assert_eq!(source(&format!("bucket/{}", "k".repeat(1025))), Err(ErrorCode::KeyTooLong));
         assert_eq!(source("arn:aws:s3:us-east-1:1:accesspoint/a/object/k"), Err(ErrorCode::NotImplemented));

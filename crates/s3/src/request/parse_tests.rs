@@ -200,7 +200,7 @@ fn what_is_no_operation_is_not_allowed() {
 // versioning.md, "Version ids"
 #[test]
 fn version_ids_are_checked_and_writes_take_none() {
-    for target in ["/bucket/k?versionId=", "/bucket/k?versionId=x", "/bucket/k?versionId=NULL"] {
+    for target in ["/bucket/k?versionId=", "/bucket/k?versionId=x%20y", "/bucket/k?versionId=%C3%A9"] {
         for method in ["GET", "HEAD", "DELETE"] {
             assert_eq!(code(method, target, &[]), ErrorCode::InvalidArgument, "{method} {target}");
         }
@@ -332,7 +332,7 @@ fn list_parameters_are_checked() {
         "/bucket?list-type=2&continuation-token=",
         "/bucket?list-type=2&continuation-token=%20",
         "/bucket?versions&version-id-marker=null",
-        "/bucket?versions&key-marker=k&version-id-marker=x",
+        "/bucket?versions&key-marker=k&version-id-marker=x%20y",
         "/bucket?uploads&key-marker=k&upload-id-marker=x",
     ] {
         assert_eq!(code("GET", target, &[]), ErrorCode::InvalidArgument, "{target}");

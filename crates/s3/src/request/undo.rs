@@ -6,6 +6,8 @@ use crate::request::operation::{
     UndoJobs,
 };
 use crate::request::query::Query;
+use crate::request::target::parse_key;
+use crate::request::version::parse_version_id;
 use crate::request::view::parse_moment;
 use esker_types::limits::KEY_BYTES_MAX;
 use esker_types::{BucketName, Moment, Sequence};
@@ -57,7 +59,14 @@ pub(super) fn parse(
             to: second(query, "to")?,
             steps: number(query, "steps", &(1..=1_000))?.unwrap_or(200),
         }),
-        ("GET", "esker-history") => Operation::GetBucketHistory(GetBucketHistory { bucket }),
+        ("GET", "esker-history") => {
+            let version = match (query.get("key"), query.get("version")) {
+                (None, None) => None,
+                (Some(key), Some(id)) => Some((parse_key(key.to_owned())?, parse_version_id(id)?)),
+                _ => return Err(missing("key or version")),
+            };
+            Operation::GetBucketHistory(GetBucketHistory { bucket, version })
+        }
         ("POST", "esker-history") if !query.has("days") && !query.has("rules") => {
             return Err(missing("days or rules"));
         }

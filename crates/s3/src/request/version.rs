@@ -3,17 +3,22 @@
 use crate::error::S3Error;
 use esker_types::{ObjectKey, VersionId};
 
-/// Parses a version id of a query, header or XML element.
+/// Parses a version id of a query, header or XML element. Whether a foreign one is valid depends on the bucket, and is the
+/// caller's to check.
 ///
 /// # Errors
-/// `InvalidArgument` for anything that is neither `null` nor a version id's text form, and for the empty text
-/// (versioning.md, "Version ids").
+/// `InvalidArgument` for a text that no version can have as its id (versioning.md, "Version ids").
 pub fn parse_version_id(text: &str) -> Result<VersionId, S3Error> {
+    VersionId::parse_any(text).map_err(|_| invalid_version_id(text))
+}
+
+/// The error for a text that is no version id.
+pub fn invalid_version_id(text: &str) -> S3Error {
     let message = match text {
         "" => "Version id cannot be the empty string",
         _ => "Invalid version id specified",
     };
-    VersionId::parse(text).map_err(|_| S3Error::invalid_argument("versionId", text, message))
+    S3Error::invalid_argument("versionId", text, message)
 }
 
 /// Splits a key that ends in `?versionId=ID`, which is how people paste a version into tools that know no
@@ -21,7 +26,7 @@ pub fn parse_version_id(text: &str) -> Result<VersionId, S3Error> {
 /// version at all (s3-rules 37).
 pub fn embedded_version(key: &ObjectKey) -> Option<(ObjectKey, VersionId)> {
     let (key, id) = key.as_str().rsplit_once("?versionId=")?;
-    Some((ObjectKey::parse(key).ok()?, VersionId::parse(id).ok()?))
+    Some((ObjectKey::parse(key).ok()?, VersionId::parse_any(id).ok()?))
 }
 
 #[cfg(test)]
@@ -33,10 +38,13 @@ mod tests {
 
     // versioning.md, "Version ids"
     #[test]
-    fn only_null_and_uuids_are_version_ids() {
+    fn a_version_id_is_visible_ascii() {
         assert_eq!(parse_version_id("null"), Ok(VersionId::Null));
         assert_eq!(parse_version_id(ID).map(|id| id.to_string()).as_deref(), Ok(ID));
-        for bad in ["", "Null", "x", &ID.to_uppercase(), &ID.replace('-', "")] {
+        for foreign in ["Null", "x", &ID.to_uppercase(), &ID.replace('-', "")] {
+            assert!(matches!(parse_version_id(foreign), Ok(VersionId::Foreign(_))), "{foreign}");
+        }
+        for bad in ["", "a b", "é"] {
             assert_eq!(parse_version_id(bad).expect_err(bad).code, ErrorCode::InvalidArgument, "{bad}");
         }
     }
@@ -54,7 +62,7 @@ mod tests {
             split(&format!("k?versionId=x?versionId={ID}")),
             Some(("k?versionId=x".to_owned(), ID.to_owned()))
         );
-        for text in ["k", "k?versionId=", "k?versionId=x", "?versionId=null", "k?versionid=null"] {
+        for text in ["k", "k?versionId=", "k?versionId=x y", "?versionId=null", "k?versionid=null"] {
             assert_eq!(split(text), None, "{text}");
         }
     }

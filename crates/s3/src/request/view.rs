@@ -9,6 +9,8 @@ use http::{HeaderMap, HeaderValue, Method, header};
 
 /// The header that makes any bucket's name one of a view, and that names the sequence in replies.
 pub const AT: &str = "x-esker-at";
+/// The header of replies about a moment before an import's end, whose value is `imported` (import 16).
+pub const PAST: &str = "x-esker-past";
 /// What separates a bucket's name from a moment. No bucket has it in its name.
 const SEPARATOR: &str = "--at-";
 

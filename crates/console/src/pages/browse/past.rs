@@ -54,6 +54,11 @@ pub(super) async fn entries(
         }
     };
     html! {
+        @if diff.as_ref().is_some_and(|diff| diff.imported) {
+            p.notice.warning {
+                "This moment is before the bucket’s import finished. Objects that the source had removed for good are missing."
+            }
+        }
         div.card.past {
             div.card-head {
                 p data-announce { "As it was on " strong { (time(at)) } ". Read only." } (folder.search_form())

@@ -5,11 +5,15 @@ use super::{checksum_kind, parties};
 use crate::reply::{Reply, xml};
 use esker_index::records::PartRecord;
 use esker_objects::upload::Upload;
-use esker_s3::S3Error;
 use esker_s3::request::operation::ListParts;
 use esker_s3::xml::results::{ListPartsResult, PartEntry};
+use esker_s3::{ErrorCode, S3Error};
 
 pub(in crate::ops) async fn run(cx: OpContext<'_>, request: &ListParts) -> Result<Reply, S3Error> {
+    if cx.allowed.bucket()?.is_filling() {
+        // Its uploads are its import's (import 34).
+        return Err(S3Error::new(ErrorCode::NoSuchUpload).with_extra("UploadId", request.upload.to_string()));
+    }
     let upload = Upload { bucket: &request.bucket, key: &request.key, id: request.upload };
     let (_, page) = cx.core.parts(upload, request.part_number_marker, usize::from(request.max_parts)).await?;
     let initiated = page.upload.initiated;

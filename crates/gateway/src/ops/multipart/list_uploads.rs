@@ -25,7 +25,11 @@ pub(in crate::ops) async fn run(cx: OpContext<'_>, request: &ListMultipartUpload
         after: after.clone(),
         limit: usize::from(*max_uploads),
     };
-    let (_, UploadsPage { entries, common_prefixes, next }) = cx.core.ask(bucket, query).await?;
+    let UploadsPage { entries, common_prefixes, next } = match cx.allowed.bucket()?.is_filling() {
+        // Its uploads are its import's (import 34).
+        true => UploadsPage::default(),
+        false => cx.core.ask(bucket, query).await?.1,
+    };
     let uploads = entries.into_iter().map(|entry| {
         Ok(UploadEntry {
             key: entry.key,

@@ -6,18 +6,31 @@ use crate::ops::OpContext;
 use crate::reply::Reply;
 use esker_client::api::{self, LifecycleState, Second, Timeline, TimelineStep, sorted};
 use esker_index::command::PutHistory;
-use esker_index::query::{GetHistory, GetSequences, History};
-use esker_objects::view::no_past;
+use esker_index::query::{CountChanges, GetHistory, GetSequences, History, LocateVersion};
 use esker_s3::request::operation::{GetBucketTimeline, PutBucketHistory};
 use esker_s3::{ErrorCode, S3Error};
-use esker_types::{BucketName, FormatLevel, Timestamp};
+use esker_types::{BucketName, FormatLevel, ObjectKey, Timestamp, VersionId};
 
 pub(super) async fn read(core: &Core, bucket: &BucketName) -> Result<History, S3Error> {
     Ok(core.ask(bucket, |bucket| GetHistory { bucket }).await?.1)
 }
 
-pub(in crate::ops) async fn get(cx: OpContext<'_>, bucket: &BucketName) -> Result<Reply, S3Error> {
+pub(in crate::ops) async fn get(
+    cx: OpContext<'_>,
+    bucket: &BucketName,
+    version: Option<&(ObjectKey, VersionId)>,
+) -> Result<Reply, S3Error> {
     let History { settings, past, sequence, last_modified } = read(cx.core, bucket).await?;
+    let located = match version {
+        Some((key, id)) => {
+            cx.core
+                .ask(bucket, |bucket| LocateVersion { bucket, key: key.clone(), version: id.clone() })
+                .await?
+                .1
+        }
+        None => None,
+    };
+    let access = cx.allowed.bucket()?;
     reply(&sorted(&api::History {
         days: settings.days,
         lifecycle: if settings.is_lifecycle_paused {
@@ -29,6 +42,9 @@ pub(in crate::ops) async fn get(cx: OpContext<'_>, bucket: &BucketName) -> Resul
         exact_since: past.map(|past| moment(past.exact_since.seconds() + 1)),
         sequence: sequence.0,
         seconds_ahead: last_modified.seconds().saturating_sub(cx.core.clock.local_now().seconds()),
+        filling: access.is_filling(),
+        boundary: access.boundary().map(|boundary| boundary.0),
+        version_sequence: located.map(|sequence| sequence.0),
     }))
 }
 
@@ -36,7 +52,7 @@ pub(in crate::ops) async fn put(cx: OpContext<'_>, input: &PutBucketHistory) -> 
     let PutBucketHistory { ref bucket, days, is_lifecycle_paused } = *input;
     cx.core.metadata.needs_level(cx.core.route(bucket).await?.0.group, FormatLevel::Four)?;
     cx.core.command(bucket, |bucket| PutHistory { bucket, days, is_lifecycle_paused }.into()).await?;
-    get(cx, bucket).await
+    get(cx, bucket, None).await
 }
 
 pub(in crate::ops) async fn timeline(cx: OpContext<'_>, input: &GetBucketTimeline) -> Result<Reply, S3Error> {
@@ -44,18 +60,29 @@ pub(in crate::ops) async fn timeline(cx: OpContext<'_>, input: &GetBucketTimelin
         return Err(S3Error::message(ErrorCode::InvalidArgument, "The timeline ends before it begins."));
     }
     let history = read(cx.core, &input.bucket).await?;
-    let first = history.past.ok_or_else(no_past)?.exact_since.seconds() + 1;
+    let Some(past) = history.past else { return Err(cx.core.no_past(&input.bucket).await) };
+    let first = past.exact_since.seconds() + 1;
     let end = cx.core.now().max(history.last_modified).seconds() + 1;
     let seconds =
         edges(input.from.unwrap_or(first).max(first), input.to.unwrap_or(end).min(end), input.steps);
     let (_, sequences) =
         cx.core.ask(&input.bucket, |bucket| GetSequences { bucket, seconds: seconds.clone() }).await?;
-    let steps = seconds.windows(2).zip(sequences.windows(2)).map(|(seconds, sequences)| TimelineStep {
-        from: moment(seconds[0]),
-        to: moment(seconds[1]),
-        changes: sequences[1].0.saturating_sub(sequences[0].0),
-        sequence: sequences[1].0,
-    });
+    let counts = match cx.allowed.bucket()?.is_imported() {
+        // Below the boundary a difference of sequences is no count (import 17).
+        true => {
+            cx.core.ask(&input.bucket, |bucket| CountChanges { bucket, seconds: seconds.clone() }).await?.1
+        }
+        false => sequences.windows(2).map(|pair| pair[1].0.saturating_sub(pair[0].0)).collect(),
+    };
+    let steps =
+        seconds.windows(2).zip(sequences.windows(2)).zip(counts).map(|((seconds, sequences), changes)| {
+            TimelineStep {
+                from: moment(seconds[0]),
+                to: moment(seconds[1]),
+                changes,
+                sequence: sequences[1].0,
+            }
+        });
     reply(&sorted(&Timeline { steps: steps.collect() }))
 }
 

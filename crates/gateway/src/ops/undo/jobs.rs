@@ -1,6 +1,6 @@
 //! `?esker-jobs`: starting, watching and controlling undo jobs (undo 14).
 
-use super::{goal_and_base, reply, shown_effect, shown_goal};
+use super::{check_exact, goal_and_base, reply, shown_effect, shown_goal};
 use crate::ops::OpContext;
 use crate::reply::Reply;
 use bytes::Bytes;
@@ -39,6 +39,7 @@ pub(in crate::ops) async fn run(cx: OpContext<'_>, input: &UndoJobs) -> Result<R
         UndoAction::Start { to, base, planned, accepts_incomplete } => {
             let base = base.map(Moment::Sequence);
             let (goal, base) = goal_and_base(cx, &input.bucket, (to, base), accepts_incomplete).await?;
+            check_exact(cx, goal)?;
             let (prefix, creator) = (input.prefix.clone(), jobs.creator()?);
             jobs.start(UndoSpec { prefix, goal, base, planned, creator }).await?
         }

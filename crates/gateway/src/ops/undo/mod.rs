@@ -37,12 +37,14 @@ pub(super) async fn diff(cx: OpContext<'_>, input: &DiffBucket) -> Result<Reply,
         api::Difference { key: key.to_string(), before: before.map(shown), after: after.map(shown), undo }
     });
     let (differences, incomplete) = (differences.collect(), matches!(from, UndoGoal::Incomplete(_)));
-    reply(&api::Diff { from: shown_goal(from), to: to.0, differences, next: page.next, incomplete })
+    let imported = is_imported(cx, from)?;
+    reply(&api::Diff { from: shown_goal(from), to: to.0, differences, next: page.next, incomplete, imported })
 }
 
 pub(super) async fn undo(cx: OpContext<'_>, input: &UndoBucket) -> Result<Reply, S3Error> {
     let UndoBucket { bucket, to, base, prefix, after } = input;
     let (to, base) = span(cx, bucket, *to, base.map(Moment::Sequence)).await?;
+    check_exact(cx, UndoGoal::Exact(to))?;
     let limit = CommandBody::UNDO_KEYS_MAX;
     let page = differences(cx, bucket, (UndoGoal::Exact(to), base), prefix, after.as_ref(), limit).await?;
     let mut told = UndoStep { to: to.0, base: base.0, next: page.next, ..UndoStep::default() };
@@ -104,7 +106,25 @@ async fn goal_and_base(
         return Ok((UndoGoal::Incomplete(from), base));
     }
     let (from, base) = span(cx, bucket, from, to).await?;
-    Ok((UndoGoal::Exact(from), base))
+    let goal = UndoGoal::Exact(from);
+    let is_incomplete = accepts_incomplete && is_imported(cx, goal)?;
+    Ok((if is_incomplete { UndoGoal::Incomplete(goal.moment()) } else { goal }, base))
+}
+
+/// Whether the goal is a change before the end of the bucket's import.
+fn is_imported(cx: OpContext<'_>, goal: UndoGoal) -> Result<bool, S3Error> {
+    let bucket = cx.allowed.bucket()?;
+    Ok(matches!(goal.moment(), Moment::Sequence(at) if bucket.has_imported_past(at)))
+}
+
+/// Refuses an exact undo to an imported moment: it would delete keys whose versions of then the source has removed (import 16).
+fn check_exact(cx: OpContext<'_>, goal: UndoGoal) -> Result<(), S3Error> {
+    if matches!(goal, UndoGoal::Exact(_)) && is_imported(cx, goal)? {
+        let message = "The moment is before the bucket's import finished, so what the source had removed for good is unknown. \
+                       To restore the versions that are left, use `esker undo --incomplete`.";
+        return Err(S3Error::message(ErrorCode::InvalidRequest, message));
+    }
+    Ok(())
 }
 
 /// The sequences of both moments; the second one is now if it is not given.

@@ -117,6 +117,17 @@ impl Operation {
         }
     }
 
+    /// The version id that its head names, if that is one which only imported buckets accept, and the bucket that it is of.
+    pub fn foreign_id(&self) -> Option<(&BucketName, &VersionId)> {
+        let Facts { bucket, version, source, .. } = self.facts();
+        let named = match (self, source) {
+            (Operation::ListObjectVersions(op), _) => bucket.zip(op.marker.as_ref()?.version.as_ref()),
+            (_, Some(source)) => Some((&source.bucket, source.version.as_ref()?)),
+            (_, None) => bucket.zip(version),
+        };
+        named.filter(|(_, id)| matches!(id, VersionId::Foreign(_)))
+    }
+
     /// The operation's name in the S3 API reference.
     pub fn name(&self) -> &'static str {
         self.facts().name

@@ -1,6 +1,6 @@
 //! Inputs of Esker's own operations on the past of a bucket.
 
-use esker_types::{BucketName, Moment, Sequence};
+use esker_types::{BucketName, Moment, ObjectKey, Sequence, VersionId};
 
 /// `GET /bucket?esker-diff`
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -116,6 +116,8 @@ pub struct GetBucketTimeline {
 pub struct GetBucketHistory {
     /// The bucket.
     pub bucket: BucketName,
+    /// A version whose sequence is wanted. An imported id does not carry it.
+    pub version: Option<(ObjectKey, VersionId)>,
 }
 
 /// `POST /bucket?esker-history`. What is not given stays.

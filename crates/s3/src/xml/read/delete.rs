@@ -6,7 +6,7 @@ use crate::request::target::parse_key;
 use crate::request::version::parse_version_id;
 use crate::xml::tree::Element;
 use esker_types::limits::DELETE_OBJECTS_MAX;
-use esker_types::{ETagCondition, ObjectKey, VersionId};
+use esker_types::{ETagCondition, ForeignId, ObjectKey, VersionId};
 
 /// What DeleteObjects asks for.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -35,6 +35,18 @@ pub struct DeleteEntry {
     pub version: Option<String>,
     /// What to delete, or why the entry fails.
     pub target: Result<DeleteTarget, S3Error>,
+}
+
+impl DeleteRequest {
+    /// Fails the entries with foreign ids like those with malformed ones, for a bucket that was not imported.
+    pub fn refuse_foreign_ids(&mut self) {
+        for DeleteEntry { version, target, .. } in &mut self.entries {
+            let is_foreign = version.as_deref().is_some_and(|id| ForeignId::parse(id).is_ok());
+            if is_foreign && !target.as_ref().is_err_and(|error| error.code == ErrorCode::NotImplemented) {
+                *target = Err(ErrorCode::NoSuchVersion.into());
+            }
+        }
+    }
 }
 
 /// What one entry deletes.
@@ -87,8 +99,8 @@ fn entry(object: &Element) -> Result<DeleteEntry, S3Error> {
 }
 
 fn target(key: &str, version: Option<&str>, etag: Option<&str>) -> Result<DeleteTarget, S3Error> {
-    // An entry with an empty VersionId must not become a delete without one, nor the other way round. An id that the
-    // server cannot have made names no version.
+    // An entry with an empty VersionId must not become a delete without one, nor the other way round. A malformed id
+    // names no version.
     let version = version.map(parse_version_id).transpose().map_err(|_| ErrorCode::NoSuchVersion)?;
     Ok(DeleteTarget { key: parse_key(key.to_owned())?, version, if_match: etag.map(parse_if_match) })
 }
@@ -116,8 +128,8 @@ mod tests {
         assert_eq!(target.version, Some(VersionId::Null));
         let target = only("<Key>k</Key><ETag>*</ETag>").expect("valid");
         assert_eq!(target.if_match, Some(ETagCondition::Any));
-        let target = only("<Key>k</Key><ETag>&quot;x&quot;</ETag>").expect("valid");
-        assert_eq!(target.if_match, Some(ETagCondition::Tags(vec![])), "no tag of ours: matches nothing");
+        let target = only("<Key>k</Key><ETag>&quot;x y&quot;</ETag>").expect("valid");
+        assert_eq!(target.if_match, Some(ETagCondition::Tags(vec![])), "no object has it");
     }
 
     // s3-rules 20
@@ -125,7 +137,7 @@ mod tests {
     fn a_wrong_entry_fails_alone() {
         let long = "k".repeat(1025);
         let content = format!(
-            "<Object><Key>a</Key><VersionId>x</VersionId></Object><Object><Key>b</Key></Object>\
+            "<Object><Key>a</Key><VersionId>x y</VersionId></Object><Object><Key>b</Key></Object>\
              <Object><Key>{long}</Key></Object><Object><Key>c</Key><VersionId></VersionId></Object>\
              <Object><Key>d</Key><Size>1</Size></Object>"
         );
@@ -137,7 +149,7 @@ mod tests {
             codes,
             [Some(NoSuchVersion), None, Some(KeyTooLong), Some(NoSuchVersion), Some(NotImplemented)]
         );
-        assert_eq!((entries[0].key.as_str(), entries[0].version.as_deref()), ("a", Some("x")));
+        assert_eq!((entries[0].key.as_str(), entries[0].version.as_deref()), ("a", Some("x y")));
     }
 
     // s3-rules 19

@@ -1,0 +1,36 @@
+//! Refuses by a request's head what depends on an import: foreign ids without one, and changes during one (import 2, 15).
+
+use super::Allowed;
+use crate::bucket_access::BucketAccess;
+use crate::handle::Objects;
+use crate::refusal::bucket_filling;
+use esker_access::Operation as Row;
+use esker_s3::request::version::invalid_version_id;
+use esker_s3::{ErrorCode, S3Error};
+use esker_types::{BucketName, VersionId};
+
+impl Objects {
+    /// Refuses a foreign id as malformed, unless the bucket was imported. Other ids cost no query.
+    ///
+    /// # Errors
+    /// `InvalidArgument`, also if there is no such bucket.
+    pub async fn check_version_id(&self, bucket: &BucketName, id: &VersionId) -> Result<(), S3Error> {
+        let VersionId::Foreign(id) = id else { return Ok(()) };
+        match self.bucket_access(bucket).await {
+            Ok(access) if access.is_imported() => Ok(()),
+            Err(error) if error.code != ErrorCode::NoSuchBucket => Err(error),
+            _ => Err(invalid_version_id(id.as_str())),
+        }
+    }
+}
+
+impl Allowed<'_> {
+    /// Refuses a request that is no read if its bucket is filling. The index would too, but only after the body is stored.
+    ///
+    /// # Errors
+    /// `InvalidBucketState`.
+    pub fn check_writable(&self) -> Result<(), S3Error> {
+        let is_filling = self.bucket.as_deref().is_some_and(BucketAccess::is_filling);
+        if is_filling && self.row != Row::DeleteBucket { Err(bucket_filling()) } else { Ok(()) }
+    }
+}
