@@ -22,6 +22,7 @@ mod proxy;
 mod request;
 mod retry;
 mod s3;
+pub mod source;
 pub mod text_file;
 mod transport;
 mod xml;

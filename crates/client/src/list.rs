@@ -106,7 +106,7 @@ impl Listing {
         Listing { kind, bucket: bucket.to_owned(), prefix: prefix.to_owned(), ..Listing::default() }
     }
 
-    fn request(&self) -> Request {
+    pub(crate) fn request(&self) -> Request {
         let (list, limit, marker, id) = match self.kind {
             ListKind::Objects => ("list-type=2", "max-keys", "continuation-token", ""),
             ListKind::Versions => ("versions", "max-keys", "key-marker", "version-id-marker"),
@@ -165,7 +165,7 @@ impl Pages {
 }
 
 impl Page {
-    fn parse(kind: ListKind, page: &Element) -> Result<Page, Error> {
+    pub(crate) fn parse(kind: ListKind, page: &Element) -> Result<Page, Error> {
         // Some servers ignore the request to encode. Amazon S3 encodes a space as `+`.
         let is_encoded = page.field("EncodingType") == "url";
         let key = |text: &str| match is_encoded {
@@ -183,8 +183,9 @@ impl Page {
             };
             let key = key(element.field(name))?;
             let size = if kind == EntryKind::Object { element.field("Size").parse().ok() } else { Some(0) };
-            let modified =
-                if time.is_empty() { Some(Timestamp(0)) } else { parse_iso8601(element.field(time)) };
+            // SeaweedFS does not say when an upload began.
+            let is_undated = time.is_empty() || (kind == EntryKind::Upload && element.find(time).is_none());
+            let modified = if is_undated { Some(Timestamp(0)) } else { parse_iso8601(element.field(time)) };
             let (Some(size), Some(modified)) = (size, modified) else {
                 return Err(Error::unreadable(format!("the entry {key} has no valid size or time")));
             };

@@ -4,3 +4,4 @@
 
 mod retries;
 mod sockets;
+mod source;

@@ -1,0 +1,189 @@
+//! A bucket of an S3 store as a [`SourceBucket`], and the capabilities that are detected when connecting to it.
+
+use super::folder_walk::FolderWalk;
+use super::walk::Walk;
+use super::{
+    Attachments, Configuration, DataStream, Description, KeyStream, KeyVersions, NULL_ID, OpenUploads,
+    Product, SourceBucket, SourceError, SourceKey, SourceVersion, buckets, product,
+};
+use crate::{Client, Error, Fields as _, ListKind, Listing, Method, Request, StatusCode};
+use async_trait::async_trait;
+use bytes::Bytes;
+use esker_s3::xml::Element;
+use esker_types::{ByteRange, Timestamp};
+use futures::stream::{self, Stream, StreamExt as _, TryStreamExt as _};
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+
+/// How the store lists a bucket.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum ListStyle {
+    /// ListObjectVersions as specified.
+    Versions,
+    /// ListObjectVersions as SeaweedFS implements it; see [`FolderWalk`].
+    Folders,
+    /// Only ListObjectsV2. Each object is a null version.
+    Objects,
+}
+
+/// A bucket that is read through a [`Client`]. Connect again for each pass, since Object Lock can be enabled at any time.
+#[derive(Clone, Debug)]
+pub struct S3Bucket {
+    pub(super) client: Client,
+    pub(super) name: String,
+    pub(super) product: Product,
+    pub(super) style: ListStyle,
+    pub(super) has_lock: bool,
+    pub(super) has_acls: bool,
+    /// Whether explicit requests for a version's tags and lock have succeeded. Until then, their absence from a list or from
+    /// headers may be due to a missing permission.
+    pub(super) may_read_attachments: Arc<AtomicBool>,
+}
+
+impl S3Bucket {
+    /// Checks that the bucket can be listed, and detects what the store supports, in at most four requests.
+    pub async fn connect(client: Client, name: &str) -> Result<S3Bucket, SourceError> {
+        let product = product(&client).await?;
+        let style = list_style(&client, name, product).await?;
+        let mut bucket = S3Bucket {
+            client,
+            name: name.to_owned(),
+            product,
+            style,
+            has_lock: false,
+            has_acls: product != Product::Minio,
+            may_read_attachments: Arc::default(),
+        };
+        bucket.has_lock = bucket.document(Configuration::ObjectLock).await?.is_some();
+        // This only saves requests, so a failure does no harm.
+        if bucket.has_acls
+            && let Ok(Some(document)) = bucket.document(Configuration::OwnershipControls).await
+        {
+            let controls = Element::parse_reply(&document, "OwnershipControls").unwrap_or_default();
+            bucket.has_acls = controls.field("Rule/ObjectOwnership") != "BucketOwnerEnforced";
+        }
+        Ok(bucket)
+    }
+
+    /// The store's product.
+    pub fn product(&self) -> Product {
+        self.product
+    }
+
+    /// False if the store lacks ListObjectVersions, so that only current objects are found.
+    pub fn lists_versions(&self) -> bool {
+        self.style != ListStyle::Objects
+    }
+
+    /// A request for a version. A store without versions may not understand `versionId=null`.
+    pub(super) fn request(&self, method: Method, key: &str, id: &str) -> Request {
+        let id = (self.lists_versions() || id != NULL_ID).then_some(id);
+        Request::object(method, &self.name, key).query_some("versionId", id)
+    }
+}
+
+async fn list_style(client: &Client, bucket: &str, product: Product) -> Result<ListStyle, SourceError> {
+    let listing = Listing { page_entries: Some(1), ..Listing::new(ListKind::Versions, bucket, "") };
+    let body = match client.send(listing.request()).await {
+        Ok(reply) => reply.into_body(),
+        Err(error) if error.status() == Some(StatusCode::NOT_IMPLEMENTED) => return Ok(ListStyle::Objects),
+        Err(error) => return Err(SourceError::of("s3:ListBucketVersions", error)),
+    };
+    if is_object_list(&body) {
+        return Ok(ListStyle::Objects);
+    }
+    let page = Element::parse_reply(&body, "ListVersionsResult").map_err(|_| Error::unreadable(&body))?;
+    Ok(match product {
+        Product::SeaweedFs => ListStyle::Folders,
+        // Behind a proxy, SeaweedFS can be recognized only by ignoring `encoding-type`. Its walk is right for other stores too.
+        Product::Other if page.find("EncodingType").is_none() => ListStyle::Folders,
+        _ => ListStyle::Versions,
+    })
+}
+
+/// Some stores ignore a subresource that they don't know, and list the bucket's objects instead.
+pub(super) fn is_object_list(body: &[u8]) -> bool {
+    Element::parse_reply(body, "ListBucketResult").is_ok()
+}
+
+fn flatten(batches: impl Stream<Item = Result<Vec<SourceKey>, SourceError>> + Send + 'static) -> KeyStream {
+    batches
+        .map_ok(|keys| stream::iter(keys.into_iter().map(Ok::<SourceKey, SourceError>)))
+        .try_flatten()
+        .boxed()
+}
+
+#[async_trait]
+impl SourceBucket for S3Bucket {
+    async fn created(&self) -> Result<Option<Timestamp>, SourceError> {
+        match buckets(&self.client).await {
+            Ok(all) => Ok(all.into_iter().find(|it| it.name == self.name).and_then(|it| it.created)),
+            Err(SourceError::Denied { .. }) => Ok(None),
+            Err(error) => Err(error),
+        }
+    }
+
+    async fn configuration(&self, kind: Configuration) -> Result<Option<Bytes>, SourceError> {
+        self.document(kind).await
+    }
+
+    async fn open_uploads(&self) -> Result<OpenUploads, SourceError> {
+        self.first_uploads().await
+    }
+
+    fn keys(&self, after: Option<&str>) -> KeyStream {
+        let (bucket, after) = (self.clone(), after.unwrap_or_default());
+        match self.style {
+            ListStyle::Folders => {
+                flatten(stream::try_unfold(FolderWalk::new(bucket, after), FolderWalk::advance))
+            }
+            ListStyle::Versions | ListStyle::Objects => {
+                flatten(stream::try_unfold(Walk::new(bucket, "", after), Walk::advance))
+            }
+        }
+    }
+
+    async fn versions(&self, key: &str) -> Result<KeyVersions, SourceError> {
+        match self.listed_versions(key).await? {
+            KeyVersions::Listed(versions) if versions.is_empty() => self.unlisted_versions(key).await,
+            versions => Ok(versions),
+        }
+    }
+
+    async fn attachments(&self, key: &str, version: &SourceVersion) -> Result<Attachments, SourceError> {
+        match self.listed_attachments(version) {
+            _ if version.is_delete_marker => Ok(Attachments::default()),
+            Some(listed) => Ok(listed.clone()),
+            None => self.request_attachments(key, version).await,
+        }
+    }
+
+    async fn describe(&self, key: &str, version: &SourceVersion) -> Result<Description, SourceError> {
+        self.head(key, version).await
+    }
+
+    async fn open(
+        &self,
+        key: &str,
+        version: &SourceVersion,
+    ) -> Result<(Description, DataStream), SourceError> {
+        self.get(key, version).await
+    }
+
+    async fn read(
+        &self,
+        key: &str,
+        version: &SourceVersion,
+        range: ByteRange,
+    ) -> Result<DataStream, SourceError> {
+        self.get_range(key, version, range).await
+    }
+
+    async fn has_grants(&self, key: &str, version: &SourceVersion) -> Result<bool, SourceError> {
+        Ok(self.has_acls && !version.is_delete_marker && self.request_grants(key, version).await?)
+    }
+
+    async fn is_gone(&self, key: &str, id: &str) -> Result<bool, SourceError> {
+        self.confirm_removal(key, id).await
+    }
+}

@@ -1,0 +1,59 @@
+//! The store as a whole: which product it is, and its buckets.
+
+use super::SourceError;
+use crate::{Client, Fields as _, ListedBucket, Method, Request};
+use esker_s3::times::parse_iso8601;
+use esker_s3::xml::Element;
+use esker_types::Timestamp;
+use http::HeaderMap;
+
+/// The products whose peculiarities are known.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Product {
+    /// MinIO.
+    Minio,
+    /// Amazon S3.
+    Amazon,
+    /// Another Esker.
+    Esker,
+    /// SeaweedFS.
+    SeaweedFs,
+    /// Any other, or one behind a proxy that replaces the `Server` header.
+    Other,
+}
+
+/// A bucket in the store's list.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct StoreBucket {
+    /// Its name, not validated.
+    pub name: String,
+    /// `None` if the store reports no valid date.
+    pub created: Option<Timestamp>,
+}
+
+/// Identifies the store. This needs no permission.
+pub async fn product(client: &Client) -> Result<Product, SourceError> {
+    let reply = client.exchange(Request::new(Method::GET, "/").query("max-buckets", 1)).await?;
+    let list = Element::parse_reply(reply.body(), "ListAllMyBucketsResult").unwrap_or_default();
+    Ok(match header(reply.headers(), "server").split([' ', '/']).next() {
+        Some("MinIO") => Product::Minio,
+        Some("AmazonS3") => Product::Amazon,
+        Some("Esker") => Product::Esker,
+        Some("SeaweedFS") => Product::SeaweedFs,
+        // MinIO names this owner whoever asks, also through a proxy.
+        _ if list.field("Owner/DisplayName") == "minio" => Product::Minio,
+        _ => Product::Other,
+    })
+}
+
+/// The buckets that the store lists for the client's credentials.
+pub async fn buckets(client: &Client) -> Result<Vec<StoreBucket>, SourceError> {
+    let listed = client.buckets().await.map_err(|error| SourceError::of("s3:ListAllMyBuckets", error))?;
+    let dated = |it: ListedBucket| StoreBucket { created: parse_iso8601(&it.created), name: it.name };
+    Ok(listed.into_iter().map(dated).collect())
+}
+
+/// The value of a header; empty if it is missing or not ASCII.
+pub(super) fn header<'a>(headers: &'a HeaderMap, name: &str) -> &'a str {
+    headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default()
+}

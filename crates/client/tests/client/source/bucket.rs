@@ -1,0 +1,76 @@
+//! Stores, configurations and unfinished uploads.
+
+use super::{Store, captured, minio, seaweed};
+use esker_client::source::{
+    Configuration, Product, S3Bucket, SourceBucket as _, SourceError, buckets, product,
+};
+
+#[tokio::test(start_paused = true)]
+async fn minio_is_recognized_behind_a_proxy_and_lists_creation_dates() {
+    let (store, client) = Store::new(&[]);
+    store.answer_with(|_| {
+        let mut reply = captured("minio buckets");
+        reply.headers_mut().insert("server", http::HeaderValue::from_static("nginx"));
+        reply
+    });
+    assert_eq!(product(&client).await, Ok(Product::Minio));
+    let first = buckets(&client).await.unwrap().remove(0);
+    assert_eq!((first.name.as_str(), first.created.unwrap().millis() % 60_000), ("flat", 17_071));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_missing_bucket_can_not_be_connected_to() {
+    let (_, client) = Store::new(&[("", "minio no bucket")]);
+    let error = S3Bucket::connect(client, "b").await.unwrap_err();
+    assert!(matches!(error, SourceError::Request(cause) if cause.is("NoSuchBucket")));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_configuration_is_missing_only_if_the_store_says_so() {
+    let (store, bucket) = minio().await;
+    for (kind, reply) in [
+        (Configuration::Policy, "minio policy"),
+        (Configuration::ObjectLock, "minio no object-lock"),
+        (Configuration::OwnershipControls, "minio not implemented"),
+        (Configuration::OwnershipControls, "weed ownership"),
+        (Configuration::Acl, "minio acl"),
+        (Configuration::Logging, "minio logging"),
+        (Configuration::RequestPayment, "minio requestPayment"),
+        (Configuration::Website, "weed ignored"),
+    ] {
+        store.follow(&[(kind.subresource(), reply)]);
+        assert_eq!(bucket.configuration(kind).await, Ok(None), "{reply}");
+    }
+    for reply in ["minio denied", "minio no bucket", "404", "503"] {
+        store.follow(&[("?policy", reply)]);
+        let error = bucket.configuration(Configuration::Policy).await.unwrap_err();
+        assert_eq!(error.to_string().contains("grant s3:GetBucketPolicy"), reply == "minio denied");
+    }
+    store.follow(&[("?object-lock", "minio lock")]);
+    let document = bucket.configuration(Configuration::ObjectLock).await.unwrap();
+    assert_eq!(document, Some(captured("minio lock").into_body()));
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_acl_counts_if_it_names_anyone_but_the_owner() {
+    let (store, bucket) = seaweed().await;
+    for (grantee, expected) in [("<ID>me</ID>", false), ("<ID>you</ID>", true), ("<URI>AllUsers</URI>", true)]
+    {
+        store.answer_with(move |_| {
+            let grants =
+                format!("<AccessControlList><Grant><Grantee>{grantee}</Grantee></Grant></AccessControlList>");
+            let policy =
+                format!("<AccessControlPolicy><Owner><ID>me</ID></Owner>{grants}</AccessControlPolicy>");
+            http::Response::new(policy.into())
+        });
+        assert_eq!(bucket.configuration(Configuration::Acl).await.unwrap().is_some(), expected);
+        assert_eq!(bucket.has_grants("k", &Default::default()).await, Ok(expected));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn uploads_without_a_date_are_listed() {
+    let (store, bucket) = seaweed().await;
+    store.follow(&[("?uploads", "weed uploads")]);
+    assert_eq!(bucket.open_uploads().await.unwrap().keys, ["up/load"]);
+}
