@@ -13,6 +13,7 @@ mod batch;
 mod cluster_jobs;
 mod departed_nodes;
 mod garbage;
+mod import;
 mod job;
 mod lifecycle;
 mod lost_nodes;
