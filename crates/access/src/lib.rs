@@ -18,6 +18,7 @@ mod condition;
 mod context;
 mod decide;
 mod ip_range;
+pub mod minio;
 mod needs;
 mod operation;
 mod ownership;

@@ -5,7 +5,7 @@ use std::fmt;
 
 /// A JSON value. Numbers are texts, since policies mean the same by `10` and `"10"`.
 #[derive(Clone, Debug, PartialEq)]
-pub(super) enum Json {
+pub(crate) enum Json {
     Null,
     Bool(bool),
     Number(String),
@@ -16,12 +16,12 @@ pub(super) enum Json {
 }
 
 impl Json {
-    pub(super) fn parse(text: &str) -> Result<Json, serde_json::Error> {
+    pub(crate) fn parse(text: &str) -> Result<Json, serde_json::Error> {
         serde_json::from_str(text)
     }
 
     /// A list of texts, or its only one.
-    pub(super) fn texts(texts: &[String]) -> Json {
+    pub(crate) fn texts(texts: &[String]) -> Json {
         match texts {
             [text] => Json::Text(text.clone()),
             _ => Json::List(texts.iter().cloned().map(Json::Text).collect()),

@@ -9,6 +9,7 @@ mod principals;
 mod print;
 
 pub use error::{MalformedPolicy, Problem};
+pub(crate) use json::Json;
 pub use kind::{PolicyKind, length_without_white_space};
 pub(crate) use principals::Relation;
 pub use principals::{EntityName, PrincipalName};

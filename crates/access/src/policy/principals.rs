@@ -151,7 +151,7 @@ impl Principals {
 }
 
 impl PrincipalName {
-    fn parse(kind: &str, text: &str) -> Option<PrincipalName> {
+    pub(crate) fn parse(kind: &str, text: &str) -> Option<PrincipalName> {
         match kind {
             AWS => PrincipalName::parse_aws(text),
             CANONICAL_USER => CanonicalId::parse(text).map(PrincipalName::CanonicalUser),

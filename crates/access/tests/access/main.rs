@@ -4,6 +4,8 @@ mod admission;
 mod cases;
 mod context;
 mod documents;
+mod minio;
+mod minio_decisions;
 mod people;
 mod prefixes;
 mod properties;

@@ -1,0 +1,159 @@
+//! Turns one statement of MinIO into the statements that mean the same here.
+
+use super::change::{ChangeKind, Notes};
+use super::draft::{Draft, List, names};
+use super::{actions, conditions, resources};
+use crate::action::{Action, Scope};
+use crate::policy::Effect;
+
+/// An upload needs these for its tags and its legal hold (access 20). In MinIO it needs only PutObject.
+const ON_UPLOAD: [Action; 2] = [Action::PutObjectLegalHold, Action::PutObjectTagging];
+/// Only uploads have this key (access 21).
+const UPLOAD_KEY: &str = "s3:ObjectCreationOperation";
+const ADMINISTRATION: [&str; 3] = ["iam:*", "sts:*", "esker:*"];
+
+/// Whom a statement is attached to.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Holder {
+    Identity,
+    Bucket,
+}
+
+/// Translates a statement of an identity or session policy.
+pub(super) fn of_identity(mut draft: Draft, notes: &mut Notes) -> Result<Vec<Draft>, String> {
+    if actions::name_administration(&draft.actions) {
+        if draft.effect == Effect::Allow || draft.actions.items.iter().any(|name| name.starts_with("s3:")) {
+            return Err("MinIO's admin:, kms: and sts: actions have no equivalent".to_owned());
+        }
+        // It may restrict a user who gets `admin` for MinIO's `consoleAdmin`.
+        draft.conditions.clear();
+        notes.add(ChangeKind::AdministrationDenied);
+        return Ok(vec![deny_administration(draft)]);
+    }
+    translate_terms(&mut draft, notes)?;
+    let is_administrative =
+        actions::imply_administration(&draft.actions) && resources::include_account(&draft.resources);
+    if draft.effect == Effect::Allow {
+        if is_administrative {
+            notes.add(ChangeKind::UnsupportedActions(vec!["admin:*".to_owned()]));
+        }
+        return Ok(allow(draft, Holder::Identity, notes));
+    }
+    let mut drafts = deny(draft.clone(), Holder::Identity, notes);
+    if is_administrative {
+        notes.add(ChangeKind::AddedActions(List::of(&ADMINISTRATION).items));
+        draft.conditions.retain(|clause| clause.key.starts_with("aws:"));
+        drafts.push(deny_administration(draft));
+    }
+    Ok(drafts)
+}
+
+/// Translates a statement of a bucket policy. MinIO consults it only for unsigned requests, whose name is empty.
+pub(super) fn of_bucket(mut draft: Draft, notes: &mut Notes) -> Result<Vec<Draft>, String> {
+    if draft.principals.is_negated || draft.principals.items.is_empty() {
+        return Err("it needs a `Principal`".to_owned());
+    }
+    let written = std::mem::take(&mut draft.principals.items).into_iter().map(|(_, name)| name);
+    let (everybody, named): (Vec<String>, Vec<String>) =
+        written.partition(|name| name.chars().all(|c| c == '*' || c == '?'));
+    notes.about(named, ChangeKind::InertPrincipals);
+    if everybody.is_empty() {
+        return Ok(Vec::new());
+    }
+    draft.principals.items.push(("AWS".to_owned(), "*".to_owned()));
+    translate_terms(&mut draft, notes)?;
+    if draft.effect == Effect::Deny {
+        notes.add(ChangeKind::BindsUsers);
+        return Ok(deny(draft, Holder::Bucket, notes));
+    }
+    notes.add(ChangeKind::AnonymousOnly);
+    draft.require("StringEquals", "aws:PrincipalType", "Anonymous");
+    Ok(allow(draft, Holder::Bucket, notes))
+}
+
+fn translate_terms(draft: &mut Draft, notes: &mut Notes) -> Result<(), String> {
+    resources::translate(&mut draft.resources, notes)?;
+    let effect = draft.effect;
+    draft.conditions.iter_mut().try_for_each(|clause| conditions::translate(clause, effect, notes))
+}
+
+fn deny_administration(draft: Draft) -> Draft {
+    Draft { actions: List::of(&ADMINISTRATION), resources: List::of(&["*"]), ..draft }
+}
+
+/// Whether a condition of the statement can't be relied on for this action.
+fn is_uncertain(draft: &Draft, action: Action) -> bool {
+    draft.conditions.iter().any(|clause| conditions::differs(clause, action))
+}
+
+fn match_buckets(draft: &mut Draft, actions: &[Action], holder: Holder, notes: &mut Notes) {
+    if holder == Holder::Identity && actions.iter().any(|action| action.scope() != Some(Scope::Object)) {
+        resources::match_buckets(draft, notes);
+    }
+}
+
+/// The statement for these actions, on uploads only (`Null` is `false`) or on other requests only.
+fn by_upload(draft: &Draft, actions: &[Action]) -> Option<Draft> {
+    let mut own = Draft { actions: List::of_actions(actions), ..draft.clone() };
+    own.require("Null", UPLOAD_KEY, if draft.effect == Effect::Allow { "false" } else { "true" });
+    (!actions.is_empty()).then_some(own)
+}
+
+fn allow(mut draft: Draft, holder: Holder, notes: &mut Notes) -> Vec<Draft> {
+    let (uncertain, mut allowed): (Vec<Action>, Vec<Action>) =
+        actions::allowed(&draft.actions, notes).into_iter().partition(|action| is_uncertain(&draft, *action));
+    notes.about(names(&uncertain), ChangeKind::StricterActions);
+    let mut on_upload: Vec<Action> = ON_UPLOAD.to_vec();
+    on_upload.retain(|action| allowed.contains(&Action::PutObject) && !allowed.contains(action));
+    // MinIO never lets an unsigned request change an existing retention.
+    if holder == Holder::Bucket && allowed.contains(&Action::PutObjectRetention) {
+        allowed.retain(|action| *action != Action::PutObjectRetention);
+        on_upload.push(Action::PutObjectRetention);
+    }
+    notes.about(names(&on_upload), ChangeKind::AllowedOnUpload);
+    let uploads = by_upload(&draft, &on_upload);
+
+    let includes_account = resources::include_account(&draft.resources);
+    match_buckets(&mut draft, &allowed, holder, notes);
+    if holder == Holder::Identity && uncertain.is_empty() && actions::are_all(&draft.actions) {
+        return allow_all(draft, includes_account, notes);
+    }
+    draft.actions = List::of_actions(&allowed);
+    (!allowed.is_empty()).then_some(draft).into_iter().chain(uploads).collect()
+}
+
+/// Keeps `s3:*`, since two statements that list its actions would not fit into a session policy. Of the actions that it gains
+/// on buckets and objects, those that could defeat a `Deny` are denied along with it.
+fn allow_all(mut draft: Draft, includes_account: bool, notes: &mut Notes) -> Vec<Draft> {
+    draft.actions = List::of(&["s3:*"]);
+    resources::exclude_account(&mut draft.resources);
+    if !includes_account {
+        return vec![draft];
+    }
+    notes.add(ChangeKind::BucketsOnly);
+    let actions = List::of_actions(&[Action::ListAllMyBuckets]);
+    let list_buckets = Draft { actions, resources: List::of(&["*"]), ..draft.clone() };
+    vec![draft, list_buckets]
+}
+
+fn deny(mut draft: Draft, holder: Holder, notes: &mut Notes) -> Vec<Draft> {
+    let mut denied = actions::denied(&draft.actions, notes);
+    match_buckets(&mut draft, &denied, holder, notes);
+
+    let uncertain: Vec<Action> =
+        denied.iter().copied().filter(|action| is_uncertain(&draft, *action)).collect();
+    notes.about(names(&uncertain), ChangeKind::StricterActions);
+    let mut regardless = Draft { actions: List::of_actions(&uncertain), ..draft.clone() };
+    regardless
+        .conditions
+        .retain(|clause| !uncertain.iter().any(|action| conditions::differs(clause, *action)));
+
+    let mut not_on_upload: Vec<Action> = ON_UPLOAD.to_vec();
+    not_on_upload.retain(|action| denied.contains(action) && !denied.contains(&Action::PutObject));
+    denied.retain(|action| !not_on_upload.contains(action));
+    notes.about(names(&not_on_upload), ChangeKind::NotDeniedOnUpload);
+    let others = by_upload(&draft, &not_on_upload);
+
+    draft.actions = actions::deny_list(&draft.actions, &denied);
+    [draft, regardless].into_iter().chain(others).filter(|draft| !draft.actions.items.is_empty()).collect()
+}
