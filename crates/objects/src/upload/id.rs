@@ -14,7 +14,7 @@ const CUSTOM: u8 = 8;
 
 /// A new id: the time, so that uploads of a key list in the order in which they were begun, then random bits, then the
 /// key's checksum.
-pub(super) fn new(objects: &Objects, key: &ObjectKey) -> UploadId {
+pub(crate) fn new(objects: &Objects, key: &ObjectKey) -> UploadId {
     let mut bytes = *objects.random.uuid_v7(objects.now().millis()).as_bytes();
     bytes[6] = CUSTOM << 4 | bytes[6] & 0xf;
     bytes[KEY_BYTES].copy_from_slice(ChecksumState::of(ChecksumAlgorithm::Crc32c, key.as_bytes()).digest());

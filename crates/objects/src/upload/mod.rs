@@ -5,6 +5,7 @@ mod complete;
 mod id;
 
 pub use id::may_be_of;
+pub(crate) use id::new as new_id;
 
 use crate::data::{DataKey, Pipeline, Source, Transform};
 use crate::encryption::NewEncryption;
