@@ -77,6 +77,18 @@ impl Client {
         Ok(Client::new(endpoint, tls, Proxies::from_environment()))
     }
 
+    /// As [`Client::connect`], with the text of the CA file.
+    pub fn connect_with_pem(
+        endpoint: Endpoint,
+        ca: Option<&str>,
+        ca_setting: &'static str,
+    ) -> Result<Client, Error> {
+        let tls = endpoint.is_https().then(|| ClientTls::trusting_pem(ca)).transpose();
+        let tls = tls.map_err(|error| Error::Config(error.to_string()))?;
+        let tls = tls.map(|tls| tls.configured_by(ca_setting));
+        Ok(Client::new(endpoint, tls, Proxies::from_environment()))
+    }
+
     /// A client with its own trust and proxies. An `https` endpoint needs `tls`.
     pub fn new(endpoint: Endpoint, tls: Option<ClientTls>, proxies: Proxies) -> Client {
         Client { endpoint: Some(endpoint), ..Client::over(Arc::new(Network::new(tls, proxies))) }

@@ -24,6 +24,8 @@ pub(crate) enum Purpose {
     RootKey,
     /// A session of the web console, which its browser keeps.
     Cookie,
+    /// The keys of an import's source, in its job's row.
+    SourceKeys,
 }
 
 impl Purpose {
@@ -34,6 +36,7 @@ impl Purpose {
             Purpose::Device => b"esker/mfa-device/1",
             Purpose::RootKey => b"esker/root-key/1",
             Purpose::Cookie => b"esker/cookie/1",
+            Purpose::SourceKeys => b"esker/source-keys/1",
         }
     }
 }
@@ -71,6 +74,16 @@ impl IdentityKey {
     /// Opens what [`seal_cookie`](Self::seal_cookie) made.
     pub fn open_cookie(&self, name: &str, sealed: &[u8]) -> Option<Vec<u8>> {
         self.open(Purpose::Cookie, name, sealed)
+    }
+
+    /// Seals the keys of an import's source with a random salt. They open only for the same source.
+    pub fn seal_source_keys(&self, source: &str, salt: [u8; 16], keys: &[u8]) -> Option<Vec<u8>> {
+        self.seal(Purpose::SourceKeys, source, salt, keys)
+    }
+
+    /// Opens what [`seal_source_keys`](Self::seal_source_keys) made.
+    pub fn open_source_keys(&self, source: &str, sealed: &[u8]) -> Option<Vec<u8>> {
+        self.open(Purpose::SourceKeys, source, sealed)
     }
 
     /// Tells the key from others, and nothing of the key.

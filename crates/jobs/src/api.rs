@@ -4,7 +4,8 @@
 
 use crate::request::{Filter, Steer, bucket_name, no_such_job, required, visible};
 use crate::stored::StoredJobs;
-use crate::{batch, cluster_jobs, undo};
+use crate::{batch, cluster_jobs, import, undo};
+use esker_access::Action;
 use esker_client::api::jobs::{Job, JobPage, JobStatus};
 use esker_objects::Objects;
 use esker_objects::authorize::Sender;
@@ -29,6 +30,7 @@ impl JobApi for UserJobs {
         sender: &'a Sender<'a>,
         method: &'a Method,
         query: &'a str,
+        body: &'a [u8],
     ) -> BoxFuture<'a, Result<String, S3Error>> {
         Box::pin(async move {
             let given = Query::parse(query)?;
@@ -36,14 +38,19 @@ impl JobApi for UserJobs {
             let steer = match (method.as_str(), action) {
                 ("GET", "list") => return json(&self.list(sender, &given).await?),
                 ("GET", "show") => return json(&self.show(sender, required(&given, "id")?).await?),
+                ("GET", "origin") => {
+                    sender.may_operate(Action::Import)?;
+                    let bucket = bucket_name(required(&given, "bucket")?)?;
+                    return json(&import::status(&self.objects, &bucket).await?.1);
+                }
                 ("POST", "start") => {
-                    return json(&self.start(sender, required(&given, "kind")?, &given).await?);
+                    return json(&self.start(sender, required(&given, "kind")?, &given, body).await?);
                 }
                 ("POST", "pause") => Steer::Pause,
                 ("POST", "resume") => Steer::Resume,
                 ("POST", "cancel") => Steer::Cancel,
                 _ => {
-                    let message = "The action must be list or show with GET, or start, pause, resume or cancel with POST.";
+                    let message = "The action must be list, show or origin with GET, or start, pause, resume or cancel with POST.";
                     return Err(S3Error::invalid_argument("action", action, message));
                 }
             };
@@ -79,14 +86,21 @@ impl UserJobs {
         visible(job)?.flatten().ok_or_else(no_such_job)
     }
 
-    /// Starts a stored job that acts as the sender. `given` has the kind's parameters.
+    /// Starts a stored job that acts as the sender. `given` has the kind's parameters, and `body` an import's.
     ///
     /// # Errors
     /// The kind's refusals; `NotImplemented` below format level 5; `OperationAborted` if there are too many jobs.
-    pub async fn start(&self, sender: &Sender<'_>, kind: &str, given: &Query) -> Result<Job, S3Error> {
+    pub async fn start(
+        &self,
+        sender: &Sender<'_>,
+        kind: &str,
+        given: &Query,
+        body: &[u8],
+    ) -> Result<Job, S3Error> {
         audited(|notes| notes.resource = Some(format!("start {kind}")));
-        let job = self.stored.start(sender, kind, given).await?;
-        audited(|notes| notes.resource = Some(format!("start {} {}", job.id, job.subject())));
+        let job = self.stored.start(sender, kind, given, body).await?;
+        let source = job.parameters.get("source").map(|source| format!(" from {source}")).unwrap_or_default();
+        audited(|notes| notes.resource = Some(format!("start {} {}{source}", job.id, job.subject())));
         Ok(job)
     }
 

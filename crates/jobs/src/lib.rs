@@ -32,6 +32,7 @@ mod usage_history;
 
 pub use api::UserJobs;
 pub use departed_nodes::RaftMembers;
+pub use import::{HttpSources, ImportSource, Sources};
 pub use runner::{Jobs, Pacer};
 pub use settings::{JobSettings, WalkTiming};
 pub use start::{JobComponents, UserJobComponents};

@@ -4,6 +4,7 @@ use crate::api::UserJobs;
 use crate::batch::Batch;
 use crate::departed_nodes::{DepartedNodes, RaftMembers};
 use crate::garbage::Garbage;
+use crate::import::Sources;
 use crate::job::LeaderJob;
 use crate::lifecycle::{Lifecycle, Steps};
 use crate::lost_nodes::LostNodes;
@@ -61,6 +62,8 @@ pub struct UserJobComponents {
     pub local: Option<Arc<dyn Transport>>,
     /// The audit log, if there is one.
     pub removal_log: Option<Arc<dyn RemovalLog>>,
+    /// How imports reach their sources.
+    pub sources: Arc<dyn Sources>,
     /// Slows bulk work down while clients write.
     pub pacer: Pacer,
 }
@@ -68,12 +71,12 @@ pub struct UserJobComponents {
 impl Jobs {
     /// Starts to run this process's share of the jobs that act for users.
     pub fn start_for_users(&self, components: UserJobComponents) -> UserJobs {
-        let UserJobComponents { objects, local, removal_log, pacer } = components;
+        let UserJobComponents { objects, local, removal_log, sources, pacer } = components;
         self.share(Undo(Arc::clone(&objects)), pacer.clone());
         if let Some(local) = local {
             self.share(Batch::new(Arc::clone(&objects), local), pacer.clone());
         }
-        let stored = StoredJobs::new(Arc::clone(&objects), removal_log);
+        let stored = StoredJobs::new(Arc::clone(&objects), removal_log, sources);
         self.share(stored.clone(), pacer);
         UserJobs { objects, stored }
     }

@@ -8,12 +8,14 @@ use http::Method;
 
 /// Answers `/_esker/Jobs`.
 pub trait JobApi: Send + Sync {
-    /// Returns the JSON reply. The sender is authenticated, but not yet authorized for anything.
+    /// Returns the JSON reply. The sender is authenticated, but not yet authorized for anything. `body` is covered by the
+    /// signature; it may hold another store's keys, and must never be logged.
     fn answer<'a>(
         &'a self,
         sender: &'a Sender<'a>,
         method: &'a Method,
         query: &'a str,
+        body: &'a [u8],
     ) -> BoxFuture<'a, Result<String, S3Error>>;
 }
 

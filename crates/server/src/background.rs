@@ -8,7 +8,7 @@ use crate::settings::Settings;
 use esker_cluster::background::{Background, BackgroundComponents, BackgroundSettings};
 use esker_cluster::{Damage, DamageSink, ReplicatedStore, StorageNodes};
 use esker_gateway::Gateway;
-use esker_jobs::{JobComponents, JobSettings, Jobs, Pacer, UserJobComponents};
+use esker_jobs::{HttpSources, JobComponents, JobSettings, Jobs, Pacer, UserJobComponents};
 use esker_storage::NodeStore;
 use esker_types::{BlobId, NodeId, NodeRole};
 use std::num::{NonZeroU64, NonZeroUsize};
@@ -94,7 +94,8 @@ impl BackgroundWork {
 /// Runs the jobs that act for users beside a gateway, until `stop` is cancelled.
 pub(crate) fn start_user_jobs(gateway: &Gateway, pacer: Pacer, stop: &CancellationToken) {
     let (objects, local) = (gateway.objects(), Some(Arc::new(gateway.local_client()) as _));
-    let components = UserJobComponents { objects, local, removal_log: gateway.removal_log(), pacer };
+    let (removal_log, sources) = (gateway.removal_log(), Arc::new(HttpSources));
+    let components = UserJobComponents { objects, local, removal_log, sources, pacer };
     let jobs = Jobs::new(stop);
     gateway.serve_jobs(Arc::new(jobs.start_for_users(components)));
     // A gateway that stops waits for these tasks, among which are the removals that jobs have under way.

@@ -60,6 +60,19 @@ impl ClientTls {
             Some(file) => named_by(file, disk)?,
             None => Vec::new(),
         };
+        ClientTls::trusting_named(named)
+    }
+
+    /// As [`ClientTls::trusting`], with the file's text instead of its path.
+    ///
+    /// # Errors
+    /// There is nobody to trust.
+    pub fn trusting_pem(pem: Option<&str>) -> Result<ClientTls, TrustError> {
+        let named = pem.map(|pem| certificates(Path::new("the CA file"), pem.as_bytes())).transpose()?;
+        ClientTls::trusting_named(named.unwrap_or_default())
+    }
+
+    fn trusting_named(named: Vec<CertificateDer<'static>>) -> Result<ClientTls, TrustError> {
         let mut roots = RootCertStore::empty();
         if named.is_empty() {
             let found = rustls_native_certs::load_native_certs();

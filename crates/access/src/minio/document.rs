@@ -134,7 +134,7 @@ impl<'a> Document<'a> {
             match Policy::parse(&text, self.kind) {
                 Ok(_) => break Some(text),
                 Err(error) => {
-                    self.leave_out(number, dropped(effect, format!("the policy {}", error.problem)))
+                    self.leave_out(number, dropped(effect, format!("the policy {}", error.problem)));
                 }
             }
         };

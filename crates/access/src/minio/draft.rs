@@ -72,7 +72,7 @@ impl Draft {
             match name.as_str() {
                 "Sid" => draft.sid = texts(value)?.pop().filter(|sid| !sid.is_empty()),
                 "Effect" => {
-                    has_effect = matches!(value, Json::Text(text) if text == "Allow" || text == "Deny")
+                    has_effect = matches!(value, Json::Text(text) if text == "Allow" || text == "Deny");
                 }
                 "Principal" | "NotPrincipal" if draft.principals.items.is_empty() => {
                     draft.principals = List { is_negated, items: principals(value)? };

@@ -11,6 +11,29 @@ pub const VERIFY: &str = "import-verify";
 /// The kind that copies, verifies and opens a bucket.
 pub const FINISH: &str = "import-finish";
 
+// The reasons of these jobs' failures; each item adds its own cause. A job keeps only 8 reasons, so there must be no more.
+/// A version or an unfinished upload is missing here.
+pub const NOT_COPIED: &str = "not copied";
+/// A version was copied without one of its properties.
+pub const INCOMPLETE: &str = "copied only in part";
+/// A bucket's setting, or a part of it, is missing here.
+pub const SETTING_LOST: &str = "setting not kept";
+/// A version or a setting differs from the source's, or could not be compared.
+pub const DIFFERS: &str = "not the same as at the source";
+/// The source changed during the job. The bucket is not opened, even with `accept_losses`.
+pub const STILL_CHANGING: &str = "the source still changes";
+/// A note: a date was moved by 1 ms or more (import 13).
+pub const DATE_SHIFTED: &str = "date shifted to keep the order, or out of the future";
+/// A note: a setting has another form here, or was changed on request.
+pub const ADAPTED: &str = "setting adapted";
+/// A note: a version had another storage class (import 10).
+pub const STORAGE_CLASS: &str = "storage class became STANDARD";
+
+/// Whether a failure with this reason is only a note, and no loss.
+pub fn is_note(reason: &str) -> bool {
+    [DATE_SHIFTED, ADAPTED, STORAGE_CLASS].contains(&reason)
+}
+
 /// The body of the request that starts one of these jobs. It has the source's keys, so none of it travels in the URL.
 #[derive(Clone, Default, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields, rename_all = "camelCase")]

@@ -79,6 +79,13 @@ pub struct JobFailure {
     pub items: Vec<String>,
 }
 
+impl JobFailure {
+    /// Whether its items need no attention: `verify` has repaired them, or an import has adapted them.
+    pub fn is_note(&self) -> bool {
+        self.reason == REPAIRED || super::import::is_note(&self.reason)
+    }
+}
+
 /// A page of jobs.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct JobPage {
@@ -89,10 +96,10 @@ pub struct JobPage {
 }
 
 impl Job {
-    /// How many items still need attention. `verify` also lists the versions that it has repaired as failures.
+    /// How many items still need attention: all failures but the notes.
     pub fn unresolved(&self) -> u64 {
-        let repaired = self.failures.iter().filter(|failure| failure.reason == REPAIRED);
-        self.failed.saturating_sub(repaired.map(|failure| failure.count).sum())
+        let notes = self.failures.iter().filter(|failure| failure.is_note());
+        self.failed.saturating_sub(notes.map(|failure| failure.count).sum())
     }
 
     /// What it works on, in a few words. Users' text is not yet safe to print.
@@ -167,14 +174,16 @@ impl Client {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::api::import::{DATE_SHIFTED, NOT_COPIED};
 
     #[test]
-    fn repaired_versions_need_no_attention() {
+    fn repaired_and_adapted_versions_need_no_attention() {
         let failure =
             |reason: &str, count| JobFailure { reason: reason.to_owned(), count, items: Vec::new() };
         let unresolved = |failed, failures| Job { failed, failures, ..Job::default() }.unresolved();
         assert_eq!(unresolved(3, vec![failure(REPAIRED, 3)]), 0);
         assert_eq!(unresolved(5, vec![failure(REPAIRED, 3), failure("locked", 2)]), 2);
+        assert_eq!(unresolved(3, vec![failure(DATE_SHIFTED, 2), failure(NOT_COPIED, 1)]), 1);
         assert_eq!(unresolved(4, Vec::new()), 4);
     }
 }

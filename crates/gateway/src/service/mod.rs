@@ -187,7 +187,7 @@ impl S3Service {
         match destination {
             // In boxes, since every request would be larger for them.
             Destination::Operator(action) => Box::pin(self.operate(arrival, action, progress)).await,
-            Destination::Jobs => Box::pin(self.answer_jobs(arrival, progress)).await,
+            Destination::Jobs => Box::pin(self.answer_jobs(arrival, body, progress)).await,
             Destination::Call => {
                 let doors = Doors { authenticator: &self.authenticator, throttle: &self.throttle };
                 let call = self.calls.answer(doors, arrival, body, id, &mut progress.operation);

@@ -4,10 +4,13 @@ use super::{Progress, S3Service};
 use crate::arrival::Arrival;
 use crate::operator::OperatorAction;
 use crate::reply::{Reply, json};
+use crate::request_body::RequestBody;
 use crate::request_trace;
 use esker_access::Principal;
 use esker_objects::authorize::Authenticated;
 use esker_objects::observer;
+use esker_s3::auth::Payload;
+use esker_s3::body::{BodyKind, BodyPlan, BodyReader};
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::{FormatLevel, GroupId};
 use hyper::http::{Method, StatusCode};
@@ -48,6 +51,7 @@ impl S3Service {
     pub(super) async fn answer_jobs(
         &self,
         arrival: Arrival<'_>,
+        body: &mut RequestBody,
         progress: &mut Progress,
     ) -> Result<Reply, S3Error> {
         let signed = self.signer(arrival, progress).await?;
@@ -57,10 +61,29 @@ impl S3Service {
         observer::audited(|notes| notes.is_change = is_change);
         let api = self.jobs.get().ok_or_else(|| S3Error::not_implemented("Jobs"))?;
         let sender = arrival.sender(Some(&signed));
-        Ok(json(
-            StatusCode::OK,
-            api.answer(&sender, &arrival.head.method, arrival.request_head().query).await?,
-        ))
+        let body = if is_change { self.signed_body(arrival, &signed, body).await? } else { Vec::new() };
+        let reply = api.answer(&sender, &arrival.head.method, arrival.request_head().query, &body).await?;
+        Ok(json(StatusCode::OK, reply))
+    }
+
+    /// Reads a small document. It must be signed, or whoever sees the request could replay it with another.
+    async fn signed_body(
+        &self,
+        arrival: Arrival<'_>,
+        signed: &Authenticated,
+        body: &mut RequestBody,
+    ) -> Result<Vec<u8>, S3Error> {
+        let plan = BodyPlan::parse(&arrival.request_head(), signed.payload.clone(), BodyKind::Document)?;
+        let (mut pipeline, mut bytes) = (self.core.pipeline(body.take(), BodyReader::new(plan)), Vec::new());
+        while let Some(piece) = pipeline.next().await? {
+            bytes.extend_from_slice(&piece);
+        }
+        pipeline.summary()?;
+        if !bytes.is_empty() && !matches!(signed.payload, Payload::Sha256(_)) {
+            let message = "The body must be signed: put its SHA-256 in x-amz-content-sha256.";
+            return Err(S3Error::message(ErrorCode::InvalidRequest, message));
+        }
+        Ok(bytes)
     }
 
     /// Who signed a request. Nobody may be anonymous here.

@@ -1,6 +1,7 @@
 //! Stored jobs in the API for all jobs.
 
-use super::{CREATOR_BYTES_MAX, KINDS, PARAMETERS_BYTES_MAX, Stored, StoredJobs, kind_named, name};
+use super::fillers::is_filler;
+use super::{CREATOR_BYTES_MAX, KINDS, Parameters, Prepared, Stored, StoredJobs, kind_named, name};
 use crate::request::{Filter, Steer, actions, no_such_job, visible};
 use esker_access::Action;
 use esker_client::api::jobs::{self as reply, Job, JobFailure};
@@ -20,7 +21,13 @@ use esker_types::{FormatLevel, GroupId};
 const RESERVED: usize = JobRecord::OWN_UNFINISHED_MAX;
 
 impl StoredJobs {
-    pub(crate) async fn start(&self, sender: &Sender<'_>, kind: &str, given: &Query) -> Result<Job, S3Error> {
+    pub(crate) async fn start(
+        &self,
+        sender: &Sender<'_>,
+        kind: &str,
+        given: &Query,
+        body: &[u8],
+    ) -> Result<Job, S3Error> {
         let objects = &*self.objects;
         let (name, kind) = kind_named(kind).ok_or_else(|| {
             let known: Vec<_> = KINDS.iter().map(|(name, _)| *name).collect();
@@ -32,7 +39,7 @@ impl StoredJobs {
         objects.metadata.needs_level(GroupId::DIRECTORY, FormatLevel::Five)?;
         // A key may have been activated through another gateway a moment ago.
         objects.identities.has_changed_since(objects.identities.latest().version()).await;
-        let (route, parameters) = kind.prepare(objects, sender, given).await?;
+        let Prepared { route, parameters, secret } = kind.prepare(self, sender, given, body).await?;
         let (creator, group) = (sender.creator()?, route.map_or(GroupId::DIRECTORY, |route| route.group));
         let spec = JobSpec {
             kind: name.to_owned(),
@@ -41,12 +48,15 @@ impl StoredJobs {
             owner: creator.owner().to_owned(),
             creator: creator.encode(),
         };
-        if spec.creator.len() > CREATOR_BYTES_MAX || spec.parameters.len() > PARAMETERS_BYTES_MAX {
+        if spec.creator.len() > CREATOR_BYTES_MAX || spec.parameters.len() > kind.parameters_bytes_max() {
             let message = "The request is too large to store with a job. Shorten its User-Agent and Referer headers, or its parameters.";
             return Err(S3Error::message(ErrorCode::InvalidArgument, message));
         }
+        if is_filler(&spec) {
+            self.cancel_fillers(group, spec.bucket).await?;
+        }
         let id = JobId(u32::try_from(objects.random.u64() >> 32).unwrap_or_default());
-        self.add(sender, group, StartJob { job: id, spec: spec.clone(), secret: None }).await?;
+        self.add(sender, group, StartJob { job: id, spec: spec.clone(), secret }).await?;
         // Without a runner here, another node takes it.
         let _ = self.handovers.send((group, id));
         // Nothing may fail from here on: the sender would not learn of the job.
@@ -173,13 +183,15 @@ fn describe(record: JobRecord) -> Job {
         JobState::Done => (reply::JobStatus::Done, None),
         JobState::Cancelled => (reply::JobStatus::Cancelled, None),
     };
+    let mut parameters: Parameters = serde_json::from_str(&record.spec.parameters).unwrap_or_default();
+    parameters.retain(|name, _| !name.starts_with('_'));
     let failures = record.failures.into_iter();
     Job {
         id,
         kind: record.spec.kind,
         state,
         reason,
-        parameters: serde_json::from_str(&record.spec.parameters).unwrap_or_default(),
+        parameters,
         creator: Creator::decode(&record.spec.creator).ok().map(|creator| creator.arn),
         created: Some(format_iso8601(record.created)),
         changed: record.changed,

@@ -5,17 +5,20 @@
 //!
 //! Noncurrent versions go in a pass of their own, first. Otherwise a job that stops within a key would leave an old version
 //! as the current one.
+//!
+//! In a filling bucket the job acts as its import: `esker:Import` decides, and neither the locks nor the policy that were copied
+//! from the source bind, since nobody could change them (import 2).
 
-use super::{Kind, Parameters, Progress, Stored, StoredJobs, name};
+use super::fillers::FILLING;
+use super::{Kind, Parameters, Prepared, Progress, Stored, StoredJobs, name};
 use crate::request::{Steer, authorize, authorize_prefix, bucket_name, required};
 use async_trait::async_trait;
 use esker_access::{Action, Operation as Row, Removal};
 use esker_index::command::{
-    AbortUpload, CommandBody, Expected, KeyRemovals, RemoveVersions, StepEnd, Target, VersionRemoval,
+    AbortUpload, CommandBody, Expected, Guard, KeyRemovals, RemoveVersions, StepEnd, Target, VersionRemoval,
 };
 use esker_index::outcome::{Done, Refusal};
 use esker_index::query::{UploadEntry, VersionEntry};
-use esker_objects::Objects;
 use esker_objects::authorize::{Allowed, Creator, Sender};
 use esker_objects::jobs::JobRemoval;
 use esker_objects::refusal::{needs_mfa_code, refused, s3_error};
@@ -42,17 +45,23 @@ type Failures = Vec<(String, String)>;
 impl Kind for Empty {
     async fn prepare(
         &self,
-        objects: &Objects,
+        jobs: &StoredJobs,
         sender: &Sender<'_>,
         given: &Query,
-    ) -> Result<(Option<Route>, Parameters), S3Error> {
+        _body: &[u8],
+    ) -> Result<Prepared, S3Error> {
+        let objects = &*jobs.objects;
         let (bucket, prefix) =
             (bucket_name(required(given, "bucket")?)?, given.get("prefix").unwrap_or_default());
         if !prefix.is_empty() && ObjectKey::parse(prefix.to_owned()).is_err() {
             return Err(S3Error::message(ErrorCode::InvalidArgument, "The prefix is longer than any key."));
         }
         let allowed = authorize_prefix(sender, &bucket, prefix).await?;
-        may_start(&allowed, prefix)?;
+        let is_filling = allowed.bucket()?.is_filling();
+        match is_filling {
+            true => may_empty_filling(sender)?,
+            false => may_start(&allowed, prefix)?,
+        }
         let (route, summary) = objects.bucket(&bucket).await?;
         if summary.mfa_delete == Some(MfaDelete::Enabled) {
             return Err(needs_mfa_code());
@@ -62,7 +71,11 @@ impl Kind for Empty {
             ("prefix", prefix.to_owned()),
             ("sequence", summary.sequence.0.to_string()),
         ];
-        Ok((Some(route), parameters.map(|(name, value)| (name.to_owned(), value)).into()))
+        let mut parameters: Parameters = parameters.map(|(name, value)| (name.to_owned(), value)).into();
+        if is_filling {
+            parameters.insert(FILLING.to_owned(), "true".to_owned());
+        }
+        Ok(Prepared::new(Some(route), parameters))
     }
 
     async fn may_see(&self, sender: &Sender<'_>, job: &Stored) -> Result<(), S3Error> {
@@ -71,11 +84,18 @@ impl Kind for Empty {
 
     async fn may_steer(&self, sender: &Sender<'_>, job: &Stored, steer: Steer) -> Result<(), S3Error> {
         let allowed = admit(sender, job).await?;
+        if is_filling(job) {
+            return may_empty_filling(sender);
+        }
         allowed.may_steer(&job.creator)?;
         if steer == Steer::Resume { may_start(&allowed, job.parameter("prefix")) } else { Ok(()) }
     }
 
     async fn step(&self, jobs: &StoredJobs, creator: &Sender<'_>, job: &Stored) -> Result<Progress, S3Error> {
+        if is_filling(job) {
+            may_empty_filling(creator)?;
+            jobs.become_sole_filler(job).await?;
+        }
         let position =
             job.position()?.unwrap_or_else(|| Position::start(job.parameter("bucket"), List::Noncurrent));
         let (allowed, bucket) = (admit(creator, job).await?, position.bucket_name()?);
@@ -89,7 +109,9 @@ impl Kind for Empty {
         let step = Emptying { jobs, job, allowed: &allowed, bucket: &bucket, route: job.route()?, reporter };
         let walk = |limit| Walk { route: step.route, prefix: job.parameter("prefix"), limit };
         let ((commands, failures), next) = if position.list == List::Uploads {
-            allowed.may_on_bucket(Row::ListMultipartUploads)?;
+            if !is_filling(job) {
+                allowed.may_on_bucket(Row::ListMultipartUploads)?;
+            }
             let (uploads, next) = walk(UPLOADS_PER_STEP).uploads(&jobs.objects, &position).await?;
             (step.abort(creator, uploads).await?, next)
         } else {
@@ -108,6 +130,19 @@ impl Kind for Empty {
             end: StepEnd { next: next.as_ref().map(Position::to_text), failures },
         })
     }
+}
+
+fn is_filling(job: &Stored) -> bool {
+    job.parameters.contains_key(FILLING)
+}
+
+/// Not a denial, after which the command would try to do the work itself.
+fn may_empty_filling(sender: &Sender<'_>) -> Result<(), S3Error> {
+    let message = "The bucket is being imported, so emptying it needs the permission esker:Import.";
+    sender.may_operate(Action::Import).map_err(|error| match error.code {
+        ErrorCode::AccessDenied => S3Error::message(ErrorCode::InvalidBucketState, message),
+        _ => error,
+    })
 }
 
 /// Refuses a sender who may list the prefix, but not have it emptied.
@@ -141,10 +176,20 @@ struct Emptying<'a> {
 }
 
 impl Emptying<'_> {
+    fn guarded(&self, command: CommandBody, changed: u64) -> CommandBody {
+        let command = self.job.guarded(command, changed);
+        if is_filling(self.job) { command.with(Guard::Filler) } else { command }
+    }
+
     async fn remove(&self, versions: Vec<VersionEntry>) -> Result<(u64, Failures), S3Error> {
         let newest = Sequence(self.job.parameter("sequence").parse().map_err(|_| ErrorCode::InternalError)?);
         let (mut permitted, mut failures) = (Vec::new(), Vec::new());
         for entry in versions {
+            // An import may have added versions with any sequence until this job replaced it.
+            if is_filling(self.job) {
+                permitted.push(entry);
+                continue;
+            }
             if entry.sequence > newest {
                 continue;
             }
@@ -186,7 +231,7 @@ impl Emptying<'_> {
             versions: versions.iter().map(removal).collect(),
         });
         let command = RemoveVersions { bucket: self.route.bucket, keys: keys.collect() }.into();
-        let command = self.job.guarded(command, versions.len() as u64);
+        let command = self.guarded(command, versions.len() as u64);
         let (reporter, versions, group) = (Arc::clone(&self.reporter), versions.to_vec(), self.route.group);
         // The command commits even if the step is dropped, and its removals still belong in the audit log.
         let task = self.jobs.objects.tasks.spawn(async move {
@@ -210,15 +255,17 @@ impl Emptying<'_> {
     ) -> Result<(u64, Failures), S3Error> {
         let (mut commands, mut failures) = (0, Vec::new());
         for UploadEntry { key, upload, record } in uploads {
-            if record.initiated > self.job.record.created {
+            if record.initiated > self.job.record.created && !is_filling(self.job) {
                 continue;
             }
             let operation = AbortMultipartUpload { bucket: self.bucket.clone(), key: key.clone(), upload };
             let aborted = async {
-                authorize(creator, Operation::AbortMultipartUpload(operation)).await?;
+                if !is_filling(self.job) {
+                    authorize(creator, Operation::AbortMultipartUpload(operation)).await?;
+                }
                 let abort =
                     AbortUpload { target: Target { bucket: self.route.bucket, key: key.clone() }, upload };
-                self.jobs.commit(self.route.group, self.job.guarded(abort.into(), 0)).await
+                self.jobs.commit(self.route.group, self.guarded(abort.into(), 0)).await
             };
             match aborted.await {
                 Err(error) if error.code == ErrorCode::AccessDenied => {

@@ -1,12 +1,10 @@
 //! `encrypt`: encrypts a bucket's unencrypted versions in place.
 
-use super::{Kind, Parameters, Progress, Stored, StoredJobs};
+use super::{Kind, Prepared, Progress, Stored, StoredJobs};
 use crate::request::{bucket_name, required};
 use async_trait::async_trait;
 use esker_access::Action;
-use esker_objects::Objects;
 use esker_objects::authorize::Sender;
-use esker_objects::route::Route;
 use esker_objects::walk::{List, Position};
 use esker_s3::S3Error;
 use esker_s3::request::query::Query;
@@ -17,14 +15,19 @@ pub(super) struct Encrypt;
 impl Kind for Encrypt {
     async fn prepare(
         &self,
-        objects: &Objects,
+        jobs: &StoredJobs,
         sender: &Sender<'_>,
         given: &Query,
-    ) -> Result<(Option<Route>, Parameters), S3Error> {
+        _body: &[u8],
+    ) -> Result<Prepared, S3Error> {
+        let objects = &*jobs.objects;
         sender.may_operate(Action::EncryptBucket)?;
         objects.active_key().await?;
         let bucket = bucket_name(required(given, "bucket")?)?;
-        Ok((Some(objects.fresh_route(&bucket).await?), [("bucket".to_owned(), bucket.to_string())].into()))
+        Ok(Prepared::new(
+            Some(objects.fresh_route(&bucket).await?),
+            [("bucket".to_owned(), bucket.to_string())].into(),
+        ))
     }
 
     async fn may_see(&self, sender: &Sender<'_>, _job: &Stored) -> Result<(), S3Error> {

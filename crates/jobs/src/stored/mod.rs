@@ -4,12 +4,17 @@
 mod api;
 mod empty;
 mod encrypt;
+mod fillers;
+mod import;
 mod rewrap;
 mod verify;
 
+use crate::import::{Goal, ImportSource, Sources};
 use crate::job::{Found, SharedKind, Step, StepError};
 use crate::request::Steer;
 use async_trait::async_trait;
+use bytes::Bytes;
+use esker_client::api::import::{COPY, FINISH, VERIFY};
 use esker_index::command::{ChangeJob, CommandBody, Guard, JobStep, StepEnd};
 use esker_index::query::{GetJob, ListJobs};
 use esker_index::records::{JobId, JobRecord, JobState};
@@ -23,7 +28,8 @@ use esker_s3::request::query::Query;
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::{FormatLevel, GroupId};
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::sync::{Mutex, broadcast};
 
@@ -33,6 +39,9 @@ pub(crate) const KINDS: &[(&str, &dyn Kind)] = &[
     ("rewrap", &rewrap::Rewrap),
     ("empty", &empty::Empty),
     ("verify", &verify::Verify),
+    (COPY, &import::Import(Goal::Copy)),
+    (VERIFY, &import::Import(Goal::Verify)),
+    (FINISH, &import::Import(Goal::Finish)),
 ];
 
 // All jobs of a group are read in one message of at most 16 MiB, so a row has to stay below 48 KiB.
@@ -44,19 +53,26 @@ const PARAMETERS_BYTES_MAX: usize = 7 * 1024;
 const FAILURE_BYTES_MAX: usize = 384;
 const PAUSE_REASON_BYTES_MAX: usize = 1024;
 
-/// A job's parameters by name. `bucket` and `prefix` mean the same for all kinds.
+/// A job's parameters by name. `bucket` and `prefix` mean the same for all kinds. The API does not show those that begin
+/// with `_`.
 pub(crate) type Parameters = BTreeMap<String, String>;
 
 /// A kind of stored job.
 #[async_trait]
 pub(crate) trait Kind: Sync {
-    /// Authorizes and checks a request to start a job. Returns the bucket that it writes to, if only one, and its parameters.
+    /// Authorizes and checks a request to start a job.
     async fn prepare(
         &self,
-        objects: &Objects,
+        jobs: &StoredJobs,
         sender: &Sender<'_>,
         given: &Query,
-    ) -> Result<(Option<Route>, Parameters), S3Error>;
+        body: &[u8],
+    ) -> Result<Prepared, S3Error>;
+
+    /// How long its parameters may be, as JSON.
+    fn parameters_bytes_max(&self) -> usize {
+        PARAMETERS_BYTES_MAX
+    }
 
     /// Refuses a sender who may not see the job.
     async fn may_see(&self, sender: &Sender<'_>, job: &Stored) -> Result<(), S3Error>;
@@ -68,6 +84,21 @@ pub(crate) trait Kind: Sync {
 
     /// Takes the step at the job's cursor, with the permissions that its creator has now.
     async fn step(&self, jobs: &StoredJobs, creator: &Sender<'_>, job: &Stored) -> Result<Progress, S3Error>;
+}
+
+/// What a new job's row gets from its kind.
+pub(crate) struct Prepared {
+    /// The bucket that it writes to, if only one.
+    route: Option<Route>,
+    parameters: Parameters,
+    /// Sealed keys, which are erased when the job ends.
+    secret: Option<Bytes>,
+}
+
+impl Prepared {
+    fn new(route: Option<Route>, parameters: Parameters) -> Prepared {
+        Prepared { route, parameters, secret: None }
+    }
 }
 
 /// What a kind's step leaves to commit.
@@ -86,6 +117,8 @@ pub(crate) struct Stored {
     kind: &'static dyn Kind,
     parameters: Parameters,
     creator: Creator,
+    /// An import's connection.
+    source: OnceLock<ImportSource>,
 }
 
 impl Stored {
@@ -93,7 +126,8 @@ impl Stored {
         let unreadable = || S3Error::message(ErrorCode::InternalError, "This release can't read the job.");
         let (_, kind) = kind_named(&record.spec.kind).ok_or_else(unreadable)?;
         let parameters = serde_json::from_str(&record.spec.parameters).map_err(|_| unreadable())?;
-        Ok(Stored { group, kind, parameters, creator: Creator::decode(&record.spec.creator)?, record })
+        let creator = Creator::decode(&record.spec.creator)?;
+        Ok(Stored { group, kind, parameters, creator, record, source: OnceLock::new() })
     }
 
     /// Empty if the job has no such parameter.
@@ -154,6 +188,9 @@ fn heartbeat(job: &JobRecord) -> u64 {
 pub(crate) struct StoredJobs {
     objects: Arc<Objects>,
     removal_log: Option<Arc<dyn RemovalLog>>,
+    sources: Arc<dyn Sources>,
+    /// How many commands this node's imports, and the rows of all its stored jobs, have taken.
+    proposed: Arc<AtomicU64>,
     handovers: broadcast::Sender<(GroupId, JobId)>,
     /// Held from counting a group's jobs until one is added.
     starting: Arc<Mutex<()>>,
@@ -161,10 +198,16 @@ pub(crate) struct StoredJobs {
 
 impl StoredJobs {
     /// `removal_log` is the audit log, if there is one.
-    pub(crate) fn new(objects: Arc<Objects>, removal_log: Option<Arc<dyn RemovalLog>>) -> StoredJobs {
+    pub(crate) fn new(
+        objects: Arc<Objects>,
+        removal_log: Option<Arc<dyn RemovalLog>>,
+        sources: Arc<dyn Sources>,
+    ) -> StoredJobs {
         StoredJobs {
             objects,
             removal_log,
+            sources,
+            proposed: Arc::default(),
             handovers: broadcast::Sender::new(JobRecord::UNFINISHED_MAX),
             starting: Arc::default(),
         }
@@ -177,6 +220,7 @@ impl StoredJobs {
     }
 
     async fn commit(&self, group: GroupId, command: CommandBody) -> Result<(), S3Error> {
+        self.proposed.fetch_add(1, Ordering::Relaxed);
         self.objects.metadata.propose(group, command, None).await.map(drop).map_err(s3_error)
     }
 

@@ -1,12 +1,10 @@
 //! `rewrap`: seals the data keys of all buckets with the active key.
 
-use super::{Kind, Parameters, Progress, Stored, StoredJobs};
+use super::{Kind, Prepared, Progress, Stored, StoredJobs};
 use async_trait::async_trait;
 use esker_access::Action;
 use esker_index::command::ChangeJob;
-use esker_objects::Objects;
 use esker_objects::authorize::Sender;
-use esker_objects::route::Route;
 use esker_s3::S3Error;
 use esker_s3::request::query::Query;
 
@@ -16,14 +14,16 @@ pub(super) struct Rewrap;
 impl Kind for Rewrap {
     async fn prepare(
         &self,
-        objects: &Objects,
+        jobs: &StoredJobs,
         sender: &Sender<'_>,
         given: &Query,
-    ) -> Result<(Option<Route>, Parameters), S3Error> {
+        _body: &[u8],
+    ) -> Result<Prepared, S3Error> {
+        let objects = &*jobs.objects;
         sender.may_operate(Action::RewrapEnvelopes)?;
         let from = given.get("from");
         objects.rewrap_target(from).await?;
-        Ok((None, from.map(|key| ("from".to_owned(), key.to_owned())).into_iter().collect()))
+        Ok(Prepared::new(None, from.map(|key| ("from".to_owned(), key.to_owned())).into_iter().collect()))
     }
 
     async fn may_see(&self, sender: &Sender<'_>, _job: &Stored) -> Result<(), S3Error> {

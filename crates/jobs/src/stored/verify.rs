@@ -1,7 +1,7 @@
 //! `verify`: reads all shards of the versions in one bucket or in all. It counts stripes, and lists the versions that had
 //! damage as its failures.
 
-use super::{Kind, Parameters, Progress, Stored, StoredJobs};
+use super::{Kind, Parameters, Prepared, Progress, Stored, StoredJobs};
 use crate::request::bucket_name;
 use async_trait::async_trait;
 use esker_access::Action;
@@ -33,15 +33,20 @@ struct Page {
 impl Kind for Verify {
     async fn prepare(
         &self,
-        objects: &Objects,
+        jobs: &StoredJobs,
         sender: &Sender<'_>,
         given: &Query,
-    ) -> Result<(Option<Route>, Parameters), S3Error> {
+        _body: &[u8],
+    ) -> Result<Prepared, S3Error> {
+        let objects = &*jobs.objects;
         sender.may_operate(Action::VerifyData)?;
         let Some(bucket) = given.get("bucket").map(bucket_name).transpose()? else {
-            return Ok((None, Parameters::new()));
+            return Ok(Prepared::new(None, Parameters::new()));
         };
-        Ok((Some(objects.fresh_route(&bucket).await?), [("bucket".to_owned(), bucket.to_string())].into()))
+        Ok(Prepared::new(
+            Some(objects.fresh_route(&bucket).await?),
+            [("bucket".to_owned(), bucket.to_string())].into(),
+        ))
     }
 
     // It names keys of all accounts, which the rights to see the status and change settings don't cover.

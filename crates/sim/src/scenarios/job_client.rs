@@ -49,7 +49,7 @@ impl<'a> JobClient<'a> {
     }
 
     async fn call(&self, method: Method, query: &str) -> Result<String, S3Error> {
-        self.api.answer(&root(&self.session.objects), &method, query).await
+        self.api.answer(&root(&self.session.objects), &method, query, &[]).await
     }
 
     /// Starts a job, and returns it once it has ended.

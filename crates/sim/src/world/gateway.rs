@@ -17,7 +17,7 @@ use esker_cluster::{
     TopologyWatchOptions, TopologyWatcher, ViewHandle,
 };
 use esker_env::{Random as _, SeededRandom};
-use esker_jobs::{Jobs, Pacer, UserJobComponents};
+use esker_jobs::{HttpSources, Jobs, Pacer, UserJobComponents};
 use esker_objects::identities::NoIdentityKey;
 use esker_objects::{Components, Objects, Settings};
 use esker_rpc::{BlobStore, Metadata, Proposer};
@@ -134,6 +134,7 @@ pub fn job_components(session: &Session) -> UserJobComponents {
         objects: session.objects.clone(),
         local: None,
         removal_log: None,
+        sources: Arc::new(HttpSources),
         pacer: Pacer::default(),
     }
 }

@@ -6,7 +6,7 @@ use async_trait::async_trait;
 use esker_env::{Clock, ManualClock, OsRandom};
 use esker_gateway::{Components, Gateway, Health, Listeners, Probe, RootCredentials, SecretKey, Settings};
 use esker_iam::IdentityKey;
-use esker_jobs::{Jobs, Pacer, UserJobComponents};
+use esker_jobs::{HttpSources, Jobs, Pacer, UserJobComponents};
 use esker_objects::Objects;
 use esker_s3::checksum::{ChecksumState, to_text};
 use esker_types::{ChecksumAlgorithm, Timestamp};
@@ -94,6 +94,7 @@ impl World {
             objects: gateway.objects(),
             local: None,
             removal_log: None,
+            sources: Arc::new(HttpSources),
             pacer: Pacer::default(),
         };
         gateway.serve_jobs(Arc::new(Jobs::new(&shutdown).start_for_users(components)));

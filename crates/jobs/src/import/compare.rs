@@ -1,0 +1,178 @@
+//! Versions that are in place: follows their tags and locks, and compares everything else (import 4, 6, 8, 9).
+
+use super::cursor::Mode;
+use super::fault::Fault;
+use super::page::LocalVersion;
+use super::pass::Pass;
+use super::properties::{
+    hold_to_set, is_etag_md5, lost_properties, part_sizes, retention_differs, valid_tags,
+};
+use super::report::Finding;
+use esker_client::api::import::DIFFERS;
+use esker_client::source::{Attachments, Description, SourceVersion};
+use esker_index::command::{CommandBody, Governance, PutLegalHold, PutRetention, PutTags};
+use esker_index::query::{Detail, VersionAnswer};
+use esker_index::records::{ManifestRecord, ObjectRecord};
+use esker_s3::{ErrorCode, S3Error};
+use esker_types::ObjectKey;
+
+impl Pass<'_> {
+    /// Makes an object's tags and lock those of the source, or compares them.
+    pub(super) async fn follow_attachments(
+        &self,
+        key: &ObjectKey,
+        local: &LocalVersion,
+        source: &Attachments,
+    ) -> Result<Vec<Finding>, Fault> {
+        let filler = self.cx.filler;
+        self.check_lock(source.lock)?;
+        let mut stored_tags = Vec::new();
+        if local.has_tags {
+            stored_tags = filler.version(key, &local.id, Detail::Attachments).await?.tags;
+            stored_tags.sort();
+        }
+        let (tags, lost_tags) = valid_tags(&source.tags);
+        let (target, version) = (filler.target(key), Some(local.id.clone()));
+        let mut changes: Vec<(&str, CommandBody)> = Vec::new();
+        if tags != stored_tags {
+            changes.push((
+                "its tags differed",
+                PutTags { target: target.clone(), version: version.clone(), tags }.into(),
+            ));
+        }
+        if let Some(hold) = hold_to_set(source.lock, local.lock) {
+            let put = PutLegalHold { target: target.clone(), version: version.clone(), hold };
+            changes.push(("its legal hold differed", put.into()));
+        }
+        if retention_differs(source.lock, local.lock) {
+            let put = PutRetention {
+                target,
+                version,
+                retention: source.lock.retention,
+                governance: Governance::Respected,
+            };
+            changes.push(("its retention differed", put.into()));
+        }
+        let mut findings = Vec::from_iter(lost_tags);
+        for (at, (detail, command)) in changes.into_iter().enumerate() {
+            if self.writes() {
+                // The job counts versions.
+                filler.commit(command, u64::from(at == 0)).await?;
+            }
+            findings.extend(self.difference(detail));
+        }
+        Ok(findings)
+    }
+
+    /// Compares all properties of an object, and its bytes if that was asked for or no ETag vouches for them.
+    pub(super) async fn compare(
+        &self,
+        key: &ObjectKey,
+        version: &SourceVersion,
+        local: &LocalVersion,
+    ) -> Result<Vec<Finding>, Fault> {
+        let description = self.source().describe(key.as_str(), version).await?;
+        let mut findings = lost_properties(&description);
+        findings.extend(self.lost_grants(key, version).await?);
+        let answer = self.cx.filler.version(key, &local.id, Detail::Manifest).await?;
+        let object = answer.found.as_ref().and_then(|entry| entry.record.object());
+        let object = object.ok_or_else(|| Fault::Item("it was removed here".to_owned()))?;
+        let mut differing = differences(&description, object, answer.manifest.as_ref());
+        let is_unchecked = self.mode == Mode::Confirm && !is_etag_md5(&object.etag, &description);
+        if version.size > 0
+            && (self.cx.request.data || is_unchecked)
+            && !self.has_same_bytes(key, version, answer).await?
+        {
+            differing.push("bytes");
+        }
+        if !differing.is_empty() {
+            findings.push((DIFFERS, format!("it differs in {}", differing.join(", "))));
+        }
+        // Last, since a retry of the above would no longer see what this corrects.
+        findings.extend(self.follow_attachments(key, local, &description.attachments).await?);
+        Ok(findings)
+    }
+
+    async fn has_same_bytes(
+        &self,
+        key: &ObjectKey,
+        version: &SourceVersion,
+        answer: VersionAnswer,
+    ) -> Result<bool, Fault> {
+        let filler = self.cx.filler;
+        let _room = self.transfers.room(version.size).await;
+        let reader = filler.read(key, answer).await.map_err(unreadable)?;
+        let ours = filler.objects.digests(reader).await.map_err(unreadable)?;
+        let (_, data) = self.source().open(key.as_str(), version).await?;
+        let (body, interruption) = self.transfers.download(data);
+        Ok(filler.objects.digests(body).await.map_err(|error| interruption.explain(error))? == ours)
+    }
+}
+
+/// The immutable properties in which an object differs from its source's description.
+fn differences(
+    source: &Description,
+    object: &ObjectRecord,
+    manifest: Option<&ManifestRecord>,
+) -> Vec<&'static str> {
+    let parts: Vec<u64> =
+        manifest.iter().flat_map(|manifest| &manifest.parts).map(|part| part.size).collect();
+    let properties = [
+        ("headers or metadata", source.headers.to_pairs() != object.headers),
+        ("checksum", source.checksum != object.checksum),
+        ("part sizes", part_sizes(source).unwrap_or_default() != parts.as_slice()),
+        ("bytes, which are lost here", object.size > 0 && manifest.is_none()),
+    ];
+    properties.into_iter().filter(|(_, differs)| *differs).map(|(name, _)| name).collect()
+}
+
+fn unreadable(error: S3Error) -> Fault {
+    match error.code {
+        ErrorCode::DataLost | ErrorCode::InternalError => {
+            Fault::Item("its data here is damaged or lost".to_owned())
+        }
+        _ => Fault::Local(error),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use esker_client::source::Parts;
+    use esker_index::records::{ManifestBody, PartSummary};
+    use esker_s3::checksum::ChecksumState;
+    use esker_types::{ChecksumAlgorithm, ETag, ObjectChecksum, StorageClass, VersionLock};
+
+    // import 6, 8
+    #[test]
+    fn each_immutable_property_is_compared() {
+        let same = Description { parts: Parts::Sizes(vec![3, 1]), ..Description::default() };
+        let object = ObjectRecord {
+            size: 4,
+            etag: ETag::of_parts([0; 16], 2),
+            checksum: None,
+            parts: Some(2),
+            manifest: None,
+            headers: Vec::new(),
+            tags: 0,
+            lock: VersionLock::default(),
+            envelope: None,
+            storage_class: StorageClass::Standard,
+        };
+        let parts =
+            [(1, 3), (2, 1)].map(|(number, size)| PartSummary { number, size, checksum: None }).into();
+        let manifest = ManifestRecord { body: ManifestBody::Extents(Vec::new()), parts, encryption: None };
+        assert!(differences(&same, &object, Some(&manifest)).is_empty());
+
+        let checksum =
+            ObjectChecksum { value: ChecksumState::of(ChecksumAlgorithm::Crc32, b""), composite_of: None };
+        let mut other =
+            Description { parts: Parts::Sizes(vec![2, 2]), checksum: Some(checksum), ..same.clone() };
+        other.headers.user.push(("name".to_owned(), "value".to_owned()));
+        assert_eq!(
+            differences(&other, &object, Some(&manifest)),
+            ["headers or metadata", "checksum", "part sizes"]
+        );
+        assert!(differences(&same, &object, None).contains(&"bytes, which are lost here"));
+    }
+}

@@ -1,0 +1,188 @@
+//! Copies one version, as one body or part by part (import 8–10).
+
+use super::fault::{Fault, InFlight};
+use super::pass::Pass;
+use super::properties::{etag, is_etag_md5, lost_properties, part_sizes, valid_tags};
+use super::report::Finding;
+use esker_client::api::import::INCOMPLETE;
+use esker_client::source::{Description, SourceEncryption, SourceError, SourceVersion};
+use esker_index::records::Attachments;
+use esker_objects::fill::{FillUpload, GivenObject, GivenVersion};
+use esker_s3::request::{Encryption, NamedKey};
+use esker_types::{ByteRange, ETag, ObjectKey, Timestamp, VersionId, VersionLock, VersioningState};
+
+const PARTS_IN_FLIGHT: usize = 4;
+
+impl Pass<'_> {
+    /// Writes a version at this date, and returns which of its properties are lost. A pass that only verifies checks that it
+    /// could, so that it can say why a version is missing.
+    pub(super) async fn copy(
+        &self,
+        key: &ObjectKey,
+        version: &SourceVersion,
+        date: Timestamp,
+    ) -> Result<Vec<Finding>, Fault> {
+        let id = VersionId::parse_any(&version.id).ok().filter(|id| id.to_string() == version.id);
+        let id =
+            id.ok_or_else(|| Fault::Item("its version ID is too long or has invalid characters".to_owned()))?;
+        let needs_versioning = id != VersionId::Null || version.is_delete_marker;
+        if self.writes() && needs_versioning && self.bucket.versioning == VersioningState::Unversioned {
+            return Err(Fault::Item(
+                "the source's versioning was off when the pass began; repeat the command".to_owned(),
+            ));
+        }
+        let (filler, given) = (self.cx.filler, GivenVersion { key: key.clone(), id, date });
+        if version.is_delete_marker {
+            if self.writes() {
+                filler.write_marker(&given).await?;
+            }
+            return Ok(Vec::new());
+        }
+        let etag = etag(version).ok_or_else(|| Fault::Item("its ETag is missing or invalid".to_owned()))?;
+        if !self.writes() {
+            let description = self.source().describe(key.as_str(), version).await?;
+            return self.object(version, &etag, &description).await.map(|_| Vec::new());
+        }
+        let grants = self.lost_grants(key, version).await?;
+        let description = self.transfer(&given, version, &etag).await?;
+        let mut findings = lost_properties(&description);
+        findings.extend(valid_tags(&description.attachments.tags).1);
+        findings.extend(grants);
+        Ok(findings)
+    }
+
+    /// A finding if the version's ACL has grants, or may have.
+    pub(super) async fn lost_grants(
+        &self,
+        key: &ObjectKey,
+        version: &SourceVersion,
+    ) -> Result<Option<Finding>, Fault> {
+        match self.source().has_grants(key.as_str(), version).await {
+            Ok(has_grants) => {
+                Ok(has_grants.then(|| (INCOMPLETE, "its ACL's grants are not kept".to_owned())))
+            }
+            Err(error @ SourceError::Denied { .. }) => Ok(Some((INCOMPLETE, error.to_string()))),
+            Err(error) => Err(error.into()),
+        }
+    }
+
+    /// Refuses a lock that the bucket can't have.
+    pub(super) fn check_lock(&self, lock: VersionLock) -> Result<(), Fault> {
+        if self.writes() && lock != VersionLock::default() && self.bucket.lock.is_none() {
+            return Err(Fault::Item(
+                "the source's Object Lock was off when the pass began; repeat the command".to_owned(),
+            ));
+        }
+        Ok(())
+    }
+
+    async fn transfer(
+        &self,
+        given: &GivenVersion,
+        version: &SourceVersion,
+        etag: &ETag,
+    ) -> Result<Description, Fault> {
+        let (filler, key) = (self.cx.filler, given.key.as_str());
+        if etag.parts().is_some() && !etag.is_opaque() {
+            let description = self.source().describe(key, version).await?;
+            if let Some(sizes) = part_sizes(&description) {
+                let object = self.object(version, etag, &description).await?;
+                self.copy_parts(given, version, &object, sizes).await?;
+                return Ok(description);
+            }
+        }
+        let _room = self.transfers.room(version.size).await;
+        let (description, data) = self.source().open(key, version).await?;
+        let mut object = self.object(version, etag, &description).await?;
+        // The source may name parts now that it did not a moment ago.
+        object.is_etag_md5 &= etag.parts().is_none();
+        let (body, interruption) = self.transfers.download(data);
+        filler.write_body(given, &object, body).await.map_err(|error| interruption.explain(error))?;
+        Ok(description)
+    }
+
+    async fn copy_parts(
+        &self,
+        given: &GivenVersion,
+        version: &SourceVersion,
+        object: &GivenObject,
+        sizes: &[u64],
+    ) -> Result<(), Fault> {
+        // Every read is pinned to this id and ETag, so parts with the same identity are of the same bytes.
+        let algorithm = object.checksum.as_ref().map_or("", |checksum| checksum.value.algorithm().name());
+        let identity = format!(
+            "{} {} {} {} {algorithm}",
+            version.id,
+            version.etag,
+            version.modified.micros(),
+            version.size
+        );
+        let upload = self.cx.filler.upload(given, object, identity).await?;
+        let (mut parts, mut offset) = (InFlight::new(PARTS_IN_FLIGHT), 0);
+        for (number, size) in (1_u16..).zip(sizes) {
+            if !upload.has_part(number, *size) {
+                parts
+                    .push(Box::pin(self.copy_part(&upload, &given.key, version, number, (offset, *size))))
+                    .await?;
+            }
+            offset += *size;
+        }
+        parts.finish().await?;
+        Ok(upload.complete().await?)
+    }
+
+    async fn copy_part(
+        &self,
+        upload: &FillUpload<'_>,
+        key: &ObjectKey,
+        version: &SourceVersion,
+        number: u16,
+        (first, size): (u64, u64),
+    ) -> Result<(), Fault> {
+        if size == 0 {
+            return Ok(upload.write_part(number, 0, bytes::Bytes::new()).await?);
+        }
+        let _room = self.transfers.room(size).await;
+        let data =
+            self.source().read(key.as_str(), version, ByteRange { first, last: first + size - 1 }).await?;
+        let (body, interruption) = self.transfers.download(data);
+        upload.write_part(number, size, body).await.map_err(|error| interruption.explain(error))
+    }
+
+    async fn object(
+        &self,
+        version: &SourceVersion,
+        etag: &ETag,
+        description: &Description,
+    ) -> Result<GivenObject, Fault> {
+        let lock = description.attachments.lock;
+        self.check_lock(lock)?;
+        let (tags, _) = valid_tags(&description.attachments.tags);
+        Ok(GivenObject {
+            size: version.size,
+            etag: etag.clone(),
+            is_etag_md5: is_etag_md5(etag, description),
+            checksum: description.checksum.clone(),
+            headers: description.headers.to_pairs(),
+            attachments: Attachments { tags, lock, ..Attachments::default() },
+            encryption: self.encryption(description.encryption).await?,
+        })
+    }
+
+    /// SSE-KMS stays SSE-KMS, with the ring's active key, so that clients still don't take its ETag for an MD5.
+    async fn encryption(&self, at_source: SourceEncryption) -> Result<Encryption, Fault> {
+        if at_source == SourceEncryption::None {
+            return Ok(Encryption::Unsaid);
+        }
+        match self.cx.filler.objects.master_key(None).await? {
+            Some(_) if at_source == SourceEncryption::Kms => {
+                Ok(Encryption::Named(NamedKey { id: None, context: String::new(), bucket_key: false }))
+            }
+            Some(_) => Ok(Encryption::Managed),
+            None if self.cx.request.unencrypted => Ok(Encryption::Unsaid),
+            None => Err(Fault::Item(
+                "it is encrypted; give this cluster a key ring, or pass --unencrypted".to_owned(),
+            )),
+        }
+    }
+}

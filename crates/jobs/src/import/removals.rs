@@ -1,0 +1,112 @@
+//! Removes the versions that the source has confirmed as gone, unless that looks like an accident (import 5).
+
+use super::fault::Fault;
+use super::page::LocalVersion;
+use super::pass::Pass;
+use super::properties::is_locked;
+use super::report::version_name;
+use esker_index::command::{CommandBody, Expected, KeyRemovals, RemoveVersions, VersionRemoval};
+use esker_index::outcome::Done;
+use esker_objects::metadata::unexpected;
+use esker_types::{BucketId, ObjectKey, Timestamp};
+use std::sync::{Mutex, PoisonError};
+
+type Removal = (ObjectKey, LocalVersion);
+
+/// The versions of one step whose removal was confirmed.
+#[derive(Default)]
+pub(super) struct Gone(Mutex<Vec<Removal>>);
+
+impl Gone {
+    pub(super) fn add(&self, key: &ObjectKey, version: &LocalVersion) {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).push((key.clone(), version.clone()));
+    }
+}
+
+impl Pass<'_> {
+    /// `removable` is what is left of the job's 1 %.
+    pub(super) async fn remove(&self, gone: Gone, removable: &mut u64) -> Result<(), Fault> {
+        if !self.writes() {
+            return Ok(());
+        }
+        let (filler, mut gone) =
+            (self.cx.filler, gone.0.into_inner().unwrap_or_else(PoisonError::into_inner));
+        // A command wants a key's versions oldest first.
+        gone.sort_by(|(a, one), (b, other)| (a.as_str(), one.sequence).cmp(&(b.as_str(), other.sequence)));
+        if let Some(objection) =
+            objection(&gone, *removable, filler.objects.now()).filter(|_| !self.cx.request.yes)
+        {
+            return Err(Fault::Item(format!(
+                "{objection} To remove the same here, repeat the command with --yes."
+            )));
+        }
+        *removable = removable.saturating_sub(gone.len() as u64);
+        for some in gone.chunks(CommandBody::REMOVALS_PROPOSED_MAX) {
+            let done = filler.commit(command(filler.route.bucket, some), some.len() as u64).await?;
+            let Done::Batch { outcomes } = done else { return Err(unexpected(&done).into()) };
+            for ((key, version), outcome) in some.iter().zip(outcomes) {
+                if outcome.is_ok() {
+                    (self.cx.log_removal)(key, &version.id);
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Why these removals need a confirmation.
+fn objection(gone: &[Removal], removable: u64, now: Timestamp) -> Option<String> {
+    let name = |(key, version): &Removal| version_name(key.as_str(), &version.id_text);
+    if let Some(locked) = gone.iter().find(|(_, version)| is_locked(version.lock, now)) {
+        return Some(format!("The source no longer has the locked version {}.", name(locked)));
+    }
+    let first = gone.first().filter(|_| gone.len() as u64 > removable)?;
+    Some(format!("The source no longer has over 1 % of the bucket's versions, such as {}.", name(first)))
+}
+
+fn command(bucket: BucketId, removals: &[Removal]) -> CommandBody {
+    let removal = |(_, version): &Removal| VersionRemoval {
+        sequence: version.sequence,
+        expected: Expected::Id(version.id.clone()),
+    };
+    let keys = removals.chunk_by(|one, next| one.0 == next.0).map(|versions| KeyRemovals {
+        key: versions[0].0.clone(),
+        retained: Vec::new(),
+        versions: versions.iter().map(removal).collect(),
+    });
+    RemoveVersions { bucket, keys: keys.collect() }.into()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::properties::Content;
+    use super::*;
+    use esker_types::{LegalHold, Retention, RetentionMode, Sequence, VersionId, VersionLock};
+
+    fn gone(lock: VersionLock) -> Removal {
+        let version = LocalVersion {
+            id: VersionId::Null,
+            id_text: "null".to_owned(),
+            sequence: Sequence(1),
+            content: Content::DeleteMarker,
+            has_tags: false,
+            lock,
+        };
+        (ObjectKey::parse("key").unwrap(), version)
+    }
+
+    // import 5
+    #[test]
+    fn many_removals_and_locked_ones_need_a_confirmation() {
+        let objects =
+            |removals: &[Removal], removable| objection(removals, removable, Timestamp(10)).is_some();
+        let plain = vec![gone(VersionLock::default()); 2];
+        assert_eq!([objects(&[], 0), objects(&plain, 2), objects(&plain, 1)], [false, false, true]);
+        let until = |until| {
+            let retention = Retention { mode: RetentionMode::Governance, until: Timestamp(until) };
+            gone(VersionLock { retention: Some(retention), legal_hold: Some(LegalHold::Off) })
+        };
+        let held = gone(VersionLock { retention: None, legal_hold: Some(LegalHold::On) });
+        assert_eq!([until(10), until(11), held].map(|one| objects(&[one], 100)), [false, true, true]);
+    }
+}

@@ -1,0 +1,121 @@
+//! Bounds how many bodies a job reads from its source at a time, and how fast (import 33).
+
+use super::fault::Fault;
+use bytes::Bytes;
+use esker_client::source::{DataStream, SourceError};
+use esker_objects::data::Source;
+use esker_s3::{ErrorCode, S3Error};
+use futures::TryStreamExt as _;
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::time::Duration;
+use tokio::sync::{Semaphore, SemaphorePermit};
+use tokio::time::{Instant, sleep_until};
+
+/// Versions that a job works on at a time.
+pub(super) const VERSIONS_IN_FLIGHT: usize = 16;
+/// Larger bodies fill the write path's buffers, and count as several.
+const SMALL_BYTES_MAX: u64 = 1 << 20;
+const LARGE_WEIGHT: u32 = 4;
+/// How much unused time counts as credit, so that the timer's granularity does not lower the rate.
+const BURST: Duration = Duration::from_millis(50);
+
+/// The transfers of one step.
+pub(super) struct Transfers {
+    room: Semaphore,
+    rate: Option<Arc<Rate>>,
+}
+
+impl Transfers {
+    pub(super) fn new(bytes_per_second: Option<u64>) -> Transfers {
+        let rate =
+            |bytes_per_second| Arc::new(Rate { bytes_per_second, paid_until: Mutex::new(Instant::now()) });
+        Transfers { room: Semaphore::new(VERSIONS_IN_FLIGHT), rate: bytes_per_second.map(rate) }
+    }
+
+    /// Waits for room for a body of this size. Call it before the request, so that no open reply waits.
+    pub(super) async fn room(&self, size: u64) -> SemaphorePermit<'_> {
+        let weight = if size > SMALL_BYTES_MAX { LARGE_WEIGHT } else { 1 };
+        self.room.acquire_many(weight).await.expect("the semaphore is never closed")
+    }
+
+    /// Makes a body of a stream.
+    pub(super) fn download(&self, data: DataStream) -> (Download, Interruption) {
+        let interruption = Interruption::default();
+        (Download { data, rate: self.rate.clone(), interruption: interruption.clone() }, interruption)
+    }
+}
+
+struct Rate {
+    bytes_per_second: u64,
+    /// When the bytes that were read so far are due.
+    paid_until: Mutex<Instant>,
+}
+
+impl Rate {
+    /// Accounts for bytes, and returns when they may be passed on.
+    fn charge(&self, bytes: usize) -> Instant {
+        let (now, cost) =
+            (Instant::now(), Duration::from_secs_f64(bytes as f64 / self.bytes_per_second as f64));
+        let mut paid_until = self.paid_until.lock().unwrap_or_else(PoisonError::into_inner);
+        *paid_until = now.checked_sub(BURST).unwrap_or(now).max(*paid_until) + cost;
+        *paid_until
+    }
+}
+
+/// The source's bytes, as a body for the write path.
+pub(super) struct Download {
+    data: DataStream,
+    rate: Option<Arc<Rate>>,
+    interruption: Interruption,
+}
+
+impl Source for Download {
+    async fn next(&mut self) -> Result<Option<Bytes>, S3Error> {
+        loop {
+            match self.data.try_next().await {
+                Ok(Some(bytes)) if bytes.is_empty() => {}
+                Ok(Some(bytes)) => {
+                    let due = self.rate.as_ref().map(|rate| rate.charge(bytes.len()));
+                    if let Some(due) = due {
+                        sleep_until(due).await;
+                    }
+                    return Ok(Some(bytes));
+                }
+                Ok(None) => return Ok(None),
+                Err(error) => {
+                    let _ = self.interruption.0.set(error);
+                    return Err(ErrorCode::IncompleteBody.into());
+                }
+            }
+        }
+    }
+}
+
+/// Keeps the source's error, for which the write path's errors have no room.
+#[derive(Clone, Default)]
+pub(super) struct Interruption(Arc<OnceLock<SourceError>>);
+
+impl Interruption {
+    /// The fault behind the error of whoever consumed the download.
+    pub(super) fn explain(&self, error: S3Error) -> Fault {
+        self.0.get().cloned().map_or_else(|| error.into(), Fault::Source)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    // import 1
+    #[tokio::test(start_paused = true)]
+    async fn concurrent_downloads_share_the_rate() {
+        let (transfers, began) = (Transfers::new(Some(1_000)), Instant::now());
+        let drain = async || {
+            let pieces = vec![Ok::<_, SourceError>(Bytes::from(vec![0; 500])); 4];
+            let (mut download, _) = transfers.download(Box::pin(futures::stream::iter(pieces)));
+            while download.next().await.unwrap().is_some() {}
+        };
+        tokio::join!(drain(), drain());
+        assert_eq!(began.elapsed().as_secs(), 4);
+    }
+}

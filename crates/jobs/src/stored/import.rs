@@ -1,0 +1,118 @@
+//! `import-copy`, `import-verify` and `import-finish` (import 1–3). Their steps are in `crate::import`.
+
+use super::{Kind, Parameters, Prepared, Progress, Stored, StoredJobs, name};
+use crate::import::{self, Goal, ImportSource, StepContext};
+use crate::request::{bucket_name, required};
+use async_trait::async_trait;
+use esker_access::Action;
+use esker_client::api::import::ImportRequest;
+use esker_index::command::CommandBody;
+use esker_objects::authorize::Sender;
+use esker_objects::fill::Filler;
+use esker_objects::jobs::JobRemoval;
+use esker_objects::observer::audited;
+use esker_s3::request::query::Query;
+use esker_s3::{ErrorCode, S3Error};
+use esker_types::{BucketName, ObjectKey, VersionId};
+use std::sync::atomic::Ordering;
+
+/// The request, without the source's keys.
+const REQUEST: &str = "_request";
+/// A CA and a list of keys need more room than other kinds' parameters. An import's reasons are short, and an ended job has no
+/// cursor or secret, so all rows still fit into one message.
+const PARAMETERS_BYTES_MAX: usize = 15 * 1024;
+
+pub(super) struct Import(pub(super) Goal);
+
+#[async_trait]
+impl Kind for Import {
+    async fn prepare(
+        &self,
+        jobs: &StoredJobs,
+        sender: &Sender<'_>,
+        given: &Query,
+        body: &[u8],
+    ) -> Result<Prepared, S3Error> {
+        sender.may_operate(Action::Import)?;
+        let (objects, bucket) = (&*jobs.objects, bucket_name(required(given, "bucket")?)?);
+        let request = import::parse_request(body, self.0)?;
+        // Even a start that fails has made this node call the address.
+        audited(|notes| {
+            notes.resource =
+                notes.resource.take().map(|start| format!("{start} {bucket} from {}", request.source));
+        });
+        let mut stored = request.clone();
+        let secret = import::seal_keys(objects, &mut stored)?;
+        let parameters = [
+            ("bucket", bucket.to_string()),
+            ("source", request.source.clone()),
+            (REQUEST, serde_json::json!(stored).to_string()),
+        ];
+        let parameters: Parameters = parameters.map(|(name, value)| (name.to_owned(), value)).into();
+        if serde_json::json!(parameters).to_string().len() > PARAMETERS_BYTES_MAX {
+            let message = "The CA certificates are too long to store with a job. Give --source-ca a file with only the source's CA.";
+            return Err(S3Error::message(ErrorCode::InvalidArgument, message));
+        }
+        let route = import::prepare_bucket(objects, &*jobs.sources, &bucket, &request, self.0).await?;
+        Ok(Prepared { route: Some(route), parameters, secret: Some(secret) })
+    }
+
+    fn parameters_bytes_max(&self) -> usize {
+        PARAMETERS_BYTES_MAX
+    }
+
+    async fn may_see(&self, sender: &Sender<'_>, _job: &Stored) -> Result<(), S3Error> {
+        sender.may_operate(Action::Import)
+    }
+
+    async fn step(&self, jobs: &StoredJobs, creator: &Sender<'_>, job: &Stored) -> Result<Progress, S3Error> {
+        creator.may_operate(Action::Import)?;
+        let proposed_before = jobs.proposed.load(Ordering::Relaxed);
+        jobs.become_sole_filler(job).await?;
+        let (objects, bucket, id) =
+            (&*jobs.objects, &bucket_name(job.parameter("bucket"))?, name(&job.record));
+        let request: ImportRequest = serde_json::from_str(job.parameter(REQUEST))
+            .map_err(|_| S3Error::message(ErrorCode::InternalError, "This release can't read the job."))?;
+        let source = source(jobs, job, bucket, &request).await?;
+        let guard = |command: CommandBody, changed: u64| {
+            jobs.proposed.fetch_add(1, Ordering::Relaxed);
+            job.guarded(command, changed)
+        };
+        let log_removal = |key: &ObjectKey, version: &VersionId| {
+            if let Some(log) = &jobs.removal_log {
+                let (at, creator, version) = (objects.now(), &job.creator, version.clone());
+                log.write_removal(&JobRemoval { at, job: &id, creator, bucket, key, version, error: None });
+            }
+        };
+        let filler = Filler { objects, bucket, route: job.route()?, guard: &guard };
+        let cx = StepContext {
+            goal: self.0,
+            job: &job.record,
+            request: &request,
+            source,
+            filler,
+            log_removal: &log_removal,
+        };
+        let (end, last) = Box::pin(import::step(cx)).await?;
+        // One command imports many buckets at once, so this node's other jobs are no clients either. Twice their commands
+        // covers those in flight and those that the write path adds for stripes.
+        let commands = 2 * (jobs.proposed.load(Ordering::Relaxed) - proposed_before + 1);
+        Ok(Progress { commands, last: last.map(|command| (command, 0)), end })
+    }
+}
+
+/// The job's connection, which lasts as long as this node's claim.
+async fn source<'a>(
+    jobs: &StoredJobs,
+    job: &'a Stored,
+    bucket: &BucketName,
+    request: &ImportRequest,
+) -> Result<&'a ImportSource, S3Error> {
+    if let Some(source) = job.source.get() {
+        return Ok(source);
+    }
+    let request =
+        import::open_keys(&jobs.objects, request, job.record.secret.as_deref().unwrap_or_default())?;
+    let source = import::reconnect(&jobs.objects, &*jobs.sources, bucket, &request).await?;
+    Ok(job.source.get_or_init(|| source))
+}
