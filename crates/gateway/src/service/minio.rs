@@ -9,11 +9,6 @@ use esker_s3::request::minio::{BUCKET, HealthCheck, MinioRequest};
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::BucketName;
 use hyper::http::{StatusCode, header};
-use std::time::Duration;
-use tokio::time::timeout;
-
-/// How long a health check waits to learn whether the bucket `minio` exists. Kubernetes gives a probe one second by default.
-const LOOKUP_MAX: Duration = Duration::from_millis(500);
 
 impl S3Service {
     /// `None`: the request is about an object of the bucket `minio`.
@@ -30,12 +25,9 @@ impl S3Service {
             MinioRequest::Admin(refusal) => {
                 return if self.has_minio_bucket().await? { Ok(None) } else { Err(refusal) };
             }
+            // Even if the bucket exists: otherwise creating it would fail the probes of all nodes.
             MinioRequest::Health(check) => check,
         };
-        // A node without metadata must still be seen to live, or its supervisor would restart it.
-        if matches!(timeout(LOOKUP_MAX, self.has_minio_bucket()).await, Ok(Ok(true))) {
-            return Ok(None);
-        }
         progress.operation = "HealthCheck";
         request_trace::understood(progress.operation, None);
         let is_healthy = match check {

@@ -35,16 +35,17 @@ async fn a_node_without_metadata_is_live() {
 
 // s3-rules 39, 40
 #[tokio::test]
-async fn a_bucket_called_minio_keeps_its_keys() {
+async fn a_bucket_called_minio_keeps_its_keys_and_fails_no_health_check() {
     let world = World::start().await;
     world.metadata.raise_level();
     let second = world.second().await;
     assert_eq!(second.get("/minio/admin/v3/info").send().await.error(), (501, "NotImplemented"));
-    assert_eq!(probe(&second, "GET", "live").await, 200);
     world.bucket("minio", None).await;
     for target in ["/minio/admin/v3/info", "/minio/health/live"] {
         second.put(target, "content").send().await.expect(200);
         assert_eq!(second.get(target).send().await.expect(200).text(), "content");
-        assert_eq!(second.get(target).send_anonymously().await.error(), (403, "AccessDenied"));
     }
+    assert_eq!(second.get("/minio/admin/v3/info").send_anonymously().await.error(), (403, "AccessDenied"));
+    assert_eq!(second.get("/minio/health/live").send_anonymously().await.expect(200).text(), "");
+    assert_eq!(probe(&second, "HEAD", "ready").await, 200);
 }

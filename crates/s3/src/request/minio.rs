@@ -38,7 +38,7 @@ const REPLACEMENTS: [(&str, &str); 18] = [
 /// S3 refuses.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum MinioRequest {
-    /// An unsigned health check, unless [`BUCKET`] exists.
+    /// An unsigned health check, even if [`BUCKET`] exists.
     Health(HealthCheck),
     /// A call of the admin API, unless [`BUCKET`] exists, and its refusal.
     Admin(S3Error),
