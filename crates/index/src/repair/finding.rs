@@ -39,6 +39,10 @@ pub enum Finding {
     Bucket(BucketName),
     /// The imported bucket lost the record of its source. If it is filling, its import can't be resumed.
     Origin(BucketName),
+    /// The imported bucket was opened, although its import may not have finished. It may be incomplete.
+    Opened(BucketName),
+    /// The bucket is filling, but the commit that opened it may be lost, and with it all that clients wrote afterwards.
+    StillFilling(BucketName),
     /// The bucket lost its name and its owner.
     BucketName { id: BucketId, name: BucketName },
     /// Buckets with these names may be missing altogether.

@@ -1,9 +1,11 @@
-//! Repairs what imported buckets have: their phase, their origin, and the rows of their ids.
+//! Repairs what imported buckets have: their phase, their origin, their jobs, and the rows of their ids.
 
 use super::buckets::Bucket;
-use super::{Finding, Repair, decode, malformed};
+use super::{Finding, LostCommits, Note, Repair, decode, malformed};
 use crate::keys::{self, RowKind};
-use crate::records::{BucketPhase, DirectoryEntry, Origin, OriginRecord, TraceRecord, VersionRecord};
+use crate::records::{
+    BucketPhase, BucketRecord, DirectoryEntry, JobRecord, Origin, OriginRecord, TraceRecord, VersionRecord,
+};
 use crate::rows::RowsError;
 use crate::store::load;
 use esker_types::{BucketId, FormatLevel, Sequence, Timestamp, VersionId};
@@ -26,6 +28,9 @@ impl Repair<'_> {
         if bucket.is_in_doubt && !is_filling && boundary.is_none() && self.group.level >= FormatLevel::Five {
             let was_imported = origin.is_some() || bucket.record.is_imported();
             boundary = self.last_imported(bucket.id)?.or(was_imported.then_some(Sequence(0)));
+            if boundary.is_some() {
+                (self.report)(Finding::Opened(bucket.name()));
+            }
         }
         let record = &mut bucket.record;
         record.phase = if is_filling { BucketPhase::Filling } else { BucketPhase::Open };
@@ -44,6 +49,42 @@ impl Repair<'_> {
         let origin = origin.unwrap_or(Origin { source: String::new(), created: self.group.time });
         self.save(row, &OriginRecord { origin, boundary });
         Ok(())
+    }
+
+    /// Deletes unfinished jobs, but lets those of filling buckets last through the rest of the log. Otherwise an import's
+    /// commands would be refused there, its bucket would not open, and the writes of clients after that would be lost.
+    pub(super) fn drop_jobs_except_imports(&mut self) -> Result<(), RowsError> {
+        self.each(RowKind::Job.tag(), |repair, row, value| {
+            let bucket: Option<BucketRecord> = match decode::<JobRecord>(row, value)?.spec.bucket {
+                Some(id) => load(repair.rows, &keys::bucket(id))?,
+                None => None,
+            };
+            if bucket.is_some_and(|bucket| bucket.phase == BucketPhase::Filling) && !repair.is_damaged(row) {
+                repair.rows.put(Note::Job.of(row), row.to_vec());
+            } else {
+                repair.rows.delete(row.to_vec());
+            }
+            Ok(())
+        })
+    }
+
+    /// After the rest of the log: deletes the jobs that were kept for it, and reports the buckets that may have been open.
+    /// They stay filling, since the log has no outcomes: a client's write in it does not prove that the bucket took it.
+    pub(super) fn settle_imports(&mut self) -> Result<(), RowsError> {
+        self.each(&Note::Job.of(&[]), |repair, _, job| {
+            repair.rows.delete(job.to_vec());
+            Ok(())
+        })?;
+        if self.damage.commits == LostCommits::None {
+            return Ok(());
+        }
+        self.each(&keys::buckets(), |repair, row, value| {
+            let bucket: BucketRecord = decode(row, value)?;
+            if bucket.phase == BucketPhase::Filling {
+                (repair.report)(Finding::StillFilling(bucket.name));
+            }
+            Ok(())
+        })
     }
 
     /// The highest sequence that is its version's date. From the boundary on, dates only get further ahead of sequences.

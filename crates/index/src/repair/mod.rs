@@ -105,6 +105,8 @@ enum Note {
     Named,
     /// By data id: it is a shard on the disks.
     Shard,
+    /// By row, which is also the note's value: the job stays only for the rest of the log.
+    Job,
 }
 
 impl Note {
@@ -171,6 +173,7 @@ impl<'a> Repair<'a> {
     /// Gives nameless data a name, reports the versions without data, and removes the repair's notes.
     pub fn finish(mut self) -> Result<(), RowsError> {
         self.group = load(self.rows, &keys::group())?.unwrap_or_default();
+        self.settle_imports()?;
         self.note_coded_blobs()?;
         self.restore_manifests()?;
         self.repair_data()?;

@@ -63,7 +63,7 @@ impl Repair<'_> {
         if self.is_damaged(RowKind::Job.tag()) || !rows_under(self.rows, RowKind::Job.tag(), 1)?.is_empty() {
             (self.report)(Finding::Jobs);
         }
-        self.delete_under(RowKind::Job.tag())?;
+        self.drop_jobs_except_imports()?;
         self.delete_under(RowKind::EndedJob.tag())?;
         let mut repairs = 0;
         self.each(&keys::repairs(), |_, _, _| {

@@ -1,15 +1,23 @@
 //! The repair of imported buckets.
 
-use super::{Table, repair, table};
+use super::{InMemory, Table, repair, rules, table};
 use crate::support::import::{HOUR, fill, filling, finish, foreign, listed, name, origin_of, write};
 use crate::support::requests::{BUCKET, delete, put, version};
 use crate::support::rows::Group;
-use esker_index::command::{NewData, VersionContent, WriteVersion};
+use esker_index::command::{
+    Command, CommandBody, FinishFilling, Guard, JobStep, NewData, StartJob, VersionContent, WriteVersion,
+};
 use esker_index::invariants;
 use esker_index::keys::{self, Owner, RowKind};
-use esker_index::repair::Finding;
-use esker_types::Sequence;
+use esker_index::outcome::Refusal;
+use esker_index::query::GetJob;
+use esker_index::records::{JobId, JobSpec};
+use esker_index::repair::{Damage, Finding, LostCommits, Repair};
+use esker_types::{FormatLevel, RequestId, Sequence};
 use std::ops::Range;
+use uuid::Uuid;
+
+const JOB: JobId = JobId(1);
 
 fn imported() -> Group {
     let mut group = filling();
@@ -48,7 +56,8 @@ fn a_bucket_keeps_its_phase_its_origin_and_its_ids_whichever_kind_of_row_is_lost
             [(imported(), &Table::new()), (finished(), &Table::new()), (finished(), &while_filling)]
         {
             let before = (origin_of(&group), listed(&group));
-            repair_in(&mut group, earlier, &under(kind.tag()));
+            let findings = repair_in(&mut group, earlier, &under(kind.tag()));
+            assert!(!findings.contains(&Finding::Opened(name())), "{kind:?}");
             assert_eq!((origin_of(&group), listed(&group)), before, "{kind:?}");
             assert!(version(&group, "a", Some(foreign("old"))).found.is_some(), "{kind:?}");
         }
@@ -68,6 +77,7 @@ fn a_bucket_opens_if_nothing_proves_that_it_is_filling() {
         (group.rows, findings) = repair(&rows, &Table::new(), &under(&keys::buckets()));
         assert_eq!(origin_of(&group).and_then(|origin| origin.boundary), Some(Sequence(2 * HOUR)));
         assert_eq!(findings.iter().any(|finding| matches!(finding, Finding::Origin(_))), is_name_lost);
+        assert!(findings.contains(&Finding::Opened(name())));
         assert_eq!(listed(&group), before);
         group.run(delete("a", Some(foreign("old"))).into()).expect("it takes commands");
         assert_eq!(listed(&group).len(), before.len() - 1);
@@ -85,4 +95,76 @@ fn a_stale_version_does_not_displace_the_older_one_that_replaced_it() {
     let before = listed(&group);
     repair_in(&mut group, &earlier, &under(&keys::version(BUCKET, b"a", Sequence(2 * HOUR))));
     assert_eq!(listed(&group), before);
+}
+
+fn with_job() -> Group {
+    let mut group = imported();
+    let (kind, parameters, owner) = ("import".into(), "p".into(), "root".into());
+    let spec = JobSpec { kind, bucket: Some(BUCKET), parameters, owner, creator: "c".into() };
+    group.run(StartJob { job: JOB, spec, secret: None }.into()).expect("it starts");
+    group
+}
+
+fn by_job(command: impl Into<CommandBody>) -> CommandBody {
+    let step = JobStep { job: JOB, revision: 0, changed: 0, end: None };
+    command.into().with(Guard::Filler).with(Guard::Job(step))
+}
+
+/// Repairs the group, with `log` as the rest of its log. Returns each command's refusal, and the findings.
+fn recover(
+    group: &mut Group,
+    ranges: Vec<Range<Vec<u8>>>,
+    commits: LostCommits,
+    log: Vec<CommandBody>,
+) -> (Vec<Option<Refusal>>, Vec<Finding>) {
+    let (mut rows, rules) = (InMemory(group.rows.clone()), rules(FormatLevel::NEWEST));
+    let damage = Damage { ranges, may_hold: &|_| false, commits };
+    let (mut refusals, mut findings) = (Vec::new(), Vec::new());
+    let mut report = |finding| findings.push(finding);
+    let mut repair = Repair::new(&mut rows, &damage, &rules, &mut report);
+    repair.reconcile().expect("the rows are reconciled");
+    for (number, body) in (1_000..).zip(log) {
+        let request = RequestId(Uuid::from_u128(number));
+        let command = Command { request, deadline: group.now, proposed_at: group.now, body };
+        refusals.push(esker_index::apply(repair.rows(), group.id, &command).expect("the rows take it").err());
+    }
+    repair.finish().expect("the repair finishes");
+    assert_eq!(invariants::check(&rows.0), Ok(()));
+    group.rows = rows.0;
+    (refusals, findings)
+}
+
+#[test]
+fn the_rest_of_the_log_finishes_an_import_and_keeps_only_the_writes_that_were_acknowledged() {
+    for commits in [LostCommits::None, LostCommits::Latest] {
+        let mut group = with_job();
+        let log = vec![
+            by_job(write("imported", foreign("id"), HOUR)),
+            put("early", NewData::Empty).into(),
+            by_job(FinishFilling { bucket: BUCKET }),
+            put("late", NewData::Empty).into(),
+        ];
+        let (refusals, findings) = recover(&mut group, vec![], commits, log);
+        assert_eq!(refusals, [None, Some(Refusal::BucketFilling), None, None]);
+        assert!(findings.contains(&Finding::Jobs) && !findings.contains(&Finding::StillFilling(name())));
+        assert!(group.answer(&GetJob { job: JOB }).is_none());
+    }
+}
+
+#[test]
+fn a_bucket_that_may_have_lost_its_opening_stays_filling_and_is_reported() {
+    for commits in [LostCommits::None, LostCommits::Latest, LostCommits::Earlier] {
+        let log = vec![put("c", NewData::Empty).into()];
+        let (refusals, findings) = recover(&mut imported(), vec![], commits, log);
+        assert_eq!(refusals, [Some(Refusal::BucketFilling)]);
+        assert_eq!(findings.contains(&Finding::StillFilling(name())), commits != LostCommits::None);
+    }
+}
+
+#[test]
+fn a_job_that_may_have_been_cancelled_opens_no_bucket() {
+    let (ranges, log) = (vec![under(RowKind::Job.tag())], vec![by_job(FinishFilling { bucket: BUCKET })]);
+    let (refusals, findings) = recover(&mut with_job(), ranges, LostCommits::Latest, log);
+    assert_eq!(refusals, [Some(Refusal::JobChanged)]);
+    assert!(findings.contains(&Finding::StillFilling(name())));
 }

@@ -134,6 +134,14 @@ fn line(finding: &Finding) -> String {
                 id.0
             )
         }
+        Finding::Opened(bucket) => format!(
+            "in doubt: {bucket}: it is open, but its import may not have finished. It may lack imported versions, and have recent \
+             writes that were refused. Compare it with its source"
+        ),
+        Finding::StillFilling(bucket) => format!(
+            "in doubt: {bucket}: it is still being imported, so its locks don't bind. If `esker import finish` had succeeded, all \
+             later writes are lost; run it again before clients connect"
+        ),
         Finding::Buckets { from, to } => {
             format!("in doubt: whole buckets may be lost (names: {})", range(from, to))
         }
@@ -168,7 +176,9 @@ fn line(finding: &Finding) -> String {
         }
         Finding::AccountQuotas => "in doubt: quotas of accounts, if there were any".to_owned(),
         Finding::BatchJobs => "lost: all batch jobs, if there were any".to_owned(),
-        Finding::Jobs => "lost: unfinished encrypt, rewrap and empty jobs, if there were any".to_owned(),
+        Finding::Jobs => {
+            "lost: unfinished encrypt, rewrap, empty and import jobs, if there were any".to_owned()
+        }
         Finding::Shards { shards } => format!(
             "in doubt: the index does not name {} on this node. Once `esker salvage` has run on every node, `esker restore` joins \
              those whose version and manifest survived. The others are not restored, not even into lost-and-found",
