@@ -223,6 +223,13 @@ fn require_signed(
     {
         return refuse("a presigned URL that deletes a bucket");
     }
+    // It would make a URL for a list reveal the metadata and tags of the objects, too.
+    if query.has("AWSAccessKeyId")
+        && query.get("metadata") == Some("true")
+        && matches!(hosting.resolve(head), Ok(Resource::Bucket(_)))
+    {
+        return refuse("metadata=true in a presigned URL");
+    }
     // These operations take their arguments in parameters that no client of this version signs.
     let has_arguments = is_control(head)
         || !is_hosted && head.path.starts_with("/_esker/")

@@ -293,3 +293,19 @@ fn a_url_does_not_delete_a_bucket() {
     }
     assert!(parse(by_header("/bucket", &[("date", DATE)], "")).is_ok());
 }
+
+// s3-rules 38
+#[test]
+fn a_url_for_a_list_does_not_reveal_metadata() {
+    let host = [("host", "bucket.s3.amazonaws.com")];
+    for (target, headers, resource) in [
+        ("/bucket?list-type=2&metadata=true", &[][..], "/bucket"),
+        ("/bucket?versions&%6Detadata=tru%65", &[], "/bucket?versions"),
+        ("/?list-type=2&metadata=true", &host, "/bucket/"),
+    ] {
+        assert_eq!(by_url(target, headers, resource).code(), ErrorCode::InvalidRequest, "{target}");
+    }
+    assert!(by_url("/bucket?list-type=2", &[], "/bucket").verify().is_ok());
+    assert!(by_url("/bucket/k?metadata=true", &[], "/bucket/k").verify().is_ok());
+    assert!(by_header("/bucket?list-type=2&metadata=true", &[("date", DATE)], "").parse(NOW).is_ok());
+}
