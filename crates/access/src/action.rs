@@ -98,9 +98,9 @@ impl Action {
     }
 
     /// Whether an identity's policy must name it to allow it. A backup reveals the data of all accounts, which nobody means
-    /// by `*`.
+    /// by `*`. A `NotAction` that excludes `s3:ListAllMyBuckets` must not allow a list of buckets in another way.
     pub(crate) fn must_be_named(self) -> bool {
-        self == Action::CreateBackup
+        matches!(self, Action::CreateBackup | Action::ListPermittedBuckets)
     }
 
     /// Whether it changes accounts, users, keys or their policies. No service key can do that, or it could make itself a key
