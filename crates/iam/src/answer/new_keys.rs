@@ -35,6 +35,11 @@ pub(crate) fn create(request: &Request<'_>) -> Result<Reply, ApiError> {
 /// Stores a given pair. Neither the reply nor a refusal contains the secret.
 pub(crate) fn import(request: &Request<'_>) -> Result<Reply, ApiError> {
     let (user, directory) = (request.entity()?, request.directory());
+    // All accounts share one space of ids, and a taken id blocks a new root key.
+    if request.account.id != directory.first_account().id {
+        let message = "Only the first account can import access keys. Use CreateAccessKey.";
+        return refuse(ErrorCode::AccessDenied, message);
+    }
     // A policy that forbids or limits new keys applies to these, too.
     request.authorize_for(Action::CreateAccessKey, Resource::Entity(&user.arn))?;
     request.needs_level(FormatLevel::Five, "ImportAccessKey")?;

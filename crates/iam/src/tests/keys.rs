@@ -44,9 +44,20 @@ fn a_repeated_import_changes_nothing_and_a_taken_id_is_refused() {
     ] {
         assert_eq!(world.refused(&text), ErrorCode::EntityAlreadyExists, "{text}");
     }
-    let shop = world.caller(&shop);
-    let error = world.call(&shop, &import("admin", "app", "")).expect_err("it is another account's");
-    assert!(error.code == ErrorCode::EntityAlreadyExists && !error.message.contains("anna"), "{error}");
+    assert_eq!(world.rows, before);
+}
+
+// access 67
+#[test]
+fn another_account_can_neither_reserve_an_id_nor_learn_that_it_is_taken() {
+    let mut world = with_anna();
+    world.by_root(&import("anna", "app", ""));
+    let shop = element(&world.by_root("CreateAccount AccountName=shop"), "AccessKeyId");
+    let (shop, before) = (world.caller(&shop), world.rows.clone());
+    for id in ["free", "app"] {
+        let error = world.call(&shop, &import("admin", id, "")).expect_err(id);
+        assert!(error.code == ErrorCode::AccessDenied && error.message.contains("first account"), "{error}");
+    }
     assert_eq!(world.rows, before);
 }
 
