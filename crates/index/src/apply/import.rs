@@ -54,8 +54,6 @@ pub(crate) fn write_version<R: Rows + ?Sized>(
     {
         refuse!(Refusal::DateTaken);
     }
-    // So that `IfUnchanged` notices a replacement at the same sequence.
-    let changes = replaced.as_ref().map_or(0, |(_, old)| old.access.changes.wrapping_add(1));
     let replaced = replaced.map(|old| Removal::of(context, &bucket, old, Governance::Respected));
     let replaced = or_refuse!(replaced.transpose());
 
@@ -68,7 +66,9 @@ pub(crate) fn write_version<R: Rows + ?Sized>(
         }
     };
     versions::remove(context, &mut bucket, target, replaced.into_iter().collect())?;
-    let access = VersionAccess { changes, ..VersionAccess::default() };
+    // Another version may have had this sequence, and its removal left no trace. Random bits of the request tell the two apart.
+    let [.., a, b, c, d] = *context.command.request.as_bytes();
+    let access = VersionAccess { changes: u32::from_be_bytes([a, b, c, d]), ..VersionAccess::default() };
     let record = VersionRecord { id: id.clone(), last_modified: *date, author: None, access, body };
     versions::insert(context, &mut bucket, target, (sequence, record), attachments.clone())?;
     done()

@@ -13,7 +13,7 @@ pub struct VersionAccess {
     /// Whether it has an access control list. That is in a row of its own, since hardly any version has one.
     pub has_acl: bool,
     /// How often its tags, its lock or its list were changed. By this, whoever decided by them sees whether they are still the
-    /// same.
+    /// same. An imported version's count starts at a random value, and it wraps: compare it only for equality.
     pub changes: u32,
 }
 

@@ -461,6 +461,20 @@ fn a_guard_finds_an_imported_version_and_notices_its_replacement() {
     assert_eq!(fill(&mut group, command), Err(Refusal::VersionMoved));
 }
 
+// import 15
+#[test]
+fn a_guard_notices_another_version_at_the_date_of_a_removed_one() {
+    let mut group = filling();
+    fill(&mut group, write("a", foreign("id"), HOUR)).expect("it is written");
+    let state = version(&group, "a", None).found.map(|found| found.record.state(found.sequence));
+    fill(&mut group, delete("a", id())).expect("it is removed");
+    fill(&mut group, write("a", foreign("other"), HOUR)).expect("its date is free");
+    finish(&mut group);
+    let seen = SeenVersion { target: target("a"), version: None, state };
+    let command = CommandBody::from(delete("a", None)).with(Guard::IfUnchanged(vec![seen]));
+    assert_eq!(group.run(command), Err(Refusal::VersionMoved));
+}
+
 #[test]
 fn a_restored_backup_is_still_filling() {
     let mut group = locked();
