@@ -10,7 +10,7 @@ use http::{HeaderMap, Method, header};
 pub const BUCKET: &str = "minio";
 
 const MIGRATION: &str = "`esker import users` to copy MinIO's users, or `esker user` to manage them";
-const KEYS: &str = "`esker key`; `esker key add --access-key` keeps an existing key";
+const KEYS: &str = "`esker key`; `esker key add --access-key-id` keeps an existing key";
 
 /// A word in a route of the admin API, and what to use instead. The first match counts.
 const REPLACEMENTS: [(&str, &str); 18] = [
@@ -172,7 +172,7 @@ mod tests {
         for (route, command) in [
             ("admin/v3/info", "`esker admin status`"),
             ("admin/v3/list-users", "`esker import users`"),
-            ("admin/v3/list-service-accounts", "`esker key add --access-key`"),
+            ("admin/v3/list-service-accounts", "`esker key add --access-key-id`"),
             ("admin/v3/list-access-keys-bulk", "`esker key`"),
             ("admin/v3/set-user-or-group-policy", "`esker policy`"),
             ("admin/v3/list-canned-policies", "`esker policy`"),
