@@ -1,0 +1,82 @@
+//! Plans for exports that exceed IAM's limits. `tests/tests/scenarios/import_users.rs` runs the command.
+
+use super::existing::Existing;
+use super::export::Export;
+use super::notes::Kind;
+use super::plan::{Call, Plan, Work, plan};
+use serde::de::DeserializeOwned;
+use serde_json::{Value, json};
+
+fn parsed<T: DeserializeOwned>(value: Value) -> T {
+    serde_json::from_value(value).unwrap()
+}
+
+fn add_user(export: &mut Export, name: &str, policies: &str) {
+    export.users.insert(name.to_owned(), parsed(json!({ "secretKey": "12345678", "status": "enabled" })));
+    export.user_mappings.insert(name.to_owned(), parsed(json!({ "policy": policies })));
+}
+
+fn add_policy(export: &mut Export, name: &str, effect: &str, resource: &str) {
+    let statement = json!({ "Effect": effect, "Action": ["s3:GetObject"], "Resource": [format!("arn:aws:s3:::{resource}")] });
+    export.policies.insert(name.to_owned(), json!({ "Version": "2012-10-17", "Statement": [statement] }));
+}
+
+fn calls<'a>(plan: &'a Plan, action: &str) -> Vec<&'a Call> {
+    let all = plan.tasks.iter().flat_map(|task| match &task.work {
+        Work::Add(calls) => calls.as_slice(),
+        Work::AddKey(call, _) | Work::CompareSecret(call) => std::slice::from_ref(call),
+    });
+    all.filter(|call| call.action == action).collect()
+}
+
+fn active_keys(plan: &Plan) -> Vec<&str> {
+    let active = plan.tasks.iter().filter(|task| matches!(&task.work, Work::AddKey(_, key) if key.is_active));
+    active.map(|task| task.subject.name.as_str()).collect()
+}
+
+#[test]
+fn thousands_of_users_keep_a_policy_each() {
+    let mut export = Export::default();
+    for number in 0..2_000 {
+        let name = format!("user{number}");
+        add_policy(&mut export, &name, "Allow", &format!("{name}/*"));
+        add_user(&mut export, &name, &name);
+    }
+    let plan = plan(&export, &Existing::default(), None);
+    assert_eq!((plan.notes.lost(), active_keys(&plan).len()), (0, 2_000));
+    let counts =
+        ["CreatePolicy", "AttachUserPolicy", "PutUserPolicy"].map(|action| calls(&plan, action).len());
+    assert_eq!(counts, [900, 900, 2_000 + 1_100]);
+    assert!(plan.tasks.is_sorted_by_key(|task| task.subject.kind));
+}
+
+// import 30
+#[test]
+fn a_deny_is_kept_before_any_allow_or_else_the_key_is_disabled() {
+    let mut export = Export::default();
+    let names = |prefix: &str| (0..21).map(|number| format!("{prefix}{number}")).collect::<Vec<_>>();
+    for (allow, deny) in names("allow").iter().zip(names("deny")) {
+        add_policy(&mut export, allow, "Allow", "*");
+        add_policy(&mut export, &deny, "Deny", "*");
+    }
+    add_user(&mut export, "allows", &format!("{},deny0", names("allow").join(",")));
+    add_user(&mut export, "denies", &names("deny").join(","));
+    add_user(&mut export, "member", "");
+    export.groups.insert("team".to_owned(), parsed(json!({ "status": "enabled", "members": ["member"] })));
+    export.group_mappings.insert("team".to_owned(), parsed(json!({ "policy": names("deny").join(",") })));
+
+    let plan = plan(&export, &Existing::default(), None);
+    assert_eq!(active_keys(&plan), ["allows"]);
+    let task = plan.tasks.iter().find(|task| task.subject == Kind::User.named("allows")).unwrap();
+    assert!(task.needs.len() == 20 && task.needs.contains(&Kind::Policy.named("deny0")));
+}
+
+#[test]
+fn a_renamed_user_does_not_get_the_folder_of_its_new_name() {
+    let mut export = Export::default();
+    add_policy(&mut export, "home", "Allow", "home/${aws:username}/*");
+    for (name, policies) in [("anna", "home"), ("team/ci", "home"), ("team/web", "")] {
+        add_user(&mut export, name, policies);
+    }
+    assert_eq!(active_keys(&plan(&export, &Existing::default(), None)), ["anna", "team/web"]);
+}
