@@ -131,7 +131,7 @@ impl World {
     }
 
     async fn tags(&self, entry: &VersionEntry) -> Vec<(String, String)> {
-        let (key, version) = (entry.key.clone(), Some(entry.record.id));
+        let (key, version) = (entry.key.clone(), Some(entry.record.id.clone()));
         let query = GetVersion { bucket: BUCKET, key, version, detail: Detail::Attachments };
         self.job.proposer.ask(GROUP, query).await.expect("it is answered").expect("it exists").tags
     }
@@ -228,14 +228,14 @@ async fn take(world: &mut World, step: Step, rules: &mut LifecycleConfiguration)
         Step::Delete(key) => delete(world, KEYS[key], None).await,
         Step::DeleteVersion(at) => {
             if let Some(entry) = world.versions().await.get(at) {
-                delete(world, entry.key.as_str(), Some(entry.record.id)).await;
+                delete(world, entry.key.as_str(), Some(entry.record.id.clone())).await;
             }
         }
         Step::Tag(at) => {
             let versions = world.versions().await;
             if let Some(entry) = versions.get(at).filter(|entry| entry.record.object().is_some()) {
                 let tags = vec![("k".to_owned(), "v".to_owned())];
-                let (target, version) = (target(entry.key.as_str()), Some(entry.record.id));
+                let (target, version) = (target(entry.key.as_str()), Some(entry.record.id.clone()));
                 world.run(PutTags { target, version, tags }).await;
             }
         }
@@ -339,6 +339,23 @@ async fn an_object_that_loses_its_tag_at_the_last_moment_stays() {
     }
     let left: Vec<ObjectKey> = world.versions().await.into_iter().map(|entry| entry.key).collect();
     assert_eq!(left, [target("a").key]);
+}
+
+// import 12
+#[tokio::test]
+async fn keys_that_share_a_sequence_are_each_guarded_by_their_own_tags() {
+    let world = World::new().await;
+    world.put("a", 0).await;
+    let first = world.versions().await.remove(0);
+    let second = VersionEntry { key: target("b").key, ..first.clone() };
+    let (rules, now) = (&configuration(&[3]), Timestamp(200 * DAY));
+    let (judge, mut plan) = (plan::Judge { rules, calendar: world.job.calendar, now }, plan::Plan::default());
+    for entry in [&first, &second] {
+        let tagged = plan::Tagged { entry, tags: vec![("k".to_owned(), "v".to_owned())] };
+        judge.plan(&mut plan, &[tagged], &mut plan::Above::default(), Below::Nothing);
+    }
+    let seen = plan.commands(BUCKET, || 0).into_iter().flat_map(|(_, seen)| seen);
+    assert_eq!(seen.map(|seen| seen.target.key).collect::<Vec<_>>(), [first.key, second.key]);
 }
 
 proptest! {

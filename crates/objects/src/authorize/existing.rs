@@ -229,9 +229,8 @@ impl Sender<'_> {
             }
         };
         let existing = Arc::new(Existing { tags: answer.tags, access });
-        self.seen.with(|all| {
-            all.push((SeenVersion { target, version: version.cloned(), state }, Arc::clone(&existing)))
-        });
+        let seen = SeenVersion { target, version: version.cloned(), state };
+        self.seen.with(|all| all.push((seen, Arc::clone(&existing))));
         Ok(existing)
     }
 }

@@ -137,7 +137,7 @@ fn the_table_of_operations_says_what_a_request_names() {
     for (method, target, headers, names, body) in rows {
         let operation = parse(method, target, headers).expect(target);
         let facts = operation.facts();
-        let version = facts.version.map(|version| version.to_string()).unwrap_or_default();
+        let version = facts.version.map(ToString::to_string).unwrap_or_default();
         let bucket = facts.bucket.map_or("", BucketName::as_str);
         assert_eq!([bucket, facts.key.map_or("", ObjectKey::as_str), &version], names, "{method} {target}");
         assert_eq!(facts.body, body, "{method} {target}");

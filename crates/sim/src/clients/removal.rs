@@ -32,7 +32,7 @@ impl Session {
         let keeps_past = self.level() >= FormatLevel::Three;
         let written = self.put(&key, value, &options).await?;
         let (id, at) = (written.shown_id.clone(), written.sequence);
-        self.delete(&key, id, &options).await?;
+        self.delete(&key, id.clone(), &options).await?;
         if !keeps_past {
             return Ok(Remembered::Not);
         }

@@ -125,7 +125,7 @@ impl Client {
     fn remove(&self, version: Version) {
         let delete = DeleteObject {
             target: Target { bucket: BUCKET, key: version.key.clone() },
-            version: version.written.shown_id,
+            version: version.written.shown_id.clone(),
             condition: None,
             entropy: 0,
             author: None,
