@@ -23,13 +23,14 @@ impl Page {
 const S3: Page =
     Page { in_test_name: Some("rule_"), needs_tests: true, ..Page::new("s3-rules", "docs/s3-rules.md") };
 const UNDO: Page = Page::new("undo", "docs/rules/undo.md");
-const PAGES: [Page; 7] = [
+const PAGES: [Page; 8] = [
     S3,
     Page { needs_tests: true, ..Page::new("access", "docs/access-rules.md") },
     Page::new("object-api", "docs/rules/object-api.md"),
     Page::new("lock-lifecycle", "docs/rules/lock-lifecycle.md"),
     Page::new("jobs-events", "docs/rules/jobs-events.md"),
     Page::new("erasure", "docs/rules/erasure.md"),
+    Page::new("import", "docs/rules/import.md"),
     UNDO,
 ];
 
