@@ -12,6 +12,7 @@ mod error;
 pub mod format;
 mod host;
 mod identities;
+mod import;
 mod job;
 mod lifecycle;
 mod location;
@@ -79,6 +80,9 @@ pub enum Command {
     /// Explains, simulates and pauses lifecycle rules
     #[command(after_help = lifecycle::HELP)]
     Lifecycle(Box<Group<lifecycle::LifecycleCommand>>),
+    /// Copies buckets with their history, and users, from MinIO or another S3 store
+    #[command(after_help = import::HELP)]
+    Import(Box<Group<import::ImportCommand>>),
     /// Puts a load on any S3 endpoint and reports how it was answered
     #[command(after_help = bench::HELP)]
     Bench(Box<bench::Bench>),
@@ -99,6 +103,7 @@ impl Command {
             Command::Batch(given) => finish(given.dispatch(host, batch::run)),
             Command::Job(given) => finish(given.dispatch(host, job::run)),
             Command::Lifecycle(given) => finish(given.dispatch(host, lifecycle::run)),
+            Command::Import(given) => finish(given.dispatch(host, import::run)),
             Command::Diff(given) => finish(given.run(host, undo::run_diff)),
             Command::Undo(given) => finish(given.run(host, undo::run_undo)),
             Command::History(given) => finish(given.run(host, undo::run_history)),

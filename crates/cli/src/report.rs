@@ -61,6 +61,11 @@ impl Report {
         if format == Format::Json { self.json } else { self.text }
     }
 
+    /// The text and the document, for a command that includes them in its own result.
+    pub(crate) fn into_parts(self) -> (String, serde_json::Value) {
+        (self.text, serde_json::from_str(&self.json).unwrap_or_default())
+    }
+
     /// What is left to print. A report with a failure is printed here.
     pub(crate) fn render(mut self, format: Format) -> Result<String, Error> {
         let (failure, output) = (self.failure.take(), self.output(format));

@@ -122,6 +122,11 @@ impl Credentials {
         Credentials(Arc::new(Shared { source, cached: Mutex::default(), is_invalid: AtomicBool::new(false) }))
     }
 
+    /// Keys that are valid now, to pass on to a job.
+    pub async fn keys(&self) -> Result<Keys, Error> {
+        self.keys_at(SystemClock::new().now()).await
+    }
+
     /// Keys that are valid at this time.
     pub(crate) async fn keys_at(&self, now: Timestamp) -> Result<Keys, Error> {
         let mut cached = self.0.cached.lock().await;

@@ -4,7 +4,7 @@ use e2e::digest::base64;
 use e2e::http::send;
 use e2e::program::{AwsCli, Finished, commands_in, esker_aws, run};
 use e2e::request::Request;
-use e2e::server::{Options, Server, esker, scratch_dir};
+use e2e::server::{ACCESS_KEY, Options, SECRET_KEY, Server, esker, scratch_dir};
 use e2e::undo::last_change;
 use e2e::wait::eventually;
 use hmac::{Hmac, KeyInit as _, Mac as _};
@@ -103,6 +103,7 @@ fn every_command_prints_one_json_document() {
         jobs,
         buckets,
         backups,
+        imports,
         admin,
     ] {
         part(&terminal);
@@ -434,6 +435,23 @@ fn backups(terminal: &Terminal) {
             json!({ "address": console, "check": "live", "status": "ok", "reasons": [] }),
         ),
     ]);
+}
+
+fn imports(terminal: &Terminal) {
+    let source = Server::start();
+    for (path, body) in [("/moved", ""), ("/moved/a", "123")] {
+        send(&source, Request::new("PUT", path).body(body)).expect_status(200);
+    }
+    let flags =
+        format!("{} --source-access-key {ACCESS_KEY} --source-secret-key {SECRET_KEY}", source.endpoint());
+    terminal.check(&[
+        (&format!("import check {flags}"), "/total/bytes", json!(3)),
+        (&format!("import copy {flags}"), "/buckets/0/changed", json!(1)),
+        (&format!("import verify {flags} --data"), "/buckets/0/state", json!("verified")),
+        (&format!("import finish {flags}"), "/buckets/0/state", json!("finished")),
+    ]);
+    // `import_users` reads its documents.
+    assert_eq!(terminal.document("import users /dev/null", 2), Value::Null);
 }
 
 fn admin(terminal: &Terminal) {

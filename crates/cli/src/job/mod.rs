@@ -178,15 +178,24 @@ pub(crate) async fn finish(client: &Client, job: Job) -> Result<Job, Error> {
     if job.state == JobStatus::Done { Ok(job) } else { Err(unfinished(&job)) }
 }
 
-/// Waits until a job stops running, across elections and restarts.
-async fn watch(client: &Client, mut job: Job) -> Result<Job, Error> {
+/// Waits until a job stops running, and shows its progress.
+async fn watch(client: &Client, job: Job) -> Result<Job, Error> {
     if job.created.is_none() {
         return Err(Error::Usage(format!("{} is one of the cluster's own jobs, which never end", job.id)));
     }
-    let (client, mut pause) = (client.clone().with_policy(Policy::BULK), POLL.0);
     let progress = terminal::progress(job.remaining.map(|left| left + job.changed + job.failed), "done");
+    follow(client, job, |job| progress.set_position(job.changed + job.failed)).await
+}
+
+/// Waits until a job stops running, across elections and restarts. `observe` gets each state of the running job.
+pub(crate) async fn follow(
+    client: &Client,
+    mut job: Job,
+    mut observe: impl FnMut(&Job),
+) -> Result<Job, Error> {
+    let (client, mut pause) = (client.clone().with_policy(Policy::BULK), POLL.0);
     while job.state == JobStatus::Running {
-        progress.set_position(job.changed + job.failed);
+        observe(&job);
         tokio::time::sleep(pause).await;
         pause = (pause * 2).min(POLL.1);
         job = client.job(&job.id).await.map_err(|error| Error::WithHint {
@@ -210,7 +219,12 @@ fn unfinished(job: &Job) -> Error {
     Error::Failed(message)
 }
 
-async fn read_all(client: &Client, bucket: Option<&str>, with_ended: bool) -> Result<JobPage, Error> {
+/// The jobs that the caller may see, of one bucket or of all.
+pub(crate) async fn read_all(
+    client: &Client,
+    bucket: Option<&str>,
+    with_ended: bool,
+) -> Result<JobPage, Error> {
     let mut all = client.jobs(bucket, with_ended, None).await?;
     while let Some(after) = all.next {
         let JobPage { jobs, next } = client.jobs(bucket, with_ended, Some(&after)).await?;

@@ -52,10 +52,13 @@ pub(super) async fn rules(client: &Client, bucket: &str) -> Result<Option<Lifecy
     Ok(Some(LifecycleConfiguration { rules, transition_minimum: TransitionMinimum::default() }))
 }
 
+pub(super) async fn state(client: &Client, bucket: &str) -> Result<LifecycleState, Error> {
+    Ok(client.json::<History>(Request::bucket(Method::GET, bucket).flag("esker-history")).await?.lifecycle)
+}
+
 /// A store that can't say whether rules are paused can't pause them.
 pub(super) async fn is_paused(client: &Client, bucket: &str) -> bool {
-    let history = client.json::<History>(Request::bucket(Method::GET, bucket).flag("esker-history")).await;
-    history.is_ok_and(|history| history.lifecycle == LifecycleState::Paused)
+    matches!(state(client, bucket).await, Ok(LifecycleState::Paused))
 }
 
 /// None for a delete marker.

@@ -100,6 +100,17 @@ async fn rules_in_force(client: &Client, bucket: &str) -> Result<LifecycleConfig
     Ok(rules)
 }
 
+/// What a bucket's rules would remove and how to resume them, if it has rules and they are paused.
+pub(crate) async fn simulate_paused(cx: &Context, bucket: &str) -> Result<Option<Report>, Error> {
+    let Some(rules) = bucket::rules(&cx.client, bucket).await? else { return Ok(None) };
+    if bucket::state(&cx.client, bucket).await? != LifecycleState::Paused {
+        return Ok(None);
+    }
+    let present = Present { now: cx.host.clock.now(), calendar: cx.host.calendar };
+    let (text, document) = simulate::simulate(&cx.client, bucket, &rules, present).await?.into_parts();
+    Ok(Some(Report::new(format!("{text}{}", paused(bucket)), &document)))
+}
+
 async fn set_state(client: &Client, bucket: &str, state: LifecycleState) -> Result<Report, Error> {
     let (rules, text) = match state {
         LifecycleState::Paused => ("paused", paused(bucket)),

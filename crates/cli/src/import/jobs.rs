@@ -1,0 +1,248 @@
+//! `esker import copy`, `verify` and `finish`: start a job for each bucket, a few at a time, and follow them (import 1, 7).
+
+use super::hidden_keys;
+use super::options::Options;
+use super::outcome::{self, Outcome, State};
+use super::source::Source;
+use crate::context::Context;
+use crate::report::{Format, Report};
+use crate::{Error, job, lifecycle, terminal};
+use esker_client::api::import::{self, ImportRequest};
+use esker_client::api::jobs::{Job, JobStatus};
+use esker_client::{Client, Policy};
+use esker_s3::printable::printable;
+use esker_types::BucketName;
+use futures::{StreamExt as _, TryStreamExt as _, stream};
+use indicatif::ProgressBar;
+use std::cell::Cell;
+use tokio::signal::unix::{SignalKind, signal};
+
+/// Leaves most of a user's jobs, and half of a gateway's, to other work.
+const CONCURRENT_BUCKETS: usize = 4;
+/// The most unfinished jobs that the server allows a user.
+const OWN_JOBS_MAX: usize = 16;
+const INTERRUPTED: &str = "interrupted; jobs that have started continue on the server (see esker job list). \
+                           Repeat the command to complete all buckets";
+const STOP_WRITERS: &str =
+    "Stop the source's writers, lifecycle rules and replication, and repeat the command.";
+const ACCEPT_LOSSES: &str = "Fix what is named above, or add --accept-losses to open the bucket without it.";
+const REPLACED: &str = "Another import command may have replaced it; see esker job list.";
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Action {
+    Copy,
+    Verify,
+    Finish,
+}
+
+/// What a command does with each bucket.
+pub(super) struct Plan {
+    pub(super) action: Action,
+    /// The options that all buckets share.
+    pub(super) request: ImportRequest,
+    pub(super) options: Options,
+    pub(super) detach: bool,
+}
+
+pub(super) async fn run(cx: &Context, source: &Source, mut plan: Plan) -> Result<Report, Error> {
+    let unfinished = job::read_all(&cx.client, None, false).await?.jobs;
+    let mut buckets = source.buckets().await?;
+    plan.options.warn_of_unused_keys(&buckets);
+    // Replacing the jobs of an earlier command first makes room for the other buckets.
+    buckets.sort_by_key(|bucket| !unfinished.iter().any(|job| imports(job, bucket)));
+    // Each job enforces its own rate.
+    let concurrency = match &mut plan.request.rate {
+        Some(rate) if plan.detach => {
+            *rate = (*rate / buckets.len().min(OWN_JOBS_MAX) as u64).max(1);
+            1
+        }
+        Some(_) => 1,
+        None => CONCURRENT_BUCKETS,
+    };
+    let runner = Runner {
+        cx,
+        client: cx.client.clone().with_policy(Policy::BULK),
+        source,
+        plan,
+        progress: terminal::progress(None, "changes"),
+        buckets_left: Cell::new(buckets.len()),
+    };
+    let mut outcomes: Vec<Outcome> = buckets.iter().map(|bucket| Outcome::new(bucket)).collect();
+    let mut interrupt = signal(SignalKind::interrupt()).map_err(|error| Error::Failed(error.to_string()))?;
+    let tasks = outcomes.iter_mut().map(|outcome| runner.complete(outcome));
+    let interruption = tokio::select! {
+        done = stream::iter(tasks).buffer_unordered(concurrency).try_collect::<()>() => done.map(|()| None)?,
+        _ = interrupt.recv() => Some(INTERRUPTED.to_owned()),
+    };
+    if interruption.is_some() && !runner.plan.detach {
+        for outcome in outcomes.iter().filter(|outcome| outcome.state == State::Running) {
+            runner.print(outcome)?;
+        }
+    }
+    outcomes.sort_by(|a, b| a.bucket.cmp(&b.bucket));
+    Ok(outcome::report(&source.url(), &outcomes, interruption))
+}
+
+fn imports(job: &Job, bucket: &str) -> bool {
+    [import::COPY, import::VERIFY, import::FINISH].contains(&job.kind.as_str())
+        && job.parameters.get("bucket").is_some_and(|name| name == bucket)
+}
+
+struct Runner<'a> {
+    cx: &'a Context,
+    /// Patient, since a start waits for the source.
+    client: Client,
+    source: &'a Source,
+    plan: Plan,
+    progress: ProgressBar,
+    buckets_left: Cell<usize>,
+}
+
+impl Runner<'_> {
+    /// Takes one bucket as far as it goes, and prints the result. Only a failure to print is an error.
+    async fn complete(&self, outcome: &mut Outcome) -> Result<(), Error> {
+        match self.advance(outcome).await {
+            Ok(()) => {}
+            // The limit of unfinished jobs.
+            Err(error) if error.is("OperationAborted") => outcome.stop(State::NotStarted, error.to_string()),
+            Err(error) => outcome.stop(State::Failed, error.to_string()),
+        }
+        self.buckets_left.set(self.buckets_left.get() - 1);
+        self.print(outcome)
+    }
+
+    /// With `--detach`, standard output has only job ids, as for other commands.
+    fn print(&self, outcome: &Outcome) -> Result<(), Error> {
+        let (text, is_running) = (outcome.text(), outcome.state == State::Running);
+        if self.cx.format == Format::Json || text.is_empty() {
+            return Ok(());
+        }
+        self.progress.suspend(|| {
+            if !self.plan.detach {
+                return terminal::print(&text);
+            }
+            terminal::note(text.trim_end());
+            outcome.job.iter().filter(|_| is_running).try_for_each(|id| terminal::print(&format!("{id}\n")))
+        })
+    }
+
+    async fn advance(&self, outcome: &mut Outcome) -> Result<(), Error> {
+        let (bucket, action) = (outcome.bucket.clone(), self.plan.action);
+        BucketName::parse(&bucket).map_err(|error| Error::Failed(error.to_string()))?;
+        // A bucket that `copy` names gets the server's refusal instead: its user expects it to catch up.
+        let may_skip = action == Action::Finish || (action == Action::Copy && self.source.selects_all());
+        if may_skip && self.is_finished(&bucket).await? {
+            outcome.state = State::AlreadyFinished;
+            self.show_lifecycle(outcome).await;
+            return Ok(());
+        }
+        let quota = self.plan.options.quota(&bucket, &mut outcome.findings);
+        let request = ImportRequest { quota, ..self.plan.request.clone() };
+        if !self.copy_hidden_keys(&request, outcome).await? {
+            return Ok(());
+        }
+        let (kind, state) = match action {
+            Action::Copy => (import::COPY, State::Copied),
+            Action::Verify => (import::VERIFY, State::Verified),
+            Action::Finish => (import::FINISH, State::Finished),
+        };
+        let job = self.start(kind, request, outcome).await?;
+        if self.plan.detach {
+            return Ok(());
+        }
+        let job = self.follow(job, outcome).await?;
+        let is_changing = job.failures.iter().any(|failure| failure.reason == import::STILL_CHANGING);
+        outcome.findings.add_job(&job);
+        if job.state != JobStatus::Done {
+            return Ok(());
+        }
+        if action == Action::Finish && !self.is_finished(&bucket).await? {
+            outcome.stop(
+                State::NotFinished,
+                (if is_changing { STOP_WRITERS } else { ACCEPT_LOSSES }).to_owned(),
+            );
+            return Ok(());
+        }
+        outcome.state = state;
+        self.show_lifecycle(outcome).await;
+        Ok(())
+    }
+
+    /// Whether the bucket was imported from this source, and is open.
+    async fn is_finished(&self, bucket: &str) -> Result<bool, Error> {
+        match self.client.import_status(bucket).await {
+            Ok(status) => {
+                Ok(!status.is_filling && status.source.is_some_and(|url| self.source.is_recorded_as(&url)))
+            }
+            Err(error) if error.is("NoSuchBucket") => Ok(false),
+            Err(error) => Err(error.into()),
+        }
+    }
+
+    /// Returns whether the bucket's own job may follow. A bucket has one job at a time, so even `--detach` waits for these.
+    async fn copy_hidden_keys(&self, request: &ImportRequest, outcome: &mut Outcome) -> Result<bool, Error> {
+        let mut is_complete = true;
+        for keys in hidden_keys::batches(self.plan.options.keys(&outcome.bucket)) {
+            let job = self.start(import::COPY, ImportRequest { keys, ..request.clone() }, outcome).await?;
+            let job = self.follow(job, outcome).await?;
+            // The bucket's own job reports everything else again, but it can't know of a hidden key that is missing here.
+            for failure in job.failures.into_iter().filter(|failure| failure.reason == import::NOT_COPIED) {
+                is_complete = false;
+                outcome.findings.add_failure(failure);
+            }
+            if job.state != JobStatus::Done {
+                return Ok(false);
+            }
+        }
+        let is_refused = self.plan.action == Action::Finish && !is_complete && !request.accept_losses;
+        if is_refused {
+            outcome.stop(State::NotFinished, ACCEPT_LOSSES.to_owned());
+        }
+        Ok(!is_refused)
+    }
+
+    async fn start(&self, kind: &str, options: ImportRequest, outcome: &mut Outcome) -> Result<Job, Error> {
+        let request = self.source.request(options).await?;
+        let job =
+            self.client.start_import(kind, &outcome.bucket, &request).await.map_err(job::failed_start)?;
+        (outcome.state, outcome.job) = (State::Running, Some(job.id.clone()));
+        Ok(job)
+    }
+
+    /// Waits until a job stops. Unless it is done, the outcome says why.
+    async fn follow(&self, job: Job, outcome: &mut Outcome) -> Result<Job, Error> {
+        let before = outcome.changed;
+        let mut observe = |job: &Job| {
+            self.progress.set_message(format!("changes; buckets left: {}", self.buckets_left.get()));
+            self.progress.inc((before + job.changed).saturating_sub(outcome.changed));
+            outcome.changed = before + job.changed;
+        };
+        let job = job::follow(&self.client, job, &mut observe).await?;
+        observe(&job);
+        match (job.state, &job.reason) {
+            (JobStatus::Done, _) => {}
+            (JobStatus::Paused, Some(reason)) => outcome.stop(State::Paused, printable(reason).into_owned()),
+            (JobStatus::Paused, None) => outcome.stop(State::Paused, "Somebody paused it.".to_owned()),
+            _ => outcome.stop(State::Cancelled, REPLACED.to_owned()),
+        }
+        Ok(job)
+    }
+
+    /// Old dates can make versions due at once, so `finish` leaves lifecycle rules paused.
+    async fn show_lifecycle(&self, outcome: &mut Outcome) {
+        if self.plan.action != Action::Finish {
+            return;
+        }
+        let bucket = &outcome.bucket;
+        match lifecycle::simulate_paused(self.cx, bucket).await {
+            Ok(None) => {}
+            Ok(Some(report)) => {
+                let (text, document) = report.into_parts();
+                (outcome.lifecycle_text, outcome.lifecycle) = (text, Some(document));
+            }
+            Err(error) => outcome.findings.note(&format!(
+                "if it has lifecycle rules, they are paused; see esker lifecycle simulate {bucket}, which failed here: {error}"
+            )),
+        }
+    }
+}

@@ -1,0 +1,181 @@
+//! The store that an import reads: its address, its credentials, and the buckets that are selected.
+
+use crate::Error;
+use crate::location::whole_bucket;
+use clap::Args;
+use esker_client::api::import::ImportRequest;
+use esker_client::source::{SourceError, buckets};
+use esker_client::{Client, Overrides, Policy, Target, text_file};
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+const CA_BYTES_MAX: u64 = 1 << 20;
+const NO_KEYS: &str = "the source's keys are missing; pass --source-profile NAME, or set both ESKER_SOURCE_ACCESS_KEY and \
+                       ESKER_SOURCE_SECRET_KEY";
+
+#[derive(Args, Default)]
+pub(super) struct SourceArgs {
+    /// The source's S3 endpoint, at which Esker's nodes reach it
+    #[arg(value_name = "URL")]
+    url: String,
+    /// The buckets to import [default: all of the source's]
+    #[arg(value_name = "BUCKET", value_parser = whole_bucket)]
+    buckets: Vec<String>,
+    /// The profile in ~/.aws with the source's keys [default: ESKER_SOURCE_ACCESS_KEY and ESKER_SOURCE_SECRET_KEY]
+    #[arg(long, value_name = "NAME")]
+    source_profile: Option<String>,
+    /// The source's region [default: the profile's, or us-east-1]
+    #[arg(long, value_name = "NAME")]
+    source_region: Option<String>,
+    /// CA certificates (PEM) to trust for the source [default: the profile's ca_bundle, or the system's]
+    #[arg(long, value_name = "FILE")]
+    source_ca: Option<PathBuf>,
+    #[arg(long, env = "ESKER_SOURCE_ACCESS_KEY", hide = true)]
+    source_access_key: Option<String>,
+    #[arg(long, env = "ESKER_SOURCE_SECRET_KEY", hide = true, hide_env_values = true)]
+    source_secret_key: Option<String>,
+    #[arg(long, env = "ESKER_SOURCE_SESSION_TOKEN", hide = true, hide_env_values = true)]
+    source_session_token: Option<String>,
+}
+
+impl SourceArgs {
+    /// Never has the keys that are meant for Esker: they would sign requests to another store.
+    fn target(&self) -> Result<Target, Error> {
+        let variable = |value: &Option<String>| {
+            value.clone().filter(|text| !text.is_empty() && self.source_profile.is_none())
+        };
+        let overrides = Overrides {
+            endpoint_url: Some(self.url.clone()),
+            profile: self.source_profile.clone(),
+            region: self.source_region.clone(),
+            ca_file: self.source_ca.clone(),
+            access_key: variable(&self.source_access_key),
+            secret_key: variable(&self.source_secret_key),
+            session_token: variable(&self.source_session_token),
+            ..Overrides::default()
+        };
+        if overrides.profile.is_none() && (overrides.access_key.is_none() || overrides.secret_key.is_none()) {
+            return Err(Error::Usage(NO_KEYS.to_owned()));
+        }
+        Ok(Target { ca_setting: "--source-ca", ..overrides.resolve_other("--source-profile")? })
+    }
+
+    /// Resolves the flags. Nothing is sent yet.
+    pub(super) fn resolve(self) -> Result<Source, Error> {
+        let target = self.target()?;
+        let ca_file = target.ca_file.as_deref().filter(|_| target.endpoint.is_https());
+        let ca = ca_file.map(read_ca).transpose()?;
+        let client = target.clone().client()?.with_policy(Policy::BULK);
+        Ok(Source { client, target, ca, named: self.buckets })
+    }
+}
+
+fn read_ca(path: &Path) -> Result<String, Error> {
+    let text = text_file::read(path, CA_BYTES_MAX).map_err(|error| Error::Usage(error.to_string()))?;
+    // The file is sent to the nodes, and stored with the job.
+    if text.contains("PRIVATE KEY-----") {
+        return Err(Error::Usage(format!(
+            "{} contains a private key; give --source-ca a file with only certificates",
+            path.display()
+        )));
+    }
+    Ok(text)
+}
+
+/// The store that an import reads.
+pub(super) struct Source {
+    pub(super) client: Client,
+    target: Target,
+    ca: Option<String>,
+    named: Vec<String>,
+}
+
+impl Source {
+    /// Its endpoint, as imported buckets record it.
+    pub(super) fn url(&self) -> String {
+        self.target.endpoint.to_string()
+    }
+
+    /// Whether a bucket with this recorded source is ours. A repair of the index can leave the record empty.
+    pub(super) fn is_recorded_as(&self, url: &str) -> bool {
+        url.is_empty() || url == self.url()
+    }
+
+    /// Whether the user named no buckets.
+    pub(super) fn selects_all(&self) -> bool {
+        self.named.is_empty()
+    }
+
+    /// The selected buckets, each once. If they are named, the source is not asked, so only the nodes need to reach it.
+    pub(super) async fn buckets(&self) -> Result<Vec<String>, Error> {
+        let mut names = self.named.clone();
+        if self.selects_all() {
+            let listed = buckets(&self.client).await.map_err(|error| self.error(error))?;
+            names.extend(listed.into_iter().map(|bucket| bucket.name));
+        }
+        let mut seen = BTreeSet::new();
+        names.retain(|name| seen.insert(name.clone()));
+        if names.is_empty() {
+            return Err(Error::Failed(format!(
+                "{} lists no buckets for these keys; check their permissions, or name the buckets",
+                self.url()
+            )));
+        }
+        Ok(names)
+    }
+
+    /// A request with these options, and with keys that are valid now.
+    pub(super) async fn request(&self, options: ImportRequest) -> Result<ImportRequest, Error> {
+        let keys = self.target.credentials.keys().await?;
+        Ok(ImportRequest {
+            source: self.url(),
+            region: self.client.region().to_owned(),
+            access_key: keys.access_key,
+            secret_key: keys.secret_key,
+            session_token: keys.session_token,
+            ca: self.ca.clone(),
+            ..options
+        })
+    }
+
+    /// A failure of the source, worded so that it is not taken for Esker's.
+    pub(super) fn error(&self, error: SourceError) -> Error {
+        match error {
+            SourceError::Request(error @ esker_client::Error::Unreachable { .. }) => error.into(),
+            SourceError::Request(error) => Error::Failed(format!("the source {}: {error}", self.url())),
+            error => Error::Failed(error.to_string()),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn args(access_key: &str, secret_key: &str) -> SourceArgs {
+        SourceArgs {
+            url: "http://MinIO.example:80/".to_owned(),
+            buckets: ["b", "a", "b"].map(str::to_owned).to_vec(),
+            source_access_key: Some(access_key.to_owned()),
+            source_secret_key: Some(secret_key.to_owned()),
+            ..SourceArgs::default()
+        }
+    }
+
+    #[test]
+    fn half_a_key_pair_is_refused() {
+        for (access_key, secret_key) in [("", ""), ("app", ""), ("", "secret")] {
+            assert_eq!(args(access_key, secret_key).target().unwrap_err().to_string(), NO_KEYS);
+        }
+    }
+
+    #[tokio::test]
+    async fn named_buckets_and_fixed_keys_need_no_request() {
+        let source = args("app", "secret").resolve().unwrap();
+        assert_eq!(source.buckets().await.unwrap(), ["b", "a"]);
+        let request = source.request(ImportRequest { yes: true, ..ImportRequest::default() }).await.unwrap();
+        let sent = [request.source, request.region, request.access_key, request.secret_key];
+        assert_eq!(sent, ["http://minio.example", "us-east-1", "app", "secret"]);
+        assert!(request.yes);
+    }
+}
