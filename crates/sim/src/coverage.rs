@@ -52,6 +52,17 @@ const REQUIRED: &[&str] = &[
     "rotten shard replaced",
     "node with shards lost by silence",
     "stripe kept within the limits",
+    "source changed during an import",
+    "source request failed",
+    "source stream broken",
+    "wrong bytes of a source refused",
+    "gateway killed in an import",
+    "import repeated after a pause",
+    "import caught up",
+    "import finished",
+    "imported version encrypted",
+    "imported blob coded",
+    "write after an import undone",
 ];
 
 /// How often the runs of a sweep reached each required event.

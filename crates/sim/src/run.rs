@@ -161,14 +161,13 @@ impl Run {
     fn audit(&mut self) -> Result<(), String> {
         let (gateway, oracle) = (self.cluster.steady.clone(), self.cluster.oracle.clone());
         let (scale, time) = (self.cluster.scale.clone(), self.cluster.time.clone());
-        let watch = self.cluster.plan.watch.clone();
+        let (watch, source) = (self.cluster.plan.watch.clone(), self.cluster.plan.source.clone());
         let verdict = Rc::new(RefCell::new(None));
         let place = verdict.clone();
         self.cluster.aside("auditor", async move {
             let reach = reach(&gateway)?;
-            let result =
-                liveness::check(&reach, &End { oracle: &oracle, scale: &scale, time: &time, watch: &watch })
-                    .await;
+            let end = End { oracle: &oracle, scale: &scale, time: &time, watch: &watch, source: &source };
+            let result = liveness::check(&reach, &end).await;
             *place.borrow_mut() = Some(result);
             std::future::pending().await
         });

@@ -3,7 +3,7 @@
 use crate::world::gateway::Gateway;
 use async_trait::async_trait;
 use esker_env::Random as _;
-use esker_index::command::{CommandBody, EncryptionCommand, UndoCommand, VersionCommand};
+use esker_index::command::{CommandBody, EncryptionCommand, ImportCommand, UndoCommand, VersionCommand};
 use esker_index::outcome::Outcome;
 use esker_index::query::{Answer, Query};
 use esker_rpc::{Metadata, MetadataError, Proposal};
@@ -26,16 +26,22 @@ pub struct Ambush {
 impl Metadata for Ambush {
     async fn propose(&self, group: GroupId, proposal: Proposal) -> Result<Outcome, MetadataError> {
         let Gateway { random, time, kill_at, .. } = &*self.gateway;
-        let strikes = match proposal.body.unguarded() {
+        let command = proposal.body.unguarded();
+        let strikes = match command {
             CommandBody::Undo(UndoCommand::UndoBatch(_))
             | CommandBody::Version(VersionCommand::RemoveVersions(_))
+            | CommandBody::Import(ImportCommand::FinishFilling(_))
             | CommandBody::Encryption(EncryptionCommand::Rewrap(_)) => random.chance(1, 3),
-            CommandBody::Encryption(_) => random.chance(1, 30),
+            CommandBody::Encryption(_) | CommandBody::Import(_) => random.chance(1, 30),
             _ => false,
         };
         if strikes {
             let at = time.elapsed() + Duration::from_millis(random.below(DELAY_MILLIS_MAX));
-            kill_at.lock().unwrap_or_else(PoisonError::into_inner).get_or_insert(at);
+            let event = match command {
+                CommandBody::Import(_) => "gateway killed in an import",
+                _ => "gateway killed in a job",
+            };
+            kill_at.lock().unwrap_or_else(PoisonError::into_inner).get_or_insert((at, event));
         }
         self.metadata.propose(group, proposal).await
     }

@@ -84,11 +84,10 @@ impl Trouble {
         }
         for at in 0..cluster.gateways.len() {
             let kill_at = &cluster.gateways[at].kill_at;
-            let is_due =
-                kill_at.lock().unwrap_or_else(PoisonError::into_inner).take_if(|due| *due <= now).is_some();
-            if is_due {
+            let due = kill_at.lock().unwrap_or_else(PoisonError::into_inner).take_if(|(due, _)| *due <= now);
+            if let Some((_, event)) = due {
                 cluster.note(format_args!("--- gateway {at} is killed in a job"));
-                cluster.oracle.saw("gateway killed in a job");
+                cluster.oracle.saw(event);
                 cluster.bounce_gateway(at);
             }
         }

@@ -6,6 +6,7 @@ use crate::clients::content::{INLINE_BYTES_MAX, value_of};
 use crate::clients::{Portion, Remembered, Session, Unread, key};
 use crate::oracle::{Attempt, Oracle, Told};
 use crate::scenarios::expiry;
+use crate::scenarios::import::{self, ModelSource};
 use crate::watch::Watch;
 use crate::world::clock::SimTime;
 use crate::world::gateway::Reach;
@@ -63,6 +64,9 @@ pub async fn check(reach: &Reach, end: &End<'_>) -> Result<(), String> {
         eventually(REST_LIMIT, 4 * PAUSE, async || stripes::wrong_shard(reach, &blobs, |_| true).await)
             .await?;
     }
+    if end.scale.features.import {
+        import::audit(&reach.session, end.source).await?;
+    }
     match end.scale.ending {
         Ending::Complete => Ok(()),
         Ending::Clean => {
@@ -82,6 +86,8 @@ pub struct End<'a> {
     pub time: &'a SimTime,
     /// Who knows which shards have rotted.
     pub watch: &'a Watch,
+    /// What an import has copied.
+    pub source: &'a ModelSource,
 }
 
 impl End<'_> {

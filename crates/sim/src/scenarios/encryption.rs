@@ -52,14 +52,19 @@ async fn change_mark(gateway: &Gateway, session: &Session, change: impl Fn(&mut 
     while gateway.retry(attempt).await == Changed::NotYet {}
 }
 
+/// Waits until the process has heard that a key is active.
+pub(super) async fn await_key(session: &Session) {
+    while session.objects.identities.latest().key_ring().is_none_or(|mark| mark.active().is_none()) {
+        sleep(PAUSE).await;
+    }
+}
+
 pub(super) async fn run(host: &Gateway, session: &Session) {
     let scale = &host.plan.scale;
     let Some(percent) = scale.features.key_percent else { return };
     sleep(scale.trouble * percent / 100).await;
     register(host, session).await;
-    while session.objects.identities.latest().key_ring().is_none_or(|mark| mark.active().is_none()) {
-        sleep(PAUSE).await;
-    }
+    await_key(session).await;
     host.note("the key is active");
     host.oracle.key_is_active();
     await_level(session, FormatLevel::Five).await;

@@ -18,7 +18,8 @@ use tokio::time::sleep;
 pub const BUCKET: &str = "expiring";
 /// Short, so that versions expire while things fail.
 pub const DAY_SECONDS: NonZeroU32 = NonZeroU32::new(2).expect("not zero");
-const RULES: &str = "<LifecycleConfiguration><Rule><Filter/><Status>Enabled</Status><NoncurrentVersionExpiration>\
+/// Noncurrent versions expire after a day.
+pub(super) const RULES: &str = "<LifecycleConfiguration><Rule><Filter/><Status>Enabled</Status><NoncurrentVersionExpiration>\
     <NoncurrentDays>1</NoncurrentDays></NoncurrentVersionExpiration></Rule></LifecycleConfiguration>";
 const KEYS: u64 = 3;
 const VALUE_BYTES_MAX: usize = 32 << 10;

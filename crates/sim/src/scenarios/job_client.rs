@@ -3,6 +3,7 @@
 use crate::clients::Session;
 use crate::world::gateway::{Gateway, PAUSE, job_components};
 use esker_access::{AuthType, SignatureVersion};
+use esker_client::api::import::ImportRequest;
 use esker_client::api::jobs::{Job, JobPage, JobStatus};
 use esker_iam::Caller;
 use esker_jobs::{Jobs, UserJobs};
@@ -45,7 +46,7 @@ impl<'a> JobClient<'a> {
         // The runner is stopped from the start, so that jobs are left to the gateways that fail.
         let stopped = CancellationToken::new();
         stopped.cancel();
-        JobClient { host, session, api: Jobs::new(&stopped).start_for_users(job_components(session)) }
+        JobClient { host, session, api: Jobs::new(&stopped).start_for_users(job_components(host, session)) }
     }
 
     async fn call(&self, method: Method, query: &str) -> Result<String, S3Error> {
@@ -60,6 +61,25 @@ impl<'a> JobClient<'a> {
     /// Starts a job with these further parameters.
     pub(super) async fn start(&self, kind: &str, parameters: &str) -> Job {
         self.job(Method::POST, &format!("action=start&kind={kind}{}{parameters}", self.scope(kind))).await
+    }
+
+    /// Tries once to start a job of `esker import`.
+    pub(super) async fn start_import(&self, kind: &str, request: &ImportRequest) -> Result<Job, S3Error> {
+        let query = format!("action=start&kind={kind}{}", self.scope(kind));
+        let (sender, body) = (root(&self.session.objects), serde_json::json!(request).to_string());
+        let reply = self.api.answer(&sender, &Method::POST, &query, body.as_bytes()).await?;
+        Ok(serde_json::from_str(&reply).expect("the API replies with a job"))
+    }
+
+    /// Returns a job once it has ended or paused.
+    pub(super) async fn await_halt(&self, started: &Job) -> Job {
+        loop {
+            sleep(PAUSE).await;
+            let job = self.job(Method::GET, &format!("action=show&id={}", started.id)).await;
+            if job.state != JobStatus::Running {
+                return job;
+            }
+        }
     }
 
     /// Returns a job once it has ended.

@@ -7,6 +7,7 @@ pub mod emptying;
 pub mod encryption;
 pub mod erasure;
 pub mod expiry;
+pub mod import;
 mod job_client;
 pub mod undo;
 
@@ -18,12 +19,20 @@ const CLIENT: u32 = u32::MAX - 1;
 
 /// Runs the scenarios that the seed chose, until clients are told to stop and the last job has ended.
 pub async fn run(host: &Gateway, session: &Session) {
-    tokio::join!(
-        emptying::run(host, session),
-        encryption::run(host, session),
-        erasure::run(host, session),
-        expiry::run(host, session),
-        undo::run(host, session)
-    );
+    let others = async {
+        tokio::join!(
+            emptying::run(host, session),
+            encryption::run(host, session),
+            erasure::run(host, session),
+            expiry::run(host, session),
+            undo::run(host, session)
+        )
+    };
+    // `join!` rotates the order of its branches, so even an idle one would change the runs of all other seeds.
+    if host.plan.scale.features.import {
+        tokio::join!(others, Box::pin(import::run(host, session)));
+    } else {
+        others.await;
+    }
     host.enter(Phase::Done);
 }

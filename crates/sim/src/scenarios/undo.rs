@@ -48,8 +48,7 @@ pub(super) async fn run(host: &Gateway, session: &Session) {
     let session = &session.in_bucket(BUCKET);
     host.retry(async || session.create(None).await).await;
     host.retry(async || session.enable_versioning().await).await;
-    let now = async || host.retry(async || session.objects.bucket(&session.bucket).await).await.1.sequence;
-    let mut moments = vec![now().await];
+    let mut moments = vec![sequence(host, session).await];
     let put =
         async |at| session.put(&key(at), session.new_value(INLINE_BYTES_MAX), &session.options(CLIENT)).await;
     let filled = futures::stream::iter(0..keys).map(|at| host.retry(async move || put(at).await));
@@ -58,28 +57,47 @@ pub(super) async fn run(host: &Gateway, session: &Session) {
         known.extend(write(host, session, keys).await);
         // Mostly the last job's base: to undo an undo changes many keys, and takes no writes to prepare.
         let earlier = usize::try_from(host.random.below(3 * moments.len() as u64)).unwrap_or(0);
-        let span = Span { goal: moments[earlier.min(moments.len() - 1)], base: now().await };
+        let span =
+            Span { goal: moments[earlier.min(moments.len() - 1)], base: sequence(host, session).await };
         moments.push(span.base);
         let started = host.retry(async || start(session, span).await);
         known.extend(tokio::join!(started, write(host, session, keys)).1);
-        JobClient::new(host, session).await_end("undo").await;
-        let all = |bucket| ListUndoJobs { bucket, job: None };
-        let (_, mut jobs) = host.retry(async || session.objects.ask(&session.bucket, all).await).await;
-        jobs.retain(|job| job.spec.base == span.base);
-        let versions = host.retry(async || session.versions().await).await;
+        let versions = finish(host, session, span).await;
         let listed: BTreeSet<_> = versions.iter().map(|version| version.sequence).collect();
         if let Some(lost) = known.difference(&listed).next() {
             host.oracle.wrong(format!("{BUCKET} has lost the version {lost:?}"));
         }
         known = listed;
-        match judge(&versions, span, &jobs) {
-            Ok(()) => count(host, &jobs),
-            Err(wrong) => host.oracle.wrong(format!("the undo of {span:?}: {wrong}")),
-        }
         if moments.len() > JOBS_MAX || !*host.go_on.borrow() {
             return;
         }
     }
+}
+
+/// The bucket's last change.
+pub(super) async fn sequence(host: &Gateway, session: &Session) -> Sequence {
+    host.retry(async || session.objects.bucket(&session.bucket).await).await.1.sequence
+}
+
+/// Takes another scenario's bucket back to a sequence, and checks the result.
+pub(super) async fn revert(host: &Gateway, session: &Session, goal: Sequence) {
+    let span = Span { goal, base: sequence(host, session).await };
+    host.retry(async || start(session, span).await).await;
+    finish(host, session, span).await;
+}
+
+/// Waits for the jobs of a span, and checks what they did. Returns the bucket's versions.
+async fn finish(host: &Gateway, session: &Session, span: Span) -> Vec<VersionEntry> {
+    JobClient::new(host, session).await_end("undo").await;
+    let all = |bucket| ListUndoJobs { bucket, job: None };
+    let (_, mut jobs) = host.retry(async || session.objects.ask(&session.bucket, all).await).await;
+    jobs.retain(|job| job.spec.base == span.base);
+    let versions = host.retry(async || session.versions().await).await;
+    match judge(&versions, span, &jobs) {
+        Ok(()) => count(host, session, &jobs),
+        Err(wrong) => host.oracle.wrong(format!("the undo of {span:?}: {wrong}")),
+    }
+    versions
 }
 
 /// Overwrites and deletes a few keys. Returns the objects that were acknowledged; the rest shows in the list.
@@ -157,9 +175,9 @@ fn keys_with(job: &UndoJob, counts: impl Fn(UndoEffect) -> bool) -> u64 {
         .sum()
 }
 
-fn count(host: &Gateway, jobs: &[UndoJob]) {
+fn count(host: &Gateway, session: &Session, jobs: &[UndoJob]) {
     for job in jobs {
-        host.note(format_args!("{BUCKET}: job {} is done: {:?}", job.id, job.counts));
+        host.note(format_args!("{}: job {} is done: {:?}", session.bucket, job.id, job.counts));
         let added = keys_with(job, UndoEffect::adds_version);
         let events = [
             ("undo done", added > 0),

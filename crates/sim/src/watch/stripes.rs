@@ -5,8 +5,8 @@ use super::known::Known;
 use crate::oracle::Oracle;
 use async_trait::async_trait;
 use esker_index::command::{
-    ClusterCommand, CommandBody, DataCommand, EncryptionCommand, ErasureCommand, NewData, ObjectCommand,
-    StoredData, StripeChange, UploadCommand,
+    ClusterCommand, CommandBody, DataCommand, EncryptionCommand, ErasureCommand, ImportCommand, NewData,
+    ObjectCommand, StoredData, StripeChange, UploadCommand, VersionContent, WriteVersion,
 };
 use esker_index::outcome::{Done, Outcome};
 use esker_index::query::{Answer, Query};
@@ -87,6 +87,10 @@ fn stored_data(body: &CommandBody) -> Option<&StoredData> {
     let data = match body {
         CommandBody::Object(ObjectCommand::PutObject(put)) => &put.object.data,
         CommandBody::Encryption(EncryptionCommand::EncryptVersion(encrypt)) => &encrypt.data,
+        CommandBody::Import(ImportCommand::WriteVersion(WriteVersion {
+            content: VersionContent::Object(object),
+            ..
+        })) => &object.data,
         CommandBody::Upload(UploadCommand::PutPart(part)) => return part.data.as_ref(),
         _ => return None,
     };

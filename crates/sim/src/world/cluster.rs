@@ -9,6 +9,7 @@ use super::plan::{Plan, Scale};
 use crate::invariants::MachineRows;
 use crate::mutants::Mutant;
 use crate::oracle::Oracle;
+use crate::scenarios::import::ModelSource;
 use crate::trace::Trace;
 use crate::watch::Watch;
 use esker_env::SeededRandom;
@@ -68,6 +69,7 @@ impl Cluster {
             scale: scale.clone(),
             watch,
             members: seen,
+            source: ModelSource::new(seed, oracle.clone()),
             large_upload: scale.features.large_upload.into(),
         });
         let (go_on, goes_on) = watch::channel(true);

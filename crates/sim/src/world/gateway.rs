@@ -17,8 +17,8 @@ use esker_cluster::{
     TopologyWatchOptions, TopologyWatcher, ViewHandle,
 };
 use esker_env::{Random as _, SeededRandom};
-use esker_jobs::{HttpSources, Jobs, Pacer, UserJobComponents};
-use esker_objects::identities::NoIdentityKey;
+use esker_iam::IdentityKey;
+use esker_jobs::{Jobs, Pacer, UserJobComponents};
 use esker_objects::{Components, Objects, Settings};
 use esker_rpc::{BlobStore, Metadata, Proposer};
 use esker_s3::S3Error;
@@ -58,8 +58,8 @@ pub struct Gateway {
     pub go_on: watch::Receiver<bool>,
     /// How far it has come.
     pub phase: Mutex<Phase>,
-    /// When an [`Ambush`] wants it killed.
-    pub kill_at: Mutex<Option<Duration>>,
+    /// When an [`Ambush`] wants it killed, and as which event that counts.
+    pub kill_at: Mutex<Option<(Duration, &'static str)>>,
 }
 
 /// How far a gateway has come.
@@ -105,7 +105,7 @@ impl Gateway {
 pub async fn run(gateway: Arc<Gateway>) -> turmoil::Result {
     let Reach { session, .. } = reach(&gateway)?;
     if gateway.plan.scale.features.has_jobs() {
-        Jobs::new(&CancellationToken::new()).start_for_users(job_components(&session));
+        Jobs::new(&CancellationToken::new()).start_for_users(job_components(&gateway, &session));
     }
     if gateway.phase() == Phase::Starting {
         await_level(&session, gateway.plan.scale.first_level).await;
@@ -129,12 +129,12 @@ pub async fn run(gateway: Arc<Gateway>) -> turmoil::Result {
 }
 
 /// What a gateway's jobs work with. Batch jobs would need its HTTP service.
-pub fn job_components(session: &Session) -> UserJobComponents {
+pub fn job_components(gateway: &Gateway, session: &Session) -> UserJobComponents {
     UserJobComponents {
         objects: session.objects.clone(),
         local: None,
         removal_log: None,
-        sources: Arc::new(HttpSources),
+        sources: Arc::new(gateway.plan.source.clone()),
         pacer: Pacer::default(),
     }
 }
@@ -199,7 +199,9 @@ pub fn reach(gateway: &Arc<Gateway>) -> turmoil::Result<Reach> {
         stage_after: STAGE_AFTER,
         ..Settings::default()
     };
-    let components = Components { metadata, storage, identity_keys: Arc::new(NoIdentityKey), clock, random };
+    // It seals the keys of an import's source.
+    let key = Arc::new(IdentityKey::new([0x69; 32]));
+    let components = Components { metadata, storage, identity_keys: Arc::new(key), clock, random };
     let objects = Arc::new(Objects::new(components, settings));
     tokio::spawn(objects.identities.clone().follow(CancellationToken::new()));
     let session = Session {

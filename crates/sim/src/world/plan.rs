@@ -3,6 +3,7 @@
 use super::coding::{CROWDED_MACHINES, Coding, Hardship};
 use crate::clients;
 use crate::mutants::Mutant;
+use crate::scenarios::import::{self, ModelSource};
 use crate::scenarios::{emptying, erasure, expiry, undo};
 use crate::watch::Watch;
 use esker_env::{Random, SeededRandom};
@@ -47,6 +48,8 @@ pub struct Features {
     pub undo_keys: Option<u64>,
     /// How many versions are written before the first `empty` job; none if there is no bucket for these jobs.
     pub emptied_versions: Option<usize>,
+    /// Whether a bucket is imported.
+    pub import: bool,
     /// How blobs are coded; none if they stay replicas.
     pub coding: Option<Coding>,
 }
@@ -69,6 +72,8 @@ impl Features {
             } else {
                 emptying::FEW_VERSIONS
             }),
+            // Turns of 13 meet every other feature. Mutants have none, since their tests rely on certain seeds.
+            import: mutant.is_none() && [2, 7, 11].contains(&(seed % 13)),
             // Coding makes a run slower, and does not help to find the other mistakes.
             coding: Coding::draw(seed, mutant, random).filter(|_| mutant.is_none_or(Mutant::needs_coding)),
         }
@@ -81,7 +86,10 @@ impl Features {
 
     /// Whether any job runs on gateways.
     pub fn has_jobs(&self) -> bool {
-        self.key_percent.is_some() || self.undo_keys.is_some() || self.emptied_versions.is_some()
+        self.key_percent.is_some()
+            || self.undo_keys.is_some()
+            || self.emptied_versions.is_some()
+            || self.import
     }
 
     /// The names of all buckets.
@@ -91,6 +99,7 @@ impl Features {
             self.lifecycle.then_some(expiry::BUCKET),
             self.undo_keys.map(|_| undo::BUCKET),
             self.emptied_versions.map(|_| emptying::BUCKET),
+            self.import.then_some(import::BUCKET),
             self.coding.as_ref().map(|_| erasure::BUCKET),
         ]
         .into_iter()
@@ -203,6 +212,8 @@ pub struct Plan {
     pub watch: Arc<Watch>,
     /// The nodes that may be asked, as they are now.
     pub members: watch::Receiver<Vec<(NodeId, String)>>,
+    /// The store that imports read.
+    pub source: ModelSource,
     /// Whether the large upload is still to come.
     pub large_upload: AtomicBool,
 }

@@ -1,0 +1,206 @@
+//! An operator who imports a bucket from a store that changes and fails: copy, catch up, finish.
+//!
+//! Whenever a job ends without a loss, and the source stood still meanwhile, the bucket must equal the model.
+
+mod compare;
+mod model;
+mod source;
+
+pub use compare::audit;
+pub use source::ModelSource;
+
+use super::job_client::JobClient;
+use super::{CLIENT, encryption, undo};
+use crate::clients::{Portion, Session, Unread};
+use crate::world::gateway::{Gateway, await_level};
+use compare::{Name, boundary, difference, source_name, stored_name};
+use esker_checker::ReadOutcome;
+use esker_client::api::import::{COPY, FINISH, ImportRequest, is_note};
+use esker_client::api::jobs::{Job, JobStatus};
+use esker_index::command::CommandBody;
+use esker_index::outcome::Written;
+use esker_objects::fill::{Filler, GivenVersion};
+use esker_s3::{ErrorCode, S3Error};
+use esker_types::{FormatLevel, Moment, ObjectKey, Sequence, VersionId};
+use futures::future::join_all;
+use model::{CREATED, Change};
+
+/// The bucket's name.
+pub const BUCKET: &str = "imported";
+/// The key that a client writes. It has imported versions.
+const KEY: &str = "a";
+const VALUE_BYTES_MAX: usize = 32 << 10;
+
+pub(super) async fn run(host: &Gateway, session: &Session) {
+    let features = &host.plan.scale.features;
+    await_level(session, FormatLevel::Five).await;
+    let (session, source) = (&session.in_bucket(BUCKET), &host.plan.source);
+    let request = ImportRequest {
+        source: source::URL.to_owned(),
+        access_key: "reader".to_owned(),
+        secret_key: "secret".to_owned(),
+        unencrypted: features.key_percent.is_none(),
+        ..ImportRequest::default()
+    };
+    let mut operator = Operator { host, session, jobs: JobClient::new(host, session), request };
+    source.populate();
+    operator.repeat(COPY, |job| job.state == JobStatus::Done).await;
+    source.change(&Change::ALL);
+    operator.check_filling().await;
+    if features.key_percent.is_some() {
+        // Until then, encrypted versions are reported as not copied.
+        encryption::await_key(session).await;
+    }
+    // Once the faults are over, `finish` alone catches up, so that the run does not have to wait for two more jobs.
+    let has_time = *host.go_on.borrow();
+    if has_time {
+        operator.catch_up().await;
+        source.change(&[Change::NewVersion, Change::LateArrival, Change::Attachments]);
+    } else {
+        operator.request.yes = true;
+    }
+    operator.repeat(FINISH, is_complete).await;
+    operator.check_open().await;
+}
+
+fn is_complete(job: &Job) -> bool {
+    job.state == JobStatus::Done && job.failures.iter().all(|failure| is_note(&failure.reason))
+}
+
+struct Operator<'a> {
+    host: &'a Gateway,
+    session: &'a Session,
+    jobs: JobClient<'a>,
+    request: ImportRequest,
+}
+
+impl Operator<'_> {
+    /// Repeats a command until one of its jobs has achieved enough. It adds `--yes` when a job asks for that.
+    async fn repeat(&mut self, kind: &str, is_enough: fn(&Job) -> bool) {
+        let host = self.host;
+        while let Some(started) = self.start(kind).await {
+            let job = self.jobs.await_halt(&started).await;
+            let Job { id, state, reason, changed, failures, .. } = &job;
+            host.note(format_args!("{id} is {state}: {reason:?}, {changed} changed, failed: {failures:?}"));
+            if failures.iter().flat_map(|failure| &failure.items).any(|item| item.contains("don't match")) {
+                host.oracle.saw("wrong bytes of a source refused");
+            }
+            if is_enough(&job) {
+                return;
+            }
+            if *state == JobStatus::Paused {
+                host.oracle.saw("import repeated after a pause");
+                self.request.yes |= reason.as_ref().is_some_and(|reason| reason.contains("--yes"));
+            }
+        }
+        // A finish whose start had an unknown outcome may have opened the bucket.
+        if kind != FINISH {
+            self.wrong(&format!("{kind} was refused before the import had finished"));
+        }
+    }
+
+    async fn catch_up(&mut self) {
+        let (host, session) = (self.host, self.session);
+        let wanted: Vec<Name> = host.plan.source.snapshot().iter().map(source_name).collect();
+        let before = host.retry(async || session.versions().await).await;
+        self.repeat(COPY, is_complete).await;
+        // The bucket is so small that any removal is over 1 % of it (import 5).
+        if !self.request.yes && before.iter().any(|entry| !wanted.contains(&stored_name(entry))) {
+            self.wrong("a job did not ask before removing versions");
+        }
+        self.check_versions().await;
+        host.oracle.saw("import caught up");
+    }
+
+    /// A filling bucket takes no write, and has no past (import 2).
+    async fn check_filling(&self) {
+        let Session { objects, bucket, .. } = self.session;
+        if let Some(written) = self.unless_refused(async || self.write().await).await {
+            self.wrong(&format!("it took {written:?} while it was filling"));
+        }
+        let moment = Moment::Sequence(Sequence(0));
+        if self.unless_refused(async || objects.moment(bucket, moment).await).await.is_some() {
+            self.wrong("it had a past while it was filling");
+        }
+    }
+
+    /// An open bucket takes clients' writes above its boundary, and nothing more from an import (import 3, 14).
+    async fn check_open(&self) {
+        let (host, session) = (self.host, self.session);
+        let Some(boundary) = host.retry(async || boundary(session).await).await else {
+            return self.wrong("it is still filling after the import has finished");
+        };
+        for kind in [COPY, FINISH] {
+            if let Some(job) = self.start(kind).await {
+                self.wrong(&format!("{} was started after the import had finished", job.id));
+            }
+        }
+        if self.unless_refused(async || self.backdate().await).await.is_some() {
+            self.wrong("it took an imported version after the import had finished");
+        }
+        let opened = undo::sequence(host, session).await;
+        let written = host.retry(async || self.write().await).await;
+        if written.sequence <= boundary {
+            self.wrong(&format!("{written:?} is not above the boundary {boundary:?}"));
+        }
+        if host.plan.scale.features.undo_keys.is_some() {
+            undo::revert(host, session, opened).await;
+            host.oracle.saw("write after an import undone");
+        }
+        self.check_versions().await;
+        host.oracle.saw("import finished");
+    }
+
+    async fn check_versions(&self) {
+        let (host, session) = (self.host, self.session);
+        if let Some(wrong) = host.retry(async || difference(session, &host.plan.source).await).await {
+            self.wrong(&wrong);
+        }
+        let versions = host.retry(async || session.versions().await).await;
+        let objects = versions.iter().filter(|entry| entry.record.object().is_some());
+        let reads = objects.map(async |entry| {
+            match session.get(&entry.key, Some(entry.record.id.clone()), Portion::Whole).await {
+                // What a fault keeps from being read now is read at the end of the run.
+                Ok(ReadOutcome::Found(..)) | Err(Unread::Failed(_)) => {}
+                other => self.wrong(&format!("{entry:?} was read as {other:?}")),
+            }
+        });
+        join_all(reads).await;
+    }
+
+    async fn start(&self, kind: &str) -> Option<Job> {
+        self.unless_refused(async || self.jobs.start_import(kind, &self.request).await).await
+    }
+
+    /// A client's write.
+    async fn write(&self) -> Result<Written, S3Error> {
+        let session = self.session;
+        Box::pin(session.put(&key(), session.new_value(VALUE_BYTES_MAX), &session.options(CLIENT))).await
+    }
+
+    /// An import's command, as a job that has not noticed the finish would propose it.
+    async fn backdate(&self) -> Result<(), S3Error> {
+        let Session { objects, bucket, .. } = self.session;
+        let (route, _) = objects.route(bucket).await?;
+        let guard = |command: CommandBody, _: u64| command;
+        let filler = Filler { objects, bucket, route, guard: &guard };
+        filler.write_marker(&GivenVersion { key: key(), id: VersionId::Null, date: CREATED }).await
+    }
+
+    /// Retries until the attempt succeeds, or is refused because of the bucket's phase.
+    async fn unless_refused<T>(&self, attempt: impl AsyncFn() -> Result<T, S3Error>) -> Option<T> {
+        let decided = async || match attempt().await {
+            Err(error) if error.code == ErrorCode::InvalidBucketState => Ok(None),
+            result => result.map(Some),
+        };
+        self.host.retry(decided).await
+    }
+
+    fn wrong(&self, what: &str) {
+        self.host.oracle.wrong(format!("{BUCKET}: {what}"));
+    }
+}
+
+fn key() -> ObjectKey {
+    ObjectKey::parse(KEY).expect("a good key")
+}
