@@ -27,6 +27,7 @@ pub mod parallel;
 pub mod payload;
 pub mod program;
 pub mod prometheus;
+pub mod relay;
 pub mod released;
 pub mod report;
 pub mod request;

@@ -3,7 +3,9 @@
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-use crate::server::{ACCESS_KEY, REGION, SECRET_KEY, Server, esker, target_dir, tls_file};
+use crate::server::{
+    ACCESS_KEY, REGION, SECRET_KEY, Server, binary, esker, scratch_dir, target_dir, tls_file,
+};
 use crate::serves::Serves;
 
 /// What a program did.
@@ -49,6 +51,21 @@ pub fn python(server: &impl Serves, script: &str, args: &[&str]) -> Finished {
     run(&mut python_command(server, script, args))
 }
 
+/// Runs a script that asserts for itself, in an empty directory. It must reach its last line, which prints `ok`.
+#[track_caller]
+pub fn script_passes(server: &impl Serves, script: &str, args: &[&str]) {
+    let home = scratch_dir();
+    let printed = run(&mut script_in(home.path(), server, script, args)).success();
+    assert!(printed.ends_with("ok\n"), "{script} did not run to its end: {printed}");
+}
+
+/// The command for a script that works in `home`, and finds the binary under test in `ESKER_BIN`.
+pub fn script_in(home: &Path, server: &impl Serves, script: &str, args: &[&str]) -> Command {
+    let mut command = python_command(server, script, args);
+    command.current_dir(home).env("ESKER_BIN", binary().canonicalize().expect("the binary exists"));
+    command
+}
+
 /// The command that [`python`] runs.
 pub(crate) fn python_command(server: &impl Serves, script: &str, args: &[&str]) -> Command {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("python").join(script);
@@ -69,7 +86,7 @@ pub struct AwsCli<'a> {
 impl<'a> AwsCli<'a> {
     /// For `server`, in the default region.
     pub fn new(server: &'a Server) -> AwsCli<'a> {
-        let cli = AwsCli { server, home: crate::server::scratch_dir(), region: REGION.to_owned() };
+        let cli = AwsCli { server, home: scratch_dir(), region: REGION.to_owned() };
         // Version 1 of the CLI still presigns with signature version 2 unless it is told otherwise.
         cli.write("aws-config", b"[default]\ns3 =\n    signature_version = s3v4\n");
         cli

@@ -340,7 +340,7 @@ pub fn binary() -> PathBuf {
 }
 
 /// The path of one of the certificates and keys for tests.
-pub(crate) fn tls_file(name: &str) -> String {
+pub fn tls_file(name: &str) -> String {
     format!("{}/../crates/tls/testdata/{name}", env!("CARGO_MANIFEST_DIR"))
 }
 

@@ -19,6 +19,12 @@ use std::time::Duration;
 /// The module of the scenarios that need network namespaces.
 const PARTITIONS: &str = "partitions::";
 
+/// The modules of the clients that come from conda-forge, like the sources of imports, and run in their step.
+const MC: &str = "mc::";
+const OPENTOFU: &str = "opentofu::";
+/// The test that needs the AWS provider, which takes more than a minute of processor time just to start a few times.
+const PROVIDER: &str = "opentofu::the_provider";
+
 /// A test that takes so long is named with its time.
 const WORTH_TELLING: Duration = Duration::from_secs(10);
 
@@ -68,6 +74,7 @@ pub(crate) const STEPS: &[Step] = &[
     Step { name: "end to end: partitions", budget: 200, run: end_to_end_partitions },
     Step { name: "end to end: monitoring", budget: 250, run: end_to_end_monitoring },
     Step { name: "end to end: Python and command line clients", budget: 600, run: end_to_end_clients },
+    Step { name: "end to end: imports, mc and OpenTofu", budget: 300, run: end_to_end_imports },
     Step { name: "end to end: containers", budget: 900, run: end_to_end_containers },
 ];
 
@@ -185,7 +192,41 @@ fn end_to_end_clients(context: &Context<'_>, budget: Duration) -> Result<(), Tas
     need(&[("restic", "version", "restic"), ("rclone", "version", "rclone")])?;
     need(&[("chromium", "--version", "chromium"), ("chromedriver", "--version", "chromium-driver")])?;
     let venv = venv::ensure(context.workspace)?;
-    end_to_end(context, budget, "test clients", &[], &[("ESKER_E2E_VENV", &venv)])
+    end_to_end(
+        context,
+        budget,
+        "test clients",
+        &["--skip", MC, "--skip", OPENTOFU],
+        &[("ESKER_E2E_VENV", &venv)],
+    )
+}
+
+/// Imports from MinIO and SeaweedFS, and two clients that Debian does not have either.
+fn end_to_end_imports(context: &Context<'_>, budget: Duration) -> Result<(), TaskError> {
+    let missing = |what: &str, package: &str| {
+        Err(TaskError::Missing(format!("{what} (conda-forge's package {package}; see docs/developing.md)")))
+    };
+    // Midnight Commander is called `mc`, too, and fails with these arguments.
+    let tools: [(&str, &[&str], &str); 4] = [
+        ("minio", &["--version"], "minio-server"),
+        ("mc", &["--json", "--version"], "minio-client"),
+        ("weed", &["version"], "seaweedfs"),
+        ("tofu", &["-version"], "opentofu"),
+    ];
+    if let Some((tool, _, package)) = tools.iter().find(|(tool, args, _)| !works(tool, args)) {
+        return missing(&format!("{tool} is not installed"), package);
+    }
+    let venv = venv::ensure(context.workspace)?;
+    let variables = [("ESKER_E2E_VENV", venv.as_path())];
+    end_to_end(context, budget, "test clients", &["--skip", PROVIDER, MC, OPENTOFU], &variables)?;
+    end_to_end(context, budget, "test imports", &["--test-threads=2"], &variables)?;
+    match (context.length, std::env::var_os("ESKER_AWS_PROVIDER")) {
+        (Length::Short, _) => Ok(()),
+        (Length::Long, Some(_)) => end_to_end(context, budget, "test clients", &[PROVIDER], &variables),
+        (Length::Long, None) => {
+            missing("the rest passed, but ESKER_AWS_PROVIDER is not set", "terraform-provider-aws")
+        }
+    }
 }
 
 /// The image, the Compose files and the Helm chart. They wait for health checks most of the time, so two run at once.

@@ -1,4 +1,4 @@
-//! Programs that people use against S3, unchanged: the AWS CLI, scripts with boto3, restic and rclone.
+//! Programs that people use against S3, unchanged: the AWS CLI, scripts with boto3, restic, rclone, mc and OpenTofu.
 //!
 //! They live in a Python environment that `cargo xtask venv` makes; without it these tests fail and say so.
 #![allow(
@@ -24,5 +24,7 @@ mod aws_cli_files;
 mod backup_tools;
 mod boto3;
 mod browser;
+mod mc;
+mod opentofu;
 mod profiles;
 mod views;

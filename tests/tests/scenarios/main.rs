@@ -28,6 +28,7 @@ mod engine_sled;
 mod floods;
 mod given_keys;
 mod health;
+mod import;
 mod import_command;
 mod import_users;
 mod jobs;

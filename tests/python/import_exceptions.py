@@ -1,0 +1,149 @@
+"""What MinIO hides, extends or gets wrong, and what an import can't keep. Each function has a bucket of its own. Esker has no
+key ring."""
+
+import json
+from datetime import datetime, timezone
+from pathlib import Path
+
+from importing import assert_alike, dated, esker, is_filling, outcome, run_import
+from peers import Mc, code_blocks, minio, run
+from relay import Relay
+from stores import Store, path_of
+
+
+def a_future_date_is_shifted_and_keeps_its_place(source: Store, bucket: str) -> None:
+    """import 13, 20"""
+    source.put(bucket, "early", "from the future", dated(400))
+    copied = outcome("copy", source, bucket)
+    assert "early" in json.dumps(copied["notes"]), copied
+    source.put(bucket, "early", "from today")
+    run_import("copy", source, bucket)
+    run_import("verify", source, f"{bucket} --data")
+    run_import("finish", source, bucket)
+    versions = esker.versions(bucket)
+    assert [it.id for it in versions] == [it.id for it in source.versions(bucket)]
+    assert versions[0].date <= datetime.now(timezone.utc)
+    assert esker.ok("GET", f"/{bucket}/early").body == b"from the future"
+
+
+def a_list_continues_when_its_marker_is_removed(source: Store, bucket: str) -> None:
+    """import 22"""
+    for key in ["a", "b", "c"]:
+        for number in range(6):
+            source.put(bucket, key, f"{key}{number}")
+    relay, removed = Relay(source), list[str]()
+
+    def remove_marker(query: dict[str, str]) -> None:
+        if query.get("key-marker", "").startswith("b") and query.get("version-id-marker") and not removed:
+            source.ok("DELETE", path_of(bucket, "b", {"versionId": query["version-id-marker"]}))
+            removed.append(query["version-id-marker"])
+            # The marker's suffix names a cached list, which would still have the version. This is what follows its expiry.
+            query["key-marker"] = "b"
+
+    relay.page_size, relay.before_list = 4, remove_marker
+    run_import("copy", relay.store, bucket)
+    assert removed, "no page has ended within the key"
+    assert [it.id for it in esker.versions(bucket) if it.id not in removed] == [it.id for it in source.versions(bucket)]
+    run_import("finish", relay.store, f"{bucket} --yes")
+    assert_alike(source, bucket)
+
+
+def keys_that_the_list_hides_are_copied_when_they_are_named(source: Store, bucket: str) -> None:
+    """import 25, with the guide's search for them"""
+    source.put(bucket, "a", "hides its folder")
+    old = source.put(bucket, "a/b", "old")
+    assert [it.key for it in source.versions(bucket)] == ["a"], "this MinIO hides nothing"
+    assert "--keys" in run_import("check", source, bucket).output
+    (search,) = (block for block in code_blocks("import.md", "text") if "xl.meta" in block)
+    hidden = run(["sh", "-ec", search.replace("/mnt/minio", "minio-data")], {}).stdout
+    assert hidden == f"{bucket}/a/b\n", hidden
+    Path("hidden.txt").write_text(hidden)
+    # Its older versions can't be found, which counts as a loss.
+    assert "a/b" in run_import("copy", source, f"{bucket} --keys hidden.txt", code=1).output
+    new = source.put(bucket, "a/b", "new")
+    # A key that the list lacks has not been removed, so even --yes leaves it (import 5).
+    run_import("finish", source, f"{bucket} --yes --accept-losses", code=1)
+    assert [it.id for it in esker.versions(bucket, "a/b")] == [new, old]
+    assert esker.ok("GET", f"/{bucket}/a/b?versionId={old}").body == b"old"
+
+
+def settings_are_kept_and_extensions_are_reported(source: Store, bucket: str) -> None:
+    """import 7, 11, 26"""
+    mc = Mc(old=source)
+    source.put(bucket, "logs/old", "data", dated(0))
+    exclusions = "<ExcludedPrefixes><Prefix>tmp/</Prefix></ExcludedPrefixes><ExcludeFolders>true</ExcludeFolders>"
+    source.set_versioning(bucket, "Enabled", exclusions)
+    rule = "<Rule><ID>{0}</ID><Status>Enabled</Status><Filter><Prefix>{0}/</Prefix></Filter><Expiration>{1}</Expiration></Rule>"
+    rules = rule.format("logs", "<Days>60</Days>")
+    rules += rule.format("purge", "<Days>90</Days><ExpiredObjectAllVersions>true</ExpiredObjectAllVersions>")
+    source.ok("PUT", f"/{bucket}?lifecycle", f"<LifecycleConfiguration>{rules}</LifecycleConfiguration>")
+    mc(f"tag set old/{bucket} team=red")
+    mc(f"quota set old/{bucket} --size 1MiB")
+    mc(f"admin cluster bucket export old/{bucket}")
+    (export,) = Path().rglob("*-metadata.zip")
+    flags = f"{bucket} --bucket-export {export}"
+
+    for verb in ["check", "copy", "finish"]:
+        told = run_import(verb, source, flags, code=1).output
+        assert all(name in told for name in ["ExpiredObjectAllVersions", "ExcludedPrefixes", "ExcludeFolders"]), told
+    assert is_filling(bucket)
+    assert "esker lifecycle resume" in run_import("finish", source, f"{flags} --accept-losses", code=1).output
+    assert esker.ok("GET", f"/{bucket}?lifecycle").texts("ID") == ["logs"]
+    assert esker.ok("GET", f"/{bucket}?tagging").texts("Value") == ["red"]
+    assert esker.ok("GET", f"/{bucket}?versioning").texts("Status") == ["Enabled"]
+    assert esker.send("PUT", f"/{bucket}/large", bytes(1 << 20)).texts("Code") == ["QuotaExceeded"]
+    created = [it.ok("GET", "/").xml().findtext(f".//Bucket[Name='{bucket}']/CreationDate", "")[:23] for it in (source, esker)]
+    assert created[0] and created[0] == created[1], created
+
+
+def a_bucket_stays_public_only_on_request(source: Store, bucket: str) -> None:
+    """import 11"""
+    source.put(bucket, "a", "for everybody")
+    Mc(old=source)(f"anonymous set download old/{bucket}")
+    assert Store(source.url).send("GET", f"/{bucket}/a").status == 200
+    assert "public" in run_import("copy", source, bucket, code=1).output
+    assert Store(esker.url).send("GET", f"/{bucket}/a").status == 403
+    run_import("finish", source, f"{bucket} --keep-public")
+    assert Store(esker.url).ok("GET", f"/{bucket}/a").body == b"for everybody"
+    assert Store(esker.url).send("PUT", f"/{bucket}/a", "by anybody").status == 403
+
+
+def encrypted_versions_are_not_stored_in_clear_unasked(source: Store, bucket: str) -> None:
+    """import 10"""
+    source.put(bucket, "secret", "secret", {"x-amz-server-side-encryption": "AES256"})
+    source.put(bucket, "reduced", "plain", {"x-amz-storage-class": "REDUCED_REDUNDANCY"})
+    assert "--unencrypted" in run_import("copy", source, bucket, code=1).output
+    assert esker.send("GET", f"/{bucket}/secret").status == 404
+    run_import("finish", source, f"{bucket} --unencrypted")
+    assert_alike(source, bucket, ignored=("x-amz-server-side-encryption",))
+    assert set(esker.ok("GET", f"/{bucket}").texts("StorageClass")) == {"STANDARD"}
+
+
+def finish_refuses_while_the_source_changes(source: Store, bucket: str) -> None:
+    """import 7"""
+    relay = Relay(source)
+    relay.before_list = lambda _: source.put(bucket, "busy", "again")
+    run_import("copy", relay.store, bucket)
+    run_import("finish", relay.store, bucket, code=1)
+    assert is_filling(bucket)
+    relay.before_list = lambda _: None
+    run_import("finish", relay.store, bucket)
+    assert not is_filling(bucket)
+    assert_alike(source, bucket)
+
+
+CASES = [
+    a_future_date_is_shifted_and_keeps_its_place,
+    a_list_continues_when_its_marker_is_removed,
+    keys_that_the_list_hides_are_copied_when_they_are_named,
+    settings_are_kept_and_extensions_are_reported,
+    a_bucket_stays_public_only_on_request,
+    encrypted_versions_are_not_stored_in_clear_unasked,
+    finish_refuses_while_the_source_changes,
+]
+
+with minio() as started:
+    for number, case in enumerate(CASES):
+        started.create(f"case-{number}")
+        case(started, f"case-{number}")
+print("ok")

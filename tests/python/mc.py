@@ -1,0 +1,137 @@
+"""MinIO's client against Esker. Each argument names a function below, which gets a bucket of its own."""
+
+import json
+import sys
+from datetime import timedelta
+from pathlib import Path
+from urllib.parse import urlsplit
+
+from peers import Mc
+from stores import Store
+
+esker = Store.esker()
+mc = Mc(esker=esker)
+
+
+def keys(line: str) -> list[str]:
+    return [row["key"] for row in mc.json(line)]
+
+
+def files(bucket: str) -> None:
+    top = f"esker/{bucket}"
+    mc(f"mb {top}")
+    Path("dir/sub").mkdir(parents=True)
+    Path("dir/a.txt").write_text("one")
+    # Large enough for several parts.
+    large = bytes(range(256)) * (68 << 10)
+    Path("dir/sub/large é.bin").write_bytes(large)
+    mc(f"mirror dir {top}/dir")
+    assert mc(f"diff dir {top}/dir") == ""
+    Path("dir/new.txt").write_text("new")
+    assert "new.txt" in mc(f"diff dir {top}/dir")
+    mc(f"cp --attr colour=red dir/new.txt {top}/copy.txt")
+    mc(f"mv {top}/copy.txt {top}/moved.txt")
+    mc(f"pipe --part-size 5MiB {top}/piped", stdin="from a pipe")
+    assert mc(f"cat {top}/piped {top}/moved.txt") == "from a pipenew"
+    assert sorted(keys(f"ls {top}")) == ["dir/", "moved.txt", "piped"]
+    (stat,) = mc.json(f"stat {top}/moved.txt")
+    assert (stat["size"], stat["metadata"]["X-Amz-Meta-Colour"]) == (3, "red"), stat
+    (usage,) = mc.json(f"du {top}/dir")
+    assert (usage["size"], usage["objects"]) == (len(large) + 3, 2), usage
+    assert mc(f"find {top} --name *.txt").split() == [f"{top}/dir/a.txt", f"{top}/moved.txt"]
+    mc(f"mirror {top}/dir back")
+    assert Path("back/sub/large é.bin").read_bytes() == large
+    mc(f"rm --recursive --force {top}/dir/")
+    assert keys(f"ls --recursive {top}") == ["moved.txt", "piped"]
+    assert "not empty" in mc(f"rb {top}", code=1)
+    mc(f"rb --force {top}")
+    assert esker.send("HEAD", f"/{bucket}").status == 404
+
+
+def versions(bucket: str) -> None:
+    top = f"esker/{bucket}"
+    mc(f"mb --with-versioning {top}")
+    first = esker.put(bucket, "a", "one")
+    then = esker.versions(bucket)[0].date + timedelta(milliseconds=1)
+    mc(f"pipe --part-size 5MiB {top}/a", stdin="two")
+    mc(f"rm {top}/a")
+    listed = mc.json(f"ls --versions {top}")
+    assert [row.get("isDeleteMarker", False) for row in listed] == [True, False, False], listed
+    assert [row["versionId"] for row in mc.json(f"ls --rewind {then.isoformat()} {top}")] == [first]
+    assert mc(f"cat --version-id {first} {top}/a") == "one"
+    for expected in ["two", "one"]:
+        mc(f"undo {top}/a")
+        assert mc(f"cat {top}/a") == expected
+    mc(f"rm --versions --force {top}/a")
+    assert esker.versions(bucket) == []
+
+
+def tags_and_rules(bucket: str) -> None:
+    top = f"esker/{bucket}"
+    esker.create(bucket)
+    esker.put(bucket, "a", "one")
+    for target in [top, f"{top}/a"]:
+        mc(f"tag set {target} team=red&env=test")
+        assert mc.json(f"tag list {target}")[0]["tagset"] == {"team": "red", "env": "test"}
+    mc(f"tag remove {top}/a")
+    assert esker.ok("GET", f"/{bucket}/a?tagging").texts("Key") == []
+    mc(f"ilm rule add --prefix logs/ --expire-days 30 --noncurrent-expire-days 7 {top}")
+    exported = mc(f"ilm rule export {top}")
+    (rule,) = json.loads(exported)["Rules"]
+    assert (rule["Expiration"]["Days"], rule["NoncurrentVersionExpiration"]["NoncurrentDays"]) == (30, 7), rule
+    mc(f"ilm rule remove --id {rule['ID']} {top}")
+    assert esker.send("GET", f"/{bucket}?lifecycle").status == 404
+    mc(f"ilm rule import {top}", stdin=exported)
+    assert rule["ID"] in mc(f"ilm rule list {top}")
+
+
+def locks(bucket: str) -> None:
+    top = f"esker/{bucket}"
+    mc(f"mb --with-lock {top}")
+    version = esker.put(bucket, "a", "one")
+    remove = f"rm --version-id {version} {top}/a"
+    mc(f"retention set governance 1d {top}/a")
+    assert mc.json(f"retention info {top}/a")[0]["mode"] == "GOVERNANCE"
+    mc(remove, code=1)
+    mc(f"legalhold set {top}/a")
+    assert mc.json(f"legalhold info {top}/a")[0]["legalhold"] == "ON"
+    mc(remove, "--bypass", code=1)
+    mc(f"legalhold clear {top}/a")
+    mc(remove, "--bypass")
+    assert esker.versions(bucket) == []
+    mc(f"retention set --default compliance 2d {top}")
+    assert esker.ok("GET", f"/{bucket}?object-lock").texts("Days") == ["2"]
+
+
+def links(bucket: str) -> None:
+    anybody = Store(esker.url)
+    esker.create(bucket)
+    command = mc.json(f"share upload esker/{bucket}/shared")[0]["share"].split()
+    fields = [word.split("=", 1) for flag, word in zip(command, command[1:]) if flag == "-F"]
+    assert fields[-1][0] == "file", command
+    part = '--cut\r\nContent-Disposition: form-data; name="{}"\r\n\r\n{}\r\n'
+    form = "".join(part.format(name, value) for name, value in [*fields[:-1], ["file", "by a form"]]) + "--cut--\r\n"
+    posted = anybody.exchange("POST", f"/{bucket}/", form.encode(), {"content-type": "multipart/form-data; boundary=cut"})
+    assert posted.status == 204, posted
+    link = urlsplit(mc.json(f"share download esker/{bucket}/shared")[0]["share"])
+    assert anybody.ok("GET", f"{link.path}?{link.query}").body == b"by a form"
+    assert anybody.send("GET", link.path).status == 403
+
+
+def extensions(bucket: str) -> None:
+    """s3-rules 39–42"""
+    assert mc.json("ready esker")[-1]["healthy"]
+    esker.create(bucket)
+    for colour in ["red", "blue"]:
+        esker.put(bucket, colour, "x", {"x-amz-tagging": f"team={colour}", "x-amz-meta-colour": colour})
+    assert mc(f"find esker/{bucket} --tags team=red").split() == [f"esker/{bucket}/red"]
+    assert mc(f"find esker/{bucket} --metadata X-Amz-Meta-Colour=blue").split() == [f"esker/{bucket}/blue"]
+    assert "esker policy" in mc("admin policy list esker", code=1)
+    assert "esker bucket quota" in mc(f"quota set esker/{bucket} --size 1GiB", code=1)
+    assert "mc rm --versions" in mc(f"rm --force --purge esker/{bucket}/red", code=1)
+    assert len(esker.versions(bucket)) == 2
+
+
+for name in sys.argv[1:]:
+    globals()[name]("mc-" + name.replace("_", "-"))
+print("ok")

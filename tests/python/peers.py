@@ -1,0 +1,147 @@
+"""Other people's programs: MinIO, SeaweedFS and mc. They get an environment of their own, and know no host but the test's."""
+
+import base64
+import json
+import os
+import re
+import socket
+import subprocess
+import sys
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
+from dataclasses import dataclass
+from pathlib import Path
+from textwrap import dedent
+from typing import Any
+
+from stores import Store, eventually
+
+ROOT_KEYS = ("sourceroot", "source-root-secret")
+KMS_KEY = "source-key"
+NO_CALLS_HOME = {"MINIO_UPDATE": "off", "MINIO_BROWSER": "off", "MINIO_CALLHOME_ENABLE": "off", "AWS_EC2_METADATA_DISABLED": "true"}
+# A listener on this port claims an address.
+CLAIM_PORT = 9099
+# The AWS provider computes for half a minute before it does anything.
+RUN_SECONDS_MAX = 240
+
+
+def environment(variables: Mapping[str, str]) -> dict[str, str]:
+    """For a program whose home is the current directory."""
+    return {"PATH": os.environ["PATH"], "HOME": os.getcwd(), "TZ": "UTC", **NO_CALLS_HOME, **variables}
+
+
+@dataclass(frozen=True)
+class Finished:
+    code: int
+    stdout: str
+    # Both streams.
+    output: str
+
+
+def run(command: list[str], variables: Mapping[str, str], code: int | None = 0, stdin: str = "") -> Finished:
+    """Runs a program, which must exit with this code."""
+    done = subprocess.run(command, env=environment(variables), input=stdin, capture_output=True, text=True, timeout=RUN_SECONDS_MAX)
+    assert code in (None, done.returncode), f"{command} exited with {done.returncode}\n{done.stdout}{done.stderr}"
+    return Finished(done.returncode, done.stdout, done.stdout + done.stderr)
+
+
+def code_blocks(page: str, language: str, section: str = "") -> list[str]:
+    """The examples of a page in docs/, or of one of its sections."""
+    text = (Path(__file__).resolve().parents[2] / "docs" / page).read_text(encoding="utf-8")
+    text = text.split(f"\n## {section}\n")[1].split("\n## ")[0] if section else text
+    return [dedent(block) for block in re.findall(rf"^ *```{language}\n(.*?)^ *```", text, re.M | re.S)]
+
+
+class Mc:
+    """MinIO's client, with these aliases instead of its default ones."""
+
+    def __init__(self, **stores: Store) -> None:
+        aliases = {
+            name: {"url": it.url, "accessKey": it.access_key, "secretKey": it.secret_key, "api": "s3v4", "path": "auto"}
+            for name, it in stores.items()
+        }
+        Path(".mc").mkdir(exist_ok=True)
+        Path(".mc/config.json").write_text(json.dumps({"version": "10", "aliases": aliases}))
+
+    def __call__(self, line: str, *more: str, code: int = 0, stdin: str = "") -> str:
+        """Returns the output, with errors if it is to fail."""
+        done = run(["mc", *line.split(), *more], {"MC_CONFIG_DIR": str(Path(".mc").resolve())}, code, stdin)
+        return done.output if code else done.stdout
+
+    def json(self, line: str, *more: str) -> list[Any]:
+        return [json.loads(row) for row in self(f"--json {line}", *more).splitlines()]
+
+
+@contextmanager
+def own_address() -> Iterator[str]:
+    """A loopback address that no other test uses, for servers that can't be told to choose their ports."""
+    for number in range(1, 255):
+        try:
+            claim = socket.create_server((f"127.32.0.{number}", CLAIM_PORT))
+        except OSError:
+            continue
+        with claim:
+            yield claim.getsockname()[0]
+        return
+    raise AssertionError("no address of 127.32.0.0/24 is free")
+
+
+@contextmanager
+def serving(command: list[str], variables: Mapping[str, str], store: Store) -> Iterator[Store]:
+    """Runs a server until the block ends."""
+    log = Path(f"{command[0]}.log")
+    with log.open("w") as output:
+        server = subprocess.Popen(command, env=environment(variables), stdin=subprocess.DEVNULL, stdout=output, stderr=output)
+
+    def is_ready() -> bool:
+        assert server.poll() is None, f"{command[0]} has ended"
+        return store.send("GET", "/").status == 200
+
+    try:
+        eventually(f"{command[0]} is ready", is_ready)
+        yield store
+    except BaseException:
+        print(f"--- the last lines of {command[0]} ---", *log.read_text().splitlines()[-20:], sep="\n", file=sys.stderr)
+        raise
+    finally:
+        server.kill()
+        server.wait()
+
+
+@contextmanager
+def minio() -> Iterator[Store]:
+    """Root of a MinIO with one drive and a key for encryption."""
+    variables = {
+        "MINIO_ROOT_USER": ROOT_KEYS[0],
+        "MINIO_ROOT_PASSWORD": ROOT_KEYS[1],
+        "MINIO_KMS_SECRET_KEY": f"{KMS_KEY}:{base64.b64encode(bytes(32)).decode()}",
+        # It would reserve gigabytes of memory, and refuse a drive on the root file system.
+        "MINIO_CI_CD": "on",
+    }
+    with own_address() as host:
+        command = ["minio", "server", "--certs-dir", "minio-certs", "--address", f"{host}:9000", "minio-data"]
+        with serving(command, variables, Store(f"http://{host}:9000", *ROOT_KEYS)) as store:
+            yield store
+
+
+@contextmanager
+def seaweedfs() -> Iterator[Store]:
+    """The administrator of a SeaweedFS in one process. One of the first writes waits 20 seconds for its master to warm up."""
+    identity = {"name": "root", "credentials": [{"accessKey": ROOT_KEYS[0], "secretKey": ROOT_KEYS[1]}], "actions": ["Admin"]}
+    Path("weed.json").write_text(json.dumps({"identities": [identity]}))
+    Path("weed-data").mkdir()
+    with own_address() as host:
+        # It also listens on 127.0.0.1, and on sockets in /tmp that are named after its ports, so these must be its own, too.
+        # Each has a twin 10,000 higher, which stays below the ports that the kernel hands out.
+        first = 12_000 + 4 * int(host.rpartition(".")[2])
+        ports = dict(zip(["master", "volume", "filer", "s3"], range(first, first + 4)))
+        command = f"weed server -ip={host} -ip.bind={host} -dir=weed-data -master.telemetry=false".split()
+        command += "-master.volumeSizeLimitMB=64 -volume.max=100 -volume.minFreeSpace=0".split()
+        command += "-s3 -s3.config=weed.json -s3.port.iceberg=0 -s3.localSocket=s3.sock -filer.localSocket=filer.sock".split()
+        command += [f"-{name}.port={port}" for name, port in ports.items()]
+        try:
+            with serving(command, {}, Store(f"http://{host}:{ports['s3']}", *ROOT_KEYS)) as store:
+                yield store
+        finally:
+            for name, port in ports.items():
+                Path(f"/tmp/seaweedfs-{name}-grpc-{port + 10_000}.sock").unlink(missing_ok=True)

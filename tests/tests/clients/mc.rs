@@ -1,0 +1,15 @@
+//! MinIO's client, which people keep using after their move. The cases are functions in `tests/python/mc.py`.
+
+use e2e::program::script_passes;
+use e2e::server::Server;
+
+#[test]
+fn everyday_commands_work() {
+    script_passes(&Server::shared(), "mc.py", &["files", "versions", "tags_and_rules", "locks", "links"]);
+}
+
+// s3-rules 39–42
+#[test]
+fn extensions_work_or_name_their_equivalent() {
+    script_passes(&Server::shared(), "mc.py", &["extensions"]);
+}
