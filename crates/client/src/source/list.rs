@@ -69,7 +69,10 @@ impl S3Bucket {
             true => ("ListVersionsResult", "s3:ListBucketVersions"),
             false => ("ListBucketResult", "s3:ListBucket"),
         };
-        let metadata = matches!(self.product, Product::Minio | Product::Esker).then_some("true");
+        // Esker's list metadata has no locks, so a locked version would look unlocked.
+        let is_complete =
+            self.product == Product::Minio || (self.product == Product::Esker && !self.has_lock);
+        let metadata = is_complete.then_some("true");
         let mut document = self.client.xml(listing.request().query_some("metadata", metadata), root).await;
         if metadata.is_some() && matches!(document, Err(Error::Unreadable(_))) {
             let small = Listing { page_entries: Some(SMALL_PAGE_ENTRIES), ..listing.clone() };
