@@ -94,6 +94,11 @@ impl Kind for Import {
             log_removal: &log_removal,
         };
         let (end, last) = Box::pin(import::step(cx)).await?;
+        if last.is_some() {
+            // The bucket is about to open. If the source's address was switched to this cluster during the job, the bucket
+            // has been compared with itself.
+            connect(jobs, job, bucket, &request).await?;
+        }
         // One command imports many buckets at once, so this node's other jobs are no clients either. Twice their commands
         // covers those in flight and those that the write path adds for stripes.
         let commands = 2 * (jobs.proposed.load(Ordering::Relaxed) - proposed_before + 1);
@@ -111,8 +116,18 @@ async fn source<'a>(
     if let Some(source) = job.source.get() {
         return Ok(source);
     }
+    let source = connect(jobs, job, bucket, request).await?;
+    Ok(job.source.get_or_init(|| source))
+}
+
+/// Fails if the source's address leads to this cluster.
+async fn connect(
+    jobs: &StoredJobs,
+    job: &Stored,
+    bucket: &BucketName,
+    request: &ImportRequest,
+) -> Result<ImportSource, S3Error> {
     let request =
         import::open_keys(&jobs.objects, request, job.record.secret.as_deref().unwrap_or_default())?;
-    let source = import::reconnect(&jobs.objects, &*jobs.sources, bucket, &request).await?;
-    Ok(job.source.get_or_init(|| source))
+    import::reconnect(&jobs.objects, &*jobs.sources, bucket, &request).await
 }
