@@ -45,7 +45,7 @@ impl Fault {
 
     /// The error that ends a step.
     pub(super) fn pause(self) -> S3Error {
-        self.explain(" Resume the job, or repeat the command.")
+        self.explain(" Repeat the command to continue.")
     }
 
     /// A source's fault never has the status 503, which the runner would retry for ever.

@@ -2,7 +2,7 @@
 
 use super::{Kind, Parameters, Prepared, Progress, Stored, StoredJobs, name};
 use crate::import::{self, Goal, ImportSource, StepContext};
-use crate::request::{bucket_name, required};
+use crate::request::{Steer, bucket_name, required};
 use async_trait::async_trait;
 use esker_access::Action;
 use esker_client::api::import::ImportRequest;
@@ -63,6 +63,14 @@ impl Kind for Import {
 
     async fn may_see(&self, sender: &Sender<'_>, _job: &Stored) -> Result<(), S3Error> {
         sender.may_operate(Action::Import)
+    }
+
+    async fn may_steer(&self, _sender: &Sender<'_>, _job: &Stored, steer: Steer) -> Result<(), S3Error> {
+        if self.0 == Goal::Finish && steer == Steer::Resume {
+            let message = "The source may have changed during the pause. Repeat `esker import finish`.";
+            return Err(S3Error::message(ErrorCode::InvalidRequest, message));
+        }
+        Ok(())
     }
 
     async fn step(&self, jobs: &StoredJobs, creator: &Sender<'_>, job: &Stored) -> Result<Progress, S3Error> {
