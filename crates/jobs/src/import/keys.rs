@@ -6,7 +6,7 @@ use super::page::{KeyPair, LocalVersion};
 use super::pass::Pass;
 use super::plan::{Placement, Plan, Stored, Wanted, plan};
 use super::properties::Content;
-use super::removals::Gone;
+use super::removals::{Gone, Removal};
 use super::report::{Finding, version_name};
 use super::transfers::VERSIONS_IN_FLIGHT;
 use esker_client::api::import::{
@@ -57,12 +57,20 @@ impl Pass<'_> {
         let keys: Vec<Key> = pairs.into_iter().filter_map(|pair| self.admit(pair)).collect();
         let now = self.group_time(&keys).await?;
 
+        let planned: Vec<(&Key, Task)> =
+            keys.iter().flat_map(|key| key.tasks(now).into_iter().map(move |task| (key, task))).collect();
+        if self.writes() {
+            let erased: Vec<Removal> = planned
+                .iter()
+                .filter_map(|(key, task)| Some((key.name.clone(), key.erased_by(*task)?.clone())))
+                .collect();
+            self.approve(&erased, removable)?;
+        }
+
         let gone = Gone::default();
         let mut tasks = InFlight::new(VERSIONS_IN_FLIGHT);
-        for key in &keys {
-            for task in key.tasks(now) {
-                tasks.push(Box::pin(self.run(key, task, &gone))).await?;
-            }
+        for (key, task) in planned {
+            tasks.push(Box::pin(self.run(key, task, &gone))).await?;
         }
         tasks.finish().await?;
         // Last, so that readers never miss a version whose successor has yet to arrive.
@@ -183,6 +191,9 @@ impl Pass<'_> {
             (Task::Keep(_), Some(local)) => Box::pin(self.compare(&key.name, version, local)).await?,
             _ => {
                 let mut findings = Box::pin(self.copy(&key.name, version, date)).await?;
+                if let Some(erased) = key.erased_by(task).filter(|_| self.writes()) {
+                    (self.cx.log_removal)(&key.name, &erased.id);
+                }
                 findings.extend(self.difference(match local {
                     None => "it was missing here",
                     Some(local) if local.content == Content::of(version) => {
@@ -224,6 +235,14 @@ impl Pass<'_> {
 }
 
 impl Key {
+    /// The object that a task replaces with a delete marker, as a delete does while versioning is suspended (import 5).
+    fn erased_by(&self, task: Task) -> Option<&LocalVersion> {
+        let Task::Write(place) = task else { return None };
+        let local = &self.local[place.local?];
+        (self.source[place.source].is_delete_marker && local.content != Content::DeleteMarker)
+            .then_some(local)
+    }
+
     fn tasks(&self, now: Timestamp) -> Vec<Task> {
         let mut wanted = Vec::with_capacity(self.source.len());
         for version in &self.source {

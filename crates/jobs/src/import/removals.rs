@@ -11,7 +11,7 @@ use esker_objects::metadata::unexpected;
 use esker_types::{BucketId, ObjectKey, Timestamp};
 use std::sync::{Mutex, PoisonError};
 
-type Removal = (ObjectKey, LocalVersion);
+pub(super) type Removal = (ObjectKey, LocalVersion);
 
 /// The versions of one step whose removal was confirmed.
 #[derive(Default)]
@@ -24,7 +24,18 @@ impl Gone {
 }
 
 impl Pass<'_> {
-    /// `removable` is what is left of the job's 1 %.
+    /// Pauses the job if these removals need a confirmation. `removable` is what is left of the job's 1 %.
+    pub(super) fn approve(&self, removals: &[Removal], removable: &mut u64) -> Result<(), Fault> {
+        let now = self.cx.filler.objects.now();
+        if let Some(objection) = objection(removals, *removable, now).filter(|_| !self.cx.request.yes) {
+            return Err(Fault::Item(format!(
+                "{objection} To remove the same here, repeat the command with --yes."
+            )));
+        }
+        *removable = removable.saturating_sub(removals.len() as u64);
+        Ok(())
+    }
+
     pub(super) async fn remove(&self, gone: Gone, removable: &mut u64) -> Result<(), Fault> {
         if !self.writes() {
             return Ok(());
@@ -33,14 +44,7 @@ impl Pass<'_> {
             (self.cx.filler, gone.0.into_inner().unwrap_or_else(PoisonError::into_inner));
         // A command wants a key's versions oldest first.
         gone.sort_by(|(a, one), (b, other)| (a.as_str(), one.sequence).cmp(&(b.as_str(), other.sequence)));
-        if let Some(objection) =
-            objection(&gone, *removable, filler.objects.now()).filter(|_| !self.cx.request.yes)
-        {
-            return Err(Fault::Item(format!(
-                "{objection} To remove the same here, repeat the command with --yes."
-            )));
-        }
-        *removable = removable.saturating_sub(gone.len() as u64);
+        self.approve(&gone, removable)?;
         for some in gone.chunks(CommandBody::REMOVALS_PROPOSED_MAX) {
             let done = filler.commit(command(filler.route.bucket, some), some.len() as u64).await?;
             let Done::Batch { outcomes } = done else { return Err(unexpected(&done).into()) };
