@@ -225,6 +225,10 @@ impl Pass<'_> {
                 (self.mode != Mode::Copy).then(|| (STILL_CHANGING, "it changed while it was read".to_owned()))
             }
             Fault::Source(SourceError::NotCopyable(obstacle)) => Some((reason, obstacle.to_string())),
+            // Another attempt may succeed, so this is no loss for --accept-losses to accept.
+            Fault::Source(error) if self.mode == Mode::Confirm && error.is_transient() => {
+                return Err(error.into());
+            }
             Fault::Source(error) => {
                 // If this fails too, it is the source or the keys, and not the item.
                 self.source().configuration(Configuration::Versioning).await?;
