@@ -41,7 +41,7 @@ pub struct S3Bucket {
 }
 
 impl S3Bucket {
-    /// Checks that the bucket can be listed, and detects what the store supports, in at most four requests.
+    /// Checks that the bucket can be listed, and detects what the store supports, in at most five requests.
     pub async fn connect(client: Client, name: &str) -> Result<S3Bucket, SourceError> {
         let product = product(&client).await?;
         let style = list_style(&client, name, product).await?;
@@ -54,6 +54,13 @@ impl S3Bucket {
             has_acls: product != Product::Minio,
             may_read_attachments: Arc::default(),
         };
+        if !bucket.lists_versions() && bucket.document(Configuration::Versioning).await?.is_some() {
+            return Err(SourceError::Listing(
+                "the bucket has versioning, but its versions are not listed, so its history would be lost; check the store \
+                 and any proxy before it"
+                    .to_owned(),
+            ));
+        }
         bucket.has_lock = bucket.document(Configuration::ObjectLock).await?.is_some();
         // This only saves requests, so a failure does no harm.
         if bucket.has_acls

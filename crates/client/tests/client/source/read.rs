@@ -200,6 +200,12 @@ async fn only_a_missing_version_confirms_a_removal() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_versioned_bucket_whose_versions_are_not_listed_is_refused() {
+    let (_store, client) = Store::new(&[("?versioning", "minio versioning"), ("", "501 NotImplemented")]);
+    assert!(matches!(S3Bucket::connect(client, "b").await, Err(SourceError::Listing(_))));
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_store_without_versions_has_null_versions() {
     let (store, bucket) = connect(&[("", "501 NotImplemented")]).await;
     assert!(!bucket.lists_versions());
