@@ -6,6 +6,7 @@ use crate::location::whole_bucket;
 use crate::report::Report;
 use crate::{Error, batch, terminal};
 use clap::Subcommand;
+use esker_client::api::import::FINISH;
 use esker_client::api::jobs::{Job, JobPage, JobStatus};
 use esker_client::{Client, Policy};
 use esker_s3::printable::printable;
@@ -212,7 +213,9 @@ fn unfinished(job: &Job) -> Error {
     if let Some(reason) = &job.reason {
         let _ = write!(message, ": {}", printable(reason));
     }
-    if *state == JobStatus::Paused {
+    if *state == JobStatus::Paused && job.kind == FINISH {
+        message.push_str("\nrepeat esker import finish to continue");
+    } else if *state == JobStatus::Paused {
         let _ =
             write!(message, "\ncontinue with esker job resume {id}, or end it with esker job cancel {id}");
     }
