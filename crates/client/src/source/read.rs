@@ -3,7 +3,8 @@
 use super::parts::part_count;
 use super::store::header;
 use super::{
-    DataStream, Description, KeyVersions, Obstacle, S3Bucket, SourceEncryption, SourceError, SourceVersion,
+    DataStream, Description, KeyVersions, Obstacle, Product, S3Bucket, SourceEncryption, SourceError,
+    SourceVersion,
 };
 use crate::{Body, Error, Method, Request, StatusCode};
 use bytes::Bytes;
@@ -23,7 +24,9 @@ const UNSUPPORTED_HEADERS: [&str; 3] =
 impl S3Bucket {
     /// A request that fails if the version has been replaced, as a null version can be.
     pub(super) fn pinned(&self, method: Method, key: &str, version: &SourceVersion) -> Request {
-        let etag = if version.etag.is_empty() { String::new() } else { format!("\"{}\"", version.etag) };
+        // SeaweedFS tests the condition against the current version. There `check_identity` alone notices a replacement.
+        let is_unpinned = version.etag.is_empty() || self.product() == Product::SeaweedFs;
+        let etag = if is_unpinned { String::new() } else { format!("\"{}\"", version.etag) };
         self.request(method, key, &version.id).header("if-match", &etag)
     }
 
