@@ -2,7 +2,7 @@
 key ring."""
 
 import json
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from pathlib import Path
 
 from importing import assert_alike, dated, esker, is_filling, outcome, run_import
@@ -22,7 +22,7 @@ def a_future_date_is_shifted_and_keeps_its_place(source: Store, bucket: str) -> 
     run_import("finish", source, bucket)
     versions = esker.versions(bucket)
     assert [it.id for it in versions] == [it.id for it in source.versions(bucket)]
-    assert versions[0].date <= datetime.now(timezone.utc)
+    assert versions[0].date <= datetime.now(UTC)
     assert esker.ok("GET", f"/{bucket}/early").body == b"from the future"
 
 

@@ -7,9 +7,21 @@ import random
 import subprocess
 import sys
 import uuid
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 
-from importing import LAST_MONTH, MIB, assert_alike, command, dated, esker, is_filling, outcome, run_esker, run_import, variables
+from importing import (
+    LAST_MONTH,
+    MIB,
+    assert_alike,
+    command,
+    dated,
+    esker,
+    is_filling,
+    outcome,
+    run_esker,
+    run_import,
+    variables,
+)
 from peers import KMS_KEY, Mc, environment, minio
 from relay import Relay
 from stores import Store, crc32, eventually, path_of
@@ -78,7 +90,7 @@ def write_locked(source: Store) -> datetime:
     source.ok("PUT", "/locked", headers={"x-amz-bucket-object-lock-enabled": "true"})
 
     def lock_briefly() -> datetime | None:
-        until = datetime.now(timezone.utc) + timedelta(seconds=2)
+        until = datetime.now(UTC) + timedelta(seconds=2)
         return until if source.send("PUT", "/locked/expired", "x", retention("COMPLIANCE", until)).status == 200 else None
 
     expiry = eventually("a retention is accepted before it ends", lock_briefly)
@@ -155,7 +167,7 @@ def main(source: Store) -> None:
     relay = Relay(source)
     expiry = write_locked(source)
     write_history(source)
-    eventually("the retention has expired", lambda: datetime.now(timezone.utc) > expiry)
+    eventually("the retention has expired", lambda: datetime.now(UTC) > expiry)
     run_import("check", relay.store, "")
     assert esker.ok("GET", "/").texts("Name") == [], "import 1: check has written"
 

@@ -4,14 +4,14 @@ import json
 import os
 import re
 from dataclasses import replace
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from typing import Any
 
 from peers import Finished, run
 from stores import Store, Version, path_of
 
 MIB = 1 << 20
-LAST_MONTH = (datetime.now(timezone.utc) - timedelta(days=35)).replace(hour=0, minute=0, second=0, microsecond=0)
+LAST_MONTH = (datetime.now(UTC) - timedelta(days=35)).replace(hour=0, minute=0, second=0, microsecond=0)
 KEPT_HEADERS = re.compile(
     "etag|last-modified|expires|cache-control|content-(type|encoding|disposition|language)"
     "|x-amz-(meta-.*|checksum-crc32|object-lock-.*|server-side-encryption)"
@@ -67,7 +67,7 @@ def describe(store: Store, bucket: str, version: Version) -> dict[str, object]:
     reply = store.ok("GET", target, headers={"x-amz-checksum-mode": "ENABLED"})
     seen: dict[str, object] = {name: value for name, value in reply.headers.items() if KEPT_HEADERS.fullmatch(name)}
     if until := reply.headers.get("x-amz-object-lock-retain-until-date"):
-        seen["x-amz-object-lock-retain-until-date"] = datetime.fromisoformat(until.replace("Z", "+00:00"))
+        seen["x-amz-object-lock-retain-until-date"] = datetime.fromisoformat(until)
     # The stores have different keys, so only the fact of encryption is kept.
     seen["x-amz-server-side-encryption"] = "x-amz-server-side-encryption" in seen
     if "x-amz-tagging-count" in reply.headers:
@@ -86,5 +86,9 @@ def assert_alike(source: Store, bucket: str, ignored: tuple[str, ...] = ()) -> N
     assert found == expected, (f"only at the source: {set(expected) - set(found)}", f"only here: {set(found) - set(expected)}")
     for version in expected:
         theirs, ours = describe(source, bucket, version), describe(esker, bucket, version)
+        # With a key ring Esker also encrypts what the source kept in clear.
+        if not theirs.get("x-amz-server-side-encryption"):
+            ours.pop("x-amz-server-side-encryption", None)
+            theirs.pop("x-amz-server-side-encryption", None)
         for name in (theirs.keys() | ours.keys()) - set(ignored):
             assert ours.get(name) == theirs.get(name), f"{version}, {name}: {ours.get(name)!r:.200} for {theirs.get(name)!r:.200}"

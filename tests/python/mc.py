@@ -3,6 +3,7 @@
 import json
 import sys
 from datetime import timedelta
+from itertools import pairwise
 from pathlib import Path
 from urllib.parse import urlsplit
 
@@ -107,7 +108,7 @@ def links(bucket: str) -> None:
     anybody = Store(esker.url)
     esker.create(bucket)
     command = mc.json(f"share upload esker/{bucket}/shared")[0]["share"].split()
-    fields = [word.split("=", 1) for flag, word in zip(command, command[1:]) if flag == "-F"]
+    fields = [word.split("=", 1) for flag, word in pairwise(command) if flag == "-F"]
     assert fields[-1][0] == "file", command
     part = '--cut\r\nContent-Disposition: form-data; name="{}"\r\n\r\n{}\r\n'
     form = "".join(part.format(name, value) for name, value in [*fields[:-1], ["file", "by a form"]]) + "--cut--\r\n"

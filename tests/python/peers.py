@@ -40,7 +40,7 @@ class Finished:
 
 def run(command: list[str], variables: Mapping[str, str], code: int | None = 0, stdin: str = "") -> Finished:
     """Runs a program, which must exit with this code."""
-    done = subprocess.run(command, env=environment(variables), input=stdin, capture_output=True, text=True, timeout=RUN_SECONDS_MAX)
+    done = subprocess.run(command, env=environment(variables), input=stdin, capture_output=True, text=True, timeout=RUN_SECONDS_MAX, check=False)
     assert code in (None, done.returncode), f"{command} exited with {done.returncode}\n{done.stdout}{done.stderr}"
     return Finished(done.returncode, done.stdout, done.stdout + done.stderr)
 
@@ -49,7 +49,7 @@ def code_blocks(page: str, language: str, section: str = "") -> list[str]:
     """The examples of a page in docs/, or of one of its sections."""
     text = (Path(__file__).resolve().parents[2] / "docs" / page).read_text(encoding="utf-8")
     text = text.split(f"\n## {section}\n")[1].split("\n## ")[0] if section else text
-    return [dedent(block) for block in re.findall(rf"^ *```{language}\n(.*?)^ *```", text, re.M | re.S)]
+    return [dedent(block) for block in re.findall(rf"^ *```{language}\n(.*?)^ *```", text, re.MULTILINE | re.DOTALL)]
 
 
 class Mc:
@@ -136,8 +136,8 @@ def seaweedfs() -> Iterator[Store]:
         first = 12_000 + 4 * int(host.rpartition(".")[2])
         ports = dict(zip(["master", "volume", "filer", "s3"], range(first, first + 4)))
         command = f"weed server -ip={host} -ip.bind={host} -dir=weed-data -master.telemetry=false".split()
-        command += "-master.volumeSizeLimitMB=64 -volume.max=100 -volume.minFreeSpace=0".split()
-        command += "-s3 -s3.config=weed.json -s3.port.iceberg=0 -s3.localSocket=s3.sock -filer.localSocket=filer.sock".split()
+        command += ["-master.volumeSizeLimitMB=64", "-volume.max=100", "-volume.minFreeSpace=0"]
+        command += ["-s3", "-s3.config=weed.json", "-s3.port.iceberg=0", "-s3.localSocket=s3.sock", "-filer.localSocket=filer.sock"]
         command += [f"-{name}.port={port}" for name, port in ports.items()]
         try:
             with serving(command, {}, Store(f"http://{host}:{ports['s3']}", *ROOT_KEYS)) as store:

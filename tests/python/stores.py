@@ -75,7 +75,7 @@ class Version:
 
     @staticmethod
     def of(entry: ElementTree.Element) -> "Version":
-        date = datetime.fromisoformat(entry.findtext("LastModified", "").replace("Z", "+00:00"))
+        date = datetime.fromisoformat(entry.findtext("LastModified", ""))
         return Version(
             key=entry.findtext("Key", ""),
             id=entry.findtext("VersionId", ""),

@@ -176,7 +176,7 @@ fn source_with_history() -> (Server, String) {
     enable_lock(&source, "docs");
     let described =
         put("/docs/plan", "last").header("content-type", "text/plain").header("cache-control", "no-cache");
-    let described = described.header("x-amz-meta-colour", "red").header("x-amz-tagging", "team=red&a%20b=c");
+    let described = described.header("x-amz-meta-colour", "red").header("x-amz-tagging", "a%20b=c&team=red");
     ok(&source, described.header("x-amz-checksum-sha256", &sha256_base64(b"last")));
     let retained = put(&path_of("docs", "locked é+%"), "x").header("x-amz-object-lock-mode", "COMPLIANCE");
     ok(

@@ -35,7 +35,8 @@ fn moment(hours: u64) -> String {
 }
 
 fn object(body: &'static str) -> VersionContent {
-    let (etag, data) = (ETag::parse_any(OPAQUE).unwrap(), NewData::Inline(Bytes::from(body)));
+    let etag = if body == "old" { "\"0x8DB\"" } else { OPAQUE };
+    let (etag, data) = (ETag::parse_any(etag).unwrap(), NewData::Inline(Bytes::from(body)));
     VersionContent::Object(NewObject { size: body.len() as u64, etag, checksum: None, headers: vec![], data })
 }
 
@@ -100,10 +101,8 @@ async fn an_imported_id_works_wherever_ids_do() {
         let query = format!("versionId={}", encode(id));
         let read = world.get(&format!("/bucket/a?{query}")).send().await.expect(200);
         assert_eq!((read.text(), read.header("x-amz-version-id")), (body, Some(id)));
-        assert_eq!(
-            world.get(&format!("/bucket/{}", encode(&format!("a?versionId={id}")))).send().await.text(),
-            body
-        );
+        let embedded = encode(&format!("a?versionId={id}")).replace("%2F", "/");
+        assert_eq!(world.get(&format!("/bucket/{embedded}")).send().await.text(), body);
         let tags = "<Tagging><TagSet><Tag><Key>k</Key><Value>v</Value></Tag></TagSet></Tagging>";
         world.configure(&format!("/bucket/a?tagging=&{query}"), tags).send().await.expect(200);
         assert_eq!(world.get(&format!("/bucket/a?tagging=&{query}")).send().await.elements("Value"), ["v"]);

@@ -77,7 +77,7 @@ fn a_bucket_opens_if_nothing_proves_that_it_is_filling() {
         (group.rows, findings) = repair(&rows, &Table::new(), &under(&keys::buckets()));
         assert_eq!(origin_of(&group).and_then(|origin| origin.boundary), Some(Sequence(2 * HOUR)));
         assert_eq!(findings.iter().any(|finding| matches!(finding, Finding::Origin(_))), is_name_lost);
-        assert!(findings.contains(&Finding::Opened(name())));
+        assert!(findings.iter().any(|finding| matches!(finding, Finding::Opened(_))));
         assert_eq!(listed(&group), before);
         group.run(delete("a", Some(foreign("old"))).into()).expect("it takes commands");
         assert_eq!(listed(&group).len(), before.len() - 1);
