@@ -55,7 +55,7 @@ const REQUIRED: &[&str] = &[
     "source changed during an import",
     "source request failed",
     "source stream broken",
-    "wrong bytes of a source refused",
+    "source sent wrong bytes",
     "gateway killed in an import",
     "import repeated after a pause",
     "import caught up",

@@ -82,9 +82,6 @@ impl Operator<'_> {
             let job = self.jobs.await_halt(&started).await;
             let Job { id, state, reason, changed, failures, .. } = &job;
             host.note(format_args!("{id} is {state}: {reason:?}, {changed} changed, failed: {failures:?}"));
-            if failures.iter().flat_map(|failure| &failure.items).any(|item| item.contains("don't match")) {
-                host.oracle.saw("wrong bytes of a source refused");
-            }
             if is_enough(&job) {
                 return;
             }

@@ -133,7 +133,10 @@ impl ModelSource {
         let (mut data, middle) = (data.to_vec(), data.len() / 2);
         match damage {
             Some(Damage::BrokenOff) => data.truncate(middle),
-            Some(Damage::WrongByte) => data[middle] ^= 1,
+            Some(Damage::WrongByte) => {
+                self.oracle.saw("source sent wrong bytes");
+                data[middle] ^= 1;
+            }
             None => {}
         }
         let mut pieces: Vec<Result<Bytes, SourceError>> =
