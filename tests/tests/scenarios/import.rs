@@ -226,6 +226,17 @@ fn history_arrives_whole_and_can_be_viewed_rolled_back_and_undone() {
     assert_eq!(get(&target, "/docs/gone").text(), "for a while");
 }
 
+// import 8, 21
+#[test]
+fn locks_arrive_for_more_versions_than_are_copied_at_a_time() {
+    let (source, target) = (Server::start(), Server::start());
+    small_bucket(&source, "docs");
+    // Lists are trusted once the first versions have been asked for one by one, and Esker's lists show no locks.
+    send_all(&source, 40, |number| put(&format!("/docs/k{number:02}"), "x").header(HOLD, "ON"));
+    import(&target, "copy", &source, "docs").success();
+    assert_alike(&source, &target, "docs");
+}
+
 // import 2, 35
 #[test]
 fn a_filling_bucket_refuses_writes_and_other_sources() {

@@ -17,6 +17,7 @@ mod deletes;
 mod encryption;
 mod forms;
 mod headers;
+mod import_jobs;
 mod imported;
 mod jobs;
 mod list_details;

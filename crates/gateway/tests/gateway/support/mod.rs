@@ -3,6 +3,7 @@
 pub mod client;
 pub mod metadata;
 pub mod people;
+pub mod source;
 pub mod storage;
 pub mod world;
 

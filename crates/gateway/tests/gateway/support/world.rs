@@ -1,17 +1,19 @@
 //! A running gateway and everything around it.
 
 use super::client::{ACCESS_KEY, Connection, RequestBuilder, SECRET_KEY};
+use super::source::FakeSource;
 use super::{FakeMetadata, FakeStorage};
 use async_trait::async_trait;
 use esker_env::{Clock, ManualClock, OsRandom};
 use esker_gateway::{Components, Gateway, Health, Listeners, Probe, RootCredentials, SecretKey, Settings};
 use esker_iam::IdentityKey;
-use esker_jobs::{HttpSources, Jobs, Pacer, UserJobComponents};
+use esker_jobs::{Jobs, Pacer, UserJobComponents};
 use esker_objects::Objects;
+use esker_objects::jobs::{JobRemoval, RemovalLog};
 use esker_s3::checksum::{ChecksumState, to_text};
 use esker_types::{ChecksumAlgorithm, Timestamp};
 use std::net::SocketAddr;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use tokio::net::TcpListener;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
@@ -36,9 +38,28 @@ impl Probe for FixedProbe {
     }
 }
 
+/// The audit log's lines about removals by jobs: the key, and whether the line names an error.
+#[derive(Default)]
+pub struct Removals(Mutex<Vec<(String, bool)>>);
+
+impl Removals {
+    /// The lines since the last call.
+    pub fn take(&self) -> Vec<(String, bool)> {
+        std::mem::take(&mut *self.0.lock().unwrap())
+    }
+}
+
+impl RemovalLog for Removals {
+    fn write_removal(&self, removal: &JobRemoval<'_>) {
+        self.0.lock().unwrap().push((removal.key.to_string(), removal.error.is_some()));
+    }
+}
+
 pub struct World {
     pub metadata: Arc<FakeMetadata>,
     pub storage: Arc<FakeStorage>,
+    pub source: FakeSource,
+    pub removals: Arc<Removals>,
     pub objects: Arc<Objects>,
     pub clock: Arc<ManualClock>,
     pub address: SocketAddr,
@@ -90,17 +111,29 @@ impl World {
         let shutdown = CancellationToken::new();
         let gateway = Gateway::new(components, settings);
         let objects = gateway.objects();
+        let (source, removals) = (FakeSource::default(), Arc::new(Removals::default()));
         let components = UserJobComponents {
             objects: gateway.objects(),
             local: None,
-            removal_log: None,
-            sources: Arc::new(HttpSources),
+            removal_log: Some(Arc::clone(&removals) as _),
+            sources: Arc::new(source.clone()),
             pacer: Pacer::default(),
         };
         gateway.serve_jobs(Arc::new(Jobs::new(&shutdown).start_for_users(components)));
         let listeners = Listeners { s3, console: Some(console) };
         let running = tokio::spawn(gateway.run(listeners, shutdown.clone()));
-        World { metadata, storage, objects, clock, address, console: console_address, shutdown, running }
+        World {
+            metadata,
+            storage,
+            source,
+            removals,
+            objects,
+            clock,
+            address,
+            console: console_address,
+            shutdown,
+            running,
+        }
     }
 
     pub fn request(&self, method: &'static str, target: &str) -> RequestBuilder {

@@ -1,0 +1,150 @@
+//! The jobs that import a bucket or abandon it, against a source that misbehaves on cue.
+
+use crate::bytes;
+use crate::support::source::URL;
+use crate::support::world::NOW;
+use crate::support::{Keys, Reply, World};
+use esker_client::source::{Configuration, NULL_ID, SourceVersion};
+use esker_index::query::ListJobs;
+use esker_index::records::JobState;
+use esker_s3::md5::Md5;
+use esker_types::{ETag, GroupId, Timestamp};
+use serde_json::{Value, json};
+use std::time::Duration;
+
+const SIZE: usize = 100_000;
+const SUSPENDED: &str = "<VersioningConfiguration><Status>Suspended</Status></VersioningConfiguration>";
+
+fn null_version(seconds_ago: u64) -> SourceVersion {
+    let modified = Timestamp(NOW.0 - seconds_ago * 1_000_000);
+    SourceVersion { id: NULL_ID.to_owned(), modified, ..SourceVersion::default() }
+}
+
+fn marker() -> SourceVersion {
+    SourceVersion { is_delete_marker: true, ..null_version(10) }
+}
+
+/// Its source has the object `a`, and suspended versioning.
+async fn world() -> World {
+    let world = World::start().await;
+    world.metadata.raise_level();
+    let etag = ETag::of_body(Md5::of(&bytes(SIZE))).to_string();
+    let object = SourceVersion { size: SIZE as u64, etag, ..null_version(60) };
+    world.source.contents().keys.insert("a".to_owned(), object);
+    world.source.contents().body = bytes(SIZE).into();
+    world.source.contents().documents.insert(Configuration::Versioning, SUSPENDED);
+    world
+}
+
+async fn ask(world: &World, keys: &Keys, method: &'static str, query: &str) -> Reply {
+    let target = format!("/_esker/Jobs?action={}", query.replace(':', "%3A"));
+    world.request(method, &target).signed_by(keys).send().await
+}
+
+fn id_of(reply: Reply) -> String {
+    let job: Value = serde_json::from_slice(&reply.expect(200).body).unwrap();
+    job["id"].as_str().unwrap().to_owned()
+}
+
+/// Starts `import-VERB` with these flags set, and returns its id.
+async fn start(world: &World, verb: &str, flags: &[&str]) -> String {
+    let mut request = json!({ "source": URL, "accessKey": "id", "secretKey": "secret" });
+    for flag in flags {
+        request[*flag] = json!(true);
+    }
+    let start = world.request("POST", &format!("/_esker/Jobs?action=start&kind=import-{verb}&bucket=bucket"));
+    id_of(start.body(request.to_string()).send().await)
+}
+
+/// Waits until no job runs. It uses no socket, so it also works while time is paused.
+async fn settle(world: &World) {
+    let poll = async {
+        loop {
+            let jobs = world.objects.metadata.ask(GroupId::DIRECTORY, ListJobs { with_ended: false }).await;
+            if jobs.unwrap().iter().all(|job| job.state != JobState::Running) {
+                return;
+            }
+            // sleep: a job's end shows only in its row
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+    };
+    tokio::time::timeout(Duration::from_secs(60), poll).await.unwrap();
+}
+
+/// A job, once it has stopped running.
+async fn stopped(world: &World, keys: &Keys, id: &str) -> Value {
+    settle(world).await;
+    serde_json::from_slice(&ask(world, keys, "GET", &format!("show&id={id}")).await.expect(200).body).unwrap()
+}
+
+async fn import(world: &World, verb: &str, flags: &[&str]) -> Value {
+    stopped(world, &Keys::root(), &start(world, verb, flags).await).await
+}
+
+#[track_caller]
+fn assert_done(job: Value) {
+    assert!(job["state"] == "done" && job["failed"] == 0, "{job}");
+}
+
+#[track_caller]
+fn assert_paused(job: &Value, cause: &str) {
+    assert!(job["state"] == "paused" && job["reason"].as_str().unwrap().contains(cause), "{job}");
+}
+
+async fn assert_filling(world: &World) {
+    assert_eq!(world.put("/bucket/new", "new").send().await.error(), (409, "InvalidBucketState"));
+}
+
+// import 7
+#[tokio::test]
+async fn a_bucket_stays_filling_if_the_address_was_switched_during_the_finish() {
+    let world = world().await;
+    assert_done(import(&world, "copy", &[]).await);
+    world.source.contents().switches_after_pass = true;
+    assert_paused(&import(&world, "finish", &[]).await, "leads to this cluster");
+    assert_filling(&world).await;
+}
+
+// import 7
+#[tokio::test]
+async fn a_paused_copy_can_be_resumed_and_a_paused_finish_cannot() {
+    let world = world().await;
+    assert_done(import(&world, "copy", &[]).await);
+    world.source.contents().keys.clear();
+    for (verb, status) in [("copy", 200), ("finish", 400)] {
+        let job = import(&world, verb, &[]).await;
+        assert_paused(&job, "--yes");
+        let resume = format!("resume&id={}", job["id"].as_str().unwrap());
+        ask(&world, &Keys::root(), "POST", &resume).await.expect(status);
+    }
+}
+
+// import 5
+#[tokio::test]
+async fn a_null_delete_marker_that_replaces_an_object_is_a_removal() {
+    let world = world().await;
+    assert_done(import(&world, "copy", &[]).await);
+    world.source.contents().keys.insert("a".to_owned(), marker());
+    assert_paused(&import(&world, "copy", &[]).await, "--yes");
+    world.get("/bucket/a").send().await.expect(200);
+    assert_done(import(&world, "copy", &["yes"]).await);
+    world.get("/bucket/a").send().await.expect(404);
+    assert_eq!(world.removals.take(), [("a".to_owned(), false)]);
+}
+
+// import 7
+#[tokio::test]
+async fn a_transient_error_that_persists_is_no_loss_to_accept() {
+    let world = world().await;
+    let object = world.source.contents().keys.remove("a").unwrap();
+    assert_done(import(&world, "copy", &[]).await);
+    world.source.contents().keys.insert("a".to_owned(), object);
+    world.source.contents().resets_reads = true;
+    let id = start(&world, "finish", &["acceptLosses"]).await;
+    // The retries would take 20 seconds.
+    tokio::time::pause();
+    settle(&world).await;
+    tokio::time::resume();
+    assert_paused(&stopped(&world, &Keys::root(), &id).await, "the connection was reset");
+    assert_filling(&world).await;
+}
