@@ -111,9 +111,12 @@ async fn a_paused_copy_can_be_resumed_and_a_paused_finish_cannot() {
     let world = world().await;
     assert_done(import(&world, "copy", &[]).await);
     world.source.contents().keys.clear();
-    for (verb, status) in [("copy", 200), ("finish", 400)] {
+    for (verb, actions, status) in
+        [("copy", json!(["resume", "cancel"]), 200), ("finish", json!(["cancel"]), 400)]
+    {
         let job = import(&world, verb, &[]).await;
         assert_paused(&job, "--yes");
+        assert_eq!(job["actions"], actions);
         let resume = format!("resume&id={}", job["id"].as_str().unwrap());
         ask(&world, &Keys::root(), "POST", &resume).await.expect(status);
     }

@@ -4,6 +4,7 @@ use super::fillers::is_filler;
 use super::{CREATOR_BYTES_MAX, KINDS, Parameters, Prepared, Stored, StoredJobs, kind_named, name};
 use crate::request::{Filter, Steer, actions, no_such_job, visible};
 use esker_access::Action;
+use esker_client::api::import::FINISH;
 use esker_client::api::jobs::{self as reply, Job, JobFailure};
 use esker_index::command::{ChangeJob, StartJob};
 use esker_index::outcome::Refusal;
@@ -185,6 +186,9 @@ fn describe(record: JobRecord) -> Job {
     };
     let mut parameters: Parameters = serde_json::from_str(&record.spec.parameters).unwrap_or_default();
     parameters.retain(|name, _| !name.starts_with('_'));
+    let mut actions = actions(state);
+    // A paused finish has to be repeated (import 7).
+    actions.retain(|action| record.spec.kind != FINISH || action != "resume");
     let failures = record.failures.into_iter();
     Job {
         id,
@@ -200,6 +204,6 @@ fn describe(record: JobRecord) -> Job {
         failures: failures
             .map(|it| JobFailure { reason: it.reason, count: it.count, items: it.items })
             .collect(),
-        actions: actions(state),
+        actions,
     }
 }
