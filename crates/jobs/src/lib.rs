@@ -18,6 +18,7 @@ mod job;
 mod lifecycle;
 mod lost_nodes;
 mod placement;
+mod remover;
 mod request;
 mod runner;
 mod settings;

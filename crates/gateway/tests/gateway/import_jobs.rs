@@ -3,13 +3,14 @@
 use crate::bytes;
 use crate::support::source::URL;
 use crate::support::world::NOW;
-use crate::support::{Keys, Reply, World};
+use crate::support::{Fault, Keys, Reply, World};
 use esker_client::source::{Configuration, NULL_ID, SourceVersion};
 use esker_index::query::ListJobs;
 use esker_index::records::JobState;
 use esker_s3::md5::Md5;
 use esker_types::{ETag, GroupId, Timestamp};
 use serde_json::{Value, json};
+use std::sync::Arc;
 use std::time::Duration;
 
 const SIZE: usize = 100_000;
@@ -150,4 +151,20 @@ async fn a_transient_error_that_persists_is_no_loss_to_accept() {
     tokio::time::resume();
     assert_paused(&stopped(&world, &Keys::root(), &id).await, "the connection was reset");
     assert_filling(&world).await;
+}
+
+// import 3, 5
+#[tokio::test]
+async fn a_removal_whose_commit_fails_is_in_the_audit_log() {
+    for successor in [None, Some(marker())] {
+        let world = world().await;
+        assert_done(import(&world, "copy", &[]).await);
+        world.source.contents().keys = successor.map(|marker| ("a".to_owned(), marker)).into_iter().collect();
+        let metadata = Arc::clone(&world.metadata);
+        world.source.contents().on_list = Some(Box::new(move || metadata.inject([Fault::Full])));
+        assert_eq!(import(&world, "copy", &["yes"]).await["state"], "paused");
+        assert_eq!(world.removals.take(), [("a".to_owned(), true)]);
+        assert_done(import(&world, "copy", &["yes"]).await);
+        assert_eq!(world.removals.take(), [("a".to_owned(), false)]);
+    }
 }

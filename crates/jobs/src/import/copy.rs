@@ -1,6 +1,7 @@
 //! Copies one version, as one body or part by part (import 8–10).
 
 use super::fault::{Fault, InFlight};
+use super::page::LocalVersion;
 use super::pass::Pass;
 use super::properties::{etag, is_etag_md5, lost_properties, part_sizes, valid_tags};
 use super::report::Finding;
@@ -15,12 +16,13 @@ const PARTS_IN_FLIGHT: usize = 4;
 
 impl Pass<'_> {
     /// Writes a version at this date, and returns which of its properties are lost. A pass that only verifies checks that it
-    /// could, so that it can say why a version is missing.
+    /// could, so that it can say why a version is missing. `erased` is the object that a delete marker replaces.
     pub(super) async fn copy(
         &self,
         key: &ObjectKey,
         version: &SourceVersion,
         date: Timestamp,
+        erased: Option<&LocalVersion>,
     ) -> Result<Vec<Finding>, Fault> {
         let id = VersionId::parse_any(&version.id).ok().filter(|id| id.to_string() == version.id);
         let id =
@@ -34,7 +36,10 @@ impl Pass<'_> {
         let (filler, given) = (self.cx.filler, GivenVersion { key: key.clone(), id, date });
         if version.is_delete_marker {
             if self.writes() {
-                filler.write_marker(&given).await?;
+                match erased {
+                    Some(erased) => self.commit_removal(filler.marker(&given), &[erased.of_key(key)]).await?,
+                    None => filler.commit(filler.marker(&given), 1).await.map(drop)?,
+                }
             }
             return Ok(Vec::new());
         }

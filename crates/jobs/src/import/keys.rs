@@ -190,10 +190,7 @@ impl Pass<'_> {
             }
             (Task::Keep(_), Some(local)) => Box::pin(self.compare(&key.name, version, local)).await?,
             _ => {
-                let mut findings = Box::pin(self.copy(&key.name, version, date)).await?;
-                if let Some(erased) = key.erased_by(task).filter(|_| self.writes()) {
-                    (self.cx.log_removal)(&key.name, &erased.id);
-                }
+                let mut findings = Box::pin(self.copy(&key.name, version, date, key.erased_by(task))).await?;
                 findings.extend(self.difference(match local {
                     None => "it was missing here",
                     Some(local) if local.content == Content::of(version) => {

@@ -2,12 +2,13 @@
 
 use super::fault::Fault;
 use super::properties::Content;
+use crate::remover::VersionRef;
 use esker_client::source::{KeyVersions, NULL_ID, SourceBucket};
 use esker_index::query::{KeyFilter, ListVersions, VersionEntry, VersionMarker};
 use esker_objects::fill::Filler;
 use esker_s3::S3Error;
 use esker_types::limits::{KEY_BYTES_MAX, LIST_KEYS_MAX};
-use esker_types::{Sequence, VersionId, VersionLock};
+use esker_types::{ObjectKey, Sequence, VersionId, VersionLock};
 use futures::TryStreamExt as _;
 use std::cmp::Ordering;
 use std::collections::VecDeque;
@@ -184,6 +185,10 @@ impl<'a> LocalKeys<'a> {
 }
 
 impl LocalVersion {
+    pub(super) fn of_key(&self, key: &ObjectKey) -> VersionRef {
+        VersionRef { key: key.clone(), id: self.id.clone(), sequence: self.sequence }
+    }
+
     fn of(entry: &VersionEntry) -> LocalVersion {
         let object = entry.record.object();
         LocalVersion {

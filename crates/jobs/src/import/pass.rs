@@ -6,6 +6,7 @@ use super::page::{Page, Reads};
 use super::report::{Finding, Report, failures};
 use super::transfers::Transfers;
 use super::{Goal, ImportSource};
+use crate::remover::Remover;
 use esker_client::api::import::{DIFFERS, ImportRequest, NOT_COPIED, STILL_CHANGING, is_note};
 use esker_client::source::{SourceBucket, SourceError};
 use esker_index::command::{CommandBody, FinishFilling, Guard, StepEnd};
@@ -13,7 +14,7 @@ use esker_index::query::{BucketSummary, GetBucket, GetJob, GetOrigin};
 use esker_index::records::JobRecord;
 use esker_objects::fill::Filler;
 use esker_s3::{ErrorCode, S3Error};
-use esker_types::{ObjectKey, VersionId};
+use std::sync::Arc;
 
 /// What a job brings to a step.
 #[derive(Clone, Copy)]
@@ -24,8 +25,7 @@ pub(crate) struct StepContext<'a> {
     pub(crate) request: &'a ImportRequest,
     pub(crate) source: &'a ImportSource,
     pub(crate) filler: Filler<'a>,
-    /// Writes the audit log's line for a version that was removed.
-    pub(crate) log_removal: &'a (dyn Fn(&ObjectKey, &VersionId) + Sync),
+    pub(crate) remover: &'a Arc<Remover>,
 }
 
 /// The state of one attempt at a step.

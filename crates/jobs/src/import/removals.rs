@@ -5,10 +5,10 @@ use super::page::LocalVersion;
 use super::pass::Pass;
 use super::properties::is_locked;
 use super::report::version_name;
-use esker_index::command::{CommandBody, Expected, KeyRemovals, RemoveVersions, VersionRemoval};
-use esker_index::outcome::Done;
-use esker_objects::metadata::unexpected;
-use esker_types::{BucketId, ObjectKey, Timestamp};
+use crate::remover::VersionRef;
+use esker_index::command::CommandBody;
+use esker_objects::refusal::refused;
+use esker_types::{ObjectKey, Timestamp};
 use std::sync::{Mutex, PoisonError};
 
 pub(super) type Removal = (ObjectKey, LocalVersion);
@@ -40,19 +40,26 @@ impl Pass<'_> {
         if !self.writes() {
             return Ok(());
         }
-        let (filler, mut gone) =
-            (self.cx.filler, gone.0.into_inner().unwrap_or_else(PoisonError::into_inner));
+        let mut gone = gone.0.into_inner().unwrap_or_else(PoisonError::into_inner);
         // A command wants a key's versions oldest first.
         gone.sort_by(|(a, one), (b, other)| (a.as_str(), one.sequence).cmp(&(b.as_str(), other.sequence)));
         self.approve(&gone, removable)?;
+        let gone: Vec<VersionRef> = gone.iter().map(|(key, version)| version.of_key(key)).collect();
         for some in gone.chunks(CommandBody::REMOVALS_PROPOSED_MAX) {
-            let done = filler.commit(command(filler.route.bucket, some), some.len() as u64).await?;
-            let Done::Batch { outcomes } = done else { return Err(unexpected(&done).into()) };
-            for ((key, version), outcome) in some.iter().zip(outcomes) {
-                if outcome.is_ok() {
-                    (self.cx.log_removal)(key, &version.id);
-                }
-            }
+            self.commit_removal(self.cx.remover.command(some), some).await?;
+        }
+        Ok(())
+    }
+
+    /// Commits a command that removes these versions, or replaces one with a delete marker.
+    pub(super) async fn commit_removal(
+        &self,
+        command: CommandBody,
+        versions: &[VersionRef],
+    ) -> Result<(), Fault> {
+        let command = self.cx.filler.guarded(command, versions.len() as u64);
+        for (version, refusal) in self.cx.remover.commit(command, versions.to_vec()).await? {
+            self.cx.remover.log(&version, Some(refused(refusal).code));
         }
         Ok(())
     }
@@ -66,19 +73,6 @@ fn objection(gone: &[Removal], removable: u64, now: Timestamp) -> Option<String>
     }
     let first = gone.first().filter(|_| gone.len() as u64 > removable)?;
     Some(format!("The source no longer has over 1 % of the bucket's versions, such as {}.", name(first)))
-}
-
-fn command(bucket: BucketId, removals: &[Removal]) -> CommandBody {
-    let removal = |(_, version): &Removal| VersionRemoval {
-        sequence: version.sequence,
-        expected: Expected::Id(version.id.clone()),
-    };
-    let keys = removals.chunk_by(|one, next| one.0 == next.0).map(|versions| KeyRemovals {
-        key: versions[0].0.clone(),
-        retained: Vec::new(),
-        versions: versions.iter().map(removal).collect(),
-    });
-    RemoveVersions { bucket, keys: keys.collect() }.into()
 }
 
 #[cfg(test)]

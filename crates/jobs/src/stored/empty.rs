@@ -10,18 +10,16 @@
 //! from the source bind, since nobody could change them (import 2).
 
 use super::fillers::FILLING;
-use super::{Kind, Parameters, Prepared, Progress, Stored, StoredJobs, name};
+use super::{Kind, Parameters, Prepared, Progress, Stored, StoredJobs};
+use crate::remover::{Remover, VersionRef};
 use crate::request::{Steer, authorize, authorize_prefix, bucket_name, required};
 use async_trait::async_trait;
 use esker_access::{Action, Operation as Row, Removal};
-use esker_index::command::{
-    AbortUpload, CommandBody, Expected, Guard, KeyRemovals, RemoveVersions, StepEnd, Target, VersionRemoval,
-};
-use esker_index::outcome::{Done, Refusal};
+use esker_index::command::{AbortUpload, CommandBody, Guard, StepEnd, Target};
+use esker_index::outcome::Refusal;
 use esker_index::query::{UploadEntry, VersionEntry};
-use esker_objects::authorize::{Allowed, Creator, Sender};
-use esker_objects::jobs::JobRemoval;
-use esker_objects::refusal::{needs_mfa_code, refused, s3_error};
+use esker_objects::authorize::{Allowed, Sender};
+use esker_objects::refusal::{needs_mfa_code, refused};
 use esker_objects::route::Route;
 use esker_objects::walk::{List, Position, Walk};
 use esker_s3::request::Operation;
@@ -99,14 +97,15 @@ impl Kind for Empty {
         let position =
             job.position()?.unwrap_or_else(|| Position::start(job.parameter("bucket"), List::Noncurrent));
         let (allowed, bucket) = (admit(creator, job).await?, position.bucket_name()?);
-        let reporter = Arc::new(Reporter {
-            jobs: jobs.clone(),
-            job: name(&job.record),
-            creator: job.creator.clone(),
-            bucket: bucket.clone(),
+        let step = Emptying {
+            jobs,
+            job,
+            allowed: &allowed,
+            bucket: &bucket,
+            route: job.route()?,
+            remover: jobs.remover(job)?,
             is_first_pass: position.list == List::Noncurrent,
-        });
-        let step = Emptying { jobs, job, allowed: &allowed, bucket: &bucket, route: job.route()?, reporter };
+        };
         let walk = |limit| Walk { route: step.route, prefix: job.parameter("prefix"), limit };
         let ((commands, failures), next) = if position.list == List::Uploads {
             if !is_filling(job) {
@@ -172,7 +171,9 @@ struct Emptying<'a> {
     allowed: &'a Allowed<'a>,
     bucket: &'a BucketName,
     route: Route,
-    reporter: Arc<Reporter>,
+    remover: Arc<Remover>,
+    /// The next pass meets again what this one leaves, and reports it.
+    is_first_pass: bool,
 }
 
 impl Emptying<'_> {
@@ -184,27 +185,28 @@ impl Emptying<'_> {
     async fn remove(&self, versions: Vec<VersionEntry>) -> Result<(u64, Failures), S3Error> {
         let newest = Sequence(self.job.parameter("sequence").parse().map_err(|_| ErrorCode::InternalError)?);
         let (mut permitted, mut failures) = (Vec::new(), Vec::new());
-        for entry in versions {
+        for VersionEntry { key, sequence, record, .. } in versions {
+            let version = VersionRef { key, id: record.id, sequence };
             // An import may have added versions with any sequence until this job replaced it.
             if is_filling(self.job) {
-                permitted.push(entry);
+                permitted.push(version);
                 continue;
             }
-            if entry.sequence > newest {
+            if sequence > newest {
                 continue;
             }
             match self.allowed.may_at_once(
                 Action::DeleteObjectVersion,
                 self.bucket,
-                &entry.key,
-                Some(&entry.record.id),
+                &version.key,
+                Some(&version.id),
             ) {
-                Ok(Removal::Allowed) => permitted.push(entry),
+                Ok(Removal::Allowed) => permitted.push(version),
                 Ok(Removal::Refused) => {
-                    failures.extend(self.reporter.leave(&entry, refused(Refusal::RemovesVersion)));
+                    failures.extend(self.leave(&version, refused(Refusal::RemovesVersion)));
                 }
                 Err(error) if error.code == ErrorCode::AccessDenied => {
-                    failures.extend(self.reporter.leave(&entry, self.denial(Action::DeleteObjectVersion)));
+                    failures.extend(self.leave(&version, self.denial(Action::DeleteObjectVersion)));
                 }
                 Err(error) => return Err(error),
             }
@@ -220,25 +222,25 @@ impl Emptying<'_> {
         Ok((count, failures))
     }
 
-    async fn remove_some(&self, versions: &[VersionEntry]) -> Result<Failures, S3Error> {
-        let removal = |entry: &VersionEntry| VersionRemoval {
-            sequence: entry.sequence,
-            expected: Expected::Id(entry.record.id.clone()),
-        };
-        let keys = versions.chunk_by(|one, next| one.key == next.key).map(|versions| KeyRemovals {
-            key: versions[0].key.clone(),
-            retained: Vec::new(),
-            versions: versions.iter().map(removal).collect(),
-        });
-        let command = RemoveVersions { bucket: self.route.bucket, keys: keys.collect() }.into();
-        let command = self.guarded(command, versions.len() as u64);
-        let (reporter, versions, group) = (Arc::clone(&self.reporter), versions.to_vec(), self.route.group);
-        // The command commits even if the step is dropped, and its removals still belong in the audit log.
-        let task = self.jobs.objects.tasks.spawn(async move {
-            let done = reporter.jobs.objects.metadata.propose(group, command, None).await;
-            reporter.report(&versions, done.map_err(s3_error))
-        });
-        task.await.map_err(|_| ErrorCode::InternalError)?
+    async fn remove_some(&self, versions: &[VersionRef]) -> Result<Failures, S3Error> {
+        let command = self.guarded(self.remover.command(versions), versions.len() as u64);
+        let mut failures = Vec::new();
+        for (version, refusal) in self.remover.commit(command, versions.to_vec()).await? {
+            // It was turned on meanwhile, and would refuse every version.
+            if refusal == Refusal::NeedsMfaCode {
+                return Err(needs_mfa_code());
+            }
+            failures.extend(self.leave(&version, refused(refusal)));
+        }
+        Ok(failures)
+    }
+
+    fn leave(&self, version: &VersionRef, error: S3Error) -> Option<(String, String)> {
+        if self.is_first_pass {
+            return None;
+        }
+        self.remover.log(version, Some(error.code));
+        Some((version.key.to_string(), error.message.into_owned()))
     }
 
     /// A denial without its resource, which would make each key a reason of its own and crowd out the other reasons.
@@ -278,65 +280,5 @@ impl Emptying<'_> {
             }
         }
         Ok((commands, failures))
-    }
-}
-
-/// Reports what became of versions, to the audit log and as failures. It can outlive its step.
-struct Reporter {
-    jobs: StoredJobs,
-    job: String,
-    creator: Creator,
-    bucket: BucketName,
-    /// The next pass meets again what this one leaves, and reports it.
-    is_first_pass: bool,
-}
-
-impl Reporter {
-    fn report(&self, versions: &[VersionEntry], done: Result<Done, S3Error>) -> Result<Failures, S3Error> {
-        let outcomes = match done {
-            Ok(Done::Batch { outcomes }) => outcomes,
-            Ok(_) => return Err(ErrorCode::InternalError.into()),
-            // If the outcome is unknown, these lines are the only trace of the versions.
-            Err(error) => {
-                for entry in versions {
-                    self.log(entry, Some(error.code));
-                }
-                return Err(error);
-            }
-        };
-        let mut failures = Vec::new();
-        for (entry, outcome) in versions.iter().zip(outcomes) {
-            match outcome {
-                Ok(_) => self.log(entry, None),
-                // It was turned on meanwhile, and would refuse every version.
-                Err(Refusal::NeedsMfaCode) => return Err(needs_mfa_code()),
-                // Somebody else was faster.
-                Err(Refusal::NoSuchVersion) => {}
-                Err(refusal) => failures.extend(self.leave(entry, refused(refusal))),
-            }
-        }
-        Ok(failures)
-    }
-
-    fn leave(&self, entry: &VersionEntry, error: S3Error) -> Option<(String, String)> {
-        if self.is_first_pass {
-            return None;
-        }
-        self.log(entry, Some(error.code));
-        Some((entry.key.to_string(), error.message.into_owned()))
-    }
-
-    fn log(&self, entry: &VersionEntry, error: Option<ErrorCode>) {
-        if let Some(log) = &self.jobs.removal_log {
-            log.write_removal(&JobRemoval {
-                at: self.jobs.objects.now(),
-                job: &self.job,
-                creator: &self.creator,
-                bucket: &self.bucket,
-                key: &entry.key,
-                version: entry.record.id.clone(),
-                error,
-            });
-        }
     }
 }

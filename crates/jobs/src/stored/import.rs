@@ -1,6 +1,6 @@
 //! `import-copy`, `import-verify` and `import-finish` (import 1–3). Their steps are in `crate::import`.
 
-use super::{Kind, Parameters, Prepared, Progress, Stored, StoredJobs, name};
+use super::{Kind, Parameters, Prepared, Progress, Stored, StoredJobs};
 use crate::import::{self, Goal, ImportSource, StepContext};
 use crate::request::{Steer, bucket_name, required};
 use async_trait::async_trait;
@@ -9,11 +9,10 @@ use esker_client::api::import::ImportRequest;
 use esker_index::command::CommandBody;
 use esker_objects::authorize::Sender;
 use esker_objects::fill::Filler;
-use esker_objects::jobs::JobRemoval;
 use esker_objects::observer::audited;
 use esker_s3::request::query::Query;
 use esker_s3::{ErrorCode, S3Error};
-use esker_types::{BucketName, ObjectKey, VersionId};
+use esker_types::BucketName;
 use std::sync::atomic::Ordering;
 
 /// The request, without the source's keys.
@@ -77,8 +76,7 @@ impl Kind for Import {
         creator.may_operate(Action::Import)?;
         let proposed_before = jobs.proposed.load(Ordering::Relaxed);
         jobs.become_sole_filler(job).await?;
-        let (objects, bucket, id) =
-            (&*jobs.objects, &bucket_name(job.parameter("bucket"))?, name(&job.record));
+        let (objects, bucket) = (&*jobs.objects, &bucket_name(job.parameter("bucket"))?);
         let request: ImportRequest = serde_json::from_str(job.parameter(REQUEST))
             .map_err(|_| S3Error::message(ErrorCode::InternalError, "This release can't read the job."))?;
         let source = source(jobs, job, bucket, &request).await?;
@@ -86,12 +84,7 @@ impl Kind for Import {
             jobs.proposed.fetch_add(1, Ordering::Relaxed);
             job.guarded(command, changed)
         };
-        let log_removal = |key: &ObjectKey, version: &VersionId| {
-            if let Some(log) = &jobs.removal_log {
-                let (at, creator, version) = (objects.now(), &job.creator, version.clone());
-                log.write_removal(&JobRemoval { at, job: &id, creator, bucket, key, version, error: None });
-            }
-        };
+        let remover = jobs.remover(job)?;
         let filler = Filler { objects, bucket, route: job.route()?, guard: &guard };
         let cx = StepContext {
             goal: self.0,
@@ -99,7 +92,7 @@ impl Kind for Import {
             request: &request,
             source,
             filler,
-            log_removal: &log_removal,
+            remover: &remover,
         };
         let (end, last) = Box::pin(import::step(cx)).await?;
         if last.is_some() {

@@ -11,7 +11,8 @@ mod verify;
 
 use crate::import::{Goal, ImportSource, Sources};
 use crate::job::{Found, SharedKind, Step, StepError};
-use crate::request::Steer;
+use crate::remover::Remover;
+use crate::request::{Steer, bucket_name};
 use async_trait::async_trait;
 use bytes::Bytes;
 use esker_client::api::import::{COPY, FINISH, VERIFY};
@@ -222,6 +223,17 @@ impl StoredJobs {
     async fn commit(&self, group: GroupId, command: CommandBody) -> Result<(), S3Error> {
         self.proposed.fetch_add(1, Ordering::Relaxed);
         self.objects.metadata.propose(group, command, None).await.map(drop).map_err(s3_error)
+    }
+
+    fn remover(&self, job: &Stored) -> Result<Arc<Remover>, S3Error> {
+        Ok(Arc::new(Remover {
+            objects: Arc::clone(&self.objects),
+            audit: self.removal_log.clone(),
+            job: name(&job.record),
+            creator: job.creator.clone(),
+            bucket: bucket_name(job.parameter("bucket"))?,
+            route: job.route()?,
+        }))
     }
 
     async fn pause_row(&self, group: GroupId, job: &JobRecord, reason: &str) -> Result<(), S3Error> {

@@ -119,10 +119,9 @@ impl Filler<'_> {
         self.objects.read(&mut object, data_key.as_ref(), range).await
     }
 
-    /// Writes a delete marker.
-    pub async fn write_marker(&self, version: &GivenVersion) -> Result<(), S3Error> {
-        let command = self.command(version, VersionContent::DeleteMarker, Attachments::default());
-        self.commit(command, 1).await.map(drop)
+    /// The command, without guards, that writes a delete marker.
+    pub fn marker(&self, version: &GivenVersion) -> CommandBody {
+        self.command(version, VersionContent::DeleteMarker, Attachments::default())
     }
 
     /// Writes an object as one body, of any size.
@@ -173,7 +172,8 @@ impl Filler<'_> {
         WriteVersion { target: self.target(key), id: id.clone(), date: *date, content, attachments }.into()
     }
 
-    fn guarded(&self, command: CommandBody, changed: u64) -> CommandBody {
+    /// Adds the guards to a command that changes so many items.
+    pub fn guarded(&self, command: CommandBody, changed: u64) -> CommandBody {
         (self.guard)(command.with(Guard::Filler), changed)
     }
 }

@@ -181,7 +181,8 @@ impl Operator<'_> {
         let (route, _) = objects.route(bucket).await?;
         let guard = |command: CommandBody, _: u64| command;
         let filler = Filler { objects, bucket, route, guard: &guard };
-        filler.write_marker(&GivenVersion { key: key(), id: VersionId::Null, date: CREATED }).await
+        let marker = filler.marker(&GivenVersion { key: key(), id: VersionId::Null, date: CREATED });
+        filler.commit(marker, 1).await.map(drop)
     }
 
     /// Retries until the attempt succeeds, or is refused because of the bucket's phase.
