@@ -3,7 +3,7 @@
 use super::new_bucket::NewBucket;
 use super::{OpBody, OpContext};
 use crate::reply::{Reply, ReplyExt as _, empty, xml};
-use esker_index::command::{PurgeBucket, SealBucket};
+use esker_index::command::{CommandBody, Guard, PurgeBucket, SealBucket};
 use esker_index::outcome::{Done, Refusal, Step};
 use esker_index::query::ListDirectory;
 use esker_objects::headers::BUCKET_REGION;
@@ -124,8 +124,11 @@ async fn refuse_to_create(cx: OpContext<'_>, name: &BucketName, error: S3Error) 
 pub(super) async fn delete(cx: OpContext<'_>, input: &operation::DeleteBucket) -> Result<Reply, S3Error> {
     let name = &input.bucket;
     let (mut route, mut freshness) = cx.core.route(name).await?;
+    let is_filling = cx.allowed.bucket()?.is_filling();
     loop {
-        let seal = SealBucket { bucket: route.bucket }.into();
+        let seal = CommandBody::from(SealBucket { bucket: route.bucket });
+        // `esker:Import` may have allowed this, which counts only until the bucket opens.
+        let seal = if is_filling { seal.with(Guard::Filler) } else { seal };
         match cx.core.metadata.propose(route.group, seal, None).await {
             Ok(_) => break,
             Err(ProposeError::Refused(Refusal::NoSuchBucket)) => {

@@ -1,18 +1,21 @@
 //! The jobs that import a bucket or abandon it, against a source that misbehaves on cue.
 
 use crate::bytes;
+use crate::support::people::{put_policy, user};
 use crate::support::source::URL;
 use crate::support::world::NOW;
 use crate::support::{Fault, Keys, Reply, World};
 use esker_client::source::{Configuration, NULL_ID, SourceVersion};
+use esker_index::command::{CommandBody, FinishFilling, Guard};
 use esker_index::query::ListJobs;
 use esker_index::records::JobState;
 use esker_s3::md5::Md5;
-use esker_types::{ETag, GroupId, Timestamp};
+use esker_types::{BucketName, ETag, GroupId, Timestamp};
 use serde_json::{Value, json};
 use std::sync::Arc;
 use std::time::Duration;
 
+const EMPTY: &str = "start&kind=empty&bucket=bucket";
 const SIZE: usize = 100_000;
 const SUSPENDED: &str = "<VersioningConfiguration><Status>Suspended</Status></VersioningConfiguration>";
 
@@ -167,4 +170,46 @@ async fn a_removal_whose_commit_fails_is_in_the_audit_log() {
         assert_done(import(&world, "copy", &["yes"]).await);
         assert_eq!(world.removals.take(), [("a".to_owned(), false)]);
     }
+}
+
+async fn user_with(world: &World, name: &str, action: &str) -> Keys {
+    let keys = user(world, name).await;
+    put_policy(world, name, "Allow", action).await;
+    keys
+}
+
+// import 2
+#[tokio::test]
+async fn an_importer_can_abandon_an_import_whatever_its_policy_denies() {
+    let world = world().await;
+    let policy = r#"{"Version":"2012-10-17","Statement":[{"Effect":"Deny","Principal":"*","Action":"s3:*",
+        "Resource":["arn:aws:s3:::bucket","arn:aws:s3:::bucket/*"]}]}"#;
+    world.source.contents().documents.insert(Configuration::Policy, policy);
+    assert_eq!(import(&world, "copy", &[]).await["changed"], 1);
+    let (anna, ben) =
+        (user_with(&world, "anna", "esker:Import").await, user_with(&world, "ben", "s3:*").await);
+    ask(&world, &ben, "POST", EMPTY).await.expect(403);
+    assert_done(stopped(&world, &anna, &id_of(ask(&world, &anna, "POST", EMPTY).await)).await);
+    world.request("DELETE", "/bucket").signed_by(&ben).send().await.expect(403);
+    world.request("DELETE", "/bucket").signed_by(&anna).send().await.expect(204);
+}
+
+// import 2, 35
+#[tokio::test]
+async fn an_importer_removes_nothing_once_the_bucket_is_open() {
+    let world = world().await;
+    assert_done(import(&world, "copy", &[]).await);
+    let anna = user_with(&world, "anna", "esker:Import").await;
+    // The job is started and claimed, and then pauses before it removes anything.
+    world.metadata.after(2, Fault::Full);
+    let id = id_of(ask(&world, &anna, "POST", EMPTY).await);
+    assert_eq!(stopped(&world, &anna, &id).await["state"], "paused");
+    let finish = |bucket| CommandBody::from(FinishFilling { bucket }).with(Guard::Filler);
+    world.objects.command(&BucketName::parse("bucket").unwrap(), finish).await.unwrap();
+
+    ask(&world, &anna, "POST", &format!("resume&id={id}")).await.expect(200);
+    assert_paused(&stopped(&world, &anna, &id).await, "not being imported");
+    ask(&world, &anna, "POST", EMPTY).await.expect(403);
+    world.request("DELETE", "/bucket").signed_by(&anna).send().await.expect(403);
+    world.get("/bucket/a").send().await.expect(200);
 }

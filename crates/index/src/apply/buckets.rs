@@ -106,6 +106,9 @@ pub(crate) fn activate<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: 
 
 pub(crate) fn seal<R: Rows + ?Sized>(context: &mut Context<'_, R>, bucket: BucketId) -> Applied {
     let Some(mut record) = context.bucket_for_upkeep(bucket)? else { refuse!(Refusal::NoSuchBucket) };
+    if context.phase == BucketPhase::Filling && record.phase != BucketPhase::Filling {
+        refuse!(Refusal::BucketNotFilling);
+    }
     if record.versions > 0 {
         refuse!(Refusal::BucketNotEmpty);
     }

@@ -177,12 +177,12 @@ impl Payload for FinishFilling {
 impl CommandBody {
     /// Whether it can have [`Guard::Filler`]. None of these takes a sequence from the bucket, which a filling one can't give.
     pub(super) fn serves_import(&self) -> bool {
-        use BucketCommand::{PutBucketLock, PutBucketQuota, PutBucketSetting, PutVersioning};
+        use BucketCommand::{PutBucketLock, PutBucketQuota, PutBucketSetting, PutVersioning, SealBucket};
         use UploadCommand::{AbortUpload, CreateUpload, PutPart};
         match self {
             CommandBody::Import(_)
             | CommandBody::Bucket(
-                PutVersioning(_) | PutBucketLock(_) | PutBucketSetting(_) | PutBucketQuota(_),
+                PutVersioning(_) | PutBucketLock(_) | PutBucketSetting(_) | PutBucketQuota(_) | SealBucket(_),
             )
             | CommandBody::Undo(UndoCommand::PutHistory(_))
             | CommandBody::Upload(CreateUpload(_) | PutPart(_) | AbortUpload(_))

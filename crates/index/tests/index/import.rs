@@ -356,6 +356,15 @@ fn upkeep_goes_on_and_a_filling_bucket_can_be_deleted_despite_its_locks() {
     assert!(!group.rows.iter().any(|(row, _)| is_own(row)));
 }
 
+// import 2, 35
+#[test]
+fn an_import_deletes_its_bucket_only_while_that_is_filling() {
+    let mut opened = filling();
+    finish(&mut opened);
+    assert_eq!(fill(&mut opened, SealBucket { bucket: BUCKET }), Err(Refusal::BucketNotFilling));
+    assert_eq!(fill(&mut filling(), SealBucket { bucket: BUCKET }), Ok(Done::Nothing));
+}
+
 // import 7
 #[test]
 fn a_job_finishes_its_import_and_lifecycle_rules_wait_until_they_are_resumed() {

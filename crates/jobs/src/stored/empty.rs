@@ -7,7 +7,8 @@
 //! as the current one.
 //!
 //! In a filling bucket the job acts as its import: `esker:Import` decides, and neither the locks nor the policy that were copied
-//! from the source bind, since nobody could change them (import 2).
+//! from the source bind, since nobody could change them (import 2). The guard `Filler` refuses its commands if the bucket has
+//! been opened meanwhile.
 
 use super::fillers::FILLING;
 use super::{Kind, Parameters, Prepared, Progress, Stored, StoredJobs};
@@ -54,11 +55,13 @@ impl Kind for Empty {
         if !prefix.is_empty() && ObjectKey::parse(prefix.to_owned()).is_err() {
             return Err(S3Error::message(ErrorCode::InvalidArgument, "The prefix is longer than any key."));
         }
-        let allowed = authorize_prefix(sender, &bucket, prefix).await?;
-        let is_filling = allowed.bucket()?.is_filling();
-        match is_filling {
-            true => may_empty_filling(sender)?,
-            false => may_start(&allowed, prefix)?,
+        let is_filling = objects.bucket_access(&bucket).await?.is_filling();
+        if !is_filling {
+            may_start(&authorize_prefix(sender, &bucket, prefix).await?, prefix)?;
+        } else if let Err(error) = may_empty_filling(sender) {
+            // That the bucket is being imported is for those to know who may list it.
+            authorize_prefix(sender, &bucket, prefix).await?;
+            return Err(error);
         }
         let (route, summary) = objects.bucket(&bucket).await?;
         if summary.mfa_delete == Some(MfaDelete::Enabled) {
@@ -77,30 +80,36 @@ impl Kind for Empty {
     }
 
     async fn may_see(&self, sender: &Sender<'_>, job: &Stored) -> Result<(), S3Error> {
+        if is_filling(job) && may_empty_filling(sender).is_ok() {
+            return Ok(());
+        }
         admit(sender, job).await.map(drop)
     }
 
     async fn may_steer(&self, sender: &Sender<'_>, job: &Stored, steer: Steer) -> Result<(), S3Error> {
-        let allowed = admit(sender, job).await?;
         if is_filling(job) {
             return may_empty_filling(sender);
         }
+        let allowed = admit(sender, job).await?;
         allowed.may_steer(&job.creator)?;
         if steer == Steer::Resume { may_start(&allowed, job.parameter("prefix")) } else { Ok(()) }
     }
 
     async fn step(&self, jobs: &StoredJobs, creator: &Sender<'_>, job: &Stored) -> Result<Progress, S3Error> {
-        if is_filling(job) {
+        let allowed = if is_filling(job) {
             may_empty_filling(creator)?;
             jobs.become_sole_filler(job).await?;
-        }
+            None
+        } else {
+            Some(admit(creator, job).await?)
+        };
         let position =
             job.position()?.unwrap_or_else(|| Position::start(job.parameter("bucket"), List::Noncurrent));
-        let (allowed, bucket) = (admit(creator, job).await?, position.bucket_name()?);
+        let bucket = position.bucket_name()?;
         let step = Emptying {
             jobs,
             job,
-            allowed: &allowed,
+            allowed: allowed.as_ref(),
             bucket: &bucket,
             route: job.route()?,
             remover: jobs.remover(job)?,
@@ -108,7 +117,7 @@ impl Kind for Empty {
         };
         let walk = |limit| Walk { route: step.route, prefix: job.parameter("prefix"), limit };
         let ((commands, failures), next) = if position.list == List::Uploads {
-            if !is_filling(job) {
+            if let Some(allowed) = &allowed {
                 allowed.may_on_bucket(Row::ListMultipartUploads)?;
             }
             let (uploads, next) = walk(UPLOADS_PER_STEP).uploads(&jobs.objects, &position).await?;
@@ -168,7 +177,8 @@ async fn admit<'a>(sender: &Sender<'a>, job: &Stored) -> Result<Allowed<'a>, S3E
 struct Emptying<'a> {
     jobs: &'a StoredJobs,
     job: &'a Stored,
-    allowed: &'a Allowed<'a>,
+    /// None in a filling bucket.
+    allowed: Option<&'a Allowed<'a>>,
     bucket: &'a BucketName,
     route: Route,
     remover: Arc<Remover>,
@@ -188,14 +198,14 @@ impl Emptying<'_> {
         for VersionEntry { key, sequence, record, .. } in versions {
             let version = VersionRef { key, id: record.id, sequence };
             // An import may have added versions with any sequence until this job replaced it.
-            if is_filling(self.job) {
+            let Some(allowed) = self.allowed else {
                 permitted.push(version);
                 continue;
-            }
+            };
             if sequence > newest {
                 continue;
             }
-            match self.allowed.may_at_once(
+            match allowed.may_at_once(
                 Action::DeleteObjectVersion,
                 self.bucket,
                 &version.key,

@@ -1,10 +1,10 @@
-//! Refuses by a request's head what depends on an import: foreign ids without one, and changes during one (import 2, 15).
+//! Decides by a request's head what depends on an import: foreign ids, changes during one, and abandoning it (import 2, 15).
 
-use super::Allowed;
+use super::{Allowed, Sender};
 use crate::bucket_access::BucketAccess;
 use crate::handle::Objects;
 use crate::refusal::bucket_filling;
-use esker_access::Operation as Row;
+use esker_access::{Action, Operation as Row};
 use esker_s3::request::version::invalid_version_id;
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::{BucketName, VersionId};
@@ -21,6 +21,15 @@ impl Objects {
             Err(error) if error.code != ErrorCode::NoSuchBucket => Err(error),
             _ => Err(invalid_version_id(id.as_str())),
         }
+    }
+}
+
+impl Sender<'_> {
+    /// Whether an importer deletes a filling bucket. Its policy has no say in that, since nobody could change it.
+    pub(super) fn abandons_import(&self, row: Row, bucket: Option<&BucketAccess>) -> bool {
+        row == Row::DeleteBucket
+            && bucket.is_some_and(BucketAccess::is_filling)
+            && self.may_operate(Action::Import).is_ok()
     }
 }
 

@@ -145,7 +145,7 @@ impl<'a> Sender<'a> {
                 _ => facts.bucket.zip(facts.key).map(|(name, key)| (name, key, facts.version, request.at)),
             };
             let need = Need::new(self.or_permitted_list(need.action), resource, Owner::of(bucket));
-            if self.waits_for_body(row, &need) {
+            if self.waits_for_body(row, &need) || self.abandons_import(row, bucket) {
                 continue;
             }
             let existing = match need.owner {
