@@ -5,12 +5,15 @@ use crate::support::people::{put_policy, user};
 use crate::support::source::URL;
 use crate::support::world::NOW;
 use crate::support::{Fault, Keys, Reply, World};
-use esker_client::source::{Configuration, NULL_ID, SourceVersion};
+use esker_client::source::{Configuration, NULL_ID, SourceEncryption, SourceVersion};
 use esker_index::command::{CommandBody, FinishFilling, Guard};
 use esker_index::query::ListJobs;
 use esker_index::records::JobState;
+use esker_objects::key_ring::MasterKey;
+use esker_s3::ErrorCode;
 use esker_s3::md5::Md5;
-use esker_types::{BucketName, ETag, GroupId, Timestamp};
+use esker_seal::{CipherKey, EncryptionMode};
+use esker_types::{BucketName, ETag, GroupId, ObjectKey, Timestamp};
 use serde_json::{Value, json};
 use std::sync::Arc;
 use std::time::Duration;
@@ -212,4 +215,37 @@ async fn an_importer_removes_nothing_once_the_bucket_is_open() {
     ask(&world, &anna, "POST", EMPTY).await.expect(403);
     world.request("DELETE", "/bucket").signed_by(&anna).send().await.expect(403);
     world.get("/bucket/a").send().await.expect(200);
+}
+
+// import 9, 24
+#[tokio::test]
+async fn an_imported_version_is_encrypted_only_if_intact_whether_or_not_its_etag_is_an_md5() {
+    for encryption in [SourceEncryption::None, SourceEncryption::Kms] {
+        let world = world().await;
+        world.source.contents().encryption = encryption;
+        if encryption == SourceEncryption::Kms {
+            world.source.contents().keys.get_mut("a").unwrap().etag = "ab".repeat(16);
+        }
+        for verb in ["copy", "finish"] {
+            assert_done(import(&world, verb, &["unencrypted"]).await);
+        }
+        let (bucket, key) = (BucketName::parse("bucket").unwrap(), ObjectKey::parse("a").unwrap());
+        let objects = &world.objects;
+        let route = objects.confirmed_route(&bucket).await.unwrap();
+        let entry = objects.attached(&bucket, &key, None).await.unwrap().unwrap().1.found.unwrap();
+        let master = MasterKey {
+            key: CipherKey::new([1; 32]),
+            mode: EncryptionMode::Managed,
+            name: "first".to_owned(),
+            context: String::new(),
+            bucket_key: false,
+        };
+        let encrypt = || objects.encrypt_version(&bucket, route, &entry, &master, &std::convert::identity);
+        let (blob, _) = world.storage.blobs()[0];
+        let flip_a_bit = || world.storage.change(blob, |bytes| bytes[7] ^= 1);
+        flip_a_bit();
+        assert_eq!(encrypt().await.unwrap_err().code, ErrorCode::InternalError, "{encryption:?}");
+        flip_a_bit();
+        encrypt().await.unwrap();
+    }
 }

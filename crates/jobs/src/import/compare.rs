@@ -9,7 +9,7 @@ use super::properties::{
 };
 use super::report::Finding;
 use esker_client::api::import::DIFFERS;
-use esker_client::source::{Attachments, Description, SourceVersion};
+use esker_client::source::{Attachments, Description, SourceEncryption, SourceVersion};
 use esker_index::command::{CommandBody, Governance, PutLegalHold, PutRetention, PutTags};
 use esker_index::query::{Detail, VersionAnswer};
 use esker_index::records::{ManifestRecord, ObjectRecord};
@@ -117,9 +117,11 @@ fn differences(
 ) -> Vec<&'static str> {
     let parts: Vec<u64> =
         manifest.iter().flat_map(|manifest| &manifest.parts).map(|part| part.size).collect();
+    // Its ETag is no MD5, so it may have been given a checksum here (import 9).
+    let may_have_own = source.checksum.is_none() && source.encryption == SourceEncryption::Kms;
     let properties = [
         ("headers or metadata", source.headers.to_pairs() != object.headers),
-        ("checksum", source.checksum != object.checksum),
+        ("checksum", source.checksum != object.checksum && !may_have_own),
         ("part sizes", part_sizes(source).unwrap_or_default() != parts.as_slice()),
         ("bytes, which are lost here", object.size > 0 && manifest.is_none()),
     ];

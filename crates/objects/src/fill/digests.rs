@@ -51,6 +51,11 @@ impl Checker {
         }
     }
 
+    /// Computes a checksum even if there is none to check.
+    pub(super) fn or_computing(self, algorithm: Option<ChecksumAlgorithm>) -> Checker {
+        Checker { state: self.state.or_else(|| algorithm.map(ChecksumState::new)), ..self }
+    }
+
     /// A part's digests are only computed. [`check_parts`] checks them together.
     pub(super) fn of_part(object: &GivenObject, size: u64) -> Checker {
         let state = object.checksum.as_ref().map(|checksum| ChecksumState::new(checksum.value.algorithm()));

@@ -14,7 +14,7 @@ use crate::find_version::{Naming, found};
 use crate::handle::Objects;
 use crate::refusal::s3_error;
 use crate::route::{Route, no_such_bucket};
-use crate::write::{Content, Destination};
+use crate::write::{Content, DEFAULT_CHECKSUM, Destination};
 use digests::Checker;
 use esker_index::command::{CommandBody, Guard, NewObject, Target, VersionContent, WriteVersion};
 use esker_index::outcome::Done;
@@ -141,11 +141,14 @@ impl Filler<'_> {
             inline_bytes_max: self.objects.settings.inline_bytes_max,
             key: encryption.as_ref().map(|new| &new.data),
         };
+        // Encrypting it later checks its bytes, and without a checksum would take its ETag for their MD5.
+        let needs_checksum = encryption.is_none() && !object.is_etag_md5 && object.etag.parts().is_none();
         let command = |content: &Content, _, data| {
+            let computed = content.checksum.clone().map(|value| ObjectChecksum { value, composite_of: None });
             let new = NewObject {
                 size: object.size,
                 etag: object.etag.clone(),
-                checksum: object.checksum.clone(),
+                checksum: object.checksum.clone().or(computed),
                 headers: object.headers.clone(),
                 data,
             };
@@ -154,7 +157,8 @@ impl Filler<'_> {
             let attachments = Attachments { encryption: sealed, ..object.attachments.clone() };
             self.guarded(self.command(version, VersionContent::Object(new), attachments), 1)
         };
-        let mut body = self.objects.pipeline(body, Checker::of_body(object));
+        let checker = Checker::of_body(object).or_computing(needs_checksum.then_some(DEFAULT_CHECKSUM));
+        let mut body = self.objects.pipeline(body, checker);
         self.objects.write(to, &mut body, command).await.map(drop)
     }
 
