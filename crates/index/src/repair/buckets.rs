@@ -233,7 +233,7 @@ impl Repair<'_> {
     }
 
     /// Begins the past anew unless it is still exact, and keeps lifecycle rules from acting on what may be wrong.
-    fn repair_past(&mut self, bucket: &Bucket, has_changed: bool) -> Result<(), RowsError> {
+    pub(super) fn repair_past(&mut self, bucket: &Bucket, has_changed: bool) -> Result<(), RowsError> {
         let (id, record) = (bucket.id, &bucket.record);
         let prefixes: Vec<_> =
             RowKind::with_remedy(Remedy::DropPast).map(|kind| kind.of_bucket(id)).collect();

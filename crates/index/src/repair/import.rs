@@ -2,6 +2,11 @@
 
 use super::buckets::Bucket;
 use super::{Finding, LostCommits, Note, Repair, decode, malformed};
+use crate::command::{
+    BucketCommand, Command, CommandBody, CopyObject, CreateUpload, DeleteObject, Guard, ObjectCommand,
+    PutAcl, PutBucketLock, PutBucketSetting, PutLegalHold, PutObject, PutRetention, PutTags, PutVersioning,
+    UploadCommand, VersionCommand,
+};
 use crate::keys::{self, RowKind};
 use crate::records::{
     BucketPhase, BucketRecord, DirectoryEntry, JobRecord, Origin, OriginRecord, TraceRecord, VersionRecord,
@@ -68,8 +73,30 @@ impl Repair<'_> {
         })
     }
 
+    /// Call this before each command in the rest of the log. If the command is a client's write to a filling bucket, and the
+    /// commit that opened the bucket may be lost, the bucket opens.
+    ///
+    /// Gateways refuse such writes before they reach the log, so the bucket was almost certainly open. Refusing them here would
+    /// lose their only copy, while a bucket that is opened in error lacks only what its source has.
+    pub fn open_bucket_for(&mut self, command: &Command) -> Result<(), RowsError> {
+        let may_lack_opening = self.damage.commits != LostCommits::None;
+        let Some(id) = written_by_client(&command.body).filter(|_| may_lack_opening) else { return Ok(()) };
+        let record: Option<BucketRecord> = load(self.rows, &keys::bucket(id))?;
+        let Some(record) = record.filter(|record| record.phase == BucketPhase::Filling) else {
+            return Ok(());
+        };
+        self.group = load(self.rows, &keys::group())?.unwrap_or_default();
+        let boundary = Some(Sequence(self.group.time.0.max(record.sequence.0 + 1)));
+        let mut bucket = Bucket::empty(id, record.name.clone(), record.owner.clone());
+        bucket.record = BucketRecord { boundary, settings: record.settings + 1, ..record };
+        (self.report)(Finding::Opened(bucket.name()));
+        self.repair_origin(&mut bucket)?;
+        self.repair_past(&bucket, true)?;
+        self.save(keys::bucket(id), &bucket.record);
+        self.rows.flush()
+    }
+
     /// After the rest of the log: deletes the jobs that were kept for it, and reports the buckets that may have been open.
-    /// They stay filling, since the log has no outcomes: a client's write in it does not prove that the bucket took it.
     pub(super) fn settle_imports(&mut self) -> Result<(), RowsError> {
         self.each(&Note::Job.of(&[]), |repair, _, job| {
             repair.rows.delete(job.to_vec());
@@ -145,5 +172,30 @@ impl Repair<'_> {
         if let Some(row) = keys::id_row(bucket, key, id, sequence) {
             self.rows.put(row, sequence.0.to_be_bytes().to_vec());
         }
+    }
+}
+
+/// The bucket that a command changes, if it is one of those that a gateway proposes for an S3 request.
+fn written_by_client(command: &CommandBody) -> Option<BucketId> {
+    match command.unguarded() {
+        _ if command.guards().contains(&Guard::Filler) => None,
+        CommandBody::Object(
+            ObjectCommand::PutObject(PutObject { target, .. })
+            | ObjectCommand::CopyObject(CopyObject { target, .. })
+            | ObjectCommand::DeleteObject(DeleteObject { target, .. }),
+        )
+        | CommandBody::Upload(UploadCommand::CreateUpload(CreateUpload { target, .. }))
+        | CommandBody::Version(
+            VersionCommand::PutTags(PutTags { target, .. })
+            | VersionCommand::PutAcl(PutAcl { target, .. })
+            | VersionCommand::PutRetention(PutRetention { target, .. })
+            | VersionCommand::PutLegalHold(PutLegalHold { target, .. }),
+        ) => Some(target.bucket),
+        CommandBody::Bucket(
+            BucketCommand::PutBucketSetting(PutBucketSetting { bucket, .. })
+            | BucketCommand::PutBucketLock(PutBucketLock { bucket, .. })
+            | BucketCommand::PutVersioning(PutVersioning { bucket, .. }),
+        ) => Some(*bucket),
+        _ => None,
     }
 }

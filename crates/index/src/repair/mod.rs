@@ -115,7 +115,8 @@ impl Note {
     }
 }
 
-/// One repair: [`reconcile`](Self::reconcile), apply the rest of the log, [`note_blob`](Self::note_blob) for each blob, and
+/// One repair: [`reconcile`](Self::reconcile), apply the rest of the log with
+/// [`open_bucket_for`](Self::open_bucket_for) before each command, [`note_blob`](Self::note_blob) for each blob, and
 /// [`finish`](Self::finish).
 pub struct Repair<'a> {
     rows: &'a mut dyn RepairRows,

@@ -120,6 +120,7 @@ pub fn recover(
     let mut last = applied.max(purged);
     if let Some(wal) = wal {
         last = replay(wal, GroupId::DIRECTORY, last, &mut |command| {
+            repair.open_bucket_for(command).map_err(io::Error::other)?;
             recovery.failed_entries += u64::from(!apply(repair.rows(), command, refusals)?);
             Ok(())
         })?;

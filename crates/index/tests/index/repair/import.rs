@@ -126,6 +126,7 @@ fn recover(
     for (number, body) in (1_000..).zip(log) {
         let request = RequestId(Uuid::from_u128(number));
         let command = Command { request, deadline: group.now, proposed_at: group.now, body };
+        repair.open_bucket_for(&command).expect("the rows are readable");
         refusals.push(esker_index::apply(repair.rows(), group.id, &command).expect("the rows take it").err());
     }
     repair.finish().expect("the repair finishes");
@@ -135,30 +136,57 @@ fn recover(
 }
 
 #[test]
-fn the_rest_of_the_log_finishes_an_import_and_keeps_only_the_writes_that_were_acknowledged() {
+fn the_rest_of_the_log_finishes_an_import() {
     for commits in [LostCommits::None, LostCommits::Latest] {
         let mut group = with_job();
         let log = vec![
             by_job(write("imported", foreign("id"), HOUR)),
-            put("early", NewData::Empty).into(),
             by_job(FinishFilling { bucket: BUCKET }),
             put("late", NewData::Empty).into(),
         ];
         let (refusals, findings) = recover(&mut group, vec![], commits, log);
-        assert_eq!(refusals, [None, Some(Refusal::BucketFilling), None, None]);
+        assert_eq!(refusals, [None, None, None]);
         assert!(findings.contains(&Finding::Jobs) && !findings.contains(&Finding::StillFilling(name())));
+        assert!(!findings.contains(&Finding::Opened(name())));
         assert!(group.answer(&GetJob { job: JOB }).is_none());
     }
 }
 
 #[test]
-fn a_bucket_that_may_have_lost_its_opening_stays_filling_and_is_reported() {
-    for commits in [LostCommits::None, LostCommits::Latest, LostCommits::Earlier] {
-        let log = vec![put("c", NewData::Empty).into()];
-        let (refusals, findings) = recover(&mut imported(), vec![], commits, log);
-        assert_eq!(refusals, [Some(Refusal::BucketFilling)]);
-        assert_eq!(findings.contains(&Finding::StillFilling(name())), commits != LostCommits::None);
+fn a_complete_log_refuses_the_writes_that_were_refused() {
+    let log = vec![put("c", NewData::Empty).into()];
+    let (refusals, findings) = recover(&mut imported(), vec![], LostCommits::None, log);
+    assert_eq!(refusals, [Some(Refusal::BucketFilling)]);
+    assert!(!findings.contains(&Finding::StillFilling(name())));
+}
+
+#[test]
+fn a_write_of_a_client_survives_the_loss_of_the_commit_that_opened_its_bucket() {
+    let refused_opening = (vec![under(RowKind::Job.tag())], vec![by_job(FinishFilling { bucket: BUCKET })]);
+    for (commits, (ranges, mut log)) in [
+        (LostCommits::Latest, (vec![], vec![])),
+        (LostCommits::Earlier, (vec![], vec![])),
+        (LostCommits::Latest, refused_opening),
+    ] {
+        let mut group = with_job();
+        let before = listed(&group).len();
+        log.push(put("c", NewData::Empty).into());
+        let (refusals, findings) = recover(&mut group, ranges, commits, log);
+        assert_eq!(refusals.last(), Some(&None), "{commits:?}");
+        assert!(
+            findings.contains(&Finding::Opened(name())) && !findings.contains(&Finding::StillFilling(name()))
+        );
+        assert!(origin_of(&group).is_some_and(|origin| !origin.is_filling()));
+        assert_eq!(listed(&group).len(), before + 1);
     }
+}
+
+#[test]
+fn a_change_by_the_import_opens_no_bucket() {
+    let log = vec![by_job(delete("a", Some(foreign("old"))))];
+    let (refusals, findings) = recover(&mut with_job(), vec![], LostCommits::Latest, log);
+    assert_eq!(refusals, [None]);
+    assert!(findings.contains(&Finding::StillFilling(name())));
 }
 
 #[test]
