@@ -49,7 +49,7 @@ pub fn identity_policy(text: &str) -> Translation {
 
 /// Translates the session policy of a MinIO service account into the policy of a service key.
 pub fn session_policy(text: &str) -> Translation {
-    translate(text, PolicyKind::Session)
+    translate(text, PolicyKind::ServiceKey)
 }
 
 fn translate(text: &str, kind: PolicyKind<'_>) -> Translation {

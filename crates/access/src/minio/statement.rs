@@ -122,7 +122,7 @@ fn allow(mut draft: Draft, holder: Holder, notes: &mut Notes) -> Vec<Draft> {
     (!allowed.is_empty()).then_some(draft).into_iter().chain(uploads).collect()
 }
 
-/// Keeps `s3:*`, since two statements that list its actions would not fit into a session policy. Of the actions that it gains
+/// Keeps `s3:*`, since a list of its actions takes a quarter of a policy's length. Of the actions that it gains
 /// on buckets and objects, those that could defeat a `Deny` are denied along with it.
 fn allow_all(mut draft: Draft, includes_account: bool, notes: &mut Notes) -> Vec<Draft> {
     draft.actions = List::of(&["s3:*"]);

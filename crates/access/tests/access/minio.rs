@@ -132,7 +132,7 @@ fn an_empty_result_neither_allows_nor_denies() {
     let statement = "{'Effect':'Allow','Action':['admin:*']}";
     assert!(!user_may(statement, NOTHING, Action::GetObject, "bkt/k"));
     assert!(user_may(statement, ADMIN, Action::GetObject, "bkt/k"));
-    let limit = admitted(&session_policy(&document(statement)).document, PolicyKind::Session);
+    let limit = admitted(&session_policy(&document(statement)).document, PolicyKind::ServiceKey);
     let identity = [attached("admin", ADMIN)];
     let policies = Policies { identity: &identity, service_key: Some(&limit), ..Policies::default() };
     assert!(!allows(&user(OWN, "alice"), &policies, Action::GetObject, "bkt/k", &Context::default()));
@@ -143,12 +143,12 @@ fn an_empty_result_neither_allows_nor_denies() {
 fn a_policy_that_is_too_long_loses_its_last_allows() {
     let allow =
         |number| format!("{{'Effect':'Allow','Action':'s3:GetObject','Resource':'~bucket-{number}/*'}},");
-    let allowed: String = (0..30).map(allow).collect();
+    let allowed: String = (0..70).map(allow).collect();
     let translation =
         session_policy(&document(&(allowed + "{'Effect':'Deny','Action':'s3:*','Resource':'~b/*'}")));
-    admitted(&translation.document, PolicyKind::Session);
-    assert!(translation.document.contains("bucket-0/") && translation.document.contains("Deny"));
-    let dropped = "statement 30 is left out: the policy is longer than 2048 characters".to_owned();
+    admitted(&translation.document, PolicyKind::ServiceKey);
+    assert!(translation.document.contains("bucket-40/") && translation.document.contains("Deny"));
+    let dropped = "statement 70 is left out: the policy is longer than 6144 characters".to_owned();
     assert!(sentences(&translation.changes).contains(&dropped) && !translation.lost_deny());
 }
 

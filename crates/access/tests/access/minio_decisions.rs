@@ -305,7 +305,7 @@ proptest! {
     #[test]
     fn a_session_policy_always_fits_and_limits_its_key_no_less(statements in prop::collection::vec(statement(), 0..6)) {
         let translation = session_policy(&document(&statements));
-        let limit = admitted(&translation.document, PolicyKind::Session);
+        let limit = admitted(&translation.document, PolicyKind::ServiceKey);
         let identity = [admitted(&canned::named("admin").expect("canned").document, PolicyKind::Managed)];
         let policies = Policies { identity: &identity, service_key: Some(&limit), ..Policies::default() };
         if !translation.lost_deny() {
