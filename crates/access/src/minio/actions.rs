@@ -91,11 +91,19 @@ pub(super) fn are_all(written: &List<String>) -> bool {
     listed(written).iter().any(|pattern| pattern == "*" || pattern == "s3:*")
 }
 
-/// Whether they name actions of MinIO's other services, for which it ignores resources.
+/// Whether they include `*`. MinIO takes it for an action of STS, and then ignores the resources for all actions.
+pub(super) fn ignore_resources(written: &List<String>) -> bool {
+    listed(written).iter().any(|pattern| pattern == "*")
+}
+
+/// Whether a pattern names actions of MinIO's other services, for which it ignores resources.
+pub(super) fn is_administration(pattern: &str) -> bool {
+    ["admin:", "kms:", "sts:"].iter().any(|start| pattern.starts_with(start))
+}
+
+/// Whether one of them does.
 pub(super) fn name_administration(written: &List<String>) -> bool {
-    listed(written)
-        .iter()
-        .any(|pattern| ["admin:", "kms:", "sts:"].iter().any(|start| pattern.starts_with(start)))
+    listed(written).iter().any(|pattern| is_administration(pattern))
 }
 
 /// Whether a wildcard or `NotAction` may extend beyond S3.

@@ -13,6 +13,20 @@ const S3: &str = "arn:aws:s3:::";
 const EVERYTHING: &str = "arn:aws:s3:::*";
 const WILDCARDS: [char; 2] = ['*', '?'];
 
+/// Adapts a statement whose resources MinIO ignored. An `Allow` keeps them, since its author meant them as a limit.
+pub(super) fn ignore(draft: &mut Draft, notes: &mut Notes) {
+    let List { is_negated, items } = &draft.resources;
+    if !*is_negated && items.iter().any(|arn| arn == EVERYTHING) {
+        return;
+    }
+    if draft.effect == Effect::Allow && !items.is_empty() {
+        notes.add(ChangeKind::Stricter("the action *, whose resources MinIO ignored,".to_owned()));
+    } else {
+        notes.add(ChangeKind::AllResources);
+        draft.resources = List::of(&[EVERYTHING]);
+    }
+}
+
 /// Checks the patterns, and translates their variables.
 pub(super) fn translate(resources: &mut List<String>, notes: &mut Notes) -> Result<(), String> {
     if resources.items.is_empty() {

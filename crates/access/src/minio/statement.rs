@@ -21,8 +21,12 @@ enum Holder {
 
 /// Translates a statement of an identity or session policy.
 pub(super) fn of_identity(mut draft: Draft, notes: &mut Notes) -> Result<Vec<Draft>, String> {
-    if actions::name_administration(&draft.actions) {
-        if draft.effect == Effect::Allow || draft.actions.items.iter().any(|name| name.starts_with("s3:")) {
+    if actions::ignore_resources(&draft.actions) {
+        resources::ignore(&mut draft, notes);
+    } else if actions::name_administration(&draft.actions) {
+        if draft.effect == Effect::Allow
+            || !draft.actions.items.iter().all(|name| actions::is_administration(name))
+        {
             return Err("MinIO's admin:, kms: and sts: actions have no equivalent".to_owned());
         }
         // It may restrict a user who gets `admin` for MinIO's `consoleAdmin`.

@@ -152,6 +152,28 @@ fn a_policy_that_is_too_long_loses_its_last_allows() {
     assert!(sentences(&translation.changes).contains(&dropped) && !translation.lost_deny());
 }
 
+// import 29
+#[test]
+fn a_deny_of_every_action_ignores_its_resources_as_in_minio() {
+    for rest in [
+        "'Action':'*','Resource':'~other/*'",
+        "'Action':'*','NotResource':'~bkt/*'",
+        "'Action':['sts:AssumeRoleWithWebIdentity','*']",
+    ] {
+        let statement = format!("{{'Effect':'Deny',{rest}}}");
+        assert!(!user_may(&statement, ADMIN, Action::GetObject, "bkt/k"), "{rest}");
+        assert!(!user_may(&statement, ADMIN, Action::CreateUser, "*"), "{rest}");
+    }
+    assert!(identity_policy(&document("{'Effect':'Deny','Action':['admin:*','*Object']}")).lost_deny());
+    assert!(!user_may(
+        "{'Effect':'Allow','Action':'*','Resource':'~other/*'}",
+        NOTHING,
+        Action::GetObject,
+        "bkt/k"
+    ));
+    assert!(user_may("{'Effect':'Allow','Action':'*'}", NOTHING, Action::GetObject, "bkt/k"));
+}
+
 #[test]
 fn foreign_text_cannot_control_a_terminal() {
     let translation =

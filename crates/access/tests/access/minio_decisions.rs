@@ -184,7 +184,9 @@ fn applies(statement: &Value, action: &str, target: &str) -> bool {
     let arn = format!("{S3}{target}");
     let matched = if target.contains('/') { arn.clone() } else { format!("{arn}/") };
     let names_action = |it: &str| like(it, action) || (it, action) == ("s3:GetObjectVersion", "s3:GetObject");
-    includes("Action", &names_action) && includes("Resource", &|it: &str| it == arn || like(it, &matched))
+    let ignores_resources = statement.get("Action").is_some() && includes("Action", &|it: &str| it == "*");
+    includes("Action", &names_action)
+        && (ignores_resources || includes("Resource", &|it: &str| it == arn || like(it, &matched)))
 }
 
 fn like(pattern: &str, text: &str) -> bool {
