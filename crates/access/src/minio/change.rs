@@ -26,6 +26,8 @@ pub enum ChangeKind {
     InertActions(Vec<String>),
     /// Adaptation: it names this bucket too, since MinIO's `BUCKET/*` includes the bucket.
     AddedBucket(String),
+    /// Adaptation: it also names the folder object of this key, which MinIO matched without its last slash.
+    AddedFolder(String),
     /// Adaptation: it applies to all resources, as MinIO's action `*` does.
     AllResources,
     /// Adaptation: `s3:*` is kept away from the actions on the whole account.
@@ -72,6 +74,7 @@ impl Change {
                 | ChangeKind::NotDeniedOnUpload(_)
                 | ChangeKind::InertActions(_)
                 | ChangeKind::AddedBucket(_)
+                | ChangeKind::AddedFolder(_)
                 | ChangeKind::AllResources
                 | ChangeKind::BucketsOnly
                 | ChangeKind::Rewritten { .. }
@@ -124,6 +127,7 @@ impl ChangeKind {
                 format!("omits {}, which would have no effect", names.join(", "))
             }
             ChangeKind::AddedBucket(arn) => format!("also names {arn}, which MinIO matched by {arn}/*"),
+            ChangeKind::AddedFolder(arn) => format!("also names {arn}/, which MinIO matched by {arn}"),
             ChangeKind::AllResources => "applies to all resources, as the action * did in MinIO".into(),
             ChangeKind::BucketsOnly => {
                 "excludes batch jobs and the account's public access block, which s3:* did not cover in MinIO"

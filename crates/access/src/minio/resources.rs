@@ -1,7 +1,8 @@
 //! Translates MinIO's resource patterns.
 //!
 //! In identity policies, MinIO matches a request for a bucket as `BUCKET/`, or by a pattern that is exactly `BUCKET`. So
-//! `BUCKET/*` includes the bucket, and `*-logs` names no bucket at all. A request for no bucket is matched as `/`.
+//! `BUCKET/*` includes the bucket, and `*-logs` names no bucket at all. A request for no bucket is matched as `/`. A pattern
+//! without wildcards also matches the folder object of that name.
 
 use super::change::{ChangeKind, Notes};
 use super::conditions::variables;
@@ -64,10 +65,44 @@ pub(super) fn exclude_account(resources: &mut List<String>) {
     }
 }
 
+/// Whether matching too much errs towards refusing.
+fn may_widen(draft: &Draft) -> bool {
+    (draft.effect == Effect::Deny) != draft.resources.is_negated
+}
+
+/// Whether it matters that `?` is one byte in MinIO, and one character here. It does not in `?*`.
+pub(super) fn counts_bytes(pattern: &str) -> bool {
+    pattern.split(|c: char| !WILDCARDS.contains(&c)).any(|run| run == "?" || run.matches('?').count() > 1)
+}
+
+/// Makes the patterns err towards refusing where MinIO matched other keys.
+pub(super) fn match_keys(draft: &mut Draft, notes: &mut Notes) -> Result<(), String> {
+    let may_widen = may_widen(draft);
+    let written = std::mem::take(&mut draft.resources.items);
+    let arns = &mut draft.resources.items;
+    for arn in &written {
+        let (bucket, keys) = arn.split_once('/').unwrap_or_default();
+        if counts_bytes(keys) {
+            notes.add(ChangeKind::Stricter(arn.clone()));
+            arns.extend(may_widen.then(|| format!("{bucket}/{}", keys.replace('?', "*"))));
+            continue;
+        }
+        arns.push(arn.clone());
+        let is_one_key = !keys.is_empty() && !keys.ends_with('/') && !arn.contains(WILDCARDS);
+        if may_widen && is_one_key && !written.contains(&format!("{arn}/*")) {
+            arns.push(format!("{arn}/"));
+            notes.add(ChangeKind::AddedFolder(arn.clone()));
+        }
+    }
+    if arns.is_empty() {
+        return Err("`?` in a key has no equivalent, since MinIO matched one byte with it".to_owned());
+    }
+    Ok(())
+}
+
 /// Makes the patterns of an identity policy match the buckets that they matched in MinIO.
 pub(super) fn match_buckets(draft: &mut Draft, notes: &mut Notes) {
-    // Whether matching too much errs towards refusing.
-    let may_widen = (draft.effect == Effect::Deny) != draft.resources.is_negated;
+    let may_widen = may_widen(draft);
     let written = std::mem::take(&mut draft.resources.items);
     let mut arns = Vec::new();
     for arn in &written {

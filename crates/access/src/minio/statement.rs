@@ -77,6 +77,7 @@ pub(super) fn of_bucket(mut draft: Draft, notes: &mut Notes) -> Result<Vec<Draft
 
 fn translate_terms(draft: &mut Draft, notes: &mut Notes) -> Result<(), String> {
     resources::translate(&mut draft.resources, notes)?;
+    resources::match_keys(draft, notes)?;
     let effect = draft.effect;
     draft.conditions.iter_mut().try_for_each(|clause| conditions::translate(clause, effect, notes))
 }

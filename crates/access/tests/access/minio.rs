@@ -174,6 +174,21 @@ fn a_deny_of_every_action_ignores_its_resources_as_in_minio() {
     assert!(user_may("{'Effect':'Allow','Action':'*'}", NOTHING, Action::GetObject, "bkt/k"));
 }
 
+// import 29
+#[test]
+fn a_key_that_minio_refused_by_its_spelling_stays_refused() {
+    for (effect, resources, native, key) in [
+        ("Deny", "'Resource':'~bkt/dir'", ADMIN, "bkt/dir/"),
+        ("Allow", "'NotResource':'~bkt/dir'", NOTHING, "bkt/dir/"),
+        ("Deny", "'Resource':'~bkt/a??'", ADMIN, "bkt/aé"),
+        ("Allow", "'Resource':['~bkt/a?','~bkt/k?*']", NOTHING, "bkt/aé"),
+    ] {
+        let statement = format!("{{'Effect':'{effect}','Action':'s3:GetObject',{resources}}}");
+        assert!(!user_may(&statement, native, Action::GetObject, key), "{statement}");
+        assert!(user_may(&statement, native, Action::GetObject, "bkt/ké"), "{statement}");
+    }
+}
+
 #[test]
 fn foreign_text_cannot_control_a_terminal() {
     let translation =
