@@ -43,6 +43,10 @@ pub enum ChangeKind {
     AnonymousOnly,
     /// Adaptation: these principals are left out, since MinIO never matched them.
     InertPrincipals(Vec<String>),
+    /// Adaptation: it tests the client's address, which MinIO took from the headers of any proxy.
+    NeedsProxies,
+    /// Loss: this condition key also matches tags whose names differ in case, which no policy can prevent.
+    IgnoresCase(String),
     /// Loss: these allowed actions have no counterpart.
     UnsupportedActions(Vec<String>),
     /// Loss: it denies more, or allows fewer, requests for these actions.
@@ -80,6 +84,7 @@ impl Change {
                 | ChangeKind::Rewritten { .. }
                 | ChangeKind::AnonymousOnly
                 | ChangeKind::InertPrincipals(_)
+                | ChangeKind::NeedsProxies
         )
     }
 
@@ -137,6 +142,12 @@ impl ChangeKind {
             ChangeKind::AnonymousOnly => "allows only unsigned requests, as in MinIO".into(),
             ChangeKind::InertPrincipals(names) => {
                 format!("no longer applies to {}: MinIO ignored named principals", names.join(", "))
+            }
+            ChangeKind::NeedsProxies => {
+                "tests aws:SourceIp; list any proxy in --trusted-proxies, or its address counts for all its clients".into()
+            }
+            ChangeKind::IgnoresCase(key) => {
+                format!("may allow more than in MinIO, since {key} also matches that tag name in upper or lower case")
             }
             ChangeKind::UnsupportedActions(names) => {
                 format!("no longer allows {}, for lack of an equivalent", names.join(", "))

@@ -2,6 +2,7 @@
 
 use super::change::{ChangeKind, Notes};
 use super::draft::Clause;
+use super::resources::counts_bytes;
 use crate::action::{Action, Scope};
 use crate::condition::{Condition, Key, KeyName, Operator};
 use crate::context::{Context, Keys};
@@ -88,6 +89,16 @@ pub(super) fn translate(clause: &mut Clause, effect: Effect, notes: &mut Notes) 
     let (Some(operator), Ok(key)) = (shared_operator(&clause.operator), Key::parse(&clause.key)) else {
         return Err(unsupported);
     };
+    if !compares_alike(clause, key.name()) {
+        return Err(unsupported);
+    }
+    match key.name() {
+        KeyName::SourceIp => notes.add(ChangeKind::NeedsProxies),
+        KeyName::ExistingObjectTag | KeyName::RequestObjectTag => {
+            notes.add(ChangeKind::IgnoresCase(clause.key.clone()));
+        }
+        _ => {}
+    }
     let is_null = clause.operator == "Null";
     let is_quantified = clause.operator.contains(':');
     match values_of(key.name()) {
@@ -114,6 +125,21 @@ fn shared_operator(text: &str) -> Option<Operator> {
         None => text.starts_with("String") || matches!(text, "Bool" | "Null" | "IpAddress" | "NotIpAddress"),
     };
     is_shared.then_some(operator)
+}
+
+/// Whether both read the key's value alike for this operator. They parse and print numbers and dates differently.
+fn compares_alike(clause: &Clause, key: KeyName) -> bool {
+    use KeyName::*;
+    let operator = clause.operator.as_str();
+    match key {
+        _ if operator == "Null" => true,
+        CurrentTime | LockRetainUntil => operator.starts_with("Date"),
+        _ if operator.starts_with("Numeric") => {
+            matches!(key, EpochTime | MaxKeys | SignatureAge | LockRemainingDays)
+        }
+        _ if operator.ends_with("Like") => !clause.values.iter().any(|value| counts_bytes(value)),
+        _ => !operator.starts_with("Date"),
+    }
 }
 
 /// On a key with one value, a quantifier only decides what its absence means (access 26).

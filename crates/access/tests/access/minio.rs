@@ -111,6 +111,9 @@ fn what_cannot_be_translated_is_a_dropped_allow_or_a_lost_deny() {
         with("{'Null':{'aws:Referer':true}}"),
         with("{'IpAddress':{'aws:SourceIp':'nowhere'}}"),
         with("{'Bool':{}}"),
+        with("{'DateGreaterThan':{'aws:EpochTime':'2020-01-01T00:00:00Z'}}"),
+        with("{'NumericLessThan':{'aws:UserAgent':'2'}}"),
+        with("{'StringLike':{'aws:UserAgent':'a?'}}"),
     ] {
         for effect in ["Allow", "Deny"] {
             let translation =
@@ -186,6 +189,23 @@ fn a_key_that_minio_refused_by_its_spelling_stays_refused() {
         let statement = format!("{{'Effect':'{effect}','Action':'s3:GetObject',{resources}}}");
         assert!(!user_may(&statement, native, Action::GetObject, key), "{statement}");
         assert!(user_may(&statement, native, Action::GetObject, "bkt/ké"), "{statement}");
+    }
+}
+
+// import 29
+#[test]
+fn conditions_that_no_policy_can_keep_exact_are_reported() {
+    for (condition, expected) in [
+        ("{'IpAddress':{'aws:SourceIp':'10.0.0.0/8'}}", ChangeKind::NeedsProxies),
+        (
+            "{'StringEquals':{'s3:ExistingObjectTag/t':'v'}}",
+            ChangeKind::IgnoresCase("s3:ExistingObjectTag/t".to_owned()),
+        ),
+    ] {
+        let statement =
+            format!("{{'Effect':'Allow','Action':'s3:GetObject','Resource':'~b/*','Condition':{condition}}}");
+        let changes = identity_policy(&document(&statement)).changes;
+        assert!(changes.iter().any(|change| change.kind == expected), "{changes:?}");
     }
 }
 
