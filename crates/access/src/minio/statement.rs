@@ -82,8 +82,10 @@ fn translate_terms(draft: &mut Draft, notes: &mut Notes) -> Result<(), String> {
     draft.conditions.iter_mut().try_for_each(|clause| conditions::translate(clause, effect, notes))
 }
 
+/// Spares the list of buckets, which is no administration (import 31).
 fn deny_administration(draft: Draft) -> Draft {
-    Draft { actions: List::of(&ADMINISTRATION), resources: List::of(&["*"]), ..draft }
+    let actions = List { is_negated: true, ..List::of(&["s3:*", Action::ListPermittedBuckets.text()]) };
+    Draft { actions, resources: List::of(&["*"]), ..draft }
 }
 
 /// Whether a condition of the statement can't be relied on for this action.
@@ -143,6 +145,14 @@ fn allow_all(mut draft: Draft, includes_account: bool, notes: &mut Notes) -> Vec
 
 fn deny(mut draft: Draft, holder: Holder, notes: &mut Notes) -> Vec<Draft> {
     let mut denied = actions::denied(&draft.actions, notes);
+    // MinIO still listed the buckets that the user could use. Here the Deny is final (access 68).
+    let hides_buckets = holder == Holder::Identity
+        && denied.contains(&Action::ListAllMyBuckets)
+        && resources::include_account(&draft.resources)
+        && !(denied.contains(&Action::ListBucket) && denied.contains(&Action::GetBucketLocation));
+    if hides_buckets {
+        notes.about(names(&[Action::ListAllMyBuckets]), ChangeKind::StricterActions);
+    }
     match_buckets(&mut draft, &denied, holder, notes);
 
     let uncertain: Vec<Action> =

@@ -209,6 +209,21 @@ fn conditions_that_no_policy_can_keep_exact_are_reported() {
     }
 }
 
+// import 31
+#[test]
+fn a_deny_spares_the_list_of_permitted_buckets_or_reports_its_loss() {
+    let list = r#"[{"Effect":"Allow","Action":"esker:ListPermittedBuckets","Resource":"*"}]"#;
+    assert!(user_may(
+        "{'Effect':'Deny','Action':'admin:CreateUser'}",
+        list,
+        Action::ListPermittedBuckets,
+        "*"
+    ));
+    let hidden =
+        identity_policy(&document("{'Effect':'Deny','Action':'s3:ListAllMyBuckets','Resource':'~*'}"));
+    assert_eq!(sentences(&hidden.changes), ["statement 1 is stricter than in MinIO for s3:ListAllMyBuckets"]);
+}
+
 #[test]
 fn foreign_text_cannot_control_a_terminal() {
     let translation =
