@@ -154,17 +154,22 @@ fn keys_keep_their_rights_and_a_repetition_changes_nothing() {
     export.account("app-expired", "app")["expiration"] = json!("2020-01-01T00:00:00.5Z");
     export.account("app-later", "app")["expiration"] = json!("2100-01-01T00:00:00Z");
     export.account("app-empty", "app")["sessionPolicy"] = policy(&[]);
+    export.account("app-blank", "app")["sessionPolicy"] = json!({ "Version": "", "Statement": null });
     let photos = export.0["policies"]["photos"].clone();
     export.account("app-reads", "app")["sessionPolicy"] = photos;
 
     let planned = export.import(&server, &["--root-user", "boss0", "--dry-run"]).success();
-    assert!(planned.ends_with("would add 3 policies, 2 groups, 10 users and 18 keys\n"), "{planned}");
+    assert!(planned.ends_with("would add 3 policies, 2 groups, 10 users and 19 keys\n"), "{planned}");
     assert!(iam(&server, "Action=ListUsers").elements("UserName").is_empty());
     let done = export.import(&server, &["--root-user", "boss0"]).success();
     assert_eq!(done, planned.replace("would add", "added"));
     assert!(done.contains("policy no-delete: statement 1 also names s3:DeleteObjectVersion"), "{done}");
 
-    assert_rights(&server, &["app", "anna", "team/ci", "boss", "app-all", "app-later", "of-root"], ALL);
+    assert_rights(
+        &server,
+        &["app", "anna", "team/ci", "boss", "app-all", "app-blank", "app-later", "of-root"],
+        ALL,
+    );
     assert_rights(&server, &["ci@example.com", "Anna"], NO_DELETE);
     assert_rights(&server, &["reader", "app-reads"], READS);
     assert_rights(&server, &["off", "off-child", "former", "former-child"], NOTHING);

@@ -4,7 +4,7 @@ use crate::Error;
 use crate::import::archive::Archive;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
-use serde_json::{Map, Value};
+use serde_json::{Map, Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
@@ -132,7 +132,7 @@ pub(super) struct ServiceAccount {
     pub(super) parent: String,
     pub(super) secret_key: String,
     pub(super) status: Status,
-    pub(super) session_policy: Option<Value>,
+    session_policy: Option<Value>,
     /// MinIO writes 1970 for never.
     pub(super) expiration: Option<String>,
     pub(super) name: Option<String>,
@@ -148,6 +148,12 @@ pub(super) struct ServiceAccount {
 impl ServiceAccount {
     fn claims(&self) -> impl Iterator<Item = (&str, &Value)> {
         self.claims.iter().flatten().map(|(name, value)| (name.as_str(), value))
+    }
+
+    /// The policy that limits it. MinIO ignores one that lacks all elements, which its own import gives to every account that
+    /// has none. Any other policy without statements allows nothing.
+    pub(super) fn policy(&self) -> Option<&Value> {
+        self.session_policy.as_ref().filter(|policy| **policy != json!({ "Version": "", "Statement": null }))
     }
 
     /// Whether its parent is an identity of LDAP, OpenID or another provider.

@@ -186,7 +186,7 @@ impl<'a> Planner<'a> {
         let mut risk = (!unknown.is_empty())
             .then(|| format!("it has fields that are not understood: {}", unknown.join(", ")));
         let mut policy = None;
-        if let Some(original) = &account.session_policy {
+        if let Some(original) = account.policy() {
             let translation = session_policy(&canonical(original));
             notes.translation(&subject, &translation.changes);
             if translation.lost_deny() {
