@@ -318,6 +318,19 @@ fn a_newer_export_adds_new_items_and_reports_each_difference() {
     assert_rights(&server, &["rotated-child"], NOTHING);
 }
 
+// import 27
+#[test]
+fn a_namesake_adds_no_rights_to_a_disabled_key() {
+    let (server, mut export) = (start(), Export::new());
+    export.user("app", "photos")["status"] = json!("disabled");
+    export.import(&server, &[]).success();
+
+    export.user("app", "photos,readwrite")["secretKey"] = json!("another secret");
+    export.import_losing(&server, &["user app", "key app"]);
+    iam(&server, "Action=UpdateAccessKey&UserName=app&AccessKeyId=app&Status=Active").expect_status(200);
+    assert_rights(&server, &["app"], READS);
+}
+
 #[test]
 fn rights_survive_the_limits_for_groups_and_service_keys() {
     let (server, mut export) = (start(), Export::new());

@@ -2,7 +2,7 @@
 //!
 //! The [`export`] and the [`existing`] identities yield a [`plan`], which [`apply`] carries out. Two rules ensure that nobody
 //! gains a right, wherever a run ends: a key is added only after all policies and groups of its user are in place, and the
-//! rights behind an active key are never changed.
+//! rights behind a key are never changed.
 
 mod apply;
 mod existing;

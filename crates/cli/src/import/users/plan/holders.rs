@@ -97,7 +97,7 @@ impl<'a> Planner<'a> {
                 self.plan.notes.lose(&subject, format!("its keys arrive disabled: {risk}"));
                 is_enabled = false;
             }
-            let is_ready = self.reconcile(&subject, &name, &rights, self.has_active_key(&name));
+            let is_ready = self.reconcile(&subject, &name, &rights, self.has_key(&name));
             let groups = groups.iter().map(|group| group.subject.name.as_str()).collect();
             let owner = Owner { subject, name: &name, is_ready, is_enabled, is_renamed, groups };
             self.plan_keys(
@@ -116,7 +116,7 @@ impl<'a> Planner<'a> {
             .adapt(&subject, "holds service accounts of MinIO's root, with s3:* and no administration");
         let document = identity_policy(READ_WRITE).document;
         rights.grants.insert(Grant::Inline { name: "esker-minio-root".to_owned(), document });
-        let is_ready = self.reconcile(&subject, name, &rights, self.has_active_key(name));
+        let is_ready = self.reconcile(&subject, name, &rights, self.has_key(name));
         let owner = Owner { subject, name, is_ready, is_enabled: true, is_renamed: true, groups: Vec::new() };
         self.plan_keys(&owner, None, accounts);
     }
@@ -152,10 +152,9 @@ impl<'a> Planner<'a> {
         Some(format!("unknown fields of {holder} may restrict access"))
     }
 
-    fn has_active_key(&self, user: &str) -> bool {
-        self.existing
-            .imported(Kind::User, user)
-            .is_some_and(|user| user.keys.values().any(|key| key.is_active))
+    /// Keys come last, so such a user was complete. A disabled key counts, since it may be enabled at any time.
+    fn has_key(&self, user: &str) -> bool {
+        self.existing.imported(Kind::User, user).is_some_and(|user| !user.keys.is_empty())
     }
 
     /// Creates or completes a user or group, and returns whether it will have exactly these rights. One that is in use stays as
