@@ -260,7 +260,10 @@ impl Context {
         let unverified = of(&self.unverified).filter(move |_| sees_unverified);
         let entries =
             if is_issuer && PERSONAL_KEYS.contains(&key.name()) { &self.issuer } else { &self.entries };
-        of(entries).take(count).chain(of(&self.claims)).chain(unverified)
+        // An object may have tags whose names differ only in case. The others must not hide the one that a policy spells.
+        let is_object_tag = matches!(key.name(), KeyName::ExistingObjectTag | KeyName::RequestObjectTag);
+        let exact = is_object_tag.then(|| entries.iter().position(|(own, _)| own == key)).flatten();
+        of(&entries[exact.unwrap_or(0)..]).take(count).chain(of(&self.claims)).chain(unverified)
     }
 }
 
