@@ -25,9 +25,6 @@ const OPENTOFU: &str = "opentofu::";
 /// The test that needs the AWS provider, which takes more than a minute of processor time just to start a few times.
 const PROVIDER: &str = "opentofu::the_provider";
 
-/// A test that takes so long is named with its time.
-const WORTH_TELLING: Duration = Duration::from_secs(10);
-
 /// What a step may know.
 pub(crate) struct Context<'a> {
     /// The repository.
@@ -258,8 +255,9 @@ fn end_to_end(
     let mut command = program.command();
     command.args(args).env("ESKER_BIN", build.program("esker")?);
     command.envs(variables.iter().copied());
-    let mut limits =
-        Limits { time: Some(budget), threads: if args.contains(&"--test-threads=1") { 1 } else { 2 } };
+    let threads: Option<usize> =
+        args.iter().find_map(|arg| arg.strip_prefix("--test-threads=")?.parse().ok());
+    let mut limits = Limits { time: Some(budget), threads: threads.unwrap_or_else(test_programs::cores) };
     if context.length == Length::Long {
         limits.time = None;
         command.env("ESKER_LONG", "1");
@@ -277,9 +275,7 @@ fn end_to_end(
         ended.failed,
         ended.took.as_secs_f64()
     );
-    for (name, took) in ended.tests.iter().take_while(|(_, took)| *took >= WORTH_TELLING) {
-        println!("{:>7.1} s  {name}", took.as_secs_f64());
-    }
+    print!("{}", ended.slow_tests());
     if let Some(why) = &ended.failure {
         return Err(TaskError::Check(format!("{target}: {why}")));
     }

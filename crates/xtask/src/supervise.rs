@@ -8,6 +8,9 @@ use std::process::{Command, Stdio};
 use std::sync::mpsc::{self, RecvTimeoutError, Sender};
 use std::time::{Duration, Instant};
 
+/// A test that takes so long is named with its time.
+const WORTH_TELLING: Duration = Duration::from_secs(10);
+
 /// What a test program may take.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Limits {
@@ -25,13 +28,21 @@ pub(crate) struct Ended {
     pub(crate) took: Duration,
     /// Why it counts as failed, if it does.
     pub(crate) failure: Option<String>,
-    /// What each test took, the longest first; empty where several ran at a time.
-    pub(crate) tests: Vec<(String, Duration)>,
+    /// What each test took, the longest first.
+    tests: Vec<(String, Duration)>,
     /// All that it printed.
     pub(crate) output: String,
 }
 
 impl Ended {
+    /// A line for each slow test, with its time.
+    pub(crate) fn slow_tests(&self) -> String {
+        let slow = self.tests.iter().take_while(|(_, took)| *took >= WORTH_TELLING);
+        let lines: Vec<String> =
+            slow.map(|(name, took)| format!("{:>7.1} s  {name}\n", took.as_secs_f64())).collect();
+        lines.concat()
+    }
+
     /// What tests said they left out, each thing once. Tests that pass can say so only with `--nocapture`.
     pub(crate) fn not_run(&self) -> Option<String> {
         let notes = self.output.lines().filter_map(|line| line.split_once("NOT RUN: "));
@@ -49,7 +60,7 @@ pub(crate) fn supervise(command: &mut Command, limits: Limits) -> Result<Ended, 
     forward(child.stdout.take().expect("piped"), sender.clone());
     forward(child.stderr.take().expect("piped"), sender);
 
-    let mut seen = Seen { since: Some(start), ..Seen::default() };
+    let mut seen = Seen::default();
     let mut timed_out = false;
     loop {
         let left = limits.time.map_or(Duration::MAX, |limit| limit.saturating_sub(start.elapsed()));
@@ -78,7 +89,7 @@ pub(crate) fn supervise(command: &mut Command, limits: Limits) -> Result<Ended, 
         failed: seen.failed,
         took: start.elapsed(),
         failure,
-        tests: if limits.threads == 1 { seen.longest_first() } else { Vec::new() },
+        tests: longest_first(&seen.ends, start, limits.threads),
         output: seen.output,
     })
 }
@@ -91,10 +102,8 @@ struct Seen {
     /// Tests that have a verdict.
     done: BTreeSet<String>,
     failures: Vec<String>,
-    /// What passed between one verdict and the next.
-    times: Vec<(String, Duration)>,
-    /// When the last verdict came.
-    since: Option<Instant>,
+    /// When each verdict came, in that order.
+    ends: Vec<(String, Instant)>,
     /// The test whose verdict is yet to come, where tests print as they run.
     current: Option<String>,
     output: String,
@@ -134,17 +143,9 @@ impl Seen {
             if text == "FAILED" {
                 self.failures.push(name.clone());
             }
-            let now = Instant::now();
-            let took = self.since.replace(now).map_or(Duration::ZERO, |since| now - since);
-            self.times.push((name.clone(), took));
+            self.ends.push((name.clone(), Instant::now()));
             self.done.insert(name);
         }
-    }
-
-    fn longest_first(&mut self) -> Vec<(String, Duration)> {
-        let mut times = std::mem::take(&mut self.times);
-        times.sort_by_key(|(_, took)| std::cmp::Reverse(*took));
-        times
     }
 
     /// The tests that ran when the program was ended: they begin in the order of the list.
@@ -153,6 +154,18 @@ impl Seen {
         let running: Vec<&str> = running.map(String::as_str).collect();
         if running.is_empty() { "none, it did not exit".to_owned() } else { running.join(", ") }
     }
+}
+
+/// What each test took. Tests start in the order of their names: one for each thread at once, and then one whenever another ends.
+fn longest_first(ends: &[(String, Instant)], start: Instant, threads: usize) -> Vec<(String, Duration)> {
+    let mut by_name = ends.to_vec();
+    by_name.sort();
+    let starts = std::iter::repeat_n(start, threads).chain(ends.iter().map(|(_, end)| *end));
+    let tests = by_name.into_iter().zip(starts);
+    let mut times: Vec<_> =
+        tests.map(|((name, end), start)| (name, end.saturating_duration_since(start))).collect();
+    times.sort_by_key(|(_, took)| std::cmp::Reverse(*took));
+    times
 }
 
 /// The tests that the same command would run.
@@ -219,6 +232,15 @@ mod tests {
         assert_eq!(timed, ["a::b", "a::c"].into());
         assert!(ended.output.contains("why"));
         assert_eq!(ended.not_run(), None);
+    }
+
+    #[test]
+    fn tests_that_ran_side_by_side_are_timed_from_when_a_thread_was_free() {
+        let seconds = |(name, seconds): (&str, u64)| (name.to_owned(), Duration::from_secs(seconds));
+        let start = Instant::now();
+        let ends =
+            [("b", 2), ("c", 5), ("a", 9), ("d", 11)].map(seconds).map(|(name, at)| (name, start + at));
+        assert_eq!(longest_first(&ends, start, 2), [("a", 9), ("d", 6), ("c", 3), ("b", 2)].map(seconds));
     }
 
     #[test]

@@ -38,7 +38,6 @@ pub(crate) fn run_all(programs: Vec<TestProgram>, long: bool) -> Result<(), Task
     queue.sort_by_key(|program| std::cmp::Reverse(budgets::of_package(&program.package)));
     let queue = Mutex::new(VecDeque::from(queue));
     let results = Mutex::new(Vec::new());
-    let lanes = std::thread::available_parallelism().map_or(2, std::num::NonZero::get);
     // In the loop's head, the lock would be held while the program runs.
     let next = || lock(&queue).pop_front();
     let lane = || {
@@ -47,8 +46,13 @@ pub(crate) fn run_all(programs: Vec<TestProgram>, long: bool) -> Result<(), Task
             lock(&results).push((program, ended));
         }
     };
-    std::thread::scope(|scope| (0..lanes).for_each(|_| drop(scope.spawn(lane))));
+    std::thread::scope(|scope| (0..cores()).for_each(|_| drop(scope.spawn(lane))));
     tally(results.into_inner().unwrap_or_else(PoisonError::into_inner))
+}
+
+/// How many cores there are, and so how many tests a program runs at a time by default.
+pub(crate) fn cores() -> usize {
+    std::thread::available_parallelism().map_or(2, std::num::NonZero::get)
 }
 
 impl TestProgram {
@@ -80,6 +84,10 @@ fn tally(results: Vec<(TestProgram, Result<Ended, TaskError>)>) -> Result<(), Ta
     for (program, ended) in results {
         let ended = ended?;
         let name = format!("{} {}", program.package, program.target);
+        let slow = ended.slow_tests();
+        if !slow.is_empty() {
+            print!("{name}:\n{slow}");
+        }
         if let Some(why) = &ended.failure {
             println!("--- {name}\n{}\n--- {name}: {why}", ended.output);
             failures.push(format!("{name}: {why}"));
