@@ -48,6 +48,17 @@ pub(crate) fn run(command: &mut Command) -> Result<(), TaskError> {
     if status.success() { Ok(()) } else { Err(failed(command, status.to_string())) }
 }
 
+/// The same command at a low priority, so that it leaves the processor to tests that run beside it.
+pub(crate) fn niced(command: &Command) -> Command {
+    let mut niced = Command::new("nice");
+    niced.args(["-n", "15"]).arg(command.get_program()).args(command.get_args());
+    niced.envs(command.get_envs().filter_map(|(name, value)| Some((name, value?))));
+    if let Some(folder) = command.get_current_dir() {
+        niced.current_dir(folder);
+    }
+    niced
+}
+
 /// Standard output of a command that succeeds.
 pub(crate) fn output(command: &mut Command) -> Result<String, TaskError> {
     let command = command.stdin(Stdio::null()).stderr(Stdio::inherit());
@@ -102,6 +113,13 @@ mod tests {
         let mut command = Command::new("cargo");
         command.env("RUSTDOCFLAGS", "-D warnings").args(["doc", "--no-deps"]);
         assert_eq!(shown(&command), "RUSTDOCFLAGS='-D warnings' cargo doc --no-deps");
+    }
+
+    #[test]
+    fn a_niced_command_keeps_its_arguments_variables_and_folder() {
+        let mut command = Command::new("sh");
+        command.args(["-c", "echo $WORD $(pwd)"]).env("WORD", "in").current_dir("/");
+        assert_eq!(output(&mut niced(&command)).unwrap(), "in /\n");
     }
 
     #[test]

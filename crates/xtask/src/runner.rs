@@ -1,11 +1,11 @@
-//! Runs the steps of `verify` one after another: what runs, how long it takes, what is skipped and why.
+//! Runs the steps of `verify`: what runs, how long it takes, what is skipped and why.
 
 use crate::process::TaskError;
 use crate::report::Report;
 use crate::steps::{self, Step};
 use crate::verified;
 use crate::workspace::Workspace;
-use std::cell::OnceCell;
+use std::sync::OnceLock;
 use std::time::{Duration, Instant};
 
 /// What to do after a step that failed.
@@ -80,23 +80,19 @@ pub(crate) fn verify(workspace: &Workspace, options: &Options) -> Result<(), Tas
         length: options.length,
         report: report.path(),
         is_whole,
-        build: OnceCell::new(),
+        build: OnceLock::new(),
     };
-    let mut endings = Vec::new();
+    let mut endings: Vec<(&str, Ending, Duration)> = Vec::new();
     let named = |texts: &[String], step: &Step| texts.iter().any(|text| step.name.contains(text.as_str()));
     let chosen = |step: &&Step| {
         (options.only.is_empty() || named(&options.only, step)) && !named(&options.without, step)
     };
     let start = Instant::now();
-    for step in steps::STEPS.iter().filter(chosen) {
-        println!("\n=== {}", step.name);
-        let start = Instant::now();
-        let budget = Duration::from_secs(step.budget);
-        let ending = ending_of((step.run)(&context, budget), options.strictness);
-        println!("=== {}: {} in {}", step.name, verdict(&ending), seconds(start.elapsed()));
-        let stop = matches!(ending, Ending::Failed(_)) && options.after_failure == AfterFailure::Stop;
-        endings.push((step.name, ending, start.elapsed()));
-        if stop {
+    let chosen: Vec<&Step> = steps::STEPS.iter().filter(chosen).collect();
+    for together in chosen.chunk_by(|one, next| run_together(one, next)) {
+        endings.extend(run_at_once(together, &context, options.strictness));
+        let has_failed = endings.iter().any(|(_, ending, _)| matches!(ending, Ending::Failed(_)));
+        if has_failed && options.after_failure == AfterFailure::Stop {
             break;
         }
     }
@@ -105,13 +101,36 @@ pub(crate) fn verify(workspace: &Workspace, options: &Options) -> Result<(), Tas
         endings.push(("the repository is as it was", found, Duration::ZERO));
     }
     report.finish()?;
-    let budget: u64 = steps::STEPS.iter().filter(chosen).map(|step| step.budget).sum();
+    let budget: u64 = chosen.iter().map(|step| step.budget).sum();
     println!("\n{}{:>9} of {budget:>4}  total", summary(&endings), seconds(start.elapsed()));
     conclusion(&endings)?;
     if is_whole && endings.iter().all(|(_, ending, _)| *ending == Ending::Passed) {
         verified::note(workspace, start.elapsed())?;
     }
     Ok(())
+}
+
+fn run_together(one: &Step, next: &Step) -> bool {
+    steps::TOGETHER.contains(&one.name) && steps::TOGETHER.contains(&next.name)
+}
+
+/// Runs each step on a thread of its own. Returns their names, endings and times.
+fn run_at_once(
+    together: &[&Step],
+    context: &steps::Context<'_>,
+    strictness: Strictness,
+) -> Vec<(&'static str, Ending, Duration)> {
+    let run = |step: &Step| {
+        println!("\n=== {}", step.name);
+        let start = Instant::now();
+        let ending = ending_of((step.run)(context, Duration::from_secs(step.budget)), strictness);
+        println!("=== {}: {} in {}", step.name, verdict(&ending), seconds(start.elapsed()));
+        (step.name, ending, start.elapsed())
+    };
+    std::thread::scope(|scope| {
+        let threads: Vec<_> = together.iter().map(|&step| scope.spawn(move || run(step))).collect();
+        threads.into_iter().map(|thread| thread.join().expect("steps don't panic")).collect()
+    })
 }
 
 /// A missing tool skips its step, unless nothing may be skipped.
@@ -173,6 +192,14 @@ mod tests {
     fn tests_that_did_not_run_are_skipped_even_in_ci() {
         let ending = ending_of(Err(TaskError::NotRun("upgrades".to_owned())), Strictness::Strict);
         assert_eq!(ending, Ending::Skipped("upgrades".to_owned()));
+    }
+
+    #[test]
+    fn only_the_steps_that_are_named_for_it_run_together() {
+        let groups = steps::STEPS.chunk_by(run_together).filter(|group| group.len() > 1);
+        let names: Vec<Vec<&str>> =
+            groups.map(|group| group.iter().map(|step| step.name).collect()).collect();
+        assert_eq!(names, [steps::TOGETHER]);
     }
 
     #[test]

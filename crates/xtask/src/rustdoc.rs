@@ -4,7 +4,7 @@
 //! `RUSTDOC` names for each library. If that is this program, it first writes the library's pages, where every warning is an
 //! error, and then runs the examples.
 
-use crate::process::{TaskError, run};
+use crate::process::{TaskError, niced, run};
 use crate::workspace::Workspace;
 use std::ffi::OsString;
 use std::path::Path;
@@ -18,7 +18,7 @@ pub(crate) fn check(workspace: &Workspace, own: &Path, lints: (&str, &str)) -> R
     let mut command =
         workspace.cargo(&["test", "--locked", "--workspace", "--exclude", "e2e", "--doc", "--quiet"]);
     command.env("RUSTDOC", own).env(PAGES, workspace.target().join("doc")).env(lints.0, lints.1);
-    run(&mut command)
+    run(&mut niced(&command))
 }
 
 /// Does rustdoc's work, if cargo asks this program for it.

@@ -5,19 +5,26 @@
 //! `Cargo.lock` stays as it is.
 
 use crate::build::{self, Build};
-use crate::process::{TaskError, run, works};
+use crate::process::{TaskError, niced, run, works};
 use crate::runner::Length;
 use crate::supervise::{Limits, supervise};
 use crate::test_programs::{self, TestProgram};
 use crate::workspace::Workspace;
 use crate::{cluster, containers, fuzz, helm, rustdoc, shared, tidy, venv};
-use std::cell::OnceCell;
 use std::path::Path;
 use std::process::Command;
+use std::sync::{Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
 /// The module of the scenarios that need network namespaces.
 const PARTITIONS: &str = "partitions::";
+
+/// Tests that spend most of their time waiting for the product's timeouts, by their programs. They have a step of their own.
+const WAITING_SCENARIOS: [&str; 2] = ["collect::", "reclaim::"];
+const WAITING_FAULTS: [&str; 2] = ["abandoned::", "backup_bucket::a_backup_to_a_bucket_that_stalls"];
+
+/// Steps that run at the same time. The first two compute at a low priority and don't depend on the clock, and the third waits.
+pub(crate) const TOGETHER: [&str; 3] = ["documentation", "simulation", "end to end: long waits"];
 
 /// The modules of the clients that come from conda-forge, like the sources of imports, and run in their step.
 const MC: &str = "mc::";
@@ -36,7 +43,7 @@ pub(crate) struct Context<'a> {
     /// Whether all steps run.
     pub(crate) is_whole: bool,
     /// What was compiled, once a step needed it.
-    pub(crate) build: OnceCell<Build>,
+    pub(crate) build: OnceLock<Build>,
 }
 
 /// One step.
@@ -61,8 +68,9 @@ pub(crate) const STEPS: &[Step] = &[
         run: |context, _| context.build()?.without_warnings(),
     },
     Step { name: "unit and property tests", budget: 800, run: unit_tests },
-    Step { name: "documentation", budget: 200, run: documentation },
-    Step { name: "simulation", budget: 250, run: simulation },
+    Step { name: "documentation", budget: 500, run: documentation },
+    Step { name: "simulation", budget: 500, run: simulation },
+    Step { name: "end to end: long waits", budget: 600, run: end_to_end_waits },
     Step { name: "fuzzing, briefly", budget: 50, run: fuzzing },
     Step { name: "end to end: one node", budget: 600, run: end_to_end_scenarios },
     Step { name: "end to end: clusters", budget: 900, run: end_to_end_clusters },
@@ -78,6 +86,9 @@ pub(crate) const STEPS: &[Step] = &[
 impl Context<'_> {
     /// What was compiled; compiles it at the first call.
     fn build(&self) -> Result<&Build, TaskError> {
+        // Of steps that run together, only one compiles.
+        static COMPILING: Mutex<()> = Mutex::new(());
+        let _compiling = COMPILING.lock().unwrap_or_else(PoisonError::into_inner);
         match self.build.get() {
             Some(build) => Ok(build),
             None => {
@@ -131,16 +142,34 @@ fn simulation(context: &Context<'_>, _: Duration) -> Result<(), TaskError> {
         Length::Long => &["--seeds", "0..5000"],
     };
     let mut simulator = Command::new(context.build()?.program("esker-sim")?);
-    run(simulator.current_dir(context.workspace.root()).args(["--jobs", "2", "--coverage"]).args(seeds))
+    simulator.current_dir(context.workspace.root()).args(["--jobs", "2", "--coverage"]).args(seeds);
+    run(&mut niced(&simulator))
 }
 
 fn fuzzing(context: &Context<'_>, _: Duration) -> Result<(), TaskError> {
     fuzz::run(context.workspace, context.build()?.program("driver")?, &fuzz::FuzzArgs::brief())
 }
 
+/// Garbage collection, reclamation of space, and a backup that stalls.
+fn end_to_end_waits(context: &Context<'_>, budget: Duration) -> Result<(), TaskError> {
+    let run_only = |target: &str, threads: &str, names: [&str; 2]| {
+        end_to_end(context, budget, target, &[threads, names[0], names[1]], &[])
+    };
+    std::thread::scope(|scope| {
+        let faults = scope.spawn(|| run_only("test faults", "--test-threads=1", WAITING_FAULTS));
+        let scenarios = run_only("test scenarios", "--test-threads=2", WAITING_SCENARIOS);
+        scenarios.and(faults.join().expect("steps don't panic"))
+    })
+}
+
+/// The arguments that leave these tests out.
+fn skipping(names: &[&'static str]) -> Vec<&'static str> {
+    names.iter().flat_map(|name| ["--skip", *name]).collect()
+}
+
 fn end_to_end_scenarios(context: &Context<'_>, budget: Duration) -> Result<(), TaskError> {
     end_to_end(context, budget, "lib", &[], &[])?;
-    end_to_end(context, budget, "test scenarios", &[], &[])
+    end_to_end(context, budget, "test scenarios", &skipping(&WAITING_SCENARIOS), &[])
 }
 
 /// Several processes. What needs to cut nodes off is told by its name, and runs in the step for partitions.
@@ -155,7 +184,9 @@ fn end_to_end_upgrades(context: &Context<'_>, budget: Duration) -> Result<(), Ta
 
 /// Trials wait for elections and timeouts, so two run at a time. `cargo xtask faults` measures each of them alone.
 fn end_to_end_faults(context: &Context<'_>, budget: Duration) -> Result<(), TaskError> {
-    end_to_end(context, budget, "test faults", &["--test-threads=2", "--skip", PARTITIONS], &[])
+    let mut args = skipping(&WAITING_FAULTS);
+    args.extend(["--test-threads=2", "--skip", PARTITIONS]);
+    end_to_end(context, budget, "test faults", &args, &[])
 }
 
 fn end_to_end_partitions(context: &Context<'_>, budget: Duration) -> Result<(), TaskError> {
