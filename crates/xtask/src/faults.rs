@@ -43,7 +43,7 @@ pub(crate) fn report(workspace: &Workspace, args: &FaultsArgs) -> Result<(), Tas
     write(&notes, "")?;
     let start = Instant::now();
     let mut command = workspace.cargo(&["test", "--package", "e2e", "--test", "faults", "--"]);
-    command.args(["--test-threads=1", "--nocapture"]).args(&args.filters);
+    command.args(["--test-threads=1", "--nocapture", "--include-ignored"]).args(&args.filters);
     command.env("ESKER_REPORT", &notes).env("ESKER_BIN", workspace.target().join(folder).join("esker"));
     if !args.short {
         command.env("ESKER_LONG", "1");

@@ -291,7 +291,7 @@ fn end_to_end(
     let mut limits = Limits { time: Some(budget), threads: threads.unwrap_or_else(test_programs::cores) };
     if context.length == Length::Long {
         limits.time = None;
-        command.env("ESKER_LONG", "1");
+        command.env("ESKER_LONG", "1").arg("--include-ignored");
     }
     if let Some(report) = context.report {
         command.env("ESKER_REPORT", report);
@@ -301,9 +301,10 @@ fn end_to_end(
         println!("{}", ended.output);
     }
     println!(
-        "{target}: {} passed, {} failed in {:.0} s",
+        "{target}: {} passed, {} failed, {} left to --long, in {:.0} s",
         ended.passed,
         ended.failed,
+        ended.ignored,
         ended.took.as_secs_f64()
     );
     print!("{}", ended.slow_tests());

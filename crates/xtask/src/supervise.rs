@@ -25,6 +25,8 @@ pub(crate) struct Limits {
 pub(crate) struct Ended {
     pub(crate) passed: usize,
     pub(crate) failed: usize,
+    /// Those that only `--long` runs.
+    pub(crate) ignored: usize,
     pub(crate) took: Duration,
     /// Why it counts as failed, if it does.
     pub(crate) failure: Option<String>,
@@ -87,6 +89,7 @@ pub(crate) fn supervise(command: &mut Command, limits: Limits) -> Result<Ended, 
     Ok(Ended {
         passed: seen.passed,
         failed: seen.failed,
+        ignored: seen.ignored,
         took: start.elapsed(),
         failure,
         tests: longest_first(&seen.ends, start, limits.threads),
@@ -99,6 +102,7 @@ pub(crate) fn supervise(command: &mut Command, limits: Limits) -> Result<Ended, 
 struct Seen {
     passed: usize,
     failed: usize,
+    ignored: usize,
     /// Tests that have a verdict.
     done: BTreeSet<String>,
     failures: Vec<String>,
@@ -123,6 +127,7 @@ impl Seen {
             };
             self.passed += count("passed");
             self.failed += count("failed");
+            self.ignored += count("ignored");
         } else if let Some((name, rest)) =
             line.strip_prefix("test ").and_then(|rest| rest.split_once(" ... "))
         {
@@ -136,7 +141,7 @@ impl Seen {
     }
 
     fn verdict(&mut self, text: &str) {
-        if !["ok", "FAILED", "ignored"].contains(&text) {
+        if !["ok", "FAILED", "ignored"].contains(&text) && !text.starts_with("ignored, ") {
             return;
         }
         if let Some(name) = self.current.take() {
@@ -241,6 +246,15 @@ mod tests {
         let ends =
             [("b", 2), ("c", 5), ("a", 9), ("d", 11)].map(seconds).map(|(name, at)| (name, start + at));
         assert_eq!(longest_first(&ends, start, 2), [("a", 9), ("d", 6), ("c", 3), ("b", 2)].map(seconds));
+    }
+
+    #[test]
+    fn a_test_that_is_ignored_for_a_reason_has_ended_and_has_not_passed() {
+        let mut seen = Seen::default();
+        seen.line("test a ... ignored, only with --long");
+        seen.line("test result: ok. 0 passed; 0 failed; 1 ignored; 0 measured");
+        assert_eq!((seen.passed, seen.ignored), (0, 1));
+        assert!(seen.done.contains("a"));
     }
 
     #[test]
