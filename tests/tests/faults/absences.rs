@@ -16,6 +16,7 @@ fn a_node_that_missed_a_thousand_writes_gets_all_of_their_data() {
 }
 
 #[test]
+#[ignore = "only with --long: cluster::joining wipes a node, and disk_nodes destroys disks under load"]
 fn a_node_whose_directory_was_deleted_under_load_is_rebuilt() {
     let mut trial = Trial::start("three nodes, one directory deleted", Options::nodes(3));
     trial.await_writes(300);

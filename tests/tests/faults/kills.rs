@@ -44,6 +44,7 @@ async fn each_node_in_turn_is_killed_and_nothing_acknowledged_is_lost() {
 }
 
 #[test]
+#[ignore = "only with --long: killing each node in turn kills a leader, too"]
 fn leaders_are_killed_again_and_again_and_writes_go_on_soon() {
     let mut trial = Trial::start("three nodes, leaders killed", Options::nodes(3));
     let gaps: Vec<Gaps> = (0..by_length(3, 50))
@@ -62,6 +63,7 @@ fn leaders_are_killed_again_and_again_and_writes_go_on_soon() {
 }
 
 #[test]
+#[ignore = "only with --long: killing each of three nodes in turn checks the same"]
 fn any_two_of_five_nodes_may_be_dead() {
     let options = Options::nodes(5).args(&["--replicas", "5", "--voters", "5"]);
     let mut trial = Trial::start("five nodes, two killed", options);

@@ -78,6 +78,7 @@ fn a_node_gets_a_rotten_index_and_a_rotten_log_from_the_others() {
 }
 
 #[test]
+#[ignore = "only with --long: cluster::corrupt_index has this fault, and the trial above rots an index"]
 fn a_node_rebuilds_a_corrupt_table_under_load() {
     // Unencrypted, so that the marker can be found in a table.
     let mut trial =
