@@ -97,7 +97,8 @@ fn each_of_four_disks_is_destroyed_in_turn_and_replaced_without_a_restart() {
     );
     await_three_voters(&trial);
     let mut gaps = Vec::new();
-    for round in 0..by_length(DISKS, 3 * DISKS) {
+    // Three rounds have each kind of failure and of replacement, and destroy more disks than the code has parity.
+    for round in 0..by_length(3, 3 * DISKS) {
         let (disk, image) = (round % DISKS + 1, images.remove(0));
         let failed = trial.now();
         if round % 3 == 2 {

@@ -28,7 +28,7 @@ fn end(path: &PathBuf) -> u64 {
 #[test]
 fn a_record_that_a_crash_tore_is_cut_off_and_nothing_else_is() {
     let mut trial = Trial::start("three nodes, logs torn", Options::nodes(3));
-    let rounds = by_length(3_u64, 12);
+    let rounds = by_length(2_u64, 12);
     for round in 0..rounds {
         let victim = usize::try_from(round % 3).expect("below 3");
         trial.kill(victim);

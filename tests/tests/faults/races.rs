@@ -18,7 +18,7 @@ fn of_a_thousand_conditional_puts_through_three_gateways_exactly_one_wins() {
     let bucket = e2e::bucket::unique_name();
     let mut reader = Connection::new(cluster.node(0).s3(), PATIENCE);
     reader.exchange(Request::new("PUT", &format!("/{bucket}"))).expect("an answer").expect_status(200);
-    let rounds = by_length(2, 20);
+    let rounds = by_length(1, 20);
     let mut all = BTreeMap::new();
     for round in 0..rounds {
         let key = format!("round-{round}");

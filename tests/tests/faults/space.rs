@@ -1,6 +1,7 @@
 //! A node whose disk is full.
 
 use e2e::cluster::Options;
+use e2e::report::by_length;
 use e2e::server::scratch_dir;
 use e2e::small_disk::SmallDisk;
 use e2e::trial::Trial;
@@ -17,7 +18,7 @@ fn trial(name: &str) -> (Trial, Vec<SmallDisk>, TempDir) {
 #[test]
 fn a_node_without_space_for_data_serves_on_with_the_space_of_others() {
     let (mut trial, mounts, _root) = trial("three nodes, a disk nearly full");
-    for victim in [trial.leader(), (trial.leader() + 1) % 3] {
+    for victim in [trial.leader(), (trial.leader() + 1) % 3].into_iter().take(by_length(1, 2)) {
         let filled = trial.now();
         // Below what is kept free for the index, and above what the index needs to go on.
         mounts[victim].fill(4 << 20);

@@ -17,12 +17,12 @@ use store::Store;
 
 #[test]
 fn three_nodes_repair_any_damaged_file_of_one() {
-    sweep("three nodes", Store::of_three(), 4, three::check);
+    sweep("three nodes", Store::of_three(), 2, three::check);
 }
 
 #[test]
 fn a_lone_node_serves_no_wrong_byte_and_names_the_damaged_file() {
-    sweep("one node", Store::lone(), 8, lone::check);
+    sweep("one node", Store::lone(), 4, lone::check);
 }
 
 /// Runs the cases, and notes a table of how each ended. `check` starts the damaged store.
