@@ -4,6 +4,7 @@ use e2e::bucket::{Bucket, State};
 use e2e::cluster::{Cluster, Node, PATIENCE};
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "only with --long: faults::freezes does this under load"]
 async fn a_leader_that_freezes_is_replaced_and_follows_once_it_goes_on() {
     let cluster = Cluster::of(3);
     let bucket = Bucket::create(cluster.node(0), State::Enabled).await;
@@ -20,6 +21,7 @@ async fn a_leader_that_freezes_is_replaced_and_follows_once_it_goes_on() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "only with --long: faults::clocks does this under load"]
 async fn a_node_that_lives_an_hour_ahead_does_not_stop_the_cluster() {
     let mut cluster = Cluster::of(3);
     let bucket = Bucket::create(cluster.node(0), State::Enabled).await;

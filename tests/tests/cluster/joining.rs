@@ -6,6 +6,7 @@ use e2e::cluster::{Cluster, Options, PATIENCE};
 use e2e::secrets::Secrets;
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "only with --long: faults::growth does this under load"]
 async fn a_node_that_joins_later_gets_its_share_and_serves_everything() {
     let mut cluster = Cluster::of(3);
     let bucket = Bucket::create(cluster.node(0), State::Unversioned).await;
