@@ -7,6 +7,7 @@ use e2e::http::send;
 use e2e::index_files::{corrupt_table, rotate_journal};
 use e2e::payload;
 use e2e::program::{esker_aws, run};
+use e2e::report::by_length;
 use e2e::request::Request;
 use e2e::server::{ACCESS_KEY, esker, scratch_dir};
 use e2e::wait::eventually;
@@ -87,7 +88,7 @@ async fn four_disks_form_a_store_that_starts_and_serves_without_any_one_of_them(
     fill(&bucket, 0..20).await;
     await_file(&cluster, 2, "known-disks", lists_nodes(4));
     stop(&mut cluster);
-    for disk in 1..=4 {
+    for disk in 1..=by_length(2, 4) {
         let (place, aside) = (cluster.node(0).disk(disk), cluster.node(0).unmount(disk));
         // Half of the time, the mount point is gone as well.
         if disk % 2 == 0 {

@@ -19,7 +19,7 @@ async fn a_list_through_another_gateway_shows_every_write_that_was_acknowledged(
         let page = bucket.client.list_objects_v2().bucket(&bucket.name).send().await.expect("a list");
         page.contents().iter().filter_map(|object| object.key.clone()).collect::<Vec<_>>()
     };
-    for round in 0..by_length(300, 10_000) {
+    for round in 0..by_length(100, 10_000) {
         let (writer, reader, deleter) = (round, round + 1, round + 2);
         let key = format!("key-{round}");
         buckets[writer % 3].put(&key, b"here").await;

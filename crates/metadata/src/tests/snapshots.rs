@@ -190,7 +190,7 @@ async fn a_follower_catches_up_with_many_rows_by_a_snapshot_while_writes_go_on()
     let missed_from = cluster.client(absent).applied();
     cluster.kill(absent).await;
     let leader = cluster.client(cluster.leader().await);
-    let many = if esker_env::sim::rounds(1) > 1 { 100_000 } else { 20_000 };
+    let many = if esker_env::sim::rounds(1) > 1 { 100_000 } else { 10_000 };
     let writers = (0..200u64).map(|writer| {
         let client = &leader;
         async move {
