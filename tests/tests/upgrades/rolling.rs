@@ -4,6 +4,7 @@ use e2e::applications::Applications;
 use e2e::cluster::{Cluster, Options, PATIENCE};
 use e2e::program::run;
 use e2e::released::{RELEASES, Release};
+use e2e::report::by_length;
 use e2e::server::{binary, clean_environment};
 use e2e::trial::{Trial, make_bucket};
 use esker_types::FormatLevel;
@@ -58,7 +59,7 @@ fn check_shut(cluster: &mut Cluster, released: &Path) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_cluster_is_upgraded_and_rolled_back_and_upgraded_again_and_nobody_notices() {
-    for release in RELEASES {
+    for release in RELEASES.into_iter().skip(by_length(RELEASES.len() - 1, 0)) {
         if let Some(binary) = release.binary() {
             upgrade_cluster(release, &binary).await;
         }
