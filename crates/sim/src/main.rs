@@ -9,7 +9,7 @@ use clap::{Parser, ValueEnum as _};
 use esker_sim::coverage::Coverage;
 use esker_sim::mutants::Mutant;
 use esker_sim::run::{Report, run};
-use esker_sim::world::coding::Coding;
+use esker_sim::world::plan::Features;
 use std::process::{Command, ExitCode, Stdio};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError, mpsc};
@@ -138,7 +138,7 @@ fn many(seeds: std::ops::Range<u64>, cli: &Cli) -> ExitCode {
             if seed >= seeds.end {
                 return;
             }
-            let can_show_mutant = Coding::is_in(seed) || !cli.mutant.is_some_and(Mutant::needs_coding);
+            let can_show_mutant = cli.mutant.is_none_or(|mutant| Features::can_show(seed, mutant));
             if can_show_mutant && !seed_passes(seed, cli, &coverage) {
                 failed.lock().unwrap_or_else(PoisonError::into_inner).push(seed);
                 if cli.first {

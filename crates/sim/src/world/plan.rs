@@ -79,6 +79,19 @@ impl Features {
         }
     }
 
+    /// Whether a seed has the feature that a mistake is in. Other seeds can't find it.
+    pub fn can_show(seed: u64, mutant: Mutant) -> bool {
+        // Chance decides only the details of a feature.
+        let features = Features::draw(seed, Some(mutant), &SeededRandom::new(seed));
+        match mutant {
+            Mutant::ExpireEarly | Mutant::ExpireNever => features.lifecycle,
+            Mutant::SkipUndoKeys => features.undo_keys.is_some(),
+            Mutant::SkipEncryption => features.key_percent.is_some(),
+            Mutant::EmptyLaterWrites => features.emptied_versions.is_some(),
+            _ => features.coding.is_some() || !mutant.needs_coding(),
+        }
+    }
+
     /// What a seed with coding has to cope with besides the usual faults.
     pub fn hardship(&self) -> Option<Hardship> {
         self.coding.as_ref()?.hardship
