@@ -10,6 +10,7 @@ mod error;
 mod folder_walk;
 mod history;
 mod list;
+pub mod losses;
 mod parts;
 mod read;
 mod store;

@@ -4,11 +4,10 @@ use super::cursor::Mode;
 use super::fault::Fault;
 use super::page::LocalVersion;
 use super::pass::Pass;
-use super::properties::{
-    hold_to_set, is_etag_md5, lost_properties, part_sizes, retention_differs, valid_tags,
-};
+use super::properties::{hold_to_set, is_etag_md5, retention_differs};
 use super::report::Finding;
 use esker_client::api::import::DIFFERS;
+use esker_client::source::losses::{lost_grants, lost_properties, part_sizes, valid_tags};
 use esker_client::source::{Attachments, Description, SourceEncryption, SourceVersion};
 use esker_index::command::{CommandBody, Governance, PutLegalHold, PutRetention, PutTags};
 use esker_index::query::{Detail, VersionAnswer};
@@ -73,7 +72,7 @@ impl Pass<'_> {
     ) -> Result<Vec<Finding>, Fault> {
         let description = self.source().describe(key.as_str(), version).await?;
         let mut findings = lost_properties(&description);
-        findings.extend(self.lost_grants(key, version).await?);
+        findings.extend(lost_grants(self.source(), key.as_str(), version).await?);
         let answer = self.cx.filler.version(key, &local.id, Detail::Manifest).await?;
         let object = answer.found.as_ref().and_then(|entry| entry.record.object());
         let object = object.ok_or_else(|| Fault::Item("it was removed here".to_owned()))?;

@@ -3,10 +3,12 @@
 use super::fault::{Fault, InFlight};
 use super::page::LocalVersion;
 use super::pass::Pass;
-use super::properties::{etag, is_etag_md5, lost_properties, part_sizes, valid_tags};
+use super::properties::is_etag_md5;
 use super::report::Finding;
-use esker_client::api::import::INCOMPLETE;
-use esker_client::source::{Description, SourceEncryption, SourceError, SourceVersion};
+use esker_client::source::losses::{
+    NEEDS_KEY_RING, etag, lost_grants, lost_properties, part_sizes, valid_tags, version_id,
+};
+use esker_client::source::{Description, SourceEncryption, SourceVersion};
 use esker_index::records::Attachments;
 use esker_objects::fill::{FillUpload, GivenObject, GivenVersion};
 use esker_s3::request::{Encryption, NamedKey};
@@ -24,9 +26,7 @@ impl Pass<'_> {
         date: Timestamp,
         erased: Option<&LocalVersion>,
     ) -> Result<Vec<Finding>, Fault> {
-        let id = VersionId::parse_any(&version.id).ok().filter(|id| id.to_string() == version.id);
-        let id =
-            id.ok_or_else(|| Fault::Item("its version ID is too long or has invalid characters".to_owned()))?;
+        let id = version_id(version)?;
         let needs_versioning = id != VersionId::Null || version.is_delete_marker;
         if self.writes() && needs_versioning && self.bucket.versioning == VersioningState::Unversioned {
             return Err(Fault::Item(
@@ -43,32 +43,17 @@ impl Pass<'_> {
             }
             return Ok(Vec::new());
         }
-        let etag = etag(version).ok_or_else(|| Fault::Item("its ETag is missing or invalid".to_owned()))?;
+        let etag = etag(version)?;
         if !self.writes() {
             let description = self.source().describe(key.as_str(), version).await?;
             return self.object(version, &etag, &description).await.map(|_| Vec::new());
         }
-        let grants = self.lost_grants(key, version).await?;
+        let grants = lost_grants(self.source(), key.as_str(), version).await?;
         let description = self.transfer(&given, version, &etag).await?;
         let mut findings = lost_properties(&description);
         findings.extend(valid_tags(&description.attachments.tags).1);
         findings.extend(grants);
         Ok(findings)
-    }
-
-    /// A finding if the version's ACL has grants, or may have.
-    pub(super) async fn lost_grants(
-        &self,
-        key: &ObjectKey,
-        version: &SourceVersion,
-    ) -> Result<Option<Finding>, Fault> {
-        match self.source().has_grants(key.as_str(), version).await {
-            Ok(has_grants) => {
-                Ok(has_grants.then(|| (INCOMPLETE, "its ACL's grants are not kept".to_owned())))
-            }
-            Err(error @ SourceError::Denied { .. }) => Ok(Some((INCOMPLETE, error.to_string()))),
-            Err(error) => Err(error.into()),
-        }
     }
 
     /// Refuses a lock that the bucket can't have.
@@ -185,9 +170,7 @@ impl Pass<'_> {
             }
             Some(_) => Ok(Encryption::Managed),
             None if self.cx.request.unencrypted => Ok(Encryption::Unsaid),
-            None => Err(Fault::Item(
-                "it is encrypted; give this cluster a key ring, or pass --unencrypted".to_owned(),
-            )),
+            None => Err(Fault::Item(NEEDS_KEY_RING.to_owned())),
         }
     }
 }

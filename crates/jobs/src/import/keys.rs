@@ -9,21 +9,15 @@ use super::properties::Content;
 use super::removals::{Gone, Removal};
 use super::report::{Finding, version_name};
 use super::transfers::VERSIONS_IN_FLIGHT;
-use esker_client::api::import::{
-    DATE_SHIFTED, DIFFERS, INCOMPLETE, NOT_COPIED, STILL_CHANGING, STORAGE_CLASS,
-};
-use esker_client::source::{
-    Configuration, KEY_VERSIONS_MAX, KeyVersions, NULL_ID, SourceError, SourceVersion,
-};
+use esker_client::api::import::{DATE_SHIFTED, DIFFERS, NOT_COPIED, STILL_CHANGING};
+use esker_client::source::losses::{SKEW_MILLIS_MAX, changed_class, lost_history};
+use esker_client::source::{Configuration, KeyVersions, NULL_ID, SourceError, SourceVersion};
 use esker_index::command::ChangeJob;
 use esker_objects::refusal::s3_error;
 use esker_s3::S3Error;
 use esker_s3::times::format_iso8601;
 use esker_types::{ObjectKey, Timestamp, VersioningState};
 use std::time::Duration;
-
-/// A date that is no further ahead is awaited instead of shifted, since the source's clock may be a little fast.
-const SKEW_MILLIS_MAX: u64 = 5_000;
 
 /// A key that can be planned.
 struct Key {
@@ -91,25 +85,17 @@ impl Pass<'_> {
     /// Reports what is wrong with a key as a whole; none if nothing of it can be planned.
     fn admit(&self, pair: KeyPair) -> Option<Key> {
         let KeyPair { key, source, local, .. } = pair;
-        let lost = |detail: String| self.report.add(&key, (NOT_COPIED, detail));
-        let (source, is_hidden) = match source? {
+        let source = source?;
+        self.add(&key, lost_history(&source, self.bucket.versioning != VersioningState::Unversioned));
+        let (source, is_hidden) = match source {
             KeyVersions::Listed(versions) => (versions, false),
             KeyVersions::Hidden(current) => {
                 (current.map(|it| after_others(it, &local)).into_iter().collect(), true)
             }
-            KeyVersions::TooLarge => {
-                lost(format!(
-                    "it has more than {KEY_VERSIONS_MAX} versions, or 64 MiB of their IDs and tags"
-                ));
-                return None;
-            }
+            KeyVersions::TooLarge => return None,
         };
-        if is_hidden && self.bucket.versioning != VersioningState::Unversioned {
-            let detail =
-                "the source's lists hide it, so its older versions and delete markers can't be found";
-            self.report.add(&key, (INCOMPLETE, detail.to_owned()));
-        } else if source.is_empty() && local.is_empty() && !self.cx.request.keys.is_empty() {
-            lost("the source has no such key".to_owned());
+        if !is_hidden && source.is_empty() && local.is_empty() && !self.cx.request.keys.is_empty() {
+            self.report.add(&key, (NOT_COPIED, "the source has no such key".to_owned()));
         }
         match ObjectKey::parse(key.as_str()) {
             Ok(name) => Some(Key { name, source, local, is_hidden }),
@@ -207,9 +193,7 @@ impl Pass<'_> {
                 format!("{} became {}", format_iso8601(version.modified), format_iso8601(date)),
             ));
         }
-        if !matches!(version.storage_class.as_str(), "" | "STANDARD") {
-            findings.push((STORAGE_CLASS, version.storage_class.clone()));
-        }
+        findings.extend(changed_class(version));
         Ok(findings)
     }
 

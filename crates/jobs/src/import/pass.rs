@@ -7,8 +7,9 @@ use super::report::{Finding, Report, failures};
 use super::transfers::Transfers;
 use super::{Goal, ImportSource};
 use crate::remover::Remover;
-use esker_client::api::import::{DIFFERS, ImportRequest, NOT_COPIED, STILL_CHANGING, is_note};
-use esker_client::source::{SourceBucket, SourceError};
+use esker_client::api::import::{DIFFERS, ImportRequest, STILL_CHANGING, is_note};
+use esker_client::source::SourceBucket;
+use esker_client::source::losses::lost_uploads;
 use esker_index::command::{CommandBody, FinishFilling, Guard, StepEnd};
 use esker_index::query::{BucketSummary, GetBucket, GetJob, GetOrigin};
 use esker_index::records::JobRecord;
@@ -145,20 +146,8 @@ impl Pass<'_> {
 
     /// Reports the source's unfinished uploads, and aborts those here that no version came back for.
     async fn uploads(&self) -> Result<(), Fault> {
-        match self.source().open_uploads().await {
-            Ok(uploads) => {
-                let detail = "an unfinished upload; complete or abort it at the source";
-                for key in &uploads.keys {
-                    self.report.add(key, (NOT_COPIED, detail.to_owned()));
-                }
-                if uploads.has_more {
-                    self.report.add("further keys", (NOT_COPIED, detail.to_owned()));
-                }
-            }
-            Err(error @ SourceError::Denied { .. }) => {
-                self.report.add("unfinished uploads", (NOT_COPIED, error.to_string()));
-            }
-            Err(error) => return Err(error.into()),
+        for (item, finding) in lost_uploads(self.source()).await? {
+            self.report.add(&item, finding);
         }
         if self.writes() {
             self.cx.filler.abort_uploads().await?;

@@ -1,5 +1,6 @@
 //! Collects what a step could not keep, and its notes, as the job's failures (import 1).
 
+pub(super) use esker_client::source::losses::Finding;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, PoisonError};
 
@@ -7,9 +8,6 @@ use std::sync::{Mutex, PoisonError};
 const NAMED_MAX: usize = 20;
 /// Keeps a step's last command small. Only a key with thousands of versions can exceed it; the log still has each of them.
 const COUNTED_MAX: usize = 4_000;
-
-/// A fixed reason from `esker_client::api::import`, and what applies to this item in particular.
-pub(super) type Finding = (&'static str, String);
 
 /// The findings of one step.
 #[derive(Default)]

@@ -2,23 +2,18 @@
 
 use super::{Checker, Survey};
 use crate::terminal;
-use esker_client::api::import::{DATE_SHIFTED, INCOMPLETE, NOT_COPIED, STORAGE_CLASS};
+use esker_client::api::import::{DATE_SHIFTED, NOT_COPIED};
+use esker_client::source::losses::{self, Finding, NEEDS_KEY_RING, SKEW_MILLIS_MAX};
 use esker_client::source::{
-    KEY_VERSIONS_MAX, KeyVersions, Obstacle, Parts, S3Bucket, SourceBucket as _, SourceEncryption,
-    SourceError, SourceKey, SourceVersion,
+    KeyVersions, Obstacle, S3Bucket, SourceBucket as _, SourceEncryption, SourceError, SourceKey,
+    SourceVersion,
 };
-use esker_s3::tags::{TagSet, Tagged};
-use esker_types::{ETag, ObjectKey, Timestamp, VersionId};
+use esker_types::{ObjectKey, Timestamp};
 use futures::TryStreamExt as _;
 use futures::future::join_all;
 use indicatif::ProgressBar;
 
 const CONCURRENT_OBJECTS: usize = 32;
-/// A job waits for dates that are no further ahead.
-const CLOCK_SKEW_MILLIS: u64 = 5_000;
-
-/// A reason from `esker_client::api::import`, and the cause.
-type Finding = (&'static str, String);
 
 struct Scan<'a> {
     checker: &'a Checker<'a>,
@@ -58,7 +53,10 @@ impl Checker<'_> {
             }
         }
         scan.inspect_pending().await?;
-        scan.add_uploads().await
+        for (item, (reason, cause)) in losses::lost_uploads(bucket).await? {
+            scan.survey.findings.add_item(reason, &cause, &item);
+        }
+        Ok(())
     }
 
     /// What an object would lose. A list with metadata tells nearly all, so only a sample of its objects is requested, to prove
@@ -79,55 +77,30 @@ impl Checker<'_> {
             }
             _ => {
                 let description = bucket.describe(key, version).await?;
-                found.extend(
-                    description.unsupported.iter().map(|name| (INCOMPLETE, format!("{name} is not kept"))),
-                );
-                if description.parts == Parts::Unknown {
-                    found.push((
-                        INCOMPLETE,
-                        "its part sizes are unknown, so it is stored as one part".to_owned(),
-                    ));
-                }
+                found = losses::lost_properties(&description);
                 (description.encryption, description.attachments)
             }
         };
         if encryption != SourceEncryption::None && self.ring.is_empty() && !self.options.unencrypted {
-            let remedy = "it is encrypted; give this cluster a key ring, or pass --unencrypted";
-            return Ok(vec![(NOT_COPIED, remedy.to_owned())]);
+            return Ok(vec![(NOT_COPIED, NEEDS_KEY_RING.to_owned())]);
         }
-        if TagSet::new(attachments.tags, Tagged::Object).is_err() {
-            found.push((INCOMPLETE, "S3 does not allow some of its tags".to_owned()));
-        }
-        match bucket.has_grants(key, version).await {
-            Ok(false) => {}
-            Ok(true) => found.push((INCOMPLETE, "its ACL's grants are not kept".to_owned())),
-            Err(error @ SourceError::Denied { .. }) => found.push((INCOMPLETE, error.to_string())),
-            Err(error) => return Err(error),
-        }
+        found.extend(losses::valid_tags(&attachments.tags).1);
+        found.extend(losses::lost_grants(bucket, key, version).await?);
         Ok(found)
     }
 }
 
 impl Scan<'_> {
     async fn add_key(&mut self, key: &str, versions: KeyVersions) -> Result<(), SourceError> {
-        let findings = &mut self.survey.findings;
+        if let Some((reason, cause)) = losses::lost_history(&versions, self.survey.is_versioned) {
+            self.survey.findings.add_item(reason, &cause, key);
+        }
         let versions = match versions {
             KeyVersions::Listed(versions) => versions,
-            KeyVersions::Hidden(current) => {
-                if self.survey.is_versioned {
-                    let cause =
-                        "the source's lists hide it, so its older versions and delete markers can't be found";
-                    findings.add_item(INCOMPLETE, cause, key);
-                }
-                Vec::from_iter(current)
-            }
-            KeyVersions::TooLarge => {
-                let cause = format!("it has more than {KEY_VERSIONS_MAX} versions, which are not counted");
-                findings.add_item(NOT_COPIED, &cause, key);
-                return Ok(());
-            }
+            KeyVersions::Hidden(current) => Vec::from_iter(current),
+            KeyVersions::TooLarge => return Ok(()),
         };
-        let limit = self.checker.cx.host.clock.now().plus_millis(CLOCK_SKEW_MILLIS);
+        let limit = self.checker.cx.host.clock.now().plus_millis(SKEW_MILLIS_MAX);
         let mut latest = Timestamp(0);
         for version in versions.into_iter().rev() {
             self.count(&version);
@@ -139,8 +112,8 @@ impl Scan<'_> {
                 self.add(key, &version, (DATE_SHIFTED, String::new()));
             }
             latest = latest.max(version.modified);
-            if !matches!(version.storage_class.as_str(), "" | "STANDARD") {
-                self.add(key, &version, (STORAGE_CLASS, version.storage_class.clone()));
+            if let Some(note) = losses::changed_class(&version) {
+                self.add(key, &version, note);
             }
             if !version.is_delete_marker {
                 self.pending.push((key.to_owned(), version));
@@ -181,24 +154,6 @@ impl Scan<'_> {
         }
         Ok(())
     }
-
-    async fn add_uploads(&mut self) -> Result<(), SourceError> {
-        let (findings, cause) =
-            (&mut self.survey.findings, "an unfinished upload; complete or abort it at the source");
-        match self.bucket.open_uploads().await {
-            Ok(uploads) => {
-                uploads.keys.iter().for_each(|key| findings.add_item(NOT_COPIED, cause, key));
-                if uploads.has_more {
-                    findings.add(NOT_COPIED, "further unfinished uploads");
-                }
-            }
-            Err(error @ SourceError::Denied { .. }) => {
-                findings.add(NOT_COPIED, &format!("unfinished uploads: {error}"));
-            }
-            Err(error) => return Err(error),
-        }
-        Ok(())
-    }
 }
 
 /// Why Esker can't store a version under its key, id and ETag.
@@ -206,13 +161,7 @@ fn refusal(key: &str, version: &SourceVersion) -> Option<String> {
     if let Err(error) = ObjectKey::parse(key) {
         return Some(error.to_string());
     }
-    if !VersionId::parse_any(&version.id).is_ok_and(|id| id.to_string() == version.id) {
-        return Some("its version ID is too long or has invalid characters".to_owned());
-    }
-    // Delete markers have no ETag, and some stores list none for folders.
-    let needs_etag = version.size > 0 || !version.etag.is_empty();
-    (needs_etag && ETag::parse_any(&version.etag).is_err())
-        .then(|| "its ETag is missing or invalid".to_owned())
+    losses::version_id(version).and_then(|_| losses::etag(version)).err().map(|error| error.to_string())
 }
 
 #[cfg(test)]
