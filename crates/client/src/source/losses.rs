@@ -23,7 +23,13 @@ pub fn lost_history(versions: &KeyVersions, is_versioned: bool) -> Option<Findin
             NOT_COPIED,
             format!("it has more than {KEY_VERSIONS_MAX} versions, or 64 MiB of their IDs and tags"),
         )),
-        KeyVersions::Hidden(_) => {
+        // Nothing of it is stored, so only the job that was given its name can report it.
+        KeyVersions::Hidden(None) => {
+            let detail =
+                "the source's lists hide it, and it is deleted, so none of its versions can be found";
+            Some((NOT_COPIED, detail.to_owned()))
+        }
+        KeyVersions::Hidden(Some(_)) => {
             let detail =
                 "the source's lists hide it, so its older versions and delete markers can't be found";
             is_versioned.then(|| (INCOMPLETE, detail.to_owned()))
@@ -116,6 +122,17 @@ pub async fn lost_uploads(source: &dyn SourceBucket) -> Result<Vec<(String, Find
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    // import 25
+    #[test]
+    fn a_hidden_key_that_is_deleted_counts_as_not_copied() {
+        let reason = |current, is_versioned| {
+            lost_history(&KeyVersions::Hidden(current), is_versioned).map(|(reason, _)| reason)
+        };
+        assert_eq!(reason(None, true), Some(NOT_COPIED));
+        assert_eq!(reason(Some(SourceVersion::default()), true), Some(INCOMPLETE));
+        assert_eq!(reason(Some(SourceVersion::default()), false), None);
+    }
 
     // import 8
     #[test]
