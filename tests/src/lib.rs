@@ -9,6 +9,7 @@
 )]
 
 pub mod applications;
+pub mod archive;
 pub mod balancer;
 pub mod bucket;
 pub mod cluster;

@@ -1,5 +1,6 @@
 //! `esker import` as a command: its flags, results and exit codes, with another Esker as the source.
 
+use e2e::archive::zip;
 use e2e::digest::{base64, md5_base64};
 use e2e::http::send;
 use e2e::program::{Finished, esker_aws, run};
@@ -158,6 +159,29 @@ fn removals_and_losses_need_consent_and_a_finished_bucket_is_skipped() {
     assert!(again.contains("skipped") && again.contains("esker lifecycle resume logs"), "{again}");
     assert_eq!(stores.states("copy", 0), ["already-finished"]);
     assert_eq!(stores.states("copy logs", 1), ["failed"]);
+}
+
+// import 7, 26
+#[test]
+fn a_loss_that_only_the_export_shows_keeps_the_bucket_filling() {
+    let (stores, dir) = (Stores::start(Options::default()), scratch_dir());
+    stores.put("/logs", "");
+    stores.import("copy", 0);
+    send(&stores.source, Request::new("POST", "/logs/open?uploads")).expect_status(200);
+    let (export, quota) = (dir.path().join("export.zip"), r#"{"quota":1,"quotatype":"fifo"}"#);
+    std::fs::write(&export, zip([("logs/quota.json".to_owned(), quota.to_owned())]))
+        .expect("the directory is ours");
+    let finish = format!("finish --bucket-export {}", export.display());
+    let refused = stores.import(&finish, 1).stdout;
+    assert!(refused.contains("fifo") && refused.contains("unfinished upload"), "{refused}");
+
+    let uploads = send(&stores.source, Request::new("GET", "/logs?uploads")).elements("UploadId");
+    send(&stores.source, Request::new("DELETE", &format!("/logs/open?uploadId={}", uploads[0])))
+        .expect_status(204);
+    assert_eq!(stores.states(&finish, 1), ["not-finished"]);
+    assert_eq!(stores.states(&format!("{finish} --detach"), 1), ["not-finished"]);
+    assert_eq!(stores.status("PUT", "/logs/a"), 409);
+    assert_eq!(stores.states(&format!("{finish} --accept-losses"), 1), ["finished"]);
 }
 
 // import 1

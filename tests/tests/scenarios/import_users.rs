@@ -6,7 +6,6 @@ use e2e::request::{Request, encode};
 use e2e::server::{ACCESS_KEY, Options, Server, esker, scratch_dir};
 use e2e::sigv4::Signer;
 use serde_json::{Value, json};
-use std::io::Write as _;
 
 const SECRET: &str = "8 ch&r+%";
 /// The statuses of a key's GET, PUT and DELETE of an object.
@@ -65,16 +64,10 @@ impl Export {
     }
 
     fn zip(&self) -> Vec<u8> {
-        let mut archive = rawzip::ZipArchiveWriter::new(Vec::new());
-        for (name, content) in self.0.as_object().expect("an object") {
-            let (mut entry, config) =
-                archive.new_file(format!("iam-assets/{name}.json")).start().expect("in memory");
-            let mut writer = config.wrap(&mut entry);
-            writer.write_all(content.to_string().as_bytes()).expect("in memory");
-            let (_, descriptor) = writer.finish().expect("in memory");
-            entry.finish(descriptor).expect("in memory");
-        }
-        archive.finish().expect("in memory")
+        let files = self.0.as_object().expect("an object").iter();
+        e2e::archive::zip(
+            files.map(|(name, content)| (format!("iam-assets/{name}.json"), content.to_string())),
+        )
     }
 
     /// Runs the command, and checks that it prints no secret.

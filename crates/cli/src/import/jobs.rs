@@ -141,9 +141,17 @@ impl Runner<'_> {
         if !self.copy_hidden_keys(&request, outcome).await? {
             return Ok(());
         }
+        // The job knows nothing of the losses that --keys and --bucket-export have shown, so it would open the bucket. A
+        // verification names the others, which --accept-losses would accept too.
+        let is_refused = action == Action::Finish && outcome.findings.has_losses() && !request.accept_losses;
+        if is_refused && self.plan.detach {
+            outcome.stop(State::NotFinished, ACCEPT_LOSSES.to_owned());
+            return Ok(());
+        }
         let (kind, state) = match action {
             Action::Copy => (import::COPY, State::Copied),
             Action::Verify => (import::VERIFY, State::Verified),
+            Action::Finish if is_refused => (import::VERIFY, State::NotFinished),
             Action::Finish => (import::FINISH, State::Finished),
         };
         let job = self.start(kind, request, outcome).await?;
@@ -181,24 +189,18 @@ impl Runner<'_> {
 
     /// Returns whether the bucket's own job may follow. A bucket has one job at a time, so even `--detach` waits for these.
     async fn copy_hidden_keys(&self, request: &ImportRequest, outcome: &mut Outcome) -> Result<bool, Error> {
-        let mut is_complete = true;
         for keys in hidden_keys::batches(self.plan.options.keys(&outcome.bucket)) {
             let job = self.start(import::COPY, ImportRequest { keys, ..request.clone() }, outcome).await?;
             let job = self.follow(job, outcome).await?;
             // The bucket's own job reports everything else again, but it can't know of a hidden key that is missing here.
             for failure in job.failures.into_iter().filter(|failure| failure.reason == import::NOT_COPIED) {
-                is_complete = false;
                 outcome.findings.add_failure(failure);
             }
             if job.state != JobStatus::Done {
                 return Ok(false);
             }
         }
-        let is_refused = self.plan.action == Action::Finish && !is_complete && !request.accept_losses;
-        if is_refused {
-            outcome.stop(State::NotFinished, ACCEPT_LOSSES.to_owned());
-        }
-        Ok(!is_refused)
+        Ok(true)
     }
 
     async fn start(&self, kind: &str, options: ImportRequest, outcome: &mut Outcome) -> Result<Job, Error> {
