@@ -74,10 +74,9 @@ pub(super) async fn run(cx: &Context, source: &Source, mut plan: Plan) -> Result
         done = stream::iter(tasks).buffer_unordered(concurrency).try_collect::<()>() => done.map(|()| None)?,
         _ = interrupt.recv() => Some(INTERRUPTED.to_owned()),
     };
-    if interruption.is_some() && !runner.plan.detach {
-        for outcome in outcomes.iter().filter(|outcome| outcome.state == State::Running) {
-            runner.print(outcome)?;
-        }
+    // After an interruption. This includes a bucket that was just opened, whose losses no later command would name.
+    for outcome in outcomes.iter().filter(|outcome| !outcome.is_settled) {
+        runner.print(outcome)?;
     }
     outcomes.sort_by(|a, b| a.bucket.cmp(&b.bucket));
     Ok(outcome::report(&source.url(), &outcomes, interruption))
@@ -107,6 +106,7 @@ impl Runner<'_> {
             Err(error) if error.is("OperationAborted") => outcome.stop(State::NotStarted, error.to_string()),
             Err(error) => outcome.stop(State::Failed, error.to_string()),
         }
+        outcome.is_settled = true;
         self.buckets_left.set(self.buckets_left.get() - 1);
         self.print(outcome)
     }

@@ -49,6 +49,9 @@ pub(super) struct Outcome {
     pub(super) lifecycle: Option<Value>,
     #[serde(skip)]
     pub(super) lifecycle_text: String,
+    /// Whether the command has nothing more to do for it, and has printed it.
+    #[serde(skip)]
+    pub(super) is_settled: bool,
 }
 
 impl Outcome {
