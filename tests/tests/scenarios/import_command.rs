@@ -184,6 +184,31 @@ fn a_loss_that_only_the_export_shows_keeps_the_bucket_filling() {
     assert_eq!(stores.states(&format!("{finish} --accept-losses"), 1), ["finished"]);
 }
 
+// import 6
+#[test]
+fn a_running_verification_counts_the_versions_that_it_has_compared() {
+    let stores = Stores::start(Options::default());
+    stores.put("/logs", "");
+    stores.put(
+        "/logs?versioning",
+        "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>",
+    );
+    // Delete markers fill the first step, and the rate keeps the second from ending.
+    let keys: Vec<String> = (0..950).map(|number| format!("<Object><Key>{number}</Key></Object>")).collect();
+    let xml = format!("<Delete>{}</Delete>", keys.concat());
+    let request = Request::new("POST", "/logs?delete").header("content-md5", &md5_base64(xml.as_bytes()));
+    send(&stores.source, request.body(xml.as_str())).expect_status(200);
+    stores.put("/logs/z", &"x".repeat(10_000));
+    stores.import("copy", 0);
+
+    let id = stores.import("verify --data --rate 1B/s --detach", 0).stdout;
+    let counted = eventually("the first step's count", Duration::from_secs(60), || {
+        let shown = esker_aws(&stores.target, &["job", "show", id.trim()]).success();
+        shown.contains("compared   950\n").then_some(()).ok_or(shown)
+    });
+    assert_eq!(counted, Ok(()));
+}
+
 // import 1
 #[test]
 fn jobs_outlive_the_command_and_more_buckets_than_jobs_are_copied_in_turn() {

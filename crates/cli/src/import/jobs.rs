@@ -5,6 +5,7 @@ use super::options::Options;
 use super::outcome::{self, Outcome, State};
 use super::source::Source;
 use crate::context::Context;
+use crate::format::counted;
 use crate::report::{Format, Report};
 use crate::{Error, job, lifecycle, terminal};
 use esker_client::api::import::{self, ImportRequest};
@@ -64,7 +65,8 @@ pub(super) async fn run(cx: &Context, source: &Source, mut plan: Plan) -> Result
         client: cx.client.clone().with_policy(Policy::BULK),
         source,
         plan,
-        progress: terminal::progress(None, "changes"),
+        progress: terminal::progress(None, "versions compared"),
+        changes: Cell::new(0),
         buckets_left: Cell::new(buckets.len()),
     };
     let mut outcomes: Vec<Outcome> = buckets.iter().map(|bucket| Outcome::new(bucket)).collect();
@@ -87,6 +89,13 @@ fn imports(job: &Job, bucket: &str) -> bool {
         && job.parameters.get("bucket").is_some_and(|name| name == bucket)
 }
 
+/// Raises the highest count that was seen, and returns by how much.
+fn growth(seen: &mut u64, count: u64) -> u64 {
+    let more = count.saturating_sub(*seen);
+    *seen += more;
+    more
+}
+
 struct Runner<'a> {
     cx: &'a Context,
     /// Patient, since a start waits for the source.
@@ -94,6 +103,7 @@ struct Runner<'a> {
     source: &'a Source,
     plan: Plan,
     progress: ProgressBar,
+    changes: Cell<u64>,
     buckets_left: Cell<usize>,
 }
 
@@ -213,11 +223,14 @@ impl Runner<'_> {
 
     /// Waits until a job stops. Unless it is done, the outcome says why.
     async fn follow(&self, job: Job, outcome: &mut Outcome) -> Result<Job, Error> {
-        let before = outcome.changed;
+        let (mut changed, mut compared) = (0, 0);
         let mut observe = |job: &Job| {
-            self.progress.set_message(format!("changes; buckets left: {}", self.buckets_left.get()));
-            self.progress.inc((before + job.changed).saturating_sub(outcome.changed));
-            outcome.changed = before + job.changed;
+            let more = growth(&mut changed, job.changed);
+            outcome.changed += more;
+            self.changes.set(self.changes.get() + more);
+            let (changes, left) = (counted(self.changes.get(), "change", "changes"), self.buckets_left.get());
+            self.progress.set_message(format!("versions compared, {changes}; buckets left: {left}"));
+            self.progress.inc(growth(&mut compared, job.compared.unwrap_or_default()));
         };
         let job = job::follow(&self.client, job, &mut observe).await?;
         observe(&job);

@@ -268,6 +268,7 @@ fn details(job: &Job) -> String {
         ("subject", Some(job.subject()).filter(|subject| !subject.is_empty())),
         ("started", job.created.clone()),
         ("by", job.creator.clone()),
+        ("compared", job.compared.map(|versions| versions.to_string())),
         ("changed", count(job.changed)),
         ("remaining", job.remaining.map(|left| left.to_string())),
         ("failed", count(job.failed)),

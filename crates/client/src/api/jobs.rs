@@ -32,6 +32,9 @@ pub struct Job {
     pub failed: u64,
     /// How many are left to do, if that is known.
     pub remaining: Option<u64>,
+    /// How many versions an import has compared with its source. `import-finish` compares each twice.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub compared: Option<u64>,
     /// Some of the items that it had to leave.
     pub failures: Vec<JobFailure>,
     /// The actions that its kind and state allow, of `pause`, `resume` and `cancel`.

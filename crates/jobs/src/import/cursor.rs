@@ -44,9 +44,17 @@ pub(super) struct Cursor {
     pub(super) removable: u64,
     /// How many versions the job had changed when its first pass ended.
     pub(super) changed_by_first_pass: u64,
+    /// How many versions its passes have compared.
+    #[serde(default)]
+    pub(super) compared: u64,
     is_second_pass: bool,
     has_losses: bool,
     pub(super) is_changing: bool,
+}
+
+/// The progress of the job with this cursor; none unless it is an import that has taken a step.
+pub(crate) fn compared(cursor: &str) -> Option<u64> {
+    serde_json::from_str::<Cursor>(cursor).ok().map(|cursor| cursor.compared)
 }
 
 /// What follows a step.

@@ -23,7 +23,7 @@ mod sources;
 mod start;
 mod transfers;
 
-pub(crate) use cursor::Goal;
+pub(crate) use cursor::{Goal, compared};
 pub(crate) use pass::{StepContext, step};
 pub(crate) use request::{open_keys, parse_request, seal_keys};
 pub use sources::{HttpSources, ImportSource, Sources};

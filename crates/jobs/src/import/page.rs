@@ -46,7 +46,7 @@ impl KeyPair {
     }
 
     /// The number of versions on the larger side, and the source's bytes.
-    fn weight(&self) -> (usize, u64) {
+    pub(super) fn weight(&self) -> (usize, u64) {
         let Some(KeyVersions::Listed(versions)) = &self.source else { return (self.local.len().max(1), 0) };
         let bytes = versions.iter().fold(0_u64, |sum, version| sum.saturating_add(version.size));
         (versions.len().max(self.local.len()), bytes)

@@ -61,7 +61,9 @@ async fn attempt(cx: StepContext<'_>) -> Result<(StepEnd, Option<CommandBody>), 
     let pass = Pass { cx, mode, bucket, transfers, report: Report::default() };
     let stage = match &cursor.stage {
         Stage::Settings => pass.settings().await.map(|()| Some(Stage::Keys(None)))?,
-        Stage::Keys(after) => pass.page(after.as_deref(), &mut cursor.removable).await?,
+        Stage::Keys(after) => {
+            pass.page(after.as_deref(), &mut cursor.removable, &mut cursor.compared).await?
+        }
         Stage::Uploads => pass.uploads().await.map(|()| None)?,
     };
     if stage.is_none() && cx.goal == Goal::Finish {
@@ -107,7 +109,12 @@ impl Pass<'_> {
     }
 
     /// Returns the stage that follows.
-    async fn page(&self, after: Option<&str>, removable: &mut u64) -> Result<Option<Stage>, Fault> {
+    async fn page(
+        &self,
+        after: Option<&str>,
+        removable: &mut u64,
+        compared: &mut u64,
+    ) -> Result<Option<Stage>, Fault> {
         let StepContext { filler, request, .. } = self.cx;
         if !request.keys.is_empty() {
             self.keys(Page::of_keys(filler, &request.keys).await?.pairs, removable).await?;
@@ -121,6 +128,7 @@ impl Pass<'_> {
             Mode::Copy | Mode::Confirm => Reads::Missing,
         };
         let Page { pairs, has_more } = Page::read(self.source(), filler, boundary, after, reads).await?;
+        *compared += pairs.iter().map(|pair| pair.weight().0 as u64).sum::<u64>();
         let last = pairs.last().map(|pair| pair.key.clone());
         self.keys(pairs, removable).await?;
         Ok(Some(if has_more { Stage::Keys(last) } else { Stage::Uploads }))

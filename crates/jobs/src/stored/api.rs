@@ -201,6 +201,7 @@ fn describe(record: JobRecord) -> Job {
         changed: record.changed,
         failed: record.failed,
         remaining: None,
+        compared: crate::import::compared(&record.cursor),
         failures: failures
             .map(|it| JobFailure { reason: it.reason, count: it.count, items: it.items })
             .collect(),

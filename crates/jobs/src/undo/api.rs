@@ -164,6 +164,7 @@ fn describe(bucket: &BucketName, job: &UndoJob) -> Result<Job, S3Error> {
             .planned
             .filter(|_| !state.has_ended())
             .map(|all| all.saturating_sub(changed + failed)),
+        compared: None,
         failures: left.into_iter().filter(|(count, _)| *count > 0).map(failure).collect(),
         actions: actions(state),
     })
