@@ -105,6 +105,13 @@ fn a_check_counts_and_names_what_a_copy_would_lose_and_writes_nothing() {
     let encrypted = Request::new("PUT", "/logs/a").header("x-amz-server-side-encryption", "AES256");
     send(&stores.source, encrypted.body("123")).expect_status(200);
     send(&stores.source, Request::new("DELETE", "/logs/a")).expect_status(204);
+    let default = "<ApplyServerSideEncryptionByDefault><SSEAlgorithm>AES256</SSEAlgorithm></ApplyServerSideEncryptionByDefault>";
+    stores.put(
+        "/logs?encryption",
+        &format!(
+            "<ServerSideEncryptionConfiguration><Rule>{default}</Rule></ServerSideEncryptionConfiguration>"
+        ),
+    );
     stores.put("/taken", "");
     assert_eq!(stores.status("PUT", "/taken"), 200);
 
@@ -123,6 +130,8 @@ fn a_check_counts_and_names_what_a_copy_would_lose_and_writes_nothing() {
     }
     assert_eq!(stores.status("PUT", "/logs/b"), 409);
     assert_eq!(stores.states("copy taken logs --unencrypted", 1), ["copied", "failed"]);
+    assert!(stores.import("verify logs", 1).stdout.contains("setting not kept"));
+    stores.import("verify logs --unencrypted", 0);
 }
 
 // import 5, 7

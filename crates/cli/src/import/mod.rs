@@ -52,6 +52,9 @@ pub(crate) enum ImportCommand {
         /// Also reads and compares all data
         #[arg(long)]
         data: bool,
+        /// Accepts that the copy was made with --unencrypted
+        #[arg(long)]
+        unencrypted: bool,
         #[command(flatten)]
         job: JobArgs,
     },
@@ -108,8 +111,8 @@ pub(crate) async fn run(cx: &Context, command: ImportCommand) -> Result<Report, 
             plan.request.accept_losses = accept_losses;
             (source, plan)
         }
-        ImportCommand::Verify { source, data, job: JobArgs { rate, detach } } => {
-            let request = ImportRequest { data, rate, ..ImportRequest::default() };
+        ImportCommand::Verify { source, data, unencrypted, job: JobArgs { rate, detach } } => {
+            let request = ImportRequest { data, unencrypted, rate, ..ImportRequest::default() };
             (source, Plan { action: Action::Verify, request, options: Options::default(), detach })
         }
     };
