@@ -63,7 +63,6 @@ fn leaders_are_killed_again_and_again_and_writes_go_on_soon() {
 }
 
 #[test]
-#[ignore = "only with --long: killing each of three nodes in turn checks the same"]
 fn any_two_of_five_nodes_may_be_dead() {
     let options = Options::nodes(5).args(&["--replicas", "5", "--voters", "5"]);
     let mut trial = Trial::start("five nodes, two killed", options);
