@@ -78,7 +78,7 @@ impl S3Bucket {
     ) -> Result<Attachments, SourceError> {
         let tags = self.request_tags(key, version).await?;
         let mut lock = VersionLock::default();
-        if self.has_lock {
+        if self.has_lock.load(Ordering::Relaxed) {
             let retention = self.subresource(key, version, RETENTION).await?;
             let hold = self.subresource(key, version, LEGAL_HOLD).await?;
             let fields = [retention.field("Mode"), retention.field("RetainUntilDate"), hold.field("Status")];

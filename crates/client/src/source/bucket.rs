@@ -13,7 +13,7 @@ use esker_s3::xml::Element;
 use esker_types::{ByteRange, Timestamp};
 use futures::stream::{self, Stream, StreamExt as _, TryStreamExt as _};
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 /// How the store lists a bucket.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -26,14 +26,15 @@ pub(super) enum ListStyle {
     Objects,
 }
 
-/// A bucket that is read through a [`Client`]. Connect again for each pass, since Object Lock can be enabled at any time.
+/// A bucket that is read through a [`Client`].
 #[derive(Clone, Debug)]
 pub struct S3Bucket {
     pub(super) client: Client,
     pub(super) name: String,
     pub(super) product: Product,
     pub(super) style: ListStyle,
-    pub(super) has_lock: bool,
+    /// Object Lock can be enabled at any time, so this follows each request for its configuration. A pass begins with one.
+    pub(super) has_lock: Arc<AtomicBool>,
     pub(super) has_acls: bool,
     /// Whether explicit requests for a version's tags and lock have succeeded. Until then, their absence from a list or from
     /// headers may be due to a missing permission.
@@ -50,7 +51,7 @@ impl S3Bucket {
             name: name.to_owned(),
             product,
             style,
-            has_lock: false,
+            has_lock: Arc::default(),
             has_acls: product != Product::Minio,
             may_read_attachments: Arc::default(),
         };
@@ -61,7 +62,7 @@ impl S3Bucket {
                     .to_owned(),
             ));
         }
-        bucket.has_lock = bucket.document(Configuration::ObjectLock).await?.is_some();
+        bucket.configuration(Configuration::ObjectLock).await?;
         // This only saves requests, so a failure does no harm.
         if bucket.has_acls
             && let Ok(Some(document)) = bucket.document(Configuration::OwnershipControls).await
@@ -131,7 +132,13 @@ impl SourceBucket for S3Bucket {
     }
 
     async fn configuration(&self, kind: Configuration) -> Result<Option<Bytes>, SourceError> {
-        self.document(kind).await
+        let document = self.document(kind).await?;
+        let shows_lock = kind == Configuration::ObjectLock && document.is_some();
+        if shows_lock && !self.has_lock.swap(true, Ordering::Relaxed) {
+            // So far only the permission for tags has been tried.
+            self.may_read_attachments.store(false, Ordering::Relaxed);
+        }
+        Ok(document)
     }
 
     async fn open_uploads(&self) -> Result<OpenUploads, SourceError> {

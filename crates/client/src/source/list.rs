@@ -17,6 +17,7 @@ use esker_s3::printable::printable;
 use esker_s3::times::parse_http_date;
 use esker_s3::xml::Element;
 use esker_types::Timestamp;
+use std::sync::atomic::Ordering;
 
 /// A page of this size stays within the XML parser's limit on elements, however much metadata its versions have.
 const SMALL_PAGE_ENTRIES: usize = 100;
@@ -70,8 +71,8 @@ impl S3Bucket {
             false => ("ListBucketResult", "s3:ListBucket"),
         };
         // Esker's list metadata has no locks, so a locked version would look unlocked.
-        let is_complete =
-            self.product == Product::Minio || (self.product == Product::Esker && !self.has_lock);
+        let is_complete = self.product == Product::Minio
+            || (self.product == Product::Esker && !self.has_lock.load(Ordering::Relaxed));
         let metadata = is_complete.then_some("true");
         let mut document = self.client.xml(listing.request().query_some("metadata", metadata), root).await;
         if metadata.is_some() && matches!(document, Err(Error::Unreadable(_))) {

@@ -1,6 +1,6 @@
 //! Stores, configurations and unfinished uploads.
 
-use super::{Store, captured, minio, seaweed};
+use super::{Store, captured, minio, seaweed, version};
 use esker_client::source::{
     Configuration, Product, S3Bucket, SourceBucket as _, SourceError, buckets, product,
 };
@@ -73,4 +73,31 @@ async fn uploads_without_a_date_are_listed() {
     let (store, bucket) = seaweed().await;
     store.follow(&[("?uploads", "weed uploads")]);
     assert_eq!(bucket.open_uploads().await.unwrap().keys, ["up/load"]);
+}
+
+// import 21
+#[tokio::test(start_paused = true)]
+async fn locks_are_requested_once_a_pass_finds_object_lock_enabled() {
+    let (store, client) = Store::new(&[]);
+    store.answer_with(|line| {
+        let mut reply = captured(if line.contains("?versions") { "minio empty" } else { "501" });
+        reply.headers_mut().insert("server", http::HeaderValue::from_static("Esker"));
+        reply
+    });
+    let bucket = S3Bucket::connect(client, "b").await.unwrap();
+    let plain = version(&store, &bucket, "plain", "minio list plain").await;
+    assert!(store.requests()[0].contains("metadata=true"));
+    store.follow(&[("&tagging", "minio no tags")]);
+    bucket.attachments("plain", &plain).await.unwrap();
+
+    store.follow(&[("?object-lock", "minio lock")]);
+    bucket.configuration(Configuration::ObjectLock).await.unwrap();
+    version(&store, &bucket, "plain", "minio list plain").await;
+    assert!(!store.requests()[0].contains("metadata=true"));
+    store.follow(&[
+        ("&tagging", "minio no tags"),
+        ("&retention", "minio retention"),
+        ("&legal-hold", "minio legal-hold"),
+    ]);
+    assert!(bucket.attachments("plain", &plain).await.unwrap().lock.retention.is_some());
 }
