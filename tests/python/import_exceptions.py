@@ -53,16 +53,17 @@ def keys_that_the_list_hides_are_copied_when_they_are_named(source: Store, bucke
     source.put(bucket, "a", "hides its folder")
     old = source.put(bucket, "a/b", "old")
     assert [it.key for it in source.versions(bucket)] == ["a"], "this MinIO hides nothing"
-    assert "--keys" in run_import("check", source, bucket).output
+    for verb in ["check", "copy"]:
+        assert "--keys" in run_import(verb, source, bucket).output
     (search,) = (block for block in code_blocks("import.md", "text") if "xl.meta" in block)
     hidden = run(["sh", "-ec", search.replace("/mnt/minio", "minio-data")], {}).stdout
     assert hidden == f"{bucket}/a/b\n", hidden
     Path("hidden.txt").write_text(hidden)
     # Its older versions can't be found, which counts as a loss.
-    assert "a/b" in run_import("copy", source, f"{bucket} --keys hidden.txt", code=1).output
+    assert "a/b" in json.dumps(outcome("copy", source, f"{bucket} --keys hidden.txt", code=1)["losses"])
     new = source.put(bucket, "a/b", "new")
     # A key that the list lacks has not been removed, so even --yes leaves it (import 5).
-    run_import("finish", source, f"{bucket} --yes --accept-losses", code=1)
+    assert "--keys" in run_import("finish", source, f"{bucket} --yes --accept-losses", code=1).output
     assert [it.id for it in esker.versions(bucket, "a/b")] == [new, old]
     assert esker.ok("GET", f"/{bucket}/a/b?versionId={old}").body == b"old"
 

@@ -9,6 +9,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 const FILE_BYTES_MAX: u64 = 16 << 20;
+/// No request can find such keys, so this is all that can be said.
+pub(super) const NOTE: &str = "while an object a exists, MinIO does not list keys such as a/b, so they are neither counted nor \
+                               copied; if you have any, name them with --keys FILE before finish";
 
 /// Keys by their bucket.
 pub(super) type HiddenKeys = BTreeMap<String, BTreeSet<String>>;

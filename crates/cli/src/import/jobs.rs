@@ -49,6 +49,9 @@ pub(super) async fn run(cx: &Context, source: &Source, mut plan: Plan) -> Result
     let unfinished = job::read_all(&cx.client, None, false).await?.jobs;
     let mut buckets = source.buckets().await?;
     plan.options.warn_of_unused_keys(&buckets);
+    if plan.action != Action::Verify && source.may_be_minio().await {
+        terminal::note(&format!("esker: note: {}", hidden_keys::NOTE));
+    }
     // Replacing the jobs of an earlier command first makes room for the other buckets.
     buckets.sort_by_key(|bucket| !unfinished.iter().any(|job| imports(job, bucket)));
     // Each job enforces its own rate.

@@ -4,12 +4,14 @@ use crate::Error;
 use crate::location::whole_bucket;
 use clap::Args;
 use esker_client::api::import::ImportRequest;
-use esker_client::source::{SourceError, buckets};
+use esker_client::source::{Product, SourceError, buckets, product};
 use esker_client::{Client, Overrides, Policy, Target, text_file};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 const CA_BYTES_MAX: u64 = 1 << 20;
+const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
 const NO_KEYS: &str = "the source's keys are missing; pass --source-profile NAME, or set both ESKER_SOURCE_ACCESS_KEY and \
                        ESKER_SOURCE_SECRET_KEY";
 
@@ -122,6 +124,12 @@ impl Source {
             )));
         }
         Ok(names)
+    }
+
+    /// True also if the source does not answer at once, since only the nodes need to reach it.
+    pub(super) async fn may_be_minio(&self) -> bool {
+        let client = self.client.clone().with_policy(Policy::once(PROBE_TIMEOUT));
+        matches!(product(&client).await, Ok(Product::Minio) | Err(_))
     }
 
     /// A request with these options, and with keys that are valid now.

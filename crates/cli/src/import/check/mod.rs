@@ -4,6 +4,7 @@ mod settings;
 mod versions;
 
 use super::findings::Findings;
+use super::hidden_keys;
 use super::options::Options;
 use super::source::Source;
 use crate::context::Context;
@@ -18,10 +19,6 @@ use esker_s3::printable::printable;
 use esker_types::BucketName;
 use serde::Serialize;
 use serde_json::json;
-
-/// No request can find such keys, so this is all that can be said (import 25).
-const HIDDEN_KEYS: &str = "while an object a exists, MinIO does not list keys such as a/b, so they are neither counted nor \
-                           copied; if you have any, name them with --keys FILE";
 
 #[derive(Clone, Copy, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
@@ -101,7 +98,7 @@ pub(super) async fn run(cx: &Context, source: &Source, options: &Options) -> Res
 
 fn report(source: &str, product: Product, surveys: &[Survey]) -> Report {
     let total = surveys.iter().fold(Size::default(), |total, survey| total.plus(survey.size));
-    let notes = Vec::from_iter((product == Product::Minio).then_some(HIDDEN_KEYS));
+    let notes = Vec::from_iter((product == Product::Minio).then_some(hidden_keys::NOTE));
     let mut text = format!("\n{}: {}\n", counted(surveys.len() as u64, "bucket", "buckets"), total.text());
     text.extend(notes.iter().map(|note| format!("note: {note}\n")));
     let report =
