@@ -6,9 +6,9 @@ use crate::support::source::URL;
 use crate::support::world::NOW;
 use crate::support::{Fault, Keys, Reply, World};
 use esker_client::source::{Configuration, NULL_ID, SourceEncryption, SourceVersion};
-use esker_index::command::{CommandBody, FinishFilling, Guard};
+use esker_index::command::{CommandBody, FinishFilling, Guard, RecordLoss};
 use esker_index::query::ListJobs;
-use esker_index::records::JobState;
+use esker_index::records::{JobState, LossState};
 use esker_objects::key_ring::MasterKey;
 use esker_s3::ErrorCode;
 use esker_s3::md5::Md5;
@@ -157,6 +157,22 @@ async fn a_transient_error_that_persists_is_no_loss_to_accept() {
     tokio::time::resume();
     assert_paused(&stopped(&world, &Keys::root(), &id).await, "the connection was reset");
     assert_filling(&world).await;
+}
+
+// import 6, 7
+#[tokio::test]
+async fn data_that_is_known_to_be_lost_keeps_the_bucket_filling_until_it_is_back() {
+    let world = world().await;
+    assert_done(import(&world, "copy", &[]).await);
+    let (blob, _) = world.storage.blobs()[0];
+    let flip_a_bit = || world.storage.change(blob, |bytes| bytes[7] ^= 1);
+    flip_a_bit();
+    let accept = RecordLoss { state: LossState::Accepted, blobs: vec![blob] };
+    world.objects.metadata.propose(blob.data.group(), accept.into(), None).await.unwrap();
+    assert_eq!(import(&world, "finish", &[]).await["failed"], 1);
+    assert_filling(&world).await;
+    flip_a_bit();
+    assert_done(import(&world, "finish", &[]).await);
 }
 
 // import 3, 5

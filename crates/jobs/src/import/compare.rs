@@ -10,8 +10,8 @@ use esker_client::api::import::DIFFERS;
 use esker_client::source::losses::{lost_grants, lost_properties, part_sizes, valid_tags};
 use esker_client::source::{Attachments, Description, SourceEncryption, SourceVersion};
 use esker_index::command::{CommandBody, Governance, PutLegalHold, PutRetention, PutTags};
-use esker_index::query::{Detail, VersionAnswer};
-use esker_index::records::{ManifestRecord, ObjectRecord};
+use esker_index::query::{Detail, GetLoss, VersionAnswer};
+use esker_index::records::{LossState, ManifestBody, ManifestRecord, ObjectRecord};
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::ObjectKey;
 
@@ -63,7 +63,7 @@ impl Pass<'_> {
         Ok(findings)
     }
 
-    /// Compares all properties of an object, and its bytes if that was asked for or no ETag vouches for them.
+    /// Compares all properties of an object, and its bytes if that was asked for, no ETag vouches for them, or they may be lost.
     pub(super) async fn compare(
         &self,
         key: &ObjectKey,
@@ -79,7 +79,9 @@ impl Pass<'_> {
         let mut differing = differences(&description, object, answer.manifest.as_ref());
         let is_unchecked = self.mode == Mode::Confirm && !is_etag_md5(&object.etag, &description);
         if version.size > 0
-            && (self.cx.request.data || is_unchecked)
+            && (self.cx.request.data
+                || is_unchecked
+                || self.has_recorded_loss(answer.manifest.as_ref()).await?)
             && !self.has_same_bytes(key, version, answer).await?
         {
             differing.push("bytes");
@@ -90,6 +92,20 @@ impl Pass<'_> {
         // Last, since a retry of the above would no longer see what this corrects.
         findings.extend(self.follow_attachments(key, local, &description.attachments).await?);
         Ok(findings)
+    }
+
+    /// A record outlasts the data's return, so it is only a reason to read the bytes.
+    async fn has_recorded_loss(&self, manifest: Option<&ManifestRecord>) -> Result<bool, S3Error> {
+        let Some(ManifestBody::Extents(extents)) = manifest.map(|manifest| &manifest.body) else {
+            return Ok(false);
+        };
+        let metadata = &self.cx.filler.objects.metadata;
+        for extent in extents {
+            if metadata.ask(extent.data.group(), GetLoss { data: extent.data }).await? != LossState::None {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 
     async fn has_same_bytes(
@@ -140,7 +156,7 @@ fn unreadable(error: S3Error) -> Fault {
 mod tests {
     use super::*;
     use esker_client::source::Parts;
-    use esker_index::records::{ManifestBody, PartSummary};
+    use esker_index::records::PartSummary;
     use esker_s3::checksum::ChecksumState;
     use esker_types::{ChecksumAlgorithm, ETag, ObjectChecksum, StorageClass, VersionLock};
 
