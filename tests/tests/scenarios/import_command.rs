@@ -2,10 +2,11 @@
 
 use e2e::archive::zip;
 use e2e::digest::{base64, md5_base64};
-use e2e::http::send;
+use e2e::http::{send, send_unsigned};
 use e2e::program::{Finished, esker_aws, run};
 use e2e::request::Request;
 use e2e::server::{ACCESS_KEY, Options, SECRET_KEY, Server, esker, scratch_dir};
+use e2e::sigv4::Signer;
 use e2e::wait::eventually;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
@@ -191,6 +192,29 @@ fn a_loss_that_only_the_export_shows_keeps_the_bucket_filling() {
     assert_eq!(stores.states(&format!("{finish} --detach"), 1), ["not-finished"]);
     assert_eq!(stores.status("PUT", "/logs/a"), 409);
     assert_eq!(stores.states(&format!("{finish} --accept-losses"), 1), ["finished"]);
+}
+
+// import 11
+#[test]
+fn a_check_obeys_the_accounts_public_access_block_as_a_copy_does() {
+    let stores = Stores::start(Options::default());
+    stores.put("/logs", "");
+    esker_aws(&stores.source, &["bucket", "publish", "logs"]).success();
+    stores.import("check --keep-public", 0);
+
+    let identity = Request::new("POST", "/")
+        .header("content-type", "application/x-www-form-urlencoded")
+        .body("Action=GetCallerIdentity&Version=2011-06-15");
+    let identity = Signer { service: "sts", ..Signer::root(&stores.target) }.sign(identity);
+    let account = send_unsigned(&stores.target, &identity).elements("Account").remove(0);
+    let block = Request::new("PUT", "/v20180820/configuration/publicAccessBlock")
+        .header("x-amz-account-id", &account)
+        .body("<PublicAccessBlockConfiguration><BlockPublicPolicy>true</BlockPublicPolicy></PublicAccessBlockConfiguration>");
+    send(&stores.target, block).expect_status(200);
+    for verb in ["check", "copy"] {
+        let told = stores.import(&format!("{verb} --keep-public"), 1).stdout;
+        assert!(told.contains("this account's public access block"), "{verb}: {told}");
+    }
 }
 
 // import 6

@@ -5,14 +5,15 @@ use crate::Error;
 use crate::import::findings::Findings;
 use esker_access::PrincipalName;
 use esker_access::minio::{BucketOptions, ChangeKind, Origin, bucket_policy};
-use esker_client::Fields as _;
 use esker_client::api::import::{ADAPTED, SETTING_LOST};
 use esker_client::source::{Configuration, Product, S3Bucket, SourceBucket as _};
+use esker_client::{Fields as _, Method, Request, StatusCode};
 use esker_s3::S3Error;
 use esker_s3::foreign_settings::{self as foreign, Loss};
 use esker_s3::xml::read::public_access_block;
 use std::collections::BTreeSet;
 
+const ACCOUNT_BLOCK: &str = "/v20180820/configuration/publicAccessBlock";
 const CLOSED: &str =
     "policy: the bucket will be closed to all but root, until it gets a new policy after finish";
 
@@ -92,10 +93,7 @@ impl Checker<'_> {
             PrincipalName::Entity(entity) => known.contains(&entity.to_string()),
             _ => false,
         };
-        let keep_public = self.options.keep_public && !blocks_public_policy(bucket).await;
-        if self.options.keep_public && !keep_public {
-            findings.add(ADAPTED, "policy: the source's public access block overrides --keep-public");
-        }
+        let keep_public = self.options.keep_public && self.may_be_public(bucket, findings).await?;
         let translation =
             bucket_policy(text, &BucketOptions { bucket: name, origin, keep_public, exists: &exists });
         for change in &translation.changes {
@@ -112,11 +110,30 @@ impl Checker<'_> {
         Ok(())
     }
 
+    /// Whether neither this account nor the source blocks public policies.
+    async fn may_be_public(&self, bucket: &S3Bucket, findings: &mut Findings) -> Result<bool, Error> {
+        let request =
+            Request::new(Method::GET, ACCOUNT_BLOCK).header("x-amz-account-id", &self.account().await?);
+        let is_blocked_here = match self.cx.client.xml(request, "PublicAccessBlockConfiguration").await {
+            Err(error) if error.status() == Some(StatusCode::NOT_FOUND) => false,
+            block => block?.field("BlockPublicPolicy") == "true",
+        };
+        let is_blocked = is_blocked_here || blocks_public_policy(bucket).await;
+        if is_blocked {
+            let whose = if is_blocked_here { "this account's" } else { "the source's" };
+            findings.add(ADAPTED, &format!("policy: {whose} public access block overrides --keep-public"));
+        }
+        Ok(!is_blocked)
+    }
+
+    async fn account(&self) -> Result<String, Error> {
+        Ok(self.cx.client.sts("GetCallerIdentity", &[]).await?.field("Account").to_owned())
+    }
+
     /// The caller's account id, and the ARNs of its users and roles. Other accounts can't be seen, so they count as missing.
     async fn principals(&self) -> Result<BTreeSet<String>, Error> {
         let client = &self.cx.client;
-        let mut known =
-            BTreeSet::from([client.sts("GetCallerIdentity", &[]).await?.field("Account").to_owned()]);
+        let mut known = BTreeSet::from([self.account().await?]);
         for (action, list) in [("ListUsers", "Users"), ("ListRoles", "Roles")] {
             known
                 .extend(client.iam_list(action, &[], list).await?.iter().filter_map(|it| it.optional("Arn")));
