@@ -217,6 +217,26 @@ fn a_check_obeys_the_accounts_public_access_block_as_a_copy_does() {
     }
 }
 
+// import 11
+#[test]
+fn a_quota_follows_the_export_and_stays_without_one() {
+    let (stores, dir) = (Stores::start(Options::default()), scratch_dir());
+    stores.put("/logs", "");
+    let export = dir.path().join("export.zip");
+    for (exported, expected) in [(Some(5), json!(5)), (None, json!(5)), (Some(0), Value::Null)] {
+        let mut line = "copy".to_owned();
+        if let Some(bytes) = exported {
+            let file = ("logs/quota.json".to_owned(), json!({ "quota": bytes }).to_string());
+            std::fs::write(&export, zip([file])).expect("the directory is ours");
+            line = format!("copy --bucket-export {}", export.display());
+        }
+        stores.import(&line, 0);
+        let reply = send(&stores.target, Request::new("GET", "/logs?esker-usage"));
+        let usage: Value = serde_json::from_slice(&reply.body).expect("JSON");
+        assert_eq!(usage["quota"], expected, "{exported:?}");
+    }
+}
+
 // import 6
 #[test]
 fn a_running_verification_counts_the_versions_that_it_has_compared() {

@@ -52,14 +52,14 @@ impl BucketExport {
         Ok(BucketExport(buckets))
     }
 
-    /// A bucket's quota. Reports what else the export has for it.
+    /// A bucket's quota, or 0 if it has none. Reports what else the export has for it.
     pub(super) fn quota(&self, bucket: &str, findings: &mut Findings) -> Option<u64> {
         let Some(exported) = self.0.get(bucket) else {
             findings.add(SETTING_LOST, "quota, if any: the bucket is not in --bucket-export; export again");
             return None;
         };
         exported.losses.iter().for_each(|loss| findings.add(SETTING_LOST, loss));
-        exported.quota
+        Some(exported.quota.unwrap_or(0))
     }
 }
 

@@ -49,7 +49,7 @@ impl Options {
         self.keys.get(bucket).into_iter().flatten()
     }
 
-    /// The bucket's quota in `--bucket-export`. Reports what else the export has.
+    /// The bucket's quota in `--bucket-export`, or 0 if it has none there. Reports what else the export has.
     pub(super) fn quota(&self, bucket: &str, findings: &mut Findings) -> Option<u64> {
         self.export.as_ref()?.quota(bucket, findings)
     }

@@ -62,7 +62,7 @@ pub struct ImportRequest {
     pub accept_losses: bool,
     /// Also compare the bytes (import 6).
     pub data: bool,
-    /// The bucket's quota in bytes.
+    /// The bucket's quota in bytes; 0 removes it. Without a value it stays as it is.
     pub quota: Option<u64>,
     /// Copy only these keys, which the source's lists may hide (import 25). Later passes keep them up to date.
     pub keys: Vec<String>,

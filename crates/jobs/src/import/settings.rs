@@ -190,9 +190,10 @@ impl Pass<'_> {
 
     /// S3 has no quotas, so a request without one leaves the bucket's.
     async fn quota(&self) -> Result<(), Fault> {
-        let (filler, quota) = (self.cx.filler, self.cx.request.quota);
+        let Some(bytes) = self.cx.request.quota else { return Ok(()) };
+        let (filler, quota) = (self.cx.filler, (bytes > 0).then_some(bytes));
         let bucket = filler.route.bucket;
-        if quota.is_some() && filler.ask(GetUsage { bucket, limit: 0 }).await?.quota != quota {
+        if filler.ask(GetUsage { bucket, limit: 0 }).await?.quota != quota {
             self.correct("quota", PutBucketQuota { bucket, quota }.into()).await?;
         }
         Ok(())

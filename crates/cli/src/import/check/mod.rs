@@ -124,7 +124,7 @@ impl Checker<'_> {
         survey.is_versioned = self.check_settings(&bucket, &name, &mut survey.findings).await?;
         let quota = self.options.quota(&name, &mut survey.findings);
         self.check_versions(&bucket, survey).await.map_err(|error| self.source.error(error))?;
-        if let Some(quota) = quota.filter(|quota| *quota < survey.size.bytes) {
+        if let Some(quota) = quota.filter(|quota| (1..survey.size.bytes).contains(quota)) {
             survey.findings.note(&format!(
                 "it holds more than its quota of {}, so writes will be refused after finish",
                 bytes(quota)
