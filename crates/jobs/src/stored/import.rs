@@ -17,8 +17,8 @@ use std::sync::atomic::Ordering;
 
 /// The request, without the source's keys.
 const REQUEST: &str = "_request";
-/// A CA and a list of keys need more room than other kinds' parameters. An import's reasons are short, and an ended job has no
-/// cursor or secret, so all rows still fit into one message.
+/// A CA and a list of keys need more room than other kinds' parameters. With everything else at its limit too, a row has 56 KiB,
+/// or 51 KiB once the job has ended. All unfinished jobs fit into one message; for ended ones see `docs/internals/import.md`.
 const PARAMETERS_BYTES_MAX: usize = 15 * 1024;
 
 pub(super) struct Import(pub(super) Goal);
