@@ -20,6 +20,7 @@ pub mod contents;
 pub mod digest;
 pub mod faulty_bucket;
 pub mod http;
+pub mod import;
 pub mod index_files;
 pub mod kubernetes;
 pub mod load;

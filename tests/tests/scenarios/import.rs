@@ -1,64 +1,24 @@
 //! `esker import` from another Esker: what is kept, what a filling bucket refuses, and how an import fails and continues.
 
-use e2e::digest::{crc32_base64, md5_base64, sha256_base64, sha256_hex};
 use e2e::http::{Response, send};
+use e2e::import::{HOLD, enable_lock, everything, ok, put, source_with_history, versioning, write};
 use e2e::payload::bytes;
 use e2e::program::{Finished, esker_aws, run};
 use e2e::relay::Relay;
-use e2e::request::{Request, path_of};
+use e2e::request::Request;
 use e2e::server::{ACCESS_KEY, Options, REGION, SECRET_KEY, Server, esker, scratch_dir, tls_file};
 use e2e::undo::send_all;
 use serde_json::json;
 use std::process::Command;
 use time::{Duration, OffsetDateTime};
 
-const HOLD: &str = "x-amz-object-lock-legal-hold";
-const KEPT_HEADERS: [&str; 7] = [
-    "etag",
-    "last-modified",
-    "content-",
-    "cache-control",
-    "x-amz-meta-",
-    "x-amz-checksum-",
-    "x-amz-object-lock-",
-];
-
-#[track_caller]
-fn ok(server: &Server, request: Request) -> Response {
-    let reply = send(server, request);
-    assert!(reply.status < 300, "{}", reply.text());
-    reply
-}
-
 #[track_caller]
 fn get(server: &Server, target: &str) -> Response {
     ok(server, Request::new("GET", target))
 }
 
-fn put(target: &str, body: &str) -> Request {
-    Request::new("PUT", target).header("content-md5", &md5_base64(body.as_bytes())).body(body)
-}
-
-/// Returns the id of the version or delete marker that a request adds.
-#[track_caller]
-fn write(server: &Server, request: Request) -> String {
-    ok(server, request).header("x-amz-version-id").unwrap_or("null").to_owned()
-}
-
-fn versioning(bucket: &str, status: &str) -> Request {
-    let document = format!("<VersioningConfiguration><Status>{status}</Status></VersioningConfiguration>");
-    put(&format!("/{bucket}?versioning"), &document)
-}
-
 fn release(target: &str) -> Request {
     put(&format!("{target}?legal-hold"), "<LegalHold><Status>OFF</Status></LegalHold>")
-}
-
-fn enable_lock(server: &Server, bucket: &str) {
-    ok(server, versioning(bucket, "Enabled"));
-    let document =
-        "<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled></ObjectLockConfiguration>";
-    ok(server, put(&format!("/{bucket}?object-lock"), document));
 }
 
 /// A bucket whose key `a` has a null version and then one with a legal hold. Returns the latter's id.
@@ -71,31 +31,6 @@ fn small_bucket(server: &Server, bucket: &str) -> String {
 
 fn version_ids(server: &Server, bucket: &str) -> Vec<String> {
     get(server, &format!("/{bucket}?versions")).elements("VersionId")
-}
-
-/// A line for each version, in the order of the list, with everything that import 8 names.
-fn everything(server: &Server, bucket: &str) -> Vec<String> {
-    let list = get(server, &format!("/{bucket}?versions"));
-    assert_eq!(list.element("IsTruncated").as_deref(), Some("false"));
-    let [keys, ids, dates] = ["Key", "VersionId", "LastModified"].map(|name| list.elements(name));
-    assert!(!keys.is_empty() && keys.len() == ids.len() && keys.len() == dates.len(), "{}", list.text());
-    let mut lines = Vec::new();
-    for ((key, id), date) in keys.iter().zip(&ids).zip(&dates) {
-        let request = |method: &str| Request::new(method, &path_of(bucket, key)).query("versionId", id);
-        let mut reply = send(server, request("GET").header("x-amz-checksum-mode", "ENABLED"));
-        let mut line = format!("{key} {id} {date} {}", reply.status);
-        if reply.status == 200 {
-            reply.headers.retain(|(name, _)| KEPT_HEADERS.iter().any(|kept| name.starts_with(kept)));
-            reply.headers.sort();
-            let tags = ok(server, request("GET").query("tagging", "")).text();
-            let part = ok(server, request("HEAD").query("partNumber", "1"));
-            let (headers, digest, part) =
-                (&reply.headers, sha256_hex(&reply.body), part.header("content-length"));
-            line += &format!(" {headers:?} {digest} {part:?} {tags}");
-        }
-        lines.push(line);
-    }
-    lines
 }
 
 #[track_caller]
@@ -139,52 +74,6 @@ fn minutes_ago(minutes: i64) -> String {
     let then = OffsetDateTime::now_utc() - Duration::minutes(minutes);
     let (day, (hour, minute, second)) = (then.date().to_string().replace('-', ""), then.time().as_hms());
     format!("{day}t{hour:02}{minute:02}{second:02}z")
-}
-
-fn upload_in_parts(server: &Server, target: &str) {
-    let begin =
-        Request::new("POST", &format!("{target}?uploads")).header("x-amz-checksum-algorithm", "CRC32");
-    let id = ok(server, begin).element("UploadId").expect("an id");
-    let mut parts = String::new();
-    for (number, body) in [(1, bytes(1, (5 << 20) + 3)), (2, bytes(2, 70_000))] {
-        let checksum = crc32_base64(&body);
-        let part = Request::new("PUT", &format!("{target}?partNumber={number}&uploadId={id}"));
-        let stored = ok(server, part.header("x-amz-checksum-crc32", &checksum).body(body));
-        let etag = stored.header("etag").expect("an ETag");
-        parts += &format!("<Part><PartNumber>{number}</PartNumber><ETag>{etag}</ETag>");
-        parts += &format!("<ChecksumCRC32>{checksum}</ChecksumCRC32></Part>");
-    }
-    let complete = Request::new("POST", &format!("{target}?uploadId={id}"));
-    ok(server, complete.body(format!("<CompleteMultipartUpload>{parts}</CompleteMultipartUpload>")));
-}
-
-/// The bucket `docs`. Until ten minutes ago `plan` said "first" and `gone` existed. Returns the id of that "first".
-fn source_with_history() -> (Server, String) {
-    let mut early = Server::start_with(Options::default().env("ESKER_TEST_CLOCK_OFFSET_SECONDS", "-600"));
-    ok(&early, Request::new("PUT", "/docs"));
-    ok(&early, versioning("docs", "Enabled"));
-    let first = write(&early, put("/docs/plan", "first"));
-    ok(&early, put("/docs/gone", "for a while"));
-    early.sigterm_and_wait();
-
-    let source = Server::start_on(&early.data(), Options::default()).expect("it starts");
-    for key in ["plan", "gone"] {
-        ok(&source, Request::new("DELETE", &format!("/docs/{key}")));
-    }
-    ok(&source, versioning("docs", "Suspended"));
-    ok(&source, put("/docs/plan", "null"));
-    enable_lock(&source, "docs");
-    let described =
-        put("/docs/plan", "last").header("content-type", "text/plain").header("cache-control", "no-cache");
-    let described = described.header("x-amz-meta-colour", "red").header("x-amz-tagging", "a%20b=c&team=red");
-    ok(&source, described.header("x-amz-checksum-sha256", &sha256_base64(b"last")));
-    let retained = put(&path_of("docs", "locked é+%"), "x").header("x-amz-object-lock-mode", "COMPLIANCE");
-    ok(
-        &source,
-        retained.header("x-amz-object-lock-retain-until-date", "2099-01-02T03:04:05Z").header(HOLD, "ON"),
-    );
-    upload_in_parts(&source, "/docs/parts");
-    (source, first)
 }
 
 // import 6, 7, 8, 15, 16
