@@ -126,7 +126,13 @@ impl Trial {
     }
 
     /// Kills a node. Returns when.
+    ///
+    /// With coding and a key ring, where an import meets all other features, the node first starts one of an import's jobs.
     pub fn kill(&mut self, index: usize) -> Moment {
+        let imports = self.coding.is_some() && self.ring == KeyRing::Present && self.down.is_empty();
+        if let Some(features) = self.features.as_mut().filter(|_| imports) {
+            features.start_import_on(self.cluster.node(index).s3());
+        }
         self.coding.iter_mut().for_each(|coding| coding.remember(self.cluster.node(index)));
         let now = self.expect_down(index);
         self.cluster.node_mut(index).kill9();

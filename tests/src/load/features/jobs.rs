@@ -15,12 +15,12 @@ use serde_json::Value;
 /// Steps of the rotating client between two rewraps.
 const IDLE_STEPS: usize = 20;
 
-fn call(session: &mut Session, method: &str, query: &str) -> Result<Value, String> {
+pub(super) fn call(session: &mut Session, method: &str, query: &str) -> Result<Value, String> {
     let response = ok(query, session.retry(&request(method, query))?)?;
     serde_json::from_slice(&response.body).map_err(|error| format!("{query}: {error}"))
 }
 
-fn request(method: &str, query: &str) -> Request {
+pub(super) fn request(method: &str, query: &str) -> Request {
     Request::new(method, &format!("/_esker/Jobs?action={query}"))
 }
 

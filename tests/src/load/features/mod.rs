@@ -1,20 +1,24 @@
-//! Clients that use encryption, Object Lock, lifecycle rules and jobs beside the plain load, and check what these promise.
+//! Clients that use encryption, Object Lock, lifecycle rules, jobs and imports beside the plain load, and check what these promise.
 //!
 //! Each feature has a thread and a bucket. Unlike the plain clients they move on to a gateway that answers. A request
 //! without a definite answer is retried if that is harmless; otherwise nothing is claimed about what it touched.
 
 mod encryption;
+mod import;
 mod jobs;
 mod retention;
 mod session;
 mod sharing;
+mod trigger;
 mod undo;
 
 pub use encryption::KeyRing;
 
 use super::Sizes;
 use crate::cluster::{Cluster, Options};
+use crate::server::Server;
 use encryption::Encryption;
+use import::Import;
 use jobs::{Emptying, Rotation};
 use retention::Retention;
 use session::{Session, Shared};
@@ -23,7 +27,8 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::Duration;
-use undo::{Trigger, Undo};
+use trigger::Trigger;
+use undo::Undo;
 
 /// How long the clients have for their last checks.
 const END_PATIENCE: Duration = Duration::from_secs(120);
@@ -53,7 +58,10 @@ pub struct Exercised {
 pub struct Features {
     shared: Arc<Shared>,
     clients: Vec<(&'static str, JoinHandle<Result<Exercised, String>>)>,
-    trigger: Option<Trigger>,
+    undo: Option<Trigger>,
+    /// None until the first job of an import is asked for, as is its source.
+    import: Option<Trigger>,
+    source: Option<Server>,
 }
 
 impl Features {
@@ -81,7 +89,7 @@ impl Features {
             ("rotation", spawn(Rotation::new(ring), session(4))),
         ];
         clients.extend(sharing.map(|sharing| ("sharing", spawn(sharing, session(5)))));
-        Features { shared, clients, trigger: Some(trigger) }
+        Features { shared, clients, undo: Some(trigger), import: None, source: None }
     }
 
     /// Uses one more gateway.
@@ -92,7 +100,18 @@ impl Features {
     /// Has a gateway start an undo job, so that a fault which follows at once interrupts it. Gives up soon if the gateway
     /// does not accept one.
     pub fn start_undo_on(&self, gateway: SocketAddr) {
-        self.trigger.iter().for_each(|trigger| trigger.pull(gateway));
+        self.undo.iter().for_each(|trigger| trigger.pull(gateway));
+    }
+
+    /// The same with the next job of an import. The first call starts its source and its client.
+    pub fn start_import_on(&mut self, gateway: SocketAddr) {
+        if self.source.is_none() {
+            let (import, trigger, source) = Import::prepare();
+            // It makes no random choices.
+            self.clients.push(("import", spawn(import, Session::new(self.shared.clone(), 0))));
+            (self.import, self.source) = (Some(trigger), Some(source));
+        }
+        self.import.iter().for_each(|trigger| trigger.pull(gateway));
     }
 
     /// Lets the clients continue through these gateways until all cases have been exercised, and checks everything.
@@ -102,8 +121,8 @@ impl Features {
     pub fn finish(mut self, gateways: &[SocketAddr]) -> Result<Exercised, String> {
         *self.shared.gateways() = gateways.to_vec();
         self.shared.end_within(END_PATIENCE);
-        // Ends the pause of the undo client.
-        self.trigger = None;
+        // Ends the pauses of their clients.
+        (self.undo, self.import) = (None, None);
         let (mut summaries, mut blobs, mut wrong) = (Vec::new(), 0, Vec::new());
         for (name, client) in self.clients.drain(..) {
             match client.join().expect("clients don't panic") {

@@ -4,6 +4,7 @@
 //! So its state is always known. A start can be retried: of two jobs with the same base, each key is changed by only one.
 
 use super::session::{NO_ROOM, Session, ok, put};
+use super::trigger::{Pull, Trigger};
 use super::{Exercised, Feature};
 use crate::cluster::Node;
 use crate::request::Request;
@@ -11,8 +12,7 @@ use crate::trial::make_bucket;
 use crate::undo::{last_change, objects, send_all};
 use serde_json::Value;
 use std::collections::BTreeMap;
-use std::net::SocketAddr;
-use std::sync::mpsc::{Receiver, Sender, channel};
+use std::sync::mpsc::Receiver;
 use std::time::Duration;
 
 /// More than one batch of a job.
@@ -27,19 +27,6 @@ const EFFECTS: [&str; 3] = ["restored", "returned", "deleted"];
 /// The ETags of the objects, by key.
 type State = BTreeMap<String, String>;
 
-/// Asks for a job on a certain gateway.
-pub(super) struct Trigger(Sender<(SocketAddr, Sender<()>)>);
-
-impl Trigger {
-    /// Returns when the job was accepted, or that takes too long.
-    pub(super) fn pull(&self, gateway: SocketAddr) {
-        let (accept, accepted) = channel();
-        if self.0.send((gateway, accept)).is_ok() {
-            let _ = accepted.recv_timeout(TRIGGER_PATIENCE);
-        }
-    }
-}
-
 pub(super) struct Undo {
     bucket: String,
     /// Numbers of changes, with the state after each. The first state is empty.
@@ -48,7 +35,7 @@ pub(super) struct Undo {
     current: usize,
     /// The number of the bucket's last change.
     base: u64,
-    triggers: Receiver<(SocketAddr, Sender<()>)>,
+    triggers: Receiver<Pull>,
     jobs: usize,
     /// Keys by [`EFFECTS`].
     effects: [u64; 3],
@@ -69,9 +56,9 @@ impl Undo {
         });
         let moments = [empty, filled, moment()];
         assert_eq!(moments.each_ref().map(|(_, state)| state.len()), [0, KEYS, KEYS - KEYS / 20]);
-        let (trigger, triggers) = channel();
+        let (trigger, triggers) = Trigger::new(TRIGGER_PATIENCE);
         let base = moments[2].0;
-        (Undo { bucket, moments, current: 2, base, triggers, jobs: 0, effects: [0; 3] }, Trigger(trigger))
+        (Undo { bucket, moments, current: 2, base, triggers, jobs: 0, effects: [0; 3] }, trigger)
     }
 
     fn request(&self, method: &str, query: &str) -> Request {
