@@ -60,6 +60,7 @@ const REQUIRED: &[&str] = &[
     "import repeated after a pause",
     "import caught up",
     "import finished",
+    "import abandoned",
     "imported version encrypted",
     "imported blob coded",
     "write after an import undone",

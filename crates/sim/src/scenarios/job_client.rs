@@ -75,7 +75,7 @@ impl<'a> JobClient<'a> {
     pub(super) async fn await_halt(&self, started: &Job) -> Job {
         loop {
             sleep(PAUSE).await;
-            let job = self.job(Method::GET, &format!("action=show&id={}", started.id)).await;
+            let job = self.show(started).await;
             if job.state != JobStatus::Running {
                 return job;
             }
@@ -85,6 +85,11 @@ impl<'a> JobClient<'a> {
     /// Returns a job once it has ended.
     pub(super) async fn finish(&self, started: &Job) -> Job {
         self.await_end(&started.kind).await;
+        self.show(started).await
+    }
+
+    /// Returns a job as it is now.
+    pub(super) async fn show(&self, started: &Job) -> Job {
         self.job(Method::GET, &format!("action=show&id={}", started.id)).await
     }
 

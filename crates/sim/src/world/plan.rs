@@ -50,6 +50,8 @@ pub struct Features {
     pub emptied_versions: Option<usize>,
     /// Whether a bucket is imported.
     pub import: bool,
+    /// Whether that import is abandoned once, whatever the ending.
+    pub abandons_import: bool,
     /// How blobs are coded; none if they stay replicas.
     pub coding: Option<Coding>,
 }
@@ -74,6 +76,7 @@ impl Features {
             }),
             // Turns of 13 meet every other feature. Mutants have none, since their tests rely on certain seeds.
             import: mutant.is_none() && [2, 7, 11].contains(&(seed % 13)),
+            abandons_import: seed % 13 == 7,
             // Coding makes a run slower, and does not help to find the other mistakes.
             coding: Coding::draw(seed, mutant, random).filter(|_| mutant.is_none_or(Mutant::needs_coding)),
         }

@@ -1,7 +1,9 @@
-//! An operator who imports a bucket from a store that changes and fails: copy, catch up, finish.
+//! An operator who imports a bucket from a store that changes and fails: copy, catch up, finish. In some seeds the first
+//! attempt is abandoned.
 //!
 //! Whenever a job ends without a loss, and the source stood still meanwhile, the bucket must equal the model.
 
+mod abandon;
 mod compare;
 mod model;
 mod source;
@@ -13,6 +15,7 @@ use super::job_client::JobClient;
 use super::{CLIENT, encryption, undo};
 use crate::clients::{Portion, Session, Unread};
 use crate::world::gateway::{Gateway, await_level};
+use crate::world::plan::Ending;
 use compare::{Name, boundary, difference, source_name, stored_name};
 use esker_checker::ReadOutcome;
 use esker_client::api::import::{COPY, FINISH, ImportRequest, is_note};
@@ -44,7 +47,17 @@ pub(super) async fn run(host: &Gateway, session: &Session) {
     };
     let mut operator = Operator { host, session, jobs: JobClient::new(host, session), request };
     source.populate();
-    operator.repeat(COPY, |job| job.state == JobStatus::Done).await;
+    // Only a clean ending would notice leaked data, so each of those gets an abandoned import.
+    let abandons = features.abandons_import || host.plan.scale.ending == Ending::Clean;
+    if abandons {
+        Box::pin(operator.abandon()).await;
+        // It creates the bucket anew. `finish` replaces it and does all the copying, which makes up for the time.
+        if operator.start(COPY).await.is_none() {
+            return operator.wrong("it can't be imported again after it was deleted");
+        }
+    } else {
+        operator.repeat(COPY, |job| job.state == JobStatus::Done).await;
+    }
     source.change(&Change::ALL);
     operator.check_filling().await;
     if features.key_percent.is_some() {
@@ -52,7 +65,7 @@ pub(super) async fn run(host: &Gateway, session: &Session) {
         encryption::await_key(session).await;
     }
     // Once the faults are over, `finish` alone catches up, so that the run does not have to wait for two more jobs.
-    let has_time = *host.go_on.borrow();
+    let has_time = !abandons && *host.go_on.borrow();
     if has_time {
         operator.catch_up().await;
         source.change(&[Change::NewVersion, Change::LateArrival, Change::Attachments]);
