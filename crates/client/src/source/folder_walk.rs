@@ -45,7 +45,7 @@ impl FolderWalk {
         let keys = match step {
             Step::Key(key) if key > self.after => match self.bucket.versions_in_folder(&key).await? {
                 KeyVersions::Listed(versions) if versions.is_empty() => Vec::new(),
-                versions => vec![SourceKey { key, versions }],
+                versions => vec![SourceKey { key, versions, ends_page: false }],
             },
             Step::Prefix(prefix) if prefix > self.after || self.after.starts_with(&prefix) => {
                 self.list(prefix).await?

@@ -77,7 +77,7 @@ impl History {
             true => KeyVersions::TooLarge,
             false => KeyVersions::Listed(newest_first(self.entries)),
         };
-        SourceKey { key: self.key, versions }
+        SourceKey { key: self.key, versions, ends_page: false }
     }
 }
 

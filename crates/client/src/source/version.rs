@@ -13,6 +13,8 @@ pub struct SourceKey {
     pub key: String,
     /// In a walk, never empty and never [`KeyVersions::Hidden`].
     pub versions: KeyVersions,
+    /// Whether the next key needs another page of the same list.
+    pub ends_page: bool,
 }
 
 /// The versions and delete markers of one key.

@@ -53,6 +53,9 @@ impl Walk {
             return Err(no_progress(&self.after));
         } else {
             self.listing = Some(Listing { cursor: page.next, ..listing });
+            if let Some(last) = complete.last_mut() {
+                last.ends_page = true;
+            }
         }
         Ok(Some((complete, self)))
     }

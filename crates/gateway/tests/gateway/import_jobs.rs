@@ -265,3 +265,14 @@ async fn an_imported_version_is_encrypted_only_if_intact_whether_or_not_its_etag
         encrypt().await.unwrap();
     }
 }
+
+// import 4
+#[tokio::test]
+async fn a_step_that_has_enough_ends_with_the_page_of_the_source() {
+    let world = world().await;
+    world.source.contents().keys.extend((0..510).map(|number| (format!("k{number:03}"), marker())));
+    world.source.contents().page_end = Some("k500".to_owned());
+    let job = import(&world, "copy", &[]).await;
+    assert_eq!(job["changed"], 511, "{job}");
+    assert_eq!(world.source.contents().lists, [None, Some("k500".to_owned())]);
+}

@@ -110,6 +110,13 @@ impl Page {
             if let Some(key) = theirs.take_if(|_| order.is_le()) {
                 pair.key = key.key;
                 pair.set_source(key.versions);
+                // Asked for a second page, MinIO lists the whole rest of the bucket in the background, and the next step would
+                // abandon that list. With long histories, a pass would cost it quadratic time.
+                let is_enough = versions + pair.weight().0 >= VERSIONS_PER_STEP / 2;
+                if key.ends_page && is_enough && pair.key.len() <= KEY_BYTES_MAX {
+                    pairs.push(pair);
+                    return Ok(Page { pairs, has_more: true });
+                }
                 theirs = listed.try_next().await?;
             }
             let (count, size) = pair.weight();

@@ -39,7 +39,7 @@ impl Checker<'_> {
         let mut scan =
             Scan { checker: self, bucket, survey, progress, pending: Vec::new(), is_first_batch: true };
         let mut keys = bucket.keys(None);
-        while let Some(SourceKey { key, versions }) = keys.try_next().await? {
+        while let Some(SourceKey { key, versions, .. }) = keys.try_next().await? {
             scan.add_key(&key, versions).await?;
         }
         for key in self.options.keys(&name) {

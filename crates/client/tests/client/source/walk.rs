@@ -65,10 +65,20 @@ async fn walk(bucket: &S3Bucket, after: Option<&str>) -> Result<Vec<Pair>, Sourc
     let keys: Vec<SourceKey> = bucket.keys(after).try_collect().await?;
     assert!(keys.windows(2).all(|pair| pair[0].key < pair[1].key));
     let mut found = Vec::new();
-    for SourceKey { key, versions } in keys {
+    for SourceKey { key, versions, .. } in keys {
         found.extend(listed(versions).into_iter().map(|version| (key.clone(), version.id)));
     }
     Ok(found)
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_last_whole_key_of_a_page_is_marked_if_more_follow() {
+    let all = pairs("a:0 b:0 c:0 c:1 d:0 e:0");
+    let (store, bucket) = minio().await;
+    store.answer_with(move |line| list(&all, line, 3, by_key));
+    let keys: Vec<SourceKey> = bucket.keys(None).try_collect().await.unwrap();
+    let marked: Vec<&str> = keys.iter().filter(|key| key.ends_page).map(|key| key.key.as_str()).collect();
+    assert_eq!(marked, ["b"]);
 }
 
 #[tokio::test(start_paused = true)]

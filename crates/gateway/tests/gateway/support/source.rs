@@ -25,6 +25,10 @@ pub struct FakeSource(Arc<Mutex<Contents>>);
 pub struct Contents {
     pub documents: BTreeMap<Configuration, &'static str>,
     pub keys: BTreeMap<String, SourceVersion>,
+    /// The last key of the first page.
+    pub page_end: Option<String>,
+    /// The key after which each list began.
+    pub lists: Vec<Option<String>>,
     /// The bytes of every object.
     pub body: Bytes,
     pub encryption: SourceEncryption,
@@ -73,9 +77,13 @@ impl SourceBucket for FakeSource {
         if let Some(hook) = contents.on_list.take() {
             hook();
         }
+        contents.lists.push(after.map(str::to_owned));
         let keys = contents.keys.clone().into_iter().filter(|(key, _)| Some(key.as_str()) > after);
         let keys: Vec<Result<SourceKey, SourceError>> = keys
-            .map(|(key, version)| Ok(SourceKey { key, versions: KeyVersions::Listed(vec![version]) }))
+            .map(|(key, version)| {
+                let ends_page = contents.page_end.as_ref() == Some(&key);
+                Ok(SourceKey { key, versions: KeyVersions::Listed(vec![version]), ends_page })
+            })
             .collect();
         stream::iter(keys).boxed()
     }

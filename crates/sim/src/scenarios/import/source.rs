@@ -119,6 +119,7 @@ impl ModelSource {
         let all = self.snapshot();
         let keys = all.chunk_by(|one, next| one.0 == next.0).filter(|versions| is_wanted(versions[0].0));
         keys.map(|versions| SourceKey {
+            ends_page: false,
             key: versions[0].0.to_owned(),
             versions: KeyVersions::Listed(
                 versions.iter().map(|(_, version)| version.listed.clone()).collect(),
