@@ -87,21 +87,30 @@ def own_address() -> Iterator[str]:
 
 
 @contextmanager
-def serving(command: list[str], variables: Mapping[str, str], store: Store) -> Iterator[Store]:
+def own_port() -> Iterator[int]:
+    """A port of 127.0.0.1 that the kernel gives to nobody else. A server can still listen on it, since this socket does not."""
+    with socket.socket() as claim:
+        claim.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        claim.bind(("127.0.0.1", 0))
+        yield claim.getsockname()[1]
+
+
+@contextmanager
+def serving(name: str, command: list[str], variables: Mapping[str, str], store: Store, health: str = "/") -> Iterator[Store]:
     """Runs a server until the block ends."""
-    log = Path(f"{command[0]}.log")
+    log = Path(f"{name}.log")
     with log.open("w") as output:
         server = subprocess.Popen(command, env=environment(variables), stdin=subprocess.DEVNULL, stdout=output, stderr=output)
 
     def is_ready() -> bool:
-        assert server.poll() is None, f"{command[0]} has ended"
-        return store.send("GET", "/").status == 200
+        assert server.poll() is None, f"{name} has ended"
+        return store.send("GET", health).status == 200
 
     try:
-        eventually(f"{command[0]} is ready", is_ready)
+        eventually(f"{name} is ready", is_ready)
         yield store
     except BaseException:
-        print(f"--- the last lines of {command[0]} ---", *log.read_text().splitlines()[-20:], sep="\n", file=sys.stderr)
+        print(f"--- the last lines of {name} ---", *log.read_text().splitlines()[-20:], sep="\n", file=sys.stderr)
         raise
     finally:
         server.kill()
@@ -118,9 +127,11 @@ def minio() -> Iterator[Store]:
         # It would reserve gigabytes of memory, and refuse a drive on the root file system.
         "MINIO_CI_CD": "on",
     }
-    with own_address() as host:
-        command = ["minio", "server", "--certs-dir", "minio-certs", "--address", f"{host}:9000", "minio-data"]
-        with serving(command, variables, Store(f"http://{host}:9000", *ROOT_KEYS)) as store:
+    # Whatever its address, it also listens on 127.0.0.1, and shares the port with any other MinIO.
+    with own_port() as port:
+        command = ["minio", "server", "--certs-dir", "minio-certs", "--address", f"127.0.0.1:{port}", "minio-data"]
+        # It lists buckets before it has loaded its users and the buckets' settings. This check waits for both.
+        with serving("minio", command, variables, Store(f"http://127.0.0.1:{port}", *ROOT_KEYS), "/minio/health/cluster") as store:
             yield store
 
 
@@ -140,7 +151,7 @@ def seaweedfs() -> Iterator[Store]:
         command += ["-s3", "-s3.config=weed.json", "-s3.port.iceberg=0", "-s3.localSocket=s3.sock", "-filer.localSocket=filer.sock"]
         command += [f"-{name}.port={port}" for name, port in ports.items()]
         try:
-            with serving(command, {}, Store(f"http://{host}:{ports['s3']}", *ROOT_KEYS)) as store:
+            with serving("weed", command, {}, Store(f"http://{host}:{ports['s3']}", *ROOT_KEYS)) as store:
                 yield store
         finally:
             for name, port in ports.items():
