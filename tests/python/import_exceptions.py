@@ -1,14 +1,47 @@
 """What MinIO hides, extends or gets wrong, and what an import can't keep. Each function has a bucket of its own. Esker has no
 key ring."""
 
+import base64
+import hashlib
 import json
 from datetime import UTC, datetime
 from pathlib import Path
 
 from importing import assert_alike, dated, esker, is_filling, outcome, run_import
-from peers import Mc, code_blocks, minio, run
+from peers import Mc, code_blocks, minio, other_esker, run
 from relay import Relay
-from stores import Store, path_of
+from stores import CA_FILE, Reply, Store, eventually, path_of
+
+CUSTOMER_KEY = bytes(range(32))
+SSE_C = {
+    "x-amz-server-side-encryption-customer-algorithm": "AES256",
+    "x-amz-server-side-encryption-customer-key": base64.b64encode(CUSTOMER_KEY).decode(),
+    "x-amz-server-side-encryption-customer-key-md5": base64.b64encode(hashlib.md5(CUSTOMER_KEY).digest()).decode(),
+}
+
+
+class Archive(Relay):
+    """Refuses to read the key `cold` until it is restored, as Amazon S3 does. MinIO reads from its tiers without a restore."""
+
+    is_restored = False
+
+    def answer(self, method: str, target: str, headers: dict[str, str]) -> Reply | None:
+        reply = super().answer(method, target, headers)
+        # Replies with tags or locks have no ETag.
+        has_data = method == "GET" and reply is not None and "etag" in reply.headers
+        if has_data and target.partition("?")[0].endswith("/cold") and not self.is_restored:
+            return Reply(403, {}, b"<Error><Code>InvalidObjectState</Code></Error>")
+        return reply
+
+
+def assert_losses_block_finish(source: Store, bucket: str, causes: dict[str, str], flags: str = "") -> None:
+    """Each command names these keys with their causes, and nothing else (import 1, 7, 10)."""
+    for verb in ["check", "copy", "finish"]:
+        losses = outcome(verb, source, f"{bucket} {flags}", code=1)["losses"]
+        named = sorted(f"{item} {loss['reason']}" for loss in losses for item in loss["items"] or ["the bucket"])
+        assert len(named) == len(causes), (verb, losses)
+        assert all(line.startswith(key) and causes[key] in line for line, key in zip(named, sorted(causes))), (verb, losses)
+    assert is_filling(bucket)
 
 
 def a_future_date_is_shifted_and_keeps_its_place(source: Store, bucket: str) -> None:
@@ -79,10 +112,13 @@ def settings_are_kept_and_extensions_are_reported(source: Store, bucket: str) ->
     rules += rule.format("purge", "<Days>90</Days><ExpiredObjectAllVersions>true</ExpiredObjectAllVersions>")
     source.ok("PUT", f"/{bucket}?lifecycle", f"<LifecycleConfiguration>{rules}</LifecycleConfiguration>")
     mc(f"tag set old/{bucket} team=red")
-    mc(f"quota set old/{bucket} --size 1MiB")
+    mc(f"quota set old/{bucket} --size 1KiB")
     mc(f"admin cluster bucket export old/{bucket}")
     (export,) = Path().rglob("*-metadata.zip")
     flags = f"{bucket} --bucket-export {export}"
+    Path("truncated.zip").write_bytes(export.read_bytes()[:-30])
+    assert "damaged" in run_import("copy", source, f"{bucket} --bucket-export truncated.zip", code=2).output
+    assert esker.send("HEAD", f"/{bucket}").status == 404
 
     for verb in ["check", "copy", "finish"]:
         told = run_import(verb, source, flags, code=1).output
@@ -92,7 +128,7 @@ def settings_are_kept_and_extensions_are_reported(source: Store, bucket: str) ->
     assert esker.ok("GET", f"/{bucket}?lifecycle").texts("ID") == ["logs"]
     assert esker.ok("GET", f"/{bucket}?tagging").texts("Value") == ["red"]
     assert esker.ok("GET", f"/{bucket}?versioning").texts("Status") == ["Enabled"]
-    assert esker.send("PUT", f"/{bucket}/large", bytes(1 << 20)).texts("Code") == ["QuotaExceeded"]
+    assert esker.send("PUT", f"/{bucket}/large", bytes(1 << 10)).texts("Code") == ["QuotaExceeded"]
     created = [it.ok("GET", "/").xml().findtext(f".//Bucket[Name='{bucket}']/CreationDate", "")[:23] for it in (source, esker)]
     assert created[0] and created[0] == created[1], created
 
@@ -125,12 +161,69 @@ def finish_refuses_while_the_source_changes(source: Store, bucket: str) -> None:
     relay = Relay(source)
     relay.before_list = lambda _: source.put(bucket, "busy", "again")
     run_import("copy", relay.store, bucket)
-    run_import("finish", relay.store, bucket, code=1)
+    assert "still changes" in run_import("finish", relay.store, f"{bucket} --accept-losses", code=1).output
     assert is_filling(bucket)
     relay.before_list = lambda _: None
     run_import("finish", relay.store, bucket)
     assert not is_filling(bucket)
     assert_alike(source, bucket)
+
+
+def an_open_upload_blocks_finish_until_it_is_aborted(source: Store, bucket: str) -> None:
+    """import 10"""
+    source.put(bucket, "whole", "data")
+    (upload,) = source.ok("POST", f"/{bucket}/half/done?uploads").texts("UploadId")
+    source.ok("PUT", path_of(bucket, "half/done", {"partNumber": "1", "uploadId": upload}), "a part")
+    assert_losses_block_finish(source, bucket, {"half/done": "unfinished upload"})
+    source.ok("DELETE", path_of(bucket, "half/done", {"uploadId": upload}))
+    run_import("finish", source, bucket)
+    assert_alike(source, bucket)
+
+
+def sse_c_versions_are_left_out_only_with_consent(source: Store, bucket: str) -> None:
+    """import 10"""
+    source.put(bucket, "empty", "", SSE_C)
+    source.put(bucket, "mixed", "secret", SSE_C)
+    plain = source.put(bucket, "mixed", "plain")
+    # --unencrypted does not apply to them.
+    flags = f"--source-ca {CA_FILE} --unencrypted"
+    assert_losses_block_finish(source, bucket, {"empty": "SSE-C", "mixed": "SSE-C"}, flags)
+    assert "SSE-C" in run_import("finish", source, f"{bucket} {flags} --accept-losses", code=1).output
+    assert not is_filling(bucket)
+    assert [it.id for it in esker.versions(bucket)] == [plain]
+
+
+def an_archived_version_is_copied_once_it_can_be_read(source: Store, bucket: str, tier: Store) -> None:
+    """import 10"""
+    tier.create("tier", versioning=None)
+    keys = f"--access-key {tier.access_key} --secret-key {tier.secret_key}"
+    Mc(old=source)(f"ilm tier add minio old GLACIER --endpoint {tier.url} {keys} --bucket tier")
+    transition = "<Transition><Days>0</Days><StorageClass>GLACIER</StorageClass></Transition>"
+    rule = f"<Rule><ID>cold</ID><Status>Enabled</Status><Filter><Prefix>cold</Prefix></Filter>{transition}</Rule>"
+    source.ok("PUT", f"/{bucket}?lifecycle", f"<LifecycleConfiguration>{rule}</LifecycleConfiguration>")
+    source.put(bucket, "cold", "in the tier", dated(0))
+    source.put(bucket, "warm", "on the drive")
+    eventually("it is in the tier", lambda: source.ok("HEAD", f"/{bucket}/cold").headers.get("x-amz-storage-class") == "GLACIER")
+    source.ok("DELETE", f"/{bucket}?lifecycle")
+
+    archive = Archive(source)
+    assert_losses_block_finish(archive.store, bucket, {"cold": "archived"})
+    assert [it.key for it in esker.versions(bucket)] == ["warm"]
+    archive.is_restored = True
+    run_import("finish", archive.store, bucket)
+    assert_alike(source, bucket)
+
+
+def grants_are_dropped_only_with_consent(source: Store, bucket: str) -> None:
+    """import 10"""
+    source.put(bucket, "private", "data")
+    source.put(bucket, "shared", "data", {"x-amz-acl": "public-read"})
+    assert Store(source.url).send("GET", f"/{bucket}/shared").status == 200
+    assert_losses_block_finish(source, bucket, {"shared": "grants"})
+    assert "grants" in run_import("finish", source, f"{bucket} --accept-losses", code=1).output
+    assert not is_filling(bucket)
+    assert_alike(source, bucket)
+    assert Store(esker.url).send("GET", f"/{bucket}/shared").status == 403
 
 
 CASES = [
@@ -141,10 +234,21 @@ CASES = [
     a_bucket_stays_public_only_on_request,
     encrypted_versions_are_not_stored_in_clear_unasked,
     finish_refuses_while_the_source_changes,
+    an_open_upload_blocks_finish_until_it_is_aborted,
 ]
 
 with minio() as started:
     for number, case in enumerate(CASES):
         started.create(f"case-{number}")
         case(started, f"case-{number}")
+    # MinIO accepts SSE-C only over HTTPS, and can't be its own tier.
+    with minio("secure", "https") as secure:
+        secure.create("sse-c")
+        sse_c_versions_are_left_out_only_with_consent(secure, "sse-c")
+        secure.create("archived")
+        an_archived_version_is_copied_once_it_can_be_read(secure, "archived", tier=started)
+# MinIO has no ACLs.
+with other_esker("--acls", "s3") as started:
+    started.create("grants")
+    grants_are_dropped_only_with_consent(started, "grants")
 print("ok")

@@ -1,4 +1,4 @@
-"""Other people's programs: MinIO, SeaweedFS and mc. They get an environment of their own, and know no host but the test's."""
+"""The sources of imports, and mc. They get an environment of their own, and know no host but the test's."""
 
 import base64
 import json
@@ -8,19 +8,17 @@ import socket
 import subprocess
 import sys
 from collections.abc import Iterator, Mapping
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 from textwrap import dedent
 from typing import Any
 
-from stores import Store, eventually
+from stores import CA_FILE, TLS_FILES, Store, eventually
 
 ROOT_KEYS = ("sourceroot", "source-root-secret")
 KMS_KEY = "source-key"
 NO_CALLS_HOME = {"MINIO_UPDATE": "off", "MINIO_BROWSER": "off", "MINIO_CALLHOME_ENABLE": "off", "AWS_EC2_METADATA_DISABLED": "true"}
-# A listener on this port claims an address.
-CLAIM_PORT = 9099
 # The AWS provider computes for half a minute before it does anything.
 RUN_SECONDS_MAX = 240
 
@@ -65,25 +63,12 @@ class Mc:
 
     def __call__(self, line: str, *more: str, code: int = 0, stdin: str = "") -> str:
         """Returns the output, with errors if it is to fail."""
-        done = run(["mc", *line.split(), *more], {"MC_CONFIG_DIR": str(Path(".mc").resolve())}, code, stdin)
+        variables = {"MC_CONFIG_DIR": str(Path(".mc").resolve()), "SSL_CERT_FILE": str(CA_FILE)}
+        done = run(["mc", *line.split(), *more], variables, code, stdin)
         return done.output if code else done.stdout
 
     def json(self, line: str, *more: str) -> list[Any]:
         return [json.loads(row) for row in self(f"--json {line}", *more).splitlines()]
-
-
-@contextmanager
-def own_address() -> Iterator[str]:
-    """A loopback address that no other test uses, for servers that can't be told to choose their ports."""
-    for number in range(1, 255):
-        try:
-            claim = socket.create_server((f"127.32.0.{number}", CLAIM_PORT))
-        except OSError:
-            continue
-        with claim:
-            yield claim.getsockname()[0]
-        return
-    raise AssertionError("no address of 127.32.0.0/24 is free")
 
 
 @contextmanager
@@ -118,8 +103,13 @@ def serving(name: str, command: list[str], variables: Mapping[str, str], store: 
 
 
 @contextmanager
-def minio() -> Iterator[Store]:
+def minio(name: str = "minio", scheme: str = "http") -> Iterator[Store]:
     """Root of a MinIO with one drive and a key for encryption."""
+    certificates = Path(f"{name}-certs")
+    certificates.mkdir()
+    if scheme == "https":
+        (certificates / "public.crt").symlink_to(TLS_FILES / "server.pem")
+        (certificates / "private.key").symlink_to(TLS_FILES / "server.key")
     variables = {
         "MINIO_ROOT_USER": ROOT_KEYS[0],
         "MINIO_ROOT_PASSWORD": ROOT_KEYS[1],
@@ -129,9 +119,20 @@ def minio() -> Iterator[Store]:
     }
     # Whatever its address, it also listens on 127.0.0.1, and shares the port with any other MinIO.
     with own_port() as port:
-        command = ["minio", "server", "--certs-dir", "minio-certs", "--address", f"127.0.0.1:{port}", "minio-data"]
+        command = ["minio", "server", "--certs-dir", str(certificates), "--address", f"127.0.0.1:{port}", f"{name}-data"]
         # It lists buckets before it has loaded its users and the buckets' settings. This check waits for both.
-        with serving("minio", command, variables, Store(f"http://127.0.0.1:{port}", *ROOT_KEYS), "/minio/health/cluster") as store:
+        with serving(name, command, variables, Store(f"{scheme}://127.0.0.1:{port}", *ROOT_KEYS), "/minio/health/cluster") as store:
+            yield store
+
+
+@contextmanager
+def other_esker(*flags: str) -> Iterator[Store]:
+    """Root of a second server from the binary under test."""
+    variables = {"ESKER_ROOT_ACCESS_KEY": ROOT_KEYS[0], "ESKER_ROOT_SECRET_KEY": ROOT_KEYS[1]}
+    with own_port() as port:
+        command = [os.environ["ESKER_BIN"], "server", "--data-dir", "esker-data", *flags]
+        command += ["--address", f"127.0.0.1:{port}", "--console-address", "127.0.0.1:0"]
+        with serving("esker", command, variables, Store(f"http://127.0.0.1:{port}", *ROOT_KEYS)) as store:
             yield store
 
 
@@ -141,18 +142,15 @@ def seaweedfs() -> Iterator[Store]:
     identity = {"name": "root", "credentials": [{"accessKey": ROOT_KEYS[0], "secretKey": ROOT_KEYS[1]}], "actions": ["Admin"]}
     Path("weed.json").write_text(json.dumps({"identities": [identity]}))
     Path("weed-data").mkdir()
-    with own_address() as host:
-        # It also listens on 127.0.0.1, and on sockets in /tmp that are named after its ports, so these must be its own, too.
-        # Each has a twin 10,000 higher, which stays below the ports that the kernel hands out.
-        first = 12_000 + 4 * int(host.rpartition(".")[2])
-        ports = dict(zip(["master", "volume", "filer", "s3"], range(first, first + 4)))
-        command = f"weed server -ip={host} -ip.bind={host} -dir=weed-data -master.telemetry=false".split()
+    with ExitStack() as stack:
+        command = ["weed", "server", "-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-dir=weed-data", "-master.telemetry=false"]
         command += ["-master.volumeSizeLimitMB=64", "-volume.max=100", "-volume.minFreeSpace=0"]
         command += ["-s3", "-s3.config=weed.json", "-s3.port.iceberg=0", "-s3.localSocket=s3.sock", "-filer.localSocket=filer.sock"]
-        command += [f"-{name}.port={port}" for name, port in ports.items()]
-        try:
-            with serving("weed", command, {}, Store(f"http://{host}:{ports['s3']}", *ROOT_KEYS)) as store:
-                yield store
-        finally:
-            for name, port in ports.items():
-                Path(f"/tmp/seaweedfs-{name}-grpc-{port + 10_000}.sock").unlink(missing_ok=True)
+        ports = {name: stack.enter_context(own_port()) for name in ["master", "volume", "filer", "s3"]}
+        for name, port in ports.items():
+            # Its parts talk through sockets in /tmp that are named after these ports. With fixed ports they would reach the
+            # parts of a SeaweedFS in another network namespace.
+            grpc = stack.enter_context(own_port())
+            stack.callback(Path(f"/tmp/seaweedfs-{name}-grpc-{grpc}.sock").unlink, missing_ok=True)
+            command += [f"-{name}.port={port}", f"-{name}.port.grpc={grpc}"]
+        yield stack.enter_context(serving("weed", command, {}, Store(f"http://127.0.0.1:{ports['s3']}", *ROOT_KEYS)))

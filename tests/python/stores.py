@@ -4,11 +4,13 @@ import base64
 import hashlib
 import http.client
 import os
+import ssl
 import time
 import zlib
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
 from datetime import datetime
+from pathlib import Path
 from typing import TypeVar
 from urllib.parse import quote, urlencode, urlsplit
 from xml.etree import ElementTree
@@ -18,6 +20,9 @@ from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
 
 PATIENCE = 90
+# A CA, and its certificate for 127.0.0.1.
+TLS_FILES = Path(__file__).resolve().parents[2] / "crates/tls/testdata"
+CA_FILE = TLS_FILES / "authority.pem"
 T = TypeVar("T")
 Headers = Mapping[str, str]
 
@@ -102,7 +107,12 @@ class Store:
 
     def exchange(self, method: str, target: str, body: bytes, headers: Headers) -> Reply:
         """Sends a request as it is."""
-        connection = http.client.HTTPConnection(urlsplit(self.url).netloc, timeout=PATIENCE)
+        address = urlsplit(self.url).netloc
+        connection = http.client.HTTPConnection(address, timeout=PATIENCE)
+        if self.url.startswith("https:"):
+            context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+            context.load_verify_locations(CA_FILE)
+            connection = http.client.HTTPSConnection(address, timeout=PATIENCE, context=context)
         try:
             connection.request(method, target, body or None, dict(headers))
             reply = connection.getresponse()
