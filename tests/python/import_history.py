@@ -7,6 +7,7 @@ import random
 import subprocess
 import sys
 import uuid
+from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 
 from importing import (
@@ -122,7 +123,11 @@ def copy_under_writes_and_kills(source: Store, relay: Relay) -> None:
         finally:
             terminal.kill()
     (job,) = (it for it in json.loads(run_esker("job list --json").stdout)["jobs"] if it["kind"] == "import-copy")
+    # For each kill: how many reads there have been, and the keys that are in place.
+    kills = list[tuple[int, set[str]]]()
     for victim, barrier in [("the job's node", 110), ("the leader", 140)]:
+        stored = {f"history/{it.key}" for it in esker.versions("history", "bulk/")}
+        kills.append((len(relay.reads), stored))
         input(f"kill {victim}\n")
         relay.hold_from(f"history/bulk/{barrier}")
         relay.await_held()
@@ -130,7 +135,9 @@ def copy_under_writes_and_kills(source: Store, relay: Relay) -> None:
     relay.hold_from(None)
     run_esker(f"job watch {job['id']}")
     relay.before_read, relay.page_size = lambda _: None, None
-    assert relay.reads.count("history/bulk/000") == 1, "import 4: the job started over"
+    for position, stored in kills:
+        again = stored.intersection(relay.reads[position:])
+        assert stored and not again, f"import 4: of {len(stored)} keys that were in place, these were read again: {again}"
 
 
 def catch_up(source: Store, relay: Relay) -> None:
@@ -163,11 +170,25 @@ def assert_views_match_rewind(source: Store) -> None:
         assert seen and seen == expected, (moment, seen.items() ^ expected.items())
 
 
+def roll_back(source: Store) -> None:
+    """By the ids and dates that MinIO gave (import 15, 16)."""
+    last, _, late, _, first = source.versions("history", "report")
+    undo = "undo history/report --yes --incomplete --to"
+    esker.ok("PUT", "/history/report", headers={"x-amz-copy-source": f"history/report?versionId={late.id}"})
+    assert esker.ok("GET", "/history/report").body == b"a late arrival between two others"
+    run_esker(f"{undo} before:{last.id}")
+    assert esker.ok("GET", "/history/report").body == b"null"
+    run_esker(f"{undo} {first.date + timedelta(hours=1):%Y-%m-%dT%H:%M:%SZ}")
+    assert esker.ok("GET", "/history/report").body == b"first"
+
+
 def main(source: Store) -> None:
     relay = Relay(source)
     expiry = write_locked(source)
     write_history(source)
     eventually("the retention has expired", lambda: datetime.now(UTC) > expiry)
+    told = run_import("copy", replace(source, secret_key="a-wrong-secret"), "", code=1).output
+    assert f"the source {source.url}" in told and "SignatureDoesNotMatch" in told, told
     run_import("check", relay.store, "")
     assert esker.ok("GET", "/").texts("Name") == [], "import 1: check has written"
 
@@ -187,6 +208,7 @@ def main(source: Store) -> None:
     removals = {it.key: esker.send("DELETE", f"/locked/{it.key}?versionId={it.id}").status for it in esker.versions("locked")}
     assert removals == {"expired": 204, "free": 403, "held": 403, "retained": 403}, removals
     assert_views_match_rewind(source)
+    roll_back(source)
 
 
 with minio() as started:
