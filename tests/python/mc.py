@@ -93,10 +93,10 @@ def locks(bucket: str) -> None:
     remove = f"rm --version-id {version} {top}/a"
     mc(f"retention set governance 1d {top}/a")
     assert mc.json(f"retention info {top}/a")[0]["mode"] == "GOVERNANCE"
-    mc(remove, code=1)
+    assert "object lock" in mc(remove, code=1)
     mc(f"legalhold set {top}/a")
     assert mc.json(f"legalhold info {top}/a")[0]["legalhold"] == "ON"
-    mc(remove, "--bypass", code=1)
+    assert "object lock" in mc(remove, "--bypass", code=1)
     mc(f"legalhold clear {top}/a")
     mc(remove, "--bypass")
     assert esker.versions(bucket) == []
