@@ -145,6 +145,20 @@ def a_bucket_stays_public_only_on_request(source: Store, bucket: str) -> None:
     assert Store(esker.url).send("PUT", f"/{bucket}/a", "by anybody").status == 403
 
 
+def settings_that_come_in_any_order_do_not_block_finish(source: Store, bucket: str) -> None:
+    """import 26"""
+    mc, folders = Mc(old=source), ["css", "img", "js", "fonts", "docs"]
+    for folder in folders:
+        mc(f"anonymous set download old/{bucket}/{folder}")
+    tags = "".join(f"<Tag><Key>{folder}</Key><Value>1</Value></Tag>" for folder in folders)
+    source.ok("PUT", f"/{bucket}?tagging", f"<Tagging><TagSet>{tags}</TagSet></Tagging>")
+    source.put(bucket, "js/a", "for everybody")
+    run_import("finish", source, f"{bucket} --keep-public")
+    run_import("verify", source, bucket)
+    assert Store(esker.url).ok("GET", f"/{bucket}/js/a").body == b"for everybody"
+    assert sorted(esker.ok("GET", f"/{bucket}?tagging").texts("Key")) == sorted(folders)
+
+
 def encrypted_versions_are_not_stored_in_clear_unasked(source: Store, bucket: str) -> None:
     """import 10"""
     source.put(bucket, "secret", "secret", {"x-amz-server-side-encryption": "AES256"})
@@ -232,6 +246,7 @@ CASES = [
     keys_that_the_list_hides_are_copied_when_they_are_named,
     settings_are_kept_and_extensions_are_reported,
     a_bucket_stays_public_only_on_request,
+    settings_that_come_in_any_order_do_not_block_finish,
     encrypted_versions_are_not_stored_in_clear_unasked,
     finish_refuses_while_the_source_changes,
     an_open_upload_blocks_finish_until_it_is_aborted,

@@ -5,7 +5,7 @@ use super::document::Document;
 use super::draft::Draft;
 use super::statement;
 use crate::condition::{Key, KeyName};
-use crate::policy::{Effect, Policy, PolicyKind, PrincipalName};
+use crate::policy::{Effect, Json, Policy, PolicyKind, PrincipalName};
 
 /// The policy that closes any bucket to all but root. Root can replace it.
 pub const CLOSED_BUCKET_POLICY: &str = r#"{"Version":"2012-10-17","Statement":[{"Sid":"ClosedByImport","Effect":"Deny","Principal":"*","Action":"*","Resource":"*","Condition":{"StringNotEquals":{"aws:PrincipalType":"Account"}}}]}"#;
@@ -51,8 +51,18 @@ impl BucketTranslation {
     }
 }
 
+/// A policy with its principals, actions, resources and condition values sorted. MinIO sends them in another order each time.
+/// Statements keep their order, and a text that is not JSON is returned unchanged.
+pub fn sorted_policy(text: &str) -> String {
+    let Ok(mut json) = Json::parse(text) else { return text.to_owned() };
+    json.sort_values();
+    json.to_string()
+}
+
 /// Translates a bucket policy.
 pub fn bucket_policy(text: &str, options: &BucketOptions<'_>) -> BucketTranslation {
+    let sorted = (options.origin == Origin::Minio).then(|| sorted_policy(text));
+    let text = sorted.as_deref().unwrap_or(text);
     let kind = PolicyKind::Bucket(options.bucket);
     let mut document = Document::translate(text, kind, options.origin, |draft, notes| match options.origin {
         Origin::Minio => statement::of_bucket(draft, notes),

@@ -17,7 +17,9 @@ mod draft;
 mod resources;
 mod statement;
 
-pub use bucket::{BucketOptions, BucketTranslation, CLOSED_BUCKET_POLICY, Origin, bucket_policy};
+pub use bucket::{
+    BucketOptions, BucketTranslation, CLOSED_BUCKET_POLICY, Origin, bucket_policy, sorted_policy,
+};
 pub use change::{Change, ChangeKind};
 
 use crate::policy::PolicyKind;

@@ -20,6 +20,18 @@ impl Json {
         serde_json::from_str(text)
     }
 
+    /// Sorts every list, at any depth, that has no object in it.
+    pub(crate) fn sort_values(&mut self) {
+        match self {
+            Json::List(items) if items.iter().any(|item| matches!(item, Json::Object(_))) => {
+                items.iter_mut().for_each(Json::sort_values);
+            }
+            Json::List(items) => items.sort_by_cached_key(ToString::to_string),
+            Json::Object(members) => members.iter_mut().for_each(|(_, value)| value.sort_values()),
+            _ => {}
+        }
+    }
+
     /// A list of texts, or its only one.
     pub(crate) fn texts(texts: &[String]) -> Json {
         match texts {

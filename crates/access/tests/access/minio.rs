@@ -308,3 +308,20 @@ fn a_closed_bucket_admits_only_root() {
         }
     }
 }
+
+// import 26
+#[test]
+fn the_order_of_a_bucket_policys_values_changes_neither_the_result_nor_the_report() {
+    let translated = |[a, b]: [&str; 2]| {
+        let text = document(&format!(
+            "{{'Effect':'Allow','Principal':{{'AWS':['*','{a}','{b}']}},'Action':['s3:{a}Object','s3:{b}Object'],\
+             'Resource':['~bkt/{a}/*','~bkt/{b}/*'],'Condition':{{'StringLike':{{'aws:Referer':['{a}','{b}']}}}}}}"
+        ));
+        let options =
+            BucketOptions { bucket: "bkt", origin: Origin::Minio, keep_public: true, exists: &|_| false };
+        bucket_policy(&text, &options)
+    };
+    let translation = translated(["Put", "Get"]);
+    assert!(translation.document.is_some() && !translation.lost_deny(), "{translation:?}");
+    assert_eq!(translation, translated(["Get", "Put"]));
+}

@@ -213,6 +213,28 @@ async fn an_importer_can_abandon_an_import_whatever_its_policy_denies() {
     world.request("DELETE", "/bucket").signed_by(&anna).send().await.expect(204);
 }
 
+// import 26
+#[tokio::test]
+async fn a_policy_or_tags_in_another_order_are_no_difference() {
+    let world = world().await;
+    let configure = |[one, other]: [&str; 2]| {
+        let resources = [one, other].map(|name| format!("arn:aws:s3:::bucket/{name}/*"));
+        let deny =
+            json!({ "Effect": "Deny", "Principal": "*", "Action": "s3:PutObject", "Resource": resources });
+        let policy = json!({ "Version": "2012-10-17", "Statement": [deny] }).to_string();
+        let tags = [one, other].map(|name| format!("<Tag><Key>{name}</Key><Value>1</Value></Tag>")).concat();
+        let tags = format!("<Tagging><TagSet>{tags}</TagSet></Tagging>");
+        world.source.contents().documents.insert(Configuration::Policy, policy.leak());
+        world.source.contents().documents.insert(Configuration::Tagging, tags.leak());
+    };
+    configure(["js", "css"]);
+    assert_done(import(&world, "copy", &[]).await);
+    configure(["css", "js"]);
+    assert_done(import(&world, "verify", &[]).await);
+    configure(["css", "img"]);
+    assert_eq!(import(&world, "verify", &[]).await["failed"], 2);
+}
+
 // import 2, 35
 #[tokio::test]
 async fn an_importer_removes_nothing_once_the_bucket_is_open() {

@@ -3,7 +3,7 @@
 use super::fault::Fault;
 use super::pass::Pass;
 use super::settings::Document;
-use esker_access::minio::{BucketOptions, CLOSED_BUCKET_POLICY, Origin, bucket_policy};
+use esker_access::minio::{BucketOptions, CLOSED_BUCKET_POLICY, Origin, bucket_policy, sorted_policy};
 use esker_access::{EntityKind, EntityName, PolicyKind, PrincipalName, PublicAccessBlock};
 use esker_client::api::import::{ADAPTED, SETTING_LOST};
 use esker_client::source::{Configuration, Product};
@@ -30,6 +30,7 @@ impl Pass<'_> {
             }
         };
         let is_public = policy.as_ref().is_some_and(|policy| policy.policy.is_public());
+        let policy = self.prefer_stored(policy, are_same_policy).await?;
         self.set("policy", policy).await?;
         self.set("publicAccessBlock", is_public.then_some(Revocable::Set(PUBLIC_POLICY_ALLOWED))).await
     }
@@ -99,4 +100,8 @@ impl Pass<'_> {
         BucketPolicy::parse(self.cx.filler.bucket, CLOSED_BUCKET_POLICY.to_owned())
             .expect("it is valid for every bucket")
     }
+}
+
+fn are_same_policy(one: &BucketPolicy, other: &BucketPolicy) -> bool {
+    sorted_policy(&one.text) == sorted_policy(&other.text)
 }

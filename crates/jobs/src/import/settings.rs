@@ -11,6 +11,7 @@ use esker_objects::bucket_settings::BucketSetting;
 use esker_s3::S3Error;
 use esker_s3::bucket_encryption::BucketEncryption;
 use esker_s3::foreign_settings::{self, Adapted, Loss};
+use esker_s3::tags::TagSet;
 use esker_types::VersioningState;
 
 /// Configurations that have no equivalent here.
@@ -46,7 +47,8 @@ impl Pass<'_> {
 
         let document = self.document(Configuration::Tagging).await?;
         let tags = self.adapt("tagging", &document, foreign_settings::tags);
-        self.follow_setting("tagging", &document, tags.filter(|tags| !tags.is_empty())).await?;
+        let tags = self.prefer_stored(tags.filter(|tags| !tags.is_empty()), are_same_tags).await?;
+        self.follow_setting("tagging", &document, tags).await?;
 
         let document = self.document(Configuration::Cors).await?;
         let rules = self.adapt("cors", &document, foreign_settings::cors);
@@ -83,6 +85,17 @@ impl Pass<'_> {
     pub(super) async fn stored<S: BucketSetting>(&self) -> Result<Option<Bytes>, S3Error> {
         let filler = self.cx.filler;
         Ok(filler.ask(GetBucketSetting { bucket: filler.route.bucket, kind: S::KIND }).await?.value)
+    }
+
+    /// The bucket's own setting in place of one that differs from it only in order, which means nothing (import 26).
+    pub(super) async fn prefer_stored<S: BucketSetting + Send>(
+        &self,
+        setting: Option<S>,
+        are_same: fn(&S, &S) -> bool,
+    ) -> Result<Option<S>, S3Error> {
+        let Some(setting) = setting else { return Ok(None) };
+        let stored = self.stored::<S>().await?.and_then(|bytes| S::decode(self.cx.filler.bucket, &bytes));
+        Ok(Some(stored.filter(|stored| are_same(stored, &setting)).unwrap_or(setting)))
     }
 
     /// Stores a setting, or removes it, unless the bucket has exactly that.
@@ -198,4 +211,8 @@ impl Pass<'_> {
         }
         Ok(())
     }
+}
+
+fn are_same_tags(one: &TagSet, other: &TagSet) -> bool {
+    one.tags().len() == other.tags().len() && one.tags().iter().all(|tag| other.tags().contains(tag))
 }
