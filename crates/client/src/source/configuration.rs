@@ -1,9 +1,9 @@
-//! A bucket's configuration documents and unfinished uploads (import 10, 11, 26).
+//! A bucket's configuration documents (import 11, 26).
 
 use super::bucket::is_object_list;
 use super::error::means_none;
 use super::{S3Bucket, SourceError};
-use crate::{Fields as _, ListKind, Listing, Method, Request};
+use crate::{Fields as _, Method, Request};
 use bytes::Bytes;
 use esker_s3::xml::Element;
 
@@ -92,15 +92,6 @@ impl Configuration {
     }
 }
 
-/// The first page of a bucket's unfinished uploads.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct OpenUploads {
-    /// The key of each upload.
-    pub keys: Vec<String>,
-    /// Whether there are further uploads.
-    pub has_more: bool,
-}
-
 impl S3Bucket {
     pub(super) async fn document(&self, kind: Configuration) -> Result<Option<Bytes>, SourceError> {
         let (subresource, permission) = kind.names();
@@ -112,18 +103,6 @@ impl S3Bucket {
             };
         let is_none = document.is_empty() || is_object_list(&document) || kind.is_default(&document);
         Ok((!is_none).then_some(document))
-    }
-
-    pub(super) async fn first_uploads(&self) -> Result<OpenUploads, SourceError> {
-        let listing = Listing::new(ListKind::Uploads, &self.name, "");
-        match self.client.list_page(&listing).await {
-            Ok(page) => Ok(OpenUploads {
-                has_more: page.next.is_some(),
-                keys: page.entries.into_iter().map(|entry| entry.key).collect(),
-            }),
-            Err(error) if means_none(&error) => Ok(OpenUploads::default()),
-            Err(error) => Err(SourceError::of("s3:ListBucketMultipartUploads", error)),
-        }
     }
 }
 

@@ -1,6 +1,8 @@
 //! What an import can't keep of a key or a version. The job and `esker import check` both decide it here (import 8–10, 25).
 
-use super::{Description, KEY_VERSIONS_MAX, KeyVersions, Parts, SourceBucket, SourceError, SourceVersion};
+use super::{
+    Description, KEY_VERSIONS_MAX, KeyVersions, OpenUploads, Parts, SourceBucket, SourceError, SourceVersion,
+};
 use crate::api::import::{INCOMPLETE, NOT_COPIED, STORAGE_CLASS};
 use esker_s3::md5::Md5;
 use esker_s3::tags::{TagSet, Tagged};
@@ -108,15 +110,20 @@ pub async fn lost_grants(
 
 /// The source's unfinished uploads, each as an item with its finding.
 pub async fn lost_uploads(source: &dyn SourceBucket) -> Result<Vec<(String, Finding)>, SourceError> {
-    let (items, detail) = match source.open_uploads().await {
-        Ok(mut uploads) => {
-            uploads.keys.extend(uploads.has_more.then(|| "further keys".to_owned()));
-            (uploads.keys, "an unfinished upload; complete or abort it at the source".to_owned())
+    let OpenUploads { uploads, has_more } = match source.open_uploads().await {
+        Ok(open) => open,
+        Err(error @ SourceError::Denied { .. }) => {
+            return Ok(vec![("unfinished uploads".to_owned(), (NOT_COPIED, error.to_string()))]);
         }
-        Err(error @ SourceError::Denied { .. }) => (vec!["unfinished uploads".to_owned()], error.to_string()),
         Err(error) => return Err(error),
     };
-    Ok(items.into_iter().map(|item| (item, (NOT_COPIED, detail.clone()))).collect())
+    let finding = |may_be_elsewhere: bool| {
+        let place = if may_be_elsewhere { ", perhaps of another bucket" } else { "" };
+        (NOT_COPIED, format!("an unfinished upload{place}; complete or abort it at the source"))
+    };
+    let named =
+        uploads.iter().map(|it| (format!("{} (upload {})", it.key, it.id), finding(it.may_be_elsewhere)));
+    Ok(named.chain(has_more.then(|| ("further keys".to_owned(), finding(false)))).collect())
 }
 
 #[cfg(test)]

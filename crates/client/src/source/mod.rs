@@ -14,14 +14,16 @@ pub mod losses;
 mod parts;
 mod read;
 mod store;
+mod uploads;
 mod version;
 mod walk;
 
 pub use bucket::S3Bucket;
-pub use configuration::{Configuration, OpenUploads};
+pub use configuration::Configuration;
 pub use error::{Obstacle, SourceError};
 pub use history::KEY_VERSIONS_MAX;
 pub use store::{Product, StoreBucket, buckets, product};
+pub use uploads::{OpenUpload, OpenUploads};
 pub use version::{
     Attachments, Description, KeyVersions, NULL_ID, Parts, SourceEncryption, SourceKey, SourceVersion,
 };

@@ -1,6 +1,7 @@
 //! Stores, configurations and unfinished uploads.
 
 use super::{Store, captured, minio, seaweed, version};
+use esker_client::source::losses::lost_uploads;
 use esker_client::source::{
     Configuration, Product, S3Bucket, SourceBucket as _, SourceError, buckets, product,
 };
@@ -72,7 +73,33 @@ async fn an_acl_counts_if_it_names_anyone_but_the_owner() {
 async fn uploads_without_a_date_are_listed() {
     let (store, bucket) = seaweed().await;
     store.follow(&[("?uploads", "weed uploads")]);
-    assert_eq!(bucket.open_uploads().await.unwrap().keys, ["up/load"]);
+    let keys: Vec<String> =
+        bucket.open_uploads().await.unwrap().uploads.into_iter().map(|it| it.key).collect();
+    assert_eq!(keys, ["up/load"]);
+}
+
+// import 10
+#[tokio::test(start_paused = true)]
+async fn an_upload_that_minio_lists_is_reported_unless_it_is_known_to_be_elsewhere() {
+    let (store, bucket) = minio().await;
+    store.answer_with(|line| {
+        if line.contains("?uploads") {
+            let mut list = "<ListMultipartUploadsResult><IsTruncated>false</IsTruncated>".to_owned();
+            for (id, key) in ["own", "denied"].into_iter().chain(["other"; 999]).enumerate() {
+                list += &format!("<Upload><Key>{key}</Key><UploadId>{id}</UploadId></Upload>");
+            }
+            http::Response::new(format!("{list}</ListMultipartUploadsResult>").into())
+        } else if line.contains("/b/own?uploadId=0") {
+            http::Response::new("<ListPartsResult/>".into())
+        } else {
+            captured(if line.contains("/b/denied?") { "403 AccessDenied" } else { "404 NoSuchUpload" })
+        }
+    });
+    let lost = lost_uploads(&bucket).await.unwrap();
+    let seen: Vec<_> =
+        lost.iter().map(|(item, (_, detail))| (item.as_str(), detail.contains("another bucket"))).collect();
+    assert_eq!(seen, [("own (upload 0)", false), ("denied (upload 1)", true), ("other (upload 1000)", true)]);
+    assert_eq!(store.requests().len(), 1 + 1_000);
 }
 
 // import 21
