@@ -380,6 +380,16 @@ async fn a_setting_allows_keys_of_clients_in_new_buckets() {
 }
 
 #[tokio::test]
+async fn a_key_can_be_named_by_minios_arn() {
+    let world = Encrypting::with_ring().await;
+    let key_id = format!("{OWN}-aws-kms-key-id");
+    let put = |id| world.put("/bucket/key", bytes(10)).header(OWN, "aws:kms").header(&key_id, id).send();
+    let stored = put("arn:aws:kms:second").await.expect(200);
+    assert!(stored.header(&key_id).unwrap().ends_with(":key/second"));
+    assert_eq!(put("arn:aws:kms:third").await.error(), (400, "KMS.NotFoundException"));
+}
+
+#[tokio::test]
 async fn a_bucket_says_how_objects_are_encrypted_that_say_nothing() {
     let world = Encrypting::with_ring().await;
     let shown = world.request("GET", "/bucket?encryption=").send().await.expect(200);

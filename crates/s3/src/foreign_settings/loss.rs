@@ -70,7 +70,20 @@ impl fmt::Display for Loss {
                 f.write_str("the default encryption is left out: there is no key ring")
             }
             Loss::KmsKey(id) => {
-                write!(f, "the KMS key {} is not in the key ring; SSE-KMS uses the active key", printable(id))
+                write!(
+                    f,
+                    "the KMS key {} is not in the key ring; SSE-KMS uses the active key",
+                    printable(id)
+                )?;
+                // The command gets pasted into a shell, and a ring takes no other names anyway.
+                let is_plain = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_');
+                match id.rsplit([':', '/']).next().filter(|name| name.chars().all(is_plain)) {
+                    Some(name) => write!(
+                        f,
+                        ". To keep the name, run `esker admin key new {name} >> RING_FILE` and restart each gateway with that ring"
+                    ),
+                    None => Ok(()),
+                }
             }
             Loss::DualLayer => f.write_str("the default encryption DSSE-KMS becomes SSE-KMS"),
         }

@@ -163,6 +163,13 @@ fn default_encryption_uses_the_keys_that_exist_here() {
     }
 }
 
+#[test]
+fn a_missing_kms_key_comes_with_the_command_that_adds_it() {
+    let sentence = |id: &str| Loss::KmsKey(id.to_owned()).to_string();
+    assert!(sentence("arn:aws:kms:my-key").contains("`esker admin key new my-key >> "));
+    assert!(!sentence("my key").contains("key new"));
+}
+
 proptest! {
     // import 11
     #[test]
