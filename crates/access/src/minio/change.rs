@@ -163,7 +163,9 @@ impl ChangeKind {
                     .into()
             }
             ChangeKind::BindsUsers => {
-                "denied only unsigned requests in MinIO, but here it also binds users and root".into()
+                "denied only unsigned requests in MinIO, but here it also binds users and root; to spare them, have root add \
+                 the condition StringEquals aws:PrincipalType Anonymous to it after `finish --accept-losses`"
+                    .into()
             }
             ChangeKind::MissingPrincipals(names) => {
                 format!("omits principals that don't exist here: {}", names.join(", "))

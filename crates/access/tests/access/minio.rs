@@ -325,3 +325,13 @@ fn the_order_of_a_bucket_policys_values_changes_neither_the_result_nor_the_repor
     assert!(translation.document.is_some() && !translation.lost_deny(), "{translation:?}");
     assert_eq!(translation, translated(["Get", "Put"]));
 }
+
+// import 31
+#[test]
+fn a_deny_that_binds_users_comes_with_a_remedy() {
+    let text = document("{'Effect':'Deny','Principal':'*','Action':'s3:*','Resource':'~bkt/*'}");
+    let options =
+        BucketOptions { bucket: "bkt", origin: Origin::Minio, keep_public: false, exists: &|_| false };
+    let told = sentences(&bucket_policy(&text, &options).changes);
+    assert!(told.iter().any(|it| it.contains("binds users") && it.contains("aws:PrincipalType")), "{told:?}");
+}
