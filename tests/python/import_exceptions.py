@@ -153,6 +153,7 @@ def settings_that_come_in_any_order_do_not_block_finish(source: Store, bucket: s
     tags = "".join(f"<Tag><Key>{folder}</Key><Value>1</Value></Tag>" for folder in folders)
     source.ok("PUT", f"/{bucket}?tagging", f"<Tagging><TagSet>{tags}</TagSet></Tagging>")
     source.put(bucket, "js/a", "for everybody")
+    run_import("copy", source, f"{bucket} --keep-public")
     run_import("finish", source, f"{bucket} --keep-public")
     run_import("verify", source, bucket)
     assert Store(esker.url).ok("GET", f"/{bucket}/js/a").body == b"for everybody"
@@ -188,10 +189,11 @@ def an_open_upload_blocks_finish_until_it_is_aborted(source: Store, bucket: str)
     source.put(bucket, "whole", "data")
     (upload,) = source.ok("POST", f"/{bucket}/half/done?uploads").texts("UploadId")
     source.ok("PUT", path_of(bucket, "half/done", {"partNumber": "1", "uploadId": upload}), "a part")
-    assert_losses_block_finish(source, bucket, {"half/done": f"(upload {upload}): an unfinished upload"})
+    assert_losses_block_finish(source, bucket, {"half/done": f"(upload {upload})"})
     # MinIO lists the upload in every bucket.
     source.create(f"{bucket}-other")
-    run_import("finish", source, f"{bucket}-other")
+    for verb in ["check", "copy", "finish"]:
+        run_import(verb, source, f"{bucket}-other")
     source.ok("DELETE", path_of(bucket, "half/done", {"uploadId": upload}))
     run_import("finish", source, bucket)
     assert_alike(source, bucket)

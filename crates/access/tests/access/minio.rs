@@ -315,11 +315,9 @@ fn the_order_of_a_bucket_policys_values_changes_neither_the_result_nor_the_repor
     let translated = |[a, b]: [&str; 2]| {
         let text = document(&format!(
             "{{'Effect':'Allow','Principal':{{'AWS':['*','{a}','{b}']}},'Action':['s3:{a}Object','s3:{b}Object'],\
-             'Resource':['~bkt/{a}/*','~bkt/{b}/*'],'Condition':{{'StringLike':{{'aws:Referer':['{a}','{b}']}}}}}}"
+             'Resource':['~b/{a}/*','~b/{b}/*'],'Condition':{{'StringLike':{{'aws:Referer':['{a}','{b}']}}}}}}"
         ));
-        let options =
-            BucketOptions { bucket: "bkt", origin: Origin::Minio, keep_public: true, exists: &|_| false };
-        bucket_policy(&text, &options)
+        translate(Origin::Minio, true, &text)
     };
     let translation = translated(["Put", "Get"]);
     assert!(translation.document.is_some() && !translation.lost_deny(), "{translation:?}");
@@ -329,9 +327,7 @@ fn the_order_of_a_bucket_policys_values_changes_neither_the_result_nor_the_repor
 // import 31
 #[test]
 fn a_deny_that_binds_users_comes_with_a_remedy() {
-    let text = document("{'Effect':'Deny','Principal':'*','Action':'s3:*','Resource':'~bkt/*'}");
-    let options =
-        BucketOptions { bucket: "bkt", origin: Origin::Minio, keep_public: false, exists: &|_| false };
-    let told = sentences(&bucket_policy(&text, &options).changes);
+    let text = document("{'Effect':'Deny','Principal':'*','Action':'s3:*','Resource':'~b/*'}");
+    let told = sentences(&translate(Origin::Minio, false, &text).changes);
     assert!(told.iter().any(|it| it.contains("binds users") && it.contains("aws:PrincipalType")), "{told:?}");
 }
