@@ -171,6 +171,34 @@ fn removals_and_losses_need_consent_and_a_finished_bucket_is_skipped() {
     assert_eq!(stores.states("copy logs", 1), ["failed"]);
 }
 
+// import 7
+#[test]
+fn a_filling_bucket_that_the_source_no_longer_has_is_named_and_keeps_its_data() {
+    let stores = Stores::start(Options::default());
+    for (path, body) in [("/gone", ""), ("/gone/a", "1"), ("/kept", "")] {
+        stores.put(path, body);
+    }
+    assert_eq!(stores.status("PUT", "/native"), 200);
+    stores.import("copy", 0);
+    let remove = |path: &str| {
+        send(&stores.source, Request::new("DELETE", path)).expect_status(204);
+    };
+    remove("/gone/a");
+    remove("/gone");
+    for line in ["copy --yes", "verify", "finish gone", "finish --accept-losses"] {
+        let told = stores.import(line, 1).stdout;
+        assert!(told.contains("esker bucket remove gone --with-all-versions"), "{line}: {told}");
+    }
+    assert_eq!([stores.status("HEAD", "/gone/a"), stores.status("PUT", "/kept/a")], [200, 200]);
+    stores.import("finish kept", 0);
+
+    // The source now lists nothing, and a finished bucket no longer needs it.
+    remove("/kept");
+    assert_eq!(stores.states("finish", 1), ["failed"]);
+    esker_aws(&stores.target, &["bucket", "remove", "gone", "--with-all-versions", "--yes"]).success();
+    assert!(stores.import("finish", 1).stderr.contains("lists no buckets"));
+}
+
 // import 7, 26
 #[test]
 fn a_loss_that_only_the_export_shows_keeps_the_bucket_filling() {

@@ -2,6 +2,7 @@
 
 use super::hidden_keys;
 use super::options::Options;
+use super::orphans;
 use super::outcome::{self, Outcome, State};
 use super::source::Source;
 use crate::context::Context;
@@ -48,6 +49,11 @@ pub(super) struct Plan {
 pub(super) async fn run(cx: &Context, source: &Source, mut plan: Plan) -> Result<Report, Error> {
     let unfinished = job::read_all(&cx.client, None, false).await?.jobs;
     let mut buckets = source.buckets().await?;
+    let orphaned =
+        if source.selects_all() { orphans::find(&cx.client, source, &buckets).await? } else { Vec::new() };
+    if buckets.is_empty() && orphaned.is_empty() {
+        return Err(source.no_buckets());
+    }
     plan.options.warn_of_unused_keys(&buckets);
     if plan.action != Action::Verify && source.may_be_minio().await {
         terminal::note(&format!("esker: note: {}", hidden_keys::NOTE));
@@ -57,7 +63,7 @@ pub(super) async fn run(cx: &Context, source: &Source, mut plan: Plan) -> Result
     // Each job enforces its own rate.
     let concurrency = match &mut plan.request.rate {
         Some(rate) if plan.detach => {
-            *rate = (*rate / buckets.len().min(OWN_JOBS_MAX) as u64).max(1);
+            *rate = (*rate / buckets.len().clamp(1, OWN_JOBS_MAX) as u64).max(1);
             1
         }
         Some(_) => 1,
@@ -79,7 +85,11 @@ pub(super) async fn run(cx: &Context, source: &Source, mut plan: Plan) -> Result
         done = stream::iter(tasks).buffer_unordered(concurrency).try_collect::<()>() => done.map(|()| None)?,
         _ = interrupt.recv() => Some(INTERRUPTED.to_owned()),
     };
-    // After an interruption. This includes a bucket that was just opened, whose losses no later command would name.
+    for bucket in &orphaned {
+        let reason = Some(orphans::remedy(bucket));
+        outcomes.push(Outcome { state: State::Failed, reason, ..Outcome::new(bucket) });
+    }
+    // After an interruption, this includes a bucket that was just opened, whose losses no later command would name.
     for outcome in outcomes.iter().filter(|outcome| !outcome.is_settled) {
         runner.print(outcome)?;
     }
@@ -117,11 +127,28 @@ impl Runner<'_> {
             Ok(()) => {}
             // The limit of unfinished jobs.
             Err(error) if error.is("OperationAborted") => outcome.stop(State::NotStarted, error.to_string()),
-            Err(error) => outcome.stop(State::Failed, error.to_string()),
+            Err(error) => {
+                let reason = self.explain(&outcome.bucket, &error).await;
+                outcome.stop(State::Failed, reason);
+            }
         }
         outcome.is_settled = true;
         self.buckets_left.set(self.buckets_left.get() - 1);
         self.print(outcome)
+    }
+
+    /// Every failure of the source reaches us as `InvalidRequest`, so the source is asked for the cause.
+    async fn explain(&self, bucket: &str, error: &Error) -> String {
+        let cause = if error.is("InvalidRequest") { self.source.probe(bucket).await } else { None };
+        match cause {
+            Some(cause) if cause.is("NoSuchBucket") => {
+                match self.source.status_of(&self.client, bucket).await {
+                    Ok(Some(status)) if status.is_filling => orphans::remedy(bucket),
+                    _ => error.to_string(),
+                }
+            }
+            _ => error.to_string(),
+        }
     }
 
     /// With `--detach`, standard output has only job ids, as for other commands.
@@ -191,13 +218,7 @@ impl Runner<'_> {
 
     /// Whether the bucket was imported from this source, and is open.
     async fn is_finished(&self, bucket: &str) -> Result<bool, Error> {
-        match self.client.import_status(bucket).await {
-            Ok(status) => {
-                Ok(!status.is_filling && status.source.is_some_and(|url| self.source.is_recorded_as(&url)))
-            }
-            Err(error) if error.is("NoSuchBucket") => Ok(false),
-            Err(error) => Err(error.into()),
-        }
+        Ok(self.source.status_of(&self.client, bucket).await?.is_some_and(|status| !status.is_filling))
     }
 
     /// Returns whether the bucket's own job may follow. A bucket has one job at a time, so even `--detach` waits for these.

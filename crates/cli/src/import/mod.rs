@@ -7,6 +7,7 @@ mod findings;
 mod hidden_keys;
 mod jobs;
 mod options;
+mod orphans;
 mod outcome;
 mod source;
 mod users;

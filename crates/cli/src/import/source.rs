@@ -3,7 +3,7 @@
 use crate::Error;
 use crate::location::whole_bucket;
 use clap::Args;
-use esker_client::api::import::ImportRequest;
+use esker_client::api::import::{ImportRequest, ImportStatus};
 use esker_client::source::{Product, SourceError, buckets, product};
 use esker_client::{Client, Overrides, Policy, Target, text_file};
 use std::collections::BTreeSet;
@@ -103,6 +103,21 @@ impl Source {
         url.is_empty() || url == self.url()
     }
 
+    /// The status of a bucket in Esker, if it was imported from this source.
+    pub(super) async fn status_of(
+        &self,
+        esker: &Client,
+        bucket: &str,
+    ) -> Result<Option<ImportStatus>, Error> {
+        match esker.import_status(bucket).await {
+            Ok(status) if status.source.as_deref().is_some_and(|url| self.is_recorded_as(url)) => {
+                Ok(Some(status))
+            }
+            Err(error) if !error.is("NoSuchBucket") => Err(error.into()),
+            _ => Ok(None),
+        }
+    }
+
     /// Whether the user named no buckets.
     pub(super) fn selects_all(&self) -> bool {
         self.named.is_empty()
@@ -117,13 +132,21 @@ impl Source {
         }
         let mut seen = BTreeSet::new();
         names.retain(|name| seen.insert(name.clone()));
-        if names.is_empty() {
-            return Err(Error::Failed(format!(
-                "{} lists no buckets for these keys; check their permissions, or name the buckets",
-                self.url()
-            )));
-        }
         Ok(names)
+    }
+
+    /// The error of a command that has found no bucket to work on.
+    pub(super) fn no_buckets(&self) -> Error {
+        Error::Failed(format!(
+            "{} lists no buckets for these keys; check their permissions, or name the buckets",
+            self.url()
+        ))
+    }
+
+    /// The error that a simple request for a bucket gets.
+    pub(super) async fn probe(&self, bucket: &str) -> Option<esker_client::Error> {
+        let client = self.client.clone().with_policy(Policy::once(PROBE_TIMEOUT));
+        client.versioning(bucket).await.err()
     }
 
     /// True also if the source does not answer at once, since only the nodes need to reach it.

@@ -83,6 +83,9 @@ pub(super) async fn run(cx: &Context, source: &Source, options: &Options) -> Res
     let checker = Checker { cx, source, options, ring };
     let product = product(&source.client).await.map_err(|error| source.error(error))?;
     let buckets = source.buckets().await?;
+    if buckets.is_empty() {
+        return Err(source.no_buckets());
+    }
     options.warn_of_unused_keys(&buckets);
     let mut surveys = Vec::new();
     for bucket in buckets {
