@@ -199,6 +199,38 @@ fn a_filling_bucket_that_the_source_no_longer_has_is_named_and_keeps_its_data() 
     assert!(stores.import("finish", 1).stderr.contains("lists no buckets"));
 }
 
+// import 7
+#[test]
+fn rules_that_arrive_disabled_are_named_and_can_be_enabled_while_they_are_paused() {
+    let stores = Stores::start(Options::default());
+    let rules = |status: &str| {
+        let rule =
+            format!("<ID>old</ID><Status>{status}</Status><Filter/><Expiration><Days>9</Days></Expiration>");
+        format!("<LifecycleConfiguration><Rule>{rule}</Rule></LifecycleConfiguration>")
+    };
+    let lifecycle = |verb: &str| esker_aws(&stores.target, &["lifecycle", verb, "logs"]);
+    stores.put("/logs", "");
+    stores.put("/logs/a", "1");
+    stores.put("/logs?lifecycle", &rules("Disabled"));
+    stores.import("copy", 0);
+    let finished = stores.import("finish", 0).stdout;
+    assert!(finished.contains("set to Enabled: old\n"), "{finished}");
+    let resumed = lifecycle("resume").success();
+    assert!(resumed.contains("set to Enabled: old\n") && !resumed.contains("apply again"), "{resumed}");
+
+    lifecycle("pause").success();
+    let enabled = rules("Enabled");
+    let request =
+        Request::new("PUT", "/logs?lifecycle").header("content-md5", &md5_base64(enabled.as_bytes()));
+    send(&stores.target, request.body(enabled.as_str())).expect_status(200);
+    let preview = lifecycle("simulate");
+    assert!(
+        preview.stdout.contains("removes objects") && preview.stderr.contains("are paused"),
+        "{preview:?}"
+    );
+    assert_eq!(lifecycle("resume").success(), "the lifecycle rules of logs apply again\n");
+}
+
 // import 7, 26
 #[test]
 fn a_loss_that_only_the_export_shows_keeps_the_bucket_filling() {

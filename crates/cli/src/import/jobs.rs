@@ -25,8 +25,8 @@ const CONCURRENT_BUCKETS: usize = 4;
 const OWN_JOBS_MAX: usize = 16;
 const INTERRUPTED: &str = "interrupted; jobs that have started continue on the server (see esker job list). \
                            Repeat the command to complete all buckets";
-const STOP_WRITERS: &str =
-    "Stop the source's writers, lifecycle rules and replication, and repeat the command.";
+const STOP_WRITERS: &str = "Stop the source's writers and replication, and repeat the command. If its lifecycle rules \
+                            keep removing versions, disable them there, and enable them here after finish.";
 const ACCEPT_LOSSES: &str = "Fix what is named above, or add --accept-losses to open the bucket without it.";
 const REPLACED: &str = "Another import command may have replaced it; see esker job list.";
 

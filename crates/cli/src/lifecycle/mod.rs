@@ -13,7 +13,8 @@ use crate::{Error, terminal};
 use clap::Subcommand;
 use esker_client::api::LifecycleState;
 use esker_client::{Client, Method, Request};
-use esker_s3::lifecycle::{Action, Calendar, LifecycleConfiguration};
+use esker_s3::lifecycle::{Action, Calendar, LifecycleConfiguration, RuleStatus};
+use esker_s3::printable::printable;
 use esker_types::Timestamp;
 use serde_json::json;
 use std::path::PathBuf;
@@ -71,8 +72,14 @@ pub(crate) async fn run(cx: &Context, command: LifecycleCommand) -> Result<Repor
         LifecycleCommand::Explain { object } => {
             explain::explain(client, &object.bucket, &object.prefix, present).await
         }
-        LifecycleCommand::Pause { bucket } => set_state(client, &bucket, LifecycleState::Paused).await,
-        LifecycleCommand::Resume { bucket } => set_state(client, &bucket, LifecycleState::Running).await,
+        LifecycleCommand::Pause { bucket } => {
+            set_state(client, &bucket, "paused").await?;
+            Ok(Report::new(
+                paused(&bucket),
+                &json!({ "bucket": bucket, "lifecycle": LifecycleState::Paused }),
+            ))
+        }
+        LifecycleCommand::Resume { bucket } => resume(client, &bucket).await,
         LifecycleCommand::Simulate { bucket, rules } => {
             let rules = match rules {
                 Some(file) => rules_file::read(&file).map_err(Error::Usage)?,
@@ -107,19 +114,54 @@ pub(crate) async fn simulate_paused(cx: &Context, bucket: &str) -> Result<Option
         return Ok(None);
     }
     let present = Present { now: cx.host.clock.now(), calendar: cx.host.calendar };
-    let (text, document) = simulate::simulate(&cx.client, bucket, &rules, present).await?.into_parts();
-    Ok(Some(Report::new(format!("{text}{}", paused(bucket)), &document)))
+    let (text, mut document) = simulate::simulate(&cx.client, bucket, &rules, present).await?.into_parts();
+    let disabled = disabled_rules(&rules);
+    document["disabledRules"] = json!(disabled);
+    Ok(Some(Report::new(format!("{text}{}{}", disabled_line(&disabled), paused(bucket)), &document)))
 }
 
-async fn set_state(client: &Client, bucket: &str, state: LifecycleState) -> Result<Report, Error> {
-    let (rules, text) = match state {
-        LifecycleState::Paused => ("paused", paused(bucket)),
-        LifecycleState::Running => ("running", format!("the lifecycle rules of {bucket} apply again\n")),
+async fn resume(client: &Client, bucket: &str) -> Result<Report, Error> {
+    set_state(client, bucket, "running").await?;
+    // Resuming takes no permission to read the rules.
+    let rules = bucket::rules(client, bucket).await;
+    let disabled = if let Ok(Some(rules)) = &rules { disabled_rules(rules) } else { Vec::new() };
+    let text = match &rules {
+        Ok(None) => format!("lifecycle is not paused in {bucket}, but it has no rules\n"),
+        _ if disabled.is_empty() => format!("the lifecycle rules of {bucket} apply again\n"),
+        _ => format!("the lifecycle rules of {bucket} are no longer paused\n{}", disabled_line(&disabled)),
     };
+    let document =
+        json!({ "bucket": bucket, "lifecycle": LifecycleState::Running, "disabledRules": disabled });
+    Ok(Report::new(text, &document))
+}
+
+/// The ids of the rules that do nothing even when the bucket's rules are not paused.
+fn disabled_rules(rules: &LifecycleConfiguration) -> Vec<&str> {
+    rules
+        .rules
+        .iter()
+        .filter(|rule| rule.status == RuleStatus::Disabled)
+        .map(|rule| rule.id.as_str())
+        .collect()
+}
+
+/// Empty without such rules.
+fn disabled_line(ids: &[&str]) -> String {
+    if ids.is_empty() {
+        return String::new();
+    }
+    let ids: Vec<_> = ids.iter().copied().map(printable).collect();
+    format!(
+        "these rules are disabled, and remove nothing until their Status is set to Enabled: {}\n",
+        ids.join(", ")
+    )
+}
+
+async fn set_state(client: &Client, bucket: &str, rules: &str) -> Result<(), Error> {
     client
         .send(Request::bucket(Method::POST, bucket).flag("esker-history").query("rules", rules).repeatable())
         .await?;
-    Ok(Report::new(text, &json!({ "bucket": bucket, "lifecycle": state })))
+    Ok(())
 }
 
 fn paused(bucket: &str) -> String {
