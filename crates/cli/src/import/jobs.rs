@@ -141,6 +141,7 @@ impl Runner<'_> {
     async fn explain(&self, bucket: &str, error: &Error) -> String {
         let cause = if error.is("InvalidRequest") { self.source.probe(bucket).await } else { None };
         match cause {
+            Some(cause) if self.source.may_need_https(&cause) => self.source.error(cause.into()).to_string(),
             Some(cause) if cause.is("NoSuchBucket") => {
                 match self.source.status_of(&self.client, bucket).await {
                     Ok(Some(status)) if status.is_filling => orphans::remedy(bucket),

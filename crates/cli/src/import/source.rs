@@ -5,7 +5,7 @@ use crate::location::whole_bucket;
 use clap::Args;
 use esker_client::api::import::{ImportRequest, ImportStatus};
 use esker_client::source::{Product, SourceError, buckets, product};
-use esker_client::{Client, Overrides, Policy, Target, text_file};
+use esker_client::{Client, Overrides, Policy, StatusCode, Target, text_file};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -169,10 +169,20 @@ impl Source {
         })
     }
 
+    /// A TLS port answers plain HTTP with a 400 that has no S3 error code.
+    pub(super) fn may_need_https(&self, error: &esker_client::Error) -> bool {
+        !self.target.endpoint.is_https() && error.status() == Some(StatusCode::BAD_REQUEST) && error.is("")
+    }
+
     /// A failure of the source, worded so that it is not taken for Esker's.
     pub(super) fn error(&self, error: SourceError) -> Error {
         match error {
             SourceError::Request(error @ esker_client::Error::Unreachable { .. }) => error.into(),
+            SourceError::Request(error) if self.may_need_https(&error) => {
+                let url = self.url();
+                let secure = url.replacen("http://", "https://", 1);
+                Error::Failed(format!("the source {url}: {error} If it uses TLS, write {secure}"))
+            }
             SourceError::Request(error) => Error::Failed(format!("the source {}: {error}", self.url())),
             error => Error::Failed(error.to_string()),
         }
@@ -198,6 +208,21 @@ mod tests {
         for (access_key, secret_key) in [("", ""), ("app", ""), ("", "secret")] {
             assert_eq!(args(access_key, secret_key).target().unwrap_err().to_string(), NO_KEYS);
         }
+    }
+
+    #[test]
+    fn only_a_bare_400_over_http_suggests_https() {
+        let source = args("app", "secret").resolve().unwrap();
+        let suggests = |code: &str| {
+            let refusal = esker_client::Refusal {
+                status: StatusCode::BAD_REQUEST,
+                code: code.to_owned(),
+                message: String::new(),
+            };
+            let error = SourceError::Request(esker_client::Error::Refused(refusal));
+            source.error(error).to_string().contains("https://minio.example")
+        };
+        assert_eq!([suggests(""), suggests("InvalidArgument")], [true, false]);
     }
 
     #[tokio::test]
