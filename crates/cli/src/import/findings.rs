@@ -1,6 +1,6 @@
 //! What an import can't keep of a bucket, and what else the user should know, grouped by reason.
 
-use esker_client::api::import::is_note;
+use esker_client::api::import::{SETTING_LOST, is_note};
 use esker_client::api::jobs::{Job, JobFailure};
 use esker_s3::printable::printable;
 use serde::Serialize;
@@ -58,6 +58,10 @@ impl Findings {
         !self.losses.is_empty()
     }
 
+    pub(super) fn loses_only_settings(&self) -> bool {
+        self.losses.iter().all(|loss| loss.reason.starts_with(SETTING_LOST))
+    }
+
     /// Indented lines.
     pub(super) fn text(&self) -> String {
         let mut text = String::new();
@@ -99,7 +103,7 @@ fn merge(list: &mut Vec<JobFailure>, mut new: JobFailure) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use esker_client::api::import::{ADAPTED, NOT_COPIED, SETTING_LOST};
+    use esker_client::api::import::{ADAPTED, NOT_COPIED};
 
     #[test]
     fn everything_is_counted_but_only_the_first_findings_are_named() {

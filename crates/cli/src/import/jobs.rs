@@ -262,7 +262,9 @@ impl Runner<'_> {
         match (job.state, &job.reason) {
             (JobStatus::Done, _) => {}
             (JobStatus::Paused, Some(reason)) => outcome.stop(State::Paused, printable(reason).into_owned()),
-            (JobStatus::Paused, None) => outcome.stop(State::Paused, "Somebody paused it.".to_owned()),
+            (JobStatus::Paused, None) => {
+                outcome.stop(State::Paused, "Somebody paused it. Repeat the command to continue.".to_owned())
+            }
             _ => outcome.stop(State::Cancelled, REPLACED.to_owned()),
         }
         Ok(job)

@@ -72,8 +72,11 @@ impl Outcome {
             State::Running => format!("running as the job {job}"),
             State::Copied => format!("copied, {changes}"),
             State::Verified if !self.findings.has_losses() => "verified, the same as the source".to_owned(),
+            State::Verified if self.findings.loses_only_settings() => {
+                "verified, the same as the source except for settings that are not kept".to_owned()
+            }
             State::Verified => "differs from the source".to_owned(),
-            State::Finished => format!("finished, {changes}; it now accepts writes"),
+            State::Finished => format!("finished, {changes}; the import no longer blocks writes"),
             State::AlreadyFinished => "skipped, since its import is finished".to_owned(),
             State::NotFinished => format!("not finished, {changes}; it is still read-only"),
             State::Paused => format!("the job {job} is paused after {changes}"),
@@ -93,11 +96,11 @@ impl Outcome {
             (State::NotStarted, Some(reason)) => return Some(format!("not started: {reason}")),
             (State::NotStarted, None) => "not started",
             (State::NotFinished, _) => "not finished",
-            (State::Paused, _) => "paused; repeat the command to continue",
+            (State::Paused, _) => "paused for the reason given above",
             (State::Cancelled, _) => "cancelled",
             (State::Failed, _) => "failed",
             _ if !self.findings.has_losses() => return None,
-            (State::Verified, _) => "different from the source",
+            (State::Verified, _) if !self.findings.loses_only_settings() => "different from the source",
             (State::Finished, _) => "finished, but not everything was kept",
             _ => "not everything is kept",
         };
@@ -144,15 +147,24 @@ mod tests {
     }
 
     #[test]
+    fn a_setting_that_is_not_kept_is_no_difference() {
+        use esker_client::api::import::{DIFFERS, SETTING_LOST};
+        let mut outcome = outcome("logs", State::Verified);
+        outcome.findings.add(SETTING_LOST, "website");
+        assert!(outcome.text().starts_with("logs: verified"));
+        assert_eq!(outcome.problem().unwrap(), "not everything is kept");
+        outcome.findings.add(DIFFERS, "tags");
+        assert!(outcome.text().starts_with("logs: differs"));
+        assert_eq!(outcome.problem().unwrap(), "different from the source");
+    }
+
+    #[test]
     fn buckets_with_the_same_problem_share_a_line() {
         let mut outcomes =
             [("a", State::Paused), ("b", State::Copied), ("c", State::Failed), ("d", State::Failed)]
                 .map(|(bucket, state)| outcome(bucket, state));
         outcomes[2..].iter_mut().for_each(|outcome| outcome.stop(State::NotStarted, "no room".to_owned()));
         let error = report("http://old", &outcomes, None).render(crate::Format::Text).unwrap_err();
-        assert_eq!(
-            error.to_string(),
-            "c, d: not started: no room\na: paused; repeat the command to continue"
-        );
+        assert_eq!(error.to_string(), "c, d: not started: no room\na: paused for the reason given above");
     }
 }
