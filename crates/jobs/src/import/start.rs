@@ -107,15 +107,15 @@ fn own_source() -> S3Error {
 
 /// Why a job for this source can't work on a bucket.
 fn refusal(name: &BucketName, local: &ImportStatus, source: &str, goal: Goal) -> Option<String> {
-    let remove = format!("`esker bucket remove {name} --with-all-versions`");
     Some(match local.source.as_deref() {
         None => format!(
             "The bucket {name} already exists here, and was not imported. An import creates its own bucket: if you don't need \
-             this one, delete it with {remove}."
+             this one, delete it with `esker bucket remove {name} --with-all-versions`."
         ),
         // A repair of the index can lose the source.
         Some(known) if known != source && !known.is_empty() => format!(
-            "The bucket {name} was imported from {known}, not from {source}. Use that URL, or delete the bucket with {remove}."
+            "The bucket {name} was imported from {known}, not from {source}. If both are the same store, repeat the \
+             command with {known}. Otherwise the name is taken by another store's bucket."
         ),
         Some(_) if !local.is_filling && goal != Goal::Verify => {
             format!(
