@@ -20,6 +20,9 @@ use esker_types::BucketName;
 use serde::Serialize;
 use serde_json::json;
 
+const NEEDS_ADMIN: &str =
+    "importing needs root's keys for Esker, or those of a user of the first account with the policy admin";
+
 #[derive(Clone, Copy, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
 struct Size {
@@ -78,7 +81,12 @@ struct Checker<'a> {
 
 pub(super) async fn run(cx: &Context, source: &Source, options: &Options) -> Result<Report, Error> {
     let KeyList { active, keys } =
-        cx.client.json(Request::operator(Method::GET, "ListEncryptionKeys")).await?;
+        match cx.client.json(Request::operator(Method::GET, "ListEncryptionKeys")).await {
+            Err(error) if error.is("AccessDenied") => {
+                return Err(Error::Failed(format!("{NEEDS_ADMIN}\n{error}")));
+            }
+            list => list?,
+        };
     let ring = keys.into_iter().filter(|_| active.is_some()).map(|key| key.name).collect();
     let checker = Checker { cx, source, options, ring };
     let product = product(&source.client).await.map_err(|error| source.error(error))?;
