@@ -53,6 +53,9 @@ REQUESTS = [
     "GET /team?versioning",
     "PUT /team/new",
     "PUT /team/tagged",
+    "PUT /team/owned",
+    "PUT /team/copy",
+    "PUT /team/rolled-back",
     "PUT /other/new",
     "DELETE /team/new",
     "DELETE /team/spare?versionId=SPARE",
@@ -101,10 +104,16 @@ def write_buckets(source: Store) -> dict[str, str]:
 def allowed(store: Store, key: str, version: str, spare: str) -> set[str]:
     """The requests that succeed with this key, and the buckets that it sees."""
     user, found = Store(store.url, key, secret_of(key)), set[str]()
+    headers = {
+        "/team/tagged": {"x-amz-tagging": "a=b"},
+        "/team/owned": {"x-amz-acl": "bucket-owner-full-control"},
+        "/team/copy": {"x-amz-copy-source": "team/docs/a"},
+        "/team/rolled-back": {"x-amz-copy-source": f"team/docs/a?versionId={version}"},
+    }
     for request in REQUESTS:
         method, target = request.replace("=ID", f"={version}").replace("=SPARE", f"={spare}").split()
-        tags = {"x-amz-tagging": "a=b"} if target.endswith("/tagged") else {}
-        reply = user.send(method, target, "data" if method == "PUT" else "", tags)
+        own = headers.get(target, {})
+        reply = user.send(method, target, "data" if method == "PUT" and "x-amz-copy-source" not in own else "", own)
         assert reply.status < 300 or reply.status == 403, (key, request, reply)
         found |= {request} if reply.status < 300 else set()
     return found | {f"sees {name}" for name in user.send("GET", "/").texts("Name")}

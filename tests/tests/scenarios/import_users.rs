@@ -181,6 +181,27 @@ fn keys_keep_their_rights_and_a_repetition_changes_nothing() {
     assert!(repeated.ends_with("added 0 policies, 0 groups, 0 users and 0 keys\n"), "{repeated}");
 }
 
+// import 29
+#[test]
+fn a_copy_takes_tags_that_its_user_may_neither_read_nor_change() {
+    let (server, mut export) = (start(), Export::new());
+    send(&server, Request::new("PUT", "/photos/a").header("x-amz-tagging", "team=red")).expect_status(200);
+    export.0["policies"]["photos"] =
+        policy(&[statement("Allow", &["s3:GetObject", "s3:PutObject"], "photos/*")]);
+    export.user("app", "photos");
+    assert_eq!(export.import(&server, &[]).success().matches("unlike in MinIO").count(), 1);
+
+    let signer =
+        Signer { access_key: "app".to_owned(), secret_key: SECRET.to_owned(), ..Signer::root(&server) };
+    for source in ["photos/a", "photos/a?versionId=null"] {
+        let copy = Request::new("PUT", "/photos/b").header("x-amz-copy-source", source);
+        send_unsigned(&server, &signer.sign(copy.header("x-amz-acl", "bucket-owner-full-control")))
+            .expect_status(200);
+        assert_eq!(send(&server, Request::new("GET", "/photos/b?tagging")).elements("Value"), ["red"]);
+    }
+    send_as(&server, "app", "GET", "/photos/a?tagging").expect_status(403);
+}
+
 // import 28, 30
 #[test]
 fn nothing_that_is_not_understood_grants_access() {

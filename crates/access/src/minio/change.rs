@@ -123,10 +123,10 @@ impl ChangeKind {
                 format!("also exempts {}, to cover the same requests as in MinIO", names.join(", "))
             }
             ChangeKind::AllowedOnUpload(names) => {
-                format!("allows {} as part of an upload only, as in MinIO", names.join(", "))
+                format!("allows {} as part of an upload or copy only, as in MinIO", names.join(", "))
             }
             ChangeKind::NotDeniedOnUpload(names) => {
-                format!("does not deny {} as part of an upload, as in MinIO", names.join(", "))
+                format!("does not deny {} as part of an upload or copy, as in MinIO", names.join(", "))
             }
             ChangeKind::InertActions(names) => {
                 format!("omits {}, which would have no effect", names.join(", "))

@@ -3,6 +3,7 @@
 use super::Origin;
 use super::change::{Change, ChangeKind, Notes};
 use super::draft::{Draft, effect_of, items, members};
+use super::statement::UPLOAD_KEY;
 use crate::policy::{Effect, Json, MalformedPolicy, Policy, PolicyKind, Problem};
 
 /// A policy that is being translated.
@@ -124,7 +125,23 @@ impl<'a> Document<'a> {
         self.changes.is_empty()
     }
 
-    /// The JSON, unless no statement is left, and the changes. A document that is too long loses its last Allows first.
+    /// Removes the last `Allow` that is for uploads only, and returns whether there was one.
+    fn drop_upload_allow(&mut self) -> bool {
+        let last = self.statements.iter().rposition(|(_, draft)| {
+            draft.effect == Effect::Allow && draft.conditions.iter().any(|clause| clause.key == UPLOAD_KEY)
+        });
+        let Some(last) = last else { return false };
+        let (number, draft) = self.statements.remove(last);
+        let statement = Some(number);
+        self.changes.retain(|change| {
+            change.statement != statement || !matches!(change.kind, ChangeKind::AllowedOnUpload(_))
+        });
+        self.changes.push(Change { statement, kind: ChangeKind::StricterActions(draft.actions.items) });
+        true
+    }
+
+    /// The JSON, unless no statement is left, and the changes. A document that is too long first loses its Allows for uploads
+    /// only, then its last other ones.
     pub(super) fn finish(mut self) -> (Option<String>, Vec<Change>) {
         let text = loop {
             let last_allow = self.statements.iter().rfind(|(_, draft)| draft.effect == Effect::Allow);
@@ -134,7 +151,9 @@ impl<'a> Document<'a> {
             match Policy::parse(&text, self.kind) {
                 Ok(_) => break Some(text),
                 Err(error) => {
-                    self.leave_out(number, dropped(effect, format!("the policy {}", error.problem)));
+                    if !self.drop_upload_allow() {
+                        self.leave_out(number, dropped(effect, format!("the policy {}", error.problem)));
+                    }
                 }
             }
         };

@@ -5,8 +5,8 @@
 //! decisions of release 2025-01-20, which `tests/minio.txt` records. Where no exact translation exists, an `Allow` shrinks and
 //! a `Deny` grows. Each statement is translated alone, so the results can be combined like the originals.
 //!
-//! Some differences are beyond any policy. Here, whoever began an upload may list and abort it, copying an object's tags needs
-//! the tagging actions, and shortening a retention needs both PutObjectRetention and BypassGovernanceRetention.
+//! Some differences are beyond any policy. Here, whoever began an upload may list and abort it, and shortening a retention
+//! needs both PutObjectRetention and BypassGovernanceRetention.
 
 mod actions;
 mod bucket;

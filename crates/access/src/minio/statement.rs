@@ -6,10 +6,11 @@ use super::{actions, conditions, resources};
 use crate::action::{Action, Scope};
 use crate::policy::Effect;
 
-/// An upload needs these for its tags and its legal hold (access 20). In MinIO it needs only PutObject.
-const ON_UPLOAD: [Action; 2] = [Action::PutObjectLegalHold, Action::PutObjectTagging];
-/// Only uploads have this key (access 21).
-const UPLOAD_KEY: &str = "s3:ObjectCreationOperation";
+/// Only uploads, which include copies, have this key (access 21).
+pub(super) const UPLOAD_KEY: &str = "s3:ObjectCreationOperation";
+const ACL_KEY: &str = "s3:x-amz-acl";
+/// MinIO ignores an upload's ACL. This one needs PutObjectAcl here, but opens the object to nobody else.
+const OWNER_ACL: &str = "bucket-owner-full-control";
 const ADMINISTRATION: [&str; 3] = ["iam:*", "sts:*", "esker:*"];
 
 /// Whom a statement is attached to.
@@ -17,6 +18,19 @@ const ADMINISTRATION: [&str; 3] = ["iam:*", "sts:*", "esker:*"];
 enum Holder {
     Identity,
     Bucket,
+}
+
+/// The actions that an upload needs for its legal hold and tags, and a copy for the tags of its source (access 19, 20), each
+/// with the one that suffices in MinIO. A policy for public downloads is not burdened with copies.
+fn upload_needs(holder: Holder) -> &'static [(Action, Action)] {
+    use Action::*;
+    const ALL: &[(Action, Action)] = &[
+        (PutObjectLegalHold, PutObject),
+        (PutObjectTagging, PutObject),
+        (GetObjectTagging, GetObject),
+        (GetObjectVersionTagging, GetObjectVersion),
+    ];
+    if holder == Holder::Identity { ALL } else { &ALL[..2] }
 }
 
 /// Translates a statement of an identity or session policy.
@@ -106,12 +120,30 @@ fn by_upload(draft: &Draft, actions: &[Action]) -> Option<Draft> {
     (!actions.is_empty()).then_some(own)
 }
 
+/// The statement that allows uploads with [`OWNER_ACL`], or that denies all other ACLs.
+fn by_acl(draft: &Draft, notes: &mut Notes) -> Draft {
+    let mut own = Draft { actions: List::of_actions(&[Action::PutObjectAcl]), ..draft.clone() };
+    let names = vec![format!("the ACL {OWNER_ACL}")];
+    if draft.effect == Effect::Allow {
+        own.require("Null", UPLOAD_KEY, "false");
+        own.require("StringEquals", ACL_KEY, OWNER_ACL);
+        notes.add(ChangeKind::AllowedOnUpload(names));
+    } else {
+        own.require("StringNotEquals", ACL_KEY, OWNER_ACL);
+        notes.add(ChangeKind::NotDeniedOnUpload(names));
+    }
+    own
+}
+
 fn allow(mut draft: Draft, holder: Holder, notes: &mut Notes) -> Vec<Draft> {
     let (uncertain, mut allowed): (Vec<Action>, Vec<Action>) =
         actions::allowed(&draft.actions, notes).into_iter().partition(|action| is_uncertain(&draft, *action));
     notes.about(names(&uncertain), ChangeKind::StricterActions);
-    let mut on_upload: Vec<Action> = ON_UPLOAD.to_vec();
-    on_upload.retain(|action| allowed.contains(&Action::PutObject) && !allowed.contains(action));
+    let mut on_upload: Vec<Action> = upload_needs(holder)
+        .iter()
+        .filter(|(action, main)| allowed.contains(main) && !allowed.contains(action))
+        .map(|(action, _)| *action)
+        .collect();
     // MinIO never lets an unsigned request change an existing retention.
     if holder == Holder::Bucket && allowed.contains(&Action::PutObjectRetention) {
         allowed.retain(|action| *action != Action::PutObjectRetention);
@@ -119,14 +151,18 @@ fn allow(mut draft: Draft, holder: Holder, notes: &mut Notes) -> Vec<Draft> {
     }
     notes.about(names(&on_upload), ChangeKind::AllowedOnUpload);
     let uploads = by_upload(&draft, &on_upload);
+    let keeps_wildcard =
+        holder == Holder::Identity && uncertain.is_empty() && actions::are_all(&draft.actions);
+    let needs_acl = holder == Holder::Identity && !keeps_wildcard && allowed.contains(&Action::PutObject);
+    let acl = needs_acl.then(|| by_acl(&draft, notes));
 
     let includes_account = resources::include_account(&draft.resources);
     match_buckets(&mut draft, &allowed, holder, notes);
-    if holder == Holder::Identity && uncertain.is_empty() && actions::are_all(&draft.actions) {
+    if keeps_wildcard {
         return allow_all(draft, includes_account, notes);
     }
     draft.actions = List::of_actions(&allowed);
-    (!allowed.is_empty()).then_some(draft).into_iter().chain(uploads).collect()
+    (!allowed.is_empty()).then_some(draft).into_iter().chain(uploads).chain(acl).collect()
 }
 
 /// Keeps `s3:*`, since a list of its actions takes a quarter of a policy's length. Of the actions that it gains
@@ -163,12 +199,25 @@ fn deny(mut draft: Draft, holder: Holder, notes: &mut Notes) -> Vec<Draft> {
         .conditions
         .retain(|clause| !uncertain.iter().any(|action| conditions::differs(clause, *action)));
 
-    let mut not_on_upload: Vec<Action> = ON_UPLOAD.to_vec();
-    not_on_upload.retain(|action| denied.contains(action) && !denied.contains(&Action::PutObject));
-    denied.retain(|action| !not_on_upload.contains(action));
+    let mut not_on_upload: Vec<Action> = upload_needs(holder)
+        .iter()
+        .filter(|(action, main)| denied.contains(action) && !denied.contains(main))
+        .map(|(action, _)| *action)
+        .collect();
     notes.about(names(&not_on_upload), ChangeKind::NotDeniedOnUpload);
+    let spares_acl = holder == Holder::Identity
+        && denied.contains(&Action::PutObjectAcl)
+        && !denied.contains(&Action::PutObject);
+    let acl = spares_acl.then(|| by_acl(&draft, notes));
+    not_on_upload.extend(spares_acl.then_some(Action::PutObjectAcl));
+    denied.retain(|action| !not_on_upload.contains(action));
     let others = by_upload(&draft, &not_on_upload);
 
     draft.actions = actions::deny_list(&draft.actions, &denied);
-    [draft, regardless].into_iter().chain(others).filter(|draft| !draft.actions.items.is_empty()).collect()
+    [draft, regardless]
+        .into_iter()
+        .chain(others)
+        .chain(acl)
+        .filter(|draft| !draft.actions.items.is_empty())
+        .collect()
 }

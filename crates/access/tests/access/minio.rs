@@ -38,19 +38,47 @@ fn a_common_policy_is_adapted_without_loss() {
         {'Sid':'A','Effect':'Allow','Action':['s3:ListBucket','s3:ListBucketVersions','s3:PutObject'],'Resource':['~b/*','~b']},\
         {'Effect':'Allow','Action':['s3:PutObjectLegalHold','s3:PutObjectTagging'],'Resource':'~b/*',\
         'Condition':{'Null':{'s3:ObjectCreationOperation':'false'}}},\
+        {'Effect':'Allow','Action':'s3:PutObjectAcl','Resource':'~b/*',\
+        'Condition':{'Null':{'s3:ObjectCreationOperation':'false'},'StringEquals':{'s3:x-amz-acl':'bucket-owner-full-control'}}},\
         {'Effect':'Deny','Action':['s3:DeleteObject','s3:DeleteObjectVersion'],'Resource':'~b/${aws:username}/*'}";
     assert_eq!(translation.document, document(expected));
     assert_eq!(
         sentences(&translation.changes),
         [
             "statement 1 also names s3:ListBucketVersions, to cover the same requests as in MinIO",
-            "statement 1 allows s3:PutObjectLegalHold, s3:PutObjectTagging as part of an upload only, as in MinIO",
+            "statement 1 allows s3:PutObjectLegalHold, s3:PutObjectTagging as part of an upload or copy only, as in MinIO",
+            "statement 1 allows the ACL bucket-owner-full-control as part of an upload or copy only, as in MinIO",
             "statement 1 also names arn:aws:s3:::b, which MinIO matched by arn:aws:s3:::b/*",
             "statement 2 has ${aws:username} for MinIO's ${aws:userid}",
             "statement 2 also names s3:DeleteObjectVersion, to cover the same requests as in MinIO",
         ]
     );
     assert!(!translation.changes.iter().any(Change::is_loss));
+}
+
+// import 29
+#[test]
+fn an_upload_may_set_the_owners_acl_and_no_other() {
+    const OWNER: &str = "bucket-owner-full-control";
+    for statements in [
+        "{'Effect':'Allow','Action':'s3:PutObject','Resource':'~bkt/*'}".to_owned(),
+        format!("{FULL},{{'Effect':'Deny','Action':'s3:GetObject','Resource':'~bkt/*'}}"),
+    ] {
+        let identity = [admitted(&identity_policy(&document(&statements)).document, PolicyKind::Managed)];
+        let policies = Policies { identity: &identity, ..Policies::default() };
+        for (is_upload, acl, expected) in [
+            (true, Some(OWNER), true),
+            (true, Some("public-read"), false),
+            (true, None, false),
+            (false, Some(OWNER), false),
+        ] {
+            let context = Context::default()
+                .with_some(KeyName::ObjectCreationOperation, is_upload.then_some("true"))
+                .with_some(KeyName::Acl, acl);
+            let is_allowed = allows(&user(OWN, "alice"), &policies, Action::PutObjectAcl, "bkt/k", &context);
+            assert_eq!(is_allowed, expected, "{is_upload} {acl:?}: {statements}");
+        }
+    }
 }
 
 // import 29, 30
@@ -151,6 +179,9 @@ fn a_policy_that_is_too_long_loses_its_last_allows() {
         session_policy(&document(&(allowed + "{'Effect':'Deny','Action':'s3:*','Resource':'~b/*'}")));
     admitted(&translation.document, PolicyKind::ServiceKey);
     assert!(translation.document.contains("bucket-40/") && translation.document.contains("Deny"));
+    let stricter =
+        "statement 1 is stricter than in MinIO for s3:GetObjectTagging, s3:GetObjectVersionTagging";
+    assert!(sentences(&translation.changes).contains(&stricter.to_owned()));
     let dropped = "statement 70 is left out: the policy is longer than 6144 characters".to_owned();
     assert!(sentences(&translation.changes).contains(&dropped) && !translation.lost_deny());
 }

@@ -58,9 +58,6 @@ const REQUESTS: &str = "
     DelRules    DeleteBucketLifecycle           bkt      -                PutLifecycleConfiguration
     DelSse      DeleteBucketEncryption          bkt      -                PutEncryptionConfiguration";
 
-/// These need further actions here, which no policy can limit to them.
-const ALWAYS_STRICTER: [&str; 2] = ["AttrV", "CopyTaggedV"];
-
 struct Call {
     name: &'static str,
     operation: Operation,
@@ -140,9 +137,6 @@ impl Call {
             } else {
                 (self.target, asked.version)
             };
-            // The decisions on copied tags don't see the upload's keys.
-            let is_upload =
-                self.has("upload") && !(asked.copied_tags && need.action.text().ends_with("Tagging"));
             let is_signed = principal.account().is_some();
             let context = Context::default()
                 .with(KeyName::SourceIp, "127.0.0.1")
@@ -150,7 +144,7 @@ impl Call {
                 .with_some(KeyName::UserName, is_signed.then_some("alice"))
                 .with_some(KeyName::Prefix, self.has("prefix").then_some("k"))
                 .with_some(KeyName::VersionId, is_version.then_some("v1"))
-                .with_some(KeyName::ObjectCreationOperation, is_upload.then_some("true"))
+                .with_some(KeyName::ObjectCreationOperation, self.has("upload").then_some("true"))
                 .with_some(Key::tag(KeyName::ExistingObjectTag, "t"), (on == "bkt/k").then_some("v"))
                 .with_some(Key::tag(KeyName::RequestObjectTag, "t"), asked.tags.then_some("v"));
             allows(principal, policies, need.action, on, &context)
@@ -214,7 +208,9 @@ fn compare(
     let has_loss = changes.iter().any(Change::is_loss);
     for call in calls() {
         let (here, there) = (call.is_allowed_here(principal, policies), minio(&call));
-        let may_be_stricter = has_loss || ALWAYS_STRICTER.contains(&call.name);
+        // These need further actions here, which the translation does not add.
+        let is_unsigned_copy = call.name == "CopyTaggedV" && principal.account().is_none();
+        let may_be_stricter = has_loss || call.name == "AttrV" || is_unsigned_copy;
         assert!(
             here == there || (there && may_be_stricter),
             "{}: {here} here, {there} in MinIO: {label}",

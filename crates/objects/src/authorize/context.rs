@@ -137,7 +137,7 @@ impl Sender<'_> {
 }
 
 /// Lets a policy demand `If-None-Match` of all writes but the steps of an upload, which can't have it.
-fn creates_object(row: Row) -> Option<&'static str> {
+pub(super) fn creates_object(row: Row) -> Option<&'static str> {
     match row {
         Row::PutObject | Row::PostObject | Row::CopyObject | Row::CompleteMultipartUpload => Some("true"),
         Row::CreateMultipartUpload | Row::UploadPart | Row::UploadPartCopy => Some("false"),

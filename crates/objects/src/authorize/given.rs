@@ -4,7 +4,7 @@
 //! heeds can't escape one. Some requests have them in their bodies. If a policy asks for these, the request is decided when its
 //! body is there, see [`Allowed::may_give`].
 
-use super::context::of_headers;
+use super::context::{creates_object, of_headers};
 use super::{Allowed, Need, Owner, Removes, Sender, object};
 use esker_access::{Action, Asked, Context, Key, KeyName, Operation as Row, Resource};
 use esker_s3::request::hoisted::effective_headers;
@@ -173,8 +173,15 @@ impl Allowed<'_> {
         let existing = self.sender.existing(action, owner, Some(about)).await?;
         let read = Need::new(action, object(&source.bucket, &source.key), owner);
         let read = Need { existing: Some(&existing), ..read };
+        // Like the copy's other decisions, so that a policy can allow tags for copies alone.
+        let headers = effective_headers(&self.sender.request_head())?;
+        let of_copy = |context: Context| {
+            of_headers(context, &headers)
+                .with_some(KeyName::ObjectCreationOperation, creates_object(self.row))
+                .with(KeyName::CopySource, format!("{}/{}", source.bucket, source.key))
+        };
         let specific = |context: Context| {
-            context.with_some(KeyName::VersionId, source.version.as_ref().map(ToString::to_string))
+            of_copy(context).with_some(KeyName::VersionId, source.version.as_ref().map(ToString::to_string))
         };
         self.sender.decide(&read, Removes::Never, &specific)?;
 
@@ -186,7 +193,7 @@ impl Allowed<'_> {
             false => Arc::default(),
         };
         let given = Given { tags: &copied.tags, ..Given::default() };
-        let specific = |context| given.describe(context, self.row, self.sender.arrived_at);
+        let specific = |context| given.describe(of_copy(context), self.row, self.sender.arrived_at);
         self.sender.decide(&write, Removes::Never, &specific).map(drop)
     }
 }

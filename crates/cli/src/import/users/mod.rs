@@ -25,6 +25,11 @@ use plan::Plan;
 use serde_json::json;
 use std::path::PathBuf;
 
+/// What concerns any policy, and is therefore said once.
+const STRICTER: &str = "unlike in MinIO, an upload is refused if it has an ACL other than private or \
+                        bucket-owner-full-control, GetObjectAttributes of a version also needs s3:GetObject, and \
+                        shortening a retention needs both s3:PutObjectRetention and s3:BypassGovernanceRetention";
+
 #[derive(Args)]
 pub(super) struct UsersArgs {
     /// The archive that mc admin cluster iam export wrote
@@ -58,11 +63,12 @@ pub(super) async fn run(args: UsersArgs, context: &Context) -> Result<Report, Er
 
     let lost = notes.lost();
     let notes = notes.into_sorted();
-    let mut text: String = notes.iter().map(ToString::to_string).collect();
+    let mut text = format!("note      {STRICTER}\n");
+    text.extend(notes.iter().map(ToString::to_string));
     text += &format!("{} {}\n", if args.dry_run { "would add" } else { "added" }, summary(&added));
     let document = json!({
         "dryRun": args.dry_run, "finished": stopped.is_none(), "added": added, "notes": notes,
-        "changedPolicies": changed_policies,
+        "changedPolicies": changed_policies, "stricter": STRICTER,
     });
     let report = Report::new(text, &document);
     Ok(match stopped {
