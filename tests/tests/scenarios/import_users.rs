@@ -155,7 +155,9 @@ fn keys_keep_their_rights_and_a_repetition_changes_nothing() {
     assert!(planned.ends_with("would add 3 policies, 2 groups, 10 users and 19 keys\n"), "{planned}");
     assert!(iam(&server, "Action=ListUsers").elements("UserName").is_empty());
     let done = export.import(&server, &["--root-user", "boss0"]).success();
-    assert_eq!(done, planned.replace("would add", "added"));
+    let (new, rest): (Vec<&str>, Vec<&str>) = planned.lines().partition(|line| line.starts_with("new "));
+    assert!(new.len() == 34 && new.contains(&"new       key app-all"), "{planned}");
+    assert_eq!(done.trim_end(), rest.join("\n").replace("would add", "added"));
     assert!(done.contains("policy no-delete: statement 1 also names s3:DeleteObjectVersion"), "{done}");
 
     assert_rights(
@@ -179,6 +181,10 @@ fn keys_keep_their_rights_and_a_repetition_changes_nothing() {
     export.0["policies"]["photos"]["Statement"][0]["Action"] = json!(["s3:GetObject", "s3:ListBucket"]);
     let repeated = export.import(&server, &["--root-user", "boss0"]).success();
     assert!(repeated.ends_with("added 0 policies, 0 groups, 0 users and 0 keys\n"), "{repeated}");
+
+    iam(&server, "Action=DeleteAccessKey&UserName=reader&AccessKeyId=reader").expect_status(200);
+    let repeated = export.import(&server, &["--root-user", "boss0"]).success();
+    assert!(repeated.contains("new       key reader\nadded 0 policies"), "{repeated}");
 }
 
 // import 29

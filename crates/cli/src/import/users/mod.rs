@@ -64,7 +64,13 @@ pub(super) async fn run(args: UsersArgs, context: &Context) -> Result<Report, Er
     let lost = notes.lost();
     let notes = notes.into_sorted();
     let mut text = format!("note      {STRICTER}\n");
-    text.extend(notes.iter().map(ToString::to_string));
+    let (adaptations, losses) = notes.split_at(notes.partition_point(|note| !note.lost));
+    text.extend(adaptations.iter().map(ToString::to_string));
+    // A repetition also brings back what was removed here, which a count would hide.
+    if args.dry_run || !existing.entities.is_empty() {
+        text.extend(added.iter().map(|subject| format!("new       {subject}\n")));
+    }
+    text.extend(losses.iter().map(ToString::to_string));
     text += &format!("{} {}\n", if args.dry_run { "would add" } else { "added" }, summary(&added));
     let document = json!({
         "dryRun": args.dry_run, "finished": stopped.is_none(), "added": added, "notes": notes,

@@ -46,7 +46,7 @@ impl fmt::Display for Subject {
 pub(super) struct Note {
     #[serde(flatten)]
     subject: Subject,
-    lost: bool,
+    pub(super) lost: bool,
     message: String,
 }
 
