@@ -313,6 +313,8 @@ fn a_newer_export_adds_new_items_and_reports_each_difference() {
         export.user(name, "readwrite");
     }
     export.user("reader", "photos");
+    export.user("member", "");
+    export.group("viewers", "photos", &["member"]);
     export.group("careful", "no-delete", &["left"]);
     export.account("dropped", "same");
     export.import(&server, &[]).success();
@@ -326,16 +328,27 @@ fn a_newer_export_adds_new_items_and_reports_each_difference() {
         export.0[file].as_object_mut().expect("an object").remove(name);
     }
     export.user("new", "photos");
+    export.account("reader-child", "reader");
     export.account("same-child", "same");
     export.account("rotated-child", "rotated");
-    let holders = ["policy photos", "user left", "user reader", "user removed"];
-    let keys = ["key disabled", "key dropped", "key rotated", "key rotated-child"];
-    let report = export.import_losing(&server, &[holders, keys].concat());
-    assert!(report["changedPolicies"]["photos"].to_string().contains("s3:PutObject"), "{report:#}");
+    let holders = ["policy photos", "user left", "user removed"];
+    let keys = ["key disabled", "key dropped", "key reader-child", "key rotated", "key rotated-child"];
+    let mut lost = [&holders[..], &keys[..]].concat();
+    let report = export.import_losing(&server, &lost);
     assert_rights(&server, &["same-child", "rotated"], ALL);
     assert_rights(&server, &["new", "left"], NO_DELETE);
-    assert_rights(&server, &["reader"], READS);
-    assert_rights(&server, &["rotated-child"], NOTHING);
+    assert_rights(&server, &["reader", "member"], READS);
+    assert_rights(&server, &["reader-child", "rotated-child"], NOTHING);
+
+    // The remedy settles the policy for its old and new holders.
+    assert!(report.to_string().contains("esker policy add photos policy.json --replace"), "{report:#}");
+    let folder = scratch_dir();
+    let path = folder.path().join("policy.json").display().to_string();
+    std::fs::write(&path, report["changedPolicies"]["photos"].to_string()).expect("the directory is ours");
+    esker_aws(&server, &["policy", "add", "photos", path.as_str(), "--replace"]).success();
+    lost.retain(|item| !["policy photos", "key reader-child"].contains(item));
+    export.import_losing(&server, &lost);
+    assert_rights(&server, &["reader", "reader-child", "member", "new"], NO_DELETE);
 }
 
 // import 27

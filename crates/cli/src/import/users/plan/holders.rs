@@ -3,7 +3,7 @@
 use super::keys::{Account, Owner, list_buckets_statement};
 use super::policies::Rights;
 use super::{Call, Planner, Slot, Work, names};
-use crate::import::users::existing::{Grant, PATH};
+use crate::import::users::existing::{Entity, Grant, PATH};
 use crate::import::users::export::{Mapping, Status};
 use crate::import::users::notes::{Kind, Subject};
 use esker_access::PolicyKind;
@@ -17,8 +17,10 @@ const READ_WRITE: &str =
 /// A group of the export, as it affects its members.
 pub(super) struct PlannedGroup<'a> {
     subject: Subject,
-    /// Its name here, if users can join it.
-    name: Option<String>,
+    /// Its name here.
+    name: String,
+    /// Whether users can join it.
+    is_ready: bool,
     members: Option<&'a BTreeSet<String>>,
     is_enabled: bool,
     policies: BTreeSet<&'a str>,
@@ -48,11 +50,20 @@ impl<'a> Planner<'a> {
                     .adapt(&subject, format!("is disabled, so it does not get {}", names.join(", ")));
             }
             let mut rights = Rights::default();
-            self.grant_policies(&subject, &policies, &mut rights);
+            self.grant_policies(&subject, existing.imported(Kind::Group, &name), &policies, &mut rights);
             let is_ready =
                 self.reconcile(&subject, &name, &rights, in_use.contains(&Grant::Group(name.clone())));
-            let (name, members) = (is_ready.then_some(name), group.members.as_ref());
-            planned.push(PlannedGroup { subject, name, members, is_enabled, policies, rights, unknown });
+            let members = group.members.as_ref();
+            planned.push(PlannedGroup {
+                subject,
+                name,
+                is_ready,
+                members,
+                is_enabled,
+                policies,
+                rights,
+                unknown,
+            });
         }
         planned
     }
@@ -63,22 +74,22 @@ impl<'a> Planner<'a> {
         groups: &[PlannedGroup<'a>],
         accounts: &mut BTreeMap<&'a str, Vec<Account<'a>>>,
     ) {
-        let export = self.export;
+        let (export, existing) = (self.export, self.existing);
         let mut memberships: BTreeMap<&str, Vec<&PlannedGroup<'a>>> = BTreeMap::new();
         for group in groups {
             for member in group.members.into_iter().flatten() {
                 memberships.entry(member.as_str()).or_default().push(group);
             }
         }
-        for (original, name, user) in names::choose(Kind::User, &export.users, self.existing) {
+        for (original, name, user) in names::choose(Kind::User, &export.users, existing) {
             let (subject, mapping) = (Kind::User.named(original), export.user_mappings.get(original));
-            let mut rights = base_rights();
+            let (stored, mut rights) = (existing.imported(Kind::User, &name), base_rights());
             rights.risk = self.check_fields(&subject, user.unknown(), mapping);
             let mut policies = mapping.map(Mapping::policies).unwrap_or_default();
             let mut is_enabled = user.status == Status::Enabled;
             let groups = memberships.remove(original).unwrap_or_default();
             for group in &groups {
-                if !self.join(&subject, group, &mut rights) {
+                if !self.join(&subject, stored, group, &mut rights) {
                     policies.extend(group.policies.iter().copied());
                 }
                 if is_enabled && !group.is_enabled {
@@ -88,7 +99,7 @@ impl<'a> Planner<'a> {
                     is_enabled = false;
                 }
             }
-            self.grant_policies(&subject, &policies, &mut rights);
+            self.grant_policies(&subject, stored, &policies, &mut rights);
             let is_renamed = name != original;
             if is_renamed && rights.uses_name {
                 rights.risk = Some("its policies depend on its name, which changes".to_owned());
@@ -122,13 +133,21 @@ impl<'a> Planner<'a> {
     }
 
     /// Returns whether the user becomes a member. If not, it needs the group's policies directly.
-    fn join(&mut self, user: &Subject, group: &PlannedGroup<'_>, rights: &mut Rights) -> bool {
-        let grant = group.name.clone().map(Grant::Group);
-        let joins = grant.is_some_and(|grant| rights.add(grant, group.subject.clone(), PolicyKind::OfUser));
+    fn join(
+        &mut self,
+        user: &Subject,
+        stored: Option<&Entity>,
+        group: &PlannedGroup<'_>,
+        rights: &mut Rights,
+    ) -> bool {
+        let grant = Grant::Group(group.name.clone());
+        let stays = group.rights.is_outdated && stored.is_some_and(|it| it.grants.contains(&grant));
+        rights.is_outdated |= stays;
+        let joins = (group.is_ready || stays) && rights.add(grant, group.subject.clone(), PolicyKind::OfUser);
         if joins {
             rights.risk = rights.risk.take().or_else(|| group.rights.risk.clone());
             rights.uses_name |= group.rights.uses_name;
-        } else if group.name.is_some() {
+        } else if group.is_ready {
             let message =
                 format!("has too many groups to join {}, and gets its policies directly", group.subject);
             self.plan.notes.lose(user, message);
@@ -180,6 +199,10 @@ impl<'a> Planner<'a> {
                 differences.join(", ")
             );
             self.plan.notes.lose(subject, message);
+            return false;
+        }
+        // The policy is reported, once for all its holders. They may have more rights than in MinIO, so they get nothing new.
+        if rights.is_outdated {
             return false;
         }
         calls.extend(rights.grants.difference(stored).map(|grant| match grant {

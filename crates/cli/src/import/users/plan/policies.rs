@@ -1,7 +1,7 @@
 //! Translates the policies, and hands them to users and groups within IAM's limits (import 29, 30).
 
 use super::{Call, Planner, Slot, Work, names};
-use crate::import::users::existing::{Grant, PATH};
+use crate::import::users::existing::{Entity, Grant, PATH};
 use crate::import::users::export::canonical;
 use crate::import::users::notes::{Kind, Subject};
 use esker_access::minio::{Translation, identity_policy};
@@ -21,6 +21,8 @@ const GROUPS_MAX: usize = 10;
 /// A policy of the export, as users and groups get it.
 pub(super) struct Translated {
     grant: Grant,
+    /// The grant that an earlier run may have given instead: an inline copy, or a managed policy that has since changed in MinIO.
+    earlier: Option<Grant>,
     has_deny: bool,
     lost_deny: bool,
     uses_name: bool,
@@ -36,6 +38,8 @@ pub(super) struct Rights {
     pub(super) risk: Option<String>,
     /// Whether they depend on the user's name.
     pub(super) uses_name: bool,
+    /// Whether they include a managed policy that has since changed in MinIO.
+    pub(super) is_outdated: bool,
 }
 
 impl Rights {
@@ -100,7 +104,7 @@ impl Planner<'_> {
                 let grant = Grant::Managed(admin.arn());
                 self.policies.insert(
                     original,
-                    Translated { grant, has_deny: false, lost_deny: false, uses_name: false },
+                    Translated { grant, earlier: None, has_deny: false, lost_deny: false, uses_name: false },
                 );
             } else {
                 translations.push((original, name, count, identity_policy(&canonical(document))));
@@ -114,15 +118,15 @@ impl Planner<'_> {
             let subject = Kind::Policy.named(original);
             self.plan.notes.translation(&subject, &translation.changes);
             let is_managed = self.store_policy(&subject, &name, &translation.document, &mut room);
-            if !is_managed && count == 0 {
+            let is_changed = self.plan.changed_policies.contains_key(&name);
+            if !is_managed && !is_changed && count == 0 {
                 self.plan.notes.lose(&subject, "is not imported: nobody has it, so there is no inline copy");
             }
-            let grant = if is_managed {
-                Grant::Managed(format!("arn:aws:iam::{}:policy{PATH}{name}", existing.account))
-            } else {
-                Grant::Inline { name, document: translation.document.clone() }
-            };
-            self.policies.insert(original, Translated::new(grant, &translation));
+            let managed = Grant::Managed(format!("arn:aws:iam::{}:policy{PATH}{name}", existing.account));
+            let inline = Grant::Inline { name, document: translation.document.clone() };
+            let (grant, earlier) =
+                if is_managed { (managed, Some(inline)) } else { (inline, is_changed.then_some(managed)) };
+            self.policies.insert(original, Translated::new(grant, earlier, &translation));
         }
     }
 
@@ -132,8 +136,11 @@ impl Planner<'_> {
         match self.claim(subject, name) {
             Slot::Imported(stored) if parsed(&stored.document) == parsed(document) => return true,
             Slot::Imported(_) => {
-                let message = "differs from the one imported earlier, which is left unchanged; new holders get an inline \
-                               copy. To update it, pass its entry in changedPolicies of --json to esker policy add --replace";
+                let message = format!(
+                    "differs from the one imported earlier, which its holders keep. To update it for all of them, run: \
+                     esker import users ZIP --dry-run --json | jq '.changedPolicies[\"{name}\"]' > policy.json; \
+                     esker policy add {name} policy.json --replace"
+                );
                 self.plan.notes.lose(subject, message);
                 self.plan.changed_policies.insert(name.to_owned(), parsed(document));
             }
@@ -157,8 +164,14 @@ impl Planner<'_> {
         false
     }
 
-    /// Adds policies of the export to the rights of a user or group.
-    pub(super) fn grant_policies(&mut self, holder: &Subject, names: &BTreeSet<&str>, rights: &mut Rights) {
+    /// Adds policies of the export to the rights of a user or group. `stored` is that holder, if it was imported earlier.
+    pub(super) fn grant_policies(
+        &mut self,
+        holder: &Subject,
+        stored: Option<&Entity>,
+        names: &BTreeSet<&str>,
+        rights: &mut Rights,
+    ) {
         let inline = if holder.kind == Kind::User { PolicyKind::OfUser } else { PolicyKind::OfGroup };
         let mut found = Vec::new();
         for &name in names {
@@ -171,7 +184,10 @@ impl Planner<'_> {
         }
         found.sort_by_key(|(_, policy)| !policy.has_deny);
         for (source, policy) in found {
-            let fits = rights.add(policy.grant.clone(), source.clone(), inline);
+            let held =
+                policy.earlier.as_ref().filter(|grant| stored.is_some_and(|it| it.grants.contains(*grant)));
+            rights.is_outdated |= matches!(held, Some(Grant::Managed(_)));
+            let fits = rights.add(held.unwrap_or(&policy.grant).clone(), source.clone(), inline);
             if !fits {
                 self.plan
                     .notes
@@ -186,10 +202,11 @@ impl Planner<'_> {
 }
 
 impl Translated {
-    fn new(grant: Grant, translation: &Translation) -> Translated {
+    fn new(grant: Grant, earlier: Option<Grant>, translation: &Translation) -> Translated {
         let policy = Policy::parse(&translation.document, PolicyKind::Managed).ok();
         Translated {
             grant,
+            earlier,
             has_deny: policy
                 .is_none_or(|policy| policy.statements().iter().any(|it| it.effect() == Effect::Deny)),
             lost_deny: translation.lost_deny(),
