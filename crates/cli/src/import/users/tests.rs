@@ -80,3 +80,14 @@ fn a_renamed_user_does_not_get_the_folder_of_its_new_name() {
     }
     assert_eq!(active_keys(&plan(&export, &Existing::default(), None)), ["anna", "team/web"]);
 }
+
+#[test]
+fn an_invalid_key_is_refused_for_its_own_reason() {
+    for (name, why) in [("jörg".to_owned(), "outside ASCII"), ("a".repeat(129), "longer than 128")] {
+        let mut export = Export::default();
+        add_user(&mut export, &name, "");
+        let notes = plan(&export, &Existing::default(), None).notes.into_sorted();
+        let last = notes.last().unwrap().to_string();
+        assert!(last.contains(why), "{last}");
+    }
+}

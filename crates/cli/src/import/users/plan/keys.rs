@@ -236,7 +236,14 @@ impl<'a> Planner<'a> {
                 .notes
                 .lose(&subject, format!("is not imported: the user {other} has a key with this id"));
         } else if !key.id.is_ascii() || key.id.len() > 128 {
-            self.plan.notes.lose(&subject, "is not imported: an access key has at most 128 ASCII characters");
+            let why = if key.id.is_ascii() {
+                "is longer than 128 characters"
+            } else {
+                "has characters outside ASCII"
+            };
+            let message =
+                format!("is not imported: it {why}; give {} a new key with esker key add", owner.name);
+            self.plan.notes.lose(&subject, message);
         } else {
             let call = key.call(owner.name, if key.settings.is_active { "Active" } else { "Inactive" });
             self.add_task(&subject, needs.to_vec(), Work::AddKey(call, key.settings.clone()));
