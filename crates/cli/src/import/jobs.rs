@@ -263,7 +263,7 @@ impl Runner<'_> {
             (JobStatus::Done, _) => {}
             (JobStatus::Paused, Some(reason)) => outcome.stop(State::Paused, printable(reason).into_owned()),
             (JobStatus::Paused, None) => {
-                outcome.stop(State::Paused, "Somebody paused it. Repeat the command to continue.".to_owned())
+                outcome.stop(State::Paused, "Somebody paused it. Repeat the command to continue.".to_owned());
             }
             _ => outcome.stop(State::Cancelled, REPLACED.to_owned()),
         }
