@@ -55,7 +55,12 @@ pub(super) async fn run(cx: &Context, source: &Source, mut plan: Plan) -> Result
         return Err(source.no_buckets());
     }
     plan.options.warn_of_unused_keys(&buckets);
-    if plan.action != Action::Verify && source.may_be_minio().await {
+    // Somebody who may not import gets only the refusal, and the source is left alone.
+    if plan.action != Action::Verify
+        && let Some(first) = buckets.first()
+        && source.status_of(&cx.client, first).await.is_ok()
+        && source.may_be_minio().await
+    {
         terminal::note(&format!("esker: note: {}", hidden_keys::NOTE));
     }
     // Replacing the jobs of an earlier command first makes room for the other buckets.
