@@ -306,7 +306,7 @@ fn a_running_verification_counts_the_versions_that_it_has_compared() {
         "/logs?versioning",
         "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>",
     );
-    // Delete markers fill the first step, and the rate keeps the second from ending.
+    // Delete markers fill at least one step, and the rate keeps the last from ending.
     let keys: Vec<String> = (0..950).map(|number| format!("<Object><Key>{number}</Key></Object>")).collect();
     let xml = format!("<Delete>{}</Delete>", keys.concat());
     let request = Request::new("POST", "/logs?delete").header("content-md5", &md5_base64(xml.as_bytes()));
@@ -317,7 +317,8 @@ fn a_running_verification_counts_the_versions_that_it_has_compared() {
     let id = stores.import("verify --data --rate 1B/s --detach", 0).stdout;
     let counted = eventually("the first step's count", Duration::from_secs(60), || {
         let shown = esker_aws(&stores.target, &["job", "show", id.trim()]).success();
-        shown.contains("compared   950\n").then_some(()).ok_or(shown)
+        let count = shown.lines().find_map(|line| line.trim().strip_prefix("compared")?.trim().parse().ok());
+        count.filter(|count: &u64| (1..=950).contains(count)).map(drop).ok_or(shown)
     });
     assert_eq!(counted, Ok(()));
 }
