@@ -6,14 +6,18 @@ use super::{Finding, Repo};
 const BANNED: [(&str, &str); 6] =
     [("to", "do!"), ("unimple", "mented!"), ("db", "g!"), ("#[ig", "nore"), ("FIX", "ME"), ("TO", "DO")];
 
+/// The one reason to skip a test. `verify` counts these, and runs them with `--long`.
+const LONG_ONLY: &str = concat!("#[ig", "nore = \"only with --long: ");
+
 /// Findings: macros, attributes and words of unfinished work in source files.
 pub(super) fn check(repo: &Repo) -> Vec<Finding> {
     let mut findings = Vec::new();
     for file in repo.all().filter(|file| !file.name.ends_with(".md")) {
         for (number, line) in file.lines() {
+            let line = line.replace(LONG_ONLY, "");
             for (start, end) in BANNED {
                 let word = format!("{start}{end}");
-                if contains_word(line, &word) {
+                if contains_word(&line, &word) {
                     findings.push(file.finding(number, format!("`{word}`: finish it, or return an error")));
                 }
             }
@@ -37,6 +41,12 @@ fn contains_word(line: &str, word: &str) -> bool {
 mod tests {
     use super::super::testing::{lines, repo_of};
     use super::*;
+
+    #[test]
+    fn a_test_may_be_skipped_only_in_short_runs() {
+        let text = format!("{LONG_ONLY}x\"]\n{}x\"]\n", LONG_ONLY.replace("--long", "luck"));
+        assert_eq!(lines(&check(&repo_of("a.rs", &text))), [2]);
+    }
 
     #[test]
     fn every_banned_text_is_found() {
