@@ -26,7 +26,11 @@ impl Json {
             Json::List(items) if items.iter().any(|item| matches!(item, Json::Object(_))) => {
                 items.iter_mut().for_each(Json::sort_values);
             }
-            Json::List(items) => items.sort_by_cached_key(ToString::to_string),
+            // Texts go by their characters, not by their JSON: imported policies are stored, and compared, in that order.
+            Json::List(items) => items.sort_by_cached_key(|item| match item {
+                Json::Text(text) => (true, text.clone()),
+                other => (false, other.to_string()),
+            }),
             Json::Object(members) => members.iter_mut().for_each(|(_, value)| value.sort_values()),
             _ => {}
         }
@@ -145,6 +149,13 @@ mod tests {
         let text = r#"{"a":[1,-2,1.5,true,null,"\"\\\n\u0001ü"],"b":{},"c":[]}"#;
         let json = Json::parse(text).expect(text);
         assert_eq!(Json::parse(&json.to_string()).expect("its own text"), json);
+    }
+
+    #[test]
+    fn values_are_sorted_by_their_characters_and_objects_keep_their_order() {
+        let mut json = Json::parse(r#"[{"b":["docs 2","docs"]},{"a":[2,1]}]"#).expect("JSON");
+        json.sort_values();
+        assert_eq!(json.to_string(), r#"[{"b":["docs","docs 2"]},{"a":[1,2]}]"#);
     }
 
     // access 33

@@ -189,21 +189,3 @@ fn unknown(status: Option<Status>, others: &Map<String, Value>) -> Vec<&str> {
     }
     parts
 }
-
-/// A policy's text, with its lists of strings sorted: MinIO orders them differently in each export.
-pub(super) fn canonical(policy: &Value) -> String {
-    fn sort(value: &mut Value) {
-        match value {
-            Value::Array(items) => {
-                items.iter_mut().for_each(sort);
-                // Statements compare as equal, and keep their order.
-                items.sort_by(|a, b| a.as_str().cmp(&b.as_str()));
-            }
-            Value::Object(members) => members.values_mut().for_each(sort),
-            _ => {}
-        }
-    }
-    let mut policy = policy.clone();
-    sort(&mut policy);
-    policy.to_string()
-}

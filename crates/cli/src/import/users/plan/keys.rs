@@ -3,9 +3,9 @@
 use super::policies::uses_name;
 use super::{Call, Planner, Work, names};
 use crate::import::users::existing::KeySettings;
-use crate::import::users::export::{ServiceAccount, Status, canonical};
+use crate::import::users::export::{ServiceAccount, Status};
 use crate::import::users::notes::{Kind, Subject};
-use esker_access::minio::session_policy;
+use esker_access::minio::{session_policy, sorted_policy};
 use esker_access::{Action, PolicyKind, length_without_white_space};
 use esker_s3::times::{format_iso8601, parse_iso8601};
 use esker_types::Timestamp;
@@ -187,7 +187,7 @@ impl<'a> Planner<'a> {
             .then(|| format!("it has fields that are not understood: {}", unknown.join(", ")));
         let mut policy = None;
         if let Some(original) = account.policy() {
-            let translation = session_policy(&canonical(original));
+            let translation = session_policy(&sorted_policy(&original.to_string()));
             notes.translation(&subject, &translation.changes);
             if translation.lost_deny() {
                 risk = Some("a Deny of its policy can't be kept".to_owned());

@@ -2,9 +2,8 @@
 
 use super::{Call, Planner, Slot, Work, names};
 use crate::import::users::existing::{Entity, Grant, PATH};
-use crate::import::users::export::canonical;
 use crate::import::users::notes::{Kind, Subject};
-use esker_access::minio::{Translation, identity_policy};
+use esker_access::minio::{Translation, identity_policy, sorted_policy};
 use esker_access::{Effect, Policy, PolicyKind, canned, length_without_white_space};
 use serde_json::{Value, json};
 use std::cmp::Reverse;
@@ -107,7 +106,8 @@ impl Planner<'_> {
                     Translated { grant, earlier: None, has_deny: false, lost_deny: false, uses_name: false },
                 );
             } else {
-                translations.push((original, name, count, identity_policy(&canonical(document))));
+                let translation = identity_policy(&sorted_policy(&document.to_string()));
+                translations.push((original, name, count, translation));
             }
         }
         // If there are too many, the short ones with few holders become inline policies.
