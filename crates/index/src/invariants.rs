@@ -4,6 +4,7 @@
 
 mod cluster;
 mod encryption;
+mod feed;
 mod identities;
 mod import;
 mod jobs;
@@ -37,6 +38,7 @@ pub fn check<R: ReadRows + ?Sized>(rows: &R) -> Result<(), String> {
         past::check(rows, *bucket, record)?;
         if record.phase != BucketPhase::Sealed {
             undo::check(rows, *bucket)?;
+            feed::check(rows, *bucket, record)?;
             let none = KeyVersions::new();
             import::check(rows, *bucket, record, state.versions.get(bucket).unwrap_or(&none))?;
             usage::check(rows, *bucket, record, state.versions.get(bucket).unwrap_or(&none))?;
@@ -165,6 +167,7 @@ impl State {
             RowKind::Stripe | RowKind::NodeShards | RowKind::CodeStripes => {}
             RowKind::Staged | RowKind::Erasure => {}
             RowKind::Origin | RowKind::ImportedId | RowKind::ImportedHour => {}
+            RowKind::Feed | RowKind::Change | RowKind::Reader => {}
             // These have no invariant, except that a bucket's rows need their bucket.
             RowKind::Directory | RowKind::Outcome | RowKind::GarbageHold | RowKind::Report => {}
             RowKind::Completed | RowKind::CompletedUntil | RowKind::UsageHistory => {}

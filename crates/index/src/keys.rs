@@ -6,6 +6,7 @@
 mod batch;
 mod cluster;
 mod erasure;
+mod feed;
 mod identities;
 mod import;
 mod jobs;
@@ -17,6 +18,7 @@ mod undo;
 pub use batch::*;
 pub use cluster::*;
 pub use erasure::*;
+pub use feed::*;
 pub use identities::*;
 pub use import::*;
 pub use jobs::*;

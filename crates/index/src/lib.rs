@@ -10,6 +10,7 @@ pub mod backup;
 pub mod change;
 pub mod codec;
 pub mod command;
+mod feed;
 pub mod hash;
 pub mod invariants;
 pub mod keys;

@@ -20,6 +20,7 @@ pub mod cache;
 pub mod data;
 pub mod delete;
 pub mod encryption;
+pub mod feed;
 pub mod fill;
 pub mod find_version;
 mod handle;

@@ -3,6 +3,7 @@
 use crate::metadata::{ProposeError, unfinished_upgrade};
 use crate::observer;
 use esker_index::outcome::{Refusal, SourceCondition};
+use esker_index::records::ReaderRecord;
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::limits::PART_BYTES_MIN;
 
@@ -113,6 +114,19 @@ pub fn refused(refusal: Refusal) -> S3Error {
         Refusal::AccountRemoved => return account_removed(),
         Refusal::JobChanged => {
             return S3Error::message(ErrorCode::OperationAborted, "The job has changed meanwhile.");
+        }
+        Refusal::HistoryDiverged => ErrorCode::HistoryDiverged,
+        Refusal::ChangesExpired => ErrorCode::ChangesExpired,
+        Refusal::NoSuchReader => ErrorCode::NoSuchReader,
+        Refusal::ForeignReader => {
+            let message =
+                "The reader belongs to another user. Choose another name, or ask for esker:ManageReaders.";
+            return S3Error::message(ErrorCode::AccessDenied, message);
+        }
+        Refusal::TooManyReaders => {
+            let most = ReaderRecord::PER_BUCKET_MAX;
+            let message = format!("A bucket can have {most} readers. Remove one with `esker reader remove`.");
+            return S3Error::message(ErrorCode::InvalidRequest, message);
         }
         Refusal::NoSuchBatchJob => ErrorCode::JobNotFound,
         Refusal::BatchTokenReused => ErrorCode::Idempotency,

@@ -46,11 +46,13 @@ error_codes! {
     BucketAlreadyExists "BucketAlreadyExists" CONFLICT "The requested bucket name is not available. The bucket namespace is shared by all users of the system. Please select a different name and try again.";
     BucketAlreadyOwnedByYou "BucketAlreadyOwnedByYou" CONFLICT "Your previous request to create the named bucket succeeded and you already own it.";
     BucketNotEmpty "BucketNotEmpty" CONFLICT "The bucket that you tried to delete is not empty. You must delete all versions in the bucket.";
+    ChangesExpired "ChangesExpired" GONE "Changes that follow this position are no longer kept. Start again at the end of the feed, and list the bucket to catch up.";
     ConditionalRequestConflict "ConditionalRequestConflict" CONFLICT "A conflicting operation occurred. Retry the request.";
     DataLost "DataLost" GONE "The data of this version is lost, and an operator has accepted the loss. Retrying will not help: delete the version, or upload the object again.";
     EntityTooLarge "EntityTooLarge" BAD_REQUEST "Your proposed upload exceeds the maximum allowed object size.";
     EntityTooSmall "EntityTooSmall" BAD_REQUEST "Your proposed upload is smaller than the minimum allowed size.";
     ExpiredToken "ExpiredToken" BAD_REQUEST "The provided token has expired.";
+    HistoryDiverged "HistoryDiverged" CONFLICT "This position is not in the history of the bucket, which may have been restored or created again. Start again at the end of the feed, and list the bucket to catch up.";
     Idempotency "IdempotencyException" BAD_REQUEST "The ClientRequestToken was already used for a different job.";
     IllegalLocationConstraint "IllegalLocationConstraintException" BAD_REQUEST "The specified location-constraint is not valid for the region of this server.";
     IllegalVersioningConfiguration "IllegalVersioningConfigurationException" BAD_REQUEST "The versioning configuration specified in the request is invalid.";
@@ -96,6 +98,7 @@ error_codes! {
     MissingSecurityHeader "MissingSecurityHeader" BAD_REQUEST "Your request is missing a required header.";
     NoSuchBucket "NoSuchBucket" NOT_FOUND "The specified bucket does not exist";
     NoSuchBucketPolicy "NoSuchBucketPolicy" NOT_FOUND "The bucket policy does not exist";
+    NoSuchChangeFeed "NoSuchChangeFeed" NOT_FOUND "The bucket records changes only while it has a reader. Add one with `esker reader add`, or follow it with `esker changes --follow`.";
     NoSuchConfiguration "NoSuchConfiguration" NOT_FOUND "The specified configuration does not exist.";
     NoSuchCorsConfiguration "NoSuchCORSConfiguration" NOT_FOUND "The CORS configuration does not exist";
     JobNotFound "NotFoundException" NOT_FOUND "The specified job does not exist.";
@@ -103,6 +106,7 @@ error_codes! {
     NoSuchLifecycleConfiguration "NoSuchLifecycleConfiguration" NOT_FOUND "The lifecycle configuration does not exist";
     NoSuchObjectLockConfiguration "NoSuchObjectLockConfiguration" NOT_FOUND "The specified object does not have an Object Lock configuration";
     NoSuchPublicAccessBlock "NoSuchPublicAccessBlockConfiguration" NOT_FOUND "The public access block configuration was not found";
+    NoSuchReader "NoSuchReader" NOT_FOUND "The bucket has no reader with this name. `esker reader list` shows its readers.";
     NoSuchResource "NoSuchResource" NOT_FOUND "The specified resource does not exist.";
     NoSuchTagSet "NoSuchTagSet" NOT_FOUND "The TagSet does not exist";
     NoSuchUpload "NoSuchUpload" NOT_FOUND "The specified upload does not exist. The upload ID may be invalid, or the upload may have been aborted or completed.";

@@ -5,6 +5,7 @@
 //! it always has.
 
 pub mod cluster;
+pub mod feed;
 pub mod import;
 pub mod jobs;
 mod keys;

@@ -1,6 +1,6 @@
 //! What versions keep beside their bytes: with a new version, and changed later.
 
-use super::{Applied, Context, changes, or_refuse, refuse};
+use super::{Applied, Context, changes, feed, or_refuse, refuse};
 use crate::change::{Attribute, Change, Version};
 use crate::command::{PutAcl, PutTags, Target};
 use crate::outcome::{Done, Refusal};
@@ -67,6 +67,7 @@ pub(super) fn save<R: Rows + ?Sized>(
     let mut record = VersionRecord { body: VersionBody::Object(found.object), ..found.record };
     record.access.changes = record.access.changes.wrapping_add(1);
     let version = Version { key: &target.key, sequence: found.sequence, record: &record };
+    feed::order(context, target.bucket, &mut found.bucket);
     changes::commit(context, target.bucket, &mut found.bucket, Change::Updated(version, attribute));
     let is_shown = found.bucket.versioning != VersioningState::Unversioned;
     Ok(Ok(Done::VersionChanged { version: is_shown.then_some(record.id) }))

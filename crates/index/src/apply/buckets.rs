@@ -12,8 +12,8 @@ use crate::keys::{self, Purge, RowKind};
 use crate::live::Tree;
 use crate::outcome::{Done, Refusal, Step};
 use crate::records::{
-    BucketPhase, BucketRecord, BucketUsage, DirectoryEntry, DirectoryState, InitialSettings, Origin,
-    OriginRecord, SettingKind, SettingRecord,
+    BucketPhase, BucketRecord, BucketUsage, DirectoryEntry, DirectoryState, FeedPhase, InitialSettings,
+    Origin, OriginRecord, SettingKind, SettingRecord,
 };
 use crate::rows::{Rows, RowsError};
 use crate::store::{load, rows_under};
@@ -80,6 +80,7 @@ pub(crate) fn open<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &Ope
             usage: BucketUsage::default(),
             mfa_delete: None,
             boundary: None,
+            feed: FeedPhase::Never,
         };
         if let Some(origin) = origin {
             context.save(keys::origin(*bucket), &OriginRecord { origin, boundary: None });

@@ -2,7 +2,7 @@
 //!
 //! **Architecture Invariant:** no command writes these rows itself, so whatever must follow every change belongs here.
 
-use super::Context;
+use super::{Context, feed};
 use crate::change::{Attribute, Change, Configuration, Version};
 use crate::keys;
 use crate::records::{BucketPhase, BucketRecord, Record, SettingRecord};
@@ -65,6 +65,7 @@ pub(super) fn commit<R: Rows + ?Sized>(
             }
         }
     }
+    feed::record(context, id, bucket, change);
     (context.observer)(id, change);
 }
 

@@ -8,7 +8,9 @@ use crate::apply::past::Traces;
 use crate::apply::{Applied, Context, MfaCode, Removals, batch, jobs, or_refuse, refuse};
 use crate::codec::{Malformed, Reader, Writer};
 use crate::outcome::Refusal;
-use crate::records::{BatchId, BucketPhase, Record as _, VersionState, read_version_id, write_version_id};
+use crate::records::{
+    BatchId, BucketPhase, Record as _, Requester, VersionState, read_version_id, write_version_id,
+};
 use crate::rows::Rows;
 use crate::store::state_of;
 use esker_types::{BucketId, FormatLevel, Sequence, VersionId};
@@ -47,6 +49,8 @@ pub enum Guard {
     KeepVersions,
     /// The proposer has verified the sender's MFA code and used it up.
     MfaVerified,
+    /// Who asked for the command, for the change feed (changes 1).
+    Requester(Requester),
 }
 
 // Guards and commands share one space of numbers.
@@ -58,10 +62,20 @@ const IF_UNCHANGED: u8 = 63;
 const AS_CONFIGURED: u8 = 62;
 const KEEP_VERSIONS: u8 = 60;
 const MFA_VERIFIED: u8 = 61;
+const REQUESTER: u8 = 240;
 
 /// The order of evaluation, and so the precedence of refusals. A new guard may go anywhere, but these never swap.
-const ORDER: &[u8] =
-    &[WITHOUT_TRACES, BATCH_TASK, JOB, FILLER, IF_UNCHANGED, AS_CONFIGURED, KEEP_VERSIONS, MFA_VERIFIED];
+const ORDER: &[u8] = &[
+    WITHOUT_TRACES,
+    BATCH_TASK,
+    JOB,
+    FILLER,
+    IF_UNCHANGED,
+    AS_CONFIGURED,
+    KEEP_VERSIONS,
+    MFA_VERIFIED,
+    REQUESTER,
+];
 
 impl Guard {
     /// Most versions that a command can depend on.
@@ -78,6 +92,7 @@ impl Guard {
             Guard::AsConfigured { .. } => (AS_CONFIGURED, FormatLevel::Three),
             Guard::KeepVersions => (KEEP_VERSIONS, FormatLevel::Three),
             Guard::MfaVerified => (MFA_VERIFIED, FormatLevel::Three),
+            Guard::Requester(_) => (REQUESTER, FormatLevel::Five),
         }
     }
 
@@ -99,6 +114,10 @@ impl Guard {
             }
             Guard::IfUnchanged(versions) => w.list(versions, |w, seen| seen.write(w)),
             Guard::AsConfigured { bucket, settings } => w.u64(bucket.0).u64(*settings),
+            Guard::Requester(requester) => {
+                requester.write(w);
+                w
+            }
         };
     }
 
@@ -113,6 +132,7 @@ impl Guard {
             AS_CONFIGURED => Guard::AsConfigured { bucket: BucketId(r.u64()?), settings: r.u64()? },
             KEEP_VERSIONS => Guard::KeepVersions,
             MFA_VERIFIED => Guard::MfaVerified,
+            REQUESTER => Guard::Requester(Requester::read(r)?),
             _ => return Ok(None),
         }))
     }
@@ -159,6 +179,8 @@ fn apply<R: Rows + ?Sized>(context: &mut Context<'_, R>, guards: &[Guard], comma
             _ => refuse!(Refusal::Malformed),
         },
         Guard::MfaVerified => context.mfa_code = MfaCode::Given,
+        Guard::Requester(requester) if !requester.is_bounded() => refuse!(Refusal::Malformed),
+        Guard::Requester(_) => {}
     }
     next(context)
 }

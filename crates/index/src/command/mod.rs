@@ -10,6 +10,7 @@ mod data;
 mod encryption;
 mod erasure;
 mod family;
+mod feed;
 mod fields;
 mod guards;
 mod identities;
@@ -46,6 +47,7 @@ pub use data::{
 pub use encryption::{EncryptVersion, EncryptionCommand, EnvelopeHolder, NewEnvelope, Rewrap};
 pub use erasure::{PutReport, SetErasure};
 use esker_types::{DataId, FormatLevel, RequestId, Timestamp};
+pub use feed::{ChangeReader, FeedCommand, LeaseFeed, ReaderChange, TrimFeed};
 use fields::{Extensible, Fields};
 pub use guards::{Guard, Guarded, SeenVersion};
 pub use identities::{ChangeIdentities, IdentityCommand};
@@ -120,6 +122,8 @@ pub enum CommandBody {
     Erasure(ErasureCommand),
     /// Filling buckets.
     Import(ImportCommand),
+    /// Change feeds.
+    Feed(FeedCommand),
     /// Any other, with guards. See [`CommandBody::with`].
     Guarded(Guarded),
 }
@@ -142,6 +146,7 @@ macro_rules! each_family {
             CommandBody::Lifecycle($command) => $value,
             CommandBody::Erasure($command) => $value,
             CommandBody::Import($command) => $value,
+            CommandBody::Feed($command) => $value,
             CommandBody::Guarded($guarded) => $of_guarded,
         }
     };
@@ -229,6 +234,7 @@ impl CommandBody {
             JobCommand::read,
             ErasureCommand::read,
             ImportCommand::read,
+            FeedCommand::read,
         ];
         for read in families {
             if let Some(command) = read(r, number)? {

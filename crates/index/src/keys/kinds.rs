@@ -53,6 +53,8 @@ pub(crate) enum Remedy {
     DropPast,
     /// In the damaged bucket only.
     DropUsage,
+    /// In the damaged bucket only. Its readers stay, and expire.
+    CloseFeed,
 }
 
 macro_rules! row_kinds {
@@ -217,7 +219,13 @@ row_kinds! {
     ImportedId = [b'i', 0], Bucket(InSteps), Nothing, Reconcile;
     /// Bucket id, the first microsecond of an hour: how many versions were imported with dates in it.
     ImportedHour = [b'i', 1], Bucket(InSteps), Nothing, Reconcile;
+    /// Bucket id, sequence: `ChangeRecord`.
+    Change = [b'n', 0], Bucket(InSteps), Nothing, CloseFeed;
+    /// Bucket id, name: `ReaderRecord`.
+    Reader = [b'n', 1], Bucket(InSteps), Nothing, CloseFeed;
 
+    /// Bucket id: `FeedRecord` of a bucket that has or had a change feed.
+    Feed = [b'n', 2], Bucket(Last), Nothing, CloseFeed;
     /// Bucket id: `OriginRecord` of an imported bucket.
     Origin = [b'i', 2], Bucket(Last), Nothing, Reconcile;
     /// Bucket id: `PastRecord`.

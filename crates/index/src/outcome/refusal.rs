@@ -2,6 +2,7 @@
 
 use super::read_bucket_and_group;
 use crate::codec::{Malformed, Reader, Writer};
+use crate::feed::PositionError;
 use esker_types::{BucketId, GroupId, NodeId};
 
 /// Why a command changed nothing that its sender asked for. Data that it named is settled all the same.
@@ -185,6 +186,21 @@ pub enum Refusal {
     /// The job is not in the state or at the revision that the command expects.
     #[error("the job has changed")]
     JobChanged,
+    /// The bucket never had the position.
+    #[error("the position is not in the bucket's history")]
+    HistoryDiverged,
+    /// The reader has expired, or changes after the position are gone.
+    #[error("the changes have expired")]
+    ChangesExpired,
+    /// The bucket has no reader with this name.
+    #[error("the reader does not exist")]
+    NoSuchReader,
+    /// Another principal added the reader.
+    #[error("the reader belongs to somebody else")]
+    ForeignReader,
+    /// The bucket has as many readers as it can have.
+    #[error("the bucket has too many readers")]
+    TooManyReaders,
     /// A version is not what it was when somebody decided by it that the command is allowed.
     #[error("a version has changed since the command was allowed")]
     VersionMoved,
@@ -194,6 +210,15 @@ pub enum Refusal {
         /// The version that they have.
         version: u64,
     },
+}
+
+impl From<PositionError> for Refusal {
+    fn from(error: PositionError) -> Refusal {
+        match error {
+            PositionError::Diverged => Refusal::HistoryDiverged,
+            PositionError::Expired => Refusal::ChangesExpired,
+        }
+    }
 }
 
 /// A condition of a copy on its source.
@@ -271,6 +296,11 @@ pub(super) fn write_refusal(w: &mut Writer, refusal: &Refusal) {
         Refusal::DataNotHeld => w.u8(240),
         Refusal::StripesMoved => w.u8(241),
         Refusal::HasStripes => w.u8(242),
+        Refusal::HistoryDiverged => w.u8(250),
+        Refusal::ChangesExpired => w.u8(251),
+        Refusal::NoSuchReader => w.u8(252),
+        Refusal::ForeignReader => w.u8(253),
+        Refusal::TooManyReaders => w.u8(254),
     };
 }
 
@@ -342,6 +372,11 @@ pub(super) fn read_refusal(r: &mut Reader, number: u8) -> Result<Refusal, Malfor
         240 => Refusal::DataNotHeld,
         241 => Refusal::StripesMoved,
         242 => Refusal::HasStripes,
+        250 => Refusal::HistoryDiverged,
+        251 => Refusal::ChangesExpired,
+        252 => Refusal::NoSuchReader,
+        253 => Refusal::ForeignReader,
+        254 => Refusal::TooManyReaders,
         _ => return Err(r.malformed()),
     })
 }

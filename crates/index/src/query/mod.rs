@@ -7,6 +7,7 @@ pub(crate) mod buckets;
 mod cluster;
 mod current;
 mod erasure;
+mod feed;
 mod garbage;
 mod grouped;
 mod identities;
@@ -23,12 +24,14 @@ pub(crate) mod usage;
 mod versions;
 mod wire;
 
+pub use crate::feed::PositionError;
 pub use crate::records::{Amount, NodeRecord, PlacementState, SettingKind, Usage};
 pub use batch::*;
 pub use buckets::*;
 pub use cluster::*;
 pub use current::*;
 pub use erasure::*;
+pub use feed::{ChangePage, FeedStatus, GetFeed, ListFeeds, ReadChanges, ReaderStatus};
 pub use garbage::*;
 pub use grouped::KeyFilter;
 pub use identities::*;
@@ -58,6 +61,7 @@ spec::queries! {
     GetBatchJob, ListBatchJobs, ListDueBatchJobs, ListBatchFailures,
     ListJobs, GetJob,
     GetOrigin, LocateVersion, CountChanges,
+    ReadChanges, GetFeed, ListFeeds,
     GetLoss, ListUnreadable,
     GetStripes, ListStripes, FindStripes, ListStaged, GetErasure, GetErasureStatus,
 }

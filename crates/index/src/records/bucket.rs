@@ -1,9 +1,8 @@
 //! Rows of buckets: what a name stands for, and what orders an incarnation's versions.
 
-use super::undo::{read_sequence, write_sequence};
 use super::{
-    BucketUsage, InitialSettings, Origin, Record, read_bucket_lock, read_initial_settings, write_bucket_lock,
-    write_initial_settings,
+    BucketUsage, FeedPhase, InitialSettings, Origin, Record, read_bucket_lock, read_initial_settings,
+    write_bucket_lock, write_initial_settings,
 };
 use crate::codec::{Malformed, Reader, Writer};
 use crate::live::Tree;
@@ -133,6 +132,8 @@ pub struct BucketRecord {
     pub mfa_delete: Option<MfaDelete>,
     /// The sequence, and the date in microseconds, at which its import finished (import 14).
     pub boundary: Option<Sequence>,
+    /// Whether it records its changes. A write learns that from here, without reading another row.
+    pub feed: FeedPhase,
 }
 
 impl BucketRecord {
@@ -141,18 +142,27 @@ impl BucketRecord {
         self.phase == BucketPhase::Filling || self.boundary.is_some()
     }
 
+    fn needs_level_five(&self) -> bool {
+        self.is_imported() || self.feed != FeedPhase::Never
+    }
+
     /// Whether a version at this sequence is an imported one.
     pub fn is_imported_at(&self, sequence: Sequence) -> bool {
         self.phase == BucketPhase::Filling || self.boundary.is_some_and(|boundary| sequence <= boundary)
     }
 }
 
+// The flags that end version 4.
+const HAS_BOUNDARY: u8 = 1;
+const FEED_OPEN: u8 = 2;
+const FEED_CLOSED: u8 = 4;
+
 impl Record for BucketRecord {
     const NAME: &'static str = "bucket record";
     const VERSIONS: [u8; FormatLevel::ALL.len()] = [1, 2, 3, 3, 4];
 
     fn format_level(&self, group: FormatLevel) -> FormatLevel {
-        if self.is_imported() { FormatLevel::Five } else { group.min(FormatLevel::Four) }
+        if self.needs_level_five() { FormatLevel::Five } else { group.min(FormatLevel::Four) }
     }
 
     fn write(&self, w: &mut Writer) {
@@ -173,16 +183,31 @@ impl Record for BucketRecord {
             self.usage.write(w);
             w.option(self.mfa_delete, write_mfa_delete);
         }
-        if self.is_imported() {
-            write_sequence(w, self.boundary);
+        if self.needs_level_five() {
+            let feed = match self.feed {
+                FeedPhase::Never => 0,
+                FeedPhase::Open => FEED_OPEN,
+                FeedPhase::Closed => FEED_CLOSED,
+            };
+            match self.boundary {
+                Some(boundary) => w.u8(feed | HAS_BOUNDARY).u64(boundary.0),
+                None => w.u8(feed),
+            };
         }
     }
 
     fn read(r: &mut Reader) -> Result<Self, Malformed> {
         let mut record = Self::read_old(r, 4)?;
-        record.boundary = read_sequence(r)?;
-        // A bucket that was never imported would have two encodings.
-        let is_valid = (record.phase == BucketPhase::Filling) == record.boundary.is_none();
+        let flags = r.u8()?;
+        record.feed = match flags & !HAS_BOUNDARY {
+            0 => FeedPhase::Never,
+            FEED_OPEN => FeedPhase::Open,
+            FEED_CLOSED => FeedPhase::Closed,
+            _ => return Err(r.malformed()),
+        };
+        record.boundary = (flags & HAS_BOUNDARY != 0).then(|| r.u64().map(Sequence)).transpose()?;
+        // A filling bucket has no flags. Another one without any would have two encodings.
+        let is_valid = (record.phase == BucketPhase::Filling) == (flags == 0);
         if is_valid { Ok(record) } else { Err(r.malformed()) }
     }
 
@@ -207,6 +232,7 @@ impl Record for BucketRecord {
             usage: BucketUsage::uncounted(),
             mfa_delete: None,
             boundary: None,
+            feed: FeedPhase::Never,
         };
         if version > 1 {
             record.settings = r.u64()?;

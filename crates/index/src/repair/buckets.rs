@@ -4,8 +4,8 @@ use super::{Finding, Repair, bucket_of, decode, malformed};
 use crate::keys::{self, Owner, Remedy, RowKind};
 use crate::live::Tree;
 use crate::records::{
-    BucketPhase, BucketRecord, BucketUsage, DirectoryEntry, DirectoryState, HistoryRecord, OriginRecord,
-    PastRecord, SettingKind, SettingRecord,
+    BucketPhase, BucketRecord, BucketUsage, DirectoryEntry, DirectoryState, FeedPhase, HistoryRecord,
+    OriginRecord, PastRecord, SettingKind, SettingRecord,
 };
 use crate::rows::RowsError;
 use crate::store::{history, load, rows_under};
@@ -38,6 +38,7 @@ impl Bucket {
             usage: BucketUsage::uncounted(),
             mfa_delete: None,
             boundary: None,
+            feed: FeedPhase::Never,
         };
         Bucket { id, record, is_in_doubt: false, is_renamed: false }
     }
@@ -138,7 +139,7 @@ impl Repair<'_> {
     }
 
     fn repair_bucket(&mut self, mut bucket: Bucket) -> Result<(), RowsError> {
-        let is_open = bucket.record.phase != BucketPhase::Sealed;
+        let (is_open, sequence) = (bucket.record.phase != BucketPhase::Sealed, bucket.record.sequence);
         if !is_open {
             // It was empty when it was sealed.
             self.delete_under(&keys::bucket_versions(bucket.id))?;
@@ -158,6 +159,8 @@ impl Repair<'_> {
             self.repair_settings(&mut bucket)?;
             self.repair_past(&bucket, has_changed || bucket.is_in_doubt)?;
             self.index_traces(&bucket)?;
+            let is_unexplained = has_changed || bucket.is_in_doubt || bucket.record.sequence != sequence;
+            self.repair_feed(&mut bucket, is_unexplained)?;
         }
         let counts = || RowKind::with_remedy(Remedy::DropUsage);
         let mut sources = counts().chain([RowKind::Upload, RowKind::Parts]);

@@ -53,6 +53,8 @@ pub enum Finding {
     Closed { bucket: BucketName, replaced: Option<Bytes> },
     /// The bucket's past begins now, and its undo jobs are gone.
     Past(BucketName),
+    /// The bucket's change feed was closed, and its readers have expired or are lost.
+    Feed(BucketName),
     /// The bucket's lifecycle rules were paused.
     LifecyclePaused(BucketName),
     /// Identity rows with these names may be missing.

@@ -12,6 +12,7 @@
 
 mod buckets;
 mod data;
+mod feed;
 mod finding;
 mod import;
 mod lost_and_found;

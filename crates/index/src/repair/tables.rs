@@ -84,7 +84,11 @@ impl Repair<'_> {
                 Remedy::DropTopology => {}
                 // Only repeated requests need these.
                 Remedy::DropCompletedUploads => {}
-                Remedy::Reconcile | Remedy::Leave | Remedy::DropPast | Remedy::DropUsage => continue,
+                Remedy::Reconcile
+                | Remedy::Leave
+                | Remedy::DropPast
+                | Remedy::DropUsage
+                | Remedy::CloseFeed => continue,
             }
             RowKind::with_remedy(remedy).try_for_each(|kind| self.delete_under(kind.tag()))?;
         }

@@ -133,6 +133,7 @@ fn records_are_golden() {
                 usage: BucketUsage::uncounted(),
                 mfa_delete: None,
                 boundary: None,
+                feed: esker_index::records::FeedPhase::Never,
             }),
         ),
         (

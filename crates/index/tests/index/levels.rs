@@ -317,6 +317,7 @@ fn what_level_2_adds_is_golden() {
         usage: BucketUsage::uncounted(),
         mfa_delete: None,
         boundary: None,
+        feed: esker_index::records::FeedPhase::Never,
     };
     let setting =
         PutBucketSetting { bucket: BUCKET, kind: SettingKind(1), value: Some(Bytes::from("a")), known: None };

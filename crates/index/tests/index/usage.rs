@@ -196,6 +196,7 @@ fn usage_is_golden() {
         mfa_delete: None,
         usage: BucketUsage { total, prefixes: 2, counted_below, quota: Some(3) },
         boundary: None,
+        feed: esker_index::records::FeedPhase::Never,
     };
     let prefixes = vec![("a/".to_owned(), total)];
     let report = UsageReport { total, is_complete: true, quota: Some(3), prefixes };

@@ -2,12 +2,14 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::time::Duration;
 
 use async_trait::async_trait;
 use esker_env::{Clock, Lookups};
 use esker_index::command::Command;
 use esker_index::outcome::Outcome;
 use esker_index::query::{Answer, Query};
+use esker_index::rows::ReadRows as _;
 use esker_rpc::metadata::{Metadata, MetadataError, Proposal};
 use esker_types::{FormatLevel, GroupId, NodeId, Timestamp};
 use tokio::sync::watch;
@@ -17,6 +19,9 @@ use crate::export::{self, RowBatches};
 use crate::network::{Peers, Registry};
 use crate::node::{Group, GroupStatus, Role, telemetry};
 use crate::rows::{RowsFailure, RowsView};
+
+/// How long a query may wait for a row: half of the time after which a gateway asks another node.
+const ROW_WAIT: Duration = Duration::from_millis(750);
 
 /// Proposes to and queries the groups of a node, from any runtime. Cheap to clone.
 #[derive(Clone, Debug)]
@@ -129,6 +134,18 @@ impl MetadataHandle {
         triggered.map_err(|error| MetadataError::Failed(error.to_string()))
     }
 
+    /// Waits until this replica has the row, or for [`ROW_WAIT`]. That only saves its caller from polling: the answer that follows
+    /// is linearizable either way.
+    async fn await_row(&self, group: GroupId, row: Vec<u8>) -> Result<(), MetadataError> {
+        let rows = Arc::clone(self.group(group)?.rows());
+        // Before the lookup, so that no commit falls between them.
+        let mut waiter = rows.waiters.register(row.clone());
+        if !settled(self.lookups.run(move || Ok(rows.view().get(&row)?.is_some())).await)? {
+            let _ = tokio::time::timeout(ROW_WAIT, waiter.written()).await;
+        }
+        Ok(())
+    }
+
     /// Reads one view of the group's rows on a blocking thread of the caller's runtime, so that slow reads never hold
     /// up the threads that apply commands.
     async fn read<T: Send + 'static>(
@@ -160,6 +177,9 @@ impl Metadata for MetadataHandle {
     }
 
     async fn query(&self, group: GroupId, query: Query) -> Result<Answer, MetadataError> {
+        if let Some(row) = query.awaited_row() {
+            Box::pin(self.await_row(group, row)).await?;
+        }
         let replica = self.group(group)?;
         let timer = telemetry::Timer::start(&replica, telemetry::QUERY_DURATION);
         let answer = async {

@@ -4,6 +4,7 @@ mod pointer;
 mod store;
 mod stored;
 mod view;
+mod waiters;
 
 pub(crate) use pointer::{MARK, Marks, POINTERS, Pointer, keyspace_name, keyspace_prefix, read_pointer};
 pub(crate) use store::{GroupRows, RowsFailure};

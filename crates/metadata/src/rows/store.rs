@@ -6,7 +6,7 @@ use std::sync::{Arc, PoisonError, RwLock};
 
 use bytes::Bytes;
 use esker_index::codec::Malformed;
-use esker_index::keys;
+use esker_index::keys::{self, RowKind};
 use esker_index::records::{GroupRecord, Record};
 use esker_index::rows::RowsError;
 use esker_kv::{Batch, Direction, Durability, Engine, KeyRange, Keyspace, KvError};
@@ -15,6 +15,7 @@ use tokio::sync::watch;
 
 use crate::codec::{Encoded, encode_option};
 use crate::rows::pointer::{POINTERS, keyspace_name, keyspace_prefix};
+use crate::rows::waiters::Waiters;
 use crate::rows::{MARK, Marks, Pointer, RowsView, Spaces, StoredRows};
 use crate::types::SnapshotMeta;
 
@@ -57,6 +58,8 @@ pub(crate) struct GroupRows {
     time: AtomicU64,
     /// The number of the group's format level.
     level: AtomicU16,
+    /// The queries that wait for a row.
+    pub(crate) waiters: Waiters,
 }
 
 impl GroupRows {
@@ -94,6 +97,7 @@ impl GroupRows {
             applied_entries,
             time: AtomicU64::new(record.time.0),
             level: AtomicU16::new(record.level.number()),
+            waiters: Waiters::default(),
         })
     }
 
@@ -112,7 +116,18 @@ impl GroupRows {
         let current = RwLock::new(Arc::new(RowsView { rows, pointer }));
         let (applied_entries, time) = (watch::Sender::new(0), AtomicU64::new(0));
         let level = AtomicU16::new(FormatLevel::default().number());
-        Ok(GroupRows { engine, group, pointers, current, next_generation, applied_entries, time, level })
+        let waiters = Waiters::default();
+        Ok(GroupRows {
+            engine,
+            group,
+            pointers,
+            current,
+            next_generation,
+            applied_entries,
+            time,
+            level,
+            waiters,
+        })
     }
 
     pub(crate) fn group(&self) -> GroupId {
@@ -194,9 +209,12 @@ impl GroupRows {
             Marks::Both { inline } => inline.clone(),
             Marks::None | Marks::Main => None,
         };
-        let mut batch = Batch::new();
+        let (mut batch, mut awaitable) = (Batch::new(), Vec::new());
         for (key, change) in changes {
             let key = Bytes::from(key);
+            if change.is_some() && key.starts_with(RowKind::Change.tag()) {
+                awaitable.push(key.clone());
+            }
             let keyspace = spaces.of(&key);
             if *keyspace == spaces.inline {
                 if change.is_some() {
@@ -219,7 +237,9 @@ impl GroupRows {
         batch.put(&spaces.main, MARK, encode_option(pointer.applied.as_ref()));
         batch.put(&self.pointers, Pointer::key(self.group), pointer.encode());
         self.engine.commit(batch, Durability::Buffered)?;
-        self.show(spaces.clone(), pointer, record)
+        self.show(spaces.clone(), pointer, record)?;
+        self.waiters.wake(&awaitable);
+        Ok(())
     }
 
     /// Fresh keyspaces for rows that are about to be received.

@@ -198,6 +198,7 @@ impl Delegate<'_> {
             is_secure: creator.is_secure,
             signature: Some(signature),
             knowledge: Knowledge::Current,
+            request_id: None,
             has_begun_upload: false,
             seen: Seen::default(),
         }

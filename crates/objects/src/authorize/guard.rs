@@ -1,12 +1,12 @@
 //! Gives a command the guards that its authorization depends on, so that the index checks them when it applies it.
 
-use super::Allowed;
-use esker_access::Removal;
+use super::{Allowed, Sender};
+use esker_access::{Operation as Row, Removal};
 use esker_index::command::{
     CommandBody, CopyObject, Guard, ObjectCommand, Target, UploadCommand, VersionCommand,
 };
-use esker_index::records::BatchId;
-use esker_types::VersionId;
+use esker_index::records::{BatchId, Cause, Requester};
+use esker_types::{FormatLevel, GroupId, VersionId};
 
 /// Marks a request as a job's task. It travels in the request's extensions, which no client can set.
 #[derive(Clone, Copy)]
@@ -30,7 +30,29 @@ impl Allowed<'_> {
         let keep = (removal == Removal::Refused).then_some(Guard::KeepVersions);
         let task = self.sender.head.extensions.get::<Task>();
         let task = task.map(|task| Guard::BatchTask { id: task.job, task: task.number });
-        keep.into_iter().chain(task).fold(command.with(Guard::IfUnchanged(seen)), CommandBody::with)
+        let cause = match self.row {
+            Row::PostObject => Some(Cause::Post),
+            Row::CopyObject => Some(Cause::Copy),
+            _ => None,
+        };
+        let guards = keep.into_iter().chain(task).chain(self.sender.requester(cause));
+        guards.fold(command.with(Guard::IfUnchanged(seen)), CommandBody::with)
+    }
+
+    /// Names the sender in a change that needs no other guard.
+    pub fn attributed(&self, command: CommandBody) -> CommandBody {
+        self.sender.requester(None).into_iter().fold(command, CommandBody::with)
+    }
+}
+
+impl Sender<'_> {
+    /// The guard that names this sender in the change feed; none until an upgrade is finished. Every change carries it, because
+    /// a feed may open while the request is under way.
+    pub fn requester(&self, cause: Option<Cause>) -> Option<Guard> {
+        (self.objects.metadata.level(GroupId::DIRECTORY) >= FormatLevel::Five).then(|| {
+            let (author, request, address) = (self.author(), self.request_id, Some(self.source_ip));
+            Guard::Requester(Requester { author, request, address, cause })
+        })
     }
 }
 

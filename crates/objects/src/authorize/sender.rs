@@ -33,6 +33,8 @@ pub struct Sender<'a> {
     pub(super) signature: Option<SignedBy>,
     /// Whether the decision may rest on a cached bucket configuration.
     pub knowledge: Knowledge,
+    /// The id that the reply carries; none for jobs.
+    pub request_id: Option<u64>,
     /// Whether the request is about an upload that the sender began.
     pub(super) has_begun_upload: bool,
     /// The versions that decisions depended on.
@@ -59,6 +61,7 @@ impl<'a> Sender<'a> {
             is_secure: scheme == Scheme::Https,
             signature: signed.map(|signed| signed.signed),
             knowledge: Knowledge::Current,
+            request_id: None,
             has_begun_upload: false,
             seen: Seen::default(),
         }

@@ -45,7 +45,7 @@ impl Sender<'_> {
     }
 
     /// The id that is kept of who makes something; none if nobody signed.
-    fn author(&self) -> Option<String> {
+    pub(super) fn author(&self) -> Option<String> {
         let principal = &self.caller.principal;
         let id = (!matches!(principal, Principal::Anonymous)).then(|| principal.author_id());
         id.filter(|id| id.len() <= Attachments::AUTHOR_BYTES_MAX)

@@ -158,6 +158,11 @@ fn line(finding: &Finding) -> String {
         Finding::Past(bucket) => {
             format!("lost: {bucket}: views and undo of earlier moments; its versions stay")
         }
+        Finding::Feed(bucket) => {
+            format!(
+                "lost: {bucket}: its change feed. Its readers have expired or are gone; see `esker reader list {bucket}`"
+            )
+        }
         Finding::LifecyclePaused(bucket) => {
             format!(
                 "changed: {bucket}: its lifecycle rules are paused until `esker lifecycle resume {bucket}`"

@@ -1,0 +1,69 @@
+//! The named readers of change feeds (changes 2, 4).
+
+use super::{Applied, Context, done, feed, or_refuse, refuse};
+use crate::command::{ChangeReader, ReaderChange};
+use crate::feed::{Feed, readers};
+use crate::keys;
+use crate::outcome::Refusal;
+use crate::records::{Attachments, BucketRecord, Position, ReaderRecord, ReaderState};
+use crate::rows::{Rows, RowsError};
+use crate::store::load;
+use esker_types::BucketId;
+
+pub(crate) fn change<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &ChangeReader) -> Applied {
+    let ChangeReader { bucket: id, ref name, ref caller, may_change_others, change } = *command;
+    let is_lag = |seconds: u32| (1..=ReaderRecord::LAG_SECONDS_MAX).contains(&seconds);
+    if !ReaderRecord::is_name(name)
+        || caller.len() > Attachments::AUTHOR_BYTES_MAX
+        || matches!(change, ReaderChange::Add { lag_seconds_max: Some(seconds) } if !is_lag(seconds))
+    {
+        refuse!(Refusal::Malformed);
+    }
+    let bucket = or_refuse!(context.bucket(id)?);
+    let row = keys::reader(id, name);
+    let reader = match (load::<ReaderRecord, _>(context.rows, &row)?, change) {
+        (Some(reader), _) if reader.owner != *caller && !may_change_others => refuse!(Refusal::ForeignReader),
+        (None, ReaderChange::Add { lag_seconds_max }) => {
+            if readers(context.rows, id)?.len() >= ReaderRecord::PER_BUCKET_MAX {
+                refuse!(Refusal::TooManyReaders);
+            }
+            ReaderRecord {
+                owner: caller.clone(),
+                position: open_at_end(context, id, bucket)?,
+                lag_seconds_max: lag_seconds_max.unwrap_or(ReaderRecord::LAG_SECONDS_DEFAULT),
+                state: ReaderState::Active,
+            }
+        }
+        (None, _) => refuse!(Refusal::NoSuchReader),
+        (Some(reader), ReaderChange::Add { lag_seconds_max }) => {
+            ReaderRecord { lag_seconds_max: lag_seconds_max.unwrap_or(reader.lag_seconds_max), ..reader }
+        }
+        (Some(reader), ReaderChange::Advance(position)) => {
+            let feed = Feed::load(context.rows, id, &bucket)?.filter(|_| reader.state == ReaderState::Active);
+            let Some(feed) = feed else { refuse!(Refusal::ChangesExpired) };
+            // A late or repeated request may name a position that is trimmed by now.
+            if position.sequence < reader.position.sequence {
+                return done();
+            }
+            or_refuse!(feed.check(context.rows, position)?.map_err(Refusal::from));
+            ReaderRecord { position, ..reader }
+        }
+        (Some(reader), ReaderChange::Skip) => {
+            ReaderRecord { position: open_at_end(context, id, bucket)?, state: ReaderState::Active, ..reader }
+        }
+        (Some(_), ReaderChange::Remove) => {
+            context.rows.delete(row);
+            return done();
+        }
+    };
+    context.save(row, &reader);
+    done()
+}
+
+fn open_at_end<R: Rows + ?Sized>(
+    context: &mut Context<'_, R>,
+    id: BucketId,
+    bucket: BucketRecord,
+) -> Result<Position, RowsError> {
+    feed::open(context, id, bucket)?.end(context.rows)
+}

@@ -1,0 +1,184 @@
+//! Commands about change feeds and their readers (changes 2, 4).
+
+use super::family::{Payload, family};
+use super::{CommandBody, Expected, Governance, ObjectCommand, UndoCommand, UploadCommand, VersionCommand};
+use crate::apply::{Applied, Context, feed, readers};
+use crate::codec::{Malformed, Reader, Writer};
+use crate::records::{Cause, Position};
+use crate::rows::Rows;
+use esker_types::{BucketId, FormatLevel};
+
+family! {
+    /// Commands about change feeds.
+    Feed(FeedCommand): ChangeReader, LeaseFeed, TrimFeed,
+}
+
+/// Adds, moves or removes a named reader.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ChangeReader {
+    /// The incarnation.
+    pub bucket: BucketId,
+    /// The reader.
+    pub name: String,
+    /// The unique id of the principal that asks.
+    pub caller: String,
+    /// Whether it may change others' readers; else these refuse with `ForeignReader`.
+    pub may_change_others: bool,
+    /// What to do.
+    pub change: ReaderChange,
+}
+
+/// What to do with a reader.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ReaderChange {
+    /// Adds it at the feed's end, and opens the feed if need be. An existing reader keeps its position and its state.
+    Add {
+        /// Its longest lag; none for the default, or to leave an existing reader's as it is.
+        lag_seconds_max: Option<u32>,
+    },
+    /// Moves it to this position, unless it is further already. `ChangesExpired` if it has expired.
+    Advance(Position),
+    /// Moves it to the feed's end, also if it has expired.
+    Skip,
+    /// Removes it.
+    Remove,
+}
+
+impl Payload for ChangeReader {
+    const NUMBER: u8 = 241;
+    const ADDS_DATA: bool = false;
+
+    fn write(&self, w: &mut Writer) {
+        w.u64(self.bucket.0).text(&self.name).text(&self.caller).flag(self.may_change_others);
+        match self.change {
+            ReaderChange::Add { lag_seconds_max } => {
+                w.u8(0).option(lag_seconds_max, |w, seconds| _ = w.u32(seconds));
+            }
+            ReaderChange::Advance(position) => position.write(w.u8(1)),
+            ReaderChange::Skip => _ = w.u8(2),
+            ReaderChange::Remove => _ = w.u8(3),
+        }
+    }
+
+    fn read(r: &mut Reader) -> Result<Self, Malformed> {
+        Ok(ChangeReader {
+            bucket: BucketId(r.u64()?),
+            name: r.text()?,
+            caller: r.text()?,
+            may_change_others: r.flag()?,
+            change: match r.u8()? {
+                0 => ReaderChange::Add { lag_seconds_max: r.option(Reader::u32)? },
+                1 => ReaderChange::Advance(Position::read(r)?),
+                2 => ReaderChange::Skip,
+                3 => ReaderChange::Remove,
+                _ => return Err(r.malformed()),
+            },
+        })
+    }
+
+    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+        readers::change(context, self)
+    }
+
+    fn level(&self) -> FormatLevel {
+        FormatLevel::Five
+    }
+}
+
+/// Opens a feed if need be, and keeps it open for a while. Clients that follow it without a reader share this one lease, so
+/// they leave nothing behind.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LeaseFeed {
+    /// The incarnation.
+    pub bucket: BucketId,
+    /// For how long from now. A lease that ends later stays as it is.
+    pub seconds: u32,
+}
+
+impl Payload for LeaseFeed {
+    const NUMBER: u8 = 242;
+    const ADDS_DATA: bool = false;
+
+    fn write(&self, w: &mut Writer) {
+        w.u64(self.bucket.0).u32(self.seconds);
+    }
+
+    fn read(r: &mut Reader) -> Result<Self, Malformed> {
+        Ok(LeaseFeed { bucket: BucketId(r.u64()?), seconds: r.u32()? })
+    }
+
+    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+        feed::lease(context, self)
+    }
+
+    fn level(&self) -> FormatLevel {
+        FormatLevel::Five
+    }
+}
+
+/// One step of a feed's upkeep: expires the readers that lag too long, and deletes old changes that all others have passed. A
+/// feed with neither an active reader nor a lease loses all its changes, and then closes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct TrimFeed {
+    /// The incarnation.
+    pub bucket: BucketId,
+    /// The age from which a change is old. On a nearly full disk, no reader may lag longer than this.
+    pub keep_seconds: u32,
+}
+
+impl TrimFeed {
+    /// Most changes that one command deletes.
+    pub const CHANGES_MAX: usize = 800;
+}
+
+impl Payload for TrimFeed {
+    const NUMBER: u8 = 243;
+    const ADDS_DATA: bool = false;
+
+    fn write(&self, w: &mut Writer) {
+        w.u64(self.bucket.0).u32(self.keep_seconds);
+    }
+
+    fn read(r: &mut Reader) -> Result<Self, Malformed> {
+        Ok(TrimFeed { bucket: BucketId(r.u64()?), keep_seconds: r.u32()? })
+    }
+
+    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+        feed::trim(context, self)
+    }
+
+    fn level(&self) -> FormatLevel {
+        FormatLevel::Five
+    }
+}
+
+impl CommandBody {
+    /// The cause of its changes, as far as the command tells.
+    pub(crate) fn cause(&self) -> Option<Cause> {
+        match self.unguarded() {
+            CommandBody::Object(ObjectCommand::PutObject(_)) => Some(Cause::Put),
+            CommandBody::Object(ObjectCommand::CopyObject(_)) => Some(Cause::Copy),
+            CommandBody::Upload(UploadCommand::CompleteUpload(_)) => Some(Cause::CompleteUpload),
+            CommandBody::Object(ObjectCommand::UndoKeys(_))
+            | CommandBody::Undo(UndoCommand::UndoBatch(_)) => Some(Cause::Undo),
+            CommandBody::Version(VersionCommand::ExpireObjects(_)) => Some(Cause::Lifecycle),
+            CommandBody::Version(VersionCommand::RemoveVersions(removals)) => {
+                let mut named = removals.keys.iter().flat_map(|key| &key.versions);
+                // Clients name versions by id.
+                named.any(|version| !matches!(version.expected, Expected::Id(_))).then_some(Cause::Lifecycle)
+            }
+            _ => None,
+        }
+    }
+
+    /// Whether it asks to bypass governance retention.
+    pub(crate) fn bypasses_governance(&self) -> bool {
+        match self.unguarded() {
+            CommandBody::Object(ObjectCommand::DeleteObject(delete)) => {
+                delete.governance == Governance::Bypassed
+            }
+            CommandBody::Version(VersionCommand::PutRetention(put)) => put.governance == Governance::Bypassed,
+            _ => false,
+        }
+    }
+}
