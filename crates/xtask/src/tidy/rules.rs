@@ -12,18 +12,22 @@ struct Page {
     in_test_name: Option<&'static str>,
     /// Whether each rule must be cited by a test.
     needs_tests: bool,
+    /// Numbers that the page skips, because they are set aside for features that don't exist yet.
+    reserved: &'static [usize],
 }
 
 impl Page {
     const fn new(name: &'static str, path: &'static str) -> Page {
-        Page { name, path, in_test_name: None, needs_tests: false }
+        Page { name, path, in_test_name: None, needs_tests: false, reserved: &[] }
     }
 }
 
 const S3: Page =
     Page { in_test_name: Some("rule_"), needs_tests: true, ..Page::new("s3-rules", "docs/s3-rules.md") };
 const UNDO: Page = Page::new("undo", "docs/rules/undo.md");
-const PAGES: [Page; 8] = [
+const CHANGES: Page =
+    Page { reserved: &[5, 6, 7, 10, 11, 12, 13], ..Page::new("changes", "docs/rules/changes.md") };
+const PAGES: [Page; 9] = [
     S3,
     Page { needs_tests: true, ..Page::new("access", "docs/access-rules.md") },
     Page::new("object-api", "docs/rules/object-api.md"),
@@ -32,6 +36,7 @@ const PAGES: [Page; 8] = [
     Page::new("erasure", "docs/rules/erasure.md"),
     Page::new("import", "docs/rules/import.md"),
     UNDO,
+    CHANGES,
 ];
 
 /// This package's tests are about citations, and so prove nothing.
@@ -53,7 +58,9 @@ fn check_page(repo: &Repo, page: &Page) -> Vec<Finding> {
     let mut findings = Vec::new();
     let mut rules: BTreeMap<usize, usize> = BTreeMap::new();
     for (line, number) in numbered(text) {
-        if rules.last_key_value().is_some_and(|(last, _)| number != last + 1) {
+        let follows =
+            |last: usize| last < number && (last + 1..number).all(|gap| page.reserved.contains(&gap));
+        if rules.last_key_value().is_some_and(|(last, _)| !follows(*last)) {
             findings
                 .push(text.finding(line, format!("rule {number} is out of order: rules keep their numbers")));
         }
@@ -197,6 +204,14 @@ mod tests {
             ["docs/rules/undo.md:2: rule 3 is out of order: rules keep their numbers"]
         );
         assert_eq!(of("1. One.\n1. Again.\n").len(), 1);
+    }
+
+    #[test]
+    fn only_reserved_numbers_may_be_skipped_and_they_are_no_rules() {
+        let count = |page, code| findings(&CHANGES, page, (TEST, code)).len();
+        assert_eq!(count("4. Four.\n8. Eight.\n", "// changes 4, 8"), 0);
+        assert_eq!(count("4. Four.\n9. Nine.\n", ""), 1);
+        assert_eq!(count("4. Four.\n8. Eight.\n", "// changes 5"), 1);
     }
 
     const NONE: [usize; 0] = [];
