@@ -42,6 +42,13 @@ pub fn bytes(bytes: u64) -> String {
     format!("{}.{} {}", tenths / 10, tenths % 10, units[power as usize - 1])
 }
 
+/// A time in the largest unit of which there is one.
+pub(crate) fn span(seconds: u64) -> String {
+    let units = [(86_400, "day", "days"), (3_600, "h", "h"), (60, "min", "min")];
+    let unit = units.into_iter().find(|(size, ..)| seconds >= *size);
+    unit.map_or_else(|| format!("{seconds} s"), |(size, one, several)| counted(seconds / size, one, several))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

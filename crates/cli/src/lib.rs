@@ -7,6 +7,7 @@ pub mod admin;
 mod batch;
 mod bench;
 mod bucket;
+mod changes;
 mod context;
 mod error;
 pub mod format;
@@ -17,6 +18,7 @@ mod job;
 mod lifecycle;
 mod location;
 mod prefix_matches;
+mod readers;
 mod report;
 pub mod terminal;
 mod undo;
@@ -68,6 +70,12 @@ pub enum Command {
     /// Shows how far back a bucket can be seen, and sets how long it remembers removed versions
     #[command(after_help = "Examples:\n  esker history photos\n  esker history photos --days 90")]
     History(Box<Invocation<undo::History>>),
+    /// Prints or follows the changes of a bucket, in order
+    #[command(after_help = changes::HELP)]
+    Changes(Box<Invocation<changes::Changes>>),
+    /// Adds, lists, skips and removes the readers for which a bucket keeps its changes
+    #[command(after_help = readers::HELP)]
+    Reader(Box<Group<readers::ReaderCommand>>),
     /// Shows how much buckets and their folders hold
     #[command(after_help = "Examples:\n  esker usage\n  esker usage photos\n  esker usage photos/20 --json")]
     Usage(Box<Invocation<usage::Usage>>),
@@ -104,6 +112,8 @@ impl Command {
             Command::Job(given) => finish(given.dispatch(host, job::run)),
             Command::Lifecycle(given) => finish(given.dispatch(host, lifecycle::run)),
             Command::Import(given) => finish(given.dispatch(host, import::run)),
+            Command::Reader(given) => finish(given.dispatch(host, readers::run)),
+            Command::Changes(given) => finish(given.run(host, changes::run)),
             Command::Diff(given) => finish(given.run(host, undo::run_diff)),
             Command::Undo(given) => finish(given.run(host, undo::run_undo)),
             Command::History(given) => finish(given.run(host, undo::run_history)),

@@ -6,7 +6,22 @@ use std::fmt::Write as _;
 /// The headings of the list of commands. Tests and the release script find the commands below headings that end like this.
 const GROUPS: [(&str, &[&str]); 4] = [
     ("Node commands", &["server", "admin", "health", "split-disks"]),
-    ("Data commands", &["bucket", "usage", "diff", "undo", "history", "lifecycle", "batch", "job", "import"]),
+    (
+        "Data commands",
+        &[
+            "bucket",
+            "usage",
+            "diff",
+            "undo",
+            "history",
+            "changes",
+            "reader",
+            "lifecycle",
+            "batch",
+            "job",
+            "import",
+        ],
+    ),
     ("Access commands", &["user", "group", "key", "policy", "account", "mfa"]),
     ("Backup and repair commands", &["backup", "restore", "salvage", "recover", "accept-loss"]),
 ];

@@ -1,6 +1,6 @@
 //! The state of a cluster as people read it.
 
-use crate::format::{align_right, bytes, counted, table};
+use crate::format::{align_right, bytes, counted, span, table};
 use esker_client::api::cluster::status::{Group, Margin, Node, Redundancy, Status};
 use esker_client::api::cluster::upgrade::{COMMAND, Upgrade, Upgraded};
 
@@ -268,13 +268,6 @@ fn scrubbing(nodes: &[Node]) -> String {
     }
     align_right(&mut table, &[1, 2, 3, 4]);
     table.to_string()
-}
-
-/// A time in the largest unit of which there is one.
-pub(super) fn span(seconds: u64) -> String {
-    let units = [(86_400, "day", "days"), (3_600, "h", "h"), (60, "min", "min")];
-    let unit = units.into_iter().find(|(size, ..)| seconds >= *size);
-    unit.map_or_else(|| format!("{seconds} s"), |(size, one, several)| counted(seconds / size, one, several))
 }
 
 fn data(status: &Status) -> String {

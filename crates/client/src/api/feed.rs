@@ -1,7 +1,12 @@
 //! A bucket's change feed and its readers (changes 4). Positions are opaque to clients.
 
 use super::Time;
+use crate::{Client, Error, Method, Request};
 use serde::{Deserialize, Serialize};
+use std::time::Duration;
+
+/// How long a page of changes may take beyond its wait.
+const REPLY_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// One line of `GET /B?esker-changes`. Members without a value are left out.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -73,4 +78,92 @@ pub struct Reader {
     pub lag_seconds: u64,
     /// The lag at which it expires.
     pub max_lag_seconds: u32,
+}
+
+impl Client {
+    /// A page of the changes that follow a position, `start` or `end`. If there is none yet, the server waits for up to
+    /// `wait_seconds`. Don't wait after `end`: a retry would begin at a later end, and miss changes.
+    pub async fn changes(
+        &self,
+        bucket: &str,
+        prefix: &str,
+        after: &str,
+        wait_seconds: u32,
+    ) -> Result<(Vec<Change>, PageEnd), Error> {
+        let request = Request::bucket(Method::GET, bucket)
+            .flag("esker-changes")
+            .query("after", after)
+            .query_some("prefix", (!prefix.is_empty()).then_some(prefix))
+            .query("wait", wait_seconds)
+            .timeout(Duration::from_secs(wait_seconds.into()) + REPLY_TIMEOUT);
+        let text = self.text(request).await?;
+        parse_page(&text).ok_or_else(|| Error::unreadable(&text))
+    }
+
+    /// A bucket's feed, with the readers that the caller may change.
+    pub async fn feed(&self, bucket: &str) -> Result<Feed, Error> {
+        self.json(Request::bucket(Method::GET, bucket).flag("esker-readers")).await
+    }
+
+    /// Opens a feed without a reader, or keeps it open, for at least half an hour.
+    pub async fn lease_feed(&self, bucket: &str) -> Result<Feed, Error> {
+        self.json(action(bucket, "lease")).await
+    }
+
+    /// Adds a reader at the feed's end. An existing one keeps its position.
+    pub async fn add_reader(
+        &self,
+        bucket: &str,
+        name: &str,
+        max_lag_seconds: Option<u32>,
+    ) -> Result<Feed, Error> {
+        self.json(action(bucket, "add").query("name", name).query_some("max-lag", max_lag_seconds)).await
+    }
+
+    /// Records that a reader has handled all changes up to a position.
+    pub async fn advance_reader(&self, bucket: &str, name: &str, position: &str) -> Result<Feed, Error> {
+        self.json(action(bucket, "advance").query("name", name).query("position", position)).await
+    }
+
+    /// Moves a reader to the feed's end, even if it has expired.
+    pub async fn skip_reader(&self, bucket: &str, name: &str) -> Result<Feed, Error> {
+        self.json(action(bucket, "skip").query("name", name)).await
+    }
+
+    /// Removes a reader.
+    pub async fn remove_reader(&self, bucket: &str, name: &str) -> Result<(), Error> {
+        let request = action(bucket, "remove").query("name", name).done_if_retry_gets("NoSuchReader");
+        self.send(request).await.map(drop)
+    }
+}
+
+fn action(bucket: &str, name: &str) -> Request {
+    Request::bucket(Method::POST, bucket).flag("esker-readers").query("action", name).repeatable()
+}
+
+fn parse_page(text: &str) -> Option<(Vec<Change>, PageEnd)> {
+    let mut lines = text.lines();
+    let end: PageEnd = serde_json::from_str(lines.next_back()?).ok()?;
+    let changes: Option<Vec<Change>> = lines.map(|line| serde_json::from_str(line).ok()).collect();
+    Some((changes?, end))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_page_needs_its_last_line_and_has_no_other_lines_than_changes() {
+        let change =
+            r#"{"position":"2-a","sequence":2,"time":"2026-01-02T03:04:05.000Z","event":"E","key":"k"}"#;
+        let end = r#"{"next":"3-b","more":true}"#;
+        let count = |text: &str| parse_page(text).map(|(changes, _)| changes.len());
+        assert_eq!(count(&format!("{end}\n")), Some(0));
+        assert_eq!(count(&format!("{change}\n{change}\n{end}\n")), Some(2));
+        for broken in
+            [String::new(), format!("{change}\n"), format!("{change}\n{{\"next\""), format!("{{}}\n{end}\n")]
+        {
+            assert_eq!(count(&broken), None, "{broken}");
+        }
+    }
 }

@@ -1,7 +1,7 @@
 //! Erasure coding as people read it.
 
-use crate::admin::table::{failures, span};
-use crate::format::{align_right, bytes, counted, table};
+use crate::admin::table::failures;
+use crate::format::{align_right, bytes, counted, span, table};
 use esker_client::api::cluster::erasure::{Backlog, Erasure, Plan, Walk};
 use esker_client::api::jobs::Job;
 use esker_s3::printable::printable;
