@@ -5,10 +5,11 @@ import sys
 from datetime import timedelta
 from itertools import pairwise
 from pathlib import Path
+from typing import Any
 from urllib.parse import urlsplit
 
 from peers import Mc
-from stores import Store
+from stores import Store, eventually
 
 esker = Store.esker()
 mc = Mc(esker=esker)
@@ -117,6 +118,35 @@ def links(bucket: str) -> None:
     link = urlsplit(mc.json(f"share download esker/{bucket}/shared")[0]["share"])
     assert anybody.ok("GET", f"{link.path}?{link.query}").body == b"by a form"
     assert anybody.send("GET", link.path).status == 403
+
+
+def watch(bucket: str) -> None:
+    """changes 14"""
+    esker.create(bucket)
+    top = f"esker/{bucket}"
+    with mc.running(f"watch {top}") as everything, mc.running(f"watch --prefix in/ --suffix .jpg --events put {top}") as filtered:
+
+        def are_established() -> bool:
+            """A watch begins at the end of the feed, and prints nothing when it does."""
+            esker.put(bucket, "in/probe.jpg", "x")
+            return bool(everything() and filtered())
+
+        def events(rows: list[Any]) -> list[tuple[str, str]]:
+            assert all(row["status"] == "success" for row in rows), rows
+            pairs = [(row["events"]["type"], row["events"]["path"].split(f"/{bucket}/", 1)[1]) for row in rows]
+            return [pair for pair in pairs if pair[1] != "in/probe.jpg"]
+
+        eventually("both watches are established", are_established)
+        written = ["in/a b+é.jpg", "in/b.txt", "out/c.jpg"]
+        for key in written:
+            esker.put(bucket, key, "123")
+        esker.ok("DELETE", f"/{bucket}/in/gone.jpg")
+        esker.put(bucket, "in/last.jpg", "123")
+        *created, last = [("s3:ObjectCreated:Put", key) for key in [*written, "in/last.jpg"]]
+        eventually("both have the last event", lambda: last in events(everything()) and last in events(filtered()))
+        assert events(everything()) == [*created, ("s3:ObjectRemoved:DeleteMarkerCreated", "in/gone.jpg"), last], everything()
+        assert events(filtered()) == [created[0], last], filtered()
+        assert filtered()[-1]["events"]["size"] == 3, filtered()
 
 
 def extensions(bucket: str) -> None:

@@ -7,10 +7,11 @@ import re
 import socket
 import subprocess
 import sys
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from pathlib import Path
+from tempfile import NamedTemporaryFile
 from textwrap import dedent
 from typing import Any
 
@@ -60,15 +61,33 @@ class Mc:
         }
         Path(".mc").mkdir(exist_ok=True)
         Path(".mc/config.json").write_text(json.dumps({"version": "10", "aliases": aliases}))
+        self.variables = {"MC_CONFIG_DIR": str(Path(".mc").resolve()), "SSL_CERT_FILE": str(CA_FILE)}
 
     def __call__(self, line: str, *more: str, code: int = 0, stdin: str = "") -> str:
         """Returns the output, with errors if it is to fail."""
-        variables = {"MC_CONFIG_DIR": str(Path(".mc").resolve()), "SSL_CERT_FILE": str(CA_FILE)}
-        done = run(["mc", *line.split(), *more], variables, code, stdin)
+        done = run(["mc", *line.split(), *more], self.variables, code, stdin)
         return done.output if code else done.stdout
 
     def json(self, line: str, *more: str) -> list[Any]:
         return [json.loads(row) for row in self(f"--json {line}", *more).splitlines()]
+
+    @contextmanager
+    def running(self, line: str) -> Iterator[Callable[[], list[Any]]]:
+        """Runs an endless command until the block ends. Yields a function that returns its lines of JSON so far."""
+        with NamedTemporaryFile(dir=".") as output:
+            child = subprocess.Popen(["mc", "--json", *line.split()], env=environment(self.variables), stdin=subprocess.DEVNULL, stdout=output)
+
+            def rows() -> list[Any]:
+                text = Path(output.name).read_text(encoding="utf-8")
+                assert child.poll() is None, f"mc {line} has ended: {text}"
+                # The last line may be incomplete.
+                return [json.loads(row) for row in text.split("\n")[:-1]]
+
+            try:
+                yield rows
+            finally:
+                child.kill()
+                child.wait()
 
 
 @contextmanager

@@ -8,6 +8,12 @@ fn everyday_commands_work() {
     script_passes(&Server::shared(), "mc.py", &["files", "versions", "tags_and_rules", "locks", "links"]);
 }
 
+// changes 14
+#[test]
+fn watch_filters_by_prefix_suffix_and_event() {
+    script_passes(&Server::shared(), "mc.py", &["watch"]);
+}
+
 // s3-rules 39–42
 #[test]
 fn extensions_work_or_name_their_equivalent() {

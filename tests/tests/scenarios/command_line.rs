@@ -98,6 +98,7 @@ fn every_command_prints_one_json_document() {
         groups_and_policies,
         accounts_and_devices,
         history,
+        changes,
         lifecycle,
         batch,
         jobs,
@@ -332,6 +333,19 @@ fn history(terminal: &Terminal) {
     );
     // The plan in place of the prompt goes to standard error.
     assert_eq!(terminal.document("undo reverse photos 2", 2), Value::Null);
+}
+
+fn changes(terminal: &Terminal) {
+    terminal.run("bucket add feed").success();
+    terminal.check(&[("reader add feed index --max-lag 2d", "/maxLagSeconds", json!(172_800))]);
+    send(&terminal.server, Request::new("PUT", "/feed/a").body("x")).expect_status(200);
+    terminal.check(&[
+        ("changes feed", "/key", json!("a")),
+        ("reader list feed", "/readers/0/unread", json!(1)),
+        ("reader skip feed index --yes", "/unread", json!(0)),
+        ("reader remove feed index --yes", "/removed", json!(true)),
+        ("bucket remove feed --with-all-versions --yes", "/bucketRemoved", json!(true)),
+    ]);
 }
 
 fn lifecycle(terminal: &Terminal) {

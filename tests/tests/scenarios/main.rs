@@ -13,6 +13,7 @@ mod batch;
 mod bench;
 mod bodies;
 mod buckets;
+mod changes;
 mod chunked;
 mod collect;
 mod command_line;

@@ -50,12 +50,11 @@ fn rule_39_a_node_that_serves_passes_every_health_check() {
 #[test]
 fn rule_40_admin_calls_and_subscriptions_are_refused_whatever_their_signature() {
     let server = Server::shared();
-    // `mc admin` signs for the empty region, and `mc watch` does not sort its parameters as S3 does.
+    // `mc admin` signs for the empty region.
     let signer = Signer { region: String::new(), ..Signer::root(&*server) };
     for (method, target, command) in [
         ("GET", "/minio/admin/v3/info?metrics=false", "esker admin status"),
         ("PUT", "/minio/admin/v3/set-bucket-quota?bucket=bucket", "esker bucket quota"),
-        ("GET", "/bucket/?events=s3:ObjectCreated:*&events=s3:ObjectAccessed:*&ping=10", "esker diff"),
         ("GET", "/?events=s3:ObjectCreated:*", "esker diff"),
     ] {
         let reply = send_unsigned(&*server, &signer.sign(Request::new(method, target)));

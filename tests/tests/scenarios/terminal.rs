@@ -114,6 +114,7 @@ async fn no_command_prints_the_control_characters_of_a_key() {
         |key: &str| send(&server, Request::new("PUT", &path_of(name, key)).body(key)).expect_status(200);
     let gone = put(&format!("{FOLDER}gone"));
     let start = last_change(&server, name).to_string();
+    esker_aws(&server, &["reader", "add", name, "index"]).success();
     put(&key);
     let version = gone.header("x-amz-version-id").expect("the bucket keeps versions");
     bucket.delete_version(&format!("{FOLDER}gone"), version).await;
@@ -126,9 +127,13 @@ async fn no_command_prints_the_control_characters_of_a_key() {
     let json = esker_aws(&server, &["diff", name, &start, "--json"]).success();
     let last: Value = serde_json::from_str(json.lines().last().expect("two lines")).expect("JSON");
     assert!(json.is_ascii() && last["key"] == key, "{json}");
+    let json = esker_aws(&server, &["changes", name, "--json"]).success();
+    let first: Value = serde_json::from_str(json.lines().next().expect("two lines")).expect("JSON");
+    assert!(json.is_ascii() && first["key"] == key, "{json}");
     let (folder, part) = (format!("{name}/{FOLDER}"), format!("{name}/a"));
     for args in [
         &["diff", name, &start][..],
+        &["changes", name],
         &["usage", name],
         &["lifecycle", "simulate", name, "--rules", &rules],
         &["bucket", "empty", name, "--prefix", "a"],
