@@ -113,6 +113,7 @@ impl Kind for Empty {
             bucket: &bucket,
             route: job.route()?,
             remover: jobs.remover(job)?,
+            requester: creator.requester(None),
             is_first_pass: position.list == List::Noncurrent,
         };
         let walk = |limit| Walk { route: step.route, prefix: job.parameter("prefix"), limit };
@@ -182,6 +183,8 @@ struct Emptying<'a> {
     bucket: &'a BucketName,
     route: Route,
     remover: Arc<Remover>,
+    /// Names the job's creator in the change feed.
+    requester: Option<Guard>,
     /// The next pass meets again what this one leaves, and reports it.
     is_first_pass: bool,
 }
@@ -234,6 +237,7 @@ impl Emptying<'_> {
 
     async fn remove_some(&self, versions: &[VersionRef]) -> Result<Failures, S3Error> {
         let command = self.guarded(self.remover.command(versions), versions.len() as u64);
+        let command = self.requester.clone().into_iter().fold(command, CommandBody::with);
         let mut failures = Vec::new();
         for (version, refusal) in self.remover.commit(command, versions.to_vec()).await? {
             // It was turned on meanwhile, and would refuse every version.
