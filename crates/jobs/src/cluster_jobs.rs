@@ -17,7 +17,7 @@ use esker_types::{FormatLevel, GroupId};
 const CODING: &str = "coding";
 
 /// The names of the jobs that `start.rs` gives to leaders.
-const LEADER_KINDS: [&str; 9] = [
+const LEADER_KINDS: [&str; 10] = [
     "garbage",
     "lifecycle",
     "placement",
@@ -27,6 +27,7 @@ const LEADER_KINDS: [&str; 9] = [
     "unfinished-buckets",
     "usage",
     "usage-history",
+    "feeds",
 ];
 
 pub(crate) async fn list(objects: &Objects, sender: &Sender<'_>) -> Result<Vec<Job>, S3Error> {

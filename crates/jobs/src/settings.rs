@@ -37,6 +37,23 @@ pub struct JobSettings {
     pub walk: WalkTiming,
     /// Shards are not moved to even out less than this on a node, unless that is more than half of its share.
     pub balance_floor_bytes: u64,
+    /// When change feeds are trimmed. None: never, for simulations without feeds.
+    pub feeds: Option<FeedTiming>,
+}
+
+/// The times of the change feeds' upkeep (changes 2).
+#[derive(Clone, Copy, Debug)]
+pub struct FeedTiming {
+    /// Between two rounds, unless there is a backlog.
+    pub interval: Duration,
+    /// How long a change is kept although all readers have passed it.
+    pub keep_seconds: u32,
+}
+
+impl Default for FeedTiming {
+    fn default() -> FeedTiming {
+        FeedTiming { interval: Duration::from_secs(10), keep_seconds: 3600 }
+    }
 }
 
 /// The times of the walk over all stripes (erasure 20).
@@ -90,6 +107,7 @@ impl Default for JobSettings {
             lost_after: Some(60 * MINUTE),
             walk: WalkTiming::default(),
             balance_floor_bytes: 64 << 20,
+            feeds: Some(FeedTiming::default()),
         }
     }
 }

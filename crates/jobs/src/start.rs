@@ -3,6 +3,7 @@
 use crate::api::UserJobs;
 use crate::batch::Batch;
 use crate::departed_nodes::{DepartedNodes, RaftMembers};
+use crate::feeds::Feeds;
 use crate::garbage::Garbage;
 use crate::import::Sources;
 use crate::job::LeaderJob;
@@ -135,6 +136,9 @@ fn all(components: &JobComponents, settings: &Arc<JobSettings>) -> Vec<Box<dyn L
             steps: Steps::default(),
             is_behind: false,
         }));
+        if let Some(timing) = settings.feeds {
+            jobs.push(Box::new(Feeds::new(group, proposer.clone(), timing)));
+        }
         let (blobs, grace, orphan_age) = (Arc::clone(&blobs), settings.garbage_grace, settings.orphan_age);
         jobs.push(Box::new(Garbage {
             group,

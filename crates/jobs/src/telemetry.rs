@@ -5,6 +5,7 @@ use esker_metric::{Label, Metric, label, label_of};
 use esker_rpc::StripePurpose;
 
 const BY_KIND: &[Label] = &[label("kind")];
+const BY_STATE: &[Label] = &[label_of("state", &["active", "lagging", "expired"])];
 const BY_PURPOSE: &[Label] = &[label_of("purpose", &["repair", "move", "recode"])];
 
 pub(crate) const RUNNING: &str = "esker_jobs_running";
@@ -27,6 +28,9 @@ pub(crate) const LIFECYCLE_REMOVED: &str = "esker_lifecycle_versions_removed_tot
 pub(crate) const LIFECYCLE_EXPIRED: &str = "esker_lifecycle_objects_expired_total";
 /// Uploads that they aborted.
 pub(crate) const LIFECYCLE_ABORTED: &str = "esker_lifecycle_uploads_aborted_total";
+
+pub(crate) const FEED_READERS: &str = "esker_feed_readers";
+pub(crate) const FEED_CHANGES: &str = "esker_feed_changes";
 
 const STRIPES_DAMAGED: &str = "esker_erasure_stripes_damaged";
 const STRIPES_WITHOUT_SPARE: &str = "esker_erasure_stripes_without_spare";
@@ -69,6 +73,12 @@ pub const METRICS: &[Metric] = &[
     ),
     Metric::counter(LIFECYCLE_EXPIRED, "Current objects that lifecycle rules deleted, as a DELETE does"),
     Metric::counter(LIFECYCLE_ABORTED, "Unfinished uploads that lifecycle rules aborted"),
+    Metric::gauge(
+        FEED_READERS,
+        "Readers of change feeds, lagging from half of their longest lag; 0 except on the leader",
+    )
+    .by(BY_STATE),
+    Metric::gauge(FEED_CHANGES, "Changes that the feeds of all buckets keep; 0 except on the leader"),
     Metric::counter(MOVES_BEGUN_TOTAL, "Moves of placement groups that this node started as the leader"),
     Metric::counter(NODES_LOST_TOTAL, "Nodes that this node declared lost as the leader"),
     Metric::gauge(

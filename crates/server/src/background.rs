@@ -8,7 +8,7 @@ use crate::settings::Settings;
 use esker_cluster::background::{Background, BackgroundComponents, BackgroundSettings};
 use esker_cluster::{Damage, DamageSink, ReplicatedStore, StorageNodes};
 use esker_gateway::Gateway;
-use esker_jobs::{HttpSources, JobComponents, JobSettings, Jobs, Pacer, UserJobComponents};
+use esker_jobs::{FeedTiming, HttpSources, JobComponents, JobSettings, Jobs, Pacer, UserJobComponents};
 use esker_storage::NodeStore;
 use esker_types::{BlobId, NodeId, NodeRole};
 use std::num::{NonZeroU64, NonZeroUsize};
@@ -124,6 +124,7 @@ fn job_settings(settings: &Settings, settled: &Settled, peers: usize) -> JobSett
         true => Some(NonZeroUsize::from(cluster.new_cluster.replicas)),
         false => NonZeroUsize::new(founders),
     };
+    let feeds = FeedTiming::default();
     JobSettings {
         groups: groups(),
         upkeep_interval: settings.upkeep_interval,
@@ -133,6 +134,7 @@ fn job_settings(settings: &Settings, settled: &Settled, peers: usize) -> JobSett
         orphan_age: settings.orphan_age,
         nodes_expected: expected.unwrap_or(NonZeroUsize::MIN),
         lost_after: cluster.lost_after,
+        feeds: Some(FeedTiming { interval: feeds.interval.min(settings.upkeep_interval), ..feeds }),
         ..JobSettings::default()
     }
 }

@@ -1,0 +1,145 @@
+//! The upkeep of feeds, on the state machine in memory.
+
+use super::*;
+use esker_cluster::topology::Topology;
+use esker_env::{ManualClock, SeededRandom};
+use esker_index::command::{
+    ChangeReader, CommandBody, DeleteObject, Governance, OpenBucket, PutVersioning, RaiseLevel, ReaderChange,
+    Target,
+};
+use esker_rpc::testing::MemoryMetadata;
+use esker_types::{BucketName, ObjectKey, VersioningState};
+use std::io::{pipe, read_to_string};
+use std::sync::{Arc, Mutex};
+
+const GROUP: GroupId = GroupId::DIRECTORY;
+const HOUR: Duration = Duration::from_secs(3600);
+const ADD: ReaderChange = ReaderChange::Add { lag_seconds_max: None };
+
+struct World {
+    clock: Arc<ManualClock>,
+    job: Feeds,
+}
+
+impl World {
+    async fn new(interval: Duration) -> World {
+        let clock = Arc::new(ManualClock::new(Timestamp::from_millis(1_767_323_045_678)));
+        let metadata = Arc::new(MemoryMetadata::new(clock.clone()));
+        let proposer = Proposer::new(metadata, clock.clone(), Arc::new(SeededRandom::new(1)));
+        let job = Feeds::new(GROUP, proposer, FeedTiming { interval, ..FeedTiming::default() });
+        let world = World { clock, job };
+        world.commit(RaiseLevel { level: FormatLevel::Five }.into()).await;
+        world
+    }
+
+    async fn commit(&self, command: CommandBody) {
+        self.job.proposer.propose(GROUP, command).await.expect("it answers").expect("it is accepted");
+    }
+
+    /// A bucket whose reader has yet to read so many changes.
+    async fn follow(&self, number: u64, changes: usize) {
+        let (bucket, name) = (BucketId(number), BucketName::parse(&format!("bucket-{number}")).unwrap());
+        let owner = "root".to_owned();
+        self.commit(OpenBucket { bucket, name, owner, lock: None, settings: vec![], origin: None }.into())
+            .await;
+        self.commit(PutVersioning { bucket, state: VersioningState::Enabled, mfa_delete: None }.into()).await;
+        self.change_reader(number, ADD).await;
+        for at in 0..changes {
+            let marker = DeleteObject {
+                target: Target { bucket, key: ObjectKey::parse(format!("key-{at}")).unwrap() },
+                version: None,
+                condition: None,
+                entropy: 0,
+                author: None,
+                governance: Governance::Respected,
+            };
+            self.commit(marker.into()).await;
+        }
+    }
+
+    async fn change_reader(&self, number: u64, change: ReaderChange) {
+        let (bucket, name, caller) = (BucketId(number), "indexer".to_owned(), "root".to_owned());
+        self.commit(ChangeReader { bucket, name, caller, may_change_others: false, change }.into()).await;
+    }
+
+    /// Runs a round, and returns the pause that follows it.
+    async fn round(&mut self) -> Pause {
+        let view = ClusterView::new(Topology::default());
+        self.job.round(&view).await.expect("the round succeeds");
+        self.job.pause(&view)
+    }
+
+    /// How many changes each feed keeps.
+    async fn kept(&self) -> Vec<u64> {
+        let feeds = self.job.list().await.expect("it answers");
+        feeds.iter().map(|feed| feed.end.sequence.0 - feed.start.sequence.0).collect()
+    }
+
+    /// The active, lagging and expired readers that the gauges show.
+    fn shown(&self) -> [usize; 3] {
+        [Health::Active, Health::Lagging, Health::Expired].map(|health| self.job.survey.count(health))
+    }
+}
+
+// changes 2
+#[tokio::test(start_paused = true)]
+async fn one_round_trims_all_that_is_read_and_old_on_every_page() {
+    let mut world = World::new(HOUR).await;
+    let (last, backlog) = (ListFeeds::PAGE_MAX as u64 + 1, TrimFeed::CHANGES_MAX + 1);
+    for number in 1..=last {
+        world.follow(number, if number == last { backlog } else { 1 }).await;
+    }
+    for number in 2..=last {
+        world.change_reader(number, ReaderChange::Skip).await;
+    }
+    world.round().await;
+    let all = last - 1 + backlog as u64;
+    assert_eq!((world.job.survey.changes, world.kept().await.iter().sum::<u64>()), (all, all), "none is old");
+
+    world.clock.advance(2 * HOUR);
+    assert_eq!(world.round().await, Pause::Interval(HOUR));
+    assert_eq!(world.kept().await, [vec![1], vec![0; ListFeeds::PAGE_MAX]].concat(), "the first is unread");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_backlog_that_outlasts_the_interval_leaves_the_others_their_turn() {
+    let mut world = World::new(Duration::ZERO).await;
+    for (number, changes) in [(1, TrimFeed::CHANGES_MAX + 5), (2, 3)] {
+        world.follow(number, changes).await;
+        world.change_reader(number, ReaderChange::Remove).await;
+    }
+    world.round().await;
+    assert_eq!(world.kept().await, [5, 0]);
+    world.job.timing.interval = HOUR;
+    assert_eq!(world.job.pause(&ClusterView::new(Topology::default())), Pause::Interval(Duration::ZERO));
+    assert_eq!(world.round().await, Pause::Interval(HOUR));
+    assert!(world.job.list().await.unwrap().iter().all(|feed| !feed.is_open));
+}
+
+// changes 2
+#[tokio::test]
+async fn a_reader_is_reported_once_when_it_lags_and_once_when_it_expires() {
+    let (reader, writer) = pipe().unwrap();
+    let subscriber = tracing_subscriber::fmt().with_ansi(false).with_writer(Mutex::new(writer)).finish();
+    let logging = tracing::subscriber::set_default(subscriber);
+    let mut world = World::new(HOUR).await;
+    world.follow(1, 1).await;
+    world.follow(2, 0).await;
+    // The longest lag is 168 hours.
+    for (hours, shown) in [(83, [2, 0, 0]), (2, [1, 1, 0]), (82, [1, 1, 0]), (2, [1, 0, 1])] {
+        world.clock.advance(hours * HOUR);
+        world.round().await;
+        world.round().await;
+        assert_eq!(world.shown(), shown, "after {hours} more hours");
+    }
+    world.job.stand_by();
+    assert_eq!(world.shown(), [0; 3], "only the leader shows readers");
+
+    drop(logging);
+    let log = read_to_string(reader).unwrap();
+    let lines: Vec<_> = log.lines().filter(|line| line.contains("bucket=bucket-1 reader=indexer")).collect();
+    assert!(
+        matches!(lines[..], [first, last] if first.contains("past half") && last.contains("expired")),
+        "{log}"
+    );
+}
