@@ -221,3 +221,20 @@ groups:
         annotations:
           summary: "The {{ $labels.port }} certificate of {{ $labels.instance }} expires within a week, or has expired"
           description: "Clients or other nodes refuse it from then on. Replace its files; no restart is needed."
+
+  - name: esker-feeds
+    rules:
+      - alert: EskerReaderLagging
+        expr: max by (job) (esker_feed_readers{state="lagging"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Readers of change feeds of {{ $labels.job }} are falling behind: {{ $value }}"
+          description: "They are past half of their longest lag, and miss changes if they expire. The leader's log names them. Start their programs, or raise --max-lag with `esker reader add`."
+      - alert: EskerReaderExpired
+        expr: max by (job) (esker_feed_readers{state="expired"}) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "Readers of change feeds of {{ $labels.job }} have expired: {{ $value }}"
+          description: "They have missed changes. The leader's log names them. Run `esker reader skip` and have their programs list the bucket again, or `esker reader remove`."

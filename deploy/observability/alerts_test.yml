@@ -707,3 +707,43 @@ tests:
       - eval_time: 70m
         alertname: EskerReplicasDisagree
         exp_alerts: []
+  - name: "EskerReaderLagging: two readers lag until they catch up"
+    interval: 1m
+    input_series:
+      - {series: 'esker_feed_readers{job="esker", instance="a:9001", state="active"}', values: "3x60"}
+      - {series: 'esker_feed_readers{job="esker", instance="a:9001", state="lagging"}', values: "0x9 2x19 0x30"}
+      - {series: 'esker_feed_readers{job="esker", instance="b:9001", state="lagging"}', values: "0x60"}
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: EskerReaderLagging
+        exp_alerts: []
+      - eval_time: 20m
+        alertname: EskerReaderLagging
+        exp_alerts:
+          - exp_labels: {job: esker, severity: warning}
+            exp_annotations:
+              summary: "Readers of change feeds of esker are falling behind: 2"
+              description: "They are past half of their longest lag, and miss changes if they expire. The leader's log names them. Start their programs, or raise --max-lag with `esker reader add`."
+      - eval_time: 40m
+        alertname: EskerReaderLagging
+        exp_alerts: []
+  - name: "EskerReaderExpired: two readers are expired until they are skipped"
+    interval: 1m
+    input_series:
+      - {series: 'esker_feed_readers{job="esker", instance="a:9001", state="active"}', values: "3x60"}
+      - {series: 'esker_feed_readers{job="esker", instance="a:9001", state="expired"}', values: "0x9 2x19 0x30"}
+      - {series: 'esker_feed_readers{job="esker", instance="b:9001", state="expired"}', values: "0x60"}
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: EskerReaderExpired
+        exp_alerts: []
+      - eval_time: 20m
+        alertname: EskerReaderExpired
+        exp_alerts:
+          - exp_labels: {job: esker, severity: warning}
+            exp_annotations:
+              summary: "Readers of change feeds of esker have expired: 2"
+              description: "They have missed changes. The leader's log names them. Run `esker reader skip` and have their programs list the bucket again, or `esker reader remove`."
+      - eval_time: 40m
+        alertname: EskerReaderExpired
+        exp_alerts: []

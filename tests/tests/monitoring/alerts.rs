@@ -2,12 +2,14 @@
 
 use crate::rules::alerts;
 
-/// Nodes that are short of something, end, and stay away (`nodes.rs`).
+/// Nodes that are short of something, end, and stay away (`nodes.rs`), and meanwhile an idle reader (`feeds.rs`).
 pub(crate) const OF_NODES: &[&str] = &[
     "EskerFileDescriptors",
     "EskerRestarts",
     "EskerCertificateExpires",
     "EskerHostHasMajority",
+    "EskerReaderLagging",
+    "EskerReaderExpired",
     "EskerNodeDown",
     "EskerNodeLost",
     "EskerUnderReplicated",

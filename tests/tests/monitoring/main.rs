@@ -10,6 +10,7 @@
 mod alerts;
 mod dashboard;
 mod disks;
+mod feeds;
 mod forgetting;
 mod network;
 mod nodes;

@@ -1,6 +1,7 @@
 //! Nodes that are short of something, end, and stay away.
 
 use crate::alerts::OF_NODES;
+use crate::feeds::IdleReader;
 use crate::watched::{PATIENCE, Watched};
 use e2e::cluster::{Node, Options};
 use e2e::wait::eventually;
@@ -13,7 +14,8 @@ const CLIENTS: usize = 480;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_cluster_that_loses_node_after_node_is_told_of_by_what_it_lacks() {
-    let mut watched = Watched::start(Options::nodes(3), OF_NODES).await;
+    let mut watched = Watched::start(Options::nodes(3).args(&["--upkeep-interval", "1s"]), OF_NODES).await;
+    let reader = IdleReader::add(&watched).await;
     let clients = idle_clients(watched.cluster.node(2));
     watched.await_alert_of("EskerFileDescriptors", 2);
     drop(clients);
@@ -31,6 +33,7 @@ async fn a_cluster_that_loses_node_after_node_is_told_of_by_what_it_lacks() {
     watched.await_alert_of("EskerRestarts", 2);
     watched.await_alert_of("EskerCertificateExpires", 2);
     watched.await_alert("EskerHostHasMajority");
+    reader.fall_behind(&watched);
 
     let lost = watched.cluster.node(2).cluster_address();
     watched.cluster.node_mut(2).kill9();
