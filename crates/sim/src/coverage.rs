@@ -64,6 +64,10 @@ const REQUIRED: &[&str] = &[
     "imported version encrypted",
     "imported blob coded",
     "write after an import undone",
+    "change read again",
+    "changes of an expired reader trimmed",
+    "feed replayed",
+    "feed closed",
 ];
 
 /// How often the runs of a sweep reached each required event.

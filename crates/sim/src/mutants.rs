@@ -3,15 +3,16 @@
 use async_trait::async_trait;
 use clap::ValueEnum;
 use esker_index::command::{
-    CommandBody, DataCommand, ErasureCommand, Guard, JobCommand, ObjectCommand, UndoCommand,
+    ChangeReader, CommandBody, DataCommand, ErasureCommand, FeedCommand, Guard, JobCommand, ObjectCommand,
+    ReaderChange, UndoCommand,
 };
 use esker_index::outcome::{Done, Outcome, Refusal};
-use esker_index::query::{Answer, FindUnheld, Query};
+use esker_index::query::{Answer, FindUnheld, GetFeed, Query};
 use esker_index::records::{ShardRef, StripeRecord};
 use esker_rpc::testing::Delegate;
 use esker_rpc::{
-    BlobBody, BlobInfo, BlobReader, BlobStore, Headroom, Metadata, MetadataError, Proposal, PutHint, Storage,
-    StorageError, StoredBlob,
+    BlobBody, BlobInfo, BlobReader, BlobStore, Headroom, Metadata, MetadataError, Proposal, Proposer,
+    PutHint, Storage, StorageError, StoredBlob,
 };
 use esker_types::{BlobId, ByteRange, Fence, FormatLevel, GroupId, VersionLock};
 use futures::StreamExt as _;
@@ -58,6 +59,8 @@ pub enum Mutant {
     DeleteRefusedShards,
     /// Nodes don't scrub, so damage that no read meets stays.
     NeverScrub,
+    /// Trimming moves a feed's readers to its end instead of waiting for them.
+    SkipReaders,
 }
 
 impl Mutant {
@@ -225,6 +228,43 @@ impl Metadata for UncommittedStripes {
             }
         }
         Ok(answer)
+    }
+
+    fn leads(&self, group: GroupId) -> bool {
+        self.metadata.leads(group)
+    }
+
+    fn level(&self, group: GroupId) -> FormatLevel {
+        self.metadata.level(group)
+    }
+}
+
+/// A metadata layer that gets the readers out of the way of each trim.
+pub struct SkipReaders {
+    /// The right one.
+    pub metadata: Arc<dyn Metadata>,
+    /// Proposes to that.
+    pub proposer: Proposer,
+}
+
+#[async_trait]
+impl Metadata for SkipReaders {
+    async fn propose(&self, group: GroupId, proposal: Proposal) -> Result<Outcome, MetadataError> {
+        if let CommandBody::Feed(FeedCommand::TrimFeed(trim)) = proposal.body.unguarded() {
+            let (bucket, change) = (trim.bucket, ReaderChange::Skip);
+            let feed = self.proposer.ask(group, GetFeed { bucket }).await?.flatten();
+            let readers = feed.map(|feed| feed.readers).unwrap_or_default();
+            for reader in readers {
+                let (name, caller) = (reader.name, reader.record.owner);
+                let skip = ChangeReader { bucket, name, caller, may_change_others: false, change };
+                let _ = self.proposer.propose(group, skip.into()).await?;
+            }
+        }
+        self.metadata.propose(group, proposal).await
+    }
+
+    async fn query(&self, group: GroupId, query: Query) -> Result<Answer, MetadataError> {
+        self.metadata.query(group, query).await
     }
 
     fn leads(&self, group: GroupId) -> bool {

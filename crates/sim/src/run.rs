@@ -166,7 +166,14 @@ impl Run {
         let place = verdict.clone();
         self.cluster.aside("auditor", async move {
             let reach = reach(&gateway)?;
-            let end = End { oracle: &oracle, scale: &scale, time: &time, watch: &watch, source: &source };
+            let end = End {
+                oracle: &oracle,
+                scale: &scale,
+                time: &time,
+                watch: &watch,
+                source: &source,
+                feeds: &gateway.plan.feeds,
+            };
             let result = liveness::check(&reach, &end).await;
             *place.borrow_mut() = Some(result);
             std::future::pending().await

@@ -105,6 +105,12 @@ fn rotten_shards_that_nobody_replaces_are_found() {
     found("never-scrub", "18..60", "is still rotten");
 }
 
+// changes 2
+#[test]
+fn trims_that_pass_unread_changes_are_found() {
+    found("skip-readers", "2..5", "was moved past unread changes");
+}
+
 /// That enough seeds do reach everything is checked by the sweep of `cargo xtask verify`.
 #[test]
 fn a_sweep_that_misses_a_feature_fails() {

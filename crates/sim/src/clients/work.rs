@@ -121,7 +121,7 @@ impl Work {
 
     fn written(&self, value: Value, result: Result<Written, S3Error>) -> Result<Option<VersionId>, S3Error> {
         let written = result.inspect_err(|error| self.check_for_loss(value, error))?;
-        self.oracle().tagged(value, written.etag);
+        self.oracle().tagged(value, written.etag, written.sequence);
         Ok(written.shown_id)
     }
 

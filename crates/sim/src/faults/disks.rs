@@ -54,6 +54,11 @@ impl Illness {
         Illness { kind: Kind::Errors(WHERE[below(random, WHERE.len())], fault), end }
     }
 
+    /// Whether the disk is full, and not failing.
+    pub fn is_full(&self) -> bool {
+        matches!(self.kind, Kind::Full(_))
+    }
+
     /// It begins.
     pub fn strike(&self, disk: &SimDisk) {
         match &self.kind {

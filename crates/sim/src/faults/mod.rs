@@ -22,6 +22,8 @@ use std::rc::Rc;
 use std::sync::PoisonError;
 use std::time::Duration;
 
+/// The event that a disk was made full.
+pub const DISK_FULL: &str = "disk full";
 /// A drain takes so many times as long as another fault, since data has to move.
 const DRAIN_TIMES: u32 = 3;
 /// After how many percent of the trouble a machine falls silent: late enough to have shards, early enough to be overdue.
@@ -192,7 +194,12 @@ impl Trouble {
             Fault::Gateway(at) => cluster.bounce_gateway(*at),
             Fault::Drain(at) => cluster.order(*at, NodeState::Draining),
             Fault::Join => cluster.join(),
-            Fault::Disk(at, illness) => cluster.machines[*at].falls_ill(illness),
+            Fault::Disk(at, illness) => {
+                if illness.is_full() {
+                    cluster.oracle.saw(DISK_FULL);
+                }
+                cluster.machines[*at].falls_ill(illness);
+            }
             Fault::Links(harm, links) => {
                 for (from, to) in links {
                     match harm {

@@ -6,6 +6,7 @@ use crate::clients::content::{INLINE_BYTES_MAX, value_of};
 use crate::clients::{Portion, Remembered, Session, Unread, key};
 use crate::oracle::{Attempt, Oracle, Told};
 use crate::scenarios::expiry;
+use crate::scenarios::feed::{self, FeedLogs, Follower};
 use crate::scenarios::import::{self, ModelSource};
 use crate::watch::Watch;
 use crate::world::clock::SimTime;
@@ -15,6 +16,7 @@ use esker_checker::ReadOutcome;
 use esker_index::query::{GetGroupSummary, GetUsage, VersionEntry};
 use esker_objects::upload::Upload;
 use esker_types::{BlobId, FormatLevel, GroupId, NodeId, ObjectKey};
+use futures::future::try_join_all;
 use futures::{StreamExt as _, TryStreamExt as _};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -26,6 +28,8 @@ const WRITE_LIMIT: Duration = Duration::from_secs(40);
 const REST_LIMIT: Duration = Duration::from_secs(150);
 /// The last version that can expire does so within this time.
 const EXPIRY_LIMIT: Duration = Duration::from_secs(60);
+/// A feed is trimmed, read or closed within this time.
+const FEED_LIMIT: Duration = Duration::from_secs(40);
 /// Data that nobody uses is gone within this time: uploads that were given up are looked for last.
 const CLEAN_LIMIT: Duration = Duration::from_secs(400);
 const PAUSE: Duration = Duration::from_millis(250);
@@ -51,6 +55,10 @@ pub async fn check(reach: &Reach, end: &End<'_>) -> Result<(), String> {
     }
     if end.scale.versioning == Versioning::Kept {
         removals_are_remembered(&reach.session).await?;
+    }
+    if end.scale.features.feed {
+        let followers = feed::followers(&end.scale.features, &reach.session, end.feeds);
+        try_join_all(followers.iter().map(feed_ends)).await?;
     }
     abort_uploads(reach).await?;
     let blobs = nothing_is_missing(reach, end).await?;
@@ -88,6 +96,8 @@ pub struct End<'a> {
     pub watch: &'a Watch,
     /// What an import has copied.
     pub source: &'a ModelSource,
+    /// What the readers of change feeds have seen.
+    pub feeds: &'a FeedLogs,
 }
 
 impl End<'_> {
@@ -125,6 +135,13 @@ async fn removals_are_remembered(session: &Session) -> Result<(), String> {
             other => return Err(format!("a removal when all was well is not remembered: {other:?}")),
         }
     }
+}
+
+/// A feed gets rid of an idle reader, explains its bucket, and closes once it has no readers.
+async fn feed_ends(follower: &Follower<'_>) -> Result<(), String> {
+    eventually(FEED_LIMIT, PAUSE, async || follower.untrimmed().await.map_err(text)).await?;
+    eventually(FEED_LIMIT, PAUSE, async || follower.unread().await.map_err(text)).await?;
+    eventually(FEED_LIMIT, PAUSE, async || follower.unclosed().await.map_err(text)).await
 }
 
 /// Waits until `left` finds nothing more.

@@ -1,12 +1,14 @@
 //! What the linearizability checker can't express, each with an oracle of its own.
 //!
 //! A scenario begins once the format level allows it. It runs on the gateway that never fails, so that it can follow a job to
-//! its end. The jobs themselves run on the other processes, under the same faults as everything else.
+//! its end. The jobs themselves run on the other processes, under the same faults as everything else. So do the readers of
+//! [`feed`].
 
 pub mod emptying;
 pub mod encryption;
 pub mod erasure;
 pub mod expiry;
+pub mod feed;
 pub mod import;
 mod job_client;
 pub mod undo;

@@ -9,6 +9,7 @@ use super::plan::{Plan, Scale};
 use crate::invariants::MachineRows;
 use crate::mutants::Mutant;
 use crate::oracle::Oracle;
+use crate::scenarios::feed::FeedLogs;
 use crate::scenarios::import::ModelSource;
 use crate::trace::Trace;
 use crate::watch::Watch;
@@ -70,6 +71,7 @@ impl Cluster {
             watch,
             members: seen,
             source: ModelSource::new(seed, oracle.clone()),
+            feeds: FeedLogs::default(),
             large_upload: scale.features.large_upload.into(),
         });
         let (go_on, goes_on) = watch::channel(true);

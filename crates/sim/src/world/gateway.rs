@@ -9,7 +9,7 @@ use crate::clients::{BUCKET, Session, Work, work};
 use crate::faults::{Ambush, SlowBodies, Stalls};
 use crate::mutants::{ForgetLate, Forgetful, Mutant};
 use crate::oracle::Oracle;
-use crate::scenarios::encryption;
+use crate::scenarios::{encryption, feed};
 use crate::trace::Trace;
 use crate::watch::Witness;
 use esker_cluster::{
@@ -123,7 +123,16 @@ pub async fn run(gateway: Arc<Gateway>) -> turmoil::Result {
             random: gateway.random.fork(),
         })
     });
-    tokio::join!(join_all(clients), encryption::register(&gateway, &session));
+    let working = async { tokio::join!(join_all(clients), encryption::register(&gateway, &session)) };
+    if gateway.plan.scale.features.feed && gateway.number == 0 {
+        tokio::select! {
+            biased;
+            _ = working => {}
+            () = Box::pin(feed::follow(&gateway, &session)) => {}
+        }
+    } else {
+        working.await;
+    }
     gateway.enter(Phase::Done);
     std::future::pending().await
 }

@@ -6,8 +6,11 @@ use super::machine::{DIR, Machine, ProcessParts, cluster};
 use super::net;
 use super::plan::Plan;
 use crate::faults::Stalls;
-use crate::mutants::{Careless, DeleteRefusedShards, Mutant, StaleReads, SweepHeld, UncommittedStripes};
+use crate::mutants::{
+    Careless, DeleteRefusedShards, Mutant, SkipReaders, StaleReads, SweepHeld, UncommittedStripes,
+};
 use crate::scenarios::expiry::DAY_SECONDS;
+use crate::scenarios::feed;
 use crate::watch::{Watched, Witness};
 use esker_cluster::background::{Background, BackgroundComponents, BackgroundSettings};
 use esker_cluster::{
@@ -243,7 +246,10 @@ fn upkeep(
         client_requests: Arc::default(),
     };
     let background = Background::start(components, background_settings(), stop);
-    let (proposer, liveness) = (proposer(metadata), background.liveness());
+    let (mut proposer, liveness) = (proposer(metadata), background.liveness());
+    if plan.mutant == Some(Mutant::SkipReaders) {
+        proposer = proposer.clone().wrap(|metadata| Arc::new(SkipReaders { metadata, proposer }));
+    }
     Jobs::start(
         &JobComponents { pacer: Pacer::default(), proposer, blobs, views, nodes, liveness, members },
         job_settings(plan),
@@ -282,6 +288,8 @@ fn job_settings(plan: &Plan) -> JobSettings {
         walk: WalkTiming { interval, retry_max: Duration::from_secs(8), ..walk },
         balance_floor_bytes: 0,
         calendar,
+        // Even its idle queries would change the runs of the other seeds.
+        feeds: plan.scale.features.feed.then_some(feed::TIMING),
         ..JobSettings::default()
     }
 }

@@ -3,6 +3,7 @@
 use super::coding::{CROWDED_MACHINES, Coding, Hardship};
 use crate::clients;
 use crate::mutants::Mutant;
+use crate::scenarios::feed::FeedLogs;
 use crate::scenarios::import::{self, ModelSource};
 use crate::scenarios::{emptying, erasure, expiry, undo};
 use crate::watch::Watch;
@@ -52,6 +53,8 @@ pub struct Features {
     pub import: bool,
     /// Whether that import is abandoned once, whatever the ending.
     pub abandons_import: bool,
+    /// Whether readers follow change feeds, and leaders trim them.
+    pub feed: bool,
     /// How blobs are coded; none if they stay replicas.
     pub coding: Option<Coding>,
 }
@@ -77,6 +80,8 @@ impl Features {
             // Turns of 13 meet every other feature. Mutants have none, since their tests rely on certain seeds.
             import: mutant.is_none() && [2, 7, 11].contains(&(seed % 13)),
             abandons_import: seed % 13 == 7,
+            // Three seeds in a row meet lifecycle rules, `empty` jobs and undo. Other mutants have none, as for imports.
+            feed: mutant.is_none_or(|mutant| mutant == Mutant::SkipReaders) && (2..5).contains(&(seed % 9)),
             // Coding makes a run slower, and does not help to find the other mistakes.
             coding: Coding::draw(seed, mutant, random).filter(|_| mutant.is_none_or(Mutant::needs_coding)),
         }
@@ -91,6 +96,7 @@ impl Features {
             Mutant::SkipUndoKeys => features.undo_keys.is_some(),
             Mutant::SkipEncryption => features.key_percent.is_some(),
             Mutant::EmptyLaterWrites => features.emptied_versions.is_some(),
+            Mutant::SkipReaders => features.feed,
             _ => features.coding.is_some() || !mutant.needs_coding(),
         }
     }
@@ -230,6 +236,8 @@ pub struct Plan {
     pub members: watch::Receiver<Vec<(NodeId, String)>>,
     /// The store that imports read.
     pub source: ModelSource,
+    /// What the readers of change feeds have seen.
+    pub feeds: FeedLogs,
     /// Whether the large upload is still to come.
     pub large_upload: AtomicBool,
 }
