@@ -17,7 +17,7 @@ pub use verdict::{Verdict, judge};
 
 use crate::cluster::{Cluster, Options, PATIENCE};
 use crate::connection::Connection;
-use crate::load::{self, Features, KeyRing, Kind, Load, Sizes};
+use crate::load::{self, Features, Follower, KeyRing, Kind, Load, Sizes};
 use crate::request::Request;
 use crate::wait::eventually;
 use crate::{bucket, digest, report};
@@ -45,6 +45,7 @@ pub struct Trial {
     /// Dropped before the cluster that it talks to.
     load: Load,
     features: Option<Features>,
+    follower: Option<Follower>,
     ring: KeyRing,
     coding: Option<Coding>,
     /// The cluster.
@@ -98,6 +99,7 @@ impl Trial {
             name,
             load,
             features,
+            follower: None,
             ring,
             coding: None,
             cluster,
@@ -113,6 +115,13 @@ impl Trial {
     /// The bucket that clients use.
     pub fn bucket(&self) -> &str {
         &self.bucket
+    }
+
+    /// Follows that bucket's change feed from now on. In the end it must match the bucket's versions.
+    #[track_caller]
+    pub fn follow_changes(&mut self) {
+        let features = self.features.as_ref().expect("released binaries have no feed");
+        self.follower = Some(features.follow(&self.bucket));
     }
 
     /// Now, in the history's measure.
@@ -310,7 +319,19 @@ impl Trial {
     #[track_caller]
     pub fn finish(self) -> Judged {
         self.coding.iter().for_each(|coding| self.note(&coding.finish(&self.cluster, &self.up())));
-        let Trial { name, load, features, ring, coding: _, cluster, bucket, down, recoveries, _turn } = self;
+        let Trial {
+            name,
+            load,
+            features,
+            follower,
+            ring,
+            coding: _,
+            cluster,
+            bucket,
+            down,
+            recoveries,
+            _turn,
+        } = self;
         if !recoveries.is_empty() {
             let (times, spread) = (recoveries.len(), gaps::spread(recoveries));
             report::note(&format!("{name}: whole again {times} times, after {spread}"));
@@ -327,6 +348,10 @@ impl Trial {
         let exercised = features.map(|features| features.finish(&readers)).transpose();
         let exercised = exercised.unwrap_or_else(|why| panic!("{name}: {why}"));
         exercised.iter().for_each(|exercised| report::note(&format!("{name}: {}", exercised.summary)));
+        if let Some(follower) = follower {
+            let changes = follower.check(&versions).unwrap_or_else(|why| panic!("{name}: the feed: {why}"));
+            report::note(&format!("{name}: {changes} changes in the feed, in the order of the versions"));
+        }
         report::note(&format!("{name}: {verdict}"));
         let other_blobs = exercised.map_or(0, |exercised| exercised.blobs);
         Judged { cluster, bucket, versions, other_blobs, _turn }

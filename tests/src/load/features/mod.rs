@@ -4,6 +4,7 @@
 //! without a definite answer is retried if that is harmless; otherwise nothing is claimed about what it touched.
 
 mod encryption;
+mod feed;
 mod import;
 mod jobs;
 mod retention;
@@ -13,6 +14,7 @@ mod trigger;
 mod undo;
 
 pub use encryption::KeyRing;
+pub use feed::Follower;
 
 use super::Sizes;
 use crate::cluster::{Cluster, Options};
@@ -95,6 +97,13 @@ impl Features {
     /// Uses one more gateway.
     pub fn join(&self, gateway: SocketAddr) {
         self.shared.gateways().push(gateway);
+    }
+
+    /// Adds a reader to a bucket's change feed, and follows it until [`Features::finish`].
+    #[track_caller]
+    pub fn follow(&self, bucket: &str) -> Follower {
+        // It makes no random choices.
+        Follower::start(Session::new(self.shared.clone(), 0), bucket.to_owned())
     }
 
     /// Has a gateway start an undo job, so that a fault which follows at once interrupts it. Gives up soon if the gateway
