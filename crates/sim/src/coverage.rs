@@ -70,6 +70,24 @@ const REQUIRED: &[&str] = &[
     "feed closed",
 ];
 
+/// The required events that depend on so much chance that a short sweep may miss them.
+const RARE: &[&str] = &[
+    "staged data committed",
+    "node with shards lost by silence",
+    "gateway killed in an import",
+    "import repeated after a pause",
+    "write after an import undone",
+];
+
+/// The events that a sweep must reach.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
+pub enum Events {
+    /// Those that about a dozen seeds reach.
+    Common,
+    /// The rare ones, too.
+    All,
+}
+
 /// How often the runs of a sweep reached each required event.
 #[derive(Debug)]
 pub struct Coverage([AtomicU64; REQUIRED.len()]);
@@ -91,8 +109,12 @@ impl Coverage {
     }
 
     /// The events that no run has reached.
-    pub fn missing(&self) -> Vec<&'static str> {
-        self.totals().filter(|(_, total)| *total == 0).map(|(event, _)| event).collect()
+    pub fn missing(&self, events: Events) -> Vec<&'static str> {
+        let is_required = |event: &&str| events == Events::All || !RARE.contains(event);
+        self.totals()
+            .filter(|(event, total)| *total == 0 && is_required(event))
+            .map(|(event, _)| event)
+            .collect()
     }
 
     fn totals(&self) -> impl Iterator<Item = (&'static str, u64)> {

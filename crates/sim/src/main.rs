@@ -6,7 +6,7 @@
 )]
 
 use clap::{Parser, ValueEnum as _};
-use esker_sim::coverage::Coverage;
+use esker_sim::coverage::{Coverage, Events};
 use esker_sim::mutants::Mutant;
 use esker_sim::run::{Report, run};
 use esker_sim::world::plan::Features;
@@ -27,9 +27,9 @@ struct Cli {
     /// Stop after so many seconds, however many seeds are left.
     #[arg(long, value_name = "SECONDS")]
     within: Option<u64>,
-    /// Fail unless the seeds together reach every feature. Until they have, --within does not stop them.
-    #[arg(long, conflicts_with = "seed")]
-    coverage: bool,
+    /// Fail unless the seeds together reach these events.
+    #[arg(long, value_enum, conflicts_with = "seed")]
+    coverage: Option<Events>,
     /// Run each seed twice, and fail if the runs differ.
     #[arg(long)]
     twice: bool,
@@ -67,8 +67,8 @@ fn main() -> ExitCode {
 }
 
 /// The most that a seed may take, in real time. It takes some seconds; a future that never waits takes for ever, since
-/// simulated time stands still meanwhile.
-const TIME_MAX: Duration = Duration::from_secs(300);
+/// simulated time stands still meanwhile. The rest is for sweeps that run at the lowest priority on a busy machine.
+const TIME_MAX: Duration = Duration::from_secs(1200);
 
 fn parse(range: &str) -> Option<std::ops::Range<u64>> {
     let (from, to) = range.split_once("..")?;
@@ -131,9 +131,8 @@ fn many(seeds: std::ops::Range<u64>, cli: &Cli) -> ExitCode {
     let next = AtomicU64::new(seeds.start);
     let failed = Mutex::new(Vec::new());
     let coverage = Coverage::default();
-    let lacks_coverage = || cli.coverage && !coverage.missing().is_empty();
     let worker = || {
-        while limit.is_none_or(|limit| began.elapsed() < limit) || lacks_coverage() {
+        while limit.is_none_or(|limit| began.elapsed() < limit) {
             let seed = next.fetch_add(1, Ordering::Relaxed);
             if seed >= seeds.end {
                 return;
@@ -151,13 +150,14 @@ fn many(seeds: std::ops::Range<u64>, cli: &Cli) -> ExitCode {
     let ran = next.into_inner().min(seeds.end) - seeds.start;
     let failed = failed.into_inner().unwrap_or_else(PoisonError::into_inner);
     println!("{ran} seeds in {:.1} s, failed: {failed:?}", began.elapsed().as_secs_f64());
-    if cli.coverage {
+    if cli.coverage.is_some() {
         println!("in all: {coverage}");
     }
-    if lacks_coverage() {
-        println!("FAILED: no seed reached {:?}", coverage.missing());
+    let missing = cli.coverage.map(|events| coverage.missing(events)).unwrap_or_default();
+    if !missing.is_empty() {
+        println!("FAILED: no seed reached {missing:?}");
     }
-    if failed.is_empty() && !lacks_coverage() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+    if failed.is_empty() && missing.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
 fn seed_passes(seed: u64, cli: &Cli, coverage: &Coverage) -> bool {

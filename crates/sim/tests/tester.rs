@@ -114,6 +114,6 @@ fn trims_that_pass_unread_changes_are_found() {
 /// That enough seeds do reach everything is checked by the sweep of `cargo xtask verify`.
 #[test]
 fn a_sweep_that_misses_a_feature_fails() {
-    let (good, text) = simulate(&["--seeds", "0..1", "--coverage"]);
+    let (good, text) = simulate(&["--seeds", "0..1", "--coverage", "common"]);
     assert!(!good && text.contains("failed: []") && text.contains("no seed reached"), "{text}");
 }

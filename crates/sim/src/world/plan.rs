@@ -53,6 +53,8 @@ pub struct Features {
     pub import: bool,
     /// Whether that import is abandoned once, whatever the ending.
     pub abandons_import: bool,
+    /// Whether it catches up with a second copy even after the faults are over.
+    pub catches_up_import: bool,
     /// Whether readers follow change feeds, and leaders trim them.
     pub feed: bool,
     /// How blobs are coded; none if they stay replicas.
@@ -80,6 +82,7 @@ impl Features {
             // Turns of 13 meet every other feature. Mutants have none, since their tests rely on certain seeds.
             import: mutant.is_none() && [2, 7, 11].contains(&(seed % 13)),
             abandons_import: seed % 13 == 7,
+            catches_up_import: seed % 13 == 2,
             // Three seeds in a row meet lifecycle rules, `empty` jobs and undo. Other mutants have none, as for imports.
             feed: mutant.is_none_or(|mutant| mutant == Mutant::SkipReaders) && (2..5).contains(&(seed % 9)),
             // Coding makes a run slower, and does not help to find the other mistakes.

@@ -64,8 +64,8 @@ pub(super) async fn run(host: &Gateway, session: &Session) {
         // Until then, encrypted versions are reported as not copied.
         encryption::await_key(session).await;
     }
-    // Once the faults are over, `finish` alone catches up, so that the run does not have to wait for two more jobs.
-    let has_time = !abandons && *host.go_on.borrow();
+    // Once the faults are over, `finish` alone catches up, so that most runs don't wait for two more jobs.
+    let has_time = !abandons && (features.catches_up_import || *host.go_on.borrow());
     if has_time {
         operator.catch_up().await;
         source.change(&[Change::NewVersion, Change::LateArrival, Change::Attachments]);
