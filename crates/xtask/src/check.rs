@@ -40,7 +40,11 @@ pub(crate) fn check(workspace: &Workspace, args: &CheckArgs) -> Result<(), TaskE
     let build = Build::of(workspace, &[library, &["--bins", "--tests", "--examples"], &named[..]].concat())?;
     build.without_warnings()?;
     let is_unit = |program: &TestProgram| program.package != "e2e" && !program.target.starts_with("test ");
-    test_programs::run_all(build.tests.into_iter().filter(is_unit).collect(), false)?;
+    test_programs::run_all(
+        build.tests.into_iter().filter(is_unit).collect(),
+        crate::runner::Length::Short,
+        test_programs::Priority::Normal,
+    )?;
     println!("checked in {:.0} s; `cargo xtask verify` checks everything", start.elapsed().as_secs_f64());
     Ok(())
 }

@@ -48,10 +48,16 @@ pub(crate) fn run(command: &mut Command) -> Result<(), TaskError> {
     if status.success() { Ok(()) } else { Err(failed(command, status.to_string())) }
 }
 
-/// The same command at a low priority, so that it leaves the processor to tests that run beside it.
+/// The same command at the lowest priority, so that it leaves the processor to tests that run beside it.
 pub(crate) fn niced(command: &Command) -> Command {
-    let mut niced = Command::new("nice");
-    niced.args(["-n", "15"]).arg(command.get_program()).args(command.get_args());
+    // Unlike a nice process, an idle one is preempted as soon as any other wakes. Only Linux has that.
+    let (program, args) = if works("chrt", &["--idle", "0", "true"]) {
+        ("chrt", ["--idle", "0"])
+    } else {
+        ("nice", ["-n", "19"])
+    };
+    let mut niced = Command::new(program);
+    niced.args(args).arg(command.get_program()).args(command.get_args());
     niced.envs(command.get_envs().filter_map(|(name, value)| Some((name, value?))));
     if let Some(folder) = command.get_current_dir() {
         niced.current_dir(folder);

@@ -6,6 +6,7 @@ use crate::steps::{self, Step};
 use crate::verified;
 use crate::workspace::Workspace;
 use std::sync::OnceLock;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 /// What to do after a step that failed.
@@ -82,26 +83,27 @@ pub(crate) fn verify(workspace: &Workspace, options: &Options) -> Result<(), Tas
         is_whole,
         build: OnceLock::new(),
     };
-    let mut endings: Vec<(&str, Ending, Duration)> = Vec::new();
     let named = |texts: &[String], step: &Step| texts.iter().any(|text| step.name.contains(text.as_str()));
     let chosen = |step: &&Step| {
         (options.only.is_empty() || named(&options.only, step)) && !named(&options.without, step)
     };
     let start = Instant::now();
     let chosen: Vec<&Step> = steps::STEPS.iter().filter(chosen).collect();
-    for together in chosen.chunk_by(|one, next| run_together(one, next)) {
-        endings.extend(run_at_once(together, &context, options.strictness));
-        let has_failed = endings.iter().any(|(_, ending, _)| matches!(ending, Ending::Failed(_)));
-        if has_failed && options.after_failure == AfterFailure::Stop {
-            break;
-        }
-    }
+    let has_failed = AtomicBool::new(false);
+    let run = |lane: &[&Step]| run_lane(lane, &context, options, &has_failed);
+    let [first, background, foreground] = lanes(&chosen, options.length);
+    let mut endings = run(&first);
+    std::thread::scope(|scope| {
+        let background = scope.spawn(|| run(&background));
+        let foreground = run(&foreground);
+        endings.extend(background.join().expect("steps don't panic").into_iter().chain(foreground));
+    });
     if workspace.changes()? != before {
         let found = Ending::Failed("the steps changed files of the repository: see `git status`".to_owned());
         endings.push(("the repository is as it was", found, Duration::ZERO));
     }
     report.finish()?;
-    let budget: u64 = chosen.iter().map(|step| step.budget).sum();
+    let budget: u64 = first.iter().chain(&foreground).map(|step| step.budget).sum();
     println!("\n{}{:>9} of {budget:>4}  total", summary(&endings), seconds(start.elapsed()));
     conclusion(&endings)?;
     if is_whole && endings.iter().all(|(_, ending, _)| *ending == Ending::Passed) {
@@ -110,27 +112,31 @@ pub(crate) fn verify(workspace: &Workspace, options: &Options) -> Result<(), Tas
     Ok(())
 }
 
-fn run_together(one: &Step, next: &Step) -> bool {
-    steps::TOGETHER.contains(&one.name) && steps::TOGETHER.contains(&next.name)
+/// The steps that run first, and then two lanes that run side by side. A long run measures, so its steps all run alone.
+fn lanes<'a>(chosen: &[&'a Step], length: Length) -> [Vec<&'a Step>; 3] {
+    let is_background = |step: &&Step| length == Length::Short && steps::BACKGROUND.contains(&step.name);
+    let (first, rest) = chosen.split_at(chosen.iter().position(is_background).unwrap_or(chosen.len()));
+    let (background, foreground) = rest.iter().copied().partition(is_background);
+    [first.to_vec(), background, foreground]
 }
 
-/// Runs each step on a thread of its own. Returns their names, endings and times.
-fn run_at_once(
-    together: &[&Step],
+/// Runs steps one after another. Returns their names, endings and times.
+fn run_lane(
+    lane: &[&Step],
     context: &steps::Context<'_>,
-    strictness: Strictness,
+    options: &Options,
+    has_failed: &AtomicBool,
 ) -> Vec<(&'static str, Ending, Duration)> {
-    let run = |step: &Step| {
+    let goes_on = || options.after_failure == AfterFailure::GoOn || !has_failed.load(Ordering::Relaxed);
+    let run = |step: &&Step| {
         println!("\n=== {}", step.name);
         let start = Instant::now();
-        let ending = ending_of((step.run)(context, Duration::from_secs(step.budget)), strictness);
+        let ending = ending_of((step.run)(context, Duration::from_secs(step.budget)), options.strictness);
         println!("=== {}: {} in {}", step.name, verdict(&ending), seconds(start.elapsed()));
+        has_failed.fetch_or(matches!(ending, Ending::Failed(_)), Ordering::Relaxed);
         (step.name, ending, start.elapsed())
     };
-    std::thread::scope(|scope| {
-        let threads: Vec<_> = together.iter().map(|&step| scope.spawn(move || run(step))).collect();
-        threads.into_iter().map(|thread| thread.join().expect("steps don't panic")).collect()
-    })
+    lane.iter().take_while(|_| goes_on()).map(run).collect()
 }
 
 /// A missing tool skips its step, unless nothing may be skipped.
@@ -195,11 +201,16 @@ mod tests {
     }
 
     #[test]
-    fn only_the_steps_that_are_named_for_it_run_together() {
-        let groups = steps::STEPS.chunk_by(run_together).filter(|group| group.len() > 1);
-        let names: Vec<Vec<&str>> =
-            groups.map(|group| group.iter().map(|step| step.name).collect()).collect();
-        assert_eq!(names, [steps::TOGETHER]);
+    fn only_a_short_run_computes_beside_its_end_to_end_steps() {
+        let all: Vec<&Step> = steps::STEPS.iter().collect();
+        let names =
+            |length| lanes(&all, length).map(|lane| lane.iter().map(|step| step.name).collect::<Vec<_>>());
+        let [first, background, foreground] = names(Length::Short);
+        assert!(first.contains(&"compilation and clippy"));
+        assert_eq!(background, steps::BACKGROUND);
+        assert!(foreground.iter().all(|name| name.starts_with("end to end")), "{foreground:?}");
+        assert_eq!(first.len() + background.len() + foreground.len(), all.len());
+        assert_eq!(names(Length::Long).map(|lane| lane.len()), [all.len(), 0, 0]);
     }
 
     #[test]

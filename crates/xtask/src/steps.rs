@@ -8,7 +8,7 @@ use crate::build::{self, Build};
 use crate::process::{TaskError, niced, run, works};
 use crate::runner::Length;
 use crate::supervise::{Limits, supervise};
-use crate::test_programs::{self, TestProgram};
+use crate::test_programs::{self, Priority, TestProgram};
 use crate::workspace::Workspace;
 use crate::{cluster, containers, fuzz, helm, rustdoc, shared, tidy, venv};
 use std::path::Path;
@@ -23,8 +23,24 @@ const PARTITIONS: &str = "partitions::";
 const WAITING_SCENARIOS: [&str; 2] = ["collect::", "reclaim::"];
 const WAITING_FAULTS: [&str; 2] = ["abandoned::", "backup_bucket::a_backup_to_a_bucket_that_stalls"];
 
-/// Steps that run at the same time. The first two compute at a low priority and don't depend on the clock, and the third waits.
-pub(crate) const TOGETHER: [&str; 3] = ["documentation", "simulation", "end to end: long waits"];
+/// Steps that only compute, and don't depend on the clock. They run at the lowest priority beside the steps that follow them,
+/// which leave the processors idle whenever they wait for a timeout.
+pub(crate) const BACKGROUND: [&str; 4] =
+    ["fuzzing, briefly", "simulation", "tests of pure crates", "documentation"];
+
+/// The packages whose tests only compute.
+const PURE: [&str; 10] = [
+    "esker-access",
+    "esker-checker",
+    "esker-durability",
+    "esker-erasure",
+    "esker-iam",
+    "esker-index",
+    "esker-s3",
+    "esker-seal",
+    "esker-sim",
+    "esker-types",
+];
 
 /// The modules of the clients that come from conda-forge, like the sources of imports, and run in their step.
 const MC: &str = "mc::";
@@ -67,11 +83,12 @@ pub(crate) const STEPS: &[Step] = &[
         budget: 1500,
         run: |context, _| context.build()?.without_warnings(),
     },
-    Step { name: "unit and property tests", budget: 800, run: unit_tests },
-    Step { name: "documentation", budget: 500, run: documentation },
-    Step { name: "simulation", budget: 500, run: simulation },
-    Step { name: "end to end: long waits", budget: 600, run: end_to_end_waits },
+    Step { name: "unit and property tests", budget: 500, run: unit_tests },
     Step { name: "fuzzing, briefly", budget: 50, run: fuzzing },
+    Step { name: "simulation", budget: 600, run: simulation },
+    Step { name: "tests of pure crates", budget: 2400, run: pure_tests },
+    Step { name: "documentation", budget: 600, run: documentation },
+    Step { name: "end to end: long waits", budget: 600, run: end_to_end_waits },
     Step { name: "end to end: one node", budget: 600, run: end_to_end_scenarios },
     Step { name: "end to end: clusters", budget: 900, run: end_to_end_clusters },
     Step { name: "end to end: upgrades", budget: 400, run: end_to_end_upgrades },
@@ -84,6 +101,11 @@ pub(crate) const STEPS: &[Step] = &[
 ];
 
 impl Context<'_> {
+    /// The test programs of some packages.
+    fn tests(&self, is_wanted: impl Fn(&str) -> bool) -> Result<Vec<TestProgram>, TaskError> {
+        Ok(self.build()?.tests.iter().filter(|program| is_wanted(&program.package)).cloned().collect())
+    }
+
     /// What was compiled; compiles it at the first call.
     fn build(&self) -> Result<&Build, TaskError> {
         // Of steps that run together, only one compiles.
@@ -117,10 +139,13 @@ fn formatting(context: &Context<'_>, _: Duration) -> Result<(), TaskError> {
 }
 
 fn unit_tests(context: &Context<'_>, _: Duration) -> Result<(), TaskError> {
-    let programs = &context.build()?.tests;
-    let programs: Vec<TestProgram> =
-        programs.iter().filter(|program| program.package != "e2e").cloned().collect();
-    test_programs::run_all(programs, context.length == Length::Long)
+    let programs = context.tests(|package| package != "e2e" && !PURE.contains(&package))?;
+    test_programs::run_all(programs, context.length, Priority::Normal)
+}
+
+fn pure_tests(context: &Context<'_>, budget: Duration) -> Result<(), TaskError> {
+    let programs = context.tests(|package| PURE.contains(&package))?;
+    test_programs::run_all(programs, context.length, Priority::Lowest(budget))
 }
 
 /// Examples in the documentation, and that it can be made: its links lead somewhere. The programs' pages, which only developers
@@ -134,15 +159,14 @@ fn documentation(context: &Context<'_>, _: Duration) -> Result<(), TaskError> {
     run(command.env("RUSTDOCFLAGS", "-D warnings"))
 }
 
-/// Simulated clusters in which things fail: up to 240 seeds, for 40 seconds and then until they have reached every
-/// feature, or thousands.
+/// Simulated clusters in which things fail: a fixed number of seeds, so that the time does not depend on chance.
 fn simulation(context: &Context<'_>, _: Duration) -> Result<(), TaskError> {
     let seeds: &[&str] = match context.length {
-        Length::Short => &["--seeds", "0..240", "--within", "40"],
-        Length::Long => &["--seeds", "0..5000"],
+        Length::Short => &["--seeds", "0..14", "--coverage", "common"],
+        Length::Long => &["--seeds", "0..5000", "--coverage", "all"],
     };
     let mut simulator = Command::new(context.build()?.program("esker-sim")?);
-    simulator.current_dir(context.workspace.root()).args(["--jobs", "2", "--coverage"]).args(seeds);
+    simulator.current_dir(context.workspace.root()).args(["--jobs", "2"]).args(seeds);
     run(&mut niced(&simulator))
 }
 

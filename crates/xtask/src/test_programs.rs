@@ -1,7 +1,8 @@
 //! Runs compiled test programs without cargo: several at a time, each package within its budget.
 
 use crate::budgets;
-use crate::process::TaskError;
+use crate::process::{TaskError, niced};
+use crate::runner::Length;
 use crate::supervise::{Ended, Limits, supervise};
 use std::collections::VecDeque;
 use std::path::PathBuf;
@@ -21,6 +22,15 @@ pub(crate) struct TestProgram {
     pub(crate) folder: PathBuf,
 }
 
+/// How test programs share the processors with other steps.
+#[derive(Clone, Copy)]
+pub(crate) enum Priority {
+    /// They run alone, each within its package's budget.
+    Normal,
+    /// They get what others leave, so only this longer limit applies.
+    Lowest(Duration),
+}
+
 /// What the tests of one package came to.
 struct Tally {
     package: String,
@@ -32,7 +42,11 @@ struct Tally {
 
 /// Runs unit, integration and property tests: as many programs at a time as there are cores, so that none idles behind the
 /// slowest test of a program.
-pub(crate) fn run_all(programs: Vec<TestProgram>, long: bool) -> Result<(), TaskError> {
+pub(crate) fn run_all(
+    programs: Vec<TestProgram>,
+    length: Length,
+    priority: Priority,
+) -> Result<(), TaskError> {
     let mut queue = programs;
     // The longest first: what is left at the end is short.
     queue.sort_by_key(|program| std::cmp::Reverse(budgets::of_package(&program.package)));
@@ -42,7 +56,7 @@ pub(crate) fn run_all(programs: Vec<TestProgram>, long: bool) -> Result<(), Task
     let next = || lock(&queue).pop_front();
     let lane = || {
         while let Some(program) = next() {
-            let ended = run_one(&program, long);
+            let ended = run_one(&program, length, priority);
             lock(&results).push((program, ended));
         }
     };
@@ -64,7 +78,8 @@ impl TestProgram {
     }
 }
 
-fn run_one(program: &TestProgram, long: bool) -> Result<Ended, TaskError> {
+fn run_one(program: &TestProgram, length: Length, priority: Priority) -> Result<Ended, TaskError> {
+    let long = length == Length::Long;
     let mut command = program.command();
     let threads = budgets::threads_of_package(&program.package);
     command.env("RUST_TEST_THREADS", threads.to_string());
@@ -74,8 +89,11 @@ fn run_one(program: &TestProgram, long: bool) -> Result<Ended, TaskError> {
         // A short run judges a change, so it must not fail on a rare case that has nothing to do with it.
         command.env("PROPTEST_RNG_SEED", "1");
     }
-    let limit = (!long).then(|| budgets::of_package(&program.package));
-    supervise(&mut command, Limits { time: limit, threads })
+    let (mut command, limit) = match priority {
+        Priority::Normal => (command, budgets::of_package(&program.package)),
+        Priority::Lowest(limit) => (niced(&command), limit),
+    };
+    supervise(&mut command, Limits { time: (!long).then_some(limit), threads })
 }
 
 fn tally(results: Vec<(TestProgram, Result<Ended, TaskError>)>) -> Result<(), TaskError> {
