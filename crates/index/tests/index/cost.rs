@@ -3,15 +3,16 @@
 
 use crate::support::commands::opening;
 use crate::support::engines::Host;
+use crate::support::feed::tag;
 use crate::support::requests;
 use crate::support::rows::Group;
 use bytes::Bytes;
 use esker_index::command::{
-    Command, CommandBody, DeleteObject, Discard, DropStripes, Expected, KeyRemovals, NewData, NewObject,
-    PutObject, PutVersioning, RaiseLevel, ReclaimStep, ReclaimSteps, RemoveVersions, SetErasure, Target,
-    VersionRemoval,
+    Command, CommandBody, DeleteObject, Discard, DropStripes, Expected, KeyRemovals, LeaseFeed, NewData,
+    NewObject, PutObject, PutVersioning, RaiseLevel, ReclaimStep, ReclaimSteps, RemoveVersions, SetErasure,
+    Target, TrimFeed, VersionRemoval,
 };
-use esker_index::keys;
+use esker_index::keys::{self, RowKind};
 use esker_index::outcome::{Done, Marker, Outcome};
 use esker_index::query::{KeyFilter, ListCurrent, ListVersions, TypedQuery};
 use esker_index::rows::{MemoryRows, Overlay, ReadRows, RowsError, Visit};
@@ -263,13 +264,21 @@ struct Reads<'a> {
     scans: Cell<usize>,
 }
 
+/// No command that is counted here needs a row of a feed, whether or not its bucket has one.
+fn assert_outside_feeds(key: &[u8]) {
+    let kinds = [RowKind::Feed, RowKind::Change, RowKind::Reader];
+    assert!(!kinds.iter().any(|kind| key.starts_with(kind.tag())), "{} is read", key.escape_ascii());
+}
+
 impl ReadRows for Reads<'_> {
     fn get(&self, key: &[u8]) -> Result<Option<Bytes>, RowsError> {
+        assert_outside_feeds(key);
         self.gets.set(self.gets.get() + 1);
         self.rows.get(key)
     }
 
     fn scan(&self, start: &[u8], end: &[u8], visit: &mut Visit<'_>) -> Result<(), RowsError> {
+        assert_outside_feeds(start);
         self.scans.set(self.scans.get() + 1);
         self.rows.scan(start, end, visit)
     }
@@ -316,6 +325,22 @@ fn to_count_usage_a_put_reads_and_writes_one_more_row() {
     assert_eq!(new_counted, [gets + 1, scans, written + 1]);
     let [gets, scans, written] = overwrite;
     assert_eq!(overwrite_counted, [gets + 1, scans + 1, written + 1]);
+}
+
+// changes 2
+#[test]
+fn a_feed_costs_a_write_one_row_while_it_is_open_and_no_read() {
+    let mut group = requests::group_at(FormatLevel::Five, VersioningState::Enabled);
+    group.run(requests::put("a", NewData::Empty).into()).expect("it is stored");
+    let costs = |group: &Group| [cost_of_put(group, "b"), cost_of(group, tag("a").into())];
+    let more = |[gets, scans, written]: [usize; 3], rows: usize| [gets, scans, written + rows];
+    let [put, tags] = costs(&group);
+    // The version, its tags, the group and the outcome. The bucket's row is written only for a sequence.
+    assert_eq!(tags[2], 4);
+    group.run(LeaseFeed { bucket: BUCKET, seconds: 0 }.into()).expect("it opens");
+    assert_eq!(costs(&group), [more(put, 1), more(tags, 2)]);
+    group.run(TrimFeed { bucket: BUCKET, keep_seconds: 0 }.into()).expect("it closes");
+    assert_eq!(costs(&group), [put, more(tags, 1)]);
 }
 
 #[test]

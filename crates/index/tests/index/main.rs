@@ -8,6 +8,7 @@ mod batch;
 mod cost;
 mod encryption;
 mod erasure_formats;
+mod feed;
 mod formats;
 mod garbage;
 mod guarded;

@@ -1,9 +1,11 @@
 //! The repair of a corrupt index, after random histories: a range of rows is lost or falls back to older values.
 
+mod feed;
 mod import;
 mod stripes;
 
 use crate::support::commands::{command, opening};
+use crate::support::feed::{align, random};
 use crate::support::model::Model;
 use bytes::Bytes;
 use esker_index::backup::Inventory;
@@ -69,17 +71,26 @@ fn apply(rows: &mut MemoryRows, command: &Command) {
 /// The rows after each of 200 random commands, and 30 commands that follow.
 fn history(runner: &mut TestRunner) -> (Vec<Table>, Vec<Command>) {
     let (mut model, mut rows, mut states) = (Model::default(), MemoryRows::default(), vec![Table::new()]);
-    let mut commands = opening();
-    commands.iter().for_each(|command| model.apply(command));
-    for _ in 0..230 {
-        let next = command(&model, None).new_tree(runner).expect("a command").current();
-        model.apply(&next);
-        commands.push(next);
-    }
-    let later = commands.split_off(commands.len() - 30);
-    for command in &commands {
-        apply(&mut rows, command);
+    for command in opening() {
+        model.apply(&command);
+        apply(&mut rows, &command);
         states.push(table(&rows));
+    }
+    let mut later = Vec::new();
+    for step in 0..230_u32 {
+        let next = if step.is_multiple_of(10) && model.cluster.level >= FormatLevel::Five {
+            random(&model, &rows, runner)
+        } else {
+            command(&model, None).new_tree(runner).expect("a command").current()
+        };
+        model.apply(&next);
+        if step < 200 {
+            apply(&mut rows, &next);
+            align(&mut model, &rows);
+            states.push(table(&rows));
+        } else {
+            later.push(next);
+        }
     }
     (states, later)
 }
@@ -250,9 +261,18 @@ fn a_repair_keeps_data_locks_and_policies_and_announces_what_it_cannot() {
             kinds.extend(findings.iter().map::<String, _>(kind));
         }
     }
-    for kind in
-        ["Key", "Data", "LegalHold", "Tags", "BucketName", "Closed", "Past", "StaleIdentity", "LostAndFound"]
-    {
+    for kind in [
+        "Key",
+        "Data",
+        "LegalHold",
+        "Tags",
+        "BucketName",
+        "Closed",
+        "Past",
+        "Feed",
+        "StaleIdentity",
+        "LostAndFound",
+    ] {
         assert!(kinds.contains(kind), "no history had a finding {kind}: {kinds:?}");
     }
 }

@@ -1,5 +1,6 @@
 //! The largest commands that proposers make stay within the limit of rows, with every feature on and with room for more.
 
+use crate::support::feed::{add_reader, follow, status};
 use crate::support::import::{fill, filling, finish, foreign, write};
 use crate::support::requests::{
     BUCKET, complete, create_upload, data, delete, group_at, put, put_part, set_versioning, target, version,
@@ -8,26 +9,24 @@ use crate::support::rows::{Group, ROWS_MAX};
 use crate::support::stripes::{cluster, moved, put_coded, register, stage, stripe_of};
 use bytes::Bytes;
 use esker_index::command::{
-    Attachments, CommandBody, CompleteUpload, CreateUpload, Discard, Expected, ExpireObjects, KeyRemovals,
-    NewData, NewStripes, PutAccountQuota, PutBucketLock, PutBucketQuota, PutObject, PutPart, RemoveVersions,
-    SetStripes, StartUndo, StoredData, StripeChange, UndoBatch, UndoKeys, UndoneKey, VersionContent,
-    VersionRemoval, WriteVersion,
+    Attachments, Command, CommandBody, CompleteUpload, CreateUpload, Discard, Expected, ExpireObjects,
+    KeyRemovals, NewData, NewStripes, PutAccountQuota, PutBucketLock, PutBucketQuota, PutObject, PutPart,
+    RemoveVersions, SetStripes, StartUndo, StoredData, StripeChange, TrimFeed, UndoBatch, UndoKeys,
+    UndoneKey, VersionContent, VersionRemoval, WriteVersion,
 };
 use esker_index::keys::RowKind;
-use esker_index::outcome::Done;
-use esker_index::records::{Encryption, StripeRecord, UndoEffect, UndoGoal, UndoSpec};
+use esker_index::outcome::{Done, Step};
+use esker_index::records::{Encryption, ReaderRecord, StripeRecord, UndoEffect, UndoGoal, UndoSpec};
 use esker_seal::{DataIdentity, EncryptionMode, Envelope, Salt};
 use esker_types::{
-    BlobId, BucketLock, CHUNK_BYTES, FormatLevel, NodeId, NodeRoles, Retention, RetentionMode, Sequence,
-    UploadId, VersionId, VersionLock, VersioningState,
+    BlobId, BucketLock, CHUNK_BYTES, FormatLevel, NodeId, NodeRoles, RequestId, Retention, RetentionMode,
+    Sequence, UploadId, VersionId, VersionLock, VersioningState,
 };
 use uuid::Uuid;
 
 /// An allowance per key, since no small bucket has the worst shape: its own leaf of the live-key index, the sibling of a split
 /// or a join, and their parent.
 const LIVE_ROWS: usize = 3;
-/// Reserved per change: its row in a change feed.
-const FEED_ROWS: usize = 1;
 /// Reserved per removal: the version that a snapshot keeps, and its entry in the queue for release.
 const KEPT_ROWS: usize = 2;
 /// Reserved per command: the rows of the job whose cursor it advances.
@@ -36,7 +35,6 @@ const JOB_ROWS: usize = 4;
 const EXPIRED_ROWS: usize = 64;
 
 const REMOVALS: usize = CommandBody::REMOVALS_PROPOSED_MAX;
-const REMOVAL_RESERVE: usize = FEED_ROWS + KEPT_ROWS;
 
 /// Each key has a top-level prefix, and so a row of usage, of its own.
 fn key(number: usize) -> String {
@@ -106,9 +104,10 @@ fn bucket(objects: usize, versioning: VersioningState) -> Group {
     group
 }
 
-/// Runs a command of so many changes once everything has expired. Each change must write `rows` rows, or the bucket is not
-/// the worst case.
+/// Runs a command of so many changes with an open feed, once everything has expired. Each change must write `rows` rows, or
+/// the bucket is not the worst case.
 fn fits(mut group: Group, command: CommandBody, changes: usize, rows: usize, reserve: usize) {
+    follow(&mut group, "r");
     group.now = group.now.plus_millis(365 * 24 * 3_600_000);
     let done = group.run(command).expect("it is applied");
     assert!(!matches!(&done, Done::Batch { outcomes } if outcomes.iter().any(Result::is_err)), "{done:?}");
@@ -131,8 +130,8 @@ fn remove_all(group: &Group, expected: fn(VersionId) -> Expected) -> CommandBody
 fn the_largest_command_of_delete_objects_fits() {
     let group = bucket(REMOVALS, VersioningState::Enabled);
     let command = remove_all(&group, Expected::Id);
-    // Version, tags, ACL, garbage, envelope count and usage; three rows of the past, and six of two forgotten removals.
-    fits(group, command, REMOVALS, 15, REMOVAL_RESERVE);
+    // Version, tags, ACL, garbage, envelope count, usage and change; three rows of the past, and six of two forgotten removals.
+    fits(group, command, REMOVALS, 16, KEPT_ROWS);
 }
 
 // import 15
@@ -157,7 +156,7 @@ fn the_largest_removal_of_imported_versions_fits() {
     complete_uploads(&mut group);
     let command = remove_all(&group, Expected::Id);
     // The rows of three ids come on top: its own, and those of the two removals that it forgets.
-    fits(group, command, REMOVALS, 18, REMOVAL_RESERVE);
+    fits(group, command, REMOVALS, 19, KEPT_ROWS);
 }
 
 #[test]
@@ -165,7 +164,7 @@ fn the_largest_removal_by_lifecycle_rules_fits() {
     let group = bucket(REMOVALS, VersioningState::Suspended);
     let command = remove_all(&group, |_| Expected::Newest);
     // The null row comes on top.
-    fits(group, command, REMOVALS, 16, REMOVAL_RESERVE);
+    fits(group, command, REMOVALS, 17, KEPT_ROWS);
 }
 
 #[test]
@@ -173,7 +172,7 @@ fn the_largest_expiration_by_lifecycle_rules_fits() {
     let group = bucket(REMOVALS, VersioningState::Suspended);
     let objects = (0..REMOVALS).map(key).map(|key| (target(&key).key, current(&group, &key).0)).collect();
     // Each marker replaces a null version, whose removal needs one trace less.
-    fits(group, ExpireObjects { bucket: BUCKET, objects, entropy: 0 }.into(), REMOVALS, 16, REMOVAL_RESERVE);
+    fits(group, ExpireObjects { bucket: BUCKET, objects, entropy: 0 }.into(), REMOVALS, 17, KEPT_ROWS);
 }
 
 #[test]
@@ -192,8 +191,33 @@ fn the_largest_batch_of_an_undo_job_fits() {
     let undo = UndoKeys { bucket: BUCKET, keys, author: None, entropy: 0 };
     let batch =
         UndoBatch { job: 1, revision: 1, undo, effects: vec![UndoEffect::Restored; count], next: None };
-    // Version, tags, reference count, envelope count and usage. An undo removes nothing.
-    fits(group, batch.into(), count, 5, FEED_ROWS);
+    // Version, tags, reference count, envelope count, usage and change. An undo removes nothing.
+    fits(group, batch.into(), count, 6, 0);
+}
+
+// changes 2
+#[test]
+fn the_largest_trim_of_a_feed_fits_and_the_next_one_continues() {
+    let mut group = group_at(FormatLevel::NEWEST, VersioningState::Enabled);
+    let readers =
+        (0..ReaderRecord::PER_BUCKET_MAX).map(|number| CommandBody::from(add_reader(&number.to_string())));
+    let changes = (0..=TrimFeed::CHANGES_MAX).map(|_| CommandBody::from(put("a", NewData::Empty)));
+    // Without `Group::run`, which would check all rows after each of them.
+    for (number, body) in (1_000..).zip(readers.chain(changes)) {
+        let request = RequestId(Uuid::from_u128(number));
+        let command = Command { request, deadline: group.now, proposed_at: group.now, body };
+        esker_index::apply(&mut group.rows, group.id, &command)
+            .expect("rows can be read")
+            .expect("it is done");
+    }
+    group.now = group.now.plus_millis(365 * 24 * 3_600_000);
+    let trim = CommandBody::from(TrimFeed { bucket: BUCKET, keep_seconds: 0 });
+    assert_eq!(group.run(trim.clone()), Ok(Done::Step(Step::More)));
+    // Every reader expires, and the feed's start moves.
+    wrote(&group, TrimFeed::CHANGES_MAX + ReaderRecord::PER_BUCKET_MAX + 1);
+    assert!(status(&group).is_open);
+    assert_eq!(group.run(trim), Ok(Done::Step(Step::Finished)));
+    assert!(!status(&group).is_open);
 }
 
 const NODES: u64 = CommandBody::NODES_MAX as u64;
@@ -212,21 +236,22 @@ fn wrote(group: &Group, rows: usize) {
         [RowKind::Outcome, RowKind::Completed, RowKind::CompletedUntil, RowKind::Group, RowKind::Live];
     let own = group.written.iter().filter(|row| !common.contains(&RowKind::of(row).expect("a kind")));
     assert_eq!(own.count(), rows);
-    assert!(rows + EXPIRED_ROWS + LIVE_ROWS + REMOVAL_RESERVE + JOB_ROWS + 2 <= ROWS_MAX);
+    assert!(rows + EXPIRED_ROWS + LIVE_ROWS + KEPT_ROWS + JOB_ROWS + 2 <= ROWS_MAX);
 }
 
 // erasure 9, 35
 #[test]
 fn the_largest_upload_with_stripes_and_the_largest_drop_fit() {
     let mut group = bucket(1, VersioningState::Suspended);
+    follow(&mut group, "r");
     (0..NODES).for_each(|node| register(&mut group, node, NodeRoles::ALL));
     let stripes = NewStripes { staged_before: 0, stripes: (0..64).map(|n| spread("1+1", n)).collect() };
     let mut command = put_coded(&key(0), data(999), 65 * CHUNK_BYTES, stripes);
     let NewData::Stored(stored) = &mut command.object.data else { unreachable!("it has stripes") };
     stored.late = (0..NODES).map(NodeId).collect();
     group.run(command.into()).expect("it is put");
-    // 64 stripes, 128 shards, 129 counters and 256 repair rows, beside those of the version and of the one that it replaces.
-    wrote(&group, 577 + 17);
+    // 64 stripes, 128 shards, 129 counters and 256 repair rows, beside those of the version, the one it replaces and the change.
+    wrote(&group, 577 + 18);
 
     group.run(put(&key(0), NewData::Empty).into()).expect("it is replaced");
     let work = group.due(100);

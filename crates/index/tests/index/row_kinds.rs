@@ -1,5 +1,6 @@
 //! What follows from the table of row kinds: the removal of a bucket, and errors for rows that are not in it.
 
+use crate::support::feed::follow;
 use crate::support::import::{fill, filling, finish, foreign, write};
 use crate::support::requests::{
     BUCKET, complete, create_upload, data, delete, put, put_part, set_versioning, target,
@@ -26,6 +27,7 @@ fn full_bucket() -> Group {
     let mut group = filling();
     fill(&mut group, write("imported", foreign("id"), 1)).expect("it is written");
     finish(&mut group);
+    follow(&mut group, "r");
     set_versioning(&mut group, VersioningState::Suspended);
     let (tags, acl) = (vec![("a".into(), "b".into())], Some(Bytes::from_static(b"acl")));
     let attachments = Attachments { tags, acl, ..Attachments::default() };

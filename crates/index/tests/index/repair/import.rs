@@ -36,11 +36,11 @@ fn finished() -> Group {
     group
 }
 
-fn under(prefix: &[u8]) -> Range<Vec<u8>> {
+pub(super) fn under(prefix: &[u8]) -> Range<Vec<u8>> {
     prefix.to_vec()..keys::prefix_end(prefix)
 }
 
-fn repair_in(group: &mut Group, earlier: &Table, range: &Range<Vec<u8>>) -> Vec<Finding> {
+pub(super) fn repair_in(group: &mut Group, earlier: &Table, range: &Range<Vec<u8>>) -> Vec<Finding> {
     let (rows, findings) = repair(&table(&group.rows), earlier, range);
     assert_eq!(invariants::check(&rows), Ok(()), "{range:?}");
     group.rows = rows;
@@ -111,7 +111,7 @@ fn by_job(command: impl Into<CommandBody>) -> CommandBody {
 }
 
 /// Repairs the group, with `log` as the rest of its log. Returns each command's refusal, and the findings.
-fn recover(
+pub(super) fn recover(
     group: &mut Group,
     ranges: Vec<Range<Vec<u8>>>,
     commits: LostCommits,

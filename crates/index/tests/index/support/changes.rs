@@ -53,6 +53,9 @@ fn is_visible(kind: RowKind) -> bool {
         Origin,
         ImportedId,
         ImportedHour,
+        RowKind::Change,
+        Reader,
+        Feed,
     ];
     let unfinished = [Upload, Parts, Completed, LifecycleWalk, UndoJob, UndoJournal, RunningUndo];
     matches!(kind.owner(), Owner::Bucket(_)) && !derived.contains(&kind) && !unfinished.contains(&kind)

@@ -98,7 +98,7 @@ pub(crate) fn opening() -> Vec<Command> {
     numbered.map(|(i, body)| dated(RequestId(Uuid::from_u128(1 << 100 | i)), 1000, body)).collect()
 }
 
-fn dated(request: RequestId, millis: u64, body: CommandBody) -> Command {
+pub(crate) fn dated(request: RequestId, millis: u64, body: CommandBody) -> Command {
     let proposed_at = Timestamp::from_millis(millis);
     Command { request, deadline: proposed_at.plus_millis(30_000), proposed_at, body }
 }

@@ -7,6 +7,7 @@ pub(crate) mod cluster;
 pub(crate) mod cluster_commands;
 pub(crate) mod commands;
 pub(crate) mod engines;
+pub(crate) mod feed;
 pub(crate) mod golden;
 pub(crate) mod guarded;
 pub(crate) mod identities;
