@@ -21,4 +21,5 @@ mod slow_disks;
 mod snapshots;
 mod suite;
 mod support;
+mod waiting;
 mod wrong_clocks;
