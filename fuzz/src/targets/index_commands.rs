@@ -4,11 +4,11 @@
 use super::index_records::golden;
 use crate::input::Input;
 use bytes::Bytes;
-use esker_index::command::Command;
+use esker_index::command::{Command, CommandBody, OpenBucket, PutVersioning, RaiseLevel};
 use esker_index::outcome::Outcome;
 use esker_index::rows::{MemoryRows, Overlay};
 use esker_index::{apply, invariants, state_hash};
-use esker_types::GroupId;
+use esker_types::{BucketId, BucketName, FormatLevel, GroupId, VersioningState};
 
 /// Most commands of one input.
 const COMMANDS_MAX: usize = 40;
@@ -34,7 +34,7 @@ pub fn seeds() -> Vec<Vec<u8>> {
     let twice: Vec<Vec<u8>> = framed.iter().flat_map(|command| [command.clone(), command.clone()]).collect();
     let mut seeds = vec![framed.concat(), twice.concat()];
     seeds.extend(framed);
-    seeds.push(cluster());
+    seeds.extend([cluster(), feed()]);
     seeds
 }
 
@@ -46,6 +46,27 @@ fn cluster() -> Vec<u8> {
         framed(&command)
     });
     requests.collect::<Vec<_>>().concat()
+}
+
+/// The golden commands of a change feed, after those that make its bucket.
+fn feed() -> Vec<u8> {
+    let values = golden(include_str!("../../../crates/index/tests/golden/level-5-feed.txt"));
+    let commands: Vec<Command> =
+        values.into_iter().filter_map(|bytes| Command::decode(bytes.into()).ok()).collect();
+    let (bucket, name) = (BucketId(1), BucketName::parse("bucket").expect("a name"));
+    let opening: [CommandBody; 3] = [
+        RaiseLevel { level: FormatLevel::Five }.into(),
+        OpenBucket { bucket, name, owner: "root".into(), lock: None, settings: Vec::new(), origin: None }
+            .into(),
+        PutVersioning { bucket, state: VersioningState::Enabled, mfa_delete: None }.into(),
+    ];
+    let opening = opening.map(|body| Command { body, ..commands[0].clone() });
+    let requests = (0_u8..).zip(opening.iter().chain(&commands)).flat_map(|(request, command)| {
+        let mut command = command.encode().to_vec();
+        command[1] = request;
+        framed(&command)
+    });
+    requests.collect()
 }
 
 /// Gives the bucket of a golden CreateBucket (`photos`) another name, but for the fifth.

@@ -6,9 +6,10 @@ use esker_index::command::Command;
 use esker_index::outcome::OutcomeRecord;
 use esker_index::query::{Answer, Query, QueryKind};
 use esker_index::records::{
-    AclRecord, BucketRecord, CompletedRecord, DataRecord, DirectoryEntry, GarbageRecord, GroupRecord,
-    IdentitiesRecord, IdentityChangeRecord, IdentityRecord, ManifestRecord, NodeRecord, PartPage,
-    PlacementState, Record, RepairRecord, TagsRecord, TopologyRecord, UploadRecord, VersionRecord,
+    AclRecord, BucketRecord, ChangeRecord, CompletedRecord, DataRecord, DirectoryEntry, FeedRecord,
+    GarbageRecord, GroupRecord, IdentitiesRecord, IdentityChangeRecord, IdentityRecord, ManifestRecord,
+    NodeRecord, PartPage, PlacementState, ReaderRecord, Record, RepairRecord, TagsRecord, TopologyRecord,
+    UploadRecord, VersionRecord,
 };
 use esker_types::FormatLevel;
 use std::fmt::Debug;
@@ -29,6 +30,7 @@ pub fn seeds() -> Vec<Vec<u8>> {
         include_str!("../../../crates/index/tests/golden/level-3-guarded.txt"),
         include_str!("../../../crates/index/tests/golden/level-3-attachments.txt"),
         include_str!("../../../crates/index/tests/golden/level-3-locks.txt"),
+        include_str!("../../../crates/index/tests/golden/level-5-feed.txt"),
     ];
     files.iter().flat_map(|text| golden(text)).collect()
 }
@@ -76,6 +78,9 @@ pub fn run(data: &[u8]) {
     record::<IdentitiesRecord>(&data);
     record::<IdentityRecord>(&data);
     record::<IdentityChangeRecord>(&data);
+    record::<ChangeRecord>(&data);
+    record::<FeedRecord>(&data);
+    record::<ReaderRecord>(&data);
 }
 
 fn record<T: Record + PartialEq + Debug>(data: &Bytes) {
