@@ -194,7 +194,7 @@ pub(crate) struct SettingsSource {
     #[serde(alias = "orphan_age_seconds")]
     pub(super) orphan_age: Option<Time>,
 
-    /// How often the node looks for garbage, abandoned uploads and unfinished bucket operations [default: 1m]
+    /// How often the node looks for garbage, abandoned uploads, unfinished bucket operations and, at least every 10 s, old changes [default: 1m]
     #[arg(long, alias = "upkeep-interval-seconds", env = "ESKER_UPKEEP_INTERVAL", value_name = "TIME")]
     #[serde(alias = "upkeep_interval_seconds")]
     pub(super) upkeep_interval: Option<Time>,

@@ -6,12 +6,13 @@ use std::collections::BTreeSet;
 /// The page, which is written from the lists of metrics.
 const PAGE: &str = "docs/metrics.md";
 /// What follows `esker_` in a metric's name, and not in a crate's that is no part of one.
-const PARTS: [&str; 14] = [
+const PARTS: [&str; 15] = [
     "audit",
     "bucket",
     "build",
     "cluster",
     "erasure",
+    "feed",
     "gateway",
     "jobs",
     "kv",
