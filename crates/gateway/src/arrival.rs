@@ -16,6 +16,8 @@ use std::net::IpAddr;
 pub(crate) struct Arrival<'a> {
     pub(crate) core: &'a Core,
     pub(crate) head: &'a Parts,
+    /// The `x-amz-request-id` of its reply.
+    pub(crate) id: u64,
     pub(crate) at: Timestamp,
     pub(crate) peer: Peer,
     pub(crate) scheme: Scheme,
@@ -63,6 +65,7 @@ impl<'a> Arrival<'a> {
     pub(crate) fn sender(self, signed: Option<&Authenticated>) -> Sender<'a> {
         let mut sender = Sender::new(self.core, self.head, self.at, self.address(), self.scheme, signed);
         sender.knowledge = self.knowledge;
+        sender.request_id = Some(self.id);
         sender
     }
 }

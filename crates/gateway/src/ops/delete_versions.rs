@@ -87,7 +87,8 @@ async fn remove_some(
         versions: versions.iter().map(|named| named.version.clone()).collect(),
     };
     let keys: Vec<KeyRemovals> = versions.chunk_by(|one, next| one.key == next.key).map(of_key).collect();
-    let done = cx.core.command(bucket, |bucket| RemoveVersions { bucket, keys: keys.clone() }.into()).await;
+    let command = |bucket| cx.allowed.attributed(RemoveVersions { bucket, keys: keys.clone() }.into());
+    let done = cx.core.command(bucket, command).await;
     let outcomes: Vec<Result<Marker, S3Error>> = match done {
         Ok(Done::Batch { outcomes }) => outcomes.into_iter().map(removed).collect(),
         Ok(other) => vec![Err(unexpected(&other)); versions.len()],

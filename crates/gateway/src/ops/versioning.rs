@@ -41,7 +41,8 @@ pub(super) async fn put(
         }
         false => MfaCode::Unused,
     };
-    let command = |bucket| mfa_code.attach(PutVersioning { bucket, state, mfa_delete });
+    let command =
+        |bucket| cx.allowed.attributed(mfa_code.attach(PutVersioning { bucket, state, mfa_delete }));
     cx.core.command(bucket, command).await?;
     Ok(empty(StatusCode::OK))
 }

@@ -78,6 +78,6 @@ impl S3Service {
         let request = S3Request { operation: put, ..request.clone() };
         let headers = upload.form.headers()?;
         arrival.refuse_key_in_clear(&headers)?;
-        sender.authorize(&request, &headers).await
+        sender.authorize(&request, &headers).await.map(Allowed::by_form)
     }
 }

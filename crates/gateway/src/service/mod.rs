@@ -45,7 +45,7 @@ const UNKNOWN: &str = "Unknown";
 /// The S3 service.
 pub(crate) struct S3Service {
     pub(crate) core: Arc<Core>,
-    authenticator: Authenticator,
+    authenticator: Arc<Authenticator>,
     calls: Calls,
     throttle: Arc<Throttle>,
     cors: Cors,
@@ -86,7 +86,7 @@ impl S3Service {
         let throttle = Arc::clone(&core.throttle);
         S3Service {
             core,
-            authenticator,
+            authenticator: Arc::new(authenticator),
             calls: Calls::new(),
             throttle,
             cors: Cors::new(),
@@ -108,7 +108,7 @@ impl S3Service {
             (Arc::clone(audit), Origin { request: id, at: arrived_at, address })
         });
         let request_trace = RequestTrace::new(clock, settings.slow_after, client, audit, request.uri());
-        let answer = self.answer(request, peer, RequestId(id).to_string(), arrived_at);
+        let answer = self.answer(request, peer, id, arrived_at);
         observer::observed(request_trace, answer).instrument(span).await
     }
 
@@ -116,7 +116,7 @@ impl S3Service {
         &self,
         request: Request<BodySource>,
         peer: Peer,
-        id: String,
+        id: u64,
         arrived_at: Timestamp,
     ) -> Reply {
         let began = self.core.clock.monotonic();
@@ -129,11 +129,13 @@ impl S3Service {
         let arrival = Arrival {
             core: &self.core,
             head: &head,
+            id,
             at: arrived_at,
             peer,
             scheme,
             knowledge: Knowledge::Current,
         };
+        let id = RequestId(id).to_string();
         let result = match self.let_in(arrival) {
             Ok(()) => self.dispatch(arrival, &mut body, &id, &mut progress).await,
             Err(error) => Err(error),

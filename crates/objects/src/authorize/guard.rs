@@ -39,6 +39,12 @@ impl Allowed<'_> {
         guards.fold(command.with(Guard::IfUnchanged(seen)), CommandBody::with)
     }
 
+    /// Marks an upload as one by a form, which was decided like a PUT of the same object.
+    #[must_use]
+    pub fn by_form(self) -> Self {
+        Allowed { row: Row::PostObject, ..self }
+    }
+
     /// Names the sender in a change that needs no other guard.
     pub fn attributed(&self, command: CommandBody) -> CommandBody {
         self.sender.requester(None).into_iter().fold(command, CommandBody::with)

@@ -77,7 +77,9 @@ pub(super) async fn run(
             let lock = read::object_lock_configuration(&body()?.document(cx).await?)?;
             let (route, _) = cx.core.route(bucket).await?;
             cx.core.metadata.needs_level(route.group, FormatLevel::Three)?;
-            cx.core.command(bucket, |bucket| PutBucketLock { bucket, lock }.into()).await?;
+            cx.core
+                .command(bucket, |bucket| cx.allowed.attributed(PutBucketLock { bucket, lock }.into()))
+                .await?;
             Ok(empty(StatusCode::OK))
         }
         Op::GetBucketEncryption => encryption::get(cx, bucket).await,

@@ -86,7 +86,7 @@ fn shown_goal(goal: UndoGoal) -> u64 {
     }
 }
 
-fn reply(document: &impl Serialize) -> Result<Reply, S3Error> {
+pub(super) fn reply(document: &impl Serialize) -> Result<Reply, S3Error> {
     let text = serde_json::to_string(document).map_err(|_| ErrorCode::InternalError)?;
     Ok(json(StatusCode::OK, text))
 }
@@ -188,7 +188,7 @@ async fn commit(cx: OpContext<'_>, bucket: &BucketName, keys: Vec<UndoneKey>) ->
     let route = cx.core.confirmed_route(bucket).await?;
     let (author, entropy) = (author(cx, route.group), cx.core.random.u64());
     let command = UndoKeys { bucket: route.bucket, keys, author, entropy };
-    match cx.core.metadata.propose(route.group, command.into(), None).await {
+    match cx.core.metadata.propose(route.group, cx.allowed.attributed(command.into()), None).await {
         Ok(Done::Undone { skipped }) => Ok(skipped),
         Ok(other) => Err(unexpected(&other)),
         Err(error) => Err(undo_error(error)),
