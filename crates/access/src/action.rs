@@ -47,6 +47,7 @@ actions! {
         PutObjectVersionTagging PutReplicationConfiguration ReplicateDelete ReplicateObject ReplicateTags RestoreObject
         TagResource UntagResource UpdateBucketMetadataInventoryTableConfiguration
         UpdateBucketMetadataJournalTableConfiguration UpdateObjectEncryption
+        ListenBucketNotification
         CreateJob DeleteJobTagging DescribeJob GetJobTagging ListJobs PutJobTagging UpdateJobPriority UpdateJobStatus
     }
     "iam" {
@@ -75,6 +76,7 @@ actions! {
         RecoverAccount ImportAccessKey
         GetAccountQuota PutAccountQuota
         ListPermittedBuckets
+        FollowBucket ManageReaders
         AddNode ChangeSettings CreateAccount DeleteAccount DrainNode FinishUpgrade GetStatus ListAccounts ListRootKeys
         PutBucketQuota RemoveNode ReplaceIdentityKey ReplaceNode ResetRootKeys RetireRootKey UndrainNode UpdateAccount
         UpgradeCluster CreateBackup AcceptDataLoss VerifyData Import
@@ -133,7 +135,7 @@ pub(crate) enum Scope {
 impl Action {
     /// What it is decided on; `None` if it is about identities or the cluster.
     pub(crate) fn scope(self) -> Option<Scope> {
-        if self == Action::PutBucketQuota {
+        if matches!(self, Action::PutBucketQuota | Action::FollowBucket | Action::ManageReaders) {
             return Some(Scope::Bucket);
         }
         let name = self.text().strip_prefix("s3:")?;

@@ -167,6 +167,12 @@ operations! { |asked|
     // Whoever created the job needs nothing.
     ControlBucketJob => bucket(PutLifecycleConfiguration);
     PutBucketHistory => bucket(PutLifecycleConfiguration);
+
+    ListChanges => bucket(ListBucketVersions);
+    // ManageReaders does as well, and extends to the readers of others.
+    ListReaders | ChangeReaders => bucket(FollowBucket);
+    // Events name versions, also old and removed ones.
+    ListenBucketNotification => bucket(ListenBucketNotification).and(On::Bucket, ListBucketVersions);
 }
 
 #[cfg(test)]

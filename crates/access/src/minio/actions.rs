@@ -44,7 +44,7 @@ const SHARED: &str = "
     GetReplicationConfiguration ListAllMyBuckets ListBucket ListBucketMultipartUploads ListMultipartUploadParts
     PutBucketNotification PutBucketObjectLockConfiguration PutBucketPolicy PutBucketTagging PutBucketVersioning
     PutEncryptionConfiguration PutLifecycleConfiguration PutObject PutObjectLegalHold PutObjectRetention PutObjectTagging
-    PutReplicationConfiguration RestoreObject";
+    PutReplicationConfiguration RestoreObject ListenBucketNotification";
 
 /// Further actions of MinIO whose `Deny` must reach one of ours, although they don't allow it.
 fn vetoes(action: Action) -> &'static [&'static str] {

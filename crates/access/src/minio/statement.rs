@@ -136,8 +136,12 @@ fn by_acl(draft: &Draft, notes: &mut Notes) -> Draft {
 }
 
 fn allow(mut draft: Draft, holder: Holder, notes: &mut Notes) -> Vec<Draft> {
-    let (uncertain, mut allowed): (Vec<Action>, Vec<Action>) =
-        actions::allowed(&draft.actions, notes).into_iter().partition(|action| is_uncertain(&draft, *action));
+    // A bucket's policy was for unsigned requests, and these can't watch here (changes 14).
+    let needs_signature =
+        |action: Action| holder == Holder::Bucket && action == Action::ListenBucketNotification;
+    let (uncertain, mut allowed): (Vec<Action>, Vec<Action>) = actions::allowed(&draft.actions, notes)
+        .into_iter()
+        .partition(|action| is_uncertain(&draft, *action) || needs_signature(*action));
     notes.about(names(&uncertain), ChangeKind::StricterActions);
     let mut on_upload: Vec<Action> = upload_needs(holder)
         .iter()

@@ -94,6 +94,9 @@ fn wildcards_gain_no_power_that_minio_lacked() {
                 (Action::UpdateJobStatus, "*", false),
                 (Action::PutAccountPublicAccessBlock, "*", false),
                 (Action::PutBucketQuota, "bkt", false),
+                (Action::ListenBucketNotification, "bkt", true),
+                (Action::FollowBucket, "bkt", false),
+                (Action::ManageReaders, "bkt", false),
                 (Action::CreateUser, "*", false),
                 (Action::GetStatus, "*", false),
             ] {
@@ -274,6 +277,22 @@ fn translate(origin: Origin, keep_public: bool, text: &str) -> BucketTranslation
 }
 
 const PUBLIC: &str = "{'Effect':'Allow','Principal':'*','Action':'s3:GetObject','Resource':'~b/*'}";
+
+// import 29, 31; changes 14
+#[test]
+fn users_keep_the_right_to_watch_and_unsigned_requests_lose_it() {
+    let rest = "'Action':'s3:ListenBucketNotification','Resource':'~b'";
+    assert!(user_may(
+        &format!("{{'Effect':'Allow',{rest}}}"),
+        NOTHING,
+        Action::ListenBucketNotification,
+        "b"
+    ));
+    let public =
+        translate(Origin::Minio, true, &document(&format!("{{'Effect':'Allow','Principal':'*',{rest}}}")));
+    let loss = "statement 1 is stricter than in MinIO for s3:ListenBucketNotification".to_owned();
+    assert!(public.document.is_none() && sentences(&public.changes).contains(&loss), "{public:?}");
+}
 
 // import 11, 31
 #[test]
