@@ -14,6 +14,7 @@ use esker_s3::form::Form;
 use esker_s3::request::{Hosting, RequestHead};
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::Timestamp;
+use hyper::http::header;
 use std::fmt;
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -134,6 +135,25 @@ impl Authenticator {
     /// # Errors
     /// `InvalidAccessKeyId`, `InvalidToken` and `ExpiredToken`, and what `SignedRequest` and `SignedV2` say (s3-rules 34–36, 38).
     pub(crate) fn authenticate(&self, arrival: Arrival<'_>) -> Result<Option<Authenticated>, S3Error> {
+        self.authenticate_sent(arrival, arrival.at)
+    }
+
+    /// The same for a request that has been waiting since `arrived_at`. Its key and a presigned URL must still be valid.
+    pub(crate) fn authenticate_again(
+        &self,
+        arrival: Arrival<'_>,
+        arrived_at: Timestamp,
+    ) -> Result<Option<Authenticated>, S3Error> {
+        let is_by_header = arrival.head.headers.contains_key(header::AUTHORIZATION);
+        self.authenticate_sent(arrival, if is_by_header { arrived_at } else { arrival.at })
+    }
+
+    /// `sent_at` is the time at which the signature must be valid.
+    fn authenticate_sent(
+        &self,
+        arrival: Arrival<'_>,
+        sent_at: Timestamp,
+    ) -> Result<Option<Authenticated>, S3Error> {
         let (head, now) = (&arrival.request_head(), arrival.at);
         if let Some(actor) = arrival.actor() {
             return self.accept(actor, now).map(Some);
@@ -143,7 +163,7 @@ impl Authenticator {
         }
         self.with_each_secret(|turn| {
             if self.signature_v2 == SignatureV2::Accepted
-                && let Some(request) = SignedV2::parse(head, &self.hosting, now)?
+                && let Some(request) = SignedV2::parse(head, &self.hosting, sent_at)?
             {
                 let Known { secret, caller } =
                     self.known(request.access_key(), request.session_token(), now, turn)?;
@@ -152,7 +172,7 @@ impl Authenticator {
                 let Verified { payload, access_key } = request.verify(&secret.0)?;
                 return Ok(Some(Authenticated { caller, payload, signed, access_key }));
             }
-            let signed = SignedRequest::parse(head, now, arrival.core.settings.regions())?;
+            let signed = SignedRequest::parse(head, sent_at, arrival.core.settings.regions())?;
             signed.map(|signed| self.verify(signed, now, turn)).transpose()
         })
     }

@@ -9,6 +9,7 @@ use esker_objects::Objects;
 use std::ops::Deref;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
+use tokio_util::sync::CancellationToken;
 
 /// The objects, the gateway's settings, and the little that it remembers between requests: nothing that a
 /// second gateway would need.
@@ -21,6 +22,8 @@ pub(crate) struct Core {
     pub(crate) documents: DocumentRoom,
     pub(crate) throttle: Arc<Throttle>,
     pub(crate) client_requests: Arc<AtomicU64>,
+    /// Cancelled when shutdown begins, which does not wait for long polls and watches.
+    pub(crate) stopping: CancellationToken,
 }
 
 impl Deref for Core {

@@ -111,6 +111,7 @@ impl Gateway {
             key_uses: KeyUses::new(Arc::clone(&objects)),
             documents: DocumentRoom::default(),
             client_requests,
+            stopping: CancellationToken::new(),
             objects,
             settings,
         });
@@ -155,8 +156,12 @@ impl Gateway {
         let core = Arc::clone(&service.core);
         let (identities, tasks) = (Arc::clone(&core.identities), &core.tasks);
         let key_uses = health_end.run_until_cancelled(core.key_uses.keep_recording());
+        let stopping = async {
+            shutdown.cancelled().await;
+            core.stopping.cancel();
+        };
         let s3 = async {
-            serve(listeners.s3, service, &limits, Port::new(tls.clone(), &limits), shutdown).await;
+            serve(listeners.s3, service, &limits, Port::new(tls.clone(), &limits), shutdown.clone()).await;
             tasks.close();
             if tokio::time::timeout(TASKS_DRAIN, tasks.wait()).await.is_err() {
                 tracing::info!(tasks = tasks.len(), "left background work to others");
@@ -170,6 +175,6 @@ impl Gateway {
                 serve(listener, console, &health_limits, port, health_end.clone()).await;
             }
         };
-        tokio::join!(s3, console, key_uses, identities.follow(health_end.clone()));
+        tokio::join!(stopping, s3, console, key_uses, identities.follow(health_end.clone()));
     }
 }

@@ -16,6 +16,7 @@ mod core;
 mod cors;
 mod document_room;
 mod error_reply;
+mod follower;
 mod gateway;
 mod health;
 mod key_uses;

@@ -113,6 +113,8 @@ pub enum AccessLog {
 pub struct Limits {
     /// Most connections at a time; a further one displaces a silent or old one.
     pub connections_max: usize,
+    /// Most long polls and watches at a time. One user or role gets a quarter of them.
+    pub followers_max: u32,
     /// How long a TLS handshake may take, counted from the connection's start.
     pub handshake: Duration,
     /// How long a request's head may take to arrive, counted from the connection's start or from its first byte.
@@ -184,6 +186,7 @@ impl Default for Limits {
     fn default() -> Limits {
         Limits {
             connections_max: 4096,
+            followers_max: 1024,
             handshake: Duration::from_secs(10),
             header_read: Duration::from_secs(30),
             keep_alive: Duration::from_secs(120),

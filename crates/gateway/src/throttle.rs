@@ -45,6 +45,8 @@ pub(crate) struct Throttle {
     addresses: Counted<IpAddr>,
     failures: Counted<(String, IpAddr)>,
     mfa_codes: Counted<String>,
+    followers: Counted<()>,
+    followers_by_arn: Counted<Option<String>>,
 }
 
 struct Counted<K>(Mutex<Generations<K, Arc<Mutex<Count>>>>);
@@ -119,7 +121,8 @@ impl Throttle {
     pub(crate) fn new(clock: Arc<dyn Clock>, limits: RequestLimits) -> Throttle {
         let (keys, addresses) = (Counted::new(), Counted::new());
         let (failures, mfa_codes) = (Counted::new(), Counted::new());
-        Throttle { clock, limits, keys, addresses, failures, mfa_codes }
+        let (followers, followers_by_arn) = (Counted::new(), Counted::new());
+        Throttle { clock, limits, keys, addresses, failures, mfa_codes, followers, followers_by_arn }
     }
 
     /// Begins a request from an address.
@@ -139,6 +142,23 @@ impl Throttle {
             return Ok(None);
         }
         self.keys.begin(&access_key.to_owned(), self.limits.of_key, self.clock.monotonic())
+    }
+
+    /// Begins a long poll or a watch of a user or role; of an unsigned request without an `arn`.
+    ///
+    /// # Errors
+    /// `SlowDown`.
+    pub(crate) fn follow(&self, arn: Option<&str>, most: u32) -> Result<[Option<Permit>; 2], S3Error> {
+        let (now, share) = (self.clock.monotonic(), most.div_ceil(4));
+        let limit = |count: u32| RequestLimit { per_second: None, at_a_time: NonZeroU32::new(count) };
+        let places = self.followers_by_arn.begin(&arn.map(str::to_owned), limit(share), now);
+        let places = places.and_then(|own| Ok([own, self.followers.begin(&(), limit(most), now)?]));
+        places.map_err(|error| {
+            let message = format!(
+                "A gateway serves {most} long polls and watches at a time, and {share} of one user or role. Try again later."
+            );
+            S3Error { message: message.into(), ..error }
+        })
     }
 
     /// Lets a principal try one code of an MFA device.

@@ -66,6 +66,7 @@ pub mod chunked;
 pub mod cors;
 pub mod encoding;
 pub mod error;
+pub mod events;
 pub mod foreign_settings;
 pub mod form;
 pub mod lifecycle;

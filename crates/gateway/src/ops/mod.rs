@@ -13,6 +13,7 @@ mod delete_versions;
 mod document;
 mod download;
 mod encryption;
+mod feed;
 mod get_object;
 mod lifecycle;
 mod list_details;
@@ -33,6 +34,7 @@ pub use post_object::FormPolicy;
 pub(crate) use post_object::{FormUpload, run as post_object};
 
 use crate::core::Core;
+use crate::follower::Admission;
 use crate::reply::Reply;
 use crate::request_body::RequestBody;
 use esker_access::CanonicalId;
@@ -123,6 +125,7 @@ pub(crate) async fn run(
     operation: Operation,
     body: Option<OpBody>,
     sent_to: SentTo<'_>,
+    admission: Admission<'_>,
 ) -> Result<Reply, S3Error> {
     let body = || body.ok_or(S3Error::new(ErrorCode::InternalError));
     // What moves bodies is large, and in boxes of its own: a request is copied several times before it is worked on.
@@ -182,5 +185,8 @@ pub(crate) async fn run(
         Operation::PutBucketHistory(input) => Box::pin(undo::history::put(cx, &input)).await,
         Operation::UndoJobs(input) => Box::pin(undo::jobs::run(cx, &input)).await,
         Operation::UndoBucket(input) => Box::pin(undo::undo(cx, &input)).await,
+        Operation::ListChanges(input) => Box::pin(feed::changes(cx, &input, admission)).await,
+        Operation::FeedReaders(input) => Box::pin(feed::readers::run(cx, &input)).await,
+        Operation::ListenBucketNotification(input) => Box::pin(feed::watch::run(cx, input, admission)).await,
     }
 }

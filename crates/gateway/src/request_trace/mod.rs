@@ -63,6 +63,8 @@ struct Notes {
     /// The length of the reply's body.
     sent: u64,
     stage_times: StageTimes,
+    /// Whether it waits for changes, and so is never slow.
+    is_waiting: bool,
 }
 
 impl RequestTrace {
@@ -84,8 +86,8 @@ impl RequestTrace {
 
     fn tell_if_slow(&self, total: Duration) {
         let Some(limit) = self.slow_after else { return };
-        let Notes { operation, bucket, status, stage_times, .. } = &*self.notes();
-        if !stage_times.is_slow(total, limit) {
+        let Notes { operation, bucket, status, stage_times, is_waiting, .. } = &*self.notes();
+        if *is_waiting || !stage_times.is_slow(total, limit) {
             return;
         }
         let stage = |stage| rounded(stage_times.in_stage(stage));
@@ -166,6 +168,15 @@ pub(crate) fn keep(permit: Option<Permit>) {
     if let Some(permit) = permit {
         note(|notes| notes.permits.push(permit));
     }
+}
+
+/// The request that is worked on waits for changes from now on. Such requests have a limit of their own, and leave their places
+/// to others.
+pub(crate) fn waits() {
+    note(|notes| {
+        notes.is_waiting = true;
+        notes.permits.clear();
+    });
 }
 
 /// What became of one key of the batch that is worked on.

@@ -2,6 +2,7 @@
 
 use super::{Progress, S3Service};
 use crate::arrival::Arrival;
+use crate::follower::Admission;
 use crate::ops::{self, OpBody, OpContext, SentTo};
 use crate::reply::{Reply, ReplyBody, ReplyExt as _};
 use crate::request_body::RequestBody;
@@ -153,7 +154,8 @@ impl S3Service {
         let body = plan.map(|plan| OpBody { body: body.take(), plan });
         let head = arrival.request_head();
         let sent_to = SentTo { scheme: arrival.scheme, host: head.host, path: head.path };
-        let run = ops::run(cx, request.operation, body, sent_to).await;
+        let admission = Admission { authenticator: &self.authenticator, arrival };
+        let run = ops::run(cx, request.operation, body, sent_to, admission).await;
         if is_repeatable && allowed.is_outdated() {
             return None;
         }

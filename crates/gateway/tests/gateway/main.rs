@@ -15,6 +15,7 @@ mod connections;
 mod copy;
 mod deletes;
 mod encryption;
+mod feed;
 mod forms;
 mod headers;
 mod import_jobs;
@@ -44,6 +45,7 @@ mod upload_steps;
 mod uploads;
 mod usage;
 mod versions;
+mod watch;
 mod without_request;
 
 /// Bytes that tell their place.

@@ -6,8 +6,8 @@ use super::support::client::RequestBuilder;
 use super::support::people::{account, call, put_policy, user};
 use super::support::{Keys, Reply, World};
 use esker_s3::request::operation::{
-    AccountBlock, BatchCall, BatchJobs, BlockAction, ConfigurationOperation as Op, LockAction, ObjectLock,
-    ResourceTags, TagsChange, UndoAction, UndoJobs,
+    AccountBlock, BatchCall, BatchJobs, BlockAction, ConfigurationOperation as Op, FeedReaders, LockAction,
+    ObjectLock, ReaderAction, ResourceTags, TagsChange, UndoAction, UndoJobs,
 };
 use esker_s3::request::{Caller, Hosting, Operation, Request, RequestHead};
 use hyper::http::{HeaderMap, HeaderName, HeaderValue, Method, Uri};
@@ -112,6 +112,10 @@ operations! {
     Operation::UndoJobs(UndoJobs { action: UndoAction::List, .. }) => "GET /bucket?esker-jobs=" Nobody,
     Operation::UndoJobs(_) => "POST /bucket?action=start&esker-jobs=&to=1" Nobody,
     Operation::UndoBucket(_) => "POST /bucket?esker-undo=&to=1" Nobody,
+    Operation::ListChanges(_) => "GET /bucket?esker-changes=" Nobody,
+    Operation::FeedReaders(FeedReaders { action: ReaderAction::List, .. }) => "GET /bucket?esker-readers=" Nobody,
+    Operation::FeedReaders(_) => "POST /bucket?action=lease&esker-readers=" Nobody,
+    Operation::ListenBucketNotification(_) => "GET /bucket?events=s3%3AObjectCreated%3A%2A" Nobody,
     Operation::AbortMultipartUpload(_) => "DELETE /bucket/key?uploadId=UPLOAD" Initiator,
 }
 

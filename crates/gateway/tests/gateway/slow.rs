@@ -92,6 +92,21 @@ async fn a_client_that_takes_its_time_is_not() {
     assert_eq!(log.slow(), [""; 0]);
 }
 
+// changes 4
+#[tokio::test]
+async fn a_long_poll_is_not_slow() {
+    let (log, _guard) = Log::start();
+    let world = world(FakeStorage::new()).await;
+    world.metadata.raise_level();
+    world.request("POST", "/photos?esker-readers=&action=lease").send().await.expect(200);
+    let poll = tokio::spawn(world.get("/photos?esker-changes=&wait=60").send());
+    world.metadata.until_polled().await;
+    world.clock.advance(LIMIT * 10);
+    world.put("/photos/cat", "x").send().await.expect(200);
+    assert!(poll.await.unwrap().expect(200).text().contains("cat"));
+    assert_eq!(log.slow(), [""; 0]);
+}
+
 #[tokio::test]
 async fn a_client_that_gives_up_leaves_word_of_what_it_waited_for() {
     let (log, _guard) = Log::start();

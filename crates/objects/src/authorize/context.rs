@@ -6,8 +6,11 @@ use super::given::Given;
 use super::upload_steps::{Values, describe_upload};
 use super::{Sender, TlsVersion, operations};
 use esker_access::{AccountId, Circumstances, Context, KeyName, On, Operation as Row, Signature};
+use esker_s3::events::EventFilter;
 use esker_s3::request::Operation;
-use esker_s3::request::operation::{DiffBucket, ResourceTags, TagsChange, UndoBucket, UndoJobs};
+use esker_s3::request::operation::{
+    DiffBucket, ListChanges, ListenBucketNotification, ResourceTags, TagsChange, UndoBucket, UndoJobs,
+};
 use esker_s3::request::query::Query;
 use esker_types::Timestamp;
 use http::HeaderMap;
@@ -96,7 +99,12 @@ impl Sender<'_> {
     ) -> Context {
         if let Operation::DiffBucket(DiffBucket { prefix, .. })
         | Operation::UndoBucket(UndoBucket { prefix, .. })
-        | Operation::UndoJobs(UndoJobs { prefix, .. }) = operation
+        | Operation::UndoJobs(UndoJobs { prefix, .. })
+        | Operation::ListChanges(ListChanges { prefix, .. })
+        | Operation::ListenBucketNotification(ListenBucketNotification {
+            filter: EventFilter { prefix, .. },
+            ..
+        }) = operation
         {
             return context.with(KeyName::Prefix, prefix);
         }

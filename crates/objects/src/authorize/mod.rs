@@ -16,6 +16,7 @@ mod imported;
 mod listed;
 mod operations;
 mod origin;
+mod readers;
 mod sender;
 mod upload_steps;
 mod uploads;
@@ -62,6 +63,7 @@ pub struct Allowed<'a> {
     step: Option<Box<Step>>,
     /// What the upload that the request begins has to store for its later steps.
     condition_headers: Vec<(String, String)>,
+    manages_readers: bool,
     is_outdated: AtomicBool,
 }
 
@@ -129,6 +131,7 @@ impl<'a> Sender<'a> {
             self.has_begun_upload = Box::pin(self.has_begun(&request.operation)).await?;
         }
         let step = self.step(&request.operation).await?;
+        let manages_readers = self.manages_readers(row, bucket.as_deref());
         let mut removal = Removal::Allowed;
         for need in row.needs(&asked).iter() {
             let on = need.on;
@@ -145,7 +148,7 @@ impl<'a> Sender<'a> {
                 _ => facts.bucket.zip(facts.key).map(|(name, key)| (name, key, facts.version, request.at)),
             };
             let need = Need::new(self.or_permitted_list(need.action), resource, Owner::of(bucket));
-            if self.waits_for_body(row, &need) || self.abandons_import(row, bucket) {
+            if manages_readers || self.waits_for_body(row, &need) || self.abandons_import(row, bucket) {
                 continue;
             }
             let existing = match need.owner {
@@ -183,6 +186,7 @@ impl<'a> Sender<'a> {
             removal,
             step,
             condition_headers: upload_steps::condition_headers(&request.operation, headers),
+            manages_readers,
             is_outdated: AtomicBool::new(false),
         })
     }
@@ -294,12 +298,17 @@ impl<'a> Sender<'a> {
         }
     }
 
-    /// A batch is decided entry by entry. Its body is not even read for somebody whom no policy can allow any of them.
+    /// Refuses some unsigned requests whatever was decided.
     fn refuse_strangers(&self, row: Row, bucket: Option<&BucketAccess>) -> Result<(), S3Error> {
-        let is_hopeless = row == Row::DeleteObjects
-            && matches!(self.caller.principal, Principal::Anonymous)
-            && bucket.is_none_or(|bucket| bucket.policy.is_none());
-        if is_hopeless { Err(self.to_strangers(ErrorCode::AccessDenied.into())) } else { Ok(()) }
+        let needs_signature = match row {
+            // A batch is decided entry by entry. Its body is not even read if no policy can allow any of them.
+            Row::DeleteObjects => bucket.is_none_or(|bucket| bucket.policy.is_none()),
+            // An open feed costs every write of the bucket a row.
+            Row::ListReaders | Row::ChangeReaders | Row::ListenBucketNotification => true,
+            _ => false,
+        };
+        let is_refused = needs_signature && matches!(self.caller.principal, Principal::Anonymous);
+        if is_refused { Err(self.to_strangers(ErrorCode::AccessDenied.into())) } else { Ok(()) }
     }
 
     fn query(&self) -> &str {

@@ -5,7 +5,7 @@ use super::is_read;
 use esker_access::{Action, Asked, Operation as Row};
 use esker_s3::request::Operation;
 use esker_s3::request::operation::{
-    BatchCall, BlockAction, ConfigurationOperation as Op, LockAction, TagsChange,
+    BatchCall, BlockAction, ConfigurationOperation as Op, LockAction, ReaderAction, TagsChange,
 };
 use esker_types::Moment;
 use http::HeaderMap;
@@ -71,6 +71,10 @@ pub(super) fn row(operation: &Operation) -> Row {
         // Whether it takes `ControlBucketJob` too depends on who created the job.
         Operation::UndoJobs(_) => Row::UndoBucket,
         Operation::UndoBucket(_) => Row::UndoBucket,
+        Operation::ListChanges(_) => Row::ListChanges,
+        Operation::FeedReaders(of) if of.action == ReaderAction::List => Row::ListReaders,
+        Operation::FeedReaders(_) => Row::ChangeReaders,
+        Operation::ListenBucketNotification(_) => Row::ListenBucketNotification,
     }
 }
 
@@ -121,8 +125,11 @@ pub(super) fn asked(operation: &Operation, at: Option<Moment>, headers: &HeaderM
 
 /// Whether an operation changes something.
 pub(super) fn is_change(row: Row, asked: &Asked) -> bool {
-    matches!(row, Row::DeleteObjects | Row::UndoBucket)
-        || row.needs(asked).iter().any(|need| !is_read(need.action))
+    match row {
+        Row::DeleteObjects | Row::UndoBucket => true,
+        Row::ListReaders => false,
+        _ => row.needs(asked).iter().any(|need| !is_read(need.action)),
+    }
 }
 
 /// Whether an action is about the version that an operation makes, and not about the one that it replaces.

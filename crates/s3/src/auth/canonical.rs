@@ -3,7 +3,6 @@
 use super::Claim;
 use crate::encoding::{Plus, decode_bytes, encode_path_bytes};
 use crate::error::{ErrorCode, S3Error};
-use crate::request::query::Query;
 use crate::request::target::RequestHead;
 use crate::request::view::AT;
 use sha2::{Digest as _, Sha256};
@@ -16,13 +15,11 @@ const SIGNED_MAX: usize = 256;
 pub(super) struct CanonicalRequest(Vec<u8>);
 
 impl CanonicalRequest {
-    /// Builds it as S3 does: the path encoded once and never normalised, all query parameters, the signed
+    /// Builds it as S3 does: the path encoded once and never normalised, the canonical query, the signed
     /// headers in the order that the client lists them.
-    pub(super) fn new(head: &RequestHead<'_>, query: &Query, claim: &Claim) -> CanonicalRequest {
+    pub(super) fn new(head: &RequestHead<'_>, query: &str, claim: &Claim) -> CanonicalRequest {
         let mut bytes = Vec::with_capacity(512);
-        for line in
-            [head.method.as_str(), &canonical_path(head.path), &query.canonical(claim.unsigned_parameter)]
-        {
+        for line in [head.method.as_str(), &canonical_path(head.path), query] {
             bytes.extend_from_slice(line.as_bytes());
             bytes.push(b'\n');
         }

@@ -24,6 +24,7 @@ pub use signing::{ChunkSigner, SigningKey};
 pub use version_2::SignedV2;
 
 use crate::error::{ErrorCode, S3Error};
+use crate::request::feed::EVENTS;
 use crate::request::query::Query;
 use crate::request::target::RequestHead;
 use authorization::Body;
@@ -47,6 +48,8 @@ pub struct SignedRequest {
     place: SignaturePlace,
     time: u64,
     canonical: CanonicalRequest,
+    /// What `mc watch` signs instead, since it does not sort its events.
+    alternative: Option<CanonicalRequest>,
     payload: payload::ClaimedPayload,
 }
 
@@ -154,7 +157,9 @@ impl SignedRequest {
         place: SignaturePlace,
     ) -> Result<SignedRequest, S3Error> {
         canonical::require_signed(head, &claim.signed_headers)?;
-        let canonical = CanonicalRequest::new(head, query, &claim);
+        let canonical = CanonicalRequest::new(head, &query.canonical(claim.unsigned_parameter), &claim);
+        let alternative = (query.count(EVENTS) > 1)
+            .then(|| CanonicalRequest::new(head, &query.canonical_by_name(claim.unsigned_parameter), &claim));
         Ok(SignedRequest {
             access_key: claim.access_key,
             scope: claim.scope,
@@ -163,6 +168,7 @@ impl SignedRequest {
             place,
             time: claim.time,
             canonical,
+            alternative,
             payload: claim.payload,
         })
     }
@@ -206,17 +212,19 @@ impl SignedRequest {
     /// # Errors
     /// As [`SignedRequest::verify`].
     pub fn verify_with(self, key: &SigningKey) -> Result<Verified, S3Error> {
-        let string_to_sign = self.string_to_sign();
-        if !key.verifies(string_to_sign.as_bytes(), &self.signature) {
-            return Err(self.mismatch(&string_to_sign));
+        let is_signed = |canonical: &CanonicalRequest| {
+            key.verifies(self.string_to_sign(canonical).as_bytes(), &self.signature)
+        };
+        if !std::iter::once(&self.canonical).chain(&self.alternative).any(is_signed) {
+            return Err(self.mismatch(&self.string_to_sign(&self.canonical)));
         }
         let signer = || ChunkSigner::new(key.clone(), self.time, &self.scope, self.signature.clone());
         let payload = self.payload.with_signer(signer);
         Ok(Verified { access_key: self.access_key, payload })
     }
 
-    fn string_to_sign(&self) -> String {
-        signing::string_to_sign("AWS4-HMAC-SHA256", self.time, &self.scope, &[&self.canonical.sha256_hex()])
+    fn string_to_sign(&self, canonical: &CanonicalRequest) -> String {
+        signing::string_to_sign("AWS4-HMAC-SHA256", self.time, &self.scope, &[&canonical.sha256_hex()])
     }
 
     fn mismatch(&self, string_to_sign: &str) -> S3Error {

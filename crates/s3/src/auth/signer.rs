@@ -61,7 +61,11 @@ impl Signer {
             payload: ClaimedPayload::parse(payload)?,
             unsigned_parameter: None,
         };
-        let canonical = CanonicalRequest::new(head, &Query::parse(head.query)?, &claim);
+        let canonical = CanonicalRequest::new(
+            head,
+            &Query::parse(head.query)?.canonical(claim.unsigned_parameter),
+            &claim,
+        );
         let text = string_to_sign("AWS4-HMAC-SHA256", claim.time, &self.scope, &[&canonical.sha256_hex()]);
         Ok(format!(
             "AWS4-HMAC-SHA256 Credential={}/{}, SignedHeaders={}, Signature={}",

@@ -8,6 +8,7 @@
 use super::{Payload, SignaturePlace, Verified, date, presigned, several_mechanisms, spaced_hex};
 use crate::encoding::{Plus, decode};
 use crate::error::{ErrorCode, S3Error};
+use crate::request::feed::EVENTS;
 use crate::request::headers::latin1;
 use crate::request::hoisted::{effective_headers, is_hoistable};
 use crate::request::query::Query;
@@ -229,6 +230,13 @@ fn require_signed(
         && matches!(hosting.resolve(head), Ok(Resource::Bucket(_)))
     {
         return refuse("metadata=true in a presigned URL");
+    }
+    // Or the changes that follow.
+    if query.has("AWSAccessKeyId")
+        && query.has(EVENTS)
+        && matches!(hosting.resolve(head), Ok(Resource::Bucket(_)))
+    {
+        return refuse("events in a presigned URL");
     }
     // These operations take their arguments in parameters that no client of this version signs.
     let has_arguments = is_control(head)

@@ -296,10 +296,11 @@ fn a_url_does_not_delete_a_bucket() {
 
 // s3-rules 38
 #[test]
-fn a_url_for_a_list_does_not_reveal_metadata() {
+fn a_url_for_a_list_reveals_neither_metadata_nor_events() {
     let host = [("host", "bucket.s3.amazonaws.com")];
     for (target, headers, resource) in [
         ("/bucket?list-type=2&metadata=true", &[][..], "/bucket"),
+        ("/bucket?events=s3%3AObjectCreated%3A%2A", &[], "/bucket"),
         ("/bucket?versions&%6Detadata=tru%65", &[], "/bucket?versions"),
         ("/?list-type=2&metadata=true", &host, "/bucket/"),
     ] {

@@ -42,7 +42,7 @@ pub enum MinioRequest {
     Health(HealthCheck),
     /// A call of the admin API, unless [`BUCKET`] exists, and its refusal.
     Admin(S3Error),
-    /// A subscription to events, and its refusal.
+    /// A subscription to the events of all buckets, and its refusal.
     Listen(S3Error),
 }
 
@@ -63,7 +63,7 @@ impl MinioRequest {
     /// `None` for every request of S3.
     pub fn of(head: &RequestHead<'_>, hosting: &Hosting) -> Option<MinioRequest> {
         if is_listen(head, hosting) {
-            let message = "Esker does not stream events. Use `esker diff` to list what has changed.";
+            let message = "Esker streams the events of one bucket at a time. Use `mc watch ALIAS/BUCKET`, or `esker diff` for earlier changes.";
             return Some(MinioRequest::Listen(S3Error::message(ErrorCode::NotImplemented, message)));
         }
         let route = head.path.strip_prefix("/minio/").filter(|_| hosting.bucket_of(head.host).is_none())?;
@@ -78,7 +78,7 @@ impl MinioRequest {
 fn is_listen(head: &RequestHead<'_>, hosting: &Hosting) -> bool {
     *head.method == Method::GET
         && head.query.split('&').any(|pair| pair.split('=').next() == Some("events"))
-        && matches!(hosting.resolve(head), Ok(Resource::Service | Resource::Bucket(_)))
+        && matches!(hosting.resolve(head), Ok(Resource::Service))
 }
 
 fn health_check(head: &RequestHead<'_>, check: &str) -> Option<HealthCheck> {
@@ -159,7 +159,8 @@ mod tests {
             (Method::PUT, "s3.test", "/minio/health/live"),
             (Method::GET, "s3.test", "/minio/health/live?X-Amz-Signature=0"),
             (Method::GET, "s3.test", "/minio/health/other"),
-            (Method::GET, "s3.test", "/bucket?prefix=events"),
+            (Method::GET, "s3.test", "/?prefix=events"),
+            (Method::GET, "bucket.s3.test", "/?events=1"),
             (Method::GET, "s3.test", "/bucket/key?events=1"),
         ] {
             assert_eq!(recognized(&method, host, target), None, "{method} {host} {target}");

@@ -7,6 +7,7 @@ mod control;
 mod copy;
 pub mod copy_source;
 pub mod encryption;
+pub(crate) mod feed;
 mod form;
 pub(crate) mod headers;
 pub mod hoisted;

@@ -15,7 +15,7 @@ use crate::request::operation::{
 use crate::request::query::Query;
 use crate::request::target::{Hosting, RequestHead, Resource};
 use crate::request::{
-    attributes, conditions, control, copy, list_inputs, minio, multipart, object, subresource, undo,
+    attributes, conditions, control, copy, feed, list_inputs, minio, multipart, object, subresource, undo,
     unsupported, view,
 };
 use esker_types::{BucketName, Moment, ObjectKey};
@@ -98,9 +98,11 @@ fn in_bucket(method: &Method, bucket: BucketName, parts: HeadParts<'_>) -> Resul
     let implemented: &[&str] = match *method {
         Method::GET => &[
             "acl",
+            "esker-changes",
             "esker-diff",
             "esker-history",
             "esker-jobs",
+            "esker-readers",
             "esker-timeline",
             "location",
             "versioning",
@@ -108,7 +110,7 @@ fn in_bucket(method: &Method, bucket: BucketName, parts: HeadParts<'_>) -> Resul
             "uploads",
         ],
         Method::PUT => &["acl", "lifecycle", "versioning"],
-        Method::POST => &["delete", "esker-history", "esker-jobs", "esker-undo"],
+        Method::POST => &["delete", "esker-history", "esker-jobs", "esker-readers", "esker-undo"],
         _ => &[],
     };
     let configuration = |name: &str| ConfigurationOperation::find(method.as_str(), name, query);
@@ -126,6 +128,11 @@ fn in_bucket(method: &Method, bucket: BucketName, parts: HeadParts<'_>) -> Resul
         ("GET", Some("versioning")) => Operation::GetBucketVersioning(GetBucketVersioning { bucket }),
         (method, Some(name)) if undo::SUBRESOURCES.contains(&name) => {
             undo::parse(method, name, bucket, query)?
+        }
+        ("GET", Some("esker-changes")) => Operation::ListChanges(feed::changes(bucket, query)?),
+        (method, Some("esker-readers")) => Operation::FeedReaders(feed::readers(method, bucket, query)?),
+        ("GET", None) if query.has(feed::EVENTS) => {
+            Operation::ListenBucketNotification(feed::listen(bucket, query)?)
         }
         ("GET", Some("versions")) => {
             Operation::ListObjectVersions(list_inputs::list_object_versions(bucket, query)?)

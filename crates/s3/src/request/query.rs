@@ -51,13 +51,22 @@ impl Query {
 
     /// The canonical query of a signature: encoded, sorted, all parameters but `except` (s3-rules 33).
     pub(crate) fn canonical(&self, except: Option<&str>) -> String {
+        self.canonical_in(except, <[(String, String)]>::sort)
+    }
+
+    /// The same as MinIO's Go client signs it: the values of a repeated name stay in the order sent.
+    pub(crate) fn canonical_by_name(&self, except: Option<&str>) -> String {
+        self.canonical_in(except, |pairs| pairs.sort_by(|a, b| a.0.cmp(&b.0)))
+    }
+
+    fn canonical_in(&self, except: Option<&str>, sort: fn(&mut [(String, String)])) -> String {
         let mut encoded: Vec<(String, String)> = self
             .pairs
             .iter()
             .filter(|(name, _)| Some(name.as_str()) != except)
             .map(|(name, value)| (encode(name), encode(value)))
             .collect();
-        encoded.sort();
+        sort(&mut encoded);
         let pairs: Vec<String> = encoded.iter().map(|(name, value)| format!("{name}={value}")).collect();
         pairs.join("&")
     }

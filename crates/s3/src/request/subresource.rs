@@ -5,7 +5,7 @@ use crate::request::query::Query;
 
 /// Every sub-resource and operation-selecting parameter of S3, and ours. A request that has one is never taken for
 /// the plain operation: a PUT of `?acl` must not overwrite the object (s3-rules 33).
-pub(crate) const KNOWN: [&str; 51] = [
+pub(crate) const KNOWN: [&str; 53] = [
     "abac",
     "accelerate",
     "acl",
@@ -16,10 +16,12 @@ pub(crate) const KNOWN: [&str; 51] = [
     "default-storage-class",
     "delete",
     "encryption",
+    "esker-changes",
     "esker-diff",
     "esker-history",
     "esker-jobs",
     "esker-quota",
+    "esker-readers",
     "esker-timeline",
     "esker-undo",
     "esker-usage",

@@ -138,7 +138,7 @@ fn either(query: &Query, name: &str, [yes, no]: [&str; 2]) -> Result<Option<bool
     }
 }
 
-fn number<T: FromStr + PartialOrd + Display>(
+pub(super) fn number<T: FromStr + PartialOrd + Display>(
     query: &Query,
     name: &str,
     range: &RangeInclusive<T>,
@@ -155,6 +155,6 @@ fn required(query: &Query, name: &str) -> Result<Moment, S3Error> {
     parse_moment(query.get(name).ok_or_else(|| missing(name))?)
 }
 
-fn missing(name: &str) -> S3Error {
+pub(super) fn missing(name: &str) -> S3Error {
     S3Error::message(ErrorCode::InvalidArgument, format!("The parameter {name} is missing"))
 }

@@ -76,6 +76,13 @@ pub(super) fn of_request(
     if operation.facts().bucket.is_none() {
         return Ok(None);
     }
+    if matches!(
+        operation,
+        Operation::ListChanges(_) | Operation::FeedReaders(_) | Operation::ListenBucketNotification(_)
+    ) {
+        let message = "A view of the past has no change feed. Name the bucket itself.";
+        return Err(S3Error::message(ErrorCode::InvalidRequest, message));
+    }
     if matches!(*method, Method::GET | Method::HEAD) {
         return Ok(Some(moment));
     }

@@ -83,6 +83,7 @@ pub struct RequestBuilder {
     payload: Option<String>,
     keys: Keys,
     service: Service,
+    sorts_query: bool,
 }
 
 impl RequestBuilder {
@@ -104,6 +105,7 @@ impl RequestBuilder {
             payload: None,
             keys: Keys::root(),
             service: Service::S3,
+            sorts_query: true,
         }
     }
 
@@ -126,6 +128,12 @@ impl RequestBuilder {
     /// Who signs, if it is not root.
     pub fn signed_by(mut self, keys: &Keys) -> RequestBuilder {
         self.keys = keys.clone();
+        self
+    }
+
+    /// Signs the parameters in the order given, as `mc` does with the values of one name.
+    pub fn signed_unsorted(mut self) -> RequestBuilder {
+        self.sorts_query = false;
         self
     }
 
@@ -170,7 +178,9 @@ impl RequestBuilder {
     fn authorization(&self, headers: &[(String, String)], date: &str, payload: &str) -> String {
         let mut query: Vec<(String, String)> =
             self.query.iter().map(|(name, value)| (name.clone(), value.clone())).collect();
-        query.sort();
+        if self.sorts_query {
+            query.sort();
+        }
         let query: Vec<String> = query.iter().map(|(name, value)| format!("{name}={value}")).collect();
         let mut signed: Vec<(String, String)> = headers
             .iter()
@@ -281,6 +291,22 @@ impl Connection {
         }
         let body = self.buffer.drain(..length).collect();
         Some(Reply { status, headers, body })
+    }
+
+    /// Reads the next chunk of a chunked body; the last is empty. `None` if the connection ends first.
+    pub async fn chunk(&mut self) -> Option<Vec<u8>> {
+        loop {
+            if let Some(at) = self.buffer.windows(2).position(|window| window == b"\r\n") {
+                let length = std::str::from_utf8(&self.buffer[..at]).unwrap();
+                let end = at + 2 + usize::from_str_radix(length, 16).unwrap();
+                if self.buffer.len() >= end + 2 {
+                    let chunk = self.buffer[at + 2..end].to_vec();
+                    self.buffer.drain(..end + 2);
+                    return Some(chunk);
+                }
+            }
+            self.more().await?;
+        }
     }
 
     /// Reads until the server closes and returns what came.

@@ -40,6 +40,8 @@ pub struct FakeMetadata {
     /// Whether anybody answers, and how many questions came meanwhile.
     reached: watch::Sender<bool>,
     questions: AtomicUsize,
+    /// Changes with each query that asks to wait for a change.
+    polls: watch::Sender<()>,
     /// Applied right before a client's object is read.
     before_read: Mutex<Option<CommandBody>>,
     /// Proposals wait while it is locked; questions don't.
@@ -55,6 +57,7 @@ impl FakeMetadata {
             applied: watch::Sender::new(Vec::new()),
             reached: watch::Sender::new(true),
             questions: AtomicUsize::new(0),
+            polls: watch::Sender::new(()),
             proposals: tokio::sync::Mutex::default(),
             before_read: Mutex::default(),
         })
@@ -90,6 +93,11 @@ impl FakeMetadata {
     /// The questions of clients so far: all but those of a gateway that looks for jobs, or whether it is still cut off.
     pub fn questions(&self) -> usize {
         self.questions.load(Ordering::Relaxed)
+    }
+
+    /// Waits for the next query of a long poll or a watch. They are not held here, so they come every few milliseconds.
+    pub async fn until_polled(&self) {
+        self.polls.subscribe().changed().await.unwrap();
     }
 
     async fn reached(&self) {
@@ -173,6 +181,9 @@ impl Metadata for FakeMetadata {
                 | Query::ListDueBatchJobs(_)
         );
         self.questions.fetch_add(usize::from(!is_upkeep), Ordering::Relaxed);
+        if query.awaited_row().is_some() {
+            self.polls.send_replace(());
+        }
         self.reached().await;
         if matches!(query, Query::GetVersion(GetVersion { detail: Detail::Manifest, .. }))
             && let Some(body) = self.before_read.lock().unwrap().take()

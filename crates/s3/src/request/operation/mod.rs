@@ -8,6 +8,7 @@ mod buckets;
 mod configurations;
 mod control;
 mod facts;
+mod feed;
 mod lists;
 mod multipart;
 mod object_lock;
@@ -19,6 +20,7 @@ pub use buckets::*;
 pub use configurations::{BucketConfiguration, ConfigurationOperation};
 pub use control::{AccountBlock, BlockAction, ResourceTags, TagsChange};
 pub use facts::Facts;
+pub use feed::{FeedReaders, ListChanges, ListenBucketNotification, ReaderAction};
 pub use lists::*;
 pub use multipart::*;
 pub use object_lock::{LockAction, ObjectLock};
@@ -76,4 +78,7 @@ pub enum Operation {
     PutBucketHistory(PutBucketHistory),
     UndoJobs(UndoJobs),
     UndoBucket(UndoBucket),
+    ListChanges(ListChanges),
+    FeedReaders(FeedReaders),
+    ListenBucketNotification(ListenBucketNotification),
 }
