@@ -108,6 +108,8 @@ enum Note {
     Shard,
     /// By row, which is also the note's value: the job stays only for the rest of the log.
     Job,
+    /// By bucket id: its feed is broken.
+    Feed,
 }
 
 impl Note {
@@ -125,6 +127,7 @@ pub struct Repair<'a> {
     rules: &'a Rules,
     report: &'a mut dyn FnMut(Finding),
     group: GroupRecord,
+    lacks_changes: bool,
 }
 
 impl<'a> Repair<'a> {
@@ -135,7 +138,7 @@ impl<'a> Repair<'a> {
         rules: &'a Rules,
         report: &'a mut dyn FnMut(Finding),
     ) -> Repair<'a> {
-        Repair { rows, damage, rules, report, group: GroupRecord::default() }
+        Repair { rows, damage, rules, report, group: GroupRecord::default(), lacks_changes: false }
     }
 
     /// Makes the rows such that commands can be applied to them.
@@ -176,6 +179,7 @@ impl<'a> Repair<'a> {
     pub fn finish(mut self) -> Result<(), RowsError> {
         self.group = load(self.rows, &keys::group())?.unwrap_or_default();
         self.settle_imports()?;
+        self.settle_feeds()?;
         self.note_coded_blobs()?;
         self.restore_manifests()?;
         self.repair_data()?;

@@ -141,6 +141,9 @@ pub fn recover(
             repair.rows().flush().map_err(io::Error::other)?;
         }
     }
+    if recovery.may_lack_changes() {
+        repair.note_lost_changes();
+    }
     repair.finish().map_err(io::Error::other)?;
     Ok(recovery)
 }

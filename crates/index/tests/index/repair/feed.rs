@@ -6,7 +6,7 @@ use crate::support::feed::{follow, read, status, tag};
 use crate::support::import::{created, listed, name};
 use crate::support::requests::{BUCKET, put, set_versioning};
 use crate::support::rows::Group;
-use esker_index::command::NewData;
+use esker_index::command::{LeaseFeed, NewData};
 use esker_index::keys::RowKind;
 use esker_index::query::PositionError;
 use esker_index::records::ReaderState;
@@ -65,11 +65,22 @@ fn a_feed_outlasts_damage_that_leaves_its_bucket_as_it_was() {
 fn the_rest_of_the_log_gives_the_same_version_ids_after_the_feed_was_closed() {
     let [intact, damaged] = [Vec::new(), vec![under(RowKind::Change.tag())]].map(|ranges| {
         let (mut group, _) = followed();
-        let log = vec![tag("b").into(), put("c", NewData::Empty).into()];
-        assert_eq!(recover(&mut group, ranges, LostCommits::None, log).0, [None, None]);
+        // The lease reopens the feed, but only until the log ends.
+        let lease = LeaseFeed { bucket: BUCKET, seconds: 60 };
+        let log = vec![tag("b").into(), lease.into(), put("c", NewData::Empty).into()];
+        assert_eq!(recover(&mut group, ranges, LostCommits::None, log).0, [None, None, None]);
         group
     });
     assert!(status(&intact).is_open && !status(&damaged).is_open);
     assert_eq!(listed(&damaged), listed(&intact));
     assert_eq!(listed(&damaged).last().map(|entry| entry.sequence), Some(Sequence(6)));
+}
+
+// changes 2
+#[test]
+fn readers_expire_if_changes_that_they_may_have_seen_are_missing_from_the_log() {
+    let (mut group, _) = followed();
+    let (_, findings) = recover(&mut group, Vec::new(), LostCommits::Latest, Vec::new());
+    assert!(findings.contains(&Finding::Feed(name())), "{findings:?}");
+    assert_eq!(status(&group).readers[0].record.state, ReaderState::Expired);
 }

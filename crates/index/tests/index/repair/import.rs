@@ -129,6 +129,9 @@ pub(super) fn recover(
         repair.open_bucket_for(&command).expect("the rows are readable");
         refusals.push(esker_index::apply(repair.rows(), group.id, &command).expect("the rows take it").err());
     }
+    if commits != LostCommits::None {
+        repair.note_lost_changes();
+    }
     repair.finish().expect("the repair finishes");
     assert_eq!(invariants::check(&rows.0), Ok(()));
     group.rows = rows.0;
