@@ -4,6 +4,7 @@ use super::position;
 use crate::ops::OpContext;
 use crate::ops::undo::reply;
 use crate::reply::Reply;
+use esker_access::Principal;
 use esker_client::api::feed::{Feed, Reader};
 use esker_index::command::ReaderChange;
 use esker_index::query::{FeedStatus, ReaderStatus};
@@ -14,7 +15,11 @@ use esker_s3::{ErrorCode, S3Error};
 use esker_types::Timestamp;
 
 pub(in crate::ops) async fn run(cx: OpContext<'_>, input: &FeedReaders) -> Result<Reply, S3Error> {
-    let id = cx.allowed.author().ok_or(ErrorCode::AccessDenied)?;
+    let id = match cx.allowed.principal() {
+        // SDKs give each session another name, and a consumer must find its reader after a restart.
+        Principal::Session(session) => session.role_id.to_string(),
+        _ => cx.allowed.author().ok_or(ErrorCode::AccessDenied)?,
+    };
     let caller = ReaderCaller { id, may_change_others: cx.allowed.manages_readers() };
     if let Some((name, change)) = reader_change(&input.action)? {
         cx.core.change_reader(&input.bucket, name, &caller, change).await?;
