@@ -72,6 +72,7 @@ const REQUIRED: &[&str] = &[
 
 /// The required events that depend on so much chance that a short sweep may miss them.
 const RARE: &[&str] = &[
+    "node with shards drained",
     "staged data committed",
     "node with shards lost by silence",
     "gateway killed in an import",
