@@ -48,5 +48,5 @@ pub(crate) fn run(workspace: &Workspace, driver: &Path, args: &FuzzArgs) -> Resu
     if let Some(target) = &args.target {
         driver.args(["--target", target]);
     }
-    run_command(&mut crate::process::niced(&driver))
+    run_command(&mut driver)
 }

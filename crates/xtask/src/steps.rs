@@ -25,8 +25,7 @@ const WAITING_FAULTS: [&str; 2] = ["abandoned::", "backup_bucket::a_backup_to_a_
 
 /// Steps that only compute, and don't depend on the clock. They run at the lowest priority beside the steps that follow them,
 /// which leave the processors idle whenever they wait for a timeout.
-pub(crate) const BACKGROUND: [&str; 4] =
-    ["fuzzing, briefly", "simulation", "tests of pure crates", "documentation"];
+pub(crate) const BACKGROUND: [&str; 3] = ["simulation", "tests of pure crates", "documentation"];
 
 /// The packages whose tests only compute.
 const PURE: [&str; 10] = [
