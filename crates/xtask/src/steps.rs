@@ -86,7 +86,7 @@ pub(crate) const STEPS: &[Step] = &[
     Step { name: "fuzzing, briefly", budget: 50, run: fuzzing },
     Step { name: "simulation", budget: 600, run: simulation },
     Step { name: "tests of pure crates", budget: 2400, run: pure_tests },
-    Step { name: "documentation", budget: 600, run: documentation },
+    Step { name: "documentation", budget: 900, run: documentation },
     Step { name: "end to end: long waits", budget: 600, run: end_to_end_waits },
     Step { name: "end to end: one node", budget: 600, run: end_to_end_scenarios },
     Step { name: "end to end: clusters", budget: 900, run: end_to_end_clusters },
