@@ -19,7 +19,11 @@ pub(super) fn check(repo: &Repo) -> Vec<Finding> {
     for file in pure {
         for (number, line) in file.lines() {
             let code = line.split("//").next().unwrap_or_default();
-            if [".await", "async fn", "async move", "async {"].iter().any(|text| code.contains(text)) {
+            let has_await = code
+                .split(".await")
+                .skip(1)
+                .any(|rest| !rest.starts_with(|c: char| c.is_alphanumeric() || c == '_'));
+            if has_await || ["async fn", "async move", "async {"].iter().any(|text| code.contains(text)) {
                 findings.push(file.finding(number, "asynchronous code in a pure crate"));
             }
         }
@@ -34,7 +38,7 @@ mod tests {
 
     #[test]
     fn asynchronous_code_is_found_in_pure_crates_only() {
-        let text = "// nobody may .await\nasync fn a() {\n    b().await;\n}\n";
+        let text = "// nobody may .await\nasync fn a() {\n    b().await;\n    c.awaits;\n}\n";
         assert_eq!(lines(&check(&repo_of("crates/index/src/x.rs", text))), [2, 3]);
         assert!(check(&repo_of("crates/rpc/src/x.rs", text)).is_empty());
     }
