@@ -238,3 +238,16 @@ groups:
         annotations:
           summary: "Readers of change feeds of {{ $labels.job }} have expired: {{ $value }}"
           description: "They have missed changes. The leader's log names them. Run `esker reader skip` and have their programs list the bucket again, or `esker reader remove`."
+      - alert: EskerDeliveryFailing
+        expr: max by (job) (esker_delivery_jobs{state="failing"}) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Deliveries of events of {{ $labels.job }} are failing: {{ $value }}"
+          description: "Their events wait, and are retried. `esker target list` shows the errors. Repair the target, or drop an event that it refuses with `esker target skip`."
+      - alert: EskerDeliveryGap
+        expr: sum by (job) (increase(esker_delivery_gaps_total[1h])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "A target of {{ $labels.job }} has missed events"
+          description: "A delivery expired, or its backlog was skipped, and its target was sent esker:Gap. Have the target's program list the bucket again."

@@ -747,3 +747,42 @@ tests:
       - eval_time: 40m
         alertname: EskerReaderExpired
         exp_alerts: []
+  - name: "EskerDeliveryFailing: two deliveries fail for half an hour, across a change of the leader"
+    interval: 1m
+    input_series:
+      - {series: 'esker_delivery_jobs{job="esker", instance="a:9001", state="paused"}', values: "3x60"}
+      - {series: 'esker_delivery_jobs{job="esker", instance="a:9001", state="failing"}', values: "0x9 2x9 0x40"}
+      - {series: 'esker_delivery_jobs{job="esker", instance="b:9001", state="failing"}', values: "0x19 2x19 0x20"}
+    alert_rule_test:
+      - eval_time: 24m
+        alertname: EskerDeliveryFailing
+        exp_alerts: []
+      - eval_time: 26m
+        alertname: EskerDeliveryFailing
+        exp_alerts:
+          - exp_labels: {job: esker, severity: warning}
+            exp_annotations:
+              summary: "Deliveries of events of esker are failing: 2"
+              description: "Their events wait, and are retried. `esker target list` shows the errors. Repair the target, or drop an event that it refuses with `esker target skip`."
+      - eval_time: 45m
+        alertname: EskerDeliveryFailing
+        exp_alerts: []
+  - name: "EskerDeliveryGap: one gap is reported for an hour"
+    interval: 1m
+    input_series:
+      - {series: 'esker_delivery_gaps_total{job="esker", instance="a:9001"}', values: "0x9 1x80"}
+      - {series: 'esker_delivery_gaps_total{job="esker", instance="b:9001"}', values: "0x90"}
+    alert_rule_test:
+      - eval_time: 5m
+        alertname: EskerDeliveryGap
+        exp_alerts: []
+      - eval_time: 20m
+        alertname: EskerDeliveryGap
+        exp_alerts:
+          - exp_labels: {job: esker, severity: warning}
+            exp_annotations:
+              summary: "A target of esker has missed events"
+              description: "A delivery expired, or its backlog was skipped, and its target was sent esker:Gap. Have the target's program list the bucket again."
+      - eval_time: 80m
+        alertname: EskerDeliveryGap
+        exp_alerts: []

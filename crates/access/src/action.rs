@@ -71,12 +71,16 @@ actions! {
         UpdateRole UpdateRoleDescription UpdateUser
     }
     "sts" { AssumeRole AssumeRoleWithWebIdentity GetCallerIdentity GetFederationToken GetSessionToken SetSourceIdentity TagSession }
+    "sqs" {
+        ChangeMessageVisibility CreateQueue DeleteMessage DeleteQueue GetQueueAttributes GetQueueUrl ListQueues PurgeQueue
+        ReceiveMessage SendMessage SetQueueAttributes
+    }
     "esker" {
         ActivateEncryptionKey EncryptBucket ListEncryptionKeys RewrapEnvelopes
         RecoverAccount ImportAccessKey
         GetAccountQuota PutAccountQuota
         ListPermittedBuckets
-        FollowBucket ManageReaders
+        FollowBucket ManageReaders ManageTargets
         AddNode ChangeSettings CreateAccount DeleteAccount DrainNode FinishUpgrade GetStatus ListAccounts ListRootKeys
         PutBucketQuota RemoveNode ReplaceIdentityKey ReplaceNode ResetRootKeys RetireRootKey UndrainNode UpdateAccount
         UpgradeCluster CreateBackup AcceptDataLoss VerifyData Import
@@ -133,7 +137,7 @@ pub(crate) enum Scope {
 }
 
 impl Action {
-    /// What it is decided on; `None` if it is about identities or the cluster.
+    /// What it is decided on; `None` if it is about identities, queues or the cluster.
     pub(crate) fn scope(self) -> Option<Scope> {
         if matches!(self, Action::PutBucketQuota | Action::FollowBucket | Action::ManageReaders) {
             return Some(Scope::Bucket);

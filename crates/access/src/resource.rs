@@ -37,6 +37,15 @@ pub enum Resource<'a> {
         /// The name that the issuer chose.
         name: &'a str,
     },
+    /// A target of notifications: a built-in queue, or an external address.
+    Queue {
+        /// The server's region.
+        region: &'a str,
+        /// Its account.
+        account: AccountId,
+        /// Its name; `*` for the list of queues.
+        name: &'a str,
+    },
 }
 
 impl fmt::Display for Resource<'_> {
@@ -51,6 +60,7 @@ impl fmt::Display for Resource<'_> {
             Resource::FederatedUser { account, name } => {
                 write!(f, "arn:aws:sts::{account}:federated-user/{name}")
             }
+            Resource::Queue { region, account, name } => write!(f, "arn:aws:sqs:{region}:{account}:{name}"),
         }
     }
 }

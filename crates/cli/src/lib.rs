@@ -20,6 +20,7 @@ mod location;
 mod prefix_matches;
 mod readers;
 mod report;
+mod targets;
 pub mod terminal;
 mod undo;
 mod usage;
@@ -76,6 +77,9 @@ pub enum Command {
     /// Adds, lists, skips and removes the readers for which a bucket keeps its changes
     #[command(after_help = readers::HELP)]
     Reader(Box<Group<readers::ReaderCommand>>),
+    /// Adds, lists, tests and removes the webhooks and brokers to which buckets send events
+    #[command(after_help = targets::HELP)]
+    Target(Box<Group<targets::TargetCommand>>),
     /// Shows how much buckets and their folders hold
     #[command(after_help = "Examples:\n  esker usage\n  esker usage photos\n  esker usage photos/20 --json")]
     Usage(Box<Invocation<usage::Usage>>),
@@ -113,6 +117,7 @@ impl Command {
             Command::Lifecycle(given) => finish(given.dispatch(host, lifecycle::run)),
             Command::Import(given) => finish(given.dispatch(host, import::run)),
             Command::Reader(given) => finish(given.dispatch(host, readers::run)),
+            Command::Target(given) => finish(given.dispatch(host, targets::run)),
             Command::Changes(given) => finish(given.run(host, changes::run)),
             Command::Diff(given) => finish(given.run(host, undo::run_diff)),
             Command::Undo(given) => finish(given.run(host, undo::run_undo)),

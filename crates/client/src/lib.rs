@@ -34,6 +34,7 @@ pub use endpoint::Endpoint;
 pub use error::{Error, Refusal};
 pub use http::{Method, StatusCode};
 pub use list::{Cursor, Entry, EntryKind, ListKind, Listing, Page, Pages};
+pub use network::Network;
 pub use profile::{Overrides, Target};
 pub use proxy::Proxies;
 pub use request::Request;

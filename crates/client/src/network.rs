@@ -27,13 +27,15 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 const POOL_IDLE_TIMEOUT: Duration = Duration::from_secs(15);
 const POOL_IDLE_MAX: usize = 64;
 
-pub(crate) struct Network {
+/// Pooled connections to any server. Use it without a [`Client`](crate::Client) only for servers that are not S3.
+pub struct Network {
     pool: Client<Connector, Body>,
     proxies: Proxies,
 }
 
 impl Network {
-    pub(crate) fn new(tls: Option<ClientTls>, proxies: Proxies) -> Network {
+    /// An empty pool. Without `tls`, HTTPS fails.
+    pub fn new(tls: Option<ClientTls>, proxies: Proxies) -> Network {
         let pool = Client::builder(TokioExecutor::new())
             .pool_timer(TokioTimer::new())
             .pool_idle_timeout(POOL_IDLE_TIMEOUT)

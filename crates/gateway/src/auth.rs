@@ -205,7 +205,7 @@ impl Authenticator {
         (1..pairs).find_map(|turn| attempt(turn).ok()).ok_or(refusal)
     }
 
-    /// Verifies the signature of a call of IAM or STS. `None`: it has none.
+    /// Verifies the signature of a call of IAM, STS or SQS, which must be valid at `sent_at`. `None`: it has none.
     ///
     /// # Errors
     /// As [`Authenticator::authenticate`].
@@ -213,13 +213,14 @@ impl Authenticator {
         &self,
         arrival: Arrival<'_>,
         body: &[u8],
+        sent_at: Timestamp,
     ) -> Result<Option<Authenticated>, S3Error> {
         let (head, now) = (&arrival.request_head(), arrival.at);
         if let Some(actor) = arrival.actor() {
             return self.accept(actor, now).map(Some);
         }
         self.with_each_secret(|turn| {
-            let signed = SignedRequest::parse_call(head, body, now, arrival.core.settings.regions())?;
+            let signed = SignedRequest::parse_call(head, body, sent_at, arrival.core.settings.regions())?;
             signed.map(|signed| self.verify(signed, now, turn)).transpose()
         })
     }

@@ -29,10 +29,10 @@ use tokio::time::timeout;
 
 /// Longest form, in bytes.
 const FORM_BYTES_MAX: usize = 1 << 20;
-/// Longest form without a signature. It takes no more memory than the head of a request, so these need not be counted, and
-/// strangers can't take the room of other calls.
-const UNSIGNED_FORM_BYTES_MAX: usize = 64 << 10;
-const UNSIGNED_FORM_TIMEOUT: Duration = Duration::from_secs(10);
+/// Longest form without a signature, and longest call of SQS. It takes no more memory than the head of a request, so these
+/// need not be counted, and strangers can't take the room of other calls.
+const SMALL_BODY_BYTES_MAX: usize = 64 << 10;
+const SMALL_BODY_TIMEOUT: Duration = Duration::from_secs(10);
 /// Most forms that are read at a time, since their signature is checked only when they are there.
 const FORMS_MAX: usize = 64;
 /// Most changes that wait for their turn, each with its form. They are counted apart, so that other calls still have room.
@@ -71,6 +71,39 @@ fn parse_signed(head: &RequestHead<'_>, body: &[u8]) -> Result<Call, ApiError> {
 pub(crate) struct Doors<'a> {
     pub(crate) authenticator: &'a Authenticator,
     pub(crate) throttle: &'a Throttle,
+}
+
+impl Doors<'_> {
+    /// Reads, authenticates and counts a call of another service, whose body is too small to need room.
+    pub(crate) async fn receive_small(
+        self,
+        arrival: Arrival<'_>,
+        body: &mut RequestBody,
+        service: &str,
+    ) -> Result<(Bytes, Authenticated), ApiError> {
+        let core = arrival.core;
+        check_caller(self.authenticator, arrival, &arrival.request_head())
+            .await
+            .map_err(|error| refusal(&error))?;
+        let body = read_small(body).await?;
+        core.identities.refreshed().await.map_err(|error| refusal(&error))?;
+        let signed = self.authenticate(arrival, &body)?.ok_or_else(unsigned)?;
+        request_trace::signed_by(&signed.caller.principal);
+        observer::audited(|notes| notes.access_key = Some(signed.access_key.clone()));
+        self.count(core, &signed, service).map_err(|error| refusal(&error))?;
+        Ok((body, signed))
+    }
+
+    fn authenticate(self, arrival: Arrival<'_>, body: &[u8]) -> Result<Option<Authenticated>, ApiError> {
+        let signed = self.authenticator.authenticate_call(arrival, body, arrival.at);
+        signed.map_err(|error| refusal(&self.throttle.failed(arrival.address(), error)))
+    }
+
+    /// Counts a call once, however often it is decided.
+    fn count(self, core: &Core, signed: &Authenticated, service: &str) -> Result<(), S3Error> {
+        core.key_uses.note(signed, service);
+        self.throttle.signed(&signed.access_key).map(request_trace::keep)
+    }
 }
 
 /// Answers calls.
@@ -145,18 +178,18 @@ impl Calls {
         let room = self.room.try_acquire().map_err(|_| busy("Too many calls at a time."))?;
         check_caller(authenticator, arrival, &head).await.map_err(|error| refusal(&error))?;
         let body = read(body, FORM_BYTES_MAX).await?;
-        let authenticate = || {
-            let signed = authenticator.authenticate_call(arrival, &body);
-            signed.map_err(|error| refusal(&throttle.failed(arrival.address(), error)))
-        };
+        let authenticate = || doors.authenticate(arrival, &body);
         let directory = core.identities.refreshed().await.map_err(|error| refusal(&error))?;
         let signed = authenticate()?;
         let sender = arrival.sender(signed.as_ref());
         request_trace::signed_by(&sender.caller.principal);
         let call = parse_signed(&head, &body)?;
         if let Some(signed) = &signed {
-            core.key_uses.note(signed, call.service().name());
-            count(throttle, signed, &call).map_err(|error| refusal(&error))?;
+            doors.count(core, signed, call.service().name()).map_err(|error| refusal(&error))?;
+            if call.has_mfa_code() {
+                // By who it is, who can get new temporary keys all the time.
+                throttle.mfa_code(&signed.caller.principal.user_id()).map_err(|error| refusal(&error))?;
+            }
         }
         understood(&call, name);
         if call.action() == Action::AssumeRoleWithWebIdentity {
@@ -274,25 +307,23 @@ fn decide(
 /// Reads the one call that needs no signature.
 async fn read_unsigned(head: &RequestHead<'_>, body: &mut RequestBody) -> Result<Call, ApiError> {
     let is_it = |pair: &[u8]| pair == b"Action=AssumeRoleWithWebIdentity";
-    let body = timeout(UNSIGNED_FORM_TIMEOUT, read(body, UNSIGNED_FORM_BYTES_MAX)).await;
-    match body.ok().and_then(Result::ok).map(|body| parameters(head, &body)) {
+    match read_small(body).await.ok().map(|body| parameters(head, &body)) {
         // A form with another Action besides does not parse.
         Some(form) if form.split(|byte| *byte == b'&').any(is_it) => Call::parse(&form),
-        _ => Err(ApiError::new(
-            ErrorCode::MissingAuthenticationToken,
-            "The call must be signed, in the Authorization header.",
-        )),
+        _ => Err(unsigned()),
     }
 }
 
-/// Counts a call once, however often it is decided.
-fn count(throttle: &Throttle, signed: &Authenticated, call: &Call) -> Result<(), S3Error> {
-    request_trace::keep(throttle.signed(&signed.access_key)?);
-    match call.has_mfa_code() {
-        // By who it is, who can get new temporary keys all the time.
-        true => throttle.mfa_code(&signed.caller.principal.user_id()),
-        false => Ok(()),
-    }
+fn unsigned() -> ApiError {
+    ApiError::new(
+        ErrorCode::MissingAuthenticationToken,
+        "The call must be signed, in the Authorization header.",
+    )
+}
+
+async fn read_small(body: &mut RequestBody) -> Result<Bytes, ApiError> {
+    let late = |_| ApiError::new(ErrorCode::ValidationError, "The call's body did not arrive in time.");
+    timeout(SMALL_BODY_TIMEOUT, read(body, SMALL_BODY_BYTES_MAX)).await.map_err(late)?
 }
 
 async fn read(body: &mut RequestBody, bytes_max: usize) -> Result<Bytes, ApiError> {
@@ -313,8 +344,8 @@ fn entropy(core: &Core) -> Entropy {
     Entropy(bytes)
 }
 
-/// What a client of IAM or STS is told of an error that S3 has another name for.
-fn refusal(error: &S3Error) -> ApiError {
+/// What a client of IAM, STS or SQS is told of an error that S3 has another name for.
+pub(crate) fn refusal(error: &S3Error) -> ApiError {
     let code = match error.code {
         S3ErrorCode::InvalidAccessKeyId | S3ErrorCode::InvalidToken => ErrorCode::InvalidClientTokenId,
         S3ErrorCode::SignatureDoesNotMatch | S3ErrorCode::RequestTimeTooSkewed => {

@@ -7,6 +7,7 @@ use crate::core::Core;
 use crate::net::Peer;
 use crate::request_trace;
 use crate::throttle::Permit;
+use esker_access::Principal;
 use esker_objects::authorize::{Allowed, Knowledge, Scheme};
 use esker_s3::request::{Operation, Request};
 use esker_s3::{ErrorCode, S3Error};
@@ -19,6 +20,17 @@ use std::sync::Arc;
 pub(crate) struct Admission<'a> {
     pub(crate) authenticator: &'a Arc<Authenticator>,
     pub(crate) arrival: Arrival<'a>,
+}
+
+/// Counts the request that is worked on as a waiting one, until the places are dropped.
+///
+/// # Errors
+/// `SlowDown` if too many are waiting.
+pub(crate) fn take_places(core: &Core, principal: &Principal) -> Result<[Option<Permit>; 2], S3Error> {
+    let arn = principal.lasting_arn();
+    let places = core.throttle.follow(arn.as_deref(), core.settings.limits.followers_max)?;
+    request_trace::waits();
+    Ok(places)
 }
 
 /// A waiting request. It holds one of the gateway's places for those until it is dropped.
@@ -47,9 +59,7 @@ impl Follower {
         operation: Operation,
     ) -> Result<Follower, S3Error> {
         let Admission { authenticator, arrival } = admission;
-        let arn = allowed.principal().lasting_arn();
-        let places = core.throttle.follow(arn.as_deref(), core.settings.limits.followers_max)?;
-        request_trace::waits();
+        let places = take_places(core, allowed.principal())?;
         Ok(Follower {
             core: Arc::clone(core),
             authenticator: Arc::clone(authenticator),

@@ -30,6 +30,7 @@ mod request_body;
 mod request_trace;
 mod service;
 mod settings;
+mod sqs;
 mod starting;
 mod telemetry;
 mod throttle;

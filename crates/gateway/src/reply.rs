@@ -120,6 +120,11 @@ pub(crate) fn json(status: StatusCode, json: impl Into<Bytes>) -> Reply {
     reply
 }
 
+/// A reply of this status in the JSON protocol of AWS.
+pub(crate) fn amz_json(status: StatusCode, json: String) -> Reply {
+    full(status, "application/x-amz-json-1.0", json)
+}
+
 /// 200 with metrics as Prometheus reads them.
 pub(crate) fn metrics_text(text: impl Into<Bytes>) -> Reply {
     full(StatusCode::OK, "text/plain; version=0.0.4; charset=utf-8", text)

@@ -26,6 +26,8 @@ pub(crate) enum Purpose {
     Cookie,
     /// The keys of an import's source, in its job's row.
     SourceKeys,
+    /// The credentials of a webhook or a broker, in its target's row.
+    TargetSecret,
 }
 
 impl Purpose {
@@ -36,6 +38,7 @@ impl Purpose {
             Purpose::Device => b"esker/mfa-device/1",
             Purpose::RootKey => b"esker/root-key/1",
             Purpose::Cookie => b"esker/cookie/1",
+            Purpose::TargetSecret => b"esker/target-secret/1",
             Purpose::SourceKeys => b"esker/source-keys/1",
         }
     }
@@ -84,6 +87,16 @@ impl IdentityKey {
     /// Opens what [`seal_source_keys`](Self::seal_source_keys) made.
     pub fn open_source_keys(&self, source: &str, sealed: &[u8]) -> Option<Vec<u8>> {
         self.open(Purpose::SourceKeys, source, sealed)
+    }
+
+    /// Seals a target's secret with a random salt. It opens only for the same URL.
+    pub fn seal_target_secret(&self, url: &str, salt: [u8; 16], secret: &[u8]) -> Option<Vec<u8>> {
+        self.seal(Purpose::TargetSecret, url, salt, secret)
+    }
+
+    /// Opens what [`seal_target_secret`](Self::seal_target_secret) made.
+    pub fn open_target_secret(&self, url: &str, sealed: &[u8]) -> Option<Vec<u8>> {
+        self.open(Purpose::TargetSecret, url, sealed)
     }
 
     /// Tells the key from others, and nothing of the key.

@@ -3,8 +3,9 @@
 use crate::apply::data::decode_entry;
 use crate::keys::{self, Keeps, Owner, RowKind};
 use crate::records::{
-    BucketPhase, BucketRecord, DataRecord, GarbageItem, GarbageRecord, GroupRecord, JobRecord, LossRecord,
-    ManifestBody, ManifestRecord, PartPage, PartRecord, Record, VersionRecord,
+    BucketPhase, BucketRecord, DataRecord, DeliveryRecord, DeliveryState, GarbageItem, GarbageRecord,
+    GroupRecord, JobRecord, LossRecord, ManifestBody, ManifestRecord, PartPage, PartRecord, Record,
+    VersionRecord,
 };
 use crate::rows::RowsError;
 use bytes::Bytes;
@@ -29,6 +30,11 @@ pub fn portable(key: &[u8], value: Bytes) -> Result<Option<Bytes>, RowsError> {
             (!is_staged && !DataId::from_bytes(field(key, 1)?).is_shard()).then_some(value)
         }
         Owner::Group if kind == RowKind::Garbage => Some(without_shards(key, value)?),
+        // A rehearsal of a restore must send nothing to production's targets.
+        Owner::Bucket(_) if kind == RowKind::Delivery => {
+            let paused = DeliveryRecord { state: DeliveryState::Paused, ..decode(key, &value)? };
+            Some(paused.encode(FormatLevel::Five).into())
+        }
         Owner::Group | Owner::Bucket(_) => Some(value),
     })
 }

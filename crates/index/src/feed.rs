@@ -48,7 +48,11 @@ impl Feed {
     }
 
     /// The position at a sequence from the open feed's start to its end.
-    fn position<R: ReadRows + ?Sized>(&self, rows: &R, sequence: Sequence) -> Result<Position, RowsError> {
+    pub(crate) fn position<R: ReadRows + ?Sized>(
+        &self,
+        rows: &R,
+        sequence: Sequence,
+    ) -> Result<Position, RowsError> {
         if sequence == self.record.start.sequence {
             return Ok(self.record.start);
         }

@@ -11,6 +11,7 @@ mod jobs;
 mod losses;
 mod past;
 mod stripes;
+mod targets;
 mod undo;
 mod usage;
 
@@ -36,6 +37,7 @@ pub fn check<R: ReadRows + ?Sized>(rows: &R) -> Result<(), String> {
         at_most_one_null_version(&state, rows, *bucket)?;
         live_index_agrees(&state, rows, *bucket, record)?;
         past::check(rows, *bucket, record)?;
+        targets::check_deliveries(rows, *bucket)?;
         if record.phase != BucketPhase::Sealed {
             undo::check(rows, *bucket)?;
             feed::check(rows, *bucket, record)?;
@@ -56,6 +58,7 @@ pub fn check<R: ReadRows + ?Sized>(rows: &R) -> Result<(), String> {
     stripes::check(&state, rows)?;
     identities::check(rows)?;
     jobs::check(rows)?;
+    targets::check_queues(rows)?;
     let cluster = Cluster::read(rows).map_err(|e| e.to_string())?;
     cluster.check()?;
     cluster.counters_agree(rows, &state.group, &state.garbage)
@@ -168,6 +171,8 @@ impl State {
             RowKind::Staged | RowKind::Erasure => {}
             RowKind::Origin | RowKind::ImportedId | RowKind::ImportedHour => {}
             RowKind::Feed | RowKind::Change | RowKind::Reader => {}
+            RowKind::Target | RowKind::Message | RowKind::Visibility | RowKind::DroppedQueue => {}
+            RowKind::Delivery | RowKind::DeliveryRules => {}
             // These have no invariant, except that a bucket's rows need their bucket.
             RowKind::Directory | RowKind::Outcome | RowKind::GarbageHold | RowKind::Report => {}
             RowKind::Completed | RowKind::CompletedUntil | RowKind::UsageHistory => {}

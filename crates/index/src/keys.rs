@@ -13,6 +13,7 @@ mod jobs;
 mod kinds;
 mod losses;
 mod past;
+mod targets;
 mod undo;
 
 pub use batch::*;
@@ -26,6 +27,7 @@ pub(crate) use kinds::{Keeps, Remedy};
 pub use kinds::{Owner, Purge, RowKind};
 pub use losses::*;
 pub use past::*;
+pub use targets::*;
 pub use undo::*;
 
 use crate::records::SettingKind;

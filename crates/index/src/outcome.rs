@@ -6,7 +6,7 @@ pub use refusal::{Refusal, SourceCondition};
 
 use self::refusal::{read_refusal, write_refusal};
 use crate::codec::{Malformed, Reader, Writer};
-use crate::records::{Record, read_blob, read_version_id, write_blob, write_version_id};
+use crate::records::{Receipt, Record, read_blob, read_version_id, write_blob, write_version_id};
 use esker_types::{BlobId, BucketId, DataId, ETag, GroupId, ObjectChecksum, Sequence, Timestamp, VersionId};
 
 /// What applying a command gave.
@@ -101,6 +101,10 @@ pub enum Done {
         /// The blob at which the next command continues; none if this one reached the end.
         next: Option<BlobId>,
     },
+    /// `ChangeQueue`: these messages were received.
+    Received(Vec<Receipt>),
+    /// `ChangeDelivery`: the claim found that changes were missed.
+    Gap,
 }
 
 /// What a deletion has to do with delete markers.
@@ -207,6 +211,8 @@ fn write_done(w: &mut Writer, done: &Done) {
                 w.raw(shard.as_bytes()).u64(*length);
             });
         }
+        Done::Received(receipts) => _ = w.u8(82).list(receipts, |w, receipt| receipt.write(w)),
+        Done::Gap => _ = w.u8(83),
         Done::IdentitiesChanged { version } => {
             w.u8(8).u64(*version);
         }
@@ -272,6 +278,8 @@ fn read_done(r: &mut Reader, number: u8) -> Result<Done, Malformed> {
             next: r.option(read_blob)?,
             shards: r.list(|r| Ok((DataId::from_bytes(r.array()?), r.u64()?)))?,
         },
+        82 => Done::Received(r.list(Receipt::read)?),
+        83 => Done::Gap,
         8 => Done::IdentitiesChanged { version: r.u64()? },
         67 => Done::UndoStarted { job: r.u64()? },
         40 => Done::Undone { skipped: r.list(Reader::u32)? },

@@ -2,9 +2,10 @@
 //!
 //! A job that the caller may not see does not exist: its id gets the same answer as an unknown one.
 
-use crate::request::{Filter, Steer, bucket_name, no_such_job, required, visible};
+use crate::deliveries::{self, Deliveries};
+use crate::request::{Filter, Steer, bucket_name, json, no_such_job, required, visible};
 use crate::stored::StoredJobs;
-use crate::{batch, cluster_jobs, import, undo};
+use crate::{batch, cluster_jobs, import, targets, undo};
 use esker_access::Action;
 use esker_client::api::jobs::{Job, JobPage, JobStatus};
 use esker_objects::Objects;
@@ -22,6 +23,7 @@ use std::sync::Arc;
 pub struct UserJobs {
     pub(crate) objects: Arc<Objects>,
     pub(crate) stored: StoredJobs,
+    pub(crate) deliveries: Deliveries,
 }
 
 impl JobApi for UserJobs {
@@ -57,6 +59,22 @@ impl JobApi for UserJobs {
             json(&self.steer(sender, required(&given, "id")?, action, steer).await?)
         })
     }
+
+    fn answer_targets<'a>(
+        &'a self,
+        sender: &'a Sender<'a>,
+        method: &'a Method,
+        query: &'a str,
+        body: &'a [u8],
+    ) -> BoxFuture<'a, Result<String, S3Error>> {
+        Box::pin(targets::answer(
+            targets::Context { objects: &self.objects, deliveries: &self.deliveries },
+            sender,
+            method,
+            query,
+            body,
+        ))
+    }
 }
 
 impl UserJobs {
@@ -68,6 +86,7 @@ impl UserJobs {
         let mut page = undo::api::list(objects, sender, &filter, after).await?;
         if after.is_none() {
             page.jobs.extend(self.stored.list(sender, &filter).await?);
+            page.jobs.extend(self.deliveries.jobs(sender, &filter).await?);
             if filter.bucket.is_none() {
                 page.jobs.extend(batch::api::list(objects, sender, &filter).await?);
                 page.jobs.extend(cluster_jobs::list(objects, sender).await?);
@@ -80,6 +99,10 @@ impl UserJobs {
         let job = match id.split_once(':') {
             Some((undo::KIND, name)) => undo::api::show(&self.objects, sender, name).await,
             Some((batch::KIND, name)) => batch::api::show(&self.objects, sender, name).await,
+            Some((deliveries::KIND, _)) => {
+                let all = self.deliveries.jobs(sender, &Filter { bucket: None, with_ended: false }).await?;
+                Ok(all.into_iter().find(|job| job.id == id))
+            }
             Some(_) => self.stored.show(sender, id).await,
             None => Ok(cluster_jobs::list(&self.objects, sender).await?.into_iter().find(|job| job.id == id)),
         };
@@ -122,12 +145,14 @@ impl UserJobs {
             }
             Some((undo::KIND, name)) => undo::api::steer(&self.objects, sender, name, steer).await?,
             Some((batch::KIND, name)) => batch::api::steer(&self.objects, sender, name, steer).await?,
+            // A cancelled delivery leaves no row to show.
+            Some((deliveries::KIND, _)) if steer == Steer::Cancel => {
+                self.deliveries.steer(sender, id, steer).await?;
+                return Ok(Job { state: JobStatus::Cancelled, actions: Vec::new(), ..job });
+            }
+            Some((deliveries::KIND, _)) => self.deliveries.steer(sender, id, steer).await?,
             Some(_) => self.stored.steer(sender, id, steer).await?,
         }
         self.show(sender, id).await
     }
-}
-
-fn json(reply: &impl serde::Serialize) -> Result<String, S3Error> {
-    serde_json::to_string(reply).map_err(|_| ErrorCode::InternalError.into())
 }

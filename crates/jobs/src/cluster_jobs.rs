@@ -17,7 +17,7 @@ use esker_types::{FormatLevel, GroupId};
 const CODING: &str = "coding";
 
 /// The names of the jobs that `start.rs` gives to leaders.
-const LEADER_KINDS: [&str; 10] = [
+const LEADER_KINDS: [&str; 11] = [
     "garbage",
     "lifecycle",
     "placement",
@@ -28,6 +28,7 @@ const LEADER_KINDS: [&str; 10] = [
     "usage",
     "usage-history",
     "feeds",
+    "queues",
 ];
 
 pub(crate) async fn list(objects: &Objects, sender: &Sender<'_>) -> Result<Vec<Job>, S3Error> {

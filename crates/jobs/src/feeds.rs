@@ -4,13 +4,13 @@
 
 use crate::job::{LeaderJob, Pause};
 use crate::settings::FeedTiming;
-use crate::telemetry::{FEED_CHANGES, FEED_READERS};
+use crate::telemetry::{DELIVERIES, DELIVERY_GAPS_TOTAL, DELIVERY_LAG_SECONDS, FEED_CHANGES, FEED_READERS};
 use async_trait::async_trait;
 use esker_cluster::{ClusterView, Interrupted};
-use esker_index::command::TrimFeed;
+use esker_index::command::{ChangeDelivery, DeliveryChange, TrimFeed};
 use esker_index::outcome::{Done, Refusal, Step};
-use esker_index::query::{FeedStatus, ListFeeds, ReaderStatus};
-use esker_index::records::ReaderState;
+use esker_index::query::{DeliveryStatus, FeedStatus, ListDeliveries, ListFeeds, ReaderStatus};
+use esker_index::records::{ReaderRecord, ReaderState};
 use esker_rpc::Proposer;
 use esker_types::{BucketId, FormatLevel, GroupId, Timestamp};
 use std::collections::BTreeMap;
@@ -33,6 +33,9 @@ pub(crate) struct Feeds {
 struct Survey {
     readers: BTreeMap<(BucketId, String), Health>,
     changes: u64,
+    /// How many deliveries are in each state.
+    deliveries: BTreeMap<&'static str, u32>,
+    delivery_lag_seconds: u64,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -63,7 +66,9 @@ impl LeaderJob for Feeds {
             return Ok(());
         }
         let (feeds, now) = (self.list().await?, self.proposer.now());
-        self.report(&feeds, now);
+        let deliveries = self.proposer.ask(self.group, ListDeliveries { only_due: false }).await?;
+        self.report(&feeds, &deliveries, now);
+        self.cancel_abandoned(deliveries, now).await?;
         let keep_seconds = self.timing.keep_seconds;
         let mut due: Vec<_> = feeds
             .into_iter()
@@ -100,6 +105,31 @@ impl Feeds {
         Ok(feeds)
     }
 
+    /// A delivery that is ending removes itself when it is claimed too late. Nobody claims a paused one, which would keep the
+    /// rows of a deleted bucket for ever.
+    async fn cancel_abandoned(
+        &self,
+        deliveries: Vec<DeliveryStatus>,
+        now: Timestamp,
+    ) -> Result<(), Interrupted> {
+        let is_overdue =
+            |since: Timestamp| since.plus_millis(u64::from(ReaderRecord::LAG_SECONDS_DEFAULT) * 1000) <= now;
+        for status in deliveries.into_iter().filter(|status| status.is_paused && status.is_ending) {
+            if status.position.is_none() || status.unread_since.is_some_and(is_overdue) {
+                let cancel = ChangeDelivery {
+                    bucket: status.bucket,
+                    target: status.target,
+                    change: DeliveryChange::Cancel,
+                };
+                if self.proposer.propose(self.group, cancel.into()).await?.is_ok() {
+                    metrics::counter!(DELIVERY_GAPS_TOTAL).increment(1);
+                    tracing::warn!(bucket = %status.name, "a paused delivery has expired, and has missed events");
+                }
+            }
+        }
+        Ok(())
+    }
+
     /// Proposes one step for each feed. Returns those that need another.
     async fn trim_each(&self, buckets: Vec<BucketId>) -> Result<Vec<BucketId>, Interrupted> {
         let mut unfinished = Vec::new();
@@ -115,8 +145,19 @@ impl Feeds {
     }
 
     /// Sets the gauges, and logs the readers that have begun to lag or have expired since the last round.
-    fn report(&mut self, feeds: &[FeedStatus], now: Timestamp) {
+    fn report(&mut self, feeds: &[FeedStatus], deliveries: &[DeliveryStatus], now: Timestamp) {
         let mut survey = Survey::default();
+        for delivery in deliveries {
+            let state = match delivery.error {
+                _ if delivery.is_paused => "paused",
+                Some(_) => "failing",
+                None => "active",
+            };
+            *survey.deliveries.entry(state).or_default() += 1;
+            let lag_millis =
+                delivery.unread_since.map_or(0, |since| now.millis().saturating_sub(since.millis()));
+            survey.delivery_lag_seconds = survey.delivery_lag_seconds.max(lag_millis / 1000);
+        }
         for feed in feeds {
             survey.changes += feed.end.sequence.0.saturating_sub(feed.start.sequence.0);
             for reader in &feed.readers {
@@ -138,6 +179,12 @@ impl Feeds {
             metrics::gauge!(FEED_READERS, "state" => state).increment(difference);
         }
         metrics::gauge!(FEED_CHANGES).increment(survey.changes as f64 - self.survey.changes as f64);
+        for state in ["active", "failing", "paused"] {
+            let count = |survey: &Survey| f64::from(survey.deliveries.get(state).copied().unwrap_or(0));
+            metrics::gauge!(DELIVERIES, "state" => state).increment(count(&survey) - count(&self.survey));
+        }
+        let difference = survey.delivery_lag_seconds as f64 - self.survey.delivery_lag_seconds as f64;
+        metrics::gauge!(DELIVERY_LAG_SECONDS).increment(difference);
         self.survey = survey;
     }
 }

@@ -95,6 +95,8 @@ pub(crate) struct Found<Id> {
     pub(crate) group: GroupId,
     /// Changes while any node works on it.
     pub(crate) heartbeat: u64,
+    /// Whether its row says that no node works on it, so that there is no heartbeat to wait for.
+    pub(crate) is_vacant: bool,
 }
 
 /// What follows a step.

@@ -37,7 +37,7 @@ pub struct JobSettings {
     pub walk: WalkTiming,
     /// Shards are not moved to even out less than this on a node, unless that is more than half of its share.
     pub balance_floor_bytes: u64,
-    /// When change feeds are trimmed. None: never, for simulations without feeds.
+    /// When change feeds and queues are trimmed. None: never, for simulations without feeds.
     pub feeds: Option<FeedTiming>,
 }
 

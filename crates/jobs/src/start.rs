@@ -2,6 +2,7 @@
 
 use crate::api::UserJobs;
 use crate::batch::Batch;
+use crate::deliveries::{Deliveries, Sinks};
 use crate::departed_nodes::{DepartedNodes, RaftMembers};
 use crate::feeds::Feeds;
 use crate::garbage::Garbage;
@@ -10,6 +11,7 @@ use crate::job::LeaderJob;
 use crate::lifecycle::{Lifecycle, Steps};
 use crate::lost_nodes::LostNodes;
 use crate::placement::Placement;
+use crate::queues::Queues;
 use crate::runner::{Jobs, Pacer};
 use crate::settings::JobSettings;
 use crate::stored::StoredJobs;
@@ -65,6 +67,8 @@ pub struct UserJobComponents {
     pub removal_log: Option<Arc<dyn RemovalLog>>,
     /// How imports reach their sources.
     pub sources: Arc<dyn Sources>,
+    /// How deliveries reach webhooks and brokers.
+    pub sinks: Arc<dyn Sinks>,
     /// Slows bulk work down while clients write.
     pub pacer: Pacer,
 }
@@ -72,14 +76,16 @@ pub struct UserJobComponents {
 impl Jobs {
     /// Starts to run this process's share of the jobs that act for users.
     pub fn start_for_users(&self, components: UserJobComponents) -> UserJobs {
-        let UserJobComponents { objects, local, removal_log, sources, pacer } = components;
+        let UserJobComponents { objects, local, removal_log, sources, sinks, pacer } = components;
         self.share(Undo(Arc::clone(&objects)), pacer.clone());
         if let Some(local) = local {
             self.share(Batch::new(Arc::clone(&objects), local), pacer.clone());
         }
         let stored = StoredJobs::new(Arc::clone(&objects), removal_log, sources);
-        self.share(stored.clone(), pacer);
-        UserJobs { objects, stored }
+        self.share(stored.clone(), pacer.clone());
+        let deliveries = Deliveries::new(Arc::clone(&objects), sinks);
+        self.share(deliveries.clone(), pacer);
+        UserJobs { objects, stored, deliveries }
     }
 
     /// Starts the cluster's own jobs on the current runtime. They run until `stop` is cancelled.
@@ -115,6 +121,9 @@ fn all(components: &JobComponents, settings: &Arc<JobSettings>) -> Vec<Box<dyn L
             looked_at_all: None,
         }),
     ];
+    if let Some(timing) = settings.feeds {
+        jobs.push(Box::new(Queues::new(proposer.clone(), timing.interval)));
+    }
     for group in settings.groups.iter().copied() {
         let (proposer, interval) = (proposer.clone(), settings.upkeep_interval);
         let new_buckets = settings.new_buckets;

@@ -6,6 +6,9 @@ use esker_rpc::StripePurpose;
 
 const BY_KIND: &[Label] = &[label("kind")];
 const BY_STATE: &[Label] = &[label_of("state", &["active", "lagging", "expired"])];
+const BY_DELIVERY_STATE: &[Label] = &[label_of("state", &["active", "failing", "paused"])];
+const BY_TARGET_KIND: &[Label] =
+    &[label_of("kind", &["webhook", "nats", "amqp", "kafka", "queue", "missing"])];
 const BY_PURPOSE: &[Label] = &[label_of("purpose", &["repair", "move", "recode"])];
 
 pub(crate) const RUNNING: &str = "esker_jobs_running";
@@ -31,6 +34,13 @@ pub(crate) const LIFECYCLE_ABORTED: &str = "esker_lifecycle_uploads_aborted_tota
 
 pub(crate) const FEED_READERS: &str = "esker_feed_readers";
 pub(crate) const FEED_CHANGES: &str = "esker_feed_changes";
+
+pub(crate) const DELIVERIES: &str = "esker_delivery_jobs";
+pub(crate) const DELIVERY_LAG_SECONDS: &str = "esker_delivery_lag_seconds";
+pub(crate) const DELIVERY_EVENTS_TOTAL: &str = "esker_delivery_events_total";
+pub(crate) const DELIVERY_FAILURES_TOTAL: &str = "esker_delivery_failures_total";
+pub(crate) const DELIVERY_GAPS_TOTAL: &str = "esker_delivery_gaps_total";
+pub(crate) const QUEUE_MESSAGES: &str = "esker_queue_messages";
 
 const STRIPES_DAMAGED: &str = "esker_erasure_stripes_damaged";
 const STRIPES_WITHOUT_SPARE: &str = "esker_erasure_stripes_without_spare";
@@ -79,6 +89,20 @@ pub const METRICS: &[Metric] = &[
     )
     .by(BY_STATE),
     Metric::gauge(FEED_CHANGES, "Changes that the feeds of all buckets keep; 0 except on the leader"),
+    Metric::gauge(DELIVERIES, "Deliveries of a bucket's events to a target; 0 except on the leader")
+        .by(BY_DELIVERY_STATE),
+    Metric::gauge(
+        DELIVERY_LAG_SECONDS,
+        "Age of the oldest change that awaits delivery; 0 except on the leader",
+    ),
+    Metric::counter(DELIVERY_EVENTS_TOTAL, "Events that targets confirmed to this node").by(BY_TARGET_KIND),
+    Metric::counter(DELIVERY_FAILURES_TOTAL, "Sends of this node that failed and will be retried")
+        .by(BY_TARGET_KIND),
+    Metric::counter(
+        DELIVERY_GAPS_TOTAL,
+        "Backlogs of deliveries that were dropped, because they expired or were skipped",
+    ),
+    Metric::gauge(QUEUE_MESSAGES, "Messages in all built-in queues; 0 except on the leader"),
     Metric::counter(MOVES_BEGUN_TOTAL, "Moves of placement groups that this node started as the leader"),
     Metric::counter(NODES_LOST_TOTAL, "Nodes that this node declared lost as the leader"),
     Metric::gauge(

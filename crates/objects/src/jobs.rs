@@ -6,11 +6,20 @@ use esker_types::{BucketName, ObjectKey, Timestamp, VersionId};
 use futures::future::BoxFuture;
 use http::Method;
 
-/// Answers `/_esker/Jobs`.
+/// Answers `/_esker/Jobs` and `/_esker/Targets`.
 pub trait JobApi: Send + Sync {
     /// Returns the JSON reply. The sender is authenticated, but not yet authorized for anything. `body` is covered by the
     /// signature; it may hold another store's keys, and must never be logged.
     fn answer<'a>(
+        &'a self,
+        sender: &'a Sender<'a>,
+        method: &'a Method,
+        query: &'a str,
+        body: &'a [u8],
+    ) -> BoxFuture<'a, Result<String, S3Error>>;
+
+    /// The same for `/_esker/Targets`, whose body may hold a target's secret.
+    fn answer_targets<'a>(
         &'a self,
         sender: &'a Sender<'a>,
         method: &'a Method,

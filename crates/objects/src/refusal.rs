@@ -108,7 +108,7 @@ pub fn refused(refusal: Refusal) -> S3Error {
         Refusal::AccountNotEmpty => {
             return S3Error::message(
                 ErrorCode::BucketNotEmpty,
-                "The account still has buckets or batch jobs.",
+                "The account still has buckets, batch jobs, queues or targets.",
             );
         }
         Refusal::AccountRemoved => return account_removed(),
@@ -127,6 +127,29 @@ pub fn refused(refusal: Refusal) -> S3Error {
             let most = ReaderRecord::PER_BUCKET_MAX;
             let message = format!("A bucket can have {most} readers. Remove one with `esker reader remove`.");
             return S3Error::message(ErrorCode::InvalidRequest, message);
+        }
+        Refusal::NoSuchTarget => {
+            return S3Error::message(
+                ErrorCode::NoSuchResource,
+                "There is no such target. See `esker target list`.",
+            );
+        }
+        Refusal::TargetExists => {
+            return S3Error::message(ErrorCode::InvalidRequest, "A target or a queue already has this name.");
+        }
+        Refusal::TooManyTargets => {
+            let message = "The limit on targets, or on the targets of buckets, is reached. Remove unused targets or notification \
+                           rules, or cancel deliveries that are ending.";
+            return S3Error::message(ErrorCode::InvalidRequest, message);
+        }
+        Refusal::QueueFull => {
+            let message = "The queue, or its account's queues together, are full. Events wait until messages are deleted or expire.";
+            return S3Error::message(ErrorCode::QuotaExceeded, message);
+        }
+        Refusal::TooManyRuleChanges => {
+            let message = "The rules of a target have changed too often while its events were waiting. Let it catch up, or use \
+                           `esker target skip`.";
+            return S3Error::message(ErrorCode::OperationAborted, message);
         }
         Refusal::NoSuchBatchJob => ErrorCode::JobNotFound,
         Refusal::BatchTokenReused => ErrorCode::Idempotency,

@@ -1,10 +1,12 @@
 //! Event notifications: which changes a subscriber wants, and the message that describes one (changes 8, 9).
 
+use crate::encoding::encode_for_list;
 use crate::error::{ErrorCode, S3Error};
 use crate::times::format_iso8601;
 use esker_types::{BucketName, ETag, ObjectKey, Timestamp, VersionId};
 use std::collections::BTreeSet;
 use std::fmt::{self, Write as _};
+use std::net::IpAddr;
 
 /// The events that fire. Here and below, names lack their `s3:`.
 const EVENTS: [&str; 12] = [
@@ -36,6 +38,8 @@ const UNIMPLEMENTED: [&str; 8] = [
 ];
 /// The ETag of a delete marker: the MD5 of no bytes.
 const MARKER_ETAG: &str = "d41d8cd98f00b204e9800998ecf8427e";
+/// What S3 gives as the address of a change that no request made. Consumers accept nothing else in place of an IP address.
+const NO_ADDRESS: &str = "s3.amazonaws.com";
 
 /// Selects changes by their events and keys.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -89,10 +93,25 @@ fn family(event: &str) -> &str {
     event.split_once(':').map_or(event, |(family, _)| family)
 }
 
-/// One event. It is displayed as a line of JSON for `mc watch`: the name has `s3:`, the key is not encoded, and there is no
-/// address (changes 14).
+/// Which of the two forms a message has.
+#[derive(Clone, Copy, Debug)]
+pub enum MessageStyle<'a> {
+    /// For `mc watch`: the event's name has `s3:`, the key is not encoded, and there is no address (changes 14).
+    Watch,
+    /// For a target, as S3 sends it (changes 9).
+    Notification {
+        /// The id of the rule that selected the event.
+        configuration_id: &'a str,
+        /// Where the request came from; none if no request made the change.
+        address: Option<IpAddr>,
+    },
+}
+
+/// One event. It is displayed as a line of JSON.
 #[derive(Clone, Copy, Debug)]
 pub struct EventMessage<'a> {
+    /// Its form.
+    pub style: MessageStyle<'a>,
     /// Its name, without `s3:`.
     pub event: &'a str,
     /// The date of the change.
@@ -117,7 +136,12 @@ pub struct EventMessage<'a> {
 
 impl EventMessage<'_> {
     fn write_object(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, r#"{{"key":{}"#, Quoted(self.key.as_str()))?;
+        match self.style {
+            MessageStyle::Watch => write!(f, r#"{{"key":{}"#, Quoted(self.key.as_str()))?,
+            MessageStyle::Notification { .. } => {
+                write!(f, r#"{{"key":"{}""#, encode_for_list(self.key.as_str()).replace("%20", "+"))?;
+            }
+        }
         match (family(self.event), self.object) {
             ("ObjectRemoved" | "LifecycleExpiration", _) if self.event.ends_with(":Delete") => {}
             ("ObjectCreated", Some((size, etag))) => {
@@ -139,26 +163,49 @@ impl fmt::Display for EventMessage<'_> {
         let [region, author, id, owner] = [self.region, self.author, self.request_id, self.owner].map(Quoted);
         let is_newer = matches!(family(event), "ObjectTagging" | "ObjectAcl" | "LifecycleExpiration");
         let (version, time) = (if is_newer { "2.3" } else { "2.1" }, format_iso8601(self.time));
+        let (service, rule, parameters) = match self.style {
+            MessageStyle::Watch => ("s3:", Quoted("watch"), String::new()),
+            MessageStyle::Notification { configuration_id, address } => {
+                let address =
+                    address.map_or_else(|| NO_ADDRESS.to_owned(), |it| it.to_canonical().to_string());
+                ("", Quoted(configuration_id), format!(r#""sourceIPAddress":"{address}""#))
+            }
+        };
         write!(
             f,
             r#"{{"Records":[{{"eventVersion":"{version}","eventSource":"aws:s3","awsRegion":{region},"#
         )?;
         write!(
             f,
-            r#""eventTime":"{time}","eventName":"s3:{event}","userIdentity":{{"principalId":{author}}},"#
+            r#""eventTime":"{time}","eventName":"{service}{event}","userIdentity":{{"principalId":{author}}},"#
         )?;
         write!(
             f,
-            r#""requestParameters":{{}},"responseElements":{{"x-amz-request-id":{id},"x-amz-id-2":{id}}},"#
+            r#""requestParameters":{{{parameters}}},"responseElements":{{"x-amz-request-id":{id},"x-amz-id-2":{id}}},"#
         )?;
         write!(
             f,
-            r#""s3":{{"s3SchemaVersion":"1.0","configurationId":"watch","bucket":{{"name":"{bucket}","#
+            r#""s3":{{"s3SchemaVersion":"1.0","configurationId":{rule},"bucket":{{"name":"{bucket}","#
         )?;
         write!(f, r#""ownerIdentity":{{"principalId":{owner}}},"arn":"arn:aws:s3:::{bucket}"}},"object":"#)?;
         self.write_object(f)?;
         f.write_str("}}]}")
     }
+}
+
+/// The message that a target gets when a bucket's rules are put (changes 7).
+pub fn test_event(bucket: &str, time: Timestamp) -> String {
+    notice("s3:TestEvent", bucket, time)
+}
+
+/// The message that tells a target that it has missed events of a bucket (changes 10).
+pub fn gap_event(bucket: &str, time: Timestamp) -> String {
+    notice("esker:Gap", bucket, time)
+}
+
+fn notice(event: &str, bucket: &str, time: Timestamp) -> String {
+    let (time, bucket) = (format_iso8601(time), Quoted(bucket));
+    format!(r#"{{"Service":"Amazon S3","Event":"{event}","Time":"{time}","Bucket":{bucket}}}"#)
 }
 
 /// A string of JSON.
@@ -181,6 +228,62 @@ impl fmt::Display for Quoted<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn message(style: MessageStyle<'_>, event: &str, key: &str) -> String {
+        let (bucket, key) =
+            (BucketName::parse("bucket").expect("a name"), ObjectKey::parse(key).expect("a key"));
+        let object = (5, ETag::parse("5d41402abc4b2a76b9719d911017c592").expect("a tag"));
+        let message = EventMessage {
+            style,
+            event,
+            time: TIME,
+            region: "eu-west-1",
+            author: "AIDA",
+            request_id: "1F",
+            bucket: &bucket,
+            owner: "owner",
+            key: &key,
+            version: &VersionId::Null,
+            object: Some(&object),
+        };
+        message.to_string()
+    }
+
+    const TIME: Timestamp = Timestamp(1_772_600_767_000_000);
+
+    // changes 9
+    #[test]
+    fn a_notification_is_golden() {
+        let style = |address| MessageStyle::Notification { configuration_id: "a\"b", address };
+        assert_eq!(
+            message(style("::ffff:192.0.2.1".parse().ok()), "ObjectCreated:Put", "a b/c+%20\"é"),
+            concat!(
+                r#"{"Records":[{"eventVersion":"2.1","eventSource":"aws:s3","awsRegion":"eu-west-1","#,
+                r#""eventTime":"2026-03-04T05:06:07.000Z","eventName":"ObjectCreated:Put","#,
+                r#""userIdentity":{"principalId":"AIDA"},"requestParameters":{"sourceIPAddress":"192.0.2.1"},"#,
+                r#""responseElements":{"x-amz-request-id":"1F","x-amz-id-2":"1F"},"#,
+                r#""s3":{"s3SchemaVersion":"1.0","configurationId":"a\"b","bucket":{"name":"bucket","#,
+                r#""ownerIdentity":{"principalId":"owner"},"arn":"arn:aws:s3:::bucket"},"#,
+                r#""object":{"key":"a+b/c%2B%2520%22%C3%A9","size":5,"#,
+                r#""eTag":"5d41402abc4b2a76b9719d911017c592","sequencer":"00064C2BC70BADC0"}}}]}"#,
+            )
+        );
+        let expired = message(style(None), "LifecycleExpiration:Delete", "k");
+        assert!(expired.contains(r#"{"sourceIPAddress":"s3.amazonaws.com"}"#), "{expired}");
+    }
+
+    // changes 7, 10
+    #[test]
+    fn notices_are_golden() {
+        assert_eq!(
+            test_event("bucket", TIME),
+            r#"{"Service":"Amazon S3","Event":"s3:TestEvent","Time":"2026-03-04T05:06:07.000Z","Bucket":"bucket"}"#
+        );
+        assert_eq!(
+            gap_event("bucket", TIME),
+            test_event("bucket", TIME).replace("s3:TestEvent", "esker:Gap")
+        );
+    }
 
     // changes 8
     #[test]

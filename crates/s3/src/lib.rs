@@ -71,6 +71,7 @@ pub mod foreign_settings;
 pub mod form;
 pub mod lifecycle;
 pub mod md5;
+pub mod notification;
 pub mod printable;
 pub mod request;
 pub mod tags;

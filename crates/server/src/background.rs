@@ -8,7 +8,9 @@ use crate::settings::Settings;
 use esker_cluster::background::{Background, BackgroundComponents, BackgroundSettings};
 use esker_cluster::{Damage, DamageSink, ReplicatedStore, StorageNodes};
 use esker_gateway::Gateway;
-use esker_jobs::{FeedTiming, HttpSources, JobComponents, JobSettings, Jobs, Pacer, UserJobComponents};
+use esker_jobs::{
+    FeedTiming, HttpSources, JobComponents, JobSettings, Jobs, NetworkSinks, Pacer, UserJobComponents,
+};
 use esker_storage::NodeStore;
 use esker_types::{BlobId, NodeId, NodeRole};
 use std::num::{NonZeroU64, NonZeroUsize};
@@ -95,7 +97,8 @@ impl BackgroundWork {
 pub(crate) fn start_user_jobs(gateway: &Gateway, pacer: Pacer, stop: &CancellationToken) {
     let (objects, local) = (gateway.objects(), Some(Arc::new(gateway.local_client()) as _));
     let (removal_log, sources) = (gateway.removal_log(), Arc::new(HttpSources));
-    let components = UserJobComponents { objects, local, removal_log, sources, pacer };
+    let sinks = Arc::new(NetworkSinks(Arc::clone(&objects.clock)));
+    let components = UserJobComponents { objects, local, removal_log, sources, sinks, pacer };
     let jobs = Jobs::new(stop);
     gateway.serve_jobs(Arc::new(jobs.start_for_users(components)));
     // A gateway that stops waits for these tasks, among which are the removals that jobs have under way.

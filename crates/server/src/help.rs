@@ -16,6 +16,7 @@ const GROUPS: [(&str, &[&str]); 4] = [
             "history",
             "changes",
             "reader",
+            "target",
             "lifecycle",
             "batch",
             "job",

@@ -68,6 +68,13 @@ const REQUIRED: &[&str] = &[
     "changes of an expired reader trimmed",
     "feed replayed",
     "feed closed",
+    "all events delivered",
+    "all events queued",
+    "event arrived again",
+    "event refused",
+    "confirmation lost",
+    "target down",
+    "target told of a gap",
 ];
 
 /// The required events that depend on so much chance that a short sweep may miss them.
@@ -78,6 +85,8 @@ const RARE: &[&str] = &[
     "gateway killed in an import",
     "import repeated after a pause",
     "write after an import undone",
+    "target down",
+    "target told of a gap",
 ];
 
 /// The events that a sweep must reach.

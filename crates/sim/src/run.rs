@@ -173,6 +173,7 @@ impl Run {
                 watch: &watch,
                 source: &source,
                 feeds: &gateway.plan.feeds,
+                deliveries: &gateway.plan.deliveries,
             };
             let result = liveness::check(&reach, &end).await;
             *place.borrow_mut() = Some(result);

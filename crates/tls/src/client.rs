@@ -117,6 +117,11 @@ impl ClientTls {
         ClientTls { connector: Arc::new(config).into(), ..self }
     }
 
+    /// The configuration, for libraries that open their own connections.
+    pub fn config(&self) -> Arc<ClientConfig> {
+        Arc::clone(self.connector.config())
+    }
+
     /// Does the handshake with a server, which must have a certificate for `host`: a name, or an address without brackets. The
     /// caller sets the deadline.
     ///

@@ -242,6 +242,13 @@ fn need(tools: &[(&str, &str, &str)]) -> Result<(), TaskError> {
 fn end_to_end_clients(context: &Context<'_>, budget: Duration) -> Result<(), TaskError> {
     need(&[("restic", "version", "restic"), ("rclone", "version", "rclone")])?;
     need(&[("chromium", "--version", "chromium"), ("chromedriver", "--version", "chromium-driver")])?;
+    need(&[("/usr/sbin/nats-server", "--version", "nats-server")])?;
+    // It has no argument that only shows its version.
+    if !Path::new("/usr/lib/rabbitmq/bin/rabbitmq-server").exists() {
+        return Err(TaskError::Missing(
+            "RabbitMQ is not installed (Debian's package rabbitmq-server)".to_owned(),
+        ));
+    }
     let venv = venv::ensure(context.workspace)?;
     end_to_end(
         context,

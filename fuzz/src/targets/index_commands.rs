@@ -34,7 +34,11 @@ pub fn seeds() -> Vec<Vec<u8>> {
     let twice: Vec<Vec<u8>> = framed.iter().flat_map(|command| [command.clone(), command.clone()]).collect();
     let mut seeds = vec![framed.concat(), twice.concat()];
     seeds.extend(framed);
-    seeds.extend([cluster(), feed()]);
+    seeds.extend([
+        cluster(),
+        in_bucket(include_str!("../../../crates/index/tests/golden/level-5-feed.txt")),
+        in_bucket(include_str!("../../../crates/index/tests/golden/level-5-notifications.txt")),
+    ]);
     seeds
 }
 
@@ -48,9 +52,9 @@ fn cluster() -> Vec<u8> {
     requests.collect::<Vec<_>>().concat()
 }
 
-/// The golden commands of a change feed, after those that make its bucket.
-fn feed() -> Vec<u8> {
-    let values = golden(include_str!("../../../crates/index/tests/golden/level-5-feed.txt"));
+/// The commands of a golden file of level 5, after those that make their bucket.
+fn in_bucket(file: &str) -> Vec<u8> {
+    let values = golden(file);
     let commands: Vec<Command> =
         values.into_iter().filter_map(|bytes| Command::decode(bytes.into()).ok()).collect();
     let (bucket, name) = (BucketId(1), BucketName::parse("bucket").expect("a name"));

@@ -6,10 +6,11 @@ use esker_index::command::Command;
 use esker_index::outcome::OutcomeRecord;
 use esker_index::query::{Answer, Query, QueryKind};
 use esker_index::records::{
-    AclRecord, BucketRecord, ChangeRecord, CompletedRecord, DataRecord, DirectoryEntry, FeedRecord,
-    GarbageRecord, GroupRecord, IdentitiesRecord, IdentityChangeRecord, IdentityRecord, ManifestRecord,
-    NodeRecord, PartPage, PlacementState, ReaderRecord, Record, RepairRecord, TagsRecord, TopologyRecord,
-    UploadRecord, VersionRecord,
+    AclRecord, BucketRecord, ChangeRecord, CompletedRecord, DataRecord, DeliveryRecord, DeliveryRules,
+    DirectoryEntry, FeedRecord, GarbageRecord, GroupRecord, IdentitiesRecord, IdentityChangeRecord,
+    IdentityRecord, ManifestRecord, MessageRecord, NodeRecord, PartPage, PlacementState, QueueRecord,
+    ReaderRecord, Record, RepairRecord, TagsRecord, TargetRecord, TopologyRecord, UploadRecord,
+    VersionRecord,
 };
 use esker_types::FormatLevel;
 use std::fmt::Debug;
@@ -31,6 +32,7 @@ pub fn seeds() -> Vec<Vec<u8>> {
         include_str!("../../../crates/index/tests/golden/level-3-attachments.txt"),
         include_str!("../../../crates/index/tests/golden/level-3-locks.txt"),
         include_str!("../../../crates/index/tests/golden/level-5-feed.txt"),
+        include_str!("../../../crates/index/tests/golden/level-5-notifications.txt"),
     ];
     files.iter().flat_map(|text| golden(text)).collect()
 }
@@ -81,6 +83,11 @@ pub fn run(data: &[u8]) {
     record::<ChangeRecord>(&data);
     record::<FeedRecord>(&data);
     record::<ReaderRecord>(&data);
+    record::<TargetRecord>(&data);
+    record::<QueueRecord>(&data);
+    record::<MessageRecord>(&data);
+    record::<DeliveryRecord>(&data);
+    record::<DeliveryRules>(&data);
 }
 
 fn record<T: Record + PartialEq + Debug>(data: &Bytes) {

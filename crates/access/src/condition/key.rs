@@ -228,7 +228,7 @@ impl Key {
         let service = action.service();
         match self.name.given().unwrap_or_else(|| self.foreign_given()) {
             Given::Always => true,
-            Given::WithTags => service != "esker",
+            Given::WithTags => matches!(service, "s3" | "iam" | "sts"),
             Given::WithEntity => matches!(service, "iam" | "sts"),
             Given::ByS3 => service == "s3",
             Given::ByIam => service == "iam",

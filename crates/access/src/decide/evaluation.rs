@@ -216,11 +216,12 @@ impl<'r, 'a> Evaluation<'r, 'a> {
     }
 
     fn arn(&self) -> ArnParts<'_> {
-        let service = match self.request.resource {
-            Resource::Whole => self.request.action.service(),
-            Resource::Bucket(_) | Resource::Object { .. } | Resource::Prefix { .. } => "s3",
-            Resource::Entity(_) | Resource::CannedPolicy(_) => "iam",
-            Resource::FederatedUser { .. } => "sts",
+        let (service, region) = match self.request.resource {
+            Resource::Whole => (self.request.action.service(), ""),
+            Resource::Bucket(_) | Resource::Object { .. } | Resource::Prefix { .. } => ("s3", ""),
+            Resource::Entity(_) | Resource::CannedPolicy(_) => ("iam", ""),
+            Resource::FederatedUser { .. } => ("sts", ""),
+            Resource::Queue { region, .. } => ("sqs", region),
         };
         let (account, name) = self.arn.get_or_init(|| match self.request.resource {
             // So that `arn:aws:s3:::*` names it as well as `*` does, and no bucket's ARN.
@@ -234,7 +235,8 @@ impl<'r, 'a> Evaluation<'r, 'a> {
             Resource::FederatedUser { account, name } => {
                 (account.to_string(), ["federated-user/", name].concat())
             }
+            Resource::Queue { account, name, .. } => (account.to_string(), name.to_owned()),
         });
-        ["arn", "aws", service, "", account, name]
+        ["arn", "aws", service, region, account, name]
     }
 }

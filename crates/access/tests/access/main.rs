@@ -9,4 +9,5 @@ mod minio_decisions;
 mod people;
 mod prefixes;
 mod properties;
+mod queues;
 mod reasons;

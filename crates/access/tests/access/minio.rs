@@ -97,6 +97,8 @@ fn wildcards_gain_no_power_that_minio_lacked() {
                 (Action::ListenBucketNotification, "bkt", true),
                 (Action::FollowBucket, "bkt", false),
                 (Action::ManageReaders, "bkt", false),
+                (Action::ManageTargets, "*", false),
+                (Action::ListQueues, "*", false),
                 (Action::CreateUser, "*", false),
                 (Action::GetStatus, "*", false),
             ] {

@@ -61,8 +61,8 @@ impl ClusterAccess {
                 .client()
                 .map(S3Port)
                 .map_err(|why| Error::Usage(format!("{why}. {BY_SECRET}")))?;
-            let endpoint = port.0.endpoint();
-            return Ok(Session { endpoint, control: Arc::new(port), others: None });
+            let (endpoint, gateway) = (port.0.endpoint(), Some(port.0.clone()));
+            return Ok(Session { endpoint, control: Arc::new(port), others: None, gateway });
         }
         let endpoint = self.endpoint.clone().or(self.cluster_address.clone()).or(found.address);
         let endpoint =
@@ -87,7 +87,7 @@ impl ClusterAccess {
         };
         let others = Network::new(identity, Arc::new(connect), Handle::current());
         let control = control_at(&others, &endpoint).map_err(Error::Usage)?;
-        Ok(Session { endpoint, control, others: Some(others) })
+        Ok(Session { endpoint, control, others: Some(others), gateway: None })
     }
 }
 

@@ -1,6 +1,7 @@
 //! `esker admin`: what operators ask of a cluster, through any of its nodes.
 
 mod cluster_access;
+mod deliveries;
 mod disks;
 mod erasure;
 mod keys;
@@ -16,6 +17,7 @@ mod wrong_port;
 use crate::report::Report;
 use crate::{Error, Host};
 use clap::{Args, Subcommand};
+use esker_client::Client;
 use esker_client::api::cluster::status::Status;
 use esker_rpc::transport::Network;
 use esker_rpc::{Control, ControlError, DataLoss, SettingsChange};
@@ -211,6 +213,8 @@ struct Session {
     control: Arc<dyn Control>,
     /// None for who has only an account's keys: other nodes answer by the cluster's secret alone.
     others: Option<Network>,
+    /// The S3 port, if that is how the member is asked.
+    gateway: Option<Client>,
 }
 
 impl Session {
@@ -266,7 +270,14 @@ async fn report(admin: Admin, host: &Host) -> Result<Report, Error> {
 
 async fn carry_out(session: &Session, command: Command) -> Result<Report, Error> {
     match command {
-        Command::Status(shown) => show(session, shown, table::status).await,
+        Command::Status(shown) => {
+            let mut status = session.status().await?;
+            let has_quorum = status.groups.iter().all(|group| group.quorum);
+            if let Some(gateway) = session.gateway.as_ref().filter(|_| has_quorum) {
+                status.warnings.extend(deliveries::warnings(gateway).await);
+            }
+            Ok(show(&status, shown, table::status))
+        }
         Command::Node(command) => change_nodes(session, command).await,
         Command::Disk(command) => disks::run(session, command).await,
         Command::Upgrade(command) => upgrade::run(session, command).await,
@@ -288,7 +299,7 @@ async fn carry_out(session: &Session, command: Command) -> Result<Report, Error>
 
 async fn change_nodes(session: &Session, command: NodeCommand) -> Result<Report, Error> {
     match command {
-        NodeCommand::List(shown) => show(session, shown, table::nodes).await,
+        NodeCommand::List(shown) => Ok(show(&session.status().await?, shown, table::nodes)),
         NodeCommand::Add { address } => nodes::add(session, &address).await,
         NodeCommand::Drain { node } => drain(session, &node).await,
         NodeCommand::Undrain { node } => {
@@ -332,9 +343,8 @@ fn changed(node: NodeId, state: &str, text: String) -> Report {
     Report::indented(text, &json!({ "node": node.to_string(), "state": state }))
 }
 
-async fn show(session: &Session, shown: Shown, table: fn(&Status) -> String) -> Result<Report, Error> {
-    let status = session.status().await?;
+fn show(status: &Status, shown: Shown, table: fn(&Status) -> String) -> Report {
     let mut listed = status.clone();
     listed.nodes.retain(|node| shown.all || node.state != "removed");
-    Ok(Report::indented(table(&listed), &status))
+    Report::indented(table(&listed), status)
 }

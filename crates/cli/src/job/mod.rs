@@ -181,6 +181,12 @@ pub(crate) async fn finish(client: &Client, job: Job) -> Result<Job, Error> {
 
 /// Waits until a job stops running, and shows its progress.
 async fn watch(client: &Client, job: Job) -> Result<Job, Error> {
+    if job.is_delivery() {
+        return Err(Error::Usage(format!(
+            "a delivery runs as long as it has rules; see esker job show {}",
+            job.id
+        )));
+    }
     if job.created.is_none() {
         return Err(Error::Usage(format!("{} is one of the cluster's own jobs, which never end", job.id)));
     }
@@ -243,35 +249,49 @@ async fn list(client: &Client, bucket: Option<&str>, with_ended: bool) -> Result
     let mut rows = table(&["JOB", "STATE", "CHANGED", "FAILED", "REMAINING", "STARTED", "SUBJECT"]);
     align_right(&mut rows, &[2, 3, 4]);
     for job in &all.jobs {
-        // The cluster's own jobs keep no counts.
-        let count = |count: u64| job.created.as_ref().map(|_| count.to_string());
         let cells = [
             Some(job.id.clone()),
-            Some(job.state.to_string()),
-            count(job.changed),
-            count(job.failed),
+            Some(state(job)),
+            count(job, job.changed),
+            count(job, job.failed),
             job.remaining.map(|left| left.to_string()),
             job.created.clone(),
             Some(printable(&job.subject()).into_owned()),
         ];
         rows.add_row(cells.map(|cell| cell.unwrap_or_else(|| "-".to_owned())));
     }
-    let text = if all.jobs.is_empty() { "no jobs\n".to_owned() } else { rows.trim_fmt() + "\n" };
+    let mut text = if all.jobs.is_empty() { "no jobs\n".to_owned() } else { rows.trim_fmt() + "\n" };
+    for job in all.jobs.iter().filter(|job| job.is_failing()) {
+        let error = printable(job.reason.as_deref().unwrap_or_default());
+        let _ = writeln!(text, "the delivery from {} fails: {error}", printable(&job.subject()));
+    }
     Ok(Report::new(text, &json!({ "jobs": all.jobs })))
 }
 
+/// The cluster's own jobs keep no counts.
+fn count(job: &Job, count: u64) -> Option<String> {
+    (job.created.is_some() || job.is_delivery()).then(|| count.to_string())
+}
+
+fn state(job: &Job) -> String {
+    if job.is_failing() { "failing".to_owned() } else { job.state.to_string() }
+}
+
 fn details(job: &Job) -> String {
-    let mut text = format!("{}: {}\n", job.id, job.state);
-    let count = |count: u64| job.created.as_ref().map(|_| count.to_string());
+    let mut text = format!("{}: {}\n", job.id, state(job));
+    let [reason, changed, remaining] = match job.is_delivery() {
+        true => ["last error", "delivered", "unread"],
+        false => ["reason", "changed", "remaining"],
+    };
     let lines = [
-        ("reason", job.reason.clone()),
+        (reason, job.reason.clone()),
         ("subject", Some(job.subject()).filter(|subject| !subject.is_empty())),
         ("started", job.created.clone()),
         ("by", job.creator.clone()),
         ("compared", job.compared.map(|versions| versions.to_string())),
-        ("changed", count(job.changed)),
-        ("remaining", job.remaining.map(|left| left.to_string())),
-        ("failed", count(job.failed)),
+        (changed, count(job, job.changed)),
+        (remaining, job.remaining.map(|left| left.to_string())),
+        ("failed", count(job, job.failed).filter(|_| !job.is_delivery())),
     ];
     for (name, value) in lines {
         if let Some(value) = value {

@@ -8,6 +8,9 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::fmt;
 
+/// The kind of job that sends a bucket's events to a target.
+pub const DELIVERY: &str = "delivery";
+
 /// A job. Fields are only ever added.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
@@ -18,7 +21,7 @@ pub struct Job {
     pub kind: String,
     /// Its state.
     pub state: JobStatus,
-    /// Why it paused itself, or failed.
+    /// Why it paused itself, or failed. For a delivery, its last error.
     pub reason: Option<String>,
     /// What it works on, such as `bucket` and `prefix`.
     pub parameters: BTreeMap<String, String>,
@@ -105,9 +108,22 @@ impl Job {
         self.failed.saturating_sub(notes.map(|failure| failure.count).sum())
     }
 
+    /// Whether it sends a bucket's events to a target. Then `changed` counts events, and `remaining` unread changes.
+    pub fn is_delivery(&self) -> bool {
+        self.kind == DELIVERY
+    }
+
+    /// Whether it is a delivery whose last attempt failed, and which keeps trying.
+    pub fn is_failing(&self) -> bool {
+        self.is_delivery() && self.state == JobStatus::Running && self.reason.is_some()
+    }
+
     /// What it works on, in a few words. Users' text is not yet safe to print.
     pub fn subject(&self) -> String {
         let get = |name: &str| self.parameters.get(name).map(String::as_str);
+        if let (Some(bucket), Some(target)) = (get("bucket"), get("target").filter(|_| self.is_delivery())) {
+            return format!("{bucket} to {target}");
+        }
         match (get("bucket"), get("prefix").unwrap_or_default()) {
             (Some(bucket), "") => bucket.to_owned(),
             (Some(bucket), prefix) => format!("{bucket}/{prefix}"),

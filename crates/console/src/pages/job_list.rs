@@ -16,8 +16,16 @@ const ACTIONS: [(&str, &str); 3] = [("pause", "Pause"), ("resume", "Resume"), ("
 pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
     let mut page = cx.store.client.jobs(None, true, cx.params.get("next")).await?;
     page.sort();
+    let (mut deliveries, others): (Vec<&Job>, Vec<&Job>) =
+        page.jobs.iter().partition(|job| job.is_delivery());
+    deliveries.sort_by_key(|job| (!job.is_failing(), job.state != JobStatus::Paused, &job.id));
+    let note = match deliveries.len() > PAGE_ENTRIES {
+        true => "Failing and paused ones come first. The command esker job list shows all.",
+        false => "",
+    };
+    deliveries.truncate(PAGE_ENTRIES);
     let (mut users, cluster): (Vec<&Job>, Vec<&Job>) =
-        page.jobs.iter().partition(|job| job.created.is_some());
+        others.into_iter().partition(|job| job.created.is_some());
     users.truncate(PAGE_ENTRIES);
     let is_running = users.iter().any(|job| job.state == JobStatus::Running);
     let content = html! {
@@ -26,6 +34,7 @@ pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
             (table(cx, &users))
             (view::next_page(page.next.as_ref().map(|next| Url::page("jobs").with("next", next))))
         }
+        @if !deliveries.is_empty() { (view::card("Deliveries of events", note, &delivery_table(cx, &deliveries))) }
         @if !cluster.is_empty() { (view::card("The cluster’s own jobs", "", &cluster_table(&cluster))) }
     };
     Ok(Page::new("Jobs", content))
@@ -54,15 +63,45 @@ fn table(cx: &Context<'_>, jobs: &[&Job]) -> Markup {
                         td.number.wide { (count(job.changed)) }
                         td.wide.muted { (time_text(job.created.as_deref().unwrap_or_default())) }
                         td.wide.muted { (job.creator.as_deref().and_then(|arn| arn.rsplit([':', '/']).next()).unwrap_or_default()) }
-                        td {
-                            @for (action, label) in ACTIONS {
-                                @if job.actions.iter().any(|allowed| allowed == action) {
-                                    (cx.button(&Url::page("jobs").with("id", &job.id).action(action), label))
-                                }
-                            }
-                        }
+                        td { (buttons(cx, job)) }
                     }
                 }
+            }
+        }
+    }
+}
+
+fn delivery_table(cx: &Context<'_>, jobs: &[&Job]) -> Markup {
+    let parameter = |job: &Job, name: &str| job.parameters.get(name).cloned().unwrap_or_default();
+    html! {
+        table {
+            thead {
+                tr {
+                    th { "Bucket" } th { "Target" } th { "State" } th.number { "Unread" } th.number.wide { "Delivered" }
+                    (view::untitled("Actions"))
+                }
+            }
+            tbody {
+                @for job in jobs {
+                    tr {
+                        td.name { (parameter(job, "bucket")) }
+                        td.name { (parameter(job, "target")) }
+                        td.text { (state(job)) (problems(job)) }
+                        td.number { (job.remaining.map(count).unwrap_or_default()) }
+                        td.number.wide { (count(job.changed)) }
+                        td { (buttons(cx, job)) }
+                    }
+                }
+            }
+        }
+    }
+}
+
+fn buttons(cx: &Context<'_>, job: &Job) -> Markup {
+    html! {
+        @for (action, label) in ACTIONS {
+            @if job.actions.iter().any(|allowed| allowed == action) {
+                (cx.button(&Url::page("jobs").with("id", &job.id).action(action), label))
             }
         }
     }
@@ -88,6 +127,7 @@ fn name(job: &Job) -> Markup {
 
 fn state(job: &Job) -> Markup {
     match job.state {
+        JobStatus::Running if job.is_failing() => badge(Tone::Warning, "Failing"),
         JobStatus::Running => badge(Tone::Plain, "Running"),
         JobStatus::Paused => badge(Tone::Warning, "Paused"),
         JobStatus::Done if job.unresolved() > 0 => badge(Tone::Warning, "Done in part"),

@@ -20,6 +20,7 @@ use crate::operator::OperatorAction;
 use crate::reply::{EXTENDED_REQUEST_ID, REQUEST_ID, Reply};
 use crate::request_body::{BodySource, RequestBody};
 use crate::request_trace::{self, Client, Origin, RequestId, RequestTrace};
+use crate::sqs;
 use crate::telemetry::{Meter, RequestMeter};
 use crate::throttle::Throttle;
 use esker_objects::authorize::Knowledge;
@@ -35,6 +36,7 @@ use http_body_util::Either;
 use hyper::body::Incoming;
 use hyper::http::request::Parts;
 use hyper::http::{HeaderValue, Method, Request, StatusCode, Version, header};
+use operate::JobApiPart;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, OnceLock};
 use tracing::Instrument as _;
@@ -186,12 +188,15 @@ impl S3Service {
         if !matches!(destination, Destination::Operator(_)) {
             self.core.identities.require_first_look().await?;
         }
+        let doors = Doors { authenticator: &self.authenticator, throttle: &self.throttle };
         match destination {
             // In boxes, since every request would be larger for them.
             Destination::Operator(action) => Box::pin(self.operate(arrival, action, progress)).await,
-            Destination::Jobs => Box::pin(self.answer_jobs(arrival, body, progress)).await,
+            Destination::Jobs(part) => Box::pin(self.answer_jobs(arrival, part, body, progress)).await,
+            Destination::Sqs => {
+                Ok(Box::pin(sqs::answer(doors, arrival, body, id, &mut progress.operation)).await)
+            }
             Destination::Call => {
-                let doors = Doors { authenticator: &self.authenticator, throttle: &self.throttle };
                 let call = self.calls.answer(doors, arrival, body, id, &mut progress.operation);
                 Ok(Box::pin(call).await)
             }
@@ -218,10 +223,13 @@ impl S3Service {
 
     fn destination(&self, head: &Parts) -> Destination {
         let head = RequestHead::new(&head.method, &head.uri, &head.headers);
+        let is_at = |path: &str| head.path == path && self.hosting.resolve(&head).is_err();
         match OperatorAction::of(&head, &self.hosting) {
             Some(action) => Destination::Operator(action),
             None if *head.method == Method::OPTIONS => Destination::Preflight,
-            None if head.path == "/_esker/Jobs" && self.hosting.resolve(&head).is_err() => Destination::Jobs,
+            None if is_at("/_esker/Jobs") => Destination::Jobs(JobApiPart::Jobs),
+            None if is_at("/_esker/Targets") => Destination::Jobs(JobApiPart::Targets),
+            None if sqs::is_call(&head) => Destination::Sqs,
             None if calls::is_call(&head, &self.hosting) => Destination::Call,
             None if self.is_form_upload(&head) => Destination::Form,
             None => Destination::S3,
@@ -243,11 +251,12 @@ fn finish(id: &str, now: Timestamp, reply: &mut Reply) {
 /// Who answers a request.
 enum Destination {
     Operator(OperatorAction),
-    Jobs,
+    Jobs(JobApiPart),
     /// A browser asks whether a page may send a request.
     Preflight,
     /// IAM or STS.
     Call,
+    Sqs,
     /// An upload by an HTML form.
     Form,
     S3,

@@ -15,6 +15,13 @@ use esker_s3::{ErrorCode, S3Error};
 use esker_types::{FormatLevel, GroupId};
 use hyper::http::{Method, StatusCode};
 
+/// The paths that the jobs answer.
+#[derive(Clone, Copy)]
+pub(super) enum JobApiPart {
+    Jobs,
+    Targets,
+}
+
 impl S3Service {
     /// Answers an operator.
     pub(super) async fn operate(
@@ -47,22 +54,32 @@ impl S3Service {
         action.answer(arrival.request_head().query, self.control.as_deref()).await
     }
 
-    /// Answers `/_esker/Jobs`, where each kind of job authorizes for itself.
+    /// Answers `/_esker/Jobs` and `/_esker/Targets`, which authorize for themselves.
     pub(super) async fn answer_jobs(
         &self,
         arrival: Arrival<'_>,
+        part: JobApiPart,
         body: &mut RequestBody,
         progress: &mut Progress,
     ) -> Result<Reply, S3Error> {
         let signed = self.signer(arrival, progress).await?;
         let is_change = arrival.head.method != Method::GET;
-        progress.operation = if is_change { "ChangeJob" } else { "ReadJobs" };
+        progress.operation = match (part, is_change) {
+            (JobApiPart::Jobs, false) => "ReadJobs",
+            (JobApiPart::Jobs, true) => "ChangeJob",
+            (JobApiPart::Targets, false) => "ReadTargets",
+            (JobApiPart::Targets, true) => "ChangeTarget",
+        };
         request_trace::understood(progress.operation, None);
         observer::audited(|notes| notes.is_change = is_change);
         let api = self.jobs.get().ok_or_else(|| S3Error::not_implemented("Jobs"))?;
         let sender = arrival.sender(Some(&signed));
         let body = if is_change { self.signed_body(arrival, &signed, body).await? } else { Vec::new() };
-        let reply = api.answer(&sender, &arrival.head.method, arrival.request_head().query, &body).await?;
+        let (method, query) = (&arrival.head.method, arrival.request_head().query);
+        let reply = match part {
+            JobApiPart::Jobs => api.answer(&sender, method, query, &body).await?,
+            JobApiPart::Targets => api.answer_targets(&sender, method, query, &body).await?,
+        };
         Ok(json(StatusCode::OK, reply))
     }
 

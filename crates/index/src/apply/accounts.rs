@@ -6,6 +6,7 @@ use crate::keys::{self, REMOVED_ACCOUNT};
 use crate::query::buckets::owns_bucket;
 use crate::query::{ListBatchJobs, QuerySpec as _};
 use crate::rows::{Rows, RowsError};
+use crate::store::rows_under;
 use bytes::Bytes;
 use esker_types::FormatLevel;
 
@@ -15,14 +16,15 @@ pub(super) fn removed_by(changes: &[(String, Option<Bytes>)], level: FormatLevel
     written.filter_map(|(name, _)| name.strip_prefix(REMOVED_ACCOUNT)).collect()
 }
 
-/// Whether the account has a bucket, even a half-created one, or an unfinished batch job. Other jobs end with their bucket.
+/// Whether the account has a bucket, even a half-created one, a target, or an unfinished batch job. Other jobs end with their bucket.
 pub(super) fn is_in_use<R: Rows + ?Sized>(context: &Context<'_, R>, owner: &str) -> Result<bool, RowsError> {
     if let Ok(account) = owner.parse()
         && !ListBatchJobs::unfinished(account, 1).answer(context.rows)?.is_empty()
     {
         return Ok(true);
     }
-    owns_bucket(context.rows, owner)
+    let has_target = !rows_under(context.rows, &keys::target(&format!("{owner}:")), 1)?.is_empty();
+    Ok(has_target || owns_bucket(context.rows, owner)?)
 }
 
 pub(super) fn is_removed<R: Rows + ?Sized>(context: &Context<'_, R>, owner: &str) -> Result<bool, RowsError> {

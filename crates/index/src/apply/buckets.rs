@@ -1,8 +1,8 @@
 //! Bucket commands: the directory of names (group 0) and the incarnations that order versions.
 
 use super::{
-    Applied, Context, MfaCode, account_quota, accounts, changes, data, done, locks, or_refuse, past, refuse,
-    uploads,
+    Applied, Context, MfaCode, account_quota, accounts, changes, data, deliveries, done, locks, or_refuse,
+    past, refuse, uploads,
 };
 use crate::change::{Change, Configuration};
 use crate::command::{
@@ -132,11 +132,11 @@ pub(crate) fn remove<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &R
 const PURGED_PER_STEP: usize = 200;
 
 pub(crate) fn purge<R: Rows + ?Sized>(context: &mut Context<'_, R>, bucket: BucketId) -> Applied {
-    match load::<BucketRecord, _>(context.rows, &keys::bucket(bucket))? {
+    let last = match load::<BucketRecord, _>(context.rows, &keys::bucket(bucket))? {
         None => return Ok(Ok(Done::Step(Step::Finished))),
         Some(record) if record.phase != BucketPhase::Sealed => refuse!(Refusal::Malformed),
-        Some(_) => {}
-    }
+        Some(record) => record.sequence,
+    };
     if let Some((row, _)) = rows_under(context.rows, &keys::bucket_uploads(bucket), 1)?.pop() {
         let (key, upload) =
             keys::split_upload(&row).ok_or_else(|| RowsError::corrupt(&row, "bad key of an upload"))?;
@@ -144,6 +144,11 @@ pub(crate) fn purge<R: Rows + ?Sized>(context: &mut Context<'_, R>, bucket: Buck
         data::add_garbage(context, &uploads::stored(&parts));
         uploads::take_row(context, keys::upload(bucket, &key, upload))?;
         return Ok(Ok(Done::Step(Step::More)));
+    }
+    if context.group.level >= FormatLevel::Five && deliveries::outlive(context, bucket, last)? {
+        // `ListUnfinished` names the bucket again once its last events have gone out.
+        super::jobs::cancel_all(context, bucket)?;
+        return Ok(Ok(Done::Step(Step::Finished)));
     }
     for kind in RowKind::purged(Purge::InSteps) {
         let found = rows_under(context.rows, &kind.of_bucket(bucket), PURGED_PER_STEP)?;

@@ -93,7 +93,7 @@ fn event(change: Change<'_>) -> Option<Event> {
 }
 
 /// 64 random bits: each half of a request id has a few fixed ones, in different places.
-fn mark<R: Rows + ?Sized>(context: &Context<'_, R>) -> u64 {
+pub(super) fn mark<R: Rows + ?Sized>(context: &Context<'_, R>) -> u64 {
     let (high, low) = context.command.request.0.as_u64_pair();
     high ^ low
 }

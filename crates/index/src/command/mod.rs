@@ -7,6 +7,7 @@ mod batch;
 mod buckets;
 mod cluster;
 mod data;
+mod deliveries;
 mod encryption;
 mod erasure;
 mod family;
@@ -20,6 +21,7 @@ mod lifecycle;
 mod objects;
 mod removal;
 mod stripes;
+mod targets;
 mod undo;
 mod undo_jobs;
 mod uploads;
@@ -44,6 +46,7 @@ pub use data::{
     Condemn, DataCommand, Discard, ForgetRepairs, HoldGarbage, Reclaim, ReclaimSteps, RecordLoss,
     ReleaseGarbage, RenewGarbageHold, Repaired,
 };
+pub use deliveries::{ChangeDelivery, DeliveryChange, DeliveryCommand, DeliveryReport, PutNotifications};
 pub use encryption::{EncryptVersion, EncryptionCommand, EnvelopeHolder, NewEnvelope, Rewrap};
 pub use erasure::{PutReport, SetErasure};
 use esker_types::{DataId, FormatLevel, RequestId, Timestamp};
@@ -60,6 +63,7 @@ use std::ops::Range;
 pub use stripes::{
     DiscardStaged, DropStripes, ErasureCommand, NewStripes, SetStripes, StageStripes, StripeChange,
 };
+pub use targets::{ChangeQueue, ChangeTarget, QueueChange, SweepQueues, TargetChange, TargetCommand};
 pub use undo::{UndoKeys, UndoneKey};
 pub use undo_jobs::{PutHistory, SetUndoState, StartUndo, UndoBatch, UndoCommand};
 pub use uploads::{AbortUpload, CompleteUpload, CreateUpload, PutPart, UploadCommand};
@@ -124,6 +128,10 @@ pub enum CommandBody {
     Import(ImportCommand),
     /// Change feeds.
     Feed(FeedCommand),
+    /// Notifications and their deliveries.
+    Delivery(DeliveryCommand),
+    /// Targets and queues.
+    Target(TargetCommand),
     /// Any other, with guards. See [`CommandBody::with`].
     Guarded(Guarded),
 }
@@ -147,6 +155,8 @@ macro_rules! each_family {
             CommandBody::Erasure($command) => $value,
             CommandBody::Import($command) => $value,
             CommandBody::Feed($command) => $value,
+            CommandBody::Delivery($command) => $value,
+            CommandBody::Target($command) => $value,
             CommandBody::Guarded($guarded) => $of_guarded,
         }
     };
@@ -235,6 +245,8 @@ impl CommandBody {
             ErasureCommand::read,
             ImportCommand::read,
             FeedCommand::read,
+            DeliveryCommand::read,
+            TargetCommand::read,
         ];
         for read in families {
             if let Some(command) = read(r, number)? {

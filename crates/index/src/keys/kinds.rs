@@ -55,6 +55,8 @@ pub(crate) enum Remedy {
     DropUsage,
     /// In the damaged bucket only. Its readers stay, and expire.
     CloseFeed,
+    /// In the damaged bucket only, together with its notification rules.
+    DropDeliveries,
 }
 
 macro_rules! row_kinds {
@@ -176,6 +178,14 @@ row_kinds! {
     EnvelopeCount = [b'k'], Group, Nothing, Reconcile;
     /// No fields: when the group began to keep pasts.
     PastStart = [b't'], Group, Nothing, Leave;
+    /// Target id: `TargetRecord`. Group 0 only.
+    Target = [b'm', 0], Group, Nothing, Reconcile;
+    /// Queue id, number: `MessageRecord`. Group 0 only.
+    Message = [b'm', 1], Group, Nothing, Reconcile;
+    /// Queue id, time, number: marks when a message becomes visible. Group 0 only.
+    Visibility = [b'm', 2], Group, Nothing, Reconcile;
+    /// Queue id: `QueueRecord` of a purged or deleted queue whose messages are left to sweep. Group 0 only.
+    DroppedQueue = [b'm', 3], Group, Nothing, Reconcile;
 
     /// Bucket id, key, inverted sequence: `VersionRecord`.
     Version = [b'V'], Bucket(WithObject), Manifest, Reconcile;
@@ -223,6 +233,10 @@ row_kinds! {
     Change = [b'n', 0], Bucket(InSteps), Nothing, CloseFeed;
     /// Bucket id, name: `ReaderRecord`.
     Reader = [b'n', 1], Bucket(InSteps), Nothing, CloseFeed;
+    /// Bucket id, target id: `DeliveryRecord`.
+    Delivery = [b'n', 3], Bucket(InSteps), Nothing, DropDeliveries;
+    /// Bucket id, target id: `DeliveryRules`.
+    DeliveryRules = [b'n', 4], Bucket(InSteps), Nothing, DropDeliveries;
 
     /// Bucket id: `FeedRecord` of a bucket that has or had a change feed.
     Feed = [b'n', 2], Bucket(Last), Nothing, CloseFeed;
@@ -237,6 +251,9 @@ row_kinds! {
 }
 
 impl RowKind {
+    /// The kinds whose rows a query can wait for.
+    pub const AWAITABLE: [RowKind; 2] = [RowKind::Change, RowKind::Message];
+
     /// The kinds that a purge deletes at this stage, in its order.
     pub(crate) fn purged(stage: Purge) -> impl Iterator<Item = RowKind> {
         RowKind::ALL.iter().copied().filter(move |kind| kind.owner() == Owner::Bucket(stage))

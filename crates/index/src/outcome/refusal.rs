@@ -201,6 +201,21 @@ pub enum Refusal {
     /// The bucket has as many readers as it can have.
     #[error("the bucket has too many readers")]
     TooManyReaders,
+    /// There is no target of that kind with this id.
+    #[error("the target does not exist")]
+    NoSuchTarget,
+    /// The target's id is taken.
+    #[error("the target exists already")]
+    TargetExists,
+    /// There would be more targets or deliveries than the limits allow.
+    #[error("there are too many targets")]
+    TooManyTargets,
+    /// The queue has no room for these messages.
+    #[error("the queue is full")]
+    QueueFull,
+    /// A delivery's backlog already spans as many sets of rules as it can.
+    #[error("the rules have changed too often during a backlog")]
+    TooManyRuleChanges,
     /// A version is not what it was when somebody decided by it that the command is allowed.
     #[error("a version has changed since the command was allowed")]
     VersionMoved,
@@ -296,6 +311,11 @@ pub(super) fn write_refusal(w: &mut Writer, refusal: &Refusal) {
         Refusal::DataNotHeld => w.u8(240),
         Refusal::StripesMoved => w.u8(241),
         Refusal::HasStripes => w.u8(242),
+        Refusal::NoSuchTarget => w.u8(243),
+        Refusal::TargetExists => w.u8(244),
+        Refusal::TooManyTargets => w.u8(245),
+        Refusal::QueueFull => w.u8(246),
+        Refusal::TooManyRuleChanges => w.u8(247),
         Refusal::HistoryDiverged => w.u8(250),
         Refusal::ChangesExpired => w.u8(251),
         Refusal::NoSuchReader => w.u8(252),
@@ -372,6 +392,11 @@ pub(super) fn read_refusal(r: &mut Reader, number: u8) -> Result<Refusal, Malfor
         240 => Refusal::DataNotHeld,
         241 => Refusal::StripesMoved,
         242 => Refusal::HasStripes,
+        243 => Refusal::NoSuchTarget,
+        244 => Refusal::TargetExists,
+        245 => Refusal::TooManyTargets,
+        246 => Refusal::QueueFull,
+        247 => Refusal::TooManyRuleChanges,
         250 => Refusal::HistoryDiverged,
         251 => Refusal::ChangesExpired,
         252 => Refusal::NoSuchReader,

@@ -230,7 +230,11 @@ impl QuerySpec for ListUnfinished {
         found.extend(collect(rows, &prefix, &keys::prefix_end(&prefix), left, &mut |row, value| {
             let record: BucketRecord = decode(row, value.clone())?;
             let (bucket, name) = (bucket_of(row)?, record.name);
-            Ok((record.phase == BucketPhase::Sealed).then_some(Unfinished::Sealed { name, bucket }))
+            let is_due = record.phase == BucketPhase::Sealed
+                && !crate::delivery::of_bucket(rows, bucket)?
+                    .iter()
+                    .any(|(_, delivery)| delivery.outlives_bucket);
+            Ok(is_due.then_some(Unfinished::Sealed { name, bucket }))
         })?);
         Ok(found)
     }

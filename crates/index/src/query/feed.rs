@@ -1,7 +1,7 @@
 //! Queries about change feeds (changes 3, 4). An answer about one bucket is none if that does not exist or is sealed.
 
 use super::wire::{wire, wire_records};
-use super::{Query, QuerySpec, Wire};
+use super::{Query, QuerySpec, ReadDelivery, Wire};
 use crate::codec::{Malformed, Reader, Writer};
 use crate::feed::{self, Feed, PositionError};
 use crate::keys::{self, RowKind};
@@ -47,6 +47,27 @@ pub struct ChangePage {
 }
 wire! { ChangePage { changes, next, is_end } }
 
+impl ChangePage {
+    /// The page after a position that was checked.
+    pub(super) fn read<R: ReadRows + ?Sized>(
+        rows: &R,
+        feed: &Feed,
+        after: Position,
+        prefix: &str,
+        max: u32,
+    ) -> Result<ChangePage, RowsError> {
+        let (mut changes, mut next, mut examined) = (Vec::new(), after, 0);
+        feed::scan(rows, feed, after.sequence, |sequence, change, bytes| {
+            (next, examined) = (Position { sequence, mark: change.mark }, examined + bytes);
+            if change.version().map_or("", |version| version.key.as_str()).starts_with(prefix) {
+                changes.push((sequence, change));
+            }
+            changes.len() < max.max(1) as usize && examined < ReadChanges::EXAMINED_BYTES_MAX
+        })?;
+        Ok(ChangePage { changes, next, is_end: next.sequence == feed.last })
+    }
+}
+
 impl Wire for Result<ChangePage, PositionError> {
     fn write_to(&self, w: &mut Writer) {
         match self {
@@ -79,15 +100,7 @@ impl QuerySpec for ReadChanges {
         if let Err(error) = feed.check(rows, self.after)? {
             return Ok(Some(Err(error)));
         }
-        let (mut changes, mut next, mut examined) = (Vec::new(), self.after, 0);
-        feed::scan(rows, &feed, self.after.sequence, |sequence, change, bytes| {
-            (next, examined) = (Position { sequence, mark: change.mark }, examined + bytes);
-            if change.version().map_or("", |version| version.key.as_str()).starts_with(&self.prefix) {
-                changes.push((sequence, change));
-            }
-            changes.len() < self.max.max(1) as usize && examined < ReadChanges::EXAMINED_BYTES_MAX
-        })?;
-        Ok(Some(Ok(ChangePage { changes, next, is_end: next.sequence == feed.last })))
+        Ok(Some(Ok(ChangePage::read(rows, &feed, self.after, &self.prefix, self.max)?)))
     }
 }
 
@@ -95,9 +108,11 @@ impl Query {
     /// The row that a replica may wait for, briefly, before it answers.
     pub fn awaited_row(&self) -> Option<Vec<u8>> {
         match self {
-            Query::ReadChanges(ReadChanges { bucket, after, waits: true, .. }) => {
+            Query::ReadChanges(ReadChanges { bucket, after, waits: true, .. })
+            | Query::ReadDelivery(ReadDelivery { bucket, after: Some(after), waits: true, .. }) => {
                 Some(keys::change(*bucket, Sequence(after.sequence.0.checked_add(1)?)))
             }
+            Query::PeekQueue(peek) => peek.awaits.map(|(queue, number)| keys::message(queue, number)),
             _ => None,
         }
     }

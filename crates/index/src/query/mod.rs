@@ -6,6 +6,7 @@ pub(crate) mod batch;
 pub(crate) mod buckets;
 mod cluster;
 mod current;
+mod deliveries;
 mod erasure;
 mod feed;
 mod garbage;
@@ -18,6 +19,7 @@ mod losses;
 mod past;
 mod scan;
 mod spec;
+mod targets;
 mod undo;
 mod uploads;
 pub(crate) mod usage;
@@ -30,6 +32,7 @@ pub use batch::*;
 pub use buckets::*;
 pub use cluster::*;
 pub use current::*;
+pub use deliveries::{DeliveryPage, DeliveryStatus, ListDeliveries, ReadDelivery};
 pub use erasure::*;
 pub use feed::{ChangePage, FeedStatus, GetFeed, ListFeeds, ReadChanges, ReaderStatus};
 pub use garbage::*;
@@ -41,6 +44,7 @@ pub use lifecycle::*;
 pub use losses::*;
 pub use past::*;
 pub use spec::{QuerySpec, TypedQuery};
+pub use targets::{CountInFlight, GetMessages, GetTarget, HasDroppedQueues, ListTargets, PeekQueue};
 pub use undo::*;
 pub use uploads::*;
 pub use usage::*;
@@ -62,6 +66,8 @@ spec::queries! {
     ListJobs, GetJob,
     GetOrigin, LocateVersion, CountChanges,
     ReadChanges, GetFeed, ListFeeds,
+    ReadDelivery, ListDeliveries,
+    GetTarget, ListTargets, PeekQueue, CountInFlight, GetMessages, HasDroppedQueues,
     GetLoss, ListUnreadable,
     GetStripes, ListStripes, FindStripes, ListStaged, GetErasure, GetErasureStatus,
 }

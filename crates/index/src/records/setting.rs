@@ -10,9 +10,10 @@ use bytes::Bytes;
 pub struct SettingKind(pub u8);
 
 impl SettingKind {
-    /// Lifecycle rules, the only kind that the index knows something of: they remove versions without anybody's code, so a
-    /// bucket has either them or MFA delete.
+    /// Lifecycle rules. They remove versions without anybody's code, so a bucket has either them or MFA delete.
     pub const LIFECYCLE: SettingKind = SettingKind(7);
+    /// Notification rules. `PutNotifications` sets them together with their deliveries.
+    pub const NOTIFICATION: SettingKind = SettingKind(10);
 }
 
 /// Settings that a bucket has from its first moment.

@@ -162,6 +162,7 @@ impl Repair<'_> {
             let is_unexplained = has_changed || bucket.is_in_doubt || bucket.record.sequence != sequence;
             self.repair_feed(&mut bucket, is_unexplained)?;
         }
+        self.repair_deliveries(&bucket)?;
         let counts = || RowKind::with_remedy(Remedy::DropUsage);
         let mut sources = counts().chain([RowKind::Upload, RowKind::Parts]);
         if has_changed || sources.any(|kind| self.is_damaged(&kind.of_bucket(bucket.id))) {

@@ -55,6 +55,10 @@ pub enum Finding {
     Past(BucketName),
     /// The bucket's change feed was closed, and its readers have expired or are lost.
     Feed(BucketName),
+    /// The bucket's notification rules were removed, with the events that had yet to be delivered.
+    Notifications(BucketName),
+    /// Targets may be lost, and queues may have lost messages or got deleted ones back.
+    Targets,
     /// The bucket's lifecycle rules were paused.
     LifecyclePaused(BucketName),
     /// Identity rows with these names may be missing.

@@ -19,6 +19,7 @@ mod lost_and_found;
 mod replay;
 mod stripes;
 mod tables;
+mod targets;
 mod versions;
 
 pub use finding::{Finding, Subject};
@@ -152,6 +153,7 @@ impl<'a> Repair<'a> {
         self.repair_buckets()?;
         self.repair_identities()?;
         self.repair_group_tables()?;
+        self.repair_targets()?;
         self.repair_data()?;
         self.derive_from_stripes()?;
         self.save_group()

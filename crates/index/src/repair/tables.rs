@@ -88,7 +88,8 @@ impl Repair<'_> {
                 | Remedy::Leave
                 | Remedy::DropPast
                 | Remedy::DropUsage
-                | Remedy::CloseFeed => continue,
+                | Remedy::CloseFeed
+                | Remedy::DropDeliveries => continue,
             }
             RowKind::with_remedy(remedy).try_for_each(|kind| self.delete_under(kind.tag()))?;
         }

@@ -3,8 +3,10 @@
 mod feed;
 mod import;
 mod stripes;
+mod targets;
 
 use crate::support::commands::{command, opening};
+use crate::support::deliveries;
 use crate::support::feed::{align, random};
 use crate::support::model::Model;
 use bytes::Bytes;
@@ -80,6 +82,8 @@ fn history(runner: &mut TestRunner) -> (Vec<Table>, Vec<Command>) {
     for step in 0..230_u32 {
         let next = if step.is_multiple_of(10) && model.cluster.level >= FormatLevel::Five {
             random(&model, &rows, runner)
+        } else if step % 5 == 3 && model.cluster.level >= FormatLevel::Five {
+            deliveries::random(&model, &rows, runner)
         } else {
             command(&model, None).new_tree(runner).expect("a command").current()
         };
@@ -270,6 +274,8 @@ fn a_repair_keeps_data_locks_and_policies_and_announces_what_it_cannot() {
         "Closed",
         "Past",
         "Feed",
+        "Notifications",
+        "Targets",
         "StaleIdentity",
         "LostAndFound",
     ] {

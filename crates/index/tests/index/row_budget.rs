@@ -1,6 +1,7 @@
 //! The largest commands that proposers make stay within the limit of rows, with every feature on and with room for more.
 
-use crate::support::feed::{add_reader, follow, status};
+use crate::support::deliveries::{QUEUE, create_queue, many, notify, on_queue, on_target, send};
+use crate::support::feed::{follow, status};
 use crate::support::import::{fill, filling, finish, foreign, write};
 use crate::support::requests::{
     BUCKET, complete, create_upload, data, delete, group_at, put, put_part, set_versioning, target, version,
@@ -9,18 +10,21 @@ use crate::support::rows::{Group, ROWS_MAX};
 use crate::support::stripes::{cluster, moved, put_coded, register, stage, stripe_of};
 use bytes::Bytes;
 use esker_index::command::{
-    Attachments, Command, CommandBody, CompleteUpload, CreateUpload, Discard, Expected, ExpireObjects,
-    KeyRemovals, NewData, NewStripes, PutAccountQuota, PutBucketLock, PutBucketQuota, PutObject, PutPart,
-    RemoveVersions, SetStripes, StartUndo, StoredData, StripeChange, TrimFeed, UndoBatch, UndoKeys,
-    UndoneKey, VersionContent, VersionRemoval, WriteVersion,
+    Attachments, ChangeQueue, CommandBody, CompleteUpload, CreateUpload, Discard, Expected, ExpireObjects,
+    KeyRemovals, NewData, NewStripes, PutAccountQuota, PutBucketLock, PutBucketQuota, PutNotifications,
+    PutObject, PutPart, QueueChange, RemoveVersions, SetStripes, StartUndo, StoredData, StripeChange,
+    SweepQueues, TargetChange, TrimFeed, UndoBatch, UndoKeys, UndoneKey, VersionContent, VersionRemoval,
+    WriteVersion,
 };
 use esker_index::keys::RowKind;
 use esker_index::outcome::{Done, Step};
-use esker_index::records::{Encryption, ReaderRecord, StripeRecord, UndoEffect, UndoGoal, UndoSpec};
+use esker_index::records::{
+    DeliveryRecord, Encryption, ReaderRecord, StripeRecord, UndoEffect, UndoGoal, UndoSpec,
+};
 use esker_seal::{DataIdentity, EncryptionMode, Envelope, Salt};
 use esker_types::{
-    BlobId, BucketLock, CHUNK_BYTES, FormatLevel, NodeId, NodeRoles, RequestId, Retention, RetentionMode,
-    Sequence, UploadId, VersionId, VersionLock, VersioningState,
+    BlobId, BucketLock, CHUNK_BYTES, FormatLevel, NodeId, NodeRoles, Retention, RetentionMode, Sequence,
+    UploadId, VersionId, VersionLock, VersioningState,
 };
 use uuid::Uuid;
 
@@ -195,26 +199,68 @@ fn the_largest_batch_of_an_undo_job_fits() {
     fits(group, batch.into(), count, 6, 0);
 }
 
+/// Two accounts, with so many targets that a bucket can have no more deliveries.
+const MOST_TARGETS: [(usize, usize); 2] =
+    [(1, PutNotifications::TARGETS_MAX), (2, DeliveryRecord::PER_BUCKET_MAX - PutNotifications::TARGETS_MAX)];
+
+/// As many as a bucket can have, each with a backlog. The first account's are ending.
+fn add_all_deliveries(group: &mut Group) {
+    for (account, count) in MOST_TARGETS {
+        group.run(notify(&many(account, count), "one").into()).expect("they are set");
+        group.run(put("a", NewData::Empty).into()).expect("it is stored");
+    }
+}
+
+// changes 7
+#[test]
+fn the_largest_change_of_notification_rules_fits() {
+    let mut group = group_at(FormatLevel::NEWEST, VersioningState::Enabled);
+    for (account, count) in MOST_TARGETS {
+        let rules = notify(&many(account, count), &account.to_string());
+        group.run(rules.into()).expect("they are set");
+    }
+    // Each delivery ends or begins, with its rules and its reader. The setting and the bucket change.
+    wrote(&group, 3 * DeliveryRecord::PER_BUCKET_MAX + 2);
+}
+
+// changes 13
+#[test]
+fn the_largest_commands_of_a_queue_fit_and_the_next_ones_continue() {
+    for is_deleted in [false, true] {
+        let mut group = group_at(FormatLevel::NEWEST, VersioningState::Enabled);
+        group.run(create_queue(QUEUE)).expect("it is created");
+        for _ in 0..2 {
+            group.run(send(ChangeQueue::SEND_MAX)).expect("they are sent");
+            wrote(&group, 2 * ChangeQueue::SEND_MAX + 1);
+        }
+        group.now = group.now.plus_millis(365 * 24 * 3_600_000);
+        let mut step = on_queue(QueueChange::Trim);
+        if is_deleted {
+            group.run(on_target(QUEUE, TargetChange::DeleteQueue)).expect("it is deleted");
+            step = SweepQueues.into();
+        }
+        assert_eq!(group.run(step.clone()), Ok(Done::Step(Step::More)));
+        wrote(&group, 2 * ChangeQueue::TRIM_MAX + 1);
+        group.run(step.clone()).expect("it continues");
+        assert_eq!(group.run(step), Ok(Done::Step(Step::Finished)));
+        assert!(!group.rows.iter().any(|(row, _)| row.starts_with(RowKind::Message.tag())));
+    }
+}
+
 // changes 2
 #[test]
 fn the_largest_trim_of_a_feed_fits_and_the_next_one_continues() {
     let mut group = group_at(FormatLevel::NEWEST, VersioningState::Enabled);
-    let readers =
-        (0..ReaderRecord::PER_BUCKET_MAX).map(|number| CommandBody::from(add_reader(&number.to_string())));
-    let changes = (0..=TrimFeed::CHANGES_MAX).map(|_| CommandBody::from(put("a", NewData::Empty)));
-    // Without `Group::run`, which would check all rows after each of them.
-    for (number, body) in (1_000..).zip(readers.chain(changes)) {
-        let request = RequestId(Uuid::from_u128(number));
-        let command = Command { request, deadline: group.now, proposed_at: group.now, body };
-        esker_index::apply(&mut group.rows, group.id, &command)
-            .expect("rows can be read")
-            .expect("it is done");
+    (0..ReaderRecord::PER_BUCKET_MAX).for_each(|number| follow(&mut group, &number.to_string()));
+    add_all_deliveries(&mut group);
+    for _ in 0..TrimFeed::CHANGES_MAX {
+        group.run_unchecked(put("a", NewData::Empty).into()).expect("it is stored");
     }
     group.now = group.now.plus_millis(365 * 24 * 3_600_000);
     let trim = CommandBody::from(TrimFeed { bucket: BUCKET, keep_seconds: 0 });
     assert_eq!(group.run(trim.clone()), Ok(Done::Step(Step::More)));
     // Every reader expires, and the feed's start moves.
-    wrote(&group, TrimFeed::CHANGES_MAX + ReaderRecord::PER_BUCKET_MAX + 1);
+    wrote(&group, TrimFeed::CHANGES_MAX + ReaderRecord::PER_BUCKET_MAX + DeliveryRecord::PER_BUCKET_MAX + 1);
     assert!(status(&group).is_open);
     assert_eq!(group.run(trim), Ok(Done::Step(Step::Finished)));
     assert!(!status(&group).is_open);

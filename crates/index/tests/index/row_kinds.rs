@@ -1,5 +1,6 @@
 //! What follows from the table of row kinds: the removal of a bucket, and errors for rows that are not in it.
 
+use crate::support::deliveries::{HOOK, notify, on_delivery};
 use crate::support::feed::follow;
 use crate::support::import::{fill, filling, finish, foreign, write};
 use crate::support::requests::{
@@ -9,8 +10,9 @@ use crate::support::rows::Group;
 use bytes::Bytes;
 use esker_index::backup::{Inventory, LossFinder, portable};
 use esker_index::command::{
-    Attachments, CommandBody, CreateUpload, NewData, PurgeBucket, PutBucketSetting, PutHistory,
-    PutLifecycleWalk, PutObject, PutPart, SampleUsage, SealBucket, StartUndo, UndoBatch, UndoKeys, UndoneKey,
+    Attachments, CommandBody, CreateUpload, DeliveryChange, NewData, PurgeBucket, PutBucketSetting,
+    PutHistory, PutLifecycleWalk, PutObject, PutPart, SampleUsage, SealBucket, StartUndo, UndoBatch,
+    UndoKeys, UndoneKey,
 };
 use esker_index::invariants;
 use esker_index::keys::{self, Owner, RowKind};
@@ -28,6 +30,7 @@ fn full_bucket() -> Group {
     fill(&mut group, write("imported", foreign("id"), 1)).expect("it is written");
     finish(&mut group);
     follow(&mut group, "r");
+    group.run(notify(&[HOOK], "rules").into()).expect("they are set");
     set_versioning(&mut group, VersioningState::Suspended);
     let (tags, acl) = (vec![("a".into(), "b".into())], Some(Bytes::from_static(b"acl")));
     let attachments = Attachments { tags, acl, ..Attachments::default() };
@@ -96,6 +99,7 @@ fn removing_a_bucket_leaves_no_row_that_it_owns() {
         group.run(delete(&key, Some(id)).into()).expect("it is removed");
     }
     group.run(SealBucket { bucket: BUCKET }.into()).expect("it is empty");
+    group.run(on_delivery(DeliveryChange::SkipAll).into()).expect("its events are given up");
     while group.run(PurgeBucket { bucket: BUCKET }.into()) == Ok(Done::Step(Step::More)) {}
     for kind in owned_by_buckets() {
         assert_eq!(rows_of(&group, kind), [], "{kind:?}");

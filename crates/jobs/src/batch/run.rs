@@ -42,7 +42,15 @@ impl SharedKind for Batch {
         let due = self.objects.metadata.ask(group, ListDueBatchJobs { now, limit: QUEUE_PAGE }).await;
         let free = due.unwrap_or_default().into_iter().filter(|job| job.is_free_for(self.holder, now));
         let name = |id: BatchId| format!("{KIND}:{}", JobId(id.number));
-        free.map(|job| Found { id: job.id, kind: KIND, name: name(job.id), group, heartbeat: 0 }).collect()
+        free.map(|job| Found {
+            id: job.id,
+            kind: KIND,
+            name: name(job.id),
+            group,
+            heartbeat: 0,
+            is_vacant: true,
+        })
+        .collect()
     }
 
     async fn claim(&self, found: &Found<BatchId>) -> Result<Work, StepError> {

@@ -4,8 +4,8 @@ use super::*;
 use esker_cluster::topology::Topology;
 use esker_env::{ManualClock, SeededRandom};
 use esker_index::command::{
-    ChangeReader, CommandBody, DeleteObject, Governance, OpenBucket, PutVersioning, RaiseLevel, ReaderChange,
-    Target,
+    ChangeReader, CommandBody, DeleteObject, Governance, OpenBucket, PutNotifications, PutVersioning,
+    RaiseLevel, ReaderChange, Target,
 };
 use esker_rpc::testing::MemoryMetadata;
 use esker_types::{BucketName, ObjectKey, VersioningState};
@@ -45,16 +45,20 @@ impl World {
         self.commit(PutVersioning { bucket, state: VersioningState::Enabled, mfa_delete: None }.into()).await;
         self.change_reader(number, ADD).await;
         for at in 0..changes {
-            let marker = DeleteObject {
-                target: Target { bucket, key: ObjectKey::parse(format!("key-{at}")).unwrap() },
-                version: None,
-                condition: None,
-                entropy: 0,
-                author: None,
-                governance: Governance::Respected,
-            };
-            self.commit(marker.into()).await;
+            self.delete(bucket, format!("key-{at}")).await;
         }
+    }
+
+    async fn delete(&self, bucket: BucketId, key: String) {
+        let marker = DeleteObject {
+            target: Target { bucket, key: ObjectKey::parse(key).unwrap() },
+            version: None,
+            condition: None,
+            entropy: 0,
+            author: None,
+            governance: Governance::Respected,
+        };
+        self.commit(marker.into()).await;
     }
 
     async fn change_reader(&self, number: u64, change: ReaderChange) {
@@ -99,6 +103,31 @@ async fn one_round_trims_all_that_is_read_and_old_on_every_page() {
     world.clock.advance(2 * HOUR);
     assert_eq!(world.round().await, Pause::Interval(HOUR));
     assert_eq!(world.kept().await, [vec![1], vec![0; ListFeeds::PAGE_MAX]].concat(), "the first is unread");
+}
+
+// changes 10
+#[tokio::test(start_paused = true)]
+async fn a_paused_delivery_is_cancelled_once_it_is_both_ending_and_a_week_behind() {
+    let (mut world, target) = (World::new(HOUR).await, "account:hook".to_owned());
+    for bucket in [BucketId(1), BucketId(2)] {
+        world.follow(bucket.0, 0).await;
+        let (configuration, targets) = (Some("rules".into()), vec![(target.clone(), "rules".into())]);
+        world.commit(PutNotifications { bucket, configuration, targets, sends_test: false }.into()).await;
+        world
+            .commit(ChangeDelivery { bucket, target: target.clone(), change: DeliveryChange::Pause }.into())
+            .await;
+        world.delete(bucket, "key".to_owned()).await;
+    }
+    let removal =
+        PutNotifications { bucket: BucketId(1), configuration: None, targets: vec![], sends_test: false };
+    world.commit(removal.into()).await;
+    for (days, expected) in [(6, vec![1, 2]), (2, vec![2])] {
+        world.clock.advance(days * 24 * HOUR);
+        world.round().await;
+        let left =
+            world.job.proposer.ask(GROUP, ListDeliveries { only_due: false }).await.expect("it answers");
+        assert_eq!(left.iter().map(|status| status.bucket.0).collect::<Vec<_>>(), expected);
+    }
 }
 
 #[tokio::test(start_paused = true)]

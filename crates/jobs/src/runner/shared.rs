@@ -74,6 +74,9 @@ pub(super) async fn run<K: SharedKind>(kind: K, pacer: Pacer) {
             if job.heartbeat != found.heartbeat {
                 (job.heartbeat, job.stale_at) = (found.heartbeat, now + K::TAKEOVER);
             }
+            if found.is_vacant {
+                job.stale_at = now;
+            }
             if handed_over.contains(&found.id) {
                 (job.stale_at, job.retry_at) = (now, now);
             }

@@ -170,7 +170,7 @@ fn name(job: &JobRecord) -> String {
 }
 
 /// Leaves out the middle of a text that is longer than `bytes_max`.
-fn shorten(text: &mut String, bytes_max: usize) {
+pub(crate) fn shorten(text: &mut String, bytes_max: usize) {
     if text.len() > bytes_max {
         let kept = (bytes_max - '…'.len_utf8()) / 2;
         let from = (0..=kept).rfind(|at| text.is_char_boundary(*at)).unwrap_or(0);
@@ -287,7 +287,14 @@ impl SharedKind for StoredJobs {
             // A kind of a later release is left to the nodes that know it.
             found.extend(jobs.iter().filter(|job| job.state == JobState::Running).filter_map(|job| {
                 let (kind, _) = kind_named(&job.spec.kind)?;
-                Some(Found { id: (group, job.id), kind, name: name(job), group, heartbeat: heartbeat(job) })
+                Some(Found {
+                    id: (group, job.id),
+                    kind,
+                    name: name(job),
+                    group,
+                    heartbeat: heartbeat(job),
+                    is_vacant: false,
+                })
             }));
         }
         found

@@ -55,6 +55,7 @@ impl SharedKind for Undo {
                 && let Ok(jobs) = objects.metadata.ask(group, ListRunningUndos).await
             {
                 found.extend(jobs.into_iter().map(|job| Found {
+                    is_vacant: false,
                     kind: KIND,
                     name: format!("{KIND}:{}:{}", job.name, job.job),
                     group,

@@ -212,7 +212,7 @@ impl GroupRows {
         let (mut batch, mut awaitable) = (Batch::new(), Vec::new());
         for (key, change) in changes {
             let key = Bytes::from(key);
-            if change.is_some() && key.starts_with(RowKind::Change.tag()) {
+            if change.is_some() && RowKind::AWAITABLE.iter().any(|kind| key.starts_with(kind.tag())) {
                 awaitable.push(key.clone());
             }
             let keyspace = spaces.of(&key);

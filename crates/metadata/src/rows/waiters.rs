@@ -1,4 +1,4 @@
-//! Wakes the queries that wait for a row of a change feed. A commit wakes only those whose rows it wrote.
+//! Wakes the queries that wait for a row of a change feed or a queue. A commit wakes only those whose rows it wrote.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

@@ -18,6 +18,7 @@ mod operations;
 mod origin;
 mod readers;
 mod sender;
+mod targets;
 mod upload_steps;
 mod uploads;
 
@@ -304,7 +305,10 @@ impl<'a> Sender<'a> {
             // A batch is decided entry by entry. Its body is not even read if no policy can allow any of them.
             Row::DeleteObjects => bucket.is_none_or(|bucket| bucket.policy.is_none()),
             // An open feed costs every write of the bucket a row.
-            Row::ListReaders | Row::ChangeReaders | Row::ListenBucketNotification => true,
+            Row::ListReaders
+            | Row::ChangeReaders
+            | Row::ListenBucketNotification
+            | Row::PutBucketNotificationConfiguration => true,
             _ => false,
         };
         let is_refused = needs_signature && matches!(self.caller.principal, Principal::Anonymous);

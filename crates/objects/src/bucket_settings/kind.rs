@@ -5,6 +5,7 @@ use bytes::Bytes;
 use esker_index::query::SettingKind;
 use esker_s3::bucket_encryption::BucketEncryption;
 use esker_s3::cors::CorsConfiguration;
+use esker_s3::notification::NotificationConfiguration;
 use esker_s3::xml::read;
 use esker_types::{BucketName, FormatLevel};
 
@@ -57,4 +58,6 @@ kinds! {
     CORS = 6, "CORS rules", false, xml(CorsConfiguration, read::cors_configuration, Two);
     LIFECYCLE = SettingKind::LIFECYCLE.0, "lifecycle rules", false;
     ENCRYPTION = 8, "default encryption", false, xml(BucketEncryption, read::bucket_encryption, Four);
+    NOTIFICATION = SettingKind::NOTIFICATION.0, "notification rules", false,
+        xml(NotificationConfiguration, read::notification_configuration, Five);
 }

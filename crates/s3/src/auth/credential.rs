@@ -19,11 +19,13 @@ pub enum Service {
     Iam,
     /// Temporary access keys.
     Sts,
+    /// Built-in queues.
+    Sqs,
 }
 
 impl Service {
     /// All of them.
-    pub const ALL: [Service; 3] = [Service::S3, Service::Iam, Service::Sts];
+    pub const ALL: [Service; 4] = [Service::S3, Service::Iam, Service::Sts, Service::Sqs];
 
     /// The name in credentials.
     pub const fn name(self) -> &'static str {
@@ -31,6 +33,7 @@ impl Service {
             Service::S3 => "s3",
             Service::Iam => "iam",
             Service::Sts => "sts",
+            Service::Sqs => "sqs",
         }
     }
 }

@@ -62,8 +62,8 @@ pub enum SignaturePlace {
     Query,
 }
 
-/// The services whose calls are forms, and not operations on buckets and objects.
-const CALLED: [Service; 2] = [Service::Iam, Service::Sts];
+/// The services whose calls are forms or JSON, and not operations on buckets and objects.
+const CALLED: [Service; 3] = [Service::Iam, Service::Sts, Service::Sqs];
 
 /// A request whose signature is right.
 #[derive(Clone, Debug)]
@@ -118,7 +118,7 @@ impl SignedRequest {
         SignedRequest::new(head, &query, claim, place).map(Some)
     }
 
-    /// Parses the signature data of a call of IAM or STS, whose whole body is at hand: clients sign its hash and need not
+    /// Parses the signature data of a call of IAM, STS or SQS, whose whole body is at hand: clients sign its hash and need not
     /// say so. `None`: the call is anonymous.
     ///
     /// # Errors
@@ -139,7 +139,7 @@ impl SignedRequest {
         SignedRequest::new(head, &query, claim, SignaturePlace::Header).map(Some)
     }
 
-    /// The access key that a call of IAM or STS names in its head, before its body is read. `None`: the call is anonymous.
+    /// The access key that a call of IAM, STS or SQS names in its head, before its body is read. `None`: the call is anonymous.
     ///
     /// # Errors
     /// `AuthorizationHeaderMalformed`, `InvalidRequest` for other signature versions, `InvalidArgument`.

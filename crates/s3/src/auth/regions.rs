@@ -31,7 +31,8 @@ impl<'a> Regions<'a> {
         }
     }
 
-    pub(crate) fn accepts(self, region: &str) -> bool {
+    /// Whether a request may name this region.
+    pub fn accepts(self, region: &str) -> bool {
         region == self.own()
             || match self {
                 Regions::Own(_) => false,

@@ -269,6 +269,7 @@ fn a_call_is_signed_with_the_hash_of_its_body() {
         SignedRequest::parse_call(&head, body, now, REGION)?.expect("signed").verify(SECRET)
     };
     assert!(signed(body, Service::Sts).is_ok());
+    assert!(signed(body, Service::Sqs).is_ok());
     assert!(signed(body, Service::Iam).is_ok());
     let code = |result: Result<Verified, S3Error>| result.map(|_| ()).expect_err("refused").code;
     assert_eq!(code(signed(b"Action=Other", Service::Iam)), ErrorCode::SignatureDoesNotMatch);

@@ -117,7 +117,13 @@ fn in_bucket(method: &Method, bucket: BucketName, parts: HeadParts<'_>) -> Resul
     let is_implemented = |name: &str| implemented.contains(&name) || configuration(name).is_some();
     let named = subresource::refuse_unimplemented(query, is_implemented)?;
     if let Some(operation) = named.and_then(configuration) {
-        return Ok(Operation::BucketConfiguration(BucketConfiguration { bucket, operation }));
+        let skips = header_trimmed(parts.headers, "x-amz-skip-destination-validation");
+        let skips_validation = skips.is_some_and(|value| value.eq_ignore_ascii_case("true"));
+        return Ok(Operation::BucketConfiguration(BucketConfiguration {
+            bucket,
+            operation,
+            skips_validation,
+        }));
     }
     Ok(match (method.as_str(), named) {
         ("GET", Some("acl")) => Operation::GetBucketAcl(GetBucketAcl { bucket }),

@@ -50,11 +50,6 @@ pub const REQUEST_PAYMENT: Fixed =
     value("RequestPaymentConfiguration", "Payer", "BucketOwner", &["Requester"]);
 /// `?logging`
 pub const LOGGING: Fixed = empty("BucketLoggingStatus", &["LoggingEnabled"]);
-/// `?notification`
-pub const NOTIFICATION: Fixed = empty(
-    "NotificationConfiguration",
-    &["TopicConfiguration", "QueueConfiguration", "CloudFunctionConfiguration", "EventBridgeConfiguration"],
-);
 /// The list of `?analytics`
 pub const ANALYTICS: Fixed = no_entries("ListBucketAnalyticsConfigurationResult");
 /// The list of `?intelligent-tiering`
@@ -124,7 +119,6 @@ mod tests {
             ),
             (REQUEST_PAYMENT, "<Payer>BucketOwner</Payer>", "<Payer>Requester</Payer>"),
             (LOGGING, "", "<LoggingEnabled><TargetBucket>b</TargetBucket></LoggingEnabled>"),
-            (NOTIFICATION, " ", "<EventBridgeConfiguration/>"),
         ] {
             assert_eq!(check(fixed, accepted), Ok(()), "{accepted}");
             assert_eq!(check(fixed, refused), Err(ErrorCode::NotImplemented), "{refused}");

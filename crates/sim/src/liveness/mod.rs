@@ -5,6 +5,7 @@ mod stripes;
 use crate::clients::content::{INLINE_BYTES_MAX, value_of};
 use crate::clients::{Portion, Remembered, Session, Unread, key};
 use crate::oracle::{Attempt, Oracle, Told};
+use crate::scenarios::delivery::Deliveries;
 use crate::scenarios::expiry;
 use crate::scenarios::feed::{self, FeedLogs, Follower};
 use crate::scenarios::import::{self, ModelSource};
@@ -30,6 +31,8 @@ const REST_LIMIT: Duration = Duration::from_secs(150);
 const EXPIRY_LIMIT: Duration = Duration::from_secs(60);
 /// A feed is trimmed, read or closed within this time.
 const FEED_LIMIT: Duration = Duration::from_secs(40);
+/// A delivery sends its backlog within this time, including the pause after its last failure.
+const DELIVERY_LIMIT: Duration = Duration::from_secs(90);
 /// Data that nobody uses is gone within this time: uploads that were given up are looked for last.
 const CLEAN_LIMIT: Duration = Duration::from_secs(400);
 const PAUSE: Duration = Duration::from_millis(250);
@@ -56,9 +59,16 @@ pub async fn check(reach: &Reach, end: &End<'_>) -> Result<(), String> {
     if end.scale.versioning == Versioning::Kept {
         removals_are_remembered(&reach.session).await?;
     }
+    if end.scale.features.delivery {
+        let backlog = async || Deliveries::backlog(&reach.session).await.map_err(text);
+        eventually(DELIVERY_LIMIT, 4 * PAUSE, backlog).await?;
+        let left = async || end.deliveries.undelivered(&reach.session).await.map_err(text);
+        eventually(DELIVERY_LIMIT, 4 * PAUSE, left).await?;
+    }
     if end.scale.features.feed {
         let followers = feed::followers(&end.scale.features, &reach.session, end.feeds);
         try_join_all(followers.iter().map(feed_ends)).await?;
+        end.deliveries.compare(&reach.session, end.feeds)?;
     }
     abort_uploads(reach).await?;
     let blobs = nothing_is_missing(reach, end).await?;
@@ -98,6 +108,8 @@ pub struct End<'a> {
     pub source: &'a ModelSource,
     /// What the readers of change feeds have seen.
     pub feeds: &'a FeedLogs,
+    /// What has reached the targets of notifications.
+    pub deliveries: &'a Deliveries,
 }
 
 impl End<'_> {

@@ -4,6 +4,7 @@
 //! its end. The jobs themselves run on the other processes, under the same faults as everything else. So do the readers of
 //! [`feed`].
 
+pub mod delivery;
 pub mod emptying;
 pub mod encryption;
 pub mod erasure;
@@ -33,6 +34,8 @@ pub async fn run(host: &Gateway, session: &Session) {
     // `join!` rotates the order of its branches, so even an idle one would change the runs of all other seeds.
     if host.plan.scale.features.import {
         tokio::join!(others, Box::pin(import::run(host, session)));
+    } else if host.plan.scale.features.delivery {
+        tokio::join!(others, Box::pin(delivery::run(host, session)));
     } else {
         others.await;
     }

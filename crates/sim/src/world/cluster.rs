@@ -9,6 +9,7 @@ use super::plan::{Plan, Scale};
 use crate::invariants::MachineRows;
 use crate::mutants::Mutant;
 use crate::oracle::Oracle;
+use crate::scenarios::delivery::Deliveries;
 use crate::scenarios::feed::FeedLogs;
 use crate::scenarios::import::ModelSource;
 use crate::trace::Trace;
@@ -72,6 +73,7 @@ impl Cluster {
             members: seen,
             source: ModelSource::new(seed, oracle.clone()),
             feeds: FeedLogs::default(),
+            deliveries: Arc::new(Deliveries::new(seed)),
             large_upload: scale.features.large_upload.into(),
         });
         let (go_on, goes_on) = watch::channel(true);

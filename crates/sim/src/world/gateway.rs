@@ -9,6 +9,7 @@ use crate::clients::{BUCKET, Session, Work, work};
 use crate::faults::{Ambush, SlowBodies, Stalls};
 use crate::mutants::{ForgetLate, Forgetful, Mutant};
 use crate::oracle::Oracle;
+use crate::scenarios::delivery::Webhook;
 use crate::scenarios::{encryption, feed};
 use crate::trace::Trace;
 use crate::watch::Witness;
@@ -144,6 +145,7 @@ pub fn job_components(gateway: &Gateway, session: &Session) -> UserJobComponents
         local: None,
         removal_log: None,
         sources: Arc::new(gateway.plan.source.clone()),
+        sinks: Arc::new(Webhook::new(gateway)),
         pacer: Pacer::default(),
     }
 }

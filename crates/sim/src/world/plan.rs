@@ -3,6 +3,7 @@
 use super::coding::{CROWDED_MACHINES, Coding, Hardship};
 use crate::clients;
 use crate::mutants::Mutant;
+use crate::scenarios::delivery::Deliveries;
 use crate::scenarios::feed::FeedLogs;
 use crate::scenarios::import::{self, ModelSource};
 use crate::scenarios::{emptying, erasure, expiry, undo};
@@ -57,6 +58,8 @@ pub struct Features {
     pub catches_up_import: bool,
     /// Whether readers follow change feeds, and leaders trim them.
     pub feed: bool,
+    /// Whether the buckets of those feeds have notification rules.
+    pub delivery: bool,
     /// How blobs are coded; none if they stay replicas.
     pub coding: Option<Coding>,
 }
@@ -64,6 +67,10 @@ pub struct Features {
 impl Features {
     /// They take turns, so that a few seeds in a row have them all.
     fn draw(seed: u64, mutant: Option<Mutant>, random: &SeededRandom) -> Features {
+        // Turns of 13 meet every other feature. Mutants have none, since their tests rely on certain seeds.
+        let import = mutant.is_none() && [2, 7, 11].contains(&(seed % 13));
+        // Three seeds in a row meet lifecycle rules, `empty` jobs and undo. Other mutants have none, as for imports.
+        let feed = mutant.is_none_or(|mutant| mutant == Mutant::SkipReaders) && (2..5).contains(&(seed % 9));
         Features {
             key_percent: (seed % 2 == 1).then(|| u32::try_from(random.below(70)).unwrap_or(0)),
             rotation: seed % 4 == 3,
@@ -79,12 +86,12 @@ impl Features {
             } else {
                 emptying::FEW_VERSIONS
             }),
-            // Turns of 13 meet every other feature. Mutants have none, since their tests rely on certain seeds.
-            import: mutant.is_none() && [2, 7, 11].contains(&(seed % 13)),
+            import,
             abandons_import: seed % 13 == 7,
             catches_up_import: seed % 13 == 2,
-            // Three seeds in a row meet lifecycle rules, `empty` jobs and undo. Other mutants have none, as for imports.
-            feed: mutant.is_none_or(|mutant| mutant == Mutant::SkipReaders) && (2..5).contains(&(seed % 9)),
+            feed,
+            // Seeds with an import are the longest already.
+            delivery: feed && !import && mutant.is_none(),
             // Coding makes a run slower, and does not help to find the other mistakes.
             coding: Coding::draw(seed, mutant, random).filter(|_| mutant.is_none_or(Mutant::needs_coding)),
         }
@@ -115,6 +122,7 @@ impl Features {
             || self.undo_keys.is_some()
             || self.emptied_versions.is_some()
             || self.import
+            || self.delivery
     }
 
     /// The names of all buckets.
@@ -241,6 +249,8 @@ pub struct Plan {
     pub source: ModelSource,
     /// What the readers of change feeds have seen.
     pub feeds: FeedLogs,
+    /// What has reached the targets of notifications.
+    pub deliveries: Arc<Deliveries>,
     /// Whether the large upload is still to come.
     pub large_upload: AtomicBool,
 }

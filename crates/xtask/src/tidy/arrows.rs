@@ -30,6 +30,11 @@ const ARROWS: &[Arrows] = &[
         normal: &["esker-env", "esker-s3", "esker-tls", "esker-types"],
         dev: &[],
     },
+    Arrows {
+        package: "esker-sinks",
+        normal: &["esker-client", "esker-env", "esker-s3", "esker-tls"],
+        dev: &["esker-types"],
+    },
     Arrows { package: "esker-wal", normal: &["esker-env", "esker-metric"], dev: &["esker-types"] },
     Arrows {
         package: "esker-rpc",
@@ -118,6 +123,7 @@ const ARROWS: &[Arrows] = &[
             "esker-objects",
             "esker-rpc",
             "esker-s3",
+            "esker-sinks",
             "esker-types",
         ],
         dev: &[],

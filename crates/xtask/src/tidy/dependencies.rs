@@ -47,9 +47,12 @@ const IMPURE: [&str; 20] = [
 ];
 
 /// Crates of others that stay behind one or two of ours.
-const CONFINED: [(&str, &[&str]); 12] = [
+const CONFINED: [(&str, &[&str]); 15] = [
     ("rustls", &["esker-tls"]),
-    ("tokio-rustls", &["esker-tls"]),
+    ("tokio-rustls", &["esker-tls", "esker-dev-features"]),
+    ("amqprs", &["esker-sinks"]),
+    ("async-nats", &["esker-sinks"]),
+    ("rskafka", &["esker-sinks"]),
     ("openraft", &["esker-metadata"]),
     ("opentelemetry", &["esker-rpc", "esker"]),
     ("opentelemetry_sdk", &["esker"]),

@@ -6,11 +6,12 @@ use std::collections::BTreeSet;
 /// The page, which is written from the lists of metrics.
 const PAGE: &str = "docs/metrics.md";
 /// What follows `esker_` in a metric's name, and not in a crate's that is no part of one.
-const PARTS: [&str; 15] = [
+const PARTS: [&str; 17] = [
     "audit",
     "bucket",
     "build",
     "cluster",
+    "delivery",
     "erasure",
     "feed",
     "gateway",
@@ -18,6 +19,7 @@ const PARTS: [&str; 15] = [
     "kv",
     "lifecycle",
     "metadata",
+    "queue",
     "storage",
     "tls",
     "trace",

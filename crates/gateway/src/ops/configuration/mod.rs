@@ -5,6 +5,7 @@ mod account;
 mod acl;
 mod encryption;
 mod lifecycle;
+mod notification;
 mod policy;
 mod resource_tags;
 mod usage;
@@ -36,7 +37,7 @@ pub(super) async fn run(
     input: &BucketConfiguration,
     body: Option<OpBody>,
 ) -> Result<Reply, S3Error> {
-    let BucketConfiguration { bucket, operation } = input;
+    let BucketConfiguration { bucket, operation, skips_validation } = input;
     let body = || body.ok_or(S3Error::new(ErrorCode::InternalError));
     match operation {
         Op::GetBucketPolicy => policy::get(cx, bucket).await,
@@ -69,6 +70,8 @@ pub(super) async fn run(
             Ok(empty(StatusCode::OK))
         }
         Op::GetBucketLifecycleConfiguration => lifecycle::get(cx, bucket).await,
+        Op::GetBucketNotificationConfiguration => notification::get(cx, bucket).await,
+        Op::PutBucketNotificationConfiguration => notification::put(cx, body()?, *skips_validation).await,
         Op::GetObjectLockConfiguration => match cx.core.bucket(bucket).await?.1.lock {
             Some(lock) => Ok(xml(write::object_lock_configuration(lock))),
             None => Err(absent(ErrorCode::ObjectLockConfigurationNotFound, bucket)),
@@ -99,7 +102,6 @@ pub(super) async fn run(
         Op::GetBucketAccelerateConfiguration => Ok(xml(fixed::ACCELERATE.to_xml())),
         Op::GetBucketDefaultStorageClass => Ok(xml(fixed::DEFAULT_STORAGE_CLASS.to_xml())),
         Op::GetBucketLogging => Ok(xml(fixed::LOGGING.to_xml())),
-        Op::GetBucketNotificationConfiguration => Ok(xml(fixed::NOTIFICATION.to_xml())),
         Op::GetBucketRequestPayment => Ok(xml(fixed::REQUEST_PAYMENT.to_xml())),
         Op::ListBucketAnalyticsConfigurations => Ok(xml(fixed::ANALYTICS.to_xml())),
         Op::ListBucketIntelligentTieringConfigurations => Ok(xml(fixed::INTELLIGENT_TIERING.to_xml())),
@@ -109,7 +111,6 @@ pub(super) async fn run(
         Op::PutBucketAccelerateConfiguration => unchanged(cx, fixed::ACCELERATE, body()?).await,
         Op::PutBucketDefaultStorageClass => unchanged(cx, fixed::DEFAULT_STORAGE_CLASS, body()?).await,
         Op::PutBucketLogging => unchanged(cx, fixed::LOGGING, body()?).await,
-        Op::PutBucketNotificationConfiguration => unchanged(cx, fixed::NOTIFICATION, body()?).await,
         Op::PutBucketRequestPayment => unchanged(cx, fixed::REQUEST_PAYMENT, body()?).await,
 
         // No bucket has one.

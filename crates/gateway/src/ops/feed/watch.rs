@@ -11,7 +11,7 @@ use bytes::Bytes;
 use esker_index::records::{ChangeRecord, ChangedVersion, Position};
 use esker_objects::feed::ChangeRequest;
 use esker_objects::observer::{self, Stage};
-use esker_s3::events::EventMessage;
+use esker_s3::events::{EventMessage, MessageStyle};
 use esker_s3::request::Operation;
 use esker_s3::request::operation::ListenBucketNotification;
 use esker_s3::{ErrorCode, S3Error};
@@ -108,6 +108,7 @@ impl Watch {
             for (change, version) in events {
                 let (author, request_id) = requester(&allowed, change);
                 let message = EventMessage {
+                    style: MessageStyle::Watch,
                     event: change.name(),
                     time: change.date,
                     region: &core.settings.region,

@@ -7,7 +7,7 @@ use async_trait::async_trait;
 use esker_env::{Clock, ManualClock, OsRandom};
 use esker_gateway::{Components, Gateway, Health, Listeners, Probe, RootCredentials, SecretKey, Settings};
 use esker_iam::IdentityKey;
-use esker_jobs::{Jobs, Pacer, UserJobComponents};
+use esker_jobs::{Jobs, NetworkSinks, Pacer, UserJobComponents};
 use esker_objects::Objects;
 use esker_objects::jobs::{JobRemoval, RemovalLog};
 use esker_s3::checksum::{ChecksumState, to_text};
@@ -117,6 +117,7 @@ impl World {
             local: None,
             removal_log: Some(Arc::clone(&removals) as _),
             sources: Arc::new(source.clone()),
+            sinks: Arc::new(NetworkSinks(Arc::clone(&objects.clock))),
             pacer: Pacer::default(),
         };
         gateway.serve_jobs(Arc::new(Jobs::new(&shutdown).start_for_users(components)));

@@ -56,6 +56,8 @@ fn is_visible(kind: RowKind) -> bool {
         RowKind::Change,
         Reader,
         Feed,
+        Delivery,
+        DeliveryRules,
     ];
     let unfinished = [Upload, Parts, Completed, LifecycleWalk, UndoJob, UndoJournal, RunningUndo];
     matches!(kind.owner(), Owner::Bucket(_)) && !derived.contains(&kind) && !unfinished.contains(&kind)

@@ -6,6 +6,7 @@ pub(crate) mod changes;
 pub(crate) mod cluster;
 pub(crate) mod cluster_commands;
 pub(crate) mod commands;
+pub(crate) mod deliveries;
 pub(crate) mod engines;
 pub(crate) mod feed;
 pub(crate) mod golden;

@@ -34,11 +34,20 @@ impl Group {
     }
 
     pub(crate) fn run(&mut self, body: CommandBody) -> Outcome {
+        let command = self.command(body);
+        self.apply(&command)
+    }
+
+    /// For the many commands of a setup, since the checks read all rows.
+    pub(crate) fn run_unchecked(&mut self, body: CommandBody) -> Outcome {
+        let command = self.command(body);
+        esker_index::apply(&mut self.rows, self.id, &command).expect("rows can be read")
+    }
+
+    fn command(&mut self, body: CommandBody) -> Command {
         self.commands += 1;
         let request = RequestId(Uuid::from_u128(self.commands));
-        let command =
-            Command { request, deadline: self.now.plus_millis(30_000), proposed_at: self.now, body };
-        self.apply(&command)
+        Command { request, deadline: self.now.plus_millis(30_000), proposed_at: self.now, body }
     }
 
     pub(crate) fn apply(&mut self, command: &Command) -> Outcome {

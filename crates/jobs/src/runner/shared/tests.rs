@@ -68,6 +68,7 @@ impl SharedKind for Counting {
         let rows = self.rows.lock().unwrap();
         let running = rows.iter().filter(|(_, row)| row.left > 0 && row.paused.is_none());
         let found = |(id, row): (&u8, &Row)| Found {
+            is_vacant: false,
             id: *id,
             kind: "counting",
             name: id.to_string(),

@@ -1,4 +1,4 @@
-//! The operations on a bucket's configurations. Their heads say nothing but which one is meant, so that one table has them
+//! The operations on a bucket's configurations. Their heads say little but which one is meant, so that one table has them
 //! all.
 
 use crate::body::BodyKind;
@@ -12,6 +12,8 @@ pub struct BucketConfiguration {
     pub bucket: BucketName,
     /// What is done with which configuration.
     pub operation: ConfigurationOperation,
+    /// Whether the targets of notification rules need not exist, and get no test event (changes 7).
+    pub skips_validation: bool,
 }
 
 /// Which of the configurations of one kind an operation is about.

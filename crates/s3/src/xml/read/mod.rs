@@ -9,6 +9,9 @@ mod delete;
 mod encryption;
 mod lifecycle;
 mod lock;
+mod notification;
+#[cfg(test)]
+mod notification_tests;
 mod reply;
 #[cfg(test)]
 mod stray_content_tests;
@@ -22,6 +25,7 @@ pub use delete::{DeleteEntry, DeleteRequest, DeleteTarget, Verbosity, delete_obj
 pub use encryption::bucket_encryption;
 pub use lifecycle::{lifecycle_rules, lifecycle_rules_in};
 pub use lock::{legal_hold, object_lock_configuration, retention};
+pub use notification::notification_configuration;
 pub use reply::{
     Listed, ListedUpload, ObjectPage, UploadPage, VersionPage, delete_failures, error_code, objects,
     upload_id, uploads, versions,

@@ -52,7 +52,10 @@ fn bucket_documents() -> Vec<(Reader, String)> {
     let create = format!(
         "CreateBucketConfiguration( LocationConstraint=r Location( ) Bucket( ) Tags( Tag( {TAG} ) ) )"
     );
+    let notification = "NotificationConfiguration( QueueConfiguration( Id=a Queue=arn:minio:sqs::a:webhook
+                        Event=s3:ObjectCreated:* Filter( S3Key( FilterRule( Name=prefix Value=p ) ) ) ) )";
     vec![
+        (|body| notification_configuration(body).map(drop), notification.into()),
         (|body| lifecycle_rules(body).map(drop), lifecycle),
         (|body| access_control_policy(body).map(drop), acl.into()),
         (|body| bucket_encryption(body).map(drop), encryption.into()),

@@ -13,6 +13,7 @@ mod lifecycle;
 mod lists;
 mod lock;
 mod multipart;
+mod notification;
 mod versions;
 
 pub use access::{ShownGrantee, access_control_list, ownership_controls};

@@ -163,6 +163,13 @@ fn line(finding: &Finding) -> String {
                 "lost: {bucket}: its change feed. Its readers have expired or are gone; see `esker reader list {bucket}`"
             )
         }
+        Finding::Notifications(bucket) => {
+            format!("lost: {bucket}: its notification rules and undelivered events. Configure them again")
+        }
+        Finding::Targets => {
+            "in doubt: targets and the messages of queues, if there were any; see `esker target list`"
+                .to_owned()
+        }
         Finding::LifecyclePaused(bucket) => {
             format!(
                 "changed: {bucket}: its lifecycle rules are paused until `esker lifecycle resume {bucket}`"

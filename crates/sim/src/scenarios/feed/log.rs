@@ -18,6 +18,16 @@ impl FeedLogs {
     pub(super) fn with<T>(&self, bucket: &'static str, work: impl FnOnce(&mut FeedLog) -> T) -> T {
         work(self.0.lock().unwrap_or_else(PoisonError::into_inner).entry(bucket).or_default())
     }
+
+    /// Whether the bucket has a reader, which will see all later changes unless it expires.
+    pub fn is_followed(&self, bucket: &'static str) -> bool {
+        self.with(bucket, |log| !log.readers.is_empty())
+    }
+
+    /// The changes that the bucket's readers have seen.
+    pub fn changes(&self, bucket: &'static str) -> BTreeMap<Sequence, ChangeRecord> {
+        self.with(bucket, |log| log.changes.clone())
+    }
 }
 
 #[derive(Debug, Default)]

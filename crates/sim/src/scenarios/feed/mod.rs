@@ -44,9 +44,13 @@ pub async fn follow(host: &Gateway, session: &Session) {
 
 /// One for each bucket that is followed.
 pub fn followers<'a>(features: &Features, session: &Session, logs: &'a FeedLogs) -> Vec<Follower<'a>> {
+    buckets(features).map(|bucket| Follower { bucket, session: session.in_bucket(bucket), logs }).collect()
+}
+
+/// The buckets that are followed.
+pub(super) fn buckets(features: &Features) -> impl Iterator<Item = &'static str> {
     let followed = [BUCKET, emptying::BUCKET, expiry::BUCKET, undo::BUCKET];
-    let buckets = features.buckets().filter(|name| followed.contains(name));
-    buckets.map(|bucket| Follower { bucket, session: session.in_bucket(bucket), logs }).collect()
+    features.buckets().filter(move |name| followed.contains(name))
 }
 
 /// The readers of one bucket.
@@ -89,7 +93,10 @@ impl Follower<'_> {
     /// A full disk may expire it. Its successor has another name, since a `Skip` that arrives late would pass unread changes.
     async fn join(&self) -> Result<(FeedStatus, ReaderStatus), S3Error> {
         loop {
-            let feed = self.session.objects.feed(&self.session.bucket).await?;
+            let mut feed = self.session.objects.feed(&self.session.bucket).await?;
+            if let Some(feed) = &mut feed {
+                feed.readers.retain(|reader| !is_of_target(reader));
+            }
             let readers = feed.as_ref().map(|feed| feed.readers.clone()).unwrap_or_default();
             let expired = readers.iter().filter(|reader| reader.name != IDLE && has_expired(reader)).count();
             if expired > 0 && !self.session.oracle.counts().contains_key(DISK_FULL) {
@@ -198,6 +205,11 @@ impl Follower<'_> {
         }
         Ok(Some(format!("{feed:?}")))
     }
+}
+
+/// Whether a delivery moves the reader.
+pub(super) fn is_of_target(reader: &ReaderStatus) -> bool {
+    reader.name.starts_with("target:")
 }
 
 fn has_expired(reader: &ReaderStatus) -> bool {

@@ -1,0 +1,276 @@
+//! `esker target`: the webhooks and brokers to which buckets send their events (changes 10, 11).
+
+use crate::context::Context;
+use crate::format::{align_right, counted, span, table};
+use crate::location::whole_bucket;
+use crate::report::Report;
+use crate::{Error, terminal};
+use clap::{Args, Subcommand};
+use esker_client::api::targets::{MISSING, NewTarget, QUEUE, Target, TargetList, TargetName};
+use esker_client::{Client, text_file};
+use esker_s3::printable::printable;
+use serde_json::json;
+use std::fmt::Write as _;
+use std::path::{Path, PathBuf};
+
+/// Leaves room for UTF-16. The server has the exact limits.
+const FILE_BYTES_MAX: u64 = 128 << 10;
+
+pub(crate) const HELP: &str = "\
+A target is a webhook, a broker or a built-in queue. A bucket's notification rules name it by its ARN.
+Queues are made with aws sqs create-queue.
+
+URLs:
+  https://HOST/PATH                     a webhook; also http://
+  nats://HOST/SUBJECT                   NATS JetStream; with TLS nats+tls://
+  amqp://HOST/VHOST?exchange=E&key=K    AMQP 0-9-1; with TLS amqps://
+  kafka://HOST,HOST/TOPIC               Kafka; with TLS kafka+tls://
+
+Examples:
+  esker target add thumbnails https://app.example/hook --secret-file token
+  esker target test thumbnails
+  esker target list
+  esker target skip thumbnails photos";
+
+#[derive(Subcommand)]
+pub(crate) enum TargetCommand {
+    /// Adds a webhook or a broker, and prints its ARN
+    Add {
+        #[command(flatten)]
+        target: TargetArgs,
+        /// Where events go: an http, https, nats, amqp or kafka URL without credentials
+        url: String,
+        /// A file with bearer:TOKEN or hmac:KEY for a webhook, or USER:PASSWORD for a broker
+        #[arg(long, value_name = "FILE")]
+        secret_file: Option<PathBuf>,
+        /// A file with the CA certificates to trust for it, in PEM
+        #[arg(long, value_name = "FILE")]
+        ca_file: Option<PathBuf>,
+        /// Replaces the URL, secret and CA of an existing target; waiting events go to the new URL
+        #[arg(long)]
+        replace: bool,
+    },
+    /// Lists targets and queues, and the buckets that send to them, with lag and last error
+    List {
+        /// Only those of this account, by name or id
+        #[arg(long)]
+        account: Option<String>,
+    },
+    /// Sends a test event from the server; fails unless the target confirms it
+    Test {
+        #[command(flatten)]
+        target: TargetArgs,
+    },
+    /// Drops the event at which a bucket's delivery fails
+    Skip {
+        #[command(flatten)]
+        target: TargetArgs,
+        /// The bucket
+        #[arg(value_parser = whole_bucket)]
+        bucket: String,
+        /// Drops all waiting events of the bucket; the target gets an esker:Gap message instead
+        #[arg(long)]
+        all: bool,
+        /// Does not ask for confirmation
+        #[arg(long)]
+        yes: bool,
+    },
+    /// Removes a target; the events of buckets that still name it wait
+    Remove {
+        #[command(flatten)]
+        target: TargetArgs,
+        /// Allows removing a queue, which deletes its messages
+        #[arg(long)]
+        with_messages: bool,
+        /// Does not ask for confirmation
+        #[arg(long)]
+        yes: bool,
+    },
+}
+
+#[derive(Args)]
+pub(crate) struct TargetArgs {
+    /// The target's name
+    name: String,
+    /// The target's account, by name or id [default: the first account]
+    #[arg(long)]
+    account: Option<String>,
+}
+
+impl TargetArgs {
+    fn name(&self) -> TargetName<'_> {
+        TargetName { name: &self.name, account: self.account.as_deref() }
+    }
+}
+
+/// Carries out `esker target`.
+pub(crate) async fn run(cx: &Context, command: TargetCommand) -> Result<Report, Error> {
+    let client = &cx.client;
+    match command {
+        TargetCommand::Add { target, url, secret_file, ca_file, replace } => {
+            let secret = secret_file.as_deref().map(read_secret).transpose()?;
+            let ca = ca_file.as_deref().map(read_ca).transpose()?;
+            let added = client.add_target(target.name(), &NewTarget { url, secret, ca, replace }).await?;
+            Ok(Report::new(next_steps(&target, &added), &added))
+        }
+        TargetCommand::List { account } => {
+            let list = client.targets(account.as_deref()).await?;
+            Ok(Report::new(tables(&list), &list))
+        }
+        TargetCommand::Test { target } => {
+            let Target { name, arn, .. } = client.test_target(target.name()).await?;
+            let text = format!("{name} confirmed the test event\n");
+            Ok(Report::new(text, &json!({ "name": name, "arn": arn, "confirmed": true })))
+        }
+        TargetCommand::Skip { target, bucket, all, yes } => {
+            if !yes {
+                confirm_skip(client, &target, &bucket, all).await?;
+            }
+            let after = client.skip_events(target.name(), &bucket, all).await?;
+            let events = if all { "the waiting events" } else { "the failing event" };
+            Ok(Report::new(format!("skipped {events} of {bucket} for {}\n", after.name), &after))
+        }
+        TargetCommand::Remove { target, with_messages, yes } => {
+            // The server refuses to remove the other kinds, and says why.
+            let is_removable =
+                |found: &Target| found.kind != MISSING && (found.kind != QUEUE || with_messages);
+            if !yes && let Some(found) = client.target(target.name()).await?.filter(is_removable) {
+                let lost =
+                    found.messages.map(|count| format!(" and its {}", counted(count, "message", "messages")));
+                confirm(
+                    &waiting(&found),
+                    &format!("Remove the target {}{}?", found.name, lost.unwrap_or_default()),
+                )?;
+            }
+            let removed = client.remove_target(target.name(), with_messages).await?;
+            let document = json!({ "name": removed.name, "removed": true, "deliveries": removed.deliveries });
+            Ok(Report::new(format!("{} is removed\n{}", removed.name, waiting(&removed)), &document))
+        }
+    }
+}
+
+fn read(path: &Path) -> Result<String, Error> {
+    text_file::read(path, FILE_BYTES_MAX).map_err(|error| Error::Usage(error.to_string()))
+}
+
+fn read_secret(path: &Path) -> Result<String, Error> {
+    let text = read(path)?;
+    let secret = text.trim_end_matches(['\r', '\n']);
+    if secret.is_empty() || secret.contains('\n') {
+        return Err(Error::Usage(format!("{} must have exactly one line, with the secret", path.display())));
+    }
+    Ok(secret.to_owned())
+}
+
+fn read_ca(path: &Path) -> Result<String, Error> {
+    let text = read(path)?;
+    // The file is stored unsealed.
+    if text.contains("PRIVATE KEY-----") {
+        return Err(Error::Usage(format!(
+            "{} contains a private key; give --ca-file a file with only certificates",
+            path.display()
+        )));
+    }
+    Ok(text)
+}
+
+fn next_steps(given: &TargetArgs, Target { name, account, arn, deliveries, .. }: &Target) -> String {
+    let flag = given.account.as_ref().map(|_| format!(" --account {account}")).unwrap_or_default();
+    let mut text = format!("{arn}\n\nCheck that the server reaches it:\n  esker target test {name}{flag}\n");
+    if deliveries.is_empty() {
+        let rules = json!({ "QueueConfigurations": [{ "QueueArn": arn, "Events": ["s3:ObjectCreated:*"] }] });
+        let _ = writeln!(
+            text,
+            "Then send a bucket's events to it. This replaces the bucket's notification rules:\n  \
+             aws s3api put-bucket-notification-configuration --bucket BUCKET --notification-configuration \\\n    '{rules}'"
+        );
+    }
+    text
+}
+
+/// What removing a target means for the buckets that send to it.
+fn waiting(target: &Target) -> String {
+    let buckets: Vec<_> = target.deliveries.iter().map(|delivery| delivery.bucket.as_str()).collect();
+    if buckets.is_empty() {
+        return String::new();
+    }
+    format!(
+        "{} to it: {}.\nThe events wait until a target of this name is added again, for at most 7 days.\n",
+        counted(buckets.len() as u64, "bucket still sends", "buckets still send"),
+        buckets.join(", ")
+    )
+}
+
+async fn confirm_skip(client: &Client, target: &TargetArgs, bucket: &str, all: bool) -> Result<(), Error> {
+    let (name, found) = (&target.name, client.target(target.name()).await?.unwrap_or_default());
+    let mut plan = String::new();
+    for delivery in found.deliveries.iter().filter(|delivery| delivery.bucket == bucket) {
+        let unread = counted(delivery.unread, "unread change", "unread changes");
+        let error = delivery.error.as_ref().map(|error| format!(" Last error: {}", printable(error)));
+        let _ =
+            writeln!(plan, "The delivery from {bucket} to {name} has {unread}.{}", error.unwrap_or_default());
+    }
+    if plan.is_empty() {
+        return Err(Error::Failed(format!("{bucket} does not send to {name}; see esker target list")));
+    }
+    plan.push_str("The target will never get an event that is skipped.\n");
+    confirm(&plan, if all { "Skip all waiting events?" } else { "Skip the event that fails?" })
+}
+
+fn confirm(plan: &str, question: &str) -> Result<(), Error> {
+    let agreed = terminal::confirm(plan, question)?;
+    agreed.then_some(()).ok_or_else(|| Error::Usage("nothing was changed".to_owned()))
+}
+
+fn tables(TargetList { targets }: &TargetList) -> String {
+    if targets.is_empty() {
+        return "no targets\n".to_owned();
+    }
+    let mut rows = table(&["TARGET", "KIND", "ARN", "SECRET", "MESSAGES", "URL"]);
+    align_right(&mut rows, &[4]);
+    let mut deliveries =
+        table(&["BUCKET", "TARGET", "ACCOUNT", "STATE", "UNREAD", "LAG", "DELIVERED", "LAST ERROR"]);
+    align_right(&mut deliveries, &[4, 5, 6]);
+    let or_dash = |text: Option<&str>| printable(text.unwrap_or("-")).into_owned();
+    for target in targets {
+        rows.add_row([
+            target.name.clone(),
+            target.kind.clone(),
+            target.arn.clone(),
+            or_dash(target.has_secret.then_some("yes")),
+            or_dash(target.messages.map(|count| count.to_string()).as_deref()),
+            or_dash(target.url.as_deref()),
+        ]);
+        for delivery in &target.deliveries {
+            deliveries.add_row([
+                delivery.bucket.clone(),
+                target.name.clone(),
+                target.account.clone(),
+                format!("{}{}", delivery.state, if delivery.ending { ", ending" } else { "" }),
+                delivery.unread.to_string(),
+                span(delivery.lag_seconds),
+                delivery.delivered.to_string(),
+                or_dash(delivery.error.as_deref()),
+            ]);
+        }
+    }
+    match deliveries.is_empty() {
+        true => rows.trim_fmt() + "\n",
+        false => format!("{}\n\n{}\n", rows.trim_fmt(), deliveries.trim_fmt()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use esker_client::api::targets::{Delivery, DeliveryState};
+
+    #[test]
+    fn a_targets_error_cannot_control_the_terminal_or_forge_a_row() {
+        let error = Some("refused\x1b[2K\nforged".to_owned());
+        let delivery = Delivery { state: DeliveryState::Failing, error, ..Delivery::default() };
+        let text =
+            tables(&TargetList { targets: vec![Target { deliveries: vec![delivery], ..Target::default() }] });
+        assert!(text.contains("failing") && text.contains(r"refused\u001b[2K\nforged"), "{text}");
+    }
+}

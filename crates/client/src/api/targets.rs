@@ -1,0 +1,162 @@
+//! `/_esker/Targets`: the destinations of bucket notifications (changes 11).
+
+use crate::{Client, Error, Method, Refusal, Request};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use std::fmt;
+use std::time::Duration;
+
+/// The [kind](Target::kind) of a built-in queue.
+pub const QUEUE: &str = "queue";
+/// The [kind](Target::kind) of a target that rules name, but that does not exist.
+pub const MISSING: &str = "missing";
+
+/// Longer than the server waits for a target, so that the caller gets the target's error.
+const TEST_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// A target. It never includes the secret.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct Target {
+    /// Its name, which is unique in its account.
+    pub name: String,
+    /// The id of the account whose buckets can use it.
+    pub account: String,
+    /// What rules call it.
+    pub arn: String,
+    /// `webhook`, `nats`, `amqp`, `kafka`, [`QUEUE`] or [`MISSING`].
+    pub kind: String,
+    /// The address of an external target. A webhook's query is left out, because it may hold a token.
+    pub url: Option<String>,
+    /// Whether it has a secret.
+    pub has_secret: bool,
+    /// How many messages a queue holds.
+    pub messages: Option<u64>,
+    /// One for each bucket that sends to it.
+    pub deliveries: Vec<Delivery>,
+}
+
+/// The events of one bucket on their way to one target.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct Delivery {
+    /// The bucket.
+    pub bucket: String,
+    /// Its state.
+    pub state: DeliveryState,
+    /// Whether its rules or its bucket are gone, so that it ends after the unread changes.
+    pub ending: bool,
+    /// How many changes it has yet to read. Those that match no rule cause no event.
+    pub unread: u64,
+    /// The age of the oldest of them.
+    pub lag_seconds: u64,
+    /// How many events the target has confirmed.
+    pub delivered: u64,
+    /// Why the last attempt failed.
+    pub error: Option<String>,
+}
+
+/// The state of a delivery.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum DeliveryState {
+    /// It sends events, or has none to send.
+    #[default]
+    Active,
+    /// Its last attempt failed, and it keeps trying.
+    Failing,
+    /// It waits to be resumed.
+    Paused,
+}
+
+impl fmt::Display for DeliveryState {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.serialize(f)
+    }
+}
+
+/// The reply to `list`.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct TargetList {
+    /// Sorted by account and name.
+    pub targets: Vec<Target>,
+}
+
+/// The body of `add`. It has the secret, so it has no `Debug`, and none of it travels in the request's URL.
+#[derive(Clone, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct NewTarget {
+    /// Where events go.
+    pub url: String,
+    /// `bearer:TOKEN` or `hmac:KEY` for a webhook, and `USER:PASSWORD` for a broker.
+    pub secret: Option<String>,
+    /// CA certificates to trust for it, in PEM.
+    pub ca: Option<String>,
+    /// Whether it may replace an external target of the same name.
+    #[serde(default)]
+    pub replace: bool,
+}
+
+/// Which target is meant.
+#[derive(Clone, Copy, Debug)]
+pub struct TargetName<'a> {
+    /// Its name.
+    pub name: &'a str,
+    /// The name or id of its account; none for the first account.
+    pub account: Option<&'a str>,
+}
+
+impl TargetName<'_> {
+    fn request(self, method: Method, action: &str) -> Request {
+        request(method, action).query("name", self.name).query_some("account", self.account)
+    }
+}
+
+fn request(method: Method, action: &str) -> Request {
+    Request::operator(method, "Targets").query("action", action)
+}
+
+impl Client {
+    async fn target_call<T: DeserializeOwned>(&self, request: Request) -> Result<T, Error> {
+        self.json(request).await.map_err(|error| match error {
+            // A release without this API takes its path for a bucket's.
+            Error::Refused(refusal) if refusal.code == "InvalidBucketName" => Error::Refused(Refusal {
+                code: "NotImplemented".to_owned(),
+                message: "The server has no API for targets; upgrade it to use this.".to_owned(),
+                ..refusal
+            }),
+            error => error,
+        })
+    }
+
+    /// The targets of all accounts, or of one.
+    pub async fn targets(&self, account: Option<&str>) -> Result<TargetList, Error> {
+        self.target_call(request(Method::GET, "list").query_some("account", account)).await
+    }
+
+    /// One target, unless it does not exist and no bucket sends to it.
+    pub async fn target(&self, name: TargetName<'_>) -> Result<Option<Target>, Error> {
+        let mut list: TargetList = self.target_call(name.request(Method::GET, "list")).await?;
+        Ok(list.targets.pop())
+    }
+
+    /// Adds an external target, without contacting it.
+    pub async fn add_target(&self, name: TargetName<'_>, new: &NewTarget) -> Result<Target, Error> {
+        self.target_call(name.request(Method::POST, "add").body(serde_json::json!(new).to_string())).await
+    }
+
+    /// Has the server send a test event, and waits until the target confirms it.
+    pub async fn test_target(&self, name: TargetName<'_>) -> Result<Target, Error> {
+        self.target_call(name.request(Method::POST, "test").timeout(TEST_TIMEOUT)).await
+    }
+
+    /// Drops the event at which a bucket's delivery fails, or with `all` its whole backlog.
+    pub async fn skip_events(&self, name: TargetName<'_>, bucket: &str, all: bool) -> Result<Target, Error> {
+        self.target_call(name.request(Method::POST, "skip").query("bucket", bucket).query("all", all)).await
+    }
+
+    /// Removes an external target, or with `with_messages` a queue too. The reply has the deliveries that now wait for it.
+    pub async fn remove_target(&self, name: TargetName<'_>, with_messages: bool) -> Result<Target, Error> {
+        self.target_call(name.request(Method::POST, "remove").query("with-messages", with_messages)).await
+    }
+}

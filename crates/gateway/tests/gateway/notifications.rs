@@ -1,0 +1,201 @@
+//! A bucket's notification rules: how they are put and read, who may put them, and what a queue then gets (changes 7–9, 11).
+
+use crate::feed::{bucket_policy, put, world};
+use crate::support::people::{account, call, user};
+use crate::support::{Keys, Reply, World};
+use esker_gateway::Settings;
+use esker_index::command::TargetChange;
+use esker_index::records::QueueAttributes;
+use esker_s3::auth::Service;
+use esker_types::FormatLevel;
+use serde_json::{Value, json};
+
+const TARGET: &str = "/bucket?notification=";
+const SKIP: &str = "x-amz-skip-destination-validation";
+
+/// A bucket, and the queues `jobs` and `other`.
+async fn with_queues() -> World {
+    let world = world(|_| {}).await;
+    for name in ["jobs", "other"] {
+        let create = TargetChange::CreateQueue(QueueAttributes::default());
+        world.objects.change_target(&format!("{}:{name}", account()), create).await.unwrap();
+    }
+    world
+}
+
+fn arn(name: &str) -> String {
+    format!("arn:aws:sqs:{}:{}:{name}", Settings::default().region, account())
+}
+
+fn rule(id: &str, arn: &str, prefix: &str) -> String {
+    format!(
+        "<QueueConfiguration><Id>{id}</Id><Queue>{arn}</Queue><Event>s3:ObjectCreated:*</Event><Filter><S3Key>\
+         <FilterRule><Name>prefix</Name><Value>{prefix}</Value></FilterRule></S3Key></Filter></QueueConfiguration>"
+    )
+}
+
+fn document(rules: &str) -> String {
+    format!("<NotificationConfiguration>{rules}</NotificationConfiguration>")
+}
+
+async fn set(world: &World, keys: &Keys, rules: &str, skips: bool) -> Reply {
+    world.put(TARGET, document(rules)).header(SKIP, skips.to_string()).signed_by(keys).send().await
+}
+
+/// The content of the bucket's configuration.
+async fn stored(world: &World) -> String {
+    let reply = world.get(TARGET).send().await.expect(200);
+    let (_, content) = reply.text().split_once("2006-03-01/\">").unwrap();
+    content.strip_suffix("</NotificationConfiguration>").unwrap().to_owned()
+}
+
+/// Waits for the next message of a queue.
+async fn receive(world: &World, name: &str) -> Value {
+    let input =
+        json!({ "QueueUrl": format!("http://localhost/{}/{name}", account()), "WaitTimeSeconds": 20 });
+    let request = world.request("POST", "/").body(input.to_string()).to(Service::Sqs);
+    let request = request.header("content-type", "application/x-amz-json-1.0");
+    let reply = request.header("x-amz-target", "AmazonSQS.ReceiveMessage").send().await.expect(200);
+    let output: Value = serde_json::from_str(reply.text()).unwrap();
+    serde_json::from_str(output["Messages"][0]["Body"].as_str().expect("a message")).unwrap()
+}
+
+// changes 7
+#[tokio::test]
+async fn a_put_replaces_all_rules_and_they_read_as_given() {
+    let (world, root) = (with_queues().await, Keys::root());
+    assert_eq!(stored(&world).await, "");
+    let both = rule("b", &arn("other"), "") + &rule("a", "arn:minio:sqs::jobs:webhook", "a/");
+    for rules in [&both, &rule("c", &arn("jobs"), "c/"), ""] {
+        set(&world, &root, rules, false).await.expect(200);
+        assert_eq!(stored(&world).await, rules);
+    }
+}
+
+// changes 7, 11
+#[tokio::test]
+async fn rules_that_could_not_be_followed_are_refused_and_change_nothing() {
+    let (world, root) = (with_queues().await, Keys::root());
+    let old = rule("a", &arn("jobs"), "");
+    set(&world, &root, &old, false).await.expect(200);
+
+    let elsewhere = format!("arn:aws:sqs:ap-south-9:{}:jobs", account());
+    for (arn, skips) in [(&arn("missing"), false), (&elsewhere, false), (&elsewhere, true)] {
+        let reply = set(&world, &root, &rule("a", arn, ""), skips).await;
+        assert_eq!(reply.error(), (400, "InvalidArgument"), "{arn}");
+        assert_eq!(reply.element("ArgumentName1"), Some(arn.as_str()));
+        assert!(reply.element("ArgumentValue1").is_some());
+    }
+    let to_targets =
+        |count| (0..count).map(|id| rule("", &arn(&format!("q{id}")), "")).collect::<Vec<_>>().concat();
+    // A quotation mark is stored as six bytes.
+    let large = (0..12).map(|id| rule(&id.to_string(), &arn("jobs"), &"\"".repeat(1000))).collect::<String>();
+    for (rules, expected) in [
+        (to_targets(17), (400, "InvalidArgument")),
+        (large, (400, "InvalidArgument")),
+        (rule("a", "jobs", ""), (400, "InvalidArgument")),
+        ("<EventBridgeConfiguration/>".to_owned(), (501, "NotImplemented")),
+    ] {
+        assert_eq!(set(&world, &root, &rules, true).await.error(), expected);
+    }
+    assert_eq!(stored(&world).await, old);
+    set(&world, &root, &to_targets(16), true).await.expect(200);
+}
+
+// changes 7
+#[tokio::test]
+async fn before_level_five_only_an_empty_configuration_can_be_put() {
+    let (world, root) = (World::start().await, Keys::root());
+    world.bucket("bucket", None).await;
+    for level in [FormatLevel::Two, FormatLevel::Four] {
+        set(&world, &root, "", false).await.expect(200);
+        world.metadata.raise_level_to(level);
+        set(&world, &root, "", false).await.expect(200);
+        for skips in [false, true] {
+            let reply = set(&world, &root, &rule("a", &arn("jobs"), ""), skips).await;
+            assert_eq!(reply.error(), (501, "NotImplemented"));
+        }
+        assert_eq!(stored(&world).await, "");
+    }
+}
+
+// changes 7, 11; access 69
+#[tokio::test]
+async fn a_user_subscribes_only_their_own_folder_and_target() {
+    let world = with_queues().await;
+    let anna = user(&world, "anna").await;
+    let policy = json!({ "Version": "2012-10-17", "Statement": [
+        { "Effect": "Allow", "Action": "s3:PutBucketNotification", "Resource": "*" },
+        { "Effect": "Allow", "Action": "sqs:SendMessage", "Resource": arn("jobs") },
+        { "Effect": "Allow", "Action": "s3:ListBucketVersions", "Resource": "*",
+          "Condition": { "StringLike": { "s3:prefix": "anna/*" } } },
+    ] });
+    let form = format!("Action=PutUserPolicy&UserName=anna&PolicyName=p&PolicyDocument={policy}");
+    call(&world, &form, Some(&Keys::root())).await.expect(200);
+
+    let own = rule("a", &arn("jobs"), "anna/");
+    set(&world, &anna, &own, false).await.expect(200);
+    for (arn, prefix, skips) in [
+        (arn("jobs"), "", false),
+        (arn("jobs"), "anna", false),
+        (arn("jobs"), "ben/", true),
+        (arn("other"), "anna/", true),
+        (arn("missing"), "anna/", false),
+        ("arn:minio:sqs::other:webhook".to_owned(), "anna/", false),
+    ] {
+        let reply = set(&world, &anna, &format!("{own}{}", rule("b", &arn, prefix)), skips).await;
+        assert_eq!(reply.error(), (403, "AccessDenied"), "{arn} {prefix}");
+    }
+    assert_eq!(stored(&world).await, own);
+}
+
+// changes 7, 11; access 69
+#[tokio::test]
+async fn a_bucket_policy_gives_strangers_no_target() {
+    let world = with_queues().await;
+    let created =
+        call(&world, "Action=CreateAccount&AccountName=shop", Some(&Keys::root())).await.expect(200);
+    let text = |name| created.element(name).unwrap().to_owned();
+    let shop = Keys { access_key: text("AccessKeyId"), secret_key: text("SecretAccessKey") };
+    bucket_policy(&world, "Allow").await;
+    let own = format!("arn:aws:sqs:us-east-1:{}:jobs", text("AccountId"));
+    for arn in [arn("jobs"), "arn:minio:sqs::jobs:webhook".to_owned(), own] {
+        assert_eq!(
+            set(&world, &shop, &rule("a", &arn, ""), true).await.error(),
+            (403, "AccessDenied"),
+            "{arn}"
+        );
+    }
+    set(&world, &shop, "", false).await.expect(200);
+    assert_eq!(world.put(TARGET, document("")).send_anonymously().await.error(), (403, "AccessDenied"));
+}
+
+// changes 7, 9
+#[tokio::test]
+async fn a_queue_gets_a_test_event_and_then_the_events_that_its_rules_select() {
+    let (world, root) = (with_queues().await, Keys::root());
+    let rules = rule("photos", &arn("jobs"), "photos/") + &rule("logs", &arn("other"), "logs/");
+    set(&world, &root, &rules, false).await.expect(200);
+    for name in ["jobs", "other"] {
+        let test = receive(&world, name).await;
+        assert_eq!((&test["Event"], &test["Bucket"]), (&json!("s3:TestEvent"), &json!("bucket")));
+    }
+    put(&world, "logs/1").await;
+    let written = put(&world, "photos/a%20b").await;
+    let record = &receive(&world, "jobs").await["Records"][0];
+    assert_eq!(record["eventName"], "ObjectCreated:Put");
+    assert_eq!(record["requestParameters"]["sourceIPAddress"], "127.0.0.1");
+    assert_eq!(record["s3"]["configurationId"], "photos");
+    assert_eq!(record["s3"]["object"]["key"], "photos/a+b");
+    assert_eq!(record["s3"]["object"]["versionId"].as_str(), written.header("x-amz-version-id"));
+    assert_eq!(receive(&world, "other").await["Records"][0]["s3"]["object"]["key"], "logs/1");
+}
+
+// changes 7
+#[tokio::test]
+async fn without_validation_no_test_event_is_sent() {
+    let world = with_queues().await;
+    set(&world, &Keys::root(), &rule("a", &arn("jobs"), ""), true).await.expect(200);
+    put(&world, "key").await;
+    assert_eq!(receive(&world, "jobs").await["Records"][0]["s3"]["object"]["key"], "key");
+}

@@ -1,0 +1,89 @@
+//! Adds, changes and removes targets (changes 11, 12).
+
+use super::{Applied, Context, accounts, done, feed, refuse};
+use crate::command::{ChangeTarget, TargetChange};
+use crate::keys::{self, RowKind};
+use crate::outcome::Refusal;
+use crate::records::{QueueAttributes, QueueRecord, TargetKind, TargetRecord};
+use crate::rows::{Rows, RowsError};
+use crate::store::{load, records_under, rows_under};
+
+pub(crate) fn change<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &ChangeTarget) -> Applied {
+    let Some(account) = TargetRecord::account_of(&command.target) else { refuse!(Refusal::Malformed) };
+    let (row, now) = (keys::target(&command.target), context.time());
+    let before: Option<TargetRecord> = load(context.rows, &row)?;
+    let kind = match (&command.change, before.as_ref().map(|target| &target.kind)) {
+        (TargetChange::Add(external), None)
+        | (TargetChange::Replace(external), None | Some(TargetKind::External(_))) => {
+            Some(TargetKind::External(external.clone()))
+        }
+        (TargetChange::CreateQueue(attributes), None) => {
+            Some(TargetKind::Queue(QueueRecord::empty(unused_id(context)?, *attributes)))
+        }
+        (TargetChange::Add(_) | TargetChange::Replace(_) | TargetChange::CreateQueue(_), Some(_)) => {
+            refuse!(Refusal::TargetExists)
+        }
+        (TargetChange::Remove, Some(TargetKind::External(_))) => None,
+        (
+            TargetChange::ConfigureQueue { visibility_seconds, retention_seconds, wait_seconds },
+            Some(TargetKind::Queue(queue)),
+        ) => {
+            let attributes = QueueAttributes {
+                visibility_seconds: visibility_seconds.unwrap_or(queue.attributes.visibility_seconds),
+                retention_seconds: retention_seconds.unwrap_or(queue.attributes.retention_seconds),
+                wait_seconds: wait_seconds.unwrap_or(queue.attributes.wait_seconds),
+            };
+            Some(TargetKind::Queue(QueueRecord { attributes, ..*queue }))
+        }
+        (TargetChange::PurgeQueue, Some(TargetKind::Queue(queue))) => {
+            drop_messages(context, queue);
+            Some(TargetKind::Queue(QueueRecord::empty(unused_id(context)?, queue.attributes)))
+        }
+        (TargetChange::DeleteQueue, Some(TargetKind::Queue(queue))) => {
+            drop_messages(context, queue);
+            None
+        }
+        _ => refuse!(Refusal::NoSuchTarget),
+    };
+    let Some(kind) = kind else {
+        context.rows.delete(row);
+        return done();
+    };
+    match &kind {
+        TargetKind::External(external) if !external.is_bounded() => refuse!(Refusal::Malformed),
+        TargetKind::Queue(queue) if !queue.attributes.is_valid() => refuse!(Refusal::Malformed),
+        _ if before.is_some() => {}
+        _ if accounts::is_removed(context, account)? => refuse!(Refusal::AccountRemoved),
+        _ if !has_room(context, account)? => refuse!(Refusal::TooManyTargets),
+        _ => {}
+    }
+    let created = before.map_or(now, |target| target.created);
+    context.save(row, &TargetRecord { created, modified: now, kind });
+    done()
+}
+
+/// Leaves a queue's messages to `SweepQueues`, since one command can't delete them all.
+fn drop_messages<R: Rows + ?Sized>(context: &mut Context<'_, R>, queue: &QueueRecord) {
+    if queue.messages > 0 {
+        context.save(keys::of_queue(RowKind::DroppedQueue, queue.id), queue);
+    }
+}
+
+/// Random, so that the receipts of a deleted or purged queue mean nothing to its successor.
+fn unused_id<R: Rows + ?Sized>(context: &Context<'_, R>) -> Result<u64, RowsError> {
+    let targets: Vec<((), TargetRecord)> = records_under(context.rows, RowKind::Target.tag(), |_| Some(()))?;
+    let mut id = feed::mark(context);
+    while targets.iter().any(|((), target)| target.queue().is_some_and(|queue| queue.id == id))
+        || context.rows.get(&keys::of_queue(RowKind::DroppedQueue, id))?.is_some()
+    {
+        id = id.wrapping_add(1);
+    }
+    Ok(id)
+}
+
+fn has_room<R: Rows + ?Sized>(context: &Context<'_, R>, account: &str) -> Result<bool, RowsError> {
+    let all = rows_under(context.rows, RowKind::Target.tag(), usize::MAX)?;
+    let prefix = keys::target(&format!("{account}:"));
+    let own = all.iter().filter(|(row, _)| row.starts_with(&prefix)).count();
+    Ok(own < TargetRecord::PER_ACCOUNT_MAX && all.len() < TargetRecord::COUNT_MAX)
+}

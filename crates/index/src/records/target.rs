@@ -1,0 +1,268 @@
+//! The targets of notifications: external addresses, and built-in queues with their messages (changes 11–13).
+
+use super::Record;
+use crate::codec::{Malformed, Reader, Writer};
+use bytes::Bytes;
+use esker_types::Timestamp;
+
+/// A target. Its id is its account's id, a colon, and its name.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct TargetRecord {
+    /// When it was added.
+    pub created: Timestamp,
+    /// When its address or attributes last changed.
+    pub modified: Timestamp,
+    /// What it is.
+    pub kind: TargetKind,
+}
+
+/// Where a target's events go.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum TargetKind {
+    /// To a webhook or a broker.
+    External(ExternalTarget),
+    /// Into rows of this group.
+    Queue(QueueRecord),
+}
+
+/// A webhook or a broker.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ExternalTarget {
+    /// Its address.
+    pub url: String,
+    /// Its credentials, sealed for this URL.
+    pub secret: Option<Bytes>,
+    /// The CAs to trust, in PEM.
+    pub ca: Option<String>,
+}
+
+/// A built-in queue.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct QueueRecord {
+    /// The key of its messages. A purge gives it a new one.
+    pub id: u64,
+    /// Its settings.
+    pub attributes: QueueAttributes,
+    /// How many messages it has, those in flight included.
+    pub messages: u64,
+    /// The number of the next message.
+    pub next: u64,
+    /// No message was sent earlier, or has a lower number. Scans begin here, past the tombstones of deleted messages.
+    pub oldest: (Timestamp, u64),
+    /// The same bound for the order in which messages become visible.
+    pub first_visible: (Timestamp, u64),
+}
+
+/// The settings of a queue, named as in SQS.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct QueueAttributes {
+    /// `VisibilityTimeout`.
+    pub visibility_seconds: u32,
+    /// `MessageRetentionPeriod`.
+    pub retention_seconds: u32,
+    /// `ReceiveMessageWaitTimeSeconds`.
+    pub wait_seconds: u32,
+}
+
+/// A message of a queue.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct MessageRecord {
+    /// The event.
+    pub body: Bytes,
+    /// When it was added.
+    pub sent: Timestamp,
+    /// It is in flight until then.
+    pub visible_at: Timestamp,
+    /// How often it was received.
+    pub receives: u32,
+    /// When it was first received.
+    pub first_received: Option<Timestamp>,
+}
+
+/// One receipt of a message.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Receipt {
+    /// [`QueueRecord::id`].
+    pub queue: u64,
+    /// The message's number.
+    pub number: u64,
+    /// How often it had been received, this time included.
+    pub receives: u32,
+}
+
+impl TargetRecord {
+    /// Longest id, in bytes.
+    pub const ID_BYTES_MAX: usize = 100;
+    /// Most targets of an account.
+    pub const PER_ACCOUNT_MAX: usize = 1_000;
+    /// Most targets of a cluster.
+    pub const COUNT_MAX: usize = 2_000;
+
+    /// The account in a target's id; none if the id is malformed.
+    pub fn account_of(id: &str) -> Option<&str> {
+        let is_id = id.len() <= TargetRecord::ID_BYTES_MAX && id.bytes().all(|byte| byte.is_ascii_graphic());
+        id.split_once(':').filter(|_| is_id).map(|(account, _)| account)
+    }
+
+    /// Its queue, if it is one.
+    pub fn queue(&self) -> Option<QueueRecord> {
+        match self.kind {
+            TargetKind::Queue(queue) => Some(queue),
+            TargetKind::External(_) => None,
+        }
+    }
+}
+
+impl ExternalTarget {
+    /// Longest URL, in bytes.
+    pub const URL_BYTES_MAX: usize = 2 << 10;
+    /// Longest secret when it is sealed, in bytes.
+    pub const SECRET_BYTES_MAX: usize = 4 << 10;
+    /// Longest list of CAs, in bytes.
+    pub const CA_BYTES_MAX: usize = 32 << 10;
+
+    /// Whether it keeps those limits.
+    pub fn is_bounded(&self) -> bool {
+        self.url.len() <= ExternalTarget::URL_BYTES_MAX
+            && self.secret.as_ref().is_none_or(|secret| secret.len() <= ExternalTarget::SECRET_BYTES_MAX)
+            && self.ca.as_ref().is_none_or(|ca| ca.len() <= ExternalTarget::CA_BYTES_MAX)
+    }
+
+    pub(crate) fn write(&self, w: &mut Writer) {
+        w.text(&self.url).option(self.secret.as_ref(), |w, secret| _ = w.bytes(secret));
+        w.option(self.ca.as_ref(), |w, ca| _ = w.text(ca));
+    }
+
+    pub(crate) fn read(r: &mut Reader) -> Result<ExternalTarget, Malformed> {
+        Ok(ExternalTarget { url: r.text()?, secret: r.option(Reader::bytes)?, ca: r.option(Reader::text)? })
+    }
+}
+
+impl QueueRecord {
+    /// Most messages of a queue.
+    pub const MESSAGES_MAX: u64 = 1_000_000;
+    /// While an account's queues have more messages than this in all, none grows past its next [`QueueRecord::ALLOWANCE`].
+    pub const ACCOUNT_MESSAGES_MAX: u64 = 2_000_000;
+    /// A queue takes room from its account in steps of this many messages. The first is free, so a queue that is being consumed
+    /// keeps working beside abandoned ones, and most commands read no other queue.
+    pub const ALLOWANCE: u64 = 1_000;
+
+    pub(crate) fn empty(id: u64, attributes: QueueAttributes) -> QueueRecord {
+        let start = (Timestamp(0), 0);
+        QueueRecord { id, attributes, messages: 0, next: 0, oldest: start, first_visible: start }
+    }
+
+    /// Whether a message that was sent then is past the retention period.
+    pub fn has_expired(&self, sent: Timestamp, now: Timestamp) -> bool {
+        sent.plus_millis(u64::from(self.attributes.retention_seconds) * 1000) <= now
+    }
+}
+
+impl QueueAttributes {
+    /// Longest visibility timeout: 12 hours.
+    pub const VISIBILITY_SECONDS_MAX: u32 = 12 * 3600;
+
+    /// Whether all are in the ranges that SQS allows.
+    pub fn is_valid(&self) -> bool {
+        self.visibility_seconds <= QueueAttributes::VISIBILITY_SECONDS_MAX
+            && (60..=14 * 24 * 3600).contains(&self.retention_seconds)
+            && self.wait_seconds <= 20
+    }
+
+    pub(crate) fn write(self, w: &mut Writer) {
+        w.u32(self.visibility_seconds).u32(self.retention_seconds).u32(self.wait_seconds);
+    }
+
+    pub(crate) fn read(r: &mut Reader) -> Result<QueueAttributes, Malformed> {
+        Ok(QueueAttributes {
+            visibility_seconds: r.u32()?,
+            retention_seconds: r.u32()?,
+            wait_seconds: r.u32()?,
+        })
+    }
+}
+
+impl Default for QueueAttributes {
+    fn default() -> QueueAttributes {
+        QueueAttributes { visibility_seconds: 30, retention_seconds: 4 * 24 * 3600, wait_seconds: 0 }
+    }
+}
+
+impl MessageRecord {
+    /// Longest body, in bytes.
+    pub const BODY_BYTES_MAX: usize = 16 << 10;
+}
+
+impl Receipt {
+    pub(crate) fn write(self, w: &mut Writer) {
+        w.u64(self.queue).u64(self.number).u32(self.receives);
+    }
+
+    pub(crate) fn read(r: &mut Reader) -> Result<Receipt, Malformed> {
+        Ok(Receipt { queue: r.u64()?, number: r.u64()?, receives: r.u32()? })
+    }
+}
+
+impl Record for TargetRecord {
+    const NAME: &'static str = "target";
+
+    fn write(&self, w: &mut Writer) {
+        w.time(self.created).time(self.modified);
+        match &self.kind {
+            TargetKind::External(external) => external.write(w.u8(0)),
+            TargetKind::Queue(queue) => queue.write(w.u8(1)),
+        }
+    }
+
+    fn read(r: &mut Reader) -> Result<Self, Malformed> {
+        Ok(TargetRecord {
+            created: r.time()?,
+            modified: r.time()?,
+            kind: match r.u8()? {
+                0 => TargetKind::External(ExternalTarget::read(r)?),
+                1 => TargetKind::Queue(QueueRecord::read(r)?),
+                _ => return Err(r.malformed()),
+            },
+        })
+    }
+}
+
+impl Record for QueueRecord {
+    const NAME: &'static str = "queue";
+
+    fn write(&self, w: &mut Writer) {
+        self.attributes.write(w.u64(self.id));
+        w.u64(self.messages).u64(self.next).time(self.oldest.0).u64(self.oldest.1);
+        w.time(self.first_visible.0).u64(self.first_visible.1);
+    }
+
+    fn read(r: &mut Reader) -> Result<Self, Malformed> {
+        Ok(QueueRecord {
+            id: r.u64()?,
+            attributes: QueueAttributes::read(r)?,
+            messages: r.u64()?,
+            next: r.u64()?,
+            oldest: (r.time()?, r.u64()?),
+            first_visible: (r.time()?, r.u64()?),
+        })
+    }
+}
+
+impl Record for MessageRecord {
+    const NAME: &'static str = "message";
+
+    fn write(&self, w: &mut Writer) {
+        w.bytes(&self.body).time(self.sent).time(self.visible_at).u32(self.receives);
+        w.option(self.first_received, |w, time| _ = w.time(time));
+    }
+
+    fn read(r: &mut Reader) -> Result<Self, Malformed> {
+        Ok(MessageRecord {
+            body: r.bytes()?,
+            sent: r.time()?,
+            visible_at: r.time()?,
+            receives: r.u32()?,
+            first_received: r.option(Reader::time)?,
+        })
+    }
+}

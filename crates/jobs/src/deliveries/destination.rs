@@ -1,0 +1,136 @@
+//! Where a target's messages go: into a queue's rows, or through a connection that all of its deliveries on a node share.
+
+use esker_env::Clock;
+use esker_index::command::{ChangeQueue, QueueChange};
+use esker_index::records::{ExternalTarget, TargetKind};
+use esker_objects::Objects;
+use esker_objects::refusal::s3_error;
+use esker_s3::{ErrorCode, S3Error};
+use esker_sinks::{Message, Sink, SinkError, Target};
+use esker_types::GroupId;
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::time::Duration;
+use tokio::time::{Instant, sleep};
+
+/// Most messages that a delivery has in flight to an external target.
+const IN_FLIGHT_MAX: usize = 64;
+/// The pauses before a message that was refused at once is sent again. They hide a stale connection or a brief restart, which
+/// would otherwise cost the runner's backoff and many duplicates.
+const RETRY_PAUSES: [Duration; 2] = [Duration::from_millis(50), Duration::from_millis(400)];
+/// No such retry begins later than this after the first try.
+const RETRY_WITHIN: Duration = Duration::from_secs(2);
+
+/// Opens external targets. The simulator has no such servers, and supplies its own way.
+pub trait Sinks: Send + Sync {
+    /// Checks the target, without connecting to it.
+    fn open(&self, target: &Target) -> Result<Arc<dyn Sink>, SinkError>;
+}
+
+/// Reaches targets over the network.
+#[derive(Clone, Debug)]
+pub struct NetworkSinks(pub Arc<dyn Clock>);
+
+impl Sinks for NetworkSinks {
+    fn open(&self, target: &Target) -> Result<Arc<dyn Sink>, SinkError> {
+        esker_sinks::open(target, Arc::clone(&self.0))
+    }
+}
+
+/// Finds the destinations of targets.
+pub(super) struct Destinations {
+    objects: Arc<Objects>,
+    sinks: Arc<dyn Sinks>,
+    open: Mutex<BTreeMap<String, Opened>>,
+}
+
+/// A sink, for as long as any delivery uses it.
+struct Opened {
+    target: ExternalTarget,
+    sink: Weak<dyn Sink>,
+}
+
+/// A target as it was a moment ago.
+#[derive(Clone)]
+pub(super) enum Destination {
+    External { kind: &'static str, sink: Arc<dyn Sink> },
+    Queue { objects: Arc<Objects>, target: String },
+}
+
+impl Destinations {
+    pub(super) fn new(objects: Arc<Objects>, sinks: Arc<dyn Sinks>) -> Destinations {
+        Destinations { objects, sinks, open: Mutex::default() }
+    }
+
+    /// # Errors
+    /// `NoSuchResource` if the target does not exist.
+    pub(super) async fn find(&self, id: &str) -> Result<Destination, S3Error> {
+        let missing = "The target does not exist. Add it with `esker target add`, or create the queue.";
+        let record = self.objects.target(id).await?;
+        let TargetKind::External(target) =
+            record.ok_or(S3Error::message(ErrorCode::NoSuchResource, missing))?.kind
+        else {
+            return Ok(Destination::Queue { objects: Arc::clone(&self.objects), target: id.to_owned() });
+        };
+        let kind = esker_sinks::kind(&target.url).unwrap_or("webhook");
+        let mut open = self.open.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(sink) =
+            open.get(id).filter(|opened| opened.target == target).and_then(|opened| opened.sink.upgrade())
+        {
+            return Ok(Destination::External { kind, sink });
+        }
+        let secret = self.objects.target_secret(&target)?;
+        let sink = self.sinks.open(&Target { url: target.url.clone(), secret, ca: target.ca.clone() });
+        let sink = sink.map_err(|error| S3Error::message(ErrorCode::InvalidArgument, error.0))?;
+        open.retain(|_, opened| opened.sink.strong_count() > 0);
+        open.insert(id.to_owned(), Opened { target, sink: Arc::downgrade(&sink) });
+        Ok(Destination::External { kind, sink })
+    }
+}
+
+impl Destination {
+    /// Its label in metrics.
+    pub(super) fn kind(&self) -> &'static str {
+        match self {
+            Destination::External { kind, .. } => kind,
+            Destination::Queue { .. } => "queue",
+        }
+    }
+
+    /// Most messages of a batch, and most batches in flight.
+    pub(super) fn limits(&self) -> (usize, usize) {
+        match self {
+            Destination::External { .. } => (1, IN_FLIGHT_MAX),
+            Destination::Queue { .. } => (ChangeQueue::SEND_MAX, 1),
+        }
+    }
+
+    /// Returns once all messages are confirmed.
+    pub(super) async fn send(&self, messages: &[Message]) -> Result<(), String> {
+        match self {
+            Destination::External { sink, .. } => {
+                for message in messages {
+                    send_with_retries(&**sink, message).await.map_err(|error| error.0)?;
+                }
+                Ok(())
+            }
+            Destination::Queue { objects, target } => {
+                let change = QueueChange::Send(messages.iter().map(|message| message.body.clone()).collect());
+                let command = ChangeQueue { target: target.clone(), change }.into();
+                let sent = objects.metadata.propose(GroupId::DIRECTORY, command, None).await;
+                sent.map(drop).map_err(|error| s3_error(error).message.into_owned())
+            }
+        }
+    }
+}
+
+async fn send_with_retries(sink: &dyn Sink, message: &Message) -> Result<(), SinkError> {
+    let began = Instant::now();
+    for pause in RETRY_PAUSES {
+        match sink.send(message).await {
+            Err(_) if began.elapsed() + pause < RETRY_WITHIN => sleep(pause).await,
+            sent => return sent,
+        }
+    }
+    sink.send(message).await
+}

@@ -1,0 +1,91 @@
+//! Turns changes into the messages that a delivery's rules ask for (changes 7, 9).
+
+use bytes::Bytes;
+use esker_index::query::DeliveryPage;
+use esker_index::records::{ChangeRecord, Position};
+use esker_objects::Objects;
+use esker_objects::bucket_settings::BucketSetting as _;
+use esker_s3::events::{EventMessage, MessageStyle};
+use esker_s3::notification::NotificationConfiguration;
+use esker_s3::{ErrorCode, S3Error};
+use esker_sinks::Message;
+use esker_types::Timestamp;
+
+/// Writes one delivery's messages.
+pub(super) struct Composer {
+    /// The target's name. Ids contain it, because a broker that serves several targets drops messages whose ids it has seen.
+    target: String,
+    /// The rules of the last change, as stored and decoded.
+    rules: Option<(Bytes, NotificationConfiguration)>,
+}
+
+impl Composer {
+    pub(super) fn new(target: &str) -> Composer {
+        Composer { target: target.split_once(':').map_or(target, |(_, name)| name).to_owned(), rules: None }
+    }
+
+    /// One message for each rule that selects this change of the page.
+    pub(super) fn messages(
+        &mut self,
+        objects: &Objects,
+        page: &DeliveryPage,
+        position: Position,
+        change: &ChangeRecord,
+    ) -> Result<Vec<Message>, S3Error> {
+        let (Some(version), Some(stored)) = (change.version(), page.rules.at(position.sequence)) else {
+            return Ok(Vec::new());
+        };
+        let (_, configuration) = match &mut self.rules {
+            Some(rules) if rules.0 == *stored => rules,
+            rules => {
+                let unreadable =
+                    || S3Error::message(ErrorCode::InternalError, "This release can't read the rules.");
+                let decoded = NotificationConfiguration::decode(&page.name, stored).ok_or_else(unreadable)?;
+                rules.insert((stored.clone(), decoded))
+            }
+        };
+        let (event, mut messages) = (change.name(), Vec::new());
+        let rules = configuration.rules.iter().enumerate();
+        for (number, rule) in rules.filter(|(_, rule)| rule.filter.matches(event, version.key.as_str())) {
+            let owner = objects.account_named(&page.owner)?;
+            let request_id = change.requester.request.map(|id| format!("{id:016X}")).unwrap_or_default();
+            let body = EventMessage {
+                style: MessageStyle::Notification {
+                    configuration_id: &rule.id,
+                    address: change.requester.address,
+                },
+                event,
+                time: change.date,
+                region: &objects.settings.region,
+                author: change.requester.author.as_deref().unwrap_or_default(),
+                request_id: &request_id,
+                bucket: &page.name,
+                owner: owner.canonical.as_str(),
+                key: &version.key,
+                version: &version.id,
+                object: version.object.as_ref(),
+            };
+            messages.push(Message {
+                id: format!("{position}-{}-{number}", self.target),
+                key: format!("{}/{}", page.name, version.key.as_str()),
+                body: body.to_string().into(),
+            });
+        }
+        Ok(messages)
+    }
+
+    /// A test event, or the message about a gap.
+    pub(super) fn notice(
+        &self,
+        kind: &str,
+        write: fn(&str, Timestamp) -> String,
+        bucket: &str,
+        date: Timestamp,
+    ) -> Message {
+        Message {
+            id: format!("{kind}-{bucket}-{}-{}", self.target, date.0),
+            key: format!("{bucket}/"),
+            body: write(bucket, date).into(),
+        }
+    }
+}

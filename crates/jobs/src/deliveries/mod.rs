@@ -1,0 +1,120 @@
+//! Sends the events of buckets to their targets (changes 7, 10). See `docs/internals/notifications.md`.
+//!
+//! A message goes out first and the position follows, so a crash repeats events and loses none.
+
+pub(crate) mod api;
+mod destination;
+mod messages;
+mod window;
+mod worker;
+
+pub use destination::{NetworkSinks, Sinks};
+
+use crate::job::{Found, SharedKind, Step, StepError};
+use crate::telemetry::DELIVERY_GAPS_TOTAL;
+use async_trait::async_trait;
+use destination::Destinations;
+use esker_index::command::{ChangeDelivery, DeliveryChange};
+use esker_index::outcome::Done;
+use esker_index::query::{DeliveryStatus, ListDeliveries};
+use esker_objects::Objects;
+use esker_objects::refusal::s3_error;
+use esker_s3::S3Error;
+use esker_types::{BucketId, BucketName, FormatLevel, GroupId};
+use std::fmt;
+use std::sync::Arc;
+use std::time::Duration;
+use worker::Worker;
+
+pub(crate) const KIND: &str = "delivery";
+const CONCURRENCY: usize = 128;
+
+/// Runs, lists and steers deliveries.
+#[derive(Clone)]
+pub(crate) struct Deliveries {
+    objects: Arc<Objects>,
+    destinations: Arc<Destinations>,
+    /// Each worker holds a reference.
+    slots: Arc<()>,
+}
+
+/// Identifies a delivery.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct DeliveryId {
+    group: GroupId,
+    bucket: BucketId,
+    name: BucketName,
+    target: String,
+}
+
+impl DeliveryId {
+    fn new(group: GroupId, status: &DeliveryStatus) -> DeliveryId {
+        DeliveryId { group, bucket: status.bucket, name: status.name.clone(), target: status.target.clone() }
+    }
+
+    /// The target's account and name.
+    fn target(&self) -> (&str, &str) {
+        self.target.split_once(':').unwrap_or(("", &self.target))
+    }
+}
+
+impl fmt::Display for DeliveryId {
+    /// The job's id. Names alone are ambiguous, since a delivery can outlive its bucket.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (account, target) = self.target();
+        write!(f, "{KIND}:{}:{target}:{}:{account}", self.name, self.bucket.0)
+    }
+}
+
+impl Deliveries {
+    pub(crate) fn new(objects: Arc<Objects>, sinks: Arc<dyn Sinks>) -> Deliveries {
+        // A counter that appears with its first event would hide that event.
+        metrics::counter!(DELIVERY_GAPS_TOTAL).increment(0);
+        let destinations = Arc::new(Destinations::new(Arc::clone(&objects), sinks));
+        Deliveries { objects, destinations, slots: Arc::default() }
+    }
+
+    /// The groups that can have deliveries.
+    fn groups(&self) -> Vec<GroupId> {
+        let groups = self.objects.settings.data_groups.iter().copied();
+        groups.filter(|group| self.objects.metadata.level(*group) >= FormatLevel::Five).collect()
+    }
+
+    async fn change(&self, id: &DeliveryId, change: DeliveryChange) -> Result<Done, S3Error> {
+        let command = ChangeDelivery { bucket: id.bucket, target: id.target.clone(), change }.into();
+        self.objects.metadata.propose(id.group, command, None).await.map_err(s3_error)
+    }
+}
+
+#[async_trait]
+impl SharedKind for Deliveries {
+    type Id = DeliveryId;
+    type Job = Worker;
+    const CONCURRENCY: usize = CONCURRENCY;
+    const TAKEOVER: Duration = Duration::from_secs(4);
+    /// The more clients write, the more there is to deliver.
+    const IS_PACED: bool = false;
+    const TURN: Option<Duration> = Some(Duration::from_secs(30));
+
+    async fn find(&self) -> Vec<Found<DeliveryId>> {
+        let mut found = Vec::new();
+        for group in self.groups() {
+            let due =
+                self.objects.metadata.ask(group, ListDeliveries { only_due: true }).await.unwrap_or_default();
+            found.extend(due.iter().map(|status| {
+                let id = DeliveryId::new(group, status);
+                let (name, heartbeat, is_vacant) = (id.to_string(), status.revision, !status.is_claimed);
+                Found { id, kind: KIND, name, group, heartbeat, is_vacant }
+            }));
+        }
+        found
+    }
+
+    async fn claim(&self, found: &Found<DeliveryId>) -> Result<Worker, StepError> {
+        Worker::claim(self, &found.id, found.heartbeat).await
+    }
+
+    async fn step(&self, worker: &mut Worker) -> Result<Step, StepError> {
+        worker.step(self).await
+    }
+}

@@ -1,0 +1,267 @@
+//! `/_esker/Targets`: operators list, add, test and remove targets, and skip their events (changes 10, 11).
+
+use crate::deliveries::Deliveries;
+use crate::request::{bucket_name, json, required};
+use esker_access::{AccountId, Action};
+use esker_client::api::targets::{Delivery, DeliveryState, MISSING, NewTarget, QUEUE, Target, TargetList};
+use esker_index::command::TargetChange;
+use esker_index::query::DeliveryStatus;
+use esker_index::records::{ExternalTarget, TargetKind, TargetRecord};
+use esker_objects::Objects;
+use esker_objects::authorize::Sender;
+use esker_objects::observer::audited;
+use esker_objects::targets::target_id;
+use esker_s3::notification::is_target_name;
+use esker_s3::request::query::Query;
+use esker_s3::{ErrorCode, S3Error};
+use esker_types::Timestamp;
+use http::Method;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// What a request acts on.
+#[derive(Clone, Copy)]
+pub(crate) struct Context<'a> {
+    pub(crate) objects: &'a Objects,
+    pub(crate) deliveries: &'a Deliveries,
+}
+
+/// Returns the JSON reply: a list, or the target as it is after the action.
+pub(crate) async fn answer(
+    cx: Context<'_>,
+    sender: &Sender<'_>,
+    method: &Method,
+    query: &str,
+    body: &[u8],
+) -> Result<String, S3Error> {
+    let given = Query::parse(query)?;
+    let action = required(&given, "action")?;
+    let name = given.get("name").filter(|name| is_target_name(name)).unwrap_or_default();
+    audited(|notes| notes.resource = Some(format!("{action} {name}").trim_end().to_owned()));
+    sender.may_operate(Action::ManageTargets)?;
+    let parameters: &[&str] = match (method.as_str(), action) {
+        ("GET", "list") | ("POST", "add" | "test") => &["action", "name", "account"],
+        ("POST", "remove") => &["action", "name", "account", "with-messages"],
+        ("POST", "skip") => &["action", "name", "account", "bucket", "all"],
+        _ => {
+            let message = "The action must be list with GET, or add, test, skip or remove with POST.";
+            return Err(S3Error::invalid_argument("action", action, message));
+        }
+    };
+    // A misspelt `account` would otherwise mean the first account's target.
+    let is_known = |name: &str| parameters.contains(&name) || name.to_lowercase().starts_with("x-amz-");
+    if let Some(name) = given.names().find(|name| !is_known(name)) {
+        return Err(invalid(format!("The action {action} has no parameter {name}.")));
+    }
+    if action == "list" {
+        return json(&TargetList { targets: list(cx, &given).await? });
+    }
+    let id = named(cx.objects, &given).await?;
+    audited(|notes| notes.resource = Some(format!("{action} {id}")));
+    match action {
+        "add" => add(cx.objects, &id, body).await?,
+        "test" => cx.deliveries.test(&id).await?,
+        "skip" => skip(cx, &id, &given).await?,
+        _ => remove(cx.objects, &id, flag(&given, "with-messages")?).await?,
+    }
+    json(&show(cx, &id).await?)
+}
+
+/// The id of the target that a request names.
+async fn named(objects: &Objects, given: &Query) -> Result<String, S3Error> {
+    let name = required(given, "name")?;
+    if !is_target_name(name) {
+        return Err(invalid("A target's name has 1 to 80 letters, digits, hyphens and underscores."));
+    }
+    let account = match given.get("account") {
+        Some(account) => account_id(objects, account).await?,
+        None => objects.first_account().id,
+    };
+    Ok(target_id(account, name))
+}
+
+/// Any id is accepted, so that the targets of a removed account can be removed too.
+async fn account_id(objects: &Objects, name_or_id: &str) -> Result<AccountId, S3Error> {
+    if let Some(id) = AccountId::parse(name_or_id) {
+        return Ok(id);
+    }
+    let directory = objects.identities.refreshed().await?;
+    let found = directory.accounts().find(|account| account.display_name.eq_ignore_ascii_case(name_or_id));
+    found.map(|account| account.id).ok_or_else(|| no_such_account(name_or_id))
+}
+
+async fn add(objects: &Objects, id: &str, body: &[u8]) -> Result<(), S3Error> {
+    let (account, name) = id.split_once(':').unwrap_or_default();
+    if objects.identities.refreshed().await?.account_by_owner(account).is_none() {
+        return Err(no_such_account(account));
+    }
+    let NewTarget { url, secret, ca, replace } = parse_body(body)?;
+    let target = esker_sinks::Target { url, secret, ca };
+    esker_sinks::open(&target, Arc::clone(&objects.clock))
+        .map_err(|error| invalid(format!("The target is invalid: {}.", error.0.trim_end_matches('.'))))?;
+    let existing = objects.target(id).await?;
+    // Some webhooks have a token in their path, so the audit log gets only the hosts.
+    let hosts = target.url.split(['/', '?', '#']).take(3).collect::<Vec<_>>().join("/");
+    let sealed = objects.seal_target(target.url, target.secret.as_deref(), target.ca)?;
+    let (verb, change) = match existing.map(|record| record.kind) {
+        None => ("add", TargetChange::Add(sealed)),
+        Some(TargetKind::External(_)) if replace => ("replace", TargetChange::Replace(sealed)),
+        Some(TargetKind::External(_)) => {
+            return Err(conflict(format!("The target {name} already exists. Pass --replace to change it.")));
+        }
+        Some(TargetKind::Queue(_)) => {
+            return Err(conflict(format!("The account has a queue called {name}. Choose another name.")));
+        }
+    };
+    audited(|notes| notes.resource = Some(format!("{verb} {id} {hosts}")));
+    objects.change_target(id, change).await
+}
+
+fn parse_body(body: &[u8]) -> Result<NewTarget, S3Error> {
+    // The parser's own message may quote the secret.
+    let new: NewTarget = serde_json::from_slice(body).map_err(|error| {
+        let (line, column) = (error.line(), error.column());
+        invalid(format!(
+            "The body must be JSON with url, and optionally secret, ca and replace: line {line}, column {column}."
+        ))
+    })?;
+    for (field, text, max) in [
+        ("URL", Some(&new.url), ExternalTarget::URL_BYTES_MAX),
+        ("secret", new.secret.as_ref(), ExternalTarget::SECRET_BYTES_MAX),
+        ("CA file", new.ca.as_ref(), ExternalTarget::CA_BYTES_MAX),
+    ] {
+        if text.is_some_and(|text| text.len() > max) {
+            return Err(invalid(format!("The {field} can have at most {max} bytes.")));
+        }
+    }
+    Ok(new)
+}
+
+async fn skip(cx: Context<'_>, id: &str, given: &Query) -> Result<(), S3Error> {
+    let bucket = bucket_name(required(given, "bucket")?)?;
+    let all = flag(given, "all")?;
+    audited(|notes| {
+        notes.resource = Some(format!("{} {id} {bucket}", if all { "skip all" } else { "skip" }));
+    });
+    let mut deliveries = cx.deliveries.list().await?;
+    deliveries.retain(|status| status.target == id && status.name == bucket);
+    // A deleted bucket of the same name may still have a delivery. The oldest that is stuck comes first.
+    let first =
+        deliveries.iter().min_by_key(|status| (status.error.is_none(), status.unread == 0, status.bucket));
+    let status = first.ok_or_else(|| {
+        not_found(format!("The bucket {bucket} does not send to this target. See esker target list."))
+    })?;
+    cx.deliveries.skip(status, all).await
+}
+
+async fn remove(objects: &Objects, id: &str, with_messages: bool) -> Result<(), S3Error> {
+    let (account, name) = id.split_once(':').unwrap_or_default();
+    match objects.target(id).await?.map(|record| record.kind) {
+        Some(TargetKind::External(_)) => objects.change_target(id, TargetChange::Remove).await,
+        Some(TargetKind::Queue(_)) if with_messages => {
+            objects.change_target(id, TargetChange::DeleteQueue).await
+        }
+        Some(TargetKind::Queue(_)) => Err(conflict(format!(
+            "The target {name} is a queue. Pass --with-messages to delete it and its messages."
+        ))),
+        None => Err(not_found(format!("The account {account} has no target {name}. See esker target list."))),
+    }
+}
+
+async fn list(cx: Context<'_>, given: &Query) -> Result<Vec<Target>, S3Error> {
+    let objects = cx.objects;
+    if given.get("name").is_some() {
+        let target = show(cx, &named(objects, given).await?).await?;
+        return Ok(Vec::from_iter(
+            (target.kind != MISSING || !target.deliveries.is_empty()).then_some(target),
+        ));
+    }
+    let prefix = match given.get("account") {
+        Some(account) => target_id(account_id(objects, account).await?, ""),
+        None => String::new(),
+    };
+    let mut targets = BTreeMap::new();
+    for (id, record) in objects.targets(&prefix).await? {
+        targets.insert(id.clone(), describe(objects, &id, Some(record)));
+    }
+    for status in cx.deliveries.list().await?.iter().filter(|status| status.target.starts_with(&prefix)) {
+        let target =
+            targets.entry(status.target.clone()).or_insert_with_key(|id| describe(objects, id, None));
+        target.deliveries.push(delivery(status, objects.now()));
+    }
+    Ok(targets.into_values().collect())
+}
+
+async fn show(cx: Context<'_>, id: &str) -> Result<Target, S3Error> {
+    let objects = cx.objects;
+    let mut target = describe(objects, id, objects.target(id).await?);
+    for status in cx.deliveries.list().await?.iter().filter(|status| status.target == id) {
+        target.deliveries.push(delivery(status, objects.now()));
+    }
+    Ok(target)
+}
+
+/// A target, still without its deliveries.
+fn describe(objects: &Objects, id: &str, record: Option<TargetRecord>) -> Target {
+    let (account, name) = id.split_once(':').unwrap_or_default();
+    let missing = Target {
+        name: name.to_owned(),
+        account: account.to_owned(),
+        arn: format!("arn:aws:sqs:{}:{id}", objects.settings.region),
+        kind: MISSING.to_owned(),
+        ..Target::default()
+    };
+    match record.map(|record| record.kind) {
+        None => missing,
+        Some(TargetKind::Queue(queue)) => {
+            Target { kind: QUEUE.to_owned(), messages: Some(queue.messages), ..missing }
+        }
+        Some(TargetKind::External(ExternalTarget { mut url, secret, .. })) => {
+            let kind = esker_sinks::kind(&url).unwrap_or("unknown");
+            // Only AMQP's query is known to hold no token.
+            if let Some(query) = url.find(['?', '#']).filter(|_| kind != "amqp") {
+                url.truncate(query);
+            }
+            Target { kind: kind.to_owned(), url: Some(url), has_secret: secret.is_some(), ..missing }
+        }
+    }
+}
+
+fn delivery(status: &DeliveryStatus, now: Timestamp) -> Delivery {
+    Delivery {
+        bucket: status.name.to_string(),
+        state: match (status.is_paused, &status.error) {
+            (true, _) => DeliveryState::Paused,
+            (false, Some(_)) => DeliveryState::Failing,
+            (false, None) => DeliveryState::Active,
+        },
+        ending: status.is_ending,
+        unread: status.unread,
+        lag_seconds: status
+            .unread_since
+            .map_or(0, |since| now.millis().saturating_sub(since.millis()) / 1000),
+        delivered: status.delivered,
+        error: status.error.clone(),
+    }
+}
+
+fn no_such_account(account: &str) -> S3Error {
+    invalid(format!("There is no account {account}. See esker account list."))
+}
+
+fn invalid(message: impl Into<String>) -> S3Error {
+    S3Error::message(ErrorCode::InvalidArgument, message.into())
+}
+
+fn conflict(message: String) -> S3Error {
+    S3Error::message(ErrorCode::OperationAborted, message)
+}
+
+fn not_found(message: String) -> S3Error {
+    S3Error::message(ErrorCode::NoSuchResource, message)
+}
+
+fn flag(given: &Query, name: &str) -> Result<bool, S3Error> {
+    let value = given.get(name).map_or(Ok(false), str::parse);
+    value.map_err(|_| invalid(format!("The parameter {name} must be true or false.")))
+}

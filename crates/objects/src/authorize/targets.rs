@@ -1,0 +1,41 @@
+//! Who may use a target of notifications, and subscribe it to a bucket's events (changes 7, 11).
+
+use super::operations::Removes;
+use super::{Allowed, Need, Owner, Sender};
+use crate::observer;
+use esker_access::{AccountId, Action, Asked, Context, KeyName, Operation as Row, Resource};
+use esker_s3::{ErrorCode, S3Error};
+
+impl Sender<'_> {
+    /// Decides about an action on a queue or another target, whether it exists or not. The list of queues has the name `*`.
+    ///
+    /// # Errors
+    /// `AccessDenied`. Targets have no policies of their own, so that is always the answer for another account's.
+    pub fn may_use_target(&self, action: Action, account: AccountId, name: &str) -> Result<(), S3Error> {
+        let resource = Resource::Queue { region: &self.objects.settings.region, account, name };
+        if self.caller.principal.account().is_none_or(|own| own.id != account) {
+            observer::audited(|notes| notes.decision = Some("the target is another account's".to_owned()));
+            let message = format!("Only the account {account} can use {resource}.");
+            return Err(S3Error::message(ErrorCode::AccessDenied, message));
+        }
+        self.decide(&Need::new(action, resource, Owner::Caller), Removes::Never, &|context| context).map(drop)
+    }
+}
+
+impl Allowed<'_> {
+    /// Decides whether the events under a prefix of the request's bucket may go to a target. Events reveal keys, so the sender
+    /// must be allowed to read the same changes from the feed.
+    ///
+    /// # Errors
+    /// `AccessDenied`.
+    pub fn may_notify(&self, account: AccountId, name: &str, prefix: &str) -> Result<(), S3Error> {
+        self.sender.may_use_target(Action::SendMessage, account, name)?;
+        let bucket = self.bucket()?;
+        let specific = |context: Context| context.with(KeyName::Prefix, prefix);
+        for need in Row::ListChanges.needs(&Asked::default()).iter() {
+            let need = Need::new(need.action, Resource::Bucket(bucket.name.as_str()), Owner::Bucket(bucket));
+            self.sender.decide(&need, Removes::Never, &specific)?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,224 @@
+//! Notifications of the buckets whose feeds are followed, to an external target and a built-in queue (changes 7–13).
+//!
+//! The deliveries run on the gateways that fail. At the end, what arrived is compared with what the readers of [`feed`] saw.
+
+mod inbox;
+mod webhook;
+
+pub use webhook::Webhook;
+
+use super::feed::{self, FeedLogs};
+use crate::clients::Session;
+use crate::faults::DISK_FULL;
+use crate::world::gateway::{Gateway, PAUSE};
+use esker_env::SeededRandom;
+use esker_index::command::{PutNotifications, TargetChange};
+use esker_index::query::ListDeliveries;
+use esker_index::records::QueueAttributes;
+use esker_objects::bucket_settings::BucketSetting as _;
+use esker_objects::queues::ReceiveRequest;
+use esker_objects::targets::target_id;
+use esker_s3::S3Error;
+use esker_s3::xml::read::notification_configuration;
+use esker_types::{GroupId, Sequence};
+use futures::future::join_all;
+use inbox::{Expected, Inbox};
+use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+use tokio::time::sleep;
+
+const QUEUE: &str = "queue";
+const WEBHOOK: &str = "webhook";
+/// The targets in the order of their names, and the families of events that each gets.
+const RULES: [(&str, &[&str]); 2] =
+    [(QUEUE, &["ObjectCreated"]), (WEBHOOK, &["ObjectCreated", "ObjectRemoved", "LifecycleExpiration"])];
+/// Short, so that messages whose receipt or deletion failed come back soon.
+const VISIBILITY_SECONDS: u32 = 2;
+const WAIT: Duration = Duration::from_secs(1);
+/// Between two turns of the consumer, which bounds its commands.
+const TURN_PAUSE: Duration = Duration::from_millis(500);
+
+/// The targets' side of all deliveries. It outlives the processes.
+#[derive(Debug)]
+pub struct Deliveries {
+    state: Mutex<State>,
+    random: SeededRandom,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    webhook: Inbox,
+    down_until: Duration,
+    /// By the numbers that the queue gave them, since a message whose receipt is lost is overtaken.
+    queue: Inbox,
+    /// The buckets with rules, and their sequences before and after the rules were put.
+    configured: BTreeMap<&'static str, RangeInclusive<Sequence>>,
+    /// Their sequences before the rules were removed.
+    ended: BTreeMap<&'static str, Sequence>,
+}
+
+impl Deliveries {
+    /// Nothing has arrived yet.
+    pub fn new(seed: u64) -> Deliveries {
+        Deliveries { state: Mutex::default(), random: SeededRandom::new(seed) }
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// The deliveries that have something to send, if any has.
+    ///
+    /// # Errors
+    /// A request failed.
+    pub async fn backlog(session: &Session) -> Result<Option<String>, S3Error> {
+        let all =
+            session.objects.metadata.ask(GroupId::DIRECTORY, ListDeliveries { only_due: false }).await?;
+        let due = session.objects.metadata.ask(GroupId::DIRECTORY, ListDeliveries { only_due: true }).await?;
+        Ok(due.iter().chain(all.iter().filter(|it| it.is_paused)).next().map(|it| format!("{it:?}")))
+    }
+
+    /// Removes the rules, and returns what is left until their deliveries have ended and the queue is empty.
+    ///
+    /// # Errors
+    /// A request failed.
+    pub async fn undelivered(&self, session: &Session) -> Result<Option<String>, S3Error> {
+        let buckets: Vec<_> = self.state().configured.keys().copied().collect();
+        if buckets.is_empty() {
+            return Ok(None);
+        }
+        let mut left = None;
+        for bucket in buckets {
+            let session = &session.in_bucket(bucket);
+            let last = sequence(session).await?;
+            self.state().ended.entry(bucket).or_insert(last);
+            let readers = session.objects.feed(&session.bucket).await?.map(|feed| feed.readers);
+            if let Some(reader) = readers.into_iter().flatten().find(feed::is_of_target) {
+                put_rules(session, &[]).await?;
+                left = Some(format!("events of {bucket} for {reader:?}"));
+            }
+        }
+        while self.consume(session, Duration::ZERO).await? {}
+        let queue = session.objects.target(&id(session, QUEUE)).await?.and_then(|target| target.queue());
+        Ok(queue.filter(|queue| queue.messages > 0).map(|queue| format!("{queue:?}")).or(left))
+    }
+
+    /// Compares what arrived with the feeds, which were read to their ends.
+    ///
+    /// # Errors
+    /// An event was lost, invented or out of order.
+    pub fn compare(&self, session: &Session, feeds: &FeedLogs) -> Result<(), String> {
+        let (state, oracle) = (self.state(), &session.oracle);
+        let was_disk_full = oracle.counts().contains_key(DISK_FULL);
+        for (bucket, put_at) in &state.configured {
+            let (changes, last) = (&feeds.changes(bucket), state.ended[bucket]);
+            let inboxes = [(&state.queue, "all events queued"), (&state.webhook, "all events delivered")];
+            for ((name, families), (inbox, complete)) in RULES.into_iter().zip(inboxes) {
+                let expected =
+                    Expected { bucket, families, put_at: put_at.clone(), last, changes, was_disk_full };
+                let found =
+                    inbox.compare(&expected).map_err(|wrong| format!("the {name} of {bucket}: {wrong}"))?;
+                (0..found.events).for_each(|_| oracle.saw("event arrived"));
+                (0..found.repeats).for_each(|_| oracle.saw("event arrived again"));
+                if found.has_gap {
+                    oracle.saw("target told of a gap");
+                } else if found.events > 0 {
+                    oracle.saw(complete);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Receives and deletes a batch of messages. Returns whether there was any.
+    async fn consume(&self, session: &Session, wait: Duration) -> Result<bool, S3Error> {
+        let (objects, queue) = (&session.objects, &id(session, QUEUE));
+        let messages = objects
+            .receive_messages(queue, ReceiveRequest { max: 10, visibility_seconds: None, wait: Some(wait) })
+            .await?;
+        if messages.is_empty() {
+            return Ok(false);
+        }
+        for (receipt, message) in &messages {
+            let body = serde_json::from_slice(&message.body).expect("a message is JSON");
+            self.state().queue.0.insert(receipt.number, body);
+        }
+        objects.delete_messages(queue, messages.into_iter().map(|(receipt, _)| receipt).collect()).await?;
+        Ok(true)
+    }
+}
+
+/// Adds the targets, puts the rules and consumes the queue, until clients are told to stop.
+pub(super) async fn run(host: &Gateway, session: &Session) {
+    let buckets = feed::buckets(&host.plan.scale.features);
+    let consumer = async {
+        while *host.go_on.borrow() {
+            let is_configured = !host.plan.deliveries.state().configured.is_empty();
+            if is_configured && let Err(error) = host.plan.deliveries.consume(session, WAIT).await {
+                host.note(format_args!("the consumer retries: {error}"));
+            }
+            sleep(TURN_PAUSE).await;
+        }
+    };
+    tokio::join!(consumer, join_all(buckets.map(|bucket| configure(host, session, bucket))));
+}
+
+/// Waits for the bucket's own reader first, so that the feed's log has the change of every event.
+async fn configure(host: &Gateway, session: &Session, bucket: &'static str) {
+    while !host.plan.feeds.is_followed(bucket) {
+        if !*host.go_on.borrow() {
+            return;
+        }
+        sleep(PAUSE).await;
+    }
+    let session = &session.in_bucket(bucket);
+    host.retry(async || add_targets(session).await).await;
+    let before = host.retry(async || sequence(session).await).await;
+    host.retry(async || put_rules(session, &RULES).await).await;
+    let after = host.retry(async || sequence(session).await).await;
+    host.plan.deliveries.state().configured.insert(bucket, before..=after);
+}
+
+async fn add_targets(session: &Session) -> Result<(), S3Error> {
+    let objects = &session.objects;
+    let attributes = QueueAttributes { visibility_seconds: VISIBILITY_SECONDS, ..QueueAttributes::default() };
+    let external = objects.seal_target(webhook::URL.to_owned(), Some(webhook::SECRET), None)?;
+    for (name, change) in
+        [(QUEUE, TargetChange::CreateQueue(attributes)), (WEBHOOK, TargetChange::Add(external))]
+    {
+        if objects.target(&id(session, name)).await?.is_none() {
+            objects.change_target(&id(session, name), change).await?;
+        }
+    }
+    Ok(())
+}
+
+async fn put_rules(session: &Session, rules: &[(&str, &[&str])]) -> Result<(), S3Error> {
+    let encode = |rules: &[(&str, &[&str])]| {
+        let rule = |(name, families): &(&str, &[&str])| {
+            let events = families.iter().map(|family| format!("<Event>s3:{family}:*</Event>"));
+            let (events, arn) = (events.collect::<Vec<_>>().concat(), format!("arn:minio:sqs::{name}:any"));
+            format!("<QueueConfiguration><Id>{name}</Id><Queue>{arn}</Queue>{events}</QueueConfiguration>")
+        };
+        let rules: String = rules.iter().map(rule).collect();
+        let xml = format!("<NotificationConfiguration>{rules}</NotificationConfiguration>");
+        notification_configuration(xml.as_bytes()).expect("good rules").encode()
+    };
+    let put = |bucket| PutNotifications {
+        bucket,
+        configuration: (!rules.is_empty()).then(|| encode(rules)),
+        targets: rules.iter().map(|rule| (id(session, rule.0), encode(&[*rule]))).collect(),
+        sends_test: true,
+    };
+    session.objects.command(&session.bucket, |bucket| put(bucket).into()).await.map(drop)
+}
+
+async fn sequence(session: &Session) -> Result<Sequence, S3Error> {
+    Ok(session.objects.bucket(&session.bucket).await?.1.sequence)
+}
+
+fn id(session: &Session, name: &str) -> String {
+    target_id(session.objects.first_account().id, name)
+}

@@ -1,0 +1,98 @@
+//! NATS JetStream: a stream's acknowledgement confirms a message, and `Nats-Msg-Id` lets the stream drop duplicates.
+
+use crate::address::{Address, user_and_password};
+use crate::broker::{Broker, CONNECT_DEADLINE};
+use crate::{DEADLINE, Message, SHORT_BYTES_MAX, SinkError};
+use async_nats::connection::State;
+use async_nats::jetstream::context::{PublishError, PublishErrorKind};
+use async_nats::jetstream::message::PublishMessage;
+use async_nats::jetstream::{self, Context};
+use async_nats::{Client, ConnectOptions};
+use async_trait::async_trait;
+use esker_tls::ClientTls;
+use std::sync::Arc;
+
+const DEFAULT_PORT: u16 = 4222;
+
+enum Login {
+    Anonymous,
+    Token(String),
+    User((String, String)),
+}
+
+pub(crate) struct Nats {
+    server: String,
+    subject: String,
+    login: Login,
+    tls: Option<ClientTls>,
+}
+
+impl Nats {
+    pub(crate) fn new(
+        mut address: Address,
+        secret: Option<&str>,
+        tls: Option<ClientTls>,
+    ) -> Result<Nats, SinkError> {
+        let server = format!("nats://{}", address.host(DEFAULT_PORT)?.authority());
+        let [] = address.parameters([])?;
+        let subject = address.path;
+        let is_token = |token: &str| {
+            !token.is_empty() && !token.contains(|c: char| c.is_whitespace() || c == '*' || c == '>')
+        };
+        if subject.len() > SHORT_BYTES_MAX || !subject.split('.').all(is_token) {
+            return Err(SinkError::new(
+                "the URL needs a subject of at most 255 bytes, without spaces or wildcards, such as nats://HOST/s3.events",
+            ));
+        }
+        let login = match secret {
+            None => Login::Anonymous,
+            Some(secret) if secret.contains(':') => Login::User(user_and_password(secret)?),
+            Some(token) => Login::Token(token.to_owned()),
+        };
+        Ok(Nats { server, subject, login, tls })
+    }
+}
+
+#[async_trait]
+impl Broker for Nats {
+    type Connection = (Client, Context);
+
+    async fn connect(&self) -> Result<Self::Connection, String> {
+        let options = match &self.login {
+            Login::Anonymous => ConnectOptions::new(),
+            Login::Token(token) => ConnectOptions::with_token(token.clone()),
+            Login::User((user, password)) => {
+                ConnectOptions::with_user_and_password(user.clone(), password.clone())
+            }
+        };
+        // To the library, zero reconnects means no limit.
+        let mut options = options
+            .name("esker")
+            .max_reconnects(1)
+            .ignore_discovered_servers()
+            .connection_timeout(CONNECT_DEADLINE);
+        if let Some(tls) = &self.tls {
+            options = options.require_tls(true).tls_client_config(Arc::unwrap_or_clone(tls.config()));
+        }
+        let client = options.connect(&self.server).await.map_err(|error| error.to_string())?;
+        let mut context = jetstream::new(client.clone());
+        context.set_timeout(DEADLINE);
+        Ok((client, context))
+    }
+
+    fn is_open((client, _): &Self::Connection) -> bool {
+        client.connection_state() == State::Connected
+    }
+
+    async fn publish(&self, (_, context): &Self::Connection, message: &Message) -> Result<(), String> {
+        let publish = PublishMessage::build().payload(message.body.clone()).message_id(message.header_id());
+        let explain = |error: PublishError| match error.kind() {
+            PublishErrorKind::StreamNotFound => {
+                format!("no JetStream stream takes the subject {}; create one", self.subject)
+            }
+            _ => format!("JetStream did not confirm the event: {error}"),
+        };
+        let acknowledgement = context.send_publish(self.subject.clone(), publish).await.map_err(explain)?;
+        acknowledgement.await.map(drop).map_err(explain)
+    }
+}
