@@ -1,6 +1,7 @@
 """MinIO's client against Esker. Each argument names a function below, which gets a bucket of its own."""
 
 import json
+import os
 import sys
 from datetime import timedelta
 from itertools import pairwise
@@ -8,7 +9,7 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import urlsplit
 
-from peers import Mc
+from peers import Mc, run, webhook
 from stores import Store, eventually
 
 esker = Store.esker()
@@ -147,6 +148,27 @@ def watch(bucket: str) -> None:
         assert events(everything()) == [*created, ("s3:ObjectRemoved:DeleteMarkerCreated", "in/gone.jpg"), last], everything()
         assert events(filtered()) == [created[0], last], filtered()
         assert filtered()[-1]["events"]["size"] == 3, filtered()
+
+
+def events(bucket: str) -> None:
+    """changes 7, 11"""
+    esker.create(bucket)
+    top, arn = f"esker/{bucket}", f"arn:minio:sqs::{bucket}:webhook"
+    add = f"event add {top} {arn} --prefix in/ --suffix .jpg"
+    assert "destination" in mc(add, code=1).lower()
+    with webhook() as (url, messages):
+        run([os.environ["ESKER_BIN"], "target", "add", bucket, url], {name: it for name, it in os.environ.items() if name.startswith("AWS_")})
+        # Its default events include reads.
+        mc(add)
+        (rule,) = mc.json(f"event ls {top}")
+        assert (rule["arn"], rule["prefix"], rule["suffix"]) == (arn, "in/", ".jpg"), rule
+        assert sorted(rule["event"]) == ["s3:ObjectAccessed:*", "s3:ObjectCreated:*", "s3:ObjectRemoved:*"], rule
+        for key in ["out/a.jpg", "in/b.txt", "in/c d.jpg"]:
+            esker.put(bucket, key, "123")
+        records = eventually("an event", lambda: [it["Records"][0] for it in messages if "Records" in it])
+        assert {record["s3"]["object"]["key"] for record in records} == {"in/c+d.jpg"}, records
+        mc(f"event rm {top} {arn} --event put,delete,get --prefix in/ --suffix .jpg")
+        assert mc.json(f"event ls {top}") == []
 
 
 def extensions(bucket: str) -> None:

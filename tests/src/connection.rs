@@ -31,7 +31,8 @@ impl Connection {
 
     /// Signs and sends a request, and reads the response.
     pub fn exchange(&mut self, request: Request) -> Result<Response, Trouble> {
-        let request = Signer::root_at(self.address).sign(request);
+        let service = if request.header_value("x-amz-target").is_some() { "sqs" } else { "s3" };
+        let request = Signer { service, ..Signer::root_at(self.address) }.sign(request);
         let mut stream = match self.stream.take() {
             Some(stream) => stream,
             None => self.connect().map_err(|error| Trouble::NotSent(error.to_string()))?,

@@ -10,10 +10,14 @@ const INLINE_BYTES: usize = 16_384;
 /// In values with this bit, the largest of the lengths is replaced by one that is erasure-coded.
 const CODED_BIT: u64 = 1 << 48;
 const CODED_LENGTH: usize = 300_000;
+/// Values with this bit all have the first of the lengths.
+const TINY_BIT: u64 = 1 << 49;
 
 /// How large the largest objects of a client are.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Sizes {
+    /// All are kept in the index, so that very many take little space.
+    Tiny,
     /// Too small to be erasure-coded.
     Replicated,
     /// One in eight is large enough.
@@ -23,7 +27,11 @@ pub enum Sizes {
 impl Sizes {
     /// The value with this number, which is below 2^48.
     pub(super) fn value(self, number: u64) -> Value {
-        Value(if self == Sizes::Coded { number | CODED_BIT } else { number })
+        Value(match self {
+            Sizes::Tiny => number | TINY_BIT,
+            Sizes::Replicated => number,
+            Sizes::Coded => number | CODED_BIT,
+        })
     }
 }
 
@@ -46,6 +54,7 @@ pub fn is_blob(value: Value) -> bool {
 
 fn length(value: Value) -> usize {
     match value.0 % 8 {
+        _ if value.0 & TINY_BIT != 0 => LENGTHS[0],
         7 if value.0 & CODED_BIT != 0 => CODED_LENGTH,
         at => LENGTHS[usize::try_from(at).expect("it is below 8")],
     }

@@ -11,7 +11,7 @@ mod record;
 mod versions;
 
 pub use body::{Sizes, body, etag_of, is_blob};
-pub use features::{Exercised, Features, Follower, KeyRing};
+pub use features::{Exercised, Features, Follower, KeyRing, Subscribers};
 pub use gaps::longest_gap;
 pub use record::{Event, Kind, Record};
 pub use versions::{Sighted, listing};

@@ -17,7 +17,7 @@ pub use verdict::{Verdict, judge};
 
 use crate::cluster::{Cluster, Options, PATIENCE};
 use crate::connection::Connection;
-use crate::load::{self, Features, Follower, KeyRing, Kind, Load, Sizes};
+use crate::load::{self, Features, Follower, KeyRing, Kind, Load, Sizes, Subscribers};
 use crate::request::Request;
 use crate::wait::eventually;
 use crate::{bucket, digest, report};
@@ -46,6 +46,7 @@ pub struct Trial {
     load: Load,
     features: Option<Features>,
     follower: Option<Follower>,
+    subscribers: Option<Subscribers>,
     ring: KeyRing,
     coding: Option<Coding>,
     /// The cluster.
@@ -100,6 +101,7 @@ impl Trial {
             load,
             features,
             follower: None,
+            subscribers: None,
             ring,
             coding: None,
             cluster,
@@ -122,6 +124,17 @@ impl Trial {
     pub fn follow_changes(&mut self) {
         let features = self.features.as_ref().expect("released binaries have no feed");
         self.follower = Some(features.follow(&self.bucket));
+    }
+
+    /// Sends that bucket's events to queues and to a webhook that is down. In the end they must match the bucket's versions.
+    #[track_caller]
+    pub fn subscribe(&mut self) {
+        self.subscribers = Some(Subscribers::start(&self.cluster, &self.bucket));
+    }
+
+    /// Brings that webhook up.
+    pub fn open_webhook(&self) {
+        self.subscribers.iter().for_each(Subscribers::open_webhook);
     }
 
     /// Now, in the history's measure.
@@ -324,6 +337,7 @@ impl Trial {
             load,
             features,
             follower,
+            subscribers,
             ring,
             coding: _,
             cluster,
@@ -351,6 +365,10 @@ impl Trial {
         if let Some(follower) = follower {
             let changes = follower.check(&versions).unwrap_or_else(|why| panic!("{name}: the feed: {why}"));
             report::note(&format!("{name}: {changes} changes in the feed, in the order of the versions"));
+        }
+        if let Some(subscribers) = subscribers {
+            let events = subscribers.check(&versions).unwrap_or_else(|why| panic!("{name}: {why}"));
+            report::note(&format!("{name}: {events}"));
         }
         report::note(&format!("{name}: {verdict}"));
         let other_blobs = exercised.map_or(0, |exercised| exercised.blobs);

@@ -1,7 +1,7 @@
 //! boto3 as the scripts use it that people write and copy: each is a file in `tests/python`.
 
 use e2e::bucket::unique_name;
-use e2e::program::python;
+use e2e::program::{python, script_passes};
 use e2e::server::{Options, Server, binary, scratch_dir};
 
 over_http_and_https!(
@@ -47,6 +47,18 @@ fn boto3_restores_versions_by_copying_them_onto_their_keys(server: &Server) {
 #[test]
 fn boto3_transfers_in_parts_under_a_required_storage_class() {
     passes("storage_classes.py");
+}
+
+// changes 7, 12, 13
+#[test]
+fn boto3_consumes_events_from_a_built_in_queue() {
+    passes("queues.py");
+}
+
+// changes 7, 9, 11
+#[test]
+fn the_examples_of_notifications_do_what_the_manual_shows() {
+    script_passes(&Server::start(), "notifications_guide.py", &[]);
 }
 
 #[test]

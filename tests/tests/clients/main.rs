@@ -23,6 +23,7 @@ mod aws_cli;
 mod aws_cli_files;
 mod backup_tools;
 mod boto3;
+mod brokers;
 mod browser;
 mod mc;
 mod opentofu;

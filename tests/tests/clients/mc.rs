@@ -14,6 +14,12 @@ fn watch_filters_by_prefix_suffix_and_event() {
     script_passes(&Server::shared(), "mc.py", &["watch"]);
 }
 
+// changes 7, 11
+#[test]
+fn event_adds_lists_and_removes_rules() {
+    script_passes(&Server::shared(), "mc.py", &["events"]);
+}
+
 // s3-rules 39–42
 #[test]
 fn extensions_work_or_name_their_equivalent() {

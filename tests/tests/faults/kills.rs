@@ -1,11 +1,14 @@
 //! Nodes that are killed while clients write and read.
 
 use e2e::applications::Applications;
-use e2e::cluster::Options;
-use e2e::http::metric;
-use e2e::load::KeyRing;
-use e2e::report::by_length;
-use e2e::trial::{Gaps, Trial, make_bucket};
+use e2e::cluster::{Cluster, Node, Options};
+use e2e::http::{metric, send};
+use e2e::load::{self, KeyRing, Load, Sizes, Subscribers};
+use e2e::report::{by_length, note};
+use e2e::request::Request;
+use e2e::trial::{Gaps, Trial, judge, make_bucket, seed};
+use e2e::wait::eventually;
+use serde_json::Value;
 use std::time::Duration;
 
 /// Most that a gateway may be without an answer while another node takes over.
@@ -20,6 +23,7 @@ async fn each_node_in_turn_is_killed_and_nothing_acknowledged_is_lost() {
         "2+1",
     );
     make_bucket(trial.cluster.node(0).s3(), "applications");
+    trial.subscribe();
     trial.follow_changes();
     let mut degraded_reads = 0;
     for victim in 0..3 {
@@ -31,6 +35,7 @@ async fn each_node_in_turn_is_killed_and_nothing_acknowledged_is_lost() {
         let killed = trial.kill(victim);
         let gap = trial.gap_since(killed);
         assert!(gap.writes <= GAP_MAX && gap.reads <= GAP_MAX, "after node {victim} was killed: {gap}");
+        trial.open_webhook();
         trial.calm(30);
         let objects = applications.finish().await.unwrap_or_else(|failure| panic!("a user sees: {failure}"));
         assert!(objects > 0, "the application never ran");
@@ -61,6 +66,43 @@ fn leaders_are_killed_again_and_again_and_writes_go_on_soon() {
         .collect();
     trial.note(&format!("kill -9 of the leader, {}", Gaps::distribution(&gaps)));
     trial.finish();
+}
+
+// changes 10, 13
+#[test]
+#[ignore = "only with --long: killing each node in turn checks notifications, too"]
+fn no_event_of_many_writes_is_lost_invented_or_out_of_order_whoever_is_killed() {
+    let (writes, kills): (u64, u64) = by_length((3_000, 3), (100_000, 20));
+    let (mut cluster, bucket, seed) = (Cluster::of(3), "events", seed());
+    note(&format!("notifications under kills: seed {seed}"));
+    make_bucket(cluster.node(0).s3(), bucket);
+    let subscribers = Subscribers::start(&cluster, bucket);
+    let gateways: Vec<_> = cluster.nodes().iter().map(Node::s3).collect();
+    let sizes = Sizes::Tiny;
+    let options =
+        load::Options { bucket: bucket.to_owned(), clients_per_gateway: 12, keys: 200, seed, sizes };
+    let load = Load::start(options, &gateways);
+    let await_change = |node: &Node, change: u64| {
+        let reached = eventually("writes go on", Duration::from_secs(300), || {
+            let history = send(node, Request::new("GET", &format!("/{bucket}?esker-history")));
+            let sequence = serde_json::from_slice::<Value>(&history.body).map_err(|_| history.text())?;
+            if sequence["sequence"].as_u64() > Some(change) { Ok(()) } else { Err(sequence.to_string()) }
+        });
+        reached.unwrap_or_else(|why| panic!("{why}"));
+    };
+    for (kill, victim) in (0..kills).zip((0..3).cycle()) {
+        await_change(cluster.node(victim), (2 * kill + 1) * writes / (2 * kills));
+        cluster.node_mut(victim).kill9();
+        await_change(cluster.node((victim + 1) % 3), (kill + 1) * writes / kills);
+        if kill == kills / 4 {
+            subscribers.open_webhook();
+        }
+        cluster.node_mut(victim).start();
+        cluster.await_ready();
+    }
+    let (verdict, versions) = judge(load, bucket, &gateways).unwrap_or_else(|why| panic!("{why}"));
+    let events = subscribers.check(&versions).unwrap_or_else(|why| panic!("{why}"));
+    note(&format!("notifications under {kills} kills: {events}; {verdict}"));
 }
 
 #[test]

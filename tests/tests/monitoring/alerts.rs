@@ -46,12 +46,15 @@ pub(crate) const OF_DISKS: &[&str] = &[
 pub(crate) const OF_STRIPES: &[&str] =
     &["EskerShardsMissing", "EskerNoSpareShard", "EskerCodingBacklogGrows"];
 
+/// A webhook that is down (`deliveries.rs`).
+pub(crate) const OF_DELIVERIES: &[&str] = &["EskerDeliveryFailing", "EskerDeliveryGap"];
+
 /// What Esker itself prevents, so that no test can cause it.
 const PREVENTED: &[&str] = &["EskerJournalsPileUp", "EskerReplicasDisagree"];
 
 #[test]
 fn each_alert_fires_in_a_test_that_causes_it() {
-    let mut caused = [OF_NODES, OF_THE_NETWORK, OF_DISKS, OF_STRIPES, PREVENTED].concat();
+    let mut caused = [OF_NODES, OF_THE_NETWORK, OF_DISKS, OF_STRIPES, OF_DELIVERIES, PREVENTED].concat();
     caused.sort_unstable();
     assert_eq!(caused, alerts().into_iter().collect::<Vec<_>>());
 }

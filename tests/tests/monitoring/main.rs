@@ -9,6 +9,7 @@
 
 mod alerts;
 mod dashboard;
+mod deliveries;
 mod disks;
 mod feeds;
 mod forgetting;

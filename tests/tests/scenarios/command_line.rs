@@ -2,11 +2,13 @@
 
 use e2e::digest::base64;
 use e2e::http::send;
+use e2e::notification::{put_rules, rule};
 use e2e::program::{AwsCli, Finished, commands_in, esker_aws, run};
 use e2e::request::Request;
 use e2e::server::{ACCESS_KEY, Options, SECRET_KEY, Server, esker, scratch_dir};
 use e2e::undo::last_change;
 use e2e::wait::eventually;
+use e2e::webhook::{Answer, Webhook};
 use hmac::{Hmac, KeyInit as _, Mac as _};
 use serde_json::{Value, json};
 use std::cell::RefCell;
@@ -99,6 +101,7 @@ fn every_command_prints_one_json_document() {
         accounts_and_devices,
         history,
         changes,
+        targets,
         lifecycle,
         batch,
         jobs,
@@ -345,6 +348,45 @@ fn changes(terminal: &Terminal) {
         ("reader skip feed index --yes", "/unread", json!(0)),
         ("reader remove feed index --yes", "/removed", json!(true)),
         ("bucket remove feed --with-all-versions --yes", "/bucketRemoved", json!(true)),
+    ]);
+}
+
+fn targets(terminal: &Terminal) {
+    let (dir, webhook) = (scratch_dir(), Webhook::start(Answer::Accept));
+    let secret = dir.path().join("secret");
+    std::fs::write(&secret, "\u{feff}bearer:token\r\n").expect("the directory is ours");
+    let arn = terminal
+        .text(&format!("target add hook {} --secret-file {}", webhook.url(), secret.display()), "/arn");
+    terminal.check(&[("target test hook", "/confirmed", json!(true))]);
+    assert_eq!(webhook.await_call("the test event", |_| true).authorization.as_deref(), Some("Bearer token"));
+
+    webhook.answer(Answer::Fail);
+    assert!(terminal.run("target test hook").failure().contains("500"));
+    terminal.run("bucket add events").success();
+    send(&terminal.server, put_rules("events", &[rule("all", &arn, "")])).expect_status(200);
+    send(&terminal.server, Request::new("PUT", "/events/a").body("x")).expect_status(200);
+    let fails = eventually("the delivery fails", Duration::from_secs(60), || {
+        let delivery = terminal.get("target list", "/targets/0/deliveries/0");
+        if delivery["state"] == "failing" { Ok(()) } else { Err(delivery.to_string()) }
+    });
+    fails.unwrap_or_else(|why| panic!("{why}"));
+    for line in ["target list", "job list", "admin status"] {
+        let text = terminal.run(line).success();
+        assert!(text.lines().any(|line| line.contains("failing") && line.contains("events")), "{text}");
+    }
+    assert!(terminal.run("target remove hook").failure().contains("1 bucket still sends to it: events"));
+    terminal.check(&[("target skip hook events --all --yes", "/deliveries/0/unread", json!(0))]);
+
+    webhook.answer(Answer::Accept);
+    send(&terminal.server, put_rules("events", &[])).expect_status(200);
+    let ends = eventually("the delivery ends", Duration::from_secs(60), || {
+        let deliveries = terminal.get("target list", "/targets/0/deliveries");
+        if deliveries == json!([]) { Ok(()) } else { Err(deliveries.to_string()) }
+    });
+    ends.unwrap_or_else(|why| panic!("{why}"));
+    terminal.check(&[
+        ("target remove hook --yes", "/removed", json!(true)),
+        ("bucket remove events --with-all-versions --yes", "/bucketRemoved", json!(true)),
     ]);
 }
 

@@ -49,6 +49,7 @@ mod multipart_checksums;
 mod multipart_copy;
 mod multipart_errors;
 mod multipart_replays;
+mod notifications;
 mod order;
 mod part_reads;
 mod pasted_ids;

@@ -87,6 +87,8 @@ fn steer(
     }
     let reply = ok(action, session.retry(&request)?)?.text();
     let feed: Value = serde_json::from_str(&reply).map_err(|error| format!("{error}: {reply}"))?;
-    let stored = feed["readers"][0]["position"].as_str().map(str::to_owned);
+    // The list also has the readers of deliveries.
+    let own = feed["readers"].as_array().into_iter().flatten().find(|reader| reader["name"] == "trial");
+    let stored = own.and_then(|reader| reader["position"].as_str()).map(str::to_owned);
     stored.ok_or_else(|| format!("no reader after {action}: {reply}"))
 }

@@ -7,6 +7,7 @@ mod encryption;
 mod feed;
 mod import;
 mod jobs;
+mod notifications;
 mod retention;
 mod session;
 mod sharing;
@@ -15,6 +16,7 @@ mod undo;
 
 pub use encryption::KeyRing;
 pub use feed::Follower;
+pub use notifications::Subscribers;
 
 use super::Sizes;
 use crate::cluster::{Cluster, Options};
