@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use esker_env::{Clock, SystemClock};
-use esker_s3::auth::{CredentialScope, SigningKey};
+use esker_s3::auth::{CredentialScope, Service, SigningKey};
 use esker_s3::times::format_amz_date;
 use http::header::{AUTHORIZATION, CONTENT_LENGTH, HOST, HeaderName};
 use http::{HeaderMap, HeaderValue, Method, Request, Uri};
@@ -143,8 +143,10 @@ impl Signer {
     /// The request, signed now.
     pub fn sign(&mut self, call: &Call) -> Request<Full<Bytes>> {
         let date = format_amz_date(self.clock.now().seconds());
-        if !date.starts_with(&self.scope.date) {
-            self.scope = scope(&date);
+        let is_sqs = call.headers.iter().any(|(name, _)| *name == "x-amz-target");
+        let service = if is_sqs { Service::Sqs } else { Service::S3 };
+        if !date.starts_with(&self.scope.date) || service != self.scope.service {
+            self.scope = CredentialScope { service, ..scope(&date) };
             self.key = SigningKey::derive(SECRET_KEY, &self.scope);
         }
         let hash = call.body.sha256.to_str().unwrap_or_default();

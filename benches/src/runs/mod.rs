@@ -11,6 +11,7 @@ mod context;
 mod copy;
 mod encryption;
 mod erasure;
+mod events;
 mod get;
 mod growth;
 mod histogram;
@@ -21,6 +22,7 @@ mod past;
 mod put;
 mod scale;
 mod texts;
+mod webhook;
 
 pub use context::{Context, RunError};
 pub use scale::{Length, Scale};
@@ -52,6 +54,8 @@ pub enum Scenario {
     Views,
     /// What keeping the past costs writes.
     Past,
+    /// The change feed, webhooks and queues.
+    Events,
     /// Copies and restores.
     Copy,
     /// Three nodes.
@@ -80,7 +84,7 @@ pub enum Scenario {
 
 impl Scenario {
     /// All of them, in the order of the table.
-    pub const ALL: [Scenario; 23] = [
+    pub const ALL: [Scenario; 24] = [
         Scenario::Put,
         Scenario::Get,
         Scenario::EncryptedSmall,
@@ -92,6 +96,7 @@ impl Scenario {
         Scenario::List,
         Scenario::Views,
         Scenario::Past,
+        Scenario::Events,
         Scenario::Copy,
         Scenario::Cluster,
         Scenario::Memory,
@@ -120,6 +125,7 @@ impl Scenario {
             Scenario::List => "list",
             Scenario::Views => "views",
             Scenario::Past => "past",
+            Scenario::Events => "events",
             Scenario::Copy => "copy",
             Scenario::Cluster => "cluster",
             Scenario::Memory => "memory",
@@ -149,6 +155,7 @@ impl Scenario {
             Scenario::List => list::run(cx).await,
             Scenario::Views => past::views(cx).await,
             Scenario::Past => past::writes(cx).await,
+            Scenario::Events => events::run(cx).await,
             Scenario::Copy => copy::run(cx).await,
             Scenario::Cluster => cluster::run(cx).await,
             Scenario::Memory => memory::run(cx).await,

@@ -30,6 +30,8 @@ pub struct Scale {
     pub list_keys: u64,
     /// Versions of the one key with many.
     pub versions_of_a_key: u64,
+    /// Changes in a backlog of events.
+    pub events: u64,
     /// The size of a part of the object that is copied; it has 16 parts.
     pub copy_part_bytes: usize,
     /// Parts of the version that has many.
@@ -56,6 +58,7 @@ impl Scale {
             large_bytes: 64 * MIB,
             list_keys: 20_000,
             versions_of_a_key: 1_000_000,
+            events: 100_000,
             copy_part_bytes: 64 * MIB,
             parts: 10_000,
             pairs: 101,
@@ -73,6 +76,7 @@ impl Scale {
                 large_bytes: 4 * MIB,
                 list_keys: 50,
                 versions_of_a_key: 3_000,
+                events: 2_000,
                 copy_part_bytes: 5 * MIB,
                 parts: 100,
                 pairs: 5,
