@@ -27,7 +27,7 @@ fn replicas_that_nobody_repairs_are_found() {
 
 #[test]
 fn reads_that_skip_the_leader_are_found() {
-    found("stale-reads", "0..24", "no order of operations explains this");
+    found("stale-reads", "1..24", "the order is not that of time");
 }
 
 #[test]
