@@ -53,6 +53,16 @@ impl Configuration {
         self.names().0
     }
 
+    /// What to report about a configuration that imports never copy.
+    pub fn why_not_copied(self) -> &'static str {
+        match self {
+            Self::Notification => {
+                "it is not copied; add its targets with `esker target add`, and set the rules after finish"
+            }
+            _ => "it has no equivalent here",
+        }
+    }
+
     /// Its query parameter, and the permission to read it.
     fn names(self) -> (&'static str, &'static str) {
         match self {

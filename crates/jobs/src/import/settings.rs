@@ -14,7 +14,7 @@ use esker_s3::foreign_settings::{self, Adapted, Loss};
 use esker_s3::tags::TagSet;
 use esker_types::VersioningState;
 
-/// Configurations that have no equivalent here.
+/// Configurations that are reported, and not copied.
 const UNSUPPORTED: [Configuration; 6] = [
     Configuration::Acl,
     Configuration::Notification,
@@ -60,7 +60,7 @@ impl Pass<'_> {
 
         for kind in UNSUPPORTED {
             if matches!(self.document(kind).await?, Document::Present(_)) {
-                self.lose(kind.subresource(), "it has no equivalent here".to_owned());
+                self.lose(kind.subresource(), kind.why_not_copied().to_owned());
             }
         }
         self.quota().await

@@ -59,7 +59,7 @@ impl Checker<'_> {
         let (setting, ring): (_, Vec<&str>) =
             (kind.subresource(), self.ring.iter().map(String::as_str).collect());
         match losses(kind, document, &ring) {
-            None => findings.add(SETTING_LOST, &format!("{setting}: it has no equivalent here")),
+            None => findings.add(SETTING_LOST, &format!("{setting}: {}", kind.why_not_copied())),
             Some(Err(error)) => {
                 findings.add(SETTING_LOST, &format!("{setting}: it can't be read: {}", error.message));
             }
@@ -142,7 +142,7 @@ impl Checker<'_> {
     }
 }
 
-/// None if Esker has no such setting.
+/// None if imports never copy this setting.
 fn losses(kind: Configuration, document: &[u8], ring: &[&str]) -> Option<Result<Vec<Loss>, S3Error>> {
     Some(match kind {
         Configuration::Versioning => foreign::versioning(document).map(|it| it.losses),
