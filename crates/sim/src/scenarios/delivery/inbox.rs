@@ -1,6 +1,7 @@
 //! The messages that reached a target, and what must hold for them (changes 10).
 
 use esker_index::records::{ChangeRecord, Event};
+use esker_s3::times::format_iso8601;
 use esker_types::{Sequence, VersionId};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
@@ -33,10 +34,14 @@ pub(super) struct Found {
 }
 
 impl Inbox {
-    /// No event is invented. Unless the target was told of a gap, none is lost, and each key's events first arrived in order.
+    /// No event is invented. After the last gap that the target was told of, none is lost, and each key's events first arrived in order.
     pub(super) fn compare(&self, expected: &Expected<'_>) -> Result<Found, String> {
         let Expected { bucket, put_at, changes, was_disk_full, .. } = expected;
-        let has_gap = self.0.values().any(|it| it["Event"] == "esker:Gap" && it["Bucket"] == *bucket);
+        let gaps = self.0.values().filter(|it| it["Event"] == "esker:Gap" && it["Bucket"] == *bucket);
+        let last_gap = gaps.filter_map(|it| it["Time"].as_str()).max();
+        let has_gap = last_gap.is_some();
+        let is_promised =
+            |change: &ChangeRecord| last_gap.is_none_or(|gap| format_iso8601(change.date).as_str() > gap);
         if has_gap && !was_disk_full {
             return Err("it was told of a gap, although no disk was full".to_owned());
         }
@@ -58,17 +63,17 @@ impl Inbox {
                 repeats += 1;
             } else if let Some(before) = newest.insert(object["key"].as_str(), *sequence)
                 && before > *sequence
-                && !has_gap
+                && is_promised(change)
             {
                 return Err(format!("{sequence:?} first arrived after {before:?}: {record}"));
             }
         }
         let mut due = changes
             .range(..=expected.last)
-            .filter(|(at, change)| *at > put_at.end() && expected.selects(change));
+            .filter(|(at, change)| *at > put_at.end() && expected.selects(change) && is_promised(change));
         match due.find(|(sequence, _)| !seen.contains(sequence)) {
-            Some((sequence, change)) if !has_gap => Err(format!("{sequence:?} never arrived: {change:?}")),
-            _ => Ok(Found { events: seen.len(), repeats, has_gap }),
+            Some((sequence, change)) => Err(format!("{sequence:?} never arrived: {change:?}")),
+            None => Ok(Found { events: seen.len(), repeats, has_gap }),
         }
     }
 }
