@@ -146,6 +146,10 @@ pub fn refused(refusal: Refusal) -> S3Error {
             let message = "The queue, or its account's queues together, are full. Events wait until messages are deleted or expire.";
             return S3Error::message(ErrorCode::QuotaExceeded, message);
         }
+        Refusal::PurgesInProgress => {
+            let message = "The messages of queues that were purged or deleted earlier are still being removed. Retry in a minute.";
+            return S3Error::message(ErrorCode::SlowDown, message);
+        }
         Refusal::TooManyRuleChanges => {
             let message = "The rules of a target have changed too often while its events were waiting. Let it catch up, or use \
                            `esker target skip`.";

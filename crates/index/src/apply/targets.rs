@@ -35,6 +35,11 @@ pub(crate) fn change<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &C
             };
             Some(TargetKind::Queue(QueueRecord { attributes, ..*queue }))
         }
+        (TargetChange::PurgeQueue | TargetChange::DeleteQueue, Some(TargetKind::Queue(queue)))
+            if queue.messages > 0 && is_sweep_behind(context)? =>
+        {
+            refuse!(Refusal::PurgesInProgress)
+        }
         (TargetChange::PurgeQueue, Some(TargetKind::Queue(queue))) => {
             drop_messages(context, queue);
             Some(TargetKind::Queue(QueueRecord::empty(unused_id(context)?, queue.attributes)))
@@ -67,6 +72,14 @@ fn drop_messages<R: Rows + ?Sized>(context: &mut Context<'_, R>, queue: &QueueRe
     if queue.messages > 0 {
         context.save(keys::of_queue(RowKind::DroppedQueue, queue.id), queue);
     }
+}
+
+/// Dropped messages count against no account, so filling and purging queues could otherwise outrun the sweep without bound.
+fn is_sweep_behind<R: Rows + ?Sized>(context: &Context<'_, R>) -> Result<bool, RowsError> {
+    let dropped: Vec<((), QueueRecord)> =
+        records_under(context.rows, RowKind::DroppedQueue.tag(), |_| Some(()))?;
+    let messages: u64 = dropped.iter().map(|((), queue)| queue.messages).sum();
+    Ok(dropped.len() >= TargetRecord::COUNT_MAX || messages >= QueueRecord::ACCOUNT_MESSAGES_MAX)
 }
 
 /// Random, so that the receipts of a deleted or purged queue mean nothing to its successor.

@@ -216,6 +216,9 @@ pub enum Refusal {
     /// A delivery's backlog already spans as many sets of rules as it can.
     #[error("the rules have changed too often during a backlog")]
     TooManyRuleChanges,
+    /// Too many messages of purged and deleted queues are still waiting to be swept.
+    #[error("earlier purges are still in progress")]
+    PurgesInProgress,
     /// A version is not what it was when somebody decided by it that the command is allowed.
     #[error("a version has changed since the command was allowed")]
     VersionMoved,
@@ -316,6 +319,7 @@ pub(super) fn write_refusal(w: &mut Writer, refusal: &Refusal) {
         Refusal::TooManyTargets => w.u8(245),
         Refusal::QueueFull => w.u8(246),
         Refusal::TooManyRuleChanges => w.u8(247),
+        Refusal::PurgesInProgress => w.u8(248),
         Refusal::HistoryDiverged => w.u8(250),
         Refusal::ChangesExpired => w.u8(251),
         Refusal::NoSuchReader => w.u8(252),
@@ -397,6 +401,7 @@ pub(super) fn read_refusal(r: &mut Reader, number: u8) -> Result<Refusal, Malfor
         245 => Refusal::TooManyTargets,
         246 => Refusal::QueueFull,
         247 => Refusal::TooManyRuleChanges,
+        248 => Refusal::PurgesInProgress,
         250 => Refusal::HistoryDiverged,
         251 => Refusal::ChangesExpired,
         252 => Refusal::NoSuchReader,

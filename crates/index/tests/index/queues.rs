@@ -7,7 +7,7 @@ use crate::support::deliveries::{
 };
 use crate::support::requests::group_at;
 use crate::support::rows::Group;
-use esker_index::command::{ChangeQueue, Command, CommandBody, QueueChange, TargetChange};
+use esker_index::command::{ChangeQueue, Command, CommandBody, QueueChange, SweepQueues, TargetChange};
 use esker_index::keys;
 use esker_index::outcome::{Done, Refusal};
 use esker_index::query::GetTarget;
@@ -101,6 +101,26 @@ fn an_accounts_full_queues_stop_its_other_queues_at_their_allowance() {
     pretend_to_hold(&mut group, QUEUE, QueueRecord::ALLOWANCE - 1);
     assert_eq!(group.run_unchecked(send(1)), Ok(Done::Nothing));
     assert_eq!(group.run_unchecked(send(1)), Err(Refusal::QueueFull));
+}
+
+// changes 13
+#[test]
+fn purges_cannot_outrun_the_sweep() {
+    let (purge, delete) =
+        (on_target(QUEUE, TargetChange::PurgeQueue), on_target(QUEUE, TargetChange::DeleteQueue));
+    for (purges, messages) in [(2, QueueRecord::MESSAGES_MAX), (TargetRecord::COUNT_MAX, 1)] {
+        let mut group = with_queue();
+        for _ in 0..purges {
+            pretend_to_hold(&mut group, QUEUE, messages);
+            assert_eq!(group.run_unchecked(purge.clone()), Ok(Done::Nothing));
+        }
+        assert_eq!(group.run_unchecked(purge.clone()), Ok(Done::Nothing), "an empty queue adds nothing");
+        assert_eq!(group.run_unchecked(send(1)), Ok(Done::Nothing));
+        assert_eq!(group.run_unchecked(purge.clone()), Err(Refusal::PurgesInProgress));
+        assert_eq!(group.run_unchecked(delete.clone()), Err(Refusal::PurgesInProgress));
+        group.run_unchecked(SweepQueues.into()).expect("it sweeps");
+        assert_eq!(group.run_unchecked(delete.clone()), Ok(Done::Nothing));
+    }
 }
 
 // changes 13

@@ -110,6 +110,7 @@ fn outcomes() -> Named {
         ("refusal: too many targets", outcome(Err(Refusal::TooManyTargets))),
         ("refusal: queue full", outcome(Err(Refusal::QueueFull))),
         ("refusal: too many rule changes", outcome(Err(Refusal::TooManyRuleChanges))),
+        ("refusal: purges in progress", outcome(Err(Refusal::PurgesInProgress))),
     ]
 }
 
