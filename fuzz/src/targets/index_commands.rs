@@ -4,14 +4,20 @@
 use super::index_records::golden;
 use crate::input::Input;
 use bytes::Bytes;
-use esker_index::command::{Command, CommandBody, OpenBucket, PutVersioning, RaiseLevel};
-use esker_index::outcome::Outcome;
-use esker_index::rows::{MemoryRows, Overlay};
-use esker_index::{apply, invariants, state_hash};
-use esker_types::{BucketId, BucketName, FormatLevel, GroupId, VersioningState};
+use esker_index::command::{
+    ChangeDelivery, ChangeQueue, ChangeTarget, Command, CommandBody, DeliveryChange, DeliveryReport,
+    OpenBucket, PutNotifications, PutVersioning, QueueChange, RaiseLevel, TargetChange,
+};
+use esker_index::outcome::{Done, Outcome};
+use esker_index::records::{DeliveryRecord, QueueAttributes, ReaderRecord, Record};
+use esker_index::rows::{MemoryRows, Overlay, ReadRows as _};
+use esker_index::{apply, invariants, keys, state_hash};
+use esker_types::{BucketId, BucketName, FormatLevel, GroupId, RequestId, Timestamp, VersioningState};
+use uuid::Uuid;
 
 /// Most commands of one input.
 const COMMANDS_MAX: usize = 40;
+const BUCKET: BucketId = BucketId(1);
 const GROUPS: [GroupId; 2] = [GroupId::DIRECTORY, GroupId(3)];
 
 /// Sequences of commands, each led by its length in two bytes: all golden ones in their order, which creates a
@@ -38,6 +44,7 @@ pub fn seeds() -> Vec<Vec<u8>> {
         cluster(),
         in_bucket(include_str!("../../../crates/index/tests/golden/level-5-feed.txt")),
         in_bucket(include_str!("../../../crates/index/tests/golden/level-5-notifications.txt")),
+        delivery(),
     ]);
     seeds
 }
@@ -57,20 +64,90 @@ fn in_bucket(file: &str) -> Vec<u8> {
     let values = golden(file);
     let commands: Vec<Command> =
         values.into_iter().filter_map(|bytes| Command::decode(bytes.into()).ok()).collect();
-    let (bucket, name) = (BucketId(1), BucketName::parse("bucket").expect("a name"));
-    let opening: [CommandBody; 3] = [
-        RaiseLevel { level: FormatLevel::Five }.into(),
-        OpenBucket { bucket, name, owner: "root".into(), lock: None, settings: Vec::new(), origin: None }
-            .into(),
-        PutVersioning { bucket, state: VersioningState::Enabled, mfa_delete: None }.into(),
-    ];
-    let opening = opening.map(|body| Command { body, ..commands[0].clone() });
+    let opening = opening().map(|body| Command { body, ..commands[0].clone() });
     let requests = (0_u8..).zip(opening.iter().chain(&commands)).flat_map(|(request, command)| {
         let mut command = command.encode().to_vec();
         command[1] = request;
         framed(&command)
     });
     requests.collect()
+}
+
+fn opening() -> [CommandBody; 3] {
+    let (name, owner) = (BucketName::parse("bucket").expect("a name"), "root".into());
+    [
+        RaiseLevel { level: FormatLevel::Five }.into(),
+        OpenBucket { bucket: BUCKET, name, owner, lock: None, settings: Vec::new(), origin: None }.into(),
+        versioning(VersioningState::Enabled),
+    ]
+}
+
+fn versioning(state: VersioningState) -> CommandBody {
+    PutVersioning { bucket: BUCKET, state, mfa_delete: None }.into()
+}
+
+/// A seed whose commands all succeed. It applies them, since later ones name the revisions and receipts of earlier ones.
+#[derive(Default)]
+struct Script {
+    rows: MemoryRows,
+    requests: u8,
+    seed: Vec<u8>,
+}
+
+impl Script {
+    fn run(&mut self, body: impl Into<CommandBody>) -> Done {
+        self.requests += 1;
+        let request = RequestId(Uuid::from_u128(self.requests.into()));
+        let command =
+            Command { request, deadline: Timestamp(2), proposed_at: Timestamp(1), body: body.into() };
+        self.seed.extend(framed(&command.encode()));
+        let outcome = apply_to(&mut self.rows, GroupId::DIRECTORY, &command);
+        outcome.unwrap_or_else(|refusal| panic!("{refusal}: {command:?}"))
+    }
+
+    fn row<T: Record>(&self, key: &[u8]) -> T {
+        T::decode(self.rows.get(key).expect("rows").expect("the row")).expect("its record")
+    }
+}
+
+/// The life of a message, and of a delivery.
+fn delivery() -> Vec<u8> {
+    const TARGET: &str = "root:queue";
+    let mut script = Script::default();
+    for body in opening() {
+        script.run(body);
+    }
+    let attributes = QueueAttributes { visibility_seconds: 30, retention_seconds: 60, wait_seconds: 0 };
+    script.run(ChangeTarget { target: TARGET.into(), change: TargetChange::CreateQueue(attributes) });
+    let of_queue = |change| ChangeQueue { target: TARGET.into(), change };
+    script.run(of_queue(QueueChange::Send(vec!["event".into()])));
+    let received = script.run(of_queue(QueueChange::Receive { max: 1, visibility_seconds: None }));
+    let Done::Received(receipts) = received else { panic!("{received:?}") };
+    script.run(of_queue(QueueChange::SetVisibility(vec![(receipts[0], 7)])));
+    script.run(of_queue(QueueChange::Delete(receipts)));
+
+    let (configuration, targets) = (Some("rules".into()), vec![(TARGET.into(), "rules".into())]);
+    script.run(PutNotifications { bucket: BUCKET, configuration, targets, sends_test: true });
+    // Each takes a sequence, and so adds to the backlog.
+    script.run(versioning(VersioningState::Suspended));
+    script.run(versioning(VersioningState::Enabled));
+    let of_delivery = |change| ChangeDelivery { bucket: BUCKET, target: TARGET.into(), change };
+    let DeliveryRecord { revision, .. } = script.row(&keys::delivery(BUCKET, TARGET));
+    let ReaderRecord { position, .. } = script.row(&keys::delivery_reader(BUCKET, TARGET));
+    script.run(of_delivery(DeliveryChange::Claim(revision)));
+    let (revision, error) = (revision.wrapping_add(1), Some("down".into()));
+    let report =
+        DeliveryReport { revision, position, delivered: 0, test: None, gap: None, error, releases: false };
+    script.run(of_delivery(DeliveryChange::Report(report)));
+    script.run(of_delivery(DeliveryChange::SkipOne(position)));
+    script.run(PutNotifications {
+        bucket: BUCKET,
+        configuration: None,
+        targets: Vec::new(),
+        sends_test: false,
+    });
+    script.run(of_delivery(DeliveryChange::Cancel));
+    script.seed
 }
 
 /// Gives the bucket of a golden CreateBucket (`photos`) another name, but for the fifth.

@@ -5,7 +5,7 @@ use esker_s3::ErrorCode;
 use esker_s3::checksum::{element_name, to_text};
 use esker_s3::xml::read::{
     CompletedPart, DeleteEntry, DeleteRequest, Verbosity, complete_multipart_upload,
-    create_bucket_configuration, delete_objects, versioning_configuration,
+    create_bucket_configuration, delete_objects, notification_configuration, versioning_configuration,
 };
 use esker_s3::xml::results::VersioningResult;
 use esker_types::{ETag, ETagCondition};
@@ -33,6 +33,10 @@ pub fn seeds() -> Vec<Vec<u8>> {
              <ChecksumCRC32>AAEC/w==</ChecksumCRC32></Part><Part><ETag>{tag}-2</ETag>\
              <PartNumber>10000</PartNumber></Part></CompleteMultipartUpload>"
         ),
+        "<NotificationConfiguration><QueueConfiguration><Id>a</Id><Queue>arn:minio:sqs::hook:webhook</Queue>\
+         <Event>s3:ObjectCreated:*</Event><Filter><S3Key><FilterRule><Name>prefix</Name><Value>ü/</Value></FilterRule>\
+         </S3Key></Filter></QueueConfiguration></NotificationConfiguration>"
+            .to_owned(),
     ]
     .map(String::into_bytes)
     .to_vec()
@@ -41,6 +45,7 @@ pub fn seeds() -> Vec<Vec<u8>> {
 /// Reads `data` as each kind of document.
 pub fn run(data: &[u8]) {
     let _ = create_bucket_configuration(data, "eu-west-1");
+    let _ = notification_configuration(data);
     if let Ok((state, mfa_delete)) = versioning_configuration(data) {
         let written = VersioningResult { state, mfa_delete }.to_xml();
         assert_eq!(versioning_configuration(written.as_bytes()), Ok((state, mfa_delete)));
@@ -119,6 +124,7 @@ mod tests {
                 create_bucket_configuration(&seed, "eu-west-1").is_ok(),
                 versioning_configuration(&seed).is_ok(),
                 delete_objects(&seed).is_ok(),
+                notification_configuration(&seed).is_ok(),
                 complete_multipart_upload(&seed).is_ok(),
             ];
             let text = String::from_utf8_lossy(&seed);
