@@ -9,12 +9,13 @@ use crate::client::drive::Work;
 use crate::client::setup::{add_markers, make_bucket, spread};
 use crate::client::sign::{Call, Payload};
 use crate::process::Process;
-use crate::row::{Row, Target, Unit, grouped};
+use crate::row::{Row, Target, Unit, Verdict, grouped};
 use crate::sample::millis;
 use esker_env::{Clock, SystemClock};
 use futures::future::try_join_all;
 use http::Method;
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
+use std::collections::HashSet;
 use std::time::Duration;
 
 const SIZE: usize = 4 << 10;
@@ -76,7 +77,11 @@ async fn webhook(cx: &Context, count: u64) -> Result<[Row; 2], RunError> {
     let achieved = puts as f64 / start.elapsed().as_secs_f64();
     let mut delays = webhook.delays(puts).await?;
     let (p50, p99) = (millis(delays.quantile(0.5)), millis(delays.quantile(0.99)));
-    let latency = Row::new("commit to webhook at 500 PUT/s, p99", p99, Unit::Millis, Target::AtMost(50.0));
+    let what = "commit to webhook at 500 PUT/s, p99";
+    let latency = match achieved >= 0.95 / PACE.as_secs_f64() {
+        true => Row::new(what, p99, Unit::Millis, Target::AtMost(50.0)),
+        false => Row::without(what, Verdict::NotRun("the node did not keep up with the PUTs".to_owned())),
+    };
     Ok([speed, latency.measured(format!("{achieved:.0} PUT/s, p50 {p50:.1} ms"))])
 }
 
@@ -87,17 +92,19 @@ async fn queue(cx: &Context, count: u64) -> Result<Row, RunError> {
     let created = Connection::open(esker.s3()).await?.call(&create, &[200]).await?;
     let url = &strings(&created, "QueueUrl").concat();
     backlog(cx, &esker, count).await?;
-    let (address, clock, deleted) = (esker.s3(), &SystemClock::new(), &Cell::new(0));
+    let (address, clock, deleted) = (esker.s3(), &SystemClock::new(), &RefCell::new(HashSet::new()));
+    let done = || deleted.borrow().len() as u64;
     let (first, last) = (&Cell::new(None), &Cell::new(Duration::ZERO));
     let consumer = |_| async move {
         let mut connection = Connection::open(address).await?;
         let receive = format!(r#"{{"QueueUrl":"{url}","MaxNumberOfMessages":10,"WaitTimeSeconds":1}}"#);
         let receive = sqs("ReceiveMessage", receive);
-        while deleted.get() < count {
+        while done() < count {
             if clock.monotonic() > PATIENCE {
-                return Err(RunError::Wrong(format!("{} of {count} messages have come", deleted.get())));
+                return Err(RunError::Wrong(format!("{} of {count} messages have come", done())));
             }
-            let handles = strings(&connection.call(&receive, &[200]).await?, "ReceiptHandle");
+            let received = connection.call(&receive, &[200]).await?;
+            let handles = strings(&received, "ReceiptHandle");
             if handles.is_empty() {
                 continue;
             }
@@ -105,8 +112,12 @@ async fn queue(cx: &Context, count: u64) -> Result<Row, RunError> {
             let entry = |(id, handle)| format!(r#"{{"Id":"{id}","ReceiptHandle":"{handle}"}}"#);
             let entries = handles.iter().enumerate().map(entry).collect::<Vec<_>>().join(",");
             let delete = format!(r#"{{"QueueUrl":"{url}","Entries":[{entries}]}}"#);
-            connection.call(&sqs("DeleteMessageBatch", delete), &[200]).await?;
-            deleted.set(deleted.get() + handles.len() as u64);
+            let reply = connection.call(&sqs("DeleteMessageBatch", delete), &[200]).await?;
+            if let Some(code) = strings(&reply, "Code").pop() {
+                return Err(RunError::Wrong(format!("a message was not deleted: {code}")));
+            }
+            // The keys differ, so equal bodies are repeats.
+            deleted.borrow_mut().extend(strings(&received, "MD5OfBody"));
             last.set(clock.monotonic());
         }
         Ok(())

@@ -10,6 +10,7 @@ use hyper::body::Incoming;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
+use std::collections::HashSet;
 use std::time::Duration;
 use tokio::net::TcpListener;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
@@ -20,7 +21,9 @@ const PATIENCE: Duration = Duration::from_secs(60);
 /// It listens on loopback as long as the runtime lives.
 pub(super) struct Webhook {
     pub(super) url: String,
-    delays: UnboundedReceiver<Duration>,
+    /// Each event's sequencer and delay.
+    delays: UnboundedReceiver<(u64, Duration)>,
+    seen: HashSet<u64>,
 }
 
 impl Webhook {
@@ -34,15 +37,16 @@ impl Webhook {
                 tokio::spawn(http1::Builder::new().serve_connection(TokioIo::new(stream), service));
             }
         });
-        Ok(Webhook { url, delays })
+        Ok(Webhook { url, delays, seen: HashSet::new() })
     }
 
-    /// Awaits so many more events, and returns how long after its change each has arrived.
+    /// Awaits so many more events, and returns how long after its change each has arrived. Repeats don't count.
     pub(super) async fn delays(&mut self, count: u64) -> Result<Latencies, RunError> {
         let mut delays = Latencies::default();
         while delays.count() < count {
             match tokio::time::timeout(PATIENCE, self.delays.recv()).await {
-                Ok(Some(delay)) => delays.add(delay),
+                Ok(Some((sequencer, delay))) if self.seen.insert(sequencer) => delays.add(delay),
+                Ok(Some(_)) => {}
                 _ => return Err(RunError::Wrong(format!("{} of {count} events have come", delays.count()))),
             }
         }
@@ -52,14 +56,15 @@ impl Webhook {
 
 async fn accept(
     request: Request<Incoming>,
-    delays: UnboundedSender<Duration>,
+    delays: UnboundedSender<(u64, Duration)>,
 ) -> Result<Response<Empty<Bytes>>, hyper::Error> {
     let body = request.into_body().collect().await?.to_bytes();
     let text = String::from_utf8_lossy(&body);
     // The sequencer is the change's date in microseconds, by this machine's clock.
     let sequencer = text.split_once("\"sequencer\":\"").and_then(|(_, rest)| rest.get(..16));
     if let Some(changed) = sequencer.and_then(|hex| u64::from_str_radix(hex, 16).ok()) {
-        let _ = delays.send(Duration::from_micros(SystemClock::new().now().0.saturating_sub(changed)));
+        let delay = Duration::from_micros(SystemClock::new().now().0.saturating_sub(changed));
+        let _ = delays.send((changed, delay));
     }
     Ok(Response::new(Empty::new()))
 }
