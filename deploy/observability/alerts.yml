@@ -230,14 +230,14 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Readers of change feeds of {{ $labels.job }} are falling behind: {{ $value }}"
-          description: "They are past half of their longest lag, and miss changes if they expire. The leader's log names them. Start their programs, or raise --max-lag with `esker reader add`."
+          description: "They are past half of their longest lag, and miss changes if they expire. The leader's log names them. Start their programs, or raise --max-lag with `esker reader add`. For a reader named target:…, see `esker target list`."
       - alert: EskerReaderExpired
         expr: max by (job) (esker_feed_readers{state="expired"}) > 0
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: "Readers of change feeds of {{ $labels.job }} have expired: {{ $value }}"
-          description: "They have missed changes. The leader's log names them. Run `esker reader skip` and have their programs list the bucket again, or `esker reader remove`."
+          description: "They have missed changes. The leader's log names them. Run `esker reader skip` and have their programs list the bucket again, or `esker reader remove`. For a reader named target:…, resume its delivery with `esker job resume`."
       - alert: EskerDeliveryFailing
         expr: max by (job) (esker_delivery_jobs{state="failing"}) > 0
         for: 15m
@@ -245,9 +245,16 @@ groups:
         annotations:
           summary: "Deliveries of events of {{ $labels.job }} are failing: {{ $value }}"
           description: "Their events wait, and are retried. `esker target list` shows the errors. Repair the target, or drop an event that it refuses with `esker target skip`."
+      - alert: EskerDeliveryPaused
+        expr: max by (job) (esker_delivery_jobs{state="paused"}) > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "Deliveries of events of {{ $labels.job }} are paused: {{ $value }}"
+          description: "Their events wait, and are lost after 7 days. Find them with `esker job list`, and continue them with `esker job resume`."
       - alert: EskerDeliveryGap
         expr: sum by (job) (increase(esker_delivery_gaps_total[1h])) > 0
         labels: {severity: warning}
         annotations:
           summary: "A target of {{ $labels.job }} has missed events"
-          description: "A delivery expired, or its backlog was skipped, and its target was sent esker:Gap. Have the target's program list the bucket again."
+          description: "A backlog expired, or was skipped or cancelled. A target that still has rules is sent esker:Gap. Have the target's program list the bucket again."

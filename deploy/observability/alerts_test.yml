@@ -723,7 +723,7 @@ tests:
           - exp_labels: {job: esker, severity: warning}
             exp_annotations:
               summary: "Readers of change feeds of esker are falling behind: 2"
-              description: "They are past half of their longest lag, and miss changes if they expire. The leader's log names them. Start their programs, or raise --max-lag with `esker reader add`."
+              description: "They are past half of their longest lag, and miss changes if they expire. The leader's log names them. Start their programs, or raise --max-lag with `esker reader add`. For a reader named target:…, see `esker target list`."
       - eval_time: 40m
         alertname: EskerReaderLagging
         exp_alerts: []
@@ -743,7 +743,7 @@ tests:
           - exp_labels: {job: esker, severity: warning}
             exp_annotations:
               summary: "Readers of change feeds of esker have expired: 2"
-              description: "They have missed changes. The leader's log names them. Run `esker reader skip` and have their programs list the bucket again, or `esker reader remove`."
+              description: "They have missed changes. The leader's log names them. Run `esker reader skip` and have their programs list the bucket again, or `esker reader remove`. For a reader named target:…, resume its delivery with `esker job resume`."
       - eval_time: 40m
         alertname: EskerReaderExpired
         exp_alerts: []
@@ -767,6 +767,25 @@ tests:
       - eval_time: 45m
         alertname: EskerDeliveryFailing
         exp_alerts: []
+  - name: "EskerDeliveryPaused: three deliveries are paused for an hour and a half"
+    interval: 1m
+    input_series:
+      - {series: 'esker_delivery_jobs{job="esker", instance="a:9001", state="active"}', values: "2x120"}
+      - {series: 'esker_delivery_jobs{job="esker", instance="a:9001", state="paused"}', values: "0x9 3x89 0x20"}
+    alert_rule_test:
+      - eval_time: 65m
+        alertname: EskerDeliveryPaused
+        exp_alerts: []
+      - eval_time: 75m
+        alertname: EskerDeliveryPaused
+        exp_alerts:
+          - exp_labels: {job: esker, severity: warning}
+            exp_annotations:
+              summary: "Deliveries of events of esker are paused: 3"
+              description: "Their events wait, and are lost after 7 days. Find them with `esker job list`, and continue them with `esker job resume`."
+      - eval_time: 105m
+        alertname: EskerDeliveryPaused
+        exp_alerts: []
   - name: "EskerDeliveryGap: one gap is reported for an hour"
     interval: 1m
     input_series:
@@ -782,7 +801,7 @@ tests:
           - exp_labels: {job: esker, severity: warning}
             exp_annotations:
               summary: "A target of esker has missed events"
-              description: "A delivery expired, or its backlog was skipped, and its target was sent esker:Gap. Have the target's program list the bucket again."
+              description: "A backlog expired, or was skipped or cancelled. A target that still has rules is sent esker:Gap. Have the target's program list the bucket again."
       - eval_time: 80m
         alertname: EskerDeliveryGap
         exp_alerts: []

@@ -47,7 +47,8 @@ pub(crate) const OF_STRIPES: &[&str] =
     &["EskerShardsMissing", "EskerNoSpareShard", "EskerCodingBacklogGrows"];
 
 /// A webhook that is down (`deliveries.rs`).
-pub(crate) const OF_DELIVERIES: &[&str] = &["EskerDeliveryFailing", "EskerDeliveryGap"];
+pub(crate) const OF_DELIVERIES: &[&str] =
+    &["EskerDeliveryFailing", "EskerDeliveryPaused", "EskerDeliveryGap"];
 
 /// What Esker itself prevents, so that no test can cause it.
 const PREVENTED: &[&str] = &["EskerJournalsPileUp", "EskerReplicasDisagree"];

@@ -19,6 +19,12 @@ async fn a_webhook_that_is_down_and_then_misses_events_is_reported() {
     bucket.put("missed", b"a change").await;
     watched.await_alert("EskerDeliveryFailing");
 
+    let jobs = esker_aws(node, &["job", "list"]).success();
+    let job = jobs.split_whitespace().find(|word| word.starts_with("delivery:")).expect("it is listed");
+    esker_aws(node, &["job", "pause", job]).success();
+    watched.await_alert("EskerDeliveryPaused");
+    esker_aws(node, &["job", "resume", job]).success();
+
     esker_aws(node, &["target", "skip", "hook", &bucket.name, "--all", "--yes"]).success();
     webhook.answer(Answer::Accept);
     watched.await_alert("EskerDeliveryGap");
