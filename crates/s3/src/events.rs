@@ -2,6 +2,7 @@
 
 use crate::encoding::encode_for_list;
 use crate::error::{ErrorCode, S3Error};
+use crate::printable::printable;
 use crate::times::format_iso8601;
 use esker_types::{BucketName, ETag, ObjectKey, Timestamp, VersionId};
 use std::collections::BTreeSet;
@@ -83,8 +84,11 @@ fn events_named(text: &str) -> Result<Vec<&'static str>, S3Error> {
         let message = format!("Esker has no s3:{} events. Leave them out.", family(name));
         Err(S3Error::message(ErrorCode::NotImplemented, message))
     } else {
-        let message =
-            "The event is unknown. Events have names such as s3:ObjectCreated:Put and s3:ObjectRemoved:*";
+        let shown: String = text.chars().take(64).collect();
+        let message = format!(
+            "The event {} is unknown. Events have names such as s3:ObjectCreated:Put and s3:ObjectRemoved:*",
+            printable(&shown)
+        );
         Err(S3Error::invalid_argument("Event", text, message))
     }
 }

@@ -66,7 +66,7 @@ impl TargetArn {
             |id: &str| id.len() == ACCOUNT_DIGITS && id.bytes().all(|byte| byte.is_ascii_digit());
         let malformed = || {
             let message = "The ARN is not well formed. A target's ARN is arn:aws:sqs:REGION:ACCOUNT:NAME or \
-                           arn:minio:sqs::NAME:KIND.";
+                           arn:minio:sqs::NAME:KIND; Esker has no SNS or Lambda.";
             S3Error::invalid_argument("ARN", text, message)
         };
         let (region, account, name) = match *text.splitn(6, ':').collect::<Vec<_>>() {

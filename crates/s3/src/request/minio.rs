@@ -29,7 +29,7 @@ const REPLACEMENTS: [(&str, &str); 18] = [
     ("job", "`esker batch`"),
     ("speedtest", "`esker bench`"),
     ("trace", "`esker server --access-log`"),
-    ("config", "the settings of `esker server`"),
+    ("config", "the settings of `esker server`, or `esker target add` for notifications"),
     ("replication", "`esker import` to copy buckets from another store"),
     ("info", "`esker admin status`"),
 ];

@@ -8,7 +8,7 @@ use esker_access::Principal;
 use esker_client::api::feed::{Feed, Reader};
 use esker_index::command::ReaderChange;
 use esker_index::query::{FeedStatus, ReaderStatus};
-use esker_index::records::{ReaderRecord, ReaderState};
+use esker_index::records::{DeliveryRecord, ReaderRecord, ReaderState};
 use esker_objects::feed::ReaderCaller;
 use esker_s3::request::operation::{FeedReaders, ReaderAction};
 use esker_s3::{ErrorCode, S3Error};
@@ -52,6 +52,11 @@ fn reader_change(action: &ReaderAction) -> Result<Option<(&str, ReaderChange)>, 
         ReaderAction::Skip(name) => (name, ReaderChange::Skip),
         ReaderAction::Remove(name) => (name, ReaderChange::Remove),
     };
+    if name.starts_with(DeliveryRecord::READER_PREFIX) {
+        let message =
+            "This reader belongs to a delivery of notifications. Use `esker target` and `esker job` for it";
+        return Err(S3Error::invalid_argument("name", name.as_str(), message));
+    }
     if !ReaderRecord::is_name(name) {
         let most = ReaderRecord::NAME_BYTES_MAX;
         let message =

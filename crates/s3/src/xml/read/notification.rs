@@ -11,9 +11,8 @@ const RULES_MAX: usize = 100;
 const EVENTS_MAX: usize = 100;
 const ID_CHARS_MAX: usize = 255;
 /// `mc event add --ignore-existing` looks for MinIO's words.
-const REPEATED: &str = "The same rule is there twice. An object key name filtering rule defined with overlapping prefixes, \
-                        overlapping suffixes, or overlapping combinations of prefixes and suffixes for the same event types \
-                        needs an Id of its own.";
+const REPEATED: &str = "The same rule is there twice; remove one. (MinIO calls it: An object key name filtering rule defined with overlapping prefixes, \
+                        overlapping suffixes, or overlapping combinations of prefixes and suffixes for the same event types.)";
 
 /// Reads the body of PutBucketNotificationConfiguration. A rule without an id gets one that depends only on its content.
 ///
