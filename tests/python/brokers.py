@@ -115,7 +115,7 @@ def target(*arguments: str, succeeds: bool = True) -> str:
 
 def add(name: str, url: str, password: str = PASSWORD) -> None:
     Path("secret").write_text(f"{USER}:{password}\n")
-    trust = ["--ca-file", str(CA_FILE)] if url.startswith(("nats+tls:", "amqps:")) else []
+    trust = ["--target-ca", str(CA_FILE)] if url.startswith(("nats+tls:", "amqps:")) else []
     target("add", name, url, "--secret-file", "secret", *trust)
 
 

@@ -7,6 +7,7 @@ pub mod admin;
 mod batch;
 mod bench;
 mod bucket;
+mod ca_file;
 mod changes;
 mod context;
 mod error;

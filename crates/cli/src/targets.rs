@@ -6,15 +6,15 @@ use crate::location::whole_bucket;
 use crate::report::Report;
 use crate::{Error, terminal};
 use clap::{Args, Subcommand};
-use esker_client::api::targets::{MISSING, NewTarget, QUEUE, Target, TargetList, TargetName};
+use esker_client::api::targets::{MISSING, NewTarget, QUEUE, Skipped, Target, TargetList, TargetName};
 use esker_client::{Client, text_file};
 use esker_s3::printable::printable;
 use serde_json::json;
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 
-/// Leaves room for UTF-16. The server has the exact limits.
-const FILE_BYTES_MAX: u64 = 128 << 10;
+/// Leaves room for UTF-16. The server has the exact limit.
+const SECRET_FILE_BYTES_MAX: u64 = 128 << 10;
 
 pub(crate) const HELP: &str = "\
 A target is a webhook, a broker or a built-in queue. A bucket's notification rules name it by its ARN.
@@ -45,7 +45,7 @@ pub(crate) enum TargetCommand {
         secret_file: Option<PathBuf>,
         /// A file with the CA certificates to trust for it, in PEM
         #[arg(long, value_name = "FILE")]
-        ca_file: Option<PathBuf>,
+        target_ca: Option<PathBuf>,
         /// Replaces the URL, secret and CA of an existing target; waiting events go to the new URL
         #[arg(long)]
         replace: bool,
@@ -107,11 +107,18 @@ impl TargetArgs {
 pub(crate) async fn run(cx: &Context, command: TargetCommand) -> Result<Report, Error> {
     let client = &cx.client;
     match command {
-        TargetCommand::Add { target, url, secret_file, ca_file, replace } => {
+        TargetCommand::Add { target, url, secret_file, target_ca, replace } => {
             let secret = secret_file.as_deref().map(read_secret).transpose()?;
-            let ca = ca_file.as_deref().map(read_ca).transpose()?;
+            let ca =
+                target_ca.as_deref().map(|path| crate::ca_file::read(path, "--target-ca")).transpose()?;
+            let note = match (replace, &secret, &ca) {
+                (false, ..) | (_, Some(_), Some(_)) => "",
+                (_, None, None) => "It now has no secret and no CA of its own.\n",
+                (_, None, _) => "It now has no secret.\n",
+                (_, _, None) => "It now has no CA of its own.\n",
+            };
             let added = client.add_target(target.name(), &NewTarget { url, secret, ca, replace }).await?;
-            Ok(Report::new(next_steps(&target, &added), &added))
+            Ok(Report::new(next_steps(&target, &added) + note, &added))
         }
         TargetCommand::List { account } => {
             let list = client.targets(account.as_deref()).await?;
@@ -127,8 +134,14 @@ pub(crate) async fn run(cx: &Context, command: TargetCommand) -> Result<Report, 
                 confirm_skip(client, &target, &bucket, all).await?;
             }
             let after = client.skip_events(target.name(), &bucket, all).await?;
-            let events = if all { "the waiting events" } else { "the failing event" };
-            Ok(Report::new(format!("skipped {events} of {bucket} for {}\n", after.name), &after))
+            let events = match &after.skipped {
+                Some(Skipped { event, key, version_id }) => {
+                    format!("{event} of {} (version {})", printable(key), printable(version_id))
+                }
+                None if all => "the waiting events".to_owned(),
+                None => "the failing message".to_owned(),
+            };
+            Ok(Report::new(format!("skipped {events} from {bucket} to {}\n", after.name), &after))
         }
         TargetCommand::Remove { target, with_messages, yes } => {
             // The server refuses to remove the other kinds, and says why.
@@ -149,29 +162,15 @@ pub(crate) async fn run(cx: &Context, command: TargetCommand) -> Result<Report, 
     }
 }
 
-fn read(path: &Path) -> Result<String, Error> {
-    text_file::read(path, FILE_BYTES_MAX).map_err(|error| Error::Usage(error.to_string()))
-}
-
 fn read_secret(path: &Path) -> Result<String, Error> {
-    let text = read(path)?;
-    let secret = text.trim_end_matches(['\r', '\n']);
+    let text =
+        text_file::read(path, SECRET_FILE_BYTES_MAX).map_err(|error| Error::Usage(error.to_string()))?;
+    // A space that an editor left behind would silently become part of an HMAC key or a password.
+    let secret = text.trim_ascii();
     if secret.is_empty() || secret.contains('\n') {
         return Err(Error::Usage(format!("{} must have exactly one line, with the secret", path.display())));
     }
     Ok(secret.to_owned())
-}
-
-fn read_ca(path: &Path) -> Result<String, Error> {
-    let text = read(path)?;
-    // The file is stored unsealed.
-    if text.contains("PRIVATE KEY-----") {
-        return Err(Error::Usage(format!(
-            "{} contains a private key; give --ca-file a file with only certificates",
-            path.display()
-        )));
-    }
-    Ok(text)
 }
 
 fn next_steps(given: &TargetArgs, Target { name, account, arn, deliveries, .. }: &Target) -> String {

@@ -3,7 +3,9 @@
 use crate::deliveries::Deliveries;
 use crate::request::{bucket_name, json, required};
 use esker_access::{AccountId, Action};
-use esker_client::api::targets::{Delivery, DeliveryState, MISSING, NewTarget, QUEUE, Target, TargetList};
+use esker_client::api::targets::{
+    Delivery, DeliveryState, MISSING, NewTarget, QUEUE, Skipped, Target, TargetList,
+};
 use esker_index::command::TargetChange;
 use esker_index::query::DeliveryStatus;
 use esker_index::records::{ExternalTarget, TargetKind, TargetRecord};
@@ -58,13 +60,14 @@ pub(crate) async fn answer(
     }
     let id = named(cx.objects, &given).await?;
     audited(|notes| notes.resource = Some(format!("{action} {id}")));
+    let mut skipped = None;
     match action {
         "add" => add(cx.objects, &id, body).await?,
         "test" => cx.deliveries.test(&id).await?,
-        "skip" => skip(cx, &id, &given).await?,
+        "skip" => skipped = skip(cx, &id, &given).await?,
         _ => remove(cx.objects, &id, flag(&given, "with-messages")?).await?,
     }
-    json(&show(cx, &id).await?)
+    json(&Target { skipped, ..show(cx, &id).await? })
 }
 
 /// The id of the target that a request names.
@@ -107,7 +110,9 @@ async fn add(objects: &Objects, id: &str, body: &[u8]) -> Result<(), S3Error> {
         None => ("add", TargetChange::Add(sealed)),
         Some(TargetKind::External(_)) if replace => ("replace", TargetChange::Replace(sealed)),
         Some(TargetKind::External(_)) => {
-            return Err(conflict(format!("The target {name} already exists. Pass --replace to change it.")));
+            return Err(conflict(format!(
+                "The target {name} already exists. Pass --replace to change it, with the secret and the CA that it needs."
+            )));
         }
         Some(TargetKind::Queue(_)) => {
             return Err(conflict(format!("The account has a queue called {name}. Choose another name.")));
@@ -137,7 +142,7 @@ fn parse_body(body: &[u8]) -> Result<NewTarget, S3Error> {
     Ok(new)
 }
 
-async fn skip(cx: Context<'_>, id: &str, given: &Query) -> Result<(), S3Error> {
+async fn skip(cx: Context<'_>, id: &str, given: &Query) -> Result<Option<Skipped>, S3Error> {
     let bucket = bucket_name(required(given, "bucket")?)?;
     let all = flag(given, "all")?;
     audited(|notes| {
@@ -146,8 +151,12 @@ async fn skip(cx: Context<'_>, id: &str, given: &Query) -> Result<(), S3Error> {
     let mut deliveries = cx.deliveries.list().await?;
     deliveries.retain(|status| status.target == id && status.name == bucket);
     // A deleted bucket of the same name may still have a delivery. The oldest that is stuck comes first.
-    let first =
-        deliveries.iter().min_by_key(|status| (status.error.is_none(), status.unread == 0, status.bucket));
+    let first = match all {
+        true => deliveries.iter().max_by_key(|status| status.bucket),
+        false => {
+            deliveries.iter().min_by_key(|status| (status.error.is_none(), status.unread == 0, status.bucket))
+        }
+    };
     let status = first.ok_or_else(|| {
         not_found(format!("The bucket {bucket} does not send to this target. See esker target list."))
     })?;

@@ -156,7 +156,7 @@ fn trust(ca: Option<&str>, uses_tls: bool) -> Result<Option<ClientTls>, SinkErro
             Err(SinkError::new("a CA needs a URL with TLS; use https, nats+tls, amqps or kafka+tls"))
         }
         (true, _) => match ClientTls::trusting_pem(ca) {
-            Ok(tls) => Ok(Some(tls.configured_by("--ca-file"))),
+            Ok(tls) => Ok(Some(tls.configured_by("--target-ca"))),
             Err(error) => Err(SinkError(error.to_string()).tidied()),
         },
     }

@@ -7,7 +7,7 @@ use async_nats::connection::State;
 use async_nats::jetstream::context::{PublishError, PublishErrorKind};
 use async_nats::jetstream::message::PublishMessage;
 use async_nats::jetstream::{self, Context};
-use async_nats::{Client, ConnectOptions};
+use async_nats::{Client, ConnectErrorKind, ConnectOptions};
 use async_trait::async_trait;
 use esker_tls::ClientTls;
 use std::sync::Arc;
@@ -74,7 +74,15 @@ impl Broker for Nats {
         if let Some(tls) = &self.tls {
             options = options.require_tls(true).tls_client_config(Arc::unwrap_or_clone(tls.config()));
         }
-        let client = options.connect(&self.server).await.map_err(|error| error.to_string())?;
+        let client = options.connect(&self.server).await.map_err(|error| match error.kind() {
+            ConnectErrorKind::AuthorizationViolation => {
+                "authorization violation; check the target's --secret-file".to_owned()
+            }
+            ConnectErrorKind::Tls => {
+                format!("TLS failed; a server without it needs nats:// in the URL: {error}")
+            }
+            _ => error.to_string(),
+        })?;
         let mut context = jetstream::new(client.clone());
         context.set_timeout(DEADLINE);
         Ok((client, context))

@@ -102,10 +102,13 @@ impl Sink for Webhook {
         let status = reply.status();
         timeout(REPLY_DEADLINE, discard(reply.into_body())).await.ok();
         match status.as_u16() {
-            200..300 => Ok(()),
-            300..400 => Err(SinkError(format!(
+            200..=299 => Ok(()),
+            300..=399 => Err(SinkError(format!(
                 "the webhook answered {status}; redirects are not followed, so use the final URL"
             ))),
+            401 | 403 => {
+                Err(SinkError(format!("the webhook answered {status}; check the target's --secret-file")))
+            }
             _ => Err(SinkError(format!("the webhook answered {status}"))),
         }
     }

@@ -5,12 +5,11 @@ use crate::location::whole_bucket;
 use clap::Args;
 use esker_client::api::import::{ImportRequest, ImportStatus};
 use esker_client::source::{Product, SourceError, buckets, product};
-use esker_client::{Client, Overrides, Policy, StatusCode, Target, text_file};
+use esker_client::{Client, Overrides, Policy, StatusCode, Target};
 use std::collections::BTreeSet;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::Duration;
 
-const CA_BYTES_MAX: u64 = 1 << 20;
 const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
 const NO_KEYS: &str = "the source's keys are missing; pass --source-profile NAME, or set both ESKER_SOURCE_ACCESS_KEY and \
                        ESKER_SOURCE_SECRET_KEY";
@@ -66,22 +65,10 @@ impl SourceArgs {
     pub(super) fn resolve(self) -> Result<Source, Error> {
         let target = self.target()?;
         let ca_file = target.ca_file.as_deref().filter(|_| target.endpoint.is_https());
-        let ca = ca_file.map(read_ca).transpose()?;
+        let ca = ca_file.map(|path| crate::ca_file::read(path, "--source-ca")).transpose()?;
         let client = target.clone().client()?.with_policy(Policy::BULK);
         Ok(Source { client, target, ca, named: self.buckets })
     }
-}
-
-fn read_ca(path: &Path) -> Result<String, Error> {
-    let text = text_file::read(path, CA_BYTES_MAX).map_err(|error| Error::Usage(error.to_string()))?;
-    // The file is sent to the nodes, and stored with the job.
-    if text.contains("PRIVATE KEY-----") {
-        return Err(Error::Usage(format!(
-            "{} contains a private key; give --source-ca a file with only certificates",
-            path.display()
-        )));
-    }
-    Ok(text)
 }
 
 /// The store that an import reads.

@@ -34,6 +34,21 @@ pub struct Target {
     pub messages: Option<u64>,
     /// One for each bucket that sends to it.
     pub deliveries: Vec<Delivery>,
+    /// In the reply to `skip`, the one change that it dropped.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub skipped: Option<Skipped>,
+}
+
+/// A change that a target will never hear of.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Skipped {
+    /// Such as `ObjectCreated:Put`.
+    pub event: String,
+    /// Its key.
+    pub key: String,
+    /// Its version.
+    pub version_id: String,
 }
 
 /// The events of one bucket on their way to one target.

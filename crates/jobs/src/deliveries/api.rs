@@ -6,8 +6,9 @@ use crate::request::{Filter, Steer, no_such_job, visible};
 use crate::telemetry::DELIVERY_GAPS_TOTAL;
 use esker_access::Action;
 use esker_client::api::jobs::{Job, JobStatus};
+use esker_client::api::targets::Skipped;
 use esker_index::command::DeliveryChange;
-use esker_index::query::{DeliveryStatus, ListDeliveries};
+use esker_index::query::{DeliveryStatus, ListDeliveries, ReadDelivery};
 use esker_objects::authorize::Sender;
 use esker_s3::events::test_event;
 use esker_s3::{ErrorCode, S3Error};
@@ -37,22 +38,49 @@ impl Deliveries {
     }
 
     /// Drops the message that fails, or the whole backlog.
-    pub(crate) async fn skip(&self, status: &DeliveryStatus, all: bool) -> Result<(), S3Error> {
+    pub(crate) async fn skip(&self, status: &DeliveryStatus, all: bool) -> Result<Option<Skipped>, S3Error> {
         let change = match status.position.filter(|_| status.error.is_some()) {
             _ if all => DeliveryChange::SkipAll,
             Some(position) => DeliveryChange::SkipOne(position),
             None => {
-                let message = "No event is failing. To drop the whole backlog, pass --all.";
+                let message = "No event is failing at the moment; after a skip, the next attempt takes up to 16 seconds. See \
+                               esker target list. To drop the whole backlog, pass --all.";
                 return Err(S3Error::message(ErrorCode::InvalidRequest, message));
             }
         };
-        let mut ids = self.all().await?.into_iter().map(|(id, _)| id);
+        let deliveries = self.all().await?;
+        if let Some(reason) = wait_reason(&deliveries, status).filter(|_| all) {
+            return Err(S3Error::message(
+                ErrorCode::InvalidRequest,
+                format!("Nothing was skipped. {reason}"),
+            ));
+        }
+        let mut ids = deliveries.into_iter().map(|(id, _)| id);
         let id = ids
             .find(|id| id.bucket == status.bucket && id.target == status.target)
             .ok_or_else(no_such_job)?;
+        let skipped = if all { None } else { self.failing_change(&id, status).await? };
         self.change(&id, change).await?;
         metrics::counter!(DELIVERY_GAPS_TOTAL).increment(u64::from(all));
-        Ok(())
+        tracing::warn!(job = %id, all, ?skipped, "an operator has skipped events");
+        Ok(skipped)
+    }
+
+    /// The change after the delivery's position, unless what fails is the message about a gap.
+    async fn failing_change(
+        &self,
+        id: &DeliveryId,
+        status: &DeliveryStatus,
+    ) -> Result<Option<Skipped>, S3Error> {
+        let (bucket, target) = (id.bucket, id.target.clone());
+        let query = ReadDelivery { bucket, target, after: status.position, max: 1, waits: false };
+        let page = self.objects.metadata.ask(id.group, query).await?.filter(|page| page.record.gap.is_none());
+        Ok(page.and_then(|page| {
+            let (_, change) = page.page.changes.first()?;
+            let version = change.version()?;
+            let (key, version_id) = (version.key.as_str().to_owned(), version.id.to_string());
+            Some(Skipped { event: change.name().to_owned(), key, version_id })
+        }))
     }
 
     /// The deliveries as jobs, if the sender may see them.
@@ -62,9 +90,10 @@ impl Deliveries {
         if visible(may_see)?.is_none() {
             return Ok(Vec::new());
         }
-        let all = self.all().await?.into_iter();
-        let chosen = all.filter(|(id, _)| filter.bucket.as_ref().is_none_or(|bucket| *bucket == id.name));
-        Ok(chosen.map(|(id, status)| shown(&id, status)).collect())
+        let all = self.all().await?;
+        let chosen =
+            all.iter().filter(|(id, _)| filter.bucket.as_ref().is_none_or(|bucket| *bucket == id.name));
+        Ok(chosen.map(|(id, status)| shown(id, status, wait_reason(&all, status))).collect())
     }
 
     pub(crate) async fn steer(&self, sender: &Sender<'_>, job: &str, steer: Steer) -> Result<(), S3Error> {
@@ -81,11 +110,26 @@ impl Deliveries {
                 return Err(S3Error::message(ErrorCode::InvalidRequest, message));
             }
         };
-        self.change(&id, change).await.map(drop)
+        let drops_events = change == DeliveryChange::Cancel && status.unread > 0;
+        self.change(&id, change).await?;
+        metrics::counter!(DELIVERY_GAPS_TOTAL).increment(u64::from(drops_events));
+        Ok(())
     }
 }
 
-fn shown(id: &DeliveryId, status: DeliveryStatus) -> Job {
+/// Why a delivery is not due, if that is the backlog of an earlier bucket of its name (changes 10).
+fn wait_reason(all: &[(DeliveryId, DeliveryStatus)], status: &DeliveryStatus) -> Option<String> {
+    let (id, _) = all.iter().find(|(_, other)| {
+        other.bucket < status.bucket
+            && other.unread > 0
+            && (&other.name, &other.target) == (&status.name, &status.target)
+    })?;
+    Some(format!(
+        "The events of a deleted bucket of this name go first. To drop them, run esker job cancel {id}"
+    ))
+}
+
+fn shown(id: &DeliveryId, status: &DeliveryStatus, wait_reason: Option<String>) -> Job {
     let (state, action) =
         if status.is_paused { (JobStatus::Paused, "resume") } else { (JobStatus::Running, "pause") };
     let parameters = [("bucket", id.name.as_str()), ("target", id.target().1)];
@@ -93,7 +137,7 @@ fn shown(id: &DeliveryId, status: DeliveryStatus) -> Job {
         id: id.to_string(),
         kind: KIND.to_owned(),
         state,
-        reason: status.error,
+        reason: wait_reason.or_else(|| status.error.clone()),
         parameters: parameters.map(|(name, value)| (name.to_owned(), value.to_owned())).into(),
         changed: status.delivered,
         remaining: Some(status.unread),

@@ -113,6 +113,23 @@ fn the_command_line_is_consistent() {
     crate::command().debug_assert();
 }
 
+/// The arguments that have the id of a global one above them. Clap would give their value to both.
+fn shadowing(command: &Command, globals: &[&Arg]) -> Vec<String> {
+    let is_taken = |arg: &&Arg| globals.iter().any(|global| global.get_id() == arg.get_id());
+    let own = command
+        .get_arguments()
+        .filter(is_taken)
+        .map(|arg| format!("{} {}", command.get_name(), arg.get_id()));
+    let globals: Vec<_> =
+        globals.iter().copied().chain(command.get_arguments().filter(|arg| arg.is_global_set())).collect();
+    own.chain(command.get_subcommands().flat_map(|below| shadowing(below, &globals))).collect()
+}
+
+#[test]
+fn no_argument_shadows_a_global_one() {
+    assert_eq!(shadowing(&crate::command(), &[]), [""; 0]);
+}
+
 /// Commands without a result to print. `bench` was released with `--json FILE`, and `bench report` reads such files.
 const WITHOUT_JSON: [&str; 5] = ["server", "completions", "man", "kubernetes", "bench"];
 

@@ -147,6 +147,21 @@ async fn the_65th_request_waits_and_reuses_a_connection() {
     assert!(outcomes.iter().all(Result::is_ok), "{outcomes:?}");
 }
 
+#[tokio::test(start_paused = true)]
+async fn the_deadline_begins_after_the_wait_for_a_connection() {
+    // Nothing is accepted, so each request takes its whole deadline.
+    let (_listener, url) = listen("http").await;
+    let (sink, message) = (open(&url, None, None).unwrap(), message());
+    let start = tokio::time::Instant::now();
+    let outcomes = join_all((0..65).map(|_| sink.send(&message))).await;
+    assert!(outcomes.iter().all(Result::is_err), "{outcomes:?}");
+    assert!(
+        start.elapsed().as_secs() >= 20,
+        "the last request had less than its 10 s: {:?}",
+        start.elapsed()
+    );
+}
+
 #[tokio::test]
 async fn https_needs_the_right_ca() {
     let data = Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../tls/testdata"));
@@ -163,5 +178,5 @@ async fn https_needs_the_right_ca() {
     assert_eq!(open(&url, None, Some(AUTHORITY)).unwrap().send(&message()).await, Ok(()));
     let other = include_str!("../../../tls/testdata/self-signed.pem");
     let error = open(&url, None, Some(other)).unwrap().send(&message()).await.unwrap_err().0;
-    assert!(error.contains("--ca-file") && !error.contains("hunter2"), "{error}");
+    assert!(error.contains("--target-ca") && !error.contains("hunter2"), "{error}");
 }
