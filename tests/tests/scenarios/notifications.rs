@@ -187,20 +187,25 @@ fn a_rejected_event_holds_back_its_key_until_an_operator_skips_it() {
     let (server, webhook) = (Server::shared(), Webhook::start(Answer::Reject(r#""size":6"#.to_owned())));
     let source = Source::with(&server, &[("picky", &webhook)]);
     assert!(source.esker("target skip @-picky @ --yes").code != Some(0), "no event fails yet");
+    // A delivery starts with one event in flight. These widen its window, so that the marker could be sent beside the object.
+    source.steer("picky", "pause");
+    let earlier = ["a", "b", "c", "d"].map(|key| source.put(key));
     let rejected = source.put("poison");
     send(&*server, Request::new("DELETE", &path_of(&source.bucket, "poison"))).expect_status(204);
     let other = source.put("other");
+    source.steer("picky", "resume");
     let job = source.await_error("picky");
     assert!(job["reason"].to_string().contains("422") && job["remaining"] == 3, "{job}");
     let mut sent = webhook.look(<[_]>::to_vec).into_iter().filter_map(|call| Notice::of(&call.message));
     assert!(sent.all(|notice| notice.event == PUT), "the marker has overtaken the object");
 
     assert!(source.esker("target skip @-picky @").failure().contains("--yes"));
-    source.esker("target skip @-picky @ --yes").success();
+    let told = source.esker("target skip @-picky @ --yes").success();
+    assert!(told.contains(&format!("{PUT} of poison (version {rejected})")), "{told}");
     source.await_drained("picky");
     let notices = notices(&webhook);
-    assert!(notices.len() == 2 && notices.iter().all(|notice| notice.version != rejected), "{notices:?}");
-    assert!(notices.iter().any(|notice| notice.version == other), "{notices:?}");
+    let has_arrived = |version: &String| notices.iter().any(|notice| notice.version == *version);
+    assert!(!has_arrived(&rejected) && has_arrived(&other) && earlier.iter().all(has_arrived), "{notices:?}");
     assert!(notices.iter().any(|notice| notice.event == "ObjectRemoved:DeleteMarkerCreated"), "{notices:?}");
 }
 
@@ -224,6 +229,54 @@ fn a_skipped_backlog_is_announced_as_a_gap() {
     assert_eq!(events, [format!("{GAP} "), format!("{PUT} later")]);
     let gap = webhook.await_call("the gap", |call| call.is_accepted && call.message["Event"] == GAP);
     assert_eq!(gap.message["Bucket"], source.bucket);
+}
+
+/// Deletes the bucket with its only version, and creates a versioned one of the same name.
+fn recreate(source: &Source<'_>, key: &str, version: &str) {
+    let bucket = format!("/{}", source.bucket);
+    let version = format!("{}?versionId={version}", path_of(&source.bucket, key));
+    send(source.server, Request::new("DELETE", &version)).expect_status(204);
+    send(source.server, Request::new("DELETE", &bucket)).expect_status(204);
+    source.esker("bucket add @ --versioned").success();
+}
+
+// changes 10
+#[test]
+fn the_events_of_a_recreated_bucket_wait_for_those_of_the_deleted_one() {
+    let (server, [webhook, witness]) = (Server::shared(), [(); 2].map(|()| Webhook::start(Answer::Accept)));
+    let source = Source::with(&server, &[("hook", &webhook)]);
+    let job = source.await_job("hook", "exists", Value::is_object);
+    source.steer("hook", "pause");
+    let old = source.put("key");
+    recreate(&source, "key", &old);
+    source.set_rules(&[("all", "hook", "")]);
+    let new = source.put("key");
+    // By the time that a later delivery works, this one would have, too.
+    let other = Source::with(&server, &[("witness", &witness)]);
+    await_version(&witness, &other.put("key"));
+
+    source.esker(&format!("job resume {}", job["id"].as_str().expect("an id"))).success();
+    await_version(&webhook, &new);
+    let versions: Vec<_> = notices(&webhook).into_iter().map(|notice| notice.version).collect();
+    assert_eq!(versions, [old.clone(), old, new]);
+}
+
+// changes 10
+#[test]
+fn a_backlog_that_waits_for_a_deleted_buckets_says_so_and_is_not_skipped() {
+    let (server, webhook) = (Server::shared(), Webhook::start(Answer::Fail));
+    let source = Source::with(&server, &[("broken", &webhook)]);
+    let old = source.put("old");
+    source.await_error("broken");
+    recreate(&source, "old", &old);
+    source.set_rules(&[("all", "broken", "")]);
+    let new = source.put("new");
+    let remedy = format!("esker job cancel delivery:{}:", source.bucket);
+    assert!(source.esker("target skip @-broken @ --all --yes").failure().contains(&remedy));
+    assert!(source.esker("job list --json").success().contains(&remedy));
+    webhook.answer(Answer::Accept);
+    await_version(&webhook, &old);
+    await_version(&webhook, &new);
 }
 
 // changes 5, 7
@@ -258,7 +311,8 @@ fn a_restored_backup_keeps_backlog_and_secret_and_sends_nothing_until_it_is_resu
     let (mut server, dir) = (Server::start(), scratch_dir());
     let (webhook, witness) = (Webhook::down(), Webhook::start(Answer::Accept));
     let [secret, backups, data] = ["secret", "backups", "data"].map(|name| dir.path().join(name));
-    std::fs::write(&secret, "bearer:sesame").expect("the directory is ours");
+    // Editors leave marks and white space, which are no part of the secret.
+    std::fs::write(&secret, "\u{feff}bearer:sesame \r\n \r\n").expect("the directory is ours");
     let source = Source::with(&server, &[]);
     source
         .esker(&format!("target add @-hook {} --secret-file {}", webhook.url(), secret.display()))

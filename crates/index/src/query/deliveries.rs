@@ -8,6 +8,7 @@ use crate::records::{DeliveryRecord, DeliveryRules, DeliveryState, Position};
 use crate::rows::{ReadRows, RowsError};
 use crate::store::{load, records_under};
 use esker_types::{BucketId, BucketName, FormatLevel, Timestamp};
+use std::collections::BTreeSet;
 
 wire_records! { versioned: DeliveryRecord, DeliveryRules }
 
@@ -104,7 +105,7 @@ wire! {
 /// A group's deliveries, in the order of their buckets' ids and their targets.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ListDeliveries {
-    /// Whether to omit those that are paused or have nothing to do.
+    /// Whether to omit those that are paused, have nothing to do, or wait for a deleted bucket of the same name.
     pub only_due: bool,
 }
 wire! { ListDeliveries { only_due } }
@@ -115,7 +116,7 @@ impl QuerySpec for ListDeliveries {
     type Answer = Vec<DeliveryStatus>;
 
     fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
-        let mut found = Vec::new();
+        let (mut found, mut backlogs) = (Vec::new(), BTreeSet::new());
         let all: Vec<(_, DeliveryRecord)> =
             records_under(rows, RowKind::Delivery.tag(), keys::split_delivery)?;
         for ((id, target), record) in all {
@@ -125,7 +126,11 @@ impl QuerySpec for ListDeliveries {
             let unread = place.as_ref().map_or(0, |(_, position)| last.0.saturating_sub(position.sequence.0));
             let is_paused = record.state == DeliveryState::Paused;
             let has_work = unread > 0 || place.is_none() || record.test.or(record.gap).is_some();
-            if self.only_due && (is_paused || !has_work) {
+            // Consumers can't tell the incarnations of a name apart, so the earlier one's events go first (changes 10).
+            let stream = (bucket.name.clone(), target.clone());
+            let waits = backlogs.contains(&stream);
+            backlogs.extend((unread > 0).then_some(stream));
+            if self.only_due && (is_paused || !has_work || waits) {
                 continue;
             }
             found.push(DeliveryStatus {
