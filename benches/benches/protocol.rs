@@ -59,7 +59,13 @@ fn xml(c: &mut Criterion) {
     };
     let contents = (0..1000).map(entry).collect();
     let next = Some("photos/z".to_owned());
-    let result = ListObjectsV2Result { request: &request, contents, common_prefixes: Vec::new(), next };
+    let result = ListObjectsV2Result {
+        snapshot: None,
+        request: &request,
+        contents,
+        common_prefixes: Vec::new(),
+        next,
+    };
     group.bench_function("write a page of 1000 objects", |b| b.iter(|| black_box(&result).to_xml()));
     versions(&mut group);
     let entries: String = (0..1000).map(|n| format!("<Object><Key>{}</Key></Object>", key(n))).collect();

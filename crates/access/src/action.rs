@@ -81,6 +81,7 @@ actions! {
         GetAccountQuota PutAccountQuota
         ListPermittedBuckets
         FollowBucket ManageReaders ManageTargets
+        TakeSnapshot LockSnapshot DropSnapshot
         AddNode ChangeSettings CreateAccount DeleteAccount DrainNode FinishUpgrade GetStatus ListAccounts ListRootKeys
         PutBucketQuota RemoveNode ReplaceIdentityKey ReplaceNode ResetRootKeys RetireRootKey UndrainNode UpdateAccount
         UpgradeCluster CreateBackup AcceptDataLoss VerifyData Import
@@ -139,7 +140,11 @@ pub(crate) enum Scope {
 impl Action {
     /// What it is decided on; `None` if it is about identities, queues or the cluster.
     pub(crate) fn scope(self) -> Option<Scope> {
-        if matches!(self, Action::PutBucketQuota | Action::FollowBucket | Action::ManageReaders) {
+        use Action::{DropSnapshot, FollowBucket, LockSnapshot, ManageReaders, PutBucketQuota, TakeSnapshot};
+        if matches!(
+            self,
+            PutBucketQuota | FollowBucket | ManageReaders | TakeSnapshot | LockSnapshot | DropSnapshot
+        ) {
             return Some(Scope::Bucket);
         }
         let name = self.text().strip_prefix("s3:")?;

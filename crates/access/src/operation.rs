@@ -168,6 +168,13 @@ operations! { |asked|
     ControlBucketJob => bucket(PutLifecycleConfiguration);
     PutBucketHistory => bucket(PutLifecycleConfiguration);
 
+    ListSnapshots => bucket(ListBucketVersions);
+    // Also adding a schedule. With a lock, both need LockSnapshot too.
+    TakeSnapshot => bucket(TakeSnapshot);
+    LockSnapshot => bucket(LockSnapshot);
+    // Also erasing, and changing or removing a schedule.
+    DropSnapshot => bucket(DropSnapshot);
+
     ListChanges => bucket(ListBucketVersions);
     // ManageReaders does as well, and extends to the readers of others.
     ListReaders | ChangeReaders => bucket(FollowBucket);

@@ -21,6 +21,7 @@ mod location;
 mod prefix_matches;
 mod readers;
 mod report;
+mod snapshots;
 mod targets;
 pub mod terminal;
 mod undo;
@@ -72,6 +73,12 @@ pub enum Command {
     /// Shows how far back a bucket can be seen, and sets how long it remembers removed versions
     #[command(after_help = "Examples:\n  esker history photos\n  esker history photos --days 90")]
     History(Box<Invocation<undo::History>>),
+    /// Takes, lists, locks, schedules and drops snapshots, which outlast the removal of versions
+    #[command(after_help = snapshots::HELP)]
+    Snapshot(Box<Group<snapshots::SnapshotCommand>>),
+    /// Creates a writable copy of a bucket as of any moment, without moving data
+    #[command(after_help = snapshots::FORK_HELP)]
+    Fork(Box<Invocation<snapshots::Fork>>),
     /// Prints or follows the changes of a bucket, in order
     #[command(after_help = changes::HELP)]
     Changes(Box<Invocation<changes::Changes>>),
@@ -119,6 +126,8 @@ impl Command {
             Command::Import(given) => finish(given.dispatch(host, import::run)),
             Command::Reader(given) => finish(given.dispatch(host, readers::run)),
             Command::Target(given) => finish(given.dispatch(host, targets::run)),
+            Command::Snapshot(given) => finish(given.dispatch(host, snapshots::run)),
+            Command::Fork(given) => finish(given.run(host, snapshots::run_fork)),
             Command::Changes(given) => finish(given.run(host, changes::run)),
             Command::Diff(given) => finish(given.run(host, undo::run_diff)),
             Command::Undo(given) => finish(given.run(host, undo::run_undo)),

@@ -90,17 +90,29 @@ async fn all(
             // It was removed just now.
             Err(error) if error.is("NoSuchBucket") => {}
             Err(error) => return Err(error),
-            Ok(usage) if format == Format::Text => print(&line(name, &cells(&usage.total), &quota(&usage)))?,
+            Ok(usage) if format == Format::Text => {
+                print(&line(name, &cells(&usage.total), &quota(&usage)))?;
+                kept(&usage).map_or(Ok(()), |kept| print(&format!("  {kept}")))?;
+            }
             Ok(usage) => {
                 let mut totals = json!(usage.total);
                 totals["bucket"] = name.into();
                 totals["quota"] = usage.quota.into();
                 totals["counting"] = usage.counting.into();
+                if let Some(kept) = usage.snapshots {
+                    totals["snapshots"] = json!(kept);
+                }
                 documents.push(totals);
             }
         }
     }
     Ok(Report::new("", &json!({ "buckets": documents })))
+}
+
+/// The line about snapshots, for a bucket that has any.
+fn kept(usage: &BucketUsage) -> Option<String> {
+    let Held { count, bytes: size } = usage.snapshots?;
+    Some(format!("kept for snapshots: {} ({count}) more, which count towards quotas\n", bytes(size)))
 }
 
 fn quota(usage: &BucketUsage) -> String {
@@ -129,8 +141,8 @@ fn folders(bucket: &str, usage: &BucketUsage) -> String {
     }
     row("(everything)", &usage.total);
     align_right(&mut shown, &[1, 2, 3, 4, 5]);
-    let quota = quota(usage);
-    format!("{shown}\nquota of {bucket}: {quota}\n")
+    let (quota, kept) = (quota(usage), kept(usage).unwrap_or_default());
+    format!("{shown}\n{kept}quota of {bucket}: {quota}\n")
 }
 
 /// Limits a bucket, ends its limit, or shows it.
@@ -138,10 +150,11 @@ pub(crate) async fn limit(client: &Client, bucket: &str, wanted: Wanted) -> Resu
     let (limit, text) = match wanted {
         Wanted::Shown => {
             let usage = of(client, bucket).await?;
-            let text = format!("{bucket} holds {}, its quota: {}\n", bytes(usage.total.bytes), quota(&usage));
+            let text =
+                format!("{bucket} holds {}, its quota: {}\n", bytes(usage.charged_bytes()), quota(&usage));
             return Ok(Report::new(
                 text,
-                &json!({ "bucket": bucket, "bytes": usage.total.bytes, "quota": usage.quota }),
+                &json!({ "bucket": bucket, "bytes": usage.charged_bytes(), "quota": usage.quota }),
             ));
         }
         Wanted::Bytes(limit) => {

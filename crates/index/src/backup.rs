@@ -3,11 +3,12 @@
 use crate::apply::data::decode_entry;
 use crate::keys::{self, Keeps, Owner, RowKind};
 use crate::records::{
-    BucketPhase, BucketRecord, DataRecord, DeliveryRecord, DeliveryState, GarbageItem, GarbageRecord,
-    GroupRecord, JobRecord, LossRecord, ManifestBody, ManifestRecord, PartPage, PartRecord, Record,
-    VersionRecord,
+    BucketPhase, BucketRecord, DataRecord, DeliveryRecord, DeliveryState, ForkRecord, GarbageItem,
+    GarbageRecord, GroupRecord, JobRecord, LossRecord, ManifestBody, ManifestRecord, PartPage, PartRecord,
+    Record, ScheduleRecord, SnapshotRecord,
 };
 use crate::rows::RowsError;
+use crate::store::version_in;
 use bytes::Bytes;
 use esker_types::{BucketName, DataId, FormatLevel, ManifestId, Sequence, UploadId, VersionId};
 use std::collections::{BTreeMap, BTreeSet};
@@ -34,6 +35,16 @@ pub fn portable(key: &[u8], value: Bytes) -> Result<Option<Bytes>, RowsError> {
         Owner::Bucket(_) if kind == RowKind::Delivery => {
             let paused = DeliveryRecord { state: DeliveryState::Paused, ..decode(key, &value)? };
             Some(paused.encode(FormatLevel::Five).into())
+        }
+        // An old backup must keep its contents once it is restored.
+        Owner::Bucket(_) if kind == RowKind::Snapshot => {
+            Some(SnapshotRecord { expires: None, ..decode(key, &value)? }.encode(FormatLevel::Five).into())
+        }
+        Owner::Bucket(_) if kind == RowKind::Schedule => {
+            Some(ScheduleRecord { is_paused: true, ..decode(key, &value)? }.encode(FormatLevel::Five).into())
+        }
+        Owner::Bucket(_) if kind == RowKind::Fork => {
+            Some(ForkRecord { expires: None, ..decode(key, &value)? }.encode(FormatLevel::Five).into())
         }
         Owner::Group | Owner::Bucket(_) => Some(value),
     })
@@ -109,6 +120,8 @@ pub struct Loss {
 pub enum LostItem {
     /// A version.
     Version(VersionId),
+    /// A removed version that is kept for a snapshot.
+    Kept(VersionId),
     /// A multipart upload in progress.
     Upload(UploadId),
 }
@@ -172,11 +185,12 @@ impl LossFinder {
                 }
             }
             Keeps::Manifest => {
-                let version: VersionRecord = decode(key, value)?;
+                let version = version_in(key, value.clone())?;
                 let manifest = version.object().and_then(|object| object.manifest);
                 if let Some(is_accepted) = manifest.and_then(|manifest| self.manifests.get(&manifest)) {
                     let (object, _) = keys::split_version(key).ok_or_else(|| malformed(key))?;
-                    return self.loss(key, &object, LostItem::Version(version.id), *is_accepted).map(Some);
+                    let item = if kind == RowKind::Kept { LostItem::Kept } else { LostItem::Version };
+                    return self.loss(key, &object, item(version.id), *is_accepted).map(Some);
                 }
             }
             Keeps::Extents | Keeps::Parts | Keeps::Nothing => {}

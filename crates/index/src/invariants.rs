@@ -10,6 +10,7 @@ mod import;
 mod jobs;
 mod losses;
 mod past;
+mod snapshots;
 mod stripes;
 mod targets;
 mod undo;
@@ -23,7 +24,7 @@ use crate::records::{
     PartPage, Record, SettingRecord, TagsRecord, VersionRecord,
 };
 use crate::rows::{ReadRows, RowsError};
-use crate::store::load;
+use crate::store::{load, version_in};
 use bytes::Bytes;
 use esker_types::{BucketId, DataId, ManifestId, Sequence, Timestamp, VersionId};
 use std::collections::{BTreeMap, BTreeSet};
@@ -33,12 +34,16 @@ use std::ops::{Bound, ControlFlow};
 pub fn check<R: ReadRows + ?Sized>(rows: &R) -> Result<(), String> {
     let state = State::read(rows).map_err(|e| e.to_string())?;
     for (bucket, record) in &state.buckets {
-        versions_are_totally_ordered(&state, *bucket, record)?;
+        // A fork that was discarded while it filled has versions in no common order.
+        if record.phase != BucketPhase::Sealed || record.versions == 0 {
+            versions_are_totally_ordered(&state, *bucket, record)?;
+        }
         at_most_one_null_version(&state, rows, *bucket)?;
-        live_index_agrees(&state, rows, *bucket, record)?;
+        snapshots::check(&state, rows, *bucket, record)?;
         past::check(rows, *bucket, record)?;
         targets::check_deliveries(rows, *bucket)?;
         if record.phase != BucketPhase::Sealed {
+            live_index_agrees(&state, rows, *bucket, record)?;
             undo::check(rows, *bucket)?;
             feed::check(rows, *bucket, record)?;
             let none = KeyVersions::new();
@@ -71,6 +76,7 @@ struct State {
     group: GroupRecord,
     buckets: BTreeMap<BucketId, BucketRecord>,
     versions: BTreeMap<BucketId, KeyVersions>,
+    kept: Vec<(BucketId, VersionRecord)>,
     manifests: BTreeMap<ManifestId, ManifestRecord>,
     data: BTreeMap<DataId, DataRecord>,
     garbage: BTreeMap<u64, crate::records::GarbageRecord>,
@@ -91,6 +97,7 @@ impl State {
             group: load(rows, &keys::group())?.unwrap_or_default(),
             buckets: BTreeMap::new(),
             versions: BTreeMap::new(),
+            kept: Vec::new(),
             manifests: BTreeMap::new(),
             data: BTreeMap::new(),
             garbage: BTreeMap::new(),
@@ -111,6 +118,12 @@ impl State {
         Ok(state)
     }
 
+    /// The present and the kept versions of all buckets.
+    fn stored_versions(&self) -> impl Iterator<Item = &VersionRecord> {
+        let present = self.versions.values().flat_map(BTreeMap::values).flat_map(BTreeMap::values);
+        present.chain(self.kept.iter().map(|(_, version)| version))
+    }
+
     fn take(&mut self, row: &[u8], value: Bytes) -> Result<(), RowsError> {
         let bad = || RowsError::corrupt(row, "malformed key");
         let kind = RowKind::of(row)?;
@@ -129,6 +142,7 @@ impl State {
                 let bucket = self.versions.entry(bucket()?).or_default();
                 bucket.entry(key).or_default().insert(sequence, record);
             }
+            RowKind::Kept => self.kept.push((bucket()?, version_in(row, value)?)),
             RowKind::Manifest => {
                 let record = ManifestRecord::decode(value).map_err(malformed)?;
                 self.manifests.insert(ManifestId::from_bytes(id()?), record);
@@ -173,6 +187,7 @@ impl State {
             RowKind::Feed | RowKind::Change | RowKind::Reader => {}
             RowKind::Target | RowKind::Message | RowKind::Visibility | RowKind::DroppedQueue => {}
             RowKind::Delivery | RowKind::DeliveryRules => {}
+            RowKind::Snapshot | RowKind::Pin | RowKind::KeptQueue | RowKind::Schedule | RowKind::Fork => {}
             // These have no invariant, except that a bucket's rows need their bucket.
             RowKind::Directory | RowKind::Outcome | RowKind::GarbageHold | RowKind::Report => {}
             RowKind::Completed | RowKind::CompletedUntil | RowKind::UsageHistory => {}
@@ -314,9 +329,7 @@ fn manifests_are_counted<R: ReadRows + ?Sized>(
     lost: &BTreeSet<ManifestId>,
 ) -> Result<(), String> {
     let mut used: BTreeMap<ManifestId, u64> = BTreeMap::new();
-    let versions =
-        state.versions.values().flat_map(|keys| keys.values()).flat_map(|versions| versions.values());
-    for manifest in versions.filter_map(|version| version.object()?.manifest) {
+    for manifest in state.stored_versions().filter_map(|version| version.object()?.manifest) {
         *used.entry(manifest).or_default() += 1;
     }
     let garbage: BTreeSet<ManifestId> = state

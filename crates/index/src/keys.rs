@@ -13,6 +13,7 @@ mod jobs;
 mod kinds;
 mod losses;
 mod past;
+mod snapshots;
 mod targets;
 mod undo;
 
@@ -27,6 +28,7 @@ pub(crate) use kinds::{Keeps, Remedy};
 pub use kinds::{Owner, Purge, RowKind};
 pub use losses::*;
 pub use past::*;
+pub use snapshots::*;
 pub use targets::*;
 pub use undo::*;
 

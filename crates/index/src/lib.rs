@@ -23,6 +23,7 @@ mod queue;
 pub mod records;
 pub mod repair;
 pub mod rows;
+mod snapshots;
 mod store;
 
 pub use apply::{apply, apply_observed};

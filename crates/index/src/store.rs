@@ -3,7 +3,8 @@
 use crate::keys;
 use crate::records::{
     AclRecord, BucketPhase, BucketRecord, EnvelopeCount, ErasureRecord, GroupRecord, HistoryRecord,
-    LossRecord, ManifestRecord, Record, StripeRecord, TagsRecord, UndoJob, VersionRecord, VersionState,
+    KeptRecord, LossRecord, ManifestRecord, Record, StripeRecord, TagsRecord, UndoJob, VersionRecord,
+    VersionState,
 };
 use crate::rows::{ReadRows, RowsError};
 use bytes::Bytes;
@@ -38,11 +39,23 @@ pub(crate) fn rows_under<R: ReadRows + ?Sized>(
     prefix: &[u8],
     most: usize,
 ) -> Result<Vec<(Vec<u8>, Bytes)>, RowsError> {
-    let mut found = Vec::new();
-    rows.scan(prefix, &keys::prefix_end(prefix), &mut |row, value| {
-        found.push((row.to_vec(), value.clone()));
-        if found.len() < most { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
-    })?;
+    rows_from(rows, prefix, prefix, most)
+}
+
+/// Up to `most` rows under a prefix from `start` on, in order.
+pub(crate) fn rows_from<R: ReadRows + ?Sized>(
+    rows: &R,
+    prefix: &[u8],
+    start: &[u8],
+    most: usize,
+) -> Result<Vec<(Vec<u8>, Bytes)>, RowsError> {
+    let (start, end, mut found) = (start.max(prefix), keys::prefix_end(prefix), Vec::new());
+    if start < end.as_slice() {
+        rows.scan(start, &end, &mut |row, value| {
+            found.push((row.to_vec(), value.clone()));
+            if found.len() < most { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
+        })?;
+    }
     Ok(found)
 }
 
@@ -209,6 +222,38 @@ pub(crate) fn tags_of<R: ReadRows + ?Sized>(
     let row = keys::tags(bucket, key.as_bytes(), sequence);
     let record: Option<TagsRecord> = load(rows, &row)?;
     Ok(record.ok_or_else(|| RowsError::corrupt(&row, "the tags are missing"))?.tags)
+}
+
+/// A version whose data can be read or shared: it is present, or kept for a snapshot and not erased.
+pub(crate) struct Stored {
+    pub(crate) record: VersionRecord,
+    pub(crate) tags: Vec<(String, String)>,
+    pub(crate) is_kept: bool,
+}
+
+/// The version that this sequence made, if it is still stored.
+pub(crate) fn stored<R: ReadRows + ?Sized>(
+    rows: &R,
+    bucket: BucketId,
+    key: &ObjectKey,
+    sequence: Sequence,
+) -> Result<Option<Stored>, RowsError> {
+    if let Some(record) = load(rows, &keys::version(bucket, key.as_bytes(), sequence))? {
+        let tags = tags_of(rows, bucket, key, sequence, &record)?;
+        return Ok(Some(Stored { record, tags, is_kept: false }));
+    }
+    let kept: Option<KeptRecord> = load(rows, &keys::kept(bucket, key.as_bytes(), sequence))?;
+    let stored = |kept: KeptRecord| Stored { record: kept.version, tags: kept.tags, is_kept: true };
+    Ok(kept.filter(|kept| !kept.is_erased).map(stored))
+}
+
+/// The version in a row of either kind that holds one.
+pub(crate) fn version_in(row: &[u8], value: Bytes) -> Result<VersionRecord, RowsError> {
+    let decoded = match row.starts_with(keys::RowKind::Kept.tag()) {
+        true => KeptRecord::decode(value).map(|kept| kept.version),
+        false => VersionRecord::decode(value),
+    };
+    decoded.map_err(|error| RowsError::corrupt(row, error.to_string()))
 }
 
 /// The access control list of a version of this key.

@@ -17,7 +17,7 @@ use esker_types::{FormatLevel, GroupId};
 const CODING: &str = "coding";
 
 /// The names of the jobs that `start.rs` gives to leaders.
-const LEADER_KINDS: [&str; 11] = [
+const LEADER_KINDS: [&str; 12] = [
     "garbage",
     "lifecycle",
     "placement",
@@ -29,6 +29,7 @@ const LEADER_KINDS: [&str; 11] = [
     "usage-history",
     "feeds",
     "queues",
+    "snapshots",
 ];
 
 pub(crate) async fn list(objects: &Objects, sender: &Sender<'_>) -> Result<Vec<Job>, S3Error> {

@@ -25,6 +25,7 @@ mod remover;
 mod request;
 mod runner;
 mod settings;
+mod snapshots;
 mod start;
 mod stored;
 mod stripes;

@@ -39,6 +39,8 @@ pub struct JobSettings {
     pub balance_floor_bytes: u64,
     /// When change feeds and queues are trimmed. None: never, for simulations without feeds.
     pub feeds: Option<FeedTiming>,
+    /// Between two rounds of the upkeep of snapshots and forks. None: never, for simulations without them.
+    pub snapshot_interval: Option<Duration>,
 }
 
 /// The times of the change feeds' upkeep (changes 2).
@@ -108,6 +110,7 @@ impl Default for JobSettings {
             walk: WalkTiming::default(),
             balance_floor_bytes: 64 << 20,
             feeds: Some(FeedTiming::default()),
+            snapshot_interval: Some(Duration::from_secs(10)),
         }
     }
 }

@@ -14,6 +14,7 @@ use crate::placement::Placement;
 use crate::queues::Queues;
 use crate::runner::{Jobs, Pacer};
 use crate::settings::JobSettings;
+use crate::snapshots::Snapshots;
 use crate::stored::StoredJobs;
 use crate::stripes::Stripes;
 use crate::undo::Undo;
@@ -147,6 +148,9 @@ fn all(components: &JobComponents, settings: &Arc<JobSettings>) -> Vec<Box<dyn L
         }));
         if let Some(timing) = settings.feeds {
             jobs.push(Box::new(Feeds::new(group, proposer.clone(), timing)));
+        }
+        if let Some(interval) = settings.snapshot_interval {
+            jobs.push(Box::new(Snapshots::new(group, proposer.clone(), interval)));
         }
         let (blobs, grace, orphan_age) = (Arc::clone(&blobs), settings.garbage_grace, settings.orphan_age);
         jobs.push(Box::new(Garbage {

@@ -9,6 +9,7 @@ const BY_STATE: &[Label] = &[label_of("state", &["active", "lagging", "expired"]
 const BY_DELIVERY_STATE: &[Label] = &[label_of("state", &["active", "failing", "paused"])];
 const BY_TARGET_KIND: &[Label] =
     &[label_of("kind", &["webhook", "nats", "amqp", "kafka", "queue", "missing"])];
+const BY_SCHEDULE_STATE: &[Label] = &[label_of("state", &["active", "failing", "paused"])];
 const BY_PURPOSE: &[Label] = &[label_of("purpose", &["repair", "move", "recode"])];
 
 pub(crate) const RUNNING: &str = "esker_jobs_running";
@@ -41,6 +42,10 @@ pub(crate) const DELIVERY_EVENTS_TOTAL: &str = "esker_delivery_events_total";
 pub(crate) const DELIVERY_FAILURES_TOTAL: &str = "esker_delivery_failures_total";
 pub(crate) const DELIVERY_GAPS_TOTAL: &str = "esker_delivery_gaps_total";
 pub(crate) const QUEUE_MESSAGES: &str = "esker_queue_messages";
+
+pub(crate) const SNAPSHOT_PINS: &str = "esker_snapshot_pins";
+pub(crate) const SNAPSHOT_KEPT_BYTES: &str = "esker_snapshot_kept_bytes";
+pub(crate) const SNAPSHOT_SCHEDULES: &str = "esker_snapshot_schedules";
 
 const STRIPES_DAMAGED: &str = "esker_erasure_stripes_damaged";
 const STRIPES_WITHOUT_SPARE: &str = "esker_erasure_stripes_without_spare";
@@ -103,6 +108,12 @@ pub const METRICS: &[Metric] = &[
         "Backlogs of deliveries that were dropped, because they expired or were skipped",
     ),
     Metric::gauge(QUEUE_MESSAGES, "Messages in all built-in queues; 0 except on the leader"),
+    Metric::gauge(SNAPSHOT_PINS, "Snapshots, and forks that are filling; 0 except on the leader"),
+    Metric::gauge(
+        SNAPSHOT_KEPT_BYTES,
+        "Bytes of removed versions that are kept for snapshots; 0 except on the leader",
+    ),
+    Metric::gauge(SNAPSHOT_SCHEDULES, "Schedules of snapshots; 0 except on the leader").by(BY_SCHEDULE_STATE),
     Metric::counter(MOVES_BEGUN_TOTAL, "Moves of placement groups that this node started as the leader"),
     Metric::counter(NODES_LOST_TOTAL, "Nodes that this node declared lost as the leader"),
     Metric::gauge(

@@ -65,6 +65,21 @@ impl BucketAccess {
         self.origin.as_ref().is_some_and(OriginRecord::is_filling)
     }
 
+    /// The name of the bucket that it was forked from.
+    pub fn forked_from(&self) -> Option<&str> {
+        self.origin.as_ref()?.origin.forked_from()
+    }
+
+    /// Whether it is a fork that is not complete.
+    pub fn is_filling_fork(&self) -> bool {
+        self.is_filling() && self.forked_from().is_some()
+    }
+
+    /// The buckets that it descends from by forks, nearest first.
+    pub fn ancestors(&self) -> Vec<BucketId> {
+        self.origin.as_ref().map(|record| record.origin.ancestors()).unwrap_or_default()
+    }
+
     /// The sequence at which its import finished.
     pub fn boundary(&self) -> Option<Sequence> {
         self.origin.as_ref()?.boundary

@@ -128,8 +128,15 @@ impl Objects {
     ) -> Result<Option<DataKey>, S3Error> {
         // The past keeps no envelope of a removed version, so there is nothing to check a key against.
         let offered = offered.filter(|_| !object.is_gone);
-        let place = Place { bucket: object.bucket, key: &object.key };
-        self.open_any(object.record.envelope.as_deref(), place, offered).map_err(|unopened| match unopened {
+        let open = |bucket| {
+            self.open_any(object.record.envelope.as_deref(), Place { bucket, key: &object.key }, offered)
+        };
+        // The server can't reseal a client's envelope, so one that a fork inherited is sealed for an ancestor (snapshots 16).
+        let opened = object
+            .ancestors
+            .iter()
+            .fold(open(object.bucket), |opened, bucket| opened.or_else(|_| open(*bucket)));
+        opened.map_err(|unopened| match unopened {
             Unopened::KeyMissing => missing_key(),
             Unopened::KeyNeedless => S3Error::message(
                 ErrorCode::InvalidRequest,

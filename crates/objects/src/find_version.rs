@@ -8,7 +8,9 @@ use esker_index::query::{Detail, GetVersion, VersionAnswer, VersionEntry};
 use esker_index::records::{ManifestRecord, ObjectRecord, VersionBody};
 use esker_s3::request::Permanence;
 use esker_s3::{ErrorCode, S3Error};
-use esker_types::{BucketId, BucketName, FormatLevel, ObjectKey, Timestamp, VersionId, VersioningState};
+use esker_types::{
+    BucketId, BucketName, FormatLevel, ObjectKey, Sequence, Timestamp, VersionId, VersioningState,
+};
 use http::{HeaderValue, header};
 
 /// What a read names: a key, and the version or the current one.
@@ -60,6 +62,9 @@ pub struct FoundObject {
     pub owner: Option<String>,
     /// Its access control list, if that was asked for and it has one.
     pub acl: Option<Bytes>,
+    /// The buckets that its bucket was forked from, if it has a client's key.
+    pub(crate) ancestors: Vec<BucketId>,
+    sequence: Sequence,
     naming: Naming,
 }
 
@@ -71,7 +76,7 @@ impl FoundObject {
 
     /// The version, for a reader of its data.
     pub(crate) fn read_version(&self) -> ReadVersion {
-        ReadVersion::new(self.bucket, &self.key, self.version.clone(), &self.record)
+        ReadVersion::new(self.bucket, &self.key, (self.version.clone(), self.sequence), &self.record)
     }
 
     /// Whether the same request can find other bytes later.
@@ -211,7 +216,9 @@ impl Objects {
 
 /// What an answer says of a version in this bucket.
 pub(crate) fn found(bucket: BucketId, answer: VersionAnswer, naming: Naming) -> Found {
-    let Some(VersionEntry { key, record, .. }) = answer.found else { return Found::Nothing(naming) };
+    let Some(VersionEntry { key, sequence, record, .. }) = answer.found else {
+        return Found::Nothing(naming);
+    };
     let (version, last_modified, author) = (record.id, record.last_modified, record.author);
     let owner = record.access.owner;
     match record.body {
@@ -229,6 +236,8 @@ pub(crate) fn found(bucket: BucketId, answer: VersionAnswer, naming: Naming) -> 
             is_gone: false,
             owner,
             acl: answer.acl,
+            ancestors: Vec::new(),
+            sequence,
             naming,
         })),
     }

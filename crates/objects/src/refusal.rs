@@ -3,7 +3,7 @@
 use crate::metadata::{ProposeError, unfinished_upgrade};
 use crate::observer;
 use esker_index::outcome::{Refusal, SourceCondition};
-use esker_index::records::ReaderRecord;
+use esker_index::records::{ReaderRecord, Schedule, SnapshotRecord};
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::limits::PART_BYTES_MIN;
 
@@ -34,6 +34,12 @@ pub fn account_removed() -> S3Error {
 pub fn bucket_filling() -> S3Error {
     let message =
         "The bucket is being imported. Until `esker import finish` it can't be changed, and has no past.";
+    S3Error::message(ErrorCode::InvalidBucketState, message)
+}
+
+/// The error for a read or a write of a fork that is not complete (snapshots 14).
+pub fn fork_filling() -> S3Error {
+    let message = "The bucket is a fork that is not complete yet. `esker job list` shows its job; cancelling that removes the fork.";
     S3Error::message(ErrorCode::InvalidBucketState, message)
 }
 
@@ -154,6 +160,38 @@ pub fn refused(refusal: Refusal) -> S3Error {
             let message = "The rules of a target have changed too often while its events were waiting. Let it catch up, or use \
                            `esker target skip`.";
             return S3Error::message(ErrorCode::OperationAborted, message);
+        }
+        Refusal::NoSuchSnapshot => ErrorCode::NoSuchSnapshot,
+        Refusal::SnapshotExists => ErrorCode::SnapshotExists,
+        Refusal::SnapshotLocked => ErrorCode::SnapshotLocked,
+        Refusal::MomentNotWhole => ErrorCode::MomentNotWhole,
+        Refusal::SnapshotInUse => {
+            let message = "An unfinished undo job returns to this snapshot. Wait for it, or cancel it; see `esker job list`.";
+            return S3Error::message(ErrorCode::OperationAborted, message);
+        }
+        Refusal::TooManySnapshots => {
+            let (snapshots, schedules) = (SnapshotRecord::PER_BUCKET_MAX, Schedule::PER_BUCKET_MAX);
+            let message = format!(
+                "A bucket can have {snapshots} snapshots and {schedules} schedules. Drop or remove one first."
+            );
+            return S3Error::message(ErrorCode::InvalidRequest, message);
+        }
+        Refusal::BucketHasSnapshots => {
+            let message = "The bucket has snapshots, or is being forked. `esker snapshot list` shows them.";
+            return S3Error::message(ErrorCode::BucketNotEmpty, message);
+        }
+        Refusal::NoSuchSchedule => {
+            let message =
+                "The bucket has no schedule with this name. `esker snapshot list` shows its schedules.";
+            return S3Error::message(ErrorCode::NoSuchResource, message);
+        }
+        Refusal::ScheduleExists => {
+            let message = "A schedule has or had this name, and changing it needs esker:DropSnapshot.";
+            return S3Error::message(ErrorCode::AccessDenied, message);
+        }
+        Refusal::ForkExpires => {
+            let message = "The bucket is a fork that expires, so it can't have snapshots, Object Lock or MFA delete. Fork it again without --keep.";
+            return S3Error::message(ErrorCode::InvalidBucketState, message);
         }
         Refusal::NoSuchBatchJob => ErrorCode::JobNotFound,
         Refusal::BatchTokenReused => ErrorCode::Idempotency,

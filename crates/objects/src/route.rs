@@ -50,6 +50,6 @@ impl Routes {
 }
 
 /// 404 that names the bucket.
-pub(crate) fn no_such_bucket(name: &BucketName) -> S3Error {
+pub fn no_such_bucket(name: &BucketName) -> S3Error {
     S3Error::new(ErrorCode::NoSuchBucket).with_extra("BucketName", name.as_str())
 }

@@ -43,19 +43,13 @@ impl Allowed<'_> {
         key: &ObjectKey,
         restored: Option<&UndoSource>,
     ) -> Result<(), S3Error> {
-        let needs = match restored {
-            None => vec![(Action::DeleteObject, None)],
-            Some(source) => {
-                let id = Some(&source.id);
-                let mut needs = vec![(Action::GetObjectVersion, id), (Action::PutObject, None)];
-                if source.has_tags {
-                    needs.extend([(Action::GetObjectVersionTagging, id), (Action::PutObjectTagging, None)]);
-                }
-                needs
-            }
+        let Some(source) = restored else {
+            return self.may(Action::DeleteObject, bucket, key, None).await.map(drop);
         };
-        for (action, version) in needs {
-            self.may(action, bucket, key, version).await?;
+        let of_tags = source.has_tags.then_some((Action::GetObjectVersionTagging, Action::PutObjectTagging));
+        for (read, write) in [(Action::GetObjectVersion, Action::PutObject)].into_iter().chain(of_tags) {
+            self.may_restore(read, bucket, key, source).await?;
+            self.may(write, bucket, key, None).await?;
         }
         Ok(())
     }

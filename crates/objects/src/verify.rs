@@ -2,7 +2,7 @@
 
 use crate::handle::Objects;
 use crate::route::Route;
-use esker_index::query::{Detail, GetVersion, VersionEntry};
+use esker_index::query::VersionEntry;
 use esker_index::records::ManifestBody;
 use esker_rpc::StripeCondition;
 use esker_s3::{ErrorCode, S3Error};
@@ -23,10 +23,10 @@ impl Objects {
         if entry.record.object().is_none_or(|object| object.size < OBJECT_BYTES_MIN) {
             return Ok((stripes, worst));
         }
-        let (key, version) = (entry.key.clone(), Some(entry.record.id.clone()));
-        let query = GetVersion { bucket: route.bucket, key, version, detail: Detail::Manifest };
-        let Some(answer) = self.metadata.ask(route.group, query).await? else { return Ok((stripes, worst)) };
+        let version = (&entry.record.id, entry.sequence);
+        let answer = self.metadata.stored_version((route.group, route.bucket), &entry.key, version).await?;
         // The version may have been deleted or replaced since it was listed.
+        let Some(answer) = answer else { return Ok((stripes, worst)) };
         let object = answer.found.as_ref().and_then(|found| found.record.object());
         let has_data = object.is_some_and(|object| object.size > 0);
         let extents = match answer.manifest.map(|manifest| manifest.body) {

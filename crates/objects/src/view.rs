@@ -2,7 +2,8 @@
 
 use crate::find_version::{Found, Naming, Wanted, found};
 use crate::handle::Objects;
-use crate::refusal::bucket_filling;
+use crate::refusal::{bucket_filling, fork_filling};
+use crate::route::no_such_bucket;
 use esker_index::command::Discard;
 use esker_index::query::{
     Detail, GetPastVersion, KeyFilter, ListPast, Listed, MomentAnswer, PastEntry, PastError, PastMarker,
@@ -11,7 +12,25 @@ use esker_index::query::{
 use esker_s3::request::{CopySource, ReadConditions};
 use esker_s3::times::format_iso8601;
 use esker_s3::{ErrorCode, S3Error};
-use esker_types::{BucketId, BucketName, ETagCondition, Moment, ObjectKey, Sequence, Timestamp, VersionId};
+use esker_types::{
+    BucketId, BucketName, ETagCondition, FormatLevel, Moment, ObjectKey, Sequence, SnapshotName, Timestamp,
+    VersionId,
+};
+
+/// A moment, resolved.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct At {
+    /// The last change that it includes.
+    pub sequence: Sequence,
+    /// Whether it is read as a snapshot, which shows only the versions that were current (snapshots 2).
+    pub is_snapshot: bool,
+}
+
+impl From<Sequence> for At {
+    fn from(sequence: Sequence) -> At {
+        At { sequence, is_snapshot: false }
+    }
+}
 
 /// What is listed, and from where.
 pub struct Listing<'a> {
@@ -26,16 +45,31 @@ pub struct Listing<'a> {
 }
 
 impl Objects {
-    /// The sequence that a moment of a bucket is. It is the same whenever this is asked.
+    /// The sequence that a moment of a bucket is.
     ///
     /// # Errors
-    /// `InvalidArgument` for a moment that is still to come, `InvalidRequest` for one before the bucket's past begins.
+    /// As [`Objects::view`].
     pub async fn moment(&self, bucket: &BucketName, moment: Moment) -> Result<Sequence, S3Error> {
+        Ok(self.view(bucket, moment).await?.sequence)
+    }
+
+    /// Resolves a moment of a bucket. The result is the same whenever this is asked, unless a snapshot's name is reused.
+    ///
+    /// # Errors
+    /// `InvalidArgument` for a moment that is still to come, `InvalidRequest` for one before the bucket's past begins,
+    /// `NoSuchBucket` for an unknown snapshot.
+    pub async fn view(&self, bucket: &BucketName, moment: Moment) -> Result<At, S3Error> {
+        let name = if let Moment::Snapshot(name) = moment { Some(name) } else { None };
+        if name.is_some() && self.metadata.level(self.route(bucket).await?.0.group) < FormatLevel::Five {
+            return Err(no_such_snapshot(bucket, name));
+        }
         let mut has_waited = false;
         loop {
             let (route, answer) = self.ask(bucket, |bucket| ResolveMoment { bucket, moment }).await?;
             match answer {
-                MomentAnswer::Exact(sequence) => return Ok(sequence),
+                MomentAnswer::Exact(sequence) => return Ok(sequence.into()),
+                MomentAnswer::Snapshot(sequence) => return Ok(At { sequence, is_snapshot: true }),
+                MomentAnswer::NoSuchSnapshot => return Err(no_such_snapshot(bucket, name)),
                 MomentAnswer::TooEarly(from, since) => {
                     let created = self.directory_entry(bucket).await?.map(|entry| entry.created);
                     let is_later = |time: &Timestamp| matches!(moment, Moment::Second(second) if second <= time.seconds());
@@ -64,7 +98,18 @@ impl Objects {
         name: &BucketName,
         query: impl Fn(BucketId) -> Q,
     ) -> Result<T, S3Error> {
+        self.past_at(name, None, query).await
+    }
+
+    /// The same for a view. A snapshot can't be read once it is dropped.
+    async fn past_at<T, Q: TypedQuery<Answer = Option<Result<T, PastError>>>>(
+        &self,
+        name: &BucketName,
+        at: Option<At>,
+        query: impl Fn(BucketId) -> Q,
+    ) -> Result<T, S3Error> {
         self.ask(name, query).await?.1.map_err(|error| match error {
+            _ if at.is_some_and(|at| at.is_snapshot) => no_such_snapshot(name, None),
             PastError::NoPast => never_versioned(),
             PastError::Forgotten(from, since) => too_early(None, from, since),
         })
@@ -73,7 +118,10 @@ impl Objects {
     /// The error for a bucket that has no past: it is filling, or never kept versions.
     pub async fn no_past(&self, name: &BucketName) -> S3Error {
         match Box::pin(self.origin(name)).await {
-            Ok(Some(origin)) if origin.is_filling() => bucket_filling(),
+            Ok(Some(record)) if record.is_filling() && record.origin.forked_from().is_some() => {
+                fork_filling()
+            }
+            Ok(Some(record)) if record.is_filling() => bucket_filling(),
             Ok(_) => never_versioned(),
             Err(error) => error,
         }
@@ -84,11 +132,16 @@ impl Objects {
         bucket: &BucketName,
         key: &ObjectKey,
         version: Option<&VersionId>,
-        at: Sequence,
+        at: At,
     ) -> Result<PastVersion, S3Error> {
-        Ok(*self
-            .past(bucket, |bucket| GetPastVersion { bucket, key: key.clone(), version: version.cloned(), at })
-            .await?)
+        let named = version.filter(|_| !at.is_snapshot);
+        let query =
+            |bucket| GetPastVersion { bucket, key: key.clone(), version: named.cloned(), at: at.sequence };
+        let mut answer = *self.past_at(bucket, Some(at), query).await?;
+        if version.zip(answer.found.as_ref()).is_some_and(|(id, found)| found.entry.record.id != *id) {
+            (answer.found, answer.manifest, answer.tags) = (None, None, Vec::new());
+        }
+        Ok(answer)
     }
 
     /// Finds what a read names, as of a sequence. `check` is first given the bucket and the number of changes of its
@@ -96,7 +149,7 @@ impl Objects {
     pub async fn find_at(
         &self,
         wanted: Wanted<'_>,
-        at: Sequence,
+        at: At,
         check: impl FnOnce(BucketId, u64) -> Result<(), S3Error>,
     ) -> Result<Found, S3Error> {
         let Wanted { bucket, key, version, detail } = wanted;
@@ -133,27 +186,28 @@ impl Objects {
         bucket: &BucketName,
         key: &ObjectKey,
         version: Option<&VersionId>,
-        moment: Moment,
+        at: At,
     ) -> Result<Vec<(String, String)>, S3Error> {
-        let at = self.moment(bucket, moment).await?;
         Ok(self.past_version(bucket, key, version, at).await?.tags)
     }
 
     /// A page of a list as of a sequence. It has an entry unless there are no more, and does not end inside of a common prefix
     /// that it does not show, since clients go on behind the last key.
-    pub async fn list_at(
-        &self,
-        listed: Listed,
-        listing: Listing<'_>,
-        at: Sequence,
-    ) -> Result<PastPage, S3Error> {
+    pub async fn list_at(&self, listed: Listed, listing: Listing<'_>, at: At) -> Result<PastPage, S3Error> {
+        let listed = if at.is_snapshot { Listed::Current } else { listed };
         let Listing { bucket, filter, mut after, limit } = listing;
         let mut all = PastPage::default();
         loop {
             let limit = limit - all.entries.len() - all.common_prefixes.len();
-            let query =
-                |bucket| ListPast { bucket, listed, filter: filter.clone(), after: after.clone(), limit, at };
-            let page = self.past(bucket, query).await?;
+            let query = |bucket| ListPast {
+                bucket,
+                listed,
+                filter: filter.clone(),
+                after: after.clone(),
+                limit,
+                at: at.sequence,
+            };
+            let page = self.past_at(bucket, Some(at), query).await?;
             all.entries.extend(page.entries);
             all.common_prefixes.extend(page.common_prefixes);
             let is_empty = all.entries.is_empty() && all.common_prefixes.is_empty();
@@ -167,10 +221,13 @@ impl Objects {
         }
     }
 
-    /// Names the version that a copy's source was, if it is read as of a moment.
-    pub async fn pin(&self, source: &mut CopySource, conditions: &mut ReadConditions) -> Result<(), S3Error> {
-        let Some(moment) = source.at.take() else { return Ok(()) };
-        let at = self.moment(&source.bucket, moment).await?;
+    /// See [`Allowed::pin`](crate::authorize::Allowed::pin).
+    pub(crate) async fn pin(
+        &self,
+        source: &mut CopySource,
+        conditions: &mut ReadConditions,
+        at: At,
+    ) -> Result<Option<Sequence>, S3Error> {
         let found = self.past_version(&source.bucket, &source.key, source.version.as_ref(), at).await?.found;
         let absent = || S3Error::new(ErrorCode::NoSuchKey).with_extra("Key", source.key.as_str());
         let PastEntry { entry, removed } = found.ok_or_else(absent)?;
@@ -179,12 +236,27 @@ impl Objects {
             return Err(is_gone(removed));
         }
         source.version = Some(entry.record.id.clone());
+        if self.metadata.level(self.route(&source.bucket).await?.0.group) >= FormatLevel::Five {
+            return Ok(Some(entry.sequence));
+        }
+        source.at = None;
         if entry.record.id == VersionId::Null && conditions.if_match.is_none() {
             // Another null version may take its place before it is copied.
             conditions.if_match = Some(ETagCondition::Tags(vec![object.etag.clone()]));
         }
-        Ok(())
+        Ok(None)
     }
+}
+
+/// To S3 tools a snapshot is a bucket. Without a name, it was dropped during the request or the listing.
+pub fn no_such_snapshot(bucket: &BucketName, name: Option<SnapshotName>) -> S3Error {
+    let message = match name {
+        Some(name) => {
+            format!("The bucket has no snapshot {name}. `esker snapshot list {bucket}` shows its snapshots.")
+        }
+        None => "The snapshot has been dropped.".to_owned(),
+    };
+    S3Error { message: message.into(), ..no_such_bucket(bucket) }
 }
 
 /// What can't be read, since the version was removed for good.
@@ -200,7 +272,7 @@ fn never_versioned() -> S3Error {
 
 fn still_to_come(moment: Moment) -> S3Error {
     let message = match moment {
-        Moment::Second(_) => "The moment is still to come.".to_owned(),
+        Moment::Second(_) | Moment::Snapshot(_) => "The moment is still to come.".to_owned(),
         // It may have been meant as a date, or as seconds since the epoch.
         Moment::Sequence(Sequence(number)) => format!(
             "{number} was read as the number of a change, which is still to come. Write a time like 2026-11-20T12:00:00Z."

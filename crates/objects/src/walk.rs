@@ -3,10 +3,10 @@
 use crate::handle::Objects;
 use crate::route::{Route, no_such_bucket};
 use esker_index::query::{
-    KeyFilter, ListDirectory, ListUploads, ListVersions, UploadEntry, VersionEntry, VersionMarker,
+    KeyFilter, ListDirectory, ListKept, ListUploads, ListVersions, UploadEntry, VersionEntry, VersionMarker,
 };
 use esker_s3::{ErrorCode, S3Error};
-use esker_types::{BucketName, GroupId, UploadId, VersionId};
+use esker_types::{BucketName, FormatLevel, GroupId, Sequence, UploadId, VersionId};
 use serde::{Deserialize, Serialize};
 
 /// A pass over a bucket.
@@ -18,6 +18,8 @@ pub enum List {
     Versions,
     /// Those that are not the newest of their key.
     Noncurrent,
+    /// The removed objects that it keeps for snapshots.
+    Kept,
 }
 
 /// Where the next page begins. Jobs store its text, and released gateways read it.
@@ -113,6 +115,38 @@ impl Walk<'_> {
         };
         page.entries.retain(|entry| !(at.list == List::Noncurrent && entry.latest));
         Ok((page.entries, page.next.map(|last| at.behind(last.key, last.version))))
+    }
+
+    /// A page of all versions whose data a bucket stores: the present ones, and then the kept ones. In this order, one that
+    /// becomes kept during the walk is met at least once (snapshots 10). It takes no prefix.
+    pub async fn stored_versions(
+        self,
+        objects: &Objects,
+        at: &Position,
+    ) -> Result<(Vec<VersionEntry>, Option<Position>), S3Error> {
+        let Route { bucket, group } = self.route;
+        let mut after = at
+            .after
+            .clone()
+            .map(|(key, made)| (key, Sequence(made.and_then(|it| it.parse().ok()).unwrap_or(0))));
+        let (mut entries, mut limit) = (Vec::new(), self.limit);
+        if at.list != List::Kept {
+            let (present, next) = self.versions(objects, at).await?;
+            if next.is_some() || objects.metadata.level(group) < FormatLevel::Five {
+                return Ok((present, next));
+            }
+            // Most buckets keep none, and need no further step.
+            (after, limit, entries) = (None, limit.saturating_sub(present.len()), present);
+        }
+        let kept = Position::start(&at.bucket, List::Kept);
+        if limit == 0 {
+            return Ok((entries, Some(kept)));
+        }
+        let Some((page, next)) = objects.metadata.ask(group, ListKept { bucket, after, limit }).await? else {
+            return Err(no_such_bucket(&at.bucket_name()?));
+        };
+        entries.extend(page);
+        Ok((entries, next.map(|(key, made)| kept.behind(key, Some(made.0)))))
     }
 
     fn filter(self) -> KeyFilter {

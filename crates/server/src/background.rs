@@ -127,7 +127,7 @@ fn job_settings(settings: &Settings, settled: &Settled, peers: usize) -> JobSett
         true => Some(NonZeroUsize::from(cluster.new_cluster.replicas)),
         false => NonZeroUsize::new(founders),
     };
-    let feeds = FeedTiming::default();
+    let (feeds, defaults) = (FeedTiming::default(), JobSettings::default());
     JobSettings {
         groups: groups(),
         upkeep_interval: settings.upkeep_interval,
@@ -138,6 +138,7 @@ fn job_settings(settings: &Settings, settled: &Settled, peers: usize) -> JobSett
         nodes_expected: expected.unwrap_or(NonZeroUsize::MIN),
         lost_after: cluster.lost_after,
         feeds: Some(FeedTiming { interval: feeds.interval.min(settings.upkeep_interval), ..feeds }),
-        ..JobSettings::default()
+        snapshot_interval: defaults.snapshot_interval.map(|interval| interval.min(settings.upkeep_interval)),
+        ..defaults
     }
 }

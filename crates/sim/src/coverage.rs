@@ -34,6 +34,8 @@ const REQUIRED: &[&str] = &[
     "folder emptied",
     "held version left by a job",
     "later version left by a job",
+    "deleted object read from a snapshot",
+    "snapshot forked",
     "object copied",
     "coded on arrival",
     "shards of an upload discarded",

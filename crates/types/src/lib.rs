@@ -19,6 +19,7 @@ pub mod lock;
 pub mod moment;
 pub mod placement;
 pub mod range;
+pub mod snapshot;
 pub mod storage_class;
 pub mod timestamp;
 pub mod units;
@@ -41,6 +42,7 @@ pub use lock::{
 pub use moment::Moment;
 pub use placement::{Fence, PlacementEpoch, PlacementGroup, majority};
 pub use range::{ByteRange, RangeSpec};
+pub use snapshot::{InvalidSnapshotName, SnapshotName};
 pub use storage_class::StorageClass;
 pub use timestamp::Timestamp;
 pub use version::{ForeignId, InvalidVersionId, Sequence, VersionId, VersionUuid};

@@ -10,7 +10,7 @@ use uuid::Uuid;
 /// An imported version has its date in microseconds instead, which versions of other keys may share (import 12).
 ///
 /// Fits 60 bits, since that is what a version id carries of it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Sequence(pub u64);
 
 /// The largest sequence that a version id can carry.

@@ -102,6 +102,7 @@ fn objects(keys: &[ObjectKey], text: &str, encoding: EncodingType) {
     };
     let next = keys.last().map(|key| key.as_str().to_owned());
     let result = ListObjectsV2Result {
+        snapshot: None,
         request: &request,
         contents: keys.iter().map(entry).collect(),
         common_prefixes: vec![text.to_owned()],

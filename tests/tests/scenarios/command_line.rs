@@ -101,6 +101,7 @@ fn every_command_prints_one_json_document() {
         accounts_and_devices,
         history,
         changes,
+        super::snapshots::commands,
         targets,
         lifecycle,
         batch,

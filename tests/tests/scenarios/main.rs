@@ -61,6 +61,7 @@ mod reclaim;
 mod regions;
 mod settings;
 mod signatures;
+mod snapshots;
 mod space;
 mod status;
 mod stopping;

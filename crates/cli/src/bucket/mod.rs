@@ -110,6 +110,7 @@ pub(crate) async fn run(cx: &Context, command: BucketCommand) -> Result<Report, 
             let bucket = emptied.location.bucket.clone();
             let mut text = format!("{bucket} is removed\n");
             if with_all_versions {
+                refuse_snapshots(client, &bucket).await?;
                 if !yes && !confirm(client, &emptied.location).await? {
                     return Ok(emptied.report(UNCHANGED));
                 }
@@ -151,10 +152,24 @@ const UNCHANGED: &str = "nothing was removed\n";
 async fn remove(client: &Client, bucket: &str) -> Result<(), Error> {
     match client.send(Request::bucket(Method::DELETE, bucket).done_if_retry_gets("NoSuchBucket")).await {
         Ok(_) => Ok(()),
-        Err(error) if error.is("BucketNotEmpty") => Err(Error::Failed(format!(
-            "{bucket} holds versions or delete markers; --with-all-versions removes them, too (BucketNotEmpty)"
-        ))),
+        Err(error) if error.is("BucketNotEmpty") => {
+            refuse_snapshots(client, bucket).await?;
+            Err(Error::Failed(format!(
+                "{bucket} holds versions or delete markers; --with-all-versions removes them, too (BucketNotEmpty)"
+            )))
+        }
         Err(error) => Err(error.into()),
+    }
+}
+
+/// A bucket with snapshots can't be removed, so it should not be emptied for that. Other stores and releases have none.
+async fn refuse_snapshots(client: &Client, bucket: &str) -> Result<(), Error> {
+    match client.snapshots(bucket).await.map_or(0, |listed| listed.snapshots.len() as u64) {
+        0 => Ok(()),
+        count => Err(Error::Failed(format!(
+            "{bucket} has {}, and nothing was removed; see esker snapshot list {bucket} (BucketNotEmpty)",
+            counted(count, "snapshot", "snapshots")
+        ))),
     }
 }
 

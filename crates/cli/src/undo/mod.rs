@@ -17,6 +17,8 @@ use crate::{Error, terminal};
 use clap::{Args, ValueEnum as _};
 use esker_client::Client;
 use esker_client::api::{self, Difference, UndoStep};
+use esker_s3::request::view::parse_moment;
+use esker_types::Moment;
 use job::Verb;
 use plan::{Counts, Outcome, Plan, Span};
 use requests::{ask, get, post};
@@ -28,6 +30,7 @@ A moment is one of these:
   '2026-11-20 14:03'           a time in this machine's zone; also 2026-11-20, 14:03, 'yesterday 14:03'
   before:VERSION-ID            just before this version was written
   1234                         the number of a change, as diff and undo print it
+  release-3                    the name of a snapshot
 
 The store and your keys are found as the aws command finds them: by AWS_ENDPOINT_URL,
 AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or by a profile in ~/.aws (AWS_PROFILE).
@@ -126,7 +129,7 @@ pub(crate) async fn run_diff(cx: &Context, given: Diff) -> Result<Report, Error>
 }
 
 /// A moment as the store takes it.
-async fn resolve(cx: &Context, location: &Location, text: &str) -> Result<String, Error> {
+pub(crate) async fn resolve(cx: &Context, location: &Location, text: &str) -> Result<String, Error> {
     if let Some(version) = text.trim().strip_prefix("before:")
         && let Some(sequence) = before::imported_sequence(&cx.client, location, version).await?
     {
@@ -163,7 +166,7 @@ async fn each_difference(
                 is_imported: page.imported,
             });
         }
-        (to, after) = (Some(page.to.to_string()), page.next);
+        (to, after) = ((!page.moving).then(|| page.to.to_string()), page.next);
     }
 }
 
@@ -180,7 +183,7 @@ pub(crate) async fn run_undo(cx: &Context, given: Undo) -> Result<Report, Error>
 async fn start(cx: &Context, to: &str, given: &Undo) -> Result<Report, Error> {
     let (client, location) = (&cx.client, &given.place.parse::<Location>().map_err(Error::Usage)?);
     let to = resolve(cx, location, to).await?;
-    if to.parse::<u64>().is_err() {
+    if let Ok(Moment::Second(_)) = parse_moment(&to) {
         history::check_clock(client, location).await?;
     }
     let (mut plan, bar) = (Plan::new(&location.prefix), terminal::progress(None, "keys"));

@@ -11,7 +11,7 @@ use tz::TimeZone;
 
 const DAY_SECONDS: i64 = 24 * 3600;
 
-/// Returns a whole second or the number of a change, which are all that the store takes. A time with a fraction becomes the
+/// Returns a whole second, the number of a change or a snapshot's name, which are all that the store takes. A time with a fraction becomes the
 /// start of its second, so that a time from `esker diff` is a moment before that change.
 pub(super) fn parse(text: &str, now: Timestamp) -> Result<String, String> {
     let text = text.trim();
@@ -98,7 +98,7 @@ fn local(text: &str, now: Timestamp, zone: &TimeZone) -> Result<(u64, String), S
     };
     let wall = wall.and_then(|wall| i64::try_from(wall).ok()).ok_or_else(|| {
         format!(
-            "{} is not a moment; write '10m ago', '2026-11-20 14:03', or the number of a change",
+            "{} is not a moment; write '10m ago', '2026-11-20 14:03', the number of a change, or a snapshot's name",
             printable(text)
         )
     })?;
@@ -228,7 +228,7 @@ mod tests {
         assert!(parse("before:null", now()).is_err());
         for text in [
             "",
-            "ago",
+            "Release",
             "2 ago",
             "x ago",
             "1h30 ago",

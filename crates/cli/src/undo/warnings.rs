@@ -9,7 +9,7 @@ use esker_s3::printable::printable;
 /// Warns if the bucket is over its quota once it holds `added` more bytes. An undo ignores the quota, but its copies count.
 pub(super) async fn over_quota(client: &Client, bucket: &str, added: u64) -> Option<String> {
     let usage = usage::of(client, bucket).await.ok()?;
-    let held = usage.total.bytes.saturating_add(added);
+    let held = usage.charged_bytes().saturating_add(added);
     let (held, quota) = (bytes(held), bytes(usage.quota.filter(|quota| held > *quota)?));
     Some(format!(
         "Warning: after this undo {bucket} holds {held}, over its quota of {quota}, and refuses uploads.\n\

@@ -124,6 +124,10 @@ impl Job {
         if let (Some(bucket), Some(target)) = (get("bucket"), get("target").filter(|_| self.is_delivery())) {
             return format!("{bucket} to {target}");
         }
+        if let (Some(bucket), Some(source)) = (get("bucket"), get("of")) {
+            let prefix = get("prefix").unwrap_or_default();
+            return format!("{source}{}{prefix} to {bucket}", if prefix.is_empty() { "" } else { "/" });
+        }
         match (get("bucket"), get("prefix").unwrap_or_default()) {
             (Some(bucket), "") => bucket.to_owned(),
             (Some(bucket), prefix) => format!("{bucket}/{prefix}"),

@@ -10,6 +10,7 @@ pub mod import;
 pub mod jobs;
 mod keys;
 mod past;
+pub mod snapshots;
 pub mod targets;
 mod time;
 mod undo;

@@ -77,6 +77,9 @@ pub struct Diff {
     /// Whether it is before the end of the bucket's import. An undo must then accept that it is incomplete.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub imported: bool,
+    /// Whether the bucket has no past, so that each page compares a snapshot with the present. `to` must not be sent back.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub moving: bool,
 }
 
 /// A key that differs between two moments.

@@ -53,6 +53,16 @@ pub struct BucketUsage {
     /// A sample for each day of the last year, oldest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub history: Vec<HeldOnDay>,
+    /// The removed versions that are kept for snapshots. They are not part of the total, but count towards quotas.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub snapshots: Option<Held>,
+}
+
+impl BucketUsage {
+    /// The bytes that count towards quotas.
+    pub fn charged_bytes(&self) -> u64 {
+        self.total.bytes.saturating_add(self.snapshots.unwrap_or_default().bytes)
+    }
 }
 
 /// What a bucket held on one day.

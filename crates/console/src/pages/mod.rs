@@ -12,6 +12,7 @@ mod metrics;
 mod object;
 mod restore;
 pub(crate) mod sign_in;
+mod snapshots;
 mod usage;
 mod users;
 
@@ -73,6 +74,7 @@ async fn show(name: &str, cx: &Context<'_>) -> Result<Page> {
         "undo" if cx.params.has("bucket") => jobs::list(cx).await,
         "jobs" | "undo" => job_list::show(cx).await,
         "job" => jobs::show(cx).await,
+        "snapshots" => snapshots::show(cx).await,
         "usage" => usage::show(cx).await,
         "users" => users::list(cx).await,
         "user" => users::user(cx).await,
@@ -92,6 +94,7 @@ async fn change(name: &str, cx: &Context<'_>) -> Result<Outcome> {
         "browse" => browse::change(cx, action).await,
         "object" => object::change(cx, action).await,
         "restore" => restore::start(cx).await,
+        "snapshots" => snapshots::change(cx, action).await,
         "jobs" => job_list::change(cx, action).await,
         "job" => jobs::change(cx, action).await,
         "users" | "user" | "group" | "policy" => users::change(cx, action).await,

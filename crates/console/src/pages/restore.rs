@@ -13,6 +13,7 @@ use crate::{reply, transfer};
 use esker_client::api::{Diff, Difference, Effect, UndoJob};
 use esker_gateway::Reply;
 use esker_s3::printable::printable;
+use esker_types::SnapshotName;
 use hyper::StatusCode;
 use maud::{Markup, html};
 
@@ -34,6 +35,11 @@ async fn plan(cx: &Context<'_>) -> Result<Diff> {
 pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
     let (bucket, prefix, at) = (cx.params.bucket()?, cx.params.text("prefix"), cx.params.required("at")?);
     let plan = plan(cx).await?;
+    if plan.moving {
+        return Err(Failure::invalid(
+            "Turn versioning on first: a restore only adds versions, so that it can be reversed.",
+        ));
+    }
     let url = |page| {
         Url::page(page).with("bucket", bucket).with("prefix", prefix).with("at", at).with("base", plan.to)
     };
@@ -54,7 +60,7 @@ pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
     let content = html! {
         (view::breadcrumbs(bucket, prefix, Some(at)))
         (view::heading(
-            html! { "Restore to " (time_text(at)) },
+            html! { "Restore to " @if SnapshotName::parse(at).is_ok() { "the snapshot " (at) } @else { (time_text(at)) } },
             "Nothing has changed yet. A restore only adds versions, so you can reverse it.",
             actions,
         ))

@@ -57,7 +57,10 @@ async fn of_bucket(cx: &Context<'_>, bucket: &str) -> Result<Page> {
             p.notice.warning { "Older versions are still being counted, so these figures will grow." }
         }
         @if let Some(quota) = usage.quota {
-            p.notice { (bytes(usage.total.bytes)) " of the quota of " (bytes(quota)) " is used." }
+            p.notice { (bytes(usage.charged_bytes())) " of the quota of " (bytes(quota)) " is used." }
+        }
+        @if let Some(kept) = usage.snapshots {
+            p.notice { "Snapshots keep " (bytes(kept.bytes)) " of removed versions, in addition to the figures below." }
         }
         (breakdown("Folder", rows))
         div.grid {

@@ -6,7 +6,7 @@ use crate::security::header_text;
 use crate::url::Url;
 use bytes::Bytes;
 use esker_client::{Cursor, ListKind, Listing};
-use esker_s3::request::view::AT;
+use esker_s3::request::view::{AT, SEPARATOR};
 use hyper::http::{HeaderMap, Method, StatusCode};
 
 /// Entries on one page of a list.
@@ -53,13 +53,25 @@ impl Store {
 
     /// Makes a version current again by copying it onto its key.
     pub(crate) async fn restore(&self, bucket: &str, key: &str, version: &str) -> Result<()> {
-        if self.versioning(bucket).await == super::Versioning::Suspended {
+        self.restore_from(bucket, key, version, None).await
+    }
+
+    /// The same through the view at a moment, which also has the versions that only snapshots keep.
+    pub(crate) async fn restore_from(
+        &self,
+        bucket: &str,
+        key: &str,
+        version: &str,
+        at: Option<&str>,
+    ) -> Result<()> {
+        if matches!(self.versioning(bucket).await, super::Versioning::Suspended | super::Versioning::Off) {
             return Err(Failure::invalid(
                 "Turn versioning on first: restoring could now replace the current version for good.",
             ));
         }
         let object = Url::s3_object(bucket, key);
-        let source = object.with("versionId", version);
+        let view = at.map_or_else(|| bucket.to_owned(), |at| format!("{bucket}{SEPARATOR}{at}"));
+        let source = Url::s3_object(&view, key).with("versionId", version);
         let stored = self.head(&source, None).await?;
         let mut copy = call::new(Method::PUT, &object).header("x-amz-copy-source", source.as_str());
         for name in NOT_COPIED {

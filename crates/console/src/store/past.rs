@@ -25,7 +25,9 @@ impl Store {
         let mut diff: Diff = self.json(call::get(&url.with_some("to", to).with_some("after", after))).await?;
         for _ in 1..pages {
             let Some(after) = &diff.next else { break };
-            let page: Diff = self.json(call::get(&url.with("to", diff.to).with("after", after))).await?;
+            let page: Diff = self
+                .json(call::get(&url.with_some("to", (!diff.moving).then_some(diff.to)).with("after", after)))
+                .await?;
             diff.differences.extend(page.differences);
             diff.next = page.next;
         }

@@ -127,7 +127,13 @@ pub(crate) fn tabs(tabs: &[(&str, Url)], current: &str) -> Markup {
 }
 
 pub(crate) fn bucket_tabs(bucket: &str, current: &str) -> Markup {
-    let pages = [("Objects", "browse"), ("Restores", "undo"), ("Usage", "usage"), ("Settings", "settings")];
+    let pages = [
+        ("Objects", "browse"),
+        ("Snapshots", "snapshots"),
+        ("Restores", "undo"),
+        ("Usage", "usage"),
+        ("Settings", "settings"),
+    ];
     tabs(&pages.map(|(label, page)| (label, Url::page(page).with("bucket", bucket))), current)
 }
 

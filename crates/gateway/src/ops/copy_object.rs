@@ -29,7 +29,7 @@ use esker_s3::{ErrorCode, S3Error};
 use esker_seal::{EncryptionMode, Place};
 use esker_types::limits::PUT_BYTES_MAX;
 use esker_types::{
-    BucketName, ByteRange, ChecksumAlgorithm, FormatLevel, Timestamp, VersionId, VersioningState,
+    BucketName, ByteRange, ChecksumAlgorithm, FormatLevel, Sequence, Timestamp, VersionId, VersioningState,
 };
 
 /// How often the source is looked at again because somebody replaced it, and with it its data key.
@@ -45,12 +45,12 @@ pub(super) async fn run(cx: OpContext<'_>, mut input: CopyObject) -> Result<Repl
     {
         return Err(S3Error::message(ErrorCode::InvalidRequest, SELF_COPY));
     }
-    Box::pin(cx.core.pin(&mut input.source, &mut input.source_conditions)).await?;
+    let pinned = Box::pin(cx.allowed.pin(&mut input.source, &mut input.source_conditions)).await?;
     input.source = copy_source::literal(cx, input.source).await?;
     input.tags = copy_source::allowed_tags(cx, &input).await?;
     let (written, encryption) = match checksum_wanted(cx, &input).await? {
         Some(algorithm) => stream(cx, &input, Some(algorithm), PUT_BYTES_MAX).await?,
-        None => match share(cx, &input).await? {
+        None => match share(cx, &input, pinned).await? {
             Some(shared) => shared,
             None => stream(cx, &input, None, PUT_BYTES_MAX).await?,
         },
@@ -97,8 +97,12 @@ async fn checksum_wanted(
 }
 
 /// Shares the source's data; `None` if the buckets are of different groups, or the copy is to be encrypted in a way that makes
-/// other data of it.
-async fn share(cx: OpContext<'_>, input: &CopyObject) -> Result<Option<(Written, Shown)>, S3Error> {
+/// other data of it. `pinned` is the sequence that made a source which a view names.
+async fn share(
+    cx: OpContext<'_>,
+    input: &CopyObject,
+    pinned: Option<Sequence>,
+) -> Result<Option<(Written, Shown)>, S3Error> {
     // Most sources can be shared as they are, which applying the command confirms.
     let (route, _) = cx.core.route(&input.bucket).await?;
     let new = cx.new_encryption(route, &input.encryption).await?;
@@ -120,7 +124,7 @@ async fn share(cx: OpContext<'_>, input: &CopyObject) -> Result<Option<(Written,
         if routes.source.group != routes.target.group {
             return Ok(None);
         }
-        let command = share_command(cx, input, &routes, &envelope)?;
+        let command = share_command(cx, input, pinned, &routes, &envelope)?;
         match cx.core.metadata.propose(routes.target.group, command, None).await {
             Ok(done) => return written(done).map(|written| Some((written, envelope.shown))),
             // A source that is overwritten all the time is read at one version instead.
@@ -203,6 +207,7 @@ async fn shared_envelope(
 fn share_command(
     cx: OpContext<'_>,
     input: &CopyObject,
+    source_sequence: Option<Sequence>,
     routes: &Routes,
     envelope: &SharedEnvelope,
 ) -> Result<CommandBody, S3Error> {
@@ -231,6 +236,7 @@ fn share_command(
             ..attachments(cx, routes.target, tags, input.lock, input.acl.as_ref(), input.storage_class)?
         },
         tagging,
+        source_sequence,
     };
     Ok(cx.allowed.guarded(copy.into()))
 }

@@ -3,7 +3,7 @@
 use super::OpContext;
 use esker_index::query::Detail;
 use esker_objects::data::{CopyDigests, Pipeline, VersionReader};
-use esker_objects::find_version::{FoundObject, Wanted};
+use esker_objects::find_version::{Found, FoundObject, Wanted};
 use esker_s3::request::operation::{CopyObject, TaggingDirective};
 use esker_s3::request::{CopySource, CustomerKey, ReadConditions, embedded_version, evaluate_copy_source};
 use esker_s3::tags::{TagSet, Tagged};
@@ -30,7 +30,7 @@ pub(super) async fn find(
     conditions: &ReadConditions,
     detail: Detail,
 ) -> Result<Box<FoundObject>, S3Error> {
-    let object = cx.find(wanted(source, detail)).await?.for_copy(&source.key)?;
+    let object = look_up(cx, source, wanted(source, detail)).await?.for_copy(&source.key)?;
     evaluate_copy_source(conditions, &object.record.etag, object.last_modified, cx.core.now())
         .map_err(S3Error::precondition_failed)?;
     Ok(object)
@@ -67,7 +67,7 @@ pub(super) async fn tags(
     }
     let CopySource { bucket, key, .. } = source;
     let wanted = Wanted { bucket, key, version: Some(object.version.clone()), detail: Detail::Attachments };
-    TagSet::new(cx.find(wanted).await?.for_copy(key)?.tags, Tagged::Object)
+    TagSet::new(look_up(cx, source, wanted).await?.for_copy(key)?.tags, Tagged::Object)
 }
 
 /// The error for conditions that did not hold when a copy was ordered. Which of them failed follows from the source
@@ -95,6 +95,15 @@ pub(super) async fn read(
     let key = cx.core.object_key(object, key)?;
     let reader = cx.core.read(object, key.as_ref(), range).await?;
     Ok(cx.core.pipeline(reader, CopyDigests::new(algorithm)))
+}
+
+/// Looks in the source's view, if it has one.
+async fn look_up(cx: OpContext<'_>, source: &CopySource, wanted: Wanted<'_>) -> Result<Found, S3Error> {
+    let at = match source.at {
+        Some(moment) => Some(Box::pin(cx.allowed.view(&source.bucket, moment)).await?),
+        None => None,
+    };
+    OpContext { at, ..cx }.find(wanted).await
 }
 
 fn wanted(source: &CopySource, detail: Detail) -> Wanted<'_> {

@@ -40,7 +40,7 @@ async fn of_entry(cx: OpContext<'_>, listed: &PastEntry, naming: Naming) -> Resu
     let Some(object) = record.object().filter(|_| !needs_key && listed.removed.is_none()) else {
         return Ok(None);
     };
-    let readable = cx.allowed.readable(&listed.entry, naming, cx.at).await?;
+    let readable = cx.allowed.readable(&listed.entry, naming, cx.at.map(|at| at.sequence)).await?;
     let headers = readable.headers.then(|| ObjectHeaders::from_pairs(object.headers.iter().cloned()));
     Ok(Some(Box::new(EntryDetails { headers, tags: TagSet::new(readable.tags, Tagged::Object)? })))
 }

@@ -10,7 +10,7 @@ use esker_index::query::{
 };
 use esker_index::records::VersionBody;
 use esker_objects::find_version::Naming;
-use esker_objects::view::Listing;
+use esker_objects::view::{At, Listing};
 use esker_s3::S3Error;
 use esker_s3::request::operation::{ListObjectVersions, VersionsMarker};
 use esker_s3::xml::results::{ListVersionsResult, Owner, VersionEntry, VersionKind};
@@ -46,9 +46,13 @@ async fn run_at(
     cx: OpContext<'_>,
     request: &ListObjectVersions,
     filter: KeyFilter,
-    at: Sequence,
+    at: At,
 ) -> Result<Reply, S3Error> {
     let after = match &request.marker {
+        // A snapshot has one version of each key.
+        Some(marker) if at.is_snapshot => {
+            Some(PastMarker { key: marker.key.clone(), version: None, is_inside: false })
+        }
         Some(marker) => Some(past_marker(cx, &request.bucket, marker).await?),
         None => None,
     };

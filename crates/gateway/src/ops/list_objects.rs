@@ -5,8 +5,9 @@ use super::list_details::{self, Details};
 use crate::reply::{Reply, xml};
 use esker_index::query::{CurrentPage, KeyFilter, ListCurrent, Listed, PastEntry, PastMarker, PastPage};
 use esker_objects::find_version::Naming;
-use esker_objects::view::Listing;
+use esker_objects::view::{Listing, no_such_snapshot};
 use esker_s3::S3Error;
+use esker_s3::request::list::snapshot_of_token;
 use esker_s3::request::operation::{ListObjects, ListObjectsV2, OwnerField};
 use esker_s3::xml::results::{
     ChecksumKind, ListObjectsResult, ListObjectsV2Result, ObjectEntry, Owner, ReportedClass,
@@ -30,6 +31,11 @@ pub(super) async fn v2(cx: OpContext<'_>, request: &ListObjectsV2) -> Result<Rep
     let ListObjectsV2 { bucket, prefix, delimiter, max_keys, .. } = request;
     let filter = KeyFilter { prefix: prefix.clone(), delimiter: delimiter.clone() };
     let after = request.resume_after().map(str::to_owned);
+    let begun = request.continuation.as_ref().and_then(|continuation| snapshot_of_token(&continuation.token));
+    // The name has passed to another snapshot since the first page.
+    if begun.is_some_and(|begun| cx.at.is_some_and(|at| at.sequence != begun)) {
+        return Err(no_such_snapshot(bucket, None));
+    }
     let page = page(cx, bucket, filter, after, *max_keys).await?;
     let details = list_details::of_page(cx, &page.entries, request.metadata, Naming::AsCurrent).await?;
     let owner = cx.owner()?;
@@ -39,6 +45,7 @@ pub(super) async fn v2(cx: OpContext<'_>, request: &ListObjectsV2) -> Result<Rep
         next: page.next.clone(),
         common_prefixes: page.common_prefixes.clone(),
         contents: contents(cx, page, shown, details),
+        snapshot: cx.at.filter(|at| at.is_snapshot).map(|at| at.sequence),
     };
     Ok(xml(result.to_xml()))
 }

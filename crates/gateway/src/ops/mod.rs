@@ -27,6 +27,7 @@ mod object_lock;
 mod object_tagging;
 mod post_object;
 mod put_object;
+mod snapshots;
 mod undo;
 mod versioning;
 
@@ -42,11 +43,11 @@ use esker_index::records::VersionRecord;
 use esker_objects::authorize::{Allowed, Scheme};
 use esker_objects::bucket_access::BucketAccess;
 use esker_objects::find_version::{Found, Wanted};
+use esker_objects::view::At;
 use esker_s3::body::BodyPlan;
 use esker_s3::request::Operation;
 use esker_s3::xml::results::Owner;
 use esker_s3::{ErrorCode, S3Error};
-use esker_types::Sequence;
 use std::sync::Arc;
 
 /// What every operation is given beside its input.
@@ -56,8 +57,8 @@ pub(crate) struct OpContext<'a> {
     pub(crate) core: &'a Arc<Core>,
     /// What the request is allowed.
     pub(crate) allowed: &'a Allowed<'a>,
-    /// The sequence as of which the request's bucket is read; none: now.
-    pub(crate) at: Option<Sequence>,
+    /// The moment as of which the request's bucket is read; none: now.
+    pub(crate) at: Option<At>,
 }
 
 impl OpContext<'_> {
@@ -187,6 +188,7 @@ pub(crate) async fn run(
         Operation::UndoBucket(input) => Box::pin(undo::undo(cx, &input)).await,
         Operation::ListChanges(input) => Box::pin(feed::changes(cx, &input, admission)).await,
         Operation::FeedReaders(input) => Box::pin(feed::readers::run(cx, &input)).await,
+        Operation::BucketSnapshots(input) => Box::pin(snapshots::run(cx, &input)).await,
         Operation::ListenBucketNotification(input) => Box::pin(feed::watch::run(cx, input, admission)).await,
     }
 }

@@ -104,8 +104,11 @@ impl S3Service {
         let (headers, knowledge) = (effective_headers(&head)?, sender.knowledge);
         arrival.refuse_key_in_clear(&headers)?;
         let allowed = match sender.authorize(&request, &headers).await {
-            // What is presumed allows only what is seen to be right, and denies nothing.
-            Err(error) if knowledge == Knowledge::Presumed && error.code == ErrorCode::AccessDenied => {
+            // What is presumed allows only what is seen to be right, and denies nothing. A fork may be complete by now.
+            Err(error)
+                if knowledge == Knowledge::Presumed
+                    && matches!(error.code, ErrorCode::AccessDenied | ErrorCode::InvalidBucketState) =>
+            {
                 let current = Arrival { knowledge: Knowledge::Current, ..arrival };
                 current.sender(signed.as_ref()).authorize(&request, &headers).await?
             }
@@ -143,7 +146,7 @@ impl S3Service {
         let at = match request.operation.facts().bucket.zip(request.at) {
             None => None,
             // In a box, since every request would be larger for it.
-            Some((bucket, moment)) => match Box::pin(self.core.moment(bucket, moment)).await {
+            Some((bucket, moment)) => match Box::pin(allowed.view(bucket, moment)).await {
                 Ok(at) => Some(at),
                 Err(error) => return Some(Err(error)),
             },
@@ -160,7 +163,7 @@ impl S3Service {
             return None;
         }
         Some(run.map_err(|error| allowed.told(error)).map(|mut reply| {
-            if let Some(at) = at {
+            if let Some(at) = at.map(|at| at.sequence) {
                 reply = reply.with(HeaderName::from_static(AT), at.0.to_string());
                 if allowed.bucket().is_ok_and(|bucket| bucket.has_imported_past(at)) {
                     reply = reply.with(HeaderName::from_static(PAST), "imported");

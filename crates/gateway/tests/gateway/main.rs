@@ -38,6 +38,7 @@ mod replicas;
 mod root_keys;
 mod routes;
 mod slow;
+mod snapshots;
 mod sqs;
 mod storage_classes;
 mod tags;

@@ -6,8 +6,9 @@ use super::support::client::RequestBuilder;
 use super::support::people::{account, call, put_policy, user};
 use super::support::{Keys, Reply, World};
 use esker_s3::request::operation::{
-    AccountBlock, BatchCall, BatchJobs, BlockAction, ConfigurationOperation as Op, FeedReaders, LockAction,
-    ObjectLock, ReaderAction, ResourceTags, TagsChange, UndoAction, UndoJobs,
+    AccountBlock, BatchCall, BatchJobs, BlockAction, BucketSnapshots, ConfigurationOperation as Op,
+    FeedReaders, LockAction, ObjectLock, ReaderAction, ResourceTags, SnapshotAction as Snap, TagsChange,
+    UndoAction, UndoJobs,
 };
 use esker_s3::request::{Caller, Hosting, Operation, Request, RequestHead};
 use hyper::http::{HeaderMap, HeaderName, HeaderValue, Method, Uri};
@@ -115,6 +116,21 @@ operations! {
     Operation::ListChanges(_) => "GET /bucket?esker-changes=" Nobody,
     Operation::FeedReaders(FeedReaders { action: ReaderAction::List, .. }) => "GET /bucket?esker-readers=" Nobody,
     Operation::FeedReaders(_) => "POST /bucket?action=lease&esker-readers=" Nobody,
+    Operation::BucketSnapshots(BucketSnapshots { action: Snap::List(_), .. }) => "GET /bucket?esker-snapshots=" Nobody,
+    Operation::BucketSnapshots(BucketSnapshots { action: Snap::Measure(..), .. }) =>
+        "GET /bucket?action=measure&esker-snapshots=&name=s" Nobody,
+    Operation::BucketSnapshots(BucketSnapshots { action: Snap::Take { .. }, .. }) =>
+        "POST /bucket?action=take&esker-snapshots=&name=s" Nobody,
+    Operation::BucketSnapshots(BucketSnapshots { action: Snap::Lock(..), .. }) =>
+        "POST /bucket?action=lock&esker-snapshots=&lock=1&name=t" Nobody,
+    Operation::BucketSnapshots(BucketSnapshots { action: Snap::Drop(_), .. }) =>
+        "POST /bucket?action=drop&esker-snapshots=&name=s" Nobody,
+    Operation::BucketSnapshots(BucketSnapshots { action: Snap::Erase(_), .. }) =>
+        "POST /bucket?action=erase&esker-snapshots=&key=key" Nobody,
+    Operation::BucketSnapshots(BucketSnapshots { action: Snap::Schedule { .. }, .. }) =>
+        "POST /bucket?action=schedule&count=1&esker-snapshots=&every=60&name=s" Nobody,
+    Operation::BucketSnapshots(BucketSnapshots { action: Snap::Unschedule(_), .. }) =>
+        "POST /bucket?action=unschedule&esker-snapshots=&name=s" Nobody,
     Operation::ListenBucketNotification(_) => "GET /bucket?events=s3%3AObjectCreated%3A%2A" Nobody,
     Operation::AbortMultipartUpload(_) => "DELETE /bucket/key?uploadId=UPLOAD" Initiator,
 }

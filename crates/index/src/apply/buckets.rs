@@ -1,8 +1,8 @@
 //! Bucket commands: the directory of names (group 0) and the incarnations that order versions.
 
 use super::{
-    Applied, Context, MfaCode, account_quota, accounts, changes, data, deliveries, done, locks, or_refuse,
-    past, refuse, uploads,
+    Applied, Context, MfaCode, account_quota, accounts, changes, data, deliveries, done, forks, kept, locks,
+    or_refuse, past, refuse, uploads,
 };
 use crate::change::{Change, Configuration};
 use crate::command::{
@@ -13,7 +13,7 @@ use crate::live::Tree;
 use crate::outcome::{Done, Refusal, Step};
 use crate::records::{
     BucketPhase, BucketRecord, BucketUsage, DirectoryEntry, DirectoryState, FeedPhase, InitialSettings,
-    Origin, OriginRecord, SettingKind, SettingRecord,
+    Origin, OriginRecord, SettingKind, SettingRecord, SnapshotSummary,
 };
 use crate::rows::{Rows, RowsError};
 use crate::store::{load, rows_under};
@@ -81,6 +81,7 @@ pub(crate) fn open<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &Ope
             mfa_delete: None,
             boundary: None,
             feed: FeedPhase::Never,
+            snapshots: SnapshotSummary::default(),
         };
         if let Some(origin) = origin {
             context.save(keys::origin(*bucket), &OriginRecord { origin, boundary: None });
@@ -106,17 +107,30 @@ pub(crate) fn activate<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: 
 }
 
 pub(crate) fn seal<R: Rows + ?Sized>(context: &mut Context<'_, R>, bucket: BucketId) -> Applied {
-    let Some(mut record) = context.bucket_for_upkeep(bucket)? else { refuse!(Refusal::NoSuchBucket) };
+    let Some(record) = context.bucket_for_upkeep(bucket)? else { refuse!(Refusal::NoSuchBucket) };
     if context.phase == BucketPhase::Filling && record.phase != BucketPhase::Filling {
         refuse!(Refusal::BucketNotFilling);
     }
     if record.versions > 0 {
         refuse!(Refusal::BucketNotEmpty);
     }
-    // Its unfinished uploads go with it.
-    account_quota::add(context, &record.owner, record.usage.total.bytes().wrapping_neg())?;
-    changes::commit(context, bucket, &mut record, Change::Deleted);
+    if record.snapshots.pins > 0 {
+        refuse!(Refusal::BucketHasSnapshots);
+    }
+    seal_unchecked(context, bucket, record)?;
     done()
+}
+
+/// Deletes a bucket with whatever it still has: unfinished uploads, kept versions, and a fork's versions.
+pub(super) fn seal_unchecked<R: Rows + ?Sized>(
+    context: &mut Context<'_, R>,
+    bucket: BucketId,
+    mut record: BucketRecord,
+) -> Result<(), RowsError> {
+    forks::release_source(context, (bucket, &record))?;
+    account_quota::add(context, &record.owner, record.charged_bytes().wrapping_neg())?;
+    changes::commit(context, bucket, &mut record, Change::Deleted);
+    Ok(())
 }
 
 pub(crate) fn remove<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &RemoveBucket) -> Applied {
@@ -135,6 +149,14 @@ pub(crate) fn purge<R: Rows + ?Sized>(context: &mut Context<'_, R>, bucket: Buck
     let last = match load::<BucketRecord, _>(context.rows, &keys::bucket(bucket))? {
         None => return Ok(Ok(Done::Step(Step::Finished))),
         Some(record) if record.phase != BucketPhase::Sealed => refuse!(Refusal::Malformed),
+        Some(mut record) if record.versions > 0 => {
+            forks::purge_some(context, bucket, &mut record)?;
+            return Ok(Ok(Done::Step(Step::More)));
+        }
+        Some(mut record) if record.snapshots.has_backlog() => {
+            kept::release_some(context, bucket, &mut record)?;
+            return Ok(Ok(Done::Step(Step::More)));
+        }
         Some(record) => record.sequence,
     };
     if let Some((row, _)) = rows_under(context.rows, &keys::bucket_uploads(bucket), 1)?.pop() {
@@ -180,6 +202,9 @@ pub(crate) fn put_versioning<R: Rows + ?Sized>(
     let is_on = |mfa_delete| mfa_delete == Some(MfaDelete::Enabled);
     if (is_on(record.mfa_delete) || is_on(mfa_delete)) && context.mfa_code == MfaCode::Missing {
         refuse!(Refusal::NeedsMfaCode);
+    }
+    if is_on(mfa_delete) {
+        or_refuse!(forks::check_lasting(context, (bucket, &record))?);
     }
     let rules = keys::bucket_setting(bucket, SettingKind::LIFECYCLE);
     if is_on(mfa_delete) && context.rows.get(&rules)?.is_some() {

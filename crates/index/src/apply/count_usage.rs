@@ -7,11 +7,10 @@ use crate::keys;
 use crate::outcome::{Done, Refusal, Step};
 use crate::records::{Amount, Record as _, Usage, VersionRecord};
 use crate::rows::{ReadRows, Rows, RowsError};
-use crate::store::newest;
+use crate::store::{self, newest};
 use bytes::Bytes;
 use esker_types::BucketId;
 use std::collections::BTreeMap;
-use std::ops::ControlFlow;
 
 /// How many versions one step counts.
 const VERSIONS_PER_STEP: usize = 500;
@@ -48,14 +47,7 @@ fn rows_from<R: ReadRows + ?Sized>(
     from: &[u8],
     most: usize,
 ) -> Result<(Vec<(Vec<u8>, Bytes)>, Option<Vec<u8>>), RowsError> {
-    let (start, end) = (from.max(prefix), keys::prefix_end(prefix));
-    let mut found = Vec::new();
-    if start < end.as_slice() {
-        rows.scan(start, &end, &mut |row, value| {
-            found.push((row.to_vec(), value.clone()));
-            if found.len() < most { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
-        })?;
-    }
+    let found = store::rows_from(rows, prefix, from, most)?;
     let next = found.get(most - 1).map(|(last, _)| [last.as_slice(), &[0]].concat());
     Ok((found, next))
 }

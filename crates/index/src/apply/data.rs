@@ -5,11 +5,13 @@
 //! deleted everywhere. So data can't be committed twice, nor after it was given up or condemned. Only the row of staged data
 //! changes in between: to held, by the upload's last command or by giving it up.
 
-use super::{Applied, Context, losses, refuse, stripes};
+use super::{Applied, Context, encryption, losses, refuse, stripes};
 use crate::command::{Command, CommandBody, ReclaimStep};
 use crate::keys;
 use crate::outcome::{Done, Refusal, Step};
-use crate::records::{DataRecord, GarbageItem, GarbageRecord, ManifestBody, ManifestRecord, Record};
+use crate::records::{
+    DataRecord, GarbageItem, GarbageRecord, ManifestBody, ManifestRecord, Record, VersionRecord,
+};
 use crate::rows::{ReadRows, Rows, RowsError};
 use crate::store::{load, manifest_of};
 use esker_types::{DataId, ManifestId};
@@ -48,6 +50,15 @@ pub(super) fn retain<R: Rows + ?Sized>(
     let count = references(context.rows, manifest)?;
     set_references(context.rows, manifest, count + 1);
     Ok(())
+}
+
+/// Gives up all that a version holds: its envelope's key, and its manifest.
+pub(super) fn release_version<R: Rows + ?Sized>(
+    context: &mut Context<'_, R>,
+    version: &VersionRecord,
+) -> Result<(), RowsError> {
+    encryption::uncount(context, version.envelope())?;
+    version.object().and_then(|object| object.manifest).map_or(Ok(()), |manifest| release(context, manifest))
 }
 
 /// One version less uses the manifest; without any, its data is garbage.

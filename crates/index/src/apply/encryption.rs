@@ -5,9 +5,9 @@ use crate::change::{Attribute, Change, Version};
 use crate::command::{CommandBody, EncryptVersion, EnvelopeHolder, NewData, NewEnvelope, Rewrap, Target};
 use crate::keys;
 use crate::outcome::Refusal;
-use crate::records::{EnvelopeCount, ManifestRecord, UploadRecord, VersionBody, VersionRecord};
+use crate::records::{EnvelopeCount, KeptRecord, ManifestRecord, UploadRecord, VersionBody, VersionRecord};
 use crate::rows::{Rows, RowsError};
-use crate::store::load;
+use crate::store::{load, stored};
 use esker_seal::{EncryptionMode, Envelope, sealed_length};
 use esker_types::Sequence;
 
@@ -54,8 +54,7 @@ pub(crate) fn rewrap<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &R
         let (bucket, key) = (new.target.bucket, new.target.key.as_bytes());
         match new.holder {
             EnvelopeHolder::Version(sequence) => {
-                let row = keys::version(bucket, key, sequence);
-                if let Some(mut version) = load::<VersionRecord, _>(context.rows, &row)?
+                if let Some(mut version) = find(context, &new.target, sequence)?
                     && let VersionBody::Object(object) = &mut version.body
                     && let Some(envelope) = &mut object.envelope
                     && replace(context, envelope, new)?
@@ -77,6 +76,18 @@ pub(crate) fn rewrap<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &R
     done()
 }
 
+/// A version that is present or kept, unless it belongs to a deleted bucket that has yet to be purged.
+fn find<R: Rows + ?Sized>(
+    context: &Context<'_, R>,
+    Target { bucket, key }: &Target,
+    sequence: Sequence,
+) -> Result<Option<VersionRecord>, RowsError> {
+    if context.bucket_for_upkeep(*bucket)?.is_none() {
+        return Ok(None);
+    }
+    Ok(stored(context.rows, *bucket, key, sequence)?.map(|stored| stored.record))
+}
+
 /// Saves a version that has a new envelope.
 fn save<R: Rows + ?Sized>(
     context: &mut Context<'_, R>,
@@ -86,6 +97,13 @@ fn save<R: Rows + ?Sized>(
 ) -> Result<(), RowsError> {
     let missing = || RowsError::corrupt(&keys::bucket(*id), "a version has no open bucket");
     let mut bucket = context.bucket_for_upkeep(*id)?.ok_or_else(missing)?;
+    let row = keys::kept(*id, key.as_bytes(), sequence);
+    if bucket.snapshots.kept.count > 0
+        && let Some(kept) = load::<KeptRecord, _>(context.rows, &row)?
+    {
+        context.save(row, &KeptRecord { version: record.clone(), ..kept });
+        return Ok(());
+    }
     let change = Change::Updated(Version { key, sequence, record }, Attribute::Encryption);
     changes::commit(context, *id, &mut bucket, change);
     Ok(())
@@ -117,10 +135,7 @@ pub(crate) fn encrypt_version<R: Rows + ?Sized>(
     if !is_well_formed(command) {
         refuse!(Refusal::Malformed);
     }
-    let row = keys::version(target.bucket, target.key.as_bytes(), *sequence);
-    let Some(mut version) = load::<VersionRecord, _>(context.rows, &row)? else {
-        refuse!(Refusal::NoSuchVersion)
-    };
+    let Some(mut version) = find(context, target, *sequence)? else { refuse!(Refusal::NoSuchVersion) };
     let is_imported =
         context.bucket_for_upkeep(target.bucket)?.is_some_and(|bucket| bucket.is_imported_at(*sequence));
     let object = match &mut version.body {

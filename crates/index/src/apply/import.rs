@@ -2,7 +2,8 @@
 
 use super::removal::Removal;
 use super::{
-    Applied, Context, attachments, changes, data, done, objects, or_refuse, past, refuse, uploads, versions,
+    Applied, Context, attachments, changes, data, done, forks, objects, or_refuse, past, refuse, uploads,
+    versions,
 };
 use crate::change::{Change, Configuration};
 use crate::command::{
@@ -25,7 +26,7 @@ const DATE_MAX: u64 = SEQUENCE_MAX / 2;
 type Checked<T> = Result<Result<T, Refusal>, RowsError>;
 
 /// The bucket, if it is filling and the command is an import's.
-fn filling<R: Rows + ?Sized>(context: &Context<'_, R>, id: BucketId) -> Checked<BucketRecord> {
+pub(super) fn filling<R: Rows + ?Sized>(context: &Context<'_, R>, id: BucketId) -> Checked<BucketRecord> {
     let bucket = or_refuse!(context.bucket(id)?);
     Ok(if bucket.phase == BucketPhase::Filling { Ok(bucket) } else { Err(Refusal::BucketNotFilling) })
 }
@@ -162,6 +163,7 @@ pub(crate) fn finish<R: Rows + ?Sized>(context: &mut Context<'_, R>, id: BucketI
     context.save(row, &OriginRecord { boundary: Some(boundary), ..origin });
     changes::commit(context, id, &mut bucket, Change::Filled(boundary));
     past::begin_imported(context, id, &bucket)?;
+    forks::release_source(context, (id, &bucket))?;
     // Old dates would make versions due at once (import 7).
     if context.rows.get(&keys::bucket_setting(id, SettingKind::LIFECYCLE))?.is_some() {
         let paused = HistoryRecord { is_lifecycle_paused: true, ..history(context.rows, id)? };

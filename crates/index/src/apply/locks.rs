@@ -3,7 +3,7 @@
 //! The group's logical time decides what has ended, so that one wrong clock can't end a lock early.
 
 use super::attachments::{Found, find, save};
-use super::{Applied, Context, changes, done, feed, or_refuse, refuse};
+use super::{Applied, Context, changes, done, feed, forks, or_refuse, refuse};
 use crate::change::{Attribute, Change, Configuration};
 use crate::command::{Governance, PutBucketLock, PutLegalHold, PutRetention, Target};
 use crate::outcome::Refusal;
@@ -41,6 +41,7 @@ pub(crate) fn put_bucket_lock<R: Rows + ?Sized>(
     if record.versioning != VersioningState::Enabled {
         refuse!(Refusal::InvalidBucketState);
     }
+    or_refuse!(forks::check_lasting(context, (bucket, &record))?);
     if record.lock != Some(lock) {
         feed::order(context, bucket, &mut record);
         changes::commit(context, bucket, &mut record, Change::Configured(Configuration::Lock(lock)));

@@ -10,7 +10,7 @@ use crate::command::{
 use crate::outcome::{Done, Marker, Refusal, SourceCondition, Written};
 use crate::records::{Encryption, ManifestBody, ManifestRecord, ObjectRecord, VersionBody, VersionRecord};
 use crate::rows::{ReadRows, Rows, RowsError};
-use crate::store::{newest, open_bucket, tags_of, version};
+use crate::store::{newest, open_bucket, stored, tags_of, version};
 use esker_types::{
     ETagCondition, Extent, FormatLevel, ManifestId, Sequence, VersionId, VersioningState, WriteCondition,
 };
@@ -82,7 +82,7 @@ pub(crate) fn put<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &PutO
     or_refuse!(attachments::check(&bucket, attachments));
     or_refuse!(check_condition(context.rows, target, condition)?);
     let permission = or_refuse!(Addition::to(context, &bucket, target)?);
-    or_refuse!(usage::check_quota(context, &bucket, object.size, permission.replaced_bytes())?);
+    or_refuse!(usage::check_quota(context, &bucket, object.size, permission.replaced_bytes(&bucket))?);
     let (length, encryption) = (command.stored_length(), attachments.encryption.as_deref());
     let manifest = or_refuse!(new_manifest(context, &object.data, length, encryption)?);
     let manifest = manifest.map(|(id, record)| {
@@ -128,9 +128,14 @@ pub(crate) fn copy<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &Cop
     };
     or_refuse!(attachments::check(&bucket, &command.attachments));
     let source_key = source.key.as_bytes();
-    let found = match named {
-        None => newest(context.rows, source.bucket, source_key)?,
-        Some(id) => version(context.rows, (source.bucket, &source_bucket), source_key, id)?,
+    let mut source_tags = None;
+    let found = match (command.source_sequence, named) {
+        (Some(made), _) => stored(context.rows, source.bucket, &source.key, made)?.map(|stored| {
+            source_tags = Some(stored.tags);
+            (made, stored.record)
+        }),
+        (None, None) => newest(context.rows, source.bucket, source_key)?,
+        (None, Some(id)) => version(context.rows, (source.bucket, &source_bucket), source_key, id)?,
     };
     let (sequence, found, object) = match (found, named) {
         (None, None) => refuse!(Refusal::NoSuchKey),
@@ -153,10 +158,13 @@ pub(crate) fn copy<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &Cop
     }
     or_refuse!(check_condition(context.rows, target, condition)?);
     let permission = or_refuse!(Addition::to(context, &bucket, target)?);
-    or_refuse!(usage::check_quota(context, &bucket, object.size, permission.replaced_bytes())?);
+    or_refuse!(usage::check_quota(context, &bucket, object.size, permission.replaced_bytes(&bucket))?);
     let mut attachments = command.attachments.clone();
     if command.tagging == TaggingDirective::Copy {
-        attachments.tags = tags_of(context.rows, source.bucket, &source.key, sequence, &found)?;
+        attachments.tags = match source_tags {
+            Some(tags) => tags,
+            None => tags_of(context.rows, source.bucket, &source.key, sequence, &found)?,
+        };
     }
     // Before the version is added: adding may remove the very version that is copied, and must not take its data.
     if let Some(manifest) = object.manifest {

@@ -109,10 +109,11 @@ impl Addition {
         Ok(removal.map(|removal| Addition(Some(removal))))
     }
 
-    /// The bytes of the version that will be replaced.
-    pub(super) fn replaced_bytes(&self) -> u64 {
-        let replaced = self.0.as_ref().and_then(|removal| removal.version().1.object());
-        replaced.map_or(0, |object| object.size)
+    /// The bytes that replacing a version will free. One that is kept for a snapshot frees none (snapshots 11).
+    pub(super) fn replaced_bytes(&self, bucket: &BucketRecord) -> u64 {
+        let replaced =
+            self.0.as_ref().map(Removal::version).filter(|(made, _)| !bucket.snapshots.keeps(*made));
+        replaced.and_then(|(_, record)| record.object()).map_or(0, |object| object.size)
     }
 
     pub(super) fn into_replaced(self) -> Option<Removal> {

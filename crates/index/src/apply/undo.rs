@@ -4,11 +4,10 @@ use super::removal::Addition;
 use super::versions::{self, NewVersion};
 use super::{Applied, Context, attachments, data, or_refuse, refuse};
 use crate::command::{CommandBody, Target, UndoKeys, UndoneKey};
-use crate::keys;
 use crate::outcome::{Done, Refusal};
-use crate::records::{Attachments, BucketRecord, ObjectRecord, UndoEffect, VersionBody, VersionRecord};
+use crate::records::{Attachments, BucketRecord, ObjectRecord, UndoEffect, VersionBody};
 use crate::rows::{Rows, RowsError};
-use crate::store::{load, newest, tags_of};
+use crate::store::{Stored, newest, stored};
 use esker_types::{Sequence, VersioningState};
 
 pub(crate) fn apply<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &UndoKeys) -> Applied {
@@ -70,10 +69,11 @@ fn new_body<R: Rows + ?Sized>(
         let is_object = current.is_some_and(|(_, record)| record.object().is_some());
         return Ok(is_object.then_some((VersionBody::DeleteMarker, Vec::new())).ok_or(UndoEffect::Changed));
     };
-    let row = keys::version(target.bucket, target.key.as_bytes(), sequence);
-    let Some(record) = load::<VersionRecord, _>(context.rows, &row)? else { refuse!(UndoEffect::Gone) };
+    let Some(Stored { record, tags, .. }) = stored(context.rows, target.bucket, &target.key, sequence)?
+    else {
+        refuse!(UndoEffect::Gone)
+    };
     let Some(object) = record.object().cloned() else { refuse!(UndoEffect::Gone) };
-    let tags = tags_of(context.rows, target.bucket, &target.key, sequence, &record)?;
     if let Some(manifest) = object.manifest {
         data::retain(context, manifest)?;
     }

@@ -210,7 +210,7 @@ pub(crate) fn held_versions<R: ReadRows + ?Sized>(
     let mut held = Vec::new();
     if key.as_str().starts_with(&spec.prefix) {
         for moment in [spec.goal.moment(), Moment::Sequence(spec.base)] {
-            held.extend(past::last_kept(rows, bucket, key.as_bytes(), moment)?);
+            held.extend(past::last_present(rows, bucket, key.as_bytes(), moment)?);
         }
     }
     held.dedup_by_key(|(made, _)| *made);

@@ -153,7 +153,7 @@ pub(super) fn check_quota<R: Rows + ?Sized>(
     let exceeds = |held: u64, quota: Option<u64>| {
         quota.is_some_and(|quota| held.checked_add(added - freed).is_none_or(|after| after > quota))
     };
-    if bucket.usage.counted_below.is_none() && exceeds(bucket.usage.total.bytes(), bucket.usage.quota) {
+    if bucket.usage.counted_below.is_none() && exceeds(bucket.charged_bytes(), bucket.usage.quota) {
         refuse!(Refusal::QuotaExceeded);
     }
     if account_quota::find(context, &bucket.owner)?

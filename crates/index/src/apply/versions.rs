@@ -3,7 +3,7 @@
 
 use super::removal::{Addition, Removal};
 use super::usage::{self, Rank};
-use super::{Context, attachments, changes, data, encryption, past};
+use super::{Context, attachments, changes, data, encryption, kept, past};
 use crate::change::{Change, Version};
 use crate::command::Target;
 use crate::keys;
@@ -188,7 +188,7 @@ pub(super) fn remove<R: Rows + ?Sized>(
     Ok(())
 }
 
-/// Removes a version's rows and its hold on its data. Returns what it was.
+/// Removes a version's rows, and its hold on its data unless a snapshot may show it. Returns what it was.
 fn take_row<R: Rows + ?Sized>(
     context: &mut Context<'_, R>,
     bucket: &mut BucketRecord,
@@ -196,6 +196,10 @@ fn take_row<R: Rows + ?Sized>(
     permission: Removal,
 ) -> Result<Placed, RowsError> {
     let key = target.key.as_bytes();
+    let is_kept = bucket.snapshots.keeps(permission.version().0);
+    if is_kept {
+        kept::keep(context, bucket, target, permission.version())?;
+    }
     let (sequence, record) = permission.into_version();
     let version = Version { key: &target.key, sequence, record: &record };
     changes::commit(context, target.bucket, bucket, Change::Removed(version));
@@ -209,9 +213,8 @@ fn take_row<R: Rows + ?Sized>(
         .versions
         .checked_sub(1)
         .ok_or_else(|| RowsError::corrupt(key, "more versions than counted"))?;
-    encryption::uncount(context, record.envelope())?;
-    if let Some(manifest) = record.object().and_then(|object| object.manifest) {
-        data::release(context, manifest)?;
+    if !is_kept {
+        data::release_version(context, &record)?;
     }
     Ok((sequence, record))
 }

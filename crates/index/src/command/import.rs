@@ -4,9 +4,9 @@ use super::family::{Payload, family};
 use super::stripes::{STRIPES, read_stripes_field, with_stripes};
 use super::values::{attachment_fields, read_attachment_field};
 use super::{
-    Attachments, BucketCommand, CommandBody, CopyObject, DeleteObject, Expected, Fields, Guard, NewObject,
-    ObjectCommand, PutAcl, PutLegalHold, PutRetention, PutTags, RemoveVersions, StoredData, Target,
-    UndoCommand, UploadCommand, VersionCommand,
+    Attachments, BucketCommand, CommandBody, CopyObject, DeleteObject, Expected, Fields, ForkCommand, Guard,
+    NewObject, ObjectCommand, PutAcl, PutLegalHold, PutRetention, PutTags, RemoveVersions, StoredData,
+    Target, UndoCommand, UploadCommand, VersionCommand,
 };
 use crate::apply::{Applied, Context, import};
 use crate::codec::{Malformed, Reader, Writer};
@@ -181,6 +181,7 @@ impl CommandBody {
         use UploadCommand::{AbortUpload, CreateUpload, PutPart};
         match self {
             CommandBody::Import(_)
+            | CommandBody::Fork(ForkCommand::StartFork(_) | ForkCommand::ShareVersions(_))
             | CommandBody::Bucket(
                 PutVersioning(_) | PutBucketLock(_) | PutBucketSetting(_) | PutBucketQuota(_) | SealBucket(_),
             )

@@ -13,6 +13,7 @@ mod erasure;
 mod family;
 mod feed;
 mod fields;
+mod forks;
 mod guards;
 mod identities;
 mod import;
@@ -20,6 +21,7 @@ mod jobs;
 mod lifecycle;
 mod objects;
 mod removal;
+mod snapshots;
 mod stripes;
 mod targets;
 mod undo;
@@ -52,6 +54,7 @@ pub use erasure::{PutReport, SetErasure};
 use esker_types::{DataId, FormatLevel, RequestId, Timestamp};
 pub use feed::{ChangeReader, FeedCommand, LeaseFeed, ReaderChange, TrimFeed};
 use fields::{Extensible, Fields};
+pub use forks::{DiscardFork, ForkCommand, ShareVersions, SharedVersion, StartFork};
 pub use guards::{Guard, Guarded, SeenVersion};
 pub use identities::{ChangeIdentities, IdentityCommand};
 pub use import::{FinishFilling, ImportCommand, UploadedObject, VersionContent, WriteVersion};
@@ -59,6 +62,7 @@ pub use jobs::{ChangeJob, JobCommand, JobStep, StartJob, StepEnd};
 pub use lifecycle::{LifecycleCommand, PutLifecycleWalk};
 pub use objects::{CopyObject, DeleteObject, ObjectCommand, PutObject};
 pub use removal::{Expected, ExpireObjects, KeyRemovals, RemoveVersions, VersionRemoval};
+pub use snapshots::{ChangeSnapshots, ReleaseKept, SnapshotChange, SnapshotCommand};
 use std::ops::Range;
 pub use stripes::{
     DiscardStaged, DropStripes, ErasureCommand, NewStripes, SetStripes, StageStripes, StripeChange,
@@ -132,6 +136,10 @@ pub enum CommandBody {
     Delivery(DeliveryCommand),
     /// Targets and queues.
     Target(TargetCommand),
+    /// Snapshots and kept versions.
+    Snapshot(SnapshotCommand),
+    /// Forks.
+    Fork(ForkCommand),
     /// Any other, with guards. See [`CommandBody::with`].
     Guarded(Guarded),
 }
@@ -157,6 +165,8 @@ macro_rules! each_family {
             CommandBody::Feed($command) => $value,
             CommandBody::Delivery($command) => $value,
             CommandBody::Target($command) => $value,
+            CommandBody::Snapshot($command) => $value,
+            CommandBody::Fork($command) => $value,
             CommandBody::Guarded($guarded) => $of_guarded,
         }
     };
@@ -247,6 +257,8 @@ impl CommandBody {
             FeedCommand::read,
             DeliveryCommand::read,
             TargetCommand::read,
+            SnapshotCommand::read,
+            ForkCommand::read,
         ];
         for read in families {
             if let Some(command) = read(r, number)? {

@@ -14,7 +14,7 @@ use crate::codec::{Malformed, Reader, Writer};
 use crate::records::{read_version_id, write_version_id};
 use crate::rows::Rows;
 use esker_seal::{Salt, sealed_length};
-use esker_types::{DataId, ETagCondition, FormatLevel, VersionId, WriteCondition};
+use esker_types::{DataId, ETagCondition, FormatLevel, Sequence, VersionId, WriteCondition};
 
 family! {
     /// Commands about objects.
@@ -142,7 +142,12 @@ pub struct CopyObject {
     pub attachments: Attachments,
     /// Whether that includes the source's tags, and none of those attached.
     pub tagging: TaggingDirective,
+    /// The sequence that made the source, if a view has named it. Then it may be a kept version (snapshots 10). Needs level 5.
+    pub source_sequence: Option<Sequence>,
 }
+
+/// The tag of an optional field of [`CopyObject`].
+const SOURCE_SEQUENCE: u8 = 4;
 
 impl Payload for CopyObject {
     const NUMBER: u8 = 21;
@@ -181,6 +186,7 @@ impl Payload for CopyObject {
             entropy: r.u64()?,
             attachments: Attachments::default(),
             tagging: TaggingDirective::Copy,
+            source_sequence: None,
         })
     }
 
@@ -211,10 +217,14 @@ impl Payload for CopyObject {
 
     fn fields(&self) -> Fields {
         attachment_fields(&self.attachments)
+            .with(SOURCE_SEQUENCE, self.source_sequence, |w, made| _ = w.u64(made.0))
     }
 
     fn read_field(&mut self, tag: u8, r: &mut Reader) -> Result<(), Malformed> {
-        read_attachment_field(&mut self.attachments, tag, r)
+        match tag {
+            SOURCE_SEQUENCE => r.u64().map(|made| self.source_sequence = Some(Sequence(made))),
+            _ => read_attachment_field(&mut self.attachments, tag, r),
+        }
     }
 
     fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 
 /// Each version's envelope is that of its data, and each key's count is the number of envelopes that need it.
 pub(super) fn check<R: ReadRows + ?Sized>(state: &State, rows: &R) -> Result<(), String> {
-    let versions = || state.versions.values().flat_map(BTreeMap::values).flat_map(BTreeMap::values);
+    let versions = || state.stored_versions();
     for object in versions().filter_map(VersionRecord::object).filter(|object| object.size > 0) {
         let Some(manifest) = object.manifest.and_then(|id| state.manifests.get(&id)) else { continue };
         let of_data = manifest.encryption.as_ref().map(|data| data.identity);

@@ -78,7 +78,7 @@ pub(super) fn check_accounts<R: ReadRows + ?Sized>(
         let counted = AccountUsage::decode(value).map_err(|e| e.to_string())?.bytes;
         let open = buckets.values().filter(|bucket| bucket.phase != BucketPhase::Sealed);
         let own = open.filter(|bucket| keys::account_usage(&bucket.owner) == row);
-        let held = own.map(|bucket| bucket.usage.total.bytes()).fold(0, u64::wrapping_add);
+        let held = own.map(BucketRecord::charged_bytes).fold(0, u64::wrapping_add);
         ensure(held == counted, || format!("{held} bytes, but {} says {counted}", row.escape_ascii()))?;
     }
     Ok(())

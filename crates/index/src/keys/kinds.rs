@@ -28,7 +28,7 @@ pub enum Purge {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Keeps {
     Nothing,
-    /// The manifest that its `VersionRecord` names.
+    /// The manifest that its version names.
     Manifest,
     /// The extents of its `ManifestRecord`, unless a garbage entry lists it.
     Extents,
@@ -199,6 +199,10 @@ row_kinds! {
     Upload = [b'U'], Bucket(WithObject), Upload, Reconcile;
     /// Bucket id, upload id, page: `PartPage`.
     Parts = [b'P'], Bucket(WithObject), Parts, Reconcile;
+    /// Bucket id, key, inverted sequence: `KeptRecord` of a removed version that a snapshot may show.
+    Kept = [b'x'], Bucket(WithObject), Manifest, Reconcile;
+    /// Bucket id, the sequence of a removal: the key of its kept row.
+    KeptQueue = [b'o', 0], Bucket(WithObject), Nothing, Reconcile;
 
     // A purge takes these in this order. Replicas of released versions must agree with it, so add kinds only at the end.
     /// Bucket id, upload id: `CompletedRecord`.
@@ -237,9 +241,17 @@ row_kinds! {
     Delivery = [b'n', 3], Bucket(InSteps), Nothing, DropDeliveries;
     /// Bucket id, target id: `DeliveryRules`.
     DeliveryRules = [b'n', 4], Bucket(InSteps), Nothing, DropDeliveries;
+    /// Bucket id, name: `SnapshotRecord`.
+    Snapshot = [b'o', 1], Bucket(InSteps), Nothing, Reconcile;
+    /// Bucket id, sequence, then a snapshot's name, or 0 and a fork's id: marks a sequence that must stay readable.
+    Pin = [b'o', 2], Bucket(InSteps), Nothing, Reconcile;
+    /// Bucket id, name: `ScheduleRecord`.
+    Schedule = [b'o', 3], Bucket(InSteps), Nothing, Reconcile;
 
     /// Bucket id: `FeedRecord` of a bucket that has or had a change feed.
     Feed = [b'n', 2], Bucket(Last), Nothing, CloseFeed;
+    /// Bucket id: `ForkRecord` of a fork.
+    Fork = [b'o', 4], Bucket(Last), Nothing, Reconcile;
     /// Bucket id: `OriginRecord` of an imported bucket.
     Origin = [b'i', 2], Bucket(Last), Nothing, Reconcile;
     /// Bucket id: `PastRecord`.

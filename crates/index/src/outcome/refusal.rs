@@ -219,6 +219,36 @@ pub enum Refusal {
     /// Too many messages of purged and deleted queues are still waiting to be swept.
     #[error("earlier purges are still in progress")]
     PurgesInProgress,
+    /// The bucket has no snapshot with this name.
+    #[error("the snapshot does not exist")]
+    NoSuchSnapshot,
+    /// The bucket has a snapshot with this name.
+    #[error("the snapshot exists already")]
+    SnapshotExists,
+    /// A snapshot's lock forbids it.
+    #[error("the snapshot is locked")]
+    SnapshotLocked,
+    /// An unfinished undo job returns to the snapshot.
+    #[error("the snapshot is in use")]
+    SnapshotInUse,
+    /// The bucket has as many snapshots or schedules as it can have.
+    #[error("the bucket has too many snapshots or schedules")]
+    TooManySnapshots,
+    /// A version that was current at the moment may be gone.
+    #[error("the moment is no longer whole")]
+    MomentNotWhole,
+    /// The bucket has snapshots, or a fork is filling from it.
+    #[error("the bucket has snapshots")]
+    BucketHasSnapshots,
+    /// The bucket has no schedule with this name.
+    #[error("the schedule does not exist")]
+    NoSuchSchedule,
+    /// The schedule exists or has left snapshots, and the sender may not drop snapshots.
+    #[error("the schedule exists already")]
+    ScheduleExists,
+    /// The bucket is a fork that expires, so nothing in it can be protected.
+    #[error("the fork expires")]
+    ForkExpires,
     /// A version is not what it was when somebody decided by it that the command is allowed.
     #[error("a version has changed since the command was allowed")]
     VersionMoved,
@@ -302,6 +332,16 @@ pub(super) fn write_refusal(w: &mut Writer, refusal: &Refusal) {
         Refusal::BatchTokenReused => w.u8(182),
         Refusal::WrongBatchStatus => w.u8(183),
         Refusal::BatchTaskSettled => w.u8(184),
+        Refusal::NoSuchSnapshot => w.u8(190),
+        Refusal::SnapshotExists => w.u8(191),
+        Refusal::SnapshotLocked => w.u8(192),
+        Refusal::SnapshotInUse => w.u8(193),
+        Refusal::TooManySnapshots => w.u8(194),
+        Refusal::MomentNotWhole => w.u8(195),
+        Refusal::BucketHasSnapshots => w.u8(196),
+        Refusal::NoSuchSchedule => w.u8(197),
+        Refusal::ScheduleExists => w.u8(198),
+        Refusal::ForkExpires => w.u8(199),
         Refusal::SourceDataLost => w.u8(200),
         Refusal::JobChanged => w.u8(210),
         Refusal::BucketFilling => w.u8(220),
@@ -384,6 +424,16 @@ pub(super) fn read_refusal(r: &mut Reader, number: u8) -> Result<Refusal, Malfor
         182 => Refusal::BatchTokenReused,
         183 => Refusal::WrongBatchStatus,
         184 => Refusal::BatchTaskSettled,
+        190 => Refusal::NoSuchSnapshot,
+        191 => Refusal::SnapshotExists,
+        192 => Refusal::SnapshotLocked,
+        193 => Refusal::SnapshotInUse,
+        194 => Refusal::TooManySnapshots,
+        195 => Refusal::MomentNotWhole,
+        196 => Refusal::BucketHasSnapshots,
+        197 => Refusal::NoSuchSchedule,
+        198 => Refusal::ScheduleExists,
+        199 => Refusal::ForkExpires,
         200 => Refusal::SourceDataLost,
         210 => Refusal::JobChanged,
         220 => Refusal::BucketFilling,

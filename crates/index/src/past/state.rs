@@ -1,19 +1,21 @@
 //! What a key held as of a sequence (undo 2, 8).
 
 use crate::keys;
-use crate::records::{Record, RemovedVersion, TraceRecord, VersionRecord};
+use crate::records::{KeptRecord, Record, RemovedVersion, SnapshotRecord, TraceRecord, VersionRecord};
 use crate::rows::{ReadRows, RowsError};
 use crate::store::load;
 use bytes::Bytes;
-use esker_types::{BucketId, Moment, Sequence};
+use esker_types::{BucketId, Moment, Sequence, VersionId};
 use std::ops::ControlFlow;
 
 /// A version that was there.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Version {
     /// It still is.
-    Kept(VersionRecord),
-    /// It was removed later.
+    Present(VersionRecord),
+    /// It was removed later, and is kept with its data for a snapshot.
+    Kept(KeptRecord),
+    /// It was removed later, and is gone.
     Removed(RemovedVersion),
 }
 
@@ -21,10 +23,43 @@ impl Version {
     /// Whether it is an object, and not a delete marker.
     pub(crate) fn is_object(&self) -> bool {
         match self {
-            Version::Kept(record) => record.object().is_some(),
+            Version::Present(record) => record.object().is_some(),
+            Version::Kept(kept) => kept.version.object().is_some(),
             Version::Removed(removed) => removed.object.is_some(),
         }
     }
+
+    pub(crate) fn id(&self) -> &VersionId {
+        match self {
+            Version::Present(record) => &record.id,
+            Version::Kept(kept) => &kept.version.id,
+            Version::Removed(removed) => &removed.id,
+        }
+    }
+
+    /// Its record, unless it is gone.
+    pub(crate) fn record(&self) -> Option<&VersionRecord> {
+        match self {
+            Version::Present(record) => Some(record),
+            Version::Kept(kept) => Some(&kept.version),
+            Version::Removed(_) => None,
+        }
+    }
+}
+
+impl From<KeptRecord> for Version {
+    fn from(kept: KeptRecord) -> Version {
+        if kept.is_erased { Version::Removed(kept.trace()) } else { Version::Kept(kept) }
+    }
+}
+
+/// The rows that tell what keys held at a sequence.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Basis {
+    /// Versions and traces, while the past is exact (undo 8).
+    Traces,
+    /// Versions and kept versions, at a pinned sequence or the latest. They tell only what was current (snapshots 8).
+    Kept,
 }
 
 /// What a key held.
@@ -58,9 +93,61 @@ pub(crate) fn state<R: ReadRows + ?Sized>(
     resolve(rows, bucket, key, version, trace)
 }
 
+/// The current version of a key at a pinned sequence (snapshots 8).
+pub(crate) fn pinned_state<R: ReadRows + ?Sized>(
+    rows: &R,
+    bucket: BucketId,
+    key: &[u8],
+    at: Sequence,
+) -> Result<Option<(Sequence, Version)>, RowsError> {
+    let kept = first(rows, &keys::kept(bucket, key, at), &keys::prefix_end(&keys::key_kept(bucket, key)))?;
+    // As in `state`: a scan should not step over the tombstones of versions that can't have been current.
+    let end = match &kept {
+        Some((made, value)) if decode::<KeptRecord>(key, value.clone())?.removed > at => {
+            keys::version(bucket, key, *made)
+        }
+        _ => keys::prefix_end(&keys::key_versions(bucket, key)),
+    };
+    let version = first(rows, &keys::version(bucket, key, at), &end)?;
+    resolve_pinned(rows, (bucket, key), at, version, kept)
+}
+
+/// The same, given the key's newest rows of both kinds at or below the sequence.
+pub(super) fn resolve_pinned<R: ReadRows + ?Sized>(
+    rows: &R,
+    (bucket, key): (BucketId, &[u8]),
+    at: Sequence,
+    version: Option<Placed>,
+    mut kept: Option<Placed>,
+) -> Result<Option<(Sequence, Version)>, RowsError> {
+    let present = version.as_ref().map(|(made, _)| *made);
+    while let Some((made, value)) = kept.filter(|(made, _)| Some(*made) > present) {
+        let row = keys::kept(bucket, key, made);
+        let record: KeptRecord = decode(&row, value)?;
+        if record.removed > at {
+            return Ok(Some((made, record.into())));
+        }
+        kept = first(rows, &[&row[..], &[0]].concat(), &keys::prefix_end(&keys::key_kept(bucket, key)))?;
+    }
+    let Some((made, value)) = version else { return Ok(None) };
+    Ok(Some((made, Version::Present(decode(&keys::version(bucket, key, made), value)?))))
+}
+
+/// A version that traces call gone, with its data if it is kept for a snapshot (snapshots 10).
+pub(crate) fn or_kept<R: ReadRows + ?Sized>(
+    rows: &R,
+    bucket: BucketId,
+    key: &[u8],
+    (made, version): (Sequence, Version),
+) -> Result<(Sequence, Version), RowsError> {
+    let Version::Removed(_) = version else { return Ok((made, version)) };
+    let kept: Option<KeptRecord> = load(rows, &keys::kept(bucket, key, made))?;
+    Ok((made, kept.map_or(version, Version::from)))
+}
+
 /// The newest version of a key that was made before a moment and is still there. It needs no rows of the past, so it also
 /// works for moments that have been forgotten, or are older than these rows.
-pub(crate) fn last_kept<R: ReadRows + ?Sized>(
+pub(crate) fn last_present<R: ReadRows + ?Sized>(
     rows: &R,
     bucket: BucketId,
     key: &[u8],
@@ -74,6 +161,10 @@ pub(crate) fn last_kept<R: ReadRows + ?Sized>(
     let second = match moment {
         Moment::Sequence(at) => return up_to(at.0),
         Moment::Second(second) => second,
+        Moment::Snapshot(name) => {
+            let snapshot: Option<SnapshotRecord> = load(rows, &keys::snapshot(bucket, name))?;
+            return snapshot.map_or(Ok(None), |snapshot| up_to(snapshot.sequence.0));
+        }
     };
     // Dates rise with sequences. Most keys have few versions, so a step to the next older one alternates with halving.
     let (mut low, mut high, mut best, mut halves) = (0, u64::MAX, None, false);
@@ -112,7 +203,7 @@ pub(super) fn resolve<R: ReadRows + ?Sized>(
         && sequence >= newest
     {
         let record = decode(&keys::version(bucket, key, sequence), value)?;
-        return Ok(Some(KeyAt { current: Some((sequence, Version::Kept(record))), changed: sequence }));
+        return Ok(Some(KeyAt { current: Some((sequence, Version::Present(record))), changed: sequence }));
     }
     let Some((changed, value)) = trace else { return Ok(None) };
     let row = keys::trace(bucket, key, changed);
@@ -136,7 +227,7 @@ fn made_by<R: ReadRows + ?Sized>(
     sequence: Sequence,
 ) -> Result<Version, RowsError> {
     if let Some(record) = load(rows, &keys::version(bucket, key, sequence))? {
-        return Ok(Version::Kept(record));
+        return Ok(Version::Present(record));
     }
     let row = keys::trace(bucket, key, sequence);
     match load(rows, &row)? {

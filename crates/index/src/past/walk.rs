@@ -1,6 +1,6 @@
 //! Walking the keys of a bucket in order, with what each held as of a sequence (undo 9).
 
-use super::state::{KeyAt, Placed, resolve};
+use super::state::{Basis, KeyAt, Placed, resolve, resolve_pinned};
 use crate::keys;
 use crate::rows::{ReadRows, RowsError};
 use bytes::Bytes;
@@ -33,6 +33,7 @@ struct Kind {
 
 const VERSIONS: Kind = Kind { from: keys::versions_from, of_key: keys::key_versions, row: keys::version };
 const TRACES: Kind = Kind { from: keys::traces_from, of_key: keys::key_traces, row: keys::trace };
+const KEPT: Kind = Kind { from: keys::kept_from, of_key: keys::key_kept, row: keys::kept };
 
 /// Reads ahead each key's newest row at or below a sequence.
 struct Stream {
@@ -51,7 +52,9 @@ pub(crate) struct Walk<'a, R: ReadRows + ?Sized> {
     rows: &'a R,
     bucket: BucketId,
     at: Sequence,
-    streams: [Stream; 2],
+    basis: Basis,
+    /// Versions, traces and kept versions. One that is not needed has ended from the start.
+    streams: [Stream; 3],
     /// How many more keys it may look at.
     strength: usize,
 }
@@ -150,13 +153,20 @@ impl<'a, R: ReadRows + ?Sized> Walk<'a, R> {
     pub(crate) fn new(
         rows: &'a R,
         bucket: BucketId,
-        at: Sequence,
+        (at, basis): (Sequence, Basis),
         prefix: &[u8],
         start: &[u8],
         strength: usize,
     ) -> Walk<'a, R> {
-        let streams = [VERSIONS, TRACES].map(|kind| Stream::new(kind, bucket, prefix, start));
-        Walk { rows, bucket, at, streams, strength }
+        let mut streams = [VERSIONS, TRACES, KEPT].map(|kind| Stream::new(kind, bucket, prefix, start));
+        streams[if basis == Basis::Traces { 2 } else { 1 }].next = None;
+        Walk { rows, bucket, at, basis, streams, strength }
+    }
+
+    /// Also comes to every key that has kept versions, as one that may have changed at any time. An earlier snapshot may show
+    /// it, though its traces are forgotten. Call it before the first step.
+    pub(crate) fn include_kept(&mut self, prefix: &[u8], start: &[u8]) {
+        self.streams[2] = Stream::new(KEPT, self.bucket, prefix, start);
     }
 
     /// Goes on at the first key that is not below `to`.
@@ -183,8 +193,18 @@ impl<'a, R: ReadRows + ?Sized> Walk<'a, R> {
                 continue;
             }
             let Some(key) = first else { return Ok(Next::End) };
-            let [version, trace] = self.streams.each_mut().map(|stream| stream.take(&key));
-            if let Some(found) = resolve(self.rows, self.bucket, &key, version, trace)? {
+            let [version, trace, kept] = self.streams.each_mut().map(|stream| stream.take(&key));
+            let has_kept = kept.is_some();
+            let found = match self.basis {
+                Basis::Kept if has_kept => {
+                    let current = resolve_pinned(self.rows, (self.bucket, &key), self.at, version, kept)?;
+                    Some(KeyAt { current, changed: self.at })
+                }
+                Basis::Kept | Basis::Traces => resolve(self.rows, self.bucket, &key, version, trace)?,
+            };
+            let unknown = |current| Some(KeyAt { current, changed: Sequence(u64::MAX) });
+            if let Some(found) = if has_kept { unknown(found.and_then(|found| found.current)) } else { found }
+            {
                 return Ok(Next::Key(key, Box::new(found)));
             }
         }

@@ -18,6 +18,7 @@ mod lifecycle;
 mod losses;
 mod past;
 mod scan;
+mod snapshots;
 mod spec;
 mod targets;
 mod undo;
@@ -43,6 +44,7 @@ pub use jobs::{GetJob, ListJobs};
 pub use lifecycle::*;
 pub use losses::*;
 pub use past::*;
+pub use snapshots::*;
 pub use spec::{QuerySpec, TypedQuery};
 pub use targets::{CountInFlight, GetMessages, GetTarget, HasDroppedQueues, ListTargets, PeekQueue};
 pub use undo::*;
@@ -68,6 +70,7 @@ spec::queries! {
     ReadChanges, GetFeed, ListFeeds,
     ReadDelivery, ListDeliveries,
     GetTarget, ListTargets, PeekQueue, CountInFlight, GetMessages, HasDroppedQueues,
+    ListSnapshots, CountExclusive, ListKept, GetStoredVersion, SurveySnapshots,
     GetLoss, ListUnreadable,
     GetStripes, ListStripes, FindStripes, ListStaged, GetErasure, GetErasureStatus,
 }

@@ -5,7 +5,7 @@ mod lists;
 mod view;
 
 use self::differences::Earlier;
-use self::view::View;
+use self::view::{Extent, View};
 use super::spec::PAST;
 use super::wire::wire;
 use super::{KeyFilter, QuerySpec, VersionEntry, Wire};
@@ -13,8 +13,9 @@ use crate::codec::{Malformed, Reader, Writer};
 use crate::keys;
 use crate::past;
 use crate::records::undo::{read_moment, write_moment};
-use crate::records::{BucketRecord, GroupRecord, ManifestRecord};
+use crate::records::{BucketRecord, GroupRecord, ManifestRecord, SnapshotRecord};
 use crate::rows::{ReadRows, RowsError};
+use crate::snapshots::is_pinned;
 use crate::store::{load, open_bucket};
 use esker_types::{
     BucketId, FormatLevel, Moment, ObjectKey, Sequence, Timestamp, VersionId, VersioningState,
@@ -39,19 +40,34 @@ impl QuerySpec for ResolveMoment {
     fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
         let Self { bucket, moment } = *self;
         let Some(record) = open_bucket(rows, bucket)? else { return Ok(None) };
-        let Some(past) = past::begins(rows, bucket, &record)? else { return Ok(Some(MomentAnswer::NoPast)) };
-        Ok(Some(match which(rows, bucket, &record, moment)? {
-            // Before the bucket kept versions, nothing changed that would tell the moments apart.
-            Some(sequence) if sequence < past.exact_from || past.begins_after(moment) => {
-                MomentAnswer::TooEarly(past.exact_from, past.exact_since)
-            }
-            Some(sequence) => MomentAnswer::Exact(sequence),
-            None => MomentAnswer::NotYet,
+        if let Moment::Snapshot(_) = moment {
+            let sequence = which(rows, bucket, &record, moment)?;
+            return Ok(Some(sequence.map_or(MomentAnswer::NoSuchSnapshot, MomentAnswer::Snapshot)));
+        }
+        let answer = match past::begins(rows, bucket, &record)? {
+            None => MomentAnswer::NoPast,
+            Some(past) => match which(rows, bucket, &record, moment)? {
+                // Before the bucket kept versions, nothing changed that would tell the moments apart.
+                Some(sequence) if sequence < past.exact_from || past.begins_after(moment) => {
+                    MomentAnswer::TooEarly(past.exact_from, past.exact_since)
+                }
+                Some(sequence) => return Ok(Some(MomentAnswer::Exact(sequence))),
+                None => MomentAnswer::NotYet,
+            },
+        };
+        Ok(Some(match moment {
+            // Clients that page through differences, or start an undo, name a snapshot by its number.
+            Moment::Sequence(at) if is_pinned(rows, (bucket, &record), at)? => MomentAnswer::Snapshot(at),
+            _ => answer,
         }))
+    }
+
+    fn level(&self) -> FormatLevel {
+        if matches!(self.moment, Moment::Snapshot(_)) { FormatLevel::Five } else { Self::LEVEL }
     }
 }
 
-/// The sequence of a moment; none if it is still to come.
+/// The sequence of a moment; none if it is still to come, or no snapshot has the name.
 fn which<R: ReadRows + ?Sized>(
     rows: &R,
     bucket: BucketId,
@@ -60,6 +76,9 @@ fn which<R: ReadRows + ?Sized>(
 ) -> Result<Option<Sequence>, RowsError> {
     match moment {
         Moment::Sequence(sequence) => Ok((sequence <= record.sequence).then_some(sequence)),
+        Moment::Snapshot(name) => {
+            Ok(load(rows, &keys::snapshot(bucket, name))?.map(|snapshot: SnapshotRecord| snapshot.sequence))
+        }
         Moment::Second(second) => {
             // Later changes are not dated before the group's time, so that a second which has begun is as it will be.
             let group: GroupRecord = load(rows, &keys::group())?.unwrap_or_default();
@@ -82,6 +101,10 @@ pub enum MomentAnswer {
     TooEarly(Sequence, Timestamp),
     /// The bucket never kept versions, or is filling.
     NoPast,
+    /// This one, of which a snapshot shows what was current.
+    Snapshot(Sequence),
+    /// No snapshot has the name.
+    NoSuchSnapshot,
 }
 
 wire! {
@@ -91,11 +114,15 @@ wire! {
         MomentAnswer::NotYet => w.u8(1),
         MomentAnswer::TooEarly(from, since) => w.u8(2).u64(from.0).time(*since),
         MomentAnswer::NoPast => w.u8(NO_PAST),
+        MomentAnswer::Snapshot(sequence) => w.u8(8).u64(sequence.0),
+        MomentAnswer::NoSuchSnapshot => w.u8(9),
     }, |r| match r.u8()? {
         0 => r.u64().map(Sequence).map(MomentAnswer::Exact),
         1 => Ok(MomentAnswer::NotYet),
         2 => Ok(MomentAnswer::TooEarly(Sequence(r.u64()?), r.time()?)),
         NO_PAST => Ok(MomentAnswer::NoPast),
+        8 => r.u64().map(Sequence).map(MomentAnswer::Snapshot),
+        9 => Ok(MomentAnswer::NoSuchSnapshot),
         _ => Err(r.malformed()),
     };
 }
@@ -155,7 +182,7 @@ impl QuerySpec for GetPastVersion {
     type Answer = Option<Result<Box<PastVersion>, PastError>>;
 
     fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
-        View::read(rows, self.bucket, self.at, self.at, |view| {
+        View::read(rows, self.bucket, (self.at, self.at), Extent::Current, |view| {
             view.version(&self.key, self.version.as_ref()).map(Box::new)
         })
     }
@@ -191,7 +218,7 @@ wire! { PastVersion { [4] versioning, found, manifest, tags, settings } }
 pub struct PastEntry {
     /// What is known of it. One that was removed has no headers, no data and no checksum.
     pub entry: VersionEntry,
-    /// When it was removed, if it is not there any more.
+    /// When it was removed, unless it is still there or kept for a snapshot.
     pub removed: Option<Timestamp>,
 }
 wire! { PastEntry { entry, removed } }
@@ -221,7 +248,8 @@ impl QuerySpec for ListPast {
 
     fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
         let Self { bucket, listed, ref filter, ref after, limit, at } = *self;
-        View::read(rows, bucket, at, at, |view| view.page(listed, filter, after.as_ref(), limit))
+        let extent = if listed == Listed::Current { Extent::Current } else { Extent::Versions };
+        View::read(rows, bucket, (at, at), extent, |view| view.page(listed, filter, after.as_ref(), limit))
     }
 }
 
@@ -292,7 +320,7 @@ impl QuerySpec for ListDifferences {
 
     fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
         let Self { bucket, ref prefix, ref after, limit, from, to } = *self;
-        View::read(rows, bucket, from, to, |view| {
+        View::read(rows, bucket, (from, to), Extent::Current, |view| {
             view.differences(Earlier::Exact(from), prefix, after.as_deref(), limit)
         })
     }
@@ -324,7 +352,7 @@ impl QuerySpec for ListRecoverable {
 
     fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
         let Self { bucket, ref prefix, ref after, limit, from, to } = *self;
-        View::read(rows, bucket, to, to, |view| {
+        View::read(rows, bucket, (to, to), Extent::Versions, |view| {
             view.differences(Earlier::Forgotten(from), prefix, after.as_deref(), limit)
         })
     }

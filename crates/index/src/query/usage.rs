@@ -131,7 +131,7 @@ pub(crate) fn of_account<R: ReadRows + ?Sized>(rows: &R, owner: &str) -> Result<
     let start = keys::buckets();
     let sizes = collect(rows, &start, &keys::prefix_end(&start), usize::MAX, &mut |row, value| {
         let record: BucketRecord = decode(row, value.clone())?;
-        Ok((record.owner == owner && record.phase != BucketPhase::Sealed).then(|| record.usage.total.bytes()))
+        Ok((record.owner == owner && record.phase != BucketPhase::Sealed).then(|| record.charged_bytes()))
     })?;
     Ok(AccountUsage { bytes: sizes.into_iter().fold(0, u64::wrapping_add), quota: None })
 }

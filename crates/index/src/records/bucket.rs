@@ -1,8 +1,8 @@
 //! Rows of buckets: what a name stands for, and what orders an incarnation's versions.
 
 use super::{
-    BucketUsage, FeedPhase, InitialSettings, Origin, Record, read_bucket_lock, read_initial_settings,
-    write_bucket_lock, write_initial_settings,
+    BucketUsage, FeedPhase, InitialSettings, Origin, Record, SnapshotSummary, read_bucket_lock,
+    read_initial_settings, write_bucket_lock, write_initial_settings,
 };
 use crate::codec::{Malformed, Reader, Writer};
 use crate::live::Tree;
@@ -134,6 +134,8 @@ pub struct BucketRecord {
     pub boundary: Option<Sequence>,
     /// Whether it records its changes. A write learns that from here, without reading another row.
     pub feed: FeedPhase,
+    /// Its snapshots, and the versions that are kept for them.
+    pub snapshots: SnapshotSummary,
 }
 
 impl BucketRecord {
@@ -143,7 +145,16 @@ impl BucketRecord {
     }
 
     fn needs_level_five(&self) -> bool {
-        self.is_imported() || self.feed != FeedPhase::Never
+        self.is_imported() || self.feed != FeedPhase::Never || self.has_snapshot_summary()
+    }
+
+    fn has_snapshot_summary(&self) -> bool {
+        self.snapshots != SnapshotSummary::default()
+    }
+
+    /// The bytes that count towards quotas: all that it holds, and keeps for snapshots (snapshots 11).
+    pub fn charged_bytes(&self) -> u64 {
+        self.usage.total.bytes().wrapping_add(self.snapshots.kept.bytes)
     }
 
     /// Whether a version at this sequence is an imported one.
@@ -156,6 +167,7 @@ impl BucketRecord {
 const HAS_BOUNDARY: u8 = 1;
 const FEED_OPEN: u8 = 2;
 const FEED_CLOSED: u8 = 4;
+const HAS_SNAPSHOTS: u8 = 8;
 
 impl Record for BucketRecord {
     const NAME: &'static str = "bucket record";
@@ -189,25 +201,33 @@ impl Record for BucketRecord {
                 FeedPhase::Open => FEED_OPEN,
                 FeedPhase::Closed => FEED_CLOSED,
             };
+            let flags = if self.has_snapshot_summary() { feed | HAS_SNAPSHOTS } else { feed };
             match self.boundary {
-                Some(boundary) => w.u8(feed | HAS_BOUNDARY).u64(boundary.0),
-                None => w.u8(feed),
+                Some(boundary) => w.u8(flags | HAS_BOUNDARY).u64(boundary.0),
+                None => w.u8(flags),
             };
+            if self.has_snapshot_summary() {
+                self.snapshots.write(w);
+            }
         }
     }
 
     fn read(r: &mut Reader) -> Result<Self, Malformed> {
         let mut record = Self::read_old(r, 4)?;
         let flags = r.u8()?;
-        record.feed = match flags & !HAS_BOUNDARY {
+        record.feed = match flags & !(HAS_BOUNDARY | HAS_SNAPSHOTS) {
             0 => FeedPhase::Never,
             FEED_OPEN => FeedPhase::Open,
             FEED_CLOSED => FeedPhase::Closed,
             _ => return Err(r.malformed()),
         };
         record.boundary = (flags & HAS_BOUNDARY != 0).then(|| r.u64().map(Sequence)).transpose()?;
-        // A filling bucket has no flags. Another one without any would have two encodings.
-        let is_valid = (record.phase == BucketPhase::Filling) == (flags == 0);
+        if flags & HAS_SNAPSHOTS != 0 {
+            record.snapshots = SnapshotSummary::read(r)?;
+        }
+        // A filling bucket has no flags. Another one without any would have two encodings, and so would an empty summary.
+        let is_valid = (record.phase == BucketPhase::Filling) == (flags == 0)
+            && record.has_snapshot_summary() == (flags & HAS_SNAPSHOTS != 0);
         if is_valid { Ok(record) } else { Err(r.malformed()) }
     }
 
@@ -233,6 +253,7 @@ impl Record for BucketRecord {
             mfa_delete: None,
             boundary: None,
             feed: FeedPhase::Never,
+            snapshots: SnapshotSummary::default(),
         };
         if version > 1 {
             record.settings = r.u64()?;

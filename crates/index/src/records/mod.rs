@@ -11,6 +11,7 @@ mod delivery;
 mod encryption;
 mod erasure;
 mod feed;
+mod fork;
 mod group;
 mod identity;
 mod import;
@@ -21,6 +22,7 @@ mod loss;
 mod manifest;
 mod past;
 mod setting;
+mod snapshot;
 mod stripe;
 mod target;
 pub(crate) mod undo;
@@ -39,6 +41,7 @@ pub use delivery::{DeliveryRecord, DeliveryRules, DeliveryState};
 pub use encryption::{DataEncryption, Encryption, EnvelopeCount};
 pub use erasure::{ErasureRecord, ReportRecord, ReportSource};
 pub use feed::{FeedPhase, FeedRecord, Position, ReaderRecord, ReaderState};
+pub use fork::ForkRecord;
 pub use group::GroupRecord;
 pub use identity::{IdentitiesRecord, IdentityChangeRecord, IdentityRecord};
 pub use import::{Origin, OriginRecord};
@@ -48,6 +51,7 @@ pub use loss::{LossRecord, LossState, UnreadableRecord};
 pub use manifest::{ManifestBody, ManifestRecord, PartSummary};
 pub use past::{HistoryRecord, PastRecord, RemovalRecord, RemovedVersion, TraceRecord};
 pub use setting::{InitialSettings, SettingKind, SettingRecord};
+pub use snapshot::{KeptRecord, Schedule, ScheduleRecord, SnapshotRecord, SnapshotSummary};
 pub use stripe::{ShardRef, StripeRecord, Tally};
 pub use target::{
     ExternalTarget, MessageRecord, QueueAttributes, QueueRecord, Receipt, TargetKind, TargetRecord,
@@ -72,6 +76,7 @@ pub(crate) use lock::{
     write_bucket_lock, write_default_retention, write_legal_hold, write_retention, write_version_lock,
 };
 pub(crate) use setting::{read_initial_settings, write_initial_settings};
+pub(crate) use snapshot::read_snapshot_name;
 pub(crate) use stripe::{code_bytes, read_blob, read_code, write_blob, write_code};
 pub(crate) use upload::{read_upload_checksum, write_upload_checksum};
 pub(crate) use version::{read_version_id, version_id, write_version_id};

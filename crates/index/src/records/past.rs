@@ -1,9 +1,11 @@
 //! What is left of versions that were removed, so that the past stays what it was.
 
-use super::{Record, read_version_id, write_version_id};
+use super::{
+    ObjectRecord, Record, VersionAccess, VersionBody, VersionRecord, read_version_id, write_version_id,
+};
 use crate::codec::{Malformed, Reader, Writer};
 use bytes::Bytes;
-use esker_types::{ETag, FormatLevel, Moment, Sequence, Timestamp, VersionId};
+use esker_types::{ETag, FormatLevel, Moment, Sequence, StorageClass, Timestamp, VersionId, VersionLock};
 
 /// How a bucket keeps its history, from level 4 on. A bucket without a row has the default.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -51,6 +53,7 @@ impl PastRecord {
         match moment {
             Moment::Second(second) => second <= self.exact_since.seconds(),
             Moment::Sequence(sequence) => sequence < self.exact_from,
+            Moment::Snapshot(_) => false,
         }
     }
 }
@@ -85,6 +88,29 @@ pub struct RemovedVersion {
     pub removed_at: Timestamp,
     /// Its length in bytes and its entity tag. None: it was a delete marker.
     pub object: Option<(u64, ETag)>,
+}
+
+impl RemovedVersion {
+    /// What is left of it, as a version. It has no data, no headers and no checksum.
+    pub(crate) fn into_record(self) -> VersionRecord {
+        let body = match self.object {
+            None => VersionBody::DeleteMarker,
+            Some((size, etag)) => VersionBody::Object(ObjectRecord {
+                size,
+                etag,
+                checksum: None,
+                parts: None,
+                manifest: None,
+                headers: Vec::new(),
+                tags: 0,
+                lock: VersionLock::default(),
+                envelope: None,
+                storage_class: StorageClass::Standard,
+            }),
+        };
+        let access = VersionAccess::default();
+        VersionRecord { id: self.id, last_modified: self.last_modified, author: None, access, body }
+    }
 }
 
 /// What a removal leaves under the key.

@@ -1,6 +1,6 @@
 //! Undo jobs, and their journals (undo 14).
 
-use super::Record;
+use super::{Record, read_snapshot_name};
 use crate::codec::{Malformed, Reader, Writer};
 use bytes::Bytes;
 use esker_types::{Moment, ObjectKey, Sequence, Timestamp};
@@ -131,6 +131,8 @@ pub(crate) fn write_moment(w: &mut Writer, moment: Moment) -> &mut Writer {
     match moment {
         Moment::Second(second) => w.u8(0).u64(second),
         Moment::Sequence(sequence) => w.u8(1).u64(sequence.0),
+        // The other queries about the past have 2 to 6 in this place.
+        Moment::Snapshot(name) => w.u8(7).text(name.as_str()),
     }
 }
 
@@ -138,6 +140,7 @@ pub(crate) fn read_moment(r: &mut Reader) -> Result<Moment, Malformed> {
     match r.u8()? {
         0 => Ok(Moment::Second(r.u64()?)),
         1 => Ok(Moment::Sequence(Sequence(r.u64()?))),
+        7 => read_snapshot_name(r).map(Moment::Snapshot),
         _ => Err(r.malformed()),
     }
 }

@@ -5,7 +5,7 @@ use crate::keys::{self, Owner, Remedy, RowKind};
 use crate::live::Tree;
 use crate::records::{
     BucketPhase, BucketRecord, BucketUsage, DirectoryEntry, DirectoryState, FeedPhase, HistoryRecord,
-    OriginRecord, PastRecord, SettingKind, SettingRecord,
+    OriginRecord, PastRecord, SettingKind, SettingRecord, SnapshotSummary,
 };
 use crate::rows::RowsError;
 use crate::store::{history, load, rows_under};
@@ -39,6 +39,7 @@ impl Bucket {
             mfa_delete: None,
             boundary: None,
             feed: FeedPhase::Never,
+            snapshots: SnapshotSummary::default(),
         };
         Bucket { id, record, is_in_doubt: false, is_renamed: false }
     }
@@ -79,7 +80,8 @@ impl Repair<'_> {
 
     /// The buckets that have a record, a name or versions.
     fn find_buckets(&mut self) -> Result<BTreeMap<BucketId, Bucket>, RowsError> {
-        let with_versions = self.buckets_under(RowKind::Version)?;
+        let mut with_versions = self.buckets_under(RowKind::Version)?;
+        with_versions.extend(self.buckets_under(RowKind::Kept)?);
         let mut buckets = BTreeMap::new();
         self.each(&keys::buckets(), |repair, row, value| {
             let (id, is_in_doubt) = (bucket_of(row)?, repair.is_stale(row)?);
@@ -141,8 +143,10 @@ impl Repair<'_> {
     fn repair_bucket(&mut self, mut bucket: Bucket) -> Result<(), RowsError> {
         let (is_open, sequence) = (bucket.record.phase != BucketPhase::Sealed, bucket.record.sequence);
         if !is_open {
-            // It was empty when it was sealed.
-            self.delete_under(&keys::bucket_versions(bucket.id))?;
+            // Only a discarded fork has versions when it is sealed.
+            if bucket.record.versions == 0 {
+                self.delete_under(&keys::bucket_versions(bucket.id))?;
+            }
         } else if bucket.is_in_doubt {
             bucket.record.versioning = VersioningState::Enabled;
             (self.report)(Finding::Bucket(bucket.name()));
@@ -155,6 +159,7 @@ impl Repair<'_> {
         }
         let has_changed = self.repair_versions(&mut bucket)?;
         self.repair_uploads(&bucket)?;
+        self.repair_snapshots(&mut bucket, has_changed)?;
         if is_open {
             self.repair_settings(&mut bucket)?;
             self.repair_past(&bucket, has_changed || bucket.is_in_doubt)?;

@@ -5,10 +5,10 @@ use crate::apply::data::{bytes_of, decode_entry, entry_data};
 use crate::keys::{self, RowKind};
 use crate::records::{
     DataRecord, EnvelopeCount, GarbageItem, GarbageRecord, LossRecord, ManifestBody, ManifestRecord,
-    PartPage, UploadRecord, VersionRecord,
+    PartPage, UploadRecord,
 };
 use crate::rows::RowsError;
-use crate::store::load;
+use crate::store::{load, version_in};
 use esker_seal::Envelope;
 use esker_types::{DataId, ManifestId, Timestamp};
 use std::collections::BTreeMap;
@@ -87,8 +87,8 @@ impl Repair<'_> {
                 *envelopes.entry(name.to_owned()).or_default() += 1;
             }
         };
-        self.each(RowKind::Version.tag(), |repair, row, value| {
-            let version: VersionRecord = decode(row, value)?;
+        self.each_stored_version(|repair, row, value| {
+            let version = version_in(row, value)?;
             count(version.envelope());
             let manifest = version.object().and_then(|object| object.manifest);
             manifest.map_or(Ok(()), |manifest| repair.count(Note::Uses.of(manifest.as_bytes()), 1))

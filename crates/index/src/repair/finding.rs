@@ -53,6 +53,8 @@ pub enum Finding {
     Closed { bucket: BucketName, replaced: Option<Bytes> },
     /// The bucket's past begins now, and its undo jobs are gone.
     Past(BucketName),
+    /// The bucket's snapshots may be missing or incomplete, or have lost their locks. None expires, and its schedules are paused.
+    Snapshots(BucketName),
     /// The bucket's change feed was closed, and its readers have expired or are lost.
     Feed(BucketName),
     /// The bucket's notification rules were removed, with the events that had yet to be delivered.

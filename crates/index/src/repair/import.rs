@@ -3,9 +3,9 @@
 use super::buckets::Bucket;
 use super::{Finding, LostCommits, Note, Repair, decode, malformed};
 use crate::command::{
-    BucketCommand, Command, CommandBody, CopyObject, CreateUpload, DeleteObject, Guard, ObjectCommand,
-    PutAcl, PutBucketLock, PutBucketSetting, PutLegalHold, PutObject, PutRetention, PutTags, PutVersioning,
-    UploadCommand, VersionCommand,
+    BucketCommand, Command, CommandBody, CopyObject, CreateUpload, DeleteObject, ForkCommand, Guard,
+    ObjectCommand, PutAcl, PutBucketLock, PutBucketSetting, PutLegalHold, PutObject, PutRetention, PutTags,
+    PutVersioning, SnapshotCommand, UploadCommand, VersionCommand,
 };
 use crate::keys::{self, RowKind};
 use crate::records::{
@@ -85,6 +85,11 @@ impl Repair<'_> {
         let Some(record) = record.filter(|record| record.phase == BucketPhase::Filling) else {
             return Ok(());
         };
+        self.open_filling(id, record)?;
+        self.rows.flush()
+    }
+
+    fn open_filling(&mut self, id: BucketId, record: BucketRecord) -> Result<(), RowsError> {
         self.group = load(self.rows, &keys::group())?.unwrap_or_default();
         let boundary = Some(Sequence(self.group.time.0.max(record.sequence.0 + 1)));
         let mut bucket = Bucket::empty(id, record.name.clone(), record.owner.clone());
@@ -92,11 +97,13 @@ impl Repair<'_> {
         (self.report)(Finding::Opened(bucket.name()));
         self.repair_origin(&mut bucket)?;
         self.repair_past(&bucket, true)?;
+        self.unpin_source(id)?;
         self.save(keys::bucket(id), &bucket.record);
-        self.rows.flush()
+        Ok(())
     }
 
-    /// After the rest of the log: deletes the jobs that were kept for it, and reports the buckets that may have been open.
+    /// After the rest of the log: deletes the jobs that were kept for it, and reports the buckets that may have been open. Forks
+    /// among them open, since a filling fork without a job is discarded.
     pub(super) fn settle_imports(&mut self) -> Result<(), RowsError> {
         self.each(&Note::Job.of(&[]), |repair, _, job| {
             repair.rows.delete(job.to_vec());
@@ -107,9 +114,15 @@ impl Repair<'_> {
         }
         self.each(&keys::buckets(), |repair, row, value| {
             let bucket: BucketRecord = decode(row, value)?;
-            if bucket.phase == BucketPhase::Filling {
-                (repair.report)(Finding::StillFilling(bucket.name));
+            if bucket.phase != BucketPhase::Filling {
+                return Ok(());
             }
+            let id = RowKind::Bucket.bucket_of(row).ok_or_else(|| malformed(row))?;
+            let origin: Option<OriginRecord> = load(repair.rows, &keys::origin(id))?;
+            if origin.is_some_and(|record| record.origin.forked_from().is_some()) {
+                return repair.open_filling(id, bucket);
+            }
+            (repair.report)(Finding::StillFilling(bucket.name));
             Ok(())
         })
     }
@@ -178,6 +191,7 @@ impl Repair<'_> {
 /// The bucket that a command changes, if it is one of those that a gateway proposes for an S3 request.
 fn written_by_client(command: &CommandBody) -> Option<BucketId> {
     match command.unguarded() {
+        CommandBody::Fork(ForkCommand::StartFork(start)) => Some(start.source),
         _ if command.guards().contains(&Guard::Filler) => None,
         CommandBody::Object(
             ObjectCommand::PutObject(PutObject { target, .. })
@@ -196,6 +210,7 @@ fn written_by_client(command: &CommandBody) -> Option<BucketId> {
             | BucketCommand::PutBucketLock(PutBucketLock { bucket, .. })
             | BucketCommand::PutVersioning(PutVersioning { bucket, .. }),
         ) => Some(*bucket),
+        CommandBody::Snapshot(SnapshotCommand::ChangeSnapshots(change)) => Some(change.bucket),
         _ => None,
     }
 }

@@ -8,7 +8,7 @@ use crate::records::{
     VersionRecord,
 };
 use crate::rows::RowsError;
-use crate::store::load;
+use crate::store::{load, version_in};
 use esker_types::{
     BucketId, DataId, ETag, Extent, ManifestId, Sequence, StorageClass, Timestamp, VersionId, VersionLock,
 };
@@ -17,8 +17,8 @@ impl Repair<'_> {
     /// Derives the lost manifests of plain single uploads, whose id is that of their data. Reports all other versions that
     /// lack their manifest.
     pub(super) fn restore_manifests(&mut self) -> Result<(), RowsError> {
-        self.each(RowKind::Version.tag(), |repair, row, value| {
-            let version: VersionRecord = decode(row, value)?;
+        self.each_stored_version(|repair, row, value| {
+            let version = version_in(row, value)?;
             let Some((object, id)) = version.object().and_then(|object| Some((object, object.manifest?)))
             else {
                 return Ok(());

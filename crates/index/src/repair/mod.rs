@@ -17,6 +17,7 @@ mod finding;
 mod import;
 mod lost_and_found;
 mod replay;
+mod snapshots;
 mod stripes;
 mod tables;
 mod targets;
@@ -279,6 +280,14 @@ impl<'a> Repair<'a> {
             }
             self.rows.flush()?;
         }
+    }
+
+    /// Visits the rows of all present and kept versions.
+    fn each_stored_version(
+        &mut self,
+        mut visit: impl FnMut(&mut Self, &[u8], Bytes) -> Result<(), RowsError>,
+    ) -> Result<(), RowsError> {
+        [RowKind::Version, RowKind::Kept].iter().try_for_each(|kind| self.each(kind.tag(), &mut visit))
     }
 
     fn delete_under(&mut self, prefix: &[u8]) -> Result<(), RowsError> {

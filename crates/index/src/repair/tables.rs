@@ -49,7 +49,7 @@ impl Repair<'_> {
             let bucket: BucketRecord = decode(row, value)?;
             if bucket.phase != BucketPhase::Sealed {
                 let bytes = held.entry(keys::account_usage(&bucket.owner)).or_default();
-                *bytes = bytes.wrapping_add(bucket.usage.total.bytes());
+                *bytes = bytes.wrapping_add(bucket.charged_bytes());
             }
             Ok(())
         })?;

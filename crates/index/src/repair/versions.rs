@@ -101,7 +101,7 @@ impl Repair<'_> {
     }
 
     /// Whether the version is stale and its manifest was released, which happens only after its last version is removed.
-    fn is_known_deleted(&self, row: &[u8], version: &VersionRecord) -> Result<bool, RowsError> {
+    pub(super) fn is_known_deleted(&self, row: &[u8], version: &VersionRecord) -> Result<bool, RowsError> {
         let Some(manifest) = version.object().and_then(|object| object.manifest) else { return Ok(false) };
         let is_gone = || {
             let row = keys::manifest(manifest);

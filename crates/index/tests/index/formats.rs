@@ -134,6 +134,7 @@ fn records_are_golden() {
                 mfa_delete: None,
                 boundary: None,
                 feed: esker_index::records::FeedPhase::Never,
+                snapshots: Default::default(),
             }),
         ),
         (
@@ -302,6 +303,7 @@ fn commands_are_golden() {
         entropy: 6,
         attachments: Default::default(),
         tagging: Default::default(),
+        source_sequence: None,
     }
     .into();
     let part = PutPart {

@@ -160,6 +160,7 @@ fn copy(source_condition: CopyCondition) -> CommandBody {
         entropy: 0,
         attachments: Default::default(),
         tagging: Default::default(),
+        source_sequence: None,
     }
     .into()
 }
@@ -318,6 +319,7 @@ fn what_level_2_adds_is_golden() {
         mfa_delete: None,
         boundary: None,
         feed: esker_index::records::FeedPhase::Never,
+        snapshots: Default::default(),
     };
     let setting =
         PutBucketSetting { bucket: BUCKET, kind: SettingKind(1), value: Some(Bytes::from("a")), known: None };

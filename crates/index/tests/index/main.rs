@@ -37,6 +37,7 @@ mod repair;
 mod repairs;
 mod row_budget;
 mod row_kinds;
+mod snapshots;
 mod storage_classes;
 mod stripes;
 mod support;

@@ -210,6 +210,7 @@ fn completing_copying_and_deleting_keep_what_is_to_be_repaired() {
         entropy: 0,
         attachments: Default::default(),
         tagging: Default::default(),
+        source_sequence: None,
     }
     .into();
     group.run(copy).expect("it is copied");

@@ -7,6 +7,7 @@ use crate::support::requests::{
     BUCKET, complete, create_upload, data, delete, put, put_part, set_versioning, target,
 };
 use crate::support::rows::Group;
+use crate::support::snapshots::{drop_named, release_all, schedule, take};
 use bytes::Bytes;
 use esker_index::backup::{Inventory, LossFinder, portable};
 use esker_index::command::{
@@ -56,7 +57,9 @@ fn full_bucket() -> Group {
     };
     let keys = vec![UndoneKey { key: target("gone").key, expected: None, restored: None }];
     let undo = UndoKeys { bucket, keys, author: None, entropy: 0 };
-    let commands: [CommandBody; 12] = [
+    let commands: [CommandBody; 14] = [
+        take("s"),
+        schedule("often", 1, false),
         delete("removed", Some(VersionId::Null)).into(),
         create_upload("completed").into(),
         put_part("completed", data(1)).into(),
@@ -90,9 +93,12 @@ fn owned_by_buckets() -> impl Iterator<Item = RowKind> {
 #[test]
 fn removing_a_bucket_leaves_no_row_that_it_owns() {
     let mut group = full_bucket();
-    for kind in owned_by_buckets() {
+    // A bucket is an import or a fork; `snapshots::forks` removes a fork.
+    for kind in owned_by_buckets().filter(|kind| *kind != RowKind::Fork) {
         assert_ne!(rows_of(&group, kind), [], "`full_bucket` must write a row of kind {kind:?}");
     }
+    group.run(drop_named("s")).expect("it is dropped");
+    release_all(&mut group);
     for (row, value) in rows_of(&group, RowKind::Version) {
         let key = String::from_utf8(keys::split_version(&row).expect("a version").0).expect("a key");
         let id = VersionRecord::decode(value).expect("a version").id;

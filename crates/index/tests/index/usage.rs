@@ -197,6 +197,7 @@ fn usage_is_golden() {
         usage: BucketUsage { total, prefixes: 2, counted_below, quota: Some(3) },
         boundary: None,
         feed: esker_index::records::FeedPhase::Never,
+        snapshots: Default::default(),
     };
     let prefixes = vec![("a/".to_owned(), total)];
     let report = UsageReport { total, is_complete: true, quota: Some(3), prefixes };

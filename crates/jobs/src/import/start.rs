@@ -20,7 +20,9 @@ const PROBE_TIMEOUT: Duration = Duration::from_secs(30);
 /// Where a bucket came from.
 pub(crate) async fn status(objects: &Objects, name: &BucketName) -> Result<(Route, ImportStatus), S3Error> {
     let (route, record) = objects.ask(name, |bucket| GetOrigin { bucket }).await?;
+    // A fork is filled like an import, but no import may work on it.
     let status = record
+        .filter(|record| record.origin.forked_from().is_none())
         .map(|record| ImportStatus { is_filling: record.is_filling(), source: Some(record.origin.source) });
     Ok((route, status.unwrap_or_default()))
 }

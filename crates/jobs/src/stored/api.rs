@@ -49,7 +49,9 @@ impl StoredJobs {
             owner: creator.owner().to_owned(),
             creator: creator.encode(),
         };
+        let abandon = || kind.abandon(self, given, route);
         if spec.creator.len() > CREATOR_BYTES_MAX || spec.parameters.len() > kind.parameters_bytes_max() {
+            abandon().await;
             let message = "The request is too large to store with a job. Shorten its User-Agent and Referer headers, or its parameters.";
             return Err(S3Error::message(ErrorCode::InvalidArgument, message));
         }
@@ -57,7 +59,12 @@ impl StoredJobs {
             self.cancel_fillers(group, spec.bucket).await?;
         }
         let id = JobId(u32::try_from(objects.random.u64() >> 32).unwrap_or_default());
-        self.add(sender, group, StartJob { job: id, spec: spec.clone(), secret }).await?;
+        let added = self.add(sender, group, StartJob { job: id, spec: spec.clone(), secret }).await;
+        // After any other error the job may exist.
+        if added.as_ref().is_err_and(|error| error.code == ErrorCode::OperationAborted) {
+            abandon().await;
+        }
+        added?;
         // Without a runner here, another node takes it.
         let _ = self.handovers.send((group, id));
         // Nothing may fail from here on: the sender would not learn of the job.

@@ -20,7 +20,7 @@ use esker_index::command::{AbortUpload, CommandBody, Guard, StepEnd, Target};
 use esker_index::outcome::Refusal;
 use esker_index::query::{UploadEntry, VersionEntry};
 use esker_objects::authorize::{Allowed, Sender};
-use esker_objects::refusal::{needs_mfa_code, refused};
+use esker_objects::refusal::{fork_filling, needs_mfa_code, refused};
 use esker_objects::route::Route;
 use esker_objects::walk::{List, Position, Walk};
 use esker_s3::request::Operation;
@@ -55,7 +55,12 @@ impl Kind for Empty {
         if !prefix.is_empty() && ObjectKey::parse(prefix.to_owned()).is_err() {
             return Err(S3Error::message(ErrorCode::InvalidArgument, "The prefix is longer than any key."));
         }
-        let is_filling = objects.bucket_access(&bucket).await?.is_filling();
+        let access = objects.bucket_access(&bucket).await?;
+        if access.is_filling_fork() {
+            authorize_prefix(sender, &bucket, prefix).await?;
+            return Err(fork_filling());
+        }
+        let is_filling = access.is_filling();
         if !is_filling {
             may_start(&authorize_prefix(sender, &bucket, prefix).await?, prefix)?;
         } else if let Err(error) = may_empty_filling(sender) {
@@ -130,7 +135,7 @@ impl Kind for Empty {
         let following = match position.list {
             List::Noncurrent => Some(List::Versions),
             List::Versions => Some(List::Uploads),
-            List::Uploads => None,
+            List::Uploads | List::Kept => None,
         };
         let next = next.or_else(|| following.map(|list| Position::start(&position.bucket, list)));
         Ok(Progress {

@@ -5,6 +5,7 @@ mod api;
 mod empty;
 mod encrypt;
 mod fillers;
+mod fork;
 mod import;
 mod rewrap;
 mod verify;
@@ -16,6 +17,7 @@ use crate::request::{Steer, bucket_name};
 use async_trait::async_trait;
 use bytes::Bytes;
 use esker_client::api::import::{COPY, FINISH, VERIFY};
+use esker_client::api::snapshots::FORK;
 use esker_index::command::{ChangeJob, CommandBody, Guard, JobStep, StepEnd};
 use esker_index::query::{GetJob, ListJobs};
 use esker_index::records::{JobId, JobRecord, JobState};
@@ -40,6 +42,7 @@ pub(crate) const KINDS: &[(&str, &dyn Kind)] = &[
     ("rewrap", &rewrap::Rewrap),
     ("empty", &empty::Empty),
     ("verify", &verify::Verify),
+    (FORK, &fork::Fork),
     (COPY, &import::Import(Goal::Copy)),
     (VERIFY, &import::Import(Goal::Verify)),
     (FINISH, &import::Import(Goal::Finish)),
@@ -69,6 +72,9 @@ pub(crate) trait Kind: Sync {
         given: &Query,
         body: &[u8],
     ) -> Result<Prepared, S3Error>;
+
+    /// Takes back what [`Kind::prepare`] has set up, after the job was refused.
+    async fn abandon(&self, _jobs: &StoredJobs, _given: &Query, _route: Option<Route>) {}
 
     /// How long its parameters may be, as JSON.
     fn parameters_bytes_max(&self) -> usize {

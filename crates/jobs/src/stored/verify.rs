@@ -90,7 +90,7 @@ async fn page_of_all(objects: &Objects, at: Option<Position>) -> Result<Page, S3
 }
 
 async fn page(objects: &Objects, route: Route, at: &Position) -> Result<Page, S3Error> {
-    let list = |limit| Walk { route, prefix: "", limit }.versions(objects, at);
+    let list = |limit| Walk { route, prefix: "", limit }.stored_versions(objects, at);
     let (mut entries, mut next) = list(VERSIONS_PER_STEP).await?;
     let sizes = entries.iter().map(|entry| entry.record.object().map_or(0, |object| object.size));
     let limit = versions_in_step(sizes);

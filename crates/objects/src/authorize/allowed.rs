@@ -1,5 +1,6 @@
 //! What a request that was let in may do, as far as its head did not tell.
 
+use super::existing::Existing;
 use super::operations::Removes;
 use super::{Allowed, BucketAccess, Need, Owner, object};
 use crate::authorize::sender::Knowledge;
@@ -7,9 +8,10 @@ use crate::observer;
 use esker_access::{
     Account, Action, Asked, Context, KeyName, On, Operation as Row, Principal, Removal, Resource,
 };
+use esker_index::query::{GetStoredVersion, UndoSource};
 use esker_s3::lifecycle::LifecycleConfiguration;
 use esker_s3::{ErrorCode, S3Error};
-use esker_types::{BucketId, BucketName, ObjectKey, VersionId};
+use esker_types::{BucketId, BucketName, FormatLevel, ObjectKey, VersionId};
 use std::sync::atomic::Ordering;
 
 impl Allowed<'_> {
@@ -84,6 +86,38 @@ impl Allowed<'_> {
         let owner = Owner::of(self.bucket.as_deref());
         self.sender.look_again(action, owner, (name, key, version)).await?;
         self.may_at_once(action, name, key, version)
+    }
+
+    /// The same for a version that an undo brings back, which may be a kept one. Its tags count then, but no ACL (snapshots 5).
+    ///
+    /// # Errors
+    /// `AccessDenied`.
+    pub(crate) async fn may_restore(
+        &self,
+        action: Action,
+        name: &BucketName,
+        key: &ObjectKey,
+        source: &UndoSource,
+    ) -> Result<(), S3Error> {
+        let (bucket, objects) = (self.bucket()?, self.sender.objects);
+        let as_present = self.may(action, name, key, Some(&source.id)).await.map(drop);
+        if !self.sender.depends_on_version(action, Owner::Bucket(bucket)) {
+            return as_present;
+        }
+        let group = objects.route(name).await?.0.group;
+        if objects.metadata.level(group) < FormatLevel::Five {
+            return as_present;
+        }
+        // Asked second: a version that is present now was present for the first decision, too.
+        let query = GetStoredVersion { bucket: bucket.id, key: key.clone(), sequence: source.sequence };
+        let Some(kept) = objects.metadata.ask(group, query).await?.filter(|stored| stored.is_kept) else {
+            return as_present;
+        };
+        let existing = Existing::of_past(bucket, kept.tags);
+        let need =
+            Need { existing: Some(&existing), ..Need::new(action, object(name, key), Owner::Bucket(bucket)) };
+        let specific = |context: Context| context.with(KeyName::VersionId, source.id.to_string());
+        self.sender.decide(&need, Removes::Never, &specific).map(drop)
     }
 
     /// Decides about a further operation on the request's bucket.

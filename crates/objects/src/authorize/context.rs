@@ -9,7 +9,8 @@ use esker_access::{AccountId, Circumstances, Context, KeyName, On, Operation as 
 use esker_s3::events::EventFilter;
 use esker_s3::request::Operation;
 use esker_s3::request::operation::{
-    DiffBucket, ListChanges, ListenBucketNotification, ResourceTags, TagsChange, UndoBucket, UndoJobs,
+    BucketSnapshots, DiffBucket, ListChanges, ListenBucketNotification, ResourceTags, TagsChange, UndoBucket,
+    UndoJobs,
 };
 use esker_s3::request::query::Query;
 use esker_types::Timestamp;
@@ -101,6 +102,7 @@ impl Sender<'_> {
         | Operation::UndoBucket(UndoBucket { prefix, .. })
         | Operation::UndoJobs(UndoJobs { prefix, .. })
         | Operation::ListChanges(ListChanges { prefix, .. })
+        | Operation::BucketSnapshots(BucketSnapshots { prefix, .. })
         | Operation::ListenBucketNotification(ListenBucketNotification {
             filter: EventFilter { prefix, .. },
             ..

@@ -5,13 +5,14 @@
 
 use super::{Allowed, BucketAccess, Owner, Sender};
 use crate::bucket_settings::decode_acl;
+use crate::view::At;
 use esker_access::{
     Acl, Action, CannedAcl, CanonicalId, Context, Grant, Grantee, Key, KeyName, ObjectAccess, Permission,
 };
 use esker_index::command::{SeenVersion, Target};
 use esker_index::query::{VersionAnswer, VersionEntry};
 use esker_s3::{ErrorCode, S3Error};
-use esker_types::{BucketId, BucketName, Moment, ObjectKey, VersionId};
+use esker_types::{BucketId, BucketName, Moment, ObjectKey, SnapshotName, VersionId};
 use std::sync::{Arc, Mutex, PoisonError};
 
 /// A version as a request names it, perhaps as of a moment.
@@ -27,12 +28,16 @@ pub(super) struct Existing {
 
 /// What was looked up for a request.
 #[derive(Default)]
-pub(super) struct Seen(Mutex<Vec<(SeenVersion, Arc<Existing>)>>);
+pub(super) struct Seen {
+    versions: Mutex<Vec<(SeenVersion, Arc<Existing>)>>,
+    /// A name may pass to another snapshot between the decision and the read, so a request resolves it once.
+    snapshots: Mutex<Vec<(BucketName, SnapshotName, At)>>,
+}
 
 impl Seen {
     fn with<T>(&self, change: impl FnOnce(&mut Vec<(SeenVersion, Arc<Existing>)>) -> T) -> T {
         // Every change leaves the list whole.
-        change(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner))
+        change(&mut self.versions.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
     fn forget(&self, bucket: BucketId, key: &ObjectKey, version: Option<&VersionId>) {
@@ -73,6 +78,13 @@ impl Existing {
         self.access.as_ref().map(|(owner, acl)| ObjectAccess { owner, acl })
     }
 
+    /// A version of the past. It has no access control list, so it is its bucket's owner's alone.
+    pub(super) fn of_past(bucket: &BucketAccess, tags: Vec<(String, String)>) -> Existing {
+        let own = &bucket.account.canonical;
+        let access = bucket.has_acls().then(|| (own.clone(), CannedAcl::Private.for_object(own, own)));
+        Existing { tags, access }
+    }
+
     /// Who may say what a new version of this bucket has: also those who may write to it by its list.
     fn to_be(bucket: &BucketAccess, tags: Vec<(String, String)>) -> Existing {
         let writes = |grant: &&Grant| matches!(grant.permission, Permission::Write | Permission::FullControl);
@@ -97,6 +109,20 @@ impl Existing {
 }
 
 impl Sender<'_> {
+    /// Resolves a moment, to the same sequence throughout the request.
+    pub(super) async fn view(&self, bucket: &BucketName, moment: Moment) -> Result<At, S3Error> {
+        let Moment::Snapshot(name) = moment else { return self.objects.view(bucket, moment).await };
+        let resolved = || self.seen.snapshots.lock().unwrap_or_else(PoisonError::into_inner);
+        let known =
+            resolved().iter().find(|known| (&known.0, known.1) == (bucket, name)).map(|known| known.2);
+        if let Some(at) = known {
+            return Ok(at);
+        }
+        let at = self.objects.view(bucket, moment).await?;
+        resolved().push((bucket.clone(), name, at));
+        Ok(at)
+    }
+
     /// What a decision on this action needs to know of the version that it is about.
     ///
     /// # Errors
@@ -163,7 +189,7 @@ impl Sender<'_> {
     }
 
     /// Whether a decision may depend on what the version says.
-    fn depends_on_version(&self, action: Action, owner: Owner<'_>) -> bool {
+    pub(super) fn depends_on_version(&self, action: Action, owner: Owner<'_>) -> bool {
         let Owner::Bucket(bucket) = owner else { return false };
         let is_own = self.caller.principal.account().is_some_and(|account| account.id == bucket.account.id);
         // The bucket's account replaces and deletes whatever is there.
@@ -196,10 +222,9 @@ impl Sender<'_> {
         let Owner::Bucket(bucket) = owner else { return Ok(Arc::default()) };
         let own = &bucket.account.canonical;
         if let Some(moment) = at {
-            // Nothing changes it any more. The past has no lists, so it is its bucket's owner's alone.
-            let tags = self.objects.tags_at(name, key, version, moment).await?;
-            let access = bucket.has_acls().then(|| (own.clone(), CannedAcl::Private.for_object(own, own)));
-            return Ok(Arc::new(Existing { tags, access }));
+            // Nothing changes it any more.
+            let tags = self.objects.tags_at(name, key, version, self.view(name, moment).await?).await?;
+            return Ok(Arc::new(Existing::of_past(bucket, tags)));
         }
         if let Some((_, existing)) = self.seen.find(bucket.id, key, version) {
             return Ok(existing);

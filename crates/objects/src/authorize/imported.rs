@@ -1,9 +1,10 @@
 //! Decides by a request's head what depends on an import: foreign ids, changes during one, and abandoning it (import 2, 15).
 
+use super::operations::names_version;
 use super::{Allowed, Sender};
 use crate::bucket_access::BucketAccess;
 use crate::handle::Objects;
-use crate::refusal::bucket_filling;
+use crate::refusal::{bucket_filling, fork_filling};
 use esker_access::{Action, Operation as Row};
 use esker_s3::request::version::invalid_version_id;
 use esker_s3::{ErrorCode, S3Error};
@@ -39,7 +40,22 @@ impl Allowed<'_> {
     /// # Errors
     /// `InvalidBucketState`.
     pub fn check_writable(&self) -> Result<(), S3Error> {
-        let is_filling = self.bucket.as_deref().is_some_and(BucketAccess::is_filling);
-        if is_filling && self.row != Row::DeleteBucket { Err(bucket_filling()) } else { Ok(()) }
+        match self.bucket.as_deref().filter(|_| self.row != Row::DeleteBucket) {
+            Some(bucket) if bucket.is_filling_fork() => Err(fork_filling()),
+            Some(bucket) if bucket.is_filling() => Err(bucket_filling()),
+            _ => Ok(()),
+        }
     }
+}
+
+/// Refuses to read or list the objects of a fork that has only some of them (snapshots 14).
+pub(super) fn check_readable(
+    row: Row,
+    bucket: Option<&BucketAccess>,
+    source: Option<&BucketAccess>,
+) -> Result<(), S3Error> {
+    let reads =
+        names_version(row) || matches!(row, Row::ListObjects | Row::ListObjectsV2 | Row::ListObjectVersions);
+    let mut read = bucket.filter(|_| reads).into_iter().chain(source);
+    if read.any(BucketAccess::is_filling_fork) { Err(fork_filling()) } else { Ok(()) }
 }

@@ -16,6 +16,8 @@ pub struct Readable {
     pub headers: bool,
     /// The tags; empty if they may not be shown.
     pub tags: Vec<(String, String)>,
+    /// Whether it has tags that may not be shown.
+    pub hides_tags: bool,
 }
 
 impl Allowed<'_> {
@@ -52,8 +54,9 @@ impl Allowed<'_> {
         let mut decision = None;
         observer::audited(|notes| decision = notes.decision.take());
         let headers = may(read);
-        let tags = if has_tags && may(read_tags) { existing.tags.clone() } else { Vec::new() };
+        let hides_tags = has_tags && !may(read_tags);
+        let tags = if has_tags && !hides_tags { existing.tags.clone() } else { Vec::new() };
         observer::audited(|notes| notes.decision = decision);
-        Ok(Readable { headers, tags })
+        Ok(Readable { headers, tags, hides_tags })
     }
 }

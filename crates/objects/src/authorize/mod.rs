@@ -171,6 +171,7 @@ impl<'a> Sender<'a> {
             }
         }
         self.refuse_strangers(row, bucket.as_deref())?;
+        imported::check_readable(row, bucket.as_deref(), source.as_deref())?;
         if removal == Removal::Refused {
             // Only groups of this level can carry out a write that must not remove anything.
             self.objects.metadata.needs_level(GroupId::DIRECTORY, FormatLevel::Three)?;
@@ -309,6 +310,7 @@ impl<'a> Sender<'a> {
             | Row::ChangeReaders
             | Row::ListenBucketNotification
             | Row::PutBucketNotificationConfiguration => true,
+            Row::TakeSnapshot | Row::LockSnapshot | Row::DropSnapshot => true,
             _ => false,
         };
         let is_refused = needs_signature && matches!(self.caller.principal, Principal::Anonymous);

@@ -5,7 +5,8 @@ use super::is_read;
 use esker_access::{Action, Asked, Operation as Row};
 use esker_s3::request::Operation;
 use esker_s3::request::operation::{
-    BatchCall, BlockAction, ConfigurationOperation as Op, LockAction, ReaderAction, TagsChange,
+    BatchCall, BlockAction, ConfigurationOperation as Op, LockAction, ReaderAction, SnapshotAction,
+    TagsChange,
 };
 use esker_types::Moment;
 use http::HeaderMap;
@@ -74,6 +75,14 @@ pub(super) fn row(operation: &Operation) -> Row {
         Operation::ListChanges(_) => Row::ListChanges,
         Operation::FeedReaders(of) if of.action == ReaderAction::List => Row::ListReaders,
         Operation::FeedReaders(_) => Row::ChangeReaders,
+        Operation::BucketSnapshots(of) => match of.action {
+            SnapshotAction::List(_) | SnapshotAction::Measure(..) => Row::ListSnapshots,
+            SnapshotAction::Take { .. } | SnapshotAction::Schedule { .. } => Row::TakeSnapshot,
+            SnapshotAction::Lock(..) => Row::LockSnapshot,
+            SnapshotAction::Drop(_) | SnapshotAction::Erase(_) | SnapshotAction::Unschedule(_) => {
+                Row::DropSnapshot
+            }
+        },
         Operation::ListenBucketNotification(_) => Row::ListenBucketNotification,
     }
 }

@@ -6,11 +6,11 @@ use super::errors::{ReadError, read_error};
 use crate::cache::Generations;
 use crate::metadata::MetadataClient;
 use esker_index::command::RecordLoss;
-use esker_index::query::{Detail, GetLoss, GetVersion};
+use esker_index::query::GetLoss;
 use esker_index::records::{LossState, ObjectRecord};
 use esker_rpc::{StorageError, UNREADABLE_BLOBS_TOTAL};
 use esker_s3::{ErrorCode, S3Error};
-use esker_types::{BlobId, BucketId, FormatLevel, GroupId, ManifestId, ObjectKey, VersionId};
+use esker_types::{BlobId, BucketId, FormatLevel, GroupId, ManifestId, ObjectKey, Sequence, VersionId};
 use std::sync::{Arc, Mutex, PoisonError};
 
 /// Most objects whose gap is remembered.
@@ -22,6 +22,7 @@ pub(crate) struct ReadVersion {
     bucket: BucketId,
     key: ObjectKey,
     id: VersionId,
+    sequence: Sequence,
     manifest: Option<ManifestId>,
 }
 
@@ -29,10 +30,10 @@ impl ReadVersion {
     pub(crate) fn new(
         bucket: BucketId,
         key: &ObjectKey,
-        id: VersionId,
+        (id, sequence): (VersionId, Sequence),
         object: &ObjectRecord,
     ) -> ReadVersion {
-        ReadVersion { bucket, key: key.clone(), id, manifest: object.manifest }
+        ReadVersion { bucket, key: key.clone(), id, sequence, manifest: object.manifest }
     }
 }
 
@@ -82,9 +83,9 @@ impl Losses {
 
     /// False if the version was deleted, replaced or encrypted since the read began.
     async fn still_has_its_data(&self, group: GroupId, version: &ReadVersion) -> Result<bool, S3Error> {
-        let ReadVersion { bucket, key, id, manifest } = version.clone();
-        let query = GetVersion { bucket, key, version: Some(id), detail: Detail::Record };
-        let found = self.metadata.ask(group, query).await?.and_then(|answer| answer.found);
+        let ReadVersion { bucket, ref key, ref id, sequence, manifest } = *version;
+        let stored = self.metadata.stored_version((group, bucket), key, (id, sequence)).await?;
+        let found = stored.and_then(|answer| answer.found);
         Ok(found.is_some_and(|found| found.record.object().is_some_and(|object| object.manifest == manifest)))
     }
 

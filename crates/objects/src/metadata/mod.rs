@@ -8,6 +8,7 @@
 //! five times, to a cluster that has no room for it, and by then telling their user to reduce the request rate.
 
 mod pending;
+mod stored;
 mod stripes;
 
 pub use pending::Pending;

@@ -24,7 +24,7 @@ impl Objects {
     ) -> Result<(u64, StepEnd), S3Error> {
         let (master, name) = (&self.active_key().await?, &position.bucket_name()?);
         let (entries, next) =
-            Walk { route, prefix: "", limit: VERSIONS_PER_STEP }.versions(self, position).await?;
+            Walk { route, prefix: "", limit: VERSIONS_PER_STEP }.stored_versions(self, position).await?;
         let mut work = Vec::new();
         for entry in &entries {
             if entry.record.object().is_some_and(|object| object.envelope.is_none()) {

@@ -11,7 +11,7 @@ use crate::route::Route;
 use crate::write::{Content, DEFAULT_CHECKSUM, Destination};
 use bytes::Bytes;
 use esker_index::command::{CommandBody, EncryptVersion, Target};
-use esker_index::query::{Detail, GetVersion, VersionEntry};
+use esker_index::query::VersionEntry;
 use esker_s3::body::BodySummary;
 use esker_s3::{ErrorCode, S3Error};
 use esker_seal::Place;
@@ -54,12 +54,10 @@ impl Objects {
 
     /// The version with its manifest, if it still exists and is unencrypted.
     async fn unencrypted(&self, route: Route, entry: &VersionEntry) -> Result<Box<FoundObject>, S3Error> {
-        let (key, version) = (entry.key.clone(), Some(entry.record.id.clone()));
-        let query = GetVersion { bucket: route.bucket, key, version, detail: Detail::Manifest };
-        let answer = self.metadata.ask(route.group, query).await?;
-        let is_same =
-            |found: &VersionEntry| found.sequence == entry.sequence && found.record.envelope().is_none();
-        let answer = answer.filter(|answer| answer.found.as_ref().is_some_and(is_same));
+        let version = (&entry.record.id, entry.sequence);
+        let answer = self.metadata.stored_version((route.group, route.bucket), &entry.key, version).await?;
+        let is_plain = |found: &VersionEntry| found.record.envelope().is_none();
+        let answer = answer.filter(|answer| answer.found.as_ref().is_some_and(is_plain));
         match answer.map(|answer| found(route.bucket, answer, Naming::ById)) {
             Some(Found::Object(object)) => Ok(object),
             _ => Err(ErrorCode::NoSuchVersion.into()),

@@ -87,7 +87,7 @@ impl Objects {
             });
             return Ok((route, held.collect(), next));
         }
-        let (versions, next) = walk.versions(self, position).await?;
+        let (versions, next) = walk.stored_versions(self, position).await?;
         let held = versions.into_iter().filter_map(|entry| {
             Some((entry.key, EnvelopeHolder::Version(entry.sequence), entry.record.envelope()?.clone()))
         });

@@ -59,7 +59,7 @@ pub(super) fn listen(bucket: BucketName, query: &Query) -> Result<ListenBucketNo
     })
 }
 
-fn part_of_key<'a>(query: &'a Query, name: &str) -> Result<&'a str, S3Error> {
+pub(super) fn part_of_key<'a>(query: &'a Query, name: &str) -> Result<&'a str, S3Error> {
     let text = query.get(name).unwrap_or_default();
     if text.len() > KEY_BYTES_MAX {
         return Err(S3Error::message(
@@ -71,7 +71,7 @@ fn part_of_key<'a>(query: &'a Query, name: &str) -> Result<&'a str, S3Error> {
 }
 
 /// Ignoring a misspelt `after` or `max-lag` would repeat or lose changes. Signatures and SDKs may add their parameters.
-fn refuse_others(query: &Query, known: &[&str]) -> Result<(), S3Error> {
+pub fn refuse_others(query: &Query, known: &[&str]) -> Result<(), S3Error> {
     let is_added = |name: &str| {
         name.starts_with("x-")
             || name.starts_with("X-")

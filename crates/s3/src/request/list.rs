@@ -4,6 +4,7 @@ use crate::encoding::encode_for_list;
 use crate::error::S3Error;
 use base64::Engine as _;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
+use esker_types::Sequence;
 use std::borrow::Cow;
 
 /// How a list's reply writes keys, prefixes, delimiters and markers (`encoding-type`).
@@ -60,6 +61,8 @@ pub fn page_size(name: &'static str, text: Option<&str>, max: u16) -> Result<u16
 
 /// The first byte of every token: the version of its format.
 const TOKEN_VERSION: u8 = 1;
+/// The same for a token that names a snapshot's sequence before its marker (snapshots 2).
+const SNAPSHOT_TOKEN_VERSION: u8 = 2;
 /// Longest token that is looked at, in bytes: the longest marker is a key of 1024 bytes.
 const TOKEN_BYTES_MAX: usize = 4096;
 
@@ -69,6 +72,18 @@ pub fn encode_token(marker: &str) -> String {
     bytes.push(TOKEN_VERSION);
     bytes.extend_from_slice(marker.as_bytes());
     BASE64_URL_SAFE_NO_PAD.encode(bytes)
+}
+
+/// The token that resumes the list of a snapshot with this sequence.
+pub fn encode_snapshot_token(marker: &str, at: Sequence) -> String {
+    BASE64_URL_SAFE_NO_PAD
+        .encode([&[SNAPSHOT_TOKEN_VERSION], &at.0.to_be_bytes()[..], marker.as_bytes()].concat())
+}
+
+/// The sequence in a token that [`encode_snapshot_token`] made.
+pub fn snapshot_of_token(token: &str) -> Option<Sequence> {
+    let bytes = BASE64_URL_SAFE_NO_PAD.decode(token).ok()?;
+    Some(Sequence(u64::from_be_bytes(*bytes.strip_prefix(&[SNAPSHOT_TOKEN_VERSION])?.first_chunk()?)))
 }
 
 /// The marker of a token.
@@ -83,12 +98,12 @@ pub fn decode_token(token: &str) -> Result<String, S3Error> {
         return Err(invalid());
     }
     let bytes = BASE64_URL_SAFE_NO_PAD.decode(token).map_err(|_| invalid())?;
-    match bytes.split_first() {
-        Some((&TOKEN_VERSION, marker)) if !marker.is_empty() => {
-            String::from_utf8(marker.to_vec()).map_err(|_| invalid())
-        }
-        _ => Err(invalid()),
-    }
+    let marker = match bytes.split_first() {
+        Some((&TOKEN_VERSION, marker)) => marker,
+        Some((&SNAPSHOT_TOKEN_VERSION, rest)) => rest.get(size_of::<u64>()..).unwrap_or_default(),
+        _ => &[],
+    };
+    String::from_utf8(marker.to_vec()).ok().filter(|marker| !marker.is_empty()).ok_or_else(invalid)
 }
 
 #[cfg(test)]

@@ -22,6 +22,7 @@ pub mod operation;
 pub mod parse;
 pub mod query;
 pub mod range;
+pub mod snapshots;
 mod storage_class;
 pub(crate) mod subresource;
 pub mod target;
@@ -35,6 +36,7 @@ pub use conditions::{IfRange, Permanence, ReadConditions, ReadVerdict, evaluate_
 pub use control::is_control;
 pub use copy_source::{CopySource, check_source_range};
 pub use encryption::{CustomerKey, Encryption, NamedKey};
+pub use feed::refuse_others;
 pub use list::EncodingType;
 pub use lock::GovernanceBypass;
 pub use object_headers::ObjectHeaders;

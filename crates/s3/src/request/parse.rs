@@ -15,8 +15,8 @@ use crate::request::operation::{
 use crate::request::query::Query;
 use crate::request::target::{Hosting, RequestHead, Resource};
 use crate::request::{
-    attributes, conditions, control, copy, feed, list_inputs, minio, multipart, object, subresource, undo,
-    unsupported, view,
+    attributes, conditions, control, copy, feed, list_inputs, minio, multipart, object, snapshots,
+    subresource, undo, unsupported, view,
 };
 use esker_types::{BucketName, Moment, ObjectKey};
 use http::{HeaderMap, HeaderValue, Method, header};
@@ -103,6 +103,7 @@ fn in_bucket(method: &Method, bucket: BucketName, parts: HeadParts<'_>) -> Resul
             "esker-history",
             "esker-jobs",
             "esker-readers",
+            "esker-snapshots",
             "esker-timeline",
             "location",
             "versioning",
@@ -110,7 +111,9 @@ fn in_bucket(method: &Method, bucket: BucketName, parts: HeadParts<'_>) -> Resul
             "uploads",
         ],
         Method::PUT => &["acl", "lifecycle", "versioning"],
-        Method::POST => &["delete", "esker-history", "esker-jobs", "esker-readers", "esker-undo"],
+        Method::POST => {
+            &["delete", "esker-history", "esker-jobs", "esker-readers", "esker-snapshots", "esker-undo"]
+        }
         _ => &[],
     };
     let configuration = |name: &str| ConfigurationOperation::find(method.as_str(), name, query);
@@ -137,6 +140,9 @@ fn in_bucket(method: &Method, bucket: BucketName, parts: HeadParts<'_>) -> Resul
         }
         ("GET", Some("esker-changes")) => Operation::ListChanges(feed::changes(bucket, query)?),
         (method, Some("esker-readers")) => Operation::FeedReaders(feed::readers(method, bucket, query)?),
+        (method, Some(snapshots::SUBRESOURCE)) => {
+            Operation::BucketSnapshots(snapshots::parse(method, bucket, query, mfa(parts.headers))?)
+        }
         ("GET", None) if query.has(feed::EVENTS) => {
             Operation::ListenBucketNotification(feed::listen(bucket, query)?)
         }

@@ -5,7 +5,7 @@ use crate::request::query::Query;
 
 /// Every sub-resource and operation-selecting parameter of S3, and ours. A request that has one is never taken for
 /// the plain operation: a PUT of `?acl` must not overwrite the object (s3-rules 33).
-pub(crate) const KNOWN: [&str; 53] = [
+pub(crate) const KNOWN: [&str; 54] = [
     "abac",
     "accelerate",
     "acl",
@@ -22,6 +22,7 @@ pub(crate) const KNOWN: [&str; 53] = [
     "esker-jobs",
     "esker-quota",
     "esker-readers",
+    "esker-snapshots",
     "esker-timeline",
     "esker-undo",
     "esker-usage",

@@ -111,7 +111,7 @@ fn base(query: &Query) -> Result<Option<Sequence>, S3Error> {
     let Some(text) = query.get("base") else { return Ok(None) };
     match parse_moment(text)? {
         Moment::Sequence(base) => Ok(Some(base)),
-        Moment::Second(_) => {
+        Moment::Second(_) | Moment::Snapshot(_) => {
             Err(S3Error::invalid_argument("base", text, "The base is the number of a change"))
         }
     }
@@ -121,7 +121,7 @@ fn second(query: &Query, name: &'static str) -> Result<Option<u64>, S3Error> {
     let Some(text) = query.get(name) else { return Ok(None) };
     match parse_moment(text)? {
         Moment::Second(second) => Ok(Some(second)),
-        Moment::Sequence(_) => {
+        Moment::Sequence(_) | Moment::Snapshot(_) => {
             Err(S3Error::invalid_argument(name, text, "A timeline begins and ends at a time"))
         }
     }

@@ -4,7 +4,7 @@ use crate::error::{ErrorCode, S3Error};
 use crate::request::headers::header_text;
 use crate::request::operation::Operation;
 use crate::times::{parse_amz_date, parse_iso8601};
-use esker_types::{BucketName, Moment, Sequence, Timestamp};
+use esker_types::{BucketName, Moment, Sequence, SnapshotName, Timestamp};
 use http::{HeaderMap, HeaderValue, Method, header};
 
 /// The header that makes any bucket's name one of a view, and that names the sequence in replies.
@@ -12,10 +12,10 @@ pub const AT: &str = "x-esker-at";
 /// The header of replies about a moment before an import's end, whose value is `imported` (import 16).
 pub const PAST: &str = "x-esker-past";
 /// What separates a bucket's name from a moment. No bucket has it in its name.
-const SEPARATOR: &str = "--at-";
+pub const SEPARATOR: &str = "--at-";
 
-/// Parses a moment: a UTC time in whole seconds, such as `20261120T120000Z` or `2026-11-20T12:00:00Z`, in either case, or the
-/// number of a change.
+/// Parses a moment: a UTC time in whole seconds, such as `20261120T120000Z` or `2026-11-20T12:00:00Z`, in either case, the
+/// number of a change, or the name of a snapshot.
 ///
 /// # Errors
 /// `InvalidArgument`.
@@ -27,6 +27,9 @@ pub fn parse_moment(text: &str) -> Result<Moment, S3Error> {
             Err(_) => invalid("The number of a change is too large"),
         };
     }
+    if let Ok(name) = SnapshotName::parse(text) {
+        return Ok(Moment::Snapshot(name));
+    }
     let upper = text.to_ascii_uppercase();
     if upper.contains('.') {
         return invalid(
@@ -37,7 +40,9 @@ pub fn parse_moment(text: &str) -> Result<Moment, S3Error> {
     let seconds = parse_amz_date(&upper).or_else(|| parse_iso8601(&upper).map(Timestamp::seconds));
     match seconds {
         Some(second) => Ok(Moment::Second(second)),
-        None => invalid("A moment is a time such as 20261120T120000Z, or the number of a change"),
+        None => invalid(
+            "A moment is a time such as 20261120T120000Z, the number of a change, or the name of a snapshot",
+        ),
     }
 }
 
@@ -102,7 +107,7 @@ mod tests {
 
     // undo 1
     #[test]
-    fn a_moment_is_a_whole_second_or_a_number() {
+    fn a_moment_is_a_whole_second_a_number_or_a_name() {
         let noon = Ok(Moment::Second(1_795_176_000));
         for text in
             ["20261120t120000z", "20261120T120000Z", "2026-11-20T12:00:00Z", "2026-11-20t13:00:00+01:00"]
@@ -110,7 +115,8 @@ mod tests {
             assert_eq!(moment(text), noon, "{text}");
         }
         assert_eq!(moment("1234"), Ok(Moment::Sequence(Sequence(1234))));
-        for text in ["", "x", "2026-11-20", "20261320t120000z", "99999999999999999999999", "-1"] {
+        assert!(matches!(moment("release-3"), Ok(Moment::Snapshot(name)) if name.as_str() == "release-3"));
+        for text in ["", "X", "2026-11-20", "20261320t120000z", "99999999999999999999999", "-1"] {
             assert_eq!(moment(text), Err(ErrorCode::InvalidArgument), "{text}");
         }
         let fraction = parse_moment("2026-11-20T12:00:00.5Z").expect_err("it has a fraction");

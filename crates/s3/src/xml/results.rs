@@ -157,6 +157,8 @@ pub struct ListObjectsV2Result<'a> {
     pub common_prefixes: Vec<String>,
     /// The last key or common prefix of this page, if there are more; written as a token.
     pub next: Option<String>,
+    /// The sequence of the snapshot that is listed, which the token carries.
+    pub snapshot: Option<esker_types::Sequence>,
 }
 
 /// `ListVersionsResult`

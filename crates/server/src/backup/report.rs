@@ -43,6 +43,7 @@ impl From<Loss> for Lost {
     fn from(Loss { bucket, key, item, is_accepted }: Loss) -> Lost {
         let (kind, id) = match item {
             LostItem::Version(id) => ("version", id.to_string()),
+            LostItem::Kept(id) => ("kept version", id.to_string()),
             LostItem::Upload(id) => ("upload", id.to_string()),
         };
         Lost { bucket: bucket.to_string(), key, kind, id, accepted: is_accepted }

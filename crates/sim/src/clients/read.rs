@@ -11,7 +11,7 @@ use esker_objects::find_version::{Found, FoundObject, Wanted};
 use esker_rpc::StorageError;
 use esker_s3::S3Error;
 use esker_types::limits::PART_BYTES_MIN;
-use esker_types::{BlobId, ByteRange, ObjectKey, VersionId, blobs_of};
+use esker_types::{BlobId, ByteRange, Moment, ObjectKey, SnapshotName, VersionId, blobs_of};
 
 /// Why nothing can be said of a read.
 #[derive(Debug)]
@@ -110,6 +110,30 @@ impl Session {
         let data_key = self.objects.object_key(&object, None)?;
         let reader = self.objects.read(&mut object, data_key.as_ref(), range).await?;
         self.put_from(key, value, reader, options).await.map(|_| Some(value))
+    }
+
+    /// Checks that a snapshot has this value under a key.
+    pub async fn check_snapshot(
+        &self,
+        name: SnapshotName,
+        key: &ObjectKey,
+        value: Value,
+    ) -> Result<(), Unread> {
+        let at = self.objects.view(&self.bucket, Moment::Snapshot(name)).await?;
+        // Without its manifest a removed version is reported, not refused.
+        let wanted = |detail| Wanted { bucket: &self.bucket, key, version: None, detail };
+        let find = async |detail| self.objects.find_at(wanted(detail), at, |_, _| Ok(())).await;
+        if !matches!(find(Detail::Attachments).await?, Found::Object(object) if !object.is_gone) {
+            return Err(Unread::Wrong("it is missing".to_owned()));
+        }
+        let is_right = match (find(Detail::Manifest).await?, self.range(value, Portion::Whole)) {
+            (Found::Object(object), Some(range)) if value_of(&object.record) == value => {
+                self.data(&object, range).await? == bytes(value)
+            }
+            (Found::Object(object), _) => value_of(&object.record) == value,
+            _ => false,
+        };
+        is_right.then_some(()).ok_or_else(|| Unread::Wrong(format!("it is not {value}")))
     }
 
     async fn find(

@@ -60,7 +60,13 @@ impl<'a> JobClient<'a> {
 
     /// Starts a job with these further parameters.
     pub(super) async fn start(&self, kind: &str, parameters: &str) -> Job {
-        self.job(Method::POST, &format!("action=start&kind={kind}{}{parameters}", self.scope(kind))).await
+        self.host.retry(async || self.try_start(kind, parameters).await).await
+    }
+
+    /// Tries that once.
+    pub(super) async fn try_start(&self, kind: &str, parameters: &str) -> Result<Job, S3Error> {
+        let query = format!("action=start&kind={kind}{}{parameters}", self.scope(kind));
+        Ok(serde_json::from_str(&self.call(Method::POST, &query).await?).expect("the API replies with a job"))
     }
 
     /// Tries once to start a job of `esker import`.
@@ -105,21 +111,25 @@ impl<'a> JobClient<'a> {
 
     /// Waits until all jobs of a kind have ended. There are several if the outcome of a start was unknown.
     pub(super) async fn await_end(&self, kind: &str) {
-        let list = format!("action=list{}", self.scope(kind));
         loop {
             sleep(2 * PAUSE).await;
-            let reply = self.host.retry(async || self.call(Method::GET, &list).await).await;
-            let JobPage { mut jobs, .. } = serde_json::from_str(&reply).expect("the API replies with a page");
-            jobs.retain(|job| job.kind == kind);
-            if jobs.is_empty() {
+            if self.host.retry(async || self.resume_paused(kind).await).await == 0 {
                 return;
             }
-            // A job pauses itself when a disk is full or fails.
-            for Job { id, reason, .. } in jobs.iter().filter(|job| job.state == JobStatus::Paused) {
-                let resumed = self.call(Method::POST, &format!("action=resume&id={id}")).await.map(drop);
-                self.host.note(format_args!("{id} is resumed after {reason:?}: {resumed:?}"));
-                self.host.oracle.saw("job resumed");
-            }
         }
+    }
+
+    /// Resumes the jobs of a kind that have paused themselves, as they do when a disk is full or fails. Returns how many jobs of
+    /// that kind have not ended.
+    pub(super) async fn resume_paused(&self, kind: &str) -> Result<usize, S3Error> {
+        let reply = self.call(Method::GET, &format!("action=list{}", self.scope(kind))).await?;
+        let JobPage { mut jobs, .. } = serde_json::from_str(&reply).expect("the API replies with a page");
+        jobs.retain(|job| job.kind == kind);
+        for Job { id, reason, .. } in jobs.iter().filter(|job| job.state == JobStatus::Paused) {
+            let resumed = self.call(Method::POST, &format!("action=resume&id={id}")).await.map(drop);
+            self.host.note(format_args!("{id} is resumed after {reason:?}: {resumed:?}"));
+            self.host.oracle.saw("job resumed");
+        }
+        Ok(jobs.len())
     }
 }

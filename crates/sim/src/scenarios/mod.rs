@@ -12,6 +12,7 @@ pub mod expiry;
 pub mod feed;
 pub mod import;
 mod job_client;
+pub mod snapshots;
 pub mod undo;
 
 use crate::clients::Session;
@@ -36,6 +37,8 @@ pub async fn run(host: &Gateway, session: &Session) {
         tokio::join!(others, Box::pin(import::run(host, session)));
     } else if host.plan.scale.features.delivery {
         tokio::join!(others, Box::pin(delivery::run(host, session)));
+    } else if host.plan.scale.features.snapshots {
+        tokio::join!(others, Box::pin(snapshots::run(host, session)));
     } else {
         others.await;
     }

@@ -6,7 +6,7 @@ use crate::mutants::Mutant;
 use crate::scenarios::delivery::Deliveries;
 use crate::scenarios::feed::FeedLogs;
 use crate::scenarios::import::{self, ModelSource};
-use crate::scenarios::{emptying, erasure, expiry, undo};
+use crate::scenarios::{emptying, erasure, expiry, snapshots, undo};
 use crate::watch::Watch;
 use esker_env::{Random, SeededRandom};
 use esker_rpc::grpc::RemoteMetadata;
@@ -60,6 +60,8 @@ pub struct Features {
     pub feed: bool,
     /// Whether the buckets of those feeds have notification rules.
     pub delivery: bool,
+    /// Whether a bucket has snapshots and a fork.
+    pub snapshots: bool,
     /// How blobs are coded; none if they stay replicas.
     pub coding: Option<Coding>,
 }
@@ -92,6 +94,7 @@ impl Features {
             feed,
             // Seeds with an import are the longest already.
             delivery: feed && !import && mutant.is_none(),
+            snapshots: !feed && !import && mutant.is_none() && seed % 5 == 3,
             // Coding makes a run slower, and does not help to find the other mistakes.
             coding: Coding::draw(seed, mutant, random).filter(|_| mutant.is_none_or(Mutant::needs_coding)),
         }
@@ -123,6 +126,7 @@ impl Features {
             || self.emptied_versions.is_some()
             || self.import
             || self.delivery
+            || self.snapshots
     }
 
     /// The names of all buckets.
@@ -133,6 +137,8 @@ impl Features {
             self.undo_keys.map(|_| undo::BUCKET),
             self.emptied_versions.map(|_| emptying::BUCKET),
             self.import.then_some(import::BUCKET),
+            self.snapshots.then_some(snapshots::BUCKET),
+            self.snapshots.then_some(snapshots::FORK),
             self.coding.as_ref().map(|_| erasure::BUCKET),
         ]
         .into_iter()

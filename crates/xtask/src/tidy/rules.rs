@@ -27,7 +27,7 @@ const S3: Page =
 const UNDO: Page = Page::new("undo", "docs/rules/undo.md");
 const CHANGES: Page =
     Page { reserved: &[5, 6, 7, 10, 11, 12, 13], ..Page::new("changes", "docs/rules/changes.md") };
-const PAGES: [Page; 9] = [
+const PAGES: [Page; 10] = [
     S3,
     Page { needs_tests: true, ..Page::new("access", "docs/access-rules.md") },
     Page::new("object-api", "docs/rules/object-api.md"),
@@ -35,6 +35,7 @@ const PAGES: [Page; 9] = [
     Page::new("jobs-events", "docs/rules/jobs-events.md"),
     Page::new("erasure", "docs/rules/erasure.md"),
     Page::new("import", "docs/rules/import.md"),
+    Page::new("snapshots", "docs/rules/snapshots.md"),
     UNDO,
     CHANGES,
 ];

@@ -13,7 +13,7 @@ use crate::view::format::{bytes, moment, parse_moment, time};
 use crate::view::layout::Page;
 use crate::view::{self, hidden};
 use esker_client::{Cursor, ListKind, Listing};
-use esker_types::Timestamp;
+use esker_types::{SnapshotName, Timestamp};
 use maud::{Markup, html};
 
 /// Which folder is shown, and how.
@@ -22,14 +22,16 @@ struct Folder<'a> {
     prefix: &'a str,
     /// What the names begin with.
     search: &'a str,
-    /// None: now.
+    /// None: now, or a snapshot.
     at: Option<Timestamp>,
+    snapshot: Option<&'a str>,
     with_deleted: bool,
 }
 
 impl<'a> Folder<'a> {
     fn of(cx: &'a Context<'_>) -> Result<Folder<'a>> {
-        let at = cx.params.get("at").map(|text| {
+        let snapshot = cx.params.get("at").filter(|text| SnapshotName::parse(text).is_ok());
+        let at = cx.params.get("at").filter(|_| snapshot.is_none()).map(|text| {
             parse_moment(text).ok_or_else(|| Failure::invalid(format!("“{text}” is not a time.")))
         });
         let at = at.transpose()?;
@@ -39,12 +41,13 @@ impl<'a> Folder<'a> {
             prefix,
             search,
             at,
-            with_deleted: at.is_none() && cx.params.has("deleted"),
+            snapshot,
+            with_deleted: cx.params.get("at").is_none() && cx.params.has("deleted"),
         })
     }
 
     fn moment(&self) -> Option<String> {
-        self.at.map(moment)
+        self.at.map(moment).or(self.snapshot.map(str::to_owned))
     }
 
     /// A folder, shown in the same way as this one.
@@ -85,15 +88,17 @@ impl<'a> Folder<'a> {
 
     /// The cells for name, size and date.
     fn cells(&self, entry: &Entry) -> Markup {
-        let object = Url::of_key("object", self.bucket, &entry.key).with_some("at", self.moment());
+        // The page of an object shows only versions that the bucket still has.
+        let page = if self.snapshot.is_some() { "download" } else { "object" };
+        let object = Url::of_key(page, self.bucket, &entry.key).with_some("at", self.moment());
         let (class, url) = match entry.kind {
             Kind::Folder => ("folder", self.url_of(&entry.key)),
             Kind::Object | Kind::Upload => ("file", object),
             Kind::DeleteMarker => ("file deleted", object),
         };
         html! {
-            td.name { a class=(class) href=(url) { (self.name_of(&entry.key)) } }
-            td.number.wide[self.at.is_some()] {
+            td.name { a class=(class) href=(url) download[page == "download" && entry.kind != Kind::Folder] { (self.name_of(&entry.key)) } }
+            td.number.wide[self.moment().is_some()] {
                 @if entry.kind == Kind::Object { (bytes(entry.size)) }
                 @if entry.kind == Kind::DeleteMarker { (view::badge(view::Tone::Bad, "Deleted")) }
             }
@@ -114,7 +119,7 @@ impl<'a> Folder<'a> {
 
     fn next_page(&self, listing: &ListPage) -> Markup {
         // `after` is where the next page's differences begin.
-        let after = listing.entries.iter().map(|entry| &entry.key).max().filter(|_| self.at.is_some());
+        let after = listing.entries.iter().map(|entry| &entry.key).max().filter(|_| self.moment().is_some());
         view::next_page(
             listing.next.as_ref().map(|next| self.url().with("next", &next.marker).with_some("after", after)),
         )
@@ -125,12 +130,12 @@ pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
     let folder = Folder::of(cx)?;
     let (listing, versioning) = futures::join!(folder.list(cx), cx.store.versioning(folder.bucket));
     let is_small = listing.as_ref().is_ok_and(|listing| listing.next.is_none());
-    let (actions, entries) = match (folder.at, listing) {
+    let (actions, entries) = match (folder.moment(), listing) {
         (None, listing) => (
             present::actions(cx, &folder, versioning),
             present::entries(cx, &folder, &listing?, versioning).await,
         ),
-        (Some(at), Ok(listing)) => (past::actions(&folder), past::entries(cx, &folder, &listing, at).await),
+        (Some(at), Ok(listing)) => (past::actions(&folder), past::entries(cx, &folder, &listing, &at).await),
         // The slider stays, so that another moment can be chosen.
         (Some(_), Err(failure)) => {
             (past::back(&folder), html! { div.card { (view::unavailable(&failure)) } })
@@ -168,7 +173,9 @@ pub(super) async fn change(cx: &Context<'_>, action: &str) -> Result<Outcome> {
         "undelete" => deletion::undelete(cx).await,
         "restore" => {
             let key = cx.params.required("target")?;
-            cx.store.restore(folder.bucket, key, cx.params.required("version")?).await?;
+            cx.store
+                .restore_from(folder.bucket, key, cx.params.required("version")?, folder.moment().as_deref())
+                .await?;
             Ok(Outcome::done(&format!("Restored {}.", folder.name_of(key))))
         }
         "abort" => {

@@ -5,10 +5,9 @@ use crate::context::Context;
 use crate::store::past::diff_url;
 use crate::store::{Entry, Kind, ListPage};
 use crate::url::Url;
-use crate::view::format::{moment, time};
+use crate::view::format::time;
 use crate::view::{self, Tone, badge, untitled};
 use esker_client::api::{Diff, Effect};
-use esker_types::Timestamp;
 use maud::{Markup, html};
 
 /// Most pages of differences that are read for one page of a folder.
@@ -29,13 +28,8 @@ pub(super) fn actions(folder: &Folder<'_>) -> Markup {
     }
 }
 
-pub(super) async fn entries(
-    cx: &Context<'_>,
-    folder: &Folder<'_>,
-    listing: &ListPage,
-    at: Timestamp,
-) -> Markup {
-    let url = diff_url(folder.bucket, &folder.listed_prefix(), &moment(at));
+pub(super) async fn entries(cx: &Context<'_>, folder: &Folder<'_>, listing: &ListPage, at: &str) -> Markup {
+    let url = diff_url(folder.bucket, &folder.listed_prefix(), at);
     let diff = cx.store.diff(&url, None, cx.params.get("after"), DIFF_PAGES_MAX).await.ok();
     let table = html! {
         table {
@@ -61,7 +55,10 @@ pub(super) async fn entries(
         }
         div.card.past {
             div.card-head {
-                p data-announce { "As it was on " strong { (time(at)) } ". Read only." } (folder.search_form())
+                p data-announce {
+                    @if let Some(at) = folder.at { "As it was on " strong { (time(at)) } } @else { "The snapshot " strong { (at) } }
+                    ". Read only."
+                } (folder.search_form())
             }
             @if !listing.entries.is_empty() { (cx.form(&folder.url(), &table)) }
             @else if listing.next.is_none() {
@@ -96,7 +93,7 @@ fn since(folder: &Folder<'_>, entry: &Entry, diff: Option<&Diff>) -> Markup {
     html! {
         td { (state) @if let Some(after) = &difference.after { " " span.wide.muted { (time(after.last_modified.0)) } } }
         td.row-actions {
-            @if let (Effect::Returned, Some(after)) = (difference.undo, &difference.after) {
+            @if let (Effect::Returned, Some(after), None) = (difference.undo, &difference.after, folder.snapshot) {
                 a.wide href=(compare.with("new", &after.version_id)) { "Compare" }
             }
             button name="version" value=(before.version_id) formaction=(folder.url().action("restore").with("target", &entry.key)) {

@@ -6,11 +6,14 @@ use crate::url::Url;
 use crate::view::format::{moment, time, time_field};
 use crate::view::{chart, hidden};
 use esker_client::api::TimelineStep;
+use esker_client::api::snapshots::{self, Snapshots};
 use esker_client::{ListKind, Listing};
 use esker_types::Timestamp;
 use maud::{Markup, html};
 
 const STEPS: usize = 100;
+/// Most snapshots that are named below the slider.
+const SNAPSHOTS_NAMED: usize = 8;
 
 /// A period with changes: from its first second up to, but without, the other.
 type Period = (u64, u64);
@@ -45,6 +48,7 @@ pub(super) async fn show(cx: &Context<'_>, folder: &Folder<'_>, own: Option<Vec<
     let stops: Vec<u64> =
         steps.iter().map(|step| step.from.0.seconds()).chain(to.map(|_| ends.seconds())).collect();
     let nearest = |at: Timestamp| (0..stops.len()).min_by_key(|stop| stops[*stop].abs_diff(at.seconds()));
+    let marks = marks(cx, folder, (begins, ends)).await;
     html! {
         section.card.timeline aria-label="Go back in time" {
             div.controls {
@@ -72,6 +76,35 @@ pub(super) async fn show(cx: &Context<'_>, folder: &Folder<'_>, own: Option<Vec<
             input.scripted id="slider" type="range" min="0" max=(steps.len()) value=(folder.at.and_then(nearest).unwrap_or(steps.len()))
                 aria-label="Moment" data-url=(window) data-stops=(format!("{stops:?}"));
             div.axis { (time(begins)) @if to.is_some() { (time(ends)) } @else { span { "Now" } } }
+            (marks)
+        }
+    }
+}
+
+/// A mark at the time of each snapshot within the period, and links to the newest.
+async fn marks(cx: &Context<'_>, folder: &Folder<'_>, (begins, ends): (Timestamp, Timestamp)) -> Markup {
+    let listed =
+        cx.store.json::<Snapshots>(snapshots::list(folder.bucket).query("prefix", folder.prefix)).await;
+    let mut snapshots = listed.unwrap_or_default().snapshots;
+    snapshots.retain(|snapshot| {
+        (begins.seconds().saturating_sub(1)..=ends.seconds()).contains(&snapshot.taken.0.seconds())
+    });
+    let place = |time: Timestamp| {
+        time.0.saturating_sub(begins.0) as f64 * 99.5 / ends.0.saturating_sub(begins.0).max(1) as f64
+    };
+    html! {
+        @if !snapshots.is_empty() {
+            svg.marks viewBox="0 0 100 1" preserveAspectRatio="none" aria-hidden="true" {
+                @for snapshot in &snapshots {
+                    rect x=(format!("{:.1}", place(snapshot.taken.0).min(99.5))) width="0.5" height="1" { title { (snapshot.name) } }
+                }
+            }
+            p.muted {
+                "Snapshots:"
+                @for snapshot in snapshots.iter().rev().take(SNAPSHOTS_NAMED) {
+                    " " a href=(Url::folder(folder.bucket, folder.prefix).with("at", &snapshot.name)) { (snapshot.name) }
+                }
+            }
         }
     }
 }

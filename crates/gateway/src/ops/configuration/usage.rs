@@ -4,7 +4,7 @@ use super::super::{OpBody, OpContext};
 use crate::reply::{Reply, empty, json};
 use esker_client::api::{BucketQuota, BucketUsage, Held, HeldByKind, HeldByPrefix, HeldOnDay};
 use esker_index::command::PutBucketQuota;
-use esker_index::query::{Amount, GetUsage, GetUsageHistory, Usage, UsageReport};
+use esker_index::query::{Amount, GetUsage, GetUsageHistory, ListSnapshots, Usage, UsageReport};
 use esker_s3::times::format_iso8601;
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::{BucketName, FormatLevel};
@@ -21,6 +21,12 @@ pub(super) async fn get(cx: OpContext<'_>, bucket: &BucketName) -> Result<Reply,
         usage.history =
             samples.into_iter().map(|(day, bytes)| HeldOnDay { day: format_iso8601(day), bytes }).collect();
     }
+    if cx.core.metadata.level(route.group) >= FormatLevel::Five {
+        let listed =
+            cx.core.metadata.ask(route.group, ListSnapshots { bucket: route.bucket, key: None }).await?;
+        let summary = listed.map(|listed| listed.summary).filter(|it| it.pins > 0 || it.kept.count > 0);
+        usage.snapshots = summary.map(|it| Held { count: it.kept.count, bytes: it.kept.bytes });
+    }
     let text = serde_json::to_string(&usage);
     text.map(|text| json(StatusCode::OK, text)).map_err(|_| ErrorCode::InternalError.into())
 }
@@ -36,6 +42,7 @@ fn shown(report: UsageReport) -> BucketUsage {
         prefixes: prefixes.collect(),
         other_prefixes: by_kind(others),
         history: Vec::new(),
+        snapshots: None,
     }
 }
 

@@ -19,7 +19,7 @@ use esker_types::limits::PUT_BYTES_MAX;
 pub(in crate::ops) async fn run(cx: OpContext<'_>, input: &UploadPartCopy) -> Result<Reply, S3Error> {
     let UploadPartCopy { bucket, key, upload, part_number, customer_key, .. } = input;
     let (mut source, mut source_conditions) = (input.source.clone(), input.source_conditions.clone());
-    Box::pin(cx.core.pin(&mut source, &mut source_conditions)).await?;
+    Box::pin(cx.allowed.pin(&mut source, &mut source_conditions)).await?;
     let upload = Upload { bucket, key, id: *upload };
     let (route, record) = cx.allowed.upload()?;
     let envelope = record.attachments.envelope();

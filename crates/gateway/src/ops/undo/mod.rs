@@ -19,7 +19,7 @@ use esker_objects::metadata::unexpected;
 use esker_objects::undo::undo_error;
 use esker_s3::request::operation::{DiffBucket, UndoBucket};
 use esker_s3::{ErrorCode, S3Error};
-use esker_types::{BucketName, Moment, Sequence};
+use esker_types::{BucketName, Moment, Sequence, VersioningState};
 use hyper::http::StatusCode;
 use serde::Serialize;
 
@@ -28,7 +28,9 @@ const DIFFERENCES_MAX: usize = 1_000;
 
 pub(super) async fn diff(cx: OpContext<'_>, input: &DiffBucket) -> Result<Reply, S3Error> {
     let DiffBucket { bucket, from, to, prefix, after, accepts_incomplete } = input;
+    let is_to_now = to.is_none();
     let (from, to) = goal_and_base(cx, bucket, (*from, *to), *accepts_incomplete).await?;
+    let moving = is_to_now && cx.core.bucket(bucket).await?.1.versioning == VersioningState::Unversioned;
     let page = differences(cx, bucket, (from, to), prefix, after.as_ref(), DIFFERENCES_MAX).await?;
     let differences = page.entries.into_iter().map(|difference| {
         let undo = shown_effect(difference.plan().effect);
@@ -38,7 +40,15 @@ pub(super) async fn diff(cx: OpContext<'_>, input: &DiffBucket) -> Result<Reply,
     });
     let (differences, incomplete) = (differences.collect(), matches!(from, UndoGoal::Incomplete(_)));
     let imported = is_imported(cx, from)?;
-    reply(&api::Diff { from: shown_goal(from), to: to.0, differences, next: page.next, incomplete, imported })
+    reply(&api::Diff {
+        from: shown_goal(from),
+        to: to.0,
+        differences,
+        next: page.next,
+        incomplete,
+        imported,
+        moving,
+    })
 }
 
 pub(super) async fn undo(cx: OpContext<'_>, input: &UndoBucket) -> Result<Reply, S3Error> {
@@ -82,7 +92,7 @@ fn shown_effect(effect: UndoEffect) -> Effect {
 fn shown_goal(goal: UndoGoal) -> u64 {
     match goal.moment() {
         Moment::Sequence(sequence) => sequence.0,
-        Moment::Second(_) => 0,
+        Moment::Second(_) | Moment::Snapshot(_) => 0,
     }
 }
 

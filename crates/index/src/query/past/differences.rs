@@ -2,12 +2,11 @@
 
 use super::View;
 use super::lists::{LOOKED_AT_MAX, text};
-use crate::past::{self, Next, Version, Walk};
+use crate::past::{self, Basis, Next, Version, Walk};
 use crate::query::scan::key_of;
 use crate::query::{Difference, DifferencesPage};
-use crate::records::{ObjectRecord, VersionRecord};
+use crate::records::ObjectRecord;
 use crate::rows::{ReadRows, RowsError};
-use crate::store::tags_of;
 use esker_types::{ETag, Moment, Sequence};
 
 type Current = (Sequence, Version);
@@ -31,7 +30,12 @@ impl<R: ReadRows + ?Sized> View<'_, R> {
     ) -> Result<DifferencesPage, RowsError> {
         let mut page = DifferencesPage::default();
         let start = after.map_or(Vec::new(), |after| [after.as_bytes(), &[0]].concat());
-        let mut walk = Walk::new(self.rows, self.bucket, self.at, prefix.as_bytes(), &start, LOOKED_AT_MAX);
+        let prefix = prefix.as_bytes();
+        let mut walk =
+            Walk::new(self.rows, self.bucket, (self.at, self.basis), prefix, &start, LOOKED_AT_MAX);
+        if self.earliest_basis == Basis::Kept {
+            walk.include_kept(prefix, &start);
+        }
         while page.entries.len() < limit {
             let (key, found) = match walk.next()? {
                 Next::End => return Ok(page),
@@ -45,11 +49,12 @@ impl<R: ReadRows + ?Sized> View<'_, R> {
             let before = match from {
                 // Most keys did not change, and need no second look.
                 Earlier::Exact(from) if found.changed <= from => continue,
-                Earlier::Exact(from) => {
-                    past::state(self.rows, self.bucket, &key, from)?.and_then(|found| found.current)
-                }
-                Earlier::Forgotten(moment) => match past::last_kept(self.rows, self.bucket, &key, moment)? {
-                    Some((made, record)) if record.object().is_some() => Some((made, Version::Kept(record))),
+                Earlier::Exact(from) => self.current(&key, (from, self.earliest_basis))?,
+                Earlier::Forgotten(moment) => match past::last_present(self.rows, self.bucket, &key, moment)?
+                {
+                    Some((made, record)) if record.object().is_some() => {
+                        Some((made, Version::Present(record)))
+                    }
                     _ => continue,
                 },
             };
@@ -80,27 +85,19 @@ impl<R: ReadRows + ?Sized> View<'_, R> {
         if before.0 == after.0 {
             return Ok(true);
         }
-        match (&before.1, &after.1) {
-            (Version::Kept(old), Version::Kept(new)) => {
+        let (before, after) = (self.or_kept(key, before)?, self.or_kept(key, after)?);
+        match (before.1.record(), after.1.record()) {
+            (Some(old), Some(new)) => {
                 let (Some(one), Some(other)) = (old.object(), new.object()) else { return Ok(false) };
                 Ok(has_same_bytes(one, other)
                     && one.headers == other.headers
                     && one.storage_class == other.storage_class
                     && one.tags == other.tags
-                    && self.tags(key, before.0, old)? == self.tags(key, after.0, new)?)
+                    && self.tags(key, &before)? == self.tags(key, &after)?)
             }
             // Of one that is gone, the headers are not known.
-            (one, other) => Ok(is_seen_as(one) == is_seen_as(other)),
+            _ => Ok(is_seen_as(&before.1) == is_seen_as(&after.1)),
         }
-    }
-
-    fn tags(
-        &self,
-        key: &[u8],
-        sequence: Sequence,
-        record: &VersionRecord,
-    ) -> Result<Vec<(String, String)>, RowsError> {
-        tags_of(self.rows, self.bucket, &key_of(key, key.to_vec())?, sequence, record)
     }
 }
 
@@ -111,7 +108,7 @@ fn has_same_bytes(one: &ObjectRecord, other: &ObjectRecord) -> bool {
 
 fn is_seen_as(version: &Version) -> Option<(u64, ETag)> {
     match version {
-        Version::Kept(record) => record.object().map(|object| (object.size, object.etag.clone())),
         Version::Removed(removed) => removed.object.clone(),
+        _ => version.record()?.object().map(|object| (object.size, object.etag.clone())),
     }
 }

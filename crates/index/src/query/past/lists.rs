@@ -52,7 +52,8 @@ impl<R: ReadRows + ?Sized> View<'_, R> {
         let was_shown =
             |group: &[u8]| after.is_some_and(|after| !after.is_inside && group <= after.key.as_bytes());
         let prefix = filter.prefix.as_bytes();
-        let mut walk = Walk::new(self.rows, self.bucket, self.at, prefix, &start, LOOKED_AT_MAX);
+        let mut walk =
+            Walk::new(self.rows, self.bucket, (self.at, self.basis), prefix, &start, LOOKED_AT_MAX);
         // Behind what the page shows last.
         let mut last: Option<PastMarker> = None;
         loop {
@@ -115,7 +116,7 @@ impl<R: ReadRows + ?Sized> View<'_, R> {
     ) -> Result<Option<Sequence>, RowsError> {
         let newest = resumed.map_or(self.at, |resumed| self.at.min(Sequence(resumed.0.saturating_sub(1))));
         let Removed { mut found, tired_at } = self.removed_versions(key, newest, room + 1)?;
-        found.extend(self.kept_versions(key, newest, room + 1)?);
+        found.extend(self.present_versions(key, newest, room + 1)?);
         found.sort_by_key(|(sequence, _)| Reverse(*sequence));
         // Of what is older, not all may have been found.
         found.retain(|(sequence, _)| tired_at.is_none_or(|tired_at| *sequence >= tired_at));
@@ -130,7 +131,7 @@ impl<R: ReadRows + ?Sized> View<'_, R> {
     }
 
     /// Up to `most` of a key's versions from `newest` on that are still there.
-    fn kept_versions(
+    fn present_versions(
         &self,
         key: &[u8],
         newest: Sequence,
@@ -141,7 +142,7 @@ impl<R: ReadRows + ?Sized> View<'_, R> {
         collect(self.rows, &start, &end, most, &mut |row, value| {
             let (_, sequence) = split(row)?;
             let record: VersionRecord = decode(row, value.clone())?;
-            Ok(Some((sequence, Version::Kept(record))))
+            Ok(Some((sequence, Version::Present(record))))
         })
     }
 

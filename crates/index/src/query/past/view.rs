@@ -3,15 +3,14 @@
 use super::lists::Removed;
 use super::{PastEntry, PastError, PastVersion};
 use crate::keys;
-use crate::past::{self, Version};
+use crate::past::{self, Basis, Version};
 use crate::query::VersionEntry;
 use crate::query::scan::key_of;
-use crate::records::{
-    BucketRecord, ObjectRecord, RemovedVersion, TraceRecord, VersionAccess, VersionBody, VersionRecord,
-};
+use crate::records::{BucketRecord, TraceRecord, VersionRecord};
 use crate::rows::{ReadRows, RowsError};
+use crate::snapshots::is_pinned;
 use crate::store::{indexed_sequence, load, manifest_of, null_sequence, open_bucket, tags_of};
-use esker_types::{BucketId, ObjectKey, Sequence, StorageClass, VersionId, VersionLock};
+use esker_types::{BucketId, ObjectKey, Sequence, VersionId};
 
 /// A bucket as of a sequence.
 pub(super) struct View<'a, R: ReadRows + ?Sized> {
@@ -19,39 +18,105 @@ pub(super) struct View<'a, R: ReadRows + ?Sized> {
     pub(super) bucket: BucketId,
     record: BucketRecord,
     pub(super) at: Sequence,
+    pub(super) basis: Basis,
+    /// The basis of the earliest sequence that it is compared with.
+    pub(super) earliest_basis: Basis,
+}
+
+/// How much of the past a query needs.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Extent {
+    /// What was current, which a snapshot knows too.
+    Current,
+    /// All versions that were there.
+    Versions,
 }
 
 impl<'a, R: ReadRows + ?Sized> View<'a, R> {
-    /// Reads a bucket as of `at`, if its past is exact from `earliest` on.
+    /// Reads a bucket as of `at`, if its past is exact from `earliest` on, or snapshots stand in for that. A bucket that has no
+    /// past compares a snapshot with another one or with its present.
     pub(super) fn read<T>(
         rows: &'a R,
         bucket: BucketId,
-        earliest: Sequence,
-        at: Sequence,
+        (earliest, mut at): (Sequence, Sequence),
+        extent: Extent,
         read: impl FnOnce(Self) -> Result<T, RowsError>,
     ) -> Result<Option<Result<T, PastError>>, RowsError> {
         let Some(record) = open_bucket(rows, bucket)? else { return Ok(None) };
-        Ok(Some(match past::begins(rows, bucket, &record)? {
-            None => Err(PastError::NoPast),
-            Some(past) if earliest < past.exact_from => {
-                Err(PastError::Forgotten(past.exact_from, past.exact_since))
+        let past = past::begins(rows, bucket, &record)?;
+        let basis_of = |at: Sequence| match past {
+            Some(past) if past.exact_from <= at => Ok::<_, RowsError>(Some(Basis::Traces)),
+            _ if extent == Extent::Current && is_pinned(rows, (bucket, &record), at)? => {
+                Ok(Some(Basis::Kept))
             }
-            Some(_) => Ok(read(View { rows, bucket, record, at })?),
+            _ => Ok(None),
+        };
+        let earliest_basis = basis_of(earliest)?;
+        let mut basis = if at == earliest { earliest_basis } else { basis_of(at)? };
+        if basis.is_none() && past.is_none() {
+            (at, basis) = (record.sequence, Some(Basis::Kept));
+        }
+        Ok(Some(match (earliest_basis.zip(basis), past) {
+            (Some((earliest_basis, basis)), _) => {
+                Ok(read(View { rows, bucket, record, at, basis, earliest_basis })?)
+            }
+            (None, Some(past)) => Err(PastError::Forgotten(past.exact_from, past.exact_since)),
+            (None, None) => Err(PastError::NoPast),
         }))
+    }
+
+    /// A key's current version at a sequence with this basis.
+    pub(super) fn current(
+        &self,
+        key: &[u8],
+        (at, basis): (Sequence, Basis),
+    ) -> Result<Option<(Sequence, Version)>, RowsError> {
+        match basis {
+            Basis::Traces => Ok(past::state(self.rows, self.bucket, key, at)?.and_then(|key| key.current)),
+            Basis::Kept => past::pinned_state(self.rows, self.bucket, key, at),
+        }
+    }
+
+    /// A version with its data, if it was removed but is kept.
+    pub(super) fn or_kept(
+        &self,
+        key: &[u8],
+        version: (Sequence, Version),
+    ) -> Result<(Sequence, Version), RowsError> {
+        if self.record.snapshots.kept.count == 0 {
+            return Ok(version);
+        }
+        past::or_kept(self.rows, self.bucket, key, version)
+    }
+
+    pub(super) fn tags(
+        &self,
+        key: &[u8],
+        (sequence, version): &(Sequence, Version),
+    ) -> Result<Vec<(String, String)>, RowsError> {
+        match version {
+            Version::Present(record) => {
+                tags_of(self.rows, self.bucket, &key_of(key, key.to_vec())?, *sequence, record)
+            }
+            Version::Kept(kept) => Ok(kept.tags.clone()),
+            Version::Removed(_) => Ok(Vec::new()),
+        }
     }
 
     pub(super) fn entry(
         &self,
         key: &[u8],
-        (sequence, version): (Sequence, Version),
+        version: (Sequence, Version),
         latest: bool,
     ) -> Result<PastEntry, RowsError> {
+        let (sequence, version) = self.or_kept(key, version)?;
         let key = key_of(key, key.to_vec())?;
         let (record, removed) = match version {
-            Version::Kept(record) => (record, None),
+            Version::Present(record) => (record, None),
+            Version::Kept(kept) => (kept.version, None),
             Version::Removed(version) => {
                 let removed = version.removed_at;
-                (as_record(version), Some(removed))
+                (version.into_record(), Some(removed))
             }
         };
         Ok(PastEntry { entry: VersionEntry { key, sequence, record, latest }, removed })
@@ -63,18 +128,20 @@ impl<'a, R: ReadRows + ?Sized> View<'a, R> {
         named: Option<&VersionId>,
     ) -> Result<PastVersion, RowsError> {
         let bytes = key.as_bytes();
-        let current = past::state(self.rows, self.bucket, bytes, self.at)?.and_then(|key| key.current);
+        let current = self.current(bytes, (self.at, self.basis))?;
         let current_sequence = current.as_ref().map(|(sequence, _)| *sequence);
         let found = match named {
             None => current,
+            Some(id) if self.basis == Basis::Kept => current.filter(|(_, version)| version.id() == id),
             Some(id) => self.named(bytes, id, current)?,
         };
+        let found = found.map(|found| self.or_kept(bytes, found)).transpose()?;
         let (mut manifest, mut tags) = (None, Vec::new());
-        if let Some((sequence, Version::Kept(record))) = &found {
-            if let Some(id) = record.object().and_then(|object| object.manifest) {
+        if let Some(found) = &found {
+            if let Some(id) = found.1.record().and_then(|record| record.object()?.manifest) {
                 manifest = manifest_of(self.rows, id)?;
             }
-            tags = tags_of(self.rows, self.bucket, key, *sequence, record)?;
+            tags = self.tags(bytes, found)?;
         }
         let found = found.map(|found| {
             let latest = current_sequence == Some(found.0);
@@ -114,9 +181,9 @@ impl<'a, R: ReadRows + ?Sized> View<'a, R> {
         if sequence > self.at {
             return Ok(None);
         }
-        let kept: Option<VersionRecord> = load(self.rows, &keys::version(self.bucket, key, sequence))?;
-        if let Some(record) = kept {
-            return Ok((record.id == *id).then_some((sequence, Version::Kept(record))));
+        let present: Option<VersionRecord> = load(self.rows, &keys::version(self.bucket, key, sequence))?;
+        if let Some(record) = present {
+            return Ok((record.id == *id).then_some((sequence, Version::Present(record))));
         }
         Ok(match load(self.rows, &keys::trace(self.bucket, key, sequence))? {
             Some(TraceRecord::Was(version)) if version.id == *id && version.removed > self.at => {
@@ -132,10 +199,7 @@ impl<'a, R: ReadRows + ?Sized> View<'a, R> {
         key: &[u8],
         current: Option<(Sequence, Version)>,
     ) -> Result<Option<(Sequence, Version)>, RowsError> {
-        let is_null = |(_, version): &(Sequence, Version)| match version {
-            Version::Kept(record) => record.id == VersionId::Null,
-            Version::Removed(removed) => removed.id == VersionId::Null,
-        };
+        let is_null = |(_, version): &(Sequence, Version)| *version.id() == VersionId::Null;
         if current.as_ref().is_some_and(is_null) {
             return Ok(current);
         }
@@ -143,7 +207,7 @@ impl<'a, R: ReadRows + ?Sized> View<'a, R> {
             && sequence <= self.at
         {
             let record = load(self.rows, &keys::version(self.bucket, key, sequence))?;
-            return Ok(record.map(|record| (sequence, Version::Kept(record))));
+            return Ok(record.map(|record| (sequence, Version::Present(record))));
         }
         let mut newest = self.at;
         loop {
@@ -155,25 +219,4 @@ impl<'a, R: ReadRows + ?Sized> View<'a, R> {
             }
         }
     }
-}
-
-/// What is left of a version, as a version. It has no data, no headers and no checksum.
-fn as_record(version: RemovedVersion) -> VersionRecord {
-    let body = match version.object {
-        None => VersionBody::DeleteMarker,
-        Some((size, etag)) => VersionBody::Object(ObjectRecord {
-            size,
-            etag,
-            checksum: None,
-            parts: None,
-            manifest: None,
-            headers: Vec::new(),
-            tags: 0,
-            lock: VersionLock::default(),
-            envelope: None,
-            storage_class: StorageClass::Standard,
-        }),
-    };
-    let access = VersionAccess::default();
-    VersionRecord { id: version.id, last_modified: version.last_modified, author: None, access, body }
 }

@@ -7,7 +7,7 @@ use crate::query::wire::wire;
 use crate::query::{Difference, ListDifferences, ListRecoverable, PastEntry, QuerySpec as _};
 use crate::records::{JournalEntry, JournalPage, UndoEffect, UndoGoal, UndoJob, VersionRecord};
 use crate::rows::{ReadRows, RowsError};
-use crate::store::load;
+use crate::store::stored;
 use esker_types::{BucketId, ObjectKey, Sequence, VersionId};
 
 /// A running job, and what it has to do next.
@@ -117,7 +117,7 @@ fn reversal<R: ReadRows + ?Sized>(
     let Some(replaced) = replaced.filter(|_| effect != UndoEffect::Restored) else {
         return Ok(PlannedKey { key, effect: UndoEffect::Deleted, expected: added, source: None });
     };
-    let record: Option<VersionRecord> = load(rows, &keys::version(bucket, key.as_bytes(), replaced))?;
+    let record = stored(rows, bucket, &key, replaced)?.map(|stored| stored.record);
     let effect = match (&record, effect) {
         (None, _) => UndoEffect::Gone,
         (Some(_), UndoEffect::Deleted) => UndoEffect::Restored,

@@ -70,6 +70,7 @@ fn bucket(feed: FeedPhase, boundary: Option<Sequence>) -> BucketRecord {
         mfa_delete: None,
         boundary,
         feed,
+        snapshots: Default::default(),
     }
 }
 
@@ -180,7 +181,7 @@ fn the_bytes_of_feeds_are_golden() {
 fn a_bucket_record_with_impossible_flags_is_malformed() {
     let open = bucket(FeedPhase::Open, None);
     // No flag, both phases, and an unknown flag.
-    for flags in [0, 6, 10] {
+    for flags in [0, 6, 18] {
         let mut bytes = open.encode(LEVEL);
         *bytes.last_mut().expect("the flags") = flags;
         assert!(BucketRecord::decode(bytes.into()).is_err(), "{flags}");

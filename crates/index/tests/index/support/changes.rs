@@ -60,7 +60,9 @@ fn is_visible(kind: RowKind) -> bool {
         DeliveryRules,
     ];
     let unfinished = [Upload, Parts, Completed, LifecycleWalk, UndoJob, UndoJournal, RunningUndo];
-    matches!(kind.owner(), Owner::Bucket(_)) && !derived.contains(&kind) && !unfinished.contains(&kind)
+    let snapshots = [Kept, KeptQueue, Snapshot, Pin, Schedule, Fork];
+    matches!(kind.owner(), Owner::Bucket(_))
+        && [&derived[..], &unfinished, &snapshots].iter().all(|kinds| !kinds.contains(&kind))
 }
 
 /// What the reported changes alone would make of the rows.

@@ -225,6 +225,7 @@ fn body(model: &Model, dice: Dice) -> CommandBody {
         90..=119 => {
             let source = Target { bucket: self::target(dice, 0).bucket, ..self::target(dice, dice.other) };
             CopyObject {
+                source_sequence: None,
                 version: dice.pick.is_multiple_of(2).then(|| version_id(model, &source, dice)),
                 source_condition: CopyCondition {
                     if_match: (dice.late > 200).then(|| etags(model, &source, dice)).flatten(),

@@ -21,6 +21,7 @@ pub(crate) mod removals;
 pub(crate) mod requests;
 pub(crate) mod rows;
 pub(crate) mod settings;
+pub(crate) mod snapshots;
 pub(crate) mod stripe_model;
 pub(crate) mod stripes;
 pub(crate) mod usage;

@@ -219,10 +219,12 @@ impl Model {
             CommandBody::Erasure(_) => Err(Refusal::Malformed),
             // They have a model of their own, in `import`.
             CommandBody::Import(_) => Err(Refusal::Malformed),
-            // Tested on their own, in `feed`, `deliveries` and `queues`.
-            CommandBody::Feed(_) | CommandBody::Delivery(_) | CommandBody::Target(_) => {
-                Err(Refusal::Malformed)
-            }
+            // Tested on their own, in `feed`, `deliveries`, `queues` and `snapshots`.
+            CommandBody::Feed(_)
+            | CommandBody::Delivery(_)
+            | CommandBody::Target(_)
+            | CommandBody::Snapshot(_)
+            | CommandBody::Fork(_) => Err(Refusal::Malformed),
             CommandBody::Cluster(command) => self.cluster.execute(command),
             CommandBody::Identity(_) if self.cluster.level < FormatLevel::Three => Err(Refusal::Malformed),
             CommandBody::Identity(command) => self.identities.execute(command),

@@ -74,6 +74,7 @@ pub(crate) fn copy(from: &str, to: &str) -> CopyObject {
         entropy: 0,
         attachments: Default::default(),
         tagging: Default::default(),
+        source_sequence: None,
     }
 }
 

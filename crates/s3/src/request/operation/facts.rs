@@ -57,6 +57,7 @@ impl Operation {
             Operation::UndoBucket(op) => bucket("UndoBucket", &op.bucket, None),
             Operation::ListChanges(op) => bucket("ListChanges", &op.bucket, None),
             Operation::FeedReaders(op) => bucket(op.action.name(), &op.bucket, None),
+            Operation::BucketSnapshots(op) => bucket(op.action.name(), &op.bucket, None),
             Operation::ListenBucketNotification(op) => bucket("ListenBucketNotification", &op.bucket, None),
             // Their names in the API are those of the operations on a bucket's block.
             Operation::AccountBlock(op) => match op.action {

@@ -13,6 +13,7 @@ mod lists;
 mod multipart;
 mod object_lock;
 mod objects;
+mod snapshots;
 mod undo;
 
 pub use batch::{BatchCall, BatchJobs};
@@ -25,6 +26,7 @@ pub use lists::*;
 pub use multipart::*;
 pub use object_lock::{LockAction, ObjectLock};
 pub use objects::*;
+pub use snapshots::{BucketSnapshots, SnapshotAction};
 pub use undo::{
     DiffBucket, GetBucketHistory, GetBucketTimeline, PutBucketHistory, UndoAction, UndoBucket, UndoJobs,
 };
@@ -80,5 +82,6 @@ pub enum Operation {
     UndoBucket(UndoBucket),
     ListChanges(ListChanges),
     FeedReaders(FeedReaders),
+    BucketSnapshots(BucketSnapshots),
     ListenBucketNotification(ListenBucketNotification),
 }

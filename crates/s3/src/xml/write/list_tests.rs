@@ -107,6 +107,7 @@ fn objects_v2_url_encoded() {
         contents: vec![entry("a b/c\u{1}", None)],
         common_prefixes: vec!["a b+".to_owned()],
         next: Some("a b/c".to_owned()),
+        snapshot: None,
     };
     check(
         &result.to_xml(),

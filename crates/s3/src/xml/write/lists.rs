@@ -1,6 +1,6 @@
 //! `ListBucketResult` in its two forms.
 
-use crate::request::list::{EncodingType, encode_token};
+use crate::request::list::{EncodingType, encode_snapshot_token, encode_token};
 use crate::xml::NAMESPACE;
 use crate::xml::results::{ListObjectsResult, ListObjectsV2Result, ObjectEntry};
 use crate::xml::writer::Writer;
@@ -42,7 +42,9 @@ impl ListObjectsV2Result<'_> {
                 w.text("ContinuationToken", &continuation.token);
             }
             if let Some(next) = &self.next {
-                w.plain("NextContinuationToken", encode_token(next));
+                let token =
+                    self.snapshot.map_or_else(|| encode_token(next), |at| encode_snapshot_token(next, at));
+                w.plain("NextContinuationToken", token);
             }
             w.plain("KeyCount", self.contents.len() + self.common_prefixes.len());
             w.plain("MaxKeys", request.max_keys);

@@ -158,6 +158,10 @@ fn line(finding: &Finding) -> String {
         Finding::Past(bucket) => {
             format!("lost: {bucket}: views and undo of earlier moments; its versions stay")
         }
+        Finding::Snapshots(bucket) => format!(
+            "in doubt: {bucket}: its snapshots may be missing or incomplete, or have lost their locks. None expires, and its \
+             schedules are paused; see `esker snapshot list {bucket}`"
+        ),
         Finding::Feed(bucket) => {
             format!(
                 "lost: {bucket}: its change feed. Its readers have expired or are gone; see `esker reader list {bucket}`"

@@ -106,7 +106,7 @@ async fn in_view(
     let at = session.objects.moment(&session.bucket, Moment::Second(second)).await?;
     let listing =
         Listing { bucket: &session.bucket, filter: KeyFilter::default(), after: None, limit: LIST_KEYS_MAX };
-    let page = session.objects.list_at(Listed::Current, listing, at).await?;
+    let page = session.objects.list_at(Listed::Current, listing, at.into()).await?;
     let ours: Vec<Name> = page.entries.iter().map(|past| stored_name(&past.entry)).collect();
     let keys = wanted.chunk_by(|one, next| one.0 == next.0);
     let current =

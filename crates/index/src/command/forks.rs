@@ -1,0 +1,140 @@
+//! Commands about forks (snapshots 12 to 15). All but the last need [`Guard::Filler`](super::Guard::Filler).
+
+use super::CommandBody;
+use super::family::{Payload, family};
+use super::snapshots::write_seconds;
+use crate::apply::{Applied, Context, forks};
+use crate::codec::{Malformed, Reader, Writer};
+use crate::records::undo::{read_sequence, write_sequence, write_text};
+use crate::rows::Rows;
+use esker_types::{BucketId, FormatLevel, ObjectKey, Sequence};
+
+family! {
+    /// Commands about forks.
+    Fork(ForkCommand): StartFork, ShareVersions, DiscardFork,
+}
+
+/// Ties a new bucket with a fork's origin to its source: copies the versioning state, and pins the moment if it is whole.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct StartFork {
+    /// The fork. `BucketAlreadyExists` if it was started before.
+    pub bucket: BucketId,
+    /// Its source, in the same group.
+    pub source: BucketId,
+    /// The source's sequence; none for its last.
+    pub at: Option<Sequence>,
+    /// When the fork expires, from now.
+    pub keep_seconds: Option<u32>,
+}
+
+impl Payload for StartFork {
+    const NUMBER: u8 = 182;
+    const ADDS_DATA: bool = true;
+
+    fn write(&self, w: &mut Writer) {
+        write_seconds(write_sequence(w.u64(self.bucket.0).u64(self.source.0), self.at), self.keep_seconds);
+    }
+
+    fn read(r: &mut Reader) -> Result<Self, Malformed> {
+        Ok(StartFork {
+            bucket: BucketId(r.u64()?),
+            source: BucketId(r.u64()?),
+            at: read_sequence(r)?,
+            keep_seconds: r.option(Reader::u32)?,
+        })
+    }
+
+    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+        forks::start(context, self)
+    }
+
+    fn level(&self) -> FormatLevel {
+        FormatLevel::Five
+    }
+}
+
+/// Gives a fork objects of its source, which share their data. Each has its own outcome: `DateTaken` if the fork has it
+/// already, `NoSuchVersion` if it is gone, or `AccountQuotaExceeded`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ShareVersions {
+    /// The fork.
+    pub bucket: BucketId,
+    /// At most [`ShareVersions::VERSIONS_MAX`].
+    pub versions: Vec<SharedVersion>,
+    /// The unique id of the fork's creator.
+    pub author: Option<String>,
+}
+
+/// A present or kept version of a fork's source.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SharedVersion {
+    /// Its key.
+    pub key: ObjectKey,
+    /// The sequence that made it.
+    pub sequence: Sequence,
+    /// Whether it had tags when it was authorized. Tags that it got later are not copied.
+    pub has_tags: bool,
+}
+
+impl ShareVersions {
+    /// Most versions in one command.
+    pub const VERSIONS_MAX: usize = 80;
+}
+
+impl Payload for ShareVersions {
+    const NUMBER: u8 = 183;
+    const ADDS_DATA: bool = true;
+
+    fn write(&self, w: &mut Writer) {
+        w.u64(self.bucket.0).list(&self.versions, |w, version| {
+            w.text(version.key.as_str()).u64(version.sequence.0).flag(version.has_tags);
+        });
+        write_text(w, self.author.as_deref());
+    }
+
+    fn read(r: &mut Reader) -> Result<Self, Malformed> {
+        let bucket = BucketId(r.u64()?);
+        let versions = r.list(|r| {
+            let key = ObjectKey::parse(r.text()?).map_err(|_| r.malformed())?;
+            Ok(SharedVersion { key, sequence: Sequence(r.u64()?), has_tags: r.flag()? })
+        })?;
+        Ok(ShareVersions { bucket, versions, author: r.option(Reader::text)? })
+    }
+
+    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+        forks::share(context, self)
+    }
+
+    fn level(&self) -> FormatLevel {
+        FormatLevel::Five
+    }
+}
+
+/// Deletes a fork with all that it holds. `PreconditionFailed` unless it has expired, or its job was cancelled, is missing or has
+/// stood still for a day.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct DiscardFork {
+    /// The fork.
+    pub bucket: BucketId,
+}
+
+impl Payload for DiscardFork {
+    const NUMBER: u8 = 184;
+    const ADDS_DATA: bool = false;
+
+    fn write(&self, w: &mut Writer) {
+        w.u64(self.bucket.0);
+    }
+
+    fn read(r: &mut Reader) -> Result<Self, Malformed> {
+        Ok(DiscardFork { bucket: BucketId(r.u64()?) })
+    }
+
+    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+        forks::discard(context, self.bucket)
+    }
+
+    fn level(&self) -> FormatLevel {
+        FormatLevel::Five
+    }
+}

@@ -1,0 +1,204 @@
+//! What commands and queries both need to know of snapshots and forks.
+
+use crate::apply::jobs;
+use crate::keys::{self, RowKind};
+use crate::past::{self, Version};
+use crate::records::{
+    BucketPhase, BucketRecord, ForkRecord, KeptRecord, OriginRecord, Record as _, RemovalRecord,
+    ScheduleRecord, SnapshotRecord, SnapshotSummary,
+};
+use crate::rows::{ReadRows, Rows, RowsError};
+use crate::store::{load, records_under, rows_from, undo_jobs};
+use esker_types::{BucketId, Moment, Sequence, SnapshotName, Timestamp};
+use std::cmp::Reverse;
+
+/// Most removals that are examined to prove that an earlier moment is whole.
+const REMOVALS_EXAMINED_MAX: usize = 10_000;
+/// How long a fork may wait for its job to be started.
+const FORK_START_MILLIS: u64 = 2 * 60 * 1000;
+/// How long a fork's job may stand still.
+const FORK_IDLE_MILLIS: u64 = 24 * 3600 * 1000;
+
+/// A bucket's snapshots by name.
+pub(crate) fn all<R: ReadRows + ?Sized>(
+    rows: &R,
+    bucket: BucketId,
+) -> Result<Vec<(SnapshotName, SnapshotRecord)>, RowsError> {
+    records_under(rows, &RowKind::Snapshot.of_bucket(bucket), keys::split_snapshot)
+}
+
+/// A bucket's schedules by name.
+pub(crate) fn schedules<R: ReadRows + ?Sized>(
+    rows: &R,
+    bucket: BucketId,
+) -> Result<Vec<(SnapshotName, ScheduleRecord)>, RowsError> {
+    records_under(rows, &RowKind::Schedule.of_bucket(bucket), keys::split_snapshot)
+}
+
+/// All forks of the group.
+pub(crate) fn forks<R: ReadRows + ?Sized>(rows: &R) -> Result<Vec<(BucketId, ForkRecord)>, RowsError> {
+    records_under(rows, RowKind::Fork.tag(), |row| RowKind::Fork.bucket_of(row))
+}
+
+/// Up to `most` pinned sequences from this one on, ascending. A sequence appears once for each of its pins.
+pub(crate) fn pins_from<R: ReadRows + ?Sized>(
+    rows: &R,
+    bucket: BucketId,
+    from: Sequence,
+    most: usize,
+) -> Result<Vec<Sequence>, RowsError> {
+    let found = rows_from(rows, &RowKind::Pin.of_bucket(bucket), &keys::pins_from(bucket, from), most)?;
+    let sequence = |row: &[u8]| keys::split_sequence(row).ok_or_else(|| RowsError::corrupt(row, "bad pin"));
+    found.iter().map(|(row, _)| sequence(row)).collect()
+}
+
+/// Deletes the row of a pin, and has all that it may have shown examined again. The caller saves the bucket.
+pub(crate) fn unpin<R: Rows + ?Sized>(
+    rows: &mut R,
+    (bucket, summary): (BucketId, &mut SnapshotSummary),
+    at: Sequence,
+    row: Vec<u8>,
+) -> Result<(), RowsError> {
+    summary.pins =
+        summary.pins.checked_sub(1).ok_or_else(|| RowsError::corrupt(&row, "more pins than counted"))?;
+    rows.delete(row);
+    summary.examined = summary.examined.min(at);
+    if at == summary.newest {
+        summary.newest = pins_from(rows, bucket, Sequence(0), usize::MAX)?.pop().unwrap_or_default();
+    }
+    summary.reset_if_empty();
+    Ok(())
+}
+
+/// Whether a snapshot or a filling fork pins this sequence.
+pub(crate) fn is_pinned<R: ReadRows + ?Sized>(
+    rows: &R,
+    (bucket, record): (BucketId, &BucketRecord),
+    at: Sequence,
+) -> Result<bool, RowsError> {
+    Ok(record.snapshots.keeps(at) && pins_from(rows, bucket, at, 1)? == [at])
+}
+
+/// Whether every version that was current at this sequence is still stored, and will stay so once it is pinned (snapshots 3).
+pub(crate) fn is_whole<R: ReadRows + ?Sized>(
+    rows: &R,
+    (bucket, record): (BucketId, &BucketRecord),
+    at: Sequence,
+) -> Result<bool, RowsError> {
+    if at == record.sequence || is_pinned(rows, (bucket, record), at)? {
+        return Ok(true);
+    }
+    let is_exact = past::begins(rows, bucket, record)?.is_some_and(|past| past.exact_from <= at);
+    if !is_exact || at > record.sequence || record.boundary.is_some_and(|boundary| at < boundary) {
+        return Ok(false);
+    }
+    let (prefix, start) = (RowKind::Removal.of_bucket(bucket), keys::removal(bucket, Sequence(at.0 + 1)));
+    let later = rows_from(rows, &prefix, &start, REMOVALS_EXAMINED_MAX + 1)?;
+    for (row, value) in &later {
+        let removal = RemovalRecord::decode(value.clone())
+            .map_err(|error| RowsError::corrupt(row, error.to_string()))?;
+        if removal.made <= at && at < removal.exact_from {
+            return Ok(false);
+        }
+    }
+    Ok(later.len() <= REMOVALS_EXAMINED_MAX)
+}
+
+/// A kept version, found through the queue.
+pub(crate) struct Queued {
+    pub(crate) key: Vec<u8>,
+    pub(crate) made: Sequence,
+    pub(crate) kept: KeptRecord,
+}
+
+/// Up to `most` of the kept versions that were removed after this sequence, in the order of their removals.
+pub(crate) fn queued_after<R: ReadRows + ?Sized>(
+    rows: &R,
+    bucket: BucketId,
+    after: Sequence,
+    most: usize,
+) -> Result<Vec<Queued>, RowsError> {
+    let start = keys::kept_queue(bucket, Sequence(after.0.saturating_add(1)));
+    let entries = rows_from(rows, &RowKind::KeptQueue.of_bucket(bucket), &start, most)?;
+    let queued = |(entry, row): (Vec<u8>, bytes::Bytes)| {
+        let missing = || RowsError::corrupt(&entry, "the kept version is missing");
+        let (key, made) = keys::split_version(&row).ok_or_else(missing)?;
+        Ok(Queued { key, made, kept: load(rows, &row)?.ok_or_else(missing)? })
+    };
+    entries.into_iter().map(queued).collect()
+}
+
+/// The first pinned sequence from `from` on at which a kept version is its key's current one (snapshots 9).
+pub(crate) fn first_showing<R: ReadRows + ?Sized>(
+    rows: &R,
+    bucket: BucketId,
+    Queued { key, made, kept }: &Queued,
+    from: Sequence,
+) -> Result<Option<Sequence>, RowsError> {
+    let mut from = from.max(*made);
+    while let Some(at) = pins_from(rows, bucket, from, 1)?.pop().filter(|at| *at < kept.removed) {
+        // A newer version hides this one from all pins until it is removed itself.
+        from = match past::pinned_state(rows, bucket, key, at)? {
+            Some((shown, _)) if shown == *made => return Ok(Some(at)),
+            Some((_, Version::Kept(newer))) => newer.removed,
+            Some((_, Version::Removed(newer))) => newer.removed,
+            Some((_, Version::Present(_))) | None => break,
+        };
+    }
+    Ok(None)
+}
+
+/// The sequences that unfinished undo jobs return to. Their snapshots can't be dropped (snapshots 10).
+pub(crate) fn undo_goals<R: ReadRows + ?Sized>(rows: &R, bucket: BucketId) -> Result<Vec<Moment>, RowsError> {
+    let unfinished = undo_jobs(rows, bucket)?.into_iter().filter(|job| !job.state.has_ended());
+    Ok(unfinished.map(|job| job.spec.goal.moment()).collect())
+}
+
+/// The snapshots that have expired or that their schedules no longer count, and that nothing holds (snapshots 4, 6).
+pub(crate) fn expired<R: ReadRows + ?Sized>(
+    rows: &R,
+    bucket: BucketId,
+    now: Timestamp,
+) -> Result<Vec<(SnapshotName, SnapshotRecord)>, RowsError> {
+    let (mut snapshots, mut schedules) = (all(rows, bucket)?, schedules(rows, bucket)?);
+    snapshots.sort_by_key(|(name, snapshot)| Reverse((snapshot.taken, *name)));
+    snapshots.retain(|(_, snapshot)| {
+        let own = schedules.iter_mut().find(|(name, own)| Some(*name) == snapshot.schedule && !own.is_paused);
+        let is_surplus = own.is_some_and(|(_, own)| {
+            let places = own.schedule.count;
+            own.schedule.count = places.saturating_sub(1);
+            places == 0
+        });
+        (is_surplus || snapshot.expires.is_some_and(|time| time <= now)) && !snapshot.is_locked(now)
+    });
+    if !snapshots.is_empty() {
+        let goals = undo_goals(rows, bucket)?;
+        snapshots.retain(|(_, snapshot)| !goals.contains(&Moment::Sequence(snapshot.sequence)));
+    }
+    Ok(snapshots)
+}
+
+/// Whether a bucket is a fork that has expired or will never be complete (snapshots 13, 14).
+pub(crate) fn is_fork_over<R: ReadRows + ?Sized>(
+    rows: &R,
+    (bucket, record): (BucketId, &BucketRecord),
+    now: Timestamp,
+) -> Result<bool, RowsError> {
+    // A fork of this one may still be filling.
+    if !record.is_imported() || record.snapshots.pins > 0 {
+        return Ok(false);
+    }
+    let fork: Option<ForkRecord> = load(rows, &keys::fork(bucket))?;
+    // Only a repair can have given it a lock, and then it must not lose its versions.
+    if fork.and_then(|fork| fork.expires).is_some_and(|time| time <= now) && record.lock.is_none() {
+        return Ok(true);
+    }
+    let origin: Option<OriginRecord> = load(rows, &keys::origin(bucket))?;
+    let origin = origin.map(|record| record.origin).filter(|origin| origin.forked_from().is_some());
+    let Some(origin) = origin.filter(|_| record.phase == BucketPhase::Filling) else { return Ok(false) };
+    let job = |kind| Ok(jobs::all(rows, kind)?.into_iter().find(|job| job.spec.bucket == Some(bucket)));
+    Ok(match job(RowKind::Job)? {
+        Some(job) => job.updated.plus_millis(FORK_IDLE_MILLIS) <= now,
+        None => origin.created.plus_millis(FORK_START_MILLIS) <= now || job(RowKind::EndedJob)?.is_some(),
+    })
+}

@@ -1,0 +1,90 @@
+//! Forks (snapshots 12 to 15).
+
+use super::{Objects, current, run_all, stored, versions};
+use crate::support::import::{created, fill};
+use crate::support::requests::{BUCKET, delete};
+use crate::support::rows::Group;
+use crate::support::snapshots::{FORK, create_fork, listed, release_all};
+use esker_index::command::{
+    DiscardFork, FinishFilling, PurgeBucket, SealBucket, ShareVersions, SharedVersion, StartFork,
+};
+use esker_index::keys::RowKind;
+use esker_index::outcome::{Done, Refusal, Step};
+use esker_index::records::{Amount, ManifestRecord};
+
+/// A source with a full batch of objects, and its started fork.
+fn started(keep_seconds: Option<u32>) -> (Group, ShareVersions) {
+    let mut group = created(None, None);
+    for number in 1..=ShareVersions::VERSIONS_MAX as u64 {
+        group.run_unchecked(stored(&number.to_string(), number)).expect("it is stored");
+    }
+    group.now = group.now.plus_millis(1_000);
+    create_fork(&mut group);
+    fill(&mut group, StartFork { bucket: FORK, source: BUCKET, at: None, keep_seconds }).expect("it starts");
+    let versions = versions(&group, BUCKET)
+        .into_iter()
+        .map(|entry| SharedVersion { key: entry.key, sequence: entry.sequence, has_tags: false })
+        .collect();
+    (group, ShareVersions { bucket: FORK, versions, author: None })
+}
+
+fn empty_source(group: &mut Group) {
+    for entry in versions(group, BUCKET) {
+        group.run_unchecked(delete(entry.key.as_str(), None).into()).expect("it is removed");
+    }
+    release_all(group);
+}
+
+fn contents(objects: Objects) -> Vec<(String, ManifestRecord)> {
+    objects.into_iter().map(|(key, object)| (key, object.manifest)).collect()
+}
+
+#[test]
+fn a_fork_gets_its_moment_while_the_source_is_emptied_and_then_outlives_it() {
+    let (mut group, share) = started(None);
+    let before = contents(current(&group, BUCKET));
+    empty_source(&mut group);
+    assert_eq!(group.run(SealBucket { bucket: BUCKET }.into()), Err(Refusal::BucketHasSnapshots));
+    // The second time is a retry.
+    for _ in 0..2 {
+        fill(&mut group, share.clone()).expect("they are shared");
+    }
+    fill(&mut group, FinishFilling { bucket: FORK }).expect("it finishes");
+    release_all(&mut group);
+    assert_eq!(listed(&group).summary.kept, Amount::default());
+    run_all(&mut group, [SealBucket { bucket: BUCKET }.into()]);
+    while group.run(PurgeBucket { bucket: BUCKET }.into()) == Ok(Done::Step(Step::More)) {}
+
+    group.now = group.now.plus_millis(1_000_000_000);
+    assert_eq!(group.run(DiscardFork { bucket: FORK }.into()), Err(Refusal::PreconditionFailed));
+    assert_eq!(contents(current(&group, FORK)), before);
+}
+
+#[test]
+fn an_expired_fork_is_discarded_without_harm_to_its_source() {
+    let (mut group, share) = started(Some(60));
+    let before = current(&group, BUCKET);
+    fill(&mut group, share).expect("they are shared");
+    fill(&mut group, FinishFilling { bucket: FORK }).expect("it finishes");
+    assert_eq!(group.run(DiscardFork { bucket: FORK }.into()), Err(Refusal::PreconditionFailed));
+    group.now = group.now.plus_millis(61_000);
+    run_all(&mut group, [DiscardFork { bucket: FORK }.into()]);
+    while group.run(PurgeBucket { bucket: FORK }.into()) == Ok(Done::Step(Step::More)) {}
+    assert_eq!(current(&group, BUCKET), before);
+
+    empty_source(&mut group);
+    for kind in [RowKind::Fork, RowKind::Version] {
+        assert!(!group.rows.iter().any(|(row, _)| row.starts_with(kind.tag())), "{kind:?}");
+    }
+    let garbage = group.rows.iter().filter(|(row, _)| row.starts_with(RowKind::Garbage.tag()));
+    assert_eq!(garbage.count(), before.len());
+}
+
+#[test]
+fn a_fork_whose_job_never_starts_releases_its_source() {
+    let (mut group, _) = started(None);
+    assert_eq!(listed(&group).summary.pins, 1);
+    group.now = group.now.plus_millis(121_000);
+    run_all(&mut group, [DiscardFork { bucket: FORK }.into()]);
+    assert_eq!(listed(&group).summary.pins, 0);
+}

@@ -1,0 +1,133 @@
+//! The upkeep of snapshots, on the state machine in memory.
+
+use super::*;
+use esker_cluster::topology::Topology;
+use esker_env::{ManualClock, SeededRandom};
+use esker_index::command::{CommandBody, NewData, NewObject, OpenBucket, PutObject, RaiseLevel, Target};
+use esker_index::query::ListSnapshots;
+use esker_index::records::Schedule;
+use esker_rpc::testing::MemoryMetadata;
+use esker_types::{BucketName, ETag, ObjectKey, WriteCondition};
+use std::sync::Arc;
+
+const GROUP: GroupId = GroupId::DIRECTORY;
+const BUCKET: BucketId = BucketId(1);
+const DAY: u32 = 86_400;
+
+struct World {
+    clock: Arc<ManualClock>,
+    job: Snapshots,
+}
+
+fn name(text: &str) -> SnapshotName {
+    SnapshotName::parse(text).expect("a name")
+}
+
+impl World {
+    /// An unversioned bucket with a daily schedule, on 2 January 2026.
+    async fn new(count: u16, lock_seconds: Option<u32>) -> World {
+        let clock = Arc::new(ManualClock::new(Timestamp::from_millis(1_767_323_045_678)));
+        let metadata = Arc::new(MemoryMetadata::new(clock.clone()));
+        let proposer = Proposer::new(metadata, clock.clone(), Arc::new(SeededRandom::new(1)));
+        let world = World { clock, job: Snapshots::new(GROUP, proposer, Duration::from_secs(10)) };
+        world.commit(RaiseLevel { level: FormatLevel::Five }).await;
+        let (bucket, owner) = (BucketName::parse("bucket").expect("a name"), "root".to_owned());
+        world
+            .commit(OpenBucket {
+                bucket: BUCKET,
+                name: bucket,
+                owner,
+                lock: None,
+                settings: vec![],
+                origin: None,
+            })
+            .await;
+        let schedule = Some(Schedule { every_seconds: DAY, count, lock_seconds });
+        world
+            .change(SnapshotChange::Schedule { name: name("daily"), schedule, may_drop: false, author: None })
+            .await;
+        world
+    }
+
+    async fn commit(&self, command: impl Into<CommandBody>) {
+        self.job.proposer.propose(GROUP, command.into()).await.expect("it answers").expect("it is accepted");
+    }
+
+    async fn change(&self, change: SnapshotChange) {
+        self.commit(ChangeSnapshots { bucket: BUCKET, change }).await;
+    }
+
+    async fn put(&self, key: usize) {
+        let data = NewData::Inline("12345".into());
+        let object =
+            NewObject { size: 5, etag: ETag::of_body([1; 16]), checksum: None, headers: vec![], data };
+        let target = Target { bucket: BUCKET, key: ObjectKey::parse(key.to_string()).expect("a key") };
+        let (condition, attachments) = (WriteCondition::NONE, Default::default());
+        self.commit(PutObject { target, object, condition, entropy: 0, attachments }).await;
+    }
+
+    /// Runs a round so many days later. Returns the snapshots, and how many versions are kept.
+    async fn round(&mut self, days: u32) -> (Vec<String>, u64) {
+        self.clock.advance(Duration::from_secs(u64::from(days * DAY)));
+        self.job.round(&ClusterView::new(Topology::default())).await.expect("the round succeeds");
+        let query = ListSnapshots { bucket: BUCKET, key: None };
+        let listed = self.job.proposer.ask(GROUP, query).await.expect("it answers").expect("it exists");
+        (listed.snapshots.iter().map(|(name, ..)| name.to_string()).collect(), listed.summary.kept.count)
+    }
+}
+
+fn daily(days: &[u8]) -> Vec<String> {
+    days.iter().map(|day| format!("daily-202601{day:02}t0000")).collect()
+}
+
+// snapshots 6, 9
+#[tokio::test(start_paused = true)]
+async fn a_schedule_takes_each_slot_once_skips_missed_ones_and_releases_what_it_rotates_out() {
+    let (mut world, keys) = (World::new(2, None).await, ReleaseKept::VERSIONS_MAX + 1);
+    let kept = keys as u64;
+    for (days, slots, kept) in [(0, &[2][..], 0), (0, &[2], kept), (1, &[2, 3], kept), (5, &[3, 8], kept)] {
+        for key in 0..keys {
+            world.put(key).await;
+        }
+        assert_eq!(world.round(days).await, (daily(slots), kept), "after {days} more days");
+    }
+    assert_eq!(world.round(1).await, (daily(&[8, 9]), 0));
+}
+
+// snapshots 4
+#[tokio::test(start_paused = true)]
+async fn rotation_and_expiry_wait_for_a_lock() {
+    let mut world = World::new(1, Some(2 * DAY)).await;
+    let (keep_seconds, lock_seconds) = (Some(1), Some(2 * DAY));
+    world
+        .change(SnapshotChange::Take {
+            name: name("own"),
+            at: None,
+            keep_seconds,
+            lock_seconds,
+            author: None,
+        })
+        .await;
+    world.round(0).await;
+    assert_eq!(world.round(1).await.0, [daily(&[2, 3]), vec!["own".to_owned()]].concat());
+    assert_eq!(world.round(1).await.0, daily(&[3, 4]));
+}
+
+// snapshots 6
+#[tokio::test(start_paused = true)]
+async fn a_schedule_that_cannot_take_its_snapshot_is_failing_and_drops_nothing() {
+    let mut world = World::new(1, None).await;
+    world.round(0).await;
+    let name = name(&daily(&[3])[0]);
+    world
+        .change(SnapshotChange::Take { name, at: None, keep_seconds: None, lock_seconds: None, author: None })
+        .await;
+    assert_eq!(world.round(1).await.0, daily(&[2, 3]));
+    assert_eq!((world.job.survey.active, world.job.survey.failing.len()), (0, 1));
+    assert_eq!(
+        world.round(1).await.0,
+        daily(&[3, 4]),
+        "the user's own snapshot is not the schedule's to drop"
+    );
+    assert_eq!((world.job.survey.active, world.job.survey.failing.len()), (1, 0));
+}
