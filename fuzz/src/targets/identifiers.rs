@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use esker_index::codec::{Reader, Writer};
-use esker_s3::request::list::{decode_token, encode_token};
+use esker_s3::request::list::{decode_token, encode_snapshot_token, encode_token, snapshot_of_token};
 use esker_types::{BucketName, ETag, ObjectKey, UploadId, VersionId};
 
 /// Well-formed names.
@@ -17,6 +17,7 @@ pub fn seeds() -> Vec<Vec<u8>> {
         "\"d41d8cd98f00b204e9800998ecf8427e-10000\"",
         "photos/ü 1.jpg",
         "AWEvYiBj",
+        "AgAAAAAAAAAHYS9iIGM",
     ];
     texts.map(|text| text.as_bytes().to_vec()).to_vec()
 }
@@ -42,7 +43,11 @@ pub fn run(data: &[u8]) {
         entity_tag(text, &tag);
     }
     if let Ok(marker) = decode_token(text) {
-        assert_eq!(encode_token(&marker), text, "a continuation token has one text form");
+        let encoded = match snapshot_of_token(text) {
+            Some(at) => encode_snapshot_token(&marker, at),
+            None => encode_token(&marker),
+        };
+        assert_eq!(encoded, text, "a continuation token has one text form");
     }
 }
 
