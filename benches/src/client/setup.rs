@@ -51,14 +51,16 @@ pub fn delete_objects(bucket: &str, entries: impl Iterator<Item = (String, Optio
     };
     let entries: String = entries.take(DELETE_ENTRIES_MAX).map(entry).collect();
     let body = format!("<Delete><Quiet>true</Quiet>{entries}</Delete>");
+    Call { method: Method::POST, ..configure(bucket, "delete=", body) }
+}
+
+/// A PUT of a document to a bucket's subresource, with the checksum that most of them require.
+pub fn configure(bucket: &str, query: &str, document: String) -> Call {
     let checksum =
-        esker_s3::checksum::ChecksumState::of(esker_types::ChecksumAlgorithm::Crc32, body.as_bytes());
-    Call {
-        method: Method::POST,
-        query: "delete=".to_owned(),
-        headers: vec![("x-amz-checksum-crc32", esker_s3::checksum::to_text(&checksum))],
-        ..Call::put(format!("/{bucket}"), &Payload::new(body))
-    }
+        esker_s3::checksum::ChecksumState::of(esker_types::ChecksumAlgorithm::Crc32, document.as_bytes());
+    Call::put(format!("/{bucket}"), &Payload::new(document))
+        .query(query)
+        .header("x-amz-checksum-crc32", esker_s3::checksum::to_text(&checksum))
 }
 
 /// Adds `count` delete markers by DeleteObjects requests of 1,000 entries; `key` names the keys by number. The cheapest

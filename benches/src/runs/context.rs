@@ -97,6 +97,14 @@ impl Context {
         Ok(Process::start(command, Some(dir))?)
     }
 
+    /// A node alone whose lifecycle rules count days of one second.
+    pub fn esker_with_short_days(&self) -> Result<Process, RunError> {
+        let dir = self.directory()?;
+        let mut command = lone_server(&self.esker, &dir);
+        command.env("ESKER_TEST_DAY_SECONDS", "1").args(["--upkeep-interval", "1s"]);
+        Ok(Process::start(command, Some(dir))?)
+    }
+
     /// A node alone of the earlier binary, if there is one.
     pub fn baseline(&self) -> Result<Option<Process>, RunError> {
         let Some(binary) = &self.baseline else { return Ok(None) };

@@ -4,6 +4,7 @@ use super::compare::Subject;
 use super::context::{Context, RunError, metrics};
 use super::histogram::Buckets;
 use super::texts;
+use super::watch::settle;
 use crate::client::connection::Connection;
 use crate::client::drive::Work;
 use crate::client::setup::{add_markers, fill, make_bucket, spread};
@@ -12,7 +13,6 @@ use crate::process::Process;
 use crate::row::{Row, Target, Unit, Verdict, grouped};
 use crate::sample::Series;
 use esker_env::{Clock, SystemClock};
-use std::time::Duration;
 
 const SIZE: usize = 4 << 10;
 const CLIENTS: usize = 16;
@@ -20,9 +20,6 @@ const CLIENTS: usize = 16;
 const OBJECTS: u64 = 10_000;
 /// Clients that add delete markers; each request has 64 of them under way.
 const WRITERS: usize = 4;
-/// The most processor time that an idle node takes in a second.
-const IDLE_CPU: Duration = Duration::from_millis(50);
-const SETTLE_SECONDS_MAX: u32 = 600;
 /// What the node tells of itself: how long applying took, or else from proposal to outcome.
 const APPLY_METRICS: [&str; 2] =
     ["esker_metadata_apply_duration_seconds", "esker_metadata_proposal_duration_seconds"];
@@ -75,18 +72,6 @@ pub(super) async fn run(cx: &Context) -> Result<Vec<Row>, RunError> {
         Row::new(format!("memory with {count} versions"), rss, Unit::Mebibytes, Target::AtMost(1024.0)),
         Row::new(format!("restart with {count} versions"), seconds, Unit::Seconds, Target::AtMost(5.0)),
     ])
-}
-
-/// Waits until the node has nothing more to do for what came: its engine still merges tables for a while.
-async fn settle(esker: &Process) -> Result<(), RunError> {
-    for _ in 0..SETTLE_SECONDS_MAX {
-        let before = esker.cpu()?;
-        tokio::time::sleep(Duration::from_secs(1)).await;
-        if esker.cpu()? - before <= IDLE_CPU {
-            return Ok(());
-        }
-    }
-    Err(RunError::Wrong(format!("the node was still busy after {SETTLE_SECONDS_MAX} s without requests")))
 }
 
 async fn measure(cx: &Context, esker: &Process, objects: u64, name: &str) -> Result<State, RunError> {

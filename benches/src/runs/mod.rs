@@ -21,7 +21,9 @@ mod overhead;
 mod past;
 mod put;
 mod scale;
+mod snapshots;
 mod texts;
+mod watch;
 mod webhook;
 
 pub use context::{Context, RunError};
@@ -56,6 +58,8 @@ pub enum Scenario {
     Past,
     /// The change feed, webhooks and queues.
     Events,
+    /// Snapshots and forks.
+    Snapshots,
     /// Copies and restores.
     Copy,
     /// Three nodes.
@@ -84,7 +88,7 @@ pub enum Scenario {
 
 impl Scenario {
     /// All of them, in the order of the table.
-    pub const ALL: [Scenario; 24] = [
+    pub const ALL: [Scenario; 25] = [
         Scenario::Put,
         Scenario::Get,
         Scenario::EncryptedSmall,
@@ -97,6 +101,7 @@ impl Scenario {
         Scenario::Views,
         Scenario::Past,
         Scenario::Events,
+        Scenario::Snapshots,
         Scenario::Copy,
         Scenario::Cluster,
         Scenario::Memory,
@@ -126,6 +131,7 @@ impl Scenario {
             Scenario::Views => "views",
             Scenario::Past => "past",
             Scenario::Events => "events",
+            Scenario::Snapshots => "snapshots",
             Scenario::Copy => "copy",
             Scenario::Cluster => "cluster",
             Scenario::Memory => "memory",
@@ -156,6 +162,7 @@ impl Scenario {
             Scenario::Views => past::views(cx).await,
             Scenario::Past => past::writes(cx).await,
             Scenario::Events => events::run(cx).await,
+            Scenario::Snapshots => snapshots::run(cx).await,
             Scenario::Copy => copy::run(cx).await,
             Scenario::Cluster => cluster::run(cx).await,
             Scenario::Memory => memory::run(cx).await,

@@ -52,7 +52,7 @@ async fn page(cx: &Context, esker: &Process) -> Result<Row, RunError> {
 }
 
 /// Times a call to the present and one to the past in turns.
-async fn against_present(
+pub(super) async fn against_present(
     esker: &Process,
     what: String,
     calls: &[Call; 2],

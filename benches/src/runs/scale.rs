@@ -32,6 +32,8 @@ pub struct Scale {
     pub versions_of_a_key: u64,
     /// Changes in a backlog of events.
     pub events: u64,
+    /// Keys of the bucket that is forked. A tenth as many expire, in a bucket with a thousandth as many snapshots.
+    pub forked_keys: u64,
     /// The size of a part of the object that is copied; it has 16 parts.
     pub copy_part_bytes: usize,
     /// Parts of the version that has many.
@@ -59,6 +61,7 @@ impl Scale {
             list_keys: 20_000,
             versions_of_a_key: 1_000_000,
             events: 100_000,
+            forked_keys: 1_000_000,
             copy_part_bytes: 64 * MIB,
             parts: 10_000,
             pairs: 101,
@@ -77,6 +80,7 @@ impl Scale {
                 list_keys: 50,
                 versions_of_a_key: 3_000,
                 events: 2_000,
+                forked_keys: 20_000,
                 copy_part_bytes: 5 * MIB,
                 parts: 100,
                 pairs: 5,

@@ -6,6 +6,7 @@ use crate::row::{Row, Target, Unit};
 use crate::runs::context::{Context, RunError, output};
 use crate::runs::memory::{UPLOADS, upload};
 use crate::runs::texts;
+use crate::runs::watch::occupied_bytes;
 use futures::future::{try_join, try_join_all};
 use std::cell::Cell;
 use std::os::unix::fs::MetadataExt as _;
@@ -45,11 +46,6 @@ pub(in crate::runs) async fn space(cx: &Context) -> Result<Vec<Row>, RunError> {
         }
     }
     Ok(rows)
-}
-
-fn occupied_bytes(dirs: &[&Path]) -> Result<f64, RunError> {
-    let du = output(Command::new("du").args(["--summarize", "--block-size=1"]).args(dirs))?;
-    Ok(du.lines().filter_map(|line| line.split('\t').next()?.parse::<f64>().ok()).sum())
 }
 
 /// All that was written to the device of a directory, so the file system's journal counts too, as does any other program.

@@ -5,14 +5,14 @@ pub(super) mod speed;
 pub(super) mod upkeep;
 
 use super::compare::Subject;
-use super::context::{Context, RunError, metrics};
+use super::context::{Context, RunError};
+use super::watch::{metric, until};
 use crate::client::connection::Connection;
 use crate::client::drive::{Until, Work};
 use crate::client::setup::{make_bucket, spread};
 use crate::client::sign::{Call, Payload};
 use crate::process::Process;
-use std::time::Duration;
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 
 const KIB: usize = 1 << 10;
 const MIB: usize = 1 << 20;
@@ -25,8 +25,6 @@ const REPLICATED: &[&str] = &["--erasure", "off"];
 const CODED_ON_ARRIVAL: &str = "esker_erasure_arrival_coded_bytes_total";
 const CODED_LATER: &str = "esker_erasure_coded_bytes_total";
 const FALLEN_BACK: &str = "esker_erasure_arrival_fallback_bytes_total";
-/// How long background work may take.
-const PATIENCE: Duration = Duration::from_secs(300);
 
 /// The nodes of a cluster that serve requests, with a bucket.
 struct Store(Vec<Process>);
@@ -111,24 +109,4 @@ fn get(count: u64, size: usize) -> impl Fn(u64) -> Call {
 async fn probe(node: &Process) -> Result<bool, RunError> {
     let call = Call::put("/bench/probe", &Payload::of_size(256 * KIB));
     Ok(Connection::open(node.s3()).await?.call(&call, &[200, 503]).await?.status == 200)
-}
-
-/// A metric's sum over its labels.
-async fn metric(node: &Process, name: &str) -> Result<f64, RunError> {
-    let text = metrics(node).await?;
-    let series =
-        text.lines().filter_map(|line| line.strip_prefix(name)).filter(|rest| rest.starts_with([' ', '{']));
-    Ok(series.filter_map(|rest| rest.rsplit_once(' ')?.1.parse::<f64>().ok()).sum())
-}
-
-/// Returns the time at which `happened` first held.
-async fn until(what: &str, happened: impl AsyncFn() -> Result<bool, RunError>) -> Result<Instant, RunError> {
-    let deadline = Instant::now() + PATIENCE;
-    while !happened().await? {
-        if Instant::now() > deadline {
-            return Err(RunError::Wrong(format!("waited {PATIENCE:?} for {what}")));
-        }
-        sleep(Duration::from_millis(100)).await;
-    }
-    Ok(Instant::now())
 }
