@@ -25,7 +25,7 @@ pub(super) fn request(method: &str, query: &str) -> Request {
 }
 
 /// The job, if it is done. One that paused itself on a full disk is resumed, as an operator would.
-fn poll(session: &mut Session, started: &Value) -> Result<Option<Value>, String> {
+pub(super) fn poll(session: &mut Session, started: &Value) -> Result<Option<Value>, String> {
     let id = started["id"].as_str().ok_or_else(|| format!("a job without an id: {started}"))?;
     let job = call(session, "GET", &format!("show&id={id}"))?;
     match (job["state"].as_str(), job["reason"].as_str()) {

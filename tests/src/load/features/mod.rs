@@ -1,4 +1,4 @@
-//! Clients that use encryption, Object Lock, lifecycle rules, jobs and imports beside the plain load, and check what these promise.
+//! Clients that use encryption, Object Lock, lifecycle rules, jobs, snapshots and imports beside the plain load, and check what these promise.
 //!
 //! Each feature has a thread and a bucket. Unlike the plain clients they move on to a gateway that answers. A request
 //! without a definite answer is retried if that is harmless; otherwise nothing is claimed about what it touched.
@@ -11,6 +11,7 @@ mod notifications;
 mod retention;
 mod session;
 mod sharing;
+mod snapshots;
 mod trigger;
 mod undo;
 
@@ -27,6 +28,7 @@ use jobs::{Emptying, Rotation};
 use retention::Retention;
 use session::{Session, Shared};
 use sharing::Sharing;
+use snapshots::Snapshots;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::thread::JoinHandle;
@@ -81,16 +83,18 @@ impl Features {
         let retention = Retention::prepare(cluster.node(0), format!("{prefix}-retained"));
         let (undo, trigger) = Undo::prepare(cluster.node(0), format!("{prefix}-undone"));
         let emptying = Emptying::prepare(cluster.node(0), format!("{prefix}-emptied"), sizes);
+        let snapshots = Snapshots::prepare(cluster.node(0), format!("{prefix}-snap"), sizes);
         let sharing =
             (sizes == Sizes::Coded).then(|| Sharing::prepare(cluster.node(0), format!("{prefix}-shared")));
         let shared = Arc::new(Shared::new(cluster.nodes().iter().map(crate::cluster::Node::s3).collect()));
-        let session = |number: u64| Session::new(shared.clone(), seed.wrapping_mul(6).wrapping_add(number));
+        let session = |number: u64| Session::new(shared.clone(), seed.wrapping_mul(7).wrapping_add(number));
         let mut clients = vec![
             ("encryption", spawn(encryption, session(0))),
             ("locks and lifecycle", spawn(retention, session(1))),
             ("undo", spawn(undo, session(2))),
             ("emptying", spawn(emptying, session(3))),
             ("rotation", spawn(Rotation::new(ring), session(4))),
+            ("snapshots", spawn(snapshots, session(6))),
         ];
         clients.extend(sharing.map(|sharing| ("sharing", spawn(sharing, session(5)))));
         Features { shared, clients, undo: Some(trigger), import: None, source: None }
