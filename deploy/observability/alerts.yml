@@ -258,3 +258,13 @@ groups:
         annotations:
           summary: "A target of {{ $labels.job }} has missed events"
           description: "A backlog expired, or was skipped or cancelled. A target that still has rules is sent esker:Gap. Have the target's program list the bucket again."
+
+  - name: esker-snapshots
+    rules:
+      - alert: EskerSnapshotsMissed
+        expr: sum by (job, state) (esker_snapshot_schedules{state=~"failing|paused"}) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Schedules of snapshots of {{ $labels.job }} are {{ $labels.state }}: {{ $value }}"
+          description: "They take no snapshots. `esker snapshot list BUCKET` shows paused ones, which resume when they are set again. The leader's log names failing ones: the bucket has 1,000 snapshots, or the name is taken."

@@ -805,3 +805,23 @@ tests:
       - eval_time: 80m
         alertname: EskerDeliveryGap
         exp_alerts: []
+  - name: "EskerSnapshotsMissed: two schedules fail for half an hour, across a change of leader"
+    interval: 1m
+    input_series:
+      - {series: 'esker_snapshot_schedules{job="esker", instance="a:9001", state="active"}', values: "5x60"}
+      - {series: 'esker_snapshot_schedules{job="esker", instance="a:9001", state="failing"}', values: "0x9 2x9 0x40"}
+      - {series: 'esker_snapshot_schedules{job="esker", instance="b:9001", state="failing"}', values: "0x19 2x19 0x20"}
+    alert_rule_test:
+      - eval_time: 24m
+        alertname: EskerSnapshotsMissed
+        exp_alerts: []
+      - eval_time: 26m
+        alertname: EskerSnapshotsMissed
+        exp_alerts:
+          - exp_labels: {job: esker, severity: warning, state: failing}
+            exp_annotations:
+              summary: "Schedules of snapshots of esker are failing: 2"
+              description: "They take no snapshots. `esker snapshot list BUCKET` shows paused ones, which resume when they are set again. The leader's log names failing ones: the bucket has 1,000 snapshots, or the name is taken."
+      - eval_time: 45m
+        alertname: EskerSnapshotsMissed
+        exp_alerts: []

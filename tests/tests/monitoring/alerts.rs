@@ -2,7 +2,8 @@
 
 use crate::rules::alerts;
 
-/// Nodes that are short of something, end, and stay away (`nodes.rs`), and meanwhile an idle reader (`feeds.rs`).
+/// Nodes that are short of something, end, and stay away (`nodes.rs`), and meanwhile an idle reader (`feeds.rs`) and a failing
+/// schedule (`schedules.rs`).
 pub(crate) const OF_NODES: &[&str] = &[
     "EskerFileDescriptors",
     "EskerRestarts",
@@ -10,6 +11,7 @@ pub(crate) const OF_NODES: &[&str] = &[
     "EskerHostHasMajority",
     "EskerReaderLagging",
     "EskerReaderExpired",
+    "EskerSnapshotsMissed",
     "EskerNodeDown",
     "EskerNodeLost",
     "EskerUnderReplicated",

@@ -16,6 +16,7 @@ mod forgetting;
 mod network;
 mod nodes;
 mod rules;
+mod schedules;
 mod stripes;
 mod syncs;
 mod watched;

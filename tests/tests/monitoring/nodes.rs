@@ -16,6 +16,7 @@ const CLIENTS: usize = 480;
 async fn a_cluster_that_loses_node_after_node_is_told_of_by_what_it_lacks() {
     let mut watched = Watched::start(Options::nodes(3).args(&["--upkeep-interval", "1s"]), OF_NODES).await;
     let reader = IdleReader::add(&watched).await;
+    crate::schedules::add_failing(&watched).await;
     let clients = idle_clients(watched.cluster.node(2));
     watched.await_alert_of("EskerFileDescriptors", 2);
     drop(clients);
@@ -34,6 +35,7 @@ async fn a_cluster_that_loses_node_after_node_is_told_of_by_what_it_lacks() {
     watched.await_alert_of("EskerCertificateExpires", 2);
     watched.await_alert("EskerHostHasMajority");
     reader.fall_behind(&watched);
+    assert_eq!(watched.await_alert("EskerSnapshotsMissed")["state"], "failing");
 
     let lost = watched.cluster.node(2).cluster_address();
     watched.cluster.node_mut(2).kill9();
