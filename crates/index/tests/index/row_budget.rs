@@ -7,6 +7,7 @@ use crate::support::requests::{
     BUCKET, complete, create_upload, data, delete, group_at, put, put_part, set_versioning, target, version,
 };
 use crate::support::rows::{Group, ROWS_MAX};
+use crate::support::snapshots::take;
 use crate::support::stripes::{cluster, moved, put_coded, register, stage, stripe_of};
 use bytes::Bytes;
 use esker_index::command::{
@@ -31,8 +32,6 @@ use uuid::Uuid;
 /// An allowance per key, since no small bucket has the worst shape: its own leaf of the live-key index, the sibling of a split
 /// or a join, and their parent.
 const LIVE_ROWS: usize = 3;
-/// Reserved per removal: the version that a snapshot keeps, and its entry in the queue for release.
-const KEPT_ROWS: usize = 2;
 /// Reserved per command: the rows of the job whose cursor it advances.
 const JOB_ROWS: usize = 4;
 /// Any command may expire 32 outcomes, and 16 completed uploads of two rows each.
@@ -109,15 +108,21 @@ fn bucket(objects: usize, versioning: VersioningState) -> Group {
 }
 
 /// Runs a command of so many changes with an open feed, once everything has expired. Each change must write `rows` rows, or
-/// the bucket is not the worst case.
-fn fits(mut group: Group, command: CommandBody, changes: usize, rows: usize, reserve: usize) {
+/// the bucket is not the worst case. With a snapshot, a kept row and its queue entry replace the garbage and the envelope count.
+fn fits(mut group: Group, command: &CommandBody, changes: usize, rows: usize) {
     follow(&mut group, "r");
+    let mut pinned = group.clone();
+    pinned.run(take("s")).expect("it is taken");
+    [group, pinned].into_iter().for_each(|group| fits_once(group, command.clone(), changes, rows));
+}
+
+fn fits_once(mut group: Group, command: CommandBody, changes: usize, rows: usize) {
     group.now = group.now.plus_millis(365 * 24 * 3_600_000);
     let done = group.run(command).expect("it is applied");
     assert!(!matches!(&done, Done::Batch { outcomes } if outcomes.iter().any(Result::is_err)), "{done:?}");
     let written = group.written.iter().filter(|row| !row.starts_with(RowKind::Live.tag())).count();
     assert_eq!((written - EXPIRED_ROWS) / changes, rows, "{written} rows");
-    let worst = written + changes * (LIVE_ROWS + reserve) + JOB_ROWS;
+    let worst = written + changes * LIVE_ROWS + JOB_ROWS;
     assert!(worst <= ROWS_MAX, "{written} rows were written, and {worst} may be");
 }
 
@@ -135,7 +140,7 @@ fn the_largest_command_of_delete_objects_fits() {
     let group = bucket(REMOVALS, VersioningState::Enabled);
     let command = remove_all(&group, Expected::Id);
     // Version, tags, ACL, garbage, envelope count, usage and change; three rows of the past, and six of two forgotten removals.
-    fits(group, command, REMOVALS, 16, KEPT_ROWS);
+    fits(group, &command, REMOVALS, 16);
 }
 
 // import 15
@@ -160,7 +165,7 @@ fn the_largest_removal_of_imported_versions_fits() {
     complete_uploads(&mut group);
     let command = remove_all(&group, Expected::Id);
     // The rows of three ids come on top: its own, and those of the two removals that it forgets.
-    fits(group, command, REMOVALS, 19, KEPT_ROWS);
+    fits(group, &command, REMOVALS, 19);
 }
 
 #[test]
@@ -168,7 +173,7 @@ fn the_largest_removal_by_lifecycle_rules_fits() {
     let group = bucket(REMOVALS, VersioningState::Suspended);
     let command = remove_all(&group, |_| Expected::Newest);
     // The null row comes on top.
-    fits(group, command, REMOVALS, 17, KEPT_ROWS);
+    fits(group, &command, REMOVALS, 17);
 }
 
 #[test]
@@ -176,7 +181,7 @@ fn the_largest_expiration_by_lifecycle_rules_fits() {
     let group = bucket(REMOVALS, VersioningState::Suspended);
     let objects = (0..REMOVALS).map(key).map(|key| (target(&key).key, current(&group, &key).0)).collect();
     // Each marker replaces a null version, whose removal needs one trace less.
-    fits(group, ExpireObjects { bucket: BUCKET, objects, entropy: 0 }.into(), REMOVALS, 17, KEPT_ROWS);
+    fits(group, &ExpireObjects { bucket: BUCKET, objects, entropy: 0 }.into(), REMOVALS, 17);
 }
 
 #[test]
@@ -196,7 +201,7 @@ fn the_largest_batch_of_an_undo_job_fits() {
     let batch =
         UndoBatch { job: 1, revision: 1, undo, effects: vec![UndoEffect::Restored; count], next: None };
     // Version, tags, reference count, envelope count, usage and change. An undo removes nothing.
-    fits(group, batch.into(), count, 6, 0);
+    fits(group, &batch.into(), count, 6);
 }
 
 /// Two accounts, with so many targets that a bucket can have no more deliveries.
@@ -282,7 +287,7 @@ fn wrote(group: &Group, rows: usize) {
         [RowKind::Outcome, RowKind::Completed, RowKind::CompletedUntil, RowKind::Group, RowKind::Live];
     let own = group.written.iter().filter(|row| !common.contains(&RowKind::of(row).expect("a kind")));
     assert_eq!(own.count(), rows);
-    assert!(rows + EXPIRED_ROWS + LIVE_ROWS + KEPT_ROWS + JOB_ROWS + 2 <= ROWS_MAX);
+    assert!(rows + EXPIRED_ROWS + LIVE_ROWS + JOB_ROWS + 2 <= ROWS_MAX);
 }
 
 // erasure 9, 35

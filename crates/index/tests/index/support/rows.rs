@@ -13,6 +13,7 @@ use uuid::Uuid;
 /// Most rows that one command changes.
 pub(crate) const ROWS_MAX: usize = 1_000;
 
+#[derive(Clone)]
 pub(crate) struct Group {
     pub(crate) id: GroupId,
     pub(crate) rows: MemoryRows,
