@@ -3,7 +3,7 @@
 use crate::metadata::{ProposeError, unfinished_upgrade};
 use crate::observer;
 use esker_index::outcome::{Refusal, SourceCondition};
-use esker_index::records::{ReaderRecord, Schedule, SnapshotRecord};
+use esker_index::records::{ForkRecord, ReaderRecord, Schedule, SnapshotRecord};
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::limits::PART_BYTES_MIN;
 
@@ -173,6 +173,13 @@ pub fn refused(refusal: Refusal) -> S3Error {
             let (snapshots, schedules) = (SnapshotRecord::PER_BUCKET_MAX, Schedule::PER_BUCKET_MAX);
             let message = format!(
                 "A bucket can have {snapshots} snapshots and {schedules} schedules. Drop or remove one first."
+            );
+            return S3Error::message(ErrorCode::InvalidRequest, message);
+        }
+        Refusal::TooManyForks => {
+            let message = format!(
+                "{} forks are filling from this bucket already. Wait for one, or cancel it; see `esker job list`.",
+                ForkRecord::PINS_PER_SOURCE_MAX
             );
             return S3Error::message(ErrorCode::InvalidRequest, message);
         }

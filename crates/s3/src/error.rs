@@ -109,7 +109,7 @@ error_codes! {
     NoSuchSnapshot "NoSuchSnapshot" NOT_FOUND "The bucket has no snapshot with this name. `esker snapshot list` shows its snapshots.";
     SnapshotExists "SnapshotExists" CONFLICT "The bucket already has a snapshot with this name. Choose another name, or drop that one.";
     SnapshotLocked "SnapshotLocked" CONFLICT "A snapshot is locked. Nobody can drop it, erase from it or shorten its lock; `esker snapshot list` shows until when.";
-    MomentNotWhole "MomentNotWhole" CONFLICT "Versions that were current at that moment may have been removed since. Take the snapshot now, or use `esker fork --at`.";
+    MomentNotWhole "MomentNotWhole" CONFLICT "Versions that were current at that moment may have been removed since. Take the snapshot now, or save what is left with `esker fork --at MOMENT --incomplete`.";
     NoSuchReader "NoSuchReader" NOT_FOUND "The bucket has no reader with this name. `esker reader list` shows its readers.";
     NoSuchResource "NoSuchResource" NOT_FOUND "The specified resource does not exist.";
     NoSuchTagSet "NoSuchTagSet" NOT_FOUND "The TagSet does not exist";

@@ -162,15 +162,18 @@ async fn remove(client: &Client, bucket: &str) -> Result<(), Error> {
     }
 }
 
-/// A bucket with snapshots can't be removed, so it should not be emptied for that. Other stores and releases have none.
+/// A bucket that has snapshots or is being forked can't be removed, so it should not be emptied for that. If they can't be
+/// listed, as in other stores and earlier releases, the deletion itself decides.
 async fn refuse_snapshots(client: &Client, bucket: &str) -> Result<(), Error> {
-    match client.snapshots(bucket).await.map_or(0, |listed| listed.snapshots.len() as u64) {
-        0 => Ok(()),
-        count => Err(Error::Failed(format!(
-            "{bucket} has {}, and nothing was removed; see esker snapshot list {bucket} (BucketNotEmpty)",
-            counted(count, "snapshot", "snapshots")
-        ))),
-    }
+    let listed = client.snapshots(bucket).await.unwrap_or_default();
+    let obstacle = match (listed.snapshots.len(), listed.forks.iter().find(|fork| fork.pinned)) {
+        (0, None) => return Ok(()),
+        (0, Some(fork)) => format!("is being forked into {}", fork.bucket),
+        (count, _) => format!("has {}", counted(count as u64, "snapshot", "snapshots")),
+    };
+    Err(Error::Failed(format!(
+        "{bucket} {obstacle}, and nothing was removed; see esker snapshot list {bucket} (BucketNotEmpty)"
+    )))
 }
 
 /// Shows what would be removed, and asks.

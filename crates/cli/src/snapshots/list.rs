@@ -74,7 +74,9 @@ pub(super) fn render(location: &Location, listed: &Snapshots) -> String {
     let expiry =
         |fork: &Fork| fork.expires.map(|at| format!(", expires at {}", time(at))).unwrap_or_default();
     for fork in &listed.forks {
-        let _ = writeln!(text, "fork: {}, as of change {}{}", fork.bucket, fork.sequence, expiry(fork));
+        let Fork { bucket, sequence, pinned, .. } = fork;
+        let state = if *pinned { ", still filling" } else { "" };
+        let _ = writeln!(text, "fork: {bucket}, as of change {sequence}{state}{}", expiry(fork));
     }
     if let Some(source) = &listed.forked_from {
         let _ = writeln!(

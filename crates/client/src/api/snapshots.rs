@@ -98,6 +98,8 @@ pub struct Fork {
     pub sequence: u64,
     /// When the fork is removed.
     pub expires: Option<Time>,
+    /// Whether the source keeps the moment's versions for it, and so can't be deleted. It does while the fork is filling.
+    pub pinned: bool,
 }
 
 /// The reply of `GET /B?esker-snapshots&action=measure`.

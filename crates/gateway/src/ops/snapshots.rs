@@ -114,6 +114,7 @@ impl Call<'_> {
             bucket: bucket.to_owned(),
             sequence: fork.at.0,
             expires: fork.expires.map(Time),
+            pinned: fork.has_pin,
         };
         shown.forks.extend(forks.iter().map(|(name, fork)| side(name.as_str(), fork)));
         shown.forked_from =

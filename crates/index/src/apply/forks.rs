@@ -12,7 +12,7 @@ use crate::records::{
     Attachments, BucketPhase, BucketRecord, ForkRecord, OriginRecord, VersionAccess, VersionRecord,
 };
 use crate::rows::{Rows, RowsError};
-use crate::snapshots::{is_fork_over, is_whole, unpin};
+use crate::snapshots::{all, is_fork_over, is_whole, unpin};
 use crate::store::{Stored, load, open_bucket, rows_from, stored, version_in};
 use esker_types::{BucketId, Sequence};
 
@@ -57,7 +57,11 @@ pub(crate) fn start<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &St
     let (at, versioning) = (at.unwrap_or(source.sequence), source.versioning);
     let has_pin = is_whole(context.rows, (source_id, &source), at)?;
     if has_pin {
-        or_refuse!(pin(context, (source_id, source), at, keys::fork_pin(source_id, at, id)));
+        let forks = usize::from(source.snapshots.pins).saturating_sub(all(context.rows, source_id)?.len());
+        if forks >= usize::from(ForkRecord::PINS_PER_SOURCE_MAX) {
+            refuse!(Refusal::TooManyForks);
+        }
+        pin(context, (source_id, source), at, keys::fork_pin(source_id, at, id));
     }
     let expires = keep_seconds.map(|seconds| after(context.time(), seconds));
     let purged_to = bytes::Bytes::new();

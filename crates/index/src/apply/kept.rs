@@ -8,7 +8,7 @@ use crate::command::{ReleaseKept, Target};
 use crate::keys;
 use crate::outcome::{Done, Refusal, Step};
 use crate::past::{self, Version};
-use crate::records::{BucketPhase, BucketRecord, KeptRecord, Record as _, SnapshotRecord};
+use crate::records::{BucketPhase, BucketRecord, KeptRecord, Record as _};
 use crate::rows::{Rows, RowsError};
 use crate::snapshots::{Queued, all, first_showing, queued_after};
 use crate::store::{Placed, rows_under, tags_of};
@@ -114,7 +114,7 @@ pub(super) fn erase<R: Rows + ?Sized>(
         }
     }
     // At most one row for each pin stays, so every command gets past these.
-    let most = usize::from(SnapshotRecord::PER_BUCKET_MAX) + ReleaseKept::VERSIONS_MAX;
+    let most = usize::from(bucket.snapshots.pins) + ReleaseKept::VERSIONS_MAX;
     let (found, mut changed) = (rows_under(context.rows, &keys::key_kept(id, key), most)?, 0);
     for (row, value) in &found {
         let kept = KeptRecord::decode(value.clone()).ok();

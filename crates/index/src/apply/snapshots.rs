@@ -65,17 +65,14 @@ pub(super) fn check_mfa<R: Rows + ?Sized>(
     }
 }
 
-/// Writes the row of a pin, if there is room. Saves the bucket.
+/// Writes the row of a pin. Saves the bucket.
 pub(super) fn pin<R: Rows + ?Sized>(
     context: &mut Context<'_, R>,
     (id, mut bucket): Bucket,
     at: Sequence,
     row: Vec<u8>,
-) -> Result<(), Refusal> {
+) {
     let summary = &mut bucket.snapshots;
-    if summary.pins >= SnapshotRecord::PER_BUCKET_MAX {
-        return Err(Refusal::TooManySnapshots);
-    }
     if summary.kept.count == 0 {
         // The queue has only tombstones up to here.
         (summary.examined, summary.last_kept) = (bucket.sequence, bucket.sequence);
@@ -83,7 +80,6 @@ pub(super) fn pin<R: Rows + ?Sized>(
     (summary.pins, summary.newest) = (summary.pins + 1, summary.newest.max(at));
     context.rows.put(row, vec![1]);
     context.save_bucket(id, &bucket);
-    Ok(())
 }
 
 fn take<R: Rows + ?Sized>(
@@ -100,7 +96,11 @@ fn take<R: Rows + ?Sized>(
     if !is_whole(context.rows, (id, &bucket), at)? {
         refuse!(Refusal::MomentNotWhole);
     }
-    or_refuse!(pin(context, (id, bucket), at, keys::snapshot_pin(id, at, name)));
+    let most = SnapshotRecord::PER_BUCKET_MAX;
+    if bucket.snapshots.pins >= most && all(context.rows, id)?.len() >= usize::from(most) {
+        refuse!(Refusal::TooManySnapshots);
+    }
+    pin(context, (id, bucket), at, keys::snapshot_pin(id, at, name));
     context.save(row, snapshot);
     done()
 }

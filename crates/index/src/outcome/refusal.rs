@@ -249,6 +249,9 @@ pub enum Refusal {
     /// The bucket is a fork that expires, so nothing in it can be protected.
     #[error("the fork expires")]
     ForkExpires,
+    /// As many forks are filling from the bucket as it allows.
+    #[error("too many forks are filling from the bucket")]
+    TooManyForks,
     /// A version is not what it was when somebody decided by it that the command is allowed.
     #[error("a version has changed since the command was allowed")]
     VersionMoved,
@@ -342,6 +345,7 @@ pub(super) fn write_refusal(w: &mut Writer, refusal: &Refusal) {
         Refusal::NoSuchSchedule => w.u8(197),
         Refusal::ScheduleExists => w.u8(198),
         Refusal::ForkExpires => w.u8(199),
+        Refusal::TooManyForks => w.u8(189),
         Refusal::SourceDataLost => w.u8(200),
         Refusal::JobChanged => w.u8(210),
         Refusal::BucketFilling => w.u8(220),
@@ -434,6 +438,7 @@ pub(super) fn read_refusal(r: &mut Reader, number: u8) -> Result<Refusal, Malfor
         197 => Refusal::NoSuchSchedule,
         198 => Refusal::ScheduleExists,
         199 => Refusal::ForkExpires,
+        189 => Refusal::TooManyForks,
         200 => Refusal::SourceDataLost,
         210 => Refusal::JobChanged,
         220 => Refusal::BucketFilling,

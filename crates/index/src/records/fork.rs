@@ -47,6 +47,11 @@ pub struct ForkRecord {
     pub purged_to: Bytes,
 }
 
+impl ForkRecord {
+    /// Most forks that pin one source. They take no places from its snapshots, since any reader of the source can start one.
+    pub const PINS_PER_SOURCE_MAX: u16 = 100;
+}
+
 impl Record for ForkRecord {
     const NAME: &'static str = "fork";
 

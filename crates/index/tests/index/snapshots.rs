@@ -7,6 +7,7 @@ mod model;
 use crate::support::requests::{BUCKET, data, delete, group_at, put, target};
 use crate::support::rows::Group;
 use crate::support::snapshots::{change, drop_named, listed, named, release_all, schedule, take, take_for};
+use esker_index::backup::{Inventory, portable};
 use esker_index::command::{CommandBody, NewData, ReleaseKept, SealBucket, SnapshotChange, StoredData};
 use esker_index::outcome::Refusal;
 use esker_index::query::{
@@ -14,6 +15,7 @@ use esker_index::query::{
     VersionEntry,
 };
 use esker_index::records::{Amount, ManifestRecord};
+use esker_index::rows::{MemoryRows, Rows as _};
 use esker_types::{BucketId, FormatLevel, Moment, Sequence, VersionId, VersioningState};
 use std::collections::BTreeMap;
 
@@ -147,4 +149,25 @@ fn a_large_release_takes_steps_that_fit_the_row_budget() {
     assert_eq!(listed(&group).summary.kept.count, 10);
     release_all(&mut group);
     assert_eq!(listed(&group).summary.kept, Amount::default());
+}
+
+#[test]
+fn a_restored_backup_has_the_kept_data_and_lets_nothing_expire() {
+    let mut group = unversioned();
+    run_all(&mut group, [stored("a", 1), take_for("s", Some(1), Some(60)), schedule("often", 1, false)]);
+    let before = current(&group, BUCKET);
+    run_all(&mut group, [delete("a", None).into()]);
+    let (mut inventory, mut rows, mut used) = (Inventory::default(), MemoryRows::default(), Vec::new());
+    for (key, value) in group.rows.iter() {
+        let Some(value) = portable(key, value.clone()).expect("a row") else { continue };
+        used.extend(inventory.add(key, &value).expect("a row"));
+        rows.put(key.to_vec(), value.to_vec());
+    }
+    assert_eq!(used, [(data(1), 5)]);
+    group.rows = rows;
+    assert_eq!(group.run(drop_named("s")), Err(Refusal::SnapshotLocked));
+    group.now = group.now.plus_millis(1_000_000_000);
+    run_all(&mut group, [change(SnapshotChange::Expire)]);
+    assert_eq!(shown(&group, "s"), before);
+    assert!(listed(&group).schedules[0].1.is_paused);
 }

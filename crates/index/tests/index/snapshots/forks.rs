@@ -4,13 +4,14 @@ use super::{Objects, current, run_all, stored, versions};
 use crate::support::import::{created, fill};
 use crate::support::requests::{BUCKET, delete};
 use crate::support::rows::Group;
-use crate::support::snapshots::{FORK, create_fork, listed, release_all};
+use crate::support::snapshots::{FORK, create_fork, create_fork_as, listed, release_all, take};
 use esker_index::command::{
     DiscardFork, FinishFilling, PurgeBucket, SealBucket, ShareVersions, SharedVersion, StartFork,
 };
 use esker_index::keys::RowKind;
 use esker_index::outcome::{Done, Refusal, Step};
-use esker_index::records::{Amount, ManifestRecord};
+use esker_index::records::{Amount, ForkRecord, ManifestRecord, SnapshotRecord};
+use esker_types::BucketId;
 
 /// A source with a full batch of objects, and its started fork.
 fn started(keep_seconds: Option<u32>) -> (Group, ShareVersions) {
@@ -87,4 +88,20 @@ fn a_fork_whose_job_never_starts_releases_its_source() {
     group.now = group.now.plus_millis(121_000);
     run_all(&mut group, [DiscardFork { bucket: FORK }.into()]);
     assert_eq!(listed(&group).summary.pins, 0);
+}
+
+#[test]
+fn filling_forks_have_a_limit_of_their_own_and_leave_all_places_to_snapshots() {
+    let mut group = created(None, None);
+    for number in 0..=ForkRecord::PINS_PER_SOURCE_MAX {
+        let bucket = BucketId(FORK.0 + u64::from(number));
+        create_fork_as(&mut group, &format!("fork-{number}"), bucket);
+        let started = fill(&mut group, StartFork { bucket, source: BUCKET, at: None, keep_seconds: None });
+        let is_surplus = number == ForkRecord::PINS_PER_SOURCE_MAX;
+        assert_eq!(started.err(), is_surplus.then_some(Refusal::TooManyForks), "{number}");
+    }
+    for number in 0..SnapshotRecord::PER_BUCKET_MAX {
+        group.run_unchecked(take(&format!("s{number}"))).expect("there is room");
+    }
+    assert_eq!(group.run(take("surplus")), Err(Refusal::TooManySnapshots));
 }

@@ -50,11 +50,16 @@ pub(crate) fn listed(group: &Group) -> Snapshots {
 
 /// Creates [`FORK`], empty and filling, beside the first bucket of the directory.
 pub(crate) fn create_fork(group: &mut Group) {
-    let name = BucketName::parse("fork").expect("a name");
+    create_fork_as(group, "fork", FORK);
+}
+
+/// The same with another name and the next id.
+pub(crate) fn create_fork_as(group: &mut Group, name: &str, bucket: BucketId) {
+    let name = BucketName::parse(name).expect("a name");
     let origin = Some(Origin::of_fork(&super::import::name(), &[BUCKET], group.now));
     group
         .run(CreateBucket { name: name.clone(), ..create(origin.clone()) }.into())
         .expect("the name is free");
-    group.run(OpenBucket { bucket: FORK, name: name.clone(), ..open(origin) }.into()).expect("it opens");
-    group.run(ActivateBucket { name, bucket: FORK }.into()).expect("it is shown");
+    group.run(OpenBucket { bucket, name: name.clone(), ..open(origin) }.into()).expect("it opens");
+    group.run(ActivateBucket { name, bucket }.into()).expect("it is shown");
 }
