@@ -117,20 +117,26 @@ pub(crate) async fn start(
     parameters: &[(&str, &str)],
     detach: bool,
 ) -> Result<Option<Job>, Error> {
-    let (job, note) = match client.start_job(kind, parameters).await {
-        Ok(job) => {
-            let note = format!("running as the job {}, which continues if this terminal closes", job.id);
-            (Some(job), note)
-        }
-        Err(error) if !detach && allows_fallback(&error) => {
-            (None, "the server started no job, so this runs in the terminal".to_owned())
-        }
+    let job = match client.start_job(kind, parameters).await {
+        Ok(job) => Some(job),
+        Err(error) if !detach && allows_fallback(&error) => None,
         Err(error) => return Err(failed_start(error)),
     };
-    if !detach && std::io::stderr().is_terminal() {
-        terminal::note(&format!("esker: {note}"));
+    if !detach {
+        announce(job.as_ref());
     }
     Ok(job)
+}
+
+/// Tells somebody who waits at a terminal where the work runs.
+pub(crate) fn announce(job: Option<&Job>) {
+    let note = match job {
+        Some(job) => format!("running as the job {}, which continues if this terminal closes", job.id),
+        None => "the server started no job, so this runs in the terminal".to_owned(),
+    };
+    if std::io::stderr().is_terminal() {
+        terminal::note(&format!("esker: {note}"));
+    }
 }
 
 /// The job of this kind that already runs in a bucket, if the caller can see one.

@@ -29,7 +29,7 @@ pub(crate) struct Fork {
     /// The new bucket
     #[arg(value_parser = whole_bucket)]
     new: String,
-    /// A snapshot's name, or another moment as for esker undo [default: now]
+    /// A snapshot's name, or another moment as for esker undo [default: the present]
     #[arg(long, value_name = "MOMENT")]
     at: Option<String>,
     /// Removes the fork after this time, such as 1d, with all that was written to it [default: never]
@@ -59,6 +59,7 @@ pub(crate) async fn run(cx: &Context, given: Fork) -> Result<Report, Error> {
     if given.detach {
         return Ok(job::detached(&started));
     }
+    job::announce(Some(&started));
     let done = job::finish(&cx.client, started).await?;
     let (objects, source) = (counted(done.changed, "object", "objects"), source.to_string());
     let at = done.parameters.get("at").map_or("", String::as_str);

@@ -7,6 +7,8 @@ use esker_client::api::{Second, Time};
 use esker_s3::printable::printable;
 use std::fmt::Write as _;
 
+const BUCKET_NAME_BYTES_MAX: usize = 63;
+
 pub(super) fn time(time: Time) -> String {
     Second(time.0).to_string()
 }
@@ -24,8 +26,12 @@ pub(super) fn period(seconds: u32) -> String {
 
 pub(super) fn describe(bucket: &str, snapshot: &Snapshot) -> String {
     let Snapshot { name, sequence, .. } = snapshot;
-    let mut text =
-        format!("{name} holds {bucket} as of change {sequence}; read it as s3://{bucket}--at-{name}/\n");
+    let view = format!("{bucket}--at-{name}");
+    let how = match view.len() <= BUCKET_NAME_BYTES_MAX {
+        true => format!("as s3://{view}/"),
+        false => format!("with the header x-esker-at: {name}"),
+    };
+    let mut text = format!("{name} holds {bucket} as of change {sequence}; read it {how}\n");
     if let Some(until) = snapshot.locked_until {
         let _ = writeln!(
             text,
@@ -43,8 +49,13 @@ pub(super) fn describe(bucket: &str, snapshot: &Snapshot) -> String {
     text
 }
 
+/// Whether it names an object, and not a bucket or a folder.
+pub(super) fn is_key(location: &Location) -> bool {
+    !location.prefix.is_empty() && !location.prefix.ends_with('/')
+}
+
 pub(super) fn render(location: &Location, listed: &Snapshots) -> String {
-    if !location.prefix.is_empty() {
+    if is_key(location) {
         return of_key(location, &listed.snapshots);
     }
     let mut rows = table(&["SNAPSHOT", "CHANGE", "TAKEN", "LOCKED UNTIL", "EXPIRES", "BY"]);
@@ -105,7 +116,7 @@ fn schedules(schedules: &[Schedule]) -> String {
     rows.trim_fmt()
 }
 
-fn of_key(location: &Location, snapshots: &[Snapshot]) -> String {
+pub(super) fn of_key(location: &Location, snapshots: &[Snapshot]) -> String {
     if snapshots.is_empty() {
         return format!("no snapshot has an object with the key {}\n", printable(&location.prefix));
     }

@@ -35,10 +35,11 @@ Examples:
 #[derive(Subcommand)]
 pub(crate) enum SnapshotCommand {
     /// Takes a snapshot of a bucket
+    #[command(alias = "create")]
     Take {
         #[command(flatten)]
         named: Named,
-        /// An earlier moment, written as for esker undo [default: now]
+        /// An earlier moment, written as for esker undo [default: the present]
         #[arg(long, value_name = "MOMENT")]
         at: Option<String>,
         /// Drops it after this time, such as 30d [default: never]
@@ -50,7 +51,7 @@ pub(crate) enum SnapshotCommand {
     },
     /// Lists a bucket's snapshots, schedules and forks, or the snapshots that have a key
     List {
-        /// The bucket, or a whole key in it
+        /// The bucket, a whole key in it, or a folder that you may list
         #[arg(value_name = "BUCKET[/KEY]")]
         location: Location,
     },
@@ -63,6 +64,7 @@ pub(crate) enum SnapshotCommand {
         time: u32,
     },
     /// Drops a snapshot, and releases the removed versions that only it keeps
+    #[command(alias = "delete", alias = "remove", alias = "rm")]
     Drop {
         #[command(flatten)]
         named: Named,
@@ -96,9 +98,8 @@ pub(crate) enum SnapshotCommand {
         /// Removes the schedule; its snapshots stay
         #[arg(long, conflicts_with_all = ["every", "count", "lock"])]
         off: bool,
-        /// To change a schedule under MFA delete: the device's serial number, a space, and its code
-        #[arg(long, value_name = "SERIAL CODE")]
-        mfa: Option<String>,
+        #[command(flatten)]
+        consent: Consent,
     },
 }
 
@@ -163,8 +164,9 @@ pub(crate) async fn run(cx: &Context, command: SnapshotCommand) -> Result<Report
             one(&named, client.json(take).await?)
         }
         SnapshotCommand::List { location } => {
-            let key = Some(&location.prefix).filter(|key| !key.is_empty());
-            let listed = client.json(snapshots::list(&location.bucket).query_some("key", key)).await?;
+            let parameter = if list::is_key(&location) { "key" } else { "prefix" };
+            let given = Some(&location.prefix).filter(|given| !given.is_empty());
+            let listed = client.json(snapshots::list(&location.bucket).query_some(parameter, given)).await?;
             Ok(Report::new(list::render(&location, &listed), &listed))
         }
         SnapshotCommand::Lock { named, time } => {
@@ -186,18 +188,21 @@ pub(crate) async fn run(cx: &Context, command: SnapshotCommand) -> Result<Report
             ))
         }
         SnapshotCommand::Erase { location, consent } => erase(client, &location, &consent).await,
-        SnapshotCommand::Schedule { named, off: true, mfa, .. } => {
-            client.send(with_code(named.request("unschedule"), mfa.as_deref())).await?;
+        SnapshotCommand::Schedule { named, off: true, consent, .. } => {
+            client.send(with_code(named.request("unschedule"), consent.mfa.as_deref())).await?;
             let text = format!("the schedule {} is removed; its snapshots stay\n", named.name);
             Ok(Report::new(text, &json!({ "name": named.name, "removed": true })))
         }
-        SnapshotCommand::Schedule { named, every, count, lock, mfa, .. } => {
+        SnapshotCommand::Schedule { named, every, count, lock, consent, .. } => {
+            if !consent.yes {
+                confirm_weaker_schedule(client, &named, (count.unwrap_or_default(), lock)).await?;
+            }
             let set = named
                 .request("schedule")
                 .query_some("every", every)
                 .query_some("count", count)
                 .query_some("lock", lock);
-            let reply: Snapshots = client.json(with_code(set, mfa.as_deref()).repeatable()).await?;
+            let reply: Snapshots = client.json(with_code(set, consent.mfa.as_deref()).repeatable()).await?;
             let schedule = reply.schedules.first().ok_or_else(|| gone(&named))?;
             let lock = schedule
                 .lock_seconds
@@ -210,6 +215,30 @@ pub(crate) async fn run(cx: &Context, command: SnapshotCommand) -> Result<Report
             ))
         }
     }
+}
+
+/// Asks before a change of a schedule drops snapshots, or locks later ones for less time.
+async fn confirm_weaker_schedule(
+    client: &Client,
+    Named { bucket, name }: &Named,
+    (count, lock): (u16, Option<u32>),
+) -> Result<(), Error> {
+    let listed = match client.snapshots(bucket).await {
+        // Adding a schedule does not need the permission to list.
+        Err(error) if error.is("AccessDenied") => return Ok(()),
+        listed => listed?,
+    };
+    let mut plan = String::new();
+    let taken = listed.snapshots.iter().filter(|snapshot| snapshot.schedule.as_ref() == Some(name)).count();
+    if let Some(excess) = taken.checked_sub(count.into()).filter(|excess| *excess > 0) {
+        let _ = writeln!(plan, "{name} has {taken} snapshots. Keeping {count} drops the oldest {excess}.");
+    }
+    let old = listed.schedules.iter().find(|schedule| schedule.name == *name);
+    if let Some(old) = old.and_then(|old| old.lock_seconds).filter(|old| lock < Some(*old)) {
+        let new = lock.map_or("not be locked".to_owned(), |lock| format!("be locked for {}", period(lock)));
+        let _ = writeln!(plan, "{name} locks its snapshots for {}. Later ones would {new}.", period(old));
+    }
+    if plan.is_empty() { Ok(()) } else { confirm(&plan, "Change the schedule?") }
 }
 
 fn gone(named: &Named) -> Error {
@@ -252,8 +281,19 @@ async fn erase(client: &Client, location: &Location, consent: &Consent) -> Resul
     let holders = before.snapshots.iter().filter(|snapshot| snapshot.object.as_ref().is_some_and(is_kept));
     let names: Vec<&str> = holders.map(|snapshot| snapshot.name.as_str()).collect();
     let snapshots = counted(names.len() as u64, "snapshot", "snapshots");
+    let first = Listing { page_entries: Some(1), ..Listing::new(ListKind::Versions, bucket, key) };
+    let has_versions = client.list_page(&first).await?.entries.iter().any(|entry| entry.key == *key);
+    // A mistyped key must not pass for an erasure.
+    if before.snapshots.is_empty() && !has_versions {
+        return Err(Error::Failed(format!(
+            "no snapshot has an object with the key {shown}; give the whole key"
+        )));
+    }
     if !consent.yes {
-        confirm(&list::render(location, &before), &format!("Erase {shown} from {snapshots} for good?"))?;
+        confirm(
+            &list::of_key(location, &before.snapshots),
+            &format!("Erase {shown} from {snapshots} for good?"),
+        )?;
     }
     let request =
         || with_code(action(bucket, "erase").query("key", key), consent.mfa.as_deref()).repeatable();
@@ -262,8 +302,6 @@ async fn erase(client: &Client, location: &Location, consent: &Consent) -> Resul
         reply = client.json(request()).await?;
     }
     let mut text = format!("{shown} is erased from {snapshots}\n");
-    let first = Listing { page_entries: Some(1), ..Listing::new(ListKind::Versions, bucket, key) };
-    let has_versions = client.list_page(&first).await?.entries.iter().any(|entry| entry.key == *key);
     if has_versions {
         text.push_str("the bucket still has versions of it: delete those by version ID, then erase again\n");
     }
