@@ -152,7 +152,8 @@ const UNCHANGED: &str = "nothing was removed\n";
 async fn remove(client: &Client, bucket: &str) -> Result<(), Error> {
     match client.send(Request::bucket(Method::DELETE, bucket).done_if_retry_gets("NoSuchBucket")).await {
         Ok(_) => Ok(()),
-        Err(error) if error.is("BucketNotEmpty") => {
+        // The store's own message is the better one if it is about snapshots.
+        Err(error) if error.is("BucketNotEmpty") && !error.to_string().contains("esker snapshot") => {
             refuse_snapshots(client, bucket).await?;
             Err(Error::Failed(format!(
                 "{bucket} holds versions or delete markers; --with-all-versions removes them, too (BucketNotEmpty)"
@@ -186,7 +187,10 @@ async fn confirm(client: &Client, location: &Location) -> Result<bool, Error> {
             "",
         );
     }
-    let matches = matches?;
+    let mut matches = matches?;
+    if client.snapshots(bucket).await.is_ok_and(|listed| !listed.snapshots.is_empty()) {
+        matches += "The bucket has snapshots, which keep the objects that they show.\n";
+    }
     let what = match usage::of(client, bucket).await {
         Ok(usage) if prefix.is_empty() && !usage.counting => {
             let versions = usage.total.current.count + usage.total.noncurrent.count;

@@ -23,7 +23,7 @@ pub(super) fn button(versioning: Versioning) -> Markup {
         return html! { button.danger { "Delete" } };
     }
     let question = html! {
-        p { "Unless versioning is on for this bucket, what you delete can’t be brought back." }
+        p { "Unless versioning is on for this bucket or a snapshot keeps it, what you delete can’t be brought back." }
         div.actions { (view::cancel("delete")) button.primary.danger name="for-good" { "Delete for good" } }
     };
     html! {

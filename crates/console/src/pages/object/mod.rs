@@ -177,7 +177,7 @@ fn history(cx: &Context<'_>, object: Object<'_>, shown: Option<&str>, listing: &
 
 fn removal(cx: &Context<'_>, object: Object<'_>, version: &str) -> Markup {
     let fields = html! {
-        p { "Nobody will be able to bring this version back. Other versions stay." }
+        p { "Nobody will be able to bring this version back, unless a snapshot keeps it. Other versions stay." }
         (hidden("target", version))
         (view::confirmation("remove", object.key, "Delete for good"))
     };
