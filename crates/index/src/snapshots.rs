@@ -4,19 +4,20 @@ use crate::apply::jobs;
 use crate::keys::{self, RowKind};
 use crate::past::{self, Version};
 use crate::records::{
-    BucketPhase, BucketRecord, ForkRecord, KeptRecord, OriginRecord, Record as _, RemovalRecord,
+    BucketPhase, BucketRecord, ForkRecord, JobRecord, KeptRecord, OriginRecord, Record as _, RemovalRecord,
     ScheduleRecord, SnapshotRecord, SnapshotSummary,
 };
 use crate::rows::{ReadRows, Rows, RowsError};
 use crate::store::{load, records_under, rows_from, undo_jobs};
 use esker_types::{BucketId, Moment, Sequence, SnapshotName, Timestamp};
 use std::cmp::Reverse;
+use std::collections::btree_map::{BTreeMap, Entry};
 
 /// Most removals that are examined to prove that an earlier moment is whole.
 const REMOVALS_EXAMINED_MAX: usize = 10_000;
 /// How long a fork may wait for its job to be started.
 const FORK_START_MILLIS: u64 = 2 * 60 * 1000;
-/// How long a fork's job may stand still.
+/// How long a fork's job may be paused. One that is running stands still only while the cluster does.
 const FORK_IDLE_MILLIS: u64 = 24 * 3600 * 1000;
 
 /// A bucket's snapshots by name.
@@ -128,24 +129,56 @@ pub(crate) fn queued_after<R: ReadRows + ?Sized>(
     entries.into_iter().map(queued).collect()
 }
 
-/// The first pinned sequence from `from` on at which a kept version is its key's current one (snapshots 9).
-pub(crate) fn first_showing<R: ReadRows + ?Sized>(
-    rows: &R,
-    bucket: BucketId,
-    Queued { key, made, kept }: &Queued,
-    from: Sequence,
-) -> Result<Option<Sequence>, RowsError> {
-    let mut from = from.max(*made);
-    while let Some(at) = pins_from(rows, bucket, from, 1)?.pop().filter(|at| *at < kept.removed) {
-        // A newer version hides this one from all pins until it is removed itself.
-        from = match past::pinned_state(rows, bucket, key, at)? {
-            Some((shown, _)) if shown == *made => return Ok(Some(at)),
-            Some((_, Version::Kept(newer))) => newer.removed,
-            Some((_, Version::Removed(newer))) => newer.removed,
-            Some((_, Version::Present(_))) | None => break,
-        };
+/// Finds the pins that show kept versions. It remembers what each pin shows of a key, because that lookup steps over the
+/// tombstones of the key's released versions, and releasing or erasing a version does not change the answer.
+#[derive(Default)]
+pub(crate) struct Showing(BTreeMap<(Vec<u8>, Sequence), Option<Lifetime>>);
+
+/// The sequences that made a version and removed it.
+type Lifetime = (Sequence, Option<Sequence>);
+
+impl Showing {
+    /// The first pinned sequence from `from` on at which a kept version is its key's current one (snapshots 9).
+    pub(crate) fn first<R: ReadRows + ?Sized>(
+        &mut self,
+        rows: &R,
+        bucket: BucketId,
+        Queued { key, made, kept }: &Queued,
+        from: Sequence,
+    ) -> Result<Option<Sequence>, RowsError> {
+        let mut from = from.max(*made);
+        while let Some(at) = pins_from(rows, bucket, from, 1)?.pop().filter(|at| *at < kept.removed) {
+            let shown = match self.0.entry((key.clone(), at)) {
+                Entry::Occupied(known) => *known.get(),
+                Entry::Vacant(new) => *new.insert(past::pinned_state(rows, bucket, key, at)?.map(lifetime)),
+            };
+            from = match shown {
+                Some((shown, _)) if shown == *made => return Ok(Some(at)),
+                // A newer version hides this one from all pins until it is removed itself.
+                Some((_, Some(removed))) => removed,
+                Some((_, None)) | None => break,
+            };
+        }
+        Ok(None)
     }
-    Ok(None)
+
+    /// Whether any pin shows a kept version.
+    pub(crate) fn any<R: ReadRows + ?Sized>(
+        &mut self,
+        rows: &R,
+        bucket: BucketId,
+        queued: &Queued,
+    ) -> Result<bool, RowsError> {
+        Ok(self.first(rows, bucket, queued, Sequence(0))?.is_some())
+    }
+}
+
+fn lifetime((made, version): (Sequence, Version)) -> Lifetime {
+    match version {
+        Version::Present(_) => (made, None),
+        Version::Kept(kept) => (made, Some(kept.removed)),
+        Version::Removed(gone) => (made, Some(gone.removed)),
+    }
 }
 
 /// The sequences that unfinished undo jobs return to. Their snapshots can't be dropped (snapshots 10).
@@ -196,9 +229,10 @@ pub(crate) fn is_fork_over<R: ReadRows + ?Sized>(
     let origin: Option<OriginRecord> = load(rows, &keys::origin(bucket))?;
     let origin = origin.map(|record| record.origin).filter(|origin| origin.forked_from().is_some());
     let Some(origin) = origin.filter(|_| record.phase == BucketPhase::Filling) else { return Ok(false) };
-    let job = |kind| Ok(jobs::all(rows, kind)?.into_iter().find(|job| job.spec.bucket == Some(bucket)));
+    let fills = |job: &JobRecord| job.spec.bucket == Some(bucket) && job.spec.kind == ForkRecord::JOB_KIND;
+    let job = |kind| Ok(jobs::all(rows, kind)?.into_iter().find(fills));
     Ok(match job(RowKind::Job)? {
-        Some(job) => job.updated.plus_millis(FORK_IDLE_MILLIS) <= now,
+        Some(job) => job.paused_since().is_some_and(|since| since.plus_millis(FORK_IDLE_MILLIS) <= now),
         None => origin.created.plus_millis(FORK_START_MILLIS) <= now || job(RowKind::EndedJob)?.is_some(),
     })
 }

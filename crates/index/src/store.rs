@@ -228,6 +228,7 @@ pub(crate) fn tags_of<R: ReadRows + ?Sized>(
 pub(crate) struct Stored {
     pub(crate) record: VersionRecord,
     pub(crate) tags: Vec<(String, String)>,
+    pub(crate) foreign_acl: Option<Bytes>,
     pub(crate) is_kept: bool,
 }
 
@@ -240,10 +241,16 @@ pub(crate) fn stored<R: ReadRows + ?Sized>(
 ) -> Result<Option<Stored>, RowsError> {
     if let Some(record) = load(rows, &keys::version(bucket, key.as_bytes(), sequence))? {
         let tags = tags_of(rows, bucket, key, sequence, &record)?;
-        return Ok(Some(Stored { record, tags, is_kept: false }));
+        let foreign_acl = foreign_acl_of(rows, bucket, key, sequence, &record)?;
+        return Ok(Some(Stored { record, tags, foreign_acl, is_kept: false }));
     }
     let kept: Option<KeptRecord> = load(rows, &keys::kept(bucket, key.as_bytes(), sequence))?;
-    let stored = |kept: KeptRecord| Stored { record: kept.version, tags: kept.tags, is_kept: true };
+    let stored = |kept: KeptRecord| Stored {
+        record: kept.version,
+        tags: kept.tags,
+        foreign_acl: kept.foreign_acl,
+        is_kept: true,
+    };
     Ok(kept.filter(|kept| !kept.is_erased).map(stored))
 }
 
@@ -254,6 +261,17 @@ pub(crate) fn version_in(row: &[u8], value: Bytes) -> Result<VersionRecord, Rows
         false => VersionRecord::decode(value),
     };
     decoded.map_err(|error| RowsError::corrupt(row, error.to_string()))
+}
+
+/// The access control list of a version that belongs to another account than its bucket.
+pub(crate) fn foreign_acl_of<R: ReadRows + ?Sized>(
+    rows: &R,
+    bucket: BucketId,
+    key: &ObjectKey,
+    sequence: Sequence,
+    record: &VersionRecord,
+) -> Result<Option<Bytes>, RowsError> {
+    if record.access.owner.is_some() { acl_of(rows, bucket, key, sequence, record) } else { Ok(None) }
 }
 
 /// The access control list of a version of this key.

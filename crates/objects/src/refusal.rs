@@ -178,7 +178,7 @@ pub fn refused(refusal: Refusal) -> S3Error {
         }
         Refusal::TooManyForks => {
             let message = format!(
-                "{} forks are filling from this bucket already. Wait for one, or cancel it; see `esker job list`.",
+                "{} forks are filling from this bucket already. Wait for one, or cancel it; see `esker job list --bucket`.",
                 ForkRecord::PINS_PER_SOURCE_MAX
             );
             return S3Error::message(ErrorCode::InvalidRequest, message);

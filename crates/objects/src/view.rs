@@ -127,7 +127,8 @@ impl Objects {
         }
     }
 
-    async fn past_version(
+    /// A version as of a moment, with its tags.
+    pub(crate) async fn past_version(
         &self,
         bucket: &BucketName,
         key: &ObjectKey,
@@ -178,17 +179,6 @@ impl Objects {
             object.is_gone = removed.is_some();
         }
         Ok(found)
-    }
-
-    /// The tags of a version as of a moment.
-    pub(crate) async fn tags_at(
-        &self,
-        bucket: &BucketName,
-        key: &ObjectKey,
-        version: Option<&VersionId>,
-        at: At,
-    ) -> Result<Vec<(String, String)>, S3Error> {
-        Ok(self.past_version(bucket, key, version, at).await?.tags)
     }
 
     /// A page of a list as of a sequence. It has an entry unless there are no more, and does not end inside of a common prefix
@@ -266,7 +256,8 @@ fn is_gone(removed: Timestamp) -> S3Error {
 }
 
 fn never_versioned() -> S3Error {
-    let message = "The bucket has no past that could be read: versioning was never enabled.";
+    let message = "The bucket has no past that could be read: versioning was never enabled. Its snapshots can be read \
+                   and forked; to undo to one, enable versioning first.";
     S3Error::message(ErrorCode::InvalidRequest, message)
 }
 

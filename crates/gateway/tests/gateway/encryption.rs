@@ -2,7 +2,7 @@
 
 use crate::bytes;
 use crate::support::client::RequestBuilder;
-use crate::support::{FakeStorage, Reply, World};
+use crate::support::{FakeStorage, Keys, Reply, World};
 use crate::upload_steps::first_request_counts;
 use esker_env::{Clock as _, OsRandom, Random as _};
 use esker_iam::RingMark;
@@ -512,4 +512,26 @@ async fn lists_show_no_metadata_of_objects_with_a_clients_key() {
     let list = world.request("GET", "/bucket?list-type=2&metadata=true").send().await.expect(200);
     assert_eq!(list.elements("X-Amz-Meta-Mode"), ["managed"]);
     assert_eq!(list.elements("UserTags").len(), 1);
+}
+
+// snapshots 16
+#[tokio::test]
+async fn a_fork_of_a_fork_reads_the_objects_of_both_ancestors_in_every_mode() {
+    let world = Encrypting::with_ring().await;
+    let (modes, body) = ([Managed, Named, Customer], bytes(100_000));
+    for (source, new) in [("bucket", "child"), ("child", "grandchild")] {
+        for mode in modes {
+            let put = world.put(&format!("/{source}/{source}-{mode:?}"), body.clone());
+            mode.write(put).send().await.expect(200);
+        }
+        let job = crate::snapshots::fork(&world.0, &Keys::root(), &format!("bucket={new}&of={source}")).await;
+        assert_eq!(job["state"], "done", "{job}");
+    }
+    for source in ["bucket", "child"] {
+        for mode in modes {
+            world.reads_as(mode, &format!("/grandchild/{source}-{mode:?}"), &body).await;
+        }
+    }
+    let with_wrong_key = with_key(world.request("GET", "/grandchild/bucket-Customer"), OWN, CUSTOMER_KEYS[1]);
+    with_wrong_key.send().await.expect(403);
 }

@@ -84,7 +84,7 @@ async fn an_account_has_a_limited_number_of_unfinished_batch_jobs() {
 }
 
 /// A job, once it has stopped running.
-async fn stopped(world: &World, id: &str) -> Value {
+pub async fn stopped(world: &World, id: &str) -> Value {
     let poll = async {
         loop {
             let job = parsed(ask(world, &Keys::root(), "GET", &format!("show&id={id}")).await);

@@ -10,11 +10,11 @@ use crate::outcome::{Done, Refusal, Step};
 use crate::past::{self, Version};
 use crate::records::{BucketPhase, BucketRecord, KeptRecord, Record as _};
 use crate::rows::{Rows, RowsError};
-use crate::snapshots::{Queued, all, first_showing, queued_after};
-use crate::store::{Placed, rows_under, tags_of};
-use esker_types::{BucketId, ObjectKey, Sequence};
+use crate::snapshots::{Queued, Showing, all, queued_after};
+use crate::store::{Placed, foreign_acl_of, rows_under, tags_of};
+use esker_types::{BucketId, ObjectKey};
 
-/// Keeps a version that the bucket's last sequence removes. Call it while its tags are still there, and save the bucket.
+/// Keeps a version that the bucket's last sequence removes. Call it while its tags and ACL are still there, and save the bucket.
 pub(super) fn keep<R: Rows + ?Sized>(
     context: &mut Context<'_, R>,
     bucket: &mut BucketRecord,
@@ -24,6 +24,7 @@ pub(super) fn keep<R: Rows + ?Sized>(
     let mut kept = KeptRecord {
         version: version.clone(),
         tags: tags_of(context.rows, *id, key, *made, version)?,
+        foreign_acl: foreign_acl_of(context.rows, *id, key, *made, version)?,
         removed: bucket.sequence,
         removed_at: bucket.last_modified,
         is_erased: false,
@@ -87,8 +88,9 @@ pub(super) fn release_some<R: Rows + ?Sized>(
     bucket: &mut BucketRecord,
 ) -> Result<(), RowsError> {
     let next = queued_after(context.rows, id, bucket.snapshots.examined, ReleaseKept::VERSIONS_MAX)?;
+    let mut showing = Showing::default();
     for queued in &next {
-        if bucket.snapshots.pins == 0 || first_showing(context.rows, id, queued, Sequence(0))?.is_none() {
+        if bucket.snapshots.pins == 0 || !showing.any(context.rows, id, queued)? {
             delete(context, (id, bucket), queued)?;
         }
     }
@@ -116,13 +118,14 @@ pub(super) fn erase<R: Rows + ?Sized>(
     // At most one row for each pin stays, so every command gets past these.
     let most = usize::from(bucket.snapshots.pins) + ReleaseKept::VERSIONS_MAX;
     let (found, mut changed) = (rows_under(context.rows, &keys::key_kept(id, key), most)?, 0);
+    let mut showing = Showing::default();
     for (row, value) in &found {
         let kept = KeptRecord::decode(value.clone()).ok();
         let ((key, made), kept) = keys::split_version(row)
             .zip(kept)
             .ok_or_else(|| RowsError::corrupt(row, "malformed kept version"))?;
         let queued = Queued { key, made, kept };
-        if first_showing(context.rows, id, &queued, Sequence(0))?.is_none() {
+        if !showing.any(context.rows, id, &queued)? {
             delete(context, (id, &mut bucket), &queued)?;
         } else if queued.kept.has_object() {
             release_data(context, &mut bucket, &queued.kept)?;

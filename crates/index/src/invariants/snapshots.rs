@@ -4,7 +4,7 @@ use super::{State, ensure};
 use crate::keys::{self, RowKind};
 use crate::records::{Amount, BucketPhase, BucketRecord, SnapshotSummary};
 use crate::rows::{ReadRows, RowsError};
-use crate::snapshots::{all, first_showing, forks, pins_from, queued_after};
+use crate::snapshots::{Showing, all, forks, pins_from, queued_after};
 use crate::store::rows_under;
 use esker_types::{BucketId, Sequence};
 use std::collections::BTreeSet;
@@ -46,7 +46,7 @@ pub(super) fn check<R: ReadRows + ?Sized>(
         let is_present = rows.get(&keys::version(bucket, &queued.key, queued.made)).map_err(text)?.is_some();
         let is_in_order = queued.made < removed && removed <= summary.last_kept.min(record.sequence);
         ensure(is_queued && is_in_order && !is_present, || format!("{key} is kept as {:?}", queued.kept))?;
-        let is_shown = first_showing(rows, bucket, &queued, Sequence(0)).map_err(text)?.is_some();
+        let is_shown = Showing::default().any(rows, bucket, &queued).map_err(text)?;
         ensure(is_shown || removed > summary.examined, || format!("{key} would be kept for ever"))?;
     }
     let count = state.kept.iter().filter(|(id, _)| *id == bucket).count() as u64;

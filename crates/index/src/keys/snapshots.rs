@@ -31,6 +31,11 @@ pub fn snapshot_pin(bucket: BucketId, at: Sequence, name: SnapshotName) -> Vec<u
     [&pins_from(bucket, at), name.as_str().as_bytes()].concat()
 }
 
+/// The sequence and the name in a [`snapshot_pin`]. None for the pin of a fork.
+pub fn split_snapshot_pin(row: &[u8]) -> Option<(Sequence, SnapshotName)> {
+    split_sequence(row).zip(split_snapshot(row.get(size_of::<u64>()..)?))
+}
+
 /// The pin by which a fork holds its source while it fills. No name begins with a NUL.
 pub fn fork_pin(source: BucketId, at: Sequence, fork: BucketId) -> Vec<u8> {
     [&pins_from(source, at)[..], &[0], &fork.0.to_be_bytes()].concat()

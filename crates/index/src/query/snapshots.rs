@@ -10,8 +10,9 @@ use crate::records::{
     SnapshotRecord, SnapshotSummary, VersionBody, VersionRecord, read_snapshot_name,
 };
 use crate::rows::{ReadRows, RowsError};
-use crate::snapshots::{self, first_showing, pins_from, queued_after};
+use crate::snapshots::{self, Showing, pins_from, queued_after};
 use crate::store::{load, manifest_of, open_bucket, rows_from, stored};
+use bytes::Bytes;
 use esker_types::{BucketId, BucketName, FormatLevel, ObjectKey, Sequence, SnapshotName, Timestamp};
 
 wire_records! { versioned: SnapshotRecord, ScheduleRecord, ForkRecord }
@@ -138,9 +139,10 @@ impl QuerySpec for CountExclusive {
             return Ok(Some((found, None)));
         }
         let page = queued_after(rows, bucket, after.unwrap_or(at), Self::VERSIONS_MAX)?;
+        let mut showing = Showing::default();
         for queued in page.iter().filter(|queued| queued.made <= at && queued.kept.has_object()) {
-            if first_showing(rows, bucket, queued, Sequence(0))? == Some(at)
-                && first_showing(rows, bucket, queued, Sequence(at.0 + 1))?.is_none()
+            if showing.first(rows, bucket, queued, Sequence(0))? == Some(at)
+                && showing.first(rows, bucket, queued, Sequence(at.0 + 1))?.is_none()
             {
                 found = Amount { count: found.count + 1, bytes: found.bytes + queued.kept.bytes() };
             }
@@ -210,10 +212,12 @@ pub struct StoredVersion {
     pub manifest: Option<ManifestRecord>,
     /// Its tags.
     pub tags: Vec<(String, String)>,
+    /// Its ACL, if it has one and belongs to another account than its bucket.
+    pub foreign_acl: Option<Bytes>,
     /// Whether it was removed from the bucket.
     pub is_kept: bool,
 }
-wire! { StoredVersion { record, manifest, tags, is_kept } }
+wire! { StoredVersion { record, manifest, tags, foreign_acl, is_kept } }
 
 impl QuerySpec for GetStoredVersion {
     const NUMBER: u8 = 183;
@@ -233,6 +237,7 @@ impl QuerySpec for GetStoredVersion {
             record: found.record,
             manifest,
             tags: found.tags,
+            foreign_acl: found.foreign_acl,
             is_kept: found.is_kept,
         })))
     }

@@ -48,6 +48,8 @@ pub struct ForkRecord {
 }
 
 impl ForkRecord {
+    /// The kind of job that fills it.
+    pub const JOB_KIND: &str = "fork";
     /// Most forks that pin one source. They take no places from its snapshots, since any reader of the source can start one.
     pub const PINS_PER_SOURCE_MAX: u16 = 100;
 }

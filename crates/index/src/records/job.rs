@@ -10,6 +10,8 @@ use esker_types::{BucketId, FormatLevel, Timestamp};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct JobId(pub u32);
 
+const RESTORED: &str = "The cluster was restored from a backup.";
+
 /// What a job is to do, and for whom.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct JobSpec {
@@ -144,10 +146,16 @@ impl JobRecord {
 
     /// Pauses it, if it is running, after its rows were restored from a backup: the operator decides whether it still applies.
     pub(crate) fn restored(mut self) -> JobRecord {
-        if self.state == JobState::Running {
-            self.state = JobState::Paused(Some("The cluster was restored from a backup.".to_owned()));
+        if self.state == JobState::Running || self.spec.kind == super::ForkRecord::JOB_KIND {
+            self.state = JobState::Paused(Some(RESTORED.to_owned()));
         }
         self
+    }
+
+    /// Since when it has been paused. None for a pause by a restore, whose time is not known.
+    pub(crate) fn paused_since(&self) -> Option<Timestamp> {
+        matches!(&self.state, JobState::Paused(reason) if reason.as_deref() != Some(RESTORED))
+            .then_some(self.updated)
     }
 
     pub(crate) fn add_failure(&mut self, item: &str, reason: &str) {

@@ -3,6 +3,7 @@
 use super::undo::write_text;
 use super::{Amount, Record, RemovedVersion, VersionRecord};
 use crate::codec::{Malformed, Reader, Writer};
+use bytes::Bytes;
 use esker_types::{FormatLevel, Sequence, SnapshotName, Timestamp};
 
 /// A snapshot (snapshots 1).
@@ -193,6 +194,8 @@ pub struct KeptRecord {
     pub version: VersionRecord,
     /// Its tags when it was removed.
     pub tags: Vec<(String, String)>,
+    /// Its ACL, if it belongs to another account. That still decides whether the bucket's account may read it (access 14).
+    pub foreign_acl: Option<Bytes>,
     /// The sequence of its removal.
     pub removed: Sequence,
     /// When it was removed.
@@ -225,25 +228,46 @@ impl KeptRecord {
 
     /// The same without data, headers and tags.
     pub(crate) fn erased(&self) -> KeptRecord {
-        KeptRecord { version: self.trace().into_record(), tags: Vec::new(), is_erased: true, ..*self }
+        KeptRecord {
+            version: self.trace().into_record(),
+            tags: Vec::new(),
+            foreign_acl: None,
+            is_erased: true,
+            ..*self
+        }
     }
 }
 
 impl Record for KeptRecord {
     const NAME: &'static str = "kept version";
+    const VERSIONS: [u8; FormatLevel::ALL.len()] = [1, 1, 1, 1, 2];
+
+    /// Only a row with an ACL needs the second version.
+    fn format_level(&self, group: FormatLevel) -> FormatLevel {
+        if self.foreign_acl.is_some() { group } else { FormatLevel::Four }
+    }
 
     fn write(&self, w: &mut Writer) {
         w.bytes(&self.version.encode(FormatLevel::Five)).pairs(&self.tags);
         w.u64(self.removed.0).time(self.removed_at).flag(self.is_erased);
+        if let Some(acl) = &self.foreign_acl {
+            w.bytes(acl);
+        }
     }
 
     fn read(r: &mut Reader) -> Result<Self, Malformed> {
+        let first = Self::read_old(r, 1)?;
+        Ok(KeptRecord { foreign_acl: Some(r.bytes()?), ..first })
+    }
+
+    fn read_old(r: &mut Reader, _version: u8) -> Result<Self, Malformed> {
         Ok(KeptRecord {
             version: VersionRecord::decode(r.bytes()?)?,
             tags: r.pairs()?,
             removed: Sequence(r.u64()?),
             removed_at: r.time()?,
             is_erased: r.flag()?,
+            foreign_acl: None,
         })
     }
 }

@@ -87,12 +87,14 @@ impl Repair<'_> {
                 *envelopes.entry(name.to_owned()).or_default() += 1;
             }
         };
-        self.each_stored_version(|repair, row, value| {
+        let mut visit = |repair: &mut Self, row: &[u8], value| {
             let version = version_in(row, value)?;
             count(version.envelope());
             let manifest = version.object().and_then(|object| object.manifest);
             manifest.map_or(Ok(()), |manifest| repair.count(Note::Uses.of(manifest.as_bytes()), 1))
-        })?;
+        };
+        self.each_stored_version(&mut visit)?;
+        self.each(&Note::Orphan.of(&[]), visit)?;
         self.each(RowKind::Upload.tag(), |_, row, value| {
             count(decode::<UploadRecord>(row, value)?.attachments.envelope());
             Ok(())

@@ -8,9 +8,12 @@ use crate::records::{
     VersionRecord,
 };
 use crate::rows::RowsError;
+use crate::snapshots::Queued;
 use crate::store::{load, version_in};
+use esker_types::limits::KEY_BYTES_MAX;
 use esker_types::{
-    BucketId, DataId, ETag, Extent, ManifestId, Sequence, StorageClass, Timestamp, VersionId, VersionLock,
+    BucketId, BucketName, DataId, ETag, Extent, ManifestId, Sequence, StorageClass, Timestamp, VersionId,
+    VersionLock,
 };
 
 impl Repair<'_> {
@@ -38,10 +41,32 @@ impl Repair<'_> {
         })
     }
 
-    /// Makes an object of each manifest that no version uses, and of all data that may have been in use and that nothing names.
+    /// Sets a kept object aside, with its headers and its envelope. Its key will be `BUCKET/SEQUENCE/KEY`, cut to the longest key.
+    pub(super) fn note_orphan(&mut self, bucket: &BucketName, queued: Queued) -> Result<(), RowsError> {
+        let Queued { key, made, kept } = queued;
+        let (is_erased, mut version) = (kept.is_erased, kept.version);
+        let (VersionBody::Object(object), false) = (&mut version.body, is_erased) else { return Ok(()) };
+        // Without a manifest, its data is adopted like any other.
+        if object.manifest.map_or(Ok(true), |id| self.has(&keys::manifest(id)))? {
+            (object.tags, object.lock) = Default::default();
+            let mut key = format!("{bucket}/{}/{}", made.0, String::from_utf8_lossy(&key));
+            while key.len() > KEY_BYTES_MAX {
+                key.pop();
+            }
+            self.save(Note::Orphan.of(key.as_bytes()), &version);
+        }
+        Ok(())
+    }
+
+    /// Makes an object of each orphan, of each manifest that no version uses, and of all data that may have been in use and that
+    /// nothing names.
     pub(super) fn adopt_nameless_data(&mut self) -> Result<(), RowsError> {
         let id = BucketId(self.group.last_bucket + 1);
         let mut bucket = Bucket::empty(id, self.unused_name("lost-and-found", id)?, self.rules.root.clone());
+        let orphans = Note::Orphan.of(&[]);
+        self.each(&orphans, |repair, note, value| {
+            repair.add(&mut bucket, &note[orphans.len()..], decode::<VersionRecord>(note, value)?.body)
+        })?;
         self.each(RowKind::Manifest.tag(), |repair, row, value| {
             let id = ManifestId::from_bytes(field(row, 1)?);
             if repair.is_used(id)? || repair.is_garbage(id)? {
@@ -109,16 +134,20 @@ impl Repair<'_> {
             envelope: None,
             storage_class: StorageClass::Standard,
         };
+        self.add(bucket, key.as_bytes(), VersionBody::Object(object))
+    }
+
+    fn add(&mut self, bucket: &mut Bucket, key: &[u8], body: VersionBody) -> Result<(), RowsError> {
         let version = VersionRecord {
             id: VersionId::Null,
             last_modified: self.group.time.max(Timestamp(bucket.record.last_modified.0 + 1)),
             author: None,
             access: VersionAccess::default(),
-            body: VersionBody::Object(object),
+            body,
         };
         let sequence = Sequence(bucket.record.sequence.0 + 1);
-        self.save(keys::version(bucket.id, key.as_bytes(), sequence), &version);
-        self.index_version(bucket, (key.as_bytes(), sequence), &version, true)
+        self.save(keys::version(bucket.id, key, sequence), &version);
+        self.index_version(bucket, (key, sequence), &version, true)
     }
 }
 

@@ -112,6 +112,10 @@ enum Note {
     Job,
     /// By bucket id: its feed is broken.
     Feed,
+    /// By bucket id: its snapshots must not expire once the log is applied.
+    Snapshots,
+    /// By its key in the bucket for lost data: the record of a kept object whose snapshot is lost.
+    Orphan,
 }
 
 impl Note {
@@ -183,6 +187,7 @@ impl<'a> Repair<'a> {
         self.group = load(self.rows, &keys::group())?.unwrap_or_default();
         self.settle_imports()?;
         self.settle_feeds()?;
+        self.settle_snapshots()?;
         self.note_coded_blobs()?;
         self.restore_manifests()?;
         self.repair_data()?;

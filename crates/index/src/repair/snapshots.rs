@@ -1,14 +1,15 @@
 //! Repairs a bucket's snapshots and kept versions, and derives its pins, its queue and its summary from them.
 
 use super::buckets::Bucket;
-use super::{Finding, Repair, decode, malformed};
+use super::{Finding, LostCommits, Note, Repair, decode, field, malformed};
 use crate::keys::{self, RowKind};
 use crate::records::{
     BucketPhase, BucketRecord, ForkRecord, KeptRecord, ScheduleRecord, SnapshotRecord, SnapshotSummary,
 };
 use crate::rows::RowsError;
-use crate::snapshots::{Queued, first_showing, forks, unpin};
+use crate::snapshots::{Queued, Showing, forks, unpin};
 use crate::store::{load, rows_under};
+use bytes::Bytes;
 use esker_types::{BucketId, Sequence};
 
 const KINDS: [RowKind; 5] =
@@ -31,7 +32,8 @@ impl Repair<'_> {
             // They are from after a commit that opened it, which is lost. The data of kept versions gets a name later.
             KINDS.iter().try_for_each(|kind| self.delete_under(&kind.of_bucket(id)))?;
         }
-        self.derive_pins(bucket, is_damaged)?;
+        self.recover_snapshots(id)?;
+        self.derive_pins(bucket)?;
         let has_lost_pins = self.is_damaged(&RowKind::Snapshot.of_bucket(id))
             && (bucket.is_in_doubt || bucket.record.snapshots.pins < before.pins);
         self.derive_queue(bucket, has_lost_pins)?;
@@ -43,15 +45,61 @@ impl Repair<'_> {
         summary.reset_if_empty();
         if is_damaged && has_rows && bucket.record.phase != BucketPhase::Sealed {
             (self.report)(Finding::Snapshots(bucket.name()));
+            self.rows.put(Note::Snapshots.of(&id.0.to_be_bytes()), Vec::new());
+        }
+        if bucket.record.phase == BucketPhase::Sealed
+            && let Some(fork) = load::<ForkRecord, _>(self.rows, &keys::fork(id))?
+        {
+            // Stale versions may have come back behind its purge.
+            self.save(keys::fork(id), &ForkRecord { purged_to: Bytes::new(), ..fork });
         }
         Ok(())
     }
 
-    fn derive_pins(
+    /// Restores lost snapshots from their pins, which have their names and sequences.
+    fn recover_snapshots(&mut self, id: BucketId) -> Result<(), RowsError> {
+        self.each(&RowKind::Pin.of_bucket(id), |repair, pin, _| {
+            let Some((sequence, name)) = keys::split_snapshot_pin(pin) else { return Ok(()) };
+            let row = keys::snapshot(id, name);
+            if !repair.has(&row)? && repair.is_in_doubt(&row)? {
+                let taken = repair.group.time;
+                let (author, expires, locked_until, schedule) = Default::default();
+                repair
+                    .save(row, &SnapshotRecord { sequence, taken, author, expires, locked_until, schedule });
+            }
+            Ok(())
+        })
+    }
+
+    /// After the rest of the log, which must take and drop the snapshots that it did before: lets nothing expire in the damaged
+    /// buckets. Their snapshots may be the only copies of what they have lost.
+    pub(super) fn settle_snapshots(&mut self) -> Result<(), RowsError> {
+        self.each(&Note::Snapshots.of(&[]), |repair, note, _| {
+            repair.suspend_expiry(BucketId(u64::from_be_bytes(field(note, 2)?)), |_, _| Ok(true))
+        })
+    }
+
+    /// Clears the expiries and pauses the schedules in the rows that `is_chosen`.
+    fn suspend_expiry(
         &mut self,
-        Bucket { id, record, .. }: &mut Bucket,
-        is_damaged: bool,
+        id: BucketId,
+        is_chosen: fn(&Self, &[u8]) -> Result<bool, RowsError>,
     ) -> Result<(), RowsError> {
+        self.each(&RowKind::Snapshot.of_bucket(id), |repair, row, value| {
+            if is_chosen(repair, row)? || repair.damage.commits == LostCommits::Earlier {
+                repair.save(row.to_vec(), &SnapshotRecord { expires: None, ..decode(row, value)? });
+            }
+            Ok(())
+        })?;
+        self.each(&RowKind::Schedule.of_bucket(id), |repair, row, value| {
+            if is_chosen(repair, row)? {
+                repair.save(row.to_vec(), &ScheduleRecord { is_paused: true, ..decode(row, value)? });
+            }
+            Ok(())
+        })
+    }
+
+    fn derive_pins(&mut self, Bucket { id, record, .. }: &mut Bucket) -> Result<(), RowsError> {
         let id = *id;
         self.delete_under(&RowKind::Pin.of_bucket(id))?;
         if record.phase == BucketPhase::Sealed {
@@ -61,18 +109,10 @@ impl Repair<'_> {
             let name = keys::split_snapshot(row).ok_or_else(|| malformed(row))?;
             let snapshot: SnapshotRecord = decode(row, value)?;
             repair.pin(record, snapshot.sequence, keys::snapshot_pin(id, snapshot.sequence, name));
-            // It may have lost a lock, or be the only copy of what the bucket has lost.
-            if is_damaged {
-                repair.save(row.to_vec(), &SnapshotRecord { expires: None, ..snapshot });
-            }
             Ok(())
         })?;
-        if is_damaged {
-            self.each(&RowKind::Schedule.of_bucket(id), |repair, row, value| {
-                repair.save(row.to_vec(), &ScheduleRecord { is_paused: true, ..decode(row, value)? });
-                Ok(())
-            })?;
-        }
+        // A stale row may lack a later lock or count, so that the rest of the log would drop too much.
+        self.suspend_expiry(id, Self::is_stale)?;
         // Forks are newer than their sources, and so are repaired already.
         for (fork_id, fork) in forks(self.rows)?.into_iter().filter(|(_, it)| it.has_pin && it.source == id) {
             let filling: Option<BucketRecord> = load(self.rows, &keys::bucket(fork_id))?;
@@ -108,13 +148,11 @@ impl Repair<'_> {
                 repair.save(row.to_vec(), &kept);
             }
             let (entry, queued) = (keys::kept_queue(id, kept.removed), Queued { key, made, kept });
-            // What a lost snapshot showed must not be released. Without its row, its data gets a name later.
-            if repair.has(&keys::version(id, &queued.key, made))?
-                || repair.has(&entry)?
-                || (has_lost_pins && first_showing(repair.rows, id, &queued, Sequence(0))?.is_none())
-            {
+            let is_duplicate = repair.has(&keys::version(id, &queued.key, made))? || repair.has(&entry)?;
+            if is_duplicate || (has_lost_pins && !Showing::default().any(repair.rows, id, &queued)?) {
                 repair.rows.delete(row.to_vec());
-                return Ok(());
+                // What a lost snapshot showed must not be released.
+                return if is_duplicate { Ok(()) } else { repair.note_orphan(&record.name, queued) };
             }
             repair.rows.put(entry, row.to_vec());
             let (summary, kept) = (&mut record.snapshots, queued.kept);

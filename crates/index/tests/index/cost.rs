@@ -6,11 +6,12 @@ use crate::support::engines::Host;
 use crate::support::feed::tag;
 use crate::support::requests;
 use crate::support::rows::Group;
+use crate::support::snapshots::take;
 use bytes::Bytes;
 use esker_index::command::{
     Command, CommandBody, DeleteObject, Discard, DropStripes, Expected, KeyRemovals, LeaseFeed, NewData,
-    NewObject, PutObject, PutVersioning, RaiseLevel, ReclaimStep, ReclaimSteps, RemoveVersions, SetErasure,
-    Target, TrimFeed, VersionRemoval,
+    NewObject, PutObject, PutVersioning, RaiseLevel, ReclaimStep, ReclaimSteps, ReleaseKept, RemoveVersions,
+    SetErasure, Target, TrimFeed, VersionRemoval,
 };
 use esker_index::keys::{self, RowKind};
 use esker_index::outcome::{Done, Marker, Outcome};
@@ -355,4 +356,21 @@ fn without_stripes_coding_costs_a_batch_of_garbage_one_scan() {
         [cost_of(&group, dropping.into())[1], cost_of(&group, ReclaimSteps { steps }.into())[1]]
     });
     assert_eq!(on, off.map(|scans| scans + 1));
+}
+
+// snapshots 9
+#[test]
+fn a_step_of_releasing_passes_the_tombstones_of_a_key_only_once() {
+    let (mut bucket, count) = (Bucket::new(), 10 * ReleaseKept::VERSIONS_MAX);
+    bucket.run(RaiseLevel { level: FormatLevel::Five }.into()).expect("the level rises");
+    bucket.enable_versioning();
+    let ids: Vec<_> = (0..=count).map(|_| bucket.put("key")).collect();
+    bucket.run(take("s")).expect("it is taken");
+    ids.into_iter().rev().skip(1).for_each(|id| bucket.delete("key", Some(id)));
+    for _ in 0..10 {
+        let before = bucket.engine.steps();
+        bucket.run(ReleaseKept { bucket: BUCKET }.into()).expect("it runs");
+        let steps = bucket.engine.steps() - before;
+        assert!(steps < 3 * count as u64, "{steps} steps");
+    }
 }

@@ -112,7 +112,10 @@ impl StoredJobs {
             for record in records.into_iter().filter(|record| !record.has_expired(now)) {
                 let job = Stored::decode(group, record.clone()).ok();
                 let is_wanted = match (&filter.bucket, &job) {
-                    (Some(bucket), Some(job)) => job.parameter("bucket") == bucket.as_str(),
+                    // A fork is a job of its source, too.
+                    (Some(bucket), Some(job)) => {
+                        [job.parameter("bucket"), job.parameter("of")].contains(&bucket.as_str())
+                    }
                     // A bucket's policy may admit other accounts, which must not learn its name here.
                     (None, Some(job)) => job.creator.account() == account.as_deref(),
                     (bucket, None) => bucket.is_none(),

@@ -1,12 +1,11 @@
 //! `fork`: fills a new bucket with the objects that another had at a moment, sharing their data (snapshots 12 to 15).
 //!
 //! Each key is decided like a copy of its version by the job's creator. The job for snapshots removes a fork whose job was
-//! cancelled, was never started, or has stood still for a day.
+//! cancelled, was never started, or has been paused for a day.
 
 use super::{Kind, Parameters, Prepared, Progress, Stored, StoredJobs};
 use crate::request::{Steer, authorize, authorize_prefix, bucket_name, required};
 use async_trait::async_trait;
-use esker_access::Action;
 use esker_index::command::{
     CommandBody, FinishFilling, Guard, Origin, SealBucket, ShareVersions, SharedVersion, StartFork, StepEnd,
 };
@@ -106,12 +105,13 @@ impl Kind for Fork {
         if is_creator(sender, job) { Ok(()) } else { admit(sender, job).await.map(drop) }
     }
 
-    /// The source's owners may end a fork that holds its versions.
-    async fn may_steer(&self, sender: &Sender<'_>, job: &Stored, _steer: Steer) -> Result<(), S3Error> {
-        if is_creator(sender, job) {
-            Ok(())
-        } else {
-            admit(sender, job).await?.may_steer(&job.creator).map(drop)
+    /// The source's owners may end a fork that holds its versions. A creator who has lost access to the source may only cancel,
+    /// since any other change would prolong that hold.
+    async fn may_steer(&self, sender: &Sender<'_>, job: &Stored, steer: Steer) -> Result<(), S3Error> {
+        match (is_creator(sender, job), steer) {
+            (true, Steer::Cancel) => Ok(()),
+            (true, _) => admit(sender, job).await.map(drop),
+            (false, _) => admit(sender, job).await?.may_steer(&job.creator).map(drop),
         }
     }
 
@@ -266,11 +266,10 @@ impl Filling<'_> {
         let PastEntry { entry, removed: None } = listed else { return Ok(Err(GONE)) };
         let readable = self.reader.readable(entry, Naming::ById, Some(self.at)).await?;
         let has_tags = !readable.tags.is_empty();
-        let may = |action| self.writer.may_at_once(action, &self.name, &entry.key, None).is_ok();
+        let buckets = (self.job.parameter("of"), &self.name);
         let is_allowed = readable.headers
             && !readable.hides_tags
-            && may(Action::PutObject)
-            && (!has_tags || may(Action::PutObjectTagging));
+            && self.writer.may_share(buckets, &entry.key, &readable.tags).is_ok();
         Ok(is_allowed
             .then(|| SharedVersion { key: entry.key.clone(), sequence: entry.sequence, has_tags })
             .ok_or(DENIED))

@@ -17,9 +17,9 @@ use crate::request::{Steer, bucket_name};
 use async_trait::async_trait;
 use bytes::Bytes;
 use esker_client::api::import::{COPY, FINISH, VERIFY};
-use esker_client::api::snapshots::FORK;
 use esker_index::command::{ChangeJob, CommandBody, Guard, JobStep, StepEnd};
 use esker_index::query::{GetJob, ListJobs};
+use esker_index::records::ForkRecord;
 use esker_index::records::{JobId, JobRecord, JobState};
 use esker_objects::Objects;
 use esker_objects::authorize::{Creator, Sender};
@@ -42,7 +42,7 @@ pub(crate) const KINDS: &[(&str, &dyn Kind)] = &[
     ("rewrap", &rewrap::Rewrap),
     ("empty", &empty::Empty),
     ("verify", &verify::Verify),
-    (FORK, &fork::Fork),
+    (ForkRecord::JOB_KIND, &fork::Fork),
     (COPY, &import::Import(Goal::Copy)),
     (VERIFY, &import::Import(Goal::Verify)),
     (FINISH, &import::Import(Goal::Finish)),

@@ -88,7 +88,7 @@ impl Allowed<'_> {
         self.may_at_once(action, name, key, version)
     }
 
-    /// The same for a version that an undo brings back, which may be a kept one. Its tags count then, but no ACL (snapshots 5).
+    /// The same for a version that an undo brings back, which may be a kept one. That is decided as in a view (snapshots 5).
     ///
     /// # Errors
     /// `AccessDenied`.
@@ -113,7 +113,8 @@ impl Allowed<'_> {
         let Some(kept) = objects.metadata.ask(group, query).await?.filter(|stored| stored.is_kept) else {
             return as_present;
         };
-        let existing = Existing::of_past(bucket, kept.tags);
+        let (owner, acl) = (kept.record.access.owner.as_deref(), kept.foreign_acl.as_ref());
+        let existing = Existing::of_past(bucket, kept.tags, owner, acl)?;
         let need =
             Need { existing: Some(&existing), ..Need::new(action, object(name, key), Owner::Bucket(bucket)) };
         let specific = |context: Context| context.with(KeyName::VersionId, source.id.to_string());

@@ -6,13 +6,14 @@
 use super::{Allowed, BucketAccess, Owner, Sender};
 use crate::bucket_settings::decode_acl;
 use crate::view::At;
+use bytes::Bytes;
 use esker_access::{
     Acl, Action, CannedAcl, CanonicalId, Context, Grant, Grantee, Key, KeyName, ObjectAccess, Permission,
 };
 use esker_index::command::{SeenVersion, Target};
-use esker_index::query::{VersionAnswer, VersionEntry};
+use esker_index::query::{GetStoredVersion, VersionAnswer, VersionEntry};
 use esker_s3::{ErrorCode, S3Error};
-use esker_types::{BucketId, BucketName, Moment, ObjectKey, SnapshotName, VersionId};
+use esker_types::{BucketId, BucketName, FormatLevel, Moment, ObjectKey, SnapshotName, VersionId};
 use std::sync::{Arc, Mutex, PoisonError};
 
 /// A version as a request names it, perhaps as of a moment.
@@ -78,11 +79,33 @@ impl Existing {
         self.access.as_ref().map(|(owner, acl)| ObjectAccess { owner, acl })
     }
 
-    /// A version of the past. It has no access control list, so it is its bucket's owner's alone.
-    pub(super) fn of_past(bucket: &BucketAccess, tags: Vec<(String, String)>) -> Existing {
+    /// A version of the past, which is its bucket's owner's alone (snapshots 5). If it belongs to another account, that owner
+    /// has only what its list gave them. `acl` is needed only then.
+    pub(super) fn of_past(
+        bucket: &BucketAccess,
+        tags: Vec<(String, String)>,
+        owner: Option<&str>,
+        acl: Option<&Bytes>,
+    ) -> Result<Existing, S3Error> {
         let own = &bucket.account.canonical;
-        let access = bucket.has_acls().then(|| (own.clone(), CannedAcl::Private.for_object(own, own)));
-        Existing { tags, access }
+        let access = match owner.map(CanonicalId::parse).filter(|owner| owner.as_ref() != Some(own)) {
+            _ if !bucket.has_acls() => None,
+            None => Some((own.clone(), CannedAcl::Private.for_object(own, own))),
+            Some(owner) => {
+                let acl = acl.map_or_else(|| Some(Acl::default()), decode_acl);
+                let (owner, acl) = owner.zip(acl).ok_or(ErrorCode::InternalError)?;
+                let covers_own = |grant: &&Grant| match &grant.grantee {
+                    Grantee::Account(account) => account == own,
+                    Grantee::AllUsers | Grantee::AuthenticatedUsers => true,
+                    Grantee::LogDelivery => false,
+                };
+                let narrowed = |grant: &Grant| Grant { grantee: Grantee::Account(own.clone()), ..*grant };
+                // It has no more grants than before.
+                let acl = Acl::new(acl.grants().iter().filter(covers_own).map(narrowed).collect());
+                Some((owner, acl.unwrap_or_default()))
+            }
+        };
+        Ok(Existing { tags, access })
     }
 
     /// Who may say what a new version of this bucket has: also those who may write to it by its list.
@@ -212,6 +235,24 @@ impl Sender<'_> {
         Ok((at.is_some() || sequence == Some(entry.sequence)).then_some(existing))
     }
 
+    /// The list of a present or kept version that belongs to another account; none if it has none, or is gone.
+    async fn foreign_acl(
+        &self,
+        bucket: &BucketAccess,
+        entry: &VersionEntry,
+    ) -> Result<Option<Bytes>, S3Error> {
+        let (objects, VersionEntry { key, sequence, record, .. }) = (self.objects, entry);
+        let group = objects.route(&bucket.name).await?.0.group;
+        if objects.metadata.level(group) >= FormatLevel::Five {
+            let query = GetStoredVersion { bucket: bucket.id, key: key.clone(), sequence: *sequence };
+            return Ok(objects.metadata.ask(group, query).await?.and_then(|stored| stored.foreign_acl));
+        }
+        let present = objects.attached(&bucket.name, key, Some(&record.id)).await?.map(|(_, answer)| answer);
+        let is_same =
+            |answer: &VersionAnswer| answer.found.as_ref().is_some_and(|it| it.sequence == *sequence);
+        Ok(present.filter(is_same).and_then(|answer| answer.acl))
+    }
+
     /// Looks it up, whether or not a decision depends on it.
     pub(super) async fn look_up(
         &self,
@@ -223,8 +264,15 @@ impl Sender<'_> {
         let own = &bucket.account.canonical;
         if let Some(moment) = at {
             // Nothing changes it any more.
-            let tags = self.objects.tags_at(name, key, version, self.view(name, moment).await?).await?;
-            return Ok(Arc::new(Existing::of_past(bucket, tags)));
+            let past = self.objects.past_version(name, key, version, self.view(name, moment).await?).await?;
+            let entry = past.found.map(|found| found.entry);
+            let foreign = entry.filter(|entry| bucket.has_acls() && entry.record.access.owner.is_some());
+            let acl = match &foreign {
+                Some(entry) => self.foreign_acl(bucket, entry).await?,
+                None => None,
+            };
+            let owner = foreign.as_ref().and_then(|entry| entry.record.access.owner.as_deref());
+            return Existing::of_past(bucket, past.tags, owner, acl.as_ref()).map(Arc::new);
         }
         if let Some((_, existing)) = self.seen.find(bucket.id, key, version) {
             return Ok(existing);

@@ -154,6 +154,29 @@ impl Allowed<'_> {
         Ok(())
     }
 
+    /// Decides about the object that a new fork gets under a key, as about a copy to there (snapshots 15).
+    ///
+    /// # Errors
+    /// `AccessDenied`.
+    pub fn may_share(
+        &self,
+        (source, fork): (&str, &BucketName),
+        key: &ObjectKey,
+        tags: &[(String, String)],
+    ) -> Result<(), S3Error> {
+        let specific = |context: Context| {
+            let context = context
+                .with_some(KeyName::ObjectCreationOperation, creates_object(Row::CopyObject))
+                .with(KeyName::CopySource, format!("{source}/{key}"));
+            Given { tags, ..Given::default() }.describe(context, Row::CopyObject, self.sender.arrived_at)
+        };
+        let tagging = (!tags.is_empty()).then_some(Action::PutObjectTagging);
+        [Action::PutObject].into_iter().chain(tagging).try_for_each(|action| {
+            let need = Need::new(action, object(fork, key), Owner::Caller);
+            self.sender.decide(&need, Removes::Never, &specific).map(drop)
+        })
+    }
+
     /// Decides about the tags that a copy takes from its source (access 19).
     ///
     /// # Errors

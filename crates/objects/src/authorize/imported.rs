@@ -29,7 +29,7 @@ impl Sender<'_> {
     /// Whether an importer deletes a filling bucket. Its policy has no say in that, since nobody could change it.
     pub(super) fn abandons_import(&self, row: Row, bucket: Option<&BucketAccess>) -> bool {
         row == Row::DeleteBucket
-            && bucket.is_some_and(BucketAccess::is_filling)
+            && bucket.is_some_and(|bucket| bucket.is_filling() && !bucket.is_filling_fork())
             && self.may_operate(Action::Import).is_ok()
     }
 }

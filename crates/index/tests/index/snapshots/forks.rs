@@ -5,12 +5,15 @@ use crate::support::import::{created, fill};
 use crate::support::requests::{BUCKET, delete};
 use crate::support::rows::Group;
 use crate::support::snapshots::{FORK, create_fork, create_fork_as, listed, release_all, take};
+use esker_index::backup::portable;
 use esker_index::command::{
-    DiscardFork, FinishFilling, PurgeBucket, SealBucket, ShareVersions, SharedVersion, StartFork,
+    ChangeJob, DiscardFork, FinishFilling, PurgeBucket, SealBucket, ShareVersions, SharedVersion, StartFork,
+    StartJob,
 };
-use esker_index::keys::RowKind;
+use esker_index::keys::{self, RowKind};
 use esker_index::outcome::{Done, Refusal, Step};
-use esker_index::records::{Amount, ForkRecord, ManifestRecord, SnapshotRecord};
+use esker_index::records::{Amount, ForkRecord, JobId, JobSpec, JobState, ManifestRecord, SnapshotRecord};
+use esker_index::rows::{ReadRows as _, Rows as _};
 use esker_types::BucketId;
 
 /// A source with a full batch of objects, and its started fork.
@@ -104,4 +107,26 @@ fn filling_forks_have_a_limit_of_their_own_and_leave_all_places_to_snapshots() {
         group.run_unchecked(take(&format!("s{number}"))).expect("there is room");
     }
     assert_eq!(group.run(take("surplus")), Err(Refusal::TooManySnapshots));
+}
+
+#[test]
+fn only_a_day_of_pause_discards_a_fork_and_neither_an_outage_nor_a_restore() {
+    let (mut group, _) = started(None);
+    let (job, kind) = (JobId(1), ForkRecord::JOB_KIND.to_owned());
+    let (parameters, owner, creator) = Default::default();
+    let spec = JobSpec { kind, bucket: Some(FORK), parameters, owner, creator };
+    run_all(&mut group, [StartJob { job, spec, secret: None }.into()]);
+    let is_discarded_a_day_later = |mut group: Group| {
+        group.now = group.now.plus_millis(24 * 3_600_000);
+        group.run(DiscardFork { bucket: FORK }.into()).is_ok()
+    };
+    assert!(!is_discarded_a_day_later(group.clone()));
+    let pause = ChangeJob::State { job, revision: None, state: JobState::Paused(None), creator: None };
+    run_all(&mut group, [pause.into()]);
+    assert!(is_discarded_a_day_later(group.clone()));
+
+    let row = keys::job(job);
+    let saved = group.rows.get(&row).expect("it is readable").expect("it is there");
+    group.rows.put(row.clone(), portable(&row, saved).expect("a row").expect("it is backed up").to_vec());
+    assert!(!is_discarded_a_day_later(group));
 }
