@@ -99,6 +99,34 @@ def examine(browser: Browser, name: str) -> None:
     assert not unreached, (name, unreached)
 
 
+def use_snapshots(browser: Browser) -> None:
+    """Takes, browses, forks and drops a snapshot of a bucket without versioning."""
+    s3, page = client(), "snapshots?bucket=scratch"
+    s3.put_object(Bucket="scratch", Key="draft.txt", Body=b"draft")
+    follow(browser, page)
+    for name, lock in (("a-locked-one-with-a-long-name", "1"), ("before", "")):
+        browser.press("Take a snapshot…")
+        browser.fill("name", name)
+        browser.fill("lock", lock)
+        browser.press("Take snapshot")
+        browser.sees(f"Took the snapshot {name}.")
+    s3.delete_object(Bucket="scratch", Key="draft.txt")
+    browser.press("before")
+    browser.sees("draft.txt")
+    follow(browser, page)
+    browser.press("Fork…", "before")
+    examine(browser, "snapshots")
+    browser.fill("new", "forked")
+    browser.press("Create fork")
+    browser.sees("Forking into forked.")
+    follow(browser, page)
+    browser.press("Drop…", "before")
+    browser.fill("confirm", "before")
+    browser.press("Drop snapshot")
+    browser.sees("Dropped the snapshot before.")
+    browser.until(lambda: browser.open("browse?bucket=forked") or "draft.txt" in browser.text())
+
+
 def follow(browser: Browser, page: str) -> None:
     """Goes to a page within the document, as links do, so that axe stays loaded."""
     script = (
@@ -134,4 +162,5 @@ if __name__ == "__main__":
         # The server's days last a few seconds.
         chromium.until(lambda: chromium.open(pages["usage"]) or chromium.find_elements("css selector", ".chart"))
         chromium.sees("Within a day\n2.1 MiB")
+        use_snapshots(chromium)
     print("ok")
