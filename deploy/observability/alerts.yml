@@ -252,6 +252,12 @@ groups:
         annotations:
           summary: "Deliveries of events of {{ $labels.job }} are paused: {{ $value }}"
           description: "Their events wait, and are lost after 7 days. Find them with `esker job list`, and continue them with `esker job resume`."
+      - alert: EskerReplicationIncomplete
+        expr: sum by (job) (increase(esker_replication_failed_objects_total[1h])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "Objects of {{ $labels.job }} could not be replicated"
+          description: "They are not retried. `esker job show` and the log name them. Remove the cause, and put the bucket's replication configuration again."
       - alert: EskerDeliveryGap
         expr: sum by (job) (increase(esker_delivery_gaps_total[1h])) > 0
         labels: {severity: warning}

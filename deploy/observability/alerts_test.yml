@@ -786,6 +786,24 @@ tests:
       - eval_time: 105m
         alertname: EskerDeliveryPaused
         exp_alerts: []
+  - name: "EskerReplicationIncomplete: a failed object is reported for an hour"
+    interval: 1m
+    input_series:
+      - {series: 'esker_replication_failed_objects_total{job="esker", instance="a:9001"}', values: "0x9 1x80"}
+    alert_rule_test:
+      - eval_time: 5m
+        alertname: EskerReplicationIncomplete
+        exp_alerts: []
+      - eval_time: 20m
+        alertname: EskerReplicationIncomplete
+        exp_alerts:
+          - exp_labels: {job: esker, severity: warning}
+            exp_annotations:
+              summary: "Objects of esker could not be replicated"
+              description: "They are not retried. `esker job show` and the log name them. Remove the cause, and put the bucket's replication configuration again."
+      - eval_time: 80m
+        alertname: EskerReplicationIncomplete
+        exp_alerts: []
   - name: "EskerDeliveryGap: one gap is reported for an hour"
     interval: 1m
     input_series:

@@ -1,4 +1,4 @@
-//! `esker target`: the webhooks and brokers to which buckets send their events (changes 10, 11).
+//! `esker target`: the webhooks, brokers and stores to which buckets send their events or objects (changes 10, 11, 28).
 
 use crate::context::Context;
 use crate::format::{align_right, counted, span, table};
@@ -6,7 +6,7 @@ use crate::location::whole_bucket;
 use crate::report::Report;
 use crate::{Error, terminal};
 use clap::{Args, Subcommand};
-use esker_client::api::targets::{MISSING, NewTarget, QUEUE, Skipped, Target, TargetList, TargetName};
+use esker_client::api::targets::{MISSING, NewTarget, QUEUE, STORE, Skipped, Target, TargetList, TargetName};
 use esker_client::{Client, text_file};
 use esker_s3::printable::printable;
 use serde_json::json;
@@ -18,13 +18,14 @@ const SECRET_FILE_BYTES_MAX: u64 = 128 << 10;
 
 pub(crate) const HELP: &str = "\
 A target is a webhook, a broker or a built-in queue. A bucket's notification rules name it by its ARN.
-Queues are made with aws sqs create-queue.
+Queues are made with aws sqs create-queue. A target can also be another S3 store, which replication rules name as their Role.
 
 URLs:
   https://HOST/PATH                     a webhook; also http://
   nats://HOST/SUBJECT                   NATS JetStream; with TLS nats+tls://
   amqp://HOST/VHOST?exchange=E&key=K    AMQP 0-9-1; with TLS amqps://
   kafka://HOST,HOST/TOPIC               Kafka; with TLS kafka+tls://
+  s3+https://HOST?region=REGION         an S3 store; also s3+http://
 
 Examples:
   esker target add thumbnails https://app.example/hook --secret-file token
@@ -34,13 +35,13 @@ Examples:
 
 #[derive(Subcommand)]
 pub(crate) enum TargetCommand {
-    /// Adds a webhook or a broker, and prints its ARN
+    /// Adds a webhook, a broker or a store, and prints its ARN
     Add {
         #[command(flatten)]
         target: TargetArgs,
-        /// Where events go: an http, https, nats, amqp or kafka URL without credentials
+        /// Its address: an http, https, nats, amqp, kafka or s3+https URL without credentials
         url: String,
-        /// A file with bearer:TOKEN or hmac:KEY for a webhook, or USER:PASSWORD for a broker
+        /// A file with bearer:TOKEN or hmac:KEY for a webhook, USER:PASSWORD for a broker, or ACCESS_KEY:SECRET_KEY for a store
         #[arg(long, value_name = "FILE")]
         secret_file: Option<PathBuf>,
         /// A file with the CA certificates to trust for it, in PEM
@@ -56,19 +57,19 @@ pub(crate) enum TargetCommand {
         #[arg(long)]
         account: Option<String>,
     },
-    /// Sends a test event from the server; fails unless the target confirms it
+    /// Sends a test event from the server, or tries a store's keys; fails unless the target confirms it
     Test {
         #[command(flatten)]
         target: TargetArgs,
     },
-    /// Drops the event at which a bucket's delivery fails
+    /// Drops the event or the object at which a bucket's delivery fails
     Skip {
         #[command(flatten)]
         target: TargetArgs,
         /// The bucket
         #[arg(value_parser = whole_bucket)]
         bucket: String,
-        /// Drops all waiting events of the bucket; the target gets an esker:Gap message instead
+        /// Drops all waiting events of the bucket; the target gets an esker:Gap message instead, and a store the current objects
         #[arg(long)]
         all: bool,
         /// Does not ask for confirmation
@@ -125,8 +126,11 @@ pub(crate) async fn run(cx: &Context, command: TargetCommand) -> Result<Report, 
             Ok(Report::new(tables(&list), &list))
         }
         TargetCommand::Test { target } => {
-            let Target { name, arn, .. } = client.test_target(target.name()).await?;
-            let text = format!("{name} confirmed the test event\n");
+            let Target { name, arn, kind, .. } = client.test_target(target.name()).await?;
+            let text = format!(
+                "{name} {}\n",
+                if kind == STORE { "accepts the keys" } else { "confirmed the test event" }
+            );
             Ok(Report::new(text, &json!({ "name": name, "arn": arn, "confirmed": true })))
         }
         TargetCommand::Skip { target, bucket, all, yes } => {
@@ -138,6 +142,8 @@ pub(crate) async fn run(cx: &Context, command: TargetCommand) -> Result<Report, 
                 Some(Skipped { event, key, version_id }) => {
                     format!("{event} of {} (version {})", printable(key), printable(version_id))
                 }
+                None if after.kind == STORE && !all => "the failing object".to_owned(),
+                None if after.kind == STORE => "the waiting versions that are not current".to_owned(),
                 None if all => "the waiting events".to_owned(),
                 None => "the failing message".to_owned(),
             };
@@ -173,10 +179,20 @@ fn read_secret(path: &Path) -> Result<String, Error> {
     Ok(secret.to_owned())
 }
 
-fn next_steps(given: &TargetArgs, Target { name, account, arn, deliveries, .. }: &Target) -> String {
+fn next_steps(given: &TargetArgs, Target { name, account, arn, kind, deliveries, .. }: &Target) -> String {
     let flag = given.account.as_ref().map(|_| format!(" --account {account}")).unwrap_or_default();
     let mut text = format!("{arn}\n\nCheck that the server reaches it:\n  esker target test {name}{flag}\n");
-    if deliveries.is_empty() {
+    if deliveries.is_empty() && kind == STORE {
+        let rule = json!({ "Status": "Enabled", "Prefix": "", "Destination": { "Bucket": "arn:aws:s3:::DESTINATION" } });
+        let rules = json!({ "Role": arn, "Rules": [rule] });
+        let _ = writeln!(
+            text,
+            "Then replicate a bucket's new objects to it. This replaces the bucket's replication rules:\n  \
+             aws s3api put-bucket-replication --bucket BUCKET --replication-configuration \\\n    '{rules}'"
+        );
+    } else if kind == STORE {
+        text.push_str("If this is another store than before, put the replication rules of its buckets again to fill it.\n");
+    } else if deliveries.is_empty() {
         let rules = json!({ "QueueConfigurations": [{ "QueueArn": arn, "Events": ["s3:ObjectCreated:*"] }] });
         let _ = writeln!(
             text,
@@ -212,6 +228,15 @@ async fn confirm_skip(client: &Client, target: &TargetArgs, bucket: &str, all: b
     if plan.is_empty() {
         return Err(Error::Failed(format!("{bucket} does not send to {name}; see esker target list")));
     }
+    if found.kind == STORE {
+        return match all {
+            true => confirm(
+                &(plan + "The store will get the current objects, but not the versions between.\n"),
+                "Skip the waiting versions?",
+            ),
+            false => confirm(&plan, "Leave out the object that fails?"),
+        };
+    }
     plan.push_str("The target will never get an event that is skipped.\n");
     confirm(&plan, if all { "Skip all waiting events?" } else { "Skip the event that fails?" })
 }
@@ -243,9 +268,16 @@ fn tables(TargetList { targets }: &TargetList) -> String {
         for delivery in &target.deliveries {
             deliveries.add_row([
                 delivery.bucket.clone(),
-                target.name.clone(),
+                delivery
+                    .destination
+                    .as_ref()
+                    .map_or(target.name.clone(), |bucket| format!("{}/{bucket}", target.name)),
                 target.account.clone(),
-                format!("{}{}", delivery.state, if delivery.ending { ", ending" } else { "" }),
+                match (delivery.ending, delivery.scanning) {
+                    (true, _) => format!("{}, ending", delivery.state),
+                    (_, true) => format!("{}, scanning", delivery.state),
+                    _ => delivery.state.to_string(),
+                },
                 delivery.unread.to_string(),
                 span(delivery.lag_seconds),
                 delivery.delivered.to_string(),

@@ -1,6 +1,7 @@
 //! The body of a request or a reply: bytes in memory, or a stream.
 
 use bytes::Bytes;
+use futures::stream::BoxStream;
 use http_body::{Frame, SizeHint};
 use http_body_util::BodyExt as _;
 use http_body_util::combinators::UnsyncBoxBody;
@@ -45,6 +46,11 @@ impl Body {
         Body { source: Source::Stream(stream), progress: None, idle: None, timer: None }
     }
 
+    /// Streams pieces that add up to `length` bytes.
+    pub fn of_pieces(length: u64, pieces: BoxStream<'static, Result<Bytes, BodyError>>) -> Body {
+        Body::stream(Pieces { left: length, pieces })
+    }
+
     /// The next bytes; `None` at the end.
     pub async fn chunk(&mut self) -> Result<Option<Bytes>, BodyError> {
         while let Some(frame) = self.frame().await {
@@ -69,6 +75,32 @@ impl Body {
 
     pub(crate) fn with_idle_timeout(self, idle: Duration) -> Body {
         Body { idle: Some(idle), ..self }
+    }
+}
+
+/// A stream whose length is known.
+struct Pieces {
+    left: u64,
+    pieces: BoxStream<'static, Result<Bytes, BodyError>>,
+}
+
+impl http_body::Body for Pieces {
+    type Data = Bytes;
+    type Error = BodyError;
+
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, BodyError>>> {
+        let piece = ready!(self.pieces.as_mut().poll_next(cx));
+        if let Some(Ok(piece)) = &piece {
+            self.left = self.left.saturating_sub(piece.len() as u64);
+        }
+        Poll::Ready(piece.map(|piece| piece.map(Frame::data)))
+    }
+
+    fn size_hint(&self) -> SizeHint {
+        SizeHint::with_exact(self.left)
     }
 }
 

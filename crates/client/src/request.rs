@@ -100,6 +100,12 @@ impl Request {
         self
     }
 
+    /// Sets these headers.
+    pub fn headers(mut self, headers: HeaderMap) -> Request {
+        self.headers.extend(headers);
+        self
+    }
+
     /// Sets the body.
     pub fn body(self, bytes: impl Into<Bytes>) -> Request {
         self.stream(bytes.into().into())

@@ -6,9 +6,10 @@ use crate::request_trace::AuditLog;
 use crate::settings::Settings;
 use crate::throttle::Throttle;
 use esker_objects::Objects;
+use esker_objects::jobs::JobApi;
 use std::ops::Deref;
-use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
+use std::sync::{Arc, OnceLock};
 use tokio_util::sync::CancellationToken;
 
 /// The objects, the gateway's settings, and the little that it remembers between requests: nothing that a
@@ -22,6 +23,8 @@ pub(crate) struct Core {
     pub(crate) documents: DocumentRoom,
     pub(crate) throttle: Arc<Throttle>,
     pub(crate) client_requests: Arc<AtomicU64>,
+    /// The job runner of this process, once it has started.
+    pub(crate) jobs: OnceLock<Arc<dyn JobApi>>,
     /// Cancelled when shutdown begins, which does not wait for long polls and watches.
     pub(crate) stopping: CancellationToken,
 }

@@ -111,6 +111,7 @@ impl Gateway {
             key_uses: KeyUses::new(Arc::clone(&objects)),
             documents: DocumentRoom::default(),
             client_requests,
+            jobs: std::sync::OnceLock::new(),
             stopping: CancellationToken::new(),
             objects,
             settings,
@@ -134,7 +135,7 @@ impl Gateway {
 
     /// Has `/_esker/Jobs` answered by the runner of this process. Only the first call counts.
     pub fn serve_jobs(&self, api: Arc<dyn JobApi>) {
-        self.service.jobs.get_or_init(|| api);
+        self.service.core.jobs.get_or_init(|| api);
     }
 
     /// A client for other parts of the process. It works while the gateway runs.

@@ -2,18 +2,19 @@
 //!
 //! A job that the caller may not see does not exist: its id gets the same answer as an unknown one.
 
-use crate::deliveries::{self, Deliveries};
+use crate::deliveries::Deliveries;
 use crate::request::{Filter, Steer, bucket_name, json, no_such_job, required, visible};
 use crate::stored::StoredJobs;
 use crate::{batch, cluster_jobs, import, targets, undo};
 use esker_access::Action;
-use esker_client::api::jobs::{Job, JobPage, JobStatus};
+use esker_client::api::jobs::{DELIVERY, Job, JobPage, JobStatus, REPLICATION};
 use esker_objects::Objects;
 use esker_objects::authorize::Sender;
 use esker_objects::jobs::JobApi;
 use esker_objects::observer::audited;
 use esker_s3::request::query::Query;
 use esker_s3::{ErrorCode, S3Error};
+use esker_types::BucketName;
 use futures::future::BoxFuture;
 use http::Method;
 use std::sync::Arc;
@@ -75,6 +76,14 @@ impl JobApi for UserJobs {
             body,
         ))
     }
+
+    fn check_destination<'a>(
+        &'a self,
+        target: &'a str,
+        bucket: &'a BucketName,
+    ) -> BoxFuture<'a, Result<(), S3Error>> {
+        Box::pin(self.deliveries.check_store(target, Some(bucket)))
+    }
 }
 
 impl UserJobs {
@@ -99,7 +108,7 @@ impl UserJobs {
         let job = match id.split_once(':') {
             Some((undo::KIND, name)) => undo::api::show(&self.objects, sender, name).await,
             Some((batch::KIND, name)) => batch::api::show(&self.objects, sender, name).await,
-            Some((deliveries::KIND, _)) => {
+            Some((DELIVERY | REPLICATION, _)) => {
                 let all = self.deliveries.jobs(sender, &Filter { bucket: None, with_ended: false }).await?;
                 Ok(all.into_iter().find(|job| job.id == id))
             }
@@ -146,11 +155,11 @@ impl UserJobs {
             Some((undo::KIND, name)) => undo::api::steer(&self.objects, sender, name, steer).await?,
             Some((batch::KIND, name)) => batch::api::steer(&self.objects, sender, name, steer).await?,
             // A cancelled delivery leaves no row to show.
-            Some((deliveries::KIND, _)) if steer == Steer::Cancel => {
+            Some((DELIVERY | REPLICATION, _)) if steer == Steer::Cancel => {
                 self.deliveries.steer(sender, id, steer).await?;
                 return Ok(Job { state: JobStatus::Cancelled, actions: Vec::new(), ..job });
             }
-            Some((deliveries::KIND, _)) => self.deliveries.steer(sender, id, steer).await?,
+            Some((DELIVERY | REPLICATION, _)) => self.deliveries.steer(sender, id, steer).await?,
             Some(_) => self.stored.steer(sender, id, steer).await?,
         }
         self.show(sender, id).await

@@ -4,11 +4,11 @@ use crate::deliveries::Deliveries;
 use crate::request::{bucket_name, json, required};
 use esker_access::{AccountId, Action};
 use esker_client::api::targets::{
-    Delivery, DeliveryState, MISSING, NewTarget, QUEUE, Skipped, Target, TargetList,
+    Delivery, DeliveryState, MISSING, NewTarget, QUEUE, STORE, Skipped, Target, TargetList,
 };
 use esker_index::command::TargetChange;
 use esker_index::query::DeliveryStatus;
-use esker_index::records::{ExternalTarget, TargetKind, TargetRecord};
+use esker_index::records::{DeliveryRecord, ExternalTarget, TargetKind, TargetRecord};
 use esker_objects::Objects;
 use esker_objects::authorize::Sender;
 use esker_objects::observer::audited;
@@ -62,7 +62,10 @@ pub(crate) async fn answer(
     audited(|notes| notes.resource = Some(format!("{action} {id}")));
     let mut skipped = None;
     match action {
-        "add" => add(cx.objects, &id, body).await?,
+        "add" => add(cx, &id, body).await?,
+        "test" if is_store(cx.objects.target(&id).await?.as_ref()) => {
+            cx.deliveries.check_store(&id, None).await?;
+        }
         "test" => cx.deliveries.test(&id).await?,
         "skip" => skipped = skip(cx, &id, &given).await?,
         _ => remove(cx.objects, &id, flag(&given, "with-messages")?).await?,
@@ -93,15 +96,27 @@ async fn account_id(objects: &Objects, name_or_id: &str) -> Result<AccountId, S3
     found.map(|account| account.id).ok_or_else(|| no_such_account(name_or_id))
 }
 
-async fn add(objects: &Objects, id: &str, body: &[u8]) -> Result<(), S3Error> {
+fn is_store(record: Option<&TargetRecord>) -> bool {
+    matches!(record, Some(TargetRecord { kind: TargetKind::External(target), .. }) if target.is_store())
+}
+
+/// The id of a delivery's target.
+fn target_of(status: &DeliveryStatus) -> &str {
+    DeliveryRecord::split_name(&status.target).0
+}
+
+async fn add(Context { objects, deliveries }: Context<'_>, id: &str, body: &[u8]) -> Result<(), S3Error> {
     let (account, name) = id.split_once(':').unwrap_or_default();
     if objects.identities.refreshed().await?.account_by_owner(account).is_none() {
         return Err(no_such_account(account));
     }
     let NewTarget { url, secret, ca, replace } = parse_body(body)?;
     let target = esker_sinks::Target { url, secret, ca };
-    esker_sinks::open(&target, Arc::clone(&objects.clock))
-        .map_err(|error| invalid(format!("The target is invalid: {}.", error.0.trim_end_matches('.'))))?;
+    let checked = match target.url.starts_with("s3") {
+        true => deliveries.open_store(&target).map(drop),
+        false => esker_sinks::open(&target, Arc::clone(&objects.clock)).map(drop).map_err(|error| error.0),
+    };
+    checked.map_err(|error| invalid(format!("The target is invalid: {}.", error.trim_end_matches('.'))))?;
     let existing = objects.target(id).await?;
     // Some webhooks have a token in their path, so the audit log gets only the hosts.
     let hosts = target.url.split(['/', '?', '#']).take(3).collect::<Vec<_>>().join("/");
@@ -149,7 +164,14 @@ async fn skip(cx: Context<'_>, id: &str, given: &Query) -> Result<Option<Skipped
         notes.resource = Some(format!("{} {id} {bucket}", if all { "skip all" } else { "skip" }));
     });
     let mut deliveries = cx.deliveries.list().await?;
-    deliveries.retain(|status| status.target == id && status.name == bucket);
+    deliveries.retain(|status| target_of(status) == id && status.name == bucket);
+    if all && deliveries.iter().any(|status| status.replication.is_some()) {
+        // One for each destination.
+        for status in &deliveries {
+            cx.deliveries.skip(status, all).await?;
+        }
+        return Ok(None);
+    }
     // A deleted bucket of the same name may still have a delivery. The oldest that is stuck comes first.
     let first = match all {
         true => deliveries.iter().max_by_key(|status| status.bucket),
@@ -195,7 +217,7 @@ async fn list(cx: Context<'_>, given: &Query) -> Result<Vec<Target>, S3Error> {
     }
     for status in cx.deliveries.list().await?.iter().filter(|status| status.target.starts_with(&prefix)) {
         let target =
-            targets.entry(status.target.clone()).or_insert_with_key(|id| describe(objects, id, None));
+            targets.entry(target_of(status).to_owned()).or_insert_with_key(|id| describe(objects, id, None));
         target.deliveries.push(delivery(status, objects.now()));
     }
     Ok(targets.into_values().collect())
@@ -204,7 +226,7 @@ async fn list(cx: Context<'_>, given: &Query) -> Result<Vec<Target>, S3Error> {
 async fn show(cx: Context<'_>, id: &str) -> Result<Target, S3Error> {
     let objects = cx.objects;
     let mut target = describe(objects, id, objects.target(id).await?);
-    for status in cx.deliveries.list().await?.iter().filter(|status| status.target == id) {
+    for status in cx.deliveries.list().await?.iter().filter(|status| target_of(status) == id) {
         target.deliveries.push(delivery(status, objects.now()));
     }
     Ok(target)
@@ -225,6 +247,10 @@ fn describe(objects: &Objects, id: &str, record: Option<TargetRecord>) -> Target
         Some(TargetKind::Queue(queue)) => {
             Target { kind: QUEUE.to_owned(), messages: Some(queue.messages), ..missing }
         }
+        Some(TargetKind::External(store)) if store.is_store() => {
+            let arn = format!("arn:aws:iam::{account}:role/{name}");
+            Target { kind: STORE.to_owned(), arn, url: Some(store.url), has_secret: true, ..missing }
+        }
         Some(TargetKind::External(ExternalTarget { mut url, secret, .. })) => {
             let kind = esker_sinks::kind(&url).unwrap_or("unknown");
             // Only AMQP's query is known to hold no token.
@@ -239,12 +265,14 @@ fn describe(objects: &Objects, id: &str, record: Option<TargetRecord>) -> Target
 fn delivery(status: &DeliveryStatus, now: Timestamp) -> Delivery {
     Delivery {
         bucket: status.name.to_string(),
+        destination: DeliveryRecord::split_name(&status.target).1.map(str::to_owned),
         state: match (status.is_paused, &status.error) {
             (true, _) => DeliveryState::Paused,
             (false, Some(_)) => DeliveryState::Failing,
             (false, None) => DeliveryState::Active,
         },
         ending: status.is_ending,
+        scanning: status.replication.as_ref().is_some_and(|progress| progress.is_scan_owed),
         unread: status.unread,
         lag_seconds: status
             .unread_since

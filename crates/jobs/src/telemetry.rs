@@ -8,7 +8,7 @@ const BY_KIND: &[Label] = &[label("kind")];
 const BY_STATE: &[Label] = &[label_of("state", &["active", "lagging", "expired"])];
 const BY_DELIVERY_STATE: &[Label] = &[label_of("state", &["active", "failing", "paused"])];
 const BY_TARGET_KIND: &[Label] =
-    &[label_of("kind", &["webhook", "nats", "amqp", "kafka", "queue", "missing"])];
+    &[label_of("kind", &["webhook", "nats", "amqp", "kafka", "s3", "queue", "missing"])];
 const BY_SCHEDULE_STATE: &[Label] = &[label_of("state", &["active", "failing", "paused"])];
 const BY_PURPOSE: &[Label] = &[label_of("purpose", &["repair", "move", "recode"])];
 
@@ -41,6 +41,7 @@ pub(crate) const DELIVERY_LAG_SECONDS: &str = "esker_delivery_lag_seconds";
 pub(crate) const DELIVERY_EVENTS_TOTAL: &str = "esker_delivery_events_total";
 pub(crate) const DELIVERY_FAILURES_TOTAL: &str = "esker_delivery_failures_total";
 pub(crate) const DELIVERY_GAPS_TOTAL: &str = "esker_delivery_gaps_total";
+pub(crate) const REPLICATION_FAILED_TOTAL: &str = "esker_replication_failed_objects_total";
 pub(crate) const QUEUE_MESSAGES: &str = "esker_queue_messages";
 
 pub(crate) const SNAPSHOT_PINS: &str = "esker_snapshot_pins";
@@ -94,18 +95,26 @@ pub const METRICS: &[Metric] = &[
     )
     .by(BY_STATE),
     Metric::gauge(FEED_CHANGES, "Changes that the feeds of all buckets keep; 0 except on the leader"),
-    Metric::gauge(DELIVERIES, "Deliveries of a bucket's events to a target; 0 except on the leader")
-        .by(BY_DELIVERY_STATE),
+    Metric::gauge(
+        DELIVERIES,
+        "Deliveries of a bucket's events or objects to a target; 0 except on the leader",
+    )
+    .by(BY_DELIVERY_STATE),
     Metric::gauge(
         DELIVERY_LAG_SECONDS,
         "Age of the oldest change that awaits delivery; 0 except on the leader",
     ),
-    Metric::counter(DELIVERY_EVENTS_TOTAL, "Events that targets confirmed to this node").by(BY_TARGET_KIND),
+    Metric::counter(DELIVERY_EVENTS_TOTAL, "Events, and changes to replicate, that this node has settled")
+        .by(BY_TARGET_KIND),
     Metric::counter(DELIVERY_FAILURES_TOTAL, "Sends of this node that failed and will be retried")
         .by(BY_TARGET_KIND),
     Metric::counter(
         DELIVERY_GAPS_TOTAL,
         "Backlogs of deliveries that were dropped, because they expired or were skipped",
+    ),
+    Metric::counter(
+        REPLICATION_FAILED_TOTAL,
+        "Objects that this node could not replicate, and will not retry",
     ),
     Metric::gauge(QUEUE_MESSAGES, "Messages in all built-in queues; 0 except on the leader"),
     Metric::gauge(SNAPSHOT_PINS, "Snapshots, and forks that are filling; 0 except on the leader"),

@@ -4,6 +4,7 @@
 //! request asks for that number, so a changed policy is obeyed by the next request on every node.
 
 use crate::cache::Generations;
+use crate::replication::Replication;
 use esker_access::{
     Account, AccountId, Acl, BucketAccess as Access, ObjectAccess, ObjectOwnership, Policy, PublicAccessBlock,
 };
@@ -43,6 +44,8 @@ pub struct BucketAccess {
     pub ownership: ObjectOwnership,
     /// When objects expire, which replies announce.
     pub(crate) lifecycle: Option<LifecycleConfiguration>,
+    /// Which objects are copied to another store, which replies report.
+    pub replication: Option<Replication>,
     /// Where lists count; none if it is its owner's alone.
     pub acl: Option<Acl>,
     /// How its new objects are encrypted.

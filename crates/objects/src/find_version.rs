@@ -64,7 +64,8 @@ pub struct FoundObject {
     pub acl: Option<Bytes>,
     /// The buckets that its bucket was forked from, if it has a client's key.
     pub(crate) ancestors: Vec<BucketId>,
-    sequence: Sequence,
+    /// Its place in the bucket's order.
+    pub sequence: Sequence,
     naming: Naming,
 }
 

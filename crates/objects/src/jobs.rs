@@ -26,6 +26,13 @@ pub trait JobApi: Send + Sync {
         query: &'a str,
         body: &'a [u8],
     ) -> BoxFuture<'a, Result<String, S3Error>>;
+
+    /// Checks that the target with this id accepts objects for a bucket. The caller has authorized that.
+    fn check_destination<'a>(
+        &'a self,
+        target: &'a str,
+        bucket: &'a BucketName,
+    ) -> BoxFuture<'a, Result<(), S3Error>>;
 }
 
 /// The audit log, which has a line for each version that a user removes for good.

@@ -34,6 +34,7 @@ pub mod observer;
 pub mod queues;
 mod read;
 pub mod refusal;
+pub mod replication;
 mod rewrite;
 pub mod route;
 pub mod targets;

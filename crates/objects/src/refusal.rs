@@ -102,6 +102,11 @@ pub fn refused(refusal: Refusal) -> S3Error {
             let message = "Object Lock needs a bucket whose versioning is enabled, and keeps it so.";
             return S3Error::message(ErrorCode::InvalidBucketState, message);
         }
+        Refusal::ReplicationNeedsVersioning => {
+            let message = "A bucket with a replication configuration must have versioning enabled. Delete the configuration \
+                           before you suspend versioning.";
+            return S3Error::message(ErrorCode::InvalidBucketState, message);
+        }
         Refusal::BucketFilling => return bucket_filling(),
         Refusal::BucketNotFilling => {
             return S3Error::message(ErrorCode::InvalidBucketState, "The bucket is not being imported.");

@@ -67,6 +67,12 @@ impl Position {
             .map_err(|error| S3Error::message(ErrorCode::InvalidRequest, format!("{}: {error}", self.bucket)))
     }
 
+    /// The position after all versions of a key.
+    #[must_use]
+    pub fn after_key(&self, key: &str) -> Position {
+        self.behind(key.to_owned(), None::<String>)
+    }
+
     fn behind(&self, key: String, id: Option<impl ToString>) -> Position {
         Position { after: Some((key, id.map(|id| id.to_string()))), ..self.clone() }
     }

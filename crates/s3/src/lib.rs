@@ -73,6 +73,7 @@ pub mod lifecycle;
 pub mod md5;
 pub mod notification;
 pub mod printable;
+pub mod replication;
 pub mod request;
 pub mod tags;
 pub mod times;

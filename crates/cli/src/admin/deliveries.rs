@@ -1,8 +1,8 @@
-//! The warnings of `esker admin status` about deliveries of notifications (changes 5).
+//! The warnings of `esker admin status` about deliveries of events and objects (changes 5).
 
 use crate::format::counted;
 use esker_client::Client;
-use esker_client::api::jobs::{Job, JobStatus};
+use esker_client::api::jobs::{DELIVERY, Job, JobStatus, REPLICATION};
 use std::time::Duration;
 
 /// The status matters most when the cluster is in trouble, so it does not wait long for the jobs.
@@ -21,18 +21,26 @@ pub(super) async fn warnings(client: &Client) -> Vec<String> {
 }
 
 fn warnings_of(jobs: &[Job]) -> Vec<String> {
+    let of_events = warnings_of_kind(jobs, DELIVERY, ["delivery of events is", "deliveries of events are"]);
+    [of_events, warnings_of_kind(jobs, REPLICATION, ["replication is", "replications are"])].concat()
+}
+
+fn warnings_of_kind(jobs: &[Job], kind: &str, [one, many]: [&str; 2]) -> Vec<String> {
+    let mut incomplete = Vec::new();
     let (mut failing, mut paused, mut lagging) = (Vec::new(), Vec::new(), Vec::new());
-    for job in jobs.iter().filter(|job| job.is_delivery()) {
+    for job in jobs.iter().filter(|job| job.kind == kind) {
         if job.is_failing() {
             failing.push(job.subject());
         } else if job.state == JobStatus::Paused {
             paused.push(job.subject());
-        } else if job.remaining >= Some(LAGGING_UNREAD) {
+        } else if job.remaining >= Some(LAGGING_UNREAD) || job.is_scanning() {
             lagging.push(job.subject());
+        } else if job.failed > 0 {
+            incomplete.push(job.subject());
         }
     }
     let warn = |(state, command, mut subjects): (&str, &str, Vec<String>)| {
-        let count = counted(subjects.len() as u64, "delivery of events is", "deliveries of events are");
+        let count = counted(subjects.len() as u64, one, many);
         let more = if subjects.len() > NAMED_MAX { " and others" } else { "" };
         subjects.truncate(NAMED_MAX);
         (!subjects.is_empty())
@@ -42,6 +50,7 @@ fn warnings_of(jobs: &[Job]) -> Vec<String> {
         ("failing", "esker target list", failing),
         ("paused", "esker job list", paused),
         ("lagging", "esker target list", lagging),
+        ("missing objects", "esker job list", incomplete),
     ];
     states.into_iter().filter_map(warn).collect()
 }
@@ -49,7 +58,6 @@ fn warnings_of(jobs: &[Job]) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use esker_client::api::jobs::DELIVERY;
 
     fn delivery(bucket: &str, state: JobStatus, reason: Option<&str>, unread: u64) -> Job {
         let parameters = [("bucket", bucket), ("target", "hook")];
@@ -69,6 +77,7 @@ mod tests {
             delivery("well", JobStatus::Running, None, LAGGING_UNREAD - 1),
             delivery("slow", JobStatus::Running, None, LAGGING_UNREAD),
             delivery("held", JobStatus::Paused, Some("refused"), LAGGING_UNREAD),
+            Job { kind: REPLICATION.to_owned(), failed: 1, ..delivery("odd", JobStatus::Running, None, 0) },
             Job { kind: "encrypt".to_owned(), state: JobStatus::Paused, ..Job::default() },
         ];
         jobs.extend(["a", "b", "c", "d"].map(|name| delivery(name, JobStatus::Running, Some("refused"), 1)));
@@ -78,6 +87,7 @@ mod tests {
                 "4 deliveries of events are failing: a to hook, b to hook, c to hook and others. See esker target list",
                 "1 delivery of events is paused: held to hook. See esker job list",
                 "1 delivery of events is lagging: slow to hook. See esker target list",
+                "1 replication is missing objects: odd to hook. See esker job list",
             ]
         );
     }

@@ -269,7 +269,7 @@ async fn list(client: &Client, bucket: Option<&str>, with_ended: bool) -> Result
     let mut text = if all.jobs.is_empty() { "no jobs\n".to_owned() } else { rows.trim_fmt() + "\n" };
     for job in all.jobs.iter().filter(|job| job.is_failing()) {
         let error = printable(job.reason.as_deref().unwrap_or_default());
-        let _ = writeln!(text, "the delivery from {} fails: {error}", printable(&job.subject()));
+        let _ = writeln!(text, "the {} from {} fails: {error}", job.kind, printable(&job.subject()));
     }
     Ok(Report::new(text, &json!({ "jobs": all.jobs })))
 }
@@ -280,7 +280,11 @@ fn count(job: &Job, count: u64) -> Option<String> {
 }
 
 fn state(job: &Job) -> String {
-    if job.is_failing() { "failing".to_owned() } else { job.state.to_string() }
+    match (job.is_failing(), job.is_scanning()) {
+        (true, _) => "failing".to_owned(),
+        (_, true) => "scanning".to_owned(),
+        _ => job.state.to_string(),
+    }
 }
 
 fn details(job: &Job) -> String {
@@ -297,7 +301,8 @@ fn details(job: &Job) -> String {
         ("compared", job.compared.map(|versions| versions.to_string())),
         (changed, count(job, job.changed)),
         (remaining, job.remaining.map(|left| left.to_string())),
-        ("failed", count(job, job.failed).filter(|_| !job.is_delivery())),
+        ("failed", count(job, job.failed).filter(|_| !job.is_delivery() || job.is_replication())),
+        ("scan", job.parameters.get("scan").cloned()),
     ];
     for (name, value) in lines {
         if let Some(value) = value {

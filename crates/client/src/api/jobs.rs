@@ -10,6 +10,8 @@ use std::fmt;
 
 /// The kind of job that sends a bucket's events to a target.
 pub const DELIVERY: &str = "delivery";
+/// The kind of a job that copies a bucket's objects to another store.
+pub const REPLICATION: &str = "replication";
 
 /// A job. Fields are only ever added.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -108,9 +110,19 @@ impl Job {
         self.failed.saturating_sub(notes.map(|failure| failure.count).sum())
     }
 
-    /// Whether it sends a bucket's events to a target. Then `changed` counts events, and `remaining` unread changes.
+    /// Whether it sends a bucket's events or objects to a target. Then `changed` counts those, and `remaining` unread changes.
     pub fn is_delivery(&self) -> bool {
-        self.kind == DELIVERY
+        self.kind == DELIVERY || self.is_replication()
+    }
+
+    /// Whether it is a delivery of objects.
+    pub fn is_replication(&self) -> bool {
+        self.kind == REPLICATION
+    }
+
+    /// Whether it is a running replication that has yet to compare the current objects with its destination.
+    pub fn is_scanning(&self) -> bool {
+        self.state == JobStatus::Running && self.parameters.contains_key("scan")
     }
 
     /// Whether it is a delivery whose last attempt failed, and which keeps trying.

@@ -11,6 +11,8 @@ pub const QUEUE: &str = "queue";
 /// The [kind](Target::kind) of a target that rules name, but that does not exist.
 pub const MISSING: &str = "missing";
 
+/// The kind of a target that is another S3 store.
+pub const STORE: &str = "s3";
 /// Longer than the server waits for a target, so that the caller gets the target's error.
 const TEST_TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -24,7 +26,7 @@ pub struct Target {
     pub account: String,
     /// What rules call it.
     pub arn: String,
-    /// `webhook`, `nats`, `amqp`, `kafka`, [`QUEUE`] or [`MISSING`].
+    /// `webhook`, `nats`, `amqp`, `kafka`, [`STORE`], [`QUEUE`] or [`MISSING`].
     pub kind: String,
     /// The address of an external target. A webhook's query is left out, because it may hold a token.
     pub url: Option<String>,
@@ -51,16 +53,22 @@ pub struct Skipped {
     pub version_id: String,
 }
 
-/// The events of one bucket on their way to one target.
+/// The events or objects of one bucket on their way to one target.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct Delivery {
     /// The bucket.
     pub bucket: String,
+    /// The bucket at the target, if it is a replication.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub destination: Option<String>,
     /// Its state.
     pub state: DeliveryState,
     /// Whether its rules or its bucket are gone, so that it ends after the unread changes.
     pub ending: bool,
+    /// Whether it is a replication that has yet to compare the current objects with its destination.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub scanning: bool,
     /// How many changes it has yet to read. Those that match no rule cause no event.
     pub unread: u64,
     /// The age of the oldest of them.
@@ -103,7 +111,7 @@ pub struct TargetList {
 pub struct NewTarget {
     /// Where events go.
     pub url: String,
-    /// `bearer:TOKEN` or `hmac:KEY` for a webhook, and `USER:PASSWORD` for a broker.
+    /// `bearer:TOKEN` or `hmac:KEY` for a webhook, and `USER:PASSWORD` for a broker or a store.
     pub secret: Option<String>,
     /// CA certificates to trust for it, in PEM.
     pub ca: Option<String>,

@@ -24,6 +24,8 @@ pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
         false => "",
     };
     deliveries.truncate(PAGE_ENTRIES);
+    let (replications, deliveries): (Vec<&Job>, Vec<&Job>) =
+        deliveries.into_iter().partition(|job| job.is_replication());
     let (mut users, cluster): (Vec<&Job>, Vec<&Job>) =
         others.into_iter().partition(|job| job.created.is_some());
     users.truncate(PAGE_ENTRIES);
@@ -34,6 +36,7 @@ pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
             (table(cx, &users))
             (view::next_page(page.next.as_ref().map(|next| Url::page("jobs").with("next", next))))
         }
+        @if !replications.is_empty() { (view::card("Replication to other stores", note, &delivery_table(cx, &replications))) }
         @if !deliveries.is_empty() { (view::card("Deliveries of events", note, &delivery_table(cx, &deliveries))) }
         @if !cluster.is_empty() { (view::card("The cluster’s own jobs", "", &cluster_table(&cluster))) }
     };
@@ -140,6 +143,7 @@ fn state(job: &Job) -> Markup {
 fn problems(job: &Job) -> Markup {
     html! {
         @if let Some(reason) = &job.reason { div.muted { (reason) } }
+        @if job.is_scanning() { div.muted { "Still comparing the existing objects." } }
         @for failure in &job.failures { div.muted { (count(failure.count)) " left: " (failure.reason) } }
     }
 }

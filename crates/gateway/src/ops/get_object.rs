@@ -1,7 +1,7 @@
 //! GetObject and HeadObject: one decision about status, headers and bytes, and for GET the bytes too.
 
 use super::encryption::Opened;
-use super::{OpContext, download};
+use super::{OpContext, download, replication};
 use crate::reply::{CHECKSUM_TYPE, PARTS_COUNT, Reply, ReplyExt as _, empty};
 use esker_access::Action;
 use esker_index::query::Detail;
@@ -40,7 +40,7 @@ pub(super) async fn head(cx: OpContext<'_>, read: &ReadObject) -> Result<Reply, 
     let object = cx.find(wanted(read, detail)).await?.for_read(&read.key)?;
     let opened = cx.open(&object, read.customer_key.as_ref())?;
     let reply = opened.shown.on(plan(cx, read, &object)?.reply);
-    Ok(with_expiration(cx, reply, read, &object).await)
+    Ok(with_rules(cx, reply, read, &object).await)
 }
 
 pub(super) async fn get(cx: OpContext<'_>, read: &ReadObject) -> Result<Reply, S3Error> {
@@ -50,7 +50,7 @@ pub(super) async fn get(cx: OpContext<'_>, read: &ReadObject) -> Result<Reply, S
         let mut object = cx.find(wanted(read, Detail::Manifest)).await?.for_read(&read.key)?;
         let Opened { data, shown } = cx.open(&object, read.customer_key.as_ref())?;
         let ReadPlan { reply, range } = plan(cx, read, &object)?;
-        let mut reply = with_expiration(cx, shown.on(reply), read, &object).await;
+        let mut reply = with_rules(cx, shown.on(reply), read, &object).await;
         let Some(range) = range else { return Ok(reply) };
         let manifest = object.manifest.take().ok_or(ErrorCode::DataLost)?;
         match cx.core.try_read(&object, manifest, data.as_ref(), range).await {
@@ -80,8 +80,9 @@ pub(super) async fn get(cx: OpContext<'_>, read: &ReadObject) -> Result<Reply, S
     }
 }
 
-/// Says when the object expires, unless the client named its version.
-async fn with_expiration(cx: OpContext<'_>, reply: Reply, read: &ReadObject, object: &FoundObject) -> Reply {
+/// Says whether the object is replicated, and when it expires unless the client named its version.
+async fn with_rules(cx: OpContext<'_>, reply: Reply, read: &ReadObject, object: &FoundObject) -> Reply {
+    let reply = replication::with_status(cx, reply, object).await;
     match cx.expiring(&read.bucket, &object.key).filter(|_| object.was_asked_as_current()) {
         None => reply,
         Some(of) => Box::pin(cx.announce(reply, of, object.last_modified, object.record.size)).await,

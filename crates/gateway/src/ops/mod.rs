@@ -27,12 +27,14 @@ mod object_lock;
 mod object_tagging;
 mod post_object;
 mod put_object;
+mod replication;
 mod snapshots;
 mod undo;
 mod versioning;
 
 pub use post_object::FormPolicy;
 pub(crate) use post_object::{FormUpload, run as post_object};
+pub(crate) use replication::refuse_replica;
 
 use crate::core::Core;
 use crate::follower::Admission;

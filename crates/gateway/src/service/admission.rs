@@ -156,6 +156,9 @@ impl S3Service {
         let is_repeatable = plan.is_none();
         let body = plan.map(|plan| OpBody { body: body.take(), plan });
         let head = arrival.request_head();
+        if let Err(error) = ops::refuse_replica(cx, head.headers) {
+            return Some(Err(error));
+        }
         let sent_to = SentTo { scheme: arrival.scheme, host: head.host, path: head.path };
         let admission = Admission { authenticator: &self.authenticator, arrival };
         let run = ops::run(cx, request.operation, body, sent_to, admission).await;

@@ -25,7 +25,6 @@ use crate::telemetry::{Meter, RequestMeter};
 use crate::throttle::Throttle;
 use esker_objects::authorize::Knowledge;
 use esker_objects::headers::{ascii, http_date};
-use esker_objects::jobs::JobApi;
 use esker_objects::observer;
 use esker_rpc::Control;
 use esker_s3::request::minio::MinioRequest;
@@ -37,8 +36,8 @@ use hyper::body::Incoming;
 use hyper::http::request::Parts;
 use hyper::http::{HeaderValue, Method, Request, StatusCode, Version, header};
 use operate::JobApiPart;
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, OnceLock};
 use tracing::Instrument as _;
 
 /// What a request is called that was not understood.
@@ -55,7 +54,6 @@ pub(crate) struct S3Service {
     requests: RequestMeter,
     control: Option<Arc<dyn Control>>,
     probe: Arc<dyn Probe>,
-    pub(crate) jobs: OnceLock<Arc<dyn JobApi>>,
 }
 
 /// How far a request was understood, for metrics and logs.
@@ -96,7 +94,6 @@ impl S3Service {
             requests,
             control,
             probe,
-            jobs: OnceLock::new(),
         }
     }
 

@@ -72,7 +72,7 @@ impl S3Service {
         };
         request_trace::understood(progress.operation, None);
         observer::audited(|notes| notes.is_change = is_change);
-        let api = self.jobs.get().ok_or_else(|| S3Error::not_implemented("Jobs"))?;
+        let api = self.core.jobs.get().ok_or_else(|| S3Error::not_implemented("Jobs"))?;
         let sender = arrival.sender(Some(&signed));
         let body = if is_change { self.signed_body(arrival, &signed, body).await? } else { Vec::new() };
         let (method, query) = (&arrival.head.method, arrival.request_head().query);

@@ -35,6 +35,7 @@ mod past;
 mod permissions;
 mod reads;
 mod replicas;
+mod replication;
 mod root_keys;
 mod routes;
 mod slow;

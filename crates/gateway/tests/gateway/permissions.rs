@@ -165,7 +165,7 @@ fn subresource(operation: Op) -> &'static str {
         Op::GetPublicAccessBlock | Op::PutPublicAccessBlock | Op::DeletePublicAccessBlock => {
             "publicAccessBlock"
         }
-        Op::GetBucketReplication | Op::DeleteBucketReplication => "replication",
+        Op::GetBucketReplication | Op::PutBucketReplication | Op::DeleteBucketReplication => "replication",
         Op::GetBucketRequestPayment | Op::PutBucketRequestPayment => "requestPayment",
         Op::GetBucketTagging | Op::PutBucketTagging | Op::DeleteBucketTagging => "tagging",
         Op::GetBucketUsage => "esker-usage",

@@ -198,6 +198,10 @@ pub(crate) fn put_versioning<R: Rows + ?Sized>(
     if record.lock.is_some() && state != VersioningState::Enabled {
         refuse!(Refusal::InvalidBucketState);
     }
+    let replication = keys::bucket_setting(bucket, SettingKind::REPLICATION);
+    if state != VersioningState::Enabled && context.rows.get(&replication)?.is_some() {
+        refuse!(Refusal::ReplicationNeedsVersioning);
+    }
     // object-api 14, 17
     let is_on = |mfa_delete| mfa_delete == Some(MfaDelete::Enabled);
     if (is_on(record.mfa_delete) || is_on(mfa_delete)) && context.mfa_code == MfaCode::Missing {

@@ -1,6 +1,6 @@
 //! Notification rules, and the progress of their deliveries (changes 7, 10).
 
-use super::{Applied, Context, changes, done, feed, or_refuse, refuse};
+use super::{Applied, Context, changes, done, feed, or_refuse, refuse, replication};
 use crate::change::{Change, Configuration};
 use crate::command::{ChangeDelivery, DeliveryChange, DeliveryReport, PutNotifications};
 use crate::delivery;
@@ -17,10 +17,10 @@ use bytes::Bytes;
 use esker_types::{BucketId, Sequence};
 
 /// A delivery that is being changed.
-struct Delivery<'a> {
-    bucket: BucketId,
-    target: &'a str,
-    record: DeliveryRecord,
+pub(super) struct Delivery<'a> {
+    pub(super) bucket: BucketId,
+    pub(super) target: &'a str,
+    pub(super) record: DeliveryRecord,
 }
 
 pub(crate) fn configure<R: Rows + ?Sized>(
@@ -32,6 +32,7 @@ pub(crate) fn configure<R: Rows + ?Sized>(
     if targets.len() > PutNotifications::TARGETS_MAX
         || !targets.is_sorted_by(|one, next| one.0 < next.0)
         || !targets.iter().all(|(target, rules)| TargetRecord::account_of(target).is_some() && fits(rules))
+        || targets.iter().any(|(target, _)| target.contains('/'))
         || configuration.as_ref().map_or(!targets.is_empty(), |value| !fits(value))
     {
         refuse!(Refusal::Malformed);
@@ -62,7 +63,7 @@ pub(crate) fn configure<R: Rows + ?Sized>(
         let setting = Configuration::Setting(SettingKind::NOTIFICATION, configuration.as_ref());
         changes::commit(context, id, &mut bucket, Change::Configured(setting));
     }
-    for (target, record) in existing {
+    for (target, record) in existing.into_iter().filter(|(_, record)| record.replication.is_none()) {
         Delivery { bucket: id, target: &target, record }.end(context, last)?;
     }
     for (target, rules, known) in planned {
@@ -80,7 +81,7 @@ pub(crate) fn configure<R: Rows + ?Sized>(
     done()
 }
 
-fn fresh<R: Rows + ?Sized>(context: &Context<'_, R>) -> DeliveryRecord {
+pub(super) fn fresh<R: Rows + ?Sized>(context: &Context<'_, R>) -> DeliveryRecord {
     DeliveryRecord {
         // Random, so that the claimant of an earlier delivery to the same target is refused.
         revision: feed::mark(context),
@@ -91,21 +92,25 @@ fn fresh<R: Rows + ?Sized>(context: &Context<'_, R>) -> DeliveryRecord {
         gap: None,
         ends_at: None,
         outlives_bucket: false,
+        replication: None,
     }
 }
 
 /// Whether the group can have further deliveries to these targets.
-fn has_room<R: Rows + ?Sized>(context: &Context<'_, R>, new: &[&str]) -> Result<bool, RowsError> {
+pub(super) fn has_room<R: Rows + ?Sized>(context: &Context<'_, R>, new: &[&str]) -> Result<bool, RowsError> {
     let rows = rows_under(context.rows, RowKind::Delivery.tag(), usize::MAX)?;
     let mut all: Vec<String> =
         rows.iter().filter_map(|(row, _)| Some(keys::split_delivery(row)?.1)).collect();
     all.extend(new.iter().map(ToString::to_string));
     let fits = |target: &&str| {
-        let account = TargetRecord::account_of(target);
-        all.iter().filter(|other| TargetRecord::account_of(other) == account).count()
+        all.iter().filter(|other| account_of(other) == account_of(target)).count()
             <= DeliveryRecord::PER_ACCOUNT_MAX
     };
     Ok(all.len() <= DeliveryRecord::COUNT_MAX && new.iter().all(fits))
+}
+
+fn account_of(delivery: &str) -> Option<&str> {
+    TargetRecord::account_of(DeliveryRecord::split_name(delivery).0)
 }
 
 /// Ends the deliveries of a sealed bucket. Returns whether any still needs the bucket's rows (changes 2).
@@ -116,7 +121,12 @@ pub(super) fn outlive<R: Rows + ?Sized>(
 ) -> Result<bool, RowsError> {
     for (target, record) in delivery::of_bucket(context.rows, bucket)? {
         let record = DeliveryRecord { outlives_bucket: true, ..record };
-        Delivery { bucket, target: &target, record }.end(context, last)?;
+        let delivery = Delivery { bucket, target: &target, record };
+        match delivery.record.replication {
+            // The bucket has no objects left to send.
+            Some(_) => delivery.remove(context),
+            None => delivery.end(context, last)?,
+        }
     }
     Ok(!rows_under(context.rows, &RowKind::Delivery.of_bucket(bucket), 1)?.is_empty())
 }
@@ -133,12 +143,16 @@ pub(crate) fn change<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &C
             if *revision == record.revision && record.state != DeliveryState::Paused =>
         {
             record.state = DeliveryState::Claimed;
+            if let Some(progress) = &mut record.replication {
+                let position = place.as_ref().map_or(bucket.sequence, |(_, position)| position.sequence);
+                replication::note_claim(progress, position, context.time());
+            }
             if has_missed_changes(context, &bucket, place.as_ref())? {
                 outcome = Done::Gap;
                 delivery.skip_all(context, &bucket)?;
             }
         }
-        DeliveryChange::Report(report)
+        DeliveryChange::Report(report) | DeliveryChange::ReportCopies(report, _)
             if report.revision == record.revision && record.state == DeliveryState::Claimed =>
         {
             let Some((feed, from)) = place else { refuse!(Refusal::ChangesExpired) };
@@ -148,6 +162,17 @@ pub(crate) fn change<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &C
                 refuse!(Refusal::Malformed);
             }
             or_refuse!(feed.check(context.rows, report.position)?.map_err(Refusal::from));
+            match (change, &mut record.replication) {
+                (DeliveryChange::Report(_), None) => {}
+                (DeliveryChange::ReportCopies(_, copies), Some(progress))
+                    if replication::is_bounded(copies) =>
+                {
+                    replication::note_report(progress, (report, copies), context.time());
+                    // A scan makes progress without moving the position.
+                    record.error.take_if(|_| copies.scan.is_some() || report.delivered > 0);
+                }
+                _ => refuse!(Refusal::Malformed),
+            }
             note(record, report, from);
             delivery.move_to(context, report.position)?;
         }
@@ -157,8 +182,11 @@ pub(crate) fn change<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &C
             let Some((feed, from)) = place.filter(|(_, from)| from == expected) else {
                 refuse!(Refusal::JobChanged)
             };
+            if let Some(progress) = &mut record.replication {
+                progress.skipped = Some(or_refuse!(progress.stuck.take().ok_or(Refusal::JobChanged)));
+            }
             interrupt(record);
-            if record.gap.take().is_none() && from.sequence < feed.last {
+            if record.replication.is_none() && record.gap.take().is_none() && from.sequence < feed.last {
                 let next = feed.position(context.rows, Sequence(from.sequence.0 + 1))?;
                 delivery.move_to(context, next)?;
             }
@@ -201,7 +229,7 @@ fn note(record: &mut DeliveryRecord, report: &DeliveryReport, from: Position) {
 }
 
 /// Lets the next attempt begin at once.
-fn interrupt(record: &mut DeliveryRecord) {
+pub(super) fn interrupt(record: &mut DeliveryRecord) {
     record.error = None;
     if record.state == DeliveryState::Claimed {
         record.state = DeliveryState::Idle;
@@ -227,7 +255,10 @@ impl Delivery<'_> {
         Ok(())
     }
 
-    fn move_to_end<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Result<(), RowsError> {
+    pub(super) fn move_to_end<R: Rows + ?Sized>(
+        &self,
+        context: &mut Context<'_, R>,
+    ) -> Result<(), RowsError> {
         let bucket = delivery::bucket(context.rows, self.bucket)?;
         let end = feed::open(context, self.bucket, bucket)?.end(context.rows)?;
         self.move_to(context, end)
@@ -243,6 +274,12 @@ impl Delivery<'_> {
             self.record.ends_at.get_or_insert(bucket.sequence);
             self.abandon(context);
             return Ok(());
+        }
+        if let Some(progress) = &mut self.record.replication {
+            progress.owe_scan(bucket.sequence);
+            // The missed changes may have uncovered any version.
+            progress.widen_doubts(Sequence(0));
+            return self.move_to_end(context);
         }
         self.record.gap = Some(context.time());
         // A repair may have lowered the bucket's sequence below that of the latest rules.
@@ -272,17 +309,21 @@ impl Delivery<'_> {
     }
 
     /// Saves it, or removes it if it is ending and has nothing left to send.
-    fn save<R: Rows + ?Sized>(self, context: &mut Context<'_, R>) -> Result<(), RowsError> {
-        let Delivery { bucket, target, record } = self;
-        let rows =
-            [keys::delivery, keys::delivery_rules, keys::delivery_reader].map(|key| key(bucket, target));
-        let reader: Option<ReaderRecord> = load(context.rows, &rows[2])?;
+    pub(super) fn save<R: Rows + ?Sized>(self, context: &mut Context<'_, R>) -> Result<(), RowsError> {
+        let reader: Option<ReaderRecord> =
+            load(context.rows, &keys::delivery_reader(self.bucket, self.target))?;
         let is_done = |last| reader.is_none_or(|reader| reader.position.sequence >= last);
-        if record.ends_at.is_some_and(is_done) {
-            rows.into_iter().for_each(|row| context.rows.delete(row));
+        if self.record.ends_at.is_some_and(is_done) {
+            self.remove(context);
         } else {
-            context.save(keys::delivery(bucket, target), &record);
+            context.save(keys::delivery(self.bucket, self.target), &self.record);
         }
         Ok(())
+    }
+
+    pub(super) fn remove<R: Rows + ?Sized>(self, context: &mut Context<'_, R>) {
+        for key in [keys::delivery, keys::delivery_rules, keys::delivery_reader] {
+            context.rows.delete(key(self.bucket, self.target));
+        }
     }
 }

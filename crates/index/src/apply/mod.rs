@@ -32,6 +32,7 @@ pub(crate) mod readers;
 mod removal;
 pub(crate) mod removals;
 pub(crate) mod repairs;
+pub(crate) mod replication;
 pub(crate) mod snapshots;
 pub(crate) mod staging;
 pub(crate) mod stripes;

@@ -1,17 +1,17 @@
-//! Commands about a bucket's notifications and their deliveries (changes 7, 10).
+//! Commands about a bucket's notifications and replication, and their deliveries (changes 7, 10, 28).
 
 use super::CommandBody;
 use super::family::{Payload, family};
-use crate::apply::{Applied, Context, deliveries};
+use crate::apply::{Applied, Context, deliveries, replication};
 use crate::codec::{Malformed, Reader, Writer};
-use crate::records::Position;
+use crate::records::{Failure, Position};
 use crate::rows::Rows;
 use bytes::Bytes;
-use esker_types::{BucketId, FormatLevel, Timestamp};
+use esker_types::{BucketId, BucketName, FormatLevel, Sequence, Timestamp};
 
 family! {
     /// Commands about deliveries.
-    Delivery(DeliveryCommand): PutNotifications, ChangeDelivery,
+    Delivery(DeliveryCommand): PutNotifications, PutReplication, ChangeDelivery,
 }
 
 /// Replaces a bucket's notification rules for all later changes. A target that is no longer named still gets its backlog.
@@ -65,6 +65,65 @@ impl Payload for PutNotifications {
     }
 }
 
+/// Replaces a bucket's replication rules, for its backlog too. Each destination then gets a scan.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PutReplication {
+    /// The incarnation.
+    pub bucket: BucketId,
+    /// None ends the replication.
+    pub rules: Option<ReplicationRules>,
+}
+
+/// What the index knows of replication rules.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ReplicationRules {
+    /// The value of the setting `REPLICATION`.
+    pub setting: Bytes,
+    /// The target's id.
+    pub target: String,
+    /// The buckets at the target that enabled rules name, in order.
+    pub destinations: Vec<BucketName>,
+}
+
+impl PutReplication {
+    /// Most destinations of a configuration.
+    pub const DESTINATIONS_MAX: usize = 8;
+}
+
+impl Payload for PutReplication {
+    const NUMBER: u8 = 249;
+    const ADDS_DATA: bool = false;
+
+    fn write(&self, w: &mut Writer) {
+        w.u64(self.bucket.0).option(self.rules.as_ref(), |w, rules| {
+            w.bytes(&rules.setting).text(&rules.target);
+            w.list(&rules.destinations, |w, name| _ = w.text(name.as_str()));
+        });
+    }
+
+    fn read(r: &mut Reader) -> Result<Self, Malformed> {
+        let name = |r: &mut Reader| BucketName::parse(&r.text()?).map_err(|_| r.malformed());
+        Ok(PutReplication {
+            bucket: BucketId(r.u64()?),
+            rules: r.option(|r| {
+                Ok(ReplicationRules { setting: r.bytes()?, target: r.text()?, destinations: r.list(name)? })
+            })?,
+        })
+    }
+
+    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+        replication::configure(context, self)
+    }
+
+    fn adds_data(&self) -> bool {
+        self.rules.is_some()
+    }
+
+    fn level(&self) -> FormatLevel {
+        FormatLevel::Five
+    }
+}
+
 /// Changes a delivery, also one whose bucket is deleted. `JobChanged` if it is gone, or not in the expected state.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ChangeDelivery {
@@ -83,13 +142,16 @@ pub enum DeliveryChange {
     Claim(u64),
     /// Records its claimant's progress.
     Report(DeliveryReport),
+    /// The same for a replication.
+    ReportCopies(DeliveryReport, CopyReport),
     /// Stops it.
     Pause,
     /// Lets it continue.
     Resume,
-    /// Drops what it is failing to send, if it is still at this position: the message about a gap, or else the next change.
+    /// Drops what it is failing to send, if it is still at this position: the message about a gap, or else the next change. A
+    /// replication leaves the version at which it is stuck.
     SkipOne(Position),
-    /// Moves it to the feed's end, with a gap.
+    /// Moves it to the feed's end, with a gap. A replication then owes a scan.
     SkipAll,
     /// Removes it with its backlog, if it is ending.
     Cancel,
@@ -114,6 +176,79 @@ pub struct DeliveryReport {
     pub releases: bool,
 }
 
+/// What the report of a replication adds.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct CopyReport {
+    /// Whether a write had an unknown outcome since the last report.
+    pub has_doubt: bool,
+    /// The oldest version that a removal has made current since then. A late write could cover it, too.
+    pub uncovered: Option<Sequence>,
+    /// The version at which the attempt ends with an error.
+    pub stuck: Option<Sequence>,
+    /// How far the scan has come.
+    pub scan: Option<ScanStep>,
+    /// The versions that were left.
+    pub failures: Vec<Failure>,
+}
+
+/// The progress of a replication's scan.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ScanStep {
+    /// All objects before this cursor are settled.
+    Reached(String),
+    /// All are.
+    Finished,
+}
+
+impl CopyReport {
+    /// Most failures of a report.
+    pub const FAILURES_MAX: usize = 10_000;
+
+    fn write(&self, w: &mut Writer) {
+        w.flag(self.has_doubt);
+        for sequence in [self.uncovered, self.stuck] {
+            w.option(sequence, |w, sequence| _ = w.u64(sequence.0));
+        }
+        w.option(self.scan.as_ref(), |w, step| match step {
+            ScanStep::Reached(cursor) => _ = w.flag(false).text(cursor),
+            ScanStep::Finished => _ = w.flag(true),
+        });
+        w.list(&self.failures, |w, failure| failure.write(w));
+    }
+
+    fn read(r: &mut Reader) -> Result<CopyReport, Malformed> {
+        Ok(CopyReport {
+            has_doubt: r.flag()?,
+            uncovered: r.option(Reader::u64)?.map(Sequence),
+            stuck: r.option(Reader::u64)?.map(Sequence),
+            scan: r
+                .option(|r| Ok(if r.flag()? { ScanStep::Finished } else { ScanStep::Reached(r.text()?) }))?,
+            failures: r.list(Failure::read)?,
+        })
+    }
+}
+
+impl DeliveryReport {
+    fn write(&self, w: &mut Writer) {
+        self.position.write(w.u64(self.revision));
+        w.u64(self.delivered).option(self.test, |w, time| _ = w.time(time));
+        w.option(self.gap, |w, time| _ = w.time(time));
+        w.option(self.error.as_ref(), |w, error| _ = w.text(error)).flag(self.releases);
+    }
+
+    fn read(r: &mut Reader) -> Result<DeliveryReport, Malformed> {
+        Ok(DeliveryReport {
+            revision: r.u64()?,
+            position: Position::read(r)?,
+            delivered: r.u64()?,
+            test: r.option(Reader::time)?,
+            gap: r.option(Reader::time)?,
+            error: r.option(Reader::text)?,
+            releases: r.flag()?,
+        })
+    }
+}
+
 impl Payload for ChangeDelivery {
     const NUMBER: u8 = 245;
     const ADDS_DATA: bool = false;
@@ -122,11 +257,10 @@ impl Payload for ChangeDelivery {
         w.u64(self.bucket.0).text(&self.target);
         match &self.change {
             DeliveryChange::Claim(revision) => _ = w.u8(0).u64(*revision),
-            DeliveryChange::Report(report) => {
-                report.position.write(w.u8(1).u64(report.revision));
-                w.u64(report.delivered).option(report.test, |w, time| _ = w.time(time));
-                w.option(report.gap, |w, time| _ = w.time(time));
-                w.option(report.error.as_ref(), |w, error| _ = w.text(error)).flag(report.releases);
+            DeliveryChange::Report(report) => report.write(w.u8(1)),
+            DeliveryChange::ReportCopies(report, copies) => {
+                report.write(w.u8(7));
+                copies.write(w);
             }
             DeliveryChange::Pause => _ = w.u8(2),
             DeliveryChange::Resume => _ = w.u8(3),
@@ -142,20 +276,13 @@ impl Payload for ChangeDelivery {
             target: r.text()?,
             change: match r.u8()? {
                 0 => DeliveryChange::Claim(r.u64()?),
-                1 => DeliveryChange::Report(DeliveryReport {
-                    revision: r.u64()?,
-                    position: Position::read(r)?,
-                    delivered: r.u64()?,
-                    test: r.option(Reader::time)?,
-                    gap: r.option(Reader::time)?,
-                    error: r.option(Reader::text)?,
-                    releases: r.flag()?,
-                }),
+                1 => DeliveryChange::Report(DeliveryReport::read(r)?),
                 2 => DeliveryChange::Pause,
                 3 => DeliveryChange::Resume,
                 4 => DeliveryChange::SkipOne(Position::read(r)?),
                 5 => DeliveryChange::SkipAll,
                 6 => DeliveryChange::Cancel,
+                7 => DeliveryChange::ReportCopies(DeliveryReport::read(r)?, CopyReport::read(r)?),
                 _ => return Err(r.malformed()),
             },
         })

@@ -48,7 +48,10 @@ pub use data::{
     Condemn, DataCommand, Discard, ForgetRepairs, HoldGarbage, Reclaim, ReclaimSteps, RecordLoss,
     ReleaseGarbage, RenewGarbageHold, Repaired,
 };
-pub use deliveries::{ChangeDelivery, DeliveryChange, DeliveryCommand, DeliveryReport, PutNotifications};
+pub use deliveries::{
+    ChangeDelivery, CopyReport, DeliveryChange, DeliveryCommand, DeliveryReport, PutNotifications,
+    PutReplication, ReplicationRules, ScanStep,
+};
 pub use encryption::{EncryptVersion, EncryptionCommand, EnvelopeHolder, NewEnvelope, Rewrap};
 pub use erasure::{PutReport, SetErasure};
 use esker_types::{DataId, FormatLevel, RequestId, Timestamp};

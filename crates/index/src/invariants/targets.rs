@@ -3,7 +3,7 @@
 use super::ensure;
 use crate::delivery;
 use crate::keys::{self, RowKind};
-use crate::records::{DeliveryRecord, MessageRecord, QueueRecord, TargetRecord};
+use crate::records::{DeliveryRecord, MessageRecord, QueueRecord, SettingKind, TargetRecord};
 use crate::rows::{ReadRows, RowsError};
 use crate::store::{records_under, rows_under};
 use esker_types::BucketId;
@@ -43,8 +43,16 @@ pub(super) fn check_queues<R: ReadRows + ?Sized>(rows: &R) -> Result<(), String>
 pub(super) fn check_deliveries<R: ReadRows + ?Sized>(rows: &R, id: BucketId) -> Result<(), String> {
     let text = |error: RowsError| error.to_string();
     let deliveries = delivery::of_bucket(rows, id).map_err(text)?;
-    for (target, DeliveryRecord { ends_at, .. }) in &deliveries {
+    for (target, DeliveryRecord { ends_at, replication, .. }) in &deliveries {
         let rules = delivery::rules(rows, id, target).map_err(text)?;
+        if replication.is_some() {
+            let is_configured =
+                rows.get(&keys::bucket_setting(id, SettingKind::REPLICATION)).map_err(text)?.is_some();
+            ensure(is_configured && rules.0.is_empty() && ends_at.is_none(), || {
+                format!("{target} has no setting")
+            })?;
+            continue;
+        }
         let has_rules = rules.0.last().is_some_and(|(_, latest)| latest.is_some());
         let rises = rules.0.is_sorted_by(|one, next| one.0 < next.0);
         ensure(rises && has_rules == ends_at.is_none(), || {

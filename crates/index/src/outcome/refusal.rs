@@ -210,6 +210,9 @@ pub enum Refusal {
     /// There would be more targets or deliveries than the limits allow.
     #[error("there are too many targets")]
     TooManyTargets,
+    /// A bucket with replication rules must have versioning enabled (changes 28).
+    #[error("replication needs versioning")]
+    ReplicationNeedsVersioning,
     /// The queue has no room for these messages.
     #[error("the queue is full")]
     QueueFull,
@@ -364,6 +367,7 @@ pub(super) fn write_refusal(w: &mut Writer, refusal: &Refusal) {
         Refusal::QueueFull => w.u8(246),
         Refusal::TooManyRuleChanges => w.u8(247),
         Refusal::PurgesInProgress => w.u8(248),
+        Refusal::ReplicationNeedsVersioning => w.u8(249),
         Refusal::HistoryDiverged => w.u8(250),
         Refusal::ChangesExpired => w.u8(251),
         Refusal::NoSuchReader => w.u8(252),
@@ -457,6 +461,7 @@ pub(super) fn read_refusal(r: &mut Reader, number: u8) -> Result<Refusal, Malfor
         246 => Refusal::QueueFull,
         247 => Refusal::TooManyRuleChanges,
         248 => Refusal::PurgesInProgress,
+        249 => Refusal::ReplicationNeedsVersioning,
         250 => Refusal::HistoryDiverged,
         251 => Refusal::ChangesExpired,
         252 => Refusal::NoSuchReader,

@@ -4,13 +4,14 @@ use super::wire::{wire, wire_records};
 use super::{ChangePage, QuerySpec};
 use crate::delivery;
 use crate::keys::{self, RowKind};
-use crate::records::{DeliveryRecord, DeliveryRules, DeliveryState, Position};
+use crate::records::{DeliveryRecord, DeliveryRules, DeliveryState, Position, ReplicationProgress};
 use crate::rows::{ReadRows, RowsError};
 use crate::store::{load, records_under};
 use esker_types::{BucketId, BucketName, FormatLevel, Timestamp};
 use std::collections::BTreeSet;
 
 wire_records! { versioned: DeliveryRecord, DeliveryRules }
+wire! { ReplicationProgress: |progress, w| progress.write(w), |r| ReplicationProgress::read(r); }
 
 /// A delivery with a page of changes. One view has both, so the rules are those of these changes.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -75,7 +76,7 @@ pub struct DeliveryStatus {
     pub bucket: BucketId,
     /// The bucket's name, which another bucket may have by now.
     pub name: BucketName,
-    /// The target's id.
+    /// Its name; see [`DeliveryRecord::split_name`].
     pub target: String,
     /// Its revision.
     pub revision: u64,
@@ -95,10 +96,13 @@ pub struct DeliveryStatus {
     pub is_ending: bool,
     /// Why the last attempt failed.
     pub error: Option<String>,
+    /// Set if it sends objects.
+    pub replication: Option<ReplicationProgress>,
 }
 wire! {
     DeliveryStatus {
-        bucket, name, target, revision, position, unread, unread_since, delivered, is_claimed, is_paused, is_ending, error
+        bucket, name, target, revision, position, unread, unread_since, delivered, is_claimed, is_paused, is_ending, error,
+        replication
     }
 }
 
@@ -125,7 +129,10 @@ impl QuerySpec for ListDeliveries {
             let last = record.ends_at.unwrap_or(bucket.sequence);
             let unread = place.as_ref().map_or(0, |(_, position)| last.0.saturating_sub(position.sequence.0));
             let is_paused = record.state == DeliveryState::Paused;
-            let has_work = unread > 0 || place.is_none() || record.test.or(record.gap).is_some();
+            // Only the caller knows when a doubt's scan is due.
+            let has_scan =
+                record.replication.as_ref().is_some_and(|it| it.is_scan_owed || !it.doubts.is_empty());
+            let has_work = unread > 0 || place.is_none() || record.test.or(record.gap).is_some() || has_scan;
             // Consumers can't tell the incarnations of a name apart, so the earlier one's events go first (changes 10).
             let stream = (bucket.name.clone(), target.clone());
             let waits = backlogs.contains(&stream);
@@ -147,7 +154,48 @@ impl QuerySpec for ListDeliveries {
                 is_paused,
                 is_ending: record.ends_at.is_some(),
                 error: record.error,
+                replication: record.replication,
             });
+        }
+        Ok(found)
+    }
+}
+
+/// How far a bucket's replication has come.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct GetReplication {
+    /// The incarnation.
+    pub bucket: BucketId,
+}
+wire! { GetReplication { bucket } }
+
+/// The replication to one destination.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct DestinationStatus {
+    /// The bucket at the target.
+    pub destination: String,
+    /// The changes up to here are settled; none if it has missed changes, and was not claimed since.
+    pub position: Option<Position>,
+    /// Its scans and failures.
+    pub progress: ReplicationProgress,
+}
+wire! { DestinationStatus { destination, position, progress } }
+
+impl QuerySpec for GetReplication {
+    const NUMBER: u8 = 171;
+    const LEVEL: FormatLevel = FormatLevel::Five;
+    type Answer = Vec<DestinationStatus>;
+
+    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+        let mut found = Vec::new();
+        for (name, record) in delivery::of_bucket(rows, self.bucket)? {
+            let Some((destination, progress)) = DeliveryRecord::split_name(&name).1.zip(record.replication)
+            else {
+                continue;
+            };
+            let place = delivery::position(rows, self.bucket, &delivery::bucket(rows, self.bucket)?, &name)?;
+            let position = place.map(|(_, position)| position);
+            found.push(DestinationStatus { destination: destination.to_owned(), position, progress });
         }
         Ok(found)
     }

@@ -33,7 +33,9 @@ pub use batch::*;
 pub use buckets::*;
 pub use cluster::*;
 pub use current::*;
-pub use deliveries::{DeliveryPage, DeliveryStatus, ListDeliveries, ReadDelivery};
+pub use deliveries::{
+    DeliveryPage, DeliveryStatus, DestinationStatus, GetReplication, ListDeliveries, ReadDelivery,
+};
 pub use erasure::*;
 pub use feed::{ChangePage, FeedStatus, GetFeed, ListFeeds, ReadChanges, ReaderStatus};
 pub use garbage::*;
@@ -68,7 +70,7 @@ spec::queries! {
     ListJobs, GetJob,
     GetOrigin, LocateVersion, CountChanges,
     ReadChanges, GetFeed, ListFeeds,
-    ReadDelivery, ListDeliveries,
+    ReadDelivery, ListDeliveries, GetReplication,
     GetTarget, ListTargets, PeekQueue, CountInFlight, GetMessages, HasDroppedQueues,
     ListSnapshots, CountExclusive, ListKept, GetStoredVersion, SurveySnapshots,
     GetLoss, ListUnreadable,

@@ -1,9 +1,9 @@
-//! The delivery of one bucket's events to one target (changes 7, 10). Its position is that of a reader of the feed.
+//! The delivery of one bucket's events or objects to one target (changes 7, 10, 29). Its position is that of a reader of the feed.
 
-use super::Record;
+use super::{Record, ReplicationProgress};
 use crate::codec::{Malformed, Reader, Writer};
 use bytes::Bytes;
-use esker_types::{Sequence, Timestamp};
+use esker_types::{FormatLevel, Sequence, Timestamp};
 
 /// The state of a delivery.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -24,6 +24,8 @@ pub struct DeliveryRecord {
     pub ends_at: Option<Sequence>,
     /// Its bucket is deleted and has given back its name. The rest of the purge waits for this delivery.
     pub outlives_bucket: bool,
+    /// Set if it sends objects. It then has no rules of its own and no notices, and ends at once with its rules or its bucket.
+    pub replication: Option<ReplicationProgress>,
 }
 
 /// Whether anybody works on a delivery.
@@ -53,6 +55,16 @@ impl DeliveryRecord {
     pub const ERROR_BYTES_MAX: usize = 512;
     /// Begins the name of its reader. Clients' readers can't have a colon in theirs.
     pub const READER_PREFIX: &'static str = "target:";
+
+    /// The name of a delivery that replicates to a bucket at a target. Other deliveries have their target's id as their name.
+    pub fn replication_name(target: &str, destination: &str) -> String {
+        format!("{target}/{destination}")
+    }
+
+    /// The target's id in a delivery's name, and the destination of a replication.
+    pub fn split_name(name: &str) -> (&str, Option<&str>) {
+        name.split_once('/').map_or((name, None), |(target, destination)| (target, Some(destination)))
+    }
 }
 
 impl DeliveryRules {
@@ -90,15 +102,29 @@ impl DeliveryRules {
 
 impl Record for DeliveryRecord {
     const NAME: &'static str = "delivery";
+    const VERSIONS: [u8; FormatLevel::ALL.len()] = [1, 1, 1, 1, 2];
+
+    /// Only a replication needs the second version.
+    fn format_level(&self, group: FormatLevel) -> FormatLevel {
+        if self.replication.is_some() { group } else { FormatLevel::Four }
+    }
 
     fn write(&self, w: &mut Writer) {
         w.u64(self.revision).u8(self.state as u8).u64(self.delivered);
         w.option(self.error.as_ref(), |w, error| _ = w.text(error));
         w.option(self.test, |w, time| _ = w.time(time)).option(self.gap, |w, time| _ = w.time(time));
         w.option(self.ends_at, |w, last| _ = w.u64(last.0)).flag(self.outlives_bucket);
+        if let Some(progress) = &self.replication {
+            progress.write(w);
+        }
     }
 
     fn read(r: &mut Reader) -> Result<Self, Malformed> {
+        let first = Self::read_old(r, 1)?;
+        Ok(DeliveryRecord { replication: Some(ReplicationProgress::read(r)?), ..first })
+    }
+
+    fn read_old(r: &mut Reader, _version: u8) -> Result<Self, Malformed> {
         Ok(DeliveryRecord {
             revision: r.u64()?,
             state: match r.u8()? {
@@ -113,6 +139,7 @@ impl Record for DeliveryRecord {
             gap: r.option(Reader::time)?,
             ends_at: r.option(Reader::u64)?.map(Sequence),
             outlives_bucket: r.flag()?,
+            replication: None,
         })
     }
 }

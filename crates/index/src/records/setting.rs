@@ -14,6 +14,8 @@ impl SettingKind {
     pub const LIFECYCLE: SettingKind = SettingKind(7);
     /// Notification rules. `PutNotifications` sets them together with their deliveries.
     pub const NOTIFICATION: SettingKind = SettingKind(10);
+    /// Replication rules. `PutReplication` sets them together with their deliveries.
+    pub const REPLICATION: SettingKind = SettingKind(11);
 }
 
 /// Settings that a bucket has from its first moment.

@@ -121,6 +121,11 @@ impl ExternalTarget {
     /// Longest list of CAs, in bytes.
     pub const CA_BYTES_MAX: usize = 32 << 10;
 
+    /// Whether it is another S3 store, which takes objects and no events.
+    pub fn is_store(&self) -> bool {
+        self.url.starts_with("s3+")
+    }
+
     /// Whether it keeps those limits.
     pub fn is_bounded(&self) -> bool {
         self.url.len() <= ExternalTarget::URL_BYTES_MAX

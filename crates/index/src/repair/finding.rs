@@ -59,6 +59,8 @@ pub enum Finding {
     Feed(BucketName),
     /// The bucket's notification rules were removed, with the events that had yet to be delivered.
     Notifications(BucketName),
+    /// The bucket's replication rules were removed.
+    Replication(BucketName),
     /// Targets may be lost, and queues may have lost messages or got deleted ones back.
     Targets,
     /// The bucket's lifecycle rules were paused.

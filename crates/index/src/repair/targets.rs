@@ -10,22 +10,31 @@ use esker_types::FormatLevel;
 use std::collections::BTreeSet;
 
 impl Repair<'_> {
-    /// Drops a bucket's notification rules and deliveries together, if any of them may be lost or stale.
+    /// Drops a bucket's notification rules, replication rules and deliveries together, if any of them may be lost or stale.
     pub(super) fn repair_deliveries(&mut self, bucket: &Bucket) -> Result<(), RowsError> {
         let (id, phase) = (bucket.id, bucket.record.phase);
-        let setting = keys::bucket_setting(id, SettingKind::NOTIFICATION);
+        let [setting, replication] =
+            [SettingKind::NOTIFICATION, SettingKind::REPLICATION].map(|kind| keys::bucket_setting(id, kind));
         let is_damaged =
             |remedy| RowKind::with_remedy(remedy).any(|kind| self.is_damaged(&kind.of_bucket(id)));
         let is_broken = is_damaged(Remedy::DropDeliveries)
             || self.is_in_doubt(&setting)?
+            || self.is_in_doubt(&replication)?
             || bucket.is_in_doubt
             || phase == BucketPhase::Filling
             // Only the feeds of open buckets are repaired.
             || (phase == BucketPhase::Sealed && is_damaged(Remedy::CloseFeed));
         if is_broken {
-            if self.has(&setting)? || !delivery::of_bucket(self.rows, id)?.is_empty() {
+            let deliveries = delivery::of_bucket(self.rows, id)?;
+            let has =
+                |replicates| deliveries.iter().any(|(_, record)| record.replication.is_some() == replicates);
+            if self.has(&setting)? || has(false) {
                 (self.report)(Finding::Notifications(bucket.name()));
                 self.rows.delete(setting);
+            }
+            if self.has(&replication)? || has(true) {
+                (self.report)(Finding::Replication(bucket.name()));
+                self.rows.delete(replication);
             }
             RowKind::with_remedy(Remedy::DropDeliveries)
                 .try_for_each(|kind| self.delete_under(&kind.of_bucket(id)))?;

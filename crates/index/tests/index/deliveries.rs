@@ -2,6 +2,7 @@
 
 mod formats;
 mod limits;
+mod replication;
 
 use crate::support::deliveries::{
     HOOK, QUEUE, backlog, deliveries, notify, on_delivery, remove_rules, report,

@@ -1,17 +1,22 @@
 //! What operators do with deliveries. Errors can name a target's address, so only operators see them.
 
+use super::courier::Recipient as _;
 use super::messages::Composer;
-use super::{Deliveries, DeliveryId, KIND};
+use super::{Deliveries, DeliveryId, replication};
 use crate::request::{Filter, Steer, no_such_job, visible};
 use crate::telemetry::DELIVERY_GAPS_TOTAL;
 use esker_access::Action;
-use esker_client::api::jobs::{Job, JobStatus};
+use esker_client::api::jobs::{Job, JobFailure, JobStatus};
 use esker_client::api::targets::Skipped;
+use esker_client::{Client, Error};
 use esker_index::command::DeliveryChange;
 use esker_index::query::{DeliveryStatus, ListDeliveries, ReadDelivery};
+use esker_index::records::ReplicationProgress;
 use esker_objects::authorize::Sender;
 use esker_s3::events::test_event;
 use esker_s3::{ErrorCode, S3Error};
+use esker_sinks::Target;
+use esker_types::BucketName;
 
 impl Deliveries {
     async fn all(&self) -> Result<Vec<(DeliveryId, DeliveryStatus)>, S3Error> {
@@ -28,6 +33,34 @@ impl Deliveries {
         Ok(self.all().await?.into_iter().map(|(_, status)| status).collect())
     }
 
+    /// Checks the URL, the secret and the CA of a store, without connecting to it.
+    pub(crate) fn open_store(&self, target: &Target) -> Result<Client, String> {
+        self.destinations.sinks.open_store(target).map_err(|error| error.0)
+    }
+
+    /// Checks that the store with this id lets its keys list a bucket, or that it accepts them at all.
+    pub(crate) async fn check_store(&self, target: &str, bucket: Option<&BucketName>) -> Result<(), S3Error> {
+        let client = replication::open(self, &replication::find(&self.objects, target).await?)?;
+        let checked = match bucket {
+            None => replication::check_keys(&client)
+                .await
+                .map_err(|error| format!("The store can't be used: {error}")),
+            Some(bucket) => replication::check(&client, bucket.as_str()).await.map(drop).map_err(|error| {
+                match error {
+                Error::Refused(refusal) if refusal.status.is_client_error() => {
+                    format!("The destination bucket {bucket} can't be listed: {refusal}")
+                }
+                // Other errors can name the store's address.
+                _ => {
+                    "The target does not answer as an S3 store. An operator sees why with esker target test."
+                        .to_owned()
+                }
+            }
+            }),
+        };
+        checked.map_err(|error| S3Error::message(ErrorCode::InvalidRequest, error))
+    }
+
     /// Sends a test event from this node, and waits for its confirmation.
     pub(crate) async fn test(&self, target: &str) -> Result<(), S3Error> {
         let message = Composer::new(target).notice("test", test_event, "", self.objects.now());
@@ -41,6 +74,10 @@ impl Deliveries {
     pub(crate) async fn skip(&self, status: &DeliveryStatus, all: bool) -> Result<Option<Skipped>, S3Error> {
         let change = match status.position.filter(|_| status.error.is_some()) {
             _ if all => DeliveryChange::SkipAll,
+            Some(_) if status.replication.as_ref().is_some_and(|progress| progress.stuck.is_none()) => {
+                let message = "The replication fails, but not at an object. See esker target list.";
+                return Err(S3Error::message(ErrorCode::InvalidRequest, message));
+            }
             Some(position) => DeliveryChange::SkipOne(position),
             None => {
                 let message = "No event is failing at the moment; after a skip, the next attempt takes up to 16 seconds. See \
@@ -59,7 +96,8 @@ impl Deliveries {
         let id = ids
             .find(|id| id.bucket == status.bucket && id.target == status.target)
             .ok_or_else(no_such_job)?;
-        let skipped = if all { None } else { self.failing_change(&id, status).await? };
+        let skipped =
+            if all || status.replication.is_some() { None } else { self.failing_change(&id, status).await? };
         self.change(&id, change).await?;
         metrics::counter!(DELIVERY_GAPS_TOTAL).increment(u64::from(all));
         tracing::warn!(job = %id, all, ?skipped, "an operator has skipped events");
@@ -104,6 +142,10 @@ impl Deliveries {
             Steer::Pause => DeliveryChange::Pause,
             Steer::Resume => DeliveryChange::Resume,
             Steer::Cancel if status.is_ending => DeliveryChange::Cancel,
+            Steer::Cancel if status.replication.is_some() => {
+                let message = "A replication ends with its rules. Remove them with DeleteBucketReplication.";
+                return Err(S3Error::message(ErrorCode::InvalidRequest, message));
+            }
             Steer::Cancel => {
                 let message = "The bucket still has rules for this target. Remove them first, or drop the backlog with \
                                `esker target skip --all`.";
@@ -132,14 +174,18 @@ fn wait_reason(all: &[(DeliveryId, DeliveryStatus)], status: &DeliveryStatus) ->
 fn shown(id: &DeliveryId, status: &DeliveryStatus, wait_reason: Option<String>) -> Job {
     let (state, action) =
         if status.is_paused { (JobStatus::Paused, "resume") } else { (JobStatus::Running, "pause") };
-    let parameters = [("bucket", id.name.as_str()), ("target", id.target().1)];
+    let progress = status.replication.as_ref();
+    let scan = progress.filter(|progress| progress.is_scan_owed).map(|_| ("scan", "unfinished"));
+    let parameters = [("bucket", id.name.as_str()), ("target", id.target().1)].into_iter().chain(scan);
     Job {
         id: id.to_string(),
-        kind: KIND.to_owned(),
+        kind: id.kind().to_owned(),
         state,
         reason: wait_reason.or_else(|| status.error.clone()),
-        parameters: parameters.map(|(name, value)| (name.to_owned(), value.to_owned())).into(),
+        parameters: parameters.map(|(name, value)| (name.to_owned(), value.to_owned())).collect(),
         changed: status.delivered,
+        failed: progress.map_or(0, |progress| progress.failures.count),
+        failures: progress.map(latest_failures).unwrap_or_default(),
         remaining: Some(status.unread),
         actions: [action]
             .into_iter()
@@ -148,4 +194,14 @@ fn shown(id: &DeliveryId, status: &DeliveryStatus, wait_reason: Option<String>) 
             .collect(),
         ..Job::default()
     }
+}
+
+fn latest_failures(progress: &ReplicationProgress) -> Vec<JobFailure> {
+    let alike = progress.failures.examples.chunk_by(|one, next| one.reason == next.reason);
+    let shown = alike.map(|alike| JobFailure {
+        reason: alike[0].reason.clone(),
+        count: alike.len() as u64,
+        items: alike.iter().map(|failure| failure.key.clone()).collect(),
+    });
+    shown.collect()
 }

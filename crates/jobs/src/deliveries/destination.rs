@@ -1,5 +1,9 @@
 //! Where a target's messages go: into a queue's rows, or through a connection that all of its deliveries on a node share.
 
+use super::courier::Recipient;
+use super::replication;
+use async_trait::async_trait;
+use esker_client::Client;
 use esker_env::Clock;
 use esker_index::command::{ChangeQueue, QueueChange};
 use esker_index::records::{ExternalTarget, TargetKind};
@@ -14,7 +18,7 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 /// Most messages that a delivery has in flight to an external target.
-const IN_FLIGHT_MAX: usize = 64;
+pub(super) const IN_FLIGHT_MAX: usize = 64;
 /// The pauses before a message that was refused at once is sent again. They hide a stale connection or a brief restart, which
 /// would otherwise cost the runner's backoff and many duplicates.
 const RETRY_PAUSES: [Duration; 2] = [Duration::from_millis(50), Duration::from_millis(400)];
@@ -25,6 +29,16 @@ const RETRY_WITHIN: Duration = Duration::from_secs(2);
 pub trait Sinks: Send + Sync {
     /// Checks the target, without connecting to it.
     fn open(&self, target: &Target) -> Result<Arc<dyn Sink>, SinkError>;
+
+    /// The same for an S3 store.
+    fn open_store(&self, target: &Target) -> Result<Client, SinkError> {
+        replication::connect(target).map_err(SinkError)
+    }
+
+    /// How long after it was sent a request can still take effect. S3 accepts a signature for this long.
+    fn late_max(&self) -> Duration {
+        Duration::from_secs(15 * 60)
+    }
 }
 
 /// Reaches targets over the network.
@@ -40,7 +54,7 @@ impl Sinks for NetworkSinks {
 /// Finds the destinations of targets.
 pub(super) struct Destinations {
     objects: Arc<Objects>,
-    sinks: Arc<dyn Sinks>,
+    pub(super) sinks: Arc<dyn Sinks>,
     open: Mutex<BTreeMap<String, Opened>>,
 }
 
@@ -52,7 +66,7 @@ struct Opened {
 
 /// A target as it was a moment ago.
 #[derive(Clone)]
-pub(super) enum Destination {
+pub(crate) enum Destination {
     External { kind: &'static str, sink: Arc<dyn Sink> },
     Queue { objects: Arc<Objects>, target: String },
 }
@@ -72,6 +86,12 @@ impl Destinations {
         else {
             return Ok(Destination::Queue { objects: Arc::clone(&self.objects), target: id.to_owned() });
         };
+        if target.is_store() {
+            return Err(S3Error::message(
+                ErrorCode::InvalidArgument,
+                "The target is an S3 store, which takes no events.",
+            ));
+        }
         let kind = esker_sinks::kind(&target.url).unwrap_or("webhook");
         let mut open = self.open.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(sink) =
@@ -88,25 +108,23 @@ impl Destinations {
     }
 }
 
-impl Destination {
-    /// Its label in metrics.
-    pub(super) fn kind(&self) -> &'static str {
+#[async_trait]
+impl Recipient<Message> for Destination {
+    fn kind(&self) -> &'static str {
         match self {
             Destination::External { kind, .. } => kind,
             Destination::Queue { .. } => "queue",
         }
     }
 
-    /// Most messages of a batch, and most batches in flight.
-    pub(super) fn limits(&self) -> (usize, usize) {
+    fn limits(&self) -> (usize, usize) {
         match self {
             Destination::External { .. } => (1, IN_FLIGHT_MAX),
             Destination::Queue { .. } => (ChangeQueue::SEND_MAX, 1),
         }
     }
 
-    /// Returns once all messages are confirmed.
-    pub(super) async fn send(&self, messages: &[Message]) -> Result<(), String> {
+    async fn send(&self, messages: &[Message]) -> Result<(), String> {
         match self {
             Destination::External { sink, .. } => {
                 for message in messages {

@@ -1,31 +1,56 @@
 //! Turns changes into the messages that a delivery's rules ask for (changes 7, 9).
 
+use super::Deliveries;
+use super::courier::Courier;
+use super::destination::Destination;
+use super::window::{Item, Subject};
+use async_trait::async_trait;
 use bytes::Bytes;
 use esker_index::query::DeliveryPage;
 use esker_index::records::{ChangeRecord, Position};
 use esker_objects::Objects;
 use esker_objects::bucket_settings::BucketSetting as _;
-use esker_s3::events::{EventMessage, MessageStyle};
+use esker_s3::events::{EventMessage, MessageStyle, gap_event, test_event};
 use esker_s3::notification::NotificationConfiguration;
 use esker_s3::{ErrorCode, S3Error};
 use esker_sinks::Message;
 use esker_types::Timestamp;
 
 /// Writes one delivery's messages.
-pub(super) struct Composer {
+pub(crate) struct Composer {
+    target_id: String,
     /// The target's name. Ids contain it, because a broker that serves several targets drops messages whose ids it has seen.
     target: String,
     /// The rules of the last change, as stored and decoded.
     rules: Option<(Bytes, NotificationConfiguration)>,
+    /// The dates of the latest notices that were handed out.
+    test: Option<Timestamp>,
+    gap: Option<Timestamp>,
 }
 
-impl Composer {
-    pub(super) fn new(target: &str) -> Composer {
-        Composer { target: target.split_once(':').map_or(target, |(_, name)| name).to_owned(), rules: None }
+impl Item for Message {
+    fn key(&self) -> &str {
+        &self.key
+    }
+}
+
+#[async_trait]
+impl Courier for Composer {
+    type Item = Message;
+    type Recipient = Destination;
+
+    fn notices(&mut self, page: &DeliveryPage) -> Vec<(Subject, Message)> {
+        let gap = page.record.gap.filter(|date| self.gap.replace(*date) != Some(*date));
+        let test = page.record.test.filter(|date| self.test.replace(*date) != Some(*date));
+        let gap =
+            gap.map(|date| (Subject::Gap(date), self.notice("gap", gap_event, page.name.as_str(), date)));
+        let test =
+            test.map(|date| (Subject::Test(date), self.notice("test", test_event, page.name.as_str(), date)));
+        gap.into_iter().chain(test).collect()
     }
 
-    /// One message for each rule that selects this change of the page.
-    pub(super) fn messages(
+    /// One message for each rule that selects the change.
+    fn items(
         &mut self,
         objects: &Objects,
         page: &DeliveryPage,
@@ -72,6 +97,17 @@ impl Composer {
             });
         }
         Ok(messages)
+    }
+
+    async fn recipient(&mut self, all: &Deliveries) -> Result<Destination, S3Error> {
+        all.destinations.find(&self.target_id).await
+    }
+}
+
+impl Composer {
+    pub(super) fn new(id: &str) -> Composer {
+        let target = id.split_once(':').map_or(id, |(_, name)| name).to_owned();
+        Composer { target_id: id.to_owned(), target, rules: None, test: None, gap: None }
     }
 
     /// A test event, or the message about a gap.

@@ -4,21 +4,26 @@
 //! each claimant separately, so even two at once can't make a key's events first arrive out of order.
 
 use esker_index::records::Position;
-use esker_sinks::Message;
 use esker_types::Timestamp;
 use std::collections::{BTreeSet, VecDeque};
 
+/// A message, or whatever else is sent for a change.
+pub(crate) trait Item: Clone + Send + Sync + 'static {
+    /// Those with the same key keep their order.
+    fn key(&self) -> &str;
+}
+
 /// What a message reports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Subject {
+pub(crate) enum Subject {
     Change,
     Test(Timestamp),
     Gap(Timestamp),
 }
 
 /// The messages from the first unconfirmed one on.
-pub(super) struct Window {
-    entries: VecDeque<Entry>,
+pub(super) struct Window<I> {
+    entries: VecDeque<Entry<I>>,
     /// The ticket of the first entry.
     first: u64,
     /// The keys of the messages in flight.
@@ -33,26 +38,30 @@ pub(super) struct Window {
 pub(super) struct Progress {
     pub(super) position: Position,
     pub(super) events: u64,
+    /// How many steps of scans.
+    pub(super) steps: usize,
     pub(super) test: Option<Timestamp>,
     pub(super) gap: Option<Timestamp>,
 }
 
 /// Messages that are sent, and confirmed, together.
-pub(super) struct Batch {
+pub(super) struct Batch<I> {
     tickets: Vec<u64>,
-    pub(super) messages: Vec<Message>,
+    pub(super) messages: Vec<I>,
     /// How many of them report changes.
     pub(super) events: u64,
     /// Whether it has only test events, which a target may refuse.
     pub(super) is_optional: bool,
 }
 
-struct Entry {
-    message: Message,
+struct Entry<I> {
+    message: I,
     subject: Subject,
     state: State,
     /// The position that is reached once this and all earlier entries are confirmed.
     reaches: Option<Position>,
+    /// How many steps of a scan are settled then.
+    ends_steps: usize,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -62,9 +71,9 @@ enum State {
     Confirmed,
 }
 
-impl Window {
-    pub(super) fn new(position: Position) -> Window {
-        let progress = Progress { position, events: 0, test: None, gap: None };
+impl<I: Item> Window<I> {
+    pub(super) fn new(position: Position) -> Window<I> {
+        let progress = Progress { position, events: 0, steps: 0, test: None, gap: None };
         Window { entries: VecDeque::new(), first: 0, busy: BTreeSet::new(), failed: None, progress }
     }
 
@@ -80,8 +89,14 @@ impl Window {
         self.progress
     }
 
-    pub(super) fn push(&mut self, subject: Subject, message: Message) {
-        self.entries.push_back(Entry { message, subject, state: State::Waiting, reaches: None });
+    pub(super) fn push(&mut self, subject: Subject, message: I) {
+        self.entries.push_back(Entry {
+            message,
+            subject,
+            state: State::Waiting,
+            reaches: None,
+            ends_steps: 0,
+        });
     }
 
     /// Notes that all messages of the changes up to here were pushed.
@@ -92,12 +107,17 @@ impl Window {
         }
     }
 
+    /// Notes that all messages of a step of a scan were pushed.
+    pub(super) fn pass_step(&mut self) {
+        *self.entries.back_mut().map_or(&mut self.progress.steps, |last| &mut last.ends_steps) += 1;
+    }
+
     /// Up to `most` messages that may be sent now, in order.
-    pub(super) fn take(&mut self, most: usize) -> Option<Batch> {
+    pub(super) fn take(&mut self, most: usize) -> Option<Batch<I>> {
         let mut batch = Batch { tickets: Vec::new(), messages: Vec::new(), events: 0, is_optional: true };
         let entries = (self.first..self.failed.unwrap_or(u64::MAX)).zip(&mut self.entries);
         let ready = entries
-            .filter(|(_, entry)| entry.state == State::Waiting && !self.busy.contains(&entry.message.key));
+            .filter(|(_, entry)| entry.state == State::Waiting && !self.busy.contains(entry.message.key()));
         for (ticket, entry) in ready.take(most) {
             entry.state = State::Sent;
             batch.tickets.push(ticket);
@@ -105,13 +125,13 @@ impl Window {
             batch.events += u64::from(entry.subject == Subject::Change);
             batch.is_optional &= matches!(entry.subject, Subject::Test(_));
         }
-        self.busy.extend(batch.messages.iter().map(|message| message.key.clone()));
+        self.busy.extend(batch.messages.iter().map(|message| message.key().to_owned()));
         (!batch.tickets.is_empty()).then_some(batch)
     }
 
     /// From now on only earlier messages are handed out. The position thus stops right before a message that failed, and an
     /// operator who skips one change drops no other. Returns whether no earlier message has failed.
-    pub(super) fn fail(&mut self, batch: &Batch) -> bool {
+    pub(super) fn fail(&mut self, batch: &Batch<I>) -> bool {
         let is_first = self.failed.is_none_or(|failed| batch.tickets[0] < failed);
         if is_first {
             self.failed = Some(batch.tickets[0]);
@@ -120,15 +140,16 @@ impl Window {
     }
 
     /// Records that the target has these messages.
-    pub(super) fn confirm(&mut self, batch: &Batch) {
+    pub(super) fn confirm(&mut self, batch: &Batch<I>) {
         for (ticket, message) in batch.tickets.iter().zip(&batch.messages) {
             let place = usize::try_from(ticket - self.first).expect("a window is short");
             self.entries[place].state = State::Confirmed;
-            self.busy.remove(&message.key);
+            self.busy.remove(message.key());
         }
         while let Some(entry) = self.entries.pop_front_if(|entry| entry.state == State::Confirmed) {
             self.first += 1;
             self.progress.position = entry.reaches.unwrap_or(self.progress.position);
+            self.progress.steps += entry.ends_steps;
             match entry.subject {
                 Subject::Change => self.progress.events += 1,
                 Subject::Test(date) => self.progress.test = Some(date),
@@ -141,6 +162,7 @@ impl Window {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use esker_sinks::Message;
     use esker_types::Sequence;
     use proptest::prelude::*;
     use proptest::sample::Index;
@@ -157,6 +179,7 @@ mod tests {
             for (sequence, (key, fails)) in (1..).zip(&messages) {
                 window.push(Subject::Change, Message { id: fails.to_string(), key: key.to_string(), body: "".into() });
                 window.pass(at(sequence));
+                window.pass_step();
             }
             let mut in_flight = Vec::new();
             for index in order {
@@ -167,7 +190,7 @@ mod tests {
                 }
             }
             let good = messages.iter().take_while(|(_, fails)| !fails).count();
-            prop_assert_eq!(window.progress().position, at(good as u64));
+            prop_assert_eq!((window.progress().position, window.progress().steps), (at(good as u64), good));
         }
 
         // changes 10
@@ -187,7 +210,7 @@ mod tests {
                 }
                 window.pass(at(sequence));
             }
-            let ids = |batch: &Batch| -> Vec<usize> { batch.messages.iter().map(|it| it.id.parse().unwrap()).collect() };
+            let ids = |batch: &Batch<Message>| -> Vec<usize> { batch.messages.iter().map(|it| it.id.parse().unwrap()).collect() };
             let mut in_flight = Vec::new();
             for (most, confirmed) in turns {
                 if let Some(batch) = window.take(most) {

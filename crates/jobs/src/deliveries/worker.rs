@@ -1,7 +1,6 @@
 //! One node's work on a delivery that it has claimed: it reads changes, sends their messages, and reports what was confirmed.
 
-use super::destination::Destination;
-use super::messages::Composer;
+use super::courier::{Courier, Recipient as _};
 use super::window::{Batch, Progress, Subject, Window};
 use super::{Deliveries, DeliveryId};
 use crate::job::{Step, StepError};
@@ -11,9 +10,7 @@ use esker_index::command::{DeliveryChange, DeliveryReport};
 use esker_index::outcome::Done;
 use esker_index::query::{DeliveryPage, ReadDelivery};
 use esker_index::records::{DeliveryRecord, Position};
-use esker_s3::events::{gap_event, test_event};
 use esker_s3::{ErrorCode, S3Error};
-use esker_types::Timestamp;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::task::JoinSet;
@@ -23,6 +20,8 @@ use tokio::time::{Instant, sleep_until, timeout_at};
 const PAGE_CHANGES: u32 = 500;
 /// A window with this many messages takes no further change. Overlapping rules can make many messages of one.
 const WINDOW_MAX: usize = 1_000;
+/// A scan adds a page while the window has fewer messages than this, which leaves room for changes.
+const SCAN_BELOW: usize = 250;
 /// The least time between two reads at the feed's end, so that a busy bucket is read in pages.
 const READ_INTERVAL: Duration = Duration::from_millis(5);
 /// How often progress is committed. That is also the heartbeat; a delivery with nothing to send needs none.
@@ -31,29 +30,26 @@ const REPORT_INTERVAL: Duration = Duration::from_secs(1);
 const LINGER: Duration = Duration::from_secs(300);
 
 /// A claimed delivery.
-pub(crate) struct Worker {
+pub(crate) struct Worker<C: Courier> {
     id: DeliveryId,
     /// The revisions after this node's claim, and after its last report.
     claimed: u64,
     revision: u64,
-    window: Window,
-    composer: Composer,
+    window: Window<C::Item>,
+    courier: C,
     /// What the index knows of the window's progress.
     reported: Progress,
     /// The last change that was put into the window.
     read: Position,
     read_at: Instant,
-    /// The dates of the latest notices that were put into the window.
-    test: Option<Timestamp>,
-    gap: Option<Timestamp>,
-    tasks: JoinSet<Finished>,
+    tasks: JoinSet<Finished<C::Item>>,
     is_reading: bool,
     in_flight: usize,
     /// Starts at 1 and grows with each confirmation. A target that is down then gets one message for each attempt, and an event
     /// that it always refuses causes no duplicates of later ones.
     in_flight_max: usize,
     /// The target, and when it was looked up.
-    destination: Option<(Destination, Instant)>,
+    destination: Option<(C::Recipient, Instant)>,
     /// Why the first message failed. The attempt ends when those before it are settled.
     failure: Option<String>,
     active_at: Instant,
@@ -61,13 +57,18 @@ pub(crate) struct Worker {
     slot: Arc<()>,
 }
 
-enum Finished {
+enum Finished<I> {
     Read(Result<Option<Box<DeliveryPage>>, S3Error>),
-    Sent(Batch, &'static str, Result<(), String>),
+    Sent(Batch<I>, &'static str, Result<(), String>),
 }
 
-impl Worker {
-    pub(super) async fn claim(all: &Deliveries, id: &DeliveryId, revision: u64) -> Result<Worker, StepError> {
+impl<C: Courier> Worker<C> {
+    pub(super) async fn claim(
+        all: &Deliveries,
+        id: &DeliveryId,
+        revision: u64,
+        courier: C,
+    ) -> Result<Self, StepError> {
         if all.change(id, DeliveryChange::Claim(revision)).await? == Done::Gap {
             metrics::counter!(DELIVERY_GAPS_TOTAL).increment(1);
             tracing::warn!(job = %id, "a delivery has expired, and has missed events");
@@ -82,11 +83,9 @@ impl Worker {
             revision: claimed,
             reported: window.progress(),
             window,
-            composer: Composer::new(&id.target),
+            courier,
             read: page.page.next,
             read_at: Instant::now(),
-            test: None,
-            gap: None,
             tasks: JoinSet::new(),
             is_reading: false,
             in_flight: 0,
@@ -130,14 +129,20 @@ impl Worker {
     /// Reads and sends until this time, or until a failure has left nothing in flight.
     async fn work(&mut self, all: &Deliveries, until: Instant) -> Result<(), StepError> {
         loop {
+            let mut has_scanned = false;
             if self.failure.is_none() {
                 self.begin_read(all);
+                has_scanned = self.scan(all).await?;
             }
             self.begin_sends(all).await?;
             if Instant::now() >= until || (self.failure.is_some() && self.in_flight == 0) {
                 break;
             }
-            let Ok(Some(finished)) = timeout_at(until, self.tasks.join_next()).await else { break };
+            let finished = match has_scanned {
+                true => self.tasks.try_join_next(),
+                false => timeout_at(until, self.tasks.join_next()).await.ok().flatten(),
+            };
+            let Some(finished) = finished else { if has_scanned { continue } else { break } };
             match finished.map_err(|panic| StepError::Transient(panic.to_string()))? {
                 Finished::Read(page) => {
                     self.is_reading = false;
@@ -149,6 +154,7 @@ impl Worker {
                         Err(error) if !batch.is_optional => {
                             if self.window.fail(&batch) {
                                 self.failure = None;
+                                self.courier.note_failure(&batch.messages[0]);
                             }
                             self.fail(kind, error);
                         }
@@ -178,28 +184,37 @@ impl Worker {
         (self.is_reading, self.read_at) = (true, at.max(Instant::now()) + READ_INTERVAL);
     }
 
+    /// Puts a page of the courier's scan into the window, if there is one and it has room.
+    async fn scan(&mut self, all: &Deliveries) -> Result<bool, StepError> {
+        if self.window.len() >= SCAN_BELOW {
+            return Ok(false);
+        }
+        let Some(items) = self.courier.scan(&all.objects, self.read.sequence).await? else {
+            return Ok(false);
+        };
+        for item in items {
+            item.into_iter().for_each(|item| self.window.push(Subject::Change, item));
+            self.window.pass_step();
+        }
+        Ok(true)
+    }
+
     /// Puts a page's notices and changes into the window.
     fn accept(&mut self, all: &Deliveries, page: &DeliveryPage) -> Result<(), StepError> {
         // The page may be older than this node's last report.
         if page.record.revision.wrapping_sub(self.claimed) > self.revision.wrapping_sub(self.claimed) {
             return Err(StepError::Superseded);
         }
-        if let Some(date) = page.record.gap.filter(|date| self.gap.replace(*date) != Some(*date)) {
-            self.window
-                .push(Subject::Gap(date), self.composer.notice("gap", gap_event, page.name.as_str(), date));
+        if page.record.revision == self.revision {
+            self.courier.observe(&page.record);
         }
-        if let Some(date) = page.record.test.filter(|date| self.test.replace(*date) != Some(*date)) {
-            self.window.push(
-                Subject::Test(date),
-                self.composer.notice("test", test_event, page.name.as_str(), date),
-            );
-        }
+        self.courier.notices(page).into_iter().for_each(|(subject, item)| self.window.push(subject, item));
         for (sequence, change) in &page.page.changes {
             if self.window.len() >= WINDOW_MAX {
                 break;
             }
             self.read = Position { sequence: *sequence, mark: change.mark };
-            for message in self.composer.messages(&all.objects, page, self.read, change)? {
+            for message in self.courier.items(&all.objects, page, self.read, change)? {
                 self.window.push(Subject::Change, message);
             }
             self.window.pass(self.read);
@@ -216,7 +231,7 @@ impl Worker {
         }
         // Looked up again each second, so that removing or replacing a target takes effect.
         if self.destination.as_ref().is_none_or(|(_, at)| at.elapsed() >= REPORT_INTERVAL) {
-            match all.destinations.find(&self.id.target).await {
+            match self.courier.recipient(all).await {
                 Ok(found) => self.destination = Some((found, Instant::now())),
                 Err(error) if error.code == ErrorCode::ServiceUnavailable => return Err(error.into()),
                 Err(error) => {
@@ -253,10 +268,10 @@ impl Worker {
         error: Option<String>,
         releases: bool,
     ) -> Result<(), StepError> {
-        let progress @ Progress { position, events, test, gap } = self.window.progress();
+        let progress @ Progress { position, events, steps, test, gap } = self.window.progress();
         let (revision, delivered) = (self.revision, events - self.reported.events);
         let report = DeliveryReport { revision, position, delivered, test, gap, error, releases };
-        all.change(&self.id, DeliveryChange::Report(report)).await?;
+        all.change(&self.id, self.courier.report(report, steps - self.reported.steps)).await?;
         (self.revision, self.reported) = (revision.wrapping_add(1), progress);
         Ok(())
     }

@@ -21,6 +21,8 @@ pub(super) struct Judge<'a> {
     pub(super) rules: &'a LifecycleConfiguration,
     pub(super) calendar: Calendar,
     pub(super) now: Timestamp,
+    /// Later versions wait for replication, and are not removed (changes 29).
+    pub(super) replicated: Option<Sequence>,
 }
 
 /// A version with its tags, as far as the rules ask for them.
@@ -81,6 +83,12 @@ impl Judge<'_> {
             let Some(due) = self.rules.due(&facts, self.calendar) else { continue };
             if let Some(later) = self.later(&due) {
                 plan.look_at(later);
+                continue;
+            }
+            if due.action != Action::ExpireCurrent
+                && self.replicated.is_some_and(|last| entry.sequence > last)
+            {
+                plan.look_at(self.calendar.next_midnight(self.now));
                 continue;
             }
             if !tags.is_empty() {

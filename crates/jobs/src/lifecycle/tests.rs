@@ -7,7 +7,7 @@ use esker_cluster::topology::Topology;
 use esker_env::{Clock as _, ManualClock, SeededRandom};
 use esker_index::command::{
     CommandBody, CreateUpload, DeleteObject, NewData, NewObject, OpenBucket, PutBucketSetting, PutObject,
-    PutTags, PutVersioning, RaiseLevel, Target,
+    PutReplication, PutTags, PutVersioning, RaiseLevel, ReplicationRules, Target,
 };
 use esker_index::outcome::Outcome;
 use esker_index::query::{
@@ -349,7 +349,8 @@ async fn keys_that_share_a_sequence_are_each_guarded_by_their_own_tags() {
     let first = world.versions().await.remove(0);
     let second = VersionEntry { key: target("b").key, ..first.clone() };
     let (rules, now) = (&configuration(&[3]), Timestamp(200 * DAY));
-    let (judge, mut plan) = (plan::Judge { rules, calendar: world.job.calendar, now }, plan::Plan::default());
+    let (judge, mut plan) =
+        (plan::Judge { rules, calendar: world.job.calendar, now, replicated: None }, plan::Plan::default());
     for entry in [&first, &second] {
         let tagged = plan::Tagged { entry, tags: vec![("k".to_owned(), "v".to_owned())] };
         judge.plan(&mut plan, &[tagged], &mut plan::Above::default(), Below::Nothing);
@@ -369,5 +370,26 @@ proptest! {
     ) {
         let runtime = tokio::runtime::Builder::new_current_thread().build().expect("a runtime");
         runtime.block_on(live(chosen, days))?;
+    }
+}
+
+// changes 29
+#[tokio::test]
+async fn a_version_stays_while_it_waits_for_replication() {
+    let mut world = World::new().await;
+    world.configure(&configuration(&[5])).await;
+    world.run(RaiseLevel { level: FormatLevel::Five }).await;
+    world.run(PutVersioning { bucket: BUCKET, state: VersioningState::Enabled, mfa_delete: None }).await;
+    world.put("a", 0).await;
+    let destinations = vec![BucketName::parse("copy").expect("a name")];
+    let rules = ReplicationRules { setting: "rules".into(), target: "1:far".into(), destinations };
+    world.run(PutReplication { bucket: BUCKET, rules: Some(rules) }).await;
+    world.put("a", 1).await;
+    world.put("a", 2).await;
+    for (day, left) in [(103, 2), (105, 1)] {
+        world.clock.jump_to(Timestamp(day * DAY));
+        world.work().await;
+        assert_eq!(world.versions().await.len(), left, "day {day}");
+        world.run(PutReplication { bucket: BUCKET, rules: None }).await;
     }
 }

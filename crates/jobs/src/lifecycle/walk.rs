@@ -9,12 +9,12 @@ use esker_index::command::{
 };
 use esker_index::outcome::{Done, Outcome, Refusal};
 use esker_index::query::{
-    Detail, GetVersion, KeyFilter, LifecycleBucket, ListUploads, ListVersions, TypedQuery, UploadEntry,
-    UploadsPage, VersionEntry, VersionMarker, VersionsPage,
+    Detail, GetReplication, GetVersion, KeyFilter, LifecycleBucket, ListUploads, ListVersions, TypedQuery,
+    UploadEntry, UploadsPage, VersionEntry, VersionMarker, VersionsPage,
 };
 use esker_index::records::LifecycleWalk;
 use esker_s3::lifecycle::{Below, LifecycleConfiguration};
-use esker_types::{ObjectKey, Sequence, Timestamp, VersionId, VersionUuid};
+use esker_types::{FormatLevel, ObjectKey, Sequence, Timestamp, VersionId, VersionUuid};
 use futures::future::try_join_all;
 
 /// Versions whose tags are read at a time.
@@ -59,6 +59,8 @@ pub(super) struct Walk<'a> {
     rules: &'a LifecycleConfiguration,
     state: LifecycleWalk,
     tally: Tally,
+    /// The position of the bucket's slowest replication when this turn began.
+    replicated: Option<Sequence>,
 }
 
 impl<'a> Walk<'a> {
@@ -78,7 +80,7 @@ impl<'a> Walk<'a> {
             next_due: None,
             position: None,
         });
-        Walk { job, bucket, rules, state, tally: Tally::default() }
+        Walk { job, bucket, rules, state, tally: Tally::default(), replicated: None }
     }
 
     pub(super) async fn take_turn(mut self) -> Result<Turn, Interrupted> {
@@ -102,6 +104,11 @@ impl<'a> Walk<'a> {
     async fn go_on(&mut self) -> Result<Turn, Ended> {
         if self.state.position.is_none() {
             self.see_uploads().await?;
+        }
+        if self.job.proposer.level(self.job.group) >= FormatLevel::Five {
+            let destinations = self.ask(GetReplication { bucket: self.bucket.bucket }).await?;
+            self.replicated =
+                destinations.iter().filter_map(|destination| Some(destination.position?.sequence)).min();
         }
         for _ in 0..self.job.steps.pages_per_turn {
             if !self.job.proposer.leads(self.job.group) {
@@ -135,7 +142,12 @@ impl<'a> Walk<'a> {
     }
 
     fn judge(&self) -> Judge<'a> {
-        Judge { rules: self.rules, calendar: self.job.calendar, now: self.job.proposer.now() }
+        Judge {
+            rules: self.rules,
+            calendar: self.job.calendar,
+            now: self.job.proposer.now(),
+            replicated: self.replicated,
+        }
     }
 
     /// Notes that something is due then.

@@ -1,7 +1,7 @@
 //! Reads a bucket's access configuration, or finds it in the cache.
 
 use crate::bucket_access::BucketAccess;
-use crate::bucket_settings::{BucketPolicy, Revocable, kind};
+use crate::bucket_settings::{BucketPolicy, BucketSetting, Revocable, kind};
 use crate::handle::Objects;
 use crate::route::Route;
 use esker_access::ObjectOwnership;
@@ -54,6 +54,14 @@ impl Objects {
         Ok(if tells { self.accesses.with(|kept| kept.get(&bucket)) } else { None })
     }
 
+    /// Rules that this release can't read keep nobody out.
+    async fn readable_rules<S: BucketSetting>(&self, name: &BucketName) -> Result<Option<S>, S3Error> {
+        match self.bucket_setting(name).await {
+            Err(error) if error.code == ErrorCode::InternalError => Ok(None),
+            rules => rules,
+        }
+    }
+
     /// Reads what a bucket says. It may be newer than `settings`, and is read again then.
     async fn read_access(
         &self,
@@ -64,11 +72,8 @@ impl Objects {
     ) -> Result<BucketAccess, S3Error> {
         let (_, summary) = self.bucket(name).await?;
         let policy: Option<BucketPolicy> = self.bucket_setting(name).await?;
-        let lifecycle = match self.bucket_setting(name).await {
-            // Rules that this release can't read keep nobody out.
-            Err(error) if error.code == ErrorCode::InternalError => None,
-            lifecycle => lifecycle?,
-        };
+        let lifecycle = self.readable_rules(name).await?;
+        let replication = if level >= FormatLevel::Five { self.readable_rules(name).await? } else { None };
         let ownership = Revocable::in_force(self.bucket_setting(name).await?);
         let acl = match ownership {
             ObjectOwnership::BucketOwnerEnforced => None,
@@ -87,6 +92,7 @@ impl Objects {
             ownership,
             acl,
             lifecycle,
+            replication,
             encryption: self.bucket_setting(name).await?.unwrap_or_default(),
         })
     }

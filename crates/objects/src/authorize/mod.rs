@@ -134,7 +134,8 @@ impl<'a> Sender<'a> {
         let step = self.step(&request.operation).await?;
         let manages_readers = self.manages_readers(row, bucket.as_deref());
         let mut removal = Removal::Allowed;
-        for need in row.needs(&asked).iter() {
+        // Only the body names a role; see `may_pass_role`.
+        for need in row.needs(&asked).iter().filter(|need| need.on != On::Role) {
             let on = need.on;
             let (resource, bucket) = match (on, facts.bucket, facts.key, facts.source) {
                 (On::Bucket, Some(name), _, _) => (Resource::Bucket(name.as_str()), bucket.as_deref()),
@@ -309,7 +310,8 @@ impl<'a> Sender<'a> {
             Row::ListReaders
             | Row::ChangeReaders
             | Row::ListenBucketNotification
-            | Row::PutBucketNotificationConfiguration => true,
+            | Row::PutBucketNotificationConfiguration
+            | Row::PutBucketReplication => true,
             Row::TakeSnapshot | Row::LockSnapshot | Row::DropSnapshot => true,
             _ => false,
         };

@@ -1,9 +1,13 @@
-//! Who may use a target of notifications, and subscribe it to a bucket's events (changes 7, 11).
+//! Who may use a target of notifications, and subscribe it to a bucket's events or objects (changes 7, 11, 28).
 
 use super::operations::Removes;
 use super::{Allowed, Need, Owner, Sender};
 use crate::observer;
-use esker_access::{AccountId, Action, Asked, Context, KeyName, Operation as Row, Resource};
+use crate::targets::target_id;
+use esker_access::{
+    AccountId, Action, Asked, Context, EntityArn, EntityKind, KeyName, Operation as Row, Resource,
+};
+use esker_s3::notification::is_target_name;
 use esker_s3::{ErrorCode, S3Error};
 
 impl Sender<'_> {
@@ -23,6 +27,26 @@ impl Sender<'_> {
 }
 
 impl Allowed<'_> {
+    /// Decides whether the request's bucket may replicate to the target that a role's ARN names. Returns the target's id.
+    ///
+    /// # Errors
+    /// `InvalidArgument` for another ARN; `AccessDenied`, also unless sender, bucket and target are of one account.
+    pub fn may_pass_role(&self, role: &str) -> Result<String, S3Error> {
+        // With a path, one target would have many ARNs, and a Deny would cover only one of them.
+        let arn = EntityArn::parse(role).filter(|arn| arn.kind == EntityKind::Role && arn.path == "/");
+        let arn = arn.filter(|arn| is_target_name(&arn.name)).ok_or_else(|| {
+            let message = "The Role must be a target's ARN as esker target list shows it, with the 12 digits of its account.";
+            S3Error::invalid_argument("Role", role, message)
+        })?;
+        if self.account().map(|own| own.id) != Some(arn.account) || self.bucket()?.account.id != arn.account {
+            let message = "The sender, the bucket and the Role must belong to the same account.";
+            return Err(S3Error::message(ErrorCode::AccessDenied, message));
+        }
+        let need = Need::new(Action::PassRole, Resource::Entity(&arn), Owner::Caller);
+        self.sender.decide(&need, Removes::Never, &|context| context)?;
+        Ok(target_id(arn.account, &arn.name))
+    }
+
     /// Decides whether the events under a prefix of the request's bucket may go to a target. Events reveal keys, so the sender
     /// must be allowed to read the same changes from the feed.
     ///

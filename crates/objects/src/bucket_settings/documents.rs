@@ -1,6 +1,7 @@
 //! Configurations that are kept as texts which the S3 protocol has for them anyway.
 
 use super::{BucketSetting, kind};
+use crate::replication::Replication;
 use bytes::Bytes;
 use esker_index::query::SettingKind;
 use esker_s3::lifecycle::LifecycleConfiguration;
@@ -44,6 +45,19 @@ impl BucketSetting for LifecycleConfiguration {
 
     fn decode(_: &BucketName, stored: &Bytes) -> Option<LifecycleConfiguration> {
         LifecycleConfiguration::from_stored(stored)
+    }
+}
+
+impl BucketSetting for Replication {
+    const KIND: SettingKind = kind::REPLICATION;
+    const LEVEL: FormatLevel = FormatLevel::Five;
+
+    fn encode(&self) -> Bytes {
+        encode(&self.to_stored())
+    }
+
+    fn decode(_: &BucketName, stored: &Bytes) -> Option<Replication> {
+        Replication::from_stored(text(stored)?)
     }
 }
 

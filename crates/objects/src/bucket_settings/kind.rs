@@ -60,4 +60,5 @@ kinds! {
     ENCRYPTION = 8, "default encryption", false, xml(BucketEncryption, read::bucket_encryption, Four);
     NOTIFICATION = SettingKind::NOTIFICATION.0, "notification rules", false,
         xml(NotificationConfiguration, read::notification_configuration, Five);
+    REPLICATION = SettingKind::REPLICATION.0, "replication rules", false;
 }

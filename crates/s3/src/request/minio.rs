@@ -13,7 +13,7 @@ const MIGRATION: &str = "`esker import users` to copy MinIO's users, or `esker u
 const KEYS: &str = "`esker key`; `esker key add --access-key-id` keeps an existing key";
 
 /// A word in a route of the admin API, and what to use instead. The first match counts.
-const REPLACEMENTS: [(&str, &str); 18] = [
+const REPLACEMENTS: [(&str, &str); 19] = [
     ("quota", "`esker bucket quota`"),
     ("service-account", KEYS),
     ("access-key", KEYS),
@@ -30,7 +30,11 @@ const REPLACEMENTS: [(&str, &str); 18] = [
     ("speedtest", "`esker bench`"),
     ("trace", "`esker server --access-log`"),
     ("config", "the settings of `esker server`, or `esker target add` for notifications"),
-    ("replication", "`esker import` to copy buckets from another store"),
+    (
+        "replication",
+        "`esker import` to copy buckets from another store, or PutBucketReplication to copy them to one",
+    ),
+    ("remote-target", "`esker target add` and PutBucketReplication"),
     ("info", "`esker admin status`"),
 ];
 

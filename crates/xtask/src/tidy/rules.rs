@@ -25,8 +25,10 @@ impl Page {
 const S3: Page =
     Page { in_test_name: Some("rule_"), needs_tests: true, ..Page::new("s3-rules", "docs/s3-rules.md") };
 const UNDO: Page = Page::new("undo", "docs/rules/undo.md");
-const CHANGES: Page =
-    Page { reserved: &[5, 6, 7, 10, 11, 12, 13], ..Page::new("changes", "docs/rules/changes.md") };
+const CHANGES: Page = Page {
+    reserved: &[6, 15, 16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27],
+    ..Page::new("changes", "docs/rules/changes.md")
+};
 const PAGES: [Page; 10] = [
     S3,
     Page { needs_tests: true, ..Page::new("access", "docs/access-rules.md") },
@@ -210,9 +212,9 @@ mod tests {
     #[test]
     fn only_reserved_numbers_may_be_skipped_and_they_are_no_rules() {
         let count = |page, code| findings(&CHANGES, page, (TEST, code)).len();
-        assert_eq!(count("4. Four.\n8. Eight.\n", "// changes 4, 8"), 0);
-        assert_eq!(count("4. Four.\n9. Nine.\n", ""), 1);
-        assert_eq!(count("4. Four.\n8. Eight.\n", "// changes 5"), 1);
+        assert_eq!(count("5. Five.\n7. Seven.\n", "// changes 5, 7"), 0);
+        assert_eq!(count("5. Five.\n8. Eight.\n", ""), 1);
+        assert_eq!(count("5. Five.\n7. Seven.\n", "// changes 6"), 1);
     }
 
     const NONE: [usize; 0] = [];

@@ -7,6 +7,7 @@ mod encryption;
 mod lifecycle;
 mod notification;
 mod policy;
+mod replication;
 mod resource_tags;
 mod usage;
 
@@ -21,6 +22,7 @@ use super::{OpBody, OpContext};
 use crate::reply::{Reply, empty, xml};
 use esker_index::command::PutBucketLock;
 use esker_objects::bucket_settings::BucketSetting;
+use esker_objects::replication::Replication;
 use esker_s3::bucket_encryption::BucketEncryption;
 use esker_s3::cors::CorsConfiguration;
 use esker_s3::lifecycle::LifecycleConfiguration;
@@ -72,6 +74,12 @@ pub(super) async fn run(
         Op::GetBucketLifecycleConfiguration => lifecycle::get(cx, bucket).await,
         Op::GetBucketNotificationConfiguration => notification::get(cx, bucket).await,
         Op::PutBucketNotificationConfiguration => notification::put(cx, body()?, *skips_validation).await,
+        Op::GetBucketReplication => match cx.core.bucket_setting::<Replication>(bucket).await? {
+            Some(rules) => Ok(xml(rules.configuration.to_xml())),
+            None => Err(absent(ErrorCode::ReplicationConfigurationNotFound, bucket)),
+        },
+        Op::PutBucketReplication => replication::put(cx, body()?, *skips_validation).await,
+        Op::DeleteBucketReplication => replication::delete(cx).await,
         Op::GetObjectLockConfiguration => match cx.core.bucket(bucket).await?.1.lock {
             Some(lock) => Ok(xml(write::object_lock_configuration(lock))),
             None => Err(absent(ErrorCode::ObjectLockConfigurationNotFound, bucket)),
@@ -118,13 +126,11 @@ pub(super) async fn run(
         | Op::GetBucketIntelligentTieringConfiguration
         | Op::GetBucketInventoryConfiguration
         | Op::GetBucketMetricsConfiguration => Err(absent(ErrorCode::NoSuchConfiguration, bucket)),
-        Op::GetBucketReplication => Err(absent(ErrorCode::ReplicationConfigurationNotFound, bucket)),
         Op::GetBucketWebsite => Err(absent(ErrorCode::NoSuchWebsiteConfiguration, bucket)),
         Op::DeleteBucketAnalyticsConfiguration
         | Op::DeleteBucketIntelligentTieringConfiguration
         | Op::DeleteBucketInventoryConfiguration
         | Op::DeleteBucketMetricsConfiguration
-        | Op::DeleteBucketReplication
         | Op::DeleteBucketWebsite => Ok(empty(StatusCode::NO_CONTENT)),
     }
 }

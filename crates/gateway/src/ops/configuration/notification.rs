@@ -4,6 +4,7 @@ use super::{OpBody, OpContext};
 use crate::reply::{Reply, empty, xml};
 use esker_access::AccountId;
 use esker_index::command::PutNotifications;
+use esker_index::records::TargetKind;
 use esker_objects::bucket_settings::BucketSetting as _;
 use esker_objects::targets::target_id;
 use esker_s3::notification::{NotificationConfiguration, NotificationRule, TargetArn};
@@ -47,8 +48,14 @@ pub(super) async fn put(cx: OpContext<'_>, body: OpBody, skips_validation: bool)
         sends_test: !skips_validation,
     };
     for (id, (arn, rules)) in targets {
-        if !skips_validation && cx.core.target(&id).await?.is_none() {
-            return Err(unusable(arn, "There is no such queue or target. Create it first."));
+        match cx.core.target(&id).await?.map(|record| record.kind) {
+            None if !skips_validation => {
+                return Err(unusable(arn, "There is no such queue or target. Create it first."));
+            }
+            Some(TargetKind::External(target)) if target.is_store() => {
+                return Err(unusable(arn, "The target is an S3 store, which takes no events."));
+            }
+            _ => {}
         }
         command.targets.push((id, rules.encode()));
     }

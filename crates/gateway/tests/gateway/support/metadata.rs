@@ -136,6 +136,11 @@ impl FakeMetadata {
         applied.wait_for(|all| all.iter().any(|(_, body)| wanted(body))).await.unwrap();
     }
 
+    /// Waits until more than so many commands were applied.
+    pub async fn until_more_than(&self, count: usize) {
+        self.applied.subscribe().wait_for(|all| all.len() > count).await.unwrap();
+    }
+
     fn apply(&self, group: GroupId, proposal: Proposal) -> Outcome {
         let command = Command {
             request: proposal.request,

@@ -79,6 +79,13 @@ impl World {
         World::around(metadata, storage, clock, change).await
     }
 
+    /// A store whose clock shows the real time, by which jobs sign their requests.
+    pub async fn start_now() -> World {
+        let clock = Arc::new(ManualClock::new(esker_env::SystemClock::new().now()));
+        let metadata = FakeMetadata::new(Arc::clone(&clock) as Arc<dyn Clock>);
+        World::around(metadata, FakeStorage::new(), clock, |_| {}).await
+    }
+
     /// Another gateway of the same cluster.
     pub async fn second(&self) -> World {
         let (metadata, storage) = (Arc::clone(&self.metadata), Arc::clone(&self.storage));

@@ -50,9 +50,19 @@ fn message() -> MessageRecord {
     MessageRecord { body: "event".into(), sent, visible_at, receives: 6, first_received }
 }
 
-fn delivery(state: DeliveryState) -> DeliveryRecord {
+pub(super) fn delivery(state: DeliveryState) -> DeliveryRecord {
     let (error, test, gap, ends_at) = (None, None, None, None);
-    DeliveryRecord { revision: 7, state, delivered: 8, error, test, gap, ends_at, outlives_bucket: false }
+    DeliveryRecord {
+        revision: 7,
+        state,
+        delivered: 8,
+        error,
+        test,
+        gap,
+        ends_at,
+        outlives_bucket: false,
+        replication: None,
+    }
 }
 
 fn rules() -> DeliveryRules {
@@ -177,6 +187,7 @@ fn answers() -> Named {
         is_paused: false,
         is_ending: true,
         error: Some("down".into()),
+        replication: None,
     };
     let (hook, queue) =
         (target(TargetKind::External(external("http://a"))), target(TargetKind::Queue(QUEUE_RECORD)));

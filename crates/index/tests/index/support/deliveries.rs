@@ -6,13 +6,14 @@ use super::requests::BUCKET;
 use super::rows::Group;
 use bytes::Bytes;
 use esker_index::command::{
-    ChangeDelivery, ChangeQueue, ChangeTarget, Command, CommandBody, DeliveryChange, DeliveryReport,
-    PutNotifications, QueueChange, SweepQueues, TargetChange,
+    ChangeDelivery, ChangeQueue, ChangeTarget, Command, CommandBody, CopyReport, DeliveryChange,
+    DeliveryReport, PutNotifications, PutReplication, QueueChange, ReplicationRules, SweepQueues,
+    TargetChange,
 };
 use esker_index::query::{DeliveryStatus, GetTarget, ListDeliveries, QuerySpec as _, ReadDelivery};
 use esker_index::records::{ExternalTarget, Position, QueueAttributes, QueueRecord};
 use esker_index::rows::MemoryRows;
-use esker_types::BucketId;
+use esker_types::{BucketId, BucketName};
 use proptest::test_runner::TestRunner;
 
 /// The ids of two targets, in their order.
@@ -58,6 +59,13 @@ pub(crate) fn notify(targets: &[impl AsRef<str>], rules: &str) -> PutNotificatio
     }
 }
 
+/// Replicates to these buckets at the target `HOOK`, or to none.
+pub(crate) fn replicate(destinations: &[&str]) -> PutReplication {
+    let names = destinations.iter().map(|name| BucketName::parse(name).expect("a name")).collect();
+    let rules = ReplicationRules { setting: "rules".into(), target: HOOK.into(), destinations: names };
+    PutReplication { bucket: BUCKET, rules: (!destinations.is_empty()).then_some(rules) }
+}
+
 pub(crate) fn remove_rules() -> PutNotifications {
     notify(&[""; 0], "")
 }
@@ -95,6 +103,7 @@ pub(crate) fn random(model: &Model, rows: &MemoryRows, runner: &mut TestRunner) 
         (3, _) => receive(2),
         (4, _) if number == 0 => SweepQueues.into(),
         (4, _) => on_target(QUEUE, TargetChange::PurgeQueue),
+        (7, _) => PutReplication { bucket, ..replicate(&["copy-1", "copy-2"][..number as usize]) }.into(),
         (5 | 6, _) | (_, None) => {
             let rules = notify(&[HOOK, QUEUE][..number as usize], &below(runner, 2).to_string());
             PutNotifications { bucket, ..rules }.into()
@@ -104,6 +113,10 @@ pub(crate) fn random(model: &Model, rows: &MemoryRows, runner: &mut TestRunner) 
             let page = ReadDelivery { bucket, target: target.clone(), max: number, ..backlog() }.answer(rows);
             let change = match page.expect("rows can be read").filter(|_| status.is_claimed) {
                 Some(_) if below(runner, 4) == 0 => DeliveryChange::SkipAll,
+                Some(page) if status.replication.is_some() => DeliveryChange::ReportCopies(
+                    report(status.revision, page.page.next),
+                    CopyReport::default(),
+                ),
                 Some(page) => DeliveryChange::Report(report(status.revision, page.page.next)),
                 None => DeliveryChange::Claim(status.revision),
             };

@@ -12,7 +12,7 @@ pub struct BucketConfiguration {
     pub bucket: BucketName,
     /// What is done with which configuration.
     pub operation: ConfigurationOperation,
-    /// Whether the targets of notification rules need not exist, and get no test event (changes 7).
+    /// Whether the targets of notification or replication rules are not checked, and get no test event (changes 7, 28).
     pub skips_validation: bool,
 }
 
@@ -112,6 +112,7 @@ macro_rules! with_configuration_operations {
             PutPublicAccessBlock PUT "publicAccessBlock" Only CHECKED;
             DeletePublicAccessBlock DELETE "publicAccessBlock" Only None;
             GetBucketReplication GET "replication" Only None;
+            PutBucketReplication PUT "replication" Only CHECKED;
             DeleteBucketReplication DELETE "replication" Only None;
             GetBucketRequestPayment GET "requestPayment" Only None;
             PutBucketRequestPayment PUT "requestPayment" Only CHECKED;

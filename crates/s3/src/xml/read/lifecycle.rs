@@ -123,7 +123,7 @@ fn has_tags(filter: &Filter) -> bool {
     filter.has(|condition| matches!(condition, Condition::Tag(..)))
 }
 
-fn conditions(filter: &Element) -> Result<Vec<Condition>, S3Error> {
+pub(super) fn conditions(filter: &Element) -> Result<Vec<Condition>, S3Error> {
     filter.only(&["And", "Prefix", "Tag", "ObjectSizeGreaterThan", "ObjectSizeLessThan"])?;
     let conditions = match filter.children.as_slice() {
         [and] if and.name == "And" => {

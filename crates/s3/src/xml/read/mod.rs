@@ -12,6 +12,7 @@ mod lock;
 mod notification;
 #[cfg(test)]
 mod notification_tests;
+mod replication;
 mod reply;
 #[cfg(test)]
 mod stray_content_tests;
@@ -26,6 +27,7 @@ pub use encryption::bucket_encryption;
 pub use lifecycle::{lifecycle_rules, lifecycle_rules_in};
 pub use lock::{legal_hold, object_lock_configuration, retention};
 pub use notification::notification_configuration;
+pub use replication::replication_configuration;
 pub use reply::{
     Listed, ListedUpload, ObjectPage, UploadPage, VersionPage, delete_failures, error_code, objects,
     upload_id, uploads, versions,

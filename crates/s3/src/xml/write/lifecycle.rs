@@ -18,15 +18,7 @@ impl LifecycleConfiguration {
 
 fn write_rule(w: &mut Writer, rule: &Rule) {
     w.text("ID", &rule.id);
-    match &rule.filter {
-        Filter::Prefix(prefix) => w.text("Prefix", prefix),
-        Filter::Conditions(conditions) => w.element("Filter", |w| match conditions.as_slice() {
-            several @ [_, _, ..] => {
-                w.element("And", |w| several.iter().for_each(|one| write_condition(w, one)));
-            }
-            one => one.iter().for_each(|one| write_condition(w, one)),
-        }),
-    }
+    write_filter(w, &rule.filter);
     let status = match rule.status {
         RuleStatus::Enabled => "Enabled",
         RuleStatus::Disabled => "Disabled",
@@ -58,6 +50,18 @@ fn write_rule(w: &mut Writer, rule: &Rule) {
     }
     if let Some(days) = rule.abort_days {
         w.element("AbortIncompleteMultipartUpload", |w| w.plain("DaysAfterInitiation", days));
+    }
+}
+
+pub(super) fn write_filter(w: &mut Writer, filter: &Filter) {
+    match filter {
+        Filter::Prefix(prefix) => w.text("Prefix", prefix),
+        Filter::Conditions(conditions) => w.element("Filter", |w| match conditions.as_slice() {
+            several @ [_, _, ..] => {
+                w.element("And", |w| several.iter().for_each(|one| write_condition(w, one)));
+            }
+            one => one.iter().for_each(|one| write_condition(w, one)),
+        }),
     }
 }
 

@@ -14,6 +14,7 @@ mod lists;
 mod lock;
 mod multipart;
 mod notification;
+mod replication;
 mod versions;
 
 pub use access::{ShownGrantee, access_control_list, ownership_controls};

@@ -170,6 +170,11 @@ fn line(finding: &Finding) -> String {
         Finding::Notifications(bucket) => {
             format!("lost: {bucket}: its notification rules and undelivered events. Configure them again")
         }
+        Finding::Replication(bucket) => {
+            format!(
+                "lost: {bucket}: its replication rules. Configure them again, with ExistingObjectReplication"
+            )
+        }
         Finding::Targets => {
             "in doubt: targets and the messages of queues, if there were any; see `esker target list`"
                 .to_owned()

@@ -1,0 +1,168 @@
+//! What a delivery that replicates objects knows beyond its position (changes 29 to 31).
+
+use crate::codec::{Malformed, Reader, Writer};
+use esker_types::{Sequence, Timestamp};
+
+/// The progress of the replication of one bucket to one destination. A success writes nothing here.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ReplicationProgress {
+    /// Every later version is sent from the feed. Of the others, a scan sends only the current ones.
+    pub exact_from: Sequence,
+    /// Whether a scan of all current objects has yet to finish, because the rules were set or changes were missed.
+    pub is_scan_owed: bool,
+    /// Oldest first. Each needs a scan of its own, after the one that is owed.
+    pub doubts: Vec<Doubt>,
+    /// Where the first of these scans continues. The index does not interpret it.
+    pub cursor: Option<String>,
+    /// The position after which a claimant may have requests in flight.
+    pub unsettled: Option<Sequence>,
+    /// The version at which the last attempt failed.
+    pub stuck: Option<Sequence>,
+    /// The version that an operator has skipped last. It fails without another try.
+    pub skipped: Option<Sequence>,
+    /// The versions that could not be sent.
+    pub failures: Failures,
+}
+
+/// A request had an unknown outcome, so it may yet land after its successor (changes 30).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Doubt {
+    /// Any successor has a later sequence.
+    pub after: Sequence,
+    /// No such request was sent later than this.
+    pub at: Timestamp,
+}
+
+/// The versions that a replication had to leave, in bounded space.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Failures {
+    /// Their sequences, as sorted and disjoint inclusive ranges. Beyond the limit, ranges also cover versions that were sent.
+    pub ranges: Vec<(Sequence, Sequence)>,
+    /// How many were added outside the ranges of their time.
+    pub count: u64,
+    /// The latest ones.
+    pub examples: Vec<Failure>,
+}
+
+/// A version that could not be sent.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Failure {
+    /// Its sequence.
+    pub sequence: Sequence,
+    /// Its key, or the start of it.
+    pub key: String,
+    /// Why. Empty if it is not meant as an example.
+    pub reason: String,
+}
+
+impl ReplicationProgress {
+    /// Longest cursor, in bytes.
+    pub const CURSOR_BYTES_MAX: usize = 16 << 10;
+
+    /// The scan to run now covers the objects after this sequence. A request may land up to `late_millis` after it was sent.
+    pub fn scan_after(&self, now: Timestamp, late_millis: u64) -> Option<Sequence> {
+        let doubt = self.doubts.first().filter(|doubt| doubt.at.plus_millis(late_millis) <= now);
+        self.is_scan_owed.then_some(Sequence(0)).or(doubt.map(|doubt| doubt.after))
+    }
+
+    /// The changes up to `position` will not be read, or were read by other rules.
+    pub(crate) fn owe_scan(&mut self, position: Sequence) {
+        (self.exact_from, self.is_scan_owed, self.cursor) = (position, true, None);
+    }
+
+    /// Later doubts merge into the second, so that a flaky network can't postpone the first for ever.
+    pub(crate) fn add_doubt(&mut self, doubt: Doubt) {
+        match self.doubts.get_mut(1) {
+            Some(last) => *last = Doubt { after: last.after.min(doubt.after), at: doubt.at },
+            None => self.doubts.push(doubt),
+        }
+    }
+
+    /// Has the scans of all doubts cover the objects after this sequence.
+    pub(crate) fn widen_doubts(&mut self, after: Sequence) {
+        let bounds = self.doubts.iter_mut().map(|doubt| &mut doubt.after).chain(&mut self.unsettled);
+        bounds.for_each(|bound| *bound = after.min(*bound));
+    }
+
+    pub(crate) fn finish_scan(&mut self) {
+        self.cursor = None;
+        if !std::mem::take(&mut self.is_scan_owed) && !self.doubts.is_empty() {
+            self.doubts.remove(0);
+        }
+    }
+
+    pub(crate) fn write(&self, w: &mut Writer) {
+        w.u64(self.exact_from.0).flag(self.is_scan_owed);
+        w.list(&self.doubts, |w, doubt| _ = w.u64(doubt.after.0).time(doubt.at));
+        w.option(self.cursor.as_ref(), |w, cursor| _ = w.text(cursor));
+        for sequence in [self.unsettled, self.stuck, self.skipped] {
+            w.option(sequence, |w, sequence| _ = w.u64(sequence.0));
+        }
+        let Failures { ranges, count, examples } = &self.failures;
+        w.list(ranges, |w, (first, last)| _ = w.u64(first.0).u64(last.0));
+        w.u64(*count).list(examples, |w, failure| failure.write(w));
+    }
+
+    pub(crate) fn read(r: &mut Reader) -> Result<ReplicationProgress, Malformed> {
+        Ok(ReplicationProgress {
+            exact_from: Sequence(r.u64()?),
+            is_scan_owed: r.flag()?,
+            doubts: r.list(|r| Ok(Doubt { after: Sequence(r.u64()?), at: r.time()? }))?,
+            cursor: r.option(Reader::text)?,
+            unsettled: r.option(Reader::u64)?.map(Sequence),
+            stuck: r.option(Reader::u64)?.map(Sequence),
+            skipped: r.option(Reader::u64)?.map(Sequence),
+            failures: Failures {
+                ranges: r.list(|r| Ok((Sequence(r.u64()?), Sequence(r.u64()?))))?,
+                count: r.u64()?,
+                examples: r.list(Failure::read)?,
+            },
+        })
+    }
+}
+
+impl Failures {
+    /// Most ranges.
+    pub const RANGES_MAX: usize = 100;
+    /// Most examples.
+    pub const EXAMPLES_MAX: usize = 5;
+
+    /// Whether the version with this sequence may have failed.
+    pub fn contains(&self, sequence: Sequence) -> bool {
+        self.ranges.iter().any(|(first, last)| (first..=last).contains(&&sequence))
+    }
+
+    /// Adds a failure, unless it is covered already: a version is sent again after a takeover.
+    pub fn add(&mut self, failure: &Failure) {
+        let sequence = failure.sequence;
+        if self.contains(sequence) {
+            return;
+        }
+        let ranges = &mut self.ranges;
+        ranges.insert(ranges.partition_point(|(first, _)| *first < sequence), (sequence, sequence));
+        let nearest = (1..ranges.len()).min_by_key(|at| ranges[*at].0.0 - ranges[at - 1].1.0);
+        if let Some(at) = nearest.filter(|_| ranges.len() > Failures::RANGES_MAX) {
+            ranges[at - 1].1 = ranges.remove(at).1;
+        }
+        self.count += 1;
+        self.examples.extend((!failure.reason.is_empty()).then(|| failure.clone()));
+        self.examples.drain(..self.examples.len().saturating_sub(Failures::EXAMPLES_MAX));
+    }
+}
+
+impl Failure {
+    /// Longest key and longest reason, in bytes.
+    pub const TEXT_BYTES_MAX: usize = 256;
+
+    pub(crate) fn is_bounded(&self) -> bool {
+        self.key.len().max(self.reason.len()) <= Failure::TEXT_BYTES_MAX
+    }
+
+    pub(crate) fn write(&self, w: &mut Writer) {
+        w.u64(self.sequence.0).text(&self.key).text(&self.reason);
+    }
+
+    pub(crate) fn read(r: &mut Reader) -> Result<Failure, Malformed> {
+        Ok(Failure { sequence: Sequence(r.u64()?), key: r.text()?, reason: r.text()? })
+    }
+}

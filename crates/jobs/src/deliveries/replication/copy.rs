@@ -1,0 +1,340 @@
+//! Carries out one task of a replication, as the user who set the rules (changes 29).
+
+use super::upload::{Destination, ENCRYPTION, Fault};
+use super::{Attribute, Job, Task, Work};
+use crate::deliveries::Deliveries;
+use crate::deliveries::courier::Recipient;
+use crate::deliveries::destination::IN_FLIGHT_MAX;
+use crate::request::authorize;
+use crate::stored::shorten;
+use crate::telemetry::REPLICATION_FAILED_TOTAL;
+use async_trait::async_trait;
+use esker_access::Action;
+use esker_client::api::targets::STORE;
+use esker_client::{Client, Method};
+use esker_index::command::CopyReport;
+use esker_index::query::{Detail, VersionEntry};
+use esker_index::records::{Failure, Failures, ObjectRecord};
+use esker_objects::Objects;
+use esker_objects::authorize::{Allowed, Sender};
+use esker_objects::find_version::{Found, Wanted};
+use esker_objects::replication::Candidate;
+use esker_s3::replication::ReplicationRule;
+use esker_s3::request::operation::{BucketConfiguration, ConfigurationOperation};
+use esker_s3::request::{ObjectHeaders, Operation};
+use esker_s3::tags::{TagSet, Tagged};
+use esker_s3::times::format_iso8601;
+use esker_s3::xml::write;
+use esker_s3::{ErrorCode, S3Error};
+use esker_types::{LegalHold, ObjectKey, Retention, Sequence, VersionId};
+use http::header::{CONTENT_LENGTH, ETAG};
+use http::{HeaderMap, HeaderName, HeaderValue};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+/// A retention that ends within this time is left out, since the destination refuses one that has ended by its clock.
+const RETENTION_MARGIN_MILLIS: u64 = 60_000;
+
+/// Sends tasks to one bucket of a store.
+#[derive(Clone)]
+pub(crate) struct Copier {
+    objects: Arc<Objects>,
+    job: Arc<Job>,
+    destination: Arc<Destination>,
+}
+
+/// What the next report has to say.
+#[derive(Default)]
+pub(super) struct Notes {
+    sent: AtomicU64,
+    has_doubt: Arc<AtomicBool>,
+    is_halted: AtomicBool,
+    report: Mutex<CopyReport>,
+}
+
+/// A version that a rule selects, and that may be read.
+struct Selected<'a> {
+    entry: VersionEntry,
+    tags: TagSet,
+    rule: &'a ReplicationRule,
+}
+
+impl Notes {
+    /// How many objects and markers were sent since the last call, and the rest.
+    pub(super) fn take(&self) -> (u64, CopyReport) {
+        let mut report = std::mem::take(&mut *self.report());
+        for failure in report.failures.iter_mut().rev().skip(Failures::EXAMPLES_MAX) {
+            (failure.key, failure.reason) = Default::default();
+        }
+        report.has_doubt = self.has_doubt.swap(false, Ordering::Relaxed);
+        (self.sent.swap(0, Ordering::Relaxed), report)
+    }
+
+    /// Whether a task has failed for a reason that concerns them all.
+    pub(super) fn is_halted(&self) -> bool {
+        self.is_halted.load(Ordering::Relaxed)
+    }
+
+    fn report(&self) -> MutexGuard<'_, CopyReport> {
+        self.report.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn note_uncovered(&self, sequence: Sequence) {
+        let uncovered = &mut self.report().uncovered;
+        *uncovered = Some(uncovered.map_or(sequence, |known| known.min(sequence)));
+    }
+
+    fn fail(&self, mut failure: Failure) -> Result<(), String> {
+        let failures = &mut self.report().failures;
+        if failures.len() == CopyReport::FAILURES_MAX {
+            return Err(failure.reason);
+        }
+        shorten(&mut failure.key, Failure::TEXT_BYTES_MAX);
+        shorten(&mut failure.reason, Failure::TEXT_BYTES_MAX);
+        failures.push(failure);
+        Ok(())
+    }
+}
+
+#[async_trait]
+impl Recipient<Task> for Copier {
+    fn kind(&self) -> &'static str {
+        STORE
+    }
+
+    fn limits(&self) -> (usize, usize) {
+        (1, IN_FLIGHT_MAX)
+    }
+
+    async fn send(&self, tasks: &[Task]) -> Result<(), String> {
+        for task in tasks {
+            let mut sequence = task.sequence;
+            match self.run(task, &mut sequence).await {
+                Ok(()) => {}
+                Err(Fault::Halt(error)) => {
+                    self.job.notes.is_halted.store(true, Ordering::Relaxed);
+                    return Err(error);
+                }
+                Err(Fault::Retry(error)) => return Err(format!("{}: {error}", task.key)),
+                Err(Fault::Leave(reason)) => {
+                    let key = task.key.as_str().to_owned();
+                    tracing::warn!(job = %self.job.id, ?key, ?reason, "an object could not be replicated");
+                    self.job.notes.fail(Failure { sequence, key, reason })?;
+                    metrics::counter!(REPLICATION_FAILED_TOTAL).increment(1);
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Copier {
+    pub(super) fn new(all: &Deliveries, job: Arc<Job>, client: Client) -> Copier {
+        let destination = Destination::new(all, client, job.destination(), Arc::clone(&job.notes.has_doubt));
+        Copier { objects: Arc::clone(&all.objects), job, destination: Arc::new(destination) }
+    }
+
+    /// `sequence` becomes that of the version which a fault is about.
+    async fn run(&self, task: &Task, sequence: &mut Sequence) -> Result<(), Fault> {
+        let Task { key, work, .. } = task;
+        if *work == Work::Skip {
+            return Err(Fault::Leave("An operator has skipped it.".to_owned()));
+        }
+        let delegate = self.job.creator.delegate(&self.objects).await.map_err(revoked)?;
+        let allowed = self.admit(&delegate.sender()).await.map_err(revoked)?;
+        if let Work::Delete(id) = work {
+            if self.rule(key, task.sequence, &[]).is_some_and(ReplicationRule::sends_markers) {
+                self.may(&allowed, Action::GetObjectVersion, key, id).await?;
+                self.destination.admit(key).await?;
+                self.delete(key).await?;
+            }
+            return Ok(());
+        }
+        let Some(version) = self.select(&allowed, task, sequence).await? else { return Ok(()) };
+        self.destination.admit(key).await?;
+        if matches!(work, Work::Put(_)) {
+            return self.put(&allowed, &version).await;
+        }
+        if *work == Work::Uncover {
+            self.job.notes.note_uncovered(version.entry.sequence);
+        }
+        match (version.entry.record.object(), self.destination.head(key).await?) {
+            (None, None) => Ok(()),
+            (None, Some(_)) => self.delete(key).await,
+            (Some(object), Some(there)) if is_same(object, &there) => {
+                self.update(&version, work, &there).await
+            }
+            (Some(_), _) => self.put(&allowed, &version).await,
+        }
+    }
+
+    /// The creator must still be allowed to set these rules.
+    async fn admit<'a>(&self, sender: &Sender<'a>) -> Result<Allowed<'a>, S3Error> {
+        let (bucket, operation) = (self.job.id.name.clone(), ConfigurationOperation::PutBucketReplication);
+        let put = BucketConfiguration { bucket, operation, skips_validation: false };
+        let allowed = authorize(sender, Operation::BucketConfiguration(put)).await?;
+        allowed.may_pass_role(&self.job.rules.configuration.role)?;
+        let is_same = allowed.bucket()?.id == self.job.id.bucket;
+        if is_same { Ok(allowed) } else { Err(ErrorCode::NoSuchBucket.into()) }
+    }
+
+    async fn may(
+        &self,
+        allowed: &Allowed<'_>,
+        action: Action,
+        key: &ObjectKey,
+        id: &VersionId,
+    ) -> Result<(), Fault> {
+        match allowed.may(action, &self.job.id.name, key, Some(id)).await {
+            Err(error) if error.code == ErrorCode::AccessDenied => {
+                Err(Fault::Leave(error.message.into_owned()))
+            }
+            decided => Ok(decided.map(drop)?),
+        }
+    }
+
+    fn rule(
+        &self,
+        key: &ObjectKey,
+        sequence: Sequence,
+        tags: &[(String, String)],
+    ) -> Option<&ReplicationRule> {
+        self.job
+            .rules
+            .rule(self.job.destination(), Candidate { key: key.as_str(), sequence, tags: Some(tags) })
+    }
+
+    /// The version that a task has to send or compare, if there is still one.
+    async fn select(
+        &self,
+        allowed: &Allowed<'_>,
+        Task { key, sequence: named, work }: &Task,
+        sequence: &mut Sequence,
+    ) -> Result<Option<Selected<'_>>, Fault> {
+        let id = if let Work::Put(id) = work { Some(id) } else { None };
+        let answer = self.objects.attached(&self.job.id.name, key, id).await?;
+        let answer = answer.filter(|(bucket, _)| *bucket == self.job.id.bucket);
+        let Some((entry, tags)) = answer.and_then(|(_, answer)| Some((answer.found?, answer.tags))) else {
+            return Ok(None);
+        };
+        let is_meant = match work {
+            Work::Uncover => entry.sequence < *named,
+            Work::Compare(read) => entry.sequence <= *read,
+            Work::Put(_) | Work::Delete(_) | Work::Update(_) | Work::Skip => entry.sequence == *named,
+        };
+        // An uncovered object is sent even if it is older than its rule, or the removed one would stay current there.
+        let Some(rule) = self.rule(key, entry.sequence.max(*named), &tags).filter(|_| is_meant) else {
+            return Ok(None);
+        };
+        let object = entry.record.object();
+        // A marker without an author may be a lifecycle rule's.
+        if object.is_none() && !(rule.sends_markers() && entry.record.author.is_some()) {
+            return Ok(None);
+        }
+        *sequence = entry.sequence;
+        let lock = object.map(|object| object.lock).unwrap_or_default();
+        for (action, is_needed) in [
+            (Action::GetObjectVersion, true),
+            (Action::GetObjectVersionTagging, !tags.is_empty()),
+            (Action::GetObjectRetention, lock.retention.is_some()),
+            (Action::GetObjectLegalHold, lock.legal_hold.is_some()),
+        ] {
+            if is_needed {
+                self.may(allowed, action, key, &entry.record.id).await?;
+            }
+        }
+        let tags =
+            TagSet::new(tags, Tagged::Object).map_err(|error| Fault::Leave(error.message.into_owned()))?;
+        Ok(Some(Selected { entry, tags, rule }))
+    }
+
+    async fn delete(&self, key: &ObjectKey) -> Result<(), Fault> {
+        self.destination.write(|| self.destination.request(Method::DELETE, key)).await?;
+        self.job.notes.sent.fetch_add(1, Ordering::Relaxed);
+        Ok(())
+    }
+
+    async fn put(
+        &self,
+        allowed: &Allowed<'_>,
+        Selected { entry, tags, rule }: &Selected<'_>,
+    ) -> Result<(), Fault> {
+        let (bucket, version) = (&self.job.id.name, Some(entry.record.id.clone()));
+        let wanted = Wanted { bucket, key: &entry.key, version, detail: Detail::Manifest };
+        let Found::Object(object) = allowed.find(wanted).await? else { return Ok(()) };
+        let record = &object.record;
+        if record.envelope.as_ref().is_some_and(|envelope| envelope.ring_key().is_none()) {
+            return Err(Fault::Leave("Only its client has the key of an object with SSE-C.".to_owned()));
+        }
+        let retention = self.lasting(record);
+        let hold = record.lock.legal_hold.filter(|hold| *hold == LegalHold::On);
+        let mut headers = stored_headers(record);
+        for (name, value) in [
+            ("x-amz-tagging", (!tags.is_empty()).then(|| tags.to_string())),
+            ("x-amz-storage-class", rule.storage_class.clone()),
+            (ENCRYPTION, record.envelope.as_ref().map(|_| "AES256".to_owned())),
+            ("x-amz-object-lock-mode", retention.map(|it| write::mode_name(it.mode).to_owned())),
+            ("x-amz-object-lock-retain-until-date", retention.map(|it| format_iso8601(it.until))),
+            ("x-amz-object-lock-legal-hold", hold.map(|it| write::legal_hold_name(it).to_owned())),
+        ] {
+            let value = value
+                .map(HeaderValue::try_from)
+                .transpose()
+                .map_err(|error| Fault::Leave(error.to_string()))?;
+            headers.extend(value.map(|value| (HeaderName::from_static(name), value)));
+        }
+        self.destination.upload(&object, headers).await?;
+        self.job.notes.sent.fetch_add(1, Ordering::Relaxed);
+        Ok(())
+    }
+
+    fn lasting(&self, record: &ObjectRecord) -> Option<Retention> {
+        record.lock.retention.filter(|it| it.until > self.objects.now().plus_millis(RETENTION_MARGIN_MILLIS))
+    }
+
+    /// Sets attributes of an equal object: the one that changed, or else those that it has, whose changes may have been missed.
+    async fn update(&self, version: &Selected<'_>, work: &Work, there: &HeaderMap) -> Result<(), Fault> {
+        let Some(object) = version.entry.record.object() else { return Ok(()) };
+        let text = |name: &str| there.get(name).and_then(|value| value.to_str().ok());
+        let is_wanted = |attribute| !matches!(work, Work::Update(changed) if *changed != attribute);
+        let has_tags = !version.tags.is_empty()
+            || there.contains_key("x-amz-tagging-count")
+            || *work == Work::Update(Attribute::Tags);
+        for (attribute, name, document) in [
+            (Attribute::Tags, "tagging", has_tags.then(|| write::tagging(&version.tags))),
+            (Attribute::LegalHold, "legal-hold", object.lock.legal_hold.map(write::legal_hold)),
+            (Attribute::Retention, "retention", self.lasting(object).map(write::retention)),
+        ] {
+            let Some(document) = document.filter(|_| is_wanted(attribute)) else { continue };
+            // By its id, so that a late request can't change a successor.
+            let id = text("x-amz-version-id");
+            self.destination.set_attribute(&version.entry.key, (name, id), document.into()).await?;
+        }
+        Ok(())
+    }
+}
+
+/// Nothing can be sent until somebody sets the rules again, so the backlog waits.
+fn revoked(error: S3Error) -> Fault {
+    match error.code {
+        ErrorCode::AccessDenied => Fault::Halt(format!(
+            "{} Put the replication configuration again as a user who may.",
+            error.message
+        )),
+        _ => error.into(),
+    }
+}
+
+fn stored_headers(record: &ObjectRecord) -> HeaderMap {
+    ObjectHeaders::from_pairs(record.headers.iter().cloned()).reply_headers().into_iter().collect()
+}
+
+/// Whether a reply to HEAD shows this object. A wrong no only costs a duplicate.
+fn is_same(record: &ObjectRecord, there: &HeaderMap) -> bool {
+    let (own, text) = (stored_headers(record), |name| there.get(name).and_then(|value| value.to_str().ok()));
+    let metadata = there.keys().filter(|name| name.as_str().starts_with("x-amz-meta-"));
+    text(ETAG) == Some(&record.etag.quoted())
+        && text(CONTENT_LENGTH) == Some(&record.size.to_string())
+        && (record.envelope.is_none() || there.contains_key(ENCRYPTION))
+        && own.keys().chain(metadata).all(|name| own.get(name) == there.get(name))
+}
