@@ -77,6 +77,8 @@ const REQUIRED: &[&str] = &[
     "confirmation lost",
     "target down",
     "target told of a gap",
+    "current object replicated",
+    "replica landed late",
 ];
 
 /// The required events that depend on so much chance that a short sweep may miss them.

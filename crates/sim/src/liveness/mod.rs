@@ -62,6 +62,8 @@ pub async fn check(reach: &Reach, end: &End<'_>) -> Result<(), String> {
     if end.scale.features.delivery {
         let backlog = async || Deliveries::backlog(&reach.session).await.map_err(text);
         eventually(DELIVERY_LIMIT, 4 * PAUSE, backlog).await?;
+        let differing = async || end.deliveries.unreplicated(&reach.session).await.map_err(text);
+        eventually(DELIVERY_LIMIT, 4 * PAUSE, differing).await?;
         let left = async || end.deliveries.undelivered(&reach.session).await.map_err(text);
         eventually(DELIVERY_LIMIT, 4 * PAUSE, left).await?;
     }

@@ -3,6 +3,8 @@
 //! The deliveries run on the gateways that fail. At the end, what arrived is compared with what the readers of [`feed`] saw.
 
 mod inbox;
+mod replication;
+mod store;
 mod webhook;
 
 pub use webhook::Webhook;
@@ -57,6 +59,9 @@ struct State {
     configured: BTreeMap<&'static str, RangeInclusive<Sequence>>,
     /// Their sequences before the rules were removed.
     ended: BTreeMap<&'static str, Sequence>,
+    /// The buckets that are replicated, and what has arrived of them.
+    replicated: Vec<String>,
+    store: store::Contents,
 }
 
 impl Deliveries {
@@ -179,6 +184,7 @@ async fn configure(host: &Gateway, session: &Session, bucket: &'static str) {
     host.retry(async || put_rules(session, &RULES).await).await;
     let after = host.retry(async || sequence(session).await).await;
     host.plan.deliveries.state().configured.insert(bucket, before..=after);
+    replication::configure(host, session).await;
 }
 
 async fn add_targets(session: &Session) -> Result<(), S3Error> {

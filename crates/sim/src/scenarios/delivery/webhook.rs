@@ -1,10 +1,12 @@
 //! An external target that is slow, refuses messages, loses confirmations and is down for a while, until clients stop.
 
 use super::Deliveries;
+use super::store::LATE_MAX;
 use crate::oracle::Oracle;
 use crate::world::clock::SimTime;
 use crate::world::gateway::Gateway;
 use async_trait::async_trait;
+use esker_client::Client;
 use esker_env::Random as _;
 use esker_jobs::{Message, Sink, SinkError, Sinks, Target};
 use std::sync::Arc;
@@ -21,12 +23,12 @@ const OUTAGE: Duration = Duration::from_secs(2);
 const LATENCY_MILLIS_MAX: u64 = 40;
 const STALL_MILLIS_MAX: u64 = 1_500;
 
-/// A gateway's way to the target.
+/// A gateway's way to the target, and to the store of replication.
 #[derive(Clone)]
 pub struct Webhook {
-    deliveries: Arc<Deliveries>,
-    time: SimTime,
-    oracle: Oracle,
+    pub(super) deliveries: Arc<Deliveries>,
+    pub(super) time: SimTime,
+    pub(super) oracle: Oracle,
     go_on: watch::Receiver<bool>,
 }
 
@@ -41,12 +43,12 @@ impl Webhook {
         }
     }
 
-    fn meets_fault(&self) -> bool {
+    pub(super) fn meets_fault(&self) -> bool {
         *self.go_on.borrow() && self.deliveries.random.chance(1, FAULT_ODDS)
     }
 
     /// Messages overtake each other on the way there, and confirmations on the way back.
-    async fn travel(&self) {
+    pub(super) async fn travel(&self) {
         let millis_max = if self.meets_fault() { STALL_MILLIS_MAX } else { LATENCY_MILLIS_MAX };
         sleep(Duration::from_millis(self.deliveries.random.below(millis_max))).await;
     }
@@ -63,6 +65,14 @@ impl Sinks for Webhook {
             self.oracle.wrong(format!("{} was opened with another address or secret", target.url));
         }
         Ok(Arc::new(self.clone()))
+    }
+
+    fn open_store(&self, _target: &Target) -> Result<Client, SinkError> {
+        Ok(Client::over(Arc::new(self.clone())))
+    }
+
+    fn late_max(&self) -> Duration {
+        LATE_MAX
     }
 }
 
