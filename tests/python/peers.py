@@ -143,10 +143,10 @@ def serving(name: str, command: list[str], variables: Mapping[str, str], store: 
 
 
 @contextmanager
-def minio(name: str = "minio", scheme: str = "http") -> Iterator[Store]:
-    """Root of a MinIO with one drive and a key for encryption."""
+def minio(name: str = "minio", scheme: str = "http", port: int | None = None) -> Iterator[Store]:
+    """Root of a MinIO with one drive and a key for encryption. With the name and the port of an earlier one, it is that again."""
     certificates = Path(f"{name}-certs")
-    certificates.mkdir()
+    certificates.mkdir(exist_ok=True)
     if scheme == "https":
         (certificates / "public.crt").symlink_to(TLS_FILES / "server.pem")
         (certificates / "private.key").symlink_to(TLS_FILES / "server.key")
@@ -158,7 +158,8 @@ def minio(name: str = "minio", scheme: str = "http") -> Iterator[Store]:
         "MINIO_CI_CD": "on",
     }
     # Whatever its address, it also listens on 127.0.0.1, and shares the port with any other MinIO.
-    with own_port() as port:
+    with own_port() as free:
+        port = port or free
         command = ["minio", "server", "--certs-dir", str(certificates), "--address", f"127.0.0.1:{port}", f"{name}-data"]
         # It lists buckets before it has loaded its users and the buckets' settings. This check waits for both.
         with serving(name, command, variables, Store(f"{scheme}://127.0.0.1:{port}", *ROOT_KEYS), "/minio/health/cluster") as store:

@@ -1,11 +1,13 @@
-//! `esker import` from real stores (import 32, 33). Each script starts its own source, and asserts for itself.
+//! `esker import` from real stores (import 32, 33), and replication to them. Each script starts its own store, and asserts for itself.
 //!
 //! They need the Python environment, and `minio`, `mc` and `weed` on the `PATH`; see `docs/developing.md`.
 
 mod kills;
 
+use e2e::digest::base64;
+use e2e::payload::bytes;
 use e2e::program::script_passes;
-use e2e::server::Server;
+use e2e::server::{Options, Server};
 
 #[test]
 fn minios_peculiarities_are_handled_or_reported() {
@@ -25,4 +27,13 @@ fn the_commands_of_the_guide_move_a_store() {
 #[test]
 fn seaweedfs_is_imported_with_its_history() {
     script_passes(&Server::start(), "import_seaweedfs.py", &[]);
+}
+
+// changes 28 to 31
+#[test]
+fn replication_reaches_minio_seaweedfs_and_another_esker() {
+    let ring = format!("first = {}\n", base64(&bytes(1, 32)));
+    // The script poses as a proxy with TLS, which SSE-C needs.
+    let options = Options::default().env("ESKER_KEY_RING", &ring).args(&["--trusted-proxies", "127.0.0.1"]);
+    script_passes(&Server::start_with(options), "replication_rules.py", &[]);
 }

@@ -50,7 +50,7 @@ pub(crate) const OF_STRIPES: &[&str] =
 
 /// A webhook that is down (`deliveries.rs`).
 pub(crate) const OF_DELIVERIES: &[&str] =
-    &["EskerDeliveryFailing", "EskerDeliveryPaused", "EskerDeliveryGap"];
+    &["EskerDeliveryFailing", "EskerDeliveryPaused", "EskerDeliveryGap", "EskerReplicationIncomplete"];
 
 /// What Esker itself prevents, so that no test can cause it.
 const PREVENTED: &[&str] = &["EskerJournalsPileUp", "EskerReplicasDisagree"];

@@ -1,13 +1,17 @@
-//! A webhook that is down until its backlog is skipped.
+//! A webhook that is down until its backlog is skipped, and an object that can't be replicated.
 
 use crate::alerts::OF_DELIVERIES;
 use crate::watched::Watched;
 use e2e::bucket::{Bucket, State};
 use e2e::cluster::Options;
+use e2e::digest::md5_base64;
 use e2e::http::send;
 use e2e::notification::{put_rules, rule};
 use e2e::program::esker_aws;
+use e2e::request::Request;
+use e2e::server::{ACCESS_KEY, SECRET_KEY, scratch_dir};
 use e2e::webhook::{Answer, Webhook};
+use serde_json::json;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_webhook_that_is_down_and_then_misses_events_is_reported() {
@@ -29,4 +33,30 @@ async fn a_webhook_that_is_down_and_then_misses_events_is_reported() {
     webhook.answer(Answer::Accept);
     watched.await_alert("EskerDeliveryGap");
     watched.await_no_alert("EskerDeliveryFailing");
+
+    // A second bucket of the same cluster is the destination.
+    let [source, copy] = [(); 2].map(|()| Bucket::create(node, State::Enabled));
+    let (source, copy, home) = (source.await, copy.await.name, scratch_dir());
+    let keys = home.path().join("keys");
+    std::fs::write(&keys, format!("{ACCESS_KEY}:{SECRET_KEY}")).expect("it is written");
+    let (url, keys) = (format!("s3+{}", node.endpoint()), keys.to_str().expect("text"));
+    let added = esker_aws(node, &["target", "add", "far", &url, "--secret-file", keys]).success();
+    let role = added.lines().next().expect("the ARN comes first");
+    let rule = format!(
+        "<Prefix/><Status>Enabled</Status><Destination><Bucket>arn:aws:s3:::{copy}</Bucket></Destination>"
+    );
+    let rules = format!(
+        "<ReplicationConfiguration><Role>{role}</Role><Rule>{rule}</Rule></ReplicationConfiguration>"
+    );
+    let deny = json!({ "Effect": "Deny", "Principal": "*", "Action": "s3:GetObjectVersion", "Resource": format!("arn:aws:s3:::{}/secret", source.name) });
+    for (name, document) in [
+        ("replication", rules),
+        ("policy", json!({ "Version": "2012-10-17", "Statement": [deny] }).to_string()),
+    ] {
+        let put = Request::new("PUT", &format!("/{}?{name}", source.name))
+            .header("content-md5", &md5_base64(document.as_bytes()));
+        assert!(send(node, put.body(document)).status < 300, "{name}");
+    }
+    source.put("secret", b"x").await;
+    watched.await_alert("EskerReplicationIncomplete");
 }
