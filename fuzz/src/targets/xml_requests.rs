@@ -5,7 +5,8 @@ use esker_s3::ErrorCode;
 use esker_s3::checksum::{element_name, to_text};
 use esker_s3::xml::read::{
     CompletedPart, DeleteEntry, DeleteRequest, Verbosity, complete_multipart_upload,
-    create_bucket_configuration, delete_objects, notification_configuration, versioning_configuration,
+    create_bucket_configuration, delete_objects, notification_configuration, replication_configuration,
+    versioning_configuration,
 };
 use esker_s3::xml::results::VersioningResult;
 use esker_types::{ETag, ETagCondition};
@@ -37,6 +38,10 @@ pub fn seeds() -> Vec<Vec<u8>> {
          <Event>s3:ObjectCreated:*</Event><Filter><S3Key><FilterRule><Name>prefix</Name><Value>ü/</Value></FilterRule>\
          </S3Key></Filter></QueueConfiguration></NotificationConfiguration>"
             .to_owned(),
+        "<ReplicationConfiguration><Role>r</Role><Rule><Priority>1</Priority><Status>Enabled</Status><Filter><And><Prefix>a</Prefix>\
+         <Tag><Key>k</Key><Value>v</Value></Tag></And></Filter><Destination><Bucket>arn:aws:s3:::copy</Bucket></Destination>\
+         <DeleteMarkerReplication><Status>Disabled</Status></DeleteMarkerReplication></Rule></ReplicationConfiguration>"
+            .to_owned(),
     ]
     .map(String::into_bytes)
     .to_vec()
@@ -46,6 +51,10 @@ pub fn seeds() -> Vec<Vec<u8>> {
 pub fn run(data: &[u8]) {
     let _ = create_bucket_configuration(data, "eu-west-1");
     let _ = notification_configuration(data);
+    // Rules are stored as this text.
+    if let Ok(rules) = replication_configuration(data) {
+        assert_eq!(replication_configuration(rules.to_xml().as_bytes()), Ok(rules));
+    }
     if let Ok((state, mfa_delete)) = versioning_configuration(data) {
         let written = VersioningResult { state, mfa_delete }.to_xml();
         assert_eq!(versioning_configuration(written.as_bytes()), Ok((state, mfa_delete)));
@@ -125,6 +134,7 @@ mod tests {
                 versioning_configuration(&seed).is_ok(),
                 delete_objects(&seed).is_ok(),
                 notification_configuration(&seed).is_ok(),
+                replication_configuration(&seed).is_ok(),
                 complete_multipart_upload(&seed).is_ok(),
             ];
             let text = String::from_utf8_lossy(&seed);
