@@ -20,6 +20,7 @@ mod memory;
 mod overhead;
 mod past;
 mod put;
+mod replication;
 mod scale;
 mod snapshots;
 mod texts;
@@ -60,6 +61,8 @@ pub enum Scenario {
     Events,
     /// Snapshots and forks.
     Snapshots,
+    /// Replication to another store.
+    Replication,
     /// Copies and restores.
     Copy,
     /// Three nodes.
@@ -88,7 +91,7 @@ pub enum Scenario {
 
 impl Scenario {
     /// All of them, in the order of the table.
-    pub const ALL: [Scenario; 25] = [
+    pub const ALL: [Scenario; 26] = [
         Scenario::Put,
         Scenario::Get,
         Scenario::EncryptedSmall,
@@ -102,6 +105,7 @@ impl Scenario {
         Scenario::Past,
         Scenario::Events,
         Scenario::Snapshots,
+        Scenario::Replication,
         Scenario::Copy,
         Scenario::Cluster,
         Scenario::Memory,
@@ -132,6 +136,7 @@ impl Scenario {
             Scenario::Past => "past",
             Scenario::Events => "events",
             Scenario::Snapshots => "snapshots",
+            Scenario::Replication => "replication",
             Scenario::Copy => "copy",
             Scenario::Cluster => "cluster",
             Scenario::Memory => "memory",
@@ -163,6 +168,7 @@ impl Scenario {
             Scenario::Past => past::writes(cx).await,
             Scenario::Events => events::run(cx).await,
             Scenario::Snapshots => snapshots::run(cx).await,
+            Scenario::Replication => replication::run(cx).await,
             Scenario::Copy => copy::run(cx).await,
             Scenario::Cluster => cluster::run(cx).await,
             Scenario::Memory => memory::run(cx).await,

@@ -6,7 +6,7 @@ use super::compare::{Subject, take_short_turns};
 use super::context::{Context, RunError};
 use super::past::against_present;
 use super::texts;
-use super::watch::{metric, occupied_bytes, settle, until};
+use super::watch::{occupied_bytes, settle, until};
 use crate::client::connection::Connection;
 use crate::client::drive::Work;
 use crate::client::setup::{configure, fill, spread};
@@ -23,7 +23,6 @@ const SIZE: usize = 4 << 10;
 const CLIENTS: usize = 16;
 /// Keys of a page.
 const PAGE: u64 = 1000;
-const EXPIRED: &str = "esker_lifecycle_objects_expired_total";
 const RULES: &str = "<LifecycleConfiguration><Rule><Status>Enabled</Status><Filter><Prefix>old/</Prefix></Filter>\
     <Expiration><Days>1</Days></Expiration></Rule></LifecycleConfiguration>";
 
@@ -146,9 +145,11 @@ async fn many_snapshots(cx: &Context) -> Result<[Row; 3], RunError> {
 /// Has a lifecycle rule remove the objects below `old/`. Returns their number per second.
 async fn expire(esker: &Process, objects: u64) -> Result<f64, RunError> {
     settle(esker).await?;
+    let before = counted(esker, "current").await?;
     let rules = configure("bench", "lifecycle=", RULES.to_owned());
     Connection::open(esker.s3()).await?.call(&rules, &[200]).await?;
-    let rate = rate_of(objects, async || metric(esker, EXPIRED).await).await?;
+    // The job's own counter moves only at the end of a turn.
+    let rate = rate_of(objects, async || Ok(before - counted(esker, "current").await?)).await?;
     Connection::open(esker.s3())
         .await?
         .call(&Call { method: Method::DELETE, ..Call::get("/bench").query("lifecycle=") }, &[204])
@@ -160,17 +161,16 @@ async fn expire(esker: &Process, objects: u64) -> Result<f64, RunError> {
 async fn release(esker: &Process, objects: u64) -> Result<f64, RunError> {
     settle(esker).await?;
     Connection::open(esker.s3()).await?.call(&snapshot("drop", "last"), &[200]).await?;
-    let released = async || {
-        let call = Call::get("/bench").query("esker-usage=");
-        let usage = Connection::open(esker.s3()).await?.call(&call, &[200]).await?;
-        let text = String::from_utf8_lossy(&usage.body);
-        // The member is left out once nothing is kept.
-        let count = text
-            .split_once(r#""snapshots":{"count":"#)
-            .and_then(|(_, rest)| rest.split_once(',')?.0.parse().ok());
-        Ok(objects as f64 - count.unwrap_or(0.0))
-    };
-    rate_of(objects, released).await
+    rate_of(objects, async || Ok(objects as f64 - counted(esker, "snapshots").await?)).await
+}
+
+/// The count of a member of the bucket's usage. That of `snapshots` is left out once nothing is kept.
+async fn counted(esker: &Process, member: &str) -> Result<f64, RunError> {
+    let call = Call::get("/bench").query("esker-usage=");
+    let usage = Connection::open(esker.s3()).await?.call(&call, &[200]).await?;
+    let text = String::from_utf8_lossy(&usage.body);
+    let rest = text.split_once(&format!(r#""{member}":{{"count":"#)).map(|(_, rest)| rest);
+    Ok(rest.and_then(|rest| rest.split_once(',')?.0.parse().ok()).unwrap_or(0.0))
 }
 
 /// How fast `done` grows, from when it is first above 0 until it reaches `total`.
