@@ -28,10 +28,11 @@ def everything_arrives(far: Store, name: str) -> str:
     far.create("copy")
     for number in range(300):
         esker.put(name, f"old/{number}", str(number), TEXT)
-    esker.ok("DELETE", f"/{name}/theirs")
+    markers = [esker.ok("DELETE", f"/{name}/theirs").headers["x-amz-version-id"] for _ in range(2)]
     far.put("copy", "theirs", "not ours to delete")
     put_rules(name, role, rule("copy", more=EXISTING))
     esker.put(name, "two words+é", "", {**TEXT, "cache-control": "no-cache", "x-amz-meta-a": "b c", "x-amz-tagging": "a=b%20c"})
+    esker.ok("DELETE", path_of(name, "theirs", {"versionId": markers[1]}))
     esker.put(name, "streamed", random.Random(1).randbytes(3 * MIB), TEXT)
     esker.upload(name, "parts", {1: random.Random(2).randbytes(5 * MIB), 3: b"end"}, TEXT)
     ids = [esker.put(name, "report", f"draft {number}", TEXT) for number in range(3)]
@@ -124,13 +125,23 @@ def locks_arrive(far: Store, role: str) -> None:
 def an_operator_skips_what_blocks_a_scan(far: Store, role: str) -> None:
     far.create("unlocked")
     esker.put("locked", "a plain one", "x")
+    esker.put("locked", "covered", "x")
+    hold = esker.put("locked", "covered", "y", {"x-amz-object-lock-legal-hold": "ON"})
     put_rules("locked", role, rule("unlocked", more=EXISTING))
     esker.put("locked", "waiting", "x")
-    for key in ["extended", "held"]:
+    for key in ["covered", "extended", "held"]:
         eventually(f"{key} blocks it", lambda key=key: any((job["reason"] or "").startswith(f"{key}: ") for job in jobs("locked")))  # type: ignore[misc]
+        if key == "covered":
+            # The scan then finds the older version, which the skip of the newer must not concern.
+            (job,) = jobs("locked")
+            run_esker(f"job pause {job['id']}")
         run_esker("target skip minio-1 locked --yes")
+        if key == "covered":
+            esker.ok("PUT", f"/locked/covered?legal-hold&versionId={hold}", "<LegalHold><Status>OFF</Status></LegalHold>")
+            esker.ok("DELETE", f"/locked/covered?versionId={hold}")
+            run_esker(f"job resume {job['id']}")
     (job,) = settle("locked")
-    assert job["failed"] == 2 and status("locked", "held") == "FAILED" and list(current(far, "unlocked")) == ["a plain one", "waiting"], job
+    assert job["failed"] == 2 and status("locked", "held") == "FAILED" and list(current(far, "unlocked")) == ["a plain one", "covered", "waiting"], job
 
 
 with minio(scheme="https") as far_minio:
@@ -143,4 +154,6 @@ with other_esker("--key-ring", "ring") as far_esker:
     everything_arrives(far_esker, "esker")
 with seaweedfs() as far_weed:
     everything_arrives(far_weed, "weed")
+    esker.put("weed", "old\\0", "not for old/0")
+    assert settle("weed")[0]["failed"] == 1 and far_weed.ok("GET", "/copy/old/0").body == b"0"
 print("ok")

@@ -213,6 +213,7 @@ mod tests {
             let at = DestinationStatus {
                 destination: "copy".to_owned(),
                 position: position.map(|at| Position { sequence: Sequence(at), mark: 0 }),
+                unread: 0,
                 progress,
             };
             let status =

@@ -2,14 +2,17 @@
 
 use super::OpContext;
 use crate::reply::{Reply, ReplyExt as _};
-use esker_index::query::{GetReplication, ReadChanges};
+use esker_index::query::{DestinationStatus, GetReplication, ReadChanges};
 use esker_objects::find_version::FoundObject;
 use esker_objects::replication::{Candidate, Replication};
 use esker_s3::replication::{REPLICA_HEADER, ReplicationStatus};
 use esker_s3::{ErrorCode, S3Error};
+use esker_types::GroupId;
 use hyper::http::{HeaderMap, HeaderName};
 
 const STATUS: HeaderName = HeaderName::from_static("x-amz-replication-status");
+/// A longer backlog is not searched for a key, so that a destination that is down does not slow reads.
+const EXAMINED_MAX: u32 = 1_000;
 
 fn rules(cx: OpContext<'_>) -> Option<&Replication> {
     cx.allowed.bucket().ok()?.replication.as_ref()
@@ -65,21 +68,27 @@ async fn status(
         let mut status = rules.status(at, version, is_current == Some(true));
         if status == Some(ReplicationStatus::Completed)
             && !rules.is_sent_when_added(at, version)
-            && let Some(after) = at.position
+            && may_have_unread_change(cx, group, at, object).await?
         {
-            let unread = ReadChanges {
-                bucket: object.bucket,
-                after,
-                prefix: key.as_str().to_owned(),
-                max: 1,
-                waits: false,
-            };
-            let page = cx.core.metadata.ask(group, unread).await?.and_then(Result::ok);
-            if page.is_none_or(|page| !page.is_end || !page.changes.is_empty()) {
-                status = Some(ReplicationStatus::Pending);
-            }
+            status = Some(ReplicationStatus::Pending);
         }
         worst = worst.max(status);
     }
     Ok(worst)
+}
+
+async fn may_have_unread_change(
+    cx: OpContext<'_>,
+    group: GroupId,
+    at: &DestinationStatus,
+    object: &FoundObject,
+) -> Result<bool, S3Error> {
+    let Some(after) = at.position.filter(|_| (1..=u64::from(EXAMINED_MAX)).contains(&at.unread)) else {
+        return Ok(at.unread > 0);
+    };
+    let prefix = object.key.as_str().to_owned();
+    let unread = ReadChanges { bucket: object.bucket, after, prefix, max: EXAMINED_MAX, waits: false };
+    let Some(Ok(page)) = cx.core.metadata.ask(group, unread).await? else { return Ok(true) };
+    Ok(!page.is_end
+        || page.changes.iter().any(|(_, change)| change.version().is_some_and(|it| it.key == object.key)))
 }

@@ -176,10 +176,12 @@ pub struct DestinationStatus {
     pub destination: String,
     /// The changes up to here are settled; none if it has missed changes, and was not claimed since.
     pub position: Option<Position>,
+    /// How many changes follow that.
+    pub unread: u64,
     /// Its scans and failures.
     pub progress: ReplicationProgress,
 }
-wire! { DestinationStatus { destination, position, progress } }
+wire! { DestinationStatus { destination, position, unread, progress } }
 
 impl QuerySpec for GetReplication {
     const NUMBER: u8 = 171;
@@ -194,8 +196,10 @@ impl QuerySpec for GetReplication {
                 continue;
             };
             let place = delivery::position(rows, self.bucket, &delivery::bucket(rows, self.bucket)?, &name)?;
+            let unread =
+                place.as_ref().map_or(0, |(feed, position)| feed.last.0.saturating_sub(position.sequence.0));
             let position = place.map(|(_, position)| position);
-            found.push(DestinationStatus { destination: destination.to_owned(), position, progress });
+            found.push(DestinationStatus { destination: destination.to_owned(), position, unread, progress });
         }
         Ok(found)
     }

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 /// The page, which is written from the lists of metrics.
 const PAGE: &str = "docs/metrics.md";
 /// What follows `esker_` in a metric's name, and not in a crate's that is no part of one.
-const PARTS: [&str; 18] = [
+const PARTS: [&str; 19] = [
     "audit",
     "bucket",
     "build",
@@ -20,6 +20,7 @@ const PARTS: [&str; 18] = [
     "lifecycle",
     "metadata",
     "queue",
+    "replication",
     "snapshot",
     "storage",
     "tls",

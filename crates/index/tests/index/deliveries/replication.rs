@@ -193,7 +193,8 @@ fn the_bytes_of_replication_are_golden() {
         scan: Some(ScanStep::Reached("c".into())),
         failures: vec![failure(5)],
     };
-    let destination = DestinationStatus { destination: "copy".into(), position: Some(position), progress };
+    let destination =
+        DestinationStatus { destination: "copy".into(), position: Some(position), unread: 4, progress };
     let all = [
         ("put rules", command(replicate(&["copy"]).into())),
         ("delete rules", command(replicate(&[]).into())),

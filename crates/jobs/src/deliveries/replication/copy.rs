@@ -29,6 +29,7 @@ use esker_s3::{ErrorCode, S3Error};
 use esker_types::{LegalHold, ObjectKey, Retention, Sequence, VersionId};
 use http::header::{CONTENT_LENGTH, ETAG};
 use http::{HeaderMap, HeaderName, HeaderValue};
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -48,7 +49,8 @@ pub(crate) struct Copier {
 pub(super) struct Notes {
     sent: AtomicU64,
     has_doubt: Arc<AtomicBool>,
-    is_halted: AtomicBool,
+    /// The version at which each key's task has failed, unless the reason concerns all tasks.
+    stuck: Mutex<BTreeMap<ObjectKey, Sequence>>,
     report: Mutex<CopyReport>,
 }
 
@@ -70,9 +72,8 @@ impl Notes {
         (self.sent.swap(0, Ordering::Relaxed), report)
     }
 
-    /// Whether a task has failed for a reason that concerns them all.
-    pub(super) fn is_halted(&self) -> bool {
-        self.is_halted.load(Ordering::Relaxed)
+    pub(super) fn stuck_at(&self, key: &ObjectKey) -> Option<Sequence> {
+        self.stuck.lock().unwrap_or_else(PoisonError::into_inner).get(key).copied()
     }
 
     fn report(&self) -> MutexGuard<'_, CopyReport> {
@@ -111,11 +112,16 @@ impl Recipient<Task> for Copier {
             let mut sequence = task.sequence;
             match self.run(task, &mut sequence).await {
                 Ok(()) => {}
-                Err(Fault::Halt(error)) => {
-                    self.job.notes.is_halted.store(true, Ordering::Relaxed);
-                    return Err(error);
+                Err(Fault::Halt(error)) => return Err(error),
+                Err(Fault::Retry(error)) => {
+                    self.job
+                        .notes
+                        .stuck
+                        .lock()
+                        .unwrap_or_else(PoisonError::into_inner)
+                        .insert(task.key.clone(), sequence);
+                    return Err(format!("{}: {error}", task.key));
                 }
-                Err(Fault::Retry(error)) => return Err(format!("{}: {error}", task.key)),
                 Err(Fault::Leave(reason)) => {
                     let key = task.key.as_str().to_owned();
                     tracing::warn!(job = %self.job.id, ?key, ?reason, "an object could not be replicated");
@@ -137,25 +143,22 @@ impl Copier {
     /// `sequence` becomes that of the version which a fault is about.
     async fn run(&self, task: &Task, sequence: &mut Sequence) -> Result<(), Fault> {
         let Task { key, work, .. } = task;
-        if *work == Work::Skip {
-            return Err(Fault::Leave("An operator has skipped it.".to_owned()));
-        }
         let delegate = self.job.creator.delegate(&self.objects).await.map_err(revoked)?;
         let allowed = self.admit(&delegate.sender()).await.map_err(revoked)?;
         if let Work::Delete(id) = work {
             if self.rule(key, task.sequence, &[]).is_some_and(ReplicationRule::sends_markers) {
                 self.may(&allowed, Action::GetObjectVersion, key, id).await?;
-                self.destination.admit(key).await?;
+                self.admit_version(task, *sequence).await?;
                 self.delete(key).await?;
             }
             return Ok(());
         }
         let Some(version) = self.select(&allowed, task, sequence).await? else { return Ok(()) };
-        self.destination.admit(key).await?;
+        self.admit_version(task, *sequence).await?;
         if matches!(work, Work::Put(_)) {
             return self.put(&allowed, &version).await;
         }
-        if *work == Work::Uncover {
+        if matches!(work, Work::Uncover { .. }) {
             self.job.notes.note_uncovered(version.entry.sequence);
         }
         match (version.entry.record.object(), self.destination.head(key).await?) {
@@ -166,6 +169,13 @@ impl Copier {
             }
             (Some(_), _) => self.put(&allowed, &version).await,
         }
+    }
+
+    async fn admit_version(&self, task: &Task, sequence: Sequence) -> Result<(), Fault> {
+        if task.skipped == Some(sequence) {
+            return Err(Fault::Leave("An operator has skipped it.".to_owned()));
+        }
+        self.destination.admit(&task.key).await
     }
 
     /// The creator must still be allowed to set these rules.
@@ -208,7 +218,7 @@ impl Copier {
     async fn select(
         &self,
         allowed: &Allowed<'_>,
-        Task { key, sequence: named, work }: &Task,
+        Task { key, sequence: named, work, .. }: &Task,
         sequence: &mut Sequence,
     ) -> Result<Option<Selected<'_>>, Fault> {
         let id = if let Work::Put(id) = work { Some(id) } else { None };
@@ -218,17 +228,20 @@ impl Copier {
             return Ok(None);
         };
         let is_meant = match work {
-            Work::Uncover => entry.sequence < *named,
+            Work::Uncover { .. } => entry.sequence < *named,
             Work::Compare(read) => entry.sequence <= *read,
-            Work::Put(_) | Work::Delete(_) | Work::Update(_) | Work::Skip => entry.sequence == *named,
+            Work::Put(_) | Work::Delete(_) | Work::Update(_) => entry.sequence == *named,
         };
         // An uncovered object is sent even if it is older than its rule, or the removed one would stay current there.
         let Some(rule) = self.rule(key, entry.sequence.max(*named), &tags).filter(|_| is_meant) else {
             return Ok(None);
         };
         let object = entry.record.object();
-        // A marker without an author may be a lifecycle rule's.
-        if object.is_none() && !(rule.sends_markers() && entry.record.author.is_some()) {
+        // A deletion from before the rule is not meant for the destination, which may have its own object under the key, unless
+        // it withdraws an object that was sent. A marker without an author may be a lifecycle rule's.
+        let is_new = self.job.rules.is_since_rule(self.job.destination(), key.as_str(), entry.sequence);
+        let deletes = is_new || *work == Work::Uncover { was_object: true };
+        if object.is_none() && !(deletes && rule.sends_markers() && entry.record.author.is_some()) {
             return Ok(None);
         }
         *sequence = entry.sequence;

@@ -71,6 +71,8 @@ pub(crate) struct Task {
     /// The version that it is about.
     sequence: Sequence,
     work: Work,
+    /// The version that an operator has skipped, which the task may turn out to concern.
+    skipped: Option<Sequence>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -80,13 +82,11 @@ enum Work {
     /// Sends the delete marker.
     Delete(VersionId),
     /// The version was removed. Makes the destination match an older one that is current now.
-    Uncover,
+    Uncover { was_object: bool },
     /// Makes the destination match the current version, unless that is later than this and so has a change of its own to come.
     Compare(Sequence),
     /// Sends one attribute of the version, if it is still current.
     Update(Attribute),
-    /// Records the version as failed.
-    Skip,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -116,11 +116,7 @@ impl Job {
         skipped: Option<Sequence>,
     ) -> Option<Task> {
         self.rules.rule(self.destination(), Candidate { key: key.as_str(), sequence, tags: None })?;
-        Some(Task {
-            key: key.clone(),
-            sequence,
-            work: if skipped == Some(sequence) { Work::Skip } else { work },
-        })
+        Some(Task { key: key.clone(), sequence, work, skipped })
     }
 }
 
@@ -183,7 +179,7 @@ impl Courier for Replicator {
             VersionEvent::Acl(_) => return Ok(Vec::new()),
             VersionEvent::Added { .. } if version.object.is_some() => Work::Put(version.id.clone()),
             VersionEvent::Added { .. } => Work::Delete(version.id.clone()),
-            VersionEvent::Removed => Work::Uncover,
+            VersionEvent::Removed => Work::Uncover { was_object: version.object.is_some() },
             VersionEvent::Tags(_) => Work::Update(Attribute::Tags),
             VersionEvent::Retention => Work::Update(Attribute::Retention),
             VersionEvent::LegalHold => Work::Update(Attribute::LegalHold),
@@ -203,13 +199,7 @@ impl Courier for Replicator {
         for entry in
             entries.iter().filter(|entry| entry.latest && entry.sequence > *after && entry.sequence <= read)
         {
-            // An earlier deletion was never meant for the destination, which may have its own object under that key.
-            let is_meant = entry.record.object().is_some()
-                || self.job.rules.is_since_rule(self.job.destination(), entry.key.as_str(), entry.sequence);
-            if is_meant
-                && let Some(task) =
-                    self.job.task(&entry.key, entry.sequence, Work::Compare(read), self.skipped)
-            {
+            if let Some(task) = self.job.task(&entry.key, entry.sequence, Work::Compare(read), self.skipped) {
                 tasks.push(Some(task));
                 steps.push_back(ScanStep::Reached(at.after_key(entry.key.as_str()).to_text()));
             }
@@ -221,7 +211,7 @@ impl Courier for Replicator {
     }
 
     fn note_failure(&mut self, task: &Task) {
-        self.stuck = Some(task.sequence).filter(|_| !self.job.notes.is_halted());
+        self.stuck = self.job.notes.stuck_at(&task.key);
     }
 
     async fn recipient(&mut self, all: &Deliveries) -> Result<Copier, S3Error> {

@@ -141,7 +141,10 @@ impl Destination {
         let keeps_keys = checked
             .map_err(|error| Fault::Halt(format!("The bucket {} can't be listed: {error}", self.bucket)))?;
         let path = key.as_str().strip_suffix('/').unwrap_or(key.as_str());
-        if !keeps_keys && path.split('/').any(|segment| matches!(segment, "" | "." | "..")) {
+        // SeaweedFS takes a backslash for a slash.
+        if !keeps_keys
+            && (path.contains('\\') || path.split('/').any(|segment| matches!(segment, "" | "." | "..")))
+        {
             return Err(Fault::Leave(
                 "The store may normalize this key as a path, and overwrite another object.".to_owned(),
             ));
