@@ -85,7 +85,7 @@ pub enum Command {
     /// Adds, lists, skips and removes the readers for which a bucket keeps its changes
     #[command(after_help = readers::HELP)]
     Reader(Box<Group<readers::ReaderCommand>>),
-    /// Adds, lists, tests and removes the webhooks, brokers and stores to which buckets send events or objects
+    /// Manages the webhooks, brokers and stores that get events or objects
     #[command(after_help = targets::HELP)]
     Target(Box<Group<targets::TargetCommand>>),
     /// Shows how much buckets and their folders hold
