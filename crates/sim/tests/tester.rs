@@ -13,11 +13,14 @@ fn a_seed_gives_the_same_run_each_time() {
     assert!(good, "{text}");
 }
 
-/// Mistakes are looked for with some seeds; a right product passes all of these.
+/// Mistakes are looked for with some seeds; a right product passes all of these. `|` separates verdicts that are equally right.
 fn found(mutant: &str, seeds: &str, verdict: &str) {
     let (good, text) = simulate(&["--seeds", seeds, "--mutant", mutant, "--first"]);
     assert!(!good, "{mutant} was not found in the seeds {seeds}: {text}");
-    assert!(text.lines().any(|line| line.contains("FAILED") && line.contains(verdict)), "{text}");
+    assert!(
+        text.lines().any(|line| line.contains("FAILED") && verdict.split('|').any(|it| line.contains(it))),
+        "{text}"
+    );
 }
 
 #[test]
@@ -27,7 +30,7 @@ fn replicas_that_nobody_repairs_are_found() {
 
 #[test]
 fn reads_that_skip_the_leader_are_found() {
-    found("stale-reads", "1..24", "the order is not that of time");
+    found("stale-reads", "1..24", "the order is not that of time|was written when all was well, and read as");
 }
 
 #[test]
