@@ -72,6 +72,7 @@ def requests(s3, name):
     key = {**bucket, "Key": "a"}
     part, copied = {**key, "UploadId": upload}, {"CopySource": f"{name}/a"}
     retention = {"Mode": "GOVERNANCE", "RetainUntilDate": TIME}
+    rule = {"Prefix": "", "Status": "Enabled", "Destination": {"Bucket": "arn:aws:s3:::copy"}}
     return {
         "AbortMultipartUpload": part,
         "CompleteMultipartUpload": {**part, "MultipartUpload": {"Parts": [{"PartNumber": 1, "ETag": etag}]}},
@@ -83,6 +84,8 @@ def requests(s3, name):
         "PutBucketAcl": {**bucket, "ACL": "private"},
         "PutBucketLogging": {**bucket, "BucketLoggingStatus": {}},
         "PutBucketNotificationConfiguration": {**bucket, "NotificationConfiguration": {}},
+        # It has no target, so only a 501 shows that a member was refused.
+        "PutBucketReplication": {**bucket, "ReplicationConfiguration": {"Role": "none", "Rules": [rule]}},
         "PutObject": key,
         "PutObjectAcl": {**key, "ACL": "private"},
         "PutObjectLockConfiguration": {
@@ -120,7 +123,7 @@ def is_refused(s3, operation, request):
     except ClientError as error:
         status = error.response["ResponseMetadata"]["HTTPStatusCode"]
         assert status in (400, 501), f"{operation} {request}: {error}"
-        return True
+        return status == 501 or operation != "PutBucketReplication"
 
 
 def main():

@@ -174,11 +174,16 @@ async fn a_fork_survives_a_full_quota_the_emptying_of_its_source_and_a_kill() {
 /// What each command prints with `--json`.
 pub(crate) fn commands(terminal: &Terminal) {
     terminal.run("bucket add snapped").success();
+    send(&terminal.server, Request::new("PUT", "/snapped/key").body("x")).expect_status(200);
     terminal.check(&[
         ("snapshot take snapped one --keep 1d", "/name", json!("one")),
         ("snapshot list snapped", "/snapshots/0/name", json!("one")),
-        ("fork snapped forked --at one", "/state", json!("done")),
-        ("snapshot erase snapped/key --yes", "/erasedFrom", json!([])),
+        ("fork snapped/none/ forked --at one", "/state", json!("done")),
+    ]);
+    send(&terminal.server, Request::new("DELETE", "/snapped/key")).expect_status(204);
+    assert!(terminal.run("snapshot erase snapped/kye --yes").failure().contains("whole key"));
+    terminal.check(&[
+        ("snapshot erase snapped/key --yes", "/erasedFrom", json!(["one"])),
         ("snapshot drop snapped one --yes", "/dropped", json!(true)),
         ("bucket remove snapped", "/bucketRemoved", json!(true)),
         ("bucket remove forked", "/bucketRemoved", json!(true)),
@@ -189,6 +194,8 @@ pub(crate) fn commands(terminal: &Terminal) {
     terminal.check(&[
         ("snapshot lock zoo one 1d", "/name", json!("one")),
         ("snapshot schedule zoo daily --every 1d --count 7", "/count", json!(7)),
-        ("snapshot schedule zoo daily --off", "/removed", json!(true)),
+        ("snapshot schedule zoo daily --every 1d --count 7 --lock 1d", "/count", json!(7)),
     ]);
+    assert!(terminal.run("snapshot schedule zoo daily --every 1d --count 7").failure().contains("--yes"));
+    terminal.check(&[("snapshot schedule zoo daily --off", "/removed", json!(true))]);
 }

@@ -37,7 +37,7 @@ const OPERATIONS: [(&str, &str, &str); 40] = [
     ("policyStatus", "GET", ""),
     ("publicAccessBlock", "GET PUT DELETE", ""),
     ("renameObject", "", ""),
-    ("replication", "GET DELETE", ""),
+    ("replication", "GET PUT DELETE", ""),
     ("requestPayment", "GET PUT", ""),
     ("restore", "", ""),
     ("retention", "", "GET PUT"),
