@@ -33,6 +33,8 @@ use std::sync::Arc;
 
 /// How many versions a scan lists at once.
 const SCAN_PAGE: usize = 250;
+/// A scan waits with this many unreported steps. Pages without tasks don't fill the window, and pile up behind a slow upload.
+const SCAN_STEPS_MAX: usize = 50_000;
 
 /// One claim's work on a replication.
 pub(crate) struct Replicator {
@@ -192,7 +194,7 @@ impl Courier for Replicator {
             self.scan = self.due_scan(objects);
         }
         let Some(Scan { after, next, steps }) = &mut self.scan else { return Ok(None) };
-        let Some(at) = next.as_ref() else { return Ok(None) };
+        let Some(at) = next.as_ref().filter(|_| steps.len() < SCAN_STEPS_MAX) else { return Ok(None) };
         let route = Route { group: self.job.id.group, bucket: self.job.id.bucket };
         let (entries, following) = Walk { route, prefix: "", limit: SCAN_PAGE }.versions(objects, at).await?;
         let mut tasks = Vec::new();

@@ -348,7 +348,7 @@ impl Destination {
     }
 }
 
-/// Every store checks Content-MD5, and Object Lock requires a digest.
+/// Content-MD5 is older than S3's other checksums, so more stores know it, and Object Lock requires a digest.
 fn with_digest(request: Request, bytes: Bytes) -> Request {
     request.header("content-md5", &to_text(&ChecksumState::of(ChecksumAlgorithm::Md5, &bytes))).body(bytes)
 }
