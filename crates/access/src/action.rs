@@ -81,6 +81,7 @@ actions! {
         GetAccountQuota PutAccountQuota
         ListPermittedBuckets
         FollowBucket ManageReaders ManageTargets
+        MirrorBucket ManageMirrors
         TakeSnapshot LockSnapshot DropSnapshot
         AddNode ChangeSettings CreateAccount DeleteAccount DrainNode FinishUpgrade GetStatus ListAccounts ListRootKeys
         PutBucketQuota RemoveNode ReplaceIdentityKey ReplaceNode ResetRootKeys RetireRootKey UndrainNode UpdateAccount
@@ -104,10 +105,10 @@ impl Action {
         matches!(self, Action::GetBucketPolicy | Action::PutBucketPolicy | Action::DeleteBucketPolicy)
     }
 
-    /// Whether an identity's policy must name it to allow it. A backup reveals the data of all accounts, which nobody means
-    /// by `*`. A `NotAction` that excludes `s3:ListAllMyBuckets` must not allow a list of buckets in another way.
+    /// Whether an identity's policy must name it to allow it. A backup or a mirror reveals the data of all accounts, which
+    /// nobody means by `*`. A `NotAction` that excludes `s3:ListAllMyBuckets` must not allow a list of buckets in another way.
     pub(crate) fn must_be_named(self) -> bool {
-        matches!(self, Action::CreateBackup | Action::ListPermittedBuckets)
+        matches!(self, Action::CreateBackup | Action::MirrorBucket | Action::ListPermittedBuckets)
     }
 
     /// Whether it changes accounts, users, keys or their policies. No service key can do that, or it could make itself a key

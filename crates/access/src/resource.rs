@@ -18,6 +18,8 @@ pub enum Resource<'a> {
         /// Its key.
         key: &'a str,
     },
+    /// All objects of a bucket, whatever their keys: a Deny for any of them refuses.
+    AllObjects(&'a str),
     /// Any object whose key begins with a prefix. A refusal holds for all of them, but a permission only means that one may be
     /// allowed: each key still needs a decision of its own.
     Prefix {
@@ -54,6 +56,7 @@ impl fmt::Display for Resource<'_> {
             Resource::Whole => f.write_str("*"),
             Resource::Bucket(bucket) => write!(f, "arn:aws:s3:::{bucket}"),
             Resource::Object { bucket, key } => write!(f, "arn:aws:s3:::{bucket}/{key}"),
+            Resource::AllObjects(bucket) => write!(f, "arn:aws:s3:::{bucket}/*"),
             Resource::Prefix { bucket, prefix } => write!(f, "arn:aws:s3:::{bucket}/{prefix}*"),
             Resource::Entity(arn) => write!(f, "{arn}"),
             Resource::CannedPolicy(name) => write!(f, "arn:aws:iam::aws:policy/{name}"),

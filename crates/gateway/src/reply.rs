@@ -3,11 +3,13 @@
 use bytes::Bytes;
 use esker_objects::headers::{VERSION_ID, ascii};
 use esker_types::{ObjectChecksum, VersionId};
+use futures::{Stream, StreamExt as _};
 use http_body::{Body, Frame, SizeHint};
 use hyper::http::{HeaderMap, HeaderName, HeaderValue, Response, StatusCode, header};
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 use tokio::sync::mpsc;
+use tracing::Instrument as _;
 
 /// `x-amz-copy-source-version-id`
 pub(crate) const COPY_SOURCE_VERSION_ID: HeaderName = HeaderName::from_static("x-amz-copy-source-version-id");
@@ -83,6 +85,30 @@ impl Body for ReplyBody {
             ReplyBody::Stream { remaining, .. } => *remaining,
         })
     }
+}
+
+/// Passes bytes on as fast as the client takes them. A failure cuts the connection.
+pub(crate) fn pieces_of<E: Send>(
+    mut bytes: impl Stream<Item = Result<Bytes, E>> + Send + Unpin + 'static,
+) -> mpsc::Receiver<Result<Bytes, ReadAborted>> {
+    let (sender, pieces) = mpsc::channel(1);
+    let send = async move {
+        while let Some(piece) = bytes.next().await {
+            let has_failed = piece.is_err();
+            if sender.send(piece.map_err(|_| ReadAborted)).await.is_err() || has_failed {
+                break;
+            }
+        }
+    };
+    tokio::spawn(send.in_current_span());
+    pieces
+}
+
+/// 200 with bytes in one of Esker's own formats, which nobody may keep.
+pub(crate) fn binary(body: ReplyBody) -> Reply {
+    Reply::new(body)
+        .with(header::CONTENT_TYPE, "application/octet-stream")
+        .with(header::CACHE_CONTROL, "no-store")
 }
 
 /// Room for the headers of most replies. A map that grows with them is moved several times.

@@ -4,8 +4,8 @@ use crate::apply::data::decode_entry;
 use crate::keys::{self, Keeps, Owner, RowKind};
 use crate::records::{
     BucketPhase, BucketRecord, DataRecord, DeliveryRecord, DeliveryState, ForkRecord, GarbageItem,
-    GarbageRecord, GroupRecord, JobRecord, LossRecord, ManifestBody, ManifestRecord, PartPage, PartRecord,
-    Record, ScheduleRecord, SnapshotRecord,
+    GarbageRecord, GroupRecord, JobRecord, LossRecord, ManifestBody, ManifestRecord, MirrorRecord, PartPage,
+    PartRecord, Record, ScheduleRecord, SnapshotRecord,
 };
 use crate::rows::RowsError;
 use crate::store::version_in;
@@ -45,6 +45,9 @@ pub fn portable(key: &[u8], value: Bytes) -> Result<Option<Bytes>, RowsError> {
         }
         Owner::Bucket(_) if kind == RowKind::Fork => {
             Some(ForkRecord { expires: None, ..decode(key, &value)? }.encode(FormatLevel::Five).into())
+        }
+        Owner::Bucket(_) if kind == RowKind::Mirror => {
+            Some(decode::<MirrorRecord>(key, &value)?.restored().encode(FormatLevel::Five).into())
         }
         Owner::Group | Owner::Bucket(_) => Some(value),
     })

@@ -9,6 +9,7 @@ mod identities;
 mod import;
 mod jobs;
 mod losses;
+mod mirrors;
 mod past;
 mod snapshots;
 mod stripes;
@@ -45,6 +46,7 @@ pub fn check<R: ReadRows + ?Sized>(rows: &R) -> Result<(), String> {
         if record.phase != BucketPhase::Sealed {
             live_index_agrees(&state, rows, *bucket, record)?;
             undo::check(rows, *bucket)?;
+            mirrors::check(rows, *bucket, record)?;
             feed::check(rows, *bucket, record)?;
             let none = KeyVersions::new();
             import::check(rows, *bucket, record, state.versions.get(bucket).unwrap_or(&none))?;
@@ -186,7 +188,7 @@ impl State {
             RowKind::Origin | RowKind::ImportedId | RowKind::ImportedHour => {}
             RowKind::Feed | RowKind::Change | RowKind::Reader => {}
             RowKind::Target | RowKind::Message | RowKind::Visibility | RowKind::DroppedQueue => {}
-            RowKind::Delivery | RowKind::DeliveryRules => {}
+            RowKind::Delivery | RowKind::DeliveryRules | RowKind::Mirror | RowKind::SourceSettings => {}
             RowKind::Snapshot | RowKind::Pin | RowKind::KeptQueue | RowKind::Schedule | RowKind::Fork => {}
             // These have no invariant, except that a bucket's rows need their bucket.
             RowKind::Directory | RowKind::Outcome | RowKind::GarbageHold | RowKind::Report => {}

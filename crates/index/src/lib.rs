@@ -16,6 +16,7 @@ pub mod hash;
 pub mod invariants;
 pub mod keys;
 pub mod live;
+mod mirrors;
 pub mod outcome;
 mod past;
 pub mod query;

@@ -2,6 +2,7 @@
 
 use crate::apply::jobs;
 use crate::keys::{self, RowKind};
+use crate::mirrors;
 use crate::past::{self, Version};
 use crate::records::{
     BucketPhase, BucketRecord, ForkRecord, JobRecord, KeptRecord, OriginRecord, Record as _, RemovalRecord,
@@ -71,13 +72,15 @@ pub(crate) fn unpin<R: Rows + ?Sized>(
     Ok(())
 }
 
-/// Whether a snapshot or a filling fork pins this sequence.
+/// Whether a snapshot or a filling fork pins this sequence, or it lies in the period for which a mirror keeps everything.
 pub(crate) fn is_pinned<R: ReadRows + ?Sized>(
     rows: &R,
     (bucket, record): (BucketId, &BucketRecord),
     at: Sequence,
 ) -> Result<bool, RowsError> {
-    Ok(record.snapshots.keeps(at) && pins_from(rows, bucket, at, 1)? == [at])
+    let is_kept =
+        mirrors::keeping(rows, (bucket, record))?.is_some_and(|it| (it.from..=record.sequence).contains(&at));
+    Ok(is_kept || (record.snapshots.keeps(at) && pins_from(rows, bucket, at, 1)? == [at]))
 }
 
 /// Whether every version that was current at this sequence is still stored, and will stay so once it is pinned (snapshots 3).

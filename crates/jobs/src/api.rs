@@ -3,11 +3,13 @@
 //! A job that the caller may not see does not exist: its id gets the same answer as an unknown one.
 
 use crate::deliveries::Deliveries;
+use crate::mirrors::{self, Mirrors};
 use crate::request::{Filter, Steer, bucket_name, json, no_such_job, required, visible};
 use crate::stored::StoredJobs;
 use crate::{batch, cluster_jobs, import, targets, undo};
 use esker_access::Action;
 use esker_client::api::jobs::{DELIVERY, Job, JobPage, JobStatus, REPLICATION};
+use esker_client::api::mirrors::MIRROR;
 use esker_objects::Objects;
 use esker_objects::authorize::Sender;
 use esker_objects::jobs::JobApi;
@@ -25,6 +27,7 @@ pub struct UserJobs {
     pub(crate) objects: Arc<Objects>,
     pub(crate) stored: StoredJobs,
     pub(crate) deliveries: Deliveries,
+    pub(crate) mirrors: Mirrors,
 }
 
 impl JobApi for UserJobs {
@@ -77,6 +80,15 @@ impl JobApi for UserJobs {
         ))
     }
 
+    fn answer_mirrors<'a>(
+        &'a self,
+        sender: &'a Sender<'a>,
+        method: &'a Method,
+        query: &'a str,
+    ) -> BoxFuture<'a, Result<String, S3Error>> {
+        Box::pin(mirrors::api::answer(&self.mirrors, sender, method, query))
+    }
+
     fn check_destination<'a>(
         &'a self,
         target: &'a str,
@@ -96,6 +108,7 @@ impl UserJobs {
         if after.is_none() {
             page.jobs.extend(self.stored.list(sender, &filter).await?);
             page.jobs.extend(self.deliveries.jobs(sender, &filter).await?);
+            page.jobs.extend(self.mirrors.jobs(sender, &filter).await?);
             if filter.bucket.is_none() {
                 page.jobs.extend(batch::api::list(objects, sender, &filter).await?);
                 page.jobs.extend(cluster_jobs::list(objects, sender).await?);
@@ -110,6 +123,10 @@ impl UserJobs {
             Some((batch::KIND, name)) => batch::api::show(&self.objects, sender, name).await,
             Some((DELIVERY | REPLICATION, _)) => {
                 let all = self.deliveries.jobs(sender, &Filter { bucket: None, with_ended: false }).await?;
+                Ok(all.into_iter().find(|job| job.id == id))
+            }
+            Some((MIRROR, _)) => {
+                let all = self.mirrors.jobs(sender, &Filter { bucket: None, with_ended: false }).await?;
                 Ok(all.into_iter().find(|job| job.id == id))
             }
             Some(_) => self.stored.show(sender, id).await,
@@ -147,6 +164,8 @@ impl UserJobs {
         );
         match id.split_once(':') {
             None => cluster_jobs::steer(&self.objects, sender, id, steer).await?,
+            // Resuming one that is failing retries it at once.
+            Some((MIRROR, bucket)) => self.mirrors.steer(sender, bucket, steer).await?,
             // Repeating a request is no error.
             Some(_) if has_state => return Ok(job),
             Some(_) if job.state.has_ended() => {

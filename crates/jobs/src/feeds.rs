@@ -3,14 +3,20 @@
 //! It is not paced: the more clients write, the more there is to trim.
 
 use crate::job::{LeaderJob, Pause};
+use crate::mirrors;
 use crate::settings::FeedTiming;
-use crate::telemetry::{DELIVERIES, DELIVERY_GAPS_TOTAL, DELIVERY_LAG_SECONDS, FEED_CHANGES, FEED_READERS};
+use crate::telemetry::{
+    DELIVERIES, DELIVERY_GAPS_TOTAL, DELIVERY_LAG_SECONDS, FEED_CHANGES, FEED_READERS, MIRROR_LAG_SECONDS,
+    MIRRORS,
+};
 use async_trait::async_trait;
 use esker_cluster::{ClusterView, Interrupted};
 use esker_index::command::{ChangeDelivery, DeliveryChange, TrimFeed};
 use esker_index::outcome::{Done, Refusal, Step};
-use esker_index::query::{DeliveryStatus, FeedStatus, ListDeliveries, ListFeeds, ReaderStatus};
-use esker_index::records::{ReaderRecord, ReaderState};
+use esker_index::query::{
+    DeliveryStatus, FeedStatus, ListDeliveries, ListFeeds, ListMirrors, MirrorStatus, ReaderStatus,
+};
+use esker_index::records::{MirrorStage, ReaderRecord, ReaderState};
 use esker_rpc::Proposer;
 use esker_types::{BucketId, FormatLevel, GroupId, Timestamp};
 use std::collections::BTreeMap;
@@ -36,6 +42,9 @@ struct Survey {
     /// How many deliveries are in each state.
     deliveries: BTreeMap<&'static str, u32>,
     delivery_lag_seconds: u64,
+    /// How many mirrors are in each state.
+    mirrors: BTreeMap<String, u32>,
+    mirror_lag_seconds: u64,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -67,7 +76,8 @@ impl LeaderJob for Feeds {
         }
         let (feeds, now) = (self.list().await?, self.proposer.now());
         let deliveries = self.proposer.ask(self.group, ListDeliveries { only_due: false }).await?;
-        self.report(&feeds, &deliveries, now);
+        let mirrors = self.proposer.ask(self.group, ListMirrors {}).await?;
+        self.report(&feeds, &deliveries, &mirrors, now);
         self.cancel_abandoned(deliveries, now).await?;
         let keep_seconds = self.timing.keep_seconds;
         let mut due: Vec<_> = feeds
@@ -145,8 +155,21 @@ impl Feeds {
     }
 
     /// Sets the gauges, and logs the readers that have begun to lag or have expired since the last round.
-    fn report(&mut self, feeds: &[FeedStatus], deliveries: &[DeliveryStatus], now: Timestamp) {
+    fn report(
+        &mut self,
+        feeds: &[FeedStatus],
+        deliveries: &[DeliveryStatus],
+        mirrors: &[MirrorStatus],
+        now: Timestamp,
+    ) {
         let mut survey = Survey::default();
+        for mirror in mirrors {
+            *survey.mirrors.entry(mirrors::state(mirror).to_string()).or_default() += 1;
+            if mirror.record.link.as_ref().is_some_and(|link| link.stage == MirrorStage::Open) {
+                let lag_seconds = now.millis().saturating_sub(mirror.horizon.millis()) / 1000;
+                survey.mirror_lag_seconds = survey.mirror_lag_seconds.max(lag_seconds);
+            }
+        }
         for delivery in deliveries {
             let state = match delivery.error {
                 _ if delivery.is_paused => "paused",
@@ -185,6 +208,12 @@ impl Feeds {
         }
         let difference = survey.delivery_lag_seconds as f64 - self.survey.delivery_lag_seconds as f64;
         metrics::gauge!(DELIVERY_LAG_SECONDS).increment(difference);
+        for state in ["filling", "following", "failing", "paused"] {
+            let count = |survey: &Survey| f64::from(survey.mirrors.get(state).copied().unwrap_or(0));
+            metrics::gauge!(MIRRORS, "state" => state).increment(count(&survey) - count(&self.survey));
+        }
+        let difference = survey.mirror_lag_seconds as f64 - self.survey.mirror_lag_seconds as f64;
+        metrics::gauge!(MIRROR_LAG_SECONDS).increment(difference);
         self.survey = survey;
     }
 }
@@ -207,7 +236,11 @@ impl Health {
         let half_millis = u64::from(reader.record.lag_seconds_max) * 1000 / 2;
         match (reader.record.state, reader.unread_since) {
             (ReaderState::Expired, _) => Health::Expired,
-            (ReaderState::Active, Some(date)) if date.plus_millis(half_millis) <= now => Health::Lagging,
+            (ReaderState::Active, Some(date))
+                if reader.record.expires_at(date) <= now.plus_millis(half_millis) =>
+            {
+                Health::Lagging
+            }
             (ReaderState::Active, _) => Health::Active,
         }
     }

@@ -131,3 +131,28 @@ impl From<S3Error> for StepError {
         }
     }
 }
+
+/// Leaves out the middle of a text that is longer than `bytes_max`.
+pub(crate) fn shorten(text: &mut String, bytes_max: usize) {
+    if text.len() > bytes_max {
+        let kept = (bytes_max - '…'.len_utf8()) / 2;
+        let from = (0..=kept).rfind(|at| text.is_char_boundary(*at)).unwrap_or(0);
+        let to = (text.len() - kept..text.len()).find(|at| text.is_char_boundary(*at)).unwrap_or(text.len());
+        text.replace_range(from..to, "…");
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::shorten;
+
+    #[test]
+    fn long_texts_lose_their_middle_between_characters() {
+        for (text, expected) in [("123456789", "123456789"), ("1234567890", "123…890"), ("äöüäöü", "ä…ü")]
+        {
+            let mut text = text.to_owned();
+            shorten(&mut text, 9);
+            assert_eq!(text, expected);
+        }
+    }
+}

@@ -19,6 +19,7 @@ mod import;
 mod job;
 mod lifecycle;
 mod lost_nodes;
+mod mirrors;
 mod placement;
 mod queues;
 mod remover;

@@ -3,9 +3,10 @@
 use esker_client::api::jobs::JobStatus;
 use esker_objects::authorize::{Allowed, Sender};
 use esker_objects::observer::audited;
-use esker_s3::request::operation::{UndoAction, UndoJobs};
+use esker_s3::request::operation::{CreateBucket, UndoAction, UndoJobs};
 use esker_s3::request::query::Query;
 use esker_s3::request::{Operation, Request};
+use esker_s3::tags::TagSet;
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::BucketName;
 use http::HeaderMap;
@@ -66,6 +67,22 @@ pub(crate) async fn authorize_prefix<'a>(
 ) -> Result<Allowed<'a>, S3Error> {
     let jobs = UndoJobs { bucket: bucket.clone(), prefix: prefix.to_owned(), action: UndoAction::List };
     authorize(sender, Operation::UndoJobs(jobs)).await
+}
+
+/// Decides like a CreateBucket. The result also decides about writes to the new bucket, which has no policy yet.
+pub(crate) async fn may_create<'a>(sender: &Sender<'a>, name: &BucketName) -> Result<Allowed<'a>, S3Error> {
+    let create = CreateBucket { bucket: name.clone(), lock: None, acl: None, ownership: None, refused: None };
+    let allowed = authorize(sender, Operation::CreateBucket(create)).await?;
+    allowed.may_create(name, &TagSet::default(), None)?;
+    Ok(allowed)
+}
+
+/// A parameter that is `true` or `false`, and false if it is missing.
+pub(crate) fn flag(given: &Query, name: &str) -> Result<bool, S3Error> {
+    let value = given.get(name).map_or(Ok(false), str::parse);
+    value.map_err(|_| {
+        S3Error::message(ErrorCode::InvalidArgument, format!("The parameter {name} must be true or false."))
+    })
 }
 
 /// The actions for a job that can be paused.

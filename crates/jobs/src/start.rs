@@ -10,6 +10,7 @@ use crate::import::Sources;
 use crate::job::LeaderJob;
 use crate::lifecycle::{Lifecycle, Steps};
 use crate::lost_nodes::LostNodes;
+use crate::mirrors::Mirrors;
 use crate::placement::Placement;
 use crate::queues::Queues;
 use crate::runner::{Jobs, Pacer};
@@ -82,11 +83,13 @@ impl Jobs {
         if let Some(local) = local {
             self.share(Batch::new(Arc::clone(&objects), local), pacer.clone());
         }
-        let stored = StoredJobs::new(Arc::clone(&objects), removal_log, sources);
-        self.share(stored.clone(), pacer.clone());
         let deliveries = Deliveries::new(Arc::clone(&objects), sinks);
-        self.share(deliveries.clone(), pacer);
-        UserJobs { objects, stored, deliveries }
+        let mirrors = Mirrors::new(Arc::clone(&objects), deliveries.clone());
+        let stored = StoredJobs::new(Arc::clone(&objects), removal_log, sources, mirrors.clone());
+        self.share(stored.clone(), pacer.clone());
+        self.share(deliveries.clone(), pacer.clone());
+        self.share(mirrors.clone(), pacer);
+        UserJobs { objects, stored, deliveries, mirrors }
     }
 
     /// Starts the cluster's own jobs on the current runtime. They run until `stop` is cancelled.

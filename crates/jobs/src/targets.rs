@@ -1,7 +1,7 @@
 //! `/_esker/Targets`: operators list, add, test and remove targets, and skip their events (changes 10, 11).
 
 use crate::deliveries::Deliveries;
-use crate::request::{bucket_name, json, required};
+use crate::request::{bucket_name, flag, json, required};
 use esker_access::{AccountId, Action};
 use esker_client::api::targets::{
     Delivery, DeliveryState, MISSING, NewTarget, QUEUE, STORE, Skipped, Target, TargetList,
@@ -296,9 +296,4 @@ fn conflict(message: String) -> S3Error {
 
 fn not_found(message: String) -> S3Error {
     S3Error::message(ErrorCode::NoSuchResource, message)
-}
-
-fn flag(given: &Query, name: &str) -> Result<bool, S3Error> {
-    let value = given.get(name).map_or(Ok(false), str::parse);
-    value.map_err(|_| invalid(format!("The parameter {name} must be true or false.")))
 }

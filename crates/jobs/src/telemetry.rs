@@ -10,6 +10,7 @@ const BY_DELIVERY_STATE: &[Label] = &[label_of("state", &["active", "failing", "
 const BY_TARGET_KIND: &[Label] =
     &[label_of("kind", &["webhook", "nats", "amqp", "kafka", "s3", "queue", "missing"])];
 const BY_SCHEDULE_STATE: &[Label] = &[label_of("state", &["active", "failing", "paused"])];
+const BY_MIRROR_STATE: &[Label] = &[label_of("state", &["filling", "following", "failing", "paused"])];
 const BY_PURPOSE: &[Label] = &[label_of("purpose", &["repair", "move", "recode"])];
 
 pub(crate) const RUNNING: &str = "esker_jobs_running";
@@ -43,6 +44,9 @@ pub(crate) const DELIVERY_FAILURES_TOTAL: &str = "esker_delivery_failures_total"
 pub(crate) const DELIVERY_GAPS_TOTAL: &str = "esker_delivery_gaps_total";
 pub(crate) const REPLICATION_FAILED_TOTAL: &str = "esker_replication_failed_objects_total";
 pub(crate) const QUEUE_MESSAGES: &str = "esker_queue_messages";
+
+pub(crate) const MIRRORS: &str = "esker_mirror_buckets";
+pub(crate) const MIRROR_LAG_SECONDS: &str = "esker_mirror_lag_seconds";
 
 pub(crate) const SNAPSHOT_PINS: &str = "esker_snapshot_pins";
 pub(crate) const SNAPSHOT_KEPT_BYTES: &str = "esker_snapshot_kept_bytes";
@@ -117,10 +121,16 @@ pub const METRICS: &[Metric] = &[
         "Objects that this node could not replicate, and will not retry",
     ),
     Metric::gauge(QUEUE_MESSAGES, "Messages in all built-in queues; 0 except on the leader"),
+    Metric::gauge(MIRRORS, "Buckets that mirror a bucket of another cluster; 0 except on the leader")
+        .by(BY_MIRROR_STATE),
+    Metric::gauge(
+        MIRROR_LAG_SECONDS,
+        "Age of the state that the slowest open mirror shows; 0 except on the leader",
+    ),
     Metric::gauge(SNAPSHOT_PINS, "Snapshots, and forks that are filling; 0 except on the leader"),
     Metric::gauge(
         SNAPSHOT_KEPT_BYTES,
-        "Bytes of removed versions that are kept for snapshots; 0 except on the leader",
+        "Bytes of removed versions that are kept for snapshots and mirrors; 0 except on the leader",
     ),
     Metric::gauge(SNAPSHOT_SCHEDULES, "Schedules of snapshots; 0 except on the leader").by(BY_SCHEDULE_STATE),
     Metric::counter(MOVES_BEGUN_TOTAL, "Moves of placement groups that this node started as the leader"),

@@ -8,7 +8,7 @@ use crate::replication::Replication;
 use esker_access::{
     Account, AccountId, Acl, BucketAccess as Access, ObjectAccess, ObjectOwnership, Policy, PublicAccessBlock,
 };
-use esker_index::records::OriginRecord;
+use esker_index::records::{MirrorLink, MirrorRecord, MirrorSource, OriginRecord, Role};
 use esker_s3::bucket_encryption::BucketEncryption;
 use esker_s3::lifecycle::LifecycleConfiguration;
 use esker_s3::{ErrorCode, S3Error};
@@ -32,6 +32,8 @@ pub struct BucketAccess {
     pub(crate) level: FormatLevel,
     /// Its import, if it was imported. Finishing that counts as a change of its configuration.
     pub(crate) origin: Option<OriginRecord>,
+    /// Its row if it is or was a mirror. A new role counts as a change of its configuration; its progress does not.
+    pub(crate) mirror: Option<Box<MirrorRecord>>,
     /// The account that owns the bucket.
     pub account: Arc<Account>,
     /// Its name in the bucket's row, by which released clients know it, too.
@@ -68,6 +70,11 @@ impl BucketAccess {
         self.origin.as_ref().is_some_and(OriginRecord::is_filling)
     }
 
+    /// Whether its uploads are an import's or a mirror's own, and no client's business.
+    pub fn hides_uploads(&self) -> bool {
+        self.is_filling() || self.role() != Role::Primary
+    }
+
     /// The name of the bucket that it was forked from.
     pub fn forked_from(&self) -> Option<&str> {
         self.origin.as_ref()?.origin.forked_from()
@@ -78,9 +85,24 @@ impl BucketAccess {
         self.is_filling() && self.forked_from().is_some()
     }
 
-    /// The buckets that it descends from by forks, nearest first.
+    /// The buckets that it descends from by forks, nearest first, and by mirroring.
     pub fn ancestors(&self) -> Vec<BucketId> {
-        self.origin.as_ref().map(|record| record.origin.ancestors()).unwrap_or_default()
+        let forked = self.origin.iter().flat_map(|record| record.origin.ancestors());
+        forked.chain(self.mirror.iter().flat_map(|record| record.ancestors.iter().copied())).collect()
+    }
+
+    /// Whether it is a mirror.
+    pub fn role(&self) -> Role {
+        self.link().map_or(Role::Primary, MirrorLink::role)
+    }
+
+    /// The bucket that it mirrors, as `TARGET/BUCKET`.
+    pub fn mirrored(&self) -> Option<String> {
+        self.link().map(|link| source_name(&link.source))
+    }
+
+    fn link(&self) -> Option<&MirrorLink> {
+        self.mirror.as_ref()?.link.as_ref()
     }
 
     /// The sequence at which its import finished.
@@ -133,6 +155,11 @@ impl BucketAccess {
             Some(_) | None => Err(ErrorCode::AccessDenied.into()),
         }
     }
+}
+
+/// A mirror's source as commands name it: `TARGET/BUCKET`.
+pub fn source_name(source: &MirrorSource) -> String {
+    format!("{}/{}", source.target.split_once(':').map_or("", |(_, name)| name), source.bucket)
 }
 
 /// What buckets said that were used lately.

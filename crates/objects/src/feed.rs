@@ -13,7 +13,7 @@ use tokio::time::{Instant, sleep_until};
 /// How long a feed stays open after the last client without a reader has renewed its lease, at most.
 pub const LEASE_SECONDS: u32 = 3600;
 /// The least time between two queries that find nothing, so that writes to other keys cost a waiting client little.
-const QUERY_INTERVAL: Duration = Duration::from_millis(10);
+pub(crate) const QUERY_INTERVAL: Duration = Duration::from_millis(10);
 
 /// Which changes to read.
 #[derive(Clone, Copy, Debug)]

@@ -6,7 +6,7 @@ use esker_types::{BucketName, ObjectKey, Timestamp, VersionId};
 use futures::future::BoxFuture;
 use http::Method;
 
-/// Answers `/_esker/Jobs` and `/_esker/Targets`.
+/// Answers `/_esker/Jobs`, `/_esker/Targets` and `/_esker/Mirrors`.
 pub trait JobApi: Send + Sync {
     /// Returns the JSON reply. The sender is authenticated, but not yet authorized for anything. `body` is covered by the
     /// signature; it may hold another store's keys, and must never be logged.
@@ -25,6 +25,14 @@ pub trait JobApi: Send + Sync {
         method: &'a Method,
         query: &'a str,
         body: &'a [u8],
+    ) -> BoxFuture<'a, Result<String, S3Error>>;
+
+    /// The same for `/_esker/Mirrors`.
+    fn answer_mirrors<'a>(
+        &'a self,
+        sender: &'a Sender<'a>,
+        method: &'a Method,
+        query: &'a str,
     ) -> BoxFuture<'a, Result<String, S3Error>>;
 
     /// Checks that the target with this id accepts objects for a bucket. The caller has authorized that.

@@ -29,6 +29,7 @@ pub mod identities;
 pub mod jobs;
 pub mod key_ring;
 pub mod metadata;
+pub mod mirror;
 pub mod new_bucket;
 pub mod observer;
 pub mod queues;

@@ -3,7 +3,7 @@
 use crate::metadata::{ProposeError, unfinished_upgrade};
 use crate::observer;
 use esker_index::outcome::{Refusal, SourceCondition};
-use esker_index::records::{ForkRecord, ReaderRecord, Schedule, SnapshotRecord};
+use esker_index::records::{ForkRecord, MirrorRecord, ReaderRecord, Schedule, SnapshotRecord};
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::limits::PART_BYTES_MIN;
 
@@ -40,6 +40,21 @@ pub fn bucket_filling() -> S3Error {
 /// The error for a read or a write of a fork that is not complete (snapshots 14).
 pub fn fork_filling() -> S3Error {
     let message = "The bucket is a fork that is not complete yet. `esker job list` shows its job; cancelling that removes the fork.";
+    S3Error::message(ErrorCode::InvalidBucketState, message)
+}
+
+/// The error for a write to a mirror, which names its source if that is known (changes 15).
+pub fn bucket_is_mirror(source: Option<&str>) -> S3Error {
+    let of = source.map(|source| format!(" of {source}")).unwrap_or_default();
+    let message = format!(
+        "The bucket is a mirror{of}, and can't be changed here. Write to its source, or use `esker mirror promote`."
+    );
+    S3Error::message(ErrorCode::AccessDenied, message)
+}
+
+/// The error for a read of a mirror that is not complete (changes 18).
+pub fn mirror_filling() -> S3Error {
+    let message = "The bucket is a mirror that is still filling. `esker mirror status` shows its progress.";
     S3Error::message(ErrorCode::InvalidBucketState, message)
 }
 
@@ -192,6 +207,26 @@ pub fn refused(refusal: Refusal) -> S3Error {
             let message = "The bucket has snapshots, or is being forked. `esker snapshot list` shows them.";
             return S3Error::message(ErrorCode::BucketNotEmpty, message);
         }
+        Refusal::BucketIsMirror => return bucket_is_mirror(None),
+        Refusal::MirrorFilling => return mirror_filling(),
+        Refusal::NotAMirror => {
+            let message = "The bucket is not a mirror. `esker mirror status` lists the mirrors.";
+            return S3Error::message(ErrorCode::InvalidBucketState, message);
+        }
+        Refusal::TooManyMirrors => {
+            let message = format!("A cluster can have {} mirrors.", MirrorRecord::PER_GROUP_MAX);
+            return S3Error::message(ErrorCode::InvalidRequest, message);
+        }
+        Refusal::KeptForMirror => {
+            let message = "A mirror has yet to pass the removal of a version of this key. Wait for it, or remove its reader; see \
+                           `esker reader list`.";
+            return S3Error::message(ErrorCode::OperationAborted, message);
+        }
+        Refusal::BucketKeepsRemoved => {
+            let message = "The bucket was a mirror, and still keeps removed versions. `esker mirror set BUCKET --keep-removed 0` \
+                           gives them up.";
+            return S3Error::message(ErrorCode::BucketNotEmpty, message);
+        }
         Refusal::NoSuchSchedule => {
             let message =
                 "The bucket has no schedule with this name. `esker snapshot list` shows its schedules.";
@@ -202,7 +237,7 @@ pub fn refused(refusal: Refusal) -> S3Error {
             return S3Error::message(ErrorCode::AccessDenied, message);
         }
         Refusal::ForkExpires => {
-            let message = "The bucket is a fork that expires, so it can't have snapshots, Object Lock or MFA delete. Fork it again without --keep.";
+            let message = "The bucket is a fork that expires, so it can't have snapshots, Object Lock or MFA delete, or become a mirror. Fork it again without --keep.";
             return S3Error::message(ErrorCode::InvalidBucketState, message);
         }
         Refusal::NoSuchBatchJob => ErrorCode::JobNotFound,

@@ -9,6 +9,7 @@ use esker_index::query::{
     Detail, GetPastVersion, KeyFilter, ListPast, Listed, MomentAnswer, PastEntry, PastError, PastMarker,
     PastPage, PastVersion, ResolveMoment, TypedQuery, VersionAnswer,
 };
+use esker_index::records::Role;
 use esker_s3::request::{CopySource, ReadConditions};
 use esker_s3::times::format_iso8601;
 use esker_s3::{ErrorCode, S3Error};
@@ -80,7 +81,8 @@ impl Objects {
             }
             let is_over = matches!(moment, Moment::Second(second) if second <= self.now().seconds());
             if has_waited || !is_over {
-                return Err(still_to_come(moment));
+                let is_mirror = Box::pin(self.bucket_access(bucket)).await?.role() != Role::Primary;
+                return Err(if is_mirror && is_over { not_yet_mirrored() } else { still_to_come(moment) });
             }
             // Nothing happened in the group since then. Any command moves its time on, before which no change can be dated.
             has_waited = true;
@@ -269,6 +271,12 @@ fn still_to_come(moment: Moment) -> S3Error {
             "{number} was read as the number of a change, which is still to come. Write a time like 2026-11-20T12:00:00Z."
         ),
     };
+    S3Error::message(ErrorCode::InvalidArgument, message)
+}
+
+/// Changes from before the moment may still arrive (changes 20).
+fn not_yet_mirrored() -> S3Error {
+    let message = "The mirror has not reached that moment yet. `esker mirror status` shows how far it is.";
     S3Error::message(ErrorCode::InvalidArgument, message)
 }
 

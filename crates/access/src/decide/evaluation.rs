@@ -5,6 +5,7 @@ use super::{Attached, BucketAccess, Decision, Policies, Reason, Request, Source,
 use crate::account::CanonicalId;
 use crate::action::Action;
 use crate::arn::ArnParts;
+use crate::arn_pattern::Share;
 use crate::context::Keys;
 use crate::policy::{Effect, Policy, Statement};
 use crate::principal::Principal;
@@ -209,7 +210,12 @@ impl<'r, 'a> Evaluation<'r, 'a> {
             statement.effect() == effect
                 && statement.covers(self.request.action)
                 && match self.request.resource {
-                    Resource::Prefix { .. } => statement.applies_to_prefix(&self.arn(), &self.keys),
+                    Resource::Prefix { .. } => {
+                        statement.applies_to_prefix(&self.arn(), Share::Some, &self.keys)
+                    }
+                    Resource::AllObjects(_) => {
+                        statement.applies_to_prefix(&self.arn(), Share::All, &self.keys)
+                    }
                     _ => statement.applies(&self.arn(), &self.keys),
                 }
         })
@@ -218,7 +224,10 @@ impl<'r, 'a> Evaluation<'r, 'a> {
     fn arn(&self) -> ArnParts<'_> {
         let (service, region) = match self.request.resource {
             Resource::Whole => (self.request.action.service(), ""),
-            Resource::Bucket(_) | Resource::Object { .. } | Resource::Prefix { .. } => ("s3", ""),
+            Resource::Bucket(_)
+            | Resource::Object { .. }
+            | Resource::AllObjects(_)
+            | Resource::Prefix { .. } => ("s3", ""),
             Resource::Entity(_) | Resource::CannedPolicy(_) => ("iam", ""),
             Resource::FederatedUser { .. } => ("sts", ""),
             Resource::Queue { region, .. } => ("sqs", region),
@@ -227,6 +236,7 @@ impl<'r, 'a> Evaluation<'r, 'a> {
             // So that `arn:aws:s3:::*` names it as well as `*` does, and no bucket's ARN.
             Resource::Whole => (String::new(), "*".to_owned()),
             Resource::Bucket(bucket) => (String::new(), bucket.to_owned()),
+            Resource::AllObjects(bucket) => (String::new(), format!("{bucket}/")),
             Resource::Object { bucket, key } | Resource::Prefix { bucket, prefix: key } => {
                 (String::new(), [bucket, "/", key].concat())
             }

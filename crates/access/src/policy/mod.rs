@@ -190,13 +190,14 @@ impl Statement {
             && self.conditions.iter().all(|condition| condition.holds(keys, self.effect))
     }
 
-    /// The same for the objects whose ARNs begin with `start`: an `Allow` counts if it covers some of them, and a `Deny` if it
-    /// covers all.
-    pub(crate) fn applies_to_prefix(&self, start: &ArnParts<'_>, keys: &Keys<'_>) -> bool {
+    /// The same for the objects whose ARNs begin with `start`, of which `wanted` are to be allowed. For some, an `Allow` counts if
+    /// it covers any of them, and a `Deny` if it covers all. For all, it is the other way round.
+    pub(crate) fn applies_to_prefix(&self, start: &ArnParts<'_>, wanted: Share, keys: &Keys<'_>) -> bool {
         let includes = |resources: &Resources| {
-            let share = match (self.effect, resources.listing) {
-                (Effect::Allow, Listing::Listed) | (Effect::Deny, Listing::Others) => Share::Some,
-                (Effect::Allow, Listing::Others) | (Effect::Deny, Listing::Listed) => Share::All,
+            let share = match (self.effect, resources.listing, wanted) {
+                (Effect::Allow, Listing::Listed, _) | (Effect::Deny, Listing::Others, _) => wanted,
+                (_, _, Share::Some) => Share::All,
+                (_, _, Share::All) => Share::Some,
             };
             let is_listed =
                 resources.patterns.iter().any(|(_, pattern)| pattern.matches_from(start, share, keys));

@@ -125,9 +125,14 @@ impl Job {
         self.state == JobStatus::Running && self.parameters.contains_key("scan")
     }
 
-    /// Whether it is a delivery whose last attempt failed, and which keeps trying.
+    /// Whether it keeps a mirror up to date. Then `changed` counts the mirror's versions, and `remaining` unread changes.
+    pub fn is_mirror(&self) -> bool {
+        self.kind == super::mirrors::MIRROR
+    }
+
+    /// Whether it is a delivery or a mirror whose last attempt failed, and which keeps trying.
     pub fn is_failing(&self) -> bool {
-        self.is_delivery() && self.state == JobStatus::Running && self.reason.is_some()
+        (self.is_delivery() || self.is_mirror()) && self.state == JobStatus::Running && self.reason.is_some()
     }
 
     /// What it works on, in a few words. Users' text is not yet safe to print.
@@ -167,11 +172,20 @@ pub(super) fn request(method: Method, action: &str) -> Request {
 
 impl Client {
     pub(super) async fn job_call<T: DeserializeOwned>(&self, request: Request) -> Result<T, Error> {
+        self.operator_call(request, "jobs").await
+    }
+
+    /// Calls one of the APIs below `/_esker/`, which is about `subject`.
+    pub(super) async fn operator_call<T: DeserializeOwned>(
+        &self,
+        request: Request,
+        subject: &str,
+    ) -> Result<T, Error> {
         self.json(request).await.map_err(|error| match error {
             // A release without this API takes its path for a bucket's.
             Error::Refused(refusal) if refusal.code == "InvalidBucketName" => Error::Refused(Refusal {
                 code: "NotImplemented".to_owned(),
-                message: "The server has no API for jobs; upgrade it to use this.".to_owned(),
+                message: format!("The server has no API for {subject}; upgrade it to use this."),
                 ..refusal
             }),
             error => error,

@@ -9,6 +9,7 @@ pub mod feed;
 pub mod import;
 pub mod jobs;
 mod keys;
+pub mod mirrors;
 mod past;
 pub mod snapshots;
 pub mod targets;

@@ -1,6 +1,6 @@
 //! `/_esker/Targets`: the destinations of bucket notifications (changes 11).
 
-use crate::{Client, Error, Method, Refusal, Request};
+use crate::{Client, Error, Method, Request};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -141,15 +141,7 @@ fn request(method: Method, action: &str) -> Request {
 
 impl Client {
     async fn target_call<T: DeserializeOwned>(&self, request: Request) -> Result<T, Error> {
-        self.json(request).await.map_err(|error| match error {
-            // A release without this API takes its path for a bucket's.
-            Error::Refused(refusal) if refusal.code == "InvalidBucketName" => Error::Refused(Refusal {
-                code: "NotImplemented".to_owned(),
-                message: "The server has no API for targets; upgrade it to use this.".to_owned(),
-                ..refusal
-            }),
-            error => error,
-        })
+        self.operator_call(request, "targets").await
     }
 
     /// The targets of all accounts, or of one.

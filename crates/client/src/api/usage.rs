@@ -56,6 +56,9 @@ pub struct BucketUsage {
     /// The removed versions that are kept for snapshots. They are not part of the total, but count towards quotas.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub snapshots: Option<Held>,
+    /// The removed versions that it keeps as a mirror or for one, if it has no snapshots. They count towards no quota.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub mirrors: Option<Held>,
 }
 
 impl BucketUsage {

@@ -1,14 +1,11 @@
 //! The requests of `esker backup` and `esker accept-loss`, and their replies.
 
 use super::{Parameters, invalid};
-use crate::reply::{ReadAborted, Reply, ReplyBody, ReplyExt as _};
+use crate::reply::{Reply, ReplyBody, binary, pieces_of};
 use esker_rpc::{BackupReply, BackupRequest, BlobInfo, LossStep};
 use esker_s3::S3Error;
 use esker_types::{BlobId, ByteRange, CHUNK_BYTES, DataId};
-use futures::StreamExt as _;
-use hyper::http::header;
-use tokio::sync::mpsc;
-use tracing::Instrument as _;
+use futures::TryStreamExt as _;
 
 pub(super) fn hold(given: &Parameters) -> Result<BackupRequest, S3Error> {
     let holder = given.parsed("holder")?.ok_or_else(|| invalid("holder"))?;
@@ -50,19 +47,7 @@ fn blob_info(text: &str) -> Option<BlobInfo> {
 }
 
 /// Sends bytes as fast as the client takes them. A failure cuts the connection.
-pub(super) fn reply(mut bytes: BackupReply) -> Reply {
-    let (sender, pieces) = mpsc::channel(1);
-    let send = async move {
-        while let Some(piece) = bytes.next().await {
-            let piece =
-                piece.inspect_err(|error| tracing::warn!(%error, "a backup could not read the index"));
-            let has_failed = piece.is_err();
-            if sender.send(piece.map_err(|_| ReadAborted)).await.is_err() || has_failed {
-                break;
-            }
-        }
-    };
-    tokio::spawn(send.in_current_span());
-    let reply = Reply::new(ReplyBody::Chunked(pieces));
-    reply.with(header::CONTENT_TYPE, "application/octet-stream").with(header::CACHE_CONTROL, "no-store")
+pub(super) fn reply(bytes: BackupReply) -> Reply {
+    let bytes = bytes.inspect_err(|error| tracing::warn!(%error, "a backup could not read the index"));
+    binary(ReplyBody::Chunked(pieces_of(bytes)))
 }

@@ -190,6 +190,7 @@ impl S3Service {
             // In boxes, since every request would be larger for them.
             Destination::Operator(action) => Box::pin(self.operate(arrival, action, progress)).await,
             Destination::Jobs(part) => Box::pin(self.answer_jobs(arrival, part, body, progress)).await,
+            Destination::MirrorSource => Box::pin(self.serve_mirror(arrival, body, progress)).await,
             Destination::Sqs => {
                 Ok(Box::pin(sqs::answer(doors, arrival, body, id, &mut progress.operation)).await)
             }
@@ -226,6 +227,8 @@ impl S3Service {
             None if *head.method == Method::OPTIONS => Destination::Preflight,
             None if is_at("/_esker/Jobs") => Destination::Jobs(JobApiPart::Jobs),
             None if is_at("/_esker/Targets") => Destination::Jobs(JobApiPart::Targets),
+            None if is_at("/_esker/Mirrors") => Destination::Jobs(JobApiPart::Mirrors),
+            None if is_at("/_esker/MirrorSource") => Destination::MirrorSource,
             None if sqs::is_call(&head) => Destination::Sqs,
             None if calls::is_call(&head, &self.hosting) => Destination::Call,
             None if self.is_form_upload(&head) => Destination::Form,
@@ -249,6 +252,7 @@ fn finish(id: &str, now: Timestamp, reply: &mut Reply) {
 enum Destination {
     Operator(OperatorAction),
     Jobs(JobApiPart),
+    MirrorSource,
     /// A browser asks whether a page may send a request.
     Preflight,
     /// IAM or STS.

@@ -3,16 +3,18 @@
 use super::{Progress, S3Service};
 use crate::arrival::Arrival;
 use crate::operator::OperatorAction;
-use crate::reply::{Reply, json};
+use crate::reply::{Reply, ReplyBody, binary, json, pieces_of};
 use crate::request_body::RequestBody;
 use crate::request_trace;
 use esker_access::Principal;
-use esker_objects::authorize::Authenticated;
+use esker_objects::authorize::{Authenticated, Scheme};
+use esker_objects::mirror::exchange::{self, Call};
+use esker_objects::mirror::{Served, Visitor};
 use esker_objects::observer;
 use esker_s3::auth::Payload;
 use esker_s3::body::{BodyKind, BodyPlan, BodyReader};
 use esker_s3::{ErrorCode, S3Error};
-use esker_types::{FormatLevel, GroupId};
+use esker_types::{BucketName, FormatLevel, GroupId};
 use hyper::http::{Method, StatusCode};
 
 /// The paths that the jobs answer.
@@ -20,6 +22,7 @@ use hyper::http::{Method, StatusCode};
 pub(super) enum JobApiPart {
     Jobs,
     Targets,
+    Mirrors,
 }
 
 impl S3Service {
@@ -54,7 +57,7 @@ impl S3Service {
         action.answer(arrival.request_head().query, self.control.as_deref()).await
     }
 
-    /// Answers `/_esker/Jobs` and `/_esker/Targets`, which authorize for themselves.
+    /// Answers `/_esker/Jobs`, `/_esker/Targets` and `/_esker/Mirrors`, which authorize for themselves.
     pub(super) async fn answer_jobs(
         &self,
         arrival: Arrival<'_>,
@@ -69,6 +72,8 @@ impl S3Service {
             (JobApiPart::Jobs, true) => "ChangeJob",
             (JobApiPart::Targets, false) => "ReadTargets",
             (JobApiPart::Targets, true) => "ChangeTarget",
+            (JobApiPart::Mirrors, false) => "ReadMirrors",
+            (JobApiPart::Mirrors, true) => "ChangeMirror",
         };
         request_trace::understood(progress.operation, None);
         observer::audited(|notes| notes.is_change = is_change);
@@ -79,8 +84,34 @@ impl S3Service {
         let reply = match part {
             JobApiPart::Jobs => api.answer(&sender, method, query, &body).await?,
             JobApiPart::Targets => api.answer_targets(&sender, method, query, &body).await?,
+            JobApiPart::Mirrors => api.answer_mirrors(&sender, method, query).await?,
         };
         Ok(json(StatusCode::OK, reply))
+    }
+
+    /// Answers a mirror of one of this cluster's buckets (changes 16).
+    pub(super) async fn serve_mirror(
+        &self,
+        arrival: Arrival<'_>,
+        body: &mut RequestBody,
+        progress: &mut Progress,
+    ) -> Result<Reply, S3Error> {
+        let signed = self.signer(arrival, progress).await?;
+        progress.operation = "MirrorBucket";
+        let call: Call = exchange::decode(self.signed_body(arrival, &signed, body).await?.into())?;
+        request_trace::understood(
+            progress.operation,
+            if let Call::Of(bucket, ..) = &call { Some(bucket) } else { None },
+        );
+        observer::audited(|notes| notes.is_change = call.is_change());
+        let sender = arrival.sender(Some(&signed));
+        let may_mirror = |bucket: &BucketName| sender.may_mirror(bucket);
+        let visitor = Visitor { may_mirror: &may_mirror, is_secure: arrival.scheme == Scheme::Https };
+        let body = match self.core.serve_mirror(call, visitor).await? {
+            Served::Message(message) => ReplyBody::Full(Some(message)),
+            Served::Stream(remaining, bytes) => ReplyBody::Stream { pieces: pieces_of(bytes), remaining },
+        };
+        Ok(binary(body))
     }
 
     /// Reads a small document. It must be signed, or whoever sees the request could replay it with another.

@@ -10,10 +10,11 @@ use crate::command::{
 };
 use crate::keys::{self, Purge, RowKind};
 use crate::live::Tree;
+use crate::mirrors;
 use crate::outcome::{Done, Refusal, Step};
 use crate::records::{
     BucketPhase, BucketRecord, BucketUsage, DirectoryEntry, DirectoryState, FeedPhase, InitialSettings,
-    Origin, OriginRecord, SettingKind, SettingRecord, SnapshotSummary,
+    MirrorSummary, Origin, OriginRecord, Role, SettingKind, SettingRecord, SnapshotSummary,
 };
 use crate::rows::{Rows, RowsError};
 use crate::store::{load, rows_under};
@@ -82,6 +83,7 @@ pub(crate) fn open<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &Ope
             boundary: None,
             feed: FeedPhase::Never,
             snapshots: SnapshotSummary::default(),
+            mirror: MirrorSummary::default(),
         };
         if let Some(origin) = origin {
             context.save(keys::origin(*bucket), &OriginRecord { origin, boundary: None });
@@ -111,11 +113,17 @@ pub(crate) fn seal<R: Rows + ?Sized>(context: &mut Context<'_, R>, bucket: Bucke
     if context.phase == BucketPhase::Filling && record.phase != BucketPhase::Filling {
         refuse!(Refusal::BucketNotFilling);
     }
+    if record.mirror.role != Role::Primary {
+        refuse!(Refusal::BucketIsMirror);
+    }
     if record.versions > 0 {
         refuse!(Refusal::BucketNotEmpty);
     }
     if record.snapshots.pins > 0 {
         refuse!(Refusal::BucketHasSnapshots);
+    }
+    if record.snapshots.kept.count > 0 && mirrors::keeping(context.rows, (bucket, &record))?.is_some() {
+        refuse!(Refusal::BucketKeepsRemoved);
     }
     seal_unchecked(context, bucket, record)?;
     done()
@@ -199,7 +207,9 @@ pub(crate) fn put_versioning<R: Rows + ?Sized>(
         refuse!(Refusal::InvalidBucketState);
     }
     let replication = keys::bucket_setting(bucket, SettingKind::REPLICATION);
-    if state != VersioningState::Enabled && context.rows.get(&replication)?.is_some() {
+    // A mirror's own settings don't stop its source's changes.
+    let is_own = !context.is_mirroring;
+    if is_own && state != VersioningState::Enabled && context.rows.get(&replication)?.is_some() {
         refuse!(Refusal::ReplicationNeedsVersioning);
     }
     // object-api 14, 17
@@ -211,7 +221,7 @@ pub(crate) fn put_versioning<R: Rows + ?Sized>(
         or_refuse!(forks::check_lasting(context, (bucket, &record))?);
     }
     let rules = keys::bucket_setting(bucket, SettingKind::LIFECYCLE);
-    if is_on(mfa_delete) && context.rows.get(&rules)?.is_some() {
+    if is_own && is_on(mfa_delete) && context.rows.get(&rules)?.is_some() {
         refuse!(Refusal::MfaDeleteOrLifecycle);
     }
     past::order_other(context, bucket, &mut record);
@@ -232,7 +242,7 @@ pub(crate) fn put_setting<R: Rows + ?Sized>(
     if value.as_ref().is_some_and(|value| value.len() > CommandBody::SETTING_BYTES_MAX) {
         refuse!(Refusal::Malformed);
     }
-    let mut record = or_refuse!(context.bucket(*bucket)?);
+    let mut record = or_refuse!(context.readable_bucket(*bucket)?);
     if known.is_some_and(|known| known != record.settings) {
         refuse!(Refusal::SettingsMoved);
     }

@@ -26,7 +26,8 @@ pub(super) fn save_manifest<R: Rows + ?Sized>(
     context.save(keys::manifest(id), record);
 }
 
-fn references<R: ReadRows + ?Sized>(rows: &R, manifest: ManifestId) -> Result<u64, RowsError> {
+/// How many versions use the manifest.
+pub(crate) fn references<R: ReadRows + ?Sized>(rows: &R, manifest: ManifestId) -> Result<u64, RowsError> {
     let row = keys::references(manifest);
     let Some(value) = rows.get(&row)? else { return Ok(1) };
     let bytes = <[u8; 8]>::try_from(value.as_ref()).map_err(|_| RowsError::corrupt(&row, "not a count"))?;

@@ -37,7 +37,7 @@ pub(crate) fn configure<R: Rows + ?Sized>(
     {
         refuse!(Refusal::Malformed);
     }
-    let mut bucket = or_refuse!(context.bucket(id)?);
+    let mut bucket = or_refuse!(context.readable_bucket(id)?);
     let (mut existing, last) = (delivery::of_bucket(context.rows, id)?, bucket.sequence);
     let mut planned = Vec::new();
     for (target, value) in targets {
@@ -238,7 +238,13 @@ pub(super) fn interrupt(record: &mut DeliveryRecord) {
 
 fn reader_at(position: Position) -> ReaderRecord {
     let lag_seconds_max = ReaderRecord::LAG_SECONDS_DEFAULT;
-    ReaderRecord { owner: String::new(), position, lag_seconds_max, state: ReaderState::Active }
+    ReaderRecord {
+        owner: String::new(),
+        position,
+        lag_seconds_max,
+        state: ReaderState::Active,
+        mirrored_at: None,
+    }
 }
 
 impl Delivery<'_> {

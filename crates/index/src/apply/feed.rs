@@ -1,11 +1,12 @@
 //! Writes, opens, trims and closes change feeds (changes 1, 2).
 
 use super::past::{self, Traces};
-use super::{Applied, Context, MfaCode, done, or_refuse};
+use super::{Applied, Context, MfaCode, done, kept, or_refuse};
 use crate::change::{Attribute, Change, Configuration, Version};
 use crate::command::{Guard, LeaseFeed, TrimFeed};
 use crate::feed::{self, Feed};
 use crate::keys;
+use crate::mirrors;
 use crate::outcome::{Done, Step};
 use crate::records::{
     BucketRecord, ChangeRecord, ChangedVersion, Event, FeedPhase, FeedRecord, Position, ReaderRecord,
@@ -17,7 +18,7 @@ use esker_types::{BucketId, Sequence, Timestamp};
 /// Takes a sequence for a change of tags, an ACL or a lock, if the bucket ever had a feed. Other buckets give them none, as
 /// log entries that were written without feeds must lead to the same version ids when they are replayed. Saves the bucket.
 pub(super) fn order<R: Rows + ?Sized>(context: &mut Context<'_, R>, id: BucketId, bucket: &mut BucketRecord) {
-    if bucket.feed != FeedPhase::Never {
+    if bucket.feed != FeedPhase::Never || context.replayed.is_some() {
         past::order_other(context, id, bucket);
         context.save_bucket(id, bucket);
     }
@@ -35,6 +36,11 @@ pub(super) fn record<R: Rows + ?Sized>(
         return;
     }
     let Some(event) = event(change) else { return };
+    if let Some(replayed) = context.replayed.clone() {
+        // A mirror has its source's positions, so that either can follow the other after a promotion.
+        context.save(keys::change(id, bucket.sequence), &ChangeRecord { event, ..replayed });
+        return;
+    }
     let body = &context.command.body;
     let given = body.guards().iter().find_map(|guard| match guard {
         Guard::Requester(requester) => Some(requester.clone()),
@@ -108,7 +114,10 @@ pub(super) fn open<R: Rows + ?Sized>(
         Some(feed) if feed.is_open => return Ok(feed),
         // Nothing happened while it was closed, so its last position is still good.
         Some(feed) if feed.record.start.sequence == bucket.sequence => feed.record.start,
-        _ => Position { sequence: bucket.sequence, mark: mark(context) },
+        _ => {
+            let link = mirrors::link(context.rows, (id, &bucket))?;
+            Position { sequence: bucket.sequence, mark: link.map_or_else(|| mark(context), |link| link.mark) }
+        }
     };
     let record = FeedRecord { start, leased_until: Timestamp(0) };
     bucket.feed = FeedPhase::Open;
@@ -118,7 +127,7 @@ pub(super) fn open<R: Rows + ?Sized>(
 }
 
 pub(crate) fn lease<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &LeaseFeed) -> Applied {
-    let bucket = or_refuse!(context.bucket(command.bucket)?);
+    let bucket = or_refuse!(context.readable_bucket(command.bucket)?);
     let mut record = open(context, command.bucket, bucket)?.record;
     record.leased_until =
         record.leased_until.max(context.time().plus_millis(u64::from(command.seconds) * 1000));
@@ -128,12 +137,15 @@ pub(crate) fn lease<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &Le
 
 pub(crate) fn trim<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &TrimFeed) -> Applied {
     let (id, now) = (command.bucket, context.time());
-    let mut bucket = or_refuse!(context.bucket(id)?);
+    let mut bucket = or_refuse!(context.readable_bucket(id)?);
     let Some(mut feed) = Feed::load(context.rows, id, &bucket)?.filter(|feed| feed.is_open) else {
         return Ok(Ok(Done::Step(Step::Finished)));
     };
     let is_old = |date: Timestamp| date.plus_millis(u64::from(command.keep_seconds) * 1000) <= now;
     let slowest = expire_readers(context, &feed, is_old)?;
+    if bucket.mirror.keeps_removed {
+        kept::review(context, id, &mut bucket)?;
+    }
     let is_wanted = slowest.is_some() || feed.record.leased_until > now;
     let mut due = Vec::new();
     feed::scan(context.rows, &feed, feed.record.start.sequence, |sequence, change, _| {

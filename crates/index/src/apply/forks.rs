@@ -1,6 +1,6 @@
 //! Starting, filling and discarding forks (snapshots 12 to 15). A fork fills and opens as an import does.
 
-use super::snapshots::{after, pin};
+use super::snapshots::{after, pin, remove_pin};
 use super::{
     Applied, Context, account_quota, buckets, changes, data, done, import, or_refuse, refuse, versions,
 };
@@ -9,10 +9,10 @@ use crate::command::{ShareVersions, SharedVersion, StartFork, Target};
 use crate::keys;
 use crate::outcome::{Done, Marker, Refusal};
 use crate::records::{
-    Attachments, BucketPhase, BucketRecord, ForkRecord, OriginRecord, VersionAccess, VersionRecord,
+    Attachments, BucketPhase, BucketRecord, ForkRecord, OriginRecord, Role, VersionAccess, VersionRecord,
 };
 use crate::rows::{Rows, RowsError};
-use crate::snapshots::{all, is_fork_over, is_whole, unpin};
+use crate::snapshots::{all, is_fork_over, is_whole};
 use crate::store::{Stored, load, open_bucket, rows_from, stored, version_in};
 use esker_types::{BucketId, Sequence};
 
@@ -52,6 +52,7 @@ pub(crate) fn start<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &St
     let source = match open_bucket(context.rows, source_id)? {
         None => refuse!(Refusal::NoSuchBucket),
         Some(source) if source.phase == BucketPhase::Filling => refuse!(Refusal::BucketFilling),
+        Some(source) if source.mirror.role == Role::FillingMirror => refuse!(Refusal::MirrorFilling),
         Some(source) => source,
     };
     let (at, versioning) = (at.unwrap_or(source.sequence), source.versioning);
@@ -61,7 +62,7 @@ pub(crate) fn start<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &St
         if forks >= usize::from(ForkRecord::PINS_PER_SOURCE_MAX) {
             refuse!(Refusal::TooManyForks);
         }
-        pin(context, (source_id, source), at, keys::fork_pin(source_id, at, id));
+        pin(context, (source_id, source), at, keys::fork_pin(source_id, at, id))?;
     }
     let expires = keep_seconds.map(|seconds| after(context.time(), seconds));
     let purged_to = bytes::Bytes::new();
@@ -128,8 +129,7 @@ pub(super) fn release_source<R: Rows + ?Sized>(
     let Some(fork) = fork_of(context, (id, bucket))?.filter(|fork| fork.has_pin) else { return Ok(()) };
     let row = keys::fork_pin(fork.source, fork.at, id);
     if let Some(mut source) = open_bucket(context.rows, fork.source)? {
-        unpin(context.rows, (fork.source, &mut source.snapshots), fork.at, row)?;
-        context.save_bucket(fork.source, &source);
+        remove_pin(context, (fork.source, &mut source), fork.at, row)?;
     }
     context.save(keys::fork(id), &ForkRecord { has_pin: false, ..fork });
     Ok(())

@@ -1,4 +1,4 @@
-//! Kept versions: keeping them when they are removed, and releasing or erasing them later (snapshots 7, 9, 11).
+//! Kept versions: keeping them when they are removed, and releasing or erasing them later (snapshots 7, 9, 11; changes 6, 22).
 //!
 //! A removal keeps every version that is not newer than the newest snapshot. Whether a snapshot really shows it takes a few
 //! seeks, which [`release`] spends later.
@@ -6,13 +6,15 @@
 use super::{Applied, Context, account_quota, data, or_refuse, refuse, snapshots};
 use crate::command::{ReleaseKept, Target};
 use crate::keys;
+use crate::mirrors::{self, Hold};
 use crate::outcome::{Done, Refusal, Step};
 use crate::past::{self, Version};
-use crate::records::{BucketPhase, BucketRecord, KeptRecord, Record as _};
+use crate::records::{BucketPhase, BucketRecord, KeptRecord, MirrorRecord, Record as _};
 use crate::rows::{Rows, RowsError};
 use crate::snapshots::{Queued, Showing, all, queued_after};
-use crate::store::{Placed, foreign_acl_of, rows_under, tags_of};
-use esker_types::{BucketId, ObjectKey};
+use crate::store::{Placed, foreign_acl_of, tags_of};
+use esker_types::{BucketId, ObjectKey, Sequence};
+use std::ops::ControlFlow;
 
 /// Keeps a version that the bucket's last sequence removes. Call it while its tags and ACL are still there, and save the bucket.
 pub(super) fn keep<R: Rows + ?Sized>(
@@ -26,13 +28,18 @@ pub(super) fn keep<R: Rows + ?Sized>(
         tags: tags_of(context.rows, *id, key, *made, version)?,
         foreign_acl: foreign_acl_of(context.rows, *id, key, *made, version)?,
         removed: bucket.sequence,
-        removed_at: bucket.last_modified,
+        // A mirror's period counts by its own clock, whatever date its source gives.
+        removed_at: bucket.last_modified.max(context.time()),
         is_erased: false,
     };
     kept.version.access.has_acl = false;
     let row = keys::kept(*id, key.as_bytes(), *made);
     context.rows.put(keys::kept_queue(*id, kept.removed), row.clone());
     context.save(row, &kept);
+    if bucket.snapshots.pins == 0 && bucket.snapshots.kept.count == 0 {
+        // The queue has only tombstones up to here.
+        bucket.snapshots.examined = Sequence(kept.removed.0 - 1);
+    }
     bucket.snapshots.last_kept = kept.removed;
     bucket.snapshots.kept.count += 1;
     charge(context, bucket, kept.bytes())
@@ -44,13 +51,39 @@ fn charge<R: Rows + ?Sized>(
     bucket: &mut BucketRecord,
     bytes: u64,
 ) -> Result<(), RowsError> {
+    let charged = bucket.charged_bytes();
     bucket.snapshots.kept.bytes = bucket.snapshots.kept.bytes.wrapping_add(bytes);
+    recharge(context, bucket, charged)
+}
+
+/// Updates the account after a change of the kept bytes, or of whether they count.
+pub(super) fn recharge<R: Rows + ?Sized>(
+    context: &mut Context<'_, R>,
+    bucket: &BucketRecord,
+    before: u64,
+) -> Result<(), RowsError> {
     // Sealing a bucket has credited its account with everything.
     if bucket.phase == BucketPhase::Sealed {
         Ok(())
     } else {
-        account_quota::add(context, &bucket.owner, bytes)
+        account_quota::add(context, &bucket.owner, bucket.charged_bytes().wrapping_sub(before))
     }
+}
+
+/// Decides again whether the bucket keeps all removed versions, after a change of its readers or its period. Saves the bucket if
+/// that changes.
+pub(super) fn review<R: Rows + ?Sized>(
+    context: &mut Context<'_, R>,
+    id: BucketId,
+    bucket: &mut BucketRecord,
+) -> Result<(), RowsError> {
+    let (keeps_removed, charged) = (mirrors::must_keep_removed(context.rows, id)?, bucket.charged_bytes());
+    if keeps_removed == bucket.mirror.keeps_removed {
+        return Ok(());
+    }
+    bucket.mirror.keeps_removed = keeps_removed;
+    context.save_bucket(id, bucket);
+    recharge(context, bucket, charged)
 }
 
 fn release_data<R: Rows + ?Sized>(
@@ -76,32 +109,51 @@ fn delete<R: Rows + ?Sized>(
 }
 
 pub(crate) fn release<R: Rows + ?Sized>(context: &mut Context<'_, R>, id: BucketId) -> Applied {
-    let mut bucket = or_refuse!(context.bucket(id)?);
-    release_some(context, id, &mut bucket)?;
-    Ok(Ok(Done::Step(if bucket.snapshots.has_backlog() { Step::More } else { Step::Finished })))
+    let mut bucket = or_refuse!(context.bucket_in_phase(id)?);
+    Ok(Ok(Done::Step(release_some(context, id, &mut bucket)?)))
 }
 
-/// Examines the next kept versions, and releases those that no pinned sequence shows. Saves the bucket.
+/// Examines the next kept versions up to the first that a mirror holds, and releases those that no pinned sequence shows. Saves
+/// the bucket.
 pub(super) fn release_some<R: Rows + ?Sized>(
     context: &mut Context<'_, R>,
     id: BucketId,
     bucket: &mut BucketRecord,
-) -> Result<(), RowsError> {
+) -> Result<Step, RowsError> {
+    let now = context.time();
+    let mut hold = Hold::of(context.rows, (id, bucket))?;
+    let before = hold.keeping;
+    hold.keeping.take_if(|keeping| keeping.promoted.is_some_and(|at| keeping.is_over(at, now)));
     let next = queued_after(context.rows, id, bucket.snapshots.examined, ReleaseKept::VERSIONS_MAX)?;
+    let due = &next[..next.iter().take_while(|queued| !hold.covers(&queued.kept, now)).count()];
     let mut showing = Showing::default();
-    for queued in &next {
+    for queued in due {
         if bucket.snapshots.pins == 0 || !showing.any(context.rows, id, queued)? {
             delete(context, (id, bucket), queued)?;
         }
     }
-    let last = next.get(ReleaseKept::VERSIONS_MAX - 1);
-    bucket.snapshots.examined = last.map_or(bucket.snapshots.last_kept, |last| last.kept.removed);
+    let (is_waiting, last) = (due.len() < next.len(), due.last().map(|last| last.kept.removed));
+    bucket.snapshots.examined = match is_waiting || due.len() == ReleaseKept::VERSIONS_MAX {
+        true => last.unwrap_or(bucket.snapshots.examined),
+        false => bucket.snapshots.last_kept,
+    };
     bucket.snapshots.reset_if_empty();
     context.save_bucket(id, bucket);
-    Ok(())
+    if let Some((keeping, last)) = hold.keeping.as_mut().zip(last) {
+        keeping.from = keeping.from.max(last);
+    }
+    if hold.keeping != before {
+        context.save(
+            keys::mirror(id),
+            &MirrorRecord { keeping: hold.keeping, ..mirrors::record(context.rows, id)? },
+        );
+        review(context, id, bucket)?;
+    }
+    Ok(if bucket.snapshots.has_backlog() && !is_waiting { Step::More } else { Step::Finished })
 }
 
-/// Gives up the data of a key's kept versions. Those that a snapshot shows stay as gone ones, or it would show an older one.
+/// Gives up the data of a key's kept versions. Those that a snapshot or a mirror's past shows stay as gone ones, or it would
+/// show an older one.
 pub(super) fn erase<R: Rows + ?Sized>(
     context: &mut Context<'_, R>,
     (id, mut bucket): (BucketId, BucketRecord),
@@ -115,21 +167,17 @@ pub(super) fn erase<R: Rows + ?Sized>(
             refuse!(Refusal::SnapshotLocked);
         }
     }
-    // At most one row for each pin stays, so every command gets past these.
-    let most = usize::from(bucket.snapshots.pins) + ReleaseKept::VERSIONS_MAX;
-    let (found, mut changed) = (rows_under(context.rows, &keys::key_kept(id, key), most)?, 0);
-    let mut showing = Showing::default();
-    for (row, value) in &found {
-        let kept = KeptRecord::decode(value.clone()).ok();
-        let ((key, made), kept) = keys::split_version(row)
-            .zip(kept)
-            .ok_or_else(|| RowsError::corrupt(row, "malformed kept version"))?;
-        let queued = Queued { key, made, kept };
-        if !showing.any(context.rows, id, &queued)? {
-            delete(context, (id, &mut bucket), &queued)?;
+    let (hold, found) = (Hold::of(context.rows, (id, &bucket))?, erasable(context, (id, &bucket), key)?);
+    if found.iter().any(|queued| hold.is_unread(&queued.kept)) {
+        refuse!(Refusal::KeptForMirror);
+    }
+    let (mut showing, mut changed) = (Showing::default(), 0);
+    for queued in &found {
+        if hold.keeping.is_none() && !showing.any(context.rows, id, queued)? {
+            delete(context, (id, &mut bucket), queued)?;
         } else if queued.kept.has_object() {
             release_data(context, &mut bucket, &queued.kept)?;
-            context.save(row.clone(), &queued.kept.erased());
+            context.save(keys::kept(id, key, queued.made), &queued.kept.erased());
         } else {
             continue;
         }
@@ -141,4 +189,24 @@ pub(super) fn erase<R: Rows + ?Sized>(
     bucket.snapshots.reset_if_empty();
     context.save_bucket(id, &bucket);
     Ok(Ok(Done::Step(if changed == ReleaseKept::VERSIONS_MAX { Step::More } else { Step::Finished })))
+}
+
+/// Enough of a key's kept versions for one step of erasing.
+fn erasable<R: Rows + ?Sized>(
+    context: &Context<'_, R>,
+    (id, bucket): (BucketId, &BucketRecord),
+    key: &[u8],
+) -> Result<Vec<Queued>, RowsError> {
+    // At most one row for each pin stays, so every command gets past these. For mirrors any number may stay.
+    let most = usize::from(bucket.snapshots.pins) + ReleaseKept::VERSIONS_MAX;
+    let (start, mut found) = (keys::key_kept(id, key), Vec::new());
+    context.rows.scan(&start, &keys::prefix_end(&start), &mut |row, value| {
+        match keys::split_version(row).zip(KeptRecord::decode(value.clone()).ok()) {
+            Some((_, kept)) if bucket.mirror.keeps_removed && !kept.has_object() => {}
+            Some(((key, made), kept)) => found.push(Ok(Queued { key, made, kept })),
+            None => found.push(Err(RowsError::corrupt(row, "malformed kept version"))),
+        }
+        if found.len() < most { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
+    })?;
+    found.into_iter().collect()
 }

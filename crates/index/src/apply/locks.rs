@@ -7,7 +7,7 @@ use super::{Applied, Context, changes, done, feed, forks, or_refuse, refuse};
 use crate::change::{Attribute, Change, Configuration};
 use crate::command::{Governance, PutBucketLock, PutLegalHold, PutRetention, Target};
 use crate::outcome::Refusal;
-use crate::records::BucketPhase;
+use crate::records::{BucketPhase, Role};
 use crate::rows::{Rows, RowsError};
 use esker_types::{
     BucketLock, LegalHold, Retention, RetentionMode, RetentionPeriod, Timestamp, VersionId, VersionLock,
@@ -72,7 +72,8 @@ pub(crate) fn put_retention<R: Rows + ?Sized>(
     let prolongs =
         |old: Retention| retention.is_some_and(|new| new.mode == old.mode && new.until >= old.until);
     let now = context.time();
-    let are_binding = found.bucket.phase != BucketPhase::Filling;
+    let are_binding =
+        found.bucket.phase != BucketPhase::Filling && found.bucket.mirror.role != Role::FillingMirror;
     if are_binding
         && found.object.lock.retention.is_some_and(|old| binds(old, *governance, now) && !prolongs(old))
     {

@@ -46,7 +46,7 @@ pub(super) fn forget<R: Rows + ?Sized>(rows: &mut R, data: DataId) -> Result<usi
 }
 
 /// Whether the loss of a manifest, or of any of its data, was accepted.
-pub(super) fn affect<R: ReadRows + ?Sized>(rows: &R, manifest: ManifestId) -> Result<bool, RowsError> {
+pub(crate) fn affect<R: ReadRows + ?Sized>(rows: &R, manifest: ManifestId) -> Result<bool, RowsError> {
     // A manifest can name 10,000 parts, and most groups have no loss at all.
     if rows_under(rows, keys::LOSSES, 1)?.is_empty() {
         return Ok(false);

@@ -25,6 +25,7 @@ pub(crate) mod kept;
 pub(crate) mod lifecycle;
 pub(crate) mod locks;
 pub(crate) mod losses;
+pub(crate) mod mirrors;
 pub(crate) mod objects;
 pub(crate) mod past;
 pub(crate) mod queues;
@@ -49,7 +50,7 @@ use crate::change::Change;
 use crate::command::Command;
 use crate::keys;
 use crate::outcome::{Done, Outcome, OutcomeRecord, Refusal};
-use crate::records::{BucketPhase, BucketRecord, GroupRecord, Record};
+use crate::records::{BucketPhase, BucketRecord, ChangeRecord, GroupRecord, Record, Role};
 use crate::rows::{Rows, RowsError};
 use crate::store::{load, open_bucket};
 use esker_types::{BucketId, GroupId, Timestamp};
@@ -87,13 +88,37 @@ pub(crate) struct Context<'a, R: Rows + ?Sized> {
     pub(crate) traces: past::Traces,
     /// The phase of the buckets that the command may change: filling if it is an import's, else open.
     pub(crate) phase: BucketPhase,
+    /// Whether the command is a mirror's, and so changes only mirrors.
+    pub(crate) is_mirroring: bool,
+    /// The source's change that a mirror is applying.
+    pub(crate) replayed: Option<ChangeRecord>,
     observer: &'a mut dyn FnMut(BucketId, Change<'_>),
 }
 
 impl<R: Rows + ?Sized> Context<'_, R> {
     /// The incarnation, if this command may change it. This is the one place that keeps clients from changing a filling
-    /// bucket, and imports from changing an open one (import 35).
+    /// bucket or a mirror, and imports and mirrors from changing any other (import 35, changes 15).
     pub(crate) fn bucket(&self, bucket: BucketId) -> Result<Result<BucketRecord, Refusal>, RowsError> {
+        Ok(self.bucket_in_phase(bucket)?.and_then(|record| match (record.mirror.role, self.is_mirroring) {
+            (Role::Primary, true) => Err(Refusal::NotAMirror),
+            (Role::FillingMirror | Role::Mirror, false) => Err(Refusal::BucketIsMirror),
+            _ => Ok(record),
+        }))
+    }
+
+    /// The same for a command about what each cluster has of its own, such as settings, snapshots and readers, which an open
+    /// mirror takes too (changes 24).
+    pub(crate) fn readable_bucket(
+        &self,
+        bucket: BucketId,
+    ) -> Result<Result<BucketRecord, Refusal>, RowsError> {
+        Ok(self.bucket_in_phase(bucket)?.and_then(|record| match record.mirror.role {
+            Role::FillingMirror => Err(Refusal::MirrorFilling),
+            Role::Primary | Role::Mirror => Ok(record),
+        }))
+    }
+
+    fn bucket_in_phase(&self, bucket: BucketId) -> Result<Result<BucketRecord, Refusal>, RowsError> {
         Ok(match open_bucket(self.rows, bucket)? {
             None => Err(Refusal::NoSuchBucket),
             Some(record) if record.phase == self.phase => Ok(record),
@@ -152,6 +177,8 @@ pub fn apply_observed<R: Rows + ?Sized>(
         mfa_code: MfaCode::Missing,
         traces: past::Traces::Written,
         phase: BucketPhase::Open,
+        is_mirroring: false,
+        replayed: None,
         observer,
     };
 

@@ -51,11 +51,14 @@ pub(super) fn order<R: Rows + ?Sized>(
     let (last, date) = (bucket.sequence, bucket.last_modified);
     let now = match context.group.level {
         FormatLevel::One | FormatLevel::Two => context.command.proposed_at,
-        _ => context.time(),
+        _ => context.replayed.as_ref().map_or(context.time(), |change| change.date),
     };
     bucket.sequence.0 += 1;
     bucket.last_modified = now.max(Timestamp(date.0 + 1));
-    if keeps_past(context, bucket) && date.seconds() < bucket.last_modified.seconds() {
+    // Kept versions show a past even without versioning.
+    if (keeps_past(context, bucket) || bucket.mirror.keeps_removed)
+        && date.seconds() < bucket.last_modified.seconds()
+    {
         context.rows.put(keys::second(id, date.seconds()), last.0.to_be_bytes().to_vec());
     }
     (bucket.sequence, bucket.last_modified)
@@ -80,7 +83,8 @@ pub(super) fn order_other<R: Rows + ?Sized>(
 /// Begins the past of a bucket that keeps versions from now on.
 pub(super) fn begin<R: Rows + ?Sized>(context: &mut Context<'_, R>, id: BucketId, bucket: &BucketRecord) {
     if keeps_past(context, bucket) {
-        let record = beginning(bucket, context.time());
+        let record =
+            beginning(bucket, context.replayed.as_ref().map_or(context.time(), |change| change.date));
         context.save(keys::past(id), &record);
     }
 }
@@ -245,7 +249,7 @@ fn forget<R: Rows + ?Sized>(
 }
 
 pub(crate) fn put_history<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &PutHistory) -> Applied {
-    let mut bucket = or_refuse!(context.bucket(command.bucket)?);
+    let mut bucket = or_refuse!(context.readable_bucket(command.bucket)?);
     let mut settings = history(context.rows, command.bucket)?;
     settings.days = command.days.unwrap_or(settings.days);
     settings.is_lifecycle_paused = command.is_lifecycle_paused.unwrap_or(settings.is_lifecycle_paused);

@@ -1,6 +1,6 @@
 //! The named readers of change feeds (changes 2, 4).
 
-use super::{Applied, Context, done, feed, or_refuse, refuse};
+use super::{Applied, Context, done, feed, kept, or_refuse, refuse};
 use crate::command::{ChangeReader, ReaderChange};
 use crate::feed::{Feed, readers};
 use crate::keys;
@@ -19,11 +19,13 @@ pub(crate) fn change<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &C
     {
         refuse!(Refusal::Malformed);
     }
-    let bucket = or_refuse!(context.bucket(id)?);
+    let bucket = or_refuse!(context.readable_bucket(id)?);
     let row = keys::reader(id, name);
     let reader = match (load::<ReaderRecord, _>(context.rows, &row)?, change) {
         (Some(reader), _) if reader.owner != *caller && !may_change_others => refuse!(Refusal::ForeignReader),
-        (None, ReaderChange::Add { lag_seconds_max }) => {
+        (None, ReaderChange::Add { .. } | ReaderChange::AddMirror) => {
+            let lag_seconds_max =
+                if let ReaderChange::Add { lag_seconds_max } = change { lag_seconds_max } else { None };
             if readers(context.rows, id)?.len() >= ReaderRecord::PER_BUCKET_MAX {
                 refuse!(Refusal::TooManyReaders);
             }
@@ -32,8 +34,10 @@ pub(crate) fn change<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &C
                 position: open_at_end(context, id, bucket)?,
                 lag_seconds_max: lag_seconds_max.unwrap_or(ReaderRecord::LAG_SECONDS_DEFAULT),
                 state: ReaderState::Active,
+                mirrored_at: (change == ReaderChange::AddMirror).then_some(context.time()),
             }
         }
+        (Some(reader), ReaderChange::AddMirror) => reader,
         (None, _) => refuse!(Refusal::NoSuchReader),
         (Some(reader), ReaderChange::Add { lag_seconds_max }) => {
             ReaderRecord { lag_seconds_max: lag_seconds_max.unwrap_or(reader.lag_seconds_max), ..reader }
@@ -46,17 +50,25 @@ pub(crate) fn change<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &C
                 return done();
             }
             or_refuse!(feed.check(context.rows, position)?.map_err(Refusal::from));
-            ReaderRecord { position, ..reader }
+            ReaderRecord { position, mirrored_at: reader.mirrored_at.map(|_| context.time()), ..reader }
         }
         (Some(reader), ReaderChange::Skip) => {
             ReaderRecord { position: open_at_end(context, id, bucket)?, state: ReaderState::Active, ..reader }
         }
-        (Some(_), ReaderChange::Remove) => {
+        (Some(reader), ReaderChange::Remove) => {
             context.rows.delete(row);
-            return done();
+            return changed(context, id, &reader);
         }
     };
     context.save(row, &reader);
+    changed(context, id, &reader)
+}
+
+fn changed<R: Rows + ?Sized>(context: &mut Context<'_, R>, id: BucketId, reader: &ReaderRecord) -> Applied {
+    if reader.mirrored_at.is_some() {
+        let mut bucket = or_refuse!(context.readable_bucket(id)?);
+        kept::review(context, id, &mut bucket)?;
+    }
     done()
 }
 

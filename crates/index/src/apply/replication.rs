@@ -16,7 +16,7 @@ use esker_types::{Sequence, Timestamp, VersioningState};
 
 pub(crate) fn configure<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &PutReplication) -> Applied {
     let (id, mut names) = (command.bucket, Vec::new());
-    let mut bucket = or_refuse!(context.bucket(id)?);
+    let mut bucket = or_refuse!(context.readable_bucket(id)?);
     if let Some(rules) = &command.rules {
         if rules.setting.len() > CommandBody::SETTING_BYTES_MAX
             || rules.destinations.len() > PutReplication::DESTINATIONS_MAX

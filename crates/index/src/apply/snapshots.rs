@@ -17,7 +17,7 @@ type Bucket = (BucketId, BucketRecord);
 
 pub(crate) fn change<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &ChangeSnapshots) -> Applied {
     let (id, now) = (command.bucket, context.time());
-    let bucket = (id, or_refuse!(context.bucket(id)?));
+    let bucket = (id, or_refuse!(context.readable_bucket(id)?));
     match &command.change {
         SnapshotChange::Take { name, at, keep_seconds, lock_seconds, author } => {
             let snapshot = SnapshotRecord {
@@ -71,7 +71,8 @@ pub(super) fn pin<R: Rows + ?Sized>(
     (id, mut bucket): Bucket,
     at: Sequence,
     row: Vec<u8>,
-) {
+) -> Result<(), RowsError> {
+    let charged = bucket.charged_bytes();
     let summary = &mut bucket.snapshots;
     if summary.kept.count == 0 {
         // The queue has only tombstones up to here.
@@ -80,6 +81,20 @@ pub(super) fn pin<R: Rows + ?Sized>(
     (summary.pins, summary.newest) = (summary.pins + 1, summary.newest.max(at));
     context.rows.put(row, vec![1]);
     context.save_bucket(id, &bucket);
+    kept::recharge(context, &bucket, charged)
+}
+
+/// Deletes the row of a pin. Saves the bucket.
+pub(super) fn remove_pin<R: Rows + ?Sized>(
+    context: &mut Context<'_, R>,
+    (id, bucket): (BucketId, &mut BucketRecord),
+    at: Sequence,
+    row: Vec<u8>,
+) -> Result<(), RowsError> {
+    let charged = bucket.charged_bytes();
+    unpin(context.rows, (id, &mut bucket.snapshots), at, row)?;
+    context.save_bucket(id, bucket);
+    kept::recharge(context, bucket, charged)
 }
 
 fn take<R: Rows + ?Sized>(
@@ -100,7 +115,7 @@ fn take<R: Rows + ?Sized>(
     if bucket.snapshots.pins >= most && all(context.rows, id)?.len() >= usize::from(most) {
         refuse!(Refusal::TooManySnapshots);
     }
-    pin(context, (id, bucket), at, keys::snapshot_pin(id, at, name));
+    pin(context, (id, bucket), at, keys::snapshot_pin(id, at, name))?;
     context.save(row, snapshot);
     done()
 }
@@ -148,9 +163,7 @@ fn delete<R: Rows + ?Sized>(
     at: Sequence,
 ) -> Result<(), RowsError> {
     context.rows.delete(keys::snapshot(id, name));
-    unpin(context.rows, (id, &mut bucket.snapshots), at, keys::snapshot_pin(id, at, name))?;
-    context.save_bucket(id, bucket);
-    Ok(())
+    remove_pin(context, (id, bucket), at, keys::snapshot_pin(id, at, name))
 }
 
 fn expire<R: Rows + ?Sized>(context: &mut Context<'_, R>, (id, mut bucket): Bucket) -> Applied {

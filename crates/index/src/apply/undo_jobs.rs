@@ -158,7 +158,7 @@ pub(crate) fn set_state<R: Rows + ?Sized>(context: &mut Context<'_, R>, command:
     if matches!(state, UndoState::Done | UndoState::Forgotten) {
         refuse!(Refusal::Malformed);
     }
-    or_refuse!(context.bucket(*bucket)?);
+    or_refuse!(context.readable_bucket(*bucket)?);
     let job: Option<UndoJob> = load(context.rows, &keys::undo_job(*bucket, *id))?;
     let can_change =
         |job: &UndoJob| !job.state.has_ended() && revision.is_none_or(|seen| seen == job.revision);

@@ -58,7 +58,7 @@ pub(crate) fn put_part<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: 
     let PutPart { target, upload, number, size, etag, checksums, data: stored, salt } = command;
     let late = stored.as_ref().map_or(0, |stored| stored.late.len());
     if !(1..=PART_NUMBER_MAX).contains(number)
-        || *size > PUT_BYTES_MAX
+        || (*size > PUT_BYTES_MAX && !context.is_mirroring)
         || stored.is_some() != (*size > 0)
         || late > CommandBody::NODES_MAX
         || has_twice(checksums)

@@ -140,14 +140,14 @@ fn put<R: Rows + ?Sized>(context: &mut Context<'_, R>, row: Vec<u8>, usage: Usag
 }
 
 /// Whether a bucket and its account may take so many bytes, if others go for them. What frees space is always allowed. A
-/// bucket's own quota counts only once everything in it is counted, and no quota binds an import (import 2).
+/// bucket's own quota counts only once everything in it is counted, and no quota binds an import (import 2) or a mirror.
 pub(super) fn check_quota<R: Rows + ?Sized>(
     context: &Context<'_, R>,
     bucket: &BucketRecord,
     added: u64,
     freed: u64,
 ) -> Result<Result<(), Refusal>, RowsError> {
-    if added <= freed || bucket.phase == BucketPhase::Filling {
+    if added <= freed || bucket.phase == BucketPhase::Filling || context.is_mirroring {
         return Ok(Ok(()));
     }
     let exceeds = |held: u64, quota: Option<u64>| {
@@ -165,7 +165,7 @@ pub(super) fn check_quota<R: Rows + ?Sized>(
 }
 
 pub(crate) fn put_quota<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &PutBucketQuota) -> Applied {
-    let mut bucket = or_refuse!(context.bucket(command.bucket)?);
+    let mut bucket = or_refuse!(context.readable_bucket(command.bucket)?);
     changes::commit(
         context,
         command.bucket,

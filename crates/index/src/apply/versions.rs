@@ -33,7 +33,8 @@ pub(super) fn add<R: Rows + ?Sized>(
     new: NewVersion,
 ) -> Result<(Sequence, VersionRecord), RowsError> {
     let (sequence, last_modified) = past::order(context, target.bucket, bucket);
-    let id = version_id(bucket.versioning, sequence, new.entropy);
+    let given = context.replayed.as_ref().and_then(|change| Some(change.version()?.id.clone()));
+    let id = given.unwrap_or_else(|| version_id(bucket.versioning, sequence, new.entropy));
     let replaced = permission.into_replaced();
     let was_live = set_live(context, bucket, target, matches!(new.body, VersionBody::Object(_)))?;
     let mut change = Usage::default();
@@ -57,7 +58,7 @@ pub(super) fn add<R: Rows + ?Sized>(
     Ok(added)
 }
 
-/// Adds a version to a filling bucket, at any free place among its key's. Saves the bucket.
+/// Adds a version to a filling bucket or mirror, at any free place among its key's. Saves the bucket.
 pub(super) fn insert<R: Rows + ?Sized>(
     context: &mut Context<'_, R>,
     bucket: &mut BucketRecord,
@@ -76,7 +77,9 @@ pub(super) fn insert<R: Rows + ?Sized>(
     }
     bucket.sequence = bucket.sequence.max(sequence);
     bucket.last_modified = bucket.last_modified.max(record.last_modified);
-    count_imported(context, target, sequence, 1)?;
+    if bucket.phase == BucketPhase::Filling {
+        count_imported(context, target, sequence, 1)?;
+    }
     let added = put_row(context, bucket, target, (sequence, record), attachments)?;
     change = change + usage::of_version(bucket, target, &added, rank);
     usage::change(context, bucket, target, change)?;
@@ -188,7 +191,7 @@ pub(super) fn remove<R: Rows + ?Sized>(
     Ok(())
 }
 
-/// Removes a version's rows, and its hold on its data unless a snapshot may show it. Returns what it was.
+/// Removes a version's rows, and its hold on its data unless a snapshot or a mirror may need it. Returns what it was.
 fn take_row<R: Rows + ?Sized>(
     context: &mut Context<'_, R>,
     bucket: &mut BucketRecord,
@@ -196,7 +199,7 @@ fn take_row<R: Rows + ?Sized>(
     permission: Removal,
 ) -> Result<Placed, RowsError> {
     let key = target.key.as_bytes();
-    let is_kept = bucket.snapshots.keeps(permission.version().0);
+    let is_kept = bucket.keeps(permission.version().0);
     if is_kept {
         kept::keep(context, bucket, target, permission.version())?;
     }

@@ -36,6 +36,8 @@ pub enum ReaderChange {
         /// Its longest lag; none for the default, or to leave an existing reader's as it is.
         lag_seconds_max: Option<u32>,
     },
+    /// The same for a mirror: the bucket also keeps the versions that are removed after the reader's position (changes 6).
+    AddMirror,
     /// Moves it to this position, unless it is further already. `ChangesExpired` if it has expired.
     Advance(Position),
     /// Moves it to the feed's end, also if it has expired.
@@ -57,6 +59,7 @@ impl Payload for ChangeReader {
             ReaderChange::Advance(position) => position.write(w.u8(1)),
             ReaderChange::Skip => _ = w.u8(2),
             ReaderChange::Remove => _ = w.u8(3),
+            ReaderChange::AddMirror => _ = w.u8(4),
         }
     }
 
@@ -71,6 +74,7 @@ impl Payload for ChangeReader {
                 1 => ReaderChange::Advance(Position::read(r)?),
                 2 => ReaderChange::Skip,
                 3 => ReaderChange::Remove,
+                4 => ReaderChange::AddMirror,
                 _ => return Err(r.malformed()),
             },
         })

@@ -3,7 +3,7 @@
 //! Each guard is encoded as its number and its fields, ahead of the command and in the order of evaluation. Levels 3 and 4
 //! released the same bytes as commands that wrap others, so one encoding serves all levels.
 
-use super::{BucketCommand, CommandBody, JobStep, ObjectCommand, Target};
+use super::{BucketCommand, CommandBody, JobStep, ObjectCommand, Target, UploadCommand};
 use crate::apply::past::Traces;
 use crate::apply::{Applied, Context, MfaCode, Removals, batch, jobs, or_refuse, refuse};
 use crate::codec::{Malformed, Reader, Writer};
@@ -34,6 +34,9 @@ pub enum Guard {
     /// and its removals leave no traces. Only for the commands of imports, a bucket's configuration, tags, retention, legal
     /// holds, removals by id, and uploads except for their completion (import 35).
     Filler,
+    /// The command stages data for a mirror: `NotAMirror` unless its bucket is one. Quotas and the size limit of parts don't bind
+    /// it. Only for uploads, except for their completion.
+    Mirroring,
     /// The versions whose tags, owner or ACL allowed the command are unchanged. At most [`Guard::VERSIONS_MAX`].
     IfUnchanged(Vec<SeenVersion>),
     /// The bucket's configuration is unchanged, so that a deleted lifecycle rule removes nothing more. Only for commands on
@@ -58,6 +61,7 @@ const WITHOUT_TRACES: u8 = 124;
 const BATCH_TASK: u8 = 142;
 const JOB: u8 = 212;
 const FILLER: u8 = 230;
+const MIRRORING: u8 = 193;
 const IF_UNCHANGED: u8 = 63;
 const AS_CONFIGURED: u8 = 62;
 const KEEP_VERSIONS: u8 = 60;
@@ -70,6 +74,7 @@ const ORDER: &[u8] = &[
     BATCH_TASK,
     JOB,
     FILLER,
+    MIRRORING,
     IF_UNCHANGED,
     AS_CONFIGURED,
     KEEP_VERSIONS,
@@ -88,6 +93,7 @@ impl Guard {
             Guard::BatchTask { .. } => (BATCH_TASK, FormatLevel::Four),
             Guard::Job(_) => (JOB, FormatLevel::Five),
             Guard::Filler => (FILLER, FormatLevel::Five),
+            Guard::Mirroring => (MIRRORING, FormatLevel::Five),
             Guard::IfUnchanged(_) => (IF_UNCHANGED, FormatLevel::Three),
             Guard::AsConfigured { .. } => (AS_CONFIGURED, FormatLevel::Three),
             Guard::KeepVersions => (KEEP_VERSIONS, FormatLevel::Three),
@@ -103,7 +109,11 @@ impl Guard {
     fn write(&self, w: &mut Writer) {
         w.u8(self.format().0);
         match self {
-            Guard::WithoutTraces | Guard::Filler | Guard::KeepVersions | Guard::MfaVerified => w,
+            Guard::WithoutTraces
+            | Guard::Filler
+            | Guard::Mirroring
+            | Guard::KeepVersions
+            | Guard::MfaVerified => w,
             Guard::BatchTask { id, task } => {
                 id.write(w);
                 w.u64(*task)
@@ -128,6 +138,7 @@ impl Guard {
             BATCH_TASK => Guard::BatchTask { id: BatchId::read(r)?, task: r.u64()? },
             JOB => Guard::Job(JobStep::read(r)?),
             FILLER => Guard::Filler,
+            MIRRORING => Guard::Mirroring,
             IF_UNCHANGED => Guard::IfUnchanged(r.list(SeenVersion::read)?),
             AS_CONFIGURED => Guard::AsConfigured { bucket: BucketId(r.u64()?), settings: r.u64()? },
             KEEP_VERSIONS => Guard::KeepVersions,
@@ -157,6 +168,14 @@ fn apply<R: Rows + ?Sized>(context: &mut Context<'_, R>, guards: &[Guard], comma
         Guard::Job(step) => return jobs::step(context, step, next),
         Guard::Filler if !command.serves_import() => refuse!(Refusal::Malformed),
         Guard::Filler => context.phase = BucketPhase::Filling,
+        Guard::Mirroring => match command {
+            CommandBody::Upload(
+                UploadCommand::CreateUpload(_) | UploadCommand::PutPart(_) | UploadCommand::AbortUpload(_),
+            ) => {
+                context.is_mirroring = true;
+            }
+            _ => refuse!(Refusal::Malformed),
+        },
         Guard::IfUnchanged(versions) if versions.len() > Guard::VERSIONS_MAX => refuse!(Refusal::Malformed),
         Guard::IfUnchanged(versions) => {
             for SeenVersion { target, version, state } in versions {

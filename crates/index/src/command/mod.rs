@@ -19,6 +19,7 @@ mod identities;
 mod import;
 mod jobs;
 mod lifecycle;
+mod mirrors;
 mod objects;
 mod removal;
 mod snapshots;
@@ -63,6 +64,9 @@ pub use identities::{ChangeIdentities, IdentityCommand};
 pub use import::{FinishFilling, ImportCommand, UploadedObject, VersionContent, WriteVersion};
 pub use jobs::{ChangeJob, JobCommand, JobStep, StartJob, StepEnd};
 pub use lifecycle::{LifecycleCommand, PutLifecycleWalk};
+pub use mirrors::{
+    AdvanceMirror, ChangeMirror, Handover, MirrorChange, MirrorCommand, MirrorStep, StartMirror,
+};
 pub use objects::{CopyObject, DeleteObject, ObjectCommand, PutObject};
 pub use removal::{Expected, ExpireObjects, KeyRemovals, RemoveVersions, VersionRemoval};
 pub use snapshots::{ChangeSnapshots, ReleaseKept, SnapshotChange, SnapshotCommand};
@@ -143,6 +147,8 @@ pub enum CommandBody {
     Snapshot(SnapshotCommand),
     /// Forks.
     Fork(ForkCommand),
+    /// Mirrors.
+    Mirror(MirrorCommand),
     /// Any other, with guards. See [`CommandBody::with`].
     Guarded(Guarded),
 }
@@ -170,6 +176,7 @@ macro_rules! each_family {
             CommandBody::Target($command) => $value,
             CommandBody::Snapshot($command) => $value,
             CommandBody::Fork($command) => $value,
+            CommandBody::Mirror($command) => $value,
             CommandBody::Guarded($guarded) => $of_guarded,
         }
     };
@@ -262,6 +269,7 @@ impl CommandBody {
             TargetCommand::read,
             SnapshotCommand::read,
             ForkCommand::read,
+            MirrorCommand::read,
         ];
         for read in families {
             if let Some(command) = read(r, number)? {

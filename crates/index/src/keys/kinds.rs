@@ -252,6 +252,10 @@ row_kinds! {
     Feed = [b'n', 2], Bucket(Last), Nothing, CloseFeed;
     /// Bucket id: `ForkRecord` of a fork.
     Fork = [b'o', 4], Bucket(Last), Nothing, Reconcile;
+    /// Bucket id: `MirrorRecord` of a bucket that is or was a mirror.
+    Mirror = [b'o', 5], Bucket(Last), Nothing, Reconcile;
+    /// Bucket id: `SourceSettings` of a mirror.
+    SourceSettings = [b'o', 6], Bucket(Last), Nothing, Leave;
     /// Bucket id: `OriginRecord` of an imported bucket.
     Origin = [b'i', 2], Bucket(Last), Nothing, Reconcile;
     /// Bucket id: `PastRecord`.

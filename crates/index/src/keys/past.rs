@@ -45,3 +45,8 @@ pub fn split_removal(row: &[u8]) -> Option<Sequence> {
 pub fn second(bucket: BucketId, second: u64) -> Vec<u8> {
     RowKind::Second.key().bucket(bucket).raw(&(!second).to_be_bytes()).0
 }
+
+/// Takes a [`second`] key apart.
+pub fn split_second(row: &[u8]) -> Option<u64> {
+    Some(!u64::from_be_bytes(row.get(9..)?.try_into().ok()?))
+}

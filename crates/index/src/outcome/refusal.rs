@@ -243,6 +243,24 @@ pub enum Refusal {
     /// The bucket has snapshots, or a fork is filling from it.
     #[error("the bucket has snapshots")]
     BucketHasSnapshots,
+    /// The bucket is a mirror, and takes only its source's changes (changes 15).
+    #[error("the bucket is a mirror")]
+    BucketIsMirror,
+    /// The command is about a mirror, and the bucket is none.
+    #[error("the bucket is not a mirror")]
+    NotAMirror,
+    /// The bucket is a mirror that has yet to open.
+    #[error("the mirror is filling")]
+    MirrorFilling,
+    /// The group has as many mirrors as it may.
+    #[error("there are too many mirrors")]
+    TooManyMirrors,
+    /// A mirror has yet to fetch the kept version.
+    #[error("a mirror needs the version")]
+    KeptForMirror,
+    /// The bucket was a mirror, and still keeps versions that were removed (changes 22).
+    #[error("the bucket keeps removed versions")]
+    BucketKeepsRemoved,
     /// The bucket has no schedule with this name.
     #[error("the schedule does not exist")]
     NoSuchSchedule,
@@ -345,6 +363,12 @@ pub(super) fn write_refusal(w: &mut Writer, refusal: &Refusal) {
         Refusal::TooManySnapshots => w.u8(194),
         Refusal::MomentNotWhole => w.u8(195),
         Refusal::BucketHasSnapshots => w.u8(196),
+        Refusal::BucketIsMirror => w.u8(170),
+        Refusal::NotAMirror => w.u8(171),
+        Refusal::MirrorFilling => w.u8(172),
+        Refusal::TooManyMirrors => w.u8(173),
+        Refusal::KeptForMirror => w.u8(174),
+        Refusal::BucketKeepsRemoved => w.u8(175),
         Refusal::NoSuchSchedule => w.u8(197),
         Refusal::ScheduleExists => w.u8(198),
         Refusal::ForkExpires => w.u8(199),
@@ -439,6 +463,12 @@ pub(super) fn read_refusal(r: &mut Reader, number: u8) -> Result<Refusal, Malfor
         194 => Refusal::TooManySnapshots,
         195 => Refusal::MomentNotWhole,
         196 => Refusal::BucketHasSnapshots,
+        170 => Refusal::BucketIsMirror,
+        171 => Refusal::NotAMirror,
+        172 => Refusal::MirrorFilling,
+        173 => Refusal::TooManyMirrors,
+        174 => Refusal::KeptForMirror,
+        175 => Refusal::BucketKeepsRemoved,
         197 => Refusal::NoSuchSchedule,
         198 => Refusal::ScheduleExists,
         199 => Refusal::ForkExpires,

@@ -1,7 +1,7 @@
 //! Queries about change feeds (changes 3, 4). An answer about one bucket is none if that does not exist or is sealed.
 
 use super::wire::{wire, wire_records};
-use super::{Query, QuerySpec, ReadDelivery, Wire};
+use super::{Query, QuerySpec, ReadDelivery, ReadForMirror, Wire};
 use crate::codec::{Malformed, Reader, Writer};
 use crate::feed::{self, Feed, PositionError};
 use crate::keys::{self, RowKind};
@@ -68,7 +68,7 @@ impl ChangePage {
     }
 }
 
-impl Wire for Result<ChangePage, PositionError> {
+impl<T: Wire> Wire for Result<T, PositionError> {
     fn write_to(&self, w: &mut Writer) {
         match self {
             Ok(page) => page.write_to(w.u8(0)),
@@ -79,7 +79,7 @@ impl Wire for Result<ChangePage, PositionError> {
 
     fn read_from(r: &mut Reader) -> Result<Self, Malformed> {
         match r.u8()? {
-            0 => ChangePage::read_from(r).map(Ok),
+            0 => T::read_from(r).map(Ok),
             1 => Ok(Err(PositionError::Diverged)),
             2 => Ok(Err(PositionError::Expired)),
             _ => Err(r.malformed()),
@@ -109,6 +109,7 @@ impl Query {
     pub fn awaited_row(&self) -> Option<Vec<u8>> {
         match self {
             Query::ReadChanges(ReadChanges { bucket, after, waits: true, .. })
+            | Query::ReadForMirror(ReadForMirror { bucket, after, waits: true, .. })
             | Query::ReadDelivery(ReadDelivery { bucket, after: Some(after), waits: true, .. }) => {
                 Some(keys::change(*bucket, Sequence(after.sequence.0.checked_add(1)?)))
             }

@@ -1,10 +1,10 @@
-//! Finds the buckets that have lifecycle rules, unless these are paused or the bucket is filling.
+//! Finds the buckets that have lifecycle rules, unless these are paused or the bucket is filling or a mirror.
 
 use super::QuerySpec;
 use super::scan::collect;
 use super::wire::{wire, wire_records};
 use crate::keys;
-use crate::records::{BucketPhase, LifecycleWalk, SettingKind, SettingRecord};
+use crate::records::{BucketPhase, LifecycleWalk, Role, SettingKind, SettingRecord};
 use crate::rows::{ReadRows, RowsError};
 use crate::store::{history, load, open_bucket};
 use bytes::Bytes;
@@ -47,7 +47,10 @@ impl QuerySpec for ListLifecycleBuckets {
             let setting: Option<SettingRecord> =
                 load(rows, &keys::bucket_setting(bucket, SettingKind::LIFECYCLE))?;
             let (Some(setting), Some(record)) = (setting, open_bucket(rows, bucket)?) else { continue };
-            if record.phase == BucketPhase::Filling || history(rows, bucket)?.is_lifecycle_paused {
+            if record.phase == BucketPhase::Filling
+                || record.mirror.role != Role::Primary
+                || history(rows, bucket)?.is_lifecycle_paused
+            {
                 continue;
             }
             bytes += setting.value.len();

@@ -16,6 +16,7 @@ mod import;
 mod jobs;
 mod lifecycle;
 mod losses;
+mod mirrors;
 mod past;
 mod scan;
 mod snapshots;
@@ -45,6 +46,7 @@ pub use import::{CountChanges, GetOrigin, LocateVersion};
 pub use jobs::{GetJob, ListJobs};
 pub use lifecycle::*;
 pub use losses::*;
+pub use mirrors::*;
 pub use past::*;
 pub use snapshots::*;
 pub use spec::{QuerySpec, TypedQuery};
@@ -73,6 +75,7 @@ spec::queries! {
     ReadDelivery, ListDeliveries, GetReplication,
     GetTarget, ListTargets, PeekQueue, CountInFlight, GetMessages, HasDroppedQueues,
     ListSnapshots, CountExclusive, ListKept, GetStoredVersion, SurveySnapshots,
+    GetMirror, ListMirrors, GetSourceHead, CopyForMirror, ReadForMirror,
     GetLoss, ListUnreadable,
     GetStripes, ListStripes, FindStripes, ListStaged, GetErasure, GetErasureStatus,
 }

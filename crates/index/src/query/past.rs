@@ -11,9 +11,10 @@ use super::wire::wire;
 use super::{KeyFilter, QuerySpec, VersionEntry, Wire};
 use crate::codec::{Malformed, Reader, Writer};
 use crate::keys;
+use crate::mirrors;
 use crate::past;
 use crate::records::undo::{read_moment, write_moment};
-use crate::records::{BucketRecord, GroupRecord, ManifestRecord, SnapshotRecord};
+use crate::records::{BucketRecord, ManifestRecord, SnapshotRecord};
 use crate::rows::{ReadRows, RowsError};
 use crate::snapshots::is_pinned;
 use crate::store::{load, open_bucket};
@@ -58,6 +59,14 @@ impl QuerySpec for ResolveMoment {
         Ok(Some(match moment {
             // Clients that page through differences, or start an undo, name a snapshot by its number.
             Moment::Sequence(at) if is_pinned(rows, (bucket, &record), at)? => MomentAnswer::Snapshot(at),
+            Moment::Second(_) => match mirrors::keeping(rows, (bucket, &record))? {
+                Some(keeping) => match which(rows, bucket, &record, moment)? {
+                    Some(at) if at >= keeping.from => MomentAnswer::Snapshot(at),
+                    Some(_) => answer,
+                    None => MomentAnswer::NotYet,
+                },
+                None => answer,
+            },
             _ => answer,
         }))
     }
@@ -80,9 +89,8 @@ fn which<R: ReadRows + ?Sized>(
             Ok(load(rows, &keys::snapshot(bucket, name))?.map(|snapshot: SnapshotRecord| snapshot.sequence))
         }
         Moment::Second(second) => {
-            // Later changes are not dated before the group's time, so that a second which has begun is as it will be.
-            let group: GroupRecord = load(rows, &keys::group())?.unwrap_or_default();
-            if group.time.seconds() < second {
+            // Later changes are not dated before the horizon, so that a second which has begun is as it will be.
+            if mirrors::horizon(rows, (bucket, record))?.seconds() < second {
                 return Ok(None);
             }
             past::at_time(rows, bucket, record, second).map(Some)

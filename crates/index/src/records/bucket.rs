@@ -1,8 +1,8 @@
 //! Rows of buckets: what a name stands for, and what orders an incarnation's versions.
 
 use super::{
-    BucketUsage, FeedPhase, InitialSettings, Origin, Record, SnapshotSummary, read_bucket_lock,
-    read_initial_settings, write_bucket_lock, write_initial_settings,
+    BucketUsage, FeedPhase, InitialSettings, MirrorSummary, Origin, Record, Role, SnapshotSummary,
+    read_bucket_lock, read_initial_settings, write_bucket_lock, write_initial_settings,
 };
 use crate::codec::{Malformed, Reader, Writer};
 use crate::live::Tree;
@@ -136,6 +136,8 @@ pub struct BucketRecord {
     pub feed: FeedPhase,
     /// Its snapshots, and the versions that are kept for them.
     pub snapshots: SnapshotSummary,
+    /// Whether it is a mirror, and keeps all removed versions.
+    pub mirror: MirrorSummary,
 }
 
 impl BucketRecord {
@@ -145,16 +147,26 @@ impl BucketRecord {
     }
 
     fn needs_level_five(&self) -> bool {
-        self.is_imported() || self.feed != FeedPhase::Never || self.has_snapshot_summary()
+        self.is_imported()
+            || self.feed != FeedPhase::Never
+            || self.has_snapshot_summary()
+            || self.mirror != MirrorSummary::default()
     }
 
     fn has_snapshot_summary(&self) -> bool {
         self.snapshots != SnapshotSummary::default()
     }
 
-    /// The bytes that count towards quotas: all that it holds, and keeps for snapshots (snapshots 11).
+    /// The bytes that count towards quotas: all that it holds, and keeps for snapshots (snapshots 11). What is kept for mirrors
+    /// counts only beside snapshots, since no row tells the two apart (changes 6).
     pub fn charged_bytes(&self) -> u64 {
-        self.usage.total.bytes().wrapping_add(self.snapshots.kept.bytes)
+        let is_for_mirrors = self.mirror.keeps_removed && self.snapshots.pins == 0;
+        self.usage.total.bytes().wrapping_add(if is_for_mirrors { 0 } else { self.snapshots.kept.bytes })
+    }
+
+    /// Whether the version that this sequence made is kept when it is removed.
+    pub(crate) fn keeps(&self, made: Sequence) -> bool {
+        self.mirror.keeps_removed || self.snapshots.keeps(made)
     }
 
     /// Whether a version at this sequence is an imported one.
@@ -168,6 +180,9 @@ const HAS_BOUNDARY: u8 = 1;
 const FEED_OPEN: u8 = 2;
 const FEED_CLOSED: u8 = 4;
 const HAS_SNAPSHOTS: u8 = 8;
+const MIRROR: u8 = 16;
+const FILLING_MIRROR: u8 = 32;
+const KEEPS_REMOVED: u8 = 64;
 
 impl Record for BucketRecord {
     const NAME: &'static str = "bucket record";
@@ -201,7 +216,16 @@ impl Record for BucketRecord {
                 FeedPhase::Open => FEED_OPEN,
                 FeedPhase::Closed => FEED_CLOSED,
             };
-            let flags = if self.has_snapshot_summary() { feed | HAS_SNAPSHOTS } else { feed };
+            let role = match self.mirror.role {
+                Role::Primary => 0,
+                Role::FillingMirror => FILLING_MIRROR,
+                Role::Mirror => MIRROR,
+            };
+            let flag = |holds: bool, flag: u8| if holds { flag } else { 0 };
+            let flags = feed
+                | role
+                | flag(self.has_snapshot_summary(), HAS_SNAPSHOTS)
+                | flag(self.mirror.keeps_removed, KEEPS_REMOVED);
             match self.boundary {
                 Some(boundary) => w.u8(flags | HAS_BOUNDARY).u64(boundary.0),
                 None => w.u8(flags),
@@ -215,7 +239,15 @@ impl Record for BucketRecord {
     fn read(r: &mut Reader) -> Result<Self, Malformed> {
         let mut record = Self::read_old(r, 4)?;
         let flags = r.u8()?;
-        record.feed = match flags & !(HAS_BOUNDARY | HAS_SNAPSHOTS) {
+        let role = match flags & (MIRROR | FILLING_MIRROR) {
+            0 => Role::Primary,
+            FILLING_MIRROR => Role::FillingMirror,
+            MIRROR => Role::Mirror,
+            _ => return Err(r.malformed()),
+        };
+        record.mirror = MirrorSummary { role, keeps_removed: flags & KEEPS_REMOVED != 0 };
+        record.feed = match flags & !(HAS_BOUNDARY | HAS_SNAPSHOTS | MIRROR | FILLING_MIRROR | KEEPS_REMOVED)
+        {
             0 => FeedPhase::Never,
             FEED_OPEN => FeedPhase::Open,
             FEED_CLOSED => FeedPhase::Closed,
@@ -254,6 +286,7 @@ impl Record for BucketRecord {
             boundary: None,
             feed: FeedPhase::Never,
             snapshots: SnapshotSummary::default(),
+            mirror: MirrorSummary::default(),
         };
         if version > 1 {
             record.settings = r.u64()?;

@@ -2,7 +2,7 @@
 
 use super::Record;
 use crate::codec::{Malformed, Reader, Writer};
-use esker_types::{Sequence, Timestamp};
+use esker_types::{FormatLevel, Sequence, Timestamp};
 use std::fmt;
 
 /// Whether a bucket records its changes.
@@ -94,6 +94,9 @@ pub struct ReaderRecord {
     pub lag_seconds_max: u32,
     /// Whether it has expired.
     pub state: ReaderState,
+    /// For a mirror's reader, which also keeps the versions that are removed after its position (changes 6): when the mirror
+    /// last reported progress.
+    pub mirrored_at: Option<Timestamp>,
 }
 
 impl ReaderRecord {
@@ -112,26 +115,43 @@ impl ReaderRecord {
             && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte))
     }
 
-    /// When it expires, if its first unread change has this date.
+    /// When it expires, if its first unread change has this date. A mirror's does not while the mirror advances (changes 19).
     pub fn expires_at(&self, unread_since: Timestamp) -> Timestamp {
-        unread_since.plus_millis(u64::from(self.lag_seconds_max) * 1000)
+        self.mirrored_at
+            .map_or(unread_since, |at| at.max(unread_since))
+            .plus_millis(u64::from(self.lag_seconds_max) * 1000)
     }
 }
 
 impl Record for ReaderRecord {
     const NAME: &'static str = "reader";
+    const VERSIONS: [u8; FormatLevel::ALL.len()] = [1, 1, 1, 1, 2];
+
+    /// Only a mirror's reader needs the second version.
+    fn format_level(&self, _group: FormatLevel) -> FormatLevel {
+        if self.mirrored_at.is_some() { FormatLevel::Five } else { FormatLevel::Four }
+    }
 
     fn write(&self, w: &mut Writer) {
         self.position.write(w);
         w.text(&self.owner).u32(self.lag_seconds_max).flag(self.state == ReaderState::Expired);
+        if let Some(at) = self.mirrored_at {
+            w.time(at);
+        }
     }
 
     fn read(r: &mut Reader) -> Result<Self, Malformed> {
+        let first = Self::read_old(r, 1)?;
+        Ok(ReaderRecord { mirrored_at: Some(r.time()?), ..first })
+    }
+
+    fn read_old(r: &mut Reader, _version: u8) -> Result<Self, Malformed> {
         Ok(ReaderRecord {
             position: Position::read(r)?,
             owner: r.text()?,
             lag_seconds_max: r.u32()?,
             state: if r.flag()? { ReaderState::Expired } else { ReaderState::Active },
+            mirrored_at: None,
         })
     }
 }

@@ -20,6 +20,8 @@ mod lifecycle;
 mod lock;
 mod loss;
 mod manifest;
+mod mirror;
+mod mirrored;
 mod past;
 mod replication;
 mod setting;
@@ -50,6 +52,11 @@ pub use job::{JobFailure, JobId, JobRecord, JobSpec, JobState};
 pub use lifecycle::LifecycleWalk;
 pub use loss::{LossRecord, LossState, UnreadableRecord};
 pub use manifest::{ManifestBody, ManifestRecord, PartSummary};
+pub use mirror::{
+    CopyCursor, Keeping, MirrorLink, MirrorRecord, MirrorSource, MirrorStage, MirrorSummary, Role,
+    SourceSettings,
+};
+pub use mirrored::{CopiedItem, CopyNext, MirroredChange, MirroredVersion, SourceState};
 pub use past::{HistoryRecord, PastRecord, RemovalRecord, RemovedVersion, TraceRecord};
 pub use replication::{Doubt, Failure, Failures, ReplicationProgress};
 pub use setting::{InitialSettings, SettingKind, SettingRecord};
@@ -77,6 +84,7 @@ pub(crate) use lock::{
     read_bucket_lock, read_default_retention, read_legal_hold, read_retention, read_version_lock,
     write_bucket_lock, write_default_retention, write_legal_hold, write_retention, write_version_lock,
 };
+pub(crate) use mirror::{read_ancestors, write_ancestors};
 pub(crate) use setting::{read_initial_settings, write_initial_settings};
 pub(crate) use snapshot::read_snapshot_name;
 pub(crate) use stripe::{code_bytes, read_blob, read_code, write_blob, write_code};

@@ -5,7 +5,7 @@ use crate::keys::{self, Owner, Remedy, RowKind};
 use crate::live::Tree;
 use crate::records::{
     BucketPhase, BucketRecord, BucketUsage, DirectoryEntry, DirectoryState, FeedPhase, HistoryRecord,
-    OriginRecord, PastRecord, SettingKind, SettingRecord, SnapshotSummary,
+    MirrorSummary, OriginRecord, PastRecord, SettingKind, SettingRecord, SnapshotSummary,
 };
 use crate::rows::RowsError;
 use crate::store::{history, load, rows_under};
@@ -40,6 +40,7 @@ impl Bucket {
             boundary: None,
             feed: FeedPhase::Never,
             snapshots: SnapshotSummary::default(),
+            mirror: MirrorSummary::default(),
         };
         Bucket { id, record, is_in_doubt: false, is_renamed: false }
     }
@@ -166,6 +167,7 @@ impl Repair<'_> {
             self.index_traces(&bucket)?;
             let is_unexplained = has_changed || bucket.is_in_doubt || bucket.record.sequence != sequence;
             self.repair_feed(&mut bucket, is_unexplained)?;
+            self.repair_mirror(&mut bucket, is_unexplained)?;
         }
         self.repair_deliveries(&bucket)?;
         let counts = || RowKind::with_remedy(Remedy::DropUsage);

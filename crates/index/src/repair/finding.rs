@@ -55,6 +55,8 @@ pub enum Finding {
     Past(BucketName),
     /// The bucket's snapshots may be missing or incomplete, or have lost their locks. None expires, and its schedules are paused.
     Snapshots(BucketName),
+    /// The bucket is or was a mirror, and may differ from its source. It follows that no longer, and keeps removed versions for good.
+    Mirror(BucketName),
     /// The bucket's change feed was closed, and its readers have expired or are lost.
     Feed(BucketName),
     /// The bucket's notification rules were removed, with the events that had yet to be delivered.

@@ -9,7 +9,8 @@ use crate::command::{
 };
 use crate::keys::{self, RowKind};
 use crate::records::{
-    BucketPhase, BucketRecord, DirectoryEntry, JobRecord, Origin, OriginRecord, TraceRecord, VersionRecord,
+    BucketPhase, BucketRecord, DirectoryEntry, JobRecord, Origin, OriginRecord, Role, TraceRecord,
+    VersionRecord,
 };
 use crate::rows::RowsError;
 use crate::store::load;
@@ -82,6 +83,9 @@ impl Repair<'_> {
         let may_lack_opening = self.damage.commits != LostCommits::None;
         let Some(id) = written_by_client(&command.body).filter(|_| may_lack_opening) else { return Ok(()) };
         let record: Option<BucketRecord> = load(self.rows, &keys::bucket(id))?;
+        if let Some(mirror) = record.clone().filter(|record| record.mirror.role != Role::Primary) {
+            return self.promote_for(command, id, mirror);
+        }
         let Some(record) = record.filter(|record| record.phase == BucketPhase::Filling) else {
             return Ok(());
         };
@@ -192,7 +196,7 @@ impl Repair<'_> {
 fn written_by_client(command: &CommandBody) -> Option<BucketId> {
     match command.unguarded() {
         CommandBody::Fork(ForkCommand::StartFork(start)) => Some(start.source),
-        _ if command.guards().contains(&Guard::Filler) => None,
+        _ if command.guards().iter().any(|guard| matches!(guard, Guard::Filler | Guard::Mirroring)) => None,
         CommandBody::Object(
             ObjectCommand::PutObject(PutObject { target, .. })
             | ObjectCommand::CopyObject(CopyObject { target, .. })

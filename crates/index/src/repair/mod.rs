@@ -16,6 +16,7 @@ mod feed;
 mod finding;
 mod import;
 mod lost_and_found;
+mod mirrors;
 mod replay;
 mod snapshots;
 mod stripes;
@@ -116,6 +117,8 @@ enum Note {
     Snapshots,
     /// By its key in the bucket for lost data: the record of a kept object whose snapshot is lost.
     Orphan,
+    /// By bucket id: it is or was a mirror, and may lack versions.
+    Mirror,
 }
 
 impl Note {
@@ -188,6 +191,7 @@ impl<'a> Repair<'a> {
         self.settle_imports()?;
         self.settle_feeds()?;
         self.settle_snapshots()?;
+        self.settle_mirrors()?;
         self.note_coded_blobs()?;
         self.restore_manifests()?;
         self.repair_data()?;

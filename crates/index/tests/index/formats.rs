@@ -135,6 +135,7 @@ fn records_are_golden() {
                 boundary: None,
                 feed: esker_index::records::FeedPhase::Never,
                 snapshots: Default::default(),
+                mirror: Default::default(),
             }),
         ),
         (

@@ -320,6 +320,7 @@ fn what_level_2_adds_is_golden() {
         boundary: None,
         feed: esker_index::records::FeedPhase::Never,
         snapshots: Default::default(),
+        mirror: Default::default(),
     };
     let setting =
         PutBucketSetting { bucket: BUCKET, kind: SettingKind(1), value: Some(Bytes::from("a")), known: None };

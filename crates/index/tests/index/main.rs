@@ -25,6 +25,7 @@ mod locks;
 mod losses;
 mod markers;
 mod mfa_delete;
+mod mirrors;
 mod model;
 mod nodes;
 mod past;

@@ -2,6 +2,7 @@
 
 mod feed;
 mod import;
+mod mirrors;
 mod snapshots;
 mod stripes;
 mod targets;

@@ -3,6 +3,7 @@
 use crate::support::deliveries::{QUEUE, create_queue, many, notify, on_queue, on_target, send};
 use crate::support::feed::{follow, status};
 use crate::support::import::{fill, filling, finish, foreign, write};
+use crate::support::mirrors::{Pair, advance};
 use crate::support::requests::{
     BUCKET, complete, create_upload, data, delete, group_at, put, put_part, set_versioning, target, version,
 };
@@ -11,11 +12,11 @@ use crate::support::snapshots::take;
 use crate::support::stripes::{cluster, moved, put_coded, register, stage, stripe_of};
 use bytes::Bytes;
 use esker_index::command::{
-    Attachments, ChangeQueue, CommandBody, CompleteUpload, CreateUpload, Discard, Expected, ExpireObjects,
-    KeyRemovals, NewData, NewStripes, PutAccountQuota, PutBucketLock, PutBucketQuota, PutNotifications,
-    PutObject, PutPart, QueueChange, RemoveVersions, SetStripes, StartUndo, StoredData, StripeChange,
-    SweepQueues, TargetChange, TrimFeed, UndoBatch, UndoKeys, UndoneKey, VersionContent, VersionRemoval,
-    WriteVersion,
+    AdvanceMirror, Attachments, ChangeQueue, CommandBody, CompleteUpload, CreateUpload, Discard, Expected,
+    ExpireObjects, KeyRemovals, NewData, NewStripes, PutAccountQuota, PutBucketLock, PutBucketQuota,
+    PutNotifications, PutObject, PutPart, QueueChange, RemoveVersions, SetStripes, StartUndo, StoredData,
+    StripeChange, SweepQueues, TargetChange, TrimFeed, UndoBatch, UndoKeys, UndoneKey, VersionContent,
+    VersionRemoval, WriteVersion,
 };
 use esker_index::keys::RowKind;
 use esker_index::outcome::{Done, Step};
@@ -342,4 +343,35 @@ fn the_largest_discard_of_staged_data_fits() {
         .expect("it is given up");
     // One stays staged, for the collector.
     wrote(&group, 499 + CommandBody::STAGED_MAX + 1);
+}
+
+// changes 17
+#[test]
+fn the_largest_steps_of_a_mirror_fit() {
+    const VERSIONS: usize = AdvanceMirror::VERSIONS_MAX;
+    let fits = |pair: &mut Pair| {
+        let step = advance(pair.next_step(VERSIONS));
+        pair.mirror.run(step).expect("it is applied");
+        let written = pair.mirror.written.iter().filter(|row| !row.starts_with(RowKind::Live.tag())).count();
+        // Each change may also forget two removals, of four rows each.
+        let worst = written + VERSIONS * (LIVE_ROWS + 8) + EXPIRED_ROWS;
+        assert!(
+            written > 8 * VERSIONS && worst <= ROWS_MAX,
+            "{written} rows were written, and {worst} may be"
+        );
+    };
+    let mut pair = Pair::new(bucket(VERSIONS, VersioningState::Suspended), 60);
+    fits(&mut pair);
+    pair.catch_up();
+    follow(&mut pair.mirror, "r");
+    for number in 0..VERSIONS {
+        let stored = NewData::Stored(StoredData::complete(data(500 + number as u64)));
+        pair.wait(1_000);
+        pair.write([PutObject {
+            attachments: attachments(number, VersionLock::default()),
+            ..put(&key(number), stored)
+        }
+        .into()]);
+    }
+    fits(&mut pair);
 }

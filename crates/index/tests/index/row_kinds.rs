@@ -3,6 +3,7 @@
 use crate::support::deliveries::{HOOK, notify, on_delivery};
 use crate::support::feed::follow;
 use crate::support::import::{fill, filling, finish, foreign, write};
+use crate::support::mirrors;
 use crate::support::requests::{
     BUCKET, complete, create_upload, data, delete, put, put_part, set_versioning, target,
 };
@@ -11,9 +12,9 @@ use crate::support::snapshots::{drop_named, release_all, schedule, take};
 use bytes::Bytes;
 use esker_index::backup::{Inventory, LossFinder, portable};
 use esker_index::command::{
-    Attachments, CommandBody, CreateUpload, DeliveryChange, NewData, PurgeBucket, PutBucketSetting,
-    PutHistory, PutLifecycleWalk, PutObject, PutPart, SampleUsage, SealBucket, StartUndo, UndoBatch,
-    UndoKeys, UndoneKey,
+    Attachments, CommandBody, CreateUpload, DeliveryChange, MirrorChange, MirrorStep, NewData, PurgeBucket,
+    PutBucketSetting, PutHistory, PutLifecycleWalk, PutObject, PutPart, SampleUsage, SealBucket, StartUndo,
+    UndoBatch, UndoKeys, UndoneKey,
 };
 use esker_index::invariants;
 use esker_index::keys::{self, Owner, RowKind};
@@ -77,6 +78,15 @@ fn full_bucket() -> Group {
     for command in commands {
         group.now = group.now.plus_millis(1_000);
         assert!(group.run(command.clone()).is_ok(), "{command:?}");
+    }
+    // It becomes a mirror, and is promoted again.
+    let (source, successor) = (mirrors::source("back"), mirrors::READER.to_owned());
+    mirrors::attach(&mut group, &successor);
+    let demote = MirrorChange::Demote { source, successor, ancestors: Vec::new(), keep_seconds: 0 };
+    group.run(mirrors::steer(demote)).expect("it is demoted");
+    mirrors::claim(&mut group);
+    for command in [mirrors::advance(MirrorStep::Settings(1, Vec::new())), mirrors::forced()] {
+        group.run(command).expect("it is done");
     }
     group
 }

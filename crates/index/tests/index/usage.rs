@@ -198,6 +198,7 @@ fn usage_is_golden() {
         boundary: None,
         feed: esker_index::records::FeedPhase::Never,
         snapshots: Default::default(),
+        mirror: Default::default(),
     };
     let prefixes = vec![("a/".to_owned(), total)];
     let report = UsageReport { total, is_complete: true, quota: Some(3), prefixes };

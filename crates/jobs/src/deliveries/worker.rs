@@ -3,8 +3,8 @@
 use super::courier::{Courier, Recipient as _};
 use super::window::{Batch, Progress, Subject, Window};
 use super::{Deliveries, DeliveryId};
+use crate::job::shorten;
 use crate::job::{Step, StepError};
-use crate::stored::shorten;
 use crate::telemetry::{DELIVERY_EVENTS_TOTAL, DELIVERY_FAILURES_TOTAL, DELIVERY_GAPS_TOTAL};
 use esker_index::command::{DeliveryChange, DeliveryReport};
 use esker_index::outcome::Done;

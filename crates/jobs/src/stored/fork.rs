@@ -4,7 +4,7 @@
 //! cancelled, was never started, or has been paused for a day.
 
 use super::{Kind, Parameters, Prepared, Progress, Stored, StoredJobs};
-use crate::request::{Steer, authorize, authorize_prefix, bucket_name, required};
+use crate::request::{Steer, authorize_prefix, bucket_name, may_create, required};
 use async_trait::async_trait;
 use esker_index::command::{
     CommandBody, FinishFilling, Guard, Origin, SealBucket, ShareVersions, SharedVersion, StartFork, StepEnd,
@@ -22,12 +22,10 @@ use esker_objects::refusal::{refused, s3_error};
 use esker_objects::route::Route;
 use esker_objects::view::Listing;
 use esker_s3::bucket_encryption::BucketEncryption;
-use esker_s3::request::operation::CreateBucket;
 use esker_s3::request::query::Query;
+use esker_s3::request::refuse_others;
 use esker_s3::request::snapshots::PERIOD_SECONDS_MAX;
 use esker_s3::request::view::{SEPARATOR, parse_moment};
-use esker_s3::request::{Operation, refuse_others};
-use esker_s3::tags::TagSet;
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::limits::KEY_BYTES_MAX;
 use esker_types::{BucketName, ObjectKey, Sequence, VersioningState};
@@ -201,14 +199,6 @@ async fn admit<'a>(sender: &Sender<'a>, job: &Stored) -> Result<Allowed<'a>, S3E
         authorize_prefix(sender, &bucket_name(job.parameter("of"))?, job.parameter("prefix")).await?;
     let is_same = allowed.bucket()?.id.0.to_string() == job.parameter(SOURCE);
     if is_same { Ok(allowed) } else { Err(ErrorCode::NoSuchBucket.into()) }
-}
-
-/// Decides like a CreateBucket. The result also decides about writes to the fork, which has no policy yet.
-async fn may_create<'a>(sender: &Sender<'a>, name: &BucketName) -> Result<Allowed<'a>, S3Error> {
-    let create = CreateBucket { bucket: name.clone(), lock: None, acl: None, ownership: None, refused: None };
-    let allowed = authorize(sender, Operation::CreateBucket(create)).await?;
-    allowed.may_create(name, &TagSet::default(), None)?;
-    Ok(allowed)
 }
 
 /// Creates the empty fork in its source's group, whose data ids it will share.

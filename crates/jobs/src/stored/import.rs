@@ -6,7 +6,7 @@ use crate::request::{Steer, bucket_name, required};
 use async_trait::async_trait;
 use esker_access::Action;
 use esker_client::api::import::ImportRequest;
-use esker_index::command::CommandBody;
+use esker_index::command::{CommandBody, Guard};
 use esker_objects::authorize::Sender;
 use esker_objects::fill::Filler;
 use esker_objects::observer::audited;
@@ -82,7 +82,7 @@ impl Kind for Import {
         let source = source(jobs, job, bucket, &request).await?;
         let guard = |command: CommandBody, changed: u64| {
             jobs.proposed.fetch_add(1, Ordering::Relaxed);
-            job.guarded(command, changed)
+            job.guarded(command.with(Guard::Filler), changed)
         };
         let remover = jobs.remover(job)?;
         let filler = Filler { objects, bucket, route: job.route()?, guard: &guard };

@@ -7,16 +7,19 @@ mod encrypt;
 mod fillers;
 mod fork;
 mod import;
+mod mirror_verify;
 mod rewrap;
 mod verify;
 
 use crate::import::{Goal, ImportSource, Sources};
-use crate::job::{Found, SharedKind, Step, StepError};
+use crate::job::{Found, SharedKind, Step, StepError, shorten};
+use crate::mirrors::Mirrors;
 use crate::remover::Remover;
 use crate::request::{Steer, bucket_name};
 use async_trait::async_trait;
 use bytes::Bytes;
 use esker_client::api::import::{COPY, FINISH, VERIFY};
+use esker_client::api::mirrors;
 use esker_index::command::{ChangeJob, CommandBody, Guard, JobStep, StepEnd};
 use esker_index::query::{GetJob, ListJobs};
 use esker_index::records::ForkRecord;
@@ -43,6 +46,7 @@ pub(crate) const KINDS: &[(&str, &dyn Kind)] = &[
     ("empty", &empty::Empty),
     ("verify", &verify::Verify),
     (ForkRecord::JOB_KIND, &fork::Fork),
+    (mirrors::VERIFY, &mirror_verify::MirrorVerify),
     (COPY, &import::Import(Goal::Copy)),
     (VERIFY, &import::Import(Goal::Verify)),
     (FINISH, &import::Import(Goal::Finish)),
@@ -175,16 +179,6 @@ fn name(job: &JobRecord) -> String {
     format!("{}:{:08x}", job.spec.kind, job.id.0)
 }
 
-/// Leaves out the middle of a text that is longer than `bytes_max`.
-pub(crate) fn shorten(text: &mut String, bytes_max: usize) {
-    if text.len() > bytes_max {
-        let kept = (bytes_max - '…'.len_utf8()) / 2;
-        let from = (0..=kept).rfind(|at| text.is_char_boundary(*at)).unwrap_or(0);
-        let to = (text.len() - kept..text.len()).find(|at| text.is_char_boundary(*at)).unwrap_or(text.len());
-        text.replace_range(from..to, "…");
-    }
-}
-
 /// Steps raise the revision, and renewals the time.
 fn heartbeat(job: &JobRecord) -> u64 {
     job.updated.0.wrapping_add(job.revision)
@@ -196,6 +190,7 @@ pub(crate) struct StoredJobs {
     objects: Arc<Objects>,
     removal_log: Option<Arc<dyn RemovalLog>>,
     sources: Arc<dyn Sources>,
+    mirrors: Mirrors,
     /// How many commands this node's imports, and the rows of all its stored jobs, have taken.
     proposed: Arc<AtomicU64>,
     handovers: broadcast::Sender<(GroupId, JobId)>,
@@ -209,11 +204,13 @@ impl StoredJobs {
         objects: Arc<Objects>,
         removal_log: Option<Arc<dyn RemovalLog>>,
         sources: Arc<dyn Sources>,
+        mirrors: Mirrors,
     ) -> StoredJobs {
         StoredJobs {
             objects,
             removal_log,
             sources,
+            mirrors,
             proposed: Arc::default(),
             handovers: broadcast::Sender::new(JobRecord::UNFINISHED_MAX),
             starting: Arc::default(),
@@ -350,20 +347,5 @@ impl SharedKind for StoredJobs {
 
     async fn pause(&self, job: &Stored, reason: &str) -> Result<(), StepError> {
         Ok(self.pause_row(job.group, &job.record, reason).await?)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::shorten;
-
-    #[test]
-    fn long_texts_lose_their_middle_between_characters() {
-        for (text, expected) in [("123456789", "123456789"), ("1234567890", "123…890"), ("äöüäöü", "ä…ü")]
-        {
-            let mut text = text.to_owned();
-            shorten(&mut text, 9);
-            assert_eq!(text, expected);
-        }
     }
 }

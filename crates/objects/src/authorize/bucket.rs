@@ -5,7 +5,8 @@ use crate::bucket_settings::{BucketPolicy, BucketSetting, Revocable, kind};
 use crate::handle::Objects;
 use crate::route::Route;
 use esker_access::ObjectOwnership;
-use esker_index::query::GetBucketSetting;
+use esker_index::query::{GetBucketSetting, GetMirror};
+use esker_index::records::MirrorRecord;
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::{BucketId, BucketName, FormatLevel};
 use std::sync::Arc;
@@ -79,8 +80,13 @@ impl Objects {
             ObjectOwnership::BucketOwnerEnforced => None,
             _ => self.bucket_setting(name).await?,
         };
+        let mirror = match level >= FormatLevel::Five {
+            true => self.ask(name, |bucket| GetMirror { bucket, with_settings: false }).await?.1.0.record,
+            false => MirrorRecord::default(),
+        };
         Ok(BucketAccess {
             id,
+            mirror: (mirror != MirrorRecord::default()).then(|| Box::new(mirror)),
             name: name.clone(),
             settings,
             level,

@@ -35,15 +35,15 @@ impl Sender<'_> {
 }
 
 impl Allowed<'_> {
-    /// Refuses a request that is no read if its bucket is filling. The index would too, but only after the body is stored.
+    /// Refuses a request that is no read if its bucket is filling or a mirror. The index would too, but only after the body is stored.
     ///
     /// # Errors
-    /// `InvalidBucketState`.
+    /// `InvalidBucketState`; `AccessDenied` for a mirror.
     pub fn check_writable(&self) -> Result<(), S3Error> {
         match self.bucket.as_deref().filter(|_| self.row != Row::DeleteBucket) {
             Some(bucket) if bucket.is_filling_fork() => Err(fork_filling()),
             Some(bucket) if bucket.is_filling() => Err(bucket_filling()),
-            _ => Ok(()),
+            _ => self.check_not_mirrored(),
         }
     }
 }

@@ -14,6 +14,7 @@ mod given;
 mod guard;
 mod imported;
 mod listed;
+mod mirrors;
 mod operations;
 mod origin;
 mod readers;
@@ -173,6 +174,7 @@ impl<'a> Sender<'a> {
         }
         self.refuse_strangers(row, bucket.as_deref())?;
         imported::check_readable(row, bucket.as_deref(), source.as_deref())?;
+        mirrors::check_readable(row, bucket.as_deref(), source.as_deref())?;
         if removal == Removal::Refused {
             // Only groups of this level can carry out a write that must not remove anything.
             self.objects.metadata.needs_level(GroupId::DIRECTORY, FormatLevel::Three)?;

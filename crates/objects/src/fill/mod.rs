@@ -6,7 +6,7 @@ mod digests;
 mod upload;
 
 pub use digests::Digests;
-pub use upload::FillUpload;
+pub use upload::{FillUpload, StagedUpload};
 
 use crate::data::{Source, VersionReader};
 use crate::encryption::NewEncryption;
@@ -16,7 +16,7 @@ use crate::refusal::s3_error;
 use crate::route::{Route, no_such_bucket};
 use crate::write::{Content, DEFAULT_CHECKSUM, Destination};
 use digests::Checker;
-use esker_index::command::{CommandBody, Guard, NewObject, Target, VersionContent, WriteVersion};
+use esker_index::command::{CommandBody, NewObject, Target, VersionContent, WriteVersion};
 use esker_index::outcome::Done;
 use esker_index::query::{Detail, GetVersion, TypedQuery, VersionAnswer};
 use esker_index::records::Attachments;
@@ -25,7 +25,8 @@ use esker_s3::bucket_encryption::BucketEncryption;
 use esker_s3::request::Encryption;
 use esker_types::{BucketName, ByteRange, ETag, ObjectChecksum, ObjectKey, Timestamp, VersionId};
 
-/// Adds the guard of whoever fills the bucket to a command that changes so many items.
+/// Adds the guards of whoever fills the bucket to a command that changes so many items: `Guard::Filler` for an import, and
+/// `Guard::Mirroring` for the uploads of a mirror.
 pub type FillGuard<'a> = &'a (dyn Fn(CommandBody, u64) -> CommandBody + Sync);
 
 /// Access to one incarnation of an imported bucket. Its commands are refused once that is open; reading works in either phase.
@@ -178,6 +179,6 @@ impl Filler<'_> {
 
     /// Adds the guards to a command that changes so many items.
     pub fn guarded(&self, command: CommandBody, changed: u64) -> CommandBody {
-        (self.guard)(command.with(Guard::Filler), changed)
+        (self.guard)(command, changed)
     }
 }

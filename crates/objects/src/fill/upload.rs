@@ -1,8 +1,9 @@
-//! Imports a multipart object through an upload, whose finished parts survive a crash (import 4, 34).
+//! Stages the data of an imported or mirrored object in an upload, whose finished parts survive a crash (import 4, 34).
 
 use super::digests::{Checker, check_parts};
 use super::{Filler, GivenObject, GivenVersion};
-use crate::data::{DataKey, Source};
+use crate::data::{DataKey, Source, Transform};
+use crate::encryption::NewEncryption;
 use crate::upload::new_id;
 use crate::write::{Content, Destination};
 use esker_index::command::{AbortUpload, CreateUpload, NewData, PutPart, UploadedObject, VersionContent};
@@ -17,28 +18,44 @@ use esker_types::{ObjectKey, UploadId};
 const IDENTITY_HEADER: &str = "x-esker-import";
 const UPLOADS_PER_PAGE: usize = 100;
 
-/// The upload of one version.
-pub struct FillUpload<'a> {
+/// An upload that holds the data of one version until that is committed.
+pub struct StagedUpload<'a> {
     filler: Filler<'a>,
-    version: &'a GivenVersion,
-    object: &'a GivenObject,
-    id: UploadId,
-    key: Option<DataKey>,
+    key: &'a ObjectKey,
+    /// Its id.
+    pub id: UploadId,
+    data_key: Option<DataKey>,
     /// The parts that an earlier attempt has left.
     earlier: Vec<PartRecord>,
 }
 
+/// The upload of one imported version.
+pub struct FillUpload<'a> {
+    staged: StagedUpload<'a>,
+    version: &'a GivenVersion,
+    object: &'a GivenObject,
+}
+
 impl<'a> Filler<'a> {
-    /// Resumes the key's upload with this identity, or creates one. `identity` must change whenever the bytes may have.
+    /// [`Filler::stage`] for an imported object, whose parts are checked against its digests.
     pub async fn upload(
         self,
         version: &'a GivenVersion,
         object: &'a GivenObject,
         identity: String,
     ) -> Result<FillUpload<'a>, S3Error> {
-        let (bucket, key) = (self.route.bucket, &version.key);
-        let (headers, encryption) =
-            (vec![(IDENTITY_HEADER.to_owned(), identity)], self.encryption(object).await?);
+        let staged = self.stage(&version.key, identity, self.encryption(object).await?).await?;
+        Ok(FillUpload { staged, version, object })
+    }
+
+    /// Resumes the key's upload with this identity, or creates one. `identity` must change whenever the bytes may have.
+    pub async fn stage(
+        self,
+        key: &'a ObjectKey,
+        identity: String,
+        encryption: Option<NewEncryption>,
+    ) -> Result<StagedUpload<'a>, S3Error> {
+        let (bucket, headers) = (self.route.bucket, vec![(IDENTITY_HEADER.to_owned(), identity)]);
         // A key sorts before the others that it is a prefix of.
         let found = self.uploads(key.as_str()).await?.into_iter().find(|entry| {
             entry.key == *key
@@ -49,7 +66,7 @@ impl<'a> Filler<'a> {
             let data_key =
                 self.objects.upload_key(record.attachments.envelope(), Place { bucket, key }, None)?;
             let earlier = self.parts(key, id).await?;
-            return Ok(FillUpload { filler: self, version, object, id, key: data_key, earlier });
+            return Ok(StagedUpload { filler: self, key, id, data_key, earlier });
         }
         let id = new_id(self.objects, key);
         let sealed = encryption.as_ref().map(|new| new.of_upload(bucket, key));
@@ -62,12 +79,11 @@ impl<'a> Filler<'a> {
             condition_headers: None,
         };
         self.commit(create.into(), 0).await?;
-        Ok(FillUpload {
+        Ok(StagedUpload {
             filler: self,
-            version,
-            object,
+            key,
             id,
-            key: encryption.map(|new| new.data),
+            data_key: encryption.map(|new| new.data),
             earlier: Vec::new(),
         })
     }
@@ -108,7 +124,7 @@ impl<'a> Filler<'a> {
     }
 }
 
-impl FillUpload<'_> {
+impl StagedUpload<'_> {
     /// Whether an earlier attempt has written this part.
     pub fn has_part(&self, number: u16, size: u64) -> bool {
         let found = self.earlier.binary_search_by_key(&number, |part| part.number);
@@ -118,16 +134,21 @@ impl FillUpload<'_> {
     /// Writes a part.
     ///
     /// # Errors
-    /// `BadDigest` if the body has another size; those of [`Objects::write`](crate::Objects::write).
-    pub async fn write_part(&self, number: u16, size: u64, body: impl Source) -> Result<(), S3Error> {
+    /// Those of [`Objects::write`](crate::Objects::write).
+    pub async fn write_part(
+        &self,
+        number: u16,
+        body: impl Source,
+        check: impl Transform,
+    ) -> Result<(), S3Error> {
         let Filler { objects, bucket, route, .. } = self.filler;
-        let to = Destination { bucket, route, inline_bytes_max: 0, key: self.key.as_ref() };
+        let to = Destination { bucket, route, inline_bytes_max: 0, key: self.data_key.as_ref() };
         let command = |content: &Content, _, data| {
             let part = PutPart {
-                target: self.filler.target(&self.version.key),
+                target: self.filler.target(self.key),
                 upload: self.id,
                 number,
-                size,
+                size: content.size,
                 etag: content.etag.clone(),
                 checksums: content.checksum.iter().cloned().collect(),
                 salt: content.salt,
@@ -138,8 +159,22 @@ impl FillUpload<'_> {
             };
             self.filler.guarded(part.into(), 0)
         };
-        let mut body = objects.pipeline(body, Checker::of_part(self.object, size));
-        objects.write(to, &mut body, command).await.map(drop)
+        objects.write(to, &mut objects.pipeline(body, check), command).await.map(drop)
+    }
+}
+
+impl FillUpload<'_> {
+    /// Whether an earlier attempt has written this part.
+    pub fn has_part(&self, number: u16, size: u64) -> bool {
+        self.staged.has_part(number, size)
+    }
+
+    /// Writes a part.
+    ///
+    /// # Errors
+    /// `BadDigest` if the body has another size; those of [`Objects::write`](crate::Objects::write).
+    pub async fn write_part(&self, number: u16, size: u64, body: impl Source) -> Result<(), S3Error> {
+        self.staged.write_part(number, body, Checker::of_part(self.object, size)).await
     }
 
     /// Turns the parts into the version.
@@ -147,7 +182,7 @@ impl FillUpload<'_> {
     /// # Errors
     /// `BadDigest` if they are not what the object describes. The upload is then aborted, since any part may be the wrong one.
     pub async fn complete(&self) -> Result<(), S3Error> {
-        let FillUpload { filler, version, object, id, .. } = *self;
+        let FillUpload { staged: StagedUpload { filler, id, .. }, version, object } = *self;
         let parts = filler.parts(&version.key, id).await?;
         if let Err(error) = check_parts(object, &parts) {
             filler.abort(&version.key, id).await?;

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 /// The page, which is written from the lists of metrics.
 const PAGE: &str = "docs/metrics.md";
 /// What follows `esker_` in a metric's name, and not in a crate's that is no part of one.
-const PARTS: [&str; 19] = [
+const PARTS: [&str; 20] = [
     "audit",
     "bucket",
     "build",
@@ -19,6 +19,7 @@ const PARTS: [&str; 19] = [
     "kv",
     "lifecycle",
     "metadata",
+    "mirror",
     "queue",
     "replication",
     "snapshot",

@@ -4,7 +4,7 @@ use super::super::{OpBody, OpContext};
 use crate::reply::{Reply, empty, json};
 use esker_client::api::{BucketQuota, BucketUsage, Held, HeldByKind, HeldByPrefix, HeldOnDay};
 use esker_index::command::PutBucketQuota;
-use esker_index::query::{Amount, GetUsage, GetUsageHistory, ListSnapshots, Usage, UsageReport};
+use esker_index::query::{Amount, GetMirror, GetUsage, GetUsageHistory, ListSnapshots, Usage, UsageReport};
 use esker_s3::times::format_iso8601;
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::{BucketName, FormatLevel};
@@ -26,6 +26,11 @@ pub(super) async fn get(cx: OpContext<'_>, bucket: &BucketName) -> Result<Reply,
             cx.core.metadata.ask(route.group, ListSnapshots { bucket: route.bucket, key: None }).await?;
         let summary = listed.map(|listed| listed.summary).filter(|it| it.pins > 0 || it.kept.count > 0);
         usage.snapshots = summary.map(|it| Held { count: it.kept.count, bytes: it.kept.bytes });
+        if summary.is_some_and(|it| it.pins == 0) {
+            let (_, (status, _)) =
+                cx.core.ask(bucket, |bucket| GetMirror { bucket, with_settings: false }).await?;
+            usage.mirrors = usage.snapshots.take_if(|_| status.keeps_removed);
+        }
     }
     let text = serde_json::to_string(&usage);
     text.map(|text| json(StatusCode::OK, text)).map_err(|_| ErrorCode::InternalError.into())
@@ -43,6 +48,7 @@ fn shown(report: UsageReport) -> BucketUsage {
         other_prefixes: by_kind(others),
         history: Vec::new(),
         snapshots: None,
+        mirrors: None,
     }
 }
 

@@ -10,7 +10,7 @@ use esker_s3::xml::results::{ListPartsResult, PartEntry};
 use esker_s3::{ErrorCode, S3Error};
 
 pub(in crate::ops) async fn run(cx: OpContext<'_>, request: &ListParts) -> Result<Reply, S3Error> {
-    if cx.allowed.bucket()?.is_filling() {
+    if cx.allowed.bucket()?.hides_uploads() {
         // Its uploads are its import's (import 34).
         return Err(S3Error::new(ErrorCode::NoSuchUpload).with_extra("UploadId", request.upload.to_string()));
     }

@@ -25,7 +25,7 @@ pub(in crate::ops) async fn run(cx: OpContext<'_>, request: &ListMultipartUpload
         after: after.clone(),
         limit: usize::from(*max_uploads),
     };
-    let UploadsPage { entries, common_prefixes, next } = match cx.allowed.bucket()?.is_filling() {
+    let UploadsPage { entries, common_prefixes, next } = match cx.allowed.bucket()?.hides_uploads() {
         // Its uploads are its import's (import 34).
         true => UploadsPage::default(),
         false => cx.core.ask(bucket, query).await?.1,

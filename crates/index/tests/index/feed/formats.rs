@@ -51,7 +51,7 @@ fn versioning_change() -> ChangeRecord {
 }
 
 fn reader_record(state: ReaderState) -> ReaderRecord {
-    ReaderRecord { owner: "alice".into(), position: START, lag_seconds_max: 60, state }
+    ReaderRecord { owner: "alice".into(), position: START, lag_seconds_max: 60, state, mirrored_at: None }
 }
 
 fn bucket(feed: FeedPhase, boundary: Option<Sequence>) -> BucketRecord {
@@ -71,6 +71,7 @@ fn bucket(feed: FeedPhase, boundary: Option<Sequence>) -> BucketRecord {
         boundary,
         feed,
         snapshots: Default::default(),
+        mirror: Default::default(),
     }
 }
 
@@ -181,7 +182,7 @@ fn the_bytes_of_feeds_are_golden() {
 fn a_bucket_record_with_impossible_flags_is_malformed() {
     let open = bucket(FeedPhase::Open, None);
     // No flag, both phases, and an unknown flag.
-    for flags in [0, 6, 18] {
+    for flags in [0, 6, 130] {
         let mut bytes = open.encode(LEVEL);
         *bytes.last_mut().expect("the flags") = flags;
         assert!(BucketRecord::decode(bytes.into()).is_err(), "{flags}");

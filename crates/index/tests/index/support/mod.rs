@@ -16,6 +16,7 @@ pub(crate) mod import;
 pub(crate) mod lists;
 pub(crate) mod locks;
 pub(crate) mod losses;
+pub(crate) mod mirrors;
 pub(crate) mod model;
 pub(crate) mod removals;
 pub(crate) mod requests;

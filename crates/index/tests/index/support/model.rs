@@ -219,11 +219,12 @@ impl Model {
             CommandBody::Erasure(_) => Err(Refusal::Malformed),
             // They have a model of their own, in `import`.
             CommandBody::Import(_) => Err(Refusal::Malformed),
-            // Tested on their own, in `feed`, `deliveries`, `queues` and `snapshots`.
+            // Tested on their own, in `feed`, `deliveries`, `queues`, `snapshots` and `mirrors`.
             CommandBody::Feed(_)
             | CommandBody::Delivery(_)
             | CommandBody::Target(_)
             | CommandBody::Snapshot(_)
+            | CommandBody::Mirror(_)
             | CommandBody::Fork(_) => Err(Refusal::Malformed),
             CommandBody::Cluster(command) => self.cluster.execute(command),
             CommandBody::Identity(_) if self.cluster.level < FormatLevel::Three => Err(Refusal::Malformed),

@@ -65,6 +65,18 @@ pub(crate) fn open(all: &Deliveries, target: &ExternalTarget) -> Result<Client, 
     Ok(client.map_err(|error| S3Error::message(ErrorCode::InvalidRequest, error.0))?.with_policy(POLICY))
 }
 
+impl Deliveries {
+    /// A client of the store with this id, for a mirror.
+    pub(crate) async fn store_client(&self, id: &str) -> Result<Client, S3Error> {
+        if self.objects.target(id).await?.is_none() {
+            let name = id.split_once(':').map_or(id, |(_, name)| name);
+            let message = format!("There is no target {name}. Add it with `esker target add`.");
+            return Err(S3Error::message(ErrorCode::InvalidRequest, message));
+        }
+        open(self, &find(&self.objects, id).await?)
+    }
+}
+
 /// Lists a bucket, which comparing needs the right to do. The client also learns its region. Returns whether the store is known to
 /// keep keys such as `/a`, which MinIO takes for `a`.
 pub(crate) async fn check(client: &Client, bucket: &str) -> Result<bool, Error> {

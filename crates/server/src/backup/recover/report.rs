@@ -162,6 +162,10 @@ fn line(finding: &Finding) -> String {
             "in doubt: {bucket}: its snapshots may be missing or incomplete, or have lost their locks. None expires, and its \
              schedules are paused; see `esker snapshot list {bucket}`"
         ),
+        Finding::Mirror(bucket) => format!(
+            "in doubt: {bucket}: it is or was a mirror, and may differ from its source. It follows that no longer, and keeps \
+             removed versions for good; see `esker mirror status {bucket}`"
+        ),
         Finding::Feed(bucket) => {
             format!(
                 "lost: {bucket}: its change feed. Its readers have expired or are gone; see `esker reader list {bucket}`"

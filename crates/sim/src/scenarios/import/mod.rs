@@ -20,7 +20,7 @@ use compare::{Name, boundary, difference, source_name, stored_name};
 use esker_checker::ReadOutcome;
 use esker_client::api::import::{COPY, FINISH, ImportRequest, is_note};
 use esker_client::api::jobs::{Job, JobStatus};
-use esker_index::command::CommandBody;
+use esker_index::command::{CommandBody, Guard};
 use esker_index::outcome::Written;
 use esker_objects::fill::{Filler, GivenVersion};
 use esker_s3::{ErrorCode, S3Error};
@@ -192,7 +192,7 @@ impl Operator<'_> {
     async fn backdate(&self) -> Result<(), S3Error> {
         let Session { objects, bucket, .. } = self.session;
         let (route, _) = objects.route(bucket).await?;
-        let guard = |command: CommandBody, _: u64| command;
+        let guard = |command: CommandBody, _: u64| command.with(Guard::Filler);
         let filler = Filler { objects, bucket, route, guard: &guard };
         let marker = filler.marker(&GivenVersion { key: key(), id: VersionId::Null, date: CREATED });
         filler.commit(marker, 1).await.map(drop)

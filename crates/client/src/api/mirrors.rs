@@ -1,0 +1,207 @@
+//! `/_esker/Mirrors`: buckets that follow a bucket of another cluster (changes 15 to 27).
+
+use super::Held;
+use crate::{Client, Error, Method, Request};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use std::fmt;
+use std::time::Duration;
+
+/// The kind of job that keeps a mirror up to date.
+pub const MIRROR: &str = "mirror";
+/// The kind of job that compares a mirror with its source.
+pub const VERIFY: &str = "mirror-verify";
+/// For how long a mirror keeps removed versions unless it is told otherwise.
+pub const KEEP_DEFAULT: Keep = Keep::Seconds(35 * 24 * 3600);
+/// The server calls the other cluster, and a promotion waits for the last changes.
+const TIMEOUT: Duration = Duration::from_secs(90);
+
+/// A bucket that is or was a mirror. Fields are only ever added.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct Mirror {
+    /// The bucket.
+    pub bucket: String,
+    /// `TARGET/BUCKET`; none once it is promoted.
+    pub source: Option<String>,
+    /// Its state.
+    pub state: MirrorState,
+    /// Whether it can be read.
+    pub open: bool,
+    /// The last change that it has.
+    pub sequence: u64,
+    /// How many more its source had when it last answered.
+    pub behind: u64,
+    /// It has every change from before this time, in ISO 8601. None unless it is an open mirror.
+    pub as_of: Option<String>,
+    /// The age of that time. An idle mirror renews it every few seconds.
+    pub lag_seconds: Option<u64>,
+    /// How many versions and delete markers it holds.
+    pub versions: u64,
+    /// The removed versions that it keeps.
+    pub kept: Held,
+    /// For how long.
+    pub keep_removed: Keep,
+    /// Most bytes that it fetches in a second.
+    pub rate: Option<u64>,
+    /// Why its last step failed.
+    pub error: Option<String>,
+    /// The source's settings, which have no effect here. Only replies about one mirror have them.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub source_settings: Vec<SourceSetting>,
+}
+
+/// The state of a mirror.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum MirrorState {
+    /// It copies what its source has, and can't be read yet.
+    #[default]
+    Filling,
+    /// It applies its source's changes.
+    Following,
+    /// Its last step failed, and it keeps trying.
+    Failing,
+    /// It waits to be resumed.
+    Paused,
+    /// It takes writes.
+    Promoted,
+}
+
+impl fmt::Display for MirrorState {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.serialize(f)
+    }
+}
+
+/// A period for which removed versions are kept.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Keep {
+    /// None are kept.
+    #[default]
+    Nothing,
+    /// So many seconds.
+    Seconds(u32),
+    /// Without an end.
+    Forever,
+}
+
+impl Keep {
+    /// Reads the value of the parameter `keep`.
+    pub fn parse(text: &str) -> Option<Keep> {
+        match text {
+            "0" => Some(Keep::Nothing),
+            "forever" => Some(Keep::Forever),
+            _ => text.parse().ok().filter(|seconds| *seconds > 0).map(Keep::Seconds),
+        }
+    }
+
+    fn parameter(self) -> String {
+        match self {
+            Keep::Nothing => "0".to_owned(),
+            Keep::Seconds(seconds) => seconds.to_string(),
+            Keep::Forever => "forever".to_owned(),
+        }
+    }
+}
+
+/// One setting of a mirror's source.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SourceSetting {
+    /// Such as `policy` or `lifecycle rules`.
+    pub name: String,
+    /// Its document.
+    pub text: String,
+}
+
+/// The reply to `list`.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct MirrorList {
+    /// The buckets that follow a source, by name.
+    pub mirrors: Vec<Mirror>,
+}
+
+/// The reply to `sources`.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct SourceBuckets {
+    /// The buckets that a target's key may mirror.
+    pub buckets: Vec<String>,
+}
+
+/// What can be set for a mirror. None leaves a value as it is, or chooses the default.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct MirrorOptions {
+    /// For how long it keeps removed versions.
+    pub keep: Option<Keep>,
+    /// Most bytes that it fetches in a second; 0 for no limit.
+    pub rate: Option<u64>,
+}
+
+impl MirrorOptions {
+    fn add_to(self, request: Request) -> Request {
+        request.query_some("keep", self.keep.map(Keep::parameter)).query_some("rate", self.rate)
+    }
+}
+
+fn request(method: Method, action: &str) -> Request {
+    Request::operator(method, "Mirrors").query("action", action)
+}
+
+fn change(action: &str, bucket: &str) -> Request {
+    request(Method::POST, action).query("bucket", bucket).timeout(TIMEOUT)
+}
+
+impl Client {
+    async fn mirror_call<T: DeserializeOwned>(&self, request: Request) -> Result<T, Error> {
+        self.operator_call(request, "mirrors").await
+    }
+
+    /// The buckets that follow a source.
+    pub async fn mirrors(&self) -> Result<MirrorList, Error> {
+        self.mirror_call(request(Method::GET, "list")).await
+    }
+
+    /// A bucket that is or was a mirror.
+    pub async fn mirror(&self, bucket: &str) -> Result<Mirror, Error> {
+        self.mirror_call(request(Method::GET, "show").query("bucket", bucket)).await
+    }
+
+    /// The buckets that a target's key may mirror.
+    pub async fn mirror_sources(&self, target: &str) -> Result<SourceBuckets, Error> {
+        self.mirror_call(request(Method::GET, "sources").query("target", target).timeout(TIMEOUT)).await
+    }
+
+    /// Creates a bucket that mirrors the bucket `of` at a target.
+    pub async fn add_mirror(
+        &self,
+        bucket: &str,
+        target: &str,
+        of: &str,
+        options: MirrorOptions,
+    ) -> Result<Mirror, Error> {
+        self.mirror_call(options.add_to(change("add", bucket).query("target", target).query("of", of))).await
+    }
+
+    /// Changes a mirror.
+    pub async fn set_mirror(&self, bucket: &str, options: MirrorOptions) -> Result<Mirror, Error> {
+        self.mirror_call(options.add_to(change("set", bucket)).repeatable()).await
+    }
+
+    /// Stops the writes to a bucket, which then follows its mirror `of`. Without a target, it is the cluster's only store.
+    pub async fn demote(&self, bucket: &str, target: Option<&str>, of: &str) -> Result<Mirror, Error> {
+        self.mirror_call(change("demote", bucket).query_some("target", target).query("of", of).repeatable())
+            .await
+    }
+
+    /// Opens a mirror for writes: once it has all changes of a demoted source, or with `force` at once.
+    pub async fn promote(&self, bucket: &str, force: bool, with_settings: bool) -> Result<Mirror, Error> {
+        let request = change("promote", bucket).query("force", force).query("with-settings", with_settings);
+        self.mirror_call(request.repeatable()).await
+    }
+
+    /// Deletes a mirror that is still filling. Returns what it was.
+    pub async fn discard_mirror(&self, bucket: &str) -> Result<Mirror, Error> {
+        self.mirror_call(change("discard", bucket)).await
+    }
+}

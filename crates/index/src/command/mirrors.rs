@@ -1,0 +1,284 @@
+//! Commands about mirrors (changes 15 to 25). Periods are in seconds: 0 keeps nothing, and
+//! [`Keeping::FOREVER`](crate::records::Keeping::FOREVER) everything.
+
+use super::CommandBody;
+use super::family::{Payload, family};
+use super::snapshots::write_seconds;
+use crate::apply::mirrors::{self, steps};
+use crate::apply::{Applied, Context};
+use crate::codec::{Malformed, Reader, Writer};
+use crate::records::undo::write_number;
+use crate::records::{
+    CopiedItem, CopyNext, InitialSettings, MirrorSource, MirroredChange, Position, SourceState,
+    read_ancestors, read_initial_settings, write_ancestors, write_initial_settings,
+};
+use crate::rows::Rows;
+use esker_types::{BucketId, FormatLevel, Sequence, Timestamp};
+
+family! {
+    /// Commands about mirrors.
+    Mirror(MirrorCommand): StartMirror, ChangeMirror, AdvanceMirror,
+}
+
+/// Makes a new bucket a filling mirror. `BucketNotEmpty` if it ever changed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct StartMirror {
+    /// The incarnation.
+    pub bucket: BucketId,
+    /// What it follows.
+    pub source: MirrorSource,
+    /// The source at or after the position of the mirror's reader.
+    pub state: SourceState,
+    /// For how long it keeps removed versions.
+    pub keep_seconds: u32,
+    /// Most bytes that it fetches in a second.
+    pub rate: Option<u64>,
+}
+
+impl Payload for StartMirror {
+    const NUMBER: u8 = 190;
+    const ADDS_DATA: bool = true;
+
+    fn write(&self, w: &mut Writer) {
+        self.state.write(self.source.write(w.u64(self.bucket.0)));
+        write_number(w.u32(self.keep_seconds), self.rate);
+    }
+
+    fn read(r: &mut Reader) -> Result<Self, Malformed> {
+        Ok(StartMirror {
+            bucket: BucketId(r.u64()?),
+            source: MirrorSource::read(r)?,
+            state: SourceState::read(r)?,
+            keep_seconds: r.u32()?,
+            rate: r.option(Reader::u64)?,
+        })
+    }
+
+    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+        mirrors::start(context, self)
+    }
+
+    fn level(&self) -> FormatLevel {
+        FormatLevel::Five
+    }
+}
+
+/// Changes a bucket's role, or steers its mirroring.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ChangeMirror {
+    /// The incarnation.
+    pub bucket: BucketId,
+    /// What to do.
+    pub change: MirrorChange,
+}
+
+/// What to do with a mirror.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum MirrorChange {
+    /// Stops the writes to a bucket, which then follows one of its own mirrors (changes 25).
+    Demote {
+        /// That mirror.
+        source: MirrorSource,
+        /// That mirror's reader of this bucket. `NoSuchReader` unless it is active.
+        successor: String,
+        /// That mirror's [`SourceState::ancestors`].
+        ancestors: Vec<BucketId>,
+        /// For how long it keeps removed versions.
+        keep_seconds: u32,
+    },
+    /// Opens a mirror for writes; without a handover at once.
+    Promote {
+        /// Where its source stopped.
+        handover: Option<Handover>,
+        /// Settings that it gets in the same commit. Lifecycle rules among them are paused.
+        settings: InitialSettings,
+    },
+    /// Deletes a filling mirror with all that it has copied.
+    Discard,
+    /// Changes what is given.
+    Set {
+        /// For how long removed versions are kept, also those that are kept already.
+        keep_seconds: Option<u32>,
+        /// Most bytes that it fetches in a second; 0 for no limit.
+        rate: Option<u64>,
+    },
+    /// Pauses or resumes it.
+    Pause(bool),
+    /// Shuts out all other workers. `JobChanged` if it is paused, or has another heartbeat.
+    Claim {
+        /// The heartbeat that the worker saw.
+        heartbeat: u64,
+        /// The worker's number, which is not 0.
+        claim: u64,
+    },
+}
+
+/// Where a source stopped taking writes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Handover {
+    /// Its last change. `PreconditionFailed` unless the mirror is there.
+    pub position: Position,
+    /// It has answered views up to this time. `TooEarly` while a change here could be dated before it.
+    pub horizon: Timestamp,
+}
+
+impl Payload for ChangeMirror {
+    const NUMBER: u8 = 191;
+    const ADDS_DATA: bool = false;
+
+    fn write(&self, w: &mut Writer) {
+        w.u64(self.bucket.0);
+        match &self.change {
+            MirrorChange::Demote { source, successor, ancestors, keep_seconds } => {
+                write_ancestors(source.write(w.u8(0)).text(successor).u32(*keep_seconds), ancestors);
+            }
+            MirrorChange::Promote { handover, settings } => {
+                w.u8(1).option(*handover, |w, handover| handover.position.write(w.time(handover.horizon)));
+                write_initial_settings(w, settings);
+            }
+            MirrorChange::Discard => _ = w.u8(2),
+            MirrorChange::Set { keep_seconds, rate } => {
+                _ = write_number(write_seconds(w.u8(3), *keep_seconds), *rate);
+            }
+            MirrorChange::Pause(is_paused) => _ = w.u8(4).flag(*is_paused),
+            MirrorChange::Claim { heartbeat, claim } => _ = w.u8(5).u64(*heartbeat).u64(*claim),
+        }
+    }
+
+    fn read(r: &mut Reader) -> Result<Self, Malformed> {
+        let bucket = BucketId(r.u64()?);
+        let change = match r.u8()? {
+            0 => MirrorChange::Demote {
+                source: MirrorSource::read(r)?,
+                successor: r.text()?,
+                keep_seconds: r.u32()?,
+                ancestors: read_ancestors(r)?,
+            },
+            1 => MirrorChange::Promote {
+                handover: r.option(|r| Ok(Handover { horizon: r.time()?, position: Position::read(r)? }))?,
+                settings: read_initial_settings(r)?,
+            },
+            2 => MirrorChange::Discard,
+            3 => MirrorChange::Set { keep_seconds: r.option(Reader::u32)?, rate: r.option(Reader::u64)? },
+            4 => MirrorChange::Pause(r.flag()?),
+            5 => MirrorChange::Claim { heartbeat: r.u64()?, claim: r.u64()? },
+            _ => return Err(r.malformed()),
+        };
+        Ok(ChangeMirror { bucket, change })
+    }
+
+    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+        mirrors::change(context, self)
+    }
+
+    fn level(&self) -> FormatLevel {
+        FormatLevel::Five
+    }
+}
+
+/// A step of the worker that has claimed a mirror; `JobChanged` for any other.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct AdvanceMirror {
+    /// The incarnation.
+    pub bucket: BucketId,
+    /// The worker's number.
+    pub claim: u64,
+    /// The step.
+    pub step: MirrorStep,
+}
+
+impl AdvanceMirror {
+    /// Most versions or changes in a step, so that it stays below 1,000 rows.
+    pub const VERSIONS_MAX: usize = 32;
+    /// Most copied items in a step that has no versions.
+    pub const ITEMS_MAX: usize = 200;
+    /// How far a date may be ahead of the group's time (changes 18).
+    pub const AHEAD_MILLIS_MAX: u64 = 5_000;
+}
+
+/// A step of a mirror. Items and changes are applied in order up to the first that is refused, which is the last outcome of the
+/// batch. `NoSuchVersion` says that the mirror can't share the version's data.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum MirrorStep {
+    /// Shows that the worker is alive.
+    Renew,
+    /// Records why it gives up its claim.
+    Fail(String),
+    /// Stores the source's settings, with how often they had been changed.
+    Settings(u64, InitialSettings),
+    /// Copies a part of what the source had.
+    Copy {
+        /// In the order of [`CopyCursor`](crate::records::CopyCursor).
+        items: Vec<CopiedItem>,
+        /// What follows, if they end a page.
+        next: Option<CopyNext>,
+    },
+    /// Applies the source's changes.
+    Replay {
+        /// `HistoryDiverged` unless the mirror is at this position.
+        after: Position,
+        /// The changes that follow it.
+        changes: Vec<MirroredChange>,
+        /// The source's last sequence.
+        source_sequence: Sequence,
+        /// The source's horizon, if these are all of its changes.
+        horizon: Option<Timestamp>,
+    },
+}
+
+impl Payload for AdvanceMirror {
+    const NUMBER: u8 = 192;
+    const ADDS_DATA: bool = true;
+
+    fn write(&self, w: &mut Writer) {
+        w.u64(self.bucket.0).u64(self.claim);
+        match &self.step {
+            MirrorStep::Renew => _ = w.u8(0),
+            MirrorStep::Fail(error) => _ = w.u8(1).text(error),
+            MirrorStep::Settings(count, settings) => write_initial_settings(w.u8(2).u64(*count), settings),
+            MirrorStep::Copy { items, next } => {
+                w.u8(3).list(items, |w, item| item.write(w)).option(next.as_ref(), |w, next| next.write(w));
+            }
+            MirrorStep::Replay { after, changes, source_sequence, horizon } => {
+                after.write(w.u8(4));
+                w.list(changes, |w, change| change.write(w)).u64(source_sequence.0);
+                w.option(*horizon, |w, horizon| _ = w.time(horizon));
+            }
+        }
+    }
+
+    fn read(r: &mut Reader) -> Result<Self, Malformed> {
+        let (bucket, claim) = (BucketId(r.u64()?), r.u64()?);
+        let step = match r.u8()? {
+            0 => MirrorStep::Renew,
+            1 => MirrorStep::Fail(r.text()?),
+            2 => MirrorStep::Settings(r.u64()?, read_initial_settings(r)?),
+            3 => MirrorStep::Copy { items: r.list(CopiedItem::read)?, next: r.option(CopyNext::read)? },
+            4 => MirrorStep::Replay {
+                after: Position::read(r)?,
+                changes: r.list(MirroredChange::read)?,
+                source_sequence: Sequence(r.u64()?),
+                horizon: r.option(Reader::time)?,
+            },
+            _ => return Err(r.malformed()),
+        };
+        Ok(AdvanceMirror { bucket, claim, step })
+    }
+
+    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+        steps::advance(context, self)
+    }
+
+    /// On a full disk a mirror must still be able to say so.
+    fn adds_data(&self) -> bool {
+        match &self.step {
+            MirrorStep::Renew | MirrorStep::Fail(_) => false,
+            MirrorStep::Replay { changes, .. } => changes.iter().any(|change| change.version.is_some()),
+            MirrorStep::Settings(..) | MirrorStep::Copy { .. } => true,
+        }
+    }
+
+    fn level(&self) -> FormatLevel {
+        FormatLevel::Five
+    }
+}

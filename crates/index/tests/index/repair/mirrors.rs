@@ -1,0 +1,49 @@
+//! The repair of mirrors.
+
+use super::import::{recover, repair_in, under};
+use super::{Table, data_in_use, table};
+use crate::support::import::{created, listed, name};
+use crate::support::mirrors::{Pair, position, status};
+use crate::support::requests::{data, delete, put};
+use crate::support::snapshots::release_all;
+use esker_index::command::{NewData, StoredData};
+use esker_index::keys::RowKind;
+use esker_index::outcome::Refusal;
+use esker_index::repair::{Finding, LostCommits};
+
+/// A mirror with one object, and one that it keeps.
+fn pair() -> Pair {
+    let mut pair = Pair::following(created(None, None), 3_600);
+    let stored = |key, number| put(key, NewData::Stored(StoredData::complete(data(number)))).into();
+    pair.write([stored("a", 1), stored("b", 2), delete("b", None).into()]);
+    pair.catch_up();
+    pair
+}
+
+#[test]
+fn a_mirror_stays_one_and_keeps_its_data_whichever_row_is_lost() {
+    for kind in [RowKind::Bucket, RowKind::KeptQueue, RowKind::SourceSettings, RowKind::Mirror] {
+        let Pair { mut mirror, fetched, .. } = pair();
+        repair_in(&mut mirror, &Table::new(), &under(kind.tag()));
+        release_all(&mut mirror);
+        assert_eq!(mirror.run(put("c", NewData::Empty).into()), Err(Refusal::BucketIsMirror), "{kind:?}");
+        assert!(data_in_use(&table(&mirror.rows)).keys().eq(fetched.keys()), "{kind:?}");
+    }
+}
+
+#[test]
+fn a_mirror_that_has_lost_versions_no_longer_claims_a_position_of_its_source() {
+    let mut mirror = pair().mirror;
+    let before = position(&mirror);
+    let findings = repair_in(&mut mirror, &Table::new(), &under(RowKind::Version.tag()));
+    assert!(findings.contains(&Finding::Mirror(name())), "{findings:?}");
+    assert_ne!(position(&mirror), before);
+}
+
+#[test]
+fn a_write_survives_the_loss_of_the_commit_that_promoted_its_bucket() {
+    let mut mirror = pair().mirror;
+    let (refusals, _) =
+        recover(&mut mirror, vec![], LostCommits::Latest, vec![put("c", NewData::Empty).into()]);
+    assert_eq!((refusals, listed(&mirror).len(), status(&mirror).record.link), (vec![None], 2, None));
+}

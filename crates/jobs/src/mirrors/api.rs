@@ -1,0 +1,235 @@
+//! `/_esker/Mirrors`: operators list, add, change, promote and discard mirrors (changes 34).
+
+use super::show::{describe, may_see};
+use super::{Mirrors, link_of, remote};
+use crate::request::{bucket_name, flag, json, may_create, required};
+use esker_access::Action;
+use esker_client::api::mirrors::{KEEP_DEFAULT, Keep, Mirror, MirrorList, SourceBuckets};
+use esker_index::command::{MirrorChange, SealBucket, StartMirror};
+use esker_index::outcome::Refusal;
+use esker_index::query::{GetMirror, SourceHead};
+use esker_index::records::{Keeping, MirrorRecord, MirrorSource, MirrorStage};
+use esker_objects::authorize::Sender;
+use esker_objects::metadata::ProposeError;
+use esker_objects::mirror::exchange::Question;
+use esker_objects::new_bucket::{Beginnings, Creation, NewBucket};
+use esker_objects::observer::audited;
+use esker_objects::refusal::{refused, s3_error};
+use esker_objects::targets::target_id;
+use esker_s3::notification::is_target_name;
+use esker_s3::request::query::Query;
+use esker_s3::request::refuse_others;
+use esker_s3::request::view::SEPARATOR;
+use esker_s3::{ErrorCode, S3Error};
+use esker_types::{BucketName, FormatLevel, GroupId, VersioningState};
+use http::Method;
+
+/// The least limit of a rate, in bytes a second. Below it a source would take its mirror for stalled.
+const RATE_MIN: u64 = 64 << 10;
+
+/// Returns the JSON reply: a list, or the mirror as it is after the action.
+pub(crate) async fn answer(
+    all: &Mirrors,
+    sender: &Sender<'_>,
+    method: &Method,
+    query: &str,
+) -> Result<String, S3Error> {
+    let given = Query::parse(query)?;
+    let action = required(&given, "action")?;
+    let parameters: &[&str] = match (method.as_str(), action) {
+        ("GET", "list") => &["action"],
+        ("GET", "sources") => &["action", "target"],
+        ("GET", "show") | ("POST", "discard") => &["action", "bucket"],
+        ("POST", "add") => &["action", "bucket", "target", "of", "keep", "rate"],
+        ("POST", "set") => &["action", "bucket", "keep", "rate"],
+        ("POST", "demote") => &["action", "bucket", "target", "of"],
+        ("POST", "promote") => &["action", "bucket", "force", "with-settings"],
+        _ => {
+            let message = "The action must be list, show or sources with GET, or add, set, demote, promote or discard with POST.";
+            return Err(S3Error::invalid_argument("action", action, message));
+        }
+    };
+    let named = parameters[1..].iter().filter_map(|name| Some(format!(" {name}={:.80}", given.get(name)?)));
+    audited(|notes| notes.resource = Some(format!("{action}{}", named.collect::<String>())));
+    if matches!(action, "list" | "show") {
+        may_see(sender)
+    } else {
+        sender.may_operate(Action::ManageMirrors)
+    }?;
+    refuse_others(&given, parameters)?;
+    all.objects.metadata.needs_level(GroupId::DIRECTORY, FormatLevel::Five)?;
+    let bucket = match action {
+        "list" => return json(&MirrorList { mirrors: all.list().await? }),
+        "sources" => {
+            let name = required(&given, "target")?;
+            let found = remote::buckets(all.deliveries.store_client(&all.target(name)?).await?, name).await?;
+            return json(&SourceBuckets { buckets: found.iter().map(ToString::to_string).collect() });
+        }
+        _ => bucket_name(required(&given, "bucket")?)?,
+    };
+    json(&match action {
+        "add" => all.add(sender, &bucket, &given).await?,
+        "set" => {
+            let change = MirrorChange::Set { keep_seconds: keep(&given)?, rate: rate(&given)? };
+            all.change(all.objects.fresh_route(&bucket).await?, change).await?;
+            all.show(&bucket, false).await?
+        }
+        "demote" => {
+            all.demote(sender, &bucket, given.get("target"), bucket_name(required(&given, "of")?)?).await?
+        }
+        "promote" => all.promote(&bucket, flag(&given, "force")?, flag(&given, "with-settings")?).await?,
+        "discard" => all.discard(&bucket).await?,
+        _ => all.show(&bucket, sender.may_operate(Action::ManageMirrors).is_ok()).await?,
+    })
+}
+
+pub(super) fn seconds(keep: Keep) -> u32 {
+    match keep {
+        Keep::Nothing => 0,
+        Keep::Seconds(seconds) => seconds,
+        Keep::Forever => Keeping::FOREVER,
+    }
+}
+
+fn keep(given: &Query) -> Result<Option<u32>, S3Error> {
+    let invalid =
+        |text| S3Error::invalid_argument("keep", text, "It must be a number of seconds, or forever");
+    given.get("keep").map(|text| Keep::parse(text).map(seconds).ok_or_else(|| invalid(text))).transpose()
+}
+
+fn rate(given: &Query) -> Result<Option<u64>, S3Error> {
+    let invalid = |text| {
+        S3Error::invalid_argument(
+            "rate",
+            text,
+            "The rate must be at least 64 KiB a second, or 0 for no limit",
+        )
+    };
+    let parse = |text: &str| text.parse().ok().filter(|rate| *rate == 0 || *rate >= RATE_MIN);
+    given.get("rate").map(|text| parse(text).ok_or_else(|| invalid(text))).transpose()
+}
+
+impl Mirrors {
+    /// The id of the first account's target with this name.
+    pub(super) fn target(&self, name: &str) -> Result<String, S3Error> {
+        match is_target_name(name) {
+            true => Ok(target_id(self.objects.first_account().id, name)),
+            false => Err(S3Error::invalid_argument(
+                "target",
+                name,
+                "It must be the name of a target; see `esker target list`",
+            )),
+        }
+    }
+
+    /// A source with a reader of its own, which no earlier or later mirror shares.
+    pub(super) fn new_source(&self, name: &BucketName, target: String, bucket: BucketName) -> MirrorSource {
+        MirrorSource { target, bucket, reader: format!("mirror.{name}.{:016x}", self.objects.random.u64()) }
+    }
+
+    pub(super) async fn show(&self, name: &BucketName, with_settings: bool) -> Result<Mirror, S3Error> {
+        let (_, (status, settings)) =
+            self.objects.ask(name, |bucket| GetMirror { bucket, with_settings }).await?;
+        if status.record == MirrorRecord::default() {
+            return Err(refused(Refusal::NotAMirror));
+        }
+        Ok(describe(&status, &settings, self.objects.now()))
+    }
+
+    async fn add(&self, sender: &Sender<'_>, name: &BucketName, given: &Query) -> Result<Mirror, S3Error> {
+        let objects = &*self.objects;
+        let (keep_seconds, rate) =
+            (keep(given)?.unwrap_or(seconds(KEEP_DEFAULT)), rate(given)?.filter(|rate| *rate > 0));
+        let source = self.new_source(
+            name,
+            self.target(required(given, "target")?)?,
+            bucket_name(required(given, "of")?)?,
+        );
+        if name.as_str().contains(SEPARATOR) {
+            let message = format!("A bucket's name must not contain {SEPARATOR}, which names views");
+            return Err(S3Error::invalid_argument("bucket", name.as_str(), message));
+        }
+        let creator = may_create(sender, name).await?;
+        let owner =
+            &objects.identities.latest().owner_name(creator.account().ok_or(ErrorCode::AccessDenied)?);
+        let exists = || {
+            let message = format!(
+                "The bucket {name} already exists. A mirror creates its own bucket, so choose another name."
+            );
+            S3Error::message(ErrorCode::BucketAlreadyOwnedByYou, message)
+        };
+        if objects.bucket(name).await.is_ok() {
+            return Err(exists());
+        }
+        let remote = self.remote(&source).await?;
+        let head: Box<SourceHead> = remote.ask(Question::Attach).await?;
+        let new = NewBucket {
+            name,
+            owner,
+            beginnings: &Beginnings::default(),
+            versioning: VersioningState::Unversioned,
+        };
+        let created = match objects.create_bucket(new).await {
+            Ok(Creation::Created) => objects.fresh_route(name).await,
+            created => created.and_then(|_| Err(exists())),
+        };
+        let started = match created {
+            Ok(route) => {
+                let start =
+                    StartMirror { bucket: route.bucket, source, state: head.state, keep_seconds, rate };
+                match self.propose(route, start).await {
+                    Ok(_) => Ok(route),
+                    // The mirror may need its reader.
+                    Err(ProposeError::Unknown) => return Err(s3_error(ProposeError::Unknown)),
+                    Err(error) => {
+                        if self.propose(route, SealBucket { bucket: route.bucket }).await.is_ok() {
+                            let _ = objects.free_bucket_name(name, route).await;
+                        }
+                        Err(not_started(error))
+                    }
+                }
+            }
+            Err(error) => Err(error),
+        };
+        if started.is_err() {
+            remote.detach().await;
+        }
+        let route = started?;
+        self.hurry(route);
+        Ok(describe(&self.status(route).await?, &head.settings, objects.now()))
+    }
+
+    async fn discard(&self, name: &BucketName) -> Result<Mirror, S3Error> {
+        let route = self.objects.fresh_route(name).await?;
+        let status = self.status(route).await?;
+        let link = link_of(&status)?;
+        if link.stage == MirrorStage::Open {
+            let message = "The mirror is complete, so its locks bind. Promote it with --force, and then delete it like any bucket.";
+            return Err(S3Error::message(ErrorCode::InvalidBucketState, message));
+        }
+        self.change(route, MirrorChange::Discard).await?;
+        // The job for unfinished buckets frees the name after a crash.
+        let _ = self.objects.free_bucket_name(name, route).await;
+        self.detach(&link.source).await;
+        Ok(describe(&status, &Vec::new(), self.objects.now()))
+    }
+
+    pub(super) async fn detach(&self, source: &MirrorSource) {
+        if let Ok(remote) = self.remote(source).await {
+            remote.detach().await;
+        }
+    }
+}
+
+fn not_started(error: ProposeError) -> S3Error {
+    let message = match error {
+        ProposeError::Refused(Refusal::DateOutOfRange) => {
+            "The source's last change is dated ahead of this cluster's clock. Check the clocks."
+        }
+        ProposeError::Refused(Refusal::Malformed) => {
+            "The source has described its bucket in a way that no bucket can be."
+        }
+        error => return s3_error(error),
+    };
+    S3Error::message(ErrorCode::InvalidRequest, message)
+}

@@ -1,0 +1,142 @@
+//! Keeps mirrors up to date with their sources (changes 15 to 25). See `docs/internals/mirrors.md`.
+//!
+//! A mirror's row has all progress, and moves in the commit that applies the changes. So each applies exactly once.
+
+pub(crate) mod api;
+mod handover;
+mod intake;
+mod remote;
+mod show;
+mod worker;
+
+pub(crate) use remote::Remote;
+pub(crate) use show::state;
+
+use crate::deliveries::Deliveries;
+use crate::job::{Found, SharedKind, Step, StepError};
+use async_trait::async_trait;
+use esker_client::api::mirrors::MIRROR;
+use esker_index::command::{ChangeMirror, CommandBody, MirrorChange};
+use esker_index::outcome::Done;
+use esker_index::query::{GetMirror, ListMirrors, MirrorStatus};
+use esker_index::records::{MirrorLink, MirrorRecord, MirrorSource};
+use esker_objects::Objects;
+use esker_objects::metadata::ProposeError;
+use esker_objects::refusal::s3_error;
+use esker_objects::route::Route;
+use esker_s3::{ErrorCode, S3Error};
+use esker_types::{BucketId, FormatLevel, GroupId};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::{Semaphore, broadcast};
+use worker::Worker;
+
+/// Most extents that all mirrors of a node store at a time. Each takes about 3 MiB of memory.
+const EXTENTS_MAX: usize = 96;
+/// Most pages of copies that a node holds at a time, of up to 4 MiB each.
+const COPIES_MAX: usize = 16;
+
+/// Runs, lists and steers mirrors.
+#[derive(Clone)]
+pub(crate) struct Mirrors {
+    objects: Arc<Objects>,
+    /// Opens the targets.
+    deliveries: Deliveries,
+    extents: Arc<Semaphore>,
+    copies: Arc<Semaphore>,
+    handovers: broadcast::Sender<(GroupId, BucketId)>,
+}
+
+impl Mirrors {
+    pub(crate) fn new(objects: Arc<Objects>, deliveries: Deliveries) -> Mirrors {
+        Mirrors {
+            objects,
+            deliveries,
+            extents: Arc::new(Semaphore::new(EXTENTS_MAX)),
+            copies: Arc::new(Semaphore::new(COPIES_MAX)),
+            handovers: broadcast::Sender::new(MirrorRecord::PER_GROUP_MAX),
+        }
+    }
+
+    /// The groups that can have mirrors.
+    fn groups(&self) -> impl Iterator<Item = GroupId> {
+        let groups = self.objects.settings.data_groups.iter().copied();
+        groups.filter(|group| self.objects.metadata.level(*group) >= FormatLevel::Five)
+    }
+
+    /// A connection to a source. It sends nothing yet.
+    pub(crate) async fn remote(&self, source: &MirrorSource) -> Result<Remote, S3Error> {
+        Ok(Remote::new(self.deliveries.store_client(&source.target).await?, source.clone()))
+    }
+
+    pub(crate) async fn status(&self, Route { bucket, group }: Route) -> Result<MirrorStatus, S3Error> {
+        let found = self.objects.metadata.ask(group, GetMirror { bucket, with_settings: false }).await?;
+        found.map(|(status, _)| *status).ok_or_else(|| ErrorCode::NoSuchBucket.into())
+    }
+
+    async fn propose(&self, route: Route, command: impl Into<CommandBody>) -> Result<Done, ProposeError> {
+        self.objects.metadata.propose(route.group, command.into(), None).await
+    }
+
+    async fn change(&self, route: Route, change: MirrorChange) -> Result<(), S3Error> {
+        self.propose(route, ChangeMirror { bucket: route.bucket, change }).await.map(drop).map_err(s3_error)
+    }
+
+    /// Has this node take a mirror at once, even if it is backing off.
+    fn hurry(&self, route: Route) {
+        // Without a runner here, another node takes it.
+        let _ = self.handovers.send((route.group, route.bucket));
+    }
+}
+
+/// The link of a bucket that must be a mirror.
+pub(crate) fn link_of(status: &MirrorStatus) -> Result<&MirrorLink, S3Error> {
+    status
+        .record
+        .link
+        .as_ref()
+        .ok_or_else(|| esker_objects::refusal::refused(esker_index::outcome::Refusal::NotAMirror))
+}
+
+#[async_trait]
+impl SharedKind for Mirrors {
+    type Id = (GroupId, BucketId);
+    type Job = Worker;
+    /// Each waits for its source most of the time, and none may wait for a turn.
+    const CONCURRENCY: usize = MirrorRecord::PER_GROUP_MAX;
+    const TAKEOVER: Duration = Duration::from_secs(7);
+    /// The more clients write, the more there is to mirror.
+    const IS_PACED: bool = false;
+
+    fn handovers(&self) -> Option<broadcast::Receiver<Self::Id>> {
+        Some(self.handovers.subscribe())
+    }
+
+    async fn find(&self) -> Vec<Found<Self::Id>> {
+        let mut found = Vec::new();
+        for group in self.groups().collect::<Vec<_>>() {
+            for status in self.objects.metadata.ask(group, ListMirrors {}).await.unwrap_or_default() {
+                found.extend(status.record.link.filter(|link| !link.is_paused).map(|link| Found {
+                    id: (group, status.bucket),
+                    kind: MIRROR,
+                    name: show::job_id(&status.name),
+                    group,
+                    heartbeat: link.heartbeat,
+                    is_vacant: link.claim == 0,
+                }));
+            }
+        }
+        found
+    }
+
+    async fn claim(&self, found: &Found<Self::Id>) -> Result<Worker, StepError> {
+        let (route, claim) =
+            (Route { group: found.id.0, bucket: found.id.1 }, self.objects.random.u64().max(1));
+        self.change(route, MirrorChange::Claim { heartbeat: found.heartbeat, claim }).await?;
+        Ok(Worker::new(self.clone(), route, claim))
+    }
+
+    async fn step(&self, worker: &mut Worker) -> Result<Step, StepError> {
+        worker.step().await.map(|()| Step::More { commands: 0 })
+    }
+}

@@ -1,0 +1,119 @@
+//! Mirrors as the APIs show them.
+
+use super::Mirrors;
+use crate::request::{Filter, Steer, actions, bucket_name, visible};
+use esker_access::Action;
+use esker_client::api::Held;
+use esker_client::api::jobs::{Job, JobStatus};
+use esker_client::api::mirrors::{Keep, MIRROR, Mirror, MirrorState, SourceSetting};
+use esker_index::command::MirrorChange;
+use esker_index::query::{ListMirrors, MirrorStatus};
+use esker_index::records::{InitialSettings, Keeping, MirrorStage};
+use esker_objects::authorize::Sender;
+use esker_objects::bucket_access::source_name;
+use esker_objects::mirror::settings;
+use esker_s3::times::format_iso8601;
+use esker_s3::{ErrorCode, S3Error};
+use esker_types::{BucketName, Timestamp};
+
+pub(super) fn job_id(bucket: &BucketName) -> String {
+    format!("{MIRROR}:{bucket}")
+}
+
+pub(crate) fn state(status: &MirrorStatus) -> MirrorState {
+    match &status.record.link {
+        None => MirrorState::Promoted,
+        Some(link) if link.is_paused => MirrorState::Paused,
+        Some(link) if link.error.is_some() => MirrorState::Failing,
+        Some(link) if link.stage == MirrorStage::Open => MirrorState::Following,
+        Some(_) => MirrorState::Filling,
+    }
+}
+
+pub(super) fn describe(status: &MirrorStatus, stored: &InitialSettings, now: Timestamp) -> Mirror {
+    let link = status.record.link.as_ref();
+    let open = link.is_none_or(|link| link.stage == MirrorStage::Open);
+    let as_of = link.filter(|_| open).map(|_| status.horizon);
+    let named = link.map_or(&status.name, |link| &link.source.bucket);
+    let described = stored.iter().filter_map(|setting| settings::describe(named, setting));
+    Mirror {
+        bucket: status.name.to_string(),
+        source: link.map(|link| source_name(&link.source)),
+        state: state(status),
+        open,
+        sequence: status.sequence.0,
+        behind: link.map_or(0, |link| link.source_sequence.0.saturating_sub(status.sequence.0)),
+        as_of: as_of.map(format_iso8601),
+        lag_seconds: as_of.map(|time| now.millis().saturating_sub(time.millis()) / 1000),
+        versions: status.versions,
+        kept: Held { count: status.kept.count, bytes: status.kept.bytes },
+        keep_removed: match status.record.keeping.map(|keeping| keeping.seconds) {
+            None => Keep::Nothing,
+            Some(Keeping::FOREVER) => Keep::Forever,
+            Some(seconds) => Keep::Seconds(seconds),
+        },
+        rate: link.and_then(|link| link.rate),
+        error: link.and_then(|link| link.error.clone()),
+        source_settings: described
+            .map(|(name, text)| SourceSetting { name: name.to_owned(), text })
+            .collect(),
+    }
+}
+
+pub(super) fn may_see(sender: &Sender<'_>) -> Result<(), S3Error> {
+    sender.may_operate(Action::GetStatus).or_else(|_| sender.may_operate(Action::ManageMirrors))
+}
+
+impl Mirrors {
+    /// The buckets that follow a source, by name.
+    pub(super) async fn list(&self) -> Result<Vec<Mirror>, S3Error> {
+        let mut all = Vec::new();
+        for group in self.groups().collect::<Vec<_>>() {
+            let listed = self.objects.metadata.ask(group, ListMirrors {}).await?;
+            all.extend(listed.iter().map(|status| describe(status, &Vec::new(), self.objects.now())));
+        }
+        all.sort_by(|one, other| one.bucket.cmp(&other.bucket));
+        Ok(all)
+    }
+
+    /// The mirrors as jobs, if the sender may see them.
+    pub(crate) async fn jobs(&self, sender: &Sender<'_>, filter: &Filter) -> Result<Vec<Job>, S3Error> {
+        if visible(may_see(sender))?.is_none() {
+            return Ok(Vec::new());
+        }
+        let is_wanted =
+            |mirror: &Mirror| filter.bucket.as_ref().is_none_or(|name| name.as_str() == mirror.bucket);
+        Ok(self.list().await?.into_iter().filter(is_wanted).map(job).collect())
+    }
+
+    pub(crate) async fn steer(&self, sender: &Sender<'_>, bucket: &str, steer: Steer) -> Result<(), S3Error> {
+        sender.may_operate(Action::ManageMirrors)?;
+        if steer == Steer::Cancel {
+            let message = "A mirror ends with `esker mirror promote`, or while it is filling with `esker mirror discard`.";
+            return Err(S3Error::message(ErrorCode::InvalidRequest, message));
+        }
+        let route = self.objects.fresh_route(&bucket_name(bucket)?).await?;
+        self.change(route, MirrorChange::Pause(steer == Steer::Pause)).await?;
+        self.hurry(route);
+        Ok(())
+    }
+}
+
+fn job(mirror: Mirror) -> Job {
+    let state = if mirror.state == MirrorState::Paused { JobStatus::Paused } else { JobStatus::Running };
+    Job {
+        id: format!("{MIRROR}:{}", mirror.bucket),
+        kind: MIRROR.to_owned(),
+        state,
+        reason: mirror.error,
+        changed: mirror.versions,
+        remaining: mirror.open.then_some(mirror.behind),
+        parameters: [
+            ("bucket".to_owned(), mirror.bucket),
+            ("of".to_owned(), mirror.source.unwrap_or_default()),
+        ]
+        .into(),
+        actions: actions(state).into_iter().filter(|action| action != "cancel").collect(),
+        ..Job::default()
+    }
+}

@@ -1,0 +1,339 @@
+//! One node's work on one mirror: a step takes a page from the source, and commits it in order (changes 17, 19).
+
+use super::intake::{self, Intake};
+use super::{Mirrors, link_of};
+use crate::job::{StepError, shorten};
+use esker_index::command::{AdvanceMirror, ChangeReader, MirrorStep, ReaderChange};
+use esker_index::outcome::{Done, Refusal};
+use esker_index::query::{CopyPage, MirrorChanges, MirrorStatus, SourceHead};
+use esker_index::records::{CopiedItem, MirrorLink, MirrorStage, MirroredChange, MirroredVersion, Position};
+use esker_objects::fill::Filler;
+use esker_objects::metadata::unexpected;
+use esker_objects::mirror::READER_OWNER;
+use esker_objects::mirror::exchange::{DataKey, DataKeys, Question};
+use esker_objects::refusal::{refused, s3_error};
+use esker_objects::route::Route;
+use esker_s3::printable::printable;
+use esker_s3::{ErrorCode, S3Error};
+use esker_types::{ObjectKey, Sequence};
+use futures::{StreamExt as _, stream};
+use std::convert::Infallible;
+use std::time::Duration;
+use tokio::sync::mpsc;
+use tokio::time::{Instant, sleep};
+
+/// How often a long step shows that its worker is alive. An idle step is shorter, and commits anyway.
+const RENEWAL: Duration = Duration::from_secs(3);
+/// How often the reader at the source is moved. That also moves the source's time, and with it an idle mirror's horizon.
+const REPORT_INTERVAL: Duration = Duration::from_secs(3);
+/// How many items are prepared at a time.
+const WINDOW: usize = 32;
+/// A command ends with the item that brings it to this weight.
+const COMMAND_BYTES: usize = 256 << 10;
+
+/// A mirror that this node has claimed.
+pub(crate) struct Worker {
+    all: Mirrors,
+    route: Route,
+    claim: u64,
+    /// None before the first step.
+    intake: Option<Intake>,
+    /// When the source was last told of the mirror's position; none if this worker has yet to finish a page.
+    reported_at: Option<Instant>,
+    has_released_successor: bool,
+}
+
+/// An item of a copy, or a change.
+trait Item: Clone + Send + Sync {
+    /// The version that it is about.
+    fn subject(&self) -> Option<(&ObjectKey, Sequence)>;
+    /// The version that it adds.
+    fn added(&mut self) -> Option<&mut MirroredVersion>;
+
+    /// Most items of a command that has it.
+    fn batch_max(&self) -> usize {
+        AdvanceMirror::VERSIONS_MAX
+    }
+}
+
+impl Item for CopiedItem {
+    fn subject(&self) -> Option<(&ObjectKey, Sequence)> {
+        if let CopiedItem::Version(key, sequence, _) = self { Some((key, *sequence)) } else { None }
+    }
+
+    fn added(&mut self) -> Option<&mut MirroredVersion> {
+        if let CopiedItem::Version(_, _, version) = self { Some(version) } else { None }
+    }
+
+    fn batch_max(&self) -> usize {
+        if self.subject().is_some() { AdvanceMirror::VERSIONS_MAX } else { AdvanceMirror::ITEMS_MAX }
+    }
+}
+
+impl Item for MirroredChange {
+    fn subject(&self) -> Option<(&ObjectKey, Sequence)> {
+        self.record.version().map(|version| (&version.key, version.sequence))
+    }
+
+    fn added(&mut self) -> Option<&mut MirroredVersion> {
+        self.version.as_mut()
+    }
+}
+
+impl Worker {
+    pub(super) fn new(all: Mirrors, route: Route, claim: u64) -> Worker {
+        Worker { all, route, claim, intake: None, reported_at: None, has_released_successor: false }
+    }
+
+    /// Whatever fails is retried: a source may come back, a lock end, and an operator add a key.
+    pub(super) async fn step(&mut self) -> Result<(), StepError> {
+        let log = Log { all: self.all.clone(), route: self.route, claim: self.claim };
+        let error = tokio::select! {
+            biased;
+            taken = Box::pin(self.take_page(&log)) => match taken {
+                Ok(()) => return Ok(()),
+                Err(error) => error,
+            },
+            Err(error) = log.keep_renewing() => error,
+        };
+        let mut reason = printable(&error.message).into_owned();
+        shorten(&mut reason, MirrorLink::ERROR_BYTES_MAX);
+        match log.commit(MirrorStep::Fail(reason.clone())).await {
+            Err(error) if matches!(error.code, ErrorCode::OperationAborted | ErrorCode::NoSuchBucket) => {
+                Err(StepError::Superseded)
+            }
+            _ => Err(StepError::Transient(reason)),
+        }
+    }
+
+    async fn take_page(&mut self, log: &Log) -> Result<(), S3Error> {
+        let status = self.all.status(self.route).await?;
+        let link = link_of(&status)?;
+        let intake = match &mut self.intake {
+            Some(intake) => &*intake,
+            none => &*none.insert(Intake::new(self.all.remote(&link.source).await?, link.rate)),
+        };
+        let page = Page { log, intake, filler: intake::filler(&self.all.objects, &status.name, self.route) };
+        let before = Position { sequence: status.sequence, mark: link.mark };
+        let (position, settings_count) = match &link.stage {
+            MirrorStage::Copying(cursor) => {
+                let _room = self.all.copies.acquire().await;
+                let (CopyPage { items, next, .. }, keys) =
+                    intake.remote.ask(Question::Copy(before, cursor.clone())).await?;
+                let step = |items: &[CopiedItem], _, is_last: bool| MirrorStep::Copy {
+                    items: items.to_vec(),
+                    next: is_last.then(|| next.clone()),
+                };
+                page.commit(items, keys, step).await?;
+                (before, link.source_settings)
+            }
+            MirrorStage::CatchingUp(_) | MirrorStage::Open => page.replay(before).await?,
+        };
+        if settings_count.is_none() || settings_count != link.source_settings {
+            let head: Box<SourceHead> = intake.remote.ask(Question::Head).await?;
+            log.commit(MirrorStep::Settings(head.settings_count, head.settings)).await?;
+        }
+        if self.reported_at.is_none() {
+            // What earlier workers staged is committed by now, or useless. So are the uploads of a demoted bucket's clients.
+            page.filler.abort_uploads().await?;
+        }
+        // A demoted bucket is ahead of its source until that has caught up with it.
+        if self.reported_at.is_none_or(|at| at.elapsed() >= REPORT_INTERVAL)
+            && position.sequence <= link_of(&self.all.status(self.route).await?)?.source_sequence
+        {
+            intake.remote.ask::<bool>(Question::Advance(position)).await?;
+            self.reported_at = Some(Instant::now());
+        }
+        if position != before && !self.has_released_successor {
+            self.release_successor(&status).await;
+            self.has_released_successor = true;
+        }
+        Ok(())
+    }
+
+    /// A successor that has made a change of its own is promoted. It removes its reader itself, unless it crashes first.
+    async fn release_successor(&self, status: &MirrorStatus) {
+        if let Some(name) = status.record.link.as_ref().and_then(|link| link.successor.clone()) {
+            let (bucket, caller) = (self.route.bucket, READER_OWNER.to_owned());
+            let remove =
+                ChangeReader { bucket, name, caller, may_change_others: false, change: ReaderChange::Remove };
+            let _ = self.all.propose(self.route, remove).await;
+        }
+    }
+}
+
+/// Commits the steps of one worker.
+struct Log {
+    all: Mirrors,
+    route: Route,
+    claim: u64,
+}
+
+impl Log {
+    /// Returns the place of the item that was refused, and why.
+    async fn commit(&self, step: MirrorStep) -> Result<Option<(usize, Refusal)>, S3Error> {
+        let command = AdvanceMirror { bucket: self.route.bucket, claim: self.claim, step };
+        match self.all.propose(self.route, command).await.map_err(s3_error)? {
+            Done::Batch { outcomes } => {
+                Ok(outcomes.iter().enumerate().find_map(|(at, it)| Some((at, it.err()?))))
+            }
+            other => Err(unexpected(&other)),
+        }
+    }
+
+    async fn keep_renewing(&self) -> Result<Infallible, S3Error> {
+        loop {
+            sleep(RENEWAL).await;
+            self.commit(MirrorStep::Renew).await?;
+        }
+    }
+}
+
+/// One page on its way into the index.
+struct Page<'a> {
+    log: &'a Log,
+    intake: &'a Intake,
+    filler: Filler<'a>,
+}
+
+impl Page<'_> {
+    /// Returns the mirror's new position, and how often the source's configuration was changed.
+    async fn replay(&self, before: Position) -> Result<(Position, Option<u64>), S3Error> {
+        let (page, keys): (MirrorChanges, _) = self.intake.remote.ask(Question::Changes(before)).await?;
+        let MirrorChanges { changes, sequence: source_sequence, horizon, settings_count } = page;
+        let marks: Vec<u64> =
+            [before.mark].into_iter().chain(changes.iter().map(|it| it.record.mark)).collect();
+        let position =
+            |done: usize| Position { sequence: Sequence(before.sequence.0 + done as u64), mark: marks[done] };
+        let step = |changes: &[MirroredChange], done, is_last: bool| MirrorStep::Replay {
+            after: position(done),
+            changes: changes.to_vec(),
+            source_sequence,
+            horizon: horizon.filter(|_| is_last),
+        };
+        self.commit(changes, keys, step).await?;
+        Ok((position(marks.len() - 1), Some(settings_count)))
+    }
+
+    /// Fetches data for several items at a time, and commits those that are ready, in order. `step` is given some of them, how
+    /// many came before, and whether they are the last.
+    async fn commit<T: Item>(
+        &self,
+        mut items: Vec<T>,
+        DataKeys(keys): DataKeys,
+        step: impl Fn(&[T], usize, bool) -> MirrorStep + Sync,
+    ) -> Result<(), S3Error> {
+        let (mut keys, mut bytes) = (keys.into_iter(), 0);
+        let mut key_of = |version: &mut MirroredVersion| {
+            bytes += version.weight();
+            version.record.envelope()?.ring_key().and_then(|_| keys.next())
+        };
+        let keys: Vec<Option<DataKey>> =
+            items.iter_mut().map(|item| item.added().and_then(&mut key_of)).collect();
+        self.intake.pay(bytes).await;
+        let (items, keys) = (&items, &keys);
+        let (sender, mut ready) = mpsc::channel(2 * WINDOW);
+        let fetching = async move {
+            let prepare = |at: usize| self.prepare(items[at].clone(), keys[at].as_ref());
+            let mut prepared = stream::iter(0..items.len()).map(prepare).buffered(WINDOW);
+            // What is ready before a failure is still committed.
+            while let Some(item) = prepared.next().await {
+                let has_failed = item.is_err();
+                if sender.send(item).await.is_err() || has_failed {
+                    break;
+                }
+            }
+            Ok(())
+        };
+        let committing = async move {
+            let (mut done, mut batch) = (0, Vec::new());
+            loop {
+                let failure = fill(&mut batch, &mut ready).await.err();
+                let is_last = failure.is_none() && done + batch.len() == items.len();
+                while !batch.is_empty() || (is_last && items.is_empty()) {
+                    let (applied, refusal) = match self.log.commit(step(&batch, done, is_last)).await? {
+                        None if is_last => return Ok(()),
+                        None => (batch.len(), None),
+                        Some((at, refusal)) => (at, Some(refusal)),
+                    };
+                    done += batch.drain(..applied).count();
+                    if let Some(refusal) = refusal {
+                        batch[0] = self
+                            .without_sharing(
+                                items[done].clone(),
+                                keys[done].as_ref(),
+                                (&mut batch[0], refusal),
+                            )
+                            .await?;
+                    }
+                }
+                failure.map_or(Ok(()), Err)?;
+            }
+        };
+        tokio::try_join!(fetching, committing).map(drop)
+    }
+
+    async fn prepare<T: Item>(&self, mut item: T, data_key: Option<&DataKey>) -> Result<T, S3Error> {
+        let subject = item.subject().map(|(key, sequence)| (key.clone(), sequence));
+        if let Some(((key, sequence), version)) = subject.zip(item.added()) {
+            let prepared =
+                self.intake.prepare(&self.log.all, self.filler, (&key, sequence), version.clone(), data_key);
+            *version = Box::pin(prepared).await.map_err(|error| about(Some(&key), error))?;
+        }
+        Ok(item)
+    }
+
+    /// The item with data of its own, if it was refused because the mirror lacks the version that it should share.
+    async fn without_sharing<T: Item>(
+        &self,
+        mut original: T,
+        data_key: Option<&DataKey>,
+        (sent, refusal): (&mut T, Refusal),
+    ) -> Result<T, S3Error> {
+        let was_shared = sent.added().is_some_and(|version| version.shares.is_some());
+        match original.added().filter(|_| was_shared && refusal == Refusal::NoSuchVersion) {
+            Some(version) => version.shares = None,
+            None => return Err(about(sent.subject().map(|(key, _)| key), explain(refusal))),
+        }
+        self.prepare(original, data_key).await
+    }
+}
+
+/// Waits for an item, unless none is left, and adds those that are ready and fit into one command.
+async fn fill<T: Item>(
+    batch: &mut Vec<T>,
+    ready: &mut mpsc::Receiver<Result<T, S3Error>>,
+) -> Result<(), S3Error> {
+    let (mut next, mut bytes, mut most) = (ready.recv().await, 0, AdvanceMirror::ITEMS_MAX);
+    while let Some(mut item) = next.transpose()? {
+        most = most.min(item.batch_max());
+        bytes += item.added().map_or(0, |version| version.weight());
+        batch.push(item);
+        next = if batch.len() < most && bytes < COMMAND_BYTES { ready.try_recv().ok() } else { None };
+    }
+    Ok(())
+}
+
+fn about(key: Option<&ObjectKey>, mut error: S3Error) -> S3Error {
+    if let Some(key) = key {
+        error.message = format!("{key}: {}", error.message).into();
+    }
+    error
+}
+
+/// Why the mirror did not apply something that its source has sent.
+fn explain(refusal: Refusal) -> S3Error {
+    let message = match refusal {
+        Refusal::VersionLocked => {
+            "The source has removed this version or weakened its lock, which still binds by this cluster's clock. The mirror \
+             waits until the lock ends. If the clocks agree, the source can't be trusted."
+                .to_owned()
+        }
+        Refusal::DateOutOfRange => {
+            "The source's next change is dated ahead of this cluster's clock. The mirror waits; check the clocks.".to_owned()
+        }
+        Refusal::NoSuchUpload => return refused(refusal),
+        _ => format!("The source has sent something that does not fit the mirror ({refusal}). The mirror waits."),
+    };
+    S3Error::message(ErrorCode::InvalidBucketState, message)
+}
