@@ -18,6 +18,7 @@ mod import;
 mod job;
 mod lifecycle;
 mod location;
+mod mirror;
 mod prefix_matches;
 mod readers;
 mod report;
@@ -79,6 +80,9 @@ pub enum Command {
     /// Creates a writable copy of a bucket as of any moment, without moving data
     #[command(after_help = snapshots::FORK_HELP)]
     Fork(Box<Invocation<snapshots::Fork>>),
+    /// Keeps exact copies of another cluster's buckets, and promotes them
+    #[command(after_help = mirror::HELP)]
+    Mirror(Box<Group<mirror::MirrorCommand>>),
     /// Prints or follows the changes of a bucket, in order
     #[command(after_help = changes::HELP)]
     Changes(Box<Invocation<changes::Changes>>),
@@ -127,6 +131,7 @@ impl Command {
             Command::Reader(given) => finish(given.dispatch(host, readers::run)),
             Command::Target(given) => finish(given.dispatch(host, targets::run)),
             Command::Snapshot(given) => finish(given.dispatch(host, snapshots::run)),
+            Command::Mirror(given) => finish(given.dispatch(host, mirror::run)),
             Command::Fork(given) => finish(given.run(host, snapshots::run_fork)),
             Command::Changes(given) => finish(given.run(host, changes::run)),
             Command::Diff(given) => finish(given.run(host, undo::run_diff)),

@@ -102,6 +102,9 @@ async fn all(
                 if let Some(kept) = usage.snapshots {
                     totals["snapshots"] = json!(kept);
                 }
+                if let Some(kept) = usage.mirrors {
+                    totals["mirrors"] = json!(kept);
+                }
                 documents.push(totals);
             }
         }
@@ -109,8 +112,11 @@ async fn all(
     Ok(Report::new("", &json!({ "buckets": documents })))
 }
 
-/// The line about snapshots, for a bucket that has any.
+/// The line about kept versions, for a bucket that has any.
 fn kept(usage: &BucketUsage) -> Option<String> {
+    if let Some(Held { count, bytes: size }) = usage.mirrors {
+        return Some(format!("kept for mirroring: {} ({count}) more\n", bytes(size)));
+    }
     let Held { count, bytes: size } = usage.snapshots?;
     Some(format!("kept for snapshots: {} ({count}) more, which count towards quotas\n", bytes(size)))
 }

@@ -1,8 +1,9 @@
-//! The warnings of `esker admin status` about deliveries of events and objects (changes 5).
+//! The warnings of `esker admin status` about deliveries of events and objects, and about mirrors (changes 5).
 
 use crate::format::counted;
 use esker_client::Client;
 use esker_client::api::jobs::{DELIVERY, Job, JobStatus, REPLICATION};
+use esker_client::api::mirrors::MIRROR;
 use std::time::Duration;
 
 /// The status matters most when the cluster is in trouble, so it does not wait long for the jobs.
@@ -22,7 +23,8 @@ pub(super) async fn warnings(client: &Client) -> Vec<String> {
 
 fn warnings_of(jobs: &[Job]) -> Vec<String> {
     let of_events = warnings_of_kind(jobs, DELIVERY, ["delivery of events is", "deliveries of events are"]);
-    [of_events, warnings_of_kind(jobs, REPLICATION, ["replication is", "replications are"])].concat()
+    let of_objects = warnings_of_kind(jobs, REPLICATION, ["replication is", "replications are"]);
+    [of_events, of_objects, warnings_of_kind(jobs, MIRROR, ["mirror is", "mirrors are"])].concat()
 }
 
 fn warnings_of_kind(jobs: &[Job], kind: &str, [one, many]: [&str; 2]) -> Vec<String> {
@@ -46,10 +48,11 @@ fn warnings_of_kind(jobs: &[Job], kind: &str, [one, many]: [&str; 2]) -> Vec<Str
         (!subjects.is_empty())
             .then(|| format!("{count} {state}: {}{more}. See {command}", subjects.join(", ")))
     };
+    let details = if kind == MIRROR { "esker mirror status" } else { "esker target list" };
     let states = [
-        ("failing", "esker target list", failing),
+        ("failing", details, failing),
         ("paused", "esker job list", paused),
-        ("lagging", "esker target list", lagging),
+        ("lagging", details, lagging),
         ("missing objects", "esker job list", incomplete),
     ];
     states.into_iter().filter_map(warn).collect()

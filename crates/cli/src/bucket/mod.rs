@@ -152,8 +152,8 @@ const UNCHANGED: &str = "nothing was removed\n";
 async fn remove(client: &Client, bucket: &str) -> Result<(), Error> {
     match client.send(Request::bucket(Method::DELETE, bucket).done_if_retry_gets("NoSuchBucket")).await {
         Ok(_) => Ok(()),
-        // The store's own message is the better one if it is about snapshots.
-        Err(error) if error.is("BucketNotEmpty") && !error.to_string().contains("esker snapshot") => {
+        // The store's own message is the better one if it names a command, as for snapshots and mirrors.
+        Err(error) if error.is("BucketNotEmpty") && !error.to_string().contains("`esker ") => {
             refuse_snapshots(client, bucket).await?;
             Err(Error::Failed(format!(
                 "{bucket} holds versions or delete markers; --with-all-versions removes them, too (BucketNotEmpty)"

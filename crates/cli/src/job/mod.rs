@@ -193,6 +193,9 @@ async fn watch(client: &Client, job: Job) -> Result<Job, Error> {
             job.id
         )));
     }
+    if job.is_mirror() {
+        return Err(Error::Usage("a mirror runs until it is promoted; see esker mirror status".to_owned()));
+    }
     if job.created.is_none() {
         return Err(Error::Usage(format!("{} is one of the cluster's own jobs, which never end", job.id)));
     }
@@ -287,7 +290,7 @@ fn state(job: &Job) -> String {
     }
 }
 
-fn details(job: &Job) -> String {
+pub(crate) fn details(job: &Job) -> String {
     let mut text = format!("{}: {}\n", job.id, state(job));
     let [reason, changed, remaining] = match job.is_delivery() {
         true => ["last error", "delivered", "unread"],

@@ -18,7 +18,7 @@ fn or_dash(value: Option<Time>) -> String {
 }
 
 /// A period as it is typed, and exactly.
-pub(super) fn period(seconds: u32) -> String {
+pub(crate) fn period(seconds: u32) -> String {
     let units = [(86_400, 'd'), (3_600, 'h'), (60, 'm')];
     let (size, unit) = units.into_iter().find(|(size, _)| seconds.is_multiple_of(*size)).unwrap_or((1, 's'));
     format!("{}{unit}", seconds / size)

@@ -4,6 +4,7 @@ mod fork;
 mod list;
 
 pub(crate) use fork::{Fork, HELP as FORK_HELP, run as run_fork};
+pub(crate) use list::period;
 
 use crate::context::Context;
 use crate::format::{bytes, counted};
@@ -17,7 +18,7 @@ use esker_client::{Client, ListKind, Listing, Request};
 use esker_s3::printable::printable;
 use esker_s3::request::snapshots::PERIOD_SECONDS_MAX;
 use esker_types::units::parse_duration;
-use list::{describe, period};
+use list::describe;
 use serde_json::json;
 use std::fmt::Write as _;
 
@@ -133,13 +134,13 @@ fn with_code(request: Request, mfa: Option<&str>) -> Request {
     request.header("x-amz-mfa", mfa.unwrap_or_default())
 }
 
-fn confirm(plan: &str, question: &str) -> Result<(), Error> {
+pub(crate) fn confirm(plan: &str, question: &str) -> Result<(), Error> {
     let agreed = terminal::confirm(plan, question)?;
     agreed.then_some(()).ok_or_else(|| Error::Usage("nothing was changed".to_owned()))
 }
 
 /// A period. It needs its unit, since `--keep 30` as seconds would lose a snapshot.
-fn seconds(text: &str) -> Result<u32, String> {
+pub(crate) fn seconds(text: &str) -> Result<u32, String> {
     let time = parse_duration(text)
         .ok()
         .filter(|time| time.subsec_nanos() == 0 && text.ends_with(char::is_alphabetic));
@@ -283,8 +284,9 @@ async fn erase(client: &Client, location: &Location, consent: &Consent) -> Resul
     let snapshots = counted(names.len() as u64, "snapshot", "snapshots");
     let first = Listing { page_entries: Some(1), ..Listing::new(ListKind::Versions, bucket, key) };
     let has_versions = client.list_page(&first).await?.entries.iter().any(|entry| entry.key == *key);
+    let is_mirror = before.kept.count > 0 && client.mirror(bucket).await.is_ok();
     // A mistyped key must not pass for an erasure.
-    if before.snapshots.is_empty() && !has_versions {
+    if before.snapshots.is_empty() && !has_versions && !is_mirror {
         return Err(Error::Failed(format!(
             "no snapshot has an object with the key {shown}; give the whole key"
         )));
@@ -292,7 +294,10 @@ async fn erase(client: &Client, location: &Location, consent: &Consent) -> Resul
     if !consent.yes {
         confirm(
             &list::of_key(location, &before.snapshots),
-            &format!("Erase {shown} from {snapshots} for good?"),
+            &format!(
+                "Erase {shown} from {snapshots}{} for good?",
+                if is_mirror { " and the mirror's past" } else { "" }
+            ),
         )?;
     }
     let request =
@@ -302,6 +307,9 @@ async fn erase(client: &Client, location: &Location, consent: &Consent) -> Resul
         reply = client.json(request()).await?;
     }
     let mut text = format!("{shown} is erased from {snapshots}\n");
+    if is_mirror {
+        text.push_str("any removed versions of exactly this key that the mirror kept are erased too\n");
+    }
     if has_versions {
         text.push_str("the bucket still has versions of it: delete those by version ID, then erase again\n");
     }

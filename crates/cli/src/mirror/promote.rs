@@ -1,0 +1,151 @@
+//! `esker mirror promote`: a planned handover between both clusters, or opening a mirror whose source is gone (changes 25).
+
+use crate::Error;
+use crate::format::{counted, span};
+use crate::location::whole_bucket;
+use crate::report::Report;
+use crate::snapshots::confirm;
+use clap::Args;
+use esker_client::api::mirrors::{Mirror, MirrorState};
+use esker_client::{Client, Overrides};
+use esker_s3::printable::printable;
+use std::fmt::Write as _;
+
+/// A planned promotion refuses writes until the mirror has caught up, so it does not begin with a mirror that lags longer.
+const LAG_SECONDS_MAX: u64 = 20;
+
+/// What `esker mirror promote` is given.
+#[derive(Args)]
+pub(crate) struct Promote {
+    /// The mirror
+    #[arg(value_parser = whole_bucket)]
+    bucket: String,
+    /// The profile in ~/.aws with the source's endpoint and an operator's keys; the source stops taking writes first
+    #[arg(long, value_name = "NAME", required_unless_present = "force", conflicts_with = "force")]
+    source_profile: Option<String>,
+    /// The source's target that leads to this cluster [default: its only store]
+    #[arg(long, value_name = "NAME", conflicts_with = "force")]
+    source_target: Option<String>,
+    /// Opens it at once, without the source; changes that have not arrived are left behind
+    #[arg(long)]
+    force: bool,
+    /// Applies the source's default encryption, tags, CORS and lifecycle rules, the last paused
+    #[arg(long)]
+    with_settings: bool,
+    /// Does not ask for confirmation
+    #[arg(long)]
+    yes: bool,
+}
+
+pub(super) async fn run(client: &Client, given: Promote) -> Result<Report, Error> {
+    let (bucket, before) = (&given.bucket, client.mirror(&given.bucket).await?);
+    let Some(source) = before.source.as_deref() else {
+        return Ok(Report::new(format!("{bucket} is promoted already, and takes writes\n"), &before));
+    };
+    if !before.open {
+        return Err(Error::Failed(format!(
+            "{bucket} is still filling, so it can't be promoted; see esker mirror status"
+        )));
+    }
+    let (promoted, mut text) = match &given.source_profile {
+        Some(profile) => {
+            let promoted = hand_over(client, &given, profile, (&before, source)).await?;
+            let text = format!(
+                "{bucket} takes writes, with all changes up to {}\n{source} is now its mirror\n",
+                promoted.sequence
+            );
+            (promoted, text)
+        }
+        None => {
+            if !given.yes {
+                confirm(
+                    &format!(
+                        "{bucket} has {}. Later changes of {source} will not arrive.\n",
+                        how_far(&before)
+                    ),
+                    "Promote it?",
+                )?;
+            }
+            let promoted = client.promote(bucket, true, given.with_settings).await?;
+            let text = format!(
+                "{bucket} takes writes, with {}\n{source} may still take writes too: keep clients away from it\n",
+                how_far(&promoted)
+            );
+            (promoted, text)
+        }
+    };
+    for setting in &promoted.source_settings {
+        let fate = match (setting.name.as_str(), given.with_settings) {
+            ("policy", _) => "not applied, since accounts differ between clusters",
+            ("lifecycle rules", true) => "applied, and paused until esker lifecycle resume",
+            (_, true) => "applied",
+            (_, false) => "not applied",
+        };
+        let _ = writeln!(text, "the source's {}: {fate}", setting.name);
+    }
+    if !promoted.source_settings.is_empty() {
+        let _ = writeln!(text, "esker mirror status {bucket} --json shows these settings");
+    }
+    Ok(Report::new(text, &promoted))
+}
+
+fn how_far(mirror: &Mirror) -> String {
+    let lag = span(mirror.lag_seconds.unwrap_or_default());
+    let time = mirror.as_of.as_ref().map(|time| format!(", as of {time} ({lag} ago)")).unwrap_or_default();
+    format!("all changes up to {}{time}", mirror.sequence)
+}
+
+async fn hand_over(
+    client: &Client,
+    given: &Promote,
+    profile: &str,
+    (mirror, source): (&Mirror, &str),
+) -> Result<Mirror, Error> {
+    let (bucket, of) = (&given.bucket, source.split_once('/').map_or(source, |(_, of)| of));
+    let overrides = Overrides { profile: Some(profile.to_owned()), ..Overrides::default() };
+    let other = overrides.resolve_other("--source-profile")?.client()?;
+    let has_stopped = other.mirror(of).await.is_ok_and(|it| it.source.is_some());
+    if !has_stopped {
+        check_ready(mirror)?;
+        if !given.yes {
+            let plan = format!(
+                "{of} at {} stops taking writes, and becomes a mirror of {bucket}.\n",
+                other.endpoint()
+            );
+            confirm(&plan, "Promote it?")?;
+        }
+    }
+    let unfinished = |error: esker_client::Error| Error::WithHint {
+        error: Box::new(error.into()),
+        hint: format!(
+            "neither side may take writes now; repeat this command, or reopen the source with esker mirror promote {of} --force --profile {profile}"
+        ),
+    };
+    other.demote(of, given.source_target.as_deref(), bucket).await.map_err(|error| {
+        match error.is_transient() {
+            true => unfinished(error),
+            false => Error::Failed(format!("the source has refused, and nothing was changed: {error}")),
+        }
+    })?;
+    client.promote(bucket, false, given.with_settings).await.map_err(unfinished)
+}
+
+fn check_ready(mirror: &Mirror) -> Result<(), Error> {
+    let why = match (mirror.state, mirror.lag_seconds.unwrap_or_default()) {
+        (MirrorState::Paused, _) => {
+            format!("is paused; resume it with esker job resume mirror:{}", mirror.bucket)
+        }
+        (MirrorState::Failing, _) => {
+            format!("fails: {}", printable(mirror.error.as_deref().unwrap_or_default()))
+        }
+        (_, lag) if lag > LAG_SECONDS_MAX => {
+            format!(
+                "lags by {} and {}; wait until it has caught up",
+                span(lag),
+                counted(mirror.behind, "change", "changes")
+            )
+        }
+        _ => return Ok(()),
+    };
+    Err(Error::Failed(format!("nothing was changed, because {} {why}", mirror.bucket)))
+}

@@ -1,0 +1,69 @@
+//! The texts of `esker mirror status`.
+
+use crate::format::{align_right, bytes, counted, span, table};
+use crate::snapshots::period;
+use esker_client::api::mirrors::{Keep, Mirror, MirrorState};
+use esker_s3::printable::printable;
+use std::fmt::Write as _;
+
+pub(super) fn all(mirrors: &[Mirror]) -> String {
+    if mirrors.is_empty() {
+        return "no mirrors\n".to_owned();
+    }
+    let mut rows = table(&["BUCKET", "SOURCE", "STATE", "VERSIONS", "BEHIND", "LAG", "KEPT"]);
+    align_right(&mut rows, &[3, 4, 5, 6]);
+    for mirror in mirrors {
+        let cells = [
+            Some(mirror.bucket.clone()),
+            mirror.source.clone(),
+            Some(state(mirror)),
+            Some(mirror.versions.to_string()),
+            mirror.open.then(|| mirror.behind.to_string()),
+            mirror.lag_seconds.map(span),
+            Some(bytes(mirror.kept.bytes)),
+        ];
+        rows.add_row(cells.map(|cell| cell.unwrap_or_else(|| "-".to_owned())));
+    }
+    let mut text = rows.trim_fmt() + "\n";
+    for (bucket, error) in mirrors.iter().filter_map(|mirror| Some((&mirror.bucket, mirror.error.as_ref()?)))
+    {
+        let _ = writeln!(text, "{bucket} fails: {}", printable(error));
+    }
+    text
+}
+
+fn state(mirror: &Mirror) -> String {
+    let note = if !mirror.open && mirror.state != MirrorState::Filling { ", not yet filled" } else { "" };
+    format!("{}{note}", mirror.state)
+}
+
+pub(super) fn one(mirror: &Mirror) -> String {
+    let mut text = format!("{}: {}\n", mirror.bucket, state(mirror));
+    let keeps = match mirror.keep_removed {
+        Keep::Nothing => "no removed versions".to_owned(),
+        Keep::Seconds(seconds) => format!("removed versions for {}", period(seconds)),
+        Keep::Forever => "removed versions forever".to_owned(),
+    };
+    let as_of = mirror.as_of.as_ref().zip(mirror.lag_seconds);
+    let names: Vec<&str> = mirror.source_settings.iter().map(|setting| setting.name.as_str()).collect();
+    let lines = [
+        ("last error", mirror.error.clone()),
+        ("source", mirror.source.clone()),
+        ("as of", as_of.map(|(time, lag)| format!("change {}, {time}, {} ago", mirror.sequence, span(lag)))),
+        ("behind", as_of.map(|_| counted(mirror.behind, "change", "changes"))),
+        ("versions", Some(mirror.versions.to_string())),
+        ("keeps", Some(keeps)),
+        ("kept", Some(format!("{} ({})", bytes(mirror.kept.bytes), mirror.kept.count))),
+        ("rate", mirror.rate.map(|rate| format!("{} a second", bytes(rate)))),
+        (
+            "stored",
+            (!names.is_empty()).then(|| format!("the source's {}; --json shows them", names.join(", "))),
+        ),
+    ];
+    for (name, value) in lines {
+        if let Some(value) = value {
+            let _ = writeln!(text, "  {name:<10} {}", printable(&value));
+        }
+    }
+    text
+}
