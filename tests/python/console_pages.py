@@ -3,6 +3,7 @@
 With ESKER_WRITE_DOCS=1 it also writes the screenshots of docs/console.md.
 """
 
+import json
 import os
 import sys
 from importlib.resources import files
@@ -14,6 +15,7 @@ from selenium.webdriver import ActionChains, Keys
 from browser import Browser
 from common import client
 from console_client import LONG, create_versioned, next_second
+from stores import Store, eventually
 
 AXE = (files("axe_selenium_python") / "node_modules/axe-core/axe.min.js").read_text(encoding="utf-8")
 LOOKS = [(360, "dark"), *([(360, "light"), (1280, "dark")] if LONG else []), (1280, "light")]
@@ -127,6 +129,23 @@ def use_snapshots(browser: Browser) -> None:
     browser.until(lambda: browser.open("browse?bucket=forked") or "draft.txt" in browser.text())
 
 
+def use_mirrors(browser: Browser) -> None:
+    """Pauses and resumes a mirror of another bucket of the same store."""
+    root = Store.esker()
+    target = {"url": f"s3+{root.url}", "secret": f"{root.access_key}:{root.secret_key}"}
+    root.ok("POST", "/_esker/Targets?action=add&name=main", json.dumps(target))
+    root.ok("POST", "/_esker/Mirrors?action=add&bucket=mirrored&target=main&of=forked")
+    eventually("the mirror opens", lambda: root.send("GET", "/mirrored/draft.txt").status == 200)
+    follow(browser, "browse?bucket=mirrored")
+    browser.sees("read-only mirror of main/forked")
+    follow(browser, "jobs")
+    browser.press("Pause", "mirrored")
+    browser.sees("Paused")
+    examine(browser, "mirrors")
+    browser.press("Resume", "mirrored")
+    browser.sees("Following")
+
+
 def follow(browser: Browser, page: str) -> None:
     """Goes to a page within the document, as links do, so that axe stays loaded."""
     script = (
@@ -163,4 +182,5 @@ if __name__ == "__main__":
         chromium.until(lambda: chromium.open(pages["usage"]) or chromium.find_elements("css selector", ".chart"))
         chromium.sees("Within a day\n2.1 MiB")
         use_snapshots(chromium)
+        use_mirrors(chromium)
     print("ok")

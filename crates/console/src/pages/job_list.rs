@@ -1,6 +1,6 @@
 //! The jobs of every kind that the user may see.
 
-use super::{Outcome, jobs};
+use super::{Outcome, jobs, mirrors};
 use crate::context::Context;
 use crate::failure::{Failure, Result};
 use crate::store::PAGE_ENTRIES;
@@ -16,6 +16,9 @@ const ACTIONS: [(&str, &str); 3] = [("pause", "Pause"), ("resume", "Resume"), ("
 pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
     let mut page = cx.store.client.jobs(None, true, cx.params.get("next")).await?;
     page.sort();
+    let has_mirrors = page.jobs.iter().any(Job::is_mirror);
+    let mirrors = if has_mirrors { cx.store.client.mirrors().await?.mirrors } else { Vec::new() };
+    page.jobs.retain(|job| !job.is_mirror());
     let (mut deliveries, others): (Vec<&Job>, Vec<&Job>) =
         page.jobs.iter().partition(|job| job.is_delivery());
     deliveries.sort_by_key(|job| (!job.is_failing(), job.state != JobStatus::Paused, &job.id));
@@ -36,6 +39,7 @@ pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
             (table(cx, &users))
             (view::next_page(page.next.as_ref().map(|next| Url::page("jobs").with("next", next))))
         }
+        @if has_mirrors { (mirrors::card(cx, &mirrors)) }
         @if !replications.is_empty() { (view::card("Replication to other stores", note, &delivery_table(cx, &replications))) }
         @if !deliveries.is_empty() { (view::card("Deliveries of events", note, &delivery_table(cx, &deliveries))) }
         @if !cluster.is_empty() { (view::card("The cluster’s own jobs", "", &cluster_table(&cluster))) }

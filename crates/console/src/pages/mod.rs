@@ -9,6 +9,7 @@ mod deletion;
 mod job_list;
 mod jobs;
 mod metrics;
+mod mirrors;
 mod object;
 mod restore;
 pub(crate) mod sign_in;

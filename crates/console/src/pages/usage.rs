@@ -62,6 +62,9 @@ async fn of_bucket(cx: &Context<'_>, bucket: &str) -> Result<Page> {
         @if let Some(kept) = usage.snapshots {
             p.notice { "Snapshots keep " (bytes(kept.bytes)) " of removed versions, in addition to the figures below." }
         }
+        @if let Some(kept) = usage.mirrors {
+            p.notice { "Mirroring keeps " (bytes(kept.bytes)) " of removed versions, in addition to the figures below." }
+        }
         (breakdown("Folder", rows))
         div.grid {
             @if year.len() > 1 { (chart::line("Size over time", &year, size)) }

@@ -4,7 +4,7 @@ mod past;
 mod present;
 mod timeline;
 
-use super::{Outcome, deletion};
+use super::{Outcome, deletion, mirrors};
 use crate::context::Context;
 use crate::failure::{Failure, Result};
 use crate::store::{Entry, Kind, ListPage, PAGE_ENTRIES, Versioning, call};
@@ -128,11 +128,15 @@ impl<'a> Folder<'a> {
 
 pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
     let folder = Folder::of(cx)?;
-    let (listing, versioning) = futures::join!(folder.list(cx), cx.store.versioning(folder.bucket));
+    let (listing, versioning, mirror) = futures::join!(
+        folder.list(cx),
+        cx.store.versioning(folder.bucket),
+        mirrors::notice(cx, folder.bucket)
+    );
     let is_small = listing.as_ref().is_ok_and(|listing| listing.next.is_none());
     let (actions, entries) = match (folder.moment(), listing) {
         (None, listing) => (
-            present::actions(cx, &folder, versioning),
+            if mirror.is_some() { Markup::default() } else { present::actions(cx, &folder, versioning) },
             present::entries(cx, &folder, &listing?, versioning).await,
         ),
         (Some(at), Ok(listing)) => (past::actions(&folder), past::entries(cx, &folder, &listing, &at).await),
@@ -153,7 +157,8 @@ pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
         (view::breadcrumbs(folder.bucket, folder.prefix, folder.moment().as_deref()))
         (view::heading(title, "", actions))
         (view::bucket_tabs(folder.bucket, "Objects"))
-        @if matches!(versioning, Versioning::Off | Versioning::Suspended) {
+        @if let Some(mirror) = &mirror { (mirror) }
+        @else if matches!(versioning, Versioning::Off | Versioning::Suspended) {
             div.notice.warning {
                 p { "Versioning is not on, so overwriting or deleting an object can’t be undone." }
                 (cx.button(&folder.url().action("enable"), "Turn on versioning"))
