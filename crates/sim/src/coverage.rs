@@ -79,6 +79,9 @@ const REQUIRED: &[&str] = &[
     "target told of a gap",
     "current object replicated",
     "replica landed late",
+    "bucket mirrored",
+    "mirror promoted",
+    "mirror sent wrong bytes",
 ];
 
 /// The required events that depend on so much chance that a short sweep may miss them.

@@ -38,20 +38,24 @@ impl Session {
         }
         let query = |bucket| GetPastVersion { bucket, key: key.clone(), version: None, at };
         let (_, answer) = self.objects.ask(&self.bucket, query).await?;
-        remembered(&answer, &written)
+        remembered(&answer, &written, self.has_mirror)
             .ok_or_else(|| Unread::Wrong(format!("{id:?} was removed, and the past says {answer:?}")))
     }
 }
 
-/// None if the answer is wrong.
-fn remembered(answer: &Result<Box<PastVersion>, PastError>, written: &Written) -> Option<Remembered> {
+/// None if the answer is wrong. A version that is kept for a mirror is shown whole.
+fn remembered(
+    answer: &Result<Box<PastVersion>, PastError>,
+    written: &Written,
+    may_be_kept: bool,
+) -> Option<Remembered> {
     match answer {
         Ok(version) => {
             let found = version.found.as_ref()?;
             let record = &found.entry.record;
             let is_same =
                 Some(&record.id) == written.shown_id.as_ref() && record.object()?.etag == written.etag;
-            (is_same && found.removed.is_some()).then_some(Remembered::Exactly)
+            (is_same && (found.removed.is_some() || may_be_kept)).then_some(Remembered::Exactly)
         }
         Err(PastError::Forgotten(..)) => Some(Remembered::Not),
         Err(PastError::NoPast) => None,

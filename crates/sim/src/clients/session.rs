@@ -54,6 +54,8 @@ pub struct Session {
     pub oracle: Oracle,
     /// Whether the seed has erasure coding, which needs longer values.
     pub has_coding: bool,
+    /// Whether the seed has mirrors.
+    pub has_mirror: bool,
 }
 
 /// What a write states besides its key and its value.

@@ -6,9 +6,9 @@ use crate::clients::content::{INLINE_BYTES_MAX, value_of};
 use crate::clients::{Portion, Remembered, Session, Unread, key};
 use crate::oracle::{Attempt, Oracle, Told};
 use crate::scenarios::delivery::Deliveries;
-use crate::scenarios::expiry;
 use crate::scenarios::feed::{self, FeedLogs, Follower};
 use crate::scenarios::import::{self, ModelSource};
+use crate::scenarios::{expiry, mirror};
 use crate::watch::Watch;
 use crate::world::clock::SimTime;
 use crate::world::gateway::Reach;
@@ -31,7 +31,7 @@ const REST_LIMIT: Duration = Duration::from_secs(150);
 const EXPIRY_LIMIT: Duration = Duration::from_secs(60);
 /// A feed is trimmed, read or closed within this time.
 const FEED_LIMIT: Duration = Duration::from_secs(40);
-/// A delivery sends its backlog within this time, including the pause after its last failure.
+/// A delivery or a mirror handles its backlog within this time, including the pause after its last failure.
 const DELIVERY_LIMIT: Duration = Duration::from_secs(90);
 /// Data that nobody uses is gone within this time: uploads that were given up are looked for last.
 const CLEAN_LIMIT: Duration = Duration::from_secs(400);
@@ -71,6 +71,10 @@ pub async fn check(reach: &Reach, end: &End<'_>) -> Result<(), String> {
         let followers = feed::followers(&end.scale.features, &reach.session, end.feeds);
         try_join_all(followers.iter().map(feed_ends)).await?;
         end.deliveries.compare(&reach.session, end.feeds)?;
+    }
+    if end.scale.features.mirror {
+        let differing = async || mirror::unmirrored(&reach.session).await.map_err(text);
+        eventually(DELIVERY_LIMIT, 4 * PAUSE, differing).await?;
     }
     abort_uploads(reach).await?;
     let blobs = nothing_is_missing(reach, end).await?;

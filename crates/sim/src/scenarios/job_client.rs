@@ -5,6 +5,7 @@ use crate::world::gateway::{Gateway, PAUSE, job_components};
 use esker_access::{AuthType, SignatureVersion};
 use esker_client::api::import::ImportRequest;
 use esker_client::api::jobs::{Job, JobPage, JobStatus};
+use esker_client::api::mirrors::Mirror;
 use esker_iam::Caller;
 use esker_jobs::{Jobs, UserJobs};
 use esker_objects::Objects;
@@ -51,6 +52,14 @@ impl<'a> JobClient<'a> {
 
     async fn call(&self, method: Method, query: &str) -> Result<String, S3Error> {
         self.api.answer(&root(&self.session.objects), &method, query, &[]).await
+    }
+
+    /// Tries a request about the bucket as a mirror once.
+    pub(super) async fn mirror(&self, method: Method, query: &str) -> Result<Mirror, S3Error> {
+        let (sender, query) =
+            (root(&self.session.objects), format!("{query}&bucket={}", self.session.bucket));
+        let reply = self.api.answer_mirrors(&sender, &method, &query).await?;
+        Ok(serde_json::from_str(&reply).expect("the API replies with a mirror"))
     }
 
     /// Starts a job, and returns it once it has ended.

@@ -12,6 +12,7 @@ pub mod expiry;
 pub mod feed;
 pub mod import;
 mod job_client;
+pub mod mirror;
 pub mod snapshots;
 pub mod undo;
 
@@ -39,6 +40,8 @@ pub async fn run(host: &Gateway, session: &Session) {
         tokio::join!(others, Box::pin(delivery::run(host, session)));
     } else if host.plan.scale.features.snapshots {
         tokio::join!(others, Box::pin(snapshots::run(host, session)));
+    } else if host.plan.scale.features.mirror {
+        tokio::join!(others, Box::pin(mirror::run(host, session)));
     } else {
         others.await;
     }

@@ -145,7 +145,7 @@ pub fn job_components(gateway: &Gateway, session: &Session) -> UserJobComponents
         local: None,
         removal_log: None,
         sources: Arc::new(gateway.plan.source.clone()),
-        sinks: Arc::new(Webhook::new(gateway)),
+        sinks: Arc::new(Webhook::new(gateway, session.objects.clone())),
         pacer: Pacer::default(),
     }
 }
@@ -220,6 +220,7 @@ pub fn reach(gateway: &Arc<Gateway>) -> turmoil::Result<Reach> {
         bucket: BucketName::parse(BUCKET).expect("a good name"),
         oracle: gateway.oracle.clone(),
         has_coding: gateway.plan.scale.features.coding.is_some(),
+        has_mirror: gateway.plan.scale.features.mirror,
     };
     Ok(Reach { session, views, nodes })
 }

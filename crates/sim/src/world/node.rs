@@ -290,7 +290,8 @@ fn job_settings(plan: &Plan) -> JobSettings {
         calendar,
         // Even its idle queries would change the runs of the other seeds.
         feeds: plan.scale.features.feed.then_some(feed::TIMING),
-        snapshot_interval: plan.scale.features.snapshots.then_some(Duration::from_secs(1)),
+        snapshot_interval: (plan.scale.features.snapshots || plan.scale.features.mirror)
+            .then_some(Duration::from_secs(1)),
         ..JobSettings::default()
     }
 }

@@ -6,7 +6,7 @@ use crate::mutants::Mutant;
 use crate::scenarios::delivery::Deliveries;
 use crate::scenarios::feed::FeedLogs;
 use crate::scenarios::import::{self, ModelSource};
-use crate::scenarios::{emptying, erasure, expiry, snapshots, undo};
+use crate::scenarios::{emptying, erasure, expiry, mirror, snapshots, undo};
 use crate::watch::Watch;
 use esker_env::{Random, SeededRandom};
 use esker_rpc::grpc::RemoteMetadata;
@@ -62,6 +62,8 @@ pub struct Features {
     pub delivery: bool,
     /// Whether a bucket has snapshots and a fork.
     pub snapshots: bool,
+    /// Whether buckets have mirrors.
+    pub mirror: bool,
     /// How blobs are coded; none if they stay replicas.
     pub coding: Option<Coding>,
 }
@@ -95,6 +97,7 @@ impl Features {
             // Seeds with an import are the longest already.
             delivery: feed && !import && mutant.is_none(),
             snapshots: !feed && !import && mutant.is_none() && seed % 5 == 3,
+            mirror: !feed && !import && mutant.is_none() && seed % 5 == 1,
             // Coding makes a run slower, and does not help to find the other mistakes.
             coding: Coding::draw(seed, mutant, random).filter(|_| mutant.is_none_or(Mutant::needs_coding)),
         }
@@ -127,6 +130,7 @@ impl Features {
             || self.import
             || self.delivery
             || self.snapshots
+            || self.mirror
     }
 
     /// The names of all buckets.
@@ -139,6 +143,9 @@ impl Features {
             self.import.then_some(import::BUCKET),
             self.snapshots.then_some(snapshots::BUCKET),
             self.snapshots.then_some(snapshots::FORK),
+            self.mirror.then_some(mirror::BUCKET),
+            self.mirror.then_some(mirror::PAIR[0]),
+            self.mirror.then_some(mirror::PAIR[1]),
             self.coding.as_ref().map(|_| erasure::BUCKET),
         ]
         .into_iter()

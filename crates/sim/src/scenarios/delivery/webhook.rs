@@ -3,12 +3,14 @@
 use super::Deliveries;
 use super::store::LATE_MAX;
 use crate::oracle::Oracle;
+use crate::scenarios::mirror::link::{self, Link};
 use crate::world::clock::SimTime;
 use crate::world::gateway::Gateway;
 use async_trait::async_trait;
 use esker_client::Client;
 use esker_env::Random as _;
 use esker_jobs::{Message, Sink, SinkError, Sinks, Target};
+use esker_objects::Objects;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
@@ -23,32 +25,34 @@ const OUTAGE: Duration = Duration::from_secs(2);
 const LATENCY_MILLIS_MAX: u64 = 40;
 const STALL_MILLIS_MAX: u64 = 1_500;
 
-/// A gateway's way to the target, and to the store of replication.
+/// A gateway's way to the target, to the store of replication, and to the sources of mirrors.
 #[derive(Clone)]
 pub struct Webhook {
     pub(super) deliveries: Arc<Deliveries>,
     pub(super) time: SimTime,
-    pub(super) oracle: Oracle,
+    pub(in crate::scenarios) oracle: Oracle,
+    objects: Arc<Objects>,
     go_on: watch::Receiver<bool>,
 }
 
 impl Webhook {
     /// The target as this gateway reaches it.
-    pub fn new(gateway: &Gateway) -> Webhook {
+    pub fn new(gateway: &Gateway, objects: Arc<Objects>) -> Webhook {
         Webhook {
             deliveries: gateway.plan.deliveries.clone(),
             time: gateway.time.clone(),
             oracle: gateway.oracle.clone(),
+            objects,
             go_on: gateway.go_on.clone(),
         }
     }
 
-    pub(super) fn meets_fault(&self) -> bool {
+    pub(in crate::scenarios) fn meets_fault(&self) -> bool {
         *self.go_on.borrow() && self.deliveries.random.chance(1, FAULT_ODDS)
     }
 
     /// Messages overtake each other on the way there, and confirmations on the way back.
-    pub(super) async fn travel(&self) {
+    pub(in crate::scenarios) async fn travel(&self) {
         let millis_max = if self.meets_fault() { STALL_MILLIS_MAX } else { LATENCY_MILLIS_MAX };
         sleep(Duration::from_millis(self.deliveries.random.below(millis_max))).await;
     }
@@ -67,7 +71,10 @@ impl Sinks for Webhook {
         Ok(Arc::new(self.clone()))
     }
 
-    fn open_store(&self, _target: &Target) -> Result<Client, SinkError> {
+    fn open_store(&self, target: &Target) -> Result<Client, SinkError> {
+        if target.url == link::URL {
+            return Ok(Client::over(Arc::new(Link { network: self.clone(), objects: self.objects.clone() })));
+        }
         Ok(Client::over(Arc::new(self.clone())))
     }
 

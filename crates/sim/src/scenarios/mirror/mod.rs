@@ -1,0 +1,165 @@
+//! Mirrors, whose workers run on the gateways that fail (changes 15 to 25).
+//!
+//! One follows the clients' bucket, with all that happens there, and must equal it at the end. Another changes places with its
+//! source while both are written to: each list of either must be a state of one history, which has every acknowledged write.
+
+pub(super) mod link;
+
+use super::CLIENT;
+use super::job_client::JobClient;
+use crate::clients::{self, Session, key};
+use crate::world::gateway::{Gateway, PAUSE, await_level};
+use esker_client::api::mirrors::Mirror;
+use esker_index::command::{SealBucket, TargetChange};
+use esker_index::query::{GetMirror, VersionEntry};
+use esker_index::records::{ObjectRecord, VersionBody, VersionRecord};
+use esker_objects::targets::target_id;
+use esker_s3::{ErrorCode, S3Error};
+use esker_types::{FormatLevel, ObjectKey, Sequence};
+use http::Method;
+use std::cell::Cell;
+use tokio::time::sleep;
+
+/// The mirror of the clients' bucket.
+pub const BUCKET: &str = "mirrored";
+/// A source and its mirror, which change places.
+pub const PAIR: [&str; 2] = ["primary", "standby"];
+const TARGET: &str = "source";
+const KEYS: u64 = 3;
+const VALUE_BYTES_MAX: usize = 32 << 10;
+/// A longer history would only lengthen the final reads.
+const WRITES_MAX: usize = 60;
+
+/// A bucket's versions, apart from where their data is and how it is encrypted.
+type Versions = Vec<(ObjectKey, Sequence, VersionRecord)>;
+
+async fn versions(session: &Session) -> Result<Versions, S3Error> {
+    let comparable = |VersionEntry { key, sequence, mut record, .. }| {
+        if let VersionBody::Object(object) = record.body {
+            record.body = VersionBody::Object(ObjectRecord { manifest: None, envelope: None, ..object });
+        }
+        (key, sequence, record)
+    };
+    Ok(session.versions().await?.into_iter().map(comparable).collect())
+}
+
+pub(super) async fn run(host: &Gateway, session: &Session) {
+    await_level(session, FormatLevel::Five).await;
+    host.retry(async || add_target(session).await).await;
+    let mirrored = session.in_bucket(BUCKET);
+    tokio::join!(add(host, &mirrored, clients::BUCKET), change_places(host, session));
+}
+
+async fn add_target(session: &Session) -> Result<(), S3Error> {
+    let (objects, id) = (&session.objects, target_id(session.objects.first_account().id, TARGET));
+    if objects.target(&id).await?.is_none() {
+        let store = objects.seal_target(link::URL.to_owned(), Some("access:secret"), None)?;
+        objects.change_target(&id, TargetChange::Add(store)).await?;
+    }
+    Ok(())
+}
+
+/// Returns once the mirror is open.
+async fn add(host: &Gateway, mirror: &Session, of: &str) {
+    let (api, objects) = (JobClient::new(host, mirror), &mirror.objects);
+    loop {
+        match api.mirror(Method::GET, "action=show").await {
+            Ok(Mirror { open: true, .. }) => return,
+            Err(error) if error.code == ErrorCode::NoSuchBucket => {
+                let added =
+                    api.mirror(Method::POST, &format!("action=add&target={TARGET}&of={of}&keep=0")).await;
+                host.note(format_args!("{} is added: {:?}", mirror.bucket, added.map(drop)));
+            }
+            // An attempt may have left an ordinary bucket. A mirror refuses this.
+            Err(_) => {
+                if let Ok(route) = objects.fresh_route(&mirror.bucket).await
+                    && objects.command(&mirror.bucket, |bucket| SealBucket { bucket }.into()).await.is_ok()
+                {
+                    let _ = objects.free_bucket_name(&mirror.bucket, route).await;
+                }
+            }
+            Ok(_) => {}
+        }
+        sleep(2 * PAUSE).await;
+    }
+}
+
+async fn change_places(host: &Gateway, session: &Session) {
+    let [primary, standby] = &PAIR.map(|name| session.in_bucket(name));
+    host.retry(async || primary.create(None).await).await;
+    host.retry(async || primary.enable_versioning().await).await;
+    let (is_open, is_over) = (Cell::new(false), Cell::new(false));
+    let handover = async {
+        add(host, standby, PAIR[0]).await;
+        is_open.set(true);
+        sleep(5 * PAUSE).await;
+        let demote = format!("action=demote&target={TARGET}&of={}", PAIR[1]);
+        for (session, query) in [(primary, demote.as_str()), (standby, "action=promote")] {
+            let api = JobClient::new(host, session);
+            host.retry(async || api.mirror(Method::POST, query).await).await;
+        }
+        sleep(5 * PAUSE).await;
+        is_over.set(true);
+    };
+    let (mut acknowledged, mut seen) = (Vec::new(), Vec::new());
+    let traffic = async {
+        while !is_over.get() {
+            for session in [primary, standby].into_iter().take(1 + usize::from(is_open.get())) {
+                let (key, value) =
+                    (key(session.objects.random.below(KEYS)), session.new_value(VALUE_BYTES_MAX));
+                if acknowledged.len() < WRITES_MAX
+                    && session.put(&key, value, &session.options(CLIENT)).await.is_ok()
+                {
+                    acknowledged.push(value);
+                }
+                seen.extend(versions(session).await);
+            }
+            sleep(2 * PAUSE).await;
+        }
+    };
+    tokio::join!(handover, traffic);
+
+    let last = host.retry(async || versions(standby).await).await;
+    let values: Vec<_> =
+        last.iter().filter_map(|(.., record)| record.object().map(clients::content::value_of)).collect();
+    if let Some(lost) = acknowledged.iter().find(|value| !values.contains(value)) {
+        host.oracle.wrong(format!("{lost} was acknowledged, and the promoted mirror lacks it"));
+    }
+    for state in seen {
+        let newest = state.iter().map(|(_, sequence, _)| *sequence).max();
+        if !last.iter().filter(|(_, sequence, _)| Some(*sequence) <= newest).eq(&state) {
+            host.oracle.wrong(format!("{state:?} is no state of {last:?}"));
+        }
+    }
+    host.oracle.saw("mirror promoted");
+}
+
+/// How a mirror differs from its source, or what it still has to release, if anything.
+///
+/// # Errors
+/// A request failed.
+pub async fn unmirrored(session: &Session) -> Result<Option<String>, S3Error> {
+    for names in [[clients::BUCKET, BUCKET], [PAIR[1], PAIR[0]]] {
+        let [source, mirror] = &names.map(|name| session.in_bucket(name));
+        let status = async |session: &Session| {
+            let asked = session
+                .objects
+                .ask(&session.bucket, |bucket| GetMirror { bucket, with_settings: false })
+                .await;
+            asked.map(|(_, (status, _))| status)
+        };
+        let (theirs, ours) = (versions(source).await?, versions(mirror).await?);
+        if theirs != ours {
+            return Ok(Some(format!("{:?} has {ours:?}, and its source {theirs:?}", status(mirror).await?)));
+        }
+        let (kept, uploads) = (status(source).await?.kept.count, mirror.open_uploads().await?);
+        if kept > 0 || !uploads.is_empty() {
+            return Ok(Some(format!(
+                "{} keeps {kept} versions, and its mirror has staged {uploads:?}",
+                source.bucket
+            )));
+        }
+    }
+    session.oracle.saw("bucket mirrored");
+    Ok(None)
+}
