@@ -274,3 +274,20 @@ groups:
         annotations:
           summary: "Schedules of snapshots of {{ $labels.job }} are {{ $labels.state }}: {{ $value }}"
           description: "They take no snapshots. `esker snapshot list BUCKET` shows paused ones, which resume when they are set again. The leader's log names failing ones: the bucket has 1,000 snapshots, or the name is taken."
+
+  - name: esker-mirrors
+    rules:
+      - alert: EskerMirrorStopped
+        expr: sum by (job, state) (esker_mirror_buckets{state=~"failing|paused"}) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Mirrors of {{ $labels.job }} are {{ $labels.state }}: {{ $value }}"
+          description: "They take no changes of their sources. `esker mirror status` shows the errors. Continue a paused one with `esker job resume mirror:BUCKET`. After 7 days its source gives up on it."
+      - alert: EskerMirrorLagging
+        expr: max by (job) (esker_mirror_lag_seconds) > 30
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "A mirror of {{ $labels.job }} is {{ $value }} seconds behind its source"
+          description: "Losing the source now would lose that much. `esker mirror status` names the mirror. Check its link, its --rate and both clocks."

@@ -843,3 +843,34 @@ tests:
       - eval_time: 45m
         alertname: EskerSnapshotsMissed
         exp_alerts: []
+  - name: "EskerMirrorStopped: a mirror fails for half an hour, while another fills"
+    interval: 1m
+    input_series:
+      - {series: 'esker_mirror_buckets{job="esker", instance="a:9001", state="filling"}', values: "1x60"}
+      - {series: 'esker_mirror_buckets{job="esker", instance="a:9001", state="failing"}', values: "0x9 1x29 0x20"}
+    alert_rule_test:
+      - eval_time: 24m
+        alertname: EskerMirrorStopped
+        exp_alerts: []
+      - eval_time: 26m
+        alertname: EskerMirrorStopped
+        exp_alerts:
+          - exp_labels: {job: esker, severity: warning, state: failing}
+            exp_annotations:
+              summary: "Mirrors of esker are failing: 1"
+              description: "They take no changes of their sources. `esker mirror status` shows the errors. Continue a paused one with `esker job resume mirror:BUCKET`. After 7 days its source gives up on it."
+  - name: "EskerMirrorLagging: an idle mirror, which then stays behind"
+    interval: 1m
+    input_series:
+      - {series: 'esker_mirror_lag_seconds{job="esker", instance="a:9001"}', values: "5x39 120x40"}
+    alert_rule_test:
+      - eval_time: 65m
+        alertname: EskerMirrorLagging
+        exp_alerts: []
+      - eval_time: 75m
+        alertname: EskerMirrorLagging
+        exp_alerts:
+          - exp_labels: {job: esker, severity: warning}
+            exp_annotations:
+              summary: "A mirror of esker is 120 seconds behind its source"
+              description: "Losing the source now would lose that much. `esker mirror status` names the mirror. Check its link, its --rate and both clocks."

@@ -153,6 +153,26 @@ pub fn esker_aws(server: &impl Serves, args: &[&str]) -> Finished {
     run(aws_environment(command.args(args), server))
 }
 
+/// The same, with the profile `other` for root of a second server.
+pub fn esker_aws_beside(server: &impl Serves, other: &impl Serves, args: &[&str]) -> Finished {
+    let (home, mut command) = (crate::server::scratch_dir(), esker());
+    let (path, endpoint) = (home.path().join("config"), other.endpoint());
+    let keys = format!("aws_access_key_id = {ACCESS_KEY}\naws_secret_access_key = {SECRET_KEY}");
+    std::fs::write(&path, format!("[profile other]\nendpoint_url = {endpoint}\n{keys}\n"))
+        .expect("the directory is ours");
+    run(aws_environment(command.args(args), server).env("AWS_CONFIG_FILE", path))
+}
+
+/// Adds a target for root of the store at an endpoint. Returns its ARN.
+pub fn add_store(server: &impl Serves, name: &str, endpoint: &str) -> String {
+    let home = crate::server::scratch_dir();
+    let keys = home.path().join("keys");
+    std::fs::write(&keys, format!("{ACCESS_KEY}:{SECRET_KEY}")).expect("the directory is ours");
+    let (url, keys) = (format!("s3+{endpoint}"), keys.to_str().expect("a plain path"));
+    let added = esker_aws(server, &["target", "add", name, &url, "--secret-file", keys]).success();
+    added.lines().next().expect("the ARN comes first").to_owned()
+}
+
 /// The commands that a help text of `esker` lists, under one heading or several, except `help`.
 pub fn commands_in(help: &str) -> impl Iterator<Item = &str> {
     let is_list = |section: &&str| {

@@ -48,9 +48,15 @@ pub(crate) const OF_DISKS: &[&str] = &[
 pub(crate) const OF_STRIPES: &[&str] =
     &["EskerShardsMissing", "EskerNoSpareShard", "EskerCodingBacklogGrows"];
 
-/// A webhook that is down (`deliveries.rs`).
-pub(crate) const OF_DELIVERIES: &[&str] =
-    &["EskerDeliveryFailing", "EskerDeliveryPaused", "EskerDeliveryGap", "EskerReplicationIncomplete"];
+/// A webhook that is down, and a paused mirror (`deliveries.rs`).
+pub(crate) const OF_DELIVERIES: &[&str] = &[
+    "EskerDeliveryFailing",
+    "EskerDeliveryPaused",
+    "EskerDeliveryGap",
+    "EskerReplicationIncomplete",
+    "EskerMirrorStopped",
+    "EskerMirrorLagging",
+];
 
 /// What Esker itself prevents, so that no test can cause it.
 const PREVENTED: &[&str] = &["EskerJournalsPileUp", "EskerReplicasDisagree"];

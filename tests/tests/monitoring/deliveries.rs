@@ -1,15 +1,15 @@
-//! A webhook that is down until its backlog is skipped, and an object that can't be replicated.
+//! A webhook that is down until its backlog is skipped, an object that can't be replicated, and a paused mirror.
 
 use crate::alerts::OF_DELIVERIES;
-use crate::watched::Watched;
+use crate::watched::{PATIENCE, Watched};
 use e2e::bucket::{Bucket, State};
-use e2e::cluster::Options;
+use e2e::cluster::{Node, Options};
 use e2e::digest::md5_base64;
 use e2e::http::send;
 use e2e::notification::{put_rules, rule};
-use e2e::program::esker_aws;
+use e2e::program::{add_store, esker_aws};
 use e2e::request::Request;
-use e2e::server::{ACCESS_KEY, SECRET_KEY, scratch_dir};
+use e2e::wait::eventually;
 use e2e::webhook::{Answer, Webhook};
 use serde_json::json;
 
@@ -17,6 +17,8 @@ use serde_json::json;
 async fn a_webhook_that_is_down_and_then_misses_events_is_reported() {
     let watched = Watched::start(Options::nodes(3).args(&["--upkeep-interval", "1s"]), OF_DELIVERIES).await;
     let (node, webhook) = (watched.cluster.node(0), Webhook::down());
+    let role = add_store(node, "far", &node.endpoint());
+    add_paused_mirror(node).await;
     let bucket = Bucket::create(node, State::Unversioned).await;
     esker_aws(node, &["target", "add", "hook", webhook.url()]).success();
     send(node, put_rules(&bucket.name, &[rule("all", "arn:minio:sqs::hook:webhook", "")])).expect_status(200);
@@ -36,12 +38,7 @@ async fn a_webhook_that_is_down_and_then_misses_events_is_reported() {
 
     // A second bucket of the same cluster is the destination.
     let [source, copy] = [(); 2].map(|()| Bucket::create(node, State::Enabled));
-    let (source, copy, home) = (source.await, copy.await.name, scratch_dir());
-    let keys = home.path().join("keys");
-    std::fs::write(&keys, format!("{ACCESS_KEY}:{SECRET_KEY}")).expect("it is written");
-    let (url, keys) = (format!("s3+{}", node.endpoint()), keys.to_str().expect("text"));
-    let added = esker_aws(node, &["target", "add", "far", &url, "--secret-file", keys]).success();
-    let role = added.lines().next().expect("the ARN comes first");
+    let (source, copy) = (source.await, copy.await.name);
     let rule = format!(
         "<Prefix/><Status>Enabled</Status><Destination><Bucket>arn:aws:s3:::{copy}</Bucket></Destination>"
     );
@@ -59,4 +56,18 @@ async fn a_webhook_that_is_down_and_then_misses_events_is_reported() {
     }
     source.put("secret", b"x").await;
     watched.await_alert("EskerReplicationIncomplete");
+    assert_eq!(watched.await_alert("EskerMirrorStopped")["state"], "paused");
+    watched.await_alert("EskerMirrorLagging");
+}
+
+/// It comes first, so that its lag grows while the other alerts are awaited.
+async fn add_paused_mirror(node: &Node) {
+    let source = Bucket::create(node, State::Enabled).await.name;
+    esker_aws(node, &["mirror", "add", &format!("far/{source}"), "mirror"]).success();
+    let opens = eventually("the mirror opens", PATIENCE, || {
+        let reply = send(node, Request::new("GET", "/mirror?list-type=2"));
+        if reply.status == 200 { Ok(()) } else { Err(reply.text()) }
+    });
+    opens.unwrap_or_else(|why| panic!("{why}"));
+    esker_aws(node, &["job", "pause", "mirror:mirror"]).success();
 }
