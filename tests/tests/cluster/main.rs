@@ -21,6 +21,7 @@ mod health;
 mod joining;
 mod lists;
 mod losses;
+mod mirrors;
 mod objects;
 mod partitions;
 mod reclaim;

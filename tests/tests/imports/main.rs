@@ -1,8 +1,9 @@
-//! `esker import` from real stores (import 32, 33), and replication to them. Each script starts its own store, and asserts for itself.
+//! `esker import` from real stores (import 32, 33), replication to them, and mirrors. Each script asserts for itself.
 //!
 //! They need the Python environment, and `minio`, `mc` and `weed` on the `PATH`; see `docs/developing.md`.
 
 mod kills;
+mod mirrors;
 
 use e2e::digest::base64;
 use e2e::payload::bytes;

@@ -103,6 +103,7 @@ fn every_command_prints_one_json_document() {
         changes,
         super::snapshots::commands,
         targets,
+        super::mirrors::commands,
         lifecycle,
         batch,
         jobs,

@@ -44,6 +44,7 @@ mod lost_files;
 mod malformed_xml;
 mod metrics;
 mod minio_clients;
+mod mirrors;
 mod multipart;
 mod multipart_checksums;
 mod multipart_copy;

@@ -40,7 +40,7 @@ fn expect_objects(server: &Server, bucket: &str) {
 }
 
 #[track_caller]
-fn await_metric(server: &Server, name: &str, expected: u64) {
+pub(crate) fn await_metric(server: &Server, name: &str, expected: u64) {
     let shown = eventually(name, Duration::from_secs(60), || match metric(server, name) {
         value if value == expected => Ok(()),
         value => Err(format!("it is {value}, not {expected}")),
@@ -49,7 +49,7 @@ fn await_metric(server: &Server, name: &str, expected: u64) {
 }
 
 /// Data is deleted within a second of its last reference, so a missing reference shows.
-fn eager() -> Options {
+pub(crate) fn eager() -> Options {
     Options::default().args(&["--garbage-grace", "0s", "--upkeep-interval", "1s"])
 }
 

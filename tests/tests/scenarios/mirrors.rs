@@ -1,0 +1,129 @@
+//! Mirrors between single nodes, as `esker mirror` and an S3 client use them.
+
+use super::command_line::Terminal;
+use super::snapshots::{await_metric, eager};
+use e2e::bucket::{Bucket, State};
+use e2e::digest::base64;
+use e2e::http::{metric, send};
+use e2e::payload::bytes;
+use e2e::program::{add_store, esker_aws};
+use e2e::request::Request;
+use e2e::server::{Options, Server};
+use e2e::serves::Serves;
+use e2e::undo::{objects, send_all};
+use e2e::wait::eventually;
+use serde_json::{Value, json};
+use std::time::Duration;
+
+#[track_caller]
+fn await_mirror(server: &impl Serves, bucket: &str, is_reached: impl Fn(&Value) -> bool) -> Value {
+    let reached = eventually("the mirror's state", Duration::from_secs(60), || {
+        let text = esker_aws(server, &["mirror", "status", bucket, "--json"]).success();
+        serde_json::from_str(&text).ok().filter(&is_reached).ok_or(text)
+    });
+    reached.unwrap_or_else(|why| panic!("{why}"))
+}
+
+#[track_caller]
+fn await_error(server: &Server, bucket: &str, part: &str) {
+    await_mirror(server, bucket, |mirror| mirror["error"].as_str().is_some_and(|error| error.contains(part)));
+}
+
+fn add(mirror: &Server, source: &Server, bucket: &str) {
+    add_store(mirror, "main", &source.endpoint());
+    esker_aws(mirror, &["mirror", "add", &format!("main/{bucket}")]).success();
+}
+
+// changes 6, 22
+#[tokio::test(flavor = "multi_thread")]
+async fn all_space_comes_back_on_both_sides_once_nothing_keeps_it() {
+    let (source, mirror) = (Server::start_with(eager()), Server::start_with(eager()));
+    let bucket = Bucket::create(&source, State::Enabled).await;
+    let name = bucket.name.as_str();
+    bucket.put("early", &bytes(1, 300_000)).await;
+    add(&mirror, &source, name);
+    await_mirror(&mirror, name, |it| it["open"] == true);
+    let job = format!("mirror:{name}");
+    esker_aws(&mirror, &["job", "pause", &job]).success();
+    bucket.put("late", &bytes(2, 300_000)).await;
+    esker_aws(&source, &["bucket", "empty", name, "--yes"]).success();
+    await_metric(&source, "esker_snapshot_kept_bytes", 600_000);
+    assert!(esker_aws(&source, &["usage", name]).success().contains("kept for mirroring"));
+
+    esker_aws(&mirror, &["job", "resume", &job]).success();
+    await_mirror(&mirror, name, |it| it["kept"]["bytes"] == 600_000);
+    await_metric(&source, "esker_storage_blobs", 0);
+    esker_aws(&mirror, &["mirror", "promote", name, "--force", "--yes"]).success();
+    assert!(esker_aws(&mirror, &["bucket", "remove", name]).failure().contains("--keep-removed 0"));
+    assert_eq!(metric(&mirror, "esker_storage_blobs"), 2);
+    esker_aws(&mirror, &["mirror", "set", name, "--keep-removed", "0", "--yes"]).success();
+    await_metric(&mirror, "esker_storage_blobs", 0);
+    for server in [&source, &mirror] {
+        esker_aws(server, &["bucket", "remove", name]).success();
+    }
+}
+
+// changes 19, 22, 27
+#[tokio::test(flavor = "multi_thread")]
+async fn a_copy_of_several_pages_survives_a_kill_and_the_deletion_of_its_source() {
+    const KEYS: usize = 2_500;
+    let (source, mut mirror) = (Server::start(), Server::start());
+    let name = Bucket::create(&source, State::Enabled).await.name;
+    send_all(&source, KEYS, |key| Request::new("PUT", &format!("/{name}/{key}")).body(format!("{key:010}")));
+    add_store(&mirror, "main", &source.endpoint());
+    esker_aws(&mirror, &["mirror", "add", &format!("main/{name}"), "--rate", "64KiB"]).success();
+    await_mirror(&mirror, &name, |it| it["versions"] != 0);
+    send(&mirror, Request::new("GET", &format!("/{name}/0"))).expect_error(409, "InvalidBucketState");
+    mirror.kill9();
+    mirror.restart();
+    esker_aws(&mirror, &["mirror", "set", &name, "--rate", "0"]).success();
+    await_mirror(&mirror, &name, |it| it["open"] == true);
+    assert_eq!(objects(&mirror, &name), objects(&source, &name));
+    assert!(esker_aws(&mirror, &["mirror", "verify", &name, "--data"]).success().contains("2500 versions"));
+
+    esker_aws(&mirror, &["job", "pause", &format!("mirror:{name}")]).success();
+    esker_aws(&source, &["bucket", "remove", &name, "--with-all-versions", "--yes"]).success();
+    send(&source, Request::new("PUT", &format!("/{name}"))).expect_status(200);
+    esker_aws(&mirror, &["job", "resume", &format!("mirror:{name}")]).success();
+    await_error(&mirror, &name, "recreated");
+    assert_eq!(objects(&mirror, &name).len(), KEYS);
+}
+
+// changes 21
+#[tokio::test(flavor = "multi_thread")]
+async fn data_keys_do_not_travel_without_tls() {
+    let server =
+        Server::start_with(Options::default().env("ESKER_KEY_RING", &format!("a = {}\n", base64(&[7; 32]))));
+    let bucket = Bucket::create(&server, State::Enabled).await;
+    bucket.put("sealed", b"x").await;
+    add_store(&server, "main", &server.endpoint());
+    esker_aws(&server, &["mirror", "add", &format!("main/{}", bucket.name), "copy"]).success();
+    await_error(&server, "copy", "only over TLS");
+}
+
+/// What each command prints with `--json`. The node is its own source.
+pub(crate) fn commands(terminal: &Terminal) {
+    add_store(&terminal.server, "main", &terminal.server.endpoint());
+    terminal.run("bucket add origin").success();
+    terminal.check(&[("mirror add main/origin copy --keep-removed 0", "/source", json!("main/origin"))]);
+    await_mirror(&terminal.server, "copy", |it| it["open"] == true);
+    terminal.check(&[
+        ("mirror status", "/mirrors/0/bucket", json!("copy")),
+        ("mirror set copy --rate 1MiB", "/rate", json!(1 << 20)),
+        ("mirror verify copy", "/state", json!("done")),
+        ("mirror promote copy --force --yes", "/state", json!("promoted")),
+    ]);
+    send(&terminal.server, Request::new("PUT", "/origin/left").body("x")).expect_status(200);
+    // It can't fill, since the object is encrypted and the target has no TLS.
+    terminal.run("mirror add main/origin stuck").success();
+    terminal.check(&[
+        ("mirror diff origin copy", "/versions/0/key", json!("left")),
+        ("mirror diff copy origin", "/versions", json!([])),
+        ("mirror discard stuck --yes", "/discarded", json!(true)),
+    ]);
+    for line in
+        ["target remove main --yes", "bucket remove copy", "bucket remove origin --with-all-versions --yes"]
+    {
+        terminal.run(line).success();
+    }
+}
