@@ -172,12 +172,12 @@ fn sqs(action: &str, arguments: String) -> Call {
 }
 
 /// The values of all members of this name in compact JSON, as they are written there.
-fn strings(reply: &Reply, name: &str) -> Vec<String> {
+pub(super) fn strings(reply: &Reply, name: &str) -> Vec<String> {
     let (text, start) = (String::from_utf8_lossy(&reply.body), format!("\"{name}\":\""));
     text.split(&start).skip(1).filter_map(|rest| Some(rest.split_once('"')?.0.to_owned())).collect()
 }
 
-fn rate(what: &str, count: u64, time: Duration, bound: f64) -> Row {
+pub(super) fn rate(what: &str, count: u64, time: Duration, bound: f64) -> Row {
     Row::new(
         format!("{what}, per second"),
         count as f64 / time.as_secs_f64(),

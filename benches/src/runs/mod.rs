@@ -15,8 +15,10 @@ mod events;
 mod get;
 mod growth;
 mod histogram;
+mod link;
 mod list;
 mod memory;
+mod mirrors;
 mod overhead;
 mod past;
 mod put;
@@ -63,6 +65,8 @@ pub enum Scenario {
     Snapshots,
     /// Replication to another store.
     Replication,
+    /// A mirror behind a slow link.
+    Mirrors,
     /// Copies and restores.
     Copy,
     /// Three nodes.
@@ -91,7 +95,7 @@ pub enum Scenario {
 
 impl Scenario {
     /// All of them, in the order of the table.
-    pub const ALL: [Scenario; 26] = [
+    pub const ALL: [Scenario; 27] = [
         Scenario::Put,
         Scenario::Get,
         Scenario::EncryptedSmall,
@@ -106,6 +110,7 @@ impl Scenario {
         Scenario::Events,
         Scenario::Snapshots,
         Scenario::Replication,
+        Scenario::Mirrors,
         Scenario::Copy,
         Scenario::Cluster,
         Scenario::Memory,
@@ -137,6 +142,7 @@ impl Scenario {
             Scenario::Events => "events",
             Scenario::Snapshots => "snapshots",
             Scenario::Replication => "replication",
+            Scenario::Mirrors => "mirrors",
             Scenario::Copy => "copy",
             Scenario::Cluster => "cluster",
             Scenario::Memory => "memory",
@@ -169,6 +175,7 @@ impl Scenario {
             Scenario::Events => events::run(cx).await,
             Scenario::Snapshots => snapshots::run(cx).await,
             Scenario::Replication => replication::run(cx).await,
+            Scenario::Mirrors => mirrors::run(cx).await,
             Scenario::Copy => copy::run(cx).await,
             Scenario::Cluster => cluster::run(cx).await,
             Scenario::Memory => memory::run(cx).await,

@@ -7,6 +7,7 @@ use crate::client::setup::{configure, fill, make_bucket};
 use crate::client::sign::{ACCESS_KEY, Call, Payload, SECRET_KEY};
 use crate::process::Process;
 use crate::row::{Row, Target, Unit, grouped};
+use std::net::SocketAddr;
 use tokio::time::Instant;
 
 const LARGE_OBJECTS: u64 = 16;
@@ -42,7 +43,7 @@ async fn scans(cx: &Context, count: u64, size: usize) -> Result<[f64; 2], RunErr
         "<ReplicationConfiguration><Role>{}</Role><Rule><Prefix/><Status>Enabled</Status>\
          <ExistingObjectReplication><Status>Enabled</Status></ExistingObjectReplication>\
          <Destination><Bucket>arn:aws:s3:::bench</Bucket></Destination></Rule></ReplicationConfiguration>",
-        add_target(cx, &source, &far).await?
+        add_target(cx, &source, far.s3()).await?
     );
     let mut seconds = [0.0; 2];
     for taken in &mut seconds {
@@ -57,8 +58,8 @@ async fn scans(cx: &Context, count: u64, size: usize) -> Result<[f64; 2], RunErr
 }
 
 /// Returns its ARN.
-async fn add_target(cx: &Context, source: &Process, far: &Process) -> Result<String, RunError> {
-    let body = format!(r#"{{"url":"s3+http://{}","secret":"{ACCESS_KEY}:{SECRET_KEY}"}}"#, far.s3());
+pub(super) async fn add_target(cx: &Context, source: &Process, far: SocketAddr) -> Result<String, RunError> {
+    let body = format!(r#"{{"url":"s3+http://{far}","secret":"{ACCESS_KEY}:{SECRET_KEY}"}}"#);
     let add = Call { body: Payload::new(body), ..Call::new(http::Method::POST, "/_esker/Targets") };
     Connection::open(source.s3()).await?.call(&add.query("action=add&name=far"), &[200]).await?;
     let listed = cx.command(source, "target list")?;
