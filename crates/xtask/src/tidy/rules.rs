@@ -25,10 +25,7 @@ impl Page {
 const S3: Page =
     Page { in_test_name: Some("rule_"), needs_tests: true, ..Page::new("s3-rules", "docs/s3-rules.md") };
 const UNDO: Page = Page::new("undo", "docs/rules/undo.md");
-const CHANGES: Page = Page {
-    reserved: &[6, 15, 16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27],
-    ..Page::new("changes", "docs/rules/changes.md")
-};
+const CHANGES: Page = Page { reserved: &[32, 33], ..Page::new("changes", "docs/rules/changes.md") };
 const PAGES: [Page; 10] = [
     S3,
     Page { needs_tests: true, ..Page::new("access", "docs/access-rules.md") },
@@ -212,9 +209,9 @@ mod tests {
     #[test]
     fn only_reserved_numbers_may_be_skipped_and_they_are_no_rules() {
         let count = |page, code| findings(&CHANGES, page, (TEST, code)).len();
-        assert_eq!(count("5. Five.\n7. Seven.\n", "// changes 5, 7"), 0);
-        assert_eq!(count("5. Five.\n8. Eight.\n", ""), 1);
-        assert_eq!(count("5. Five.\n7. Seven.\n", "// changes 6"), 1);
+        assert_eq!(count("31. One.\n34. Two.\n", "// changes 31, 34"), 0);
+        assert_eq!(count("31. One.\n35. Two.\n", ""), 1);
+        assert_eq!(count("31. One.\n34. Two.\n", "// changes 32"), 1);
     }
 
     const NONE: [usize; 0] = [];
