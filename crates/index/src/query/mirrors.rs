@@ -7,8 +7,9 @@ mod version;
 pub use changes::{MirrorChanges, ReadForMirror};
 pub use copy::{CopyForMirror, CopyPage};
 
-use super::QuerySpec;
 use super::wire::{wire, wire_records};
+use super::{QuerySpec, Wire};
+use crate::codec::{Malformed, Reader};
 use crate::feed::{Feed, PositionError};
 use crate::keys;
 use crate::mirrors;
@@ -24,6 +25,11 @@ use esker_types::{BucketId, BucketName, FormatLevel, Sequence, Timestamp};
 /// A page for a mirror ends with the item that brings it to so many bytes, or to so many items.
 const PAGE_BYTES: usize = 4 << 20;
 const PAGE_ITEMS: usize = 1_000;
+
+/// The items of a page, which comes from another cluster. One may take far more memory than bytes.
+fn read_items<T: Wire>(r: &mut Reader) -> Result<Vec<T>, Malformed> {
+    if r.clone().u32()? as usize > PAGE_ITEMS { Err(r.malformed()) } else { r.list(T::read_from) }
+}
 
 wire_records! { versioned: MirrorRecord }
 wire! {

@@ -160,14 +160,15 @@ impl Repair<'_> {
         }
         let has_changed = self.repair_versions(&mut bucket)?;
         self.repair_uploads(&bucket)?;
-        self.repair_snapshots(&mut bucket, has_changed)?;
+        let has_lost_kept = self.repair_snapshots(&mut bucket, has_changed)?;
         if is_open {
             self.repair_settings(&mut bucket)?;
             self.repair_past(&bucket, has_changed || bucket.is_in_doubt)?;
             self.index_traces(&bucket)?;
-            let is_unexplained = has_changed || bucket.is_in_doubt || bucket.record.sequence != sequence;
+            let is_unexplained =
+                has_changed || has_lost_kept || bucket.is_in_doubt || bucket.record.sequence != sequence;
             self.repair_feed(&mut bucket, is_unexplained)?;
-            self.repair_mirror(&mut bucket, is_unexplained)?;
+            self.repair_mirror(&mut bucket, is_unexplained, has_lost_kept)?;
         }
         self.repair_deliveries(&bucket)?;
         let counts = || RowKind::with_remedy(Remedy::DropUsage);

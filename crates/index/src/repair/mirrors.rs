@@ -14,8 +14,13 @@ use crate::store::{load, open_bucket};
 use esker_types::BucketId;
 
 impl Repair<'_> {
-    /// `has_changed`: the bucket's versions may differ from what they were.
-    pub(super) fn repair_mirror(&mut self, bucket: &mut Bucket, has_changed: bool) -> Result<(), RowsError> {
+    /// `has_changed`: the bucket's versions may differ from what they were. `has_lost_kept`: so may its earlier states.
+    pub(super) fn repair_mirror(
+        &mut self,
+        bucket: &mut Bucket,
+        has_changed: bool,
+        has_lost_kept: bool,
+    ) -> Result<(), RowsError> {
         let (id, row, summary) = (bucket.id, keys::mirror(bucket.id), bucket.record.mirror);
         let mut stored: Option<MirrorRecord> = load(self.rows, &row)?;
         if bucket.record.phase == BucketPhase::Filling {
@@ -45,6 +50,9 @@ impl Repair<'_> {
                 Some(link) if !has_other_role => Some(link),
                 link => Some(stopped_link(&bucket.record, role, link)),
             };
+            if let Some(keeping) = record.keeping.as_mut().filter(|_| has_lost_kept) {
+                keeping.from = bucket.record.sequence;
+            }
             self.save(row, &record);
             bucket.record.mirror.role = role;
             if has_changed || has_other_role || is_in_doubt || self.is_damaged(&RowKind::Kept.of_bucket(id)) {
@@ -87,7 +95,7 @@ impl Repair<'_> {
             let Some(bucket) = open_bucket(repair.rows, id)? else { return Ok(()) };
             let mut record = mirrors::record(repair.rows, id)?;
             if let Some(link) = &mut record.link {
-                link.mark = !link.mark;
+                link.mark = link.mark.wrapping_add(1);
             }
             if let Some(keeping) = &mut record.keeping {
                 keeping.seconds = Keeping::FOREVER;

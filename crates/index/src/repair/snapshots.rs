@@ -4,7 +4,7 @@ use super::buckets::Bucket;
 use super::{Finding, LostCommits, Note, Repair, decode, field, malformed};
 use crate::keys::{self, RowKind};
 use crate::records::{
-    BucketPhase, BucketRecord, ForkRecord, KeptRecord, ScheduleRecord, SnapshotRecord, SnapshotSummary,
+    BucketPhase, BucketRecord, ForkRecord, KeptRecord, Role, ScheduleRecord, SnapshotRecord, SnapshotSummary,
 };
 use crate::rows::RowsError;
 use crate::snapshots::{Queued, Showing, forks, unpin};
@@ -16,12 +16,13 @@ const KINDS: [RowKind; 5] =
     [RowKind::Kept, RowKind::KeptQueue, RowKind::Snapshot, RowKind::Pin, RowKind::Schedule];
 
 impl Repair<'_> {
-    /// `has_changed`: the bucket's versions may differ from what they were.
+    /// `has_changed`: the bucket's versions may differ from what they were. Returns whether versions that were kept for mirrors
+    /// may have been moved to the bucket for lost data.
     pub(super) fn repair_snapshots(
         &mut self,
         bucket: &mut Bucket,
         has_changed: bool,
-    ) -> Result<(), RowsError> {
+    ) -> Result<bool, RowsError> {
         let (id, before) = (bucket.id, std::mem::take(&mut bucket.record.snapshots));
         let mut has_rows = before != SnapshotSummary::default();
         for kind in KINDS {
@@ -53,7 +54,7 @@ impl Repair<'_> {
             // Stale versions may have come back behind its purge.
             self.save(keys::fork(id), &ForkRecord { purged_to: Bytes::new(), ..fork });
         }
-        Ok(())
+        Ok(has_lost_pins && bucket.record.mirror.keeps_removed)
     }
 
     /// Restores lost snapshots from their pins, which have their names and sequences.
@@ -135,7 +136,7 @@ impl Repair<'_> {
 
     fn derive_queue(
         &mut self,
-        Bucket { id, record, .. }: &mut Bucket,
+        Bucket { id, record, is_in_doubt, .. }: &mut Bucket,
         has_lost_pins: bool,
     ) -> Result<(), RowsError> {
         let id = *id;
@@ -160,7 +161,10 @@ impl Repair<'_> {
             summary.kept.bytes = summary.kept.bytes.wrapping_add(kept.bytes());
             summary.last_kept = summary.last_kept.max(kept.removed);
             record.sequence = record.sequence.max(kept.removed);
-            record.last_modified = record.last_modified.max(kept.removed_at);
+            // A mirror notes removals by its own clock, and would refuse its source's next dates.
+            if record.mirror.role == Role::Primary || *is_in_doubt {
+                record.last_modified = record.last_modified.max(kept.removed_at);
+            }
             Ok(())
         })
     }

@@ -12,7 +12,7 @@ use crate::records::{
 use crate::rows::Rows;
 use crate::store::{manifest_of, stored};
 use esker_seal::{Envelope, opened_length};
-use esker_types::limits::PART_NUMBER_MAX;
+use esker_types::limits::{OBJECT_BYTES_MAX, PART_NUMBER_MAX};
 use esker_types::{Extent, ManifestId, Sequence, UploadId};
 
 /// Most bytes of a version's stored headers. No request has as many.
@@ -56,7 +56,7 @@ pub(super) fn take<R: Rows + ?Sized>(
             (None, object.envelope.clone())
         }
         // The source has accepted the loss of its data. Waiting for it would stop the mirror for good.
-        (None, None, None) => {
+        (None, None, None) if object.size <= OBJECT_BYTES_MAX => {
             let id = context.group.inline_manifest(context.command.request);
             context.save(keys::lost_manifest(id), &LossRecord::ManifestLost);
             (Some(id), object.envelope.clone())

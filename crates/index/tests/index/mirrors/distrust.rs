@@ -7,9 +7,14 @@ use crate::support::requests::{BUCKET, delete, put, target};
 use crate::support::snapshots::release_all;
 use esker_index::command::{Governance, NewData, PutBucketLock, PutRetention};
 use esker_index::outcome::Refusal;
-use esker_index::records::{ChangedVersion, Event, MirroredChange, VersionBody, VersionEvent};
+use esker_index::query::{Answer, CopyPage, QueryKind};
+use esker_index::records::{
+    ChangedVersion, CopiedItem, CopyCursor, CopyNext, Event, MirroredChange, Position, VersionBody,
+    VersionEvent,
+};
 use esker_types::{
-    BucketLock, Retention, RetentionMode, Sequence, Timestamp, VersionId, VersionLock, VersioningState,
+    BucketLock, FormatLevel, Retention, RetentionMode, Sequence, Timestamp, VersionId, VersionLock,
+    VersioningState,
 };
 
 fn changed(change: &mut MirroredChange) -> &mut ChangedVersion {
@@ -49,7 +54,12 @@ fn a_version_must_fit_its_place_and_its_data() {
         };
         object.size = size;
     };
-    let falsehoods: [&dyn Fn(&mut MirroredChange); 6] = [
+    let falsehoods: [&dyn Fn(&mut MirroredChange); 7] = [
+        &|change| {
+            object(change, 1 << 63);
+            let version = change.version.as_mut().expect("it is added");
+            (version.manifest, version.upload) = (None, None);
+        },
         &|change| changed(change).id = taken.clone(),
         &|change| changed(change).id = VersionId::Null,
         &|change| changed(change).sequence = Sequence(1),
@@ -113,4 +123,14 @@ fn a_removal_with_an_old_date_is_kept_for_the_whole_period() {
     pair.catch_up();
     release_all(&mut pair.mirror);
     assert_eq!(status(&pair.mirror).kept.count, 1);
+}
+
+#[test]
+fn a_page_with_too_many_items_is_not_decoded() {
+    for (count, is_decoded) in [(1_000, true), (1_001, false)] {
+        let (items, next) = (vec![CopiedItem::Hour(1, 1); count], CopyNext::More(CopyCursor::Hours(2)));
+        let page = CopyPage { items, next, end: Position { sequence: Sequence(1), mark: 1 } };
+        let bytes = Answer::CopyForMirror(Some(Ok(page))).encode(FormatLevel::Five);
+        assert_eq!(Answer::decode(QueryKind::CopyForMirror, bytes).is_ok(), is_decoded);
+    }
 }

@@ -163,8 +163,8 @@ fn line(finding: &Finding) -> String {
              schedules are paused; see `esker snapshot list {bucket}`"
         ),
         Finding::Mirror(bucket) => format!(
-            "in doubt: {bucket}: it is or was a mirror, and may differ from its source. It follows that no longer, and keeps \
-             removed versions for good; see `esker mirror status {bucket}`"
+            "in doubt: {bucket}: it is or was a mirror, and may differ from its source. It follows that no longer, and its \
+             kept versions don't expire; see `esker mirror status {bucket}`"
         ),
         Finding::Feed(bucket) => {
             format!(
