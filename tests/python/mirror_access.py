@@ -61,18 +61,21 @@ def a_mirror_is_private_and_read_only() -> None:
 
 def handing_over_needs_the_right_to_remove_every_version() -> None:
     add_target(esker, "standby", source)
-    managing, removing = allow("esker:ManageMirrors"), ["s3:DeleteObjectVersion", "s3:BypassGovernanceRetention", "s3:PutObjectLegalHold"]
+    managing, removing = allow("esker:ManageMirrors"), ["s3:DeleteObjectVersion", "s3:BypassGovernanceRetention", "s3:PutObject*"]
     spared = {"Effect": "Deny", "Action": removing[0], "Resource": "arn:aws:s3:::locked/legal/*"}
     operators = {
         "manager": [managing],
         "partly": [managing, allow(removing, "arn:aws:s3:::locked/folder/*")],
-        "unlocked": [managing, allow(removing[0])],
+        "unlocked": [managing, allow([removing[0], removing[2]])],
+        "unwriting": [managing, allow(removing[:2])],
         "spared": [managing, allow(removing), spared],
         "remover": [allow(removing)],
         "entitled": [managing, allow(removing, "arn:aws:s3:::locked/*")],
     }
+    demote = "/_esker/Mirrors?action=demote&bucket=locked&of=locked&target=standby"
+    assert b"not the mirror that is being promoted" in esker.send("POST", f"{demote}&reader=another").body
     for name, statements in operators.items():
-        reply = user(esker, name, *statements).send("POST", "/_esker/Mirrors?action=demote&bucket=locked&of=locked&target=standby")
+        reply = user(esker, name, *statements).send("POST", demote)
         assert reply.status == (200 if name == "entitled" else 403), (name, reply)
     run_at(source, "mirror promote locked --force --yes")
 

@@ -259,7 +259,7 @@ fn is_gone(removed: Timestamp) -> S3Error {
 
 fn never_versioned() -> S3Error {
     let message = "The bucket has no past that could be read: versioning was never enabled. Its snapshots can be read \
-                   and forked; to undo to one, enable versioning first.";
+                   and forked; to undo to one, enable versioning first. A mirror has only the moments of its period.";
     S3Error::message(ErrorCode::InvalidRequest, message)
 }
 

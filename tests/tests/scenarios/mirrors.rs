@@ -6,9 +6,9 @@ use e2e::bucket::{Bucket, State};
 use e2e::digest::base64;
 use e2e::http::{metric, send};
 use e2e::payload::bytes;
-use e2e::program::{add_store, esker_aws};
+use e2e::program::{add_store, esker_aws, esker_aws_beside, run};
 use e2e::request::Request;
-use e2e::server::{Options, Server};
+use e2e::server::{Options, Server, esker, scratch_dir};
 use e2e::serves::Serves;
 use e2e::undo::{objects, send_all};
 use e2e::wait::eventually;
@@ -43,6 +43,11 @@ async fn all_space_comes_back_on_both_sides_once_nothing_keeps_it() {
     bucket.put("early", &bytes(1, 300_000)).await;
     add(&mirror, &source, name);
     await_mirror(&mirror, name, |it| it["open"] == true);
+    assert!(
+        esker_aws(&mirror, &["bucket", "empty", name, "--yes"])
+            .failure()
+            .starts_with("esker: The bucket is a mirror")
+    );
     let job = format!("mirror:{name}");
     esker_aws(&mirror, &["job", "pause", &job]).success();
     bucket.put("late", &bytes(2, 300_000)).await;
@@ -53,9 +58,13 @@ async fn all_space_comes_back_on_both_sides_once_nothing_keeps_it() {
     esker_aws(&mirror, &["job", "resume", &job]).success();
     await_mirror(&mirror, name, |it| it["kept"]["bytes"] == 600_000);
     await_metric(&source, "esker_storage_blobs", 0);
+    esker_aws(&mirror, &["snapshot", "erase", &format!("{name}/late"), "--yes"]).success();
+    await_metric(&mirror, "esker_storage_blobs", 1);
     esker_aws(&mirror, &["mirror", "promote", name, "--force", "--yes"]).success();
     assert!(esker_aws(&mirror, &["bucket", "remove", name]).failure().contains("--keep-removed 0"));
-    assert_eq!(metric(&mirror, "esker_storage_blobs"), 2);
+    assert_eq!(metric(&mirror, "esker_storage_blobs"), 1);
+    let again = esker_aws_beside(&mirror, &source, &["mirror", "promote", name, "--source-profile", "other"]);
+    assert!(again.failure().contains("may still take writes"));
     esker_aws(&mirror, &["mirror", "set", name, "--keep-removed", "0", "--yes"]).success();
     await_metric(&mirror, "esker_storage_blobs", 0);
     for server in [&source, &mirror] {
@@ -87,6 +96,60 @@ async fn a_copy_of_several_pages_survives_a_kill_and_the_deletion_of_its_source(
     esker_aws(&mirror, &["job", "resume", &format!("mirror:{name}")]).success();
     await_error(&mirror, &name, "recreated");
     assert_eq!(objects(&mirror, &name).len(), KEYS);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn promoting_a_restored_copy_of_a_mirror_leaves_the_original_following() {
+    let (source, mirror, dir) = (Server::start(), Server::start(), scratch_dir());
+    let bucket = Bucket::create(&source, State::Enabled).await;
+    add(&mirror, &source, &bucket.name);
+    await_mirror(&mirror, &bucket.name, |it| it["open"] == true);
+    let (saved, data) = (dir.path().join("saved"), dir.path().join("data"));
+    esker_aws(&mirror, &["backup", saved.to_str().expect("a plain path")]).success();
+    let key = mirror.data_dir().join("identity.key");
+    run(esker().arg("restore").arg(&saved).arg("--data-dir").arg(&data).arg("--identity-key").arg(key))
+        .success();
+    let restored = Server::start_in(&data, Options::default()).expect("it starts");
+    esker_aws(&restored, &["mirror", "promote", &bucket.name, "--force", "--yes"]).success();
+    bucket.put("later", b"x").await;
+    await_mirror(&mirror, &bucket.name, |it| it["versions"] == 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_mirror_stops_while_its_target_is_removed() {
+    let server = Server::start();
+    let name = Bucket::create(&server, State::Enabled).await.name;
+    add_store(&server, "main", &server.endpoint());
+    esker_aws(&server, &["mirror", "add", &format!("main/{name}"), "copy"]).success();
+    await_mirror(&server, "copy", |it| it["open"] == true);
+    assert!(esker_aws(&server, &["target", "remove", "main", "--yes"]).success().contains("again: copy"));
+    await_error(&server, "copy", "no target main");
+    add_store(&server, "main", &server.endpoint());
+    await_mirror(&server, "copy", |it| it["state"] == "following");
+}
+
+// changes 19
+#[tokio::test(flavor = "multi_thread")]
+async fn the_reader_moves_while_a_page_is_still_being_fetched() {
+    let (source, mirror) = (Server::start(), Server::start());
+    let bucket = Bucket::create(&source, State::Enabled).await;
+    let (name, job) = (bucket.name.as_str(), format!("mirror:{}", bucket.name));
+    add(&mirror, &source, name);
+    await_mirror(&mirror, name, |it| it["open"] == true);
+    esker_aws(&mirror, &["job", "pause", &job]).success();
+    // The second takes two minutes.
+    for length in [10, 8 << 20] {
+        bucket.put("key", &bytes(1, length)).await;
+    }
+    esker_aws(&mirror, &["mirror", "set", name, "--rate", "64KiB"]).success();
+    esker_aws(&mirror, &["job", "resume", &job]).success();
+    await_mirror(&mirror, name, |it| it["behind"] != 0);
+    let moved = eventually("the reader moves", Duration::from_secs(60), || {
+        let text = esker_aws(&source, &["reader", "list", name, "--json"]).success();
+        let listed: Value = serde_json::from_str(&text).expect("JSON");
+        if listed["readers"][0]["unread"] == 1 { Ok(()) } else { Err(text) }
+    });
+    moved.unwrap_or_else(|why| panic!("{why}"));
 }
 
 // changes 21

@@ -12,18 +12,27 @@ use std::collections::{BTreeSet, VecDeque};
 
 /// A bucket's versions, in the order of their keys.
 struct Versions {
+    bucket: String,
     pages: Pages,
     ahead: VecDeque<Entry>,
 }
 
 impl Versions {
     fn of(client: &Client, bucket: &str) -> Versions {
-        Versions { pages: client.list(Listing::new(ListKind::Versions, bucket, "")), ahead: VecDeque::new() }
+        Versions {
+            bucket: bucket.to_owned(),
+            pages: client.list(Listing::new(ListKind::Versions, bucket, "")),
+            ahead: VecDeque::new(),
+        }
     }
 
     async fn next_if(&mut self, is_wanted: impl Fn(&Entry) -> bool) -> Result<Option<Entry>, Error> {
         while self.ahead.is_empty() && !self.pages.is_done() {
-            self.ahead.extend(self.pages.next().await?.unwrap_or_default());
+            let page = self.pages.next().await.map_err(|error| match error.is("NoSuchBucket") {
+                true => Error::Failed(format!("there is no bucket {} (NoSuchBucket)", self.bucket)),
+                false => error.into(),
+            });
+            self.ahead.extend(page?.unwrap_or_default());
         }
         Ok(if self.ahead.front().is_some_and(is_wanted) { self.ahead.pop_front() } else { None })
     }

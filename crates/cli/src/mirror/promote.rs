@@ -10,6 +10,8 @@ use esker_client::api::mirrors::{Mirror, MirrorState};
 use esker_client::{Client, Overrides};
 use esker_s3::printable::printable;
 use std::fmt::Write as _;
+use std::time::Duration;
+use tokio::time::{Instant, sleep};
 
 /// A planned promotion refuses writes until the mirror has caught up, so it does not begin with a mirror that lags longer.
 const LAG_SECONDS_MAX: u64 = 20;
@@ -40,7 +42,7 @@ pub(crate) struct Promote {
 pub(super) async fn run(client: &Client, given: Promote) -> Result<Report, Error> {
     let (bucket, before) = (&given.bucket, client.mirror(&given.bucket).await?);
     let Some(source) = before.source.as_deref() else {
-        return Ok(Report::new(format!("{bucket} is promoted already, and takes writes\n"), &before));
+        return repeated(&given, &before).await;
     };
     if !before.open {
         return Err(Error::Failed(format!(
@@ -89,6 +91,36 @@ pub(super) async fn run(client: &Client, given: Promote) -> Result<Report, Error
     Ok(Report::new(text, &promoted))
 }
 
+/// The source's cluster. A private CA usually covers both.
+fn connect(profile: &str) -> Result<Client, Error> {
+    let overrides = Overrides { profile: Some(profile.to_owned()), ..Overrides::default() };
+    let mut target = overrides.resolve_other("--source-profile")?;
+    target.ca_file = target.ca_file.or_else(|| std::env::var_os("AWS_CA_BUNDLE").map(Into::into));
+    Ok(target.client()?)
+}
+
+/// Repeating a promotion succeeds, unless it would wrongly promise a single writer.
+async fn repeated(given: &Promote, promoted: &Mirror) -> Result<Report, Error> {
+    let bucket = &given.bucket;
+    if let Some(profile) = &given.source_profile {
+        let (mirrors, name) = (connect(profile)?.mirrors().await?.mirrors, format!("/{bucket}"));
+        if !mirrors.iter().any(|mirror| mirror.source.as_ref().is_some_and(|source| source.ends_with(&name)))
+        {
+            return Err(Error::Failed(format!(
+                "{bucket} is promoted already, but its old source does not follow it, and may still take writes; keep clients away from that with a bucket policy"
+            )));
+        }
+    }
+    let mut text = format!("{bucket} is promoted already, and takes writes\n");
+    if given.with_settings {
+        let _ = writeln!(
+            text,
+            "no settings were applied now; esker mirror status {bucket} --json shows the source's"
+        );
+    }
+    Ok(Report::new(text, promoted))
+}
+
 fn how_far(mirror: &Mirror) -> String {
     let lag = span(mirror.lag_seconds.unwrap_or_default());
     let time = mirror.as_of.as_ref().map(|time| format!(", as of {time} ({lag} ago)")).unwrap_or_default();
@@ -102,11 +134,16 @@ async fn hand_over(
     (mirror, source): (&Mirror, &str),
 ) -> Result<Mirror, Error> {
     let (bucket, of) = (&given.bucket, source.split_once('/').map_or(source, |(_, of)| of));
-    let overrides = Overrides { profile: Some(profile.to_owned()), ..Overrides::default() };
-    let other = overrides.resolve_other("--source-profile")?.client()?;
-    let has_stopped = other.mirror(of).await.is_ok_and(|it| it.source.is_some());
+    let other = connect(profile)?;
+    let has_stopped = match other.mirror(of).await {
+        Err(error) if error.is_transient() => {
+            let hint = "nothing was changed; if the source is gone for good, pass --force instead".to_owned();
+            return Err(Error::WithHint { error: Box::new(error.into()), hint });
+        }
+        found => found.is_ok_and(|it| it.source.is_some()),
+    };
     if !has_stopped {
-        check_ready(mirror)?;
+        await_backlog(client, mirror).await?;
         if !given.yes {
             let plan = format!(
                 "{of} at {} stops taking writes, and becomes a mirror of {bucket}.\n",
@@ -121,7 +158,7 @@ async fn hand_over(
             "neither side may take writes now; repeat this command, or reopen the source with esker mirror promote {of} --force --profile {profile}"
         ),
     };
-    other.demote(of, given.source_target.as_deref(), bucket).await.map_err(|error| {
+    other.demote(of, given.source_target.as_deref(), mirror).await.map_err(|error| {
         match error.is_transient() {
             true => unfinished(error),
             false => Error::Failed(format!("the source has refused, and nothing was changed: {error}")),
@@ -130,7 +167,20 @@ async fn hand_over(
     client.promote(bucket, false, given.with_settings).await.map_err(unfinished)
 }
 
-fn check_ready(mirror: &Mirror) -> Result<(), Error> {
+/// Waits for the changes that the mirror knows of, so that the source is not stopped for one that can't be applied.
+async fn await_backlog(client: &Client, before: &Mirror) -> Result<(), Error> {
+    let (deadline, mut mirror) = (Instant::now() + Duration::from_secs(LAG_SECONDS_MAX), before.clone());
+    loop {
+        check_ready(&mirror, Instant::now() >= deadline)?;
+        if mirror.sequence >= before.sequence + before.behind {
+            return Ok(());
+        }
+        sleep(Duration::from_millis(100)).await;
+        mirror = client.mirror(&before.bucket).await?;
+    }
+}
+
+fn check_ready(mirror: &Mirror, is_late: bool) -> Result<(), Error> {
     let why = match (mirror.state, mirror.lag_seconds.unwrap_or_default()) {
         (MirrorState::Paused, _) => {
             format!("is paused; resume it with esker job resume mirror:{}", mirror.bucket)
@@ -138,7 +188,7 @@ fn check_ready(mirror: &Mirror) -> Result<(), Error> {
         (MirrorState::Failing, _) => {
             format!("fails: {}", printable(mirror.error.as_deref().unwrap_or_default()))
         }
-        (_, lag) if lag > LAG_SECONDS_MAX => {
+        (_, lag) if is_late || lag > LAG_SECONDS_MAX => {
             format!(
                 "lags by {} and {}; wait until it has caught up",
                 span(lag),

@@ -49,6 +49,7 @@ pub(super) fn one(mirror: &Mirror) -> String {
     let lines = [
         ("last error", mirror.error.clone()),
         ("source", mirror.source.clone()),
+        ("reader", mirror.reader.clone()),
         ("as of", as_of.map(|(time, lag)| format!("change {}, {time}, {} ago", mirror.sequence, span(lag)))),
         ("behind", as_of.map(|_| counted(mirror.behind, "change", "changes"))),
         ("versions", Some(mirror.versions.to_string())),

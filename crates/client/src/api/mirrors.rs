@@ -24,6 +24,8 @@ pub struct Mirror {
     pub bucket: String,
     /// `TARGET/BUCKET`; none once it is promoted.
     pub source: Option<String>,
+    /// The name of its reader at the source.
+    pub reader: Option<String>,
     /// Its state.
     pub state: MirrorState,
     /// Whether it can be read.
@@ -189,9 +191,9 @@ impl Client {
     }
 
     /// Stops the writes to a bucket, which then follows its mirror `of`. Without a target, it is the cluster's only store.
-    pub async fn demote(&self, bucket: &str, target: Option<&str>, of: &str) -> Result<Mirror, Error> {
-        self.mirror_call(change("demote", bucket).query_some("target", target).query("of", of).repeatable())
-            .await
+    pub async fn demote(&self, bucket: &str, target: Option<&str>, of: &Mirror) -> Result<Mirror, Error> {
+        let request = change("demote", bucket).query_some("target", target).query("of", &of.bucket);
+        self.mirror_call(request.query_some("reader", of.reader.as_deref()).repeatable()).await
     }
 
     /// Opens a mirror for writes: once it has all changes of a demoted source, or with `force` at once.

@@ -8,7 +8,7 @@ use esker_client::api::mirrors::{KEEP_DEFAULT, Keep, Mirror, MirrorList, SourceB
 use esker_index::command::{MirrorChange, SealBucket, StartMirror};
 use esker_index::outcome::Refusal;
 use esker_index::query::{GetMirror, SourceHead};
-use esker_index::records::{Keeping, MirrorRecord, MirrorSource, MirrorStage};
+use esker_index::records::{Keeping, MirrorLink, MirrorRecord, MirrorSource, MirrorStage};
 use esker_objects::authorize::Sender;
 use esker_objects::metadata::ProposeError;
 use esker_objects::mirror::exchange::Question;
@@ -42,7 +42,7 @@ pub(crate) async fn answer(
         ("GET", "show") | ("POST", "discard") => &["action", "bucket"],
         ("POST", "add") => &["action", "bucket", "target", "of", "keep", "rate"],
         ("POST", "set") => &["action", "bucket", "keep", "rate"],
-        ("POST", "demote") => &["action", "bucket", "target", "of"],
+        ("POST", "demote") => &["action", "bucket", "target", "of", "reader"],
         ("POST", "promote") => &["action", "bucket", "force", "with-settings"],
         _ => {
             let message = "The action must be list, show or sources with GET, or add, set, demote, promote or discard with POST.";
@@ -75,7 +75,8 @@ pub(crate) async fn answer(
             all.show(&bucket, false).await?
         }
         "demote" => {
-            all.demote(sender, &bucket, given.get("target"), bucket_name(required(&given, "of")?)?).await?
+            let of = bucket_name(required(&given, "of")?)?;
+            all.demote(sender, &bucket, given.get("target"), (of, given.get("reader"))).await?
         }
         "promote" => all.promote(&bucket, flag(&given, "force")?, flag(&given, "with-settings")?).await?,
         "discard" => all.discard(&bucket).await?,
@@ -210,12 +211,15 @@ impl Mirrors {
         self.change(route, MirrorChange::Discard).await?;
         // The job for unfinished buckets frees the name after a crash.
         let _ = self.objects.free_bucket_name(name, route).await;
-        self.detach(&link.source).await;
+        self.detach(link).await;
         Ok(describe(&status, &Vec::new(), self.objects.now()))
     }
 
-    pub(super) async fn detach(&self, source: &MirrorSource) {
-        if let Ok(remote) = self.remote(source).await {
+    /// Removes the reader of a mirror that has ended. A paused one may be a restored copy, whose original still needs it.
+    pub(super) async fn detach(&self, link: &MirrorLink) {
+        if !link.is_paused
+            && let Ok(remote) = self.remote(&link.source).await
+        {
             remote.detach().await;
         }
     }

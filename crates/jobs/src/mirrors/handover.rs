@@ -32,20 +32,21 @@ fn conflict(message: impl Into<String>) -> S3Error {
 }
 
 impl Mirrors {
-    /// Stops the writes to a bucket, which then follows its mirror `of`.
+    /// Stops the writes to a bucket, which then follows its mirror `of`. The reader tells that from a namesake in a third cluster.
     pub(super) async fn demote(
         &self,
         sender: &Sender<'_>,
         name: &BucketName,
         target: Option<&str>,
-        of: BucketName,
+        (of, reader): (BucketName, Option<&str>),
     ) -> Result<Mirror, S3Error> {
         let (route, summary) = self.objects.bucket(name).await?;
         let access = self.objects.bucket_access(name).await?;
         sender.may_demote(&access, summary.lock.is_some())?;
         let status = self.status(route).await?;
+        let is_meant = |successor: &str| reader.is_none_or(|reader| reader == successor);
         match &status.record.link {
-            Some(link) if link.successor.is_some() && link.source.bucket == of => {
+            Some(link) if link.successor.as_deref().is_some_and(is_meant) && link.source.bucket == of => {
                 return self.show(name, false).await;
             }
             Some(link) => {
@@ -68,6 +69,12 @@ impl Mirrors {
         let head: Box<SourceHead> = remote.ask(Question::Attach).await?;
         let keep_seconds = status.record.keeping.map_or(seconds(KEEP_DEFAULT), |keeping| keeping.seconds);
         let successor = head.own_reader.unwrap_or_default();
+        if !is_meant(&successor) {
+            remote.detach().await;
+            return Err(conflict(format!(
+                "{named} is not the mirror that is being promoted. Pass --source-target with a target that leads to that one."
+            )));
+        }
         let change =
             MirrorChange::Demote { source, successor, ancestors: head.state.ancestors, keep_seconds };
         if let Err(error) = self.propose(route, ChangeMirror { bucket: route.bucket, change }).await {
@@ -145,7 +152,7 @@ impl Mirrors {
             }
         }
         tracing::warn!(bucket = %name, force, sequence = before.sequence.0, "a mirror was promoted, and takes writes");
-        self.detach(&link.source).await;
+        self.detach(&MirrorLink { is_paused: force && link.is_paused, ..link.clone() }).await;
         Ok(Mirror {
             state: MirrorState::Promoted,
             error: None,

@@ -1,10 +1,10 @@
 //! Makes a source's version ready to be committed: reseals its key, and fetches its data into an upload (changes 17, 21).
 
-use super::{Mirrors, Remote};
+use super::{Mirrors, Remote, link_of};
 use bytes::Bytes;
 use esker_client::Body;
 use esker_index::command::{CommandBody, Guard};
-use esker_index::records::{MirroredVersion, VersionRecord};
+use esker_index::records::{MirroredVersion, Position, VersionRecord};
 use esker_objects::Objects;
 use esker_objects::data::{CopyDigests, Source};
 use esker_objects::fill::{Filler, StagedUpload};
@@ -23,6 +23,8 @@ use tokio::time::{Instant, sleep_until};
 const EXTENTS_MAX: usize = 24;
 /// Under a rate limit, each extent gets at least this many bytes a second, or the whole rate. Slower ones would time out.
 const EXTENT_RATE_MIN: u64 = 1 << 20;
+/// How often the reader at the source is moved. That also moves the source's time, and with it an idle mirror's horizon.
+const REPORT_INTERVAL: Duration = Duration::from_secs(3);
 
 /// Access to a mirror's uploads.
 pub(super) fn filler<'a>(objects: &'a Objects, bucket: &'a BucketName, route: Route) -> Filler<'a> {
@@ -36,13 +38,34 @@ pub(super) struct Intake {
     rate: Option<u64>,
     /// When the bytes so far are paid for.
     paid_until: Mutex<Instant>,
+    next_report: Mutex<Instant>,
 }
 
 impl Intake {
     pub(super) fn new(remote: Remote, rate: Option<u64>) -> Intake {
         let at_once = rate.map_or(u64::MAX, |rate| rate / EXTENT_RATE_MIN);
         let room = Semaphore::new(usize::try_from(at_once).unwrap_or(usize::MAX).clamp(1, EXTENTS_MAX));
-        Intake { remote, room, rate, paid_until: Mutex::new(Instant::now()) }
+        let [paid_until, next_report] = [Instant::now(); 2].map(Mutex::new);
+        Intake { remote, room, rate, paid_until, next_report }
+    }
+
+    /// Tells the source of the mirror's position, unless that was just done. Call it only after progress, since it keeps the
+    /// reader from expiring, and a page may take days (changes 19).
+    pub(super) async fn report(&self, all: &Mirrors, route: Route) -> Result<(), S3Error> {
+        {
+            let mut next = self.next_report.lock().unwrap_or_else(PoisonError::into_inner);
+            if Instant::now() < *next {
+                return Ok(());
+            }
+            *next = Instant::now() + REPORT_INTERVAL;
+        }
+        let status = all.status(route).await?;
+        let (link, sequence) = (link_of(&status)?, status.sequence);
+        // A demoted bucket is ahead of its source until that has caught up with it.
+        if sequence <= link.source_sequence {
+            self.remote.ask::<bool>(Question::Advance(Position { sequence, mark: link.mark })).await?;
+        }
+        Ok(())
     }
 
     /// Waits until the rate allows for so many more bytes.
@@ -78,13 +101,11 @@ impl Intake {
         let lengths: Vec<u64> = version.extents().iter().map(|extent| extent.length).collect();
         let missing =
             (0..u16::MAX).zip(lengths).filter(|(number, length)| !upload.has_part(number + 1, *length));
-        let fetch = |(number, length)| {
-            self.fetch(
-                all,
-                &upload,
-                Question::Extent { key: key.clone(), sequence, manifest, number },
-                (number + 1, length),
-            )
+        let upload = &upload;
+        let fetch = |(number, length)| async move {
+            let question = Question::Extent { key: key.clone(), sequence, manifest, number };
+            self.fetch(all, upload, question, (number + 1, length)).await?;
+            self.report(all, filler.route).await
         };
         stream::iter(missing.collect::<Vec<_>>())
             .map(fetch)

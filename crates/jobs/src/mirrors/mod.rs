@@ -33,8 +33,8 @@ use worker::Worker;
 
 /// Most extents that all mirrors of a node store at a time. Each takes about 3 MiB of memory.
 const EXTENTS_MAX: usize = 96;
-/// Most pages of copies that a node holds at a time, of up to 4 MiB each.
-const COPIES_MAX: usize = 16;
+/// Most mirrors that copy on a node at a time. Each holds two pages of about 4 MiB.
+const COPIES_MAX: usize = 8;
 
 /// Runs, lists and steers mirrors.
 #[derive(Clone)]

@@ -6,8 +6,10 @@ use esker_index::query::Wire;
 use esker_index::records::MirrorSource;
 use esker_objects::bucket_access::source_name;
 use esker_objects::mirror::exchange::{self, Call, Question};
+use esker_s3::printable::printable;
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::BucketName;
+use http::StatusCode;
 use std::time::Duration;
 
 /// The retries hide an election or a stale connection. The body of an extent has only the idle deadline.
@@ -16,6 +18,9 @@ const POLICY: Policy = Policy {
     total: Duration::from_secs(300),
     pauses_millis: &[100, 400, 1_500],
 };
+
+/// A page ends soon after 4 MiB, and its last version may have 10,000 parts.
+const MESSAGE_BYTES_MAX: usize = 16 << 20;
 
 /// A mirror's source.
 pub(crate) struct Remote {
@@ -55,7 +60,7 @@ impl Remote {
     }
 
     fn explain(&self, error: &Error) -> S3Error {
-        let anew = "It can't continue. Promote it, or add a new mirror under another name";
+        let anew = "It can't continue. Promote it with --force, or add a new mirror under another name";
         let (source, code) = (source_name(&self.source), ErrorCode::InvalidRequest);
         let message = if error.is("HistoryDiverged") || error.is("NoSuchReader") {
             format!(
@@ -78,19 +83,20 @@ pub(super) async fn buckets(client: Client, target: &str) -> Result<Vec<BucketNa
 
 fn request(call: &Call) -> Request {
     let message: Bytes = exchange::encode(call);
-    Request::operator(Method::POST, exchange::PATH).body(message).repeatable()
+    Request::operator(Method::POST, exchange::PATH).body(message).reply_limit(MESSAGE_BYTES_MAX).repeatable()
 }
 
 /// The source's own code would be taken for this cluster's.
 fn explain(source: &str, error: &Error) -> S3Error {
-    match error {
-        _ if error.is("InvalidBucketName") => S3Error::message(
-            ErrorCode::InvalidRequest,
-            format!("{source} is not an Esker of a release that has mirrors."),
-        ),
-        _ if error.is_transient() => {
-            S3Error::message(ErrorCode::ServiceUnavailable, format!("{source}: {error}"))
+    let message = match error {
+        _ if error.is("InvalidBucketName") || error.status() == Some(StatusCode::METHOD_NOT_ALLOWED) => {
+            format!("{source} is not the S3 port of an Esker that has mirrors. Check the target's URL.")
         }
-        _ => S3Error::message(ErrorCode::InvalidRequest, format!("{source}: {error}")),
-    }
+        Error::Refused(refusal) => format!("{source}: {}", printable(&refusal.message)),
+        _ => format!("{source}: {error}"),
+    };
+    S3Error::message(
+        if error.is_transient() { ErrorCode::ServiceUnavailable } else { ErrorCode::InvalidRequest },
+        message,
+    )
 }

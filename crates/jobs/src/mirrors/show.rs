@@ -39,6 +39,7 @@ pub(super) fn describe(status: &MirrorStatus, stored: &InitialSettings, now: Tim
     Mirror {
         bucket: status.name.to_string(),
         source: link.map(|link| source_name(&link.source)),
+        reader: link.map(|link| link.source.reader.clone()),
         state: state(status),
         open,
         sequence: status.sequence.0,

@@ -6,7 +6,10 @@ use crate::job::{StepError, shorten};
 use esker_index::command::{AdvanceMirror, ChangeReader, MirrorStep, ReaderChange};
 use esker_index::outcome::{Done, Refusal};
 use esker_index::query::{CopyPage, MirrorChanges, MirrorStatus, SourceHead};
-use esker_index::records::{CopiedItem, MirrorLink, MirrorStage, MirroredChange, MirroredVersion, Position};
+use esker_index::records::{
+    CopiedItem, CopyCursor, CopyNext, MirrorLink, MirrorStage, MirroredChange, MirroredVersion, Position,
+    TargetRecord,
+};
 use esker_objects::fill::Filler;
 use esker_objects::metadata::unexpected;
 use esker_objects::mirror::READER_OWNER;
@@ -16,16 +19,17 @@ use esker_objects::route::Route;
 use esker_s3::printable::printable;
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::{ObjectKey, Sequence};
+use futures::future::OptionFuture;
 use futures::{StreamExt as _, stream};
 use std::convert::Infallible;
 use std::time::Duration;
 use tokio::sync::mpsc;
-use tokio::time::{Instant, sleep};
+use tokio::time::sleep;
 
 /// How often a long step shows that its worker is alive. An idle step is shorter, and commits anyway.
 const RENEWAL: Duration = Duration::from_secs(3);
-/// How often the reader at the source is moved. That also moves the source's time, and with it an idle mirror's horizon.
-const REPORT_INTERVAL: Duration = Duration::from_secs(3);
+/// After so many pages of a copy, other mirrors get their turn.
+const PAGES_PER_STEP: usize = 8;
 /// How many items are prepared at a time.
 const WINDOW: usize = 32;
 /// A command ends with the item that brings it to this weight.
@@ -36,10 +40,9 @@ pub(crate) struct Worker {
     all: Mirrors,
     route: Route,
     claim: u64,
-    /// None before the first step.
-    intake: Option<Intake>,
-    /// When the source was last told of the mirror's position; none if this worker has yet to finish a page.
-    reported_at: Option<Instant>,
+    /// With the target that it was opened for; none before the first step.
+    intake: Option<(Intake, Option<TargetRecord>)>,
+    has_finished_page: bool,
     has_released_successor: bool,
 }
 
@@ -82,7 +85,7 @@ impl Item for MirroredChange {
 
 impl Worker {
     pub(super) fn new(all: Mirrors, route: Route, claim: u64) -> Worker {
-        Worker { all, route, claim, intake: None, reported_at: None, has_released_successor: false }
+        Worker { all, route, claim, intake: None, has_finished_page: false, has_released_successor: false }
     }
 
     /// Whatever fails is retried: a source may come back, a lock end, and an operator add a key.
@@ -109,22 +112,18 @@ impl Worker {
     async fn take_page(&mut self, log: &Log) -> Result<(), S3Error> {
         let status = self.all.status(self.route).await?;
         let link = link_of(&status)?;
-        let intake = match &mut self.intake {
+        let target = self.all.objects.target(&link.source.target).await?;
+        self.intake.take_if(|(_, opened)| *opened != target);
+        let (intake, _) = match &mut self.intake {
             Some(intake) => &*intake,
-            none => &*none.insert(Intake::new(self.all.remote(&link.source).await?, link.rate)),
+            none => &*none.insert((Intake::new(self.all.remote(&link.source).await?, link.rate), target)),
         };
         let page = Page { log, intake, filler: intake::filler(&self.all.objects, &status.name, self.route) };
         let before = Position { sequence: status.sequence, mark: link.mark };
         let (position, settings_count) = match &link.stage {
             MirrorStage::Copying(cursor) => {
                 let _room = self.all.copies.acquire().await;
-                let (CopyPage { items, next, .. }, keys) =
-                    intake.remote.ask(Question::Copy(before, cursor.clone())).await?;
-                let step = |items: &[CopiedItem], _, is_last: bool| MirrorStep::Copy {
-                    items: items.to_vec(),
-                    next: is_last.then(|| next.clone()),
-                };
-                page.commit(items, keys, step).await?;
+                page.copy(before, cursor).await?;
                 (before, link.source_settings)
             }
             MirrorStage::CatchingUp(_) | MirrorStage::Open => page.replay(before).await?,
@@ -133,17 +132,12 @@ impl Worker {
             let head: Box<SourceHead> = intake.remote.ask(Question::Head).await?;
             log.commit(MirrorStep::Settings(head.settings_count, head.settings)).await?;
         }
-        if self.reported_at.is_none() {
+        if !self.has_finished_page {
             // What earlier workers staged is committed by now, or useless. So are the uploads of a demoted bucket's clients.
             page.filler.abort_uploads().await?;
+            self.has_finished_page = true;
         }
-        // A demoted bucket is ahead of its source until that has caught up with it.
-        if self.reported_at.is_none_or(|at| at.elapsed() >= REPORT_INTERVAL)
-            && position.sequence <= link_of(&self.all.status(self.route).await?)?.source_sequence
-        {
-            intake.remote.ask::<bool>(Question::Advance(position)).await?;
-            self.reported_at = Some(Instant::now());
-        }
+        intake.report(&self.all, self.route).await?;
         if position != before && !self.has_released_successor {
             self.release_successor(&status).await;
             self.has_released_successor = true;
@@ -197,6 +191,29 @@ struct Page<'a> {
 }
 
 impl Page<'_> {
+    /// Copies a few pages, and asks for each while it commits the one before.
+    async fn copy(&self, at: Position, cursor: &CopyCursor) -> Result<(), S3Error> {
+        let ask =
+            |cursor: CopyCursor| self.intake.remote.ask::<(CopyPage, DataKeys)>(Question::Copy(at, cursor));
+        let (mut fetched, mut left) = (Some(ask(cursor.clone()).await), PAGES_PER_STEP);
+        while let Some((CopyPage { items, next, .. }, keys)) = fetched.transpose()? {
+            left -= 1;
+            let following = match &next {
+                CopyNext::More(cursor) if left > 0 => Some(ask(cursor.clone())),
+                _ => None,
+            };
+            let step = |items: &[CopiedItem], _, is_last: bool| MirrorStep::Copy {
+                items: items.to_vec(),
+                next: is_last.then(|| next.clone()),
+            };
+            let committed;
+            (committed, fetched) =
+                tokio::join!(self.commit(items, keys, step), OptionFuture::from(following));
+            committed?;
+        }
+        Ok(())
+    }
+
     /// Returns the mirror's new position, and how often the source's configuration was changed.
     async fn replay(&self, before: Position) -> Result<(Position, Option<u64>), S3Error> {
         let (page, keys): (MirrorChanges, _) = self.intake.remote.ask(Question::Changes(before)).await?;
@@ -211,6 +228,14 @@ impl Page<'_> {
             source_sequence,
             horizon: horizon.filter(|_| is_last),
         };
+        if changes
+            .iter()
+            .filter_map(|change| change.version.as_ref())
+            .any(|version| !version.extents().is_empty())
+        {
+            // Fetching may take long, and operators must see the backlog meanwhile.
+            self.log.commit(step(&[], 0, false)).await?;
+        }
         self.commit(changes, keys, step).await?;
         Ok((position(marks.len() - 1), Some(settings_count)))
     }
@@ -257,6 +282,9 @@ impl Page<'_> {
                         Some((at, refusal)) => (at, Some(refusal)),
                     };
                     done += batch.drain(..applied).count();
+                    if applied > 0 {
+                        self.intake.report(&self.log.all, self.log.route).await?;
+                    }
                     if let Some(refusal) = refusal {
                         batch[0] = self
                             .without_sharing(

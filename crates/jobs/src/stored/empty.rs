@@ -20,7 +20,7 @@ use esker_index::command::{AbortUpload, CommandBody, Guard, StepEnd, Target};
 use esker_index::outcome::Refusal;
 use esker_index::query::{UploadEntry, VersionEntry};
 use esker_objects::authorize::{Allowed, Sender};
-use esker_objects::refusal::{fork_filling, needs_mfa_code, refused};
+use esker_objects::refusal::{bucket_is_mirror, fork_filling, needs_mfa_code, refused};
 use esker_objects::route::Route;
 use esker_objects::walk::{List, Position, Walk};
 use esker_s3::request::Operation;
@@ -59,6 +59,10 @@ impl Kind for Empty {
         if access.is_filling_fork() {
             authorize_prefix(sender, &bucket, prefix).await?;
             return Err(fork_filling());
+        }
+        if let Some(source) = access.mirrored() {
+            authorize_prefix(sender, &bucket, prefix).await?;
+            return Err(bucket_is_mirror(Some(&source)));
         }
         let is_filling = access.is_filling();
         if !is_filling {

@@ -19,15 +19,15 @@ impl Sender<'_> {
         self.decide(&need, Removes::Never, &|context| context).map(drop)
     }
 
-    /// Decides whether the sender may let another cluster remove a bucket's versions.
+    /// Decides whether the sender may let another cluster add, lock, share and remove a bucket's versions.
     ///
     /// # Errors
     /// `AccessDenied` unless the sender may do that to every key.
     pub fn may_demote(&self, bucket: &BucketAccess, has_lock: bool) -> Result<(), S3Error> {
-        let under_lock = [Action::BypassGovernanceRetention, Action::PutObjectLegalHold];
-        for action in
-            [Action::DeleteObjectVersion].into_iter().chain(under_lock.into_iter().filter(|_| has_lock))
-        {
+        let always = [Action::DeleteObjectVersion, Action::PutObject, Action::PutObjectAcl];
+        let under_lock =
+            [Action::BypassGovernanceRetention, Action::PutObjectRetention, Action::PutObjectLegalHold];
+        for action in always.into_iter().chain(under_lock.into_iter().filter(|_| has_lock)) {
             let need = Need::new(action, Resource::AllObjects(bucket.name.as_str()), Owner::Bucket(bucket));
             self.decide(&need, Removes::Never, &|context| context)?;
         }
