@@ -153,17 +153,18 @@ pub(crate) async fn run(cx: &Context, command: TargetCommand) -> Result<Report, 
             // The server refuses to remove the other kinds, and says why.
             let is_removable =
                 |found: &Target| found.kind != MISSING && (found.kind != QUEUE || with_messages);
+            let mirrors = mirrors_of(client, &target.name).await;
             if !yes && let Some(found) = client.target(target.name()).await?.filter(is_removable) {
                 let lost =
                     found.messages.map(|count| format!(" and its {}", counted(count, "message", "messages")));
                 confirm(
-                    &waiting(&found),
+                    &(waiting(&found) + &mirrors),
                     &format!("Remove the target {}{}?", found.name, lost.unwrap_or_default()),
                 )?;
             }
             let removed = client.remove_target(target.name(), with_messages).await?;
             let document = json!({ "name": removed.name, "removed": true, "deliveries": removed.deliveries });
-            Ok(Report::new(format!("{} is removed\n{}", removed.name, waiting(&removed)), &document))
+            Ok(Report::new(format!("{} is removed\n{}{mirrors}", removed.name, waiting(&removed)), &document))
         }
     }
 }
@@ -188,7 +189,8 @@ fn next_steps(given: &TargetArgs, Target { name, account, arn, kind, deliveries,
         let _ = writeln!(
             text,
             "Then replicate a bucket's new objects to it. This replaces the bucket's replication rules:\n  \
-             aws s3api put-bucket-replication --bucket BUCKET --replication-configuration \\\n    '{rules}'"
+             aws s3api put-bucket-replication --bucket BUCKET --replication-configuration \\\n    '{rules}'\n\
+             Or, if it is an Esker, mirror one of its buckets here with esker mirror add TARGET/BUCKET"
         );
     } else if kind == STORE {
         text.push_str("If this is another store than before, put the replication rules of its buckets again to fill it.\n");
@@ -214,6 +216,20 @@ fn waiting(target: &Target) -> String {
         counted(buckets.len() as u64, "bucket still sends", "buckets still send"),
         buckets.join(", ")
     )
+}
+
+/// What it means for the mirrors that read from it, as far as the user may see them.
+async fn mirrors_of(client: &Client, target: &str) -> String {
+    let (all, prefix) = (client.mirrors().await.unwrap_or_default().mirrors, format!("{target}/"));
+    let reading =
+        all.into_iter().filter(|mirror| mirror.source.as_ref().is_some_and(|it| it.starts_with(&prefix)));
+    let names: Vec<_> = reading.map(|mirror| mirror.bucket).collect();
+    match names.is_empty() {
+        true => String::new(),
+        false => {
+            format!("These mirrors stop until a target of this name is added again: {}.\n", names.join(", "))
+        }
+    }
 }
 
 async fn confirm_skip(client: &Client, target: &TargetArgs, bucket: &str, all: bool) -> Result<(), Error> {

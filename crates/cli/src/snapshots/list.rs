@@ -76,7 +76,8 @@ pub(super) fn render(location: &Location, listed: &Snapshots) -> String {
         if listed.snapshots.is_empty() { "no snapshots\n".to_owned() } else { rows.trim_fmt() + "\n" };
     if listed.kept.count > 0 {
         let versions = counted(listed.kept.count, "removed version", "removed versions");
-        let pending = if listed.pending { "; those that no snapshot shows will be released" } else { "" };
+        let pending =
+            if listed.pending { "; those that no snapshot or mirror needs will be released" } else { "" };
         let _ = writeln!(text, "kept: {versions} ({}){pending}", bytes(listed.kept.bytes));
     }
     if !listed.schedules.is_empty() {

@@ -284,7 +284,7 @@ async fn erase(client: &Client, location: &Location, consent: &Consent) -> Resul
     let snapshots = counted(names.len() as u64, "snapshot", "snapshots");
     let first = Listing { page_entries: Some(1), ..Listing::new(ListKind::Versions, bucket, key) };
     let has_versions = client.list_page(&first).await?.entries.iter().any(|entry| entry.key == *key);
-    let is_mirror = before.kept.count > 0 && client.mirror(bucket).await.is_ok();
+    let is_mirror = client.mirror(bucket).await.is_ok();
     // A mistyped key must not pass for an erasure.
     if before.snapshots.is_empty() && !has_versions && !is_mirror {
         return Err(Error::Failed(format!(
