@@ -9,7 +9,16 @@ import json
 import random
 
 from importing import MIB, esker, run_esker
-from mirroring import add_target, allow, catch_up, contents, run_at, source, status, user
+from mirroring import (
+    add_target,
+    allow,
+    catch_up,
+    contents,
+    run_at,
+    source,
+    status,
+    user,
+)
 from stores import Store, eventually, path_of
 
 BUCKETS = {"photos": "Enabled", "plain": None}
