@@ -152,6 +152,31 @@ async fn the_reader_moves_while_a_page_is_still_being_fetched() {
     moved.unwrap_or_else(|why| panic!("{why}"));
 }
 
+// changes 17
+#[tokio::test(flavor = "multi_thread")]
+async fn a_copy_whose_original_the_mirror_has_erased_is_fetched_ahead_of_a_long_backlog() {
+    let (source, mirror) = (Server::start(), Server::start());
+    let bucket = Bucket::create(&source, State::Enabled).await;
+    let (name, job) = (bucket.name.as_str(), format!("mirror:{}", bucket.name));
+    let first = bucket.put_id("key", &bytes(1, 200_000)).await;
+    add(&mirror, &source, name);
+    // The source still has the original in its snapshot, and so tells the mirror to share it.
+    esker_aws(&source, &["snapshot", "take", name, "before"]).success();
+    bucket.delete_version("key", &first).await;
+    await_mirror(&mirror, name, |it| it["open"] == true && it["kept"]["count"] == 1);
+    esker_aws(&mirror, &["snapshot", "erase", &format!("{name}/key"), "--yes"]).success();
+    esker_aws(&mirror, &["job", "pause", &job]).success();
+    esker_aws(&source, &["undo", name, "--to", "before", "--yes"]).success();
+    for number in 0..150 {
+        bucket.put(&number.to_string(), &bytes(2, if number % 15 == 14 { 200_000 } else { 10 })).await;
+    }
+    // At this rate it fetches one extent at a time.
+    esker_aws(&mirror, &["mirror", "set", name, "--rate", "1MiB"]).success();
+    esker_aws(&mirror, &["job", "resume", &job]).success();
+    await_mirror(&mirror, name, |it| it["versions"] == 151);
+    assert!(send(&mirror, Request::new("GET", &format!("/{name}/key"))).body == bytes(1, 200_000));
+}
+
 // changes 21
 #[tokio::test(flavor = "multi_thread")]
 async fn data_keys_do_not_travel_without_tls() {

@@ -49,8 +49,8 @@ impl Intake {
         Intake { remote, room, rate, paid_until, next_report }
     }
 
-    /// Tells the source of the mirror's position, unless that was just done. Call it only after progress, since it keeps the
-    /// reader from expiring, and a page may take days (changes 19).
+    /// Tells the source of the mirror's position, unless that was just done. It keeps the reader from expiring during a
+    /// page that takes days, so a mirror that fails must not call it (changes 19).
     pub(super) async fn report(&self, all: &Mirrors, route: Route) -> Result<(), S3Error> {
         {
             let mut next = self.next_report.lock().unwrap_or_else(PoisonError::into_inner);

@@ -22,12 +22,15 @@ use esker_types::{ObjectKey, Sequence};
 use futures::future::OptionFuture;
 use futures::{StreamExt as _, stream};
 use std::convert::Infallible;
+use std::pin::pin;
 use std::time::Duration;
 use tokio::sync::mpsc;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 /// How often a long step shows that its worker is alive. An idle step is shorter, and commits anyway.
 const RENEWAL: Duration = Duration::from_secs(3);
+/// How often a copy that waits for its turn tells the source that it is alive.
+const WAITING_REPORT_INTERVAL: Duration = Duration::from_secs(60);
 /// After so many pages of a copy, other mirrors get their turn.
 const PAGES_PER_STEP: usize = 8;
 /// How many items are prepared at a time.
@@ -122,7 +125,14 @@ impl Worker {
         let before = Position { sequence: status.sequence, mark: link.mark };
         let (position, settings_count) = match &link.stage {
             MirrorStage::Copying(cursor) => {
-                let _room = self.all.copies.acquire().await;
+                let mut turn = pin!(self.all.copies.acquire());
+                // Other copies may take days, during which the reader must not expire.
+                let _room = loop {
+                    match timeout(WAITING_REPORT_INTERVAL, &mut turn).await {
+                        Ok(room) => break room,
+                        Err(_) => intake.report(&self.all, self.route).await?,
+                    }
+                };
                 page.copy(before, cursor).await?;
                 (before, link.source_settings)
             }
@@ -257,7 +267,8 @@ impl Page<'_> {
             items.iter_mut().map(|item| item.added().and_then(&mut key_of)).collect();
         self.intake.pay(bytes).await;
         let (items, keys) = (&items, &keys);
-        let (sender, mut ready) = mpsc::channel(2 * WINDOW);
+        // Fetches that waited for room here would keep their permits, which a fetch of the committer may need.
+        let (sender, mut ready) = mpsc::channel(items.len().max(1));
         let fetching = async move {
             let prepare = |at: usize| self.prepare(items[at].clone(), keys[at].as_ref());
             let mut prepared = stream::iter(0..items.len()).map(prepare).buffered(WINDOW);
