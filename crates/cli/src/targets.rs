@@ -153,7 +153,9 @@ pub(crate) async fn run(cx: &Context, command: TargetCommand) -> Result<Report, 
             // The server refuses to remove the other kinds, and says why.
             let is_removable =
                 |found: &Target| found.kind != MISSING && (found.kind != QUEUE || with_messages);
-            let mirrors = mirrors_of(client, &target.name).await;
+            // Only the first account's targets lead to sources.
+            let mirrors =
+                if target.account.is_none() { mirrors_of(client, &target.name).await } else { String::new() };
             if !yes && let Some(found) = client.target(target.name()).await?.filter(is_removable) {
                 let lost =
                     found.messages.map(|count| format!(" and its {}", counted(count, "message", "messages")));

@@ -104,8 +104,9 @@ async fn repeated(given: &Promote, promoted: &Mirror) -> Result<Report, Error> {
     let bucket = &given.bucket;
     if let Some(profile) = &given.source_profile {
         let (mirrors, name) = (connect(profile)?.mirrors().await?.mirrors, format!("/{bucket}"));
-        if !mirrors.iter().any(|mirror| mirror.source.as_ref().is_some_and(|source| source.ends_with(&name)))
-        {
+        if !mirrors.iter().any(|mirror| {
+            mirror.demoted && mirror.source.as_ref().is_some_and(|source| source.ends_with(&name))
+        }) {
             return Err(Error::Failed(format!(
                 "{bucket} is promoted already, but its old source does not follow it, and may still take writes; keep clients away from that with a bucket policy"
             )));
@@ -155,7 +156,7 @@ async fn hand_over(
     let unfinished = |error: esker_client::Error| Error::WithHint {
         error: Box::new(error.into()),
         hint: format!(
-            "neither side may take writes now; repeat this command, or reopen the source with esker mirror promote {of} --force --profile {profile}"
+            "neither side may take writes now; repeat this command. Only if esker mirror status {bucket} does not say promoted, you can reopen the source instead, with esker mirror promote {of} --force --profile {profile}"
         ),
     };
     other.demote(of, given.source_target.as_deref(), mirror).await.map_err(|error| {

@@ -284,11 +284,17 @@ async fn erase(client: &Client, location: &Location, consent: &Consent) -> Resul
     let snapshots = counted(names.len() as u64, "snapshot", "snapshots");
     let first = Listing { page_entries: Some(1), ..Listing::new(ListKind::Versions, bucket, key) };
     let has_versions = client.list_page(&first).await?.entries.iter().any(|entry| entry.key == *key);
-    let is_mirror = client.mirror(bucket).await.is_ok();
+    let (is_mirror, doubt) = match client.mirror(bucket).await {
+        Err(error) if error.is_transient() => return Err(error.into()),
+        Err(error) if error.is("AccessDenied") => {
+            (false, ". If the bucket is a mirror, erasing there needs esker:GetStatus too")
+        }
+        found => (found.is_ok(), ""),
+    };
     // A mistyped key must not pass for an erasure.
     if before.snapshots.is_empty() && !has_versions && !is_mirror {
         return Err(Error::Failed(format!(
-            "no snapshot has an object with the key {shown}; give the whole key"
+            "no snapshot has an object with the key {shown}; give the whole key{doubt}"
         )));
     }
     if !consent.yes {

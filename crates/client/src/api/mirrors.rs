@@ -28,6 +28,8 @@ pub struct Mirror {
     pub reader: Option<String>,
     /// Its state.
     pub state: MirrorState,
+    /// Whether it took writes until it handed them over to its source.
+    pub demoted: bool,
     /// Whether it can be read.
     pub open: bool,
     /// The last change that it has.

@@ -41,6 +41,7 @@ pub(super) fn describe(status: &MirrorStatus, stored: &InitialSettings, now: Tim
         source: link.map(|link| source_name(&link.source)),
         reader: link.map(|link| link.source.reader.clone()),
         state: state(status),
+        demoted: link.is_some_and(|link| link.successor.is_some()),
         open,
         sequence: status.sequence.0,
         behind: link.map_or(0, |link| link.source_sequence.0.saturating_sub(status.sequence.0)),
