@@ -105,7 +105,7 @@ fn shards_that_are_deleted_although_a_stripe_names_them_are_found() {
 
 #[test]
 fn rotten_shards_that_nobody_replaces_are_found() {
-    found("never-scrub", "18..60", "is still rotten");
+    found("never-scrub", "23..60", "is still rotten");
 }
 
 // changes 2
