@@ -7,7 +7,7 @@ mod model;
 
 use crate::support::feed::reader;
 use crate::support::import::{HOUR, created, fill, filling, finish, foreign, listed, versioning, write};
-use crate::support::mirrors::{Pair, READER, advance, forced, link, position, status, steer};
+use crate::support::mirrors::{Pair, READER, advance, claim, forced, link, position, status, steer};
 use crate::support::requests::{BUCKET, copy, data, delete, put, target, version};
 use crate::support::rows::Group;
 use crate::support::snapshots::{change, release_all, take};
@@ -349,4 +349,16 @@ fn a_restored_mirror_is_paused_and_keeps_its_removed_versions() {
     pair.wait(400 * DAY_MILLIS);
     release_all(&mut pair.mirror);
     assert_eq!((link(&pair.mirror).is_paused, status(&pair.mirror).kept.count), (true, 1));
+}
+
+#[test]
+fn an_error_stays_until_the_mirror_makes_progress() {
+    let mut pair = Pair::following(versioned(&["a"]), 0);
+    pair.write([stored("b", 2)]);
+    pair.mirror.run(advance(MirrorStep::Fail("it stalls".into()))).expect("it is noted");
+    claim(&mut pair.mirror);
+    pair.step(0).expect("the backlog is announced");
+    assert_eq!(link(&pair.mirror).error.as_deref(), Some("it stalls"));
+    pair.catch_up();
+    assert_eq!(link(&pair.mirror).error, None);
 }

@@ -44,7 +44,11 @@ pub(crate) fn advance<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &
                 refuse!(Refusal::HistoryDiverged);
             }
             link.source_sequence = *source_sequence;
-            if in_order(changes, &mut outcomes, |change| replay::change(context, id, link, change))? {
+            // A step that only announces the backlog is no sign of recovery.
+            let is_progress = !changes.is_empty() || horizon.is_some();
+            if in_order(changes, &mut outcomes, |change| replay::change(context, id, link, change))?
+                && is_progress
+            {
                 // Capped by the group's own time, before which nothing is dated after a promotion.
                 link.horizon =
                     horizon.map_or(link.horizon, |horizon| horizon.min(context.time()).max(link.horizon));
