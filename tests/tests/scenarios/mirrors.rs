@@ -29,6 +29,16 @@ fn await_error(server: &Server, bucket: &str, part: &str) {
     await_mirror(server, bucket, |mirror| mirror["error"].as_str().is_some_and(|error| error.contains(part)));
 }
 
+#[track_caller]
+fn await_unread(source: &Server, bucket: &str, changes: u64) {
+    let moved = eventually("the reader moves", Duration::from_secs(60), || {
+        let text = esker_aws(source, &["reader", "list", bucket, "--json"]).success();
+        let listed: Value = serde_json::from_str(&text).expect("JSON");
+        if listed["readers"][0]["unread"] == changes { Ok(()) } else { Err(text) }
+    });
+    moved.unwrap_or_else(|why| panic!("{why}"));
+}
+
 fn add(mirror: &Server, source: &Server, bucket: &str) {
     add_store(mirror, "main", &source.endpoint());
     esker_aws(mirror, &["mirror", "add", &format!("main/{bucket}")]).success();
@@ -67,6 +77,8 @@ async fn all_space_comes_back_on_both_sides_once_nothing_keeps_it() {
     assert!(again.failure().contains("may still take writes"));
     esker_aws(&mirror, &["mirror", "set", name, "--keep-removed", "0", "--yes"]).success();
     await_metric(&mirror, "esker_storage_blobs", 0);
+    let mistyped = esker_aws(&mirror, &["snapshot", "erase", &format!("{name}/lat"), "--yes"]);
+    assert!(mistyped.failure().contains("give the whole key"));
     for server in [&source, &mirror] {
         esker_aws(server, &["bucket", "remove", name]).success();
     }
@@ -104,15 +116,43 @@ async fn promoting_a_restored_copy_of_a_mirror_leaves_the_original_following() {
     let bucket = Bucket::create(&source, State::Enabled).await;
     add(&mirror, &source, &bucket.name);
     await_mirror(&mirror, &bucket.name, |it| it["open"] == true);
-    let (saved, data) = (dir.path().join("saved"), dir.path().join("data"));
+    let saved = dir.path().join("saved");
     esker_aws(&mirror, &["backup", saved.to_str().expect("a plain path")]).success();
-    let key = mirror.data_dir().join("identity.key");
-    run(esker().arg("restore").arg(&saved).arg("--data-dir").arg(&data).arg("--identity-key").arg(key))
-        .success();
-    let restored = Server::start_in(&data, Options::default()).expect("it starts");
-    esker_aws(&restored, &["mirror", "promote", &bucket.name, "--force", "--yes"]).success();
+    let restore = |name: &str| {
+        let (data, key) = (dir.path().join(name), mirror.data_dir().join("identity.key"));
+        run(esker().arg("restore").arg(&saved).arg("--data-dir").arg(&data).arg("--identity-key").arg(key))
+            .success();
+        Server::start_in(&data, Options::default()).expect("it starts")
+    };
+    let promote = ["mirror", "promote", &bucket.name, "--force", "--yes"];
+    esker_aws(&restore("paused"), &promote).success();
     bucket.put("later", b"x").await;
     await_mirror(&mirror, &bucket.name, |it| it["versions"] == 1);
+
+    await_unread(&source, &bucket.name, 0);
+    let resumed = restore("resumed");
+    esker_aws(&resumed, &["job", "resume", &format!("mirror:{}", bucket.name)]).success();
+    await_error(&resumed, &bucket.name, "--force");
+    esker_aws(&resumed, &promote).success();
+    bucket.put("last", b"x").await;
+    await_mirror(&mirror, &bucket.name, |it| it["versions"] == 2);
+}
+
+// changes 25
+#[tokio::test(flavor = "multi_thread")]
+async fn repeating_a_promotion_succeeds_only_where_the_source_has_handed_over() {
+    let (source, successor, namesake) = (Server::start(), Server::start(), Server::start());
+    let name = Bucket::create(&source, State::Enabled).await.name;
+    for mirror in [&successor, &namesake] {
+        add(mirror, &source, &name);
+        await_mirror(mirror, &name, |it| it["open"] == true);
+    }
+    add_store(&source, "back", &successor.endpoint());
+    let promote = ["mirror", "promote", &name, "--source-profile", "other", "--yes"];
+    esker_aws_beside(&successor, &source, &promote).success();
+    esker_aws(&namesake, &["mirror", "promote", &name, "--force", "--yes"]).success();
+    assert!(esker_aws_beside(&successor, &source, &promote).success().contains("promoted already"));
+    assert!(esker_aws_beside(&namesake, &source, &promote).failure().contains("may still take writes"));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -144,12 +184,7 @@ async fn the_reader_moves_while_a_page_is_still_being_fetched() {
     esker_aws(&mirror, &["mirror", "set", name, "--rate", "64KiB"]).success();
     esker_aws(&mirror, &["job", "resume", &job]).success();
     await_mirror(&mirror, name, |it| it["behind"] != 0);
-    let moved = eventually("the reader moves", Duration::from_secs(60), || {
-        let text = esker_aws(&source, &["reader", "list", name, "--json"]).success();
-        let listed: Value = serde_json::from_str(&text).expect("JSON");
-        if listed["readers"][0]["unread"] == 1 { Ok(()) } else { Err(text) }
-    });
-    moved.unwrap_or_else(|why| panic!("{why}"));
+    await_unread(&source, name, 1);
 }
 
 // changes 17
@@ -167,8 +202,11 @@ async fn a_copy_whose_original_the_mirror_has_erased_is_fetched_ahead_of_a_long_
     esker_aws(&mirror, &["snapshot", "erase", &format!("{name}/key"), "--yes"]).success();
     esker_aws(&mirror, &["job", "pause", &job]).success();
     esker_aws(&source, &["undo", name, "--to", "before", "--yes"]).success();
+    // Many changes are ready before the first that needs a fetch.
     for number in 0..150 {
-        bucket.put(&number.to_string(), &bytes(2, if number % 15 == 14 { 200_000 } else { 10 })).await;
+        bucket
+            .put(&number.to_string(), &bytes(2, if [70, 100].contains(&number) { 200_000 } else { 10 }))
+            .await;
     }
     // At this rate it fetches one extent at a time.
     esker_aws(&mirror, &["mirror", "set", name, "--rate", "1MiB"]).success();

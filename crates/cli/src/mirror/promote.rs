@@ -42,7 +42,7 @@ pub(crate) struct Promote {
 pub(super) async fn run(client: &Client, given: Promote) -> Result<Report, Error> {
     let (bucket, before) = (&given.bucket, client.mirror(&given.bucket).await?);
     let Some(source) = before.source.as_deref() else {
-        return repeated(&given, &before).await;
+        return repeated(client, &given, &before).await;
     };
     if !before.open {
         return Err(Error::Failed(format!(
@@ -100,13 +100,18 @@ fn connect(profile: &str) -> Result<Client, Error> {
 }
 
 /// Repeating a promotion succeeds, unless it would wrongly promise a single writer.
-async fn repeated(given: &Promote, promoted: &Mirror) -> Result<Report, Error> {
+async fn repeated(client: &Client, given: &Promote, promoted: &Mirror) -> Result<Report, Error> {
     let bucket = &given.bucket;
     if let Some(profile) = &given.source_profile {
-        let (mirrors, name) = (connect(profile)?.mirrors().await?.mirrors, format!("/{bucket}"));
-        if !mirrors.iter().any(|mirror| {
-            mirror.demoted && mirror.source.as_ref().is_some_and(|source| source.ends_with(&name))
-        }) {
+        // Only the reader tells this bucket from a namesake in a third cluster.
+        let readers = client.feed(bucket).await.map_err(|error| Error::WithHint {
+            error: Box::new(error.into()),
+            hint: format!("{bucket} is promoted already; checking that its old source follows it needs esker:ManageReaders"),
+        })?.readers;
+        let follows = |mirror: &Mirror| {
+            mirror.demoted && readers.iter().any(|reader| mirror.reader.as_ref() == Some(&reader.name))
+        };
+        if !connect(profile)?.mirrors().await?.mirrors.iter().any(follows) {
             return Err(Error::Failed(format!(
                 "{bucket} is promoted already, but its old source does not follow it, and may still take writes; keep clients away from that with a bucket policy"
             )));

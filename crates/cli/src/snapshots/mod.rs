@@ -289,7 +289,7 @@ async fn erase(client: &Client, location: &Location, consent: &Consent) -> Resul
         Err(error) if error.is("AccessDenied") => {
             (false, ". If the bucket is a mirror, erasing there needs esker:GetStatus too")
         }
-        found => (found.is_ok(), ""),
+        found => (found.is_ok_and(|mirror| mirror.kept.count > 0), ""),
     };
     // A mistyped key must not pass for an erasure.
     if before.snapshots.is_empty() && !has_versions && !is_mirror {

@@ -211,15 +211,16 @@ impl Mirrors {
         self.change(route, MirrorChange::Discard).await?;
         // The job for unfinished buckets frees the name after a crash.
         let _ = self.objects.free_bucket_name(name, route).await;
-        self.detach(link).await;
+        // A paused mirror may be a restored copy, whose original still needs the reader.
+        if !link.is_paused {
+            self.detach(link).await;
+        }
         Ok(describe(&status, &Vec::new(), self.objects.now()))
     }
 
-    /// Removes the reader of a mirror that has ended. A paused one may be a restored copy, whose original still needs it.
+    /// Removes the reader of a mirror that has ended.
     pub(super) async fn detach(&self, link: &MirrorLink) {
-        if !link.is_paused
-            && let Ok(remote) = self.remote(&link.source).await
-        {
+        if let Ok(remote) = self.remote(&link.source).await {
             remote.detach().await;
         }
     }

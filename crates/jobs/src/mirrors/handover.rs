@@ -152,7 +152,10 @@ impl Mirrors {
             }
         }
         tracing::warn!(bucket = %name, force, sequence = before.sequence.0, "a mirror was promoted, and takes writes");
-        self.detach(&MirrorLink { is_paused: force && link.is_paused, ..link.clone() }).await;
+        // One that was not following may be a restored copy, whose original still needs the reader.
+        if !force || !(link.is_paused || link.error.is_some()) {
+            self.detach(link).await;
+        }
         Ok(Mirror {
             state: MirrorState::Promoted,
             error: None,
