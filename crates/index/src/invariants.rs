@@ -32,7 +32,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{Bound, ControlFlow};
 
 /// Checks all invariants; the error names the one that is broken.
-pub fn check<R: ReadRows + ?Sized>(rows: &R) -> Result<(), String> {
+pub fn check(rows: &dyn ReadRows) -> Result<(), String> {
     let state = State::read(rows).map_err(|e| e.to_string())?;
     for (bucket, record) in &state.buckets {
         // A fork that was discarded while it filled has versions in no common order.

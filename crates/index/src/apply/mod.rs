@@ -151,13 +151,15 @@ impl<R: Rows + ?Sized> Context<'_, R> {
 ///
 /// Deterministic: the rows and the command decide the outcome and the new rows. An error means that the rows
 /// can't be read; then nothing may be committed and the replica must stop.
-pub fn apply<R: Rows + ?Sized>(rows: &mut R, group: GroupId, command: &Command) -> Applied {
+///
+/// Not generic over the rows, like the other entry points: every caller would compile all handlers anew.
+pub fn apply(rows: &mut dyn Rows, group: GroupId, command: &Command) -> Applied {
     apply_observed(rows, group, command, &mut |_, _| {})
 }
 
 /// Like [`apply`], and reports each change of a bucket, in order.
-pub fn apply_observed<R: Rows + ?Sized>(
-    rows: &mut R,
+pub fn apply_observed(
+    rows: &mut dyn Rows,
     group: GroupId,
     command: &Command,
     observer: &mut dyn FnMut(BucketId, Change<'_>),

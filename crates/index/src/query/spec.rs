@@ -120,7 +120,7 @@ macro_rules! queries {
         )+
 
         /// Answers a query of any kind.
-        pub fn answer<R: ReadRows + ?Sized>(rows: &R, query: &Query) -> Result<Answer, RowsError> {
+        pub fn answer(rows: &dyn ReadRows, query: &Query) -> Result<Answer, RowsError> {
             match query {
                 $(Query::$query(query) => query.answer(rows).map(Answer::$query),)+
             }
