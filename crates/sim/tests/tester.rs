@@ -24,6 +24,7 @@ fn found(mutant: &str, seeds: &str, verdict: &str) {
 }
 
 #[test]
+#[ignore = "only with --long: each mutant takes several seeds"]
 fn replicas_that_nobody_repairs_are_found() {
     found("forget-late", "12..36", "0 repairs are listed");
 }
@@ -49,11 +50,13 @@ fn data_that_is_swept_although_a_version_has_it_is_found() {
 }
 
 #[test]
+#[ignore = "only with --long: each mutant takes several seeds"]
 fn versions_without_their_authors_are_found() {
     found("forget-authors", "2..14", "was written by");
 }
 
 #[test]
+#[ignore = "only with --long: each mutant takes several seeds"]
 fn removals_that_the_past_forgets_are_found() {
     found("forget-removals", "2..14", "is not remembered");
 }
@@ -64,31 +67,37 @@ fn locked_versions_that_expire_are_found() {
 }
 
 #[test]
+#[ignore = "only with --long: each mutant takes several seeds"]
 fn versions_that_expire_early_are_found() {
     found("expire-early", "2..24", "although it is due at");
 }
 
 #[test]
+#[ignore = "only with --long: each mutant takes several seeds"]
 fn versions_that_never_expire_are_found() {
     found("expire-never", "2..24", "has not expired");
 }
 
 #[test]
+#[ignore = "only with --long: each mutant takes several seeds"]
 fn keys_that_an_undo_skips_are_found() {
     found("skip-undo-keys", "4..24", "did not return to");
 }
 
 #[test]
+#[ignore = "only with --long: each mutant takes several seeds"]
 fn versions_that_a_job_leaves_unencrypted_are_found() {
     found("skip-encryption", "5..24", "was encrypted, and");
 }
 
 #[test]
+#[ignore = "only with --long: each mutant takes several seeds"]
 fn later_writes_that_a_job_empties_are_found() {
     found("empty-later-writes", "0..24", "which was later");
 }
 
 #[test]
+#[ignore = "only with --long: each mutant takes several seeds"]
 fn stripes_that_lack_a_shard_are_found() {
     found("partial-stripes", "6..24", "a shard that was never stored");
 }
@@ -99,17 +108,20 @@ fn replicas_that_go_before_their_stripe_is_committed_are_found() {
 }
 
 #[test]
+#[ignore = "only with --long: each mutant takes several seeds"]
 fn shards_that_are_deleted_although_a_stripe_names_them_are_found() {
     found("delete-refused-shards", "6..24", "which is in use");
 }
 
 #[test]
+#[ignore = "only with --long: each mutant takes several seeds"]
 fn rotten_shards_that_nobody_replaces_are_found() {
     found("never-scrub", "23..60", "is still rotten");
 }
 
 // changes 2
 #[test]
+#[ignore = "only with --long: each mutant takes several seeds"]
 fn trims_that_pass_unread_changes_are_found() {
     found("skip-readers", "2..5", "was moved past unread changes");
 }

@@ -85,6 +85,8 @@ fn run_one(program: &TestProgram, length: Length, priority: Priority) -> Result<
     command.env("RUST_TEST_THREADS", threads.to_string());
     if long {
         command.env("ESKER_LONG", "1");
+        // Benchmarks have no harness that would understand it.
+        command.args(program.target.starts_with("test ").then_some("--include-ignored"));
     } else {
         // A short run judges a change, so it must not fail on a rare case that has nothing to do with it.
         command.env("PROPTEST_RNG_SEED", "1");

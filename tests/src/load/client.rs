@@ -6,6 +6,7 @@ use super::record::{Event, Kind, Record, moment};
 use crate::connection::{Connection, Trouble};
 use crate::http::Response;
 use crate::payload::Payload;
+use crate::report::by_length;
 use crate::request::{Request, path_of};
 use crate::sigv4::UNSIGNED;
 use esker_checker::{Action, Condition, Moment, Operation, ReadOutcome, Value, WriteOutcome};
@@ -17,8 +18,10 @@ use std::time::{Duration, Instant};
 
 /// How long a gateway may be silent; above what it may take for an answer in trouble.
 const PATIENCE: Duration = Duration::from_secs(60);
-/// Between two requests, so that clients leave the machine to the nodes, also to those of another trial.
+/// Between two requests, so that clients leave the machine to the nodes.
 const THINK: Duration = Duration::from_millis(20);
+/// The same in a short run, where several trials share the machine. More load would only slow their recovery down.
+const THINK_SHORT: Duration = Duration::from_millis(70);
 /// After a gateway that does not listen.
 const PAUSE: Duration = Duration::from_millis(30);
 
@@ -75,7 +78,7 @@ impl Client {
             _ => self.put(&key, condition),
         }
         // sleep: a client thinks between two requests
-        std::thread::sleep(THINK);
+        std::thread::sleep(by_length(THINK_SHORT, THINK));
     }
 
     fn put(&mut self, key: &str, condition: Condition) {

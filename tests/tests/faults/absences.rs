@@ -4,6 +4,7 @@ use e2e::cluster::Options;
 use e2e::trial::Trial;
 
 #[test]
+#[ignore = "only with --long: each node that is killed in turn misses writes, too"]
 fn a_node_that_missed_a_thousand_writes_gets_all_of_their_data() {
     let mut trial = Trial::start("three nodes, one away for 1,000 writes", Options::nodes(3));
     trial.kill(2);

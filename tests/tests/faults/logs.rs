@@ -26,6 +26,7 @@ fn end(path: &PathBuf) -> u64 {
 }
 
 #[test]
+#[ignore = "only with --long: the crash tests of esker-wal tear records, and damage cuts logs short"]
 fn a_record_that_a_crash_tore_is_cut_off_and_nothing_else_is() {
     let mut trial = Trial::start("three nodes, logs torn", Options::nodes(3));
     let rounds = by_length(2_u64, 12);
