@@ -3,14 +3,14 @@
 //! clippy compiles our crates: it is the compiler with more lints. So one build serves them and all tests, where
 //! `cargo clippy` would check every crate once more.
 
-use crate::process::{TaskError, shown, spawn_error, works};
+use crate::process::{TaskError, niced, shown, spawn_error, works};
 use crate::test_programs::TestProgram;
 use crate::workspace::Workspace;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::io::{BufRead as _, BufReader};
 use std::path::{Path, PathBuf};
-use std::process::Stdio;
+use std::process::{Command, Stdio};
 
 /// Programs that were compiled.
 #[derive(Debug, Default)]
@@ -27,20 +27,35 @@ pub(crate) struct Build {
 pub(crate) const LINTS: (&str, &str) = ("RUSTC_WORKSPACE_WRAPPER", "clippy-driver");
 
 impl Build {
-    /// Compiles everything that tests need.
-    pub(crate) fn make(workspace: &Workspace) -> Result<Build, TaskError> {
-        Build::of(workspace, &["--workspace", "--lib", "--bins", "--tests", "--benches", "--examples"])
+    /// Compiles the programs and the end-to-end tests. Naming the whole workspace gives them the features that they have in
+    /// [`Build::everything`], which therefore leaves them alone while they run.
+    pub(crate) fn programs(workspace: &Workspace) -> Result<Build, TaskError> {
+        let mut packages = workspace.metadata()["packages"].as_array().into_iter().flatten();
+        let targets =
+            packages.find(|package| package["name"] == "e2e").and_then(|it| it["targets"].as_array());
+        let tests = targets.into_iter().flatten().filter(|target| target["kind"][0] == "test");
+        let named = tests.filter_map(|target| target["name"].as_str()).flat_map(|name| ["--test", name]);
+        Build::of(workspace, &["--workspace", "--bins"].into_iter().chain(named).collect::<Vec<_>>())
+    }
+
+    /// Compiles every target, at the lowest priority.
+    pub(crate) fn everything(workspace: &Workspace) -> Result<Build, TaskError> {
+        let args = ["--workspace", "--lib", "--bins", "--tests", "--benches", "--examples"];
+        Build::by(niced(&cargo_build(workspace, &args)))
     }
 
     /// Compiles what these arguments to `cargo build` name.
     pub(crate) fn of(workspace: &Workspace, args: &[&str]) -> Result<Build, TaskError> {
+        Build::by(cargo_build(workspace, args))
+    }
+
+    fn by(mut command: Command) -> Result<Build, TaskError> {
         if !works(LINTS.1, &["--version"]) {
             return Err(TaskError::Missing(
                 "clippy is not installed (rustup component add clippy)".to_owned(),
             ));
         }
-        let mut command = workspace.cargo(&["build", "--locked", "--message-format=json"]);
-        command.args(args).env(LINTS.0, LINTS.1).stdin(Stdio::null()).stdout(Stdio::piped());
+        command.stdin(Stdio::null()).stdout(Stdio::piped());
         println!("$ {}", shown(&command));
         let mut child = command.spawn().map_err(|source| spawn_error(&command, source))?;
         let mut build = Build::default();
@@ -83,6 +98,12 @@ impl Build {
             self.programs.insert(name.to_owned(), path.into());
         }
     }
+}
+
+fn cargo_build(workspace: &Workspace, args: &[&str]) -> Command {
+    let mut command = workspace.cargo(&["build", "--locked", "--message-format=json"]);
+    command.args(args).env(LINTS.0, LINTS.1);
+    command
 }
 
 fn test_of(message: &Value) -> Option<TestProgram> {

@@ -5,7 +5,6 @@ use crate::report::Report;
 use crate::steps::{self, Step};
 use crate::verified;
 use crate::workspace::Workspace;
-use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
@@ -81,7 +80,8 @@ pub(crate) fn verify(workspace: &Workspace, options: &Options) -> Result<(), Tas
         length: options.length,
         report: report.path(),
         is_whole,
-        build: OnceLock::new(),
+        programs: steps::Compiled::default(),
+        everything: steps::Compiled::default(),
     };
     let named = |texts: &[String], step: &Step| texts.iter().any(|text| step.name.contains(text.as_str()));
     let chosen = |step: &&Step| {
@@ -206,9 +206,10 @@ mod tests {
         let names =
             |length| lanes(&all, length).map(|lane| lane.iter().map(|step| step.name).collect::<Vec<_>>());
         let [first, background, foreground] = names(Length::Short);
-        assert!(first.contains(&"compilation and clippy"));
+        assert!(first.contains(&"compilation of programs"));
         assert_eq!(background, steps::BACKGROUND);
-        assert!(foreground.iter().all(|name| name.starts_with("end to end")), "{foreground:?}");
+        let is_timed = |name: &&str| name.starts_with("end to end") || name.starts_with("unit");
+        assert!(foreground.iter().all(is_timed), "{foreground:?}");
         assert_eq!(first.len() + background.len() + foreground.len(), all.len());
         assert_eq!(names(Length::Long).map(|lane| lane.len()), [all.len(), 0, 0]);
     }

@@ -1,7 +1,6 @@
 //! What `verify` runs, in order: cheap checks first, so that a slip is told within seconds.
 //!
-//! One build serves all tests: unit tests, simulation, fuzzing, end-to-end steps and images run what the step "compilation"
-//! made, with the `dev` profile. Nobody's release build is needed, and none is made. Every cargo call is `--locked`, so that
+//! One build with the `dev` profile serves all tests and images. Nobody's release build is needed, and none is made. Every cargo call is `--locked`, so that
 //! `Cargo.lock` stays as it is.
 
 use crate::build::{self, Build};
@@ -25,7 +24,8 @@ const WAITING_FAULTS: [&str; 2] = ["abandoned::", "backup_bucket::a_backup_to_a_
 
 /// Steps that only compute, and don't depend on the clock. They run at the lowest priority beside the steps that follow them,
 /// which leave the processors idle whenever they wait for a timeout.
-pub(crate) const BACKGROUND: [&str; 3] = ["simulation", "tests of pure crates", "documentation"];
+pub(crate) const BACKGROUND: [&str; 4] =
+    ["compilation of tests, and clippy", "simulation", "tests of pure crates", "documentation"];
 
 /// The packages whose tests only compute.
 const PURE: [&str; 10] = [
@@ -57,8 +57,28 @@ pub(crate) struct Context<'a> {
     pub(crate) report: Option<&'a Path>,
     /// Whether all steps run.
     pub(crate) is_whole: bool,
-    /// What was compiled, once a step needed it.
-    pub(crate) build: OnceLock<Build>,
+    /// The programs and the end-to-end tests.
+    pub(crate) programs: Compiled,
+    /// The same, and all other tests.
+    pub(crate) everything: Compiled,
+}
+
+/// What was compiled, once a step needed it.
+#[derive(Default)]
+pub(crate) struct Compiled {
+    build: OnceLock<Build>,
+    /// Of steps that run together, only one compiles.
+    compiling: Mutex<()>,
+}
+
+impl Compiled {
+    fn get(&self, compile: impl FnOnce() -> Result<Build, TaskError>) -> Result<&Build, TaskError> {
+        let _compiling = self.compiling.lock().unwrap_or_else(PoisonError::into_inner);
+        match self.build.get() {
+            Some(build) => Ok(build),
+            None => compile().map(|build| self.build.get_or_init(|| build)),
+        }
+    }
 }
 
 /// One step.
@@ -72,57 +92,55 @@ pub(crate) struct Step {
     pub(crate) run: fn(&Context<'_>, Duration) -> Result<(), TaskError>,
 }
 
-/// All steps.
+/// All steps. The end-to-end steps that wait most come first, since they leave the most time to compiling the other tests.
 pub(crate) const STEPS: &[Step] = &[
     Step { name: "formatting", budget: 10, run: formatting },
     Step { name: "tidy rules", budget: 10, run: |context, _| tidy::check(context.workspace) },
     Step { name: "shared dependencies", budget: 20, run: |context, _| shared::check(context.workspace) },
-    Step {
-        name: "compilation and clippy",
-        budget: 1500,
-        run: |context, _| context.build()?.without_warnings(),
-    },
-    Step { name: "unit and property tests", budget: 500, run: unit_tests },
+    Step { name: "compilation of programs", budget: 1200, run: |context, _| context.build().map(drop) },
     Step { name: "fuzzing, briefly", budget: 50, run: fuzzing },
+    Step {
+        name: "compilation of tests, and clippy",
+        budget: 1800,
+        run: |context, _| context.everything()?.without_warnings(),
+    },
     Step { name: "simulation", budget: 600, run: simulation },
     Step { name: "tests of pure crates", budget: 2400, run: pure_tests },
     Step { name: "documentation", budget: 900, run: documentation },
     Step { name: "end to end: long waits", budget: 600, run: end_to_end_waits },
-    Step { name: "end to end: one node", budget: 600, run: end_to_end_scenarios },
-    Step { name: "end to end: clusters", budget: 900, run: end_to_end_clusters },
-    Step { name: "end to end: upgrades", budget: 400, run: end_to_end_upgrades },
-    Step { name: "end to end: faults", budget: 1800, run: end_to_end_faults },
-    Step { name: "end to end: partitions", budget: 200, run: end_to_end_partitions },
+    Step { name: "end to end: containers", budget: 900, run: end_to_end_containers },
     Step { name: "end to end: monitoring", budget: 250, run: end_to_end_monitoring },
+    Step { name: "end to end: upgrades", budget: 400, run: end_to_end_upgrades },
+    Step { name: "end to end: one node", budget: 600, run: end_to_end_scenarios },
     Step { name: "end to end: Python and command line clients", budget: 600, run: end_to_end_clients },
     Step { name: "end to end: imports, mc and OpenTofu", budget: 300, run: end_to_end_imports },
-    Step { name: "end to end: containers", budget: 900, run: end_to_end_containers },
+    Step { name: "end to end: partitions", budget: 200, run: end_to_end_partitions },
+    Step { name: "end to end: clusters", budget: 900, run: end_to_end_clusters },
+    Step { name: "unit and property tests", budget: 500, run: unit_tests },
+    Step { name: "end to end: faults", budget: 1200, run: end_to_end_faults },
 ];
 
 impl Context<'_> {
-    /// The test programs of some packages.
-    fn tests(&self, is_wanted: impl Fn(&str) -> bool) -> Result<Vec<TestProgram>, TaskError> {
-        Ok(self.build()?.tests.iter().filter(|program| is_wanted(&program.package)).cloned().collect())
+    /// Some of all test programs.
+    fn tests(&self, is_wanted: impl Fn(&TestProgram) -> bool) -> Result<Vec<TestProgram>, TaskError> {
+        Ok(self.everything()?.tests.iter().filter(|program| is_wanted(program)).cloned().collect())
     }
 
-    /// What was compiled; compiles it at the first call.
+    /// The programs and the end-to-end tests; compiles them at the first call.
     fn build(&self) -> Result<&Build, TaskError> {
-        // Of steps that run together, only one compiles.
-        static COMPILING: Mutex<()> = Mutex::new(());
-        let _compiling = COMPILING.lock().unwrap_or_else(PoisonError::into_inner);
-        match self.build.get() {
-            Some(build) => Ok(build),
-            None => {
-                let (workspace, is_whole) = (self.workspace, self.is_whole);
-                let build = std::thread::scope(|scope| {
-                    if is_whole {
-                        scope.spawn(move || fetch_ahead(workspace));
-                    }
-                    Build::make(workspace)
-                })?;
-                Ok(self.build.get_or_init(|| build))
-            }
-        }
+        let workspace = self.workspace;
+        self.programs.get(|| {
+            std::thread::scope(|scope| {
+                if self.is_whole {
+                    scope.spawn(move || fetch_ahead(workspace));
+                }
+                Build::programs(workspace)
+            })
+        })
+    }
+
+    fn everything(&self) -> Result<&Build, TaskError> {
+        self.everything.get(|| Build::everything(self.workspace))
     }
 }
 
@@ -138,12 +156,15 @@ fn formatting(context: &Context<'_>, _: Duration) -> Result<(), TaskError> {
 }
 
 fn unit_tests(context: &Context<'_>, _: Duration) -> Result<(), TaskError> {
-    let programs = context.tests(|package| package != "e2e" && !PURE.contains(&package))?;
+    let programs = context.tests(|program| match program.package.as_str() {
+        "e2e" => program.target == "lib",
+        package => !PURE.contains(&package),
+    })?;
     test_programs::run_all(programs, context.length, Priority::Normal)
 }
 
 fn pure_tests(context: &Context<'_>, budget: Duration) -> Result<(), TaskError> {
-    let programs = context.tests(|package| PURE.contains(&package))?;
+    let programs = context.tests(|program| PURE.contains(&program.package.as_str()))?;
     test_programs::run_all(programs, context.length, Priority::Lowest(budget))
 }
 
@@ -191,7 +212,6 @@ fn skipping(names: &[&'static str]) -> Vec<&'static str> {
 }
 
 fn end_to_end_scenarios(context: &Context<'_>, budget: Duration) -> Result<(), TaskError> {
-    end_to_end(context, budget, "lib", &[], &[])?;
     end_to_end(context, budget, "test scenarios", &skipping(&WAITING_SCENARIOS), &[])
 }
 
@@ -205,10 +225,14 @@ fn end_to_end_upgrades(context: &Context<'_>, budget: Duration) -> Result<(), Ta
     end_to_end(context, budget, "test upgrades", &["--test-threads=1", "--nocapture"], &[])
 }
 
-/// Trials wait for elections and timeouts, so two run at a time. `cargo xtask faults` measures each of them alone.
+/// Trials wait for elections and timeouts, so several run at a time. `cargo xtask faults` measures each of them alone.
 fn end_to_end_faults(context: &Context<'_>, budget: Duration) -> Result<(), TaskError> {
     let mut args = skipping(&WAITING_FAULTS);
-    args.extend(["--test-threads=2", "--skip", PARTITIONS]);
+    let threads = match context.length {
+        Length::Short => "--test-threads=3",
+        Length::Long => "--test-threads=2",
+    };
+    args.extend([threads, "--skip", PARTITIONS]);
     end_to_end(context, budget, "test faults", &args, &[])
 }
 
