@@ -78,6 +78,7 @@ async fn versions_are_walked_through_the_load_balancer_and_outlive_the_container
 }
 
 #[test]
+#[ignore = "only with --long: pods crashes a container, and restarts takes each from the load balancer"]
 fn a_node_that_is_killed_is_not_missed_and_heals_by_itself() {
     let project = cluster();
     let traffic = Traffic::start(&project.published("lb"));
@@ -105,6 +106,7 @@ fn a_node_that_is_killed_is_not_missed_and_heals_by_itself() {
 }
 
 #[test]
+#[ignore = "only with --long: faults::partitions cuts a leader off"]
 fn a_leader_that_is_cut_off_serves_nothing_stale_and_comes_back() {
     let project = cluster();
     let traffic = Traffic::start(&project.published("lb"));

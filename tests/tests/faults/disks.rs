@@ -90,6 +90,7 @@ fn check_told(trial: &Trial, index: usize, state: &str, (in_use, full): (u64, u6
 }
 
 #[test]
+#[ignore = "only with --long: disk_nodes makes a disk read-only, and space fills one"]
 fn a_data_disk_that_becomes_read_only_or_full_takes_no_data_and_all_goes_on() {
     let root = scratch_dir();
     let options = Options::nodes(3).data(root.path().to_owned()).disks(1);

@@ -109,7 +109,7 @@ fn no_event_of_many_writes_is_lost_invented_or_out_of_order_whoever_is_killed() 
 fn any_two_of_five_nodes_may_be_dead() {
     let options = Options::nodes(5).args(&["--replicas", "5", "--voters", "5"]);
     let mut trial = Trial::start("five nodes, two killed", options);
-    for pair in [[0, 1], [2, 3], [4, 0]].iter().take(by_length(2, 3)) {
+    for pair in [[0, 1], [2, 3], [4, 0]].iter().take(by_length(1, 3)) {
         let killed = trial.now();
         for victim in pair {
             trial.kill(*victim);

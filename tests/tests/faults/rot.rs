@@ -12,6 +12,7 @@ use std::path::Path;
 const FLIPS: u64 = 40;
 
 #[test]
+#[ignore = "only with --long: the next trial rots shards under load, and damage rots replicas"]
 fn changed_bytes_of_a_replica_are_never_read_and_are_repaired() {
     // Unencrypted, or the authentication tags would catch what the checksums of segments miss.
     let mut trial =

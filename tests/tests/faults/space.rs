@@ -16,7 +16,7 @@ fn trial(name: &str) -> (Trial, Vec<SmallDisk>, TempDir) {
 }
 
 #[test]
-#[ignore = "only with --long: the next trial fills a whole disk, and disks fills one for data"]
+#[ignore = "only with --long: the next trial fills a whole disk"]
 fn a_node_without_space_for_data_serves_on_with_the_space_of_others() {
     let (mut trial, mounts, _root) = trial("three nodes, a disk nearly full");
     for victim in [trial.leader(), (trial.leader() + 1) % 3].into_iter().take(by_length(1, 2)) {
