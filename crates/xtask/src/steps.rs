@@ -101,10 +101,10 @@ pub(crate) const STEPS: &[Step] = &[
     Step { name: "fuzzing, briefly", budget: 50, run: fuzzing },
     Step {
         name: "compilation of tests, and clippy",
-        budget: 1800,
+        budget: 3000,
         run: |context, _| context.everything()?.without_warnings(),
     },
-    Step { name: "simulation", budget: 600, run: simulation },
+    Step { name: "simulation", budget: 1200, run: simulation },
     Step { name: "tests of pure crates", budget: 2400, run: pure_tests },
     Step { name: "documentation", budget: 900, run: documentation },
     Step { name: "end to end: long waits", budget: 600, run: end_to_end_waits },
