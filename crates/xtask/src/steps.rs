@@ -1,7 +1,7 @@
 //! What `verify` runs, in order: cheap checks first, so that a slip is told within seconds.
 //!
-//! One build with the `dev` profile serves all tests and images. Nobody's release build is needed, and none is made. Every cargo call is `--locked`, so that
-//! `Cargo.lock` stays as it is.
+//! One build with the `dev` profile serves all tests and images. Nobody's release build is needed, and none is made. Every cargo
+//! call is `--locked`, so that `Cargo.lock` stays as it is.
 
 use crate::build::{self, Build};
 use crate::process::{TaskError, niced, run, works};

@@ -36,6 +36,7 @@ struct Tally {
     package: String,
     passed: usize,
     failed: usize,
+    ignored: usize,
     /// How long its programs ran, one after another.
     took: Duration,
 }
@@ -116,19 +117,23 @@ fn tally(results: Vec<(TestProgram, Result<Ended, TaskError>)>) -> Result<(), Ta
             Some(tally) => tally,
             None => {
                 let package = program.package.clone();
-                tallies.push(Tally { package, passed: 0, failed: 0, took: Duration::ZERO });
+                tallies.push(Tally { package, passed: 0, failed: 0, ignored: 0, took: Duration::ZERO });
                 tallies.last_mut().expect("just pushed")
             }
         };
         tally.passed += ended.passed;
         tally.failed += ended.failed;
+        tally.ignored += ended.ignored;
         tally.took += ended.took;
     }
     tallies.sort_by_key(|tally| std::cmp::Reverse(tally.took));
     for tally in &tallies {
         let budget = budgets::of_package(&tally.package).as_secs();
-        let Tally { package, passed, failed, took } = tally;
-        println!("{:>7.1} s of {budget:>4}  {package}: {passed} passed, {failed} failed", took.as_secs_f64());
+        let Tally { package, passed, failed, ignored, took } = tally;
+        println!(
+            "{:>7.1} s of {budget:>4}  {package}: {passed} passed, {failed} failed, {ignored} ignored",
+            took.as_secs_f64()
+        );
     }
     if failures.is_empty() { Ok(()) } else { Err(TaskError::Check(failures.join("; "))) }
 }
