@@ -73,7 +73,9 @@ ingress:
     annotations: {}
     # A Secret with the certificate for this host.
     tlsSecret: ""
-  # Health and metrics, without authentication: only for networks where everybody may know.
+  # The web console. Unless `tls` is set, list the controller's addresses in settings.trusted_proxies, or the console can't tell
+  # that browsers use HTTPS, and refuses to sign them in. Health and metrics need no sign-in, and are public here unless
+  # settings.metrics_address moves them. Share links name ingress.s3.host, unless settings.public_url is given.
   console:
     host: ""
     className: ""

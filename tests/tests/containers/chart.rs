@@ -46,6 +46,20 @@ fn names(list: &Value) -> Vec<&str> {
 }
 
 #[test]
+fn behind_an_ingress_the_console_knows_its_proxy_and_the_address_of_s3() {
+    let rendered = render_all(&[Chart::new("esker").values(&deploy("helm/esker/ci/ingress-values.yaml"))]);
+    let env = &rendered[0].get("StatefulSet", "esker")["spec"]["template"]["spec"]["containers"][0]["env"];
+    for (name, value) in
+        [("ESKER_PUBLIC_URL", "https://s3.example.com"), ("ESKER_TRUSTED_PROXIES", "10.244.0.0/16")]
+    {
+        assert!(
+            env.as_array().is_some_and(|env| env.contains(&json!({ "name": name, "value": value }))),
+            "{env:#}"
+        );
+    }
+}
+
+#[test]
 fn scheduled_backups_have_their_destination_their_own_keys_and_the_cas_that_they_need() {
     let to_bucket = Chart::new("esker").values(&deploy("helm/esker/ci/backup-values.yaml"));
     let to_claim = ["backup.schedule=@daily", "backup.secret=esker-backup", "backup.claim=spare"];

@@ -93,6 +93,10 @@ spec:
               value: /etc/esker/old/cluster-secret
             {{- end }}
             {{- $defaults := dict "cluster_listen" "0.0.0.0:9100" "stop_notice" "5s" }}
+            {{- if and .Values.ingress.s3.host (not (contains "*" .Values.ingress.s3.host)) }}
+            {{- $scheme := empty .Values.ingress.s3.tlsSecret | ternary "http" "https" }}
+            {{- $_ := set $defaults "public_url" (printf "%s://%s" $scheme .Values.ingress.s3.host) }}
+            {{- end }}
             {{- range $key, $value := merge (dict) .Values.settings $defaults }}
             - name: ESKER_{{ upper $key }}
               {{- if kindIs "slice" $value }}
