@@ -1,10 +1,9 @@
 //! `esker account`
 
-use super::keys::NewKey;
 use crate::format::table;
 use crate::report::Report;
 use crate::{Error, terminal};
-use esker_client::{Client, Fields as _};
+use esker_client::{Client, Fields as _, NewKey};
 use esker_s3::printable::printable;
 use serde_json::json;
 

@@ -1,13 +1,12 @@
 //! Giving users policies and taking them away, for all buckets or for single ones.
 
-use super::policies::{Chosen, choose, decoded};
+use super::policies::{Chosen, choose};
 use crate::report::Report;
 use crate::{Error, terminal};
 use esker_access::BucketGrant;
-use esker_access::canned::{self, CannedPolicy};
-use esker_client::{Client, Fields as _};
+use esker_access::canned;
+use esker_client::{Client, Fields as _, grant_in};
 use esker_s3::printable::printable;
-use esker_s3::xml::Element;
 use serde_json::{Value, json};
 
 /// Gives a user a policy. Buckets are added to those that the user has it for.
@@ -20,14 +19,7 @@ pub(super) async fn give(client: &Client, user: &str, policy: &Chosen) -> Result
         Chosen::Limited(grant) => grant,
     };
     warn_of_missing_buckets(client, added).await;
-    let policy = added.policy;
-    let mut buckets = stored(client, user, policy).await?.map(|grant| grant.buckets).unwrap_or_default();
-    for bucket in &added.buckets {
-        if !buckets.contains(bucket) {
-            buckets.push(bucket.clone());
-        }
-    }
-    store(client, user, &BucketGrant { policy, buckets }).await
+    Ok(client.grant(user, added).await?)
 }
 
 /// A grant may be made before its bucket, but more often the name is mistyped.
@@ -126,7 +118,7 @@ async fn detach_everywhere(client: &Client, user: &str, policy: &str, arn: &str)
 
 /// Removes buckets from a grant: all of these, or none.
 async fn revoke(client: &Client, user: &str, revoked: &BucketGrant) -> Result<String, Error> {
-    let held = stored(client, user, revoked.policy).await?;
+    let held = client.stored_grant(user, revoked.policy).await?;
     let covers = |held: &&BucketGrant| revoked.buckets.iter().all(|bucket| held.buckets.contains(bucket));
     let Some(grant) = held.as_ref().filter(covers) else {
         let hint = match &held {
@@ -143,7 +135,7 @@ async fn revoke(client: &Client, user: &str, revoked: &BucketGrant) -> Result<St
     let Some(rest) = grant.clone().without(&revoked.buckets) else {
         return delete_inline(client, user, revoked.policy.name).await.map(|()| told);
     };
-    store(client, user, &rest).await?;
+    client.store_grant(user, &rest).await?;
     Ok(format!("{told}{user} still has {}\n", printable(&rest.to_string())))
 }
 
@@ -187,35 +179,6 @@ async fn has_attached(client: &Client, call: &str, holder: (&str, &str), arn: &s
     Ok(policies.iter().any(|policy| policy.field("PolicyArn") == arn))
 }
 
-/// The grant that a user's inline policy is, if it is one.
-pub(super) async fn read(client: &Client, user: &str, name: &str) -> Result<Option<BucketGrant>, Error> {
-    Ok(parse(&client.iam("GetUserPolicy", &[("UserName", user), ("PolicyName", name)]).await?))
-}
-
-fn parse(policy: &Element) -> Option<BucketGrant> {
-    BucketGrant::parse(policy.field("PolicyName"), &decoded(policy.field("PolicyDocument")).ok()?)
-}
-
-/// A user's grant, read in order to change it.
-async fn stored(client: &Client, user: &str, policy: &CannedPolicy) -> Result<Option<BucketGrant>, Error> {
-    match read(client, user, policy.name).await {
-        Ok(None) => Err(Error::Usage(format!(
-            "the inline policy {} of {user} was edited, and --bucket would overwrite it; change it with \
-             aws iam put-user-policy, or detach it first",
-            policy.name
-        ))),
-        Err(error) if error.is("NoSuchEntity") => Ok(None),
-        found => found,
-    }
-}
-
-async fn store(client: &Client, user: &str, grant: &BucketGrant) -> Result<(), Error> {
-    let document = grant.document();
-    let parameters = [("UserName", user), ("PolicyName", grant.policy.name), ("PolicyDocument", &document)];
-    client.iam("PutUserPolicy", &parameters).await?;
-    Ok(())
-}
-
 async fn delete_inline(client: &Client, user: &str, name: &str) -> Result<(), Error> {
     client.iam("DeleteUserPolicy", &[("UserName", user), ("PolicyName", name)]).await?;
     Ok(())
@@ -236,7 +199,7 @@ pub(super) async fn all(client: &Client) -> Result<Vec<Holder>, Error> {
     let mut holders = Vec::new();
     for user in users.await? {
         let members = |list: &'static str| user.find(list).into_iter().flat_map(|list| &list.children);
-        for grant in members("UserPolicyList").filter_map(parse) {
+        for grant in members("UserPolicyList").filter_map(grant_in) {
             let arn = grant.policy.arn();
             let is_attached = members("AttachedManagedPolicies").any(|one| one.field("PolicyArn") == arn);
             holders.push(Holder { user: user.field("UserName").to_owned(), grant, is_attached });

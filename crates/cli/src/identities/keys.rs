@@ -7,57 +7,15 @@ use super::policies::{self, Chosen};
 use crate::format::table;
 use crate::report::Report;
 use crate::{Error, terminal};
-use esker_client::{Client, Fields as _};
+use esker_client::{Client, Fields as _, NewKey};
 use esker_s3::xml::Element;
-use serde::Serialize;
 use serde_json::{Value, json};
-use std::fmt;
 
 /// Whether requests with a key are accepted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Status {
     Active,
     Inactive,
-}
-
-/// A key that was just made, and where it is valid. It is displayed as lines to paste into a shell.
-#[derive(Serialize)]
-#[serde(rename_all = "camelCase")]
-pub(super) struct NewKey {
-    access_key: String,
-    secret_key: String,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    session_token: Option<String>,
-    expires: Option<String>,
-    region: String,
-    endpoint: String,
-}
-
-impl NewKey {
-    /// The key in this child of a reply.
-    pub(super) fn read(client: &Client, reply: &Element, name: &str) -> NewKey {
-        let key = reply.find(name).unwrap_or(reply);
-        NewKey {
-            access_key: key.field("AccessKeyId").to_owned(),
-            secret_key: key.field("SecretAccessKey").to_owned(),
-            session_token: key.optional("SessionToken"),
-            expires: key.optional("ExpirationDate").or_else(|| key.optional("Expiration")),
-            region: client.region().to_owned(),
-            endpoint: client.endpoint(),
-        }
-    }
-}
-
-impl fmt::Display for NewKey {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let NewKey { access_key, secret_key, region, endpoint, .. } = self;
-        write!(
-            f,
-            "The secret key is shown only now:\n\n  export AWS_ACCESS_KEY_ID={access_key}\n  export \
-             AWS_SECRET_ACCESS_KEY={secret_key}\n  export AWS_DEFAULT_REGION={region}\n  export AWS_ENDPOINT_URL={endpoint}\n"
-        )?;
-        self.session_token.iter().try_for_each(|token| writeln!(f, "  export AWS_SESSION_TOKEN={token}"))
-    }
 }
 
 /// A user's keys.

@@ -1,14 +1,13 @@
 //! `esker user`
 
 use super::disabled::{DISABLED, DisabledUsers};
-use super::keys::NewKey;
 use super::policies::{self, Chosen};
 use super::{WantedPolicy, grants, keys};
 use crate::format::{or_none, table};
 use crate::report::Report;
 use crate::{Error, terminal};
 use esker_access::canned;
-use esker_client::{Client, Fields as _};
+use esker_client::{Client, Fields as _, NewKey};
 use esker_s3::printable::printable;
 use esker_s3::xml::Element;
 use serde_json::json;
@@ -96,12 +95,12 @@ pub(super) async fn show(client: &Client, name: &str) -> Result<Report, Error> {
     let mut limited = Vec::new();
     for policy in inline(client, name).await? {
         let grant = match canned::named(&policy) {
-            Some(_) => grants::read(client, name, &policy).await,
+            Some(_) => client.read_grant(name, &policy).await,
             None => Ok(None),
         };
         match grant {
             Ok(Some(grant)) => limited.push(grant),
-            Err(error) if !error.is("AccessDenied") => return Err(error),
+            Err(error) if !error.is("AccessDenied") => return Err(error.into()),
             _ => policies.push(policy),
         }
     }

@@ -1,55 +1,13 @@
-//! What lifecycle rules need to know of a bucket and its versions.
+//! A bucket's rules, and whether they are paused.
 
 use crate::Error;
 use esker_client::api::{History, LifecycleState};
-use esker_client::{Client, Entry, EntryKind, ListKind, Listing, Method, Pages, Request, Versioning};
-use esker_s3::lifecycle::{Action, Below, Due, KeyHistory, LifecycleConfiguration, Place, TransitionMinimum};
-use esker_s3::xml::read::lifecycle_rules;
-use std::collections::VecDeque;
-
-/// Whether a bucket keeps versions, and can lock them.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct BucketState {
-    pub(super) is_versioned: bool,
-    is_suspended: bool,
-    pub(super) has_lock: bool,
-}
-
-impl BucketState {
-    pub(super) async fn read(client: &Client, bucket: &str) -> Result<BucketState, Error> {
-        let versioning = client.versioning(bucket).await?;
-        Ok(BucketState {
-            is_versioned: versioning != Versioning::Off,
-            is_suspended: versioning == Versioning::Suspended,
-            has_lock: client.configuration(bucket, "object-lock").await?.is_some(),
-        })
-    }
-
-    /// Whether an expiration only hides this version. With suspended versioning, the delete marker replaces the null version.
-    pub(super) fn keeps_expired(self, version: &Entry) -> bool {
-        self.is_versioned && !(self.is_suspended && version.id == "null")
-    }
-
-    /// The removal of a noncurrent null version by that delete marker, unless its `own` removal comes first. `current` is what
-    /// happens to its key's current version.
-    pub(super) fn replacement<'a>(
-        self,
-        version: &Entry,
-        own: Option<Due<'a>>,
-        current: Option<Due<'a>>,
-    ) -> Option<Due<'a>> {
-        let expiration = current.filter(|due| due.action == Action::ExpireCurrent)?;
-        let is_replaced = !version.is_current && !self.keeps_expired(version);
-        let is_first = own.is_none_or(|own| expiration.at < own.at);
-        (is_replaced && is_first).then_some(Due { action: Action::RemoveNoncurrent, ..expiration })
-    }
-}
+use esker_client::{Client, Method, Request};
+use esker_s3::lifecycle::LifecycleConfiguration;
 
 /// A bucket's own rules, if it has any.
 pub(super) async fn rules(client: &Client, bucket: &str) -> Result<Option<LifecycleConfiguration>, Error> {
-    let Some(xml) = client.configuration(bucket, "lifecycle").await? else { return Ok(None) };
-    let rules = lifecycle_rules(xml.as_bytes()).map_err(|_| Error::unreadable(&xml))?;
-    Ok(Some(LifecycleConfiguration { rules, transition_minimum: TransitionMinimum::default() }))
+    Ok(client.lifecycle_rules(bucket).await?)
 }
 
 pub(super) async fn state(client: &Client, bucket: &str) -> Result<LifecycleState, Error> {
@@ -59,43 +17,4 @@ pub(super) async fn state(client: &Client, bucket: &str) -> Result<LifecycleStat
 /// A store that can't say whether rules are paused can't pause them.
 pub(super) async fn is_paused(client: &Client, bucket: &str) -> bool {
     matches!(state(client, bucket).await, Ok(LifecycleState::Paused))
-}
-
-/// None for a delete marker.
-pub(super) fn object_size(version: &Entry) -> Option<u64> {
-    (version.kind == EntryKind::Object).then_some(version.size)
-}
-
-/// The versions of all keys with a prefix, in the order of a list.
-pub(super) struct Versions {
-    pages: Pages,
-    page: VecDeque<Entry>,
-    /// The key of the last version, and what was seen of it.
-    key: String,
-    history: KeyHistory,
-}
-
-impl Versions {
-    pub(super) fn new(client: &Client, bucket: &str, prefix: &str) -> Versions {
-        let pages = client.list(Listing::new(ListKind::Versions, bucket, prefix));
-        Versions { pages, page: VecDeque::new(), key: String::new(), history: KeyHistory::default() }
-    }
-
-    /// The next version, and where it stands.
-    pub(super) async fn next(&mut self) -> Result<Option<(Entry, Place)>, Error> {
-        // The one behind it says whether it is its key's last.
-        while self.page.len() < 2
-            && let Some(entries) = self.pages.next().await?
-        {
-            self.page.extend(entries);
-        }
-        let Some(version) = self.page.pop_front() else { return Ok(None) };
-        if version.key != self.key {
-            (self.key, self.history) = (version.key.clone(), KeyHistory::default());
-        }
-        let has_older = self.page.front().is_some_and(|next| next.key == version.key);
-        let below = if has_older { Below::Versions } else { Below::Nothing };
-        let place = self.history.next(version.modified, object_size(&version).is_some(), below);
-        Ok(Some((version, place)))
-    }
 }

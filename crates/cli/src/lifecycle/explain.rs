@@ -1,10 +1,10 @@
 //! `esker lifecycle explain`
 
-use super::bucket::{self, BucketState, Versions, object_size};
-use super::{Present, action_name, day};
+use super::{Present, action_name, bucket, day};
 use crate::Error;
 use crate::report::Report;
 use esker_client::api::{Hold, Holds, Time};
+use esker_client::lifecycle::{BucketState, Versions, object_size};
 use esker_client::{Client, Entry, Method, Request};
 use esker_s3::lifecycle::{
     Action, Content, Due, Expiration, LifecycleConfiguration, Lock, Place, Rule, RuleStatus, Stays,

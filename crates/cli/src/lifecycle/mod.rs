@@ -3,7 +3,6 @@
 
 mod bucket;
 mod explain;
-mod rules_file;
 mod simulate;
 
 use crate::context::Context;
@@ -12,12 +11,15 @@ use crate::report::Report;
 use crate::{Error, terminal};
 use clap::Subcommand;
 use esker_client::api::LifecycleState;
-use esker_client::{Client, Method, Request};
+use esker_client::{Client, Method, Request, documents, text_file};
 use esker_s3::lifecycle::{Action, Calendar, LifecycleConfiguration, RuleStatus};
 use esker_s3::printable::printable;
 use esker_types::Timestamp;
 use serde_json::json;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
+
+/// Indented JSON in UTF-16 is many times as long as the 512 KiB of XML that a request may have.
+const RULES_BYTES_MAX: u64 = 8 << 20;
 
 pub(crate) const HELP: &str = "\
 The store and your keys are found as the aws command finds them: by AWS_ENDPOINT_URL,
@@ -82,7 +84,7 @@ pub(crate) async fn run(cx: &Context, command: LifecycleCommand) -> Result<Repor
         LifecycleCommand::Resume { bucket } => resume(client, &bucket).await,
         LifecycleCommand::Simulate { bucket, rules } => {
             let rules = match rules {
-                Some(file) => rules_file::read(&file).map_err(Error::Usage)?,
+                Some(file) => read_rules(&file).map_err(Error::Usage)?,
                 None => rules_in_force(client, &bucket).await?,
             };
             if rules.has_transitions() {
@@ -94,6 +96,11 @@ pub(crate) async fn run(cx: &Context, command: LifecycleCommand) -> Result<Repor
             simulate::simulate(client, &bucket, &rules, present).await
         }
     }
+}
+
+fn read_rules(path: &Path) -> Result<LifecycleConfiguration, String> {
+    let text = text_file::read(path, RULES_BYTES_MAX).map_err(|error| error.to_string())?;
+    documents::lifecycle(&text).map_err(|why| format!("{}: {why}", path.display()))
 }
 
 /// The bucket's own rules, with a note if they are paused.

@@ -1,6 +1,7 @@
 //! Writes XML text; knows nothing of S3.
 
 use crate::xml::characters::readable;
+use crate::xml::tree::Element;
 use std::fmt::{Display, Write as _};
 
 /// What every document begins with.
@@ -62,6 +63,14 @@ impl Writer {
         escape_into(&mut self.text, text);
     }
 
+    /// An element with all that it holds.
+    pub(crate) fn tree(&mut self, element: &Element) {
+        self.element(&element.name, |w| {
+            w.characters(&element.text);
+            element.children.iter().for_each(|child| w.tree(child));
+        });
+    }
+
     fn start(&mut self, name: &str) {
         self.text.push('<');
         self.text.push_str(name);
@@ -72,6 +81,13 @@ impl Writer {
         self.text.push_str("</");
         self.text.push_str(name);
         self.text.push('>');
+    }
+}
+
+impl Element {
+    /// The document that has this element as its root.
+    pub fn to_xml(&self) -> String {
+        Writer::document(&self.name, None, |w| self.children.iter().for_each(|child| w.tree(child)))
     }
 }
 
@@ -103,7 +119,6 @@ fn escape_into(out: &mut String, text: &str) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::xml::tree::Element;
     use proptest::prelude::*;
 
     // s3-rules 21

@@ -1,27 +1,51 @@
-//! Rules in a file: the XML of the S3 API, or the JSON that `aws` takes and that `aws` and `mc` export.
+//! Rules as people write them: the XML of the S3 API, or the JSON that `aws` takes and that `aws` and `mc` export.
 
-use esker_client::text_file;
+use esker_s3::cors::CorsConfiguration;
 use esker_s3::lifecycle::{LifecycleConfiguration, TransitionMinimum};
-use esker_s3::xml::read::{lifecycle_rules, lifecycle_rules_in};
+use esker_s3::xml::read::{cors_configuration, lifecycle_rules, lifecycle_rules_in};
 use esker_s3::xml::{Element, is_xml};
-use serde_json::{Map, Value};
-use std::path::Path;
+use serde_json::{Map, Value, json};
 
-/// Indented JSON in UTF-16 is many times as long as the 512 KiB of XML that a request may have.
-const BYTES_MAX: u64 = 8 << 20;
 /// The member in which `aws` exports a header of the reply.
 const MINIMUM: &str = "TransitionDefaultMinimumObjectSize";
 /// The elements that may repeat. In JSON, each is a list that is named in the plural.
-const LISTS: [&str; 4] = ["Rule", "Tag", "Transition", "NoncurrentVersionTransition"];
+const LISTS: [&str; 9] = [
+    "Rule",
+    "Tag",
+    "Transition",
+    "NoncurrentVersionTransition",
+    "CORSRule",
+    "AllowedOrigin",
+    "AllowedMethod",
+    "AllowedHeader",
+    "ExposeHeader",
+];
 /// The elements that take any text, so that only the type in JSON can show a mistake.
 const TEXTS: [&str; 4] = ["ID", "Prefix", "Key", "Value"];
 
-pub(super) fn read(path: &Path) -> Result<LifecycleConfiguration, String> {
-    let text = text_file::read(path, BYTES_MAX).map_err(|error| error.to_string())?;
-    parse(&text).map_err(|why| format!("{}: {why}", path.display()))
+/// Reads CORS rules. Amazon's console shows them as a bare list, which is accepted, too.
+///
+/// # Errors
+/// What is wrong, to follow a colon.
+pub fn cors(text: &str) -> Result<CorsConfiguration, String> {
+    let xml = match text.trim_start().starts_with('<') {
+        true => text.to_owned(),
+        false => {
+            let json: Value =
+                serde_json::from_str(text).map_err(|error| format!("it is not valid JSON: {error}"))?;
+            let json = if json.is_array() { json!({ "CORSRules": json }) } else { json };
+            let members = json.as_object().ok_or("it must be an object such as {\"CORSRules\": […]}")?;
+            element("CORSConfiguration", members)?.to_xml()
+        }
+    };
+    cors_configuration(xml.as_bytes()).map_err(|error| error.message.into_owned())
 }
 
-fn parse(text: &str) -> Result<LifecycleConfiguration, String> {
+/// Reads lifecycle rules.
+///
+/// # Errors
+/// What is wrong, to follow a colon.
+pub fn lifecycle(text: &str) -> Result<LifecycleConfiguration, String> {
     let (rules, minimum) = match text.trim_start().chars().next() {
         None => return Err("it is empty, or a pipe; save the rules to a file".to_owned()),
         Some('<') => (lifecycle_rules(text.as_bytes()), None),
@@ -62,7 +86,9 @@ fn element(name: &str, members: &Map<String, Value>) -> Result<Element, String> 
 fn child(name: &str, value: &Value) -> Result<Element, String> {
     match value {
         Value::Null => Err(format!("{name:?} is null; give it a value, or leave it out")),
-        Value::Array(_) => Err(format!("{name:?} can't be a list; only Rules, Tags and transitions are")),
+        Value::Array(_) => {
+            Err(format!("{name:?} can't be a list; only members with plural names, such as Rules, are"))
+        }
         _ if TEXTS.contains(&name) && !value.is_string() => Err(format!("{name:?} must be a text in quotes")),
         Value::String(text) if !is_xml(text) => {
             Err(format!("{name:?} has a control character, which S3 refuses"))
@@ -102,7 +128,6 @@ fn restore_empty_filters(root: &mut Element) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use serde_json::json;
 
     /// Rules in JSON that expire what a filter matches, and the same in XML.
     fn expiring(filters: &[(&str, &str)]) -> (String, String) {
@@ -159,12 +184,12 @@ mod tests {
             let rules = actions
                 .map(|it| format!("<Rule><Filter>{filter}</Filter><Status>Enabled</Status>{it}</Rule>"));
             let stored =
-                parse(&format!("<LifecycleConfiguration>{}</LifecycleConfiguration>", rules.concat()))
+                lifecycle(&format!("<LifecycleConfiguration>{}</LifecycleConfiguration>", rules.concat()))
                     .unwrap();
             let xml = stored.to_xml();
             let mut json = exported(&Element::parse_reply(xml.as_bytes(), "LifecycleConfiguration").unwrap());
             json[MINIMUM] = json!(stored.transition_minimum.name());
-            assert_eq!(parse(&json.to_string()).map(|read| read.to_xml()), Ok(xml));
+            assert_eq!(lifecycle(&json.to_string()).map(|read| read.to_xml()), Ok(xml));
         }
     }
 
@@ -178,7 +203,7 @@ mod tests {
             [[("", "<Filter/>"), and], [("", "<Prefix/>"), (r#""Prefix": "a","#, "<Prefix>a</Prefix>")]]
         {
             let (json, xml) = expiring(&filters);
-            assert_eq!(parse(&json), Ok(parse(&xml).unwrap()));
+            assert_eq!(lifecycle(&json), Ok(lifecycle(&xml).unwrap()));
         }
     }
 
@@ -193,11 +218,21 @@ mod tests {
             (r#""filter": {},"#, "can't contain <filter> (rule 1)"),
             ("\n\"Filter\": {},,", "not valid JSON: key must be a string at line 2"),
         ] {
-            let error = parse(&expiring(&[(member, "")]).0).expect_err(member);
+            let error = lifecycle(&expiring(&[(member, "")]).0).expect_err(member);
             assert!(error.contains(why) && !error.contains("XML"), "{error}");
         }
         for (text, why) in [(" ", "empty"), ("[]", "an object"), (r#"{"Rules": []}"#, "but has 0")] {
-            assert!(parse(text).unwrap_err().contains(why), "{text}");
+            assert!(lifecycle(text).unwrap_err().contains(why), "{text}");
         }
+    }
+
+    #[test]
+    fn cors_rules_are_read_in_all_three_forms() {
+        let list = r#"[{"AllowedOrigins": ["*"], "AllowedMethods": ["GET", "PUT"], "MaxAgeSeconds": 5}]"#;
+        let read = cors(list).unwrap();
+        assert!(read.to_xml().contains("<AllowedMethod>PUT</AllowedMethod><MaxAgeSeconds>5<"));
+        assert_eq!(cors(&format!(r#"{{"CORSRules": {list}}}"#)), Ok(read.clone()));
+        assert_eq!(cors(&read.to_xml()), Ok(read));
+        assert!(cors(&list.replace("MaxAge", "Age")).unwrap_err().contains("AgeSeconds"));
     }
 }

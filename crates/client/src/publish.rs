@@ -1,0 +1,134 @@
+//! Letting everybody read a bucket, or a part of it, and ending that.
+//!
+//! For a public bucket two settings have to agree: the bucket's policy lets the public in, and its public access block does not keep it out. The block is
+//! opened first and closed last, so that no order of events leaves it open behind a policy that nobody wants.
+
+use crate::{Client, Error};
+use serde_json::{Map, Value, json};
+
+/// Names the statement that is added and removed.
+const SID: &str = "EskerPublish";
+
+/// Which of the blocks are on.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Block {
+    /// Access control lists can't let the public in, but a policy can.
+    Open,
+    /// Nothing can.
+    Closed,
+}
+
+impl Block {
+    fn document(self) -> String {
+        let of_policies = self == Block::Closed;
+        format!(
+            "<PublicAccessBlockConfiguration><BlockPublicAcls>true</BlockPublicAcls>\
+             <IgnorePublicAcls>true</IgnorePublicAcls><BlockPublicPolicy>{of_policies}</BlockPublicPolicy>\
+             <RestrictPublicBuckets>{of_policies}</RestrictPublicBuckets></PublicAccessBlockConfiguration>"
+        )
+    }
+}
+
+impl Client {
+    /// Lets everybody read what begins with a prefix, but not list it. This replaces what was published before.
+    pub async fn publish(&self, bucket: &str, prefix: &str) -> Result<(), Error> {
+        let policy = with_public(&self.policy_to_edit(bucket).await?, bucket, prefix);
+        let block = self.configuration(bucket, "publicAccessBlock").await;
+        self.configure(bucket, "publicAccessBlock", Some(Block::Open.document())).await?;
+        let published = self.configure(bucket, "policy", Some(policy)).await;
+        if let (Err(Error::Refused(_)), Ok(block)) = (&published, block) {
+            // The refusal is what the caller must hear of, whatever becomes of this.
+            let _ = self.configure(bucket, "publicAccessBlock", block).await;
+        }
+        published
+    }
+
+    /// The prefix that [`Client::publish`] was given, if it is still in force.
+    pub async fn published(&self, bucket: &str) -> Option<String> {
+        let policy = self.policy_to_edit(bucket).await.ok()?;
+        let own = policy["Statement"].as_array()?.iter().find(|statement| statement["Sid"] == SID)?;
+        Some(own["Resource"].as_str()?.split_once('/')?.1.strip_suffix('*')?.to_owned())
+    }
+
+    /// Ends what [`Client::publish`] did. Returns whether the bucket still has a policy, which may let the public in.
+    pub async fn unpublish(&self, bucket: &str) -> Result<bool, Error> {
+        let rest = without_public(&self.policy_to_edit(bucket).await?);
+        self.configure(bucket, "policy", rest.clone()).await?;
+        // A policy of the operator's own may let the public in on purpose, and is refused by a closed block.
+        if rest.is_none() {
+            self.configure(bucket, "publicAccessBlock", Some(Block::Closed.document())).await?;
+        }
+        Ok(rest.is_some())
+    }
+
+    async fn policy_to_edit(&self, bucket: &str) -> Result<Value, Error> {
+        match self.configuration(bucket, "policy").await {
+            Ok(None) => Ok(json!({ "Version": "2012-10-17" })),
+            Ok(Some(text)) => serde_json::from_str(&text).map_err(|_| Error::unreadable(&text)),
+            Err(error @ Error::Refused(_)) if !error.is("NoSuchBucket") => {
+                Err(Error::Config(format!("can't read the policy of {bucket}: {error}")))
+            }
+            Err(error) => Err(error),
+        }
+    }
+}
+
+/// The statements of a policy but for the one that publishes. A single one may stand without a list.
+fn others(policy: &Value) -> Vec<Value> {
+    let statements = match &policy["Statement"] {
+        Value::Array(statements) => statements.clone(),
+        Value::Null => Vec::new(),
+        one => vec![one.clone()],
+    };
+    statements.into_iter().filter(|statement| statement["Sid"] != SID).collect()
+}
+
+fn with_statements(policy: &Value, statements: Vec<Value>) -> String {
+    let mut document: Map<String, Value> = policy.as_object().cloned().unwrap_or_default();
+    document.insert("Statement".to_owned(), Value::Array(statements));
+    Value::Object(document).to_string()
+}
+
+fn with_public(policy: &Value, bucket: &str, prefix: &str) -> String {
+    let mut statements = others(policy);
+    statements.push(json!({
+        "Sid": SID,
+        "Effect": "Allow",
+        "Principal": "*",
+        "Action": "s3:GetObject",
+        "Resource": format!("arn:aws:s3:::{bucket}/{prefix}*"),
+    }));
+    with_statements(policy, statements)
+}
+
+/// None if nothing is left.
+fn without_public(policy: &Value) -> Option<String> {
+    Some(others(policy)).filter(|rest| !rest.is_empty()).map(|rest| with_statements(policy, rest))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use esker_access::{Policy, PolicyKind};
+
+    #[test]
+    fn publishing_keeps_what_the_policy_says_besides() {
+        let own = json!({
+            "Version": "2012-10-17",
+            "Statement": {
+                "Sid": "Own", "Effect": "Deny", "Principal": "*", "Action": "s3:PutObject",
+                "Resource": "arn:aws:s3:::photos/*",
+            },
+        });
+        let published = with_public(&own, "photos", "open/");
+        let policy = Policy::parse(&published, PolicyKind::Bucket("photos")).expect("a policy");
+        assert!(policy.is_public());
+        let published: Value = serde_json::from_str(&published).expect("JSON");
+        let again: Value = serde_json::from_str(&with_public(&published, "photos", "")).expect("JSON");
+        assert_eq!(again["Statement"].as_array().map(Vec::len), Some(2), "{again}");
+        let rest = without_public(&again).expect("the operator's own");
+        assert!(!Policy::parse(&rest, PolicyKind::Bucket("photos")).expect("a policy").is_public());
+        assert_eq!(without_public(&json!({ "Statement": [{ "Sid": SID }] })), None);
+        assert_eq!(without_public(&json!({})), None);
+    }
+}
