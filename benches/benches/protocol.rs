@@ -100,6 +100,7 @@ fn versions(group: &mut BenchmarkGroup<'_, WallTime>) {
             storage_class: ReportedClass::Stored(StorageClass::Standard),
             checksum: None,
         },
+        author: None,
         details: None,
     };
     let versions = (0..1000).map(entry).collect();

@@ -217,7 +217,7 @@ async fn start(dir: PathBuf, stop: CancellationToken) -> Result<(SocketAddr, Sta
         esker_gateway::Settings { region: REGION.to_owned(), ..esker_gateway::Settings::default() };
     let gateway = Gateway::new(components, settings);
     tokio::spawn(async move {
-        gateway.run(Listeners { s3: listener, console: None }, stop).await;
+        gateway.run(Listeners { s3: listener, console: None, websites: None }, stop).await;
         // The node lives as long as its gateway.
         drop(node);
     });

@@ -61,7 +61,7 @@ async fn main() -> std::io::Result<()> {
         control: None,
         client_requests: Arc::default(),
     };
-    let listeners = Listeners { s3: TcpListener::bind(&address).await?, console: None };
+    let listeners = Listeners { s3: TcpListener::bind(&address).await?, console: None, websites: None };
     println!("listening on http://{}", listeners.s3.local_addr()?);
     let shutdown = CancellationToken::new();
     let end = shutdown.clone();

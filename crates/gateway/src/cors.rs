@@ -4,9 +4,9 @@
 use crate::core::Core;
 use crate::reply::{Reply, empty};
 use esker_s3::cors::{CorsConfiguration, CorsRequest};
-use esker_s3::request::target::Resource;
-use esker_s3::request::{Hosting, RequestHead};
+use esker_s3::request::RequestHead;
 use esker_s3::{ErrorCode, S3Error};
+use esker_types::BucketName;
 use hyper::http::{StatusCode, header};
 use tokio::sync::Semaphore;
 
@@ -36,7 +36,7 @@ impl Cors {
     pub(crate) async fn preflight(
         &self,
         core: &Core,
-        hosting: &Hosting,
+        bucket: Option<&BucketName>,
         head: &RequestHead<'_>,
     ) -> Result<Reply, S3Error> {
         let request = match CorsRequest::of_preflight(head.headers) {
@@ -45,7 +45,7 @@ impl Cors {
             request => request,
         };
         let _permit = self.strangers.try_acquire().map_err(|_| ErrorCode::SlowDown)?;
-        let rules = match rules(core, hosting, head).await {
+        let rules = match rules(core, bucket).await {
             Err(error) if !error.status().is_server_error() => None,
             rules => rules?,
         };
@@ -60,7 +60,7 @@ impl Cors {
     pub(crate) async fn allow(
         &self,
         core: &Core,
-        hosting: &Hosting,
+        bucket: Option<&BucketName>,
         head: &RequestHead<'_>,
         sender: Sender,
         reply: &mut Reply,
@@ -74,20 +74,15 @@ impl Cors {
             return;
         }
         // Without the rules the reply is as good as without a rule that fits.
-        if let Ok(Some(rules)) = rules(core, hosting, head).await {
+        if let Ok(Some(rules)) = rules(core, bucket).await {
             reply.headers_mut().extend(rules.allow(&request).into_iter().flatten());
         }
     }
 }
 
-/// The rules of the bucket that a request names, if it names one and that has any.
-async fn rules(
-    core: &Core,
-    hosting: &Hosting,
-    head: &RequestHead<'_>,
-) -> Result<Option<CorsConfiguration>, S3Error> {
-    match hosting.resolve(head)? {
-        Resource::Service => Ok(None),
-        Resource::Bucket(bucket) | Resource::Object(bucket, _) => core.bucket_setting(&bucket).await,
+async fn rules(core: &Core, bucket: Option<&BucketName>) -> Result<Option<CorsConfiguration>, S3Error> {
+    match bucket {
+        Some(bucket) => core.bucket_setting(bucket).await,
+        None => Ok(None),
     }
 }

@@ -11,15 +11,7 @@ use hyper::http::{Method, StatusCode};
 
 /// The reply to a request that failed or was refused, which is counted and logged.
 pub(crate) fn error_reply(head: &Parts, error: &S3Error, id: &str) -> Reply {
-    count_error(error.code.text());
-    request_trace::refused(error.code.text());
-    // What lies behind a failure was told where it happened, with the same request id. That the client wants
-    // what Esker has not is no failure.
-    if error.status().is_server_error() && error.code != ErrorCode::NotImplemented {
-        tracing::warn!(code = error.code.text(), message = %error.message, "a request failed");
-    } else {
-        tracing::debug!(code = error.code.text(), message = %error.message, "a request was refused");
-    }
+    record_error(error);
     // s3-rules 1 and 3
     let bodyless = head.method == Method::HEAD || error.status() == StatusCode::NOT_MODIFIED;
     let mut reply = if bodyless {
@@ -32,4 +24,17 @@ pub(crate) fn error_reply(head: &Parts, error: &S3Error, id: &str) -> Reply {
     *reply.status_mut() = error.status();
     reply.headers_mut().extend(error.headers.iter().cloned());
     reply
+}
+
+/// Counts and logs a failure or refusal.
+pub(crate) fn record_error(error: &S3Error) {
+    count_error(error.code.text());
+    request_trace::refused(error.code.text());
+    // What lies behind a failure was told where it happened, with the same request id. That the client wants
+    // what Esker has not is no failure.
+    if error.status().is_server_error() && error.code != ErrorCode::NotImplemented {
+        tracing::warn!(code = error.code.text(), message = %error.message, "a request failed");
+    } else {
+        tracing::debug!(code = error.code.text(), message = %error.message, "a request was refused");
+    }
 }

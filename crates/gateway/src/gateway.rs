@@ -7,7 +7,7 @@ use crate::health::{ConsoleContent, HealthService, Probe, health_limits};
 use crate::key_uses::KeyUses;
 use crate::net::{Port, serve};
 use crate::request_trace::{AuditLog, AuditSink};
-use crate::service::{LocalClient, S3Service};
+use crate::service::{LocalClient, S3Service, WebsitePort};
 use crate::settings::{Limits, Settings};
 use crate::telemetry::RequestMeter;
 use crate::throttle::Throttle;
@@ -18,7 +18,7 @@ use esker_objects::jobs::{JobApi, RemovalLog};
 use esker_rpc::{BlobStore, Control, Metadata};
 use esker_s3::request::Hosting;
 use esker_tls::ServerTls;
-use futures::future::BoxFuture;
+use futures::future::{BoxFuture, OptionFuture};
 use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
@@ -64,6 +64,8 @@ pub struct Listeners {
     pub s3: TcpListener,
     /// For probes and scrapers.
     pub console: Option<TcpListener>,
+    /// For websites alone.
+    pub websites: Option<TcpListener>,
 }
 
 /// A gateway: speaks S3 to clients, and asks the other roles.
@@ -162,7 +164,15 @@ impl Gateway {
             core.stopping.cancel();
         };
         let s3 = async {
-            serve(listeners.s3, service, &limits, Port::new(tls.clone(), &limits), shutdown.clone()).await;
+            let port = || Port::new(tls.clone(), &limits);
+            let handler = Arc::new(WebsitePort(Arc::clone(&service)));
+            let websites = listeners
+                .websites
+                .map(|listener| serve(listener, handler, &limits, port(), shutdown.clone()));
+            tokio::join!(
+                serve(listeners.s3, service, &limits, port(), shutdown.clone()),
+                OptionFuture::from(websites)
+            );
             tasks.close();
             if tokio::time::timeout(TASKS_DRAIN, tasks.wait()).await.is_err() {
                 tracing::info!(tasks = tasks.len(), "left background work to others");

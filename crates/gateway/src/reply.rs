@@ -134,6 +134,11 @@ pub(crate) fn text(status: StatusCode, text: impl Into<Bytes>) -> Reply {
     full(status, "text/plain; charset=utf-8", text)
 }
 
+/// 200 with a web page.
+pub(crate) fn html(page: String) -> Reply {
+    full(StatusCode::OK, "text/html; charset=utf-8", page)
+}
+
 /// 200 with a document that somebody stored as JSON.
 pub(crate) fn json_document(text: String) -> Reply {
     full(StatusCode::OK, "application/json", text)

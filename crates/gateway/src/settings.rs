@@ -23,6 +23,8 @@ pub struct Settings {
     pub any_region: bool,
     /// Domains under which `BUCKET.DOMAIN` names a bucket; lower case, without ports. May be empty.
     pub domains: Vec<String>,
+    /// The same for a bucket's website.
+    pub website_domains: Vec<String>,
     /// Whether Signature Version 2 is accepted.
     pub signature_v2: SignatureV2,
     /// What new buckets do with versions.
@@ -162,6 +164,7 @@ impl Default for Settings {
             region: objects.region,
             any_region: false,
             domains: Vec::new(),
+            website_domains: Vec::new(),
             signature_v2: SignatureV2::Accepted,
             new_buckets: VersioningState::Unversioned,
             transitions: Transitions::Refused,

@@ -11,6 +11,7 @@ use esker_access::{
 use esker_index::records::{MirrorLink, MirrorRecord, MirrorSource, OriginRecord, Role};
 use esker_s3::bucket_encryption::BucketEncryption;
 use esker_s3::lifecycle::LifecycleConfiguration;
+use esker_s3::website::WebsiteConfiguration;
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::{BucketId, BucketName, FormatLevel, Sequence};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -48,6 +49,8 @@ pub struct BucketAccess {
     pub(crate) lifecycle: Option<LifecycleConfiguration>,
     /// Which objects are copied to another store, which replies report.
     pub replication: Option<Replication>,
+    /// How it answers as a website, which strangers must not make a gateway parse again and again.
+    pub website: Option<WebsiteConfiguration>,
     /// Where lists count; none if it is its owner's alone.
     pub acl: Option<Acl>,
     /// How its new objects are encrypted.

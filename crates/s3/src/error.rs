@@ -75,6 +75,7 @@ error_codes! {
     InvalidPartOrder "InvalidPartOrder" BAD_REQUEST "The list of parts was not in ascending order. Parts must be ordered by part number.";
     InvalidPolicyDocument "InvalidPolicyDocument" BAD_REQUEST "The content of the form does not meet the conditions specified in the policy document.";
     InvalidRange "InvalidRange" RANGE_NOT_SATISFIABLE "The requested range is not satisfiable";
+    InvalidRedirectLocation "InvalidRedirectLocation" BAD_REQUEST "The website redirect location must begin with /, http:// or https://, and have at most 2,048 bytes.";
     InvalidRequest "InvalidRequest" BAD_REQUEST "Invalid Request";
     InvalidStorageClass "InvalidStorageClass" BAD_REQUEST "The storage class you specified is not valid";
     InvalidTag "InvalidTag" BAD_REQUEST "The tag provided was not a valid tag.";

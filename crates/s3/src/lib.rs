@@ -77,6 +77,7 @@ pub mod replication;
 pub mod request;
 pub mod tags;
 pub mod times;
+pub mod website;
 pub mod xml;
 
 pub use error::{ErrorCode, S3Error};

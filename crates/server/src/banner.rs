@@ -41,6 +41,10 @@ pub(crate) struct Ready<'a> {
     pub(crate) key_file: &'a Path,
 }
 
+pub(crate) fn websites(scheme: &str, address: SocketAddr) {
+    println!("Websites listening on {scheme}://{address}");
+}
+
 pub(crate) fn ready(ready: &Ready<'_>) {
     let scheme = ready.scheme;
     if let Some(s3) = ready.s3 {

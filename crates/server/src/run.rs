@@ -68,6 +68,8 @@ pub(crate) fn server(settings: &Settings, words: &Words) -> Result<(), StartErro
 struct Sockets {
     /// None without the gateway role.
     s3: Option<TcpListener>,
+    /// None unless websites have an address of their own.
+    websites: Option<TcpListener>,
     console: ConsoleSockets,
     /// None for a node without peers.
     cluster: Option<Listener>,
@@ -79,6 +81,10 @@ impl Sockets {
             true => Some(listen("address", &settings.address).await?),
             false => None,
         };
+        let websites = match settings.websites.address.as_ref().filter(|_| s3.is_some()) {
+            Some(address) => Some(listen("website_address", address).await?),
+            None => None,
+        };
         let console = listen("console_address", &settings.console_address).await?;
         let metrics = match &settings.metrics_address {
             Some(address) => Some(listen("metrics_address", address).await?),
@@ -89,7 +95,7 @@ impl Sockets {
             Some(endpoint) => Some(node_network::bind(endpoint).await?),
             None => None,
         };
-        Ok(Sockets { s3, console, cluster })
+        Ok(Sockets { s3, websites, console, cluster })
     }
 }
 
@@ -185,9 +191,10 @@ async fn start(settings: &Settings, words: &Words) -> Result<Running, StartError
     let world = World { erasure_memory: ErasureMemory::new(settings.erasure_memory_bytes), ..World::real() };
     let tls = serve_tls(settings, &world)?;
     // Bound first: a second server on the same address is told so before it touches any data.
-    let Sockets { s3, console, cluster } = Sockets::bind(settings).await?;
+    let Sockets { s3, websites, console, cluster } = Sockets::bind(settings).await?;
     let addresses = (s3.as_ref().map(local_address).transpose()?, local_address(&console.console)?);
     let metrics_address = console.metrics.as_ref().map(local_address).transpose()?;
+    let website_address = websites.as_ref().map(local_address).transpose()?;
     let waiting = Arc::<Waiting>::default();
     let probe = Arc::new(ConsoleProbe::new(metrics.clone(), waiting.clone()));
     let ways = Ways::default();
@@ -200,6 +207,16 @@ async fn start(settings: &Settings, words: &Words) -> Result<Running, StartError
             settings.domains.clone(),
             tls.clone(),
             starting.clone(),
+        ));
+    }
+    if let Some(websites) = &websites {
+        let (listener, until) = (twin(websites, settings)?, ways.started.clone());
+        tokio::spawn(esker_gateway::serve_starting(
+            listener,
+            limits(settings),
+            Vec::new(),
+            tls.clone(),
+            until,
         ));
     }
     // From now on a supervisor sees that the process lives, however long it waits for other nodes.
@@ -219,7 +236,7 @@ async fn start(settings: &Settings, words: &Words) -> Result<Running, StartError
         crate::background::start_user_jobs(&gateway, backend.pacer, &ways.stop);
         console_ports.open_pages(gateway.local_client(), address.port(), settings, &world);
         // The console has its own listener, which was there before the gateway and stays longer.
-        tokio::spawn(gateway.run(Listeners { s3, console: None }, ways.stop.clone()))
+        tokio::spawn(gateway.run(Listeners { s3, console: None, websites }, ways.stop.clone()))
     });
 
     let mut ends = nodes.ends();
@@ -230,6 +247,9 @@ async fn start(settings: &Settings, words: &Words) -> Result<Running, StartError
             return Err(end);
         }
     };
+    if let Some(address) = website_address {
+        banner::websites(scheme, address);
+    }
     announce(settings, &nodes, keys, scheme, (addresses.0, addresses.1, metrics_address));
     ways.announced.cancel();
     Ok(Running { nodes, ends, serving, console, ways })
@@ -436,6 +456,7 @@ fn gateway_settings(
         region: settings.region.clone(),
         any_region: settings.any_region,
         domains: settings.domains.clone(),
+        website_domains: settings.websites.domains.clone(),
         signature_v2: settings.signature_v2,
         new_buckets: settings.new_buckets,
         transitions: settings.transitions,

@@ -57,7 +57,7 @@ impl StandIn {
         if let Some(Some(components)) = started.run_until_cancelled(self.components(&mut access)).await {
             tracing::info!("answering clients from other nodes while the index is rebuilt");
             self.starting.cancel();
-            let listeners = Listeners { s3: self.listener, console: None };
+            let listeners = Listeners { s3: self.listener, console: None, websites: None };
             let gateway = Gateway::new(components, self.gateway);
             crate::background::start_user_jobs(&gateway, access.pacer(), &started);
             gateway.run(listeners, started).await;

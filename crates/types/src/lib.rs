@@ -24,6 +24,7 @@ pub mod storage_class;
 pub mod timestamp;
 pub mod units;
 pub mod version;
+mod website;
 
 pub use bucket::{BucketName, InvalidBucketName, MfaDelete, VersioningState};
 pub use checksum::{Checksum, ChecksumAlgorithm, ChecksumType, ObjectChecksum};
@@ -46,3 +47,4 @@ pub use snapshot::{InvalidSnapshotName, SnapshotName};
 pub use storage_class::StorageClass;
 pub use timestamp::Timestamp;
 pub use version::{ForeignId, InvalidVersionId, Sequence, VersionId, VersionUuid};
+pub use website::WEBSITE_REDIRECT;

@@ -134,6 +134,7 @@ fn versions(keys: &[ObjectKey], text: &str, encoding: EncodingType) {
         last_modified: Timestamp(0),
         owner: owner(),
         kind: VersionKind::DeleteMarker,
+        author: None,
         details: None,
     };
     let result = ListVersionsResult {

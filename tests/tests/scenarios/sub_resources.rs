@@ -48,7 +48,7 @@ const OPERATIONS: [(&str, &str, &str); 40] = [
     ("uploads", "GET", "POST"),
     ("versioning", "GET PUT", ""),
     ("versions", "GET", ""),
-    ("website", "GET DELETE", ""),
+    ("website", "GET PUT DELETE", ""),
 ];
 
 #[tokio::test]
@@ -119,7 +119,7 @@ async fn rule_13_every_way_to_write_refuses_what_it_would_have_to_ignore() {
             ("x-amz-server-side-encryption-customer-algorithm", "AES256", 400, "InvalidArgument"),
             ("x-amz-object-lock-mode", "COMPLIANCE", 400, "InvalidArgument"),
             ("x-amz-object-lock-event-hold", "ON", 501, "NotImplemented"),
-            ("x-amz-website-redirect-location", "/x", 501, "NotImplemented"),
+            ("x-amz-website-redirect-location", "x", 400, "InvalidRedirectLocation"),
         ] {
             let reply = send(&server, request.clone().header(header, value));
             assert_eq!(reply.failure(), (status, code.to_owned()), "{way} {header}: {}", reply.text());

@@ -112,6 +112,7 @@ keys! {
         RequestObjectTagKeys "s3:RequestObjectTagKeys"
         StorageClass "s3:x-amz-storage-class"
         VersionId "s3:versionid"
+        WebsiteRedirect "s3:x-amz-website-redirect-location"
     }
     BySts {
         ExternalId "sts:ExternalId"
@@ -160,7 +161,6 @@ keys! {
         VpceAccount "aws:VpceAccount"
         VpceOrgId "aws:VpceOrgID"
         VpceOrgPaths "aws:VpceOrgPaths"
-        WebsiteRedirect "s3:x-amz-website-redirect-location"
     }
 }
 

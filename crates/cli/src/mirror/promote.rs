@@ -31,7 +31,7 @@ pub(crate) struct Promote {
     /// Opens it at once, without the source; changes that have not arrived are left behind
     #[arg(long)]
     force: bool,
-    /// Applies the source's default encryption, tags, CORS and lifecycle rules, the last paused
+    /// Applies the source's default encryption, tags, website, CORS and lifecycle rules, the last paused
     #[arg(long)]
     with_settings: bool,
     /// Does not ask for confirmation

@@ -18,8 +18,7 @@ use http::{HeaderMap, Response};
 const READ_PERMISSION: &str = "s3:GetObject and s3:GetObjectVersion";
 
 /// Headers that show a property which Esker lacks, or metadata that the store can't send as headers.
-const UNSUPPORTED_HEADERS: [&str; 3] =
-    ["x-amz-website-redirect-location", "x-amz-object-lock-event-hold", "x-amz-missing-meta"];
+const UNSUPPORTED_HEADERS: [&str; 2] = ["x-amz-object-lock-event-hold", "x-amz-missing-meta"];
 
 impl S3Bucket {
     /// A request that fails if the version has been replaced, as a null version can be.
@@ -193,13 +192,25 @@ fn stored_properties(version: &SourceVersion, headers: &HeaderMap) -> Result<Des
             version.size
         )));
     }
-    let stored = ObjectHeaders::parse(headers).map_err(|_| {
+    let mut unsupported: Vec<_> =
+        UNSUPPORTED_HEADERS.into_iter().filter(|name| headers.contains_key(*name)).collect();
+    let stored = match ObjectHeaders::parse(headers) {
+        // Some stores keep any text there. The version is worth more than its redirect.
+        Err(error) if error.code == esker_s3::ErrorCode::InvalidRedirectLocation => {
+            let mut others = headers.clone();
+            others.remove(esker_types::WEBSITE_REDIRECT);
+            unsupported.push(esker_types::WEBSITE_REDIRECT);
+            ObjectHeaders::parse(&others)
+        }
+        stored => stored,
+    };
+    let stored = stored.map_err(|_| {
         SourceError::invalid("it has more than 2 KiB of user metadata or 8 KiB of other headers")
     })?;
     let mut description = Description {
         headers: stored,
         encryption: SourceEncryption::parse(|name| header(headers, name)),
-        unsupported: UNSUPPORTED_HEADERS.into_iter().filter(|name| headers.contains_key(*name)).collect(),
+        unsupported,
         ..Description::default()
     };
     for algorithm in ChecksumAlgorithm::ALL {

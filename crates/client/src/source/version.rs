@@ -120,6 +120,6 @@ pub struct Description {
     pub parts: Parts,
     /// Never [`SourceEncryption::CustomerKey`].
     pub encryption: SourceEncryption,
-    /// The names of headers that show a property which can't be kept, such as a website redirect.
+    /// The names of headers that show a property which can't be kept, such as an event hold.
     pub unsupported: Vec<&'static str>,
 }

@@ -103,6 +103,10 @@ async fn share(
     input: &CopyObject,
     pinned: Option<Sequence>,
 ) -> Result<Option<(Written, Shown)>, S3Error> {
+    if input.website_redirect.is_some() && input.metadata == MetadataDirective::Copy {
+        // The command either keeps the source's headers or replaces them all.
+        return Ok(None);
+    }
     // Most sources can be shared as they are, which applying the command confirms.
     let (route, _) = cx.core.route(&input.bucket).await?;
     let new = cx.new_encryption(route, &input.encryption).await?;
@@ -304,7 +308,10 @@ async fn stream(
     let range = ByteRange::whole(source.record.size);
     let mut body = copy_source::read(cx, &mut source, input.source_key.as_ref(), range, algorithm).await?;
     let headers = match &input.metadata {
-        MetadataDirective::Copy => ObjectHeaders::from_pairs(source.record.headers.iter().cloned()),
+        MetadataDirective::Copy => ObjectHeaders {
+            website_redirect: input.website_redirect.clone(),
+            ..ObjectHeaders::from_pairs(source.record.headers.iter().cloned())
+        },
         MetadataDirective::Replace(headers) => headers.clone(),
     };
     let tags = match &input.tags {

@@ -20,9 +20,11 @@ use std::mem;
 
 /// A request whose head is in order, and which is allowed.
 pub(super) struct Understood<'a> {
-    allowed: Allowed<'a>,
+    pub(super) allowed: Allowed<'a>,
     request: S3Request,
     plan: Option<BodyPlan>,
+    /// Whether it takes the permission to list to learn that a key does not exist (access 16).
+    pub(super) hides_absence: bool,
 }
 
 /// Whether a refusal may rest on what this node has not heard yet of users and policies.
@@ -117,7 +119,7 @@ impl S3Service {
         if !matches!(*head.method, Method::GET | Method::HEAD) {
             allowed.check_writable()?;
         }
-        Ok(Understood { allowed, request, plan })
+        Ok(Understood { allowed, request, plan, hides_absence: true })
     }
 
     /// Notes who signed, and counts it once, however often the request is decided.
@@ -142,7 +144,7 @@ impl S3Service {
         understood: Understood<'_>,
         body: &mut RequestBody,
     ) -> Option<Result<Reply, S3Error>> {
-        let Understood { allowed, request, plan } = understood;
+        let Understood { allowed, request, plan, hides_absence } = understood;
         let at = match request.operation.facts().bucket.zip(request.at) {
             None => None,
             // In a box, since every request would be larger for it.
@@ -165,7 +167,7 @@ impl S3Service {
         if is_repeatable && allowed.is_outdated() {
             return None;
         }
-        Some(run.map_err(|error| allowed.told(error)).map(|mut reply| {
+        Some(run.map_err(|error| if hides_absence { allowed.told(error) } else { error }).map(|mut reply| {
             if let Some(at) = at.map(|at| at.sequence) {
                 reply = reply.with(HeaderName::from_static(AT), at.0.to_string());
                 if allowed.bucket().is_ok_and(|bucket| bucket.has_imported_past(at)) {

@@ -5,8 +5,10 @@ mod form;
 mod local;
 mod minio;
 mod operate;
+mod website;
 
 pub use local::LocalClient;
+pub(crate) use website::WebsitePort;
 
 use crate::arrival::Arrival;
 use crate::auth::Authenticator;
@@ -28,9 +30,11 @@ use esker_objects::headers::{ascii, http_date};
 use esker_objects::observer;
 use esker_rpc::Control;
 use esker_s3::request::minio::MinioRequest;
+use esker_s3::request::target::Resource;
 use esker_s3::request::{Hosting, RequestHead};
+use esker_s3::website::WebsiteHosts;
 use esker_s3::{ErrorCode, S3Error};
-use esker_types::Timestamp;
+use esker_types::{BucketName, Timestamp};
 use http_body_util::Either;
 use hyper::body::Incoming;
 use hyper::http::request::Parts;
@@ -51,6 +55,7 @@ pub(crate) struct S3Service {
     throttle: Arc<Throttle>,
     cors: Cors,
     hosting: Hosting,
+    websites: WebsiteHosts,
     requests: RequestMeter,
     control: Option<Arc<dyn Control>>,
     probe: Arc<dyn Probe>,
@@ -85,6 +90,7 @@ impl S3Service {
     ) -> S3Service {
         let throttle = Arc::clone(&core.throttle);
         S3Service {
+            websites: WebsiteHosts::new(core.settings.website_domains.clone()),
             core,
             authenticator: Arc::new(authenticator),
             calls: Calls::new(),
@@ -135,16 +141,24 @@ impl S3Service {
             knowledge: Knowledge::Current,
         };
         let id = RequestId(id).to_string();
-        let result = match self.let_in(arrival) {
-            Ok(()) => self.dispatch(arrival, &mut body, &id, &mut progress).await,
-            Err(error) => Err(error),
+        let website = self.website_of(arrival);
+        let result = match (self.let_in(arrival), &website) {
+            (Ok(()), None) => self.dispatch(arrival, &mut body, &id, &mut progress).await,
+            (Ok(()), Some(bucket)) => {
+                Ok(Box::pin(self.visit(arrival, bucket, &mut body, &mut progress)).await)
+            }
+            (Err(error), _) => Err(error),
         };
         let mut reply = result.unwrap_or_else(|error| error_reply(&head, &error, &id));
         if head.headers.contains_key(header::ORIGIN) && head.method != Method::OPTIONS {
-            let sender = if progress.operation == UNKNOWN { Sender::Stranger } else { Sender::Known };
+            let is_stranger =
+                progress.operation == UNKNOWN || website.is_some() && reply.status().is_client_error();
+            let sender = if is_stranger { Sender::Stranger } else { Sender::Known };
             let request_head = arrival.request_head();
+            let bucket =
+                website.map_or_else(|| self.bucket_of(&request_head), |name| BucketName::parse(&name).ok());
             // In a box, as all that few requests need.
-            Box::pin(self.cors.allow(&self.core, &self.hosting, &request_head, sender, &mut reply)).await;
+            Box::pin(self.cors.allow(&self.core, bucket.as_ref(), &request_head, sender, &mut reply)).await;
         }
         if remainder.spoils_connection() && head.version < Version::HTTP_2 {
             reply.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
@@ -201,7 +215,7 @@ impl S3Service {
             Destination::Preflight => {
                 progress.operation = "Preflight";
                 let head = arrival.request_head();
-                Box::pin(self.cors.preflight(&self.core, &self.hosting, &head)).await
+                Box::pin(self.cors.preflight(&self.core, self.bucket_of(&head).as_ref(), &head)).await
             }
             Destination::Form => Box::pin(self.receive_form(arrival, body, progress)).await,
             // The body is not read unless the head is in order, see `RequestBody`.
@@ -233,6 +247,13 @@ impl S3Service {
             None if calls::is_call(&head, &self.hosting) => Destination::Call,
             None if self.is_form_upload(&head) => Destination::Form,
             None => Destination::S3,
+        }
+    }
+
+    fn bucket_of(&self, head: &RequestHead<'_>) -> Option<BucketName> {
+        match self.hosting.resolve(head).ok()? {
+            Resource::Service => None,
+            Resource::Bucket(bucket) | Resource::Object(bucket, _) => Some(bucket),
         }
     }
 }

@@ -31,7 +31,7 @@ const S3: [(&str, &str, &str); 13] = [
     ("PUT /bucket/new", "x-forwarded-proto:https x-amz-server-side-encryption-customer-algorithm:AES256 \
         x-amz-server-side-encryption-customer-key:AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA= \
         x-amz-server-side-encryption-customer-key-md5:cLyPS3KoaSFGi/joRB3OUQ==", ""),
-    ("PUT /bucket/new", "x-amz-object-lock-legal-hold:ON", ""),
+    ("PUT /bucket/new", "x-amz-object-lock-legal-hold:ON x-amz-website-redirect-location:/a", ""),
     ("PUT /bucket/new", "x-amz-object-lock-mode:GOVERNANCE x-amz-object-lock-retain-until-date:2030-01-01T00:00:00Z", ""),
     ("PUT /other", "x-amz-object-ownership:ObjectWriter", ""),
     ("PUT /other", "", "<CreateBucketConfiguration><LocationConstraint>us-east-1</LocationConstraint>\

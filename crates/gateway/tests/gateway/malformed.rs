@@ -64,12 +64,9 @@ async fn what_s3_has_and_esker_has_not_is_501_and_never_something_else() {
     let world = World::start().await;
     world.bucket("bucket", None).await;
     world.put("/bucket/key", "x").send().await.expect(200);
-    for (method, target) in [
-        ("DELETE", "/bucket/key?acl="),
-        ("PUT", "/bucket?website="),
-        ("GET", "/bucket/key?torrent="),
-        ("POST", "/bucket/key?restore="),
-    ] {
+    for (method, target) in
+        [("DELETE", "/bucket/key?acl="), ("GET", "/bucket/key?torrent="), ("POST", "/bucket/key?restore=")]
+    {
         let reply = world.request(method, target).body("y").send().await;
         assert_eq!(reply.error(), (501, "NotImplemented"), "{method} {target}");
     }

@@ -170,7 +170,7 @@ fn subresource(operation: Op) -> &'static str {
         Op::GetBucketTagging | Op::PutBucketTagging | Op::DeleteBucketTagging => "tagging",
         Op::GetBucketUsage => "esker-usage",
         Op::PutBucketQuota | Op::DeleteBucketQuota => "esker-quota",
-        Op::GetBucketWebsite | Op::DeleteBucketWebsite => "website",
+        Op::GetBucketWebsite | Op::PutBucketWebsite | Op::DeleteBucketWebsite => "website",
     }
 }
 

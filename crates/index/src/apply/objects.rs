@@ -171,7 +171,8 @@ pub(crate) fn copy<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &Cop
         data::retain(context, manifest)?;
     }
     let source_id = (source_bucket.versioning != VersioningState::Unversioned).then_some(found.id);
-    let headers = headers.clone().unwrap_or_else(|| object.headers.clone());
+    let inherited = object.headers.iter().filter(|(name, _)| name != esker_types::WEBSITE_REDIRECT);
+    let headers = headers.clone().unwrap_or_else(|| inherited.cloned().collect());
     let storage_class = attachments.storage_class;
     let body = VersionBody::Object(ObjectRecord { headers, tags: 0, storage_class, ..object });
     let new = NewVersion { body, attachments, entropy: command.entropy };

@@ -15,11 +15,10 @@ use esker_s3::tags::TagSet;
 use esker_types::VersioningState;
 
 /// Configurations that are reported, and not copied.
-const UNSUPPORTED: [Configuration; 6] = [
+const UNSUPPORTED: [Configuration; 5] = [
     Configuration::Acl,
     Configuration::Notification,
     Configuration::Replication,
-    Configuration::Website,
     Configuration::Logging,
     Configuration::RequestPayment,
 ];
@@ -53,6 +52,10 @@ impl Pass<'_> {
         let document = self.document(Configuration::Cors).await?;
         let rules = self.adapt("cors", &document, foreign_settings::cors);
         self.follow_setting("cors", &document, rules.flatten()).await?;
+
+        let document = self.document(Configuration::Website).await?;
+        let website = self.adapt("website", &document, foreign_settings::website);
+        self.follow_setting("website", &document, website).await?;
 
         let document = self.document(Configuration::Encryption).await?;
         let encryption = self.adapt_encryption(&document).filter(|it| *it != BucketEncryption::default());

@@ -192,6 +192,11 @@ impl Allowed<'_> {
         self.sender.decide(&need, removes, &specific)
     }
 
+    /// Whether a read would have been allowed whatever is stored under its key.
+    pub fn holds_for_any_object(&self) -> bool {
+        !self.sender.depends_on_version(Action::GetObject, Owner::of(self.bucket.as_deref()))
+    }
+
     /// Whether a read may be about this version, whose id was inside of the key that it named (access 19).
     pub(crate) async fn may_read_version(&self, key: &ObjectKey, version: &VersionId) -> bool {
         let asked = Asked { version: true, source_version: true, ..Asked::default() };

@@ -99,6 +99,7 @@ impl Objects {
             acl,
             lifecycle,
             replication,
+            website: if level >= FormatLevel::Five { self.readable_rules(name).await? } else { None },
             encryption: self.bucket_setting(name).await?.unwrap_or_default(),
         })
     }

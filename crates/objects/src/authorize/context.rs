@@ -75,7 +75,7 @@ const OF_WRITES: [(KeyName, &str); 4] = [
 ];
 
 /// The same for headers that describe a new object, which a multipart upload sends only with its first request.
-pub(super) const OF_OBJECTS: [(KeyName, &str); 10] = [
+pub(super) const OF_OBJECTS: [(KeyName, &str); 11] = [
     (KeyName::Acl, "x-amz-acl"),
     (KeyName::GrantFullControl, "x-amz-grant-full-control"),
     (KeyName::GrantRead, "x-amz-grant-read"),
@@ -86,6 +86,7 @@ pub(super) const OF_OBJECTS: [(KeyName, &str); 10] = [
     (KeyName::Encryption, "x-amz-server-side-encryption"),
     (KeyName::EncryptionKeyId, "x-amz-server-side-encryption-aws-kms-key-id"),
     (KeyName::CustomerAlgorithm, "x-amz-server-side-encryption-customer-algorithm"),
+    (KeyName::WebsiteRedirect, esker_types::WEBSITE_REDIRECT),
 ];
 
 impl Sender<'_> {

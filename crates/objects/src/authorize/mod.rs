@@ -179,6 +179,9 @@ impl<'a> Sender<'a> {
             // Only groups of this level can carry out a write that must not remove anything.
             self.objects.metadata.needs_level(GroupId::DIRECTORY, FormatLevel::Three)?;
         }
+        if facts.body.is_some() || facts.source.is_some() || row == Row::CreateMultipartUpload {
+            self.check_redirect(headers)?;
+        }
         let sought =
             facts.source.map(|source| &source.key).or(facts.key.filter(|_| names_version(row))).cloned();
         Ok(Allowed {
@@ -194,6 +197,14 @@ impl<'a> Sender<'a> {
             manages_readers,
             is_outdated: AtomicBool::new(false),
         })
+    }
+
+    /// Below level 5, a node of an earlier release would let a copy inherit the redirect, and the nodes would disagree.
+    fn check_redirect(&self, headers: &HeaderMap) -> Result<(), S3Error> {
+        match headers.contains_key(esker_types::WEBSITE_REDIRECT) {
+            true => self.objects.metadata.needs_level(GroupId::DIRECTORY, FormatLevel::Five),
+            false => Ok(()),
+        }
     }
 
     /// Decides about something that an operator does with the cluster.

@@ -6,6 +6,7 @@ use esker_index::query::SettingKind;
 use esker_s3::bucket_encryption::BucketEncryption;
 use esker_s3::cors::CorsConfiguration;
 use esker_s3::notification::NotificationConfiguration;
+use esker_s3::website::WebsiteConfiguration;
 use esker_s3::xml::read;
 use esker_types::{BucketName, FormatLevel};
 
@@ -61,4 +62,5 @@ kinds! {
     NOTIFICATION = SettingKind::NOTIFICATION.0, "notification rules", false,
         xml(NotificationConfiguration, read::notification_configuration, Five);
     REPLICATION = SettingKind::REPLICATION.0, "replication rules", false;
+    WEBSITE = 12, "website", false, xml(WebsiteConfiguration, read::website_configuration, Five);
 }

@@ -10,13 +10,14 @@ use esker_s3::cors::CorsConfiguration;
 use esker_s3::lifecycle::LifecycleConfiguration;
 use esker_s3::request::Encryption;
 use esker_s3::tags::TagSet;
+use esker_s3::website::WebsiteConfiguration;
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::BucketName;
 
 /// Those that travel. The others name targets or grants that mean nothing in another cluster. So does the policy, which is only
 /// shown.
-pub(super) const KINDS: [SettingKind; 5] =
-    [kind::POLICY, kind::ENCRYPTION, kind::TAGGING, kind::CORS, kind::LIFECYCLE];
+pub(super) const KINDS: [SettingKind; 6] =
+    [kind::POLICY, kind::ENCRYPTION, kind::TAGGING, kind::CORS, kind::LIFECYCLE, kind::WEBSITE];
 
 /// One setting as a document, with what operators call it. None if this release can't read it.
 pub fn describe(
@@ -29,6 +30,7 @@ pub fn describe(
         kind::TAGGING => TagSet::decode(source, value)?.to_string(),
         kind::CORS => CorsConfiguration::decode(source, value)?.to_xml(),
         kind::LIFECYCLE => LifecycleConfiguration::decode(source, value)?.to_xml(),
+        kind::WEBSITE => WebsiteConfiguration::decode(source, value)?.to_xml(),
         _ => return None,
     };
     Some((BUCKET_SETTINGS.iter().find(|facts| facts.kind == *setting)?.name, text))

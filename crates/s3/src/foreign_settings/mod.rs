@@ -14,6 +14,7 @@ use crate::cors::CorsConfiguration;
 use crate::error::S3Error;
 use crate::lifecycle::{LifecycleConfiguration, TransitionMinimum};
 use crate::tags::{TagSet, Tagged};
+use crate::website::WebsiteConfiguration;
 use crate::xml::{Element, Writer, read};
 use esker_types::{BucketLock, VersioningState};
 
@@ -125,7 +126,7 @@ pub fn tags(reply: &[u8]) -> Result<Adapted<TagSet>, S3Error> {
     keep_only(&mut root, &["TagSet"], &mut losses)?;
     for set in &mut root.children {
         set.children.retain(|tag| {
-            let alone = Writer::document("Tagging", None, |w| w.element("TagSet", |w| write(w, tag)));
+            let alone = Writer::document("Tagging", None, |w| w.element("TagSet", |w| w.tree(tag)));
             let Err(error) = read::tagging(alone.as_bytes(), Tagged::Bucket) else { return true };
             let key = tag.child_text("Key").ok().flatten().unwrap_or_default().to_owned();
             losses.push(Loss::Tag { key, why: reason(&error) });
@@ -152,6 +153,14 @@ pub fn cors(reply: &[u8]) -> Result<Adapted<Option<CorsConfiguration>>, S3Error>
     let value =
         (!root.children.is_empty()).then(|| read::cors_configuration(&document(&root))).transpose()?;
     Ok(Adapted { value, losses })
+}
+
+/// Reads the reply to GetBucketWebsite, which is kept whole or not at all.
+///
+/// # Errors
+/// Those of PutBucketWebsite.
+pub fn website(reply: &[u8]) -> Result<Adapted<WebsiteConfiguration>, S3Error> {
+    Ok(Adapted { value: read::website_configuration(reply)?, losses: Vec::new() })
 }
 
 /// Adapts the reply to GetBucketEncryption. `ring` has the names of the key ring's keys, and is empty if there is no ring. An
@@ -219,17 +228,9 @@ fn reason(error: &S3Error) -> String {
 }
 
 fn document(root: &Element) -> Vec<u8> {
-    Writer::document(&root.name, None, |w| root.children.iter().for_each(|child| write(w, child)))
-        .into_bytes()
+    root.to_xml().into_bytes()
 }
 
 fn document_of(root: &str, only_child: &Element) -> Vec<u8> {
-    Writer::document(root, None, |w| write(w, only_child)).into_bytes()
-}
-
-fn write(w: &mut Writer, element: &Element) {
-    w.element(&element.name, |w| {
-        w.characters(&element.text);
-        element.children.iter().for_each(|child| write(w, child));
-    });
+    Writer::document(root, None, |w| w.tree(only_child)).into_bytes()
 }

@@ -9,7 +9,7 @@ use crate::request::encryption::{Encryption, source_key};
 use crate::request::headers::{header_single, header_text, header_trimmed};
 use crate::request::lock::version_lock;
 use crate::request::object::{refuse_version, tags};
-use crate::request::object_headers::ObjectHeaders;
+use crate::request::object_headers::{ObjectHeaders, website_redirect};
 use crate::request::operation::{CopyObject, MetadataDirective, TaggingDirective};
 use crate::request::parse::HeadParts;
 use crate::request::storage_class::storage_class;
@@ -38,8 +38,11 @@ pub(super) fn copy_object(
     let class = storage_class(parts.headers)?;
     // versioning.md, "Copy": naming a version is how it is restored.
     let encryption = Encryption::parse(parts.headers)?;
-    let is_change =
-        metadata != MetadataDirective::Copy || class.is_some() || encryption != Encryption::Unsaid;
+    let website_redirect = website_redirect(parts.headers)?;
+    let is_change = metadata != MetadataDirective::Copy
+        || class.is_some()
+        || encryption != Encryption::Unsaid
+        || website_redirect.is_some();
     let is_plain_self_copy = to_itself && source.version.is_none() && !is_change;
     Ok(CopyObject {
         bucket,
@@ -48,6 +51,7 @@ pub(super) fn copy_object(
         source_conditions: ReadConditions::of_copy_source(parts.headers),
         condition: write_condition(parts.headers),
         metadata,
+        website_redirect,
         tags,
         lock: version_lock(parts.headers)?,
         acl: AclHeaders::parse(parts.headers)?,

@@ -2,6 +2,7 @@
 
 use crate::error::{ErrorCode, S3Error};
 use crate::request::headers::{header_text, latin1};
+use esker_types::WEBSITE_REDIRECT;
 use esker_types::limits::USER_METADATA_BYTES_MAX;
 use http::{HeaderMap, HeaderName, HeaderValue, header};
 
@@ -11,6 +12,8 @@ pub const DEFAULT_CONTENT_TYPE: &str = "binary/octet-stream";
 pub const USER_METADATA_PREFIX: &str = "x-amz-meta-";
 /// Largest sum of the values of the system headers, in bytes; S3's limit for a whole header section.
 pub const SYSTEM_METADATA_BYTES_MAX: usize = 8 * 1024;
+
+const REDIRECT_BYTES_MAX: usize = 2 * 1024;
 
 /// What a PUT stores beside the bytes.
 ///
@@ -30,6 +33,8 @@ pub struct ObjectHeaders {
     pub cache_control: Option<String>,
     /// `Expires`: the exact text, which need not be a date.
     pub expires: Option<String>,
+    /// `x-amz-website-redirect-location`
+    pub website_redirect: Option<String>,
     /// User metadata: names in lower case without `x-amz-meta-`, sorted; values of one name joined with `,`.
     pub user: Vec<(String, String)>,
 }
@@ -38,7 +43,7 @@ impl ObjectHeaders {
     /// Takes what is to be stored from a request.
     ///
     /// # Errors
-    /// `MetadataTooLarge` (s3-rules 9).
+    /// `MetadataTooLarge` (s3-rules 9); `InvalidRedirectLocation`.
     pub fn parse(headers: &HeaderMap) -> Result<ObjectHeaders, S3Error> {
         let text = |name: HeaderName| header_text(headers, name.as_str());
         let parsed = ObjectHeaders {
@@ -48,6 +53,7 @@ impl ObjectHeaders {
             content_language: text(header::CONTENT_LANGUAGE),
             cache_control: text(header::CACHE_CONTROL),
             expires: text(header::EXPIRES),
+            website_redirect: website_redirect(headers)?,
             user: user_metadata(headers),
         };
         let user_bytes: usize =
@@ -84,6 +90,7 @@ impl ObjectHeaders {
                 "content-language" => &mut headers.content_language,
                 "cache-control" => &mut headers.cache_control,
                 "expires" => &mut headers.expires,
+                WEBSITE_REDIRECT => &mut headers.website_redirect,
                 other => {
                     let user = other.strip_prefix(USER_METADATA_PREFIX).map(str::to_owned);
                     headers.user.extend(user.map(|name| (name, value)));
@@ -116,6 +123,7 @@ impl ObjectHeaders {
             (header::CONTENT_LANGUAGE, &self.content_language),
             (header::CACHE_CONTROL, &self.cache_control),
             (header::EXPIRES, &self.expires),
+            (HeaderName::from_static(WEBSITE_REDIRECT), &self.website_redirect),
         ]
         .into_iter()
     }
@@ -125,6 +133,18 @@ impl ObjectHeaders {
 pub fn header_value(text: &str) -> Option<HeaderValue> {
     let bytes: Option<Vec<u8>> = text.chars().map(|c| u8::try_from(c).ok()).collect();
     HeaderValue::from_bytes(&bytes?).ok()
+}
+
+/// Where the object redirects to on its bucket's website (websites 7).
+pub(super) fn website_redirect(headers: &HeaderMap) -> Result<Option<String>, S3Error> {
+    let Some(location) = header_text(headers, WEBSITE_REDIRECT).filter(|text| !text.is_empty()) else {
+        return Ok(None);
+    };
+    let is_known = ["/", "http://", "https://"].iter().any(|start| location.starts_with(start));
+    if !is_known || location.chars().count() > REDIRECT_BYTES_MAX {
+        return Err(ErrorCode::InvalidRedirectLocation.into());
+    }
+    Ok(Some(location))
 }
 
 /// `aws-chunked` says how the body travels, not what it is (s3-rules 11).

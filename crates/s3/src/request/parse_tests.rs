@@ -164,7 +164,6 @@ fn a_known_subresource_is_never_taken_for_the_plain_operation() {
     for (method, target) in [
         ("DELETE", "/bucket/k?acl"),
         ("DELETE", "/bucket/k?retention"),
-        ("PUT", "/bucket?website"),
         ("HEAD", "/bucket/k?uploads"),
         ("DELETE", "/bucket?versions"),
         ("PUT", "/bucket/k?versions=1&versionId=null"),

@@ -121,7 +121,7 @@ pub(crate) fn parse_key(text: String) -> Result<ObjectKey, S3Error> {
     })
 }
 
-fn without_port(host: &str) -> &str {
+pub(crate) fn without_port(host: &str) -> &str {
     if host.starts_with('[') {
         return host.split_inclusive(']').next().unwrap_or(host);
     }

@@ -7,10 +7,9 @@ use crate::request::operation::Operation;
 use http::HeaderMap;
 
 /// Refused on what creates an object, by prefix.
-const ON_WRITES: [&str; 4] = [
+const ON_WRITES: [&str; 3] = [
     // lock-lifecycle 16: without it the version would not be protected.
     "x-amz-object-lock-event-hold",
-    "x-amz-website-redirect-location",
     "x-amz-write-offset-bytes",
     // RFC 9110 14.5: a server that takes no partial PUT must not store the part as the whole.
     "content-range",

@@ -9,11 +9,7 @@ use esker_types::ETagCondition;
 // s3-rules 13
 #[test]
 fn headers_that_change_a_writes_meaning_are_refused() {
-    for pair in [
-        ("x-amz-server-side-encryption", "aws:kms:dsse"),
-        ("x-amz-website-redirect-location", "/x"),
-        ("x-amz-write-offset-bytes", "5"),
-    ] {
+    for pair in [("x-amz-server-side-encryption", "aws:kms:dsse"), ("x-amz-write-offset-bytes", "5")] {
         let copy = ("x-amz-copy-source", "source/k");
         assert_eq!(code("PUT", "/bucket/k", &[pair]), ErrorCode::NotImplemented, "{pair:?}");
         assert_eq!(code("PUT", "/bucket/k", &[copy, pair]), ErrorCode::NotImplemented, "{pair:?}");
@@ -85,7 +81,7 @@ fn a_body_in_a_coding_that_is_not_undone_is_refused() {
 // s3-rules 13: a presigned URL may carry headers in its query
 #[test]
 fn a_header_in_a_presigned_query_counts() {
-    let target = "/bucket/k?X-Amz-Signature=0&x-amz-website-redirect-location=x";
+    let target = "/bucket/k?X-Amz-Signature=0&x-amz-write-offset-bytes=1";
     assert_eq!(code("PUT", target, &[]), ErrorCode::NotImplemented);
     let target = "/bucket/k?X-Amz-Signature=0&x-amz-acl=public-read";
     let Ok(Operation::PutObject(put)) = parse("PUT", target, &[]) else { panic!("a put") };

@@ -25,6 +25,7 @@ impl SettingsSource {
         let cluster = ClusterSettings::complete(&self)?;
         let disks = Disks::complete(&self, &cluster)?;
         let pages = PageSettings::complete(&self)?;
+        let websites = super::WebsiteSettings::complete(&self)?;
         let time =
             |given: Option<Time>, default: u64| given.map_or(Duration::from_secs(default), |time| time.0);
         let upkeep_interval = time(self.upkeep_interval, 60);
@@ -56,6 +57,7 @@ impl SettingsSource {
             )?,
             metrics_address: self.metrics_address.map(|text| listen("metrics_address", &text)).transpose()?,
             pages,
+            websites,
             tls: tls::files(self.tls_cert, self.tls_key)?,
             region: region(self.region)?,
             any_region: self.any_region == Some(true),
@@ -242,6 +244,9 @@ mod tests {
             "console_address = 'http://127.0.0.1:9001'",
             "metrics_address = '9002'",
             "public_url = 's3.example.net'",
+            "website_address = '80'",
+            "website_domain = ['https://web.example.net']",
+            "sso_issuer = 'id.example.net'",
             "upkeep_interval = '10ms'",
             "otlp_sample_ratio = 1.1",
             "otlp_endpoint = 'collector:4317'",

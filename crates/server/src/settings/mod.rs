@@ -21,6 +21,7 @@ mod signatures;
 mod source;
 mod tls;
 mod values;
+mod websites;
 
 pub(crate) use cluster::{Beginning, ClusterSettings, Endpoint, Reached, check_agreed, check_parity};
 pub(crate) use console::ConsoleReached;
@@ -47,6 +48,7 @@ use serde::Deserialize;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
+use websites::WebsiteSettings;
 
 /// How log lines are written.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum, Deserialize)]
@@ -151,6 +153,7 @@ pub(crate) struct Settings {
     pub(crate) region: String,
     pub(crate) any_region: bool,
     pub(crate) domains: Vec<String>,
+    pub(crate) websites: WebsiteSettings,
     pub(crate) signature_v2: SignatureV2,
     pub(crate) new_buckets: VersioningState,
     pub(crate) transitions: Transitions,

@@ -87,6 +87,20 @@ pub(crate) struct SettingsSource {
     #[serde(deserialize_with = "list")]
     pub(super) domain: Vec<String>,
 
+    /// Domain under which buckets are static websites (BUCKET.DOMAIN); may be repeated
+    #[arg(
+        long = "website-domain",
+        env = "ESKER_WEBSITE_DOMAIN",
+        value_name = "DOMAIN",
+        value_delimiter = ','
+    )]
+    #[serde(deserialize_with = "list")]
+    pub(super) website_domain: Vec<String>,
+
+    /// Separate address that serves only websites, also those of buckets that are named like their host [default: no such port]
+    #[arg(long, env = "ESKER_WEBSITE_ADDRESS", value_name = "HOST:PORT")]
+    pub(super) website_address: Option<String>,
+
     /// Whether Signature Version 2 is accepted, in headers, presigned URLs and forms; boto3 presigns with it by default
     /// [default: on]
     #[arg(long, env = "ESKER_SIGNATURE_V2", value_name = "on|off", hide_possible_values = true)]
@@ -413,6 +427,8 @@ impl SettingsSource {
             region: self.region.or(other.region),
             any_region: self.any_region.or(other.any_region),
             domain: filled(self.domain, other.domain),
+            website_domain: filled(self.website_domain, other.website_domain),
+            website_address: self.website_address.or(other.website_address),
             signature_v2: self.signature_v2.or(other.signature_v2),
             new_buckets: self.new_buckets.or(other.new_buckets),
             lifecycle_transitions: self.lifecycle_transitions.or(other.lifecycle_transitions),

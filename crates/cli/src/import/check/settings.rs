@@ -150,6 +150,7 @@ fn losses(kind: Configuration, document: &[u8], ring: &[&str]) -> Option<Result<
         Configuration::Lifecycle => foreign::lifecycle(document).map(|it| it.losses),
         Configuration::Tagging => foreign::tags(document).map(|it| it.losses),
         Configuration::Cors => foreign::cors(document).map(|it| it.losses),
+        Configuration::Website => foreign::website(document).map(|it| it.losses),
         Configuration::Encryption => foreign::encryption(document, ring).map(|it| it.losses),
         _ => return None,
     })

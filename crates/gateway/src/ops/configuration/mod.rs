@@ -28,6 +28,7 @@ use esker_s3::cors::CorsConfiguration;
 use esker_s3::lifecycle::LifecycleConfiguration;
 use esker_s3::request::operation::{BucketConfiguration, ConfigurationOperation as Op};
 use esker_s3::tags::{TagSet, Tagged};
+use esker_s3::website::WebsiteConfiguration;
 use esker_s3::xml::fixed::{self, Fixed};
 use esker_s3::xml::{read, write};
 use esker_s3::{ErrorCode, S3Error};
@@ -71,6 +72,16 @@ pub(super) async fn run(
             cx.core.set_bucket_setting(bucket, Some(&rules)).await?;
             Ok(empty(StatusCode::OK))
         }
+        Op::GetBucketWebsite => match cx.core.bucket_setting::<WebsiteConfiguration>(bucket).await? {
+            Some(website) => Ok(xml(website.to_xml())),
+            None => Err(absent(ErrorCode::NoSuchWebsiteConfiguration, bucket)),
+        },
+        Op::PutBucketWebsite => {
+            let website = read::website_configuration(&body()?.document(cx).await?)?;
+            cx.core.set_bucket_setting(bucket, Some(&website)).await?;
+            Ok(empty(StatusCode::OK))
+        }
+        Op::DeleteBucketWebsite => delete::<WebsiteConfiguration>(cx, bucket).await,
         Op::GetBucketLifecycleConfiguration => lifecycle::get(cx, bucket).await,
         Op::GetBucketNotificationConfiguration => notification::get(cx, bucket).await,
         Op::PutBucketNotificationConfiguration => notification::put(cx, body()?, *skips_validation).await,
@@ -126,12 +137,10 @@ pub(super) async fn run(
         | Op::GetBucketIntelligentTieringConfiguration
         | Op::GetBucketInventoryConfiguration
         | Op::GetBucketMetricsConfiguration => Err(absent(ErrorCode::NoSuchConfiguration, bucket)),
-        Op::GetBucketWebsite => Err(absent(ErrorCode::NoSuchWebsiteConfiguration, bucket)),
         Op::DeleteBucketAnalyticsConfiguration
         | Op::DeleteBucketIntelligentTieringConfiguration
         | Op::DeleteBucketInventoryConfiguration
-        | Op::DeleteBucketMetricsConfiguration
-        | Op::DeleteBucketWebsite => Ok(empty(StatusCode::NO_CONTENT)),
+        | Op::DeleteBucketMetricsConfiguration => Ok(empty(StatusCode::NO_CONTENT)),
     }
 }
 

@@ -128,7 +128,7 @@ impl World {
             pacer: Pacer::default(),
         };
         gateway.serve_jobs(Arc::new(Jobs::new(&shutdown).start_for_users(components)));
-        let listeners = Listeners { s3, console: Some(console) };
+        let listeners = Listeners { s3, console: Some(console), websites: None };
         let running = tokio::spawn(gateway.run(listeners, shutdown.clone()));
         World {
             metadata,

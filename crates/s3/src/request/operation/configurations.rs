@@ -120,6 +120,7 @@ macro_rules! with_configuration_operations {
             PutBucketTagging PUT "tagging" Only CHECKED;
             DeleteBucketTagging DELETE "tagging" Only None;
             GetBucketWebsite GET "website" Only None;
+            PutBucketWebsite PUT "website" Only PLAIN;
             DeleteBucketWebsite DELETE "website" Only None;
         }
     };

@@ -118,6 +118,8 @@ pub struct CopyObject {
     pub condition: WriteCondition,
     /// Where the copy's headers come from.
     pub metadata: MetadataDirective,
+    /// The copy's own redirect, whatever the directive. It never has the source's.
+    pub website_redirect: Option<String>,
     /// Where the copy's tags come from.
     pub tags: TaggingDirective,
     /// What keeps the copy from being removed.

@@ -17,6 +17,7 @@ mod reply;
 #[cfg(test)]
 mod stray_content_tests;
 mod tagging;
+mod website;
 
 pub use access::{access_control_policy, ownership_controls, public_access_block};
 pub use complete::{CompletedPart, check_part_order, complete_multipart_upload};
@@ -33,3 +34,4 @@ pub use reply::{
     upload_id, uploads, versions,
 };
 pub use tagging::{tag_resource, tagging};
+pub use website::website_configuration;

@@ -16,6 +16,7 @@ mod multipart;
 mod notification;
 mod replication;
 mod versions;
+mod website;
 
 pub use access::{ShownGrantee, access_control_list, ownership_controls};
 pub use buckets::{resource_tags, tagging};
