@@ -6,10 +6,11 @@ import os
 import shutil
 import threading
 from collections.abc import Callable, Iterator
+from pathlib import Path
 from typing import Any
 
 from selenium.common import StaleElementReferenceException
-from selenium.webdriver import Chrome, ChromeOptions, ChromeService
+from selenium.webdriver import ActionChains, Chrome, ChromeOptions, ChromeService, Keys
 from selenium.webdriver.remote.webelement import WebElement
 from selenium.webdriver.support.wait import WebDriverWait
 
@@ -25,8 +26,8 @@ FLAGS = [
     "--disable-component-update",
     "--disable-extensions",
     "--no-proxy-server",
-    # Nothing but loopback resolves. `console.test` stands for a server on another machine.
-    "--host-resolver-rules=MAP console.test 127.0.0.1, MAP * ~NOTFOUND, EXCLUDE 127.0.0.1",
+    # Nothing but loopback resolves. `console.test` stands for a server on another machine, and so do the websites.
+    "--host-resolver-rules=MAP *.test 127.0.0.1, MAP * ~NOTFOUND, EXCLUDE 127.0.0.1",
 ]
 FIND_CONTROL = """
 const [label, row] = arguments;
@@ -47,10 +48,10 @@ def installed(program: str) -> str:
 class Browser(Chrome):
     """A browser for the console at `address`. Leaving its `with` fails if a script or the CSP complained."""
 
-    def __init__(self, address: str) -> None:
+    def __init__(self, address: str, *flags: str) -> None:
         options = ChromeOptions()
         options.binary_location = installed("chromium")
-        options.arguments.extend(FLAGS)
+        options.arguments.extend([*FLAGS, *flags])
         options.set_capability("goog:loggingPrefs", {"browser": "SEVERE"})
         options.add_experimental_option("prefs", {"credentials_enable_service": False})
         # Not UTC, so that a time that is not converted shows.
@@ -59,7 +60,7 @@ class Browser(Chrome):
         self.set_script_timeout(PATIENCE_SECONDS)
         self.resize(1280, 800)
 
-    def __exit__(self, failure: Any, *_: Any) -> None:
+    def __exit__(self, failure: object, *_: object) -> None:
         try:
             errors = self.errors()
             assert not (failure or errors), f"{self.current_url}\n{self.text()}\n{errors}"
@@ -116,6 +117,51 @@ class Browser(Chrome):
         self.press("Sign in")
         self.sees("Sign out")
         self.settle()
+
+    def downloaded(self, folder: Path, start: Callable[[], None]) -> Path:
+        """The file that `start` makes the browser save."""
+        folder.mkdir()
+        self.execute_cdp_cmd("Browser.setDownloadBehavior", {"behavior": "allow", "downloadPath": str(folder)})
+        start()
+        return self.until(lambda: next((file for file in folder.glob("[!.]*") if file.suffix != ".crdownload"), None))
+
+
+class Keyboard(Browser):
+    """A browser without a mouse: it reaches each control by Tab, and types."""
+
+    def type(self, *keys: str) -> None:
+        ActionChains(self, duration=0).send_keys(*keys).perform()
+
+    def reach(self, control: WebElement) -> None:
+        """Presses Tab until the control has the focus, however many stops are before it."""
+        script = """
+        const [control] = arguments;
+        document.onkeydown = (event) => !(event.key == 'Tab' && document.activeElement == control);
+        return document.activeElement == control;
+        """
+        for _ in range(30):
+            if self.execute_script(script, control):
+                self.execute_script("document.onkeydown = null")
+                return
+            self.type(Keys.TAB * 8)
+        raise AssertionError(f"Tab does not reach {control.get_attribute('outerHTML')}")
+
+    def press(self, label: str, row: str = "") -> None:
+        def hit(_: Chrome) -> bool:
+            control = self.execute_script(FIND_CONTROL, label, row)
+            if control:
+                self.reach(control)
+                self.type(Keys.SPACE if control.get_attribute("type") == "checkbox" else Keys.ENTER)
+            return bool(control)
+
+        WebDriverWait(self, PATIENCE_SECONDS, 0.03, [StaleElementReferenceException]).until(hit, label)
+        self.settle()
+
+    def fill(self, name: str, value: str) -> None:
+        """Tab selects a field's text, so this replaces it. In a list, typing chooses."""
+        scope = ":popover-open " if self.find_elements("css selector", ":popover-open") else ""
+        self.reach(self.find(f"{scope}[name='{name}']:not([type=hidden], button)"))
+        self.type(value)
 
 
 @contextlib.contextmanager

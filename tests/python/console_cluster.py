@@ -21,4 +21,14 @@ for node in nodes:
 assert b"Not found" in session.get("/ui/metrics?node=1").data
 drain = session.post(f"/ui/cluster?do=drain&target={nodes[0]}")
 assert drain.status == 400 and re.search(b"data-failure>[^<]*replicas", drain.data), drain.data
+
+# Signing out at one node ends the session at the other, and leaves the key's other sessions alone.
+other = Client(session.origin)
+other.sign_in()
+assert session.post("/ui/sign-out").headers["location"] == "/ui/sign-in"
+assert session.get("/ui/").status == 303
+session.origin = f"http://{sys.argv[1]}"
+while session.get("/ui/").status != 303:
+    assert time.monotonic() < deadline
+assert other.get("/ui/").status == 200
 print("ok")

@@ -1,6 +1,6 @@
 """Every page, light and dark, narrow and wide: no finding of axe, nothing cut off, every control reached by Tab.
 
-With ESKER_WRITE_DOCS=1 it also writes the screenshots of docs/console.md.
+With ESKER_WRITE_DOCS=1 it also writes the screenshots of docs/console.md, and with ESKER_SCREENSHOTS=FOLDER those of all pages.
 """
 
 import json
@@ -71,6 +71,7 @@ def fill_store() -> dict[str, str]:
         "object": f"object?{key}",
         "compare": f"compare?{key}&old={old}&new={new}",
         "settings": "settings?bucket=photos",
+        "lifecycle": "lifecycle?bucket=photos&edit=rule-1",
         "usage": "usage?bucket=photos",
         "users": f"users?who={anna}&what=s3:DeleteObjectVersion&resource=photos/2026/*",
         "user": "user?UserName=anna",
@@ -96,6 +97,11 @@ def examine(browser: Browser, name: str) -> None:
         assert not findings, (name, width, scheme, findings)
     if name in DOCUMENTED and os.environ.get("ESKER_WRITE_DOCS"):
         browser.save_screenshot(Path(__file__).parents[2] / f"docs/images/console-{name}.png")
+    if folder := os.environ.get("ESKER_SCREENSHOTS"):
+        for width in (390, 1440):
+            browser.resize(width, 844)
+            browser.resize(width, browser.execute_script("return document.documentElement.scrollHeight"))
+            browser.save_screenshot(Path(folder) / f"{name}-{width}.png")
     ActionChains(browser, duration=0).send_keys(Keys.TAB * browser.execute_script(WATCH_FOCUS)).perform()
     unreached = browser.execute_script("return [...unreached].map((control) => control.outerHTML)")
     assert not unreached, (name, unreached)
@@ -181,6 +187,10 @@ if __name__ == "__main__":
         # The server's days last a few seconds.
         chromium.until(lambda: chromium.open(pages["usage"]) or chromium.find_elements("css selector", ".chart"))
         chromium.sees("Within a day\n2.1 MiB")
+        follow(chromium, pages["lifecycle"])
+        chromium.fill("older-days", "1")
+        chromium.press("Preview")
+        examine(chromium, "lifecycle-preview")
         use_snapshots(chromium)
         use_mirrors(chromium)
     print("ok")

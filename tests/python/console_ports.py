@@ -48,6 +48,7 @@ s3, session = client(), Client(f"http://{parted}")
 s3.create_bucket(Bucket="shared")
 s3.put_object(Bucket="shared", Key="a b")
 session.sign_in()
+assert session.cookie.split("=")[0] not in cookie, "two stores on one host would sign each other out"
 assert (
     b"https://s3.example.net/shared/a%20b?" in session.post("/ui/object?bucket=shared&key=a+b&do=share&seconds=60").data
 )

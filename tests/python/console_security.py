@@ -81,14 +81,17 @@ def a_user_is_bound_by_policies(browser: Browser) -> None:
     assert browser.get_cookies() == []
     browser.open("object?bucket=site&key=page.html")
     browser.sign_in((access_key, secret))
-    browser.press("Delete")
-    browser.sees("not authorized to perform: s3:DeleteObject")
-    page_is_there()
+    assert "Delete" not in browser.text()
     browser.press("site")
-    browser.find("#files").send_keys(__file__)
-    browser.sees("not authorized to perform: s3:PutObject")
+    assert not browser.find_elements("css selector", "#files")
+    browser.press("Buckets")
+    assert not {"plain", "Users", "Cluster", "Create"} & set(browser.text().split()), browser.text()
     anna = Client(ORIGIN)
     anna.sign_in((access_key, secret))
+    assert b"not authorized to perform: s3:DeleteObject" in anna.post(DELETE).data
+    page_is_there()
+    upload = anna.send("PUT", "/ui/upload?bucket=site&key=new", "x", x_esker_token=anna.token)
+    assert b"not authorized to perform: s3:PutObject" in upload.data
     for page in ("browse?bucket=plain", "download?bucket=plain&key=only", "users", "cluster", "metrics"):
         assert anna.get(f"/ui/{page}").status == 403, page
     iam.update_access_key(UserName="anna", AccessKeyId=access_key, Status="Inactive")

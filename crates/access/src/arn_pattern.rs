@@ -106,6 +106,13 @@ impl ResourcePattern {
         }
     }
 
+    /// The fixed beginning of the buckets or objects that it matches, such as `home/anna/`.
+    pub(crate) fn s3_beginning(&self, keys: &Keys<'_>) -> Option<String> {
+        let ResourcePattern::Arn(pattern) = self else { return None };
+        let ArnPattern([_, _, service, _, _, name]) = &**pattern;
+        service.matches_plain("s3").then(|| name.beginning(keys))
+    }
+
     /// Whether it can match a bucket or one of its objects.
     pub(crate) fn can_match_in(&self, bucket: &str) -> bool {
         let ResourcePattern::Arn(pattern) = self else { return true };

@@ -38,6 +38,8 @@ pub struct Listing {
     pub cursor: Option<Cursor>,
     /// Lists the bucket as it was at this moment. Only Esker knows this.
     pub at: Option<String>,
+    /// Whether versions name who wrote them. Only Esker knows this.
+    pub with_authors: bool,
 }
 
 /// Where a list continues.
@@ -90,6 +92,8 @@ pub struct Entry {
     pub etag: String,
     /// Such as `STANDARD` or `GLACIER`.
     pub storage_class: String,
+    /// Who wrote the version, if that was asked for and is known.
+    pub author: String,
 }
 
 /// Reads a list page by page.
@@ -123,6 +127,7 @@ impl Listing {
             .query_some("start-after", self.start_after.as_ref().filter(|_| cursor.is_none()))
             .query_some(marker, cursor.map(|cursor| &cursor.marker))
             .query_some(id, cursor.and_then(|cursor| cursor.id.as_ref()).filter(|_| !id.is_empty()))
+            .query_some("metadata", self.with_authors.then_some("authors"))
             .header(AT, self.at.as_deref().unwrap_or_default())
     }
 }
@@ -189,10 +194,10 @@ impl Page {
             let (Some(size), Some(modified)) = (size, modified) else {
                 return Err(Error::unreadable(format!("the entry {key} has no valid size or time")));
             };
-            let [id, etag, storage_class] =
-                [id, "ETag", "StorageClass"].map(|name| element.field(name).to_owned());
+            let [id, etag, storage_class, author] =
+                [id, "ETag", "StorageClass", "EskerWrittenBy"].map(|name| element.field(name).to_owned());
             let is_current = element.field("IsLatest") != "false";
-            entries.push(Entry { kind, key, id, is_current, size, modified, etag, storage_class });
+            entries.push(Entry { kind, key, id, is_current, size, modified, etag, storage_class, author });
         }
         let marker = match kind {
             ListKind::Objects => page.field("NextContinuationToken").to_owned(),

@@ -56,7 +56,7 @@ async function visit(url, { body, form, quietly } = {}) {
 }
 
 function show(loaded, url, quietly) {
-  for (const name of ["do", "target"]) if (url.searchParams.has(name)) url.searchParams.delete(name);
+  for (const name of ["do", "target", "seen"]) if (url.searchParams.has(name)) url.searchParams.delete(name);
   const decoded = (address) => address.pathname + new URLSearchParams(address.search);
   if (decoded(url) !== decoded(location)) history.pushState(null, "", url);
   shownUrl = location.pathname + location.search;
@@ -91,13 +91,15 @@ function showFailure(form, message) {
   notice.scrollIntoView({ block: "nearest" });
 }
 
-on("click", "#page a[href^='/ui/']:not([download])", (link, event) => {
+on("click", "#page a[href^='/ui/']:not([download], [data-download])", (link, event) => {
   if (event.ctrlKey || event.metaKey || event.shiftKey || event.altKey) return;
   event.preventDefault();
   visit(link.href);
 });
 
 on("submit", "form", (form, event) => {
+  // The browser saves the reply, and shows it only if it is a refusal.
+  if (event.submitter?.matches("[data-download]")) return;
   event.preventDefault();
   const fields = new URLSearchParams(new FormData(form, event.submitter));
   const action = event.submitter?.getAttribute("formaction") ?? form.action;
@@ -128,11 +130,8 @@ on("change", ".select input", (box) => {
   find("[data-selected]").textContent = `${rows.filter((row) => row.checked).length} selected`;
 });
 
-// Enter in a checkbox would submit its form, which deletes.
-on("keydown", ".select input", (_, event) => event.key === "Enter" && event.preventDefault());
-
 on("click", "[data-copy]", (button) => {
-  find("input", button.parentNode).select();
+  find("input, textarea", button.parentNode).select();
   // Unlike navigator.clipboard, this also works without TLS.
   if (document.execCommand("copy")) button.textContent = "Copied";
 });

@@ -34,7 +34,8 @@ on("formdata", "form", (form, { formData }) => {
 
 on("input", "#slider", (slider) => {
   describeSlider(slider);
-  find(".timeline [name=at]").value = localValue(sliderDate(slider) ?? new Date());
+  const field = find(".timeline [name=at]");
+  if (field) field.value = localValue(sliderDate(slider) ?? new Date());
 });
 
 on("change", "#slider", (slider) => {

@@ -2,13 +2,13 @@
 
 use crate::context::{Context, Params};
 use crate::failure::{Failure, Result};
-use crate::pages::{self, sign_in};
-use crate::security::{self, Attempts, Cookie, Session, header_text, set_cookie};
+use crate::pages::{self, sign_in, single_sign_on};
+use crate::security::{self, Attempts, Cookie, Cookies, Key, Purpose, Session, header_text};
 use crate::settings::{PlainSignIn, Settings};
 use crate::store::Store;
 use crate::url::Url;
 use crate::view::layout;
-use crate::{assets, reply, transfer};
+use crate::{archive, assets, reply, transfer};
 use async_trait::async_trait;
 use esker_env::{Clock, Random};
 use esker_gateway::{KeyHolder, LocalClient, Pages, Reply, ReplyBody, Scheme, Visitor};
@@ -17,7 +17,7 @@ use hyper::body::Incoming;
 use hyper::http::request::Parts;
 use hyper::http::uri::PathAndQuery;
 use hyper::http::{Method, Request, StatusCode, header};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, PoisonError};
 use tokio::sync::Semaphore;
 
 /// Longest form of somebody who is signed in: room for a thousand long keys.
@@ -41,7 +41,9 @@ pub struct Console {
     pub(crate) components: Components,
     pub(crate) settings: Settings,
     pub(crate) attempts: Mutex<Attempts>,
+    sign_outs: Mutex<Attempts>,
     pages: Semaphore,
+    pub(crate) archives: Arc<Semaphore>,
 }
 
 #[async_trait]
@@ -65,7 +67,14 @@ impl Console {
     /// A console, ready to answer.
     pub fn new(components: Components, settings: Settings) -> Console {
         let pages = Semaphore::new(PAGES_MAX);
-        Console { components, settings, attempts: Mutex::default(), pages }
+        Console {
+            components,
+            settings,
+            attempts: Mutex::default(),
+            sign_outs: Mutex::default(),
+            pages,
+            archives: Arc::new(Semaphore::new(archive::RUNNING_MAX)),
+        }
     }
 
     async fn admit(&self, head: &Parts, body: Incoming, visitor: Visitor) -> Result<Reply> {
@@ -80,8 +89,11 @@ impl Console {
                 "The request did not come from a page of this console.",
             ));
         }
-        if name == "sign-in" {
-            return sign_in::answer(self, head, body, visitor).await;
+        match name {
+            "sign-in" => return sign_in::answer(self, head, body, visitor).await,
+            "sso" => return Ok(single_sign_on::begin(self, head, visitor).await),
+            "sso/callback" => return Ok(single_sign_on::finish(self, head, visitor).await),
+            _ => {}
         }
         let Some(session) = self.session(head, visitor).await? else { return signed_out(name, head) };
         let reply = self.serve(name, head, body, visitor, &session).await?;
@@ -113,11 +125,45 @@ impl Console {
             check_token(session, params.text("token"))?;
         }
         if name == "sign-out" && is_change(head) {
-            let removal = set_cookie(visitor.scheme, None);
-            return Ok(reply::with(reply::redirect("/ui/sign-in"), header::SET_COOKIE, &removal));
+            return Ok(self.sign_out(session, head, visitor).await);
         }
         let (now, token) = (self.components.clock.now(), session.token(&*self.components.random));
-        Ok(pages::answer(name, &Context { console: self, head, session, store, params, token, now }).await)
+        let rights = store.rights(head)?;
+        Ok(pages::answer(name, &Context { console: self, head, session, store, rights, params, token, now })
+            .await)
+    }
+
+    /// The browser forgets its cookie even if the cluster can't be told, and the person learns of that.
+    async fn sign_out(&self, session: &Session, head: &Parts, visitor: Visitor) -> Reply {
+        let revoked = self.revoke(session).await;
+        let revoked = revoked.inspect_err(
+            |why| tracing::warn!(%why, "a session of the console could not be ended on every node"),
+        );
+        let page = if revoked.is_ok() { "/ui/sign-in" } else { "/ui/sign-in?unrevoked" };
+        let cookies = self.cookies(visitor);
+        let held = [Purpose::Session, Purpose::OldSession]
+            .into_iter()
+            .filter(|it| cookies.find(*it, &head.headers).is_some());
+        held.fold(reply::redirect(page), |reply, it| {
+            reply::with(reply, header::SET_COOKIE, &cookies.set(it, None))
+        })
+    }
+
+    /// Any key can sign in, and this is a commit that changes of users and policies wait behind. So it is limited.
+    async fn revoke(&self, session: &Session) -> std::result::Result<(), String> {
+        let (name, now) = (session.name(), self.components.clock.monotonic());
+        {
+            let mut recent = self.sign_outs.lock().unwrap_or_else(PoisonError::into_inner);
+            if !recent.allows(name.holder, None, now) {
+                return Err("its holder signs out too often".to_owned());
+            }
+            recent.count(name.holder, None, now);
+        }
+        self.components.gateway.sign_out(&name).await.map_err(|error| error.to_string())
+    }
+
+    pub(crate) fn cookies(&self, visitor: Visitor) -> Cookies {
+        Cookies::new(self.components.gateway.cluster(), visitor.scheme)
     }
 
     /// Refuses before the form is shown, so that no secret key is ever sent over a connection that others can read.
@@ -135,22 +181,28 @@ impl Console {
     }
 
     async fn session(&self, head: &Parts, visitor: Visitor) -> Result<Option<Session>> {
-        let Some(cookie) = Cookie::find(&head.headers, visitor.scheme) else { return Ok(None) };
-        let holder = self.key_holder(&cookie.access_key).await?;
-        Ok(holder.and_then(|holder| Session::resume(cookie, holder, self.components.clock.now())))
+        let find = |purpose| self.cookies(visitor).find(purpose, &head.headers);
+        let cookie = find(Purpose::Session).or_else(|| find(Purpose::OldSession)).and_then(Cookie::parse);
+        let Some(cookie) = cookie else { return Ok(None) };
+        let holder = self.key_holder(&cookie.key).await?;
+        let session = holder.and_then(|holder| Session::resume(cookie, holder, self.components.clock.now()));
+        Ok(session.filter(|session| !self.components.gateway.is_signed_out(&session.name())))
     }
 
     /// `None`: the key is unknown, disabled or expired.
-    pub(crate) async fn key_holder(&self, access_key: &str) -> Result<Option<KeyHolder>> {
-        match self.components.gateway.key_holder(access_key).await {
-            Err(error) if error.code == ErrorCode::InvalidAccessKeyId => Ok(None),
+    pub(crate) async fn key_holder(&self, key: &Key) -> Result<Option<KeyHolder>> {
+        let is_over = |code| {
+            matches!(code, ErrorCode::InvalidAccessKeyId | ErrorCode::InvalidToken | ErrorCode::ExpiredToken)
+        };
+        match self.components.gateway.key_holder(&key.access_key, key.token.as_deref()).await {
+            Err(error) if is_over(error.code) => Ok(None),
             holder => Ok(Some(holder?)),
         }
     }
 
     pub(crate) fn with_cookie(&self, reply: Reply, session: &Session, visitor: Visitor) -> Reply {
         let value = session.seal(self.components.clock.now(), &*self.components.random);
-        reply::with(reply, header::SET_COOKIE, &set_cookie(visitor.scheme, value.as_deref()))
+        reply::with(reply, header::SET_COOKIE, &self.cookies(visitor).set(Purpose::Session, value.as_deref()))
     }
 }
 

@@ -2,10 +2,15 @@
 
 use crate::console::Console;
 use crate::failure::{Failure, Result};
-use crate::security::Session;
+use crate::security::{self, Session};
+use crate::settings::{PublicUrl, S3Address};
 use crate::store::Store;
 use crate::url::Url;
+use esker_gateway::Rights;
+use esker_s3::encoding::{Plus, decode};
+use esker_s3::printable::printable;
 use esker_s3::request::query::Query;
+use esker_s3::xml::Writer;
 use esker_types::{BucketName, Timestamp};
 use http_body_util::{BodyExt as _, Limited};
 use hyper::body::Incoming;
@@ -22,6 +27,7 @@ pub(crate) struct Context<'a> {
     pub(crate) head: &'a Parts,
     pub(crate) session: &'a Session,
     pub(crate) store: Store,
+    pub(crate) rights: Rights,
     pub(crate) params: Params,
     pub(crate) token: String,
     pub(crate) now: Timestamp,
@@ -31,6 +37,18 @@ impl Context<'_> {
     /// A form that posts a change.
     pub(crate) fn form(&self, action: &Url, content: &Markup) -> Markup {
         html! { form method="post" action=(action) { input type="hidden" name="token" value=(self.token); (content) } }
+    }
+
+    /// Where clients reach S3.
+    pub(crate) fn s3_url(&self) -> Result<PublicUrl> {
+        match &self.console.settings.s3_address {
+            S3Address::Public(url) => Ok(url.clone()),
+            S3Address::SameHost(scheme, port) => {
+                let own = security::host(self.head)
+                    .ok_or_else(|| Failure::invalid("The request names no host."))?;
+                Ok(PublicUrl::new(*scheme, own.host(), Some(*port)))
+            }
+        }
     }
 
     /// A form that is a single button.
@@ -73,6 +91,39 @@ impl Params {
         self.0.pairs().filter(|(own, _)| *own == name).map(|(_, value)| value).collect()
     }
 
+    /// Values that the form carries percent-encoded, because browsers rewrite the line breaks in a field.
+    pub(crate) fn decoded(&self, name: &str) -> Result<Vec<String>> {
+        let values = self
+            .all(name)
+            .into_iter()
+            .map(|text| decode(text, Plus::Literal).ok().filter(|text| !text.is_empty()));
+        values.collect::<Option<_>>().ok_or_else(|| Failure::invalid("A name in the form is not valid."))
+    }
+
+    /// A whole number of at least 1, unless the field is empty.
+    pub(crate) fn number(&self, name: &str) -> Result<Option<u32>> {
+        let parse = |text: &str| {
+            let number = text.trim().parse().ok().filter(|number| *number > 0);
+            number.ok_or_else(|| Failure::invalid(format!("“{text}” is not a whole number above 0.")))
+        };
+        self.get(name).map(parse).transpose()
+    }
+
+    /// The document for the form's tags.
+    pub(crate) fn tagging(&self) -> String {
+        let tags = self.all("tag").into_iter().zip(self.all("value")).filter(|(name, _)| !name.is_empty());
+        Writer::document("Tagging", None, |w| {
+            w.element("TagSet", |w| {
+                for (name, value) in tags {
+                    w.element("Tag", |w| {
+                        w.text("Key", name);
+                        w.text("Value", value);
+                    });
+                }
+            });
+        })
+    }
+
     /// A value that must not be empty. An empty key, for one, would turn a request for an object into one for its bucket.
     pub(crate) fn required(&self, name: &str) -> Result<&str> {
         self.get(name).ok_or_else(|| Failure::invalid(format!("“{name}” is missing.")))
@@ -85,9 +136,10 @@ impl Params {
         Ok(name)
     }
 
-    /// Checks that the name of what is about to be destroyed was typed. Control characters can't be typed, and are left out.
+    /// Checks that the name of what is about to be destroyed was typed, as the page shows it.
     pub(crate) fn confirm(&self, name: &str) -> Result<()> {
-        match self.0.get("confirm") == Some(name.replace(char::is_control, "").as_str()) {
+        let name = printable(name);
+        match self.0.get("confirm") == Some(&*name) {
             true => Ok(()),
             false => Err(Failure::invalid(format!("Nothing was deleted. Type “{name}” to confirm."))),
         }

@@ -68,7 +68,7 @@ impl From<Error> for Failure {
     fn from(error: Error) -> Failure {
         match error {
             Error::Refused(Refusal { status, code, message }) => Failure { status, code, message },
-            Error::Config(why) => Failure::invalid(format!("The request is not valid: {why}.")),
+            Error::Config(why) => Failure::invalid(format!("That can’t be done: {why}.")),
             Error::Unreachable { reason: why, .. } | Error::Unreadable(why) => Failure::internal(why),
         }
     }

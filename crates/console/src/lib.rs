@@ -4,10 +4,12 @@
 //! `view` has the markup that pages share. A change is a POST to the page that shows its result.
 //!
 //! **Architecture Invariant:** the console reaches data only by requests to the gateway in the name of the signed-in key. It
-//! decides no permission, and can do nothing that the key could not do with an S3 client.
+//! decides no permission, and can do nothing that the key could not do with an S3 client. It asks the gateway for the key's
+//! `Rights` only to choose what to offer.
 //!
-//! **Architecture Invariant:** no node stores a session.
+//! **Architecture Invariant:** no node stores a session. The cluster stores only which ones were signed out of.
 
+mod archive;
 mod assets;
 mod console;
 mod context;
@@ -24,4 +26,4 @@ mod view;
 
 pub use console::{Components, Console};
 pub use history::MetricHistory;
-pub use settings::{InvalidPublicUrl, PlainSignIn, PublicUrl, S3Address, Settings};
+pub use settings::{InvalidPublicUrl, PlainSignIn, PublicUrl, S3Address, Settings, SingleSignOn};

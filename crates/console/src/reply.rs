@@ -1,5 +1,6 @@
 //! Replies to browsers, and the headers that protect them.
 
+use crate::view::escapes::with_visible_text;
 use bytes::Bytes;
 use esker_gateway::{Reply, ReplyBody};
 use flate2::Compression;
@@ -29,7 +30,7 @@ pub(crate) fn full(status: StatusCode, content_type: &'static str, body: impl In
 }
 
 pub(crate) fn html(status: StatusCode, document: Markup) -> Reply {
-    full(status, "text/html; charset=utf-8", document.into_string())
+    full(status, "text/html; charset=utf-8", with_visible_text(&document.into_string()))
 }
 
 pub(crate) fn redirect(to: &str) -> Reply {
@@ -40,10 +41,10 @@ pub(crate) fn redirect(to: &str) -> Reply {
     reply
 }
 
-/// Sets a header to a text that the console has encoded.
+/// Adds a header with a text that the console has encoded.
 pub(crate) fn with(mut reply: Reply, name: HeaderName, value: &str) -> Reply {
     if let Ok(value) = HeaderValue::from_str(value) {
-        reply.headers_mut().insert(name, value);
+        reply.headers_mut().append(name, value);
     }
     reply
 }

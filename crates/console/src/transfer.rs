@@ -9,17 +9,27 @@ use crate::reply;
 use crate::security::header_text;
 use crate::store::{Store, call};
 use crate::url::{Url, split_key};
+use crate::view::format::moment;
 use esker_gateway::Reply;
 use esker_s3::encoding::encode;
 use esker_s3::request::view::AT;
+use esker_s3::times::parse_http_date;
+use esker_types::Timestamp;
 use hyper::body::Incoming;
 use hyper::http::request::Parts;
 use hyper::http::{Method, StatusCode, header};
 
 const UPLOAD_PARAMETERS: [&str; 4] = ["uploads", "uploadId", "partNumber", "part-number-marker"];
 const UPLOAD_HEADERS: [&str; 3] = ["content-type", "x-amz-checksum-algorithm", "x-amz-checksum-crc32"];
-const REPLY_HEADERS: [&str; 6] =
-    ["accept-ranges", "connection", "content-length", "content-range", "etag", "last-modified"];
+const REPLY_HEADERS: [&str; 7] = [
+    "accept-ranges",
+    "connection",
+    "content-encoding",
+    "content-length",
+    "content-range",
+    "etag",
+    "last-modified",
+];
 
 /// Passes on one of S3's requests for uploading: HeadObject, PutObject, or a step of a multipart upload.
 pub(crate) async fn upload(store: &Store, head: &Parts, body: Incoming) -> Result<Reply> {
@@ -50,7 +60,22 @@ pub(crate) async fn download(cx: &Context<'_>) -> Result<Reply> {
         Err(Failure { status: StatusCode::PRECONDITION_FAILED, .. }) => cx.store.open(whole()).await?,
         reply => reply?,
     };
-    Ok(attachment(reply, split_key(key).1))
+    let saved = parse_http_date(header_text(reply.headers(), "last-modified"));
+    let name = match saved.filter(|_| cx.params.get("version").or(cx.params.get("at")).is_some()) {
+        Some(second) => dated(split_key(key).1, Timestamp::from_millis(second * 1000), ""),
+        None => split_key(key).1.to_owned(),
+    };
+    Ok(attachment(reply, &name))
+}
+
+/// The file name of an old version, which must not be taken for the current one's: `notes (2026-11-20 14.10.00 UTC).txt`.
+pub(crate) fn dated(name: &str, saved: Timestamp, more: &str) -> String {
+    let end = name.rfind('.').filter(|dot| *dot > 0).unwrap_or(name.len());
+    let (stem, extension) = name.split_at(name[..end].strip_suffix(".tar").map_or(end, str::len));
+    format!(
+        "{stem} ({}{more}){extension}",
+        moment(saved).replace('T', " ").replace(':', ".").replace('Z', " UTC")
+    )
 }
 
 /// The type as which browsers can show an object in an `<img>`, by its stored type or its name.

@@ -89,13 +89,15 @@ impl Credentials for RootCredentials {
     }
 }
 
-/// What it takes to authenticate the holder of a long-term access key without a signature.
+/// What it takes to authenticate the holder of an access key without a signature.
 #[derive(Clone, Debug)]
 pub struct KeyHolder {
     /// Who holds the key.
     pub caller: Arc<Caller>,
     /// Its secret key. Root has several while its secret key is being changed.
     pub secrets: Vec<SecretKey>,
+    /// When the key stops working, if it is a temporary one.
+    pub expires: Option<Timestamp>,
     /// Seals what every gateway must be able to open.
     pub identity_key: Arc<IdentityKey>,
 }
@@ -104,6 +106,8 @@ pub struct KeyHolder {
 struct Known {
     secret: SecretKey,
     caller: Arc<Caller>,
+    /// None for a long-term key.
+    expires: Option<Timestamp>,
 }
 
 /// A derived key is only good for the secret that it was derived from.
@@ -165,7 +169,7 @@ impl Authenticator {
             if self.signature_v2 == SignatureV2::Accepted
                 && let Some(request) = SignedV2::parse(head, &self.hosting, sent_at)?
             {
-                let Known { secret, caller } =
+                let Known { secret, caller, .. } =
                     self.known(request.access_key(), request.session_token(), now, turn)?;
                 let (auth_type, time) = (auth_type(request.place()), request.time().map(timestamp));
                 let signed = SignedBy { version: SignatureVersion::V2, auth_type, time };
@@ -177,17 +181,25 @@ impl Authenticator {
         })
     }
 
-    pub(crate) fn key_holder(&self, access_key: &str, now: Timestamp) -> Result<KeyHolder, S3Error> {
-        let Known { secret, caller } = self.known(access_key, None, now, 0)?;
+    pub(crate) fn key_holder(
+        &self,
+        access_key: &str,
+        token: Option<&str>,
+        now: Timestamp,
+    ) -> Result<KeyHolder, S3Error> {
+        let Known { secret, caller, expires } = self.known(access_key, token, now, 0)?;
         let others = (1..).map_while(|turn| self.secret_of_root(access_key, now, turn).ok().flatten());
         let secrets = std::iter::once(secret).chain(others).collect();
-        Ok(KeyHolder { caller, secrets, identity_key: self.identities.key()? })
+        Ok(KeyHolder { caller, secrets, expires, identity_key: self.identities.key()? })
     }
 
     /// Takes the process's word for who acts. Conditions see a request that was signed by header just now.
-    fn accept(&self, actor: &Actor, now: Timestamp) -> Result<Authenticated, S3Error> {
+    pub(crate) fn accept(&self, actor: &Actor, now: Timestamp) -> Result<Authenticated, S3Error> {
         let (caller, access_key) = match &actor.identity {
             Identity::AccessKey(key) => (self.known(key, None, now, 0)?.caller, key.clone()),
+            Identity::Temporary { access_key, token } => {
+                (self.known(access_key, Some(token), now, 0)?.caller, access_key.clone())
+            }
             Identity::Caller { caller, label } => (Arc::clone(caller), label.clone()),
         };
         let signed = SignedBy { version: SignatureVersion::V4, auth_type: AuthType::Header, time: Some(now) };
@@ -237,7 +249,7 @@ impl Authenticator {
 
     fn verify(&self, signed: SignedRequest, now: Timestamp, turn: usize) -> Result<Authenticated, S3Error> {
         let access_key = signed.access_key().to_owned();
-        let Known { secret, caller } = self.known(&access_key, signed.session_token(), now, turn)?;
+        let Known { secret, caller, .. } = self.known(&access_key, signed.session_token(), now, turn)?;
         let (key, cached) = self.signing_key(&access_key, &secret, signed.scope());
         let scope = signed.scope().clone();
         let (auth_type, time) = (auth_type(signed.place()), Some(timestamp(signed.time())));
@@ -271,7 +283,7 @@ impl Authenticator {
                 (false, _) => SignatureVersion::V4,
             };
             let access_key = signed.access_key().to_owned();
-            let Known { secret, caller } = self.known(&access_key, signed.session_token(), now, turn)?;
+            let Known { secret, caller, .. } = self.known(&access_key, signed.session_token(), now, turn)?;
             let time = signed.time().map(timestamp);
             let policy = signed.verify(&secret.0)?;
             let signed = SignedBy { version, auth_type: AuthType::Form, time };
@@ -291,7 +303,11 @@ impl Authenticator {
         let unknown = || S3Error::new(ErrorCode::InvalidAccessKeyId).with_extra("AWSAccessKeyId", access_key);
         if let Some(secret) = self.secret_of_root(access_key, now, turn)? {
             return match session_token {
-                None => Ok(Known { secret, caller: Arc::new(Caller::root(self.identities.first_account())) }),
+                None => Ok(Known {
+                    secret,
+                    caller: Arc::new(Caller::root(self.identities.first_account())),
+                    expires: None,
+                }),
                 Some(_) => Err(ErrorCode::InvalidToken.into()),
             };
         }
@@ -303,7 +319,11 @@ impl Authenticator {
                 SessionError::Invalid => ErrorCode::InvalidToken.into(),
                 SessionError::Ended => unknown(),
             })?;
-            return Ok(Known { secret: SecretKey(session.secret), caller: session.caller });
+            return Ok(Known {
+                secret: SecretKey(session.secret),
+                caller: session.caller,
+                expires: Some(session.expires),
+            });
         }
         let key = directory.access_key(access_key).filter(|key| key.is_valid_at(now)).ok_or_else(unknown)?;
         let caller = directory.caller_of_key(key).ok_or_else(unknown)?;
@@ -313,7 +333,7 @@ impl Authenticator {
                 "The secret of this access key was lost with the cluster's identity key. Make a new one.";
             S3Error::message(ErrorCode::InvalidAccessKeyId, why).with_extra("AWSAccessKeyId", access_key)
         })?;
-        Ok(Known { secret: SecretKey(secret), caller })
+        Ok(Known { secret: SecretKey(secret), caller, expires: None })
     }
 
     /// A secret key of root with this access key. The cluster's count, whatever this node's settings say; those count as long

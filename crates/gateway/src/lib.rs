@@ -37,7 +37,8 @@ mod throttle;
 
 pub use auth::{Credential, Credentials, KeyHolder, RootCredentials, SecretKey};
 pub use esker_access::{InvalidIpRange, IpRange};
-pub use esker_objects::authorize::{Actor, Identity, Scheme};
+pub use esker_iam::ConsoleSession;
+pub use esker_objects::authorize::{Actor, BucketRights, Identity, Rights, Scheme};
 pub use esker_objects::bucket_settings::{
     BUCKET_SETTINGS, POLICY_SETTING, SettingFacts, closed_policy, policy_text,
 };
@@ -47,12 +48,13 @@ pub use health::{
     Check, ConsoleContent, Health, HealthReport, HealthStatus, PageSlot, Pages, Probe, Visitor, serve_console,
 };
 pub use keys::{KeyAction, gateway_name};
+pub use oidc::CodeGrant;
 pub use operator::OperatorAction;
 pub use ops::FormPolicy;
 pub use reply::{ReadAborted, Reply, ReplyBody};
 pub use request_trace::{ACCESS_LOG, AuditSink};
-pub use service::LocalClient;
-pub use settings::{AccessLog, Acls, Limits, PrivateIssuer, Settings, SignatureV2, Transitions};
+pub use service::{LocalClient, SignInError};
+pub use settings::{AccessLog, Acls, Limits, Ports, PrivateIssuer, Settings, SignatureV2, Transitions};
 pub use starting::serve_starting;
 pub use telemetry::METRICS;
 pub use throttle::{RequestLimit, RequestLimits};

@@ -25,6 +25,8 @@ pub struct Settings {
     pub domains: Vec<String>,
     /// The same for a bucket's website.
     pub website_domains: Vec<String>,
+    /// Where browsers that open the S3 port are sent. None: nowhere.
+    pub ports: Option<Ports>,
     /// Whether Signature Version 2 is accepted.
     pub signature_v2: SignatureV2,
     /// What new buckets do with versions.
@@ -57,6 +59,15 @@ pub struct Settings {
     pub request_limits: RequestLimits,
     /// Bounds on what one client can take.
     pub limits: Limits,
+}
+
+/// The ports of S3 and of the web console, which are on the same host.
+#[derive(Clone, Copy, Debug)]
+pub struct Ports {
+    /// That of S3.
+    pub s3: u16,
+    /// That of the console.
+    pub console: u16,
 }
 
 /// An OpenID Connect provider whose keys are not public, such as the API server of Kubernetes. The files are read for each fetch,
@@ -165,6 +176,7 @@ impl Default for Settings {
             any_region: false,
             domains: Vec::new(),
             website_domains: Vec::new(),
+            ports: None,
             signature_v2: SignatureV2::Accepted,
             new_buckets: VersioningState::Unversioned,
             transitions: Transitions::Refused,

@@ -29,6 +29,7 @@ mod root_keys;
 mod rows;
 mod seal;
 mod session;
+mod sign_outs;
 mod signer;
 #[cfg(test)]
 mod tests;
@@ -48,4 +49,5 @@ pub use root_keys::{RootKey, RootKeys};
 pub use rows::{Entity, EntityId, FIRST_ACCOUNT, InvalidRow, KeyUse, Tag, is_credential_row};
 pub use seal::IdentityKey;
 pub use session::{Session, SessionError, session};
+pub use sign_outs::ConsoleSession;
 pub use signer::Signer;

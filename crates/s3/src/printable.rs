@@ -29,7 +29,7 @@ pub fn printable_lines(text: &str) -> String {
 }
 
 /// Controls, line separators, direction marks and zero-width spaces. Joiners and combining marks are ordinary spelling.
-fn is_hidden(c: char) -> bool {
+pub fn is_hidden(c: char) -> bool {
     c.is_control()
         || matches!(c, '\u{61c}' | '\u{200b}' | '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}')
         || matches!(c, '\u{2060}'..='\u{206f}' | '\u{feff}')

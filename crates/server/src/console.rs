@@ -3,9 +3,10 @@
 use crate::open_stores::World;
 use crate::settings::Settings;
 use esker_console::{Components, Console, S3Address};
-use esker_gateway::{ConsoleContent, Limits, LocalClient, PageSlot, Probe, Scheme, serve_console};
+use esker_gateway::{ConsoleContent, Limits, LocalClient, PageSlot, Ports, Probe, Scheme, serve_console};
 use esker_tls::ServerTls;
 use esker_types::NodeRole;
+use std::net::SocketAddr;
 use std::sync::Arc;
 use tokio::net::TcpListener;
 use tokio::task::JoinHandle;
@@ -51,7 +52,13 @@ impl ConsolePorts {
     }
 
     /// Adds the pages, unless they are turned off.
-    pub(crate) fn open_pages(&self, gateway: LocalClient, s3_port: u16, settings: &Settings, world: &World) {
+    pub(crate) fn open_pages(
+        &self,
+        gateway: LocalClient,
+        (s3_port, website_port): (u16, Option<u16>),
+        settings: &Settings,
+        world: &World,
+    ) {
         let (Some(slot), Some(pages)) = (&self.pages, &settings.pages) else { return };
         let scheme = if settings.tls.is_some() { Scheme::Https } else { Scheme::Http };
         let console = Console::new(
@@ -62,10 +69,19 @@ impl ConsolePorts {
                     .public_url
                     .clone()
                     .map_or(S3Address::SameHost(scheme, s3_port), S3Address::Public),
+                single_sign_on: pages.single_sign_on.clone(),
+                website_domain: settings.websites.domains.first().cloned(),
+                website_port: website_port.map(|port| (scheme, port)),
                 region: settings.region.clone(),
                 calendar: crate::clock::calendar(),
             },
         );
         slot.fill(Arc::new(console));
     }
+}
+
+/// Both ports, if whoever reaches S3 also reaches the web console.
+pub(crate) fn ports(settings: &Settings, s3: SocketAddr, console: SocketAddr) -> Option<Ports> {
+    let is_beside = console.ip() == s3.ip() || console.ip().is_unspecified();
+    (settings.pages.is_some() && is_beside).then(|| Ports { s3: s3.port(), console: console.port() })
 }

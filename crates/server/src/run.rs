@@ -232,9 +232,14 @@ async fn start(settings: &Settings, words: &Words) -> Result<Running, StartError
     ways.started.cancel();
     let serving = s3.zip(addresses.0).map(|(s3, address)| {
         let components = components(&world, &backend, own_keys.as_ref(), audit, probe.clone());
-        let gateway = Gateway::new(components, gateway_settings(settings, cluster, tls));
+        let ports = crate::console::ports(settings, address, addresses.1);
+        let gateway = Gateway::new(
+            components,
+            esker_gateway::Settings { ports, ..gateway_settings(settings, cluster, tls) },
+        );
         crate::background::start_user_jobs(&gateway, backend.pacer, &ways.stop);
-        console_ports.open_pages(gateway.local_client(), address.port(), settings, &world);
+        let ports = (address.port(), website_address.map(|address| address.port()));
+        console_ports.open_pages(gateway.local_client(), ports, settings, &world);
         // The console has its own listener, which was there before the gateway and stays longer.
         tokio::spawn(gateway.run(Listeners { s3, console: None, websites }, ways.stop.clone()))
     });
@@ -457,6 +462,7 @@ fn gateway_settings(
         any_region: settings.any_region,
         domains: settings.domains.clone(),
         website_domains: settings.websites.domains.clone(),
+        ports: None,
         signature_v2: settings.signature_v2,
         new_buckets: settings.new_buckets,
         transitions: settings.transitions,

@@ -1,7 +1,7 @@
 //! The web console in headless Chromium, and a page of another origin that uploads. The scenarios are in `tests/python`.
 
 use e2e::cluster::{Cluster, PATIENCE};
-use e2e::program::{Finished, esker_aws, python};
+use e2e::program::{Finished, esker_aws, python, script_passes};
 use e2e::report::note;
 use e2e::server::{Options, SECRET_KEY, Server};
 
@@ -39,6 +39,32 @@ fn console_pages_are_small_and_accessible() {
         "console_pages.py",
         Options::default().args(&["--upkeep-interval", "1s"]).env("ESKER_TEST_DAY_SECONDS", "2"),
     );
+}
+
+#[test]
+fn console_serves_daily_work_by_keyboard_for_root_and_for_a_user_with_one_folder() {
+    let ring = format!("team = {}=", "A".repeat(43));
+    passes("console_work.py", Options::default().env("ESKER_KEY_RING", &ring));
+}
+
+#[test]
+fn console_archives_are_complete_or_visibly_not() {
+    passes("console_archives.py", Options::default());
+}
+
+#[test]
+fn console_signs_in_through_an_identity_provider() {
+    // The provider's port must be known before the server starts, so the script starts both.
+    script_passes(&*Server::shared(), "console_sso.py", &[]);
+}
+
+#[test]
+fn aws_publishes_a_website_that_shows_only_the_public_present() {
+    let flags = ["--website-domain", "web.test", "--website-address", "127.0.0.1:0"];
+    let server = Server::start_with(Options::default().args(&flags));
+    let log = server.logs();
+    let port = log.lines().find_map(|line| line.split_once("Websites listening on http://")).expect(&log).1;
+    script_passes(&server, "website.py", &[port, &server.console().to_string()]);
 }
 
 #[test]

@@ -176,12 +176,20 @@ impl Pattern {
 
     /// The text itself, if it has no wildcards, and values for its variables.
     pub(crate) fn text(&self, keys: &Keys<'_>) -> Option<String> {
-        let text = |piece: &Piece| match piece {
-            Piece::Text(text) => Some(text.clone()),
-            Piece::Variable(variable) => variable.value(keys).map(str::to_owned),
+        self.texts(keys).collect()
+    }
+
+    /// What every text that matches begins with.
+    pub(crate) fn beginning(&self, keys: &Keys<'_>) -> String {
+        self.texts(keys).map_while(|text| text).collect()
+    }
+
+    fn texts<'a>(&'a self, keys: &'a Keys<'_>) -> impl Iterator<Item = Option<&'a str>> {
+        self.0.iter().map(|piece| match piece {
+            Piece::Text(text) => Some(text.as_str()),
+            Piece::Variable(variable) => variable.value(keys),
             Piece::Many | Piece::One => None,
-        };
-        self.0.iter().map(text).collect()
+        })
     }
 
     /// Whether it is like one text only, whatever the request.

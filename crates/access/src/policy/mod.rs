@@ -5,6 +5,7 @@ mod error;
 mod json;
 mod kind;
 mod parse;
+mod places;
 mod principals;
 mod print;
 

@@ -1,36 +1,57 @@
-//! The first page: all buckets.
+//! The first page: the buckets and folders that the session can open.
 
 use super::Outcome;
+use super::frame::badges;
 use crate::context::Context;
 use crate::failure::{Failure, Result};
-use crate::store::{Bucket, Versioning, call};
+use crate::store::{Traits, Versioning, call, for_each};
 use crate::url::Url;
 use crate::view::format::{bytes, count};
 use crate::view::layout::Page;
 use crate::view::{self, Tone, badge};
+use esker_access::Action;
+use esker_client::api::HeldByKind;
+use esker_s3::printable::printable;
 use hyper::{Method, StatusCode};
 use maud::{Markup, html};
+use std::collections::BTreeSet;
+
+/// Buckets on a page. Each takes up to six requests.
+const PAGE_BUCKETS: usize = 50;
+/// Most pages of names that are read to fill one with buckets that the session can open.
+const NAME_PAGES_MAX: usize = 4;
+
+/// A bucket, and the folder in it; empty for all of it.
+type Place = (String, String);
+
+struct Row {
+    traits: Traits,
+    versioning: Versioning,
+    /// None: the session can't read it.
+    held: Option<HeldByKind>,
+}
 
 pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
-    let list = match cx.store.buckets(cx.params.get("next")).await {
-        Ok((buckets, _)) if buckets.is_empty() => {
-            view::empty("No buckets yet", "A bucket holds your files. Create one, then drop files into it.")
+    let (places, next) = places(cx).await?;
+    let may_create = cx.rights.to_create_buckets();
+    let rows = for_each(&places, |(bucket, _)| row(cx, bucket)).await;
+    let is_whole = cx.rights.to_list_buckets() && next.is_none() && !cx.params.has("next");
+    let list = html! {
+        @if !places.is_empty() { (table(&places, &rows)) }
+        @else if next.is_some() { (view::empty("None on this page", "These buckets are not open to you.")) }
+        @else if cx.params.has("next") { (view::empty("No more buckets", "The others are not open to you.")) }
+        @else if may_create && is_whole {
+            (view::empty("No buckets yet", "A bucket holds your files. Create one, then drop files into it."))
         }
-        Ok((buckets, next)) => {
-            html! { (table(&buckets)) (view::next_page(next.map(|next| Url::page("").with("next", next)))) }
+        @else { (view::empty("No buckets to show", "If somebody has given you access to one, open it by its name.")) }
+        (view::next_page(next.map(|next| Url::page("").with("next", next))))
+    };
+    let by_name = html! {
+        form.inline.body action="/ui/browse" {
+            (view::field("Bucket", "bucket"))
+            label { "Folder (optional)" input name="prefix" placeholder="reports/"; }
+            button { "Open" }
         }
-        Err(failure) if failure.is_denied() => html! {
-            div.body.stack {
-                p { "Your key may not list buckets, but you can open one that you have access to." }
-                form.inline action="/ui/browse" {
-                    (view::field("Bucket", "bucket")) label {
-                        "Folder (optional)" input name="prefix" placeholder="reports/";
-                    }
-                    button { "Open" }
-                }
-            }
-        },
-        Err(failure) => return Err(failure),
     };
     let fields = html! {
         (view::field("Name", "bucket"))
@@ -39,42 +60,110 @@ pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
         label.check { input type="checkbox" name="lock"; "Allow versions to be locked against deletion" }
         (view::submit("create", "Create"))
     };
-    let create = html! { button.primary popovertarget="create" { "Create bucket" } };
+    let create = html! { @if may_create { button.primary popovertarget="create" { "Create bucket" } } };
     let content = html! {
         (view::heading("Buckets", "Open a bucket to browse, upload, or go back in time.", create))
         div.card { (list) }
-        (view::dialog("create", "Create a bucket", &cx.form(&Url::page(""), &fields)))
+        @if may_create { (view::dialog("create", "Create a bucket", &cx.form(&Url::page(""), &fields))) }
+        @if !(is_whole && may_create) { (view::card("Open a bucket by name", "", &by_name)) }
+        @else if places.is_empty() { (view::card("Connect a client", "", &client_setup(cx)?)) }
     };
     Ok(Page::new("Buckets", content))
 }
 
-fn table(buckets: &[Bucket]) -> Markup {
+/// A page of the account's buckets that the session can list. The first also has what its own policies name, which may be a
+/// single folder, another account's bucket, or one that is many pages away.
+async fn places(cx: &Context<'_>) -> Result<(Vec<Place>, Option<String>)> {
+    let mut next = cx.params.get("next").map(str::to_owned);
+    let folders = cx.rights.places().into_iter().take(PAGE_BUCKETS);
+    let named = folders.flat_map(|(bucket, prefix)| [(bucket.clone(), String::new()), (bucket, prefix)]);
+    let named = usable(cx, named.collect()).await;
+    let (mut places, mut found) = (if next.is_none() { named.clone() } else { BTreeSet::new() }, 0);
+    for _ in 0..if cx.rights.to_list_buckets() { NAME_PAGES_MAX } else { 0 } {
+        let (buckets, token) = cx.store.client.bucket_page(PAGE_BUCKETS, next.as_deref()).await?;
+        let page = usable(cx, buckets.into_iter().map(|bucket| (bucket.name, String::new())).collect()).await;
+        (found, next) = (found + page.len(), token);
+        places.extend(page.difference(&named).cloned());
+        if next.is_none() || found >= PAGE_BUCKETS / 2 {
+            break;
+        }
+    }
+    // In order, a folder follows the one that contains it.
+    let mut places = Vec::from_iter(places);
+    places
+        .dedup_by(|inner, outer| inner.0 == outer.0 && !outer.1.is_empty() && inner.1.starts_with(&outer.1));
+    Ok((places, next))
+}
+
+async fn usable(cx: &Context<'_>, places: Vec<Place>) -> BTreeSet<Place> {
+    let rights = for_each(&places, |(bucket, _)| cx.rights.in_bucket(bucket)).await;
+    let pairs = places.into_iter().zip(rights);
+    // Somebody who has locked themselves out with a policy must find the way to its editor.
+    let is_usable = pairs.filter(|((_, prefix), may)| {
+        let is_open = may.to_list(Action::ListBucket, prefix) || may.on_bucket(Action::PutBucketPolicy);
+        // A folder is worth a row only to somebody who can't list the whole bucket.
+        !may.is_missing() && is_open && (prefix.is_empty() || !may.to_list_all(Action::ListBucket, ""))
+    });
+    is_usable.map(|(place, _)| place).collect()
+}
+
+async fn row(cx: &Context<'_>, bucket: &str) -> Row {
+    let may = cx.rights.in_bucket(bucket).await;
+    let mut row =
+        Row { traits: cx.store.traits(bucket, &may).await, versioning: Versioning::Unknown, held: None };
+    if may.on_bucket(Action::GetBucketVersioning) {
+        row.versioning = cx.store.versioning(bucket).await;
+    }
+    if may.on_bucket(Action::ListBucket) {
+        row.held = cx.store.usage(bucket).await.ok().map(|usage| usage.total);
+    }
+    row
+}
+
+fn table(places: &[Place], rows: &[Row]) -> Markup {
+    let has_versioning = rows.iter().any(|row| row.versioning != Versioning::Unknown);
+    let has_sizes = rows.iter().any(|row| row.held.is_some());
     html! {
         table {
             thead {
                 tr {
                     th { "Name" }
-                    th { "Versioning" }
-                    th.number.wide { "Objects" }
-                    th.number { "Size" }
-                    th.number.wide { "Older versions" }
+                    @if has_versioning { th { "Versioning" } }
+                    @if has_sizes { th.number.wide { "Objects" } th.number { "Size" } th.number.wide { "Older versions" } }
                 }
             }
             tbody {
-                @for bucket in buckets {
+                @for ((bucket, prefix), row) in places.iter().zip(rows) {
                     tr {
-                        td.name { a.bucket href=(Url::folder(&bucket.name, "")) { (bucket.name) } }
-                        td { (versioning_badge(bucket.versioning)) }
-                        @if let Some(held) = bucket.held {
+                        td.name { div.actions {
+                            a.bucket[prefix.is_empty()].folder[!prefix.is_empty()] href=(Url::folder(bucket, prefix)) {
+                                (bucket) @if !prefix.is_empty() { "/" (printable(prefix)) }
+                            }
+                            (badges(row.traits))
+                        } }
+                        @if has_versioning { td { (versioning_badge(row.versioning)) } }
+                        @if let Some(held) = row.held {
                             td.number.wide { (count(held.current.count)) }
                             td.number { (bytes(held.current.bytes)) }
                             td.number.wide { (bytes(held.noncurrent.bytes)) }
-                        } @else { td.number.wide { "–" } td.number { "–" } td.number.wide { "–" } }
+                        } @else if has_sizes { td.number.wide { "–" } td.number { "–" } td.number.wide { "–" } }
                     }
                 }
             }
         }
     }
+}
+
+fn client_setup(cx: &Context<'_>) -> Result<Markup> {
+    let lines = [
+        "export AWS_ACCESS_KEY_ID=… AWS_SECRET_ACCESS_KEY=…".to_owned(),
+        format!("export AWS_DEFAULT_REGION={}", cx.console.settings.region),
+        format!("export AWS_ENDPOINT_URL={}", cx.s3_url()?),
+        "aws s3 mb s3://photos".to_owned(),
+    ];
+    Ok(
+        html! { div.body { (view::copyable_lines("Any S3 client works. For the aws command, with your keys:", &lines)) } },
+    )
 }
 
 pub(super) fn versioning_badge(versioning: Versioning) -> Markup {

@@ -8,6 +8,7 @@ use crate::url::Url;
 use crate::view::format::{bytes, count};
 use crate::view::layout::Page;
 use crate::view::{self, Tone, badge, card, chart};
+use esker_access::Action;
 use esker_client::api::cluster::erasure::Erasure;
 use esker_client::api::cluster::status::{Data, DataDir, Margin, Node, Redundancy, ServerDiskState, Status};
 use maud::{Markup, html};
@@ -144,8 +145,8 @@ fn nodes(cx: &Context<'_>, nodes: &[Node]) -> Markup {
                         td.name { (name(node)) " " code.wide.muted { (node.id) } }
                         td { (node_badge(node)) } td.wide { (node.roles.join(", ")) } td.wide { (node.zone) }
                         td.row-actions {
-                            @if node.state == "draining" { (cx.button(&here.action("undrain"), "Undrain")) }
-                            @if node.state == "active" && nodes.len() > 1 {
+                            @if node.state == "draining" && cx.rights.on_cluster(Action::UndrainNode) { (cx.button(&here.action("undrain"), "Undrain")) }
+                            @if node.state == "active" && nodes.len() > 1 && cx.rights.on_cluster(Action::DrainNode) {
                                 button popovertarget=(node.id) { "Drain…" }
                             }
                         }

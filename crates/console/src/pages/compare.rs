@@ -1,5 +1,6 @@
 //! Two versions of an object: texts line by line, images side by side.
 
+use super::frame::Frame;
 use super::object::Object;
 use super::object::content::Content;
 use crate::context::Context;
@@ -9,6 +10,7 @@ use crate::url::split_key;
 use crate::view::format::moment;
 use crate::view::layout::Page;
 use crate::view::{self, hidden};
+use esker_s3::printable::printable;
 use maud::{Markup, html};
 use similar::{ChangeTag, TextDiff};
 use std::time::Duration;
@@ -40,10 +42,12 @@ pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
             "The console compares images, and texts of up to 1 MiB.",
         ),
     };
+    let folder = split_key(old.key).0;
+    let crumbs = Frame::of(cx, old.bucket, folder).await.crumbs(folder, None);
     let content = html! {
-        (view::breadcrumbs(old.bucket, split_key(old.key).0, None))
+        (crumbs)
         (view::heading(
-            old.name(),
+            printable(old.name()),
             "What changed between two versions.",
             html! { a.button href=(old.home()) { "All versions" } },
         ))

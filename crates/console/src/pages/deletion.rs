@@ -1,6 +1,4 @@
 //! Deleting objects and bringing them back, from a folder or from an object's page.
-//!
-//! Forms carry keys percent-encoded, because browsers rewrite the line breaks in a field, which would name another key.
 
 use super::Outcome;
 use crate::context::Context;
@@ -9,8 +7,10 @@ use crate::store::{CONCURRENCY, Versioning, call};
 use crate::url::Url;
 use crate::view::format::plural;
 use crate::view::{self, hidden};
+use esker_access::Action;
 use esker_client::{ListKind, Listing};
-use esker_s3::encoding::{Plus, decode, encode_path};
+use esker_gateway::BucketRights;
+use esker_s3::encoding::encode_path;
 use futures::future::join_all;
 use maud::{Markup, html};
 
@@ -30,6 +30,16 @@ pub(super) fn button(versioning: Versioning) -> Markup {
         button.danger type="button" popovertarget="delete" { "Delete…" }
         (view::dialog("delete", "Delete for good?", &question))
     }
+}
+
+/// What it takes to start a restore.
+pub(super) fn may_change(may: &BucketRights<'_>, prefix: &str) -> bool {
+    may.under(Action::PutObject, prefix) || may.under(Action::DeleteObject, prefix)
+}
+
+/// Undeleting removes the marker, or else adds a copy.
+pub(super) fn may_undelete(may: &BucketRights<'_>, prefix: &str) -> bool {
+    may.under(Action::DeleteObjectVersion, prefix) || may.under(Action::PutObject, prefix)
 }
 
 /// Deletes the form's objects and folders. `here` is the page that can undo it.
@@ -93,12 +103,8 @@ async fn chosen(cx: &Context<'_>, bucket: &str) -> Result<Vec<String>> {
 }
 
 fn decoded(cx: &Context<'_>, field: &str) -> Result<Vec<String>> {
-    let values = cx.params.all(field);
-    if values.len() > KEYS_MAX {
-        return Err(too_many());
-    }
-    let keys = values.into_iter().map(|text| decode(text, Plus::Literal).ok().filter(|key| !key.is_empty()));
-    keys.collect::<Option<_>>().ok_or_else(|| Failure::invalid("A key in the form is not valid."))
+    let keys = cx.params.decoded(field)?;
+    if keys.len() > KEYS_MAX { Err(too_many()) } else { Ok(keys) }
 }
 
 fn too_many() -> Failure {

@@ -5,7 +5,7 @@ use crate::context::Context;
 use crate::failure::{Failure, Result};
 use crate::store::PAGE_ENTRIES;
 use crate::url::Url;
-use crate::view::format::{count, time_text};
+use crate::view::format::{count, person, time_text};
 use crate::view::layout::Page;
 use crate::view::{self, Tone, badge};
 use esker_client::api::jobs::{Job, JobStatus};
@@ -69,7 +69,7 @@ fn table(cx: &Context<'_>, jobs: &[&Job]) -> Markup {
                         td.text { (state(job)) (problems(job)) }
                         td.number.wide { (count(job.changed)) }
                         td.wide.muted { (time_text(job.created.as_deref().unwrap_or_default())) }
-                        td.wide.muted { (job.creator.as_deref().and_then(|arn| arn.rsplit([':', '/']).next()).unwrap_or_default()) }
+                        td.wide.muted { (person(job.creator.as_deref().unwrap_or_default())) }
                         td { (buttons(cx, job)) }
                     }
                 }
@@ -126,7 +126,8 @@ fn cluster_table(jobs: &[&Job]) -> Markup {
 /// An undo job has a page of its own, where it can also be reversed.
 fn name(job: &Job) -> Markup {
     let undo = job.id.strip_prefix("undo:").and_then(|name| name.split_once(':'));
-    match undo.and_then(|(bucket, number)| Some(jobs::url(bucket, number.parse().ok()?))) {
+    let prefix = job.parameters.get("prefix").map_or("", String::as_str);
+    match undo.and_then(|(bucket, number)| Some(jobs::url(bucket, prefix, number.parse().ok()?))) {
         Some(url) => html! { a href=(url) { (job.id) } },
         None => html! { (job.id) },
     }

@@ -1,25 +1,33 @@
 //! Undo jobs: the restores of a bucket, and the progress of each.
 
-use super::Outcome;
+use super::frame::Frame;
+use super::{Outcome, deletion};
 use crate::context::Context;
 use crate::failure::{Failure, Result};
 use crate::store::call;
 use crate::store::past::jobs_url;
 use crate::url::Url;
-use crate::view::format::{count, time};
+use crate::view::format::{count, person, time};
 use crate::view::layout::Page;
 use crate::view::{self, Tone, badge};
+use esker_access::Action;
 use esker_client::api::{Effect, JobState, SkippedPage, UndoJob};
+use esker_s3::printable::printable;
 use maud::{Markup, html};
 
-pub(super) fn url(bucket: &str, id: u64) -> Url {
-    Url::page("job").with("bucket", bucket).with("id", id)
+pub(super) fn url(bucket: &str, prefix: &str, id: u64) -> Url {
+    Url::page("job")
+        .with("bucket", bucket)
+        .with("id", id)
+        .with_some("prefix", Some(prefix).filter(|it| !it.is_empty()))
 }
 
 pub(super) async fn list(cx: &Context<'_>) -> Result<Page> {
     let bucket = cx.params.bucket()?;
-    let jobs = cx.store.jobs(bucket).await?;
-    let content = html! { (view::bucket_heading(bucket, "Restores")) div.card { (table(bucket, &jobs)) } };
+    let prefix = cx.params.text("prefix");
+    let jobs = cx.store.jobs(bucket, prefix).await?;
+    let heading = Frame::of(cx, bucket, prefix).await.heading(cx, "Restores").await;
+    let content = html! { (heading) div.card { (table(bucket, &jobs)) } };
     Ok(Page::new(&format!("Restores of {bucket}"), content))
 }
 
@@ -39,12 +47,12 @@ fn table(bucket: &str, jobs: &[UndoJob]) -> Markup {
                 @for job in jobs {
                     tr {
                         td.name {
-                            a href=(url(bucket, job.id)) { (title(job)) } " " span.muted { (bucket) "/" (job.prefix) }
+                            a href=(url(bucket, &job.prefix, job.id)) { (title(job)) } " " span.muted { (bucket) "/" (job.prefix) }
                         }
                         td { (state(job)) }
                         td.number.wide { (count(job.undone())) }
                         td.wide.muted { (time(job.created.0)) }
-                        td.wide.muted { (creator(job)) }
+                        td.wide.muted { (person(&job.creator)) }
                     }
                 }
             }
@@ -54,9 +62,9 @@ fn table(bucket: &str, jobs: &[UndoJob]) -> Markup {
 
 pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
     let bucket = cx.params.bucket()?;
-    let request = jobs_url(bucket).with("id", cx.params.required("id")?);
+    let request = jobs_url(bucket, cx.params.text("prefix")).with("id", cx.params.required("id")?);
     let job: UndoJob = cx.store.json(call::get(&request)).await?;
-    let here = url(bucket, job.id);
+    let here = url(bucket, &job.prefix, job.id);
     let is_running = job.state == JobState::Running;
     let mut skipped = Markup::default();
     if job.skipped() > 0 && !is_running {
@@ -66,7 +74,13 @@ pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
             .await?;
         skipped = skipped_keys(&page, &here);
     }
+    let frame = Frame::of(cx, bucket, &job.prefix).await;
     let verbs: &[(&str, &str)] = match job.state {
+        _ if !deletion::may_change(&frame.may, &job.prefix)
+            && !frame.may.on_bucket(Action::PutLifecycleConfiguration) =>
+        {
+            &[]
+        }
         JobState::Running => &[("pause", "Pause"), ("cancel", "Cancel")],
         JobState::Paused => &[("resume", "Resume"), ("cancel", "Cancel")],
         JobState::Done | JobState::Cancelled => &[("reverse", "Reverse")],
@@ -75,9 +89,10 @@ pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
         @for (verb, label) in verbs { (cx.form(&here.action(verb), &html! { button id=(verb) { (label) } })) }
         a.button.primary id="open" href=(Url::folder(bucket, &job.prefix)) { "Open the folder" }
     };
+    let crumbs = frame.crumbs(&job.prefix, None);
     let content = html! {
-        (view::breadcrumbs(bucket, &job.prefix, None))
-        (view::heading(title(&job), html! { "Started by " (creator(&job)) " on " (time(job.created.0)) }, actions))
+        (crumbs)
+        (view::heading(title(&job), html! { "Started by " (person(&job.creator)) " on " (time(job.created.0)) }, actions))
         div.card.body.stack data-poll[is_running] {
             p data-announce { (state(&job)) " " (job.reason.as_deref().unwrap_or(advice(job.state))) }
             @if is_running {
@@ -106,7 +121,7 @@ fn skipped_keys(page: &SkippedPage, here: &Url) -> Markup {
     let content = html! {
         table {
             thead { tr { th { "Key" } th { "Reason" } } }
-            tbody { @for skipped in &page.skipped { tr { td.name { (skipped.key) } td.text { (why(skipped.why)) } } } }
+            tbody { @for skipped in &page.skipped { tr { td.name { (printable(&skipped.key)) } td.text { (why(skipped.why)) } } } }
         }
         (view::next_page(page.next.as_ref().map(|next| here.with("next", next))))
     };
@@ -115,10 +130,6 @@ fn skipped_keys(page: &SkippedPage, here: &Url) -> Markup {
 
 fn title(job: &UndoJob) -> String {
     job.reverses.map_or_else(|| format!("Restore {}", job.id), |other| format!("Reversal of restore {other}"))
-}
-
-fn creator(job: &UndoJob) -> &str {
-    job.creator.rsplit([':', '/']).next().unwrap_or_default()
 }
 
 fn state(job: &UndoJob) -> Markup {
@@ -144,6 +155,9 @@ pub(super) async fn change(cx: &Context<'_>, action: &str) -> Result<Outcome> {
         return Err(Failure::unknown_action());
     }
     let bucket = cx.params.bucket()?;
-    let request = jobs_url(bucket).with("action", action).with("id", cx.params.required("id")?);
-    Ok(Outcome::Go(url(bucket, cx.store.json::<UndoJob>(call::post(&request)).await?.id)))
+    let request = jobs_url(bucket, cx.params.text("prefix"))
+        .with("action", action)
+        .with("id", cx.params.required("id")?);
+    let job: UndoJob = cx.store.json(call::post(&request)).await?;
+    Ok(Outcome::Go(url(bucket, &job.prefix, job.id)))
 }

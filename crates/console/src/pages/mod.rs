@@ -6,13 +6,16 @@ mod buckets;
 mod cluster;
 mod compare;
 mod deletion;
+mod frame;
 mod job_list;
 mod jobs;
+mod lifecycle;
 mod metrics;
 mod mirrors;
 mod object;
 mod restore;
 pub(crate) mod sign_in;
+pub(crate) mod single_sign_on;
 mod snapshots;
 mod usage;
 mod users;
@@ -21,7 +24,7 @@ use crate::context::Context;
 use crate::failure::{Failure, Result};
 use crate::url::Url;
 use crate::view::layout::{self, Page};
-use crate::{reply, transfer};
+use crate::{archive, reply, transfer};
 use esker_gateway::Reply;
 use hyper::{Method, StatusCode};
 use maud::{Markup, html};
@@ -30,6 +33,8 @@ use maud::{Markup, html};
 enum Outcome {
     /// The same page, with this notice.
     Notice(Markup),
+    /// This page in its place, because the change is yet to be confirmed.
+    Ask(Page),
     /// Another page.
     Go(Url),
 }
@@ -42,8 +47,16 @@ impl Outcome {
 
 pub(crate) async fn answer(name: &str, cx: &Context<'_>) -> Reply {
     let (status, notice) = match cx.head.method {
+        // A selection is too long for an address.
+        Method::POST if name == "zip" => (None, Markup::default()),
         Method::POST => match Box::pin(change(name, cx)).await {
             Ok(Outcome::Go(url)) => return reply::redirect(url.as_str()),
+            Ok(Outcome::Ask(page)) => {
+                return reply::html(
+                    StatusCode::OK,
+                    layout::signed_in(cx, section(name, cx), &Markup::default(), &page),
+                );
+            }
             Ok(Outcome::Notice(notice)) => (
                 Some(StatusCode::OK),
                 html! { div.notice.good id="result" role="status" tabindex="-1" { (notice) } },
@@ -53,21 +66,23 @@ pub(crate) async fn answer(name: &str, cx: &Context<'_>) -> Reply {
         _ => (None, Markup::default()),
     };
     // The status of a change stands, even if the page can't be shown after it.
-    let render = |own: StatusCode, page: &Page| {
-        reply::html(status.unwrap_or(own), layout::signed_in(cx, section(name, cx), &notice, page))
+    let render = |page: &Page| {
+        reply::html(status.unwrap_or(page.status), layout::signed_in(cx, section(name, cx), &notice, page))
     };
     let result = match name {
         "download" => transfer::download(cx).await,
+        "zip" => archive::download(cx).await,
         "plan" => restore::download(cx).await,
-        _ => Box::pin(show(name, cx)).await.map(|page| render(StatusCode::OK, &page)),
+        _ => Box::pin(show(name, cx)).await.map(|page| render(&page)),
     };
-    result.unwrap_or_else(|failure| render(failure.status, &Page::failed(&failure)))
+    result.unwrap_or_else(|failure| render(&Page::failed(&failure)))
 }
 
 async fn show(name: &str, cx: &Context<'_>) -> Result<Page> {
     match name {
         "" => buckets::show(cx).await,
         "settings" => bucket_settings::show(cx).await,
+        "lifecycle" => lifecycle::show(cx).await,
         "browse" => browse::show(cx).await,
         "object" => object::show(cx).await,
         "compare" => compare::show(cx).await,
@@ -92,6 +107,7 @@ async fn change(name: &str, cx: &Context<'_>) -> Result<Outcome> {
     match name {
         "" => buckets::create(cx).await,
         "settings" => bucket_settings::change(cx, action).await,
+        "lifecycle" => lifecycle::change(cx, action).await,
         "browse" => browse::change(cx, action).await,
         "object" => object::change(cx, action).await,
         "restore" => restore::start(cx).await,

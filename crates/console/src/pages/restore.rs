@@ -1,5 +1,6 @@
 //! The preview of restoring a folder. The job starts from the same base, so it does what the preview showed.
 
+use super::frame::Frame;
 use super::{Outcome, jobs};
 use crate::context::Context;
 use crate::failure::{Failure, Result};
@@ -57,8 +58,9 @@ pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
     };
     let list =
         html! { @if is_whole && total > 0 { a.button href=(url("plan")) download { "Download the list" } } };
+    let crumbs = Frame::of(cx, bucket, prefix).await.crumbs(prefix, Some(at));
     let content = html! {
-        (view::breadcrumbs(bucket, prefix, Some(at)))
+        (crumbs)
         (view::heading(
             html! { "Restore to " @if SnapshotName::parse(at).is_ok() { "the snapshot " (at) } @else { (time_text(at)) } },
             "Nothing has changed yet. A restore only adds versions, so you can reverse it.",
@@ -75,10 +77,10 @@ pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
             }
         }
         (view::figures(&[
-            ("Come back", count(number(Effect::Restored))),
-            ("Return to an older version", count(number(Effect::Returned))),
-            ("Are new, and get deleted", count(number(Effect::Deleted))),
-            ("Can’t: removed for good", count(number(Effect::Gone))),
+            ("To bring back", count(number(Effect::Restored))),
+            ("To revert", count(number(Effect::Returned))),
+            ("To delete", count(number(Effect::Deleted))),
+            ("Unrecoverable", count(number(Effect::Gone))),
         ]))
         @if total > 0 { (view::card("What will change", list, &table(bucket, prefix, &plan.differences))) }
         @else if is_whole {
@@ -143,12 +145,12 @@ pub(super) async fn download(cx: &Context<'_>) -> Result<Reply> {
 
 pub(super) async fn start(cx: &Context<'_>) -> Result<Outcome> {
     let (bucket, params) = (cx.params.bucket()?, &cx.params);
-    let url = jobs_url(bucket)
+    let url = jobs_url(bucket, params.text("prefix"))
         .with("action", "start")
         .with("to", params.required("at")?)
         .with("base", params.required("base")?);
-    let url = url.with("prefix", params.text("prefix")).with_some("planned", params.get("planned"));
+    let url = url.with_some("planned", params.get("planned"));
     let url = url.with_some("incomplete", params.get("incomplete"));
     let job: UndoJob = cx.store.json(call::post(&url)).await?;
-    Ok(Outcome::Go(jobs::url(bucket, job.id)))
+    Ok(Outcome::Go(jobs::url(bucket, &job.prefix, job.id)))
 }

@@ -4,7 +4,8 @@ use crate::console::Console;
 use crate::context::Params;
 use crate::failure::{Failure, Result};
 use crate::reply;
-use crate::security::Session;
+use crate::security::{Key, Session};
+use crate::url::Url;
 use crate::view::{hidden, layout};
 use esker_gateway::{Reply, Visitor};
 use hyper::body::Incoming;
@@ -24,15 +25,22 @@ pub(crate) async fn answer(
     visitor: Visitor,
 ) -> Result<Reply> {
     let params = Params::read(head, body, FORM_BYTES_MAX).await?;
-    // Only a page of the console: a link must not be able to send people elsewhere after they sign in.
-    let next = params.get("next").filter(|next| next.starts_with("/ui/")).unwrap_or("/ui/");
+    let next = local_page(params.text("next"));
     if head.method != Method::POST {
-        return Ok(form(next, None));
+        let unrevoked = "You are signed out in this browser, but the cluster could not record it. A copy of the session’s \
+                         cookie, if anybody has one, would still work.";
+        let warning = params.has("unrevoked").then(|| Failure::new(StatusCode::OK, unrevoked));
+        return Ok(form(console, next, warning.as_ref()));
     }
     Ok(match begin(console, &params, visitor).await {
         Ok(session) => console.with_cookie(reply::redirect(next), &session, visitor),
-        Err(failure) => form(next, Some(&failure)),
+        Err(failure) => form(console, next, Some(&failure)),
     })
+}
+
+/// Only a page of the console: a link must not be able to send people elsewhere after they sign in.
+pub(super) fn local_page(next: &str) -> &str {
+    if next.starts_with("/ui/") { next } else { "/ui/" }
 }
 
 async fn begin(console: &Console, params: &Params, visitor: Visitor) -> Result<Session> {
@@ -41,37 +49,44 @@ async fn begin(console: &Console, params: &Params, visitor: Visitor) -> Result<S
     if access_key.len() > ACCESS_KEY_BYTES_MAX {
         return Err(wrong());
     }
-    let holder = console.key_holder(access_key).await?;
+    let key = Key { access_key: access_key.to_owned(), token: None };
+    let holder = console.key_holder(&key).await?;
     let (clock, random) = (&console.components.clock, &*console.components.random);
     // Checked, compared and counted under one lock, so that parallel guesses can't pass the limit together.
     let mut attempts = console.attempts.lock().unwrap_or_else(PoisonError::into_inner);
-    if !attempts.allows(access_key, visitor.network(), clock.monotonic()) {
-        return Err(Failure::new(
-            StatusCode::TOO_MANY_REQUESTS,
-            "Too many failed attempts. Try again in a minute.",
-        ));
+    if !attempts.allows(access_key, Some(visitor.network()), clock.monotonic()) {
+        return Err(too_many_attempts());
     }
-    let session = holder.and_then(|holder| {
-        Session::begin(access_key, params.text("secret-key"), holder, clock.now(), random)
-    });
+    let session =
+        holder.and_then(|holder| Session::begin(key, params.text("secret-key"), holder, clock.now(), random));
     session.ok_or_else(|| {
-        attempts.failed(access_key, visitor.network(), clock.monotonic());
+        attempts.count(access_key, Some(visitor.network()), clock.monotonic());
         // Without the access key, which may be a secret key in the wrong field.
         tracing::info!(address = %visitor.address, "a sign-in to the console failed");
         wrong()
     })
 }
 
-fn form(next: &str, failure: Option<&Failure>) -> Reply {
+pub(super) fn too_many_attempts() -> Failure {
+    Failure::new(StatusCode::TOO_MANY_REQUESTS, "Too many failed attempts. Try again in a minute.")
+}
+
+pub(super) fn form(console: &Console, next: &str, failure: Option<&Failure>) -> Reply {
+    let has_provider = console.settings.single_sign_on.is_some();
     let content = html! {
         form.stack method="post" action="/ui/sign-in" {
             @if let Some(failure) = failure { (layout::alert(failure)) }
+            @if has_provider {
+                // A link, since pages may not send forms to other origins, not even by a redirect.
+                a.button.primary href=(Url::page("sso").with("next", next)) autofocus { "Sign in with single sign-on" }
+                p.or { "or with a key" }
+            }
             (hidden("next", next))
             label {
-                "Access key" input name="access-key" required autofocus autocomplete="username" autocapitalize="off" spellcheck="false";
+                "Access key" input name="access-key" required autofocus[!has_provider] autocomplete="username" autocapitalize="off" spellcheck="false";
             }
             label { "Secret key" input name="secret-key" type="password" required autocomplete="current-password"; }
-            button.primary { "Sign in" }
+            button.primary[!has_provider] { "Sign in" }
         }
         p.muted { "Use the same keys as in your S3 client. A new server prints its root keys when it first starts." }
     };

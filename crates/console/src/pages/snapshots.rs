@@ -1,12 +1,14 @@
 //! A bucket's snapshots, schedules and forks.
 
 use super::Outcome;
+use super::frame::Frame;
 use crate::context::Context;
 use crate::failure::{Failure, Result};
 use crate::url::Url;
 use crate::view::format::{bytes, count, plural, time};
 use crate::view::layout::Page;
 use crate::view::{self, Tone, badge, card, untitled};
+use esker_access::Action;
 use esker_client::api::snapshots::{FORK, Fork, Schedule, Snapshot, Snapshots, action};
 use maud::{Markup, html};
 
@@ -19,6 +21,9 @@ fn url(bucket: &str) -> Url {
 pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
     let bucket = cx.params.bucket()?;
     let listed = cx.store.client.snapshots(bucket).await?;
+    let frame = Frame::of(cx, bucket, "").await;
+    let (heading, may) = (frame.heading(cx, "Snapshots").await, &frame.may);
+    let take_button = html! { @if may.on_bucket(Action::TakeSnapshot) { button.primary popovertarget="take" { "Take a snapshot…" } } };
     let chosen =
         |verb| listed.snapshots.iter().find(|snapshot| Some(snapshot.name.as_str()) == cx.params.get(verb));
     let take = html! {
@@ -29,7 +34,7 @@ pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
         (view::submit("take", "Take snapshot"))
     };
     let content = html! {
-        (view::bucket_heading(bucket, "Snapshots"))
+        (heading)
         @if let Some(source) = &listed.forked_from {
             p.notice.warning[source.expires.is_some()] {
                 "This bucket is a fork of " (source.bucket) "."
@@ -43,7 +48,7 @@ pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
             ("Removed versions kept", count(listed.kept.count)),
             ("Their size", bytes(listed.kept.bytes)),
         ]))
-        (card("Snapshots", html! { button.primary popovertarget="take" { "Take a snapshot…" } }, &table(bucket, &listed)))
+        (card("Snapshots", take_button, &table(cx, &frame, &listed)))
         @if !listed.schedules.is_empty() { (card("Schedules", "", &schedules(&listed.schedules))) }
         @if !listed.forks.is_empty() { (card("Forks", "", &forks(&listed.forks))) }
         (view::dialog("take", "Take a snapshot", &cx.form(&url(bucket).action("take"), &take)))
@@ -51,7 +56,9 @@ pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
     Ok(Page::new(&format!("Snapshots of {bucket}"), content))
 }
 
-fn table(bucket: &str, listed: &Snapshots) -> Markup {
+fn table(cx: &Context<'_>, Frame { bucket, may, .. }: &Frame<'_>, listed: &Snapshots) -> Markup {
+    let (may_restore, may_fork) = (may.under(Action::PutObject, ""), cx.rights.to_create_buckets());
+    let may_drop = may.on_bucket(Action::DropSnapshot);
     if listed.snapshots.is_empty() {
         let advice = html! {
             "A snapshot keeps today’s objects, whatever is deleted later. " code { "esker snapshot schedule" } " takes them regularly."
@@ -71,9 +78,9 @@ fn table(bucket: &str, listed: &Snapshots) -> Markup {
                             @else if let Some(expires) = expires { span.muted { "Expires " (time(expires.0)) } }
                         }
                         td.row-actions {
-                            a href=(Url::page("restore").with("bucket", bucket).with("at", name)) { "Restore…" }
-                            a href=(url(bucket).with("fork", name)) { "Fork…" }
-                            @if locked_until.is_none() { a href=(url(bucket).with("drop", name)) { "Drop…" } }
+                            @if may_restore { a href=(Url::page("restore").with("bucket", bucket).with("at", name)) { "Restore…" } }
+                            @if may_fork { a href=(url(bucket).with("fork", name)) { "Fork…" } }
+                            @if may_drop && locked_until.is_none() { a href=(url(bucket).with("drop", name)) { "Drop…" } }
                         }
                     }
                 }

@@ -1,8 +1,9 @@
 //! What takes up space: by bucket, and within a bucket by top-level folder.
 
+use super::frame::Frame;
 use crate::context::Context;
 use crate::failure::Result;
-use crate::store::{Entry, Kind, PAGE_ENTRIES, Versioning};
+use crate::store::{Entry, Kind, PAGE_ENTRIES, Versioning, for_each};
 use crate::url::Url;
 use crate::view::format::{bytes, count, plural, size};
 use crate::view::layout::Page;
@@ -26,15 +27,22 @@ pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
     if cx.params.has("bucket") {
         return of_bucket(cx, cx.params.bucket()?).await;
     }
-    let (buckets, next) = cx.store.buckets(cx.params.get("next")).await?;
+    let (buckets, next) = cx.store.client.bucket_page(PAGE_ENTRIES, cx.params.get("next")).await?;
+    let held = for_each(&buckets, |bucket| total(cx, &bucket.name)).await;
     let link = |name: &str| html! { a.bucket href=(Url::page("usage").with("bucket", name)) { (name) } };
-    let rows: Vec<_> = buckets.iter().filter_map(|bucket| Some((link(&bucket.name), bucket.held?))).collect();
+    let rows: Vec<_> =
+        buckets.iter().zip(held).filter_map(|(bucket, held)| Some((link(&bucket.name), held?))).collect();
     let content = html! {
         (view::heading("Usage", "What the buckets below hold, before replication. Open one to see its folders.", ""))
         (breakdown("Bucket", rows))
         (view::next_page(next.map(|next| Url::page("usage").with("next", next))))
     };
     Ok(Page::new("Usage", content))
+}
+
+async fn total(cx: &Context<'_>, bucket: &str) -> Option<HeldByKind> {
+    cx.rights.in_bucket(bucket).await.on_bucket(esker_access::Action::ListBucket).then_some(())?;
+    Some(cx.store.usage(bucket).await.ok()?.total)
 }
 
 async fn of_bucket(cx: &Context<'_>, bucket: &str) -> Result<Page> {
@@ -51,8 +59,9 @@ async fn of_bucket(cx: &Context<'_>, bucket: &str) -> Result<Page> {
     }
     let days = usage.history.iter().filter_map(|held| Some((parse_iso8601(&held.day)?, held.bytes as f64)));
     let year: Vec<_> = days.chain([(cx.now, usage.total.bytes as f64)]).collect();
+    let heading = Frame::of(cx, bucket, "").await.heading(cx, "Usage").await;
     let content = html! {
-        (view::bucket_heading(bucket, "Usage"))
+        (heading)
         @if usage.counting {
             p.notice.warning { "Older versions are still being counted, so these figures will grow." }
         }
@@ -86,7 +95,7 @@ fn breakdown(what: &str, mut rows: Vec<(Markup, HeldByKind)>) -> Markup {
     rows.sort_by_key(|(_, held)| Reverse(held.bytes));
     let Some(largest) = rows.first().map(|(_, held)| held.bytes) else {
         return html! {
-            div.card { (view::empty("Nothing is stored yet", "Upload something, and it shows up here at once.")) }
+            div.card { (view::empty("Nothing to show", "Sizes appear here for buckets that hold something, and that you may list in full.")) }
         };
     };
     let sum = |of: fn(&HeldByKind) -> u64| bytes(rows.iter().map(|(_, held)| of(held)).sum());

@@ -1,65 +1,60 @@
 //! A session is a cookie that every gateway can open and none stores.
 //!
 //! The cookie is `ACCESS-KEY.SEALED`. The sealed part has the session's id, its start and its last use. The key pair is the
-//! seal's associated data, so a session ends when the secret changes, although the cookie does not contain it.
+//! seal's associated data, so a session ends when the secret changes, although the cookie does not contain it. A temporary key's
+//! token follows as a third part; it signs nothing without that secret.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64;
 use esker_access::Principal;
 use esker_env::Random;
-use esker_gateway::{KeyHolder, Scheme, SecretKey};
+use esker_gateway::{ConsoleSession, Identity, KeyHolder, SecretKey};
 use esker_types::Timestamp;
-use hyper::http::{HeaderMap, header};
 use sha2::{Digest as _, Sha256};
 use subtle::ConstantTimeEq as _;
 
 const IDLE_SECONDS_MAX: u64 = 3600;
-const AGE_SECONDS_MAX: u64 = 12 * 3600;
 /// The cookie is renewed when its last use is this old.
 const RENEWAL_SECONDS: u64 = 60;
 
+/// What a session acts with.
+#[derive(Clone)]
+pub(crate) struct Key {
+    pub(crate) access_key: String,
+    /// Only a temporary key has one.
+    pub(crate) token: Option<String>,
+}
+
+impl Key {
+    pub(crate) fn identity(&self) -> Identity {
+        match self.clone() {
+            Key { access_key, token: Some(token) } => Identity::Temporary { access_key, token },
+            Key { access_key, token: None } => Identity::AccessKey(access_key),
+        }
+    }
+}
+
 /// A cookie as the browser sent it, not yet verified.
 pub(crate) struct Cookie {
-    pub(crate) access_key: String,
+    pub(crate) key: Key,
     sealed: Vec<u8>,
 }
 
 impl Cookie {
-    pub(crate) fn find(headers: &HeaderMap, scheme: Scheme) -> Option<Cookie> {
-        let lines = headers
-            .get_all(header::COOKIE)
-            .iter()
-            .filter_map(|line| std::str::from_utf8(line.as_bytes()).ok());
-        let mut cookies =
-            lines.flat_map(|line| line.split(';')).filter_map(|cookie| cookie.trim().split_once('='));
-        Cookie::parse(cookies.find(|(name, _)| *name == cookie_name(scheme))?.1)
+    pub(crate) fn parse(value: &str) -> Option<Cookie> {
+        let mut parts = value.splitn(3, '.');
+        let access_key = String::from_utf8(BASE64.decode(parts.next()?).ok()?).ok()?;
+        let sealed = BASE64.decode(parts.next()?).ok()?;
+        Some(Cookie { key: Key { access_key, token: parts.next().map(str::to_owned) }, sealed })
     }
-
-    fn parse(value: &str) -> Option<Cookie> {
-        let (access_key, sealed) = value.split_once('.')?;
-        let access_key = String::from_utf8(BASE64.decode(access_key).ok()?).ok()?;
-        Some(Cookie { access_key, sealed: BASE64.decode(sealed).ok()? })
-    }
-}
-
-fn cookie_name(scheme: Scheme) -> &'static str {
-    match scheme {
-        Scheme::Http => "esker-session",
-        Scheme::Https => "__Host-esker-session",
-    }
-}
-
-/// The `Set-Cookie` header that stores a value, or removes the cookie.
-pub(crate) fn set_cookie(scheme: Scheme, value: Option<&str>) -> String {
-    let scope = if scheme == Scheme::Https { "Path=/; Secure" } else { "Path=/ui" };
-    format!("{}={}; {scope}; HttpOnly; SameSite=Lax", cookie_name(scheme), value.unwrap_or("; Max-Age=0"))
 }
 
 /// Somebody who is signed in.
 pub(crate) struct Session {
-    pub(crate) access_key: String,
+    pub(crate) key: Key,
     pub(crate) secret: SecretKey,
     holder: KeyHolder,
+    person: String,
     id: u128,
     /// In seconds, as is `used`.
     began: u64,
@@ -69,7 +64,7 @@ pub(crate) struct Session {
 impl Session {
     /// Begins a session if `secret` is the holder's.
     pub(crate) fn begin(
-        access_key: &str,
+        key: Key,
         secret: &str,
         holder: KeyHolder,
         now: Timestamp,
@@ -80,21 +75,32 @@ impl Session {
         let is_given = |known: &&SecretKey| bool::from(Sha256::digest(known.expose())[..].ct_eq(&given[..]));
         let secret = holder.secrets.iter().find(is_given)?.clone();
         let (id, now) = (random_u128(random), now.seconds());
-        Some(Session { access_key: access_key.to_owned(), secret, holder, id, began: now, used: now })
+        Some(Session { key, secret, person: person(&holder), holder, id, began: now, used: now })
     }
 
     /// Opens a cookie. `None`: it is forged, or the session has ended.
     pub(crate) fn resume(cookie: Cookie, holder: KeyHolder, now: Timestamp) -> Option<Session> {
-        let Cookie { access_key, sealed } = cookie;
+        let Cookie { key, sealed } = cookie;
         let (text, secret) = holder.secrets.iter().find_map(|secret| {
-            Some((holder.identity_key.open_cookie(&seal_name(&access_key, secret), &sealed)?, secret.clone()))
+            Some((
+                holder.identity_key.open_cookie(&seal_name(&key.access_key, secret), &sealed)?,
+                secret.clone(),
+            ))
         })?;
         let (id, times) = text.split_first_chunk()?;
         let (began, used) = times.split_first_chunk()?;
         let (id, began) = (u128::from_be_bytes(*id), u64::from_be_bytes(*began));
         let used = u64::from_be_bytes(used.try_into().ok()?);
-        let ends = (began + AGE_SECONDS_MAX).min(used + IDLE_SECONDS_MAX);
-        (now.seconds() < ends).then_some(Session { access_key, secret, holder, id, began, used })
+        let ends = (began + ConsoleSession::AGE_SECONDS_MAX).min(used + IDLE_SECONDS_MAX);
+        (now.seconds() < ends).then_some(Session {
+            key,
+            secret,
+            person: person(&holder),
+            holder,
+            id,
+            began,
+            used,
+        })
     }
 
     pub(crate) fn needs_renewal(&self, now: Timestamp) -> bool {
@@ -105,9 +111,10 @@ impl Session {
     pub(crate) fn seal(&self, now: Timestamp, random: &dyn Random) -> Option<String> {
         let text =
             [&self.id.to_be_bytes()[..], &self.began.to_be_bytes(), &now.seconds().to_be_bytes()].concat();
-        let name = seal_name(&self.access_key, &self.secret);
+        let name = seal_name(&self.key.access_key, &self.secret);
         let sealed = self.holder.identity_key.seal_cookie(&name, random_u128(random).to_be_bytes(), &text)?;
-        Some(format!("{}.{}", BASE64.encode(&self.access_key), BASE64.encode(sealed)))
+        let parts = [BASE64.encode(&self.key.access_key), BASE64.encode(sealed)];
+        Some(Vec::from_iter(parts.into_iter().chain(self.key.token.clone())).join("."))
     }
 
     /// The token that changes must carry. It is masked anew for each page, so the size of compressed pages can't reveal it.
@@ -125,9 +132,37 @@ impl Session {
     pub(crate) fn user_name(&self) -> &str {
         match &self.holder.caller.principal {
             Principal::User(user) => &user.arn.name,
+            Principal::Session(session) => &session.name,
             _ => "root",
         }
     }
+
+    /// The role of somebody who signed in through the identity provider.
+    pub(crate) fn role(&self) -> Option<&str> {
+        match &self.holder.caller.principal {
+            Principal::Session(session) => Some(&session.role.name),
+            _ => None,
+        }
+    }
+
+    /// When its key stops working, if that is a temporary one.
+    pub(crate) fn expires(&self) -> Option<Timestamp> {
+        self.holder.expires
+    }
+
+    /// The session as signing out names it.
+    pub(crate) fn name(&self) -> ConsoleSession<'_> {
+        ConsoleSession { holder: &self.person, id: self.id, began: Timestamp::from_millis(self.began * 1000) }
+    }
+}
+
+/// What stays the same when somebody gets another key: the provider's subject, or else the user's id.
+fn person(holder: &KeyHolder) -> String {
+    let subject = match &holder.caller.principal {
+        Principal::Session(session) => session.claims.iter().find(|(claim, _)| claim.ends_with(":sub")),
+        _ => None,
+    };
+    subject.map_or_else(|| holder.caller.principal.user_id(), |(claim, subject)| format!("{claim}={subject}"))
 }
 
 fn seal_name(access_key: &str, secret: &SecretKey) -> String {
@@ -151,8 +186,13 @@ mod tests {
         KeyHolder {
             caller: Arc::new(Caller::new(Principal::Anonymous)),
             secrets: vec![SecretKey::new("another"), SecretKey::new(secret)],
+            expires: None,
             identity_key: Arc::new(IdentityKey::new([7; 32])),
         }
+    }
+
+    fn key() -> Key {
+        Key { access_key: "key".to_owned(), token: None }
     }
 
     fn minute(number: u64) -> Timestamp {
@@ -162,7 +202,7 @@ mod tests {
     #[test]
     fn a_session_ends_when_idle_when_old_and_with_its_secret() {
         let random = SeededRandom::new(1);
-        let session = Session::begin("key", "secret", holder("secret"), minute(0), &random).unwrap();
+        let session = Session::begin(key(), "secret", holder("secret"), minute(0), &random).unwrap();
         let lasts = |used, now, secret| {
             let cookie = Cookie::parse(&session.seal(minute(used), &random).unwrap()).unwrap();
             Session::resume(cookie, holder(secret), minute(now)).is_some()
@@ -175,7 +215,7 @@ mod tests {
     #[test]
     fn a_token_counts_for_its_own_session_only() {
         let random = SeededRandom::new(1);
-        let begin = |secret| Session::begin("key", secret, holder("secret"), minute(0), &random);
+        let begin = |secret| Session::begin(key(), secret, holder("secret"), minute(0), &random);
         assert!(begin("secre").is_none());
         let (own, other) = (begin("secret").unwrap(), begin("secret").unwrap());
         assert!(own.accepts(&own.token(&random)));

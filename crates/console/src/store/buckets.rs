@@ -1,10 +1,11 @@
 //! Requests about buckets.
 
-use super::{CONCURRENCY, PAGE_ENTRIES, Store, call};
+use super::{Fields as _, Store, call};
 use crate::failure::Result;
 use crate::url::Url;
-use esker_client::api::{BucketUsage, HeldByKind};
-use futures::future::join_all;
+use esker_access::Action;
+use esker_client::api::BucketUsage;
+use esker_gateway::BucketRights;
 
 /// Whether a bucket keeps versions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -16,34 +17,49 @@ pub(crate) enum Versioning {
     Unknown,
 }
 
-/// A bucket in the list of all.
-pub(crate) struct Bucket {
-    pub(crate) name: String,
-    pub(crate) versioning: Versioning,
-    /// None: the session can't read it.
-    pub(crate) held: Option<HeldByKind>,
+/// What sets a bucket apart. What the session may not ask counts as absent.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Traits {
+    /// Its policy lets the public in, and its own block does not prevent that.
+    pub(crate) is_public: bool,
+    /// Its policy would, if the block were lifted.
+    pub(crate) has_public_policy: bool,
+    pub(crate) has_lock: bool,
+    /// New objects are encrypted.
+    pub(crate) is_encrypted: bool,
 }
 
 impl Store {
-    /// A page of bucket names, and the token of the next.
-    pub(crate) async fn bucket_names(&self, token: Option<&str>) -> Result<(Vec<String>, Option<String>)> {
-        let (buckets, next) = self.client.bucket_page(PAGE_ENTRIES, token).await?;
-        Ok((buckets.into_iter().map(|bucket| bucket.name).collect(), next))
-    }
-
-    /// A page of buckets, and the token of the next.
-    pub(crate) async fn buckets(&self, token: Option<&str>) -> Result<(Vec<Bucket>, Option<String>)> {
-        let (names, next) = self.bucket_names(token).await?;
-        let mut buckets = Vec::new();
-        for names in names.chunks(CONCURRENCY) {
-            buckets.extend(join_all(names.iter().map(|name| self.bucket(name))).await);
+    pub(crate) async fn traits(&self, bucket: &str, may: &BucketRights<'_>) -> Traits {
+        let field = |action, name, root, path| {
+            self.field(bucket, may.on_bucket(action).then_some((name, root, path)))
+        };
+        let is_true = |text: Option<String>| text.is_some_and(|text| text.eq_ignore_ascii_case("true"));
+        let (block, restricts) = ("PublicAccessBlockConfiguration", "RestrictPublicBuckets");
+        let (encryption, algorithm) =
+            ("ServerSideEncryptionConfiguration", "Rule/ApplyServerSideEncryptionByDefault/SSEAlgorithm");
+        let lock = Action::GetBucketObjectLockConfiguration;
+        let has_public_policy =
+            is_true(field(Action::GetBucketPolicyStatus, "policyStatus", "PolicyStatus", "IsPublic").await);
+        Traits {
+            has_public_policy,
+            is_public: has_public_policy
+                && !is_true(
+                    field(Action::GetBucketPublicAccessBlock, "publicAccessBlock", block, restricts).await,
+                ),
+            has_lock: field(lock, "object-lock", "ObjectLockConfiguration", "ObjectLockEnabled")
+                .await
+                .is_some(),
+            is_encrypted: field(Action::GetEncryptionConfiguration, "encryption", encryption, algorithm)
+                .await
+                .is_some(),
         }
-        Ok((buckets, next))
     }
 
-    async fn bucket(&self, name: &str) -> Bucket {
-        let held = self.usage(name).await.ok().map(|usage| usage.total);
-        Bucket { name: name.to_owned(), versioning: self.versioning(name).await, held }
+    /// One field of a configuration, given by subresource, root element and path.
+    async fn field(&self, bucket: &str, which: Option<(&str, &str, &str)>) -> Option<String> {
+        let (name, root, path) = which?;
+        self.xml(call::get(&Url::s3(bucket).flag(name)), root).await.ok()?.optional(path)
     }
 
     pub(crate) async fn usage(&self, bucket: &str) -> Result<BucketUsage> {

@@ -5,7 +5,7 @@ pub(crate) mod call;
 mod objects;
 pub(crate) mod past;
 
-pub(crate) use buckets::{Bucket, Versioning};
+pub(crate) use buckets::{Traits, Versioning};
 pub(crate) use esker_client::{Entry, EntryKind as Kind, Fields, Page as ListPage};
 pub(crate) use objects::PAGE_ENTRIES;
 
@@ -13,9 +13,9 @@ use crate::failure::{Failure, Result};
 use crate::security::Session;
 use bytes::Bytes;
 use esker_client::{Body, Client, Error, Policy, Refusal, Request, Transport, TransportError};
-use esker_gateway::{Actor, Identity, LocalClient, Reply, Visitor};
+use esker_gateway::{Actor, LocalClient, Reply, Rights, Visitor};
 use esker_s3::xml::Element;
-use futures::future::BoxFuture;
+use futures::future::{BoxFuture, join_all};
 use http_body_util::BodyExt as _;
 use hyper::body::Incoming;
 use hyper::http::header::USER_AGENT;
@@ -30,7 +30,21 @@ pub(crate) const CONCURRENCY: usize = 8;
 /// The person at the browser decides whether to try again. Restoring a large version may copy its data.
 const POLICY: Policy = Policy::once(Duration::from_secs(3600));
 
+/// Applies `read` to all items, a few at a time.
+pub(crate) async fn for_each<'a, I, T, F: Future<Output = T>>(
+    items: &'a [I],
+    read: impl Fn(&'a I) -> F,
+) -> Vec<T> {
+    let mut results = Vec::new();
+    for items in items.chunks(CONCURRENCY) {
+        let reads: Vec<F> = items.iter().map(&read).collect();
+        results.extend(join_all(reads).await);
+    }
+    results
+}
+
 /// The gateway, as one session sees it.
+#[derive(Clone)]
 pub(crate) struct Store {
     transport: Arc<SessionTransport>,
     pub(crate) client: Client,
@@ -64,7 +78,7 @@ impl Transport for SessionTransport {
 
 impl Store {
     pub(crate) fn new(gateway: LocalClient, session: &Session, visitor: Visitor, head: &Parts) -> Store {
-        let identity = Identity::AccessKey(session.access_key.clone());
+        let identity = session.key.identity();
         let transport = Arc::new(SessionTransport {
             gateway,
             actor: Actor { identity, address: visitor.address, scheme: visitor.scheme },
@@ -72,6 +86,10 @@ impl Store {
             user_agent: head.headers.get(USER_AGENT).cloned(),
         });
         Store { client: Client::over(transport.clone()).with_policy(POLICY), transport }
+    }
+
+    pub(crate) fn rights(&self, head: &Parts) -> Result<Rights> {
+        Ok(self.transport.gateway.rights(&self.transport.actor, head)?)
     }
 
     /// Sends a request with the browser's body, and returns the reply whatever its status.

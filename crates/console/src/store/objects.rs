@@ -2,7 +2,6 @@
 
 use super::{Kind, ListPage, Store, call};
 use crate::failure::{Failure, Result};
-use crate::security::header_text;
 use crate::url::Url;
 use bytes::Bytes;
 use esker_client::{Cursor, ListKind, Listing};
@@ -29,7 +28,9 @@ impl Store {
     pub(crate) async fn versions(&self, bucket: &str, key: &str, after: Option<&str>) -> Result<ListPage> {
         let cursor = after.map(|id| Cursor { marker: key.to_owned(), id: Some(id.to_owned()) });
         let all = Listing::new(ListKind::Versions, bucket, key);
-        let mut page = self.list(&Listing { page_entries: Some(PAGE_ENTRIES), cursor, ..all }).await?;
+        let mut page = self
+            .list(&Listing { page_entries: Some(PAGE_ENTRIES), cursor, with_authors: true, ..all })
+            .await?;
         page.entries.retain(|entry| entry.key == key);
         page.next = page.next.filter(|next| next.marker == key);
         Ok(page)
@@ -75,7 +76,10 @@ impl Store {
         let stored = self.head(&source, None).await?;
         let mut copy = call::new(Method::PUT, &object).header("x-amz-copy-source", source.as_str());
         for name in NOT_COPIED {
-            copy = copy.header(name, header_text(&stored, name));
+            copy = copy.header(
+                name,
+                &String::from_utf8_lossy(stored.get(name).map_or(&[], |value| value.as_bytes())),
+            );
         }
         self.send(copy).await.map(drop)
     }

@@ -9,8 +9,9 @@ pub(crate) fn diff_url(bucket: &str, prefix: &str, from: &str) -> Url {
     Url::s3(bucket).flag("esker-diff").with("prefix", prefix).with("from", from)
 }
 
-pub(crate) fn jobs_url(bucket: &str) -> Url {
-    Url::s3(bucket).flag("esker-jobs")
+/// The jobs within a folder. Somebody who may list only that folder must name it.
+pub(crate) fn jobs_url(bucket: &str, prefix: &str) -> Url {
+    Url::s3(bucket).flag("esker-jobs").with("prefix", prefix)
 }
 
 impl Store {
@@ -39,7 +40,7 @@ impl Store {
         bucket: &str,
         from: Option<&str>,
         to: Option<&str>,
-        steps: usize,
+        steps: u64,
     ) -> Result<Vec<TimelineStep>> {
         let url = Url::s3(bucket)
             .flag("esker-timeline")
@@ -49,7 +50,7 @@ impl Store {
         Ok(self.json::<Timeline>(call::get(&url)).await?.steps)
     }
 
-    pub(crate) async fn jobs(&self, bucket: &str) -> Result<Vec<UndoJob>> {
-        Ok(self.json::<UndoJobs>(call::get(&jobs_url(bucket))).await?.jobs)
+    pub(crate) async fn jobs(&self, bucket: &str, prefix: &str) -> Result<Vec<UndoJob>> {
+        Ok(self.json::<UndoJobs>(call::get(&jobs_url(bucket, prefix))).await?.jobs)
     }
 }

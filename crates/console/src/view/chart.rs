@@ -5,16 +5,20 @@ use super::{card, empty};
 use esker_types::Timestamp;
 use maud::{Markup, html};
 
-/// Bars side by side. Heights go by the square root, so that one change still shows beside a thousand.
-pub(crate) fn bars(values: &[u64]) -> Markup {
-    let highest = values.iter().copied().max().unwrap_or(0) as f64;
-    let bar = |(x, value): (usize, &u64)| {
-        format!("M{x}.5 100v-{:.0}", 12.0 + 88.0 * (*value as f64 / highest).sqrt())
+/// Bars side by side, each of some changes and the deletions among them. Heights go by the square root, so that one change still
+/// shows beside a thousand.
+pub(crate) fn bars(values: &[(u64, u64)]) -> Markup {
+    let highest = values.iter().map(|(changes, _)| *changes).max().unwrap_or(0) as f64;
+    let path = |part: fn(&(u64, u64)) -> u64| {
+        let bar = |(x, value): (usize, &(u64, u64))| {
+            let (all, share) = (value.0 as f64, part(value) as f64 / value.0 as f64);
+            format!("M{x}.5 100v-{:.0}", 12.0 + 88.0 * share * (all / highest).sqrt())
+        };
+        values.iter().enumerate().filter(|(_, value)| part(value) > 0).map(bar).collect::<String>()
     };
-    let path: String = values.iter().enumerate().filter(|(_, value)| **value > 0).map(bar).collect();
     html! {
         svg.bars viewBox={ "0 0 " (values.len()) " 100" } preserveAspectRatio="none" aria-hidden="true" {
-            path d=(path) {}
+            path d=(path(|(changes, _)| *changes)) {} path.deletions d=(path(|(_, deletions)| *deletions)) {}
         }
     }
 }

@@ -59,6 +59,11 @@ pub(crate) fn plural(number: u64, noun: &str) -> String {
     format!("{} {noun}{}", count(number), if number == 1 { "" } else { "s" })
 }
 
+/// The last part of a principal's ARN, which is what people call it.
+pub(crate) fn person(arn: &str) -> &str {
+    arn.rsplit([':', '/']).next().unwrap_or_default()
+}
+
 /// A time in whole seconds, as views of the past take it: `2026-11-20T12:00:00Z`.
 pub(crate) fn moment(time: Timestamp) -> String {
     format_iso8601(time).chars().take(19).chain(['Z']).collect()

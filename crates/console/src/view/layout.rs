@@ -4,27 +4,38 @@ use crate::assets::{ICON, SCRIPT, STYLE};
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::url::Url;
+use esker_access::{Action, EntityKind};
+use hyper::StatusCode;
 use maud::{DOCTYPE, Markup, html};
 
-/// The main navigation: labels and pages.
-const SECTIONS: [(&str, &str); 6] = [
-    ("Buckets", ""),
-    ("Jobs", "jobs"),
-    ("Usage", "usage"),
-    ("Users", "users"),
-    ("Cluster", "cluster"),
-    ("Metrics", "metrics"),
-];
+/// The main navigation: the labels and pages that the session can use.
+fn sections(cx: &Context<'_>) -> impl Iterator<Item = (&'static str, &'static str)> {
+    let sees_cluster = cx.rights.on_cluster(Action::GetStatus);
+    let all = [
+        ("Buckets", "", true),
+        ("Jobs", "jobs", true),
+        ("Usage", "usage", cx.rights.to_list_buckets()),
+        ("Users", "users", cx.rights.on_entities(Action::ListUsers, EntityKind::User)),
+        ("Cluster", "cluster", sees_cluster),
+        ("Metrics", "metrics", sees_cluster),
+    ];
+    all.into_iter().filter_map(|(label, name, is_usable)| is_usable.then_some((label, name)))
+}
 
 /// What a page shows.
 pub(crate) struct Page {
     title: String,
     content: Markup,
+    pub(crate) status: StatusCode,
 }
 
 impl Page {
     pub(crate) fn new(title: &str, content: Markup) -> Page {
-        Page { title: title.to_owned(), content }
+        Page { title: title.to_owned(), content, status: StatusCode::OK }
+    }
+
+    pub(crate) fn with_status(self, status: StatusCode) -> Page {
+        Page { status, ..self }
     }
 
     pub(crate) fn failed(failure: &Failure) -> Page {
@@ -35,7 +46,7 @@ impl Page {
                 a.button href="/ui/" { "Go to the buckets" }
             }
         };
-        Page::new(failure.title(), content)
+        Page::new(failure.title(), content).with_status(failure.status)
     }
 }
 
@@ -52,12 +63,14 @@ pub(crate) fn signed_in(cx: &Context<'_>, section: &str, notice: &Markup, page: 
                 a.skip href="#main" { "Skip to the content" }
                 (brand())
                 nav aria-label="Main" {
-                    @for (label, name) in SECTIONS {
+                    @for (label, name) in sections(cx) {
                         a href=(Url::page(name)) aria-current=[(name == section).then_some("true")] { (label) }
                     }
                 }
                 div.account {
-                    span title=(cx.session.access_key) { (cx.session.user_name()) }
+                    span title=(cx.session.key.access_key) {
+                        (cx.session.user_name()) @if let Some(role) = cx.session.role() { " (" (role) ")" }
+                    }
                     (cx.button(&Url::page("sign-out"), "Sign out"))
                 }
             }

@@ -1,11 +1,13 @@
 //! Markup that pages share. Dialogs are popovers and folds are `<details>`, so both work without scripts.
 
 pub(crate) mod chart;
+pub(crate) mod escapes;
 pub(crate) mod format;
 pub(crate) mod layout;
 
 use crate::failure::Failure;
 use crate::url::Url;
+use esker_s3::printable::printable;
 use maud::{Markup, Render, html};
 
 /// How a state is coloured. Its text always says the same.
@@ -63,7 +65,7 @@ pub(crate) fn cancel(dialog: &str) -> Markup {
 /// The end of a dialog that destroys something once its name is typed.
 pub(crate) fn confirmation(dialog: &str, name: &str, label: &str) -> Markup {
     html! {
-        (field(html! { span { "Type " code { (name) } " to confirm" } }, "confirm"))
+        (field(html! { span { "Type " code { (printable(name)) } " to confirm" } }, "confirm"))
         div.actions { (cancel(dialog)) button.primary.danger { (label) } }
     }
 }
@@ -86,6 +88,29 @@ pub(crate) fn copyable(label: &str, value: &str) -> Markup {
     }
 }
 
+/// Lines to be copied together.
+pub(crate) fn copyable_lines(label: &str, lines: &[String]) -> Markup {
+    html! {
+        div.inline {
+            label.grow { (label) textarea readonly rows=(lines.len()) { (lines.join("\n")) } }
+            button.scripted type="button" data-copy { "Copy" }
+        }
+    }
+}
+
+/// Rows for tags, with two spare ones.
+pub(crate) fn tag_fields(tags: &[(&str, &str)]) -> Markup {
+    html! {
+        p.muted { "Clear a name to remove its tag." }
+        @for (name, value) in tags.iter().chain(&[("", ""); 2]) {
+            div.pair {
+                input name="tag" value=(name) placeholder="Name" aria-label="Name";
+                input name="value" value=(value) placeholder="Value" aria-label="Value";
+            }
+        }
+    }
+}
+
 /// Large figures with their labels.
 pub(crate) fn figures(figures: &[(&str, String)]) -> Markup {
     html! { div.figures { @for (label, value) in figures { dl { dt { (label) } dd { (value) } } } } }
@@ -96,25 +121,26 @@ pub(crate) fn untitled(name: &str) -> Markup {
     html! { th { span.unseen { (name) } } }
 }
 
-pub(crate) fn next_page(url: Option<Url>) -> Markup {
-    html! { @if let Some(url) = url { div.card-foot { a.button href=(url) rel="next" { "Next page" } } } }
+/// The header of a column of checkboxes.
+pub(crate) fn select_all() -> Markup {
+    html! { th.select { span.unseen { "Select" } input.scripted type="checkbox" data-select-all aria-label="Select all"; } }
 }
 
-/// The way from the list of buckets to a folder, each step a link.
-pub(crate) fn breadcrumbs(bucket: &str, prefix: &str, at: Option<&str>) -> Markup {
-    let mut end = 0;
-    let folders = prefix.split_inclusive('/').map(|name| {
-        end += name.len();
-        (name.strip_suffix('/').filter(|name| !name.is_empty()).unwrap_or(name), &prefix[..end])
-    });
+/// What can be done with the selected rows of a form. It takes the place of the card's head once there are any.
+pub(crate) fn selection(zip: &Url, may_read: bool, more: impl Render) -> Markup {
     html! {
-        nav.crumbs aria-label="Path" {
-            a href="/ui/" { "Buckets" }
-            @for (name, prefix) in [(bucket, "")].into_iter().chain(folders) {
-                span aria-hidden="true" { "/" } a href=(Url::folder(bucket, prefix).with_some("at", at)) { (name) }
-            }
+        div.selection {
+            // Enter in a checkbox presses a form’s first button, also one in a closed dialog.
+            button disabled hidden {}
+            span.muted data-selected {}
+            @if may_read { button formaction=(zip) data-download { "Download ZIP" } }
+            (more)
         }
     }
+}
+
+pub(crate) fn next_page(url: Option<Url>) -> Markup {
+    html! { @if let Some(url) = url { div.card-foot { a.button href=(url) rel="next" { "Next page" } } } }
 }
 
 /// Links to pages that belong together; `current` is the label of this one.
@@ -124,20 +150,4 @@ pub(crate) fn tabs(tabs: &[(&str, Url)], current: &str) -> Markup {
             @for (label, url) in tabs { a href=(url) aria-current=[(*label == current).then_some("page")] { (label) } }
         }
     }
-}
-
-pub(crate) fn bucket_tabs(bucket: &str, current: &str) -> Markup {
-    let pages = [
-        ("Objects", "browse"),
-        ("Snapshots", "snapshots"),
-        ("Restores", "undo"),
-        ("Usage", "usage"),
-        ("Settings", "settings"),
-    ];
-    tabs(&pages.map(|(label, page)| (label, Url::page(page).with("bucket", bucket))), current)
-}
-
-/// The top of a page about a whole bucket.
-pub(crate) fn bucket_heading(bucket: &str, tab: &str) -> Markup {
-    html! { (breadcrumbs(bucket, "", None)) (heading(bucket, "", "")) (bucket_tabs(bucket, tab)) }
 }

@@ -9,25 +9,26 @@ use esker_iam::{Issuer, ProviderKeys};
 use esker_tls::ClientTls;
 use hyper::http::{HeaderMap, Response, header};
 use serde::Deserialize;
+use serde::de::DeserializeOwned;
 use std::time::Duration;
 
-const DOCUMENT_BYTES_MAX: usize = 128 << 10;
+pub(super) const DOCUMENT_BYTES_MAX: usize = 128 << 10;
 const TOKEN_BYTES_MAX: u64 = 64 << 10;
 const REDIRECTS_MAX: usize = 3;
 /// Where the API server of Kubernetes has its keys.
 const KUBERNETES_KEYS: &str = "/openid/v1/jwks";
 
 /// Only ever logged.
-type FetchError = Box<dyn std::error::Error + Send + Sync>;
+pub(super) type FetchError = Box<dyn std::error::Error + Send + Sync>;
 
 #[derive(Deserialize)]
 struct Discovery {
-    issuer: String,
     jwks_uri: String,
 }
 
 /// How a provider is reached.
-struct Access {
+pub(crate) struct Server {
+    issuer: String,
     tls: ClientTls,
     /// The issuer's own server, and the `Authorization` header that it alone gets.
     bearer: Option<(Endpoint, String)>,
@@ -38,21 +39,8 @@ pub(super) async fn keys(
     issuer: &Issuer,
     private: Option<&PrivateIssuer>,
 ) -> Result<(ProviderKeys, Option<Duration>), FetchError> {
-    let thumbprints = issuer.thumbprints.clone();
-    let private = private.filter(|private| private.url == issuer.url).cloned();
-    let access = tokio::task::spawn_blocking(move || match private {
-        // Any account can register this URL, so its thumbprints must not decide who gets the token.
-        Some(private) => Access::private(&private),
-        None => Ok(Access { tls: ClientTls::trusting_thumbprints(thumbprints), bearer: None }),
-    });
-    let access = access.await??;
-    let url = format!("{}/.well-known/openid-configuration", issuer.url.trim_end_matches('/'));
-    let document = access.get(&url, 0).await.map_err(|error| format!("{url}: {error}"))?;
-    let found: Discovery =
-        serde_json::from_slice(document.body()).map_err(|error| format!("{url}: {error}"))?;
-    if found.issuer != issuer.url {
-        return Err(format!("{url} names another issuer: {:?}", found.issuer).into());
-    }
+    let access = Server::open(issuer, private).await?;
+    let found: Discovery = access.discover().await?;
     let url = match &access.bearer {
         // Kubernetes names its keys by the address of one API server, which must not get the token. The issuer has them, too.
         Some((server, _))
@@ -67,8 +55,37 @@ pub(super) async fn keys(
     Ok((keys, lifetime(document.headers())))
 }
 
-impl Access {
-    fn private(issuer: &PrivateIssuer) -> Result<Access, FetchError> {
+impl Server {
+    pub(crate) async fn open(issuer: &Issuer, private: Option<&PrivateIssuer>) -> Result<Server, FetchError> {
+        let Issuer { url, thumbprints } = issuer.clone();
+        let private = private.filter(|private| private.url == url).cloned();
+        let server = tokio::task::spawn_blocking(move || match private {
+            // Any account can register this URL, so its thumbprints must not decide who gets the token.
+            Some(private) => Server::private(&private),
+            None => {
+                Ok(Server { issuer: url, tls: ClientTls::trusting_thumbprints(thumbprints), bearer: None })
+            }
+        });
+        server.await?
+    }
+
+    /// Reads a part of its discovery document.
+    pub(super) async fn discover<T: DeserializeOwned>(&self) -> Result<T, FetchError> {
+        let url = format!("{}/.well-known/openid-configuration", self.issuer.trim_end_matches('/'));
+        let document = self.get(&url, 0).await.map_err(|error| format!("{url}: {error}"))?;
+        let found: serde_json::Value =
+            serde_json::from_slice(document.body()).map_err(|error| format!("{url}: {error}"))?;
+        if found["issuer"] != self.issuer {
+            return Err(format!("{url} names another issuer: {}", found["issuer"]).into());
+        }
+        Ok(serde_json::from_value(found).map_err(|error| format!("{url}: {error}"))?)
+    }
+
+    pub(super) fn client(&self, endpoint: Endpoint) -> Client {
+        Client::new(endpoint, Some(self.tls.clone()), Proxies::from_environment())
+    }
+
+    fn private(issuer: &PrivateIssuer) -> Result<Server, FetchError> {
         let bearer = match &issuer.token_file {
             Some(file) => {
                 let token = text_file::read(file, TOKEN_BYTES_MAX)?;
@@ -76,7 +93,11 @@ impl Access {
             }
             None => None,
         };
-        Ok(Access { tls: ClientTls::trusting(issuer.ca_file.as_deref(), &OsDisk)?, bearer })
+        Ok(Server {
+            issuer: issuer.url.clone(),
+            tls: ClientTls::trusting(issuer.ca_file.as_deref(), &OsDisk)?,
+            bearer,
+        })
     }
 
     async fn get(&self, url: &str, redirects_max: usize) -> Result<Response<Bytes>, FetchError> {
@@ -90,7 +111,7 @@ impl Access {
             if let Some((_, bearer)) = self.bearer.as_ref().filter(|(server, _)| *server == endpoint) {
                 request = request.header("authorization", bearer);
             }
-            let client = Client::new(endpoint.clone(), Some(self.tls.clone()), Proxies::from_environment());
+            let client = self.client(endpoint.clone());
             let reply = client.with_policy(Policy::once(FETCH_TIMEOUT)).exchange(request).await?;
             let follows = reply.status().is_redirection() && redirects < redirects_max;
             let location = reply.headers().get(header::LOCATION).and_then(|location| location.to_str().ok());

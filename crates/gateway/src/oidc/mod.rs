@@ -3,7 +3,12 @@
 //! Anybody can send tokens that name unknown keys. So each provider is asked at most once a second, and one answer serves all who
 //! waited for it. Tokens with known keys wait only once those are stale.
 
+mod code;
 mod fetch;
+
+pub use code::CodeGrant;
+pub(crate) use code::Endpoints;
+pub(crate) use fetch::Server;
 
 use crate::settings::PrivateIssuer;
 use esker_iam::{ApiError, ErrorCode, Issuer, ProviderKeys, WantedKey};
@@ -25,7 +30,7 @@ const OUTAGE_PAUSE: Duration = Duration::from_secs(30);
 /// Between the beginnings of two fetches from one provider.
 const PAUSE: Duration = Duration::from_secs(1);
 /// For all requests of a fetch together.
-const FETCH_TIMEOUT: Duration = Duration::from_secs(10);
+pub(crate) const FETCH_TIMEOUT: Duration = Duration::from_secs(10);
 const PROVIDERS_MAX: usize = 256;
 
 /// What is known of all providers.

@@ -12,7 +12,7 @@ use esker_index::records::VersionBody;
 use esker_objects::find_version::Naming;
 use esker_objects::view::{At, Listing};
 use esker_s3::S3Error;
-use esker_s3::request::operation::{ListObjectVersions, VersionsMarker};
+use esker_s3::request::operation::{ListObjectVersions, MetadataField, VersionsMarker};
 use esker_s3::xml::results::{ListVersionsResult, Owner, VersionEntry, VersionKind};
 use esker_types::{BucketName, ObjectKey, Sequence, VersionId, VersionUuid};
 
@@ -99,7 +99,12 @@ async fn versions(
 ) -> Result<Vec<VersionEntry>, S3Error> {
     let mut details = list_details::of_page(cx, &entries, request.metadata, Naming::ById).await?.into_iter();
     let owner = cx.owner()?;
-    Ok(entries.into_iter().map(|entry| shown(cx, entry, &owner, details.next().flatten())).collect())
+    let with_authors = request.metadata == MetadataField::Authors;
+    let version = |entry: PastEntry| {
+        let author = with_authors.then(|| cx.author_shown(&entry.entry.record)).flatten();
+        VersionEntry { author, ..shown(cx, entry, &owner, details.next().flatten()) }
+    };
+    Ok(entries.into_iter().map(version).collect())
 }
 
 fn shown(cx: OpContext<'_>, entry: PastEntry, owner: &Owner, details: Details) -> VersionEntry {
@@ -122,6 +127,7 @@ fn shown(cx: OpContext<'_>, entry: PastEntry, owner: &Owner, details: Details) -
         last_modified: record.last_modified,
         owner,
         kind,
+        author: None,
         details,
     }
 }

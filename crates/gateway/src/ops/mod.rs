@@ -98,6 +98,13 @@ impl OpContext<'_> {
         other.map_or_else(|| owner.clone(), |id| self.account_shown(&id))
     }
 
+    /// Who wrote a version. Only colleagues may know.
+    fn author_shown(&self, record: &VersionRecord) -> Option<String> {
+        let is_own = self.allowed.account().map(|account| account.id)
+            == self.allowed.owner().map(|account| account.id);
+        record.author.as_ref().filter(|_| is_own).map(|author| self.core.identities.latest().name_of(author))
+    }
+
     /// How lists show the account with this id.
     fn account_shown(&self, id: &CanonicalId) -> Owner {
         let directory = self.core.identities.latest();

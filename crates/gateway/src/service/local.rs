@@ -5,15 +5,17 @@
 
 use super::S3Service;
 use crate::auth::KeyHolder;
+use crate::health::Visitor;
 use crate::net::{Peer, Wire};
 use crate::reply::Reply;
 use crate::request_body::BodySource;
 use esker_client::{Body, Transport, TransportError};
-use esker_objects::authorize::{Actor, Scheme};
+use esker_objects::authorize::{Actor, Rights, Scheme};
 use esker_s3::S3Error;
 use futures::future::BoxFuture;
 use http_body::Body as _;
 use http_body_util::Either;
+use hyper::http::request::Parts;
 use hyper::http::{HeaderValue, Method, Request, Response, header};
 use std::fmt;
 use std::net::SocketAddr;
@@ -32,23 +34,48 @@ impl fmt::Debug for LocalClient {
 }
 
 impl LocalClient {
-    /// Looks up a long-term access key.
+    /// Looks up an access key. A temporary one comes with its token.
     ///
     /// # Errors
-    /// `InvalidAccessKeyId` if it is unknown, disabled or expired; `ServiceUnavailable` if this node can't tell.
-    pub async fn key_holder(&self, access_key: &str) -> Result<KeyHolder, S3Error> {
+    /// `InvalidAccessKeyId` if it is unknown, disabled or expired; `InvalidToken`; `ExpiredToken`; `ServiceUnavailable` if this node can't tell.
+    pub async fn key_holder(&self, access_key: &str, token: Option<&str>) -> Result<KeyHolder, S3Error> {
         let S3Service { core, authenticator, .. } = &*self.service;
         core.identities.await_first_look().await;
         let known = core.identities.latest().version();
-        let holder = authenticator.key_holder(access_key, core.now());
+        let holder = authenticator.key_holder(access_key, token, core.now());
         if holder.is_err() && core.identities.has_changed_since(known).await {
-            return authenticator.key_holder(access_key, core.now());
+            return authenticator.key_holder(access_key, token, core.now());
         }
         holder
     }
 
+    /// What the actor could do with requests like this one.
+    ///
+    /// # Errors
+    /// As [`LocalClient::key_holder`].
+    pub fn rights(&self, actor: &Actor, head: &Parts) -> Result<Rights, S3Error> {
+        let S3Service { core, authenticator, .. } = &*self.service;
+        let signed = authenticator.accept(actor, core.now())?;
+        let (mut own, ()) = Request::new(()).into_parts();
+        own.extensions = head.extensions.clone();
+        own.headers
+            .extend(head.headers.get(header::USER_AGENT).map(|agent| (header::USER_AGENT, agent.clone())));
+        Ok(Rights::new(Arc::clone(&core.objects), own, actor.clone(), signed))
+    }
+
     /// Answers a request. Errors are replies, as on the network.
-    pub fn send(&self, actor: Actor, request: Request<impl Into<Body>>) -> BoxFuture<'static, Reply> {
+    pub fn send(&self, actor: Actor, mut request: Request<impl Into<Body>>) -> BoxFuture<'static, Reply> {
+        let visitor = Visitor { address: actor.address, scheme: actor.scheme };
+        request.extensions_mut().insert(actor);
+        self.send_from(visitor, request)
+    }
+
+    /// Answers a request for nobody in particular, such as AssumeRoleWithWebIdentity.
+    pub fn send_from(
+        &self,
+        visitor: Visitor,
+        request: Request<impl Into<Body>>,
+    ) -> BoxFuture<'static, Reply> {
         let mut request: Request<BodySource> = request.map(|body| Either::Right(body.into()));
         let has_body = matches!(*request.method(), Method::PUT | Method::POST);
         if let Some(length) = request.body().size_hint().exact().filter(|_| has_body) {
@@ -56,12 +83,11 @@ impl LocalClient {
         }
         // An address is under no domain, so the path names the bucket.
         request.headers_mut().insert(header::HOST, HeaderValue::from_static("127.0.0.1"));
-        let wire = match actor.scheme {
+        let wire = match visitor.scheme {
             Scheme::Http => Wire::Plain,
             Scheme::Https => Wire::Tls,
         };
-        let peer = Peer { address: SocketAddr::new(actor.address, 0), wire };
-        request.extensions_mut().insert(actor);
+        let peer = Peer { address: SocketAddr::new(visitor.address, 0), wire };
         Box::pin(Arc::clone(&self.service).receive(request, peer))
     }
 }

@@ -5,9 +5,11 @@ mod form;
 mod local;
 mod minio;
 mod operate;
+mod sign_in;
 mod website;
 
 pub use local::LocalClient;
+pub use sign_in::SignInError;
 pub(crate) use website::WebsitePort;
 
 use crate::arrival::Arrival;
@@ -19,7 +21,7 @@ use crate::error_reply::error_reply;
 use crate::health::Probe;
 use crate::net::{Handler, Peer, Wire, client_address, client_scheme};
 use crate::operator::OperatorAction;
-use crate::reply::{EXTENDED_REQUEST_ID, REQUEST_ID, Reply};
+use crate::reply::{EXTENDED_REQUEST_ID, REQUEST_ID, Reply, ReplyExt as _, empty};
 use crate::request_body::{BodySource, RequestBody};
 use crate::request_trace::{self, Client, Origin, RequestId, RequestTrace};
 use crate::sqs;
@@ -38,8 +40,10 @@ use esker_types::{BucketName, Timestamp};
 use http_body_util::Either;
 use hyper::body::Incoming;
 use hyper::http::request::Parts;
+use hyper::http::uri::Authority;
 use hyper::http::{HeaderValue, Method, Request, StatusCode, Version, header};
 use operate::JobApiPart;
+use sign_in::SignIns;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use tracing::Instrument as _;
@@ -56,6 +60,7 @@ pub(crate) struct S3Service {
     cors: Cors,
     hosting: Hosting,
     websites: WebsiteHosts,
+    sign_ins: SignIns,
     requests: RequestMeter,
     control: Option<Arc<dyn Control>>,
     probe: Arc<dyn Probe>,
@@ -91,6 +96,7 @@ impl S3Service {
         let throttle = Arc::clone(&core.throttle);
         S3Service {
             websites: WebsiteHosts::new(core.settings.website_domains.clone()),
+            sign_ins: SignIns::new(),
             core,
             authenticator: Arc::new(authenticator),
             calls: Calls::new(),
@@ -217,6 +223,7 @@ impl S3Service {
                 let head = arrival.request_head();
                 Box::pin(self.cors.preflight(&self.core, self.bucket_of(&head).as_ref(), &head)).await
             }
+            Destination::Console(url) => Ok(empty(StatusCode::SEE_OTHER).with(header::LOCATION, url)),
             Destination::Form => Box::pin(self.receive_form(arrival, body, progress)).await,
             // The body is not read unless the head is in order, see `RequestBody`.
             Destination::S3 => {
@@ -246,7 +253,7 @@ impl S3Service {
             None if sqs::is_call(&head) => Destination::Sqs,
             None if calls::is_call(&head, &self.hosting) => Destination::Call,
             None if self.is_form_upload(&head) => Destination::Form,
-            None => Destination::S3,
+            None => self.console_for(&head).map_or(Destination::S3, Destination::Console),
         }
     }
 
@@ -255,6 +262,25 @@ impl S3Service {
             Resource::Service => None,
             Resource::Bucket(bucket) | Resource::Object(bucket, _) => Some(bucket),
         }
+    }
+
+    /// The console's address, for a browser that opens the bare address of S3. Behind a proxy or a remapped port it is unknown.
+    fn console_for(&self, head: &RequestHead<'_>) -> Option<String> {
+        let ports = self.core.settings.ports.filter(|_| head.path == "/" && head.query.is_empty())?;
+        let has = |name, text: &str| {
+            head.headers.get(name).and_then(|it| it.to_str().ok()).is_some_and(|it| it.contains(text))
+        };
+        let is_browser = *head.method == Method::GET
+            && has(header::ACCEPT, "text/html")
+            && has(header::USER_AGENT, "Mozilla/")
+            && !head.headers.contains_key(header::AUTHORIZATION)
+            && matches!(self.hosting.resolve(head), Ok(Resource::Service));
+        let host = head
+            .host
+            .parse::<Authority>()
+            .ok()
+            .filter(|host| is_browser && host.port_u16() == Some(ports.s3))?;
+        Some(format!("//{}:{}/ui/", host.host(), ports.console))
     }
 }
 
@@ -279,6 +305,8 @@ enum Destination {
     /// IAM or STS.
     Call,
     Sqs,
+    /// A person who should be at this URL of the web console.
+    Console(String),
     /// An upload by an HTML form.
     Form,
     S3,

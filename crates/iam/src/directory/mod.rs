@@ -18,9 +18,11 @@ pub(crate) use managed::{Managed, version_name, version_number};
 pub(crate) use shared_map::VISITS;
 pub(crate) use tables::{Document, Uses, kind_of_policies};
 
+use crate::oidc::Issuer;
 use crate::ring_mark::RingMark;
 use crate::root_keys::RootKeys;
 use crate::rows::{Entity, EntityId, FIRST_ACCOUNT, InvalidRow, Row, RowName};
+use crate::sign_outs::SignOuts;
 use bytes::Bytes;
 use esker_access::{
     Account, AccountId, CanonicalId, EntityArn, EntityKind, PublicAccessBlock, Resource, UniqueId,
@@ -72,6 +74,27 @@ impl Directory {
     /// Which keys of the key ring are used; none if no gateway ever had a ring.
     pub fn key_ring(&self) -> Option<&RingMark> {
         self.tables.ring.as_deref()
+    }
+
+    pub(crate) fn sign_outs_of(&self, holder: &str) -> Option<&SignOuts> {
+        self.tables.sign_outs.get(holder).map(|row| &**row)
+    }
+
+    pub(crate) fn sign_outs(&self) -> impl Iterator<Item = &(String, Arc<SignOuts>)> {
+        self.tables.sign_outs.iter()
+    }
+
+    /// The identity provider with this URL, if the first account has registered it.
+    pub fn issuer(&self, url: &str) -> Option<Issuer> {
+        let entity =
+            self.named(self.first_account().id, EntityKind::OidcProvider, url.strip_prefix("https://")?)?;
+        Some(Issuer { url: url.to_owned(), thumbprints: entity.provider()?.thumbprints.clone() })
+    }
+
+    /// The ARN of one of the first account's roles, and how many seconds its sessions may last.
+    pub fn role_terms(&self, name: &str) -> Option<(String, u32)> {
+        let entity = self.named(self.first_account().id, EntityKind::Role, name)?;
+        Some((entity.arn.to_string(), entity.role()?.session_seconds_max))
     }
 
     /// The account that owns what is older than accounts.

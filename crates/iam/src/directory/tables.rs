@@ -5,6 +5,7 @@ use super::shared_map::SharedMap;
 use crate::ring_mark::RingMark;
 use crate::root_keys::RootKeys;
 use crate::rows::{DocumentRow, Entity, EntityId, InvalidRow, Row, RowName};
+use crate::sign_outs::SignOuts;
 use esker_access::{Account, AccountId, EntityKind, Policy, PolicyKind, PublicAccessBlock};
 use std::sync::Arc;
 
@@ -31,6 +32,7 @@ pub(super) struct Tables {
     /// Of accounts that have one; the first account is named by none.
     pub(super) public_access: SharedMap<Option<AccountId>, PublicAccessBlock>,
     pub(super) ring: Option<Arc<RingMark>>,
+    pub(super) sign_outs: SharedMap<String, Arc<SignOuts>>,
 }
 
 /// A policy's text, and what it says.
@@ -63,6 +65,7 @@ impl Tables {
             root_keys: None,
             public_access: SharedMap::default(),
             ring: None,
+            sign_outs: SharedMap::default(),
         }
     }
 
@@ -102,6 +105,7 @@ impl Tables {
             RowName::RootKeys => self.root_keys = None,
             RowName::PublicAccess(id) => self.public_access.remove(id),
             RowName::RingMark => self.ring = None,
+            RowName::SignOuts(holder) => self.sign_outs.remove(holder),
         }
     }
 
@@ -138,6 +142,9 @@ impl Tables {
                 self.public_access.insert(*id, row.into());
             }
             (RowName::RingMark, Row::RingMark(mark)) => self.ring = Some(Arc::new(mark)),
+            (RowName::SignOuts(holder), Row::SignOuts(row)) => {
+                self.sign_outs.insert(holder.clone(), Arc::new(row));
+            }
             (RowName::Key(id), Row::Key(row)) => {
                 let key = AccessKey::new(id, row).map_err(|error| InvalidRow::new(name, error))?;
                 self.user_keys.insert((key.user().clone(), id.clone()), ());

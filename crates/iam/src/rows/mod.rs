@@ -21,6 +21,7 @@ use crate::mark::KeyMark;
 use crate::public_access::PublicAccessRow;
 use crate::ring_mark::RingMark;
 use crate::root_keys::RootKeys;
+use crate::sign_outs::SignOuts;
 use bytes::Bytes;
 use esker_access::AccountId;
 use serde::Serialize;
@@ -53,6 +54,8 @@ pub(crate) enum RowName {
     RingMark,
     /// `lineage/mark`: which store a backup is of.
     LineageMark,
+    /// `sign-outs/DIGEST`, from format level 5 on: the console's sessions that one holder has ended.
+    SignOuts(String),
 }
 
 /// What the first account is called in rows, whatever its id is.
@@ -88,6 +91,7 @@ impl RowName {
             "public-access" => AccountId::parse(rest).map(|id| RowName::PublicAccess(Some(id))),
             "key-ring" if rest == "mark" => Some(RowName::RingMark),
             "lineage" if rest == "mark" => Some(RowName::LineageMark),
+            "sign-outs" if !rest.is_empty() => Some(RowName::SignOuts(rest.to_owned())),
             _ => None,
         }
     }
@@ -108,6 +112,7 @@ impl fmt::Display for RowName {
             RowName::PublicAccess(Some(id)) => write!(f, "public-access/{id}"),
             RowName::RingMark => f.write_str(RingMark::ROW),
             RowName::LineageMark => f.write_str(LineageMark::ROW),
+            RowName::SignOuts(holder) => write!(f, "sign-outs/{holder}"),
         }
     }
 }
@@ -125,6 +130,7 @@ pub(crate) enum Row {
     PublicAccess(PublicAccessRow),
     RingMark(RingMark),
     LineageMark(LineageMark),
+    SignOuts(SignOuts),
 }
 
 /// A row that this release can't read, or that contradicts another.
@@ -156,6 +162,7 @@ impl Row {
             RowName::PublicAccess(_) => read(value).map(Row::PublicAccess),
             RowName::RingMark => read(value).map(Row::RingMark),
             RowName::LineageMark => read(value).map(Row::LineageMark),
+            RowName::SignOuts(_) => read(value).map(Row::SignOuts),
         });
         let row =
             row.transpose().map_err(|error| InvalidRow::new(name, format!("can't be read: {error}")))?;
@@ -175,6 +182,7 @@ impl Row {
             Row::PublicAccess(row) => write(row),
             Row::RingMark(row) => write(row),
             Row::LineageMark(row) => write(row),
+            Row::SignOuts(row) => write(row),
         }
     }
 }

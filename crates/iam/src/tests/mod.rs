@@ -10,4 +10,5 @@ mod permissions;
 mod properties;
 mod samples;
 mod sessions;
+mod sign_outs;
 mod world;

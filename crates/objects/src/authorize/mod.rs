@@ -18,6 +18,7 @@ mod mirrors;
 mod operations;
 mod origin;
 mod readers;
+mod rights;
 mod sender;
 mod targets;
 mod upload_steps;
@@ -28,6 +29,7 @@ pub use given::Given;
 pub use guard::Task;
 pub use listed::Readable;
 pub use origin::{Actor, Authenticated, Identity, Scheme, SignedBy, TlsVersion};
+pub use rights::{BucketRights, Rights};
 pub use sender::{Knowledge, Sender};
 
 use crate::bucket_access::BucketAccess;

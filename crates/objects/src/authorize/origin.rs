@@ -46,6 +46,13 @@ pub struct Actor {
 pub enum Identity {
     /// The holder of a long-term access key, which is looked up for every request.
     AccessKey(String),
+    /// The holder of a temporary key, whose token is opened for every request.
+    Temporary {
+        /// The temporary access key.
+        access_key: String,
+        /// Its session token.
+        token: String,
+    },
     /// A principal that the sender has just looked up.
     Caller {
         /// The principal and its policies.

@@ -120,6 +120,7 @@ pub(super) fn list_multipart_uploads(
 fn metadata_field(query: &Query) -> (MetadataField, u16) {
     match query.get("metadata") {
         Some("true") => (MetadataField::Include, METADATA_PAGE_MAX),
+        Some("authors") => (MetadataField::Authors, PAGE_MAX),
         _ => (MetadataField::Omit, PAGE_MAX),
     }
 }

@@ -189,6 +189,8 @@ pub struct VersionEntry {
     pub owner: Owner,
     /// What distinguishes an object from a delete marker.
     pub kind: VersionKind,
+    /// Who wrote it, if that was asked for and may be shown.
+    pub author: Option<String>,
     /// Its metadata and tags, if they were asked for.
     pub details: Option<Box<EntryDetails>>,
 }

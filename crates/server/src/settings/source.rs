@@ -55,11 +55,34 @@ pub(crate) struct SettingsSource {
     #[arg(long, env = "ESKER_CONSOLE_PLAIN", value_name = "true|false", num_args = 0..=1, default_missing_value = "true")]
     pub(super) console_plain: Option<bool>,
 
+    /// URL of the OpenID Connect provider through which people can sign in to the web console, exactly as its tokens have it
+    /// in iss. It must be registered in IAM [default: none, so people sign in with keys]
+    #[arg(long, env = "ESKER_SSO_ISSUER", value_name = "URL")]
+    pub(super) sso_issuer: Option<String>,
+
+    /// Client ID of the web console at --sso-issuer, which requires it
+    #[arg(long, env = "ESKER_SSO_CLIENT_ID", value_name = "ID")]
+    pub(super) sso_client_id: Option<String>,
+
+    /// File with the client secret of --sso-client-id [default: none, so it is a public client]
+    #[arg(long, env = "ESKER_SSO_SECRET_FILE", value_name = "FILE")]
+    pub(super) sso_secret_file: Option<PathBuf>,
+
+    /// Role for people who sign in through --sso-issuer; may be repeated, and they get the first that trusts them
+    #[arg(long = "sso-role", env = "ESKER_SSO_ROLE", value_name = "NAME", value_delimiter = ',')]
+    #[serde(deserialize_with = "list")]
+    pub(super) sso_role: Vec<String>,
+
+    /// Scope that the web console requests from --sso-issuer beside openid, email and profile, such as groups; may be repeated
+    #[arg(long = "sso-scope", env = "ESKER_SSO_SCOPE", value_name = "SCOPE", value_delimiter = ',')]
+    #[serde(deserialize_with = "list")]
+    pub(super) sso_scope: Vec<String>,
+
     /// Separate address for health checks and metrics, which need no sign-in [default: none, so they are on the console's]
     #[arg(long, env = "ESKER_METRICS_ADDRESS", value_name = "HOST:PORT")]
     pub(super) metrics_address: Option<String>,
 
-    /// URL at which clients reach S3, for the web console's share links [default: none, so links name the console's host
+    /// URL at which clients reach S3, for the web console's share links and new keys [default: none, so they name the console's host
     /// with the S3 port]
     #[arg(long, env = "ESKER_PUBLIC_URL", value_name = "URL")]
     pub(super) public_url: Option<String>,
@@ -429,6 +452,11 @@ impl SettingsSource {
             domain: filled(self.domain, other.domain),
             website_domain: filled(self.website_domain, other.website_domain),
             website_address: self.website_address.or(other.website_address),
+            sso_issuer: self.sso_issuer.or(other.sso_issuer),
+            sso_client_id: self.sso_client_id.or(other.sso_client_id),
+            sso_secret_file: self.sso_secret_file.or(other.sso_secret_file),
+            sso_role: filled(self.sso_role, other.sso_role),
+            sso_scope: filled(self.sso_scope, other.sso_scope),
             signature_v2: self.signature_v2.or(other.signature_v2),
             new_buckets: self.new_buckets.or(other.new_buckets),
             lifecycle_transitions: self.lifecycle_transitions.or(other.lifecycle_transitions),

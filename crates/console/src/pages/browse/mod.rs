@@ -1,27 +1,38 @@
 //! A folder, as it is or as it was at any moment.
 
+mod listing;
 mod past;
 mod present;
 mod timeline;
 
+use super::frame::Frame;
 use super::{Outcome, deletion, mirrors};
 use crate::context::Context;
 use crate::failure::{Failure, Result};
-use crate::store::{Entry, Kind, ListPage, PAGE_ENTRIES, Versioning, call};
+use crate::store::{Entry, Kind, ListPage, Versioning, call};
 use crate::url::{Url, split_key};
 use crate::view::format::{bytes, moment, parse_moment, time};
 use crate::view::layout::Page;
 use crate::view::{self, hidden};
-use esker_client::{Cursor, ListKind, Listing};
+use esker_access::Action;
+use esker_gateway::BucketRights;
+use esker_s3::encoding::encode_path;
+use esker_s3::printable::printable;
 use esker_types::{SnapshotName, Timestamp};
+use hyper::StatusCode;
+use listing::Order;
 use maud::{Markup, html};
 
 /// Which folder is shown, and how.
+#[derive(Clone, Copy)]
 struct Folder<'a> {
     bucket: &'a str,
     prefix: &'a str,
-    /// What the names begin with.
+    /// What the names contain.
     search: &'a str,
+    /// Whether a search covers subfolders.
+    is_deep: bool,
+    order: Order,
     /// None: now, or a snapshot.
     at: Option<Timestamp>,
     snapshot: Option<&'a str>,
@@ -35,11 +46,13 @@ impl<'a> Folder<'a> {
             parse_moment(text).ok_or_else(|| Failure::invalid(format!("“{text}” is not a time.")))
         });
         let at = at.transpose()?;
-        let (prefix, search) = (cx.params.text("prefix"), cx.params.text("search"));
+        let (prefix, search) = (cx.params.text("prefix"), cx.params.text("search").trim());
         Ok(Folder {
             bucket: cx.params.bucket()?,
             prefix,
             search,
+            is_deep: !search.is_empty() && cx.params.has("deep"),
+            order: Order::parse(cx.params.text("sort")),
             at,
             snapshot,
             with_deleted: cx.params.get("at").is_none() && cx.params.has("deleted"),
@@ -58,32 +71,41 @@ impl<'a> Folder<'a> {
     }
 
     fn url(&self) -> Url {
-        self.url_of(self.prefix).with_some("search", Some(self.search).filter(|search| !search.is_empty()))
+        self.url_of(self.prefix)
+            .with_some("search", Some(self.search).filter(|search| !search.is_empty()))
+            .with_some("deep", self.is_deep.then_some(1))
+            .with_some("sort", self.order.parameter())
     }
 
-    fn listed_prefix(&self) -> String {
-        format!("{}{}", self.prefix, self.search)
+    /// Where a selection is downloaded, or with `all` the whole folder.
+    fn zip_url(&self) -> Url {
+        Url::page("zip")
+            .with("bucket", self.bucket)
+            .with("prefix", self.prefix)
+            .with_some("at", self.moment())
+    }
+
+    fn may_read(&self, may: &BucketRights<'_>) -> bool {
+        may.under(
+            if self.moment().is_some() { Action::GetObjectVersion } else { Action::GetObject },
+            self.prefix,
+        )
     }
 
     fn name_of<'k>(&self, key: &'k str) -> &'k str {
         key.strip_prefix(self.prefix).filter(|name| !name.is_empty()).unwrap_or(key)
     }
 
-    /// One page of entries, folders first.
-    async fn list(&self, cx: &Context<'_>) -> Result<ListPage> {
-        let kind = if self.with_deleted { ListKind::Versions } else { ListKind::Objects };
-        let request = Listing {
-            delimiter: Some('/'),
-            page_entries: Some(PAGE_ENTRIES),
-            cursor: cx.params.get("next").map(|next| Cursor { marker: next.to_owned(), id: None }),
-            at: self.moment().filter(|_| !self.with_deleted),
-            ..Listing::new(kind, self.bucket, &self.listed_prefix())
-        };
-        let mut listing = cx.store.list(&request).await?;
-        // An empty object with the folder's own name only marks the folder.
-        listing.entries.retain(|entry| entry.is_current && (entry.key != self.prefix || entry.size > 0));
-        listing.entries.sort_by_key(|entry| entry.kind != Kind::Folder);
-        Ok(listing)
+    /// The cell with an entry's checkbox.
+    fn checkbox(&self, entry: &Entry) -> Markup {
+        let field = if entry.kind == Kind::Folder { "folder" } else { "object" };
+        html! {
+            td.select {
+                @if entry.kind != Kind::DeleteMarker {
+                    input type="checkbox" name=(field) value=(encode_path(&entry.key)) aria-label={ "Select " (self.name_of(&entry.key)) };
+                }
+            }
+        }
     }
 
     /// The cells for name, size and date.
@@ -97,7 +119,7 @@ impl<'a> Folder<'a> {
             Kind::DeleteMarker => ("file deleted", object),
         };
         html! {
-            td.name { a class=(class) href=(url) download[page == "download" && entry.kind != Kind::Folder] { (self.name_of(&entry.key)) } }
+            td.name { a class=(class) href=(url) download[page == "download" && entry.kind != Kind::Folder] { (printable(self.name_of(&entry.key))) } }
             td.number.wide[self.moment().is_some()] {
                 @if entry.kind == Kind::Object { (bytes(entry.size)) }
                 @if entry.kind == Kind::DeleteMarker { (view::badge(view::Tone::Bad, "Deleted")) }
@@ -112,17 +134,38 @@ impl<'a> Folder<'a> {
                 (hidden("bucket", self.bucket)) (hidden("prefix", self.prefix))
                 @if let Some(at) = self.moment() { (hidden("at", &at)) }
                 @if self.with_deleted { (hidden("deleted", "1")) }
-                input id="search" type="search" name="search" value=(self.search) placeholder="Name starts with…" aria-label="Name starts with";
+                input id="search" type="search" name="search" value=(self.search) placeholder="Search by name" aria-label="Search by name";
+                @if self.is_deep { (hidden("deep", "1")) }
             }
         }
     }
 
     fn next_page(&self, listing: &ListPage) -> Markup {
         // `after` is where the next page's differences begin.
-        let after = listing.entries.iter().map(|entry| &entry.key).max().filter(|_| self.moment().is_some());
-        view::next_page(
-            listing.next.as_ref().map(|next| self.url().with("next", &next.marker).with_some("after", after)),
-        )
+        let after = listing.entries.iter().map(|entry| &entry.key).max();
+        // A search may show keys from far beyond its cursor.
+        let after = after.filter(|_| self.moment().is_some() && self.search.is_empty());
+        let next =
+            listing.next.as_ref().map(|next| self.url().with("next", &next.marker).with_some("after", after));
+        if self.search.is_empty() {
+            return view::next_page(next);
+        }
+        html! {
+            div.card-foot.actions {
+                @if let Some(next) = next { a.button href=(next) rel="next" { "Search further" } }
+                a.button id="deep" href=(Folder { is_deep: !self.is_deep, ..*self }.url()) {
+                    @if self.is_deep { "Search only this folder" } @else { "Search subfolders too" }
+                }
+            }
+        }
+    }
+
+    /// What stands in place of the entries if a search finds none.
+    fn no_match(listing: &ListPage) -> Markup {
+        match listing.next {
+            Some(_) => view::empty("No match so far", "There are more names than one search looks at."),
+            None => view::empty("No match", "No name contains that text."),
+        }
     }
 }
 
@@ -133,13 +176,29 @@ pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
         cx.store.versioning(folder.bucket),
         mirrors::notice(cx, folder.bucket)
     );
+    let frame = Frame::of(cx, folder.bucket, folder.prefix).await;
+    let may = &frame.may;
     let is_small = listing.as_ref().is_ok_and(|listing| listing.next.is_none());
+    let is_filled = listing.as_ref().is_ok_and(|listing| !listing.entries.is_empty());
+    let download = html! {
+        @if is_filled && folder.search.is_empty() && folder.may_read(may) {
+            a.button href=(folder.zip_url().flag("all")) data-download { "Download all" }
+        }
+    };
+    let is_denied = folder.moment().is_none() && listing.is_err();
     let (actions, entries) = match (folder.moment(), listing) {
-        (None, listing) => (
-            if mirror.is_some() { Markup::default() } else { present::actions(cx, &folder, versioning) },
-            present::entries(cx, &folder, &listing?, versioning).await,
+        (None, Ok(listing)) => (
+            if mirror.is_some() { Markup::default() } else { present::actions(cx, may, &folder, versioning) },
+            present::entries(cx, may, &folder, &listing, versioning).await,
         ),
-        (Some(at), Ok(listing)) => (past::actions(&folder), past::entries(cx, &folder, &listing, &at).await),
+        // The tabs stay, for somebody who has locked themselves out with a policy.
+        (None, Err(failure)) if failure.is_denied() && may.on_bucket(Action::PutBucketPolicy) => {
+            (Markup::default(), html! { div.card { (view::unavailable(&failure)) } })
+        }
+        (None, Err(failure)) => return Err(failure),
+        (Some(at), Ok(listing)) => {
+            (past::actions(may, &folder), past::entries(cx, may, &folder, &listing, &at).await)
+        }
         // The slider stays, so that another moment can be chosen.
         (Some(_), Err(failure)) => {
             (past::back(&folder), html! { div.card { (view::unavailable(&failure)) } })
@@ -147,27 +206,29 @@ pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
     };
     let timeline = match versioning {
         Versioning::Off => Markup::default(),
+        _ if !may.to_list(Action::ListBucketVersions, folder.prefix) => Markup::default(),
         _ if is_small => timeline::show(cx, &folder, timeline::own_changes(cx, &folder).await).await,
         _ => timeline::show(cx, &folder, None).await,
     };
     let title = Some(split_key(folder.prefix.trim_end_matches('/')).1)
         .filter(|name| !name.is_empty())
         .unwrap_or(folder.bucket);
+    let heading = frame.title(cx, title, html! { (download) (actions) }).await;
     let content = html! {
-        (view::breadcrumbs(folder.bucket, folder.prefix, folder.moment().as_deref()))
-        (view::heading(title, "", actions))
-        (view::bucket_tabs(folder.bucket, "Objects"))
+        (frame.crumbs(folder.prefix, folder.moment().as_deref()))
+        (heading)
+        (frame.tabs("Objects"))
         @if let Some(mirror) = &mirror { (mirror) }
         @else if matches!(versioning, Versioning::Off | Versioning::Suspended) {
             div.notice.warning {
                 p { "Versioning is not on, so overwriting or deleting an object can’t be undone." }
-                (cx.button(&folder.url().action("enable"), "Turn on versioning"))
+                @if may.on_bucket(Action::PutBucketVersioning) { (cx.button(&folder.url().action("enable"), "Turn on versioning")) }
             }
         }
         (timeline)
         (entries)
     };
-    Ok(Page::new(title, content))
+    Ok(Page::new(title, content).with_status(if is_denied { StatusCode::FORBIDDEN } else { StatusCode::OK }))
 }
 
 pub(super) async fn change(cx: &Context<'_>, action: &str) -> Result<Outcome> {

@@ -3,15 +3,25 @@
 use super::Folder;
 use crate::context::Context;
 use crate::pages::deletion;
-use crate::store::{Entry, Kind, ListPage, PAGE_ENTRIES, Versioning};
+use crate::store::{Kind, ListPage, PAGE_ENTRIES, Versioning};
 use crate::url::Url;
 use crate::view::format::time;
 use crate::view::{self, untitled};
+use esker_access::Action;
 use esker_client::{ListKind, Listing};
+use esker_gateway::BucketRights;
 use esker_s3::encoding::encode_path;
 use maud::{Markup, html};
 
-pub(super) fn actions(cx: &Context<'_>, folder: &Folder<'_>, versioning: Versioning) -> Markup {
+pub(super) fn actions(
+    cx: &Context<'_>,
+    may: &BucketRights<'_>,
+    folder: &Folder<'_>,
+    versioning: Versioning,
+) -> Markup {
+    if !may.under(Action::PutObject, folder.prefix) {
+        return Markup::default();
+    }
     let fields = html! { (view::field("Name", "name")) (view::submit("new-folder", "Create")) };
     html! {
         button popovertarget="new-folder" { "New folder" }
@@ -26,21 +36,37 @@ pub(super) fn actions(cx: &Context<'_>, folder: &Folder<'_>, versioning: Version
 
 pub(super) async fn entries(
     cx: &Context<'_>,
+    may: &BucketRights<'_>,
     folder: &Folder<'_>,
     listing: &ListPage,
     versioning: Versioning,
 ) -> Markup {
-    let uploads = unfinished_uploads(cx, folder).await;
+    let [may_write, may_delete] =
+        [Action::PutObject, Action::DeleteObject].map(|action| may.under(action, folder.prefix));
+    let (may_read, may_undelete) = (folder.may_read(may), deletion::may_undelete(may, folder.prefix));
+    let has_uploads = may_write && may.on_bucket(Action::ListBucketMultipartUploads);
+    let uploads = if has_uploads { unfinished_uploads(cx, folder).await } else { Markup::default() };
+    let is_selectable = may_read || may_delete;
     let table = html! {
-        div.selection { span.muted data-selected {} (deletion::button(versioning)) }
+        (view::selection(&folder.zip_url(), may_read, html! { @if may_delete { (deletion::button(versioning)) } }))
         table {
-            thead { tr {
-                th.select {
-                    span.unseen { "Select" } input.scripted type="checkbox" data-select-all aria-label="Select all";
+            thead { tr { @if is_selectable { (view::select_all()) } (folder.headers(cx, listing)) (untitled("Actions")) } }
+            tbody {
+                @for entry in &listing.entries {
+                    tr {
+                        @if is_selectable { (folder.checkbox(entry)) }
+                        (folder.cells(entry))
+                        td.row-actions {
+                            @if may_read && entry.kind == Kind::Object {
+                                a.wide href=(Url::of_key("download", folder.bucket, &entry.key)) download { "Download" }
+                            }
+                            @if may_undelete && entry.kind == Kind::DeleteMarker {
+                                button formaction=(folder.url().action("undelete").with("target", &entry.key)) { "Undelete" }
+                            }
+                        }
+                    }
                 }
-                th { "Name" } th.number { "Size" } th.wide { "Changed" } (untitled("Actions"))
-            } }
-            tbody { @for entry in &listing.entries { (row(folder, entry)) } }
+            }
         }
     };
     let toggled = Folder { with_deleted: !folder.with_deleted, ..*folder };
@@ -49,40 +75,18 @@ pub(super) async fn entries(
         div.card.entries {
             div.card-head {
                 (folder.search_form())
-                @if versioning != Versioning::Off {
+                @if versioning != Versioning::Off && may.to_list(Action::ListBucketVersions, folder.prefix) {
                     a.button id="deleted" href=(toggled.url()) {
                         @if folder.with_deleted { "Hide deleted" } @else { "Show deleted" }
                     }
                 }
             }
             @if !listing.entries.is_empty() { (cx.form(&folder.url().action("delete"), &table)) }
-            @else if folder.search.is_empty() {
-                (view::empty("Nothing here", "Drop files or folders on this page to upload them."))
+            @else if !folder.search.is_empty() { (Folder::no_match(listing)) }
+            @else {
+                (view::empty("Nothing here", if may_write { "Drop files or folders on this page to upload them." } else { "" }))
             }
-            @else { (view::empty("No name starts with that", "Upper and lower case are different.")) }
             (folder.next_page(listing))
-        }
-    }
-}
-
-fn row(folder: &Folder<'_>, entry: &Entry) -> Markup {
-    let field = if entry.kind == Kind::Folder { "folder" } else { "object" };
-    html! {
-        tr {
-            td.select {
-                @if entry.kind != Kind::DeleteMarker {
-                    input type="checkbox" name=(field) value=(encode_path(&entry.key)) aria-label={ "Select " (folder.name_of(&entry.key)) };
-                }
-            }
-            (folder.cells(entry))
-            td.row-actions {
-                @if entry.kind == Kind::Object {
-                    a.wide href=(Url::of_key("download", folder.bucket, &entry.key)) download { "Download" }
-                }
-                @if entry.kind == Kind::DeleteMarker {
-                    button formaction=(folder.url().action("undelete").with("target", &entry.key)) { "Undelete" }
-                }
-            }
         }
     }
 }

@@ -2,80 +2,143 @@
 
 use super::Folder;
 use crate::context::Context;
+use crate::store::Kind;
 use crate::url::Url;
-use crate::view::format::{moment, time, time_field};
+use crate::view::format::{moment, parse_moment, time, time_field};
 use crate::view::{chart, hidden};
-use esker_client::api::TimelineStep;
 use esker_client::api::snapshots::{self, Snapshots};
 use esker_client::{ListKind, Listing};
 use esker_types::Timestamp;
 use maud::{Markup, html};
 
-const STEPS: usize = 100;
+const STEPS: u64 = 100;
 /// Most snapshots that are named below the slider.
 const SNAPSHOTS_NAMED: usize = 8;
 
 /// A period with changes: from its first second up to, but without, the other.
 type Period = (u64, u64);
 
-/// The seconds in which the folder's versions were made, if one list has them all.
-pub(super) async fn own_changes(cx: &Context<'_>, folder: &Folder<'_>) -> Option<Vec<u64>> {
-    let listing =
-        cx.store.list(&Listing::new(ListKind::Versions, folder.bucket, folder.prefix)).await.ok()?;
-    listing.next.is_none().then(|| listing.entries.iter().map(|entry| entry.modified.seconds()).collect())
+/// One of the folder's own changes.
+#[derive(Clone, Copy)]
+pub(super) struct Change {
+    second: u64,
+    is_deletion: bool,
 }
 
-/// Shows the folder's `own` changes, or else the bucket's. Without access to the past there is no slider.
-pub(super) async fn show(cx: &Context<'_>, folder: &Folder<'_>, own: Option<Vec<u64>>) -> Markup {
+/// The period of one bar.
+struct Step {
+    seconds: Period,
+    changes: u64,
+    /// Known only for the folder's own changes.
+    deletions: u64,
+}
+
+/// The folder's changes, if one list has them all.
+pub(super) async fn own_changes(cx: &Context<'_>, folder: &Folder<'_>) -> Option<Vec<Change>> {
+    let listing =
+        cx.store.list(&Listing::new(ListKind::Versions, folder.bucket, folder.prefix)).await.ok()?;
+    let changes = listing
+        .entries
+        .iter()
+        .map(|it| Change { second: it.modified.seconds(), is_deletion: it.kind == Kind::DeleteMarker });
+    listing.next.is_none().then(|| changes.collect())
+}
+
+/// The bucket's steps. Somebody who may see only a folder's past gets steps from its first change on.
+async fn steps(cx: &Context<'_>, folder: &Folder<'_>, own: Option<&[Change]>) -> Vec<Step> {
     let (from, to) = (cx.params.get("from"), cx.params.get("to"));
-    let Ok(mut steps) = cx.store.timeline(folder.bucket, from, to, STEPS).await else {
-        return Markup::default();
+    let step = |seconds, changes| Step { seconds, changes, deletions: 0 };
+    match cx.store.timeline(folder.bucket, from, to, STEPS).await {
+        Ok(steps) => {
+            steps.iter().map(|it| step((it.from.0.seconds(), it.to.0.seconds()), it.changes)).collect()
+        }
+        Err(failure) if failure.is_denied() => {
+            let Some(first) = own.into_iter().flatten().map(|change| change.second).min() else {
+                return Vec::new();
+            };
+            let second = |text: Option<&str>| text.and_then(parse_moment).map(Timestamp::seconds);
+            let end = cx.now.seconds() + 1;
+            let (from, to) = (second(from).unwrap_or(first).max(first), second(to).unwrap_or(end).min(end));
+            let width = to.saturating_sub(from).div_ceil(STEPS);
+            let starts = (0..STEPS).map(|number| from + number * width).take_while(|start| *start < to);
+            starts.map(|start| step((start, to.min(start + width)), 0)).collect()
+        }
+        Err(_) => Vec::new(),
+    }
+}
+
+/// Shows the folder's `own` changes, or else the bucket's. It is one line until it is used.
+pub(super) async fn show(cx: &Context<'_>, folder: &Folder<'_>, own: Option<Vec<Change>>) -> Markup {
+    let (from, to) = (cx.params.get("from"), cx.params.get("to"));
+    let mut steps = steps(cx, folder, own.as_deref()).await;
+    let date = html! {
+        form.inline action="/ui/browse" {
+            (hidden("bucket", folder.bucket)) (hidden("prefix", folder.prefix))
+            (time_field("At", "at", folder.at.or(Some(cx.now)))) button { "Go" }
+        }
     };
-    let (Some(first), Some(last)) = (steps.first(), steps.last()) else { return Markup::default() };
-    let (begins, ends, now) = (first.from.0, last.to.0, cx.now.seconds());
+    let (Some(first), Some(last)) = (steps.first(), steps.last()) else {
+        let has_past = own.is_none_or(|own| !own.is_empty());
+        return html! { @if has_past { section.card.timeline aria-label="Go back in time" { div.controls { h2 { "Go back in time" } (date) } } } };
+    };
+    let (begins, ends, now) = (first.seconds.0, last.seconds.1, cx.now.seconds());
     let periods = periods(&mut steps, own.as_deref());
     let (earlier, later) = neighbours(&periods, folder.at.map(Timestamp::seconds));
     let present = Url::folder(folder.bucket, folder.prefix);
     let window = present.with_some("from", from).with_some("to", to);
     let go = |second: u64| if second > now { present.clone() } else { window.with("at", at_second(second)) };
 
-    let (centre, width) =
-        (folder.at.unwrap_or(ends).seconds(), ends.seconds().saturating_sub(begins.seconds()));
+    let (centre, width) = (folder.at.map_or(ends, Timestamp::seconds), ends.saturating_sub(begins));
     let zoom = |radius: u64| {
         let to = Some(centre + radius).filter(|to| *to < now).map(at_second);
         folder.url().with("from", at_second(centre.saturating_sub(radius))).with_some("to", to)
     };
-    let stops: Vec<u64> =
-        steps.iter().map(|step| step.from.0.seconds()).chain(to.map(|_| ends.seconds())).collect();
+    let stops: Vec<u64> = steps.iter().map(|step| step.seconds.0).chain(to.map(|_| ends)).collect();
     let nearest = |at: Timestamp| (0..stops.len()).min_by_key(|stop| stops[*stop].abs_diff(at.seconds()));
-    let marks = marks(cx, folder, (begins, ends)).await;
+    let earlier = control(
+        "earlier",
+        "Before the previous change",
+        "←",
+        earlier.filter(|second| *second >= begins).map(go),
+    );
+    let track = html! {
+        div.track {
+            (chart::bars(&steps.iter().map(|step| (step.changes, step.deletions)).collect::<Vec<_>>()))
+            input.scripted id="slider" type="range" min="0" max=(steps.len()) value=(folder.at.and_then(nearest).unwrap_or(steps.len()))
+                aria-label="Moment" data-url=(window) data-stops=(format!("{stops:?}"));
+        }
+    };
+    if folder.moment().is_none() && from.is_none() && !cx.params.has("time") {
+        return html! {
+            section.card.timeline.resting aria-label="Go back in time" {
+                h2 { a id="time" href=(folder.url().flag("time")) { "Go back in time" } } (track) div.group { (earlier) }
+            }
+        };
+    }
+    let marks = marks(cx, folder, (at(begins), at(ends))).await;
     html! {
         section.card.timeline aria-label="Go back in time" {
             div.controls {
                 div {
-                    h2 { "Go back in time" }
-                    p.muted { "Bars show changes in " @if own.is_some() { "this folder" } @else { "the whole bucket" } }
+                    h2 id="time" tabindex="-1" { "Go back in time" }
+                    p.muted {
+                        @if own.is_some() { "Changes in this folder; " span.deletions { "deletions are red" } }
+                        @else { "Changes in the whole bucket" }
+                    }
                 }
                 div.group {
-                    (control(
-                        "earlier",
-                        "Before the previous change",
-                        "←",
-                        earlier.filter(|second| *second >= begins.seconds()).map(go),
-                    ))
+                    (earlier)
                     (control("later", "After the next change", "→", later.map(go)))
                     (control("zoom-out", "Show a longer period", "−", from.map(|_| zoom(width * 4))))
                     (control("zoom-in", "Show a shorter period", "+", (width > 60).then(|| zoom(width / 8))))
                 }
-                form.inline action="/ui/browse" {
-                    (hidden("bucket", folder.bucket)) (hidden("prefix", folder.prefix))
-                    (time_field("At", "at", folder.at.or(Some(cx.now)))) button { "Go" }
-                }
+                (date)
             }
-            (chart::bars(&steps.iter().map(|step| step.changes).collect::<Vec<_>>()))
-            input.scripted id="slider" type="range" min="0" max=(steps.len()) value=(folder.at.and_then(nearest).unwrap_or(steps.len()))
-                aria-label="Moment" data-url=(window) data-stops=(format!("{stops:?}"));
-            div.axis { (time(begins)) @if to.is_some() { (time(ends)) } @else { span { "Now" } } }
+            (track)
+            div.axis.ticks {
+                @for quarter in 0..4 { span.wide[quarter > 0] { (time(at(begins + width * quarter / 4))) } }
+                span { @if to.is_some() { (time(at(ends))) } @else { "Now" } }
+            }
             (marks)
         }
     }
@@ -110,19 +173,17 @@ async fn marks(cx: &Context<'_>, folder: &Folder<'_>, (begins, ends): (Timestamp
 }
 
 /// When something changed. With the folder's `own` changes, the steps count those instead of the bucket's.
-fn periods(steps: &mut [TimelineStep], own: Option<&[u64]>) -> Vec<Period> {
-    let Some(seconds) = own else {
-        return steps
-            .iter()
-            .filter(|step| step.changes > 0)
-            .map(|step| (step.from.0.seconds(), step.to.0.seconds()))
-            .collect();
+fn periods(steps: &mut [Step], own: Option<&[Change]>) -> Vec<Period> {
+    let Some(changes) = own else {
+        return steps.iter().filter(|step| step.changes > 0).map(|step| step.seconds).collect();
     };
     for step in steps {
-        let period = step.from.0.seconds()..step.to.0.seconds();
-        step.changes = seconds.iter().filter(|second| period.contains(*second)).count() as u64;
+        let within =
+            || changes.iter().filter(|change| (step.seconds.0..step.seconds.1).contains(&change.second));
+        (step.changes, step.deletions) =
+            (within().count() as u64, within().filter(|it| it.is_deletion).count() as u64);
     }
-    seconds.iter().map(|second| (*second, second + 1)).collect()
+    changes.iter().map(|change| (change.second, change.second + 1)).collect()
 }
 
 /// The second before the last change that `at` includes, and the one after the first change that it lacks.
@@ -132,8 +193,12 @@ fn neighbours(periods: &[Period], at: Option<u64>) -> (Option<u64>, Option<u64>)
     (earlier, periods.iter().map(|period| period.1).filter(|to| *to > at).min())
 }
 
+fn at(second: u64) -> Timestamp {
+    Timestamp::from_millis(second * 1000)
+}
+
 fn at_second(second: u64) -> String {
-    moment(Timestamp::from_millis(second * 1000))
+    moment(at(second))
 }
 
 fn control(id: &str, label: &str, sign: &str, url: Option<Url>) -> Markup {
@@ -149,7 +214,7 @@ mod tests {
 
     #[test]
     fn each_arrow_crosses_one_change() {
-        let periods = periods(&mut [], Some(&[20, 10]));
+        let periods = periods(&mut [], Some(&[20, 10].map(|second| Change { second, is_deletion: false })));
         assert_eq!(neighbours(&periods, None), (Some(20), None));
         assert_eq!(neighbours(&periods, Some(20)), (Some(10), Some(21)));
         assert_eq!(neighbours(&periods, Some(11)), (Some(10), Some(21)));

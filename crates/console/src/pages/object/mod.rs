@@ -3,17 +3,21 @@
 pub(super) mod content;
 mod properties;
 mod share;
+mod versions;
 
+use super::frame::Frame;
 use super::{Outcome, deletion};
 use crate::context::Context;
 use crate::failure::Result;
 use crate::security::header_text;
-use crate::store::{Entry, Kind, ListPage, Versioning, call};
+use crate::store::{Entry, Kind, Versioning, call};
 use crate::url::{Url, split_key};
-use crate::view::format::{bytes, time};
 use crate::view::layout::Page;
-use crate::view::{self, Tone, badge, card, hidden};
+use crate::view::{self, card, hidden};
+use esker_access::Action;
+use esker_gateway::BucketRights;
 use esker_s3::encoding::encode_path;
+use esker_s3::printable::printable;
 use hyper::StatusCode;
 use maud::{Markup, html};
 
@@ -56,6 +60,9 @@ impl<'a> Object<'a> {
 
 pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
     let (asked, at) = (Object::of(cx, "version")?, cx.params.get("at"));
+    let folder = split_key(asked.key).0;
+    let frame = Frame::of(cx, asked.bucket, folder).await;
+    let may = &frame.may;
     let versioning = cx.store.versioning(asked.bucket).await;
     let versions = cx.store.versions(asked.bucket, asked.key, cx.params.get("next")).await;
     let head = cx.store.head(&asked.s3(), at).await;
@@ -76,15 +83,14 @@ pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
     let is_marker = entries.iter().any(|entry| entry.kind == Kind::DeleteMarker && is_shown(entry));
     let (actions, preview, properties) = match &head {
         Ok(headers) => (
-            actions(cx, object, versioning),
+            actions(cx, may, object, versioning),
             content::preview(cx, object, headers).await,
-            properties::show(cx, object, headers).await,
+            properties::show(cx, may, object, headers).await,
         ),
         Err(_) if is_marker => {
             let undelete =
                 html! { (hidden("object", &encode_path(object.key))) button.primary { "Undelete" } };
-            let actions =
-                html! { @if is_current { (cx.form(&object.home().action("undelete"), &undelete)) } };
+            let actions = html! { @if is_current && deletion::may_undelete(may, object.key) { (cx.form(&object.home().action("undelete"), &undelete)) } };
             (
                 actions,
                 view::empty("Deleted", "A delete marker hides this object. Its older versions are kept."),
@@ -100,12 +106,15 @@ pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
     };
     // Removing the marker on top of an object would bring it back, which is not what "Delete for good" promises.
     let hides_object = is_marker && is_current && entries.iter().any(|entry| entry.kind == Kind::Object);
-    let removable = id.filter(|_| !hides_object);
-    let history =
-        versions.as_ref().map_or_else(view::unavailable, |listing| history(cx, object, id, listing));
+    let removable = id.filter(|_| !hides_object && may.under(Action::DeleteObjectVersion, object.key));
+    let history = match &versions {
+        Ok(listing) if versioning != Versioning::Off => versions::show(cx, may, object, id, listing),
+        Err(failure) if !failure.is_denied() => card("Versions", "", &view::unavailable(failure)),
+        _ => Markup::default(),
+    };
     let content = html! {
-        (view::breadcrumbs(object.bucket, split_key(object.key).0, at))
-        (view::heading(object.name(), "", actions))
+        (frame.crumbs(folder, at))
+        (view::heading(printable(object.name()), "", actions))
         @if !is_current {
             div.notice.warning {
                 p { "This is an older version." } a.button href=(object.home()) { "Show the current one" }
@@ -113,7 +122,7 @@ pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
         }
         div.columns {
             div.stack {
-                @if versioning != Versioning::Off { (card("Versions", "", &history)) } (card("Preview", "", &preview))
+                (history) (card("Preview", "", &preview))
             }
             div.stack { (properties) @if let Some(id) = removable { (removal(cx, object, id)) } }
         }
@@ -121,11 +130,13 @@ pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
     Ok(Page::new(object.name(), content))
 }
 
-fn actions(cx: &Context<'_>, object: Object<'_>, versioning: Versioning) -> Markup {
+fn actions(cx: &Context<'_>, may: &BucketRights<'_>, object: Object<'_>, versioning: Versioning) -> Markup {
     html! {
         @if let Some(version) = object.version {
-            (cx.button(&object.home().action("restore").with("target", version), "Restore this version"))
-        } @else {
+            @if may.under(Action::PutObject, object.key) {
+                (cx.button(&object.home().action("restore").with("target", version), "Restore this version"))
+            }
+        } @else if may.under(Action::DeleteObject, object.key) {
             @let after = if versioning == Versioning::Enabled { object.home() } else {
                 Url::folder(object.bucket, split_key(object.key).0)
             };
@@ -136,42 +147,6 @@ fn actions(cx: &Context<'_>, object: Object<'_>, versioning: Versioning) -> Mark
         }
         (share::button(cx, object))
         a.button.primary href=(object.url("download")) download { "Download" }
-    }
-}
-
-fn history(cx: &Context<'_>, object: Object<'_>, shown: Option<&str>, listing: &ListPage) -> Markup {
-    let newest = listing.entries.iter().find(|entry| entry.kind == Kind::Object).map(|entry| &entry.id);
-    let row = |entry: &Entry| {
-        let version = Object { version: Some(&entry.id), ..object };
-        let compare =
-            Url::of_key("compare", object.bucket, object.key).with("old", &entry.id).with_some("new", newest);
-        html! {
-            tr aria-current=[(version.version == shown).then_some("true")] {
-                td.name {
-                    a href=(version.url("object").with_some("next", cx.params.get("next"))) { (time(entry.modified)) }
-                    " "
-                    @if entry.kind == Kind::DeleteMarker { (badge(Tone::Bad, "Deleted")) }
-                    @else if entry.is_current { (badge(Tone::Good, "Current")) }
-                }
-                td.number.wide { @if entry.kind == Kind::Object { (bytes(entry.size)) } }
-                td.row-actions {
-                    @if entry.kind == Kind::Object && !entry.is_current {
-                        @if newest != Some(&entry.id) { a href=(compare) { "Compare" } }
-                        button name="target" value=(entry.id) { "Restore" }
-                    }
-                }
-            }
-        }
-    };
-    let table = html! {
-        table {
-            thead { tr { th { "Saved" } th.number.wide { "Size" } (view::untitled("Actions")) } }
-            tbody { @for entry in &listing.entries { (row(entry)) } }
-        }
-    };
-    html! {
-        div.scroll { (cx.form(&object.home().action("restore"), &table)) }
-        (view::next_page(listing.next.as_ref().and_then(|next| next.id.as_ref()).map(|next| object.url("object").with("next", next))))
     }
 }
 

@@ -8,6 +8,8 @@ use crate::security::header_text;
 use crate::store::{Fields as _, call};
 use crate::view::format::{bytes, moment, parse_moment, plural, time, time_field, time_text};
 use crate::view::{self, card};
+use esker_access::Action;
+use esker_gateway::BucketRights;
 use esker_s3::times::parse_http_date;
 use esker_s3::xml::{Element, Writer};
 use esker_types::Timestamp;
@@ -15,10 +17,8 @@ use hyper::HeaderMap;
 use maud::{Markup, html};
 
 /// Headers that are shown, with their labels. Checksums and user metadata are shown too.
-const HEADERS: [(&str, &str); 10] = [
+const HEADERS: [(&str, &str); 9] = [
     ("content-type", "Type"),
-    ("x-amz-version-id", "Version"),
-    ("etag", "ETag"),
     ("x-amz-server-side-encryption", "Encryption"),
     ("x-amz-storage-class", "Storage class"),
     ("x-amz-expiration", "Expires"),
@@ -26,15 +26,21 @@ const HEADERS: [(&str, &str); 10] = [
     ("content-disposition", "Disposition"),
     ("content-encoding", "Encoding"),
     ("content-language", "Language"),
+    ("x-amz-website-redirect-location", "Redirects to"),
 ];
 
-pub(super) async fn show(cx: &Context<'_>, object: Object<'_>, headers: &HeaderMap) -> Markup {
+pub(super) async fn show(
+    cx: &Context<'_>,
+    may: &BucketRights<'_>,
+    object: Object<'_>,
+    headers: &HeaderMap,
+) -> Markup {
     let tagging = cx.store.xml(call::get(&object.s3().flag("tagging")), "Tagging").await;
     let can_lock = matches!(cx.store.configuration(object.bucket, "object-lock").await, Ok(Some(_)));
     html! {
         (card("Details", "", &details(headers)))
-        @if let Ok(tagging) = tagging { (tags(cx, object, &tagging.into_child("TagSet"))) }
-        @if can_lock { (lock(cx, object, headers)) }
+        @if let Ok(tagging) = tagging { (tags(cx, may, object, &tagging.into_child("TagSet"))) }
+        @if can_lock { (lock(cx, may, object, headers)) }
     }
 }
 
@@ -57,31 +63,38 @@ fn details(headers: &HeaderMap) -> Markup {
             @for (label, value) in named.chain(others) {
                 dt { (label) } dd { (String::from_utf8_lossy(value.as_bytes())) }
             }
+            @for (name, label) in [("x-amz-version-id", "Version"), ("etag", "ETag")] {
+                @let value = header_text(headers, name).trim_matches('"');
+                @if !value.is_empty() {
+                    dt { (label) }
+                    dd.id {
+                        input.mono readonly value=(value) aria-label=(label);
+                        button.scripted type="button" data-copy aria-label={ "Copy " (label) } { "Copy" }
+                    }
+                }
+            }
         }
     }
 }
 
-fn tags(cx: &Context<'_>, object: Object<'_>, set: &Element) -> Markup {
+fn tags(cx: &Context<'_>, may: &BucketRights<'_>, object: Object<'_>, set: &Element) -> Markup {
     let tags: Vec<_> = set.all("Tag").map(|tag| (tag.field("Key"), tag.field("Value"))).collect();
-    let fields = html! {
-        p.muted { "Clear a name to remove its tag." }
-        @for (name, value) in tags.iter().chain(&[("", ""); 2]) {
-            div.pair {
-                input name="tag" value=(name) placeholder="Name" aria-label="Name";
-                input name="value" value=(value) placeholder="Value" aria-label="Value";
-            }
-        }
-        (view::submit("tags", "Save tags"))
-    };
+    let fields = html! { (view::tag_fields(&tags)) (view::submit("tags", "Save tags")) };
+    let edit =
+        if object.version.is_some() { Action::PutObjectVersionTagging } else { Action::PutObjectTagging };
     let content = html! {
         @if tags.is_empty() { p.body.muted { "No tags." } }
         @else { dl.facts { @for (name, value) in &tags { dt { (name) } dd { (value) } } } }
         (view::dialog("tags", "Edit tags", &cx.form(&object.url("object").action("tagging"), &fields)))
     };
-    card("Tags", html! { button popovertarget="tags" { "Edit tags" } }, &content)
+    card(
+        "Tags",
+        html! { @if may.under(edit, object.key) { button popovertarget="tags" { "Edit tags" } } },
+        &content,
+    )
 }
 
-fn lock(cx: &Context<'_>, object: Object<'_>, headers: &HeaderMap) -> Markup {
+fn lock(cx: &Context<'_>, may: &BucketRights<'_>, object: Object<'_>, headers: &HeaderMap) -> Markup {
     let mode = header_text(headers, "x-amz-object-lock-mode");
     let until = header_text(headers, "x-amz-object-lock-retain-until-date");
     let (hold, toggled, label) = match header_text(headers, "x-amz-object-lock-legal-hold") {
@@ -108,8 +121,10 @@ fn lock(cx: &Context<'_>, object: Object<'_>, headers: &HeaderMap) -> Markup {
             dt { "Legal hold" } dd { (hold) }
         }
         div.card-foot.actions {
-            button popovertarget="retention" { "Set retention…" }
-            (cx.button(&here.action("legal-hold").with("target", toggled), label))
+            @if may.under(Action::PutObjectRetention, object.key) { button popovertarget="retention" { "Set retention…" } }
+            @if may.under(Action::PutObjectLegalHold, object.key) {
+                (cx.button(&here.action("legal-hold").with("target", toggled), label))
+            }
         }
         (view::dialog("retention", "Lock this version", &cx.form(&here.action("retention"), &fields)))
     };
@@ -120,18 +135,7 @@ fn lock(cx: &Context<'_>, object: Object<'_>, headers: &HeaderMap) -> Markup {
 pub(super) async fn change(cx: &Context<'_>, object: Object<'_>, action: &str) -> Result<Outcome> {
     let params = &cx.params;
     let document = match action {
-        "tagging" => Writer::document("Tagging", None, |w| {
-            w.element("TagSet", |w| {
-                for (name, value) in
-                    params.all("tag").into_iter().zip(params.all("value")).filter(|tag| !tag.0.is_empty())
-                {
-                    w.element("Tag", |w| {
-                        w.text("Key", name);
-                        w.text("Value", value);
-                    });
-                }
-            });
-        }),
+        "tagging" => params.tagging(),
         "legal-hold" => Writer::document("LegalHold", None, |w| w.text("Status", params.text("target"))),
         "retention" => {
             let until = parse_moment(params.text("until"))

@@ -4,8 +4,7 @@ use super::Object;
 use crate::context::Context;
 use crate::failure::{Failure, Result};
 use crate::pages::Outcome;
-use crate::security::{self, header_text};
-use crate::settings::{PublicUrl, S3Address};
+use crate::security::header_text;
 use crate::view::{self, format::time};
 use esker_s3::auth::{PRESIGNED_SECONDS_MAX, Signer};
 use maud::{Markup, html};
@@ -16,6 +15,7 @@ const LIFETIMES: [(u64, &str); 4] =
 pub(super) fn button(cx: &Context<'_>, object: Object<'_>) -> Markup {
     let fields = html! {
         p.muted { "Anyone with the link can download this object until the link expires or your key is disabled." }
+        @if let Some(expires) = cx.session.expires() { p.muted { "It can’t outlast your sign-in, which ends on " (time(expires)) "." } }
         label {
             "Valid for" select name="seconds" {
                 @for (seconds, label) in LIFETIMES { option value=(seconds) selected[seconds == 86_400] { (label) } }
@@ -52,22 +52,18 @@ pub(super) async fn create(cx: &Context<'_>, object: Object<'_>) -> Result<Outco
         id => Some(id),
     };
     let settings = &cx.console.settings;
-    let PublicUrl { scheme, host } = match &settings.s3_address {
-        S3Address::Public(url) => url.clone(),
-        S3Address::SameHost(scheme, port) => {
-            let own =
-                security::host(cx.head).ok_or_else(|| Failure::invalid("The request names no host."))?;
-            PublicUrl::new(*scheme, own.host(), Some(*port))
-        }
-    };
-    let target = Object { version, ..object }.s3();
+    let url = cx.s3_url()?;
+    let target =
+        Object { version, ..object }.s3().with_some("X-Amz-Security-Token", cx.session.key.token.as_ref());
     let (path, query) = target.as_str().split_once('?').unwrap_or((target.as_str(), ""));
-    let signer = Signer::new(&cx.session.access_key, cx.session.secret.expose(), &settings.region, cx.now);
-    let query = signer.presign_get(&host, path, query, cx.now, seconds)?;
+    let signer =
+        Signer::new(&cx.session.key.access_key, cx.session.secret.expose(), &settings.region, cx.now);
+    let query = signer.presign_get(&url.host, path, query, cx.now, seconds)?;
+    let ends = cx.session.expires().into_iter().fold(cx.now.plus_millis(seconds * 1000), Ord::min);
     Ok(Outcome::Notice(html! {
         div.stack.grow {
-            p { "This link works until " (time(cx.now.plus_millis(seconds * 1000))) "." }
-            (view::copyable("Link", &format!("{}://{host}{path}?{query}", scheme.name())))
+            p { "This link works until " (time(ends)) "." }
+            (view::copyable("Link", &format!("{url}{path}?{query}")))
         }
     }))
 }

@@ -1,6 +1,6 @@
 //! The pages of one user, one group and one policy.
 
-use super::{group_url, policy_field, policy_url, user_url};
+use super::{access, group_url, policy_field, policy_name, policy_url, user_url};
 use crate::context::Context;
 use crate::failure::{Failure, Result};
 use crate::store::Fields as _;
@@ -8,10 +8,13 @@ use crate::url::Url;
 use crate::view::format::{indented, time_text};
 use crate::view::layout::Page;
 use crate::view::{self, Tone, badge, card, hidden};
-use esker_access::BucketGrant;
+use esker_access::{Action, EntityKind};
+use esker_client::grant_in;
 use esker_s3::encoding::{Plus, decode};
 use esker_s3::xml::Element;
 use maud::{Markup, html};
+
+const MEMBERS_PER_PAGE: &str = "100";
 
 pub(in crate::pages) async fn user(cx: &Context<'_>) -> Result<Page> {
     let name = cx.params.required("UserName")?;
@@ -24,14 +27,15 @@ pub(in crate::pages) async fn user(cx: &Context<'_>) -> Result<Page> {
     let groups = own
         .as_deref()
         .map_or_else(view::unavailable, |own| memberships(cx, &here, "GroupName", group_url, own, &all));
+    let grant = access::dialog(cx, Some(name), "").await;
     let content = html! {
         (top(
             name,
             "A user needs a key to sign in, and a policy to do anything.",
             &deletion(cx, &here.action("DeleteUser"), "user"),
         ))
-        (card("Access keys", cx.button(&here.action("CreateAccessKey"), "Create key"), &key_list(cx, &here, &keys)))
-        div.grid { (card("Policies", "", &policies)) (card("Groups", "", &groups)) }
+        (card("Access keys", form(cx, &here.action("CreateAccessKey"), &html! { button { "Create key" } }), &key_list(cx, &here, &keys)))
+        div.grid { (card("Policies", grant, &policies)) (card("Groups", "", &groups)) }
     };
     Ok(Page::new(name, content))
 }
@@ -39,14 +43,24 @@ pub(in crate::pages) async fn user(cx: &Context<'_>) -> Result<Page> {
 pub(in crate::pages) async fn group(cx: &Context<'_>) -> Result<Page> {
     let name = cx.params.required("GroupName")?;
     let (here, whose) = (group_url(name), [("GroupName", name)]);
-    let members = cx.store.iam_list("GetGroup", &whose, "Users").await?;
+    let page = cx
+        .store
+        .iam("GetGroup", &[whose[0], ("MaxItems", MEMBERS_PER_PAGE), ("Marker", cx.params.text("after"))])
+        .await?;
+    let next = view::next_page(page.optional("Marker").map(|marker| here.with("after", marker)));
+    let members = page.into_child("Users").children;
     let policies =
         policies(cx, &here, "Group", &whose).await.unwrap_or_else(|failure| view::unavailable(&failure));
-    let all = cx.store.iam_list("ListUsers", &[], "Users").await.unwrap_or_default();
+    // Typed, since there may be too many users for a list.
+    let addition =
+        html! { div.card-foot.inline { div.grow { (view::field("User", "UserName")) } button { "Add" } } };
+    let members = html! {
+        (memberships(cx, &here, "UserName", user_url, &members, &[])) (next) (form(cx, &here.action("AddUserToGroup"), &addition))
+    };
     let content = html! {
         (top(name, "Every member has this group’s policies.", &deletion(cx, &here.action("DeleteGroup"), "group")))
         div.grid {
-            (card("Members", "", &memberships(cx, &here, "UserName", user_url, &members, &all))) (card("Policies", "", &policies))
+            (card("Members", "", &members)) (card("Policies", "", &policies))
         }
     };
     Ok(Page::new(name, content))
@@ -56,7 +70,7 @@ pub(in crate::pages) async fn policy(cx: &Context<'_>) -> Result<Page> {
     let arn = cx.params.required("PolicyArn")?;
     let (here, which) = (policy_url(arn), ("PolicyArn", arn));
     let policy = cx.store.iam("GetPolicy", &[which]).await?.into_child("Policy");
-    let (name, current) = (policy.field("PolicyName"), policy.field("DefaultVersionId"));
+    let (name, current) = (policy_name(arn), policy.field("DefaultVersionId"));
     let version = cx.store.iam("GetPolicyVersion", &[which, ("VersionId", current)]).await?;
     let document = decoded(version.into_child("PolicyVersion").field("Document"));
     if arn.starts_with("arn:aws:iam::aws:") {
@@ -89,12 +103,30 @@ pub(in crate::pages) async fn policy(cx: &Context<'_>) -> Result<Page> {
             "Changes apply at once to everybody who has this policy.",
             &deletion(cx, &here.action("DeletePolicy"), "policy"),
         ))
-        div.card.body { (cx.form(&here.action("CreatePolicyVersion"), &fields)) }
+        @if is_offered(cx, &here.action("CreatePolicyVersion")) { div.card.body { (cx.form(&here.action("CreatePolicyVersion"), &fields)) } }
+        @else { div.card { pre tabindex="0" { (document) } } }
         @if !older.is_empty() {
             (card("Earlier versions", html! { span.muted { "A policy can have five versions." } }, &versions))
         }
     };
     Ok(Page::new(name, content))
+}
+
+/// A form that is offered only to those who may make its call, which its address names.
+fn form(cx: &Context<'_>, action: &Url, fields: &Markup) -> Markup {
+    html! { @if is_offered(cx, action) { (cx.form(action, fields)) } }
+}
+
+fn is_offered(cx: &Context<'_>, action: &Url) -> bool {
+    let verb =
+        action.as_str().split(['?', '&']).find_map(|pair| pair.strip_prefix("do=")).unwrap_or_default();
+    let verb = if verb == "RevokeBucket" { "PutUserPolicy" } else { verb };
+    let kind = match verb {
+        _ if verb.contains("Group") => EntityKind::Group,
+        _ if verb.contains("Policy") && !verb.contains("User") => EntityKind::Policy,
+        _ => EntityKind::User,
+    };
+    Action::parse(&format!("iam:{verb}")).is_none_or(|action| cx.rights.on_entities(action, kind))
 }
 
 fn top(name: &str, lead: &str, actions: &Markup) -> Markup {
@@ -107,13 +139,13 @@ fn deletion(cx: &Context<'_>, action: &Url, noun: &str) -> Markup {
         div.actions { (view::cancel("delete")) button.primary.danger { "Delete " (noun) } }
     };
     html! {
-        button.danger popovertarget="delete" { "Delete…" }
-        (view::dialog("delete", &format!("Delete this {noun}?"), &cx.form(action, &fields)))
+        @if is_offered(cx, action) { button.danger popovertarget="delete" { "Delete…" } }
+        (view::dialog("delete", &format!("Delete this {noun}?"), &form(cx, action, &fields)))
     }
 }
 
 fn row_button(cx: &Context<'_>, action: &Url, (name, value): (&str, &str), label: &str) -> Markup {
-    cx.form(action, &html! { button name=(name) value=(value) { (label) } })
+    form(cx, action, &html! { button name=(name) value=(value) { (label) } })
 }
 
 fn key_list(cx: &Context<'_>, here: &Url, keys: &[Element]) -> Markup {
@@ -129,11 +161,11 @@ fn key_list(cx: &Context<'_>, here: &Url, keys: &[Element]) -> Markup {
                 span.grow {
                     code { (id) } " " (badge(tone, state))
                     @if key.field("Service") == "true" { " " (badge(Tone::Plain, "Service")) }
+                    @if let Some(end) = key.optional("ExpirationDate") { " " span.muted { "until " (time_text(&end)) } }
                     @if let Some(name) = key.optional("Name") { " " span.muted title=(key.field("Description")) { (name) } }
                 }
                 span.wide.muted { (time_text(key.field("CreateDate"))) }
-                (cx.form(
-                    &here.action("UpdateAccessKey"),
+                (form(cx, &here.action("UpdateAccessKey"),
                     &html! { (hidden("AccessKeyId", id)) button name="Status" value=(toggled) { (label) } },
                 ))
                 // Disabling comes first, because it can be taken back if something still needs the key.
@@ -155,19 +187,19 @@ async fn policies(cx: &Context<'_>, here: &Url, kind: &str, whose: &[(&str, &str
     let mut others = cx.store.iam_list("ListPolicies", &[], "Policies").await.unwrap_or_default();
     others.retain(|other| attached.iter().all(|policy| policy.field("PolicyArn") != other.field("Arn")));
     let choices: Vec<_> =
-        others.iter().map(|policy| (policy.field("Arn"), policy.field("PolicyName"))).collect();
+        others.iter().map(|policy| (policy.field("Arn"), policy_name(policy.field("Arn")))).collect();
     let action = |verb: &str| here.action(&format!("{verb}{kind}Policy"));
     Ok(html! {
         @if attached.is_empty() && inline.is_empty() { p.body.muted { "None yet." } }
         @for policy in &attached {
             @let arn = policy.field("PolicyArn");
             div.item {
-                a.grow href=(policy_url(arn)) { (policy.field("PolicyName")) }
+                a.grow href=(policy_url(arn)) { (policy_name(arn)) }
                 (row_button(cx, &action("Detach"), ("PolicyArn", arn), "Detach"))
             }
         }
         @for policy in &inline {
-            @let grant = grant_of(policy).filter(|_| kind == "User");
+            @let grant = grant_in(policy).filter(|_| kind == "User");
             details {
                 summary {
                     @if let Some(grant) = &grant { (grant.to_string()) } @else { (policy.field("PolicyName")) " (inline)" }
@@ -198,24 +230,21 @@ async fn policies(cx: &Context<'_>, here: &Url, kind: &str, whose: &[(&str, &str
     })
 }
 
-fn grant_of(policy: &Element) -> Option<BucketGrant> {
-    BucketGrant::parse(policy.field("PolicyName"), &decoded(policy.field("PolicyDocument")))
-}
-
 /// Removes one bucket from a user's grant.
 pub(super) async fn revoke_bucket(cx: &Context<'_>) -> Result<()> {
     let [user, name] = ["UserName", "PolicyName"].map(|field| (field, cx.params.text(field)));
     let buckets = [cx.params.required("BucketName")?.to_owned()];
-    let grant = grant_of(&cx.store.iam("GetUserPolicy", &[user, name]).await?)
+    let grant = cx
+        .store
+        .client
+        .read_grant(user.1, name.1)
+        .await?
         .filter(|grant| grant.buckets.contains(&buckets[0]))
         .ok_or_else(|| Failure::invalid("Nothing was revoked: this policy has changed in the meantime."))?;
     match grant.without(&buckets) {
-        Some(rest) => {
-            cx.store.iam("PutUserPolicy", &[user, name, ("PolicyDocument", &rest.document())]).await?
-        }
-        None => cx.store.iam("DeleteUserPolicy", &[user, name]).await?,
-    };
-    Ok(())
+        Some(rest) => Ok(cx.store.client.store_grant(user.1, &rest).await?),
+        None => cx.store.iam("DeleteUserPolicy", &[user, name]).await.map(drop),
+    }
 }
 
 /// A user's groups, or a group's users: `field` names the other side.
@@ -257,7 +286,7 @@ fn chooser(cx: &Context<'_>, action: &Url, field: &str, choices: &[(&str, &str)]
             button { (label) }
         }
     };
-    html! { @if !choices.is_empty() { (cx.form(action, &fields)) } }
+    html! { @if !choices.is_empty() { (form(cx, action, &fields)) } }
 }
 
 /// IAM returns policies percent-encoded.

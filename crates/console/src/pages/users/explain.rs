@@ -19,7 +19,7 @@ pub(super) async fn show(cx: &Context<'_>, users: &[Element]) -> Markup {
     let content = html! {
         div.body.stack {
             form.inline action="/ui/users" {
-                @if let Some(after) = cx.params.get("after") { (hidden("after", after)) }
+                @for name in ["after", "from"] { @if let Some(value) = cx.params.get(name) { (hidden(name, value)) } }
                 label.grow { "May" select name="who" {
                     @for user in users {
                         option value=(user.field("Arn")) selected[user.field("Arn") == cx.params.text("who")] {

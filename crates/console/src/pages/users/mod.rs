@@ -1,7 +1,9 @@
 //! Users, groups and policies. Their forms are calls of IAM, with IAM's own names for actions and fields.
 
+pub(super) mod access;
 mod details;
 mod explain;
+mod overview;
 
 pub(super) use details::{group, policy, user};
 
@@ -13,6 +15,7 @@ use crate::url::Url;
 use crate::view::format::time_text;
 use crate::view::layout::Page;
 use crate::view::{self, card};
+use esker_access::{Action, EntityKind, canned};
 use esker_s3::xml::Element;
 use maud::{Markup, html};
 
@@ -29,7 +32,8 @@ const FIELDS: [&str; 9] = [
     "Status",
 ];
 
-const USERS_PER_PAGE: &str = "500";
+/// Each user takes about six calls.
+const USERS_PER_PAGE: &str = "25";
 
 const EXAMPLE_POLICY: &str = r#"{
   "Version": "2012-10-17",
@@ -52,11 +56,16 @@ fn policy_url(arn: &str) -> Url {
     Url::page("policy").with("PolicyArn", arn)
 }
 
+/// What people call a managed policy. The built-in ones go by the short names that the commands use.
+fn policy_name(arn: &str) -> &str {
+    canned::by_arn(arn)
+        .and_then(|policy| policy.alias)
+        .unwrap_or_else(|| arn.rsplit('/').next().unwrap_or(arn))
+}
+
 pub(super) async fn list(cx: &Context<'_>) -> Result<Page> {
-    let page = cx
-        .store
-        .iam("ListUsers", &[("MaxItems", USERS_PER_PAGE), ("Marker", cx.params.text("after"))])
-        .await?;
+    let marker = cx.params.get("from").map_or_else(|| cx.params.text("after").to_owned(), marker_before);
+    let page = cx.store.iam("ListUsers", &[("MaxItems", USERS_PER_PAGE), ("Marker", &marker)]).await?;
     let next = page.optional("Marker").map(|marker| Url::page("users").with("after", marker));
     let users = page.into_child("Users").children;
     let groups = cx.store.iam_list("ListGroups", &[], "Groups").await;
@@ -74,19 +83,32 @@ pub(super) async fn list(cx: &Context<'_>) -> Result<Page> {
         "Only root so far",
         "Give each person and application its own user, with only the access that it needs.",
     );
+    let add = |action, kind, id: &str, label: &str| {
+        html! { @if cx.rights.on_entities(action, kind) { button popovertarget=(id) { (label) } } }
+    };
+    let grant = access::dialog(cx, None, "").await;
+    let is_paged = next.is_some() || !marker.is_empty();
+    let table = if users.is_empty() && !is_paged { no_users } else { overview::table(cx, &users).await };
     let content = html! {
         (view::heading(
             "Users",
             "Who has keys to this store, and what they may do.",
-            html! { button.primary popovertarget="CreateUser" { "Add user" } },
+            html! { (add(Action::CreateUser, EntityKind::User, "CreateUser", "Add user")) (grant) },
         ))
-        div.card { (names(&users, "UserName", user_url, &no_users)) (view::next_page(next)) }
+        div.card {
+            @if is_paged {
+                form.card-head.search action="/ui/users" role="search" {
+                    input id="search" type="search" name="from" value=(cx.params.text("from")) placeholder="Go to a name" aria-label="Go to a name";
+                }
+            }
+            (table) (view::next_page(next))
+        }
         @if !users.is_empty() { (explain) }
         div.grid {
-            (card("Groups", html! { button popovertarget="CreateGroup" { "Add group" } }, &groups))
+            (card("Groups", add(Action::CreateGroup, EntityKind::Group, "CreateGroup", "Add group"), &groups))
             (card(
                 "Policies",
-                html! { button popovertarget="CreatePolicy" { "Add policy" } },
+                add(Action::CreatePolicy, EntityKind::Policy, "CreatePolicy", "Add policy"),
                 &policies.as_deref().map_or_else(view::unavailable, policy_table),
             ))
         }
@@ -105,6 +127,13 @@ pub(super) async fn list(cx: &Context<'_>) -> Result<Page> {
         ))
     };
     Ok(Page::new("Users", content))
+}
+
+/// A marker after which the list continues with this name. It has lower-case names in ASCII, which all sort below a tilde.
+fn marker_before(name: &str) -> String {
+    let mut marker = name.trim().to_ascii_lowercase();
+    let last = marker.pop().and_then(|last| char::from_u32(u32::from(last).saturating_sub(1)));
+    last.map(|last| format!("{marker}{last}~")).unwrap_or_default()
 }
 
 fn names(entities: &[Element], field: &'static str, url: fn(&str) -> Url, if_empty: &Markup) -> Markup {
@@ -132,7 +161,7 @@ fn policy_table(policies: &[Element]) -> Markup {
             tbody {
                 @for policy in policies {
                     tr {
-                        td.name { a href=(policy_url(policy.field("Arn"))) { (policy.field("PolicyName")) } }
+                        td.name { a href=(policy_url(policy.field("Arn"))) { (policy_name(policy.field("Arn"))) } }
                         td.number { (policy.field("AttachmentCount")) }
                     }
                 }
@@ -156,9 +185,8 @@ fn creation(cx: &Context<'_>, action: &str, title: &str, fields: &Markup) -> Mar
 pub(super) async fn change(cx: &Context<'_>, action: &str) -> Result<Outcome> {
     let fields: Vec<_> = FIELDS.iter().filter_map(|name| Some((*name, cx.params.get(name)?))).collect();
     let outcome = match action {
-        "CreateAccessKey" => {
-            return Ok(new_key(&cx.store.iam(action, &fields).await?.into_child("AccessKey")));
-        }
+        "CreateAccessKey" => return access::new_key(cx, &cx.store.iam(action, &fields).await?, ""),
+        "Grant" => return access::grant(cx).await,
         "RevokeBucket" => return details::revoke_bucket(cx).await.map(|()| Outcome::done("Revoked.")),
         "CreateUser" => Outcome::Go(user_url(cx.params.text("UserName"))),
         "CreateGroup" => Outcome::Go(group_url(cx.params.text("GroupName"))),
@@ -180,14 +208,4 @@ pub(super) async fn change(cx: &Context<'_>, action: &str) -> Result<Outcome> {
     };
     cx.store.iam(action, &fields).await?;
     Ok(outcome)
-}
-
-fn new_key(key: &Element) -> Outcome {
-    Outcome::Notice(html! {
-        div.stack.grow {
-            p { strong { "Copy the secret key now." } " It is shown only this once." }
-            (view::copyable("Access key", key.field("AccessKeyId")))
-            (view::copyable("Secret key", key.field("SecretAccessKey")))
-        }
-    })
 }

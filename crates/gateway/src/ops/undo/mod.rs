@@ -178,10 +178,6 @@ async fn differences(
 fn shown(cx: OpContext<'_>, entry: PastEntry) -> api::Version {
     let PastEntry { entry, removed } = entry;
     let object = entry.record.object();
-    // Colleagues may know who wrote a version.
-    let is_own =
-        cx.allowed.account().map(|account| account.id) == cx.allowed.owner().map(|account| account.id);
-    let author = entry.record.author.as_ref().filter(|_| is_own);
     api::Version {
         version_id: entry.record.id.to_string(),
         sequence: entry.sequence.0,
@@ -189,7 +185,7 @@ fn shown(cx: OpContext<'_>, entry: PastEntry) -> api::Version {
         size: object.map(|object| object.size),
         etag: object.map(|object| object.etag.to_string()),
         removed: removed.map(Time),
-        written_by: author.map(|author| cx.core.identities.latest().name_of(author)),
+        written_by: cx.author_shown(&entry.record),
     }
 }
 

@@ -91,6 +91,8 @@ pub enum MetadataField {
     Include,
     /// They do not.
     Omit,
+    /// They do not, but versions name who wrote them: `metadata=authors`.
+    Authors,
 }
 
 /// `GET /bucket?versions`

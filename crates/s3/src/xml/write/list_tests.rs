@@ -167,6 +167,7 @@ fn versions_and_delete_markers_are_interleaved() {
         last_modified: Timestamp(784_111_777_120_000 + micros),
         owner: owner(),
         kind,
+        author: None,
         details: None,
     };
     let object = || VersionKind::Object {

@@ -51,6 +51,9 @@ fn version_entry(w: &mut Writer, entry: &VersionEntry, encoding: EncodingType) {
             w.plain("StorageClass", storage_class.name());
         }
         w.owner("Owner", &entry.owner);
+        if let Some(author) = &entry.author {
+            w.readable("EskerWrittenBy", author);
+        }
         w.entry_details(entry.details.as_deref());
     });
 }

@@ -1,0 +1,82 @@
+//! A bucket's static website.
+
+use super::{Editor, Settings};
+use crate::context::Context;
+use crate::failure::{Failure, Result};
+use crate::settings::PublicUrl;
+use crate::view::format::plural;
+use crate::view::{Tone, badge};
+use esker_access::Action;
+use esker_s3::website::{Site, WebsiteConfiguration};
+use esker_s3::xml::read::website_configuration;
+use maud::{Markup, html};
+
+impl Settings<'_> {
+    pub(super) async fn website(&self) -> Markup {
+        let show = |document: Option<&str>| {
+            let website = document.map(|xml| website_configuration(xml.as_bytes())).transpose()?;
+            let site = if let Some(WebsiteConfiguration::Site(site)) = &website { Some(site) } else { None };
+            let text = html! {
+                @match (&website, self.website_url()) {
+                    (None, _) => "A website serves this bucket’s public objects to browsers, with index and error pages.",
+                    (Some(_), Some(url)) => { "Served at " a href=(url) target="_blank" rel="noreferrer" { (url) } "." }
+                    (Some(_), None) => "It is served only if the server has --website-domain or --website-address.",
+                }
+                @if let Some(WebsiteConfiguration::RedirectAll { host, .. }) = &website { " It redirects everything to " (host) "." }
+                @if let Some(site) = site {
+                    @if !site.rules.is_empty() { " It has " (plural(site.rules.len() as u64, "routing rule")) "." }
+                    @if !self.traits.is_public { " " strong { "Visitors see only what is readable without a key." } }
+                }
+            };
+            let fields = html! {
+                label { "Index document" input name="index" required value=(site.map_or("index.html", |site| &site.index)); }
+                label { "Error document (optional)" input name="error" placeholder="404.html" value=[site.and_then(|site| site.error.as_ref())]; }
+            };
+            let (needs, button) = (
+                Action::PutBucketWebsite,
+                if website.is_some() { "Edit website…" } else { "Host a website…" },
+            );
+            let controls = html! {
+                @if website.is_none() || site.is_some() {
+                    (self.editor(Editor { verb: "website", needs, button, title: "Website", submit: "Save" }, &fields))
+                }
+                @if website.is_some() { (self.button(Action::DeleteBucketWebsite, "no-website", "Stop hosting")) }
+            };
+            Ok((
+                if website.is_some() { badge(Tone::Good, "On") } else { badge(Tone::Plain, "Off") },
+                text,
+                controls,
+            ))
+        };
+        self.card_of("Website", ("website", Action::GetBucketWebsite), show).await
+    }
+
+    /// A bucket that is named like a host is probably meant to be reached as that host.
+    fn website_url(&self) -> Option<PublicUrl> {
+        let settings = &self.cx.console.settings;
+        let below = settings.website_domain.as_ref().map(|domain| format!("{}.{domain}", self.bucket));
+        match (
+            settings.website_port,
+            below.filter(|_| settings.website_port.is_none() || !self.bucket.contains('.')),
+        ) {
+            (Some((scheme, port)), host) => {
+                Some(PublicUrl::new(scheme, host.as_deref().unwrap_or(self.bucket), Some(port)))
+            }
+            (None, host) => Some(self.cx.s3_url().ok()?.at_host(&host?)),
+        }
+    }
+}
+
+/// The form's documents, with the routing rules as they are.
+pub(super) async fn document(cx: &Context<'_>) -> Result<String> {
+    let stored = cx.store.configuration(cx.params.bucket()?, "website").await?;
+    let rules = match stored.map(|xml| website_configuration(xml.as_bytes())).transpose()? {
+        Some(WebsiteConfiguration::Site(site)) => site.rules,
+        Some(_) => return Err(Failure::invalid("This bucket redirects all requests. Stop hosting first.")),
+        None => Vec::new(),
+    };
+    // People type a path, and S3 wants a key.
+    let error = cx.params.get("error").map(|path| path.trim_start_matches('/').to_owned());
+    let index = cx.params.required("index")?.to_owned();
+    Ok(WebsiteConfiguration::Site(Site { index, error, rules }).to_xml())
+}

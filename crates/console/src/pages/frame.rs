@@ -1,0 +1,113 @@
+//! The top of every page about a bucket: the path to it, what sets it apart, and its tabs. Nothing links to what the session can't open.
+
+use crate::context::Context;
+use crate::store::Traits;
+use crate::url::Url;
+use crate::view::{self, Tone, badge};
+use esker_access::Action;
+use esker_gateway::BucketRights;
+use esker_s3::printable::printable;
+use maud::{Markup, Render, html};
+
+/// With any of these there is something to do in a bucket's settings.
+const OF_SETTINGS: [Action; 10] = [
+    Action::PutBucketVersioning,
+    Action::GetBucketPolicy,
+    Action::PutBucketPolicy,
+    Action::GetBucketCORS,
+    Action::GetBucketWebsite,
+    Action::GetBucketTagging,
+    Action::PutBucketObjectLockConfiguration,
+    Action::PutEncryptionConfiguration,
+    Action::PutBucketQuota,
+    Action::DeleteBucket,
+];
+
+/// A bucket, and the session's rights in it.
+pub(super) struct Frame<'a> {
+    pub(super) bucket: &'a str,
+    /// The folder that the tabs keep to: the top, unless the session may list only a part of the bucket.
+    pub(super) home: &'a str,
+    /// The same for its past; none if the session may not see that.
+    past: Option<&'a str>,
+    pub(super) may: BucketRights<'a>,
+}
+
+impl<'a> Frame<'a> {
+    /// `prefix` is the folder that the page is about.
+    pub(super) async fn of(cx: &'a Context<'_>, bucket: &'a str, prefix: &'a str) -> Frame<'a> {
+        let may = cx.rights.in_bucket(bucket).await;
+        let home = ancestors(prefix).find(|folder| may.to_list(Action::ListBucket, folder)).unwrap_or(prefix);
+        let past = ancestors(prefix).find(|folder| may.to_list_all(Action::ListBucketVersions, folder));
+        Frame { bucket, home, past, may }
+    }
+
+    /// The way from the list of buckets to a folder.
+    pub(super) fn crumbs(&self, prefix: &str, at: Option<&str>) -> Markup {
+        let names = prefix
+            .split_inclusive('/')
+            .map(|name| name.strip_suffix('/').filter(|name| !name.is_empty()).unwrap_or(name));
+        html! {
+            nav.crumbs aria-label="Path" {
+                a href="/ui/" { "Buckets" }
+                @for (name, folder) in [self.bucket].into_iter().chain(names).zip(ancestors(prefix)) {
+                    span aria-hidden="true" { "/" }
+                    @if self.may.to_list(Action::ListBucket, folder) {
+                        a href=(Url::folder(self.bucket, folder).with_some("at", at)) { (printable(name)) }
+                    } @else { span { (printable(name)) } }
+                }
+            }
+        }
+    }
+
+    pub(super) fn tabs(&self, current: &str) -> Markup {
+        let may = &self.may;
+        let pages = [
+            ("Objects", "browse", may.to_list(Action::ListBucket, self.home)),
+            ("Snapshots", "snapshots", self.past == Some("")),
+            ("Restores", "undo", self.past.is_some()),
+            ("Usage", "usage", may.on_bucket(Action::ListBucket)),
+            ("Lifecycle", "lifecycle", may.on_bucket(Action::GetLifecycleConfiguration)),
+            ("Settings", "settings", OF_SETTINGS.iter().any(|action| may.on_bucket(*action))),
+        ];
+        let url = |page| {
+            let prefix = if page == "undo" { self.past } else { Some(self.home) };
+            Url::page(page)
+                .with("bucket", self.bucket)
+                .with_some("prefix", prefix.filter(|it| !it.is_empty()))
+        };
+        let usable = pages.into_iter().filter(|(label, _, is_usable)| *is_usable || *label == current);
+        view::tabs(&Vec::from_iter(usable.map(|(label, page, _)| (label, url(page)))), current)
+    }
+
+    pub(super) async fn title(&self, cx: &Context<'_>, title: &str, actions: Markup) -> Markup {
+        titled(title, cx.store.traits(self.bucket, &self.may).await, actions)
+    }
+
+    /// All of it, for a page about the whole bucket.
+    pub(super) async fn heading(&self, cx: &Context<'_>, tab: &str) -> Markup {
+        let title = self.title(cx, self.bucket, Markup::default()).await;
+        html! { (self.crumbs(self.home, None)) (title) (self.tabs(tab)) }
+    }
+}
+
+pub(super) fn titled(title: &str, traits: Traits, actions: impl Render) -> Markup {
+    html! { div.heading { div.actions { h1 { (printable(title)) } (badges(traits)) } div.actions { (actions) } } }
+}
+
+pub(super) fn badges(traits: Traits) -> Markup {
+    html! {
+        @if traits.is_public { (badge(Tone::Warning, "Public")) }
+        @if traits.has_lock { (badge(Tone::Plain, "Locked")) }
+        @if traits.is_encrypted { (badge(Tone::Plain, "Encrypted")) }
+    }
+}
+
+/// The top of the bucket, each folder on the way, and this one.
+fn ancestors(prefix: &str) -> impl Iterator<Item = &str> {
+    let ends = prefix.split_inclusive('/').scan(0, |end, name| {
+        *end += name.len();
+        Some(*end)
+    });
+    [0].into_iter().chain(ends).map(|end| &prefix[..end])
+}
