@@ -105,6 +105,12 @@ def redirects() -> None:
     assert visit("/copy").data == b"old"
     s3.copy_object(Bucket="blog", Key="copy", CopySource="blog/copy", WebsiteRedirectLocation="https://a.test/")
     assert redirect("/copy") == (301, "https://a.test/")
+    sealed = s3.put_object(Bucket="blog", Key="sealed", ContentType="a/b", ServerSideEncryption="aws:kms")
+    source = {"Bucket": "blog", "Key": "sealed", "VersionId": sealed["VersionId"]}
+    s3.copy_object(Bucket="blog", Key="sealed", CopySource=source, WebsiteRedirectLocation="/")
+    restored = s3.head_object(Bucket="blog", Key="sealed")
+    kept = [restored[name] for name in ("ContentType", "ServerSideEncryption", "WebsiteRedirectLocation")]
+    assert kept == ["a/b", "aws:kms", "/"]
     rules = [
         {"Condition": {"KeyPrefixEquals": "manual/"}, "Redirect": {"ReplaceKeyPrefixWith": "docs/"}},
         {"Condition": {"HttpErrorCodeReturnedEquals": "404"}, "Redirect": {"HostName": "b.test", "HttpRedirectCode": "307"}},

@@ -61,7 +61,8 @@ fn console_signs_in_through_an_identity_provider() {
 #[test]
 fn aws_publishes_a_website_that_shows_only_the_public_present() {
     let flags = ["--website-domain", "web.test", "--website-address", "127.0.0.1:0"];
-    let server = Server::start_with(Options::default().args(&flags));
+    let ring = format!("team = {}=", "A".repeat(43));
+    let server = Server::start_with(Options::default().args(&flags).env("ESKER_KEY_RING", &ring));
     let log = server.logs();
     let port = log.lines().find_map(|line| line.split_once("Websites listening on http://")).expect(&log).1;
     script_passes(&server, "website.py", &[port, &server.console().to_string()]);

@@ -29,7 +29,8 @@ use esker_s3::{ErrorCode, S3Error};
 use esker_seal::{EncryptionMode, Place};
 use esker_types::limits::PUT_BYTES_MAX;
 use esker_types::{
-    BucketName, ByteRange, ChecksumAlgorithm, FormatLevel, Sequence, Timestamp, VersionId, VersioningState,
+    BucketName, ByteRange, ChecksumAlgorithm, ETagCondition, FormatLevel, Sequence, Timestamp, VersionId,
+    VersioningState,
 };
 
 /// How often the source is looked at again because somebody replaced it, and with it its data key.
@@ -50,10 +51,17 @@ pub(super) async fn run(cx: OpContext<'_>, mut input: CopyObject) -> Result<Repl
     input.tags = copy_source::allowed_tags(cx, &input).await?;
     let (written, encryption) = match checksum_wanted(cx, &input).await? {
         Some(algorithm) => stream(cx, &input, Some(algorithm), PUT_BYTES_MAX).await?,
-        None => match share(cx, &input, pinned).await? {
-            Some(shared) => shared,
-            None => stream(cx, &input, None, PUT_BYTES_MAX).await?,
-        },
+        None => {
+            let shared = if input.website_redirect.is_some() && input.metadata == MetadataDirective::Copy {
+                Box::pin(share_redirected(cx, &input, pinned)).await?
+            } else {
+                share(cx, &input, pinned).await?
+            };
+            match shared {
+                Some(shared) => shared,
+                None => stream(cx, &input, None, PUT_BYTES_MAX).await?,
+            }
+        }
     };
     let result = CopyObjectResult {
         etag: written.etag.clone(),
@@ -103,10 +111,6 @@ async fn share(
     input: &CopyObject,
     pinned: Option<Sequence>,
 ) -> Result<Option<(Written, Shown)>, S3Error> {
-    if input.website_redirect.is_some() && input.metadata == MetadataDirective::Copy {
-        // The command either keeps the source's headers or replaces them all.
-        return Ok(None);
-    }
     // Most sources can be shared as they are, which applying the command confirms.
     let (route, _) = cx.core.route(&input.bucket).await?;
     let new = cx.new_encryption(route, &input.encryption).await?;
@@ -164,6 +168,36 @@ async fn share(
             }
             Err(error) => return Err(explain(s3_error(error), &input.condition, &input.key)),
         }
+    }
+}
+
+/// The command either keeps the source's headers or replaces them all. So to add a redirect it is given the source's, on the
+/// condition that the source still has the same content.
+async fn share_redirected(
+    cx: OpContext<'_>,
+    input: &CopyObject,
+    pinned: Option<Sequence>,
+) -> Result<Option<(Written, Shown)>, S3Error> {
+    for _ in 0..SOURCE_LOOKS_MAX {
+        let source = copy_source::find(cx, &input.source, &input.source_conditions, Detail::Record).await?;
+        let mut exact = input.clone();
+        exact.metadata = MetadataDirective::Replace(headers(input, &source.record));
+        exact.source_conditions.if_match = Some(ETagCondition::Tags(vec![source.record.etag.clone()]));
+        match share(cx, &exact, pinned).await {
+            Err(error) if error.code == ErrorCode::PreconditionFailed => {}
+            result => return result,
+        }
+    }
+    Ok(None)
+}
+
+fn headers(input: &CopyObject, source: &records::ObjectRecord) -> ObjectHeaders {
+    match &input.metadata {
+        MetadataDirective::Copy => ObjectHeaders {
+            website_redirect: input.website_redirect.clone(),
+            ..ObjectHeaders::from_pairs(source.headers.iter().cloned())
+        },
+        MetadataDirective::Replace(headers) => headers.clone(),
     }
 }
 
@@ -307,13 +341,7 @@ async fn stream(
     let algorithm = algorithm.or(kept).unwrap_or(DEFAULT_CHECKSUM);
     let range = ByteRange::whole(source.record.size);
     let mut body = copy_source::read(cx, &mut source, input.source_key.as_ref(), range, algorithm).await?;
-    let headers = match &input.metadata {
-        MetadataDirective::Copy => ObjectHeaders {
-            website_redirect: input.website_redirect.clone(),
-            ..ObjectHeaders::from_pairs(source.record.headers.iter().cloned())
-        },
-        MetadataDirective::Replace(headers) => headers.clone(),
-    };
+    let headers = headers(input, &source.record);
     let tags = match &input.tags {
         TaggingDirective::Replace(tags) => tags.clone(),
         TaggingDirective::Copy => copy_source::tags(cx, &input.source, &source).await?,
