@@ -4,6 +4,7 @@
 //! opened first and closed last, so that no order of events leaves it open behind a policy that nobody wants.
 
 use crate::{Client, Error};
+use esker_access::{Policy, PolicyKind};
 use serde_json::{Map, Value, json};
 
 /// Names the statement that is added and removed.
@@ -43,11 +44,17 @@ impl Client {
         published
     }
 
-    /// The prefix that [`Client::publish`] was given, if it is still in force.
+    /// The prefix that [`Client::publish`] was given, if it is still in force and the policy lets the public do nothing else.
     pub async fn published(&self, bucket: &str) -> Option<String> {
-        let policy = self.policy_to_edit(bucket).await.ok()?;
+        let policy =
+            self.policy_to_edit(bucket).await.ok().filter(|policy| !is_public_by_hand(policy, bucket))?;
         let own = policy["Statement"].as_array()?.iter().find(|statement| statement["Sid"] == SID)?;
         Some(own["Resource"].as_str()?.split_once('/')?.1.strip_suffix('*')?.to_owned())
+    }
+
+    /// Whether the bucket's policy has a statement for the public besides that of [`Client::publish`].
+    pub async fn is_public_by_hand(&self, bucket: &str) -> Result<bool, Error> {
+        Ok(is_public_by_hand(&self.policy_to_edit(bucket).await?, bucket))
     }
 
     /// Ends what [`Client::publish`] did. Returns whether the bucket still has a policy, which may let the public in.
@@ -106,10 +113,16 @@ fn without_public(policy: &Value) -> Option<String> {
     Some(others(policy)).filter(|rest| !rest.is_empty()).map(|rest| with_statements(policy, rest))
 }
 
+/// A policy that can't be parsed may be public.
+fn is_public_by_hand(policy: &Value, bucket: &str) -> bool {
+    let is_public =
+        |text: String| Policy::parse(&text, PolicyKind::Bucket(bucket)).ok().is_none_or(|it| it.is_public());
+    without_public(policy).is_some_and(is_public)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
-    use esker_access::{Policy, PolicyKind};
 
     #[test]
     fn publishing_keeps_what_the_policy_says_besides() {
@@ -126,6 +139,9 @@ mod tests {
         let published: Value = serde_json::from_str(&published).expect("JSON");
         let again: Value = serde_json::from_str(&with_public(&published, "photos", "")).expect("JSON");
         assert_eq!(again["Statement"].as_array().map(Vec::len), Some(2), "{again}");
+        assert!(!is_public_by_hand(&again, "photos"));
+        let open: Value = serde_json::from_str(&again.to_string().replace("Deny", "Allow")).expect("JSON");
+        assert!(is_public_by_hand(&open, "photos"));
         let rest = without_public(&again).expect("the operator's own");
         assert!(!Policy::parse(&rest, PolicyKind::Bucket("photos")).expect("a policy").is_public());
         assert_eq!(without_public(&json!({ "Statement": [{ "Sid": SID }] })), None);

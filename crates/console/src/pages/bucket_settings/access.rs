@@ -114,16 +114,16 @@ pub(super) async fn change_public(cx: &Context<'_>, action: &str) -> Result<Outc
     let (bucket, client) = (cx.params.bucket()?, &cx.store.client);
     if action == "unpublish" {
         client.unpublish(bucket).await?;
-        return match cx.store.traits(bucket, &cx.rights.in_bucket(bucket).await).await.is_public {
+        return match client.is_public_by_hand(bucket).await? {
             true => Err(Failure::invalid(
-                "The bucket is still public, by a statement that was written by hand. Edit its policy.",
+                "The bucket’s policy still has a statement for the public, which was written by hand. Edit the policy.",
             )),
             false => Ok(Outcome::done("The bucket is private.")),
         };
     }
     // Publishing lifts the block, and with it more than the dialog promised.
     let traits = cx.store.traits(bucket, &cx.rights.in_bucket(bucket).await).await;
-    if traits.has_public_policy {
+    if traits.has_public_policy || client.is_public_by_hand(bucket).await? {
         return Err(Failure::invalid(if traits.is_public {
             "The bucket is public already. Reload the page."
         } else {
