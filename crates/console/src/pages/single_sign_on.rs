@@ -110,7 +110,8 @@ async fn redeem(
 ) -> Result<String> {
     let (attempts, clock) =
         (|| console.attempts.lock().unwrap_or_else(PoisonError::into_inner), &console.components.clock);
-    let (name, address) = (visitor.network().to_string(), Some(visitor.network()));
+    // The form for keys trims its input, so nobody can use up this name's attempts there.
+    let (name, address) = (format!(" {}", visitor.network()), Some(visitor.network()));
     if !attempts().allows(&name, address, clock.monotonic()) {
         return Err(too_many_attempts());
     }
