@@ -202,7 +202,9 @@ impl Console {
 
     pub(crate) fn with_cookie(&self, reply: Reply, session: &Session, visitor: Visitor) -> Reply {
         let value = session.seal(self.components.clock.now(), &*self.components.random);
-        reply::with(reply, header::SET_COOKIE, &self.cookies(visitor).set(Purpose::Session, value.as_deref()))
+        let purpose =
+            if self.components.gateway.is_before_level_5() { Purpose::OldSession } else { Purpose::Session };
+        reply::with(reply, header::SET_COOKIE, &self.cookies(visitor).set(purpose, value.as_deref()))
     }
 }
 

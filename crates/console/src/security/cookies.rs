@@ -11,7 +11,7 @@ pub(crate) enum Purpose {
     Session,
     /// A sign-in that is under way at the identity provider.
     Flow,
-    /// A session that a release up to 0.4.1 began. During an upgrade, its nodes still do.
+    /// A session under the name that releases up to 0.4.1 know. All nodes use it until an upgrade is finished.
     OldSession,
 }
 

@@ -57,6 +57,11 @@ impl LocalClient {
         self.service.core.settings.cluster
     }
 
+    /// Whether an upgrade is unfinished, so that other gateways may be of an earlier release.
+    pub fn is_before_level_5(&self) -> bool {
+        self.service.core.metadata.level(GroupId::DIRECTORY) < FormatLevel::Five
+    }
+
     /// Whether a session of the console was signed out of, at any gateway.
     pub fn is_signed_out(&self, session: &ConsoleSession<'_>) -> bool {
         self.service.core.identities.latest().is_signed_out(session)
