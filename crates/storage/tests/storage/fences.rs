@@ -52,13 +52,16 @@ fn a_body_that_is_still_coming_when_the_fence_is_acknowledged_is_refused_and_lea
     runtime().block_on(async {
         let store = Arc::new(world.open().0);
         let (finish, finished) = tokio::sync::oneshot::channel::<()>();
+        let (stall, stalled) = tokio::sync::oneshot::channel::<()>();
         let rest = stream::once(async move {
+            stall.send(()).unwrap();
             finished.await.unwrap();
             Ok(content(1, 400_000).slice(300_000..))
         });
         let slow = body(content(1, 400_000).slice(..300_000), 1000).chain(rest).boxed();
         let writer = store.clone();
         let slow_put = tokio::spawn(async move { writer.put(blob(1), fence(0, 1), slow).await });
+        stalled.await.unwrap();
         store.fence(&[fence(0, 2)]).await.unwrap();
         finish.send(()).unwrap();
         assert_eq!(slow_put.await.unwrap(), stale(2));
