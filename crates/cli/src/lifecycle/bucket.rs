@@ -1,14 +1,8 @@
-//! A bucket's rules, and whether they are paused.
+//! Whether a bucket's rules are paused.
 
 use crate::Error;
 use esker_client::api::{History, LifecycleState};
 use esker_client::{Client, Method, Request};
-use esker_s3::lifecycle::LifecycleConfiguration;
-
-/// A bucket's own rules, if it has any.
-pub(super) async fn rules(client: &Client, bucket: &str) -> Result<Option<LifecycleConfiguration>, Error> {
-    Ok(client.lifecycle_rules(bucket).await?)
-}
 
 pub(super) async fn state(client: &Client, bucket: &str) -> Result<LifecycleState, Error> {
     Ok(client.json::<History>(Request::bucket(Method::GET, bucket).flag("esker-history")).await?.lifecycle)

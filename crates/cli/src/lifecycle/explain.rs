@@ -27,7 +27,7 @@ pub(super) async fn explain(
     present: Present,
 ) -> Result<Report, Error> {
     let mut document = json!({ "bucket": bucket, "key": key, "hasRules": false, "paused": false, "versions": [], "truncated": false });
-    let Some(rules) = bucket::rules(client, bucket).await? else {
+    let Some(rules) = client.lifecycle_rules(bucket).await? else {
         return Ok(Report::new(
             format!("{bucket} has no lifecycle rules: nothing is removed by itself\n"),
             &document,

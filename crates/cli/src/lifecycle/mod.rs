@@ -105,7 +105,7 @@ fn read_rules(path: &Path) -> Result<LifecycleConfiguration, String> {
 
 /// The bucket's own rules, with a note if they are paused.
 async fn rules_in_force(client: &Client, bucket: &str) -> Result<LifecycleConfiguration, Error> {
-    let rules = bucket::rules(client, bucket).await?.ok_or_else(|| {
+    let rules = client.lifecycle_rules(bucket).await?.ok_or_else(|| {
         Error::Usage(format!("{bucket} has no lifecycle rules; name the rules to simulate with --rules FILE"))
     })?;
     if bucket::is_paused(client, bucket).await {
@@ -116,7 +116,7 @@ async fn rules_in_force(client: &Client, bucket: &str) -> Result<LifecycleConfig
 
 /// What a bucket's rules would remove and how to resume them, if it has rules and they are paused.
 pub(crate) async fn simulate_paused(cx: &Context, bucket: &str) -> Result<Option<Report>, Error> {
-    let Some(rules) = bucket::rules(&cx.client, bucket).await? else { return Ok(None) };
+    let Some(rules) = cx.client.lifecycle_rules(bucket).await? else { return Ok(None) };
     if bucket::state(&cx.client, bucket).await? != LifecycleState::Paused {
         return Ok(None);
     }
@@ -130,7 +130,7 @@ pub(crate) async fn simulate_paused(cx: &Context, bucket: &str) -> Result<Option
 async fn resume(client: &Client, bucket: &str) -> Result<Report, Error> {
     set_state(client, bucket, "running").await?;
     // Resuming takes no permission to read the rules.
-    let rules = bucket::rules(client, bucket).await;
+    let rules = client.lifecycle_rules(bucket).await;
     let disabled = if let Ok(Some(rules)) = &rules { disabled_rules(rules) } else { Vec::new() };
     let text = match &rules {
         Ok(None) => format!("lifecycle is not paused in {bucket}, but it has no rules\n"),
