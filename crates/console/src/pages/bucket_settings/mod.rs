@@ -8,7 +8,7 @@ use super::frame::{self, Frame};
 use super::{Outcome, users};
 use crate::context::Context;
 use crate::failure::{Failure, Result};
-use crate::store::{Fields as _, Traits, call};
+use crate::store::{Fields as _, Traits, Versioning, call};
 use crate::url::Url;
 use crate::view::format::exact_bytes;
 use crate::view::layout::Page;
@@ -25,6 +25,7 @@ struct Settings<'a> {
     bucket: &'a str,
     may: &'a BucketRights<'a>,
     traits: Traits,
+    versioning: Versioning,
 }
 
 /// A form in a dialog, and the button that opens it.
@@ -44,9 +45,10 @@ pub(super) async fn show(cx: &Context<'_>) -> Result<Page> {
         // Its refusal says why.
         cx.store.usage(bucket).await?;
     }
-    let page = Settings { cx, bucket, may: &frame.may, traits: cx.store.traits(bucket, &frame.may).await };
+    let (traits, versioning) = (cx.store.traits(bucket, &frame.may).await, cx.store.versioning(bucket).await);
+    let page = Settings { cx, bucket, may: &frame.may, traits, versioning };
     let cards = [
-        page.versioning().await,
+        page.versioning(),
         page.lock().await,
         page.public_access().await,
         page.policy().await,

@@ -14,8 +14,8 @@ use esker_types::{RetentionMode, RetentionPeriod};
 use maud::{Markup, html};
 
 impl Settings<'_> {
-    pub(super) async fn versioning(&self) -> Markup {
-        let state = self.cx.store.versioning(self.bucket).await;
+    pub(super) fn versioning(&self) -> Markup {
+        let state = self.versioning;
         let (text, button) = match state {
             Versioning::Unknown if !self.may.on_bucket(Action::PutBucketVersioning) => {
                 return Markup::default();
@@ -38,7 +38,6 @@ impl Settings<'_> {
     }
 
     pub(super) async fn lock(&self) -> Markup {
-        let versioning = self.cx.store.versioning(self.bucket).await;
         let show = |document: Option<&str>| {
             let lock = document.map(|xml| read::object_lock_configuration(xml.as_bytes())).transpose()?;
             let default = lock.and_then(|lock| lock.default);
@@ -75,7 +74,7 @@ impl Settings<'_> {
             };
             let needs = Action::PutBucketObjectLockConfiguration;
             let editor = Editor { verb: "object-lock", needs, button, title: "Object Lock", submit: "Save" };
-            let is_possible = !matches!(versioning, Versioning::Off | Versioning::Suspended);
+            let is_possible = !matches!(self.versioning, Versioning::Off | Versioning::Suspended);
             Ok((state, text, html! { @if is_possible { (self.editor(editor, &fields)) } }))
         };
         self.card_of("Object Lock", ("object-lock", Action::GetBucketObjectLockConfiguration), show).await
