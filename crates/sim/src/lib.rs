@@ -24,6 +24,7 @@ pub mod liveness;
 pub mod mutants;
 pub mod oracle;
 pub mod run;
+pub mod scale;
 pub mod scenarios;
 pub mod trace;
 pub mod watch;

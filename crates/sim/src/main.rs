@@ -9,6 +9,7 @@ use clap::{Parser, ValueEnum as _};
 use esker_sim::coverage::{Coverage, Events};
 use esker_sim::mutants::Mutant;
 use esker_sim::run::{Report, run};
+use esker_sim::scale::{self, Shape};
 use esker_sim::world::plan::Features;
 use std::process::{Command, ExitCode, Stdio};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -24,6 +25,13 @@ struct Cli {
     /// Run these seeds, each in a process of its own.
     #[arg(long, value_name = "A..B")]
     seeds: Option<String>,
+    /// Instead of seeds, count what requests cost in clusters of these sizes, and how they heal.
+    #[arg(long, value_name = "NODES", value_delimiter = ',', conflicts_with_all = ["seed", "seeds"])]
+    scale: Vec<usize>,
+    /// With --scale: how many nodes have the metadata role, as far as there are any.
+    #[arg(long, value_name = "N", requires = "scale", default_value_t = 3)]
+    #[arg(value_parser = clap::value_parser!(u16).range(3..))]
+    metadata_nodes: u16,
     /// Stop after so many seconds, however many seeds are left.
     #[arg(long, value_name = "SECONDS")]
     within: Option<u64>,
@@ -52,6 +60,19 @@ struct Cli {
 
 fn main() -> ExitCode {
     let cli = Cli::parse();
+    if let Some(level) = &cli.log {
+        let filter = tracing_subscriber::EnvFilter::new(level);
+        tracing_subscriber::fmt().with_env_filter(filter).without_time().init();
+    }
+    if !cli.scale.is_empty() {
+        return count(&cli).map_or_else(
+            |error| {
+                println!("FAILED: {error}");
+                ExitCode::FAILURE
+            },
+            |()| ExitCode::SUCCESS,
+        );
+    }
     match (cli.seed, &cli.seeds) {
         (Some(seed), _) if !cli.twice => one(seed, &cli),
         (Some(seed), _) => many(seed..seed + 1, &cli),
@@ -69,21 +90,34 @@ fn main() -> ExitCode {
 /// The most that a seed may take, in real time. It takes some seconds; a future that never waits takes for ever, since
 /// simulated time stands still meanwhile. The rest is for sweeps that run at the lowest priority on a busy machine.
 const TIME_MAX: Duration = Duration::from_secs(1200);
+const STACK_BYTES: usize = 8 << 20;
 
 fn parse(range: &str) -> Option<std::ops::Range<u64>> {
     let (from, to) = range.split_once("..")?;
     Some(from.parse().ok()?..to.parse().ok()?)
 }
 
-fn one(seed: u64, cli: &Cli) -> ExitCode {
-    if let Some(level) = &cli.log {
-        let filter = tracing_subscriber::EnvFilter::new(level);
-        tracing_subscriber::fmt().with_env_filter(filter).without_time().init();
+fn count(cli: &Cli) -> Result<(), String> {
+    if cli.scale.iter().any(|nodes| *nodes < scale::NODES_MIN) {
+        return Err(format!("a cluster needs at least {} nodes", scale::NODES_MIN));
     }
+    let mut all = Vec::new();
+    for &nodes in &cli.scale {
+        let metadata_nodes = nodes.min(cli.metadata_nodes.into());
+        let (began, work) = (Instant::now(), move || scale::simulate(Shape { nodes, metadata_nodes }));
+        let thread = std::thread::Builder::new().stack_size(STACK_BYTES).spawn(work);
+        all.push(thread.map_err(|error| error.to_string())?.join().map_err(|_| "the simulation panicked")??);
+        println!("{nodes} nodes took {:.0} s", began.elapsed().as_secs_f64());
+    }
+    print!("\n{}", scale::tables(&all));
+    Ok(())
+}
+
+fn one(seed: u64, cli: &Cli) -> ExitCode {
     let (began, mutant) = (Instant::now(), cli.mutant);
     let (tell, told) = mpsc::channel();
     let work = move || drop(tell.send(run(seed, mutant)));
-    let thread = std::thread::Builder::new().stack_size(8 << 20).spawn(work);
+    let thread = std::thread::Builder::new().stack_size(STACK_BYTES).spawn(work);
     let report = match thread.map(|_| told.recv_timeout(TIME_MAX)) {
         Ok(Ok(report)) => report,
         Ok(Err(mpsc::RecvTimeoutError::Timeout)) => {

@@ -21,6 +21,7 @@ mod process;
 mod report;
 mod runner;
 mod rustdoc;
+mod scale;
 mod shared;
 mod steps;
 mod supervise;
@@ -60,6 +61,8 @@ enum Task {
     Cluster(cluster::ClusterArgs),
     /// Breaks clusters in many ways; writes docs/fault-report.md.
     Faults(faults::FaultsArgs),
+    /// Counts messages, bytes, syncs and rows for each request in simulated clusters of several sizes.
+    Scale(scale::ScaleArgs),
     /// Makes the Python environment of the end-to-end tests.
     Venv,
 }
@@ -119,6 +122,7 @@ fn run(task: Task) -> Result<(), TaskError> {
         Task::Bench(args) => bench::bench(&workspace, &args),
         Task::Cluster(args) => cluster::exec(&workspace, &args),
         Task::Faults(args) => faults::report(&workspace, &args),
+        Task::Scale(args) => scale::count(&workspace, &args),
         Task::Venv => venv::ensure(&workspace).map(|path| println!("{}", path.display())),
     }
 }

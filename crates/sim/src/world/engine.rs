@@ -25,6 +25,8 @@ struct State {
     /// The rows as they were when they were synced and after each commit since; the first may be missing, if the
     /// engine is empty.
     pictures: Vec<Arc<dyn View>>,
+    rows_written: u64,
+    syncs: u64,
 }
 
 impl SimEngine {
@@ -63,6 +65,12 @@ impl SimEngine {
         left
     }
 
+    /// How many rows were put or deleted, and how often they were synced.
+    pub fn rows_and_syncs(&self) -> (u64, u64) {
+        let state = self.lock();
+        (state.rows_written, state.syncs)
+    }
+
     /// The newest rows of the keyspaces whose names begin so, by name.
     pub fn spaces(&self, prefix: &str) -> Vec<(String, Keyspace, Arc<dyn View>)> {
         let state = self.lock();
@@ -76,6 +84,7 @@ impl State {
     /// All that was committed so far is durable.
     fn synced(&mut self) -> Result<(), KvError> {
         self.pictures = vec![self.rows.view()?];
+        self.syncs += 1;
         Ok(())
     }
 }
@@ -103,6 +112,7 @@ impl Engine for SimEngine {
 
     fn commit(&self, batch: Batch, durability: Durability) -> Result<(), KvError> {
         let mut state = self.lock();
+        state.rows_written += batch.len() as u64;
         state.rows.commit(batch, durability)?;
         match durability {
             Durability::Synced => state.synced(),

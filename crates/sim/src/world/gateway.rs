@@ -4,6 +4,7 @@ use super::clock::{SimClock, SimTime};
 use super::link::{Others, network};
 use super::machine::cluster;
 use super::plan::{Plan, Versioning};
+use super::traffic::Traffic;
 use crate::clients::content::INLINE_BYTES_MAX;
 use crate::clients::{BUCKET, Session, Work, work};
 use crate::faults::{Ambush, SlowBodies, Stalls};
@@ -175,7 +176,7 @@ pub struct Reach {
 pub fn reach(gateway: &Arc<Gateway>) -> turmoil::Result<Reach> {
     let clock = Arc::new(SimClock::new(gateway.time.clone()));
     let random = Arc::new(gateway.random.fork());
-    let network = network(NodeId(random.u64()), clock)?;
+    let network = network(NodeId(random.u64()), clock, Traffic::default())?;
     let metadata = gateway.plan.remote(&network);
     let clock = metadata.clock();
     let (keeper, views) = TopologyWatcher::new(metadata.clone(), TopologyWatchOptions::default());

@@ -2,6 +2,7 @@
 
 use super::machine::cluster;
 use super::net::SimConnect;
+use super::traffic::Traffic;
 use crate::mutants::{Careless, Mutant};
 use crate::watch::{ParityReads, Watch};
 use esker_cluster::Dial;
@@ -16,10 +17,10 @@ use std::sync::Arc;
 use tokio::runtime::Handle;
 
 /// The connections of a process, on the current runtime.
-pub fn network(node: NodeId, clock: Arc<dyn Clock>) -> Result<Network, SecretError> {
+pub fn network(node: NodeId, clock: Arc<dyn Clock>, traffic: Traffic) -> Result<Network, SecretError> {
     let secret = ClusterSecret::new("the secret of all simulations")?;
     let identity = Identity { secret, node, cluster: ClusterCell::of(cluster()), clock };
-    Ok(Network::new(identity, Arc::new(SimConnect), Handle::current()))
+    Ok(Network::new(identity, Arc::new(SimConnect(traffic)), Handle::current()))
 }
 
 /// Other nodes, over the network.

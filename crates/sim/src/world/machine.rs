@@ -3,6 +3,7 @@
 use super::clock::{SimClock, SimTime};
 use super::engine::SimEngine;
 use super::net::PORT;
+use super::traffic::Traffic;
 use crate::faults::Illness;
 use esker_env::{Clock, Disk, Random, SeededRandom, SimDisk};
 use esker_metadata::MetadataHandle;
@@ -28,6 +29,8 @@ pub struct Machine {
     pub at: usize,
     /// Its clock.
     pub clock: Arc<SimClock>,
+    /// What it has sent.
+    pub traffic: Traffic,
     random: SeededRandom,
     parts: Mutex<MachineState>,
 }
@@ -66,7 +69,8 @@ impl Machine {
     pub fn new(at: usize, time: SimTime, random: SeededRandom) -> Machine {
         let parts = MachineState::empty(&random);
         let name = format!("node-{}", at + 1);
-        Machine { name, at, clock: Arc::new(SimClock::new(time)), random, parts: Mutex::new(parts) }
+        let (clock, traffic) = (Arc::new(SimClock::new(time)), Traffic::default());
+        Machine { name, at, clock, traffic, random, parts: Mutex::new(parts) }
     }
 
     fn lock(&self) -> MutexGuard<'_, MachineState> {
@@ -174,15 +178,15 @@ impl MachineState {
 
 /// What a process gets of its machine.
 pub struct ProcessParts {
-    pub(super) disk: Arc<dyn Disk>,
-    pub(super) clock: Arc<dyn Clock>,
-    pub(super) random: Arc<dyn Random>,
-    pub(super) engine: SimEngine,
+    pub(crate) disk: Arc<dyn Disk>,
+    pub(crate) clock: Arc<dyn Clock>,
+    pub(crate) random: Arc<dyn Random>,
+    pub(crate) engine: SimEngine,
 }
 
 impl Machine {
     /// What a process gets that starts now.
-    pub(super) fn given(&self) -> ProcessParts {
+    pub(crate) fn given(&self) -> ProcessParts {
         ProcessParts {
             disk: Arc::new(self.disk()),
             clock: self.clock.clone(),

@@ -11,5 +11,6 @@ pub mod net;
 pub mod node;
 pub mod operator;
 pub mod plan;
+pub mod traffic;
 
 pub use cluster::{Cluster, End};

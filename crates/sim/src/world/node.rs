@@ -68,7 +68,7 @@ pub async fn run(machine: Arc<Machine>, plan: Arc<Plan>) -> turmoil::Result {
 /// Lives until something fails, and says what.
 async fn live(machine: &Arc<Machine>, plan: Arc<Plan>) -> Result<String, Box<dyn std::error::Error>> {
     let given = machine.given();
-    let (raft, data) = net::listen().await?;
+    let (raft, data) = net::listen(machine.traffic.clone()).await?;
     let dir = DataDir::open_or_create(
         &*given.disk,
         Path::new(DIR),
@@ -76,7 +76,7 @@ async fn live(machine: &Arc<Machine>, plan: Arc<Plan>) -> Result<String, Box<dyn
         &*given.random,
     )?;
     let dir = Arc::new(dir);
-    let network = network(dir.node(), given.clock.clone())?;
+    let network = network(dir.node(), given.clock.clone(), machine.traffic.clone())?;
     let engine: Arc<dyn Engine> = Arc::new(given.engine.clone());
     let store = Arc::new(segments(&given, &dir, &engine)?);
     let wal = log(&given, &dir)?;
@@ -135,14 +135,14 @@ async fn maintain(store: Arc<SegmentStore>, node: NodeId, sink: DamageSink, stop
     store.run_maintenance(&stop, report).await;
 }
 
-fn log(given: &ProcessParts, dir: &DataDir) -> Result<Wal, esker_wal::WalError> {
+pub(crate) fn log(given: &ProcessParts, dir: &DataDir) -> Result<Wal, esker_wal::WalError> {
     let mut identity = [0; 32];
     identity[..8].copy_from_slice(&dir.node().0.to_be_bytes());
     let options = WalOptions { segment_bytes: WAL_SEGMENT_BYTES, ..WalOptions::new(identity) };
     Ok(Wal::open(&given.disk, &given.random, &dir.wal(), &options)?.0)
 }
 
-fn segments(
+pub(crate) fn segments(
     given: &ProcessParts,
     dir: &Arc<DataDir>,
     engine: &Arc<dyn Engine>,

@@ -4,6 +4,7 @@ use super::clock::{SimClock, SimTime};
 use super::gateway::{Gateway, PAUSE, reach};
 use super::link::network;
 use super::plan::Plan;
+use super::traffic::Traffic;
 use crate::scenarios;
 use crate::trace::Trace;
 use esker_env::{Random as _, SeededRandom};
@@ -59,7 +60,7 @@ pub async fn raise_level(
     trace: Trace,
     random: SeededRandom,
 ) -> turmoil::Result {
-    let network = network(NodeId(random.u64()), Arc::new(SimClock::new(time.clone())))?;
+    let network = network(NodeId(random.u64()), Arc::new(SimClock::new(time.clone())), Traffic::default())?;
     let metadata = plan.remote(&network);
     loop {
         let proposal = Proposal::new(RaiseLevel { level }.into(), LIFETIME, &*metadata.clock(), &random);

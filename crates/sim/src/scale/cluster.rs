@@ -1,0 +1,201 @@
+//! The machines of the counted simulation, and running things on them.
+
+use super::Shape;
+use super::node::{self, Access, Setup};
+use crate::invariants::MachineRows;
+use crate::world::clock::SimTime;
+use crate::world::machine::Machine;
+use esker_env::SeededRandom;
+use esker_index::query::{GetTopology, PlacementState, QuerySpec, Topology};
+use esker_types::NodeId;
+use std::cell::RefCell;
+use std::num::NonZeroUsize;
+use std::rc::Rc;
+use std::sync::Arc;
+use std::time::Duration;
+use turmoil::Sim;
+
+/// Also the latency of the network. Each step costs the simulator time in the cube of the number of nodes.
+const TICK: Duration = Duration::from_millis(20);
+/// Between two checks of an awaited condition.
+const POLL: Duration = Duration::from_millis(500);
+/// A topology that has not changed for this long is at rest: the planner runs every second.
+const REST: Duration = Duration::from_secs(4);
+const SETTLE_LIMIT: Duration = Duration::from_secs(600);
+const ERRAND_LIMIT: Duration = Duration::from_secs(120);
+
+pub(super) struct LargeCluster {
+    sim: Sim<'static>,
+    nodes: Vec<Rc<Setup>>,
+    time: SimTime,
+    random: SeededRandom,
+}
+
+impl LargeCluster {
+    /// Starts the machines, and waits until blobs are placed and every metadata node has its replica.
+    pub(super) fn form(shape: Shape, random: SeededRandom) -> Result<LargeCluster, String> {
+        let sim = turmoil::Builder::new()
+            .rng_seed(1)
+            .tick_duration(TICK)
+            .min_message_latency(TICK)
+            .max_message_latency(TICK)
+            .tcp_capacity(4096)
+            .simulation_duration(Duration::from_secs(24 * 3600))
+            .build();
+        let mut cluster = LargeCluster { sim, nodes: Vec::new(), time: SimTime::default(), random };
+        let machines: Vec<Arc<Machine>> = (0..shape.nodes).map(|at| cluster.new_machine(at)).collect();
+        let members =
+            machines[..shape.metadata_nodes].iter().map(|machine| (machine.node(), machine.address()));
+        let members: Vec<(NodeId, String)> = members.collect();
+        let nodes_expected = NonZeroUsize::new(shape.nodes).ok_or("a cluster needs nodes")?;
+        for machine in machines {
+            cluster.switch_on(Setup {
+                machine,
+                members: members.clone(),
+                nodes_expected,
+                errands: RefCell::default(),
+            });
+        }
+        cluster.until(SETTLE_LIMIT, "all nodes have joined", |cluster| {
+            let has_rows = |machine: &Machine| MachineRows::of(machine).is_some();
+            cluster.all_serve() && cluster.machines().take(shape.metadata_nodes).all(has_rows)
+        })?;
+        cluster.settle()?;
+        Ok(cluster)
+    }
+
+    fn new_machine(&self, at: usize) -> Arc<Machine> {
+        Arc::new(Machine::new(at, self.time.clone(), self.random.fork()))
+    }
+
+    fn switch_on(&mut self, setup: Setup) {
+        let setup = Rc::new(setup);
+        self.nodes.push(setup.clone());
+        self.sim.host(setup.machine.name.clone(), move || node::run(setup.clone()));
+    }
+
+    /// Adds a node without the metadata role, and waits until it serves.
+    pub(super) fn add_node(&mut self) -> Result<NodeId, String> {
+        let (machine, first) = (self.new_machine(self.len()), &self.nodes[0]);
+        let (node, members, nodes_expected) = (machine.node(), first.members.clone(), first.nodes_expected);
+        self.switch_on(Setup { machine, members, nodes_expected, errands: RefCell::default() });
+        self.until(SETTLE_LIMIT, "the new node has joined", |cluster| cluster.serves(cluster.len() - 1))?;
+        Ok(node)
+    }
+
+    pub(super) fn len(&self) -> usize {
+        self.nodes.len()
+    }
+
+    pub(super) fn machines(&self) -> impl Iterator<Item = &Machine> {
+        self.nodes.iter().map(|setup| &*setup.machine)
+    }
+
+    pub(super) fn elapsed(&self) -> Duration {
+        self.sim.elapsed()
+    }
+
+    /// Kills a node's process, and returns its id.
+    pub(super) fn kill(&mut self, at: usize) -> NodeId {
+        let setup = &self.nodes[at];
+        setup.machine.kill();
+        self.sim.crash(setup.machine.name.as_str());
+        setup.errands.replace(None);
+        setup.machine.node()
+    }
+
+    pub(super) fn restart(&mut self, at: usize) {
+        self.sim.bounce(self.nodes[at].machine.name.as_str());
+    }
+
+    fn serves(&self, at: usize) -> bool {
+        self.nodes[at].errands.borrow().is_some()
+    }
+
+    pub(super) fn all_serve(&self) -> bool {
+        (0..self.len()).all(|at| self.serves(at))
+    }
+
+    pub(super) fn pass(&mut self, time: Duration) -> Result<(), String> {
+        let end = self.elapsed() + time;
+        while self.elapsed() < end {
+            self.sim.step().map_err(|error| error.to_string())?;
+            self.time.reach(self.sim.elapsed());
+        }
+        Ok(())
+    }
+
+    /// Waits for a condition, and returns whether it held within the limit.
+    pub(super) fn within(
+        &mut self,
+        limit: Duration,
+        mut holds: impl FnMut(&Self) -> bool,
+    ) -> Result<bool, String> {
+        let end = self.elapsed() + limit;
+        while !holds(self) {
+            if self.elapsed() >= end {
+                return Ok(false);
+            }
+            self.pass(POLL)?;
+        }
+        Ok(true)
+    }
+
+    pub(super) fn until(
+        &mut self,
+        limit: Duration,
+        what: &str,
+        holds: impl FnMut(&Self) -> bool,
+    ) -> Result<(), String> {
+        let held = self.within(limit, holds)?;
+        held.then_some(()).ok_or_else(|| format!("not true after {} s: {what}", limit.as_secs()))
+    }
+
+    /// Waits until blobs are placed and the topology is at rest. Returns how long it kept changing.
+    pub(super) fn settle(&mut self) -> Result<Duration, String> {
+        let began = self.elapsed();
+        let (mut version, mut changed_at) = (0, began);
+        self.until(SETTLE_LIMIT, "the topology is at rest", |cluster| {
+            let Topology { version: now, placements, .. } = cluster.topology();
+            if now != version || placements.is_empty() || placements.iter().any(PlacementState::moves) {
+                (version, changed_at) = (now, cluster.elapsed());
+            }
+            cluster.elapsed() >= changed_at + REST
+        })?;
+        Ok(changed_at - began)
+    }
+
+    /// Reads the first machine's rows directly, which costs the cluster nothing.
+    pub(super) fn ask<Q: QuerySpec>(&self, query: &Q) -> Option<Q::Answer> {
+        MachineRows::of(&self.nodes[0].machine)?.ask(query).ok()
+    }
+
+    pub(super) fn topology(&self) -> Topology {
+        self.ask(&GetTopology { newer_than: 0 }).flatten().unwrap_or_default()
+    }
+
+    /// Runs a task on all running nodes at once, and returns their results. It gets its node's position.
+    pub(super) fn on_all<T: 'static>(
+        &mut self,
+        task: impl AsyncFn(usize, Access) -> Result<T, String> + 'static,
+    ) -> Result<Vec<T>, String> {
+        let (task, results) = (Rc::new(task), Rc::new(RefCell::new(Vec::new())));
+        let mut started = 0;
+        for (at, setup) in self.nodes.iter().enumerate() {
+            let Some(errands) = &*setup.errands.borrow() else { continue };
+            let (task, results) = (task.clone(), results.clone());
+            let sent = errands.send(Box::new(move |access| {
+                Box::pin(async move {
+                    let result = task(at, access).await;
+                    results.borrow_mut().push(result.map_err(|error| format!("node {}: {error}", at + 1)));
+                })
+            }));
+            sent.map_err(|_| format!("node {} has stopped", at + 1))?;
+            started += 1;
+        }
+        self.until(ERRAND_LIMIT, "all nodes have finished their tasks", |_| {
+            results.borrow().len() == started
+        })?;
+        results.take().into_iter().collect()
+    }
+}
