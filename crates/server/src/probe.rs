@@ -93,7 +93,7 @@ impl NodeProbe {
             Ok(Ok(view)) => (Some(view), Quorum::There),
             Ok(Err(_)) | Err(_) => (self.views.latest(), Quorum::Silent),
         };
-        Health::of(cluster_reasons(view.as_deref(), quorum, &self.background.status().nodes))
+        Health::of(cluster_reasons(view.as_deref(), quorum, &self.background.liveness().all()))
     }
 }
 

@@ -4,22 +4,28 @@
 //! Both go step by step, each of them an improvement. That suffices: pairs that share a zone or a host, and
 //! fullness, are convex in what each zone, host and node has, so where no step helps there is nothing better.
 
+use super::Eligibility;
 use super::chain::{self, Swap, cost, crowding};
 use super::layout::{At, Layout};
 
 /// Exchanges nodes within each set as long as that leaves fewer of them in the same zone, or on the same host.
 pub(super) fn spread(layout: &mut Layout, origin: &[Vec<At>]) {
+    let staying: Vec<At> = layout.staying().collect();
+    let has_one_zone = layout.has_one_zone();
     for group in 0..origin.len() {
-        while let Some(swap) = best_spread(layout, group, origin) {
+        // Trying every exchange of every set is most of the work in a large cluster at rest.
+        if layout.is_spread(group, has_one_zone) {
+            continue;
+        }
+        while let Some(swap) = best_spread(layout, &staying, group, origin) {
             layout.swap(group, swap.from, swap.to);
         }
     }
 }
 
 /// The exchange that spreads a set best, if any does.
-fn best_spread(layout: &Layout, group: usize, origin: &[Vec<At>]) -> Option<Swap> {
+fn best_spread(layout: &Layout, staying: &[At], group: usize, origin: &[Vec<At>]) -> Option<Swap> {
     let set = &layout.sets()[group];
-    let staying: Vec<At> = layout.staying().collect();
     if !staying.iter().any(|at| !set.contains(at)) {
         return None;
     }
@@ -77,7 +83,7 @@ fn economize_once(layout: &mut Layout, origin: &[Vec<At>]) -> bool {
     };
     for group in 0..origin.len() {
         let missing =
-            |at: &At| layout.staying().any(|staying| staying == *at) && !layout.sets()[group].contains(at);
+            |at: &At| layout.eligibility(*at) == Eligibility::Stays && !layout.sets()[group].contains(at);
         let lost: Vec<At> = origin[group].iter().copied().filter(missing).collect();
         for back in lost.into_iter().filter(|at| gained(layout, *at)).collect::<Vec<_>>() {
             let arrived: Vec<At> =

@@ -36,17 +36,25 @@ pub(super) fn shortest(
 ) -> Option<Vec<Swap>> {
     let mut reached: Vec<(At, Option<Swap>)> = vec![(start, None)];
     let mut frontier = vec![start];
+    let mut is_reached = vec![false; layout.node_count()];
     while !frontier.is_empty() {
         let mut found: Vec<Swap> = Vec::new();
+        // Where in `found` each node is.
+        let mut places: Vec<Option<usize>> = vec![None; layout.node_count()];
+        frontier.iter().for_each(|at| is_reached[*at] = true);
         for from in std::mem::take(&mut frontier) {
-            for swap in swaps_from(layout, from).filter(|swap| cost(*swap, origin) <= cost_max) {
-                if reached.iter().any(|(at, _)| *at == swap.to) {
+            for swap in swaps_from(layout, from).filter(|swap| !is_reached[swap.to]) {
+                let place = places[swap.to];
+                let most = place.map_or(cost_max, |place| cost(found[place], origin) - 1);
+                if cost(swap, origin) > most || !keeps_spread(layout, swap) {
                     continue;
                 }
-                match found.iter_mut().find(|other| other.to == swap.to) {
-                    None => found.push(swap),
-                    Some(other) if cost(swap, origin) < cost(*other, origin) => *other = swap,
-                    Some(_) => {}
+                match place {
+                    Some(place) => found[place] = swap,
+                    None => {
+                        places[swap.to] = Some(found.len());
+                        found.push(swap);
+                    }
                 }
             }
         }
@@ -72,12 +80,12 @@ fn traced(reached: &[(At, Option<Swap>)], end: Swap) -> Vec<Swap> {
     chain
 }
 
-/// The swaps that take a node out of one of its sets and make the set no worse spread.
+/// The swaps that take a node out of one of its sets.
 fn swaps_from(layout: &Layout, from: At) -> impl Iterator<Item = Swap> + '_ {
     let sets = layout.sets().iter().enumerate().filter(move |(_, set)| set.contains(&from));
     sets.flat_map(move |(group, set)| {
         let free = layout.staying().filter(|to| !set.contains(to));
-        free.map(move |to| Swap { group, from, to }).filter(|swap| keeps_spread(layout, *swap))
+        free.map(move |to| Swap { group, from, to })
     })
 }
 

@@ -93,6 +93,24 @@ impl Layout {
         })
     }
 
+    pub(super) fn has_one_zone(&self) -> bool {
+        self.domains.iter().all(|(zone, _)| *zone == 0)
+    }
+
+    /// Whether no two nodes of a set share a host, or a zone where there are several. No exchange spreads it better then.
+    pub(super) fn is_spread(&self, group: usize, has_one_zone: bool) -> bool {
+        let set = &self.sets[group];
+        (0..set.len()).all(|place| {
+            let (zones, hosts) = self.crowding(set[place], set[..place].iter().copied());
+            hosts == 0 && (zones == 0 || has_one_zone)
+        })
+    }
+
+    /// How many nodes there are, staying or not.
+    pub(super) fn node_count(&self) -> usize {
+        self.nodes.len()
+    }
+
     /// Compares how full two nodes would be, each with so many more replicas than it has, without dividing.
     pub(super) fn compare_fullness(&self, a: (At, u64), b: (At, u64)) -> Ordering {
         let weight = |at: At| u128::from(self.nodes[at].weight.max(1));

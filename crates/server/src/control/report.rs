@@ -63,7 +63,7 @@ impl Report {
         if node == self.sources.node {
             return Some(Duration::ZERO);
         }
-        signs_of(&self.sources.background.status(), node).map(|signs| signs.silent_for)
+        self.sources.background.liveness().of(node).map(|signs| signs.silent_for)
     }
 
     /// The nodes of a view, with what this node has heard of them.
@@ -78,13 +78,16 @@ impl Report {
 
     /// Whether a storage node answers and lacks nothing that it should have, as far as this node knows.
     pub(crate) fn has_all(&self, node: NodeId) -> bool {
-        let status = self.sources.background.status();
-        signs_of(&status, node).is_some_and(|signs| signs.silent_for.is_zero() && !signs.lacks_data())
+        self.sources
+            .background
+            .liveness()
+            .of(node)
+            .is_some_and(|signs| signs.silent_for.is_zero() && !signs.lacks_data())
     }
 
     /// Whether a storage node last said that it is recovering data that it lost.
     pub(super) fn lacks_data(&self, node: NodeId) -> bool {
-        signs_of(&self.sources.background.status(), node).is_some_and(NodeLiveness::lacks_data)
+        self.sources.background.liveness().of(node).is_some_and(|signs| signs.lacks_data())
     }
 
     /// Tells the planners of placement and of votes which nodes' disks have failed. Overdue nodes give up their
