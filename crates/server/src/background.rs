@@ -12,7 +12,7 @@ use esker_jobs::{
     FeedTiming, HttpSources, JobComponents, JobSettings, Jobs, NetworkSinks, Pacer, UserJobComponents,
 };
 use esker_storage::NodeStore;
-use esker_types::{BlobId, NodeId, NodeRole};
+use esker_types::{BlobId, GroupId, NodeId, NodeRole};
 use std::num::{NonZeroU64, NonZeroUsize};
 use std::sync::Arc;
 use tokio::sync::mpsc;
@@ -63,12 +63,16 @@ impl BackgroundWork {
         }
         maintenance.close();
         let (proposer, views) = (access.proposer(world), access.views.clone());
+        let replicas = access.replicas.clone();
         let components = BackgroundComponents {
             proposer: proposer.clone(),
             views: views.clone(),
             nodes: nodes.clone(),
             damage,
             client_requests: world.client_requests.clone(),
+            is_voter: Box::new(move || {
+                replicas.as_ref().is_some_and(|replicas| replicas.votes(GroupId::DIRECTORY))
+            }),
         };
         let background = Background::start(components, background_settings(settings), &stop);
         let components = JobComponents {

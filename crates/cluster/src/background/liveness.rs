@@ -2,6 +2,9 @@
 //!
 //! Silence is measured by the questions a node did not answer, not by the clock. A process that was stopped for an hour,
 //! or a machine that slept, must not conclude that everybody else was silent for an hour.
+//!
+//! Only the voters of group 0 ping every node in every round, since their leader decides who is lost. The others ping a few in
+//! turn, and those that have failed, so that their work does not grow with the cluster (scale 20).
 
 use super::task_context::within;
 use crate::nodes::StorageNodes;
@@ -16,6 +19,11 @@ use tokio::time::Instant;
 
 /// A node that has been silent for this long counts as down and is logged; a single unanswered ping is not.
 const SILENCE: Duration = Duration::from_secs(10);
+
+/// How many healthy nodes a node without a vote pings in one round.
+const PINGS_IN_TURN: usize = 8;
+/// How long a ping outside of the rounds may take.
+const PING_LIMIT: Duration = Duration::from_secs(2);
 
 /// What is known about one storage node.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -67,21 +75,24 @@ impl NodeLiveness {
 /// How many placement groups can take no data, judging by which nodes answer. A node that was not pinged yet counts as
 /// answering.
 pub fn unwritable_groups(view: &ClusterView, nodes: &[(NodeId, NodeLiveness)]) -> usize {
-    let fails = |node: NodeId| nodes.iter().any(|(other, liveness)| *other == node && !liveness.takes_data());
-    view.unwritable(|node| view.present(node).is_some() && !fails(node))
+    let failing: BTreeSet<NodeId> =
+        nodes.iter().filter(|(_, it)| !it.takes_data()).map(|(node, _)| *node).collect();
+    view.unwritable(|node| view.present(node).is_some() && !failing.contains(&node))
 }
 
 /// How many placement groups have too few replicas. Replicas on nodes that are gone or lack data don't count.
 pub fn under_replicated_groups(view: &ClusterView, nodes: &[(NodeId, NodeLiveness)]) -> usize {
-    view.under_replicated(|node| {
-        nodes.iter().any(|(other, liveness)| *other == node && liveness.lacks_data())
-    })
+    let lacking: BTreeSet<NodeId> =
+        nodes.iter().filter(|(_, it)| it.lacks_data()).map(|(node, _)| *node).collect();
+    view.under_replicated(|node| lacking.contains(&node))
 }
 
 /// Which storage nodes answer this process.
 #[derive(Debug, Default)]
 pub struct Liveness {
     nodes: Mutex<BTreeMap<NodeId, NodeLiveness>>,
+    /// The nodes that the last round did not ping.
+    skipped: Mutex<Vec<NodeId>>,
 }
 
 impl Liveness {
@@ -109,23 +120,61 @@ impl Liveness {
         silent.is_some_and(|liveness| !std::mem::replace(&mut liveness.overdue, true))
     }
 
-    /// Pings all storage nodes until it is dropped.
-    pub(super) async fn run(&self, views: &ViewHandle, nodes: &StorageNodes, interval: Duration) {
+    /// Pings storage nodes until it is dropped.
+    pub(super) async fn run(
+        &self,
+        views: &ViewHandle,
+        nodes: &StorageNodes,
+        interval: Duration,
+        is_voter: &(dyn Fn() -> bool + Sync),
+    ) {
         let mut last_round = Instant::now();
+        // Nodes begin at different places, so that they don't all ping the same ones at once.
+        let mut last_in_turn = nodes.own().map_or(NodeId(0), |own| own.node);
         loop {
             if let Some(view) = views.latest() {
+                let mut due = view.storage_nodes();
+                self.nodes().retain(|node, _| due.binary_search(node).is_ok());
+                if !is_voter() {
+                    let is_urgent = |node| {
+                        nodes.is_near(node) || nodes.health().is_failing(node) || !self.answered_last(node)
+                    };
+                    due = take_turn(due, &mut last_in_turn, is_urgent);
+                }
+                *self.skipped() =
+                    view.storage_nodes().into_iter().filter(|node| !due.contains(node)).collect();
                 let elapsed = std::mem::replace(&mut last_round, Instant::now()).elapsed();
                 // If more time has passed, nobody was pinged for the rest of it.
-                self.ping_all(&view, nodes, interval, elapsed.min(interval * 2)).await;
+                self.ping(&view, nodes, &due, interval, elapsed.min(interval * 2)).await;
             }
             tokio::time::sleep(interval).await;
         }
     }
 
-    /// Pings every storage node at the same time. `elapsed` is the time that a missing answer adds to a silence.
-    async fn ping_all(&self, view: &ClusterView, nodes: &StorageNodes, limit: Duration, elapsed: Duration) {
-        let all = view.storage_nodes();
-        self.nodes().retain(|node, _| all.contains(node));
+    /// Pings the nodes that the last round skipped. A decision that could lose data needs this first: a node that has lost a disk
+    /// still answers calls, so only a ping shows it.
+    pub async fn ping_skipped(&self, view: &ClusterView, nodes: &StorageNodes) {
+        let skipped = self.skipped().clone();
+        self.ping(view, nodes, &skipped, PING_LIMIT, PING_LIMIT).await;
+    }
+
+    fn skipped(&self) -> MutexGuard<'_, Vec<NodeId>> {
+        self.skipped.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn answered_last(&self, node: NodeId) -> bool {
+        self.nodes().get(&node).is_some_and(|it| it.usage.is_some() && it.silent_for.is_zero())
+    }
+
+    /// Pings nodes at the same time. `elapsed` is the time that a missing answer adds to a silence.
+    async fn ping(
+        &self,
+        view: &ClusterView,
+        nodes: &StorageNodes,
+        due: &[NodeId],
+        limit: Duration,
+        elapsed: Duration,
+    ) {
         let ping = |node: NodeId| async move {
             let answer = match nodes.get(view, node) {
                 Ok(storage) => within(limit, storage.usage()).await,
@@ -134,7 +183,7 @@ impl Liveness {
             nodes.note_ping(node, &answer);
             (node, answer)
         };
-        let answers = futures::future::join_all(all.iter().map(|node| ping(*node))).await;
+        let answers = futures::future::join_all(due.iter().map(|node| ping(*node))).await;
         let mut known = self.nodes();
         for (node, answer) in answers {
             let old = known.get(&node).cloned().unwrap_or_default();
@@ -151,6 +200,18 @@ impl Liveness {
     fn nodes(&self) -> MutexGuard<'_, BTreeMap<NodeId, NodeLiveness>> {
         self.nodes.lock().unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+/// The urgent nodes, and those of the others that follow `last`, which then moves on. `all` is sorted.
+fn take_turn(all: Vec<NodeId>, last: &mut NodeId, is_urgent: impl Fn(NodeId) -> bool) -> Vec<NodeId> {
+    let (mut due, mut others): (Vec<NodeId>, Vec<NodeId>) =
+        all.into_iter().partition(|node| is_urgent(*node));
+    let passed = others.partition_point(|node| node <= last);
+    others.rotate_left(passed);
+    others.truncate(PINGS_IN_TURN);
+    *last = others.last().copied().unwrap_or(*last);
+    due.append(&mut others);
+    due
 }
 
 /// How a node's liveness changed with a ping.
@@ -212,6 +273,20 @@ mod tests {
         assert_eq!(unwritable_groups(&view, &[node(1, &[Full]), node(2, &[Sound]), node(3, &[])]), 0);
         assert_eq!(unwritable_groups(&view, &[node(1, &[Full]), node(2, &[Full, Sound])]), 0);
         assert_eq!(unwritable_groups(&view, &[node(1, &[Full]), node(2, &[Full, Retired, Out])]), 1);
+    }
+
+    // scale 20
+    #[test]
+    fn urgent_nodes_are_pinged_in_every_round_and_the_others_in_turn() {
+        let all = |count| (1..=count).map(NodeId).collect::<Vec<_>>();
+        let (mut last, mut seen) = (NodeId(40), BTreeSet::new());
+        for _ in 0..12 {
+            let due = take_turn(all(98), &mut last, |node| node.0 % 40 == 0);
+            assert_eq!((&due[..2], due.len()), (&[NodeId(40), NodeId(80)][..], 2 + PINGS_IN_TURN));
+            seen.extend(due);
+        }
+        assert!(seen.into_iter().eq(all(98)));
+        assert_eq!(take_turn(all(8), &mut last, |_| false).len(), 8, "a small cluster is pinged whole");
     }
 
     #[test]

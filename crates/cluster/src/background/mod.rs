@@ -74,6 +74,8 @@ pub struct BackgroundComponents {
     pub damage: mpsc::Receiver<Damage>,
     /// How many requests the gateway of this process has received.
     pub client_requests: Arc<AtomicU64>,
+    /// Whether this node votes in group 0 now, and so may have to decide about the others at any moment.
+    pub is_voter: Box<dyn Fn() -> bool + Send + Sync>,
 }
 
 impl fmt::Debug for BackgroundComponents {
@@ -104,7 +106,7 @@ impl Background {
         settings: BackgroundSettings,
         stop: &CancellationToken,
     ) -> Background {
-        let BackgroundComponents { proposer, views, nodes, damage, client_requests } = components;
+        let BackgroundComponents { proposer, views, nodes, damage, client_requests, is_voter } = components;
         let background = Background {
             own: nodes.own().map(|own| own.node),
             views: views.clone(),
@@ -145,7 +147,7 @@ impl Background {
         let (observed, liveness) = (views.clone(), background.liveness());
         background.spawn(stop, async move { update_gauges(&observed, &liveness, interval).await });
         let liveness = background.liveness();
-        background.spawn(stop, async move { liveness.run(&views, &nodes, interval).await });
+        background.spawn(stop, async move { liveness.run(&views, &nodes, interval, &is_voter).await });
         background.tasks.close();
         background
     }

@@ -103,15 +103,24 @@ impl TaskContext {
         for shard in coded.iter().flat_map(|(_, row)| &row.shards) {
             by_node.entry(shard.node).or_default().push(shard.blob());
         }
-        by_node.retain(|node, _| {
-            let usage = self.liveness.of(*node).and_then(|liveness| liveness.usage);
-            !self.is_silent(*node) && usage.is_some_and(|usage| usage.disk == DiskState::Sound)
-        });
+        by_node.retain(|node, _| !self.is_silent(*node));
         let ask = |(node, shards): (NodeId, Vec<BlobId>)| async move {
-            let lengths = self.stat(view, node, &shards).await.unwrap_or_default();
+            let lengths = self.stat_if_sound(view, node, &shards).await.unwrap_or_default();
             shards.into_iter().zip(lengths)
         };
         let answers = join_all(by_node.into_iter().map(ask)).await;
         answers.into_iter().flatten().filter_map(|(shard, length)| Some((shard.data, length?))).collect()
+    }
+
+    /// None if the node's disk is retired, since it then still claims what it can read. The last ping may be too old to tell.
+    async fn stat_if_sound(
+        &self,
+        view: &ClusterView,
+        node: NodeId,
+        shards: &[BlobId],
+    ) -> Option<Vec<Option<u64>>> {
+        let lengths = self.stat(view, node, shards).await.ok()?;
+        let usage = self.ask(node, self.nodes.get(view, node).ok()?.usage()).await.ok()?;
+        (usage.disk == DiskState::Sound).then_some(lengths)
     }
 }

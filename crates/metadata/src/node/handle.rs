@@ -63,6 +63,11 @@ impl MetadataHandle {
         Ok(self.group(group)?.status())
     }
 
+    /// Whether this node's replica is a voter.
+    pub fn votes(&self, group: GroupId) -> bool {
+        self.group(group).is_ok_and(|group| group.status().voters.contains(&group.node()))
+    }
+
     /// The time of the group that has the directory, and so of the cluster: this node's clock, corrected by the
     /// leader's. Deadlines and ages are to be measured by it, since the leader judges them. Between two corrections it
     /// moves on with the monotonic clock; a correction may set it back by as much as it was wrong.

@@ -94,10 +94,12 @@ impl NodeControl {
         self.member.get().ok_or_else(missing)
     }
 
-    /// The topology as it is now.
+    /// The topology as it is now. On return, what this node knows of the others is as recent as on a voter (scale 20).
     pub(super) async fn view(&self) -> Result<Arc<ClusterView>, ControlError> {
-        let view = self.member()?.views.refresh().await;
-        view.map_err(|error| ControlError::Unavailable(error.to_string()))
+        let Member { views, census, .. } = self.member()?;
+        let view = views.refresh().await.map_err(|error| ControlError::Unavailable(error.to_string()))?;
+        census.liveness.ping_skipped(&view, &census.nodes).await;
+        Ok(view)
     }
 
     /// Whether a node is there. One that answered lately is asked: it may have crashed since.

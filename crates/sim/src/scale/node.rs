@@ -104,12 +104,14 @@ pub(super) async fn run(setup: Rc<Setup>) -> turmoil::Result {
     let (sink, damage) = DamageSink::channel(1024);
     let options = StoreOptions::default();
     let blobs = Arc::new(ReplicatedStore::new(proposer.clone(), views.clone(), nodes.clone(), sink, options));
+    let is_voter = machine.at < VOTERS;
     let components = BackgroundComponents {
         proposer: proposer.clone(),
         views: views.clone(),
         nodes: nodes.clone(),
         damage,
         client_requests: Arc::default(),
+        is_voter: Box::new(move || is_voter),
     };
     let liveness = Background::start(components, BackgroundSettings::default(), &stop).liveness();
     if let Some(replica) = &replica {

@@ -214,6 +214,7 @@ fn upkeep(
     stop: &CancellationToken,
 ) -> DamageSink {
     let (clock, members) = (handle.group_clock(), Arc::new(KnownMembers(handle.clone())));
+    let replicas = handle.clone();
     let metadata = Arc::new(Witness { metadata: Arc::new(handle), watch: plan.watch.clone() });
     let metadata: Arc<dyn Metadata> = Arc::new(Stalls { metadata, random: given.random.clone() });
     let (keeper, views) = TopologyWatcher::new(metadata.clone(), TopologyWatchOptions::default());
@@ -244,6 +245,7 @@ fn upkeep(
         nodes: nodes.clone(),
         damage,
         client_requests: Arc::default(),
+        is_voter: Box::new(move || replicas.votes(GROUP)),
     };
     let background = Background::start(components, background_settings(), stop);
     let (mut proposer, liveness) = (proposer(metadata), background.liveness());

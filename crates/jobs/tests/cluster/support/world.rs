@@ -160,6 +160,7 @@ impl World {
             nodes: Arc::clone(&nodes),
             damage: reports,
             client_requests: Arc::default(),
+            is_voter: Box::new(move || node.0 <= 3),
         };
         let background = Background::start(components, self.background_settings(), &stop);
         let store = ReplicatedStore::new(
