@@ -6,6 +6,7 @@ mod pending_moves;
 #[cfg(test)]
 mod tests;
 
+pub use esker_durability::groups_wanted;
 pub use pending_moves::pending_moves;
 
 use crate::background::NodeLiveness;
@@ -15,7 +16,7 @@ use esker_durability::{self as durability, Domain, Eligibility, PlanNode, batch,
 use esker_index::command::PlannedMove;
 use esker_rpc::DiskState;
 use esker_types::{Code, ErasureMode, NodeId, NodeRole, NodeState, majority};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU16;
 use std::time::Duration;
 
@@ -73,7 +74,7 @@ pub fn active_storage_nodes(view: &ClusterView, liveness: &LivenessOf<'_>) -> us
         .count()
 }
 
-/// The moves to begin now, so that at most `moves_max` placement groups move at the same time.
+/// The moves to begin now, so that no node is in the targets of more than `moves_max` at the same time.
 ///
 /// A move to a node that is gone or draining might never end, so it is replaced at once, whatever the limit.
 pub fn moves(view: &ClusterView, moves_max: usize, liveness: &LivenessOf<'_>) -> Vec<PlannedMove> {
@@ -87,9 +88,9 @@ pub fn moves(view: &ClusterView, moves_max: usize, liveness: &LivenessOf<'_>) ->
         change.target.retain(|node| keeps_data(view, *node));
     }
     let mut planned = Vec::new();
-    let mut in_flight = BTreeSet::new();
+    let mut in_flight = BTreeMap::new();
     for (state, set) in view.placements().iter().zip(&current).filter(|(state, _)| state.moves()) {
-        in_flight.insert(state.group);
+        in_flight.insert(state.group, state.target.clone());
         let change = changes.iter().find(|change| change.group == state.group);
         let target = change.map_or(set, |change| &change.target);
         if !can_finish(view, state, liveness) && !target.is_empty() && *target != state.target {
@@ -104,7 +105,7 @@ pub fn moves(view: &ClusterView, moves_max: usize, liveness: &LivenessOf<'_>) ->
         let only_loses = new.is_empty()
             && change.target.len() < old.len().min(usize::from(replicas.get()))
             && !old.iter().all(|node| keeps_data(view, *node));
-        !in_flight.contains(&change.group)
+        !in_flight.contains_key(&change.group)
             && !change.target.is_empty()
             && !only_loses
             && view.placement(change.group).is_some_and(|state| can_fence(view, state, liveness))

@@ -112,7 +112,9 @@ impl ReplicatedStore {
                     metrics::counter!(PUTS_STALE_TOTAL).increment(1);
                     // Even if this write fails, the next one then finds the new view.
                     let newer = self.views.refresh().await.map_err(no_view)?;
-                    let caught_up = newer.placement_of(blob).is_some_and(|state| state.epoch >= epoch);
+                    // After a split, the epoch may be that of the half that the blob is not in.
+                    let caught_up = newer.group_of(blob) != view.group_of(blob)
+                        || newer.placement_of(blob).is_some_and(|state| state.epoch >= epoch);
                     if attempts == ATTEMPTS_MAX || !caught_up || !body.rewind() {
                         return Err(StorageError::Stale(epoch));
                     }

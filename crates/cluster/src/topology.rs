@@ -1,9 +1,9 @@
 //! Reads the topology from the directory group.
 
 use crate::view::ClusterView;
-use esker_index::query::{GetErasure, GetTopology};
+use esker_index::query::{GetErasure, GetMoves, GetTopology};
 use esker_rpc::{Metadata, MetadataError, MetadataExt as _};
-use esker_types::{FormatLevel, GroupId};
+use esker_types::{FormatLevel, GroupId, PlacementGroup};
 
 pub use esker_index::query::{NodeRecord, PlacementState, Topology};
 
@@ -15,6 +15,17 @@ pub(crate) async fn read(
     known: Option<&ClusterView>,
 ) -> Result<Option<ClusterView>, MetadataError> {
     let group = GroupId::DIRECTORY;
+    // Only a topology that has split records its changes. The others are small.
+    if let Some(known) = known.filter(|known| known.placements().len() > usize::from(PlacementGroup::BASE))
+        && let Some((version, changed)) = metadata.ask(group, GetMoves { since: known.version() }).await?
+    {
+        if version <= known.version() {
+            return Ok(None);
+        }
+        if let Some(view) = known.with_moves(version, changed) {
+            return Ok(Some(view));
+        }
+    }
     let newer_than = known.map_or(0, ClusterView::version);
     let mut before = known.map(ClusterView::erasure);
     loop {

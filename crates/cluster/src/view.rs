@@ -10,7 +10,6 @@ use esker_index::records::ErasureRecord;
 use esker_types::{
     BlobId, ClusterSettings, Code, ErasureMode, Fence, NodeId, NodeRole, NodeState, PlacementGroup, majority,
 };
-use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::num::NonZeroU16;
 
@@ -20,6 +19,7 @@ pub struct ClusterView {
     topology: Topology,
     erasure: ErasureRecord,
     code: Option<Code>,
+    storage_nodes: Vec<NodeId>,
 }
 
 impl ClusterView {
@@ -33,7 +33,7 @@ impl ClusterView {
     pub fn with_erasure(topology: Topology, erasure: ErasureRecord) -> ClusterView {
         debug_assert!(topology.nodes.is_sorted_by_key(|(node, _)| *node));
         debug_assert!((0..).zip(&topology.placements).all(|(at, state)| state.group == PlacementGroup(at)));
-        let mut view = ClusterView { topology, erasure, code: None };
+        let mut view = ClusterView { storage_nodes: storage_nodes(&topology), topology, erasure, code: None };
         // Failures do not change the code (erasure 2), so it is the same for as long as the view is.
         let nodes = || view.stripe_topology(|_| false);
         view.code = match erasure.settings.mode {
@@ -42,6 +42,16 @@ impl ClusterView {
             ErasureMode::Code(code) => nodes().shares(code).is_ok().then_some(code),
         };
         view
+    }
+
+    /// The view of a later version in which only these placement groups differ; none if there is no such group.
+    pub(crate) fn with_moves(&self, version: u64, changed: Vec<PlacementState>) -> Option<ClusterView> {
+        let mut topology = Topology { version, ..self.topology.clone() };
+        for state in changed {
+            let place = topology.placements.get_mut(usize::from(state.group.0))?;
+            *place = state;
+        }
+        Some(ClusterView { storage_nodes: storage_nodes(&topology), topology, ..*self })
     }
 
     /// Grows with each change of the topology.
@@ -172,20 +182,15 @@ impl ClusterView {
     /// The nodes that may have blobs, in order: those that take part and have the storage role or are still named by a
     /// placement group.
     pub fn storage_nodes(&self) -> Vec<NodeId> {
-        let placed: BTreeSet<NodeId> = self
-            .topology
-            .placements
-            .iter()
-            .flat_map(|state| state.replicas.iter().chain(&state.target))
-            .copied()
-            .collect();
-        let keeps = |node: &NodeId, record: &NodeRecord| {
-            record.info.roles.has(NodeRole::Storage) || placed.contains(node)
-        };
-        let nodes = self.topology.nodes.iter();
-        nodes
-            .filter(|(node, record)| record.takes_part() && keeps(node, record))
-            .map(|(node, _)| *node)
-            .collect()
+        self.storage_nodes.clone()
     }
+}
+
+fn storage_nodes(topology: &Topology) -> Vec<NodeId> {
+    let keeps = |(node, record): &&(NodeId, NodeRecord)| {
+        record.takes_part()
+            && (record.info.roles.has(NodeRole::Storage)
+                || topology.placements.iter().any(|state| state.names(*node)))
+    };
+    topology.nodes.iter().filter(keeps).map(|(node, _)| *node).collect()
 }

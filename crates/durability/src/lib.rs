@@ -25,6 +25,6 @@ pub mod stripe;
 pub use garbage::{Deletion, DeletionDecision};
 pub use orphan::{Activity, StoredData, candidates};
 pub use placement::{Placement, PlacementError, ReplicaSet};
-pub use plan::{Change, Domain, Eligibility, PlanNode, Reason, batch, first_placement, plan};
+pub use plan::{Change, Domain, Eligibility, PlanNode, Reason, batch, first_placement, groups_wanted, plan};
 pub use read::{Health, read_order};
 pub use session::{PutDecision, PutEvent, PutSession};

@@ -2,8 +2,9 @@
 
 #![allow(clippy::unwrap_used, reason = "a test's helpers are tests")]
 
-use esker_durability::{Placement, PlacementError, ReplicaSet};
+use esker_durability::{Placement, PlacementError, ReplicaSet, groups_wanted};
 use esker_types::{BlobId, DataId, GroupId, NodeId, PlacementGroup};
+use proptest::prelude::*;
 use std::collections::BTreeMap;
 use std::num::NonZeroU16;
 
@@ -41,10 +42,62 @@ fn a_put_writes_to_both_sets() {
 #[test]
 fn the_placement_group_of_a_blob_is_golden() {
     let data = DataId::new(1_700_000_000_123, GroupId(5), 42);
-    let count = NonZeroU16::new(256).unwrap();
-    let groups: Vec<_> =
-        (0..8).map(|chunk| PlacementGroup::of(BlobId { data, chunk }, count).unwrap().0).collect();
-    assert_eq!(groups, [157, 40, 241, 19, 233, 224, 56, 159]);
+    let blobs = || (0..8).map(|chunk| BlobId { data, chunk });
+    let tops: Vec<_> = blobs().map(|blob| PlacementGroup::hash_of(blob).unwrap() >> 56).collect();
+    assert_eq!(tops, [157, 40, 241, 19, 233, 224, 56, 159]);
+    let among = |groups| blobs().map(move |blob| PlacementGroup::of(blob, count(groups)).unwrap().0);
+    assert!(among(128).eq([78, 20, 120, 9, 116, 112, 28, 79]));
+    assert!(among(256).eq([206, 20, 248, 137, 244, 112, 28, 207]));
+    assert!(among(207).eq([206, 20, 120, 137, 116, 112, 28, 79]));
+}
+
+fn count(groups: u16) -> NonZeroU16 {
+    NonZeroU16::new(groups).unwrap()
+}
+
+proptest! {
+    // scale 16
+    #[test]
+    fn a_split_moves_blobs_only_from_a_parent_to_its_new_half(
+        entropy: u64,
+        first in PlacementGroup::BASE..PlacementGroup::COUNT_MAX,
+    ) {
+        let blob = BlobId { data: DataId::new(1, GroupId(0), entropy), chunk: 0 };
+        let known = PlacementGroup::of(blob, count(first)).unwrap();
+        let mut visited = vec![known];
+        for groups in first + 1..=PlacementGroup::COUNT_MAX {
+            let (before, now) = (visited[visited.len() - 1], PlacementGroup::of(blob, count(groups)).unwrap());
+            if now != before {
+                prop_assert_eq!((now.0, now.parent()), (groups - 1, Some(before)));
+                visited.push(now);
+            }
+        }
+        let mut heirs: Vec<_> = known.and_heirs(blob).collect();
+        heirs.dedup();
+        prop_assert_eq!(heirs, visited);
+    }
+
+    // scale 17
+    #[test]
+    fn the_groups_divide_the_hashes_as_they_do_the_blobs(
+        entropy: u64,
+        groups in prop_oneof![1..=300_u16, 1..=PlacementGroup::COUNT_MAX],
+    ) {
+        let hashes = |group: PlacementGroup| group.hashes(count(groups)).unwrap();
+        let blob = BlobId { data: DataId::new(1, GroupId(0), entropy), chunk: 0 };
+        let group = PlacementGroup::of(blob, count(groups)).unwrap();
+        prop_assert!(hashes(group).contains(&PlacementGroup::hash_of(blob).unwrap()));
+        let mut all: Vec<_> = (0..groups).map(PlacementGroup).map(hashes).collect();
+        all.sort_by_key(|range| *range.start());
+        prop_assert_eq!((*all[0].start(), *all[all.len() - 1].end()), (0, u64::MAX));
+        prop_assert!(all.windows(2).all(|pair| pair[0].end() + 1 == *pair[1].start()));
+    }
+}
+
+#[test]
+fn the_number_of_groups_doubles_with_the_nodes() {
+    let wanted = [0, 1, 7, 8, 15, 16, 128, 250, 4096].map(|nodes| groups_wanted(nodes, 17));
+    assert_eq!(wanted, [128, 128, 128, 256, 256, 512, 4096, 8192, 8192]);
 }
 
 #[test]

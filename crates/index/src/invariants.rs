@@ -175,6 +175,9 @@ impl State {
                 let page = PartPage::decode(value).map_err(malformed)?;
                 self.part_data.extend(page.parts.iter().filter_map(|part| part.data));
             }
+            RowKind::Moves => {
+                crate::records::MovesRecord::decode(value).map_err(malformed)?;
+            }
             // `check` reads these itself, here or in the module of their subject.
             RowKind::Group | RowKind::Null | RowKind::Live | RowKind::References => {}
             RowKind::Topology | RowKind::Node | RowKind::RemovedNode | RowKind::Placement => {}

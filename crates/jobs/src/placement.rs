@@ -6,9 +6,11 @@ use crate::telemetry::MOVES_BEGUN_TOTAL;
 use async_trait::async_trait;
 use esker_cluster::background::{Liveness, NodeLiveness};
 use esker_cluster::{ClusterView, Interrupted, ViewHandle, planning};
-use esker_index::command::{CreatePlacement, MovePlacement};
+use esker_index::command::{CommandBody, CreatePlacement, MovePlacement, SplitPlacement};
+use esker_index::query::PlacementState;
 use esker_rpc::Proposer;
-use esker_types::GroupId;
+use esker_types::{FormatLevel, GroupId, PlacementGroup};
+use std::num::NonZeroU16;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -16,7 +18,7 @@ use tokio::time::Instant;
 /// The longest wait between two rounds while blobs have no places, since every upload waits for them.
 const UNPLACED_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Creates the placement groups and moves them.
+/// Creates the placement groups, splits them and moves them.
 pub(crate) struct Placement {
     pub(crate) proposer: Proposer,
     pub(crate) views: ViewHandle,
@@ -43,14 +45,35 @@ impl LeaderJob for Placement {
     }
 
     async fn round(&mut self, view: &ClusterView) -> Result<(), Interrupted> {
-        match view.group_count() {
-            Some(_) => self.begin_moves(view).await,
-            None => self.create(view).await,
+        let Some(groups) = view.group_count() else { return self.create(view).await };
+        // Splits take no time, so moves can wait for them. A move may take long, and must not keep others from beginning.
+        let is_at_rest = !view.placements().iter().any(PlacementState::moves);
+        match SplitPlacement::towards(groups.get(), self.groups_wanted(view)).filter(|_| is_at_rest) {
+            Some(split) => self.split(split).await,
+            None => self.begin_moves(view).await,
         }
     }
 }
 
 impl Placement {
+    fn groups_wanted(&self, view: &ClusterView) -> u16 {
+        let least = self.settings.placement_groups.get();
+        if least < PlacementGroup::BASE || self.proposer.level(GroupId::DIRECTORY) < FormatLevel::Five {
+            return least;
+        }
+        let nodes = planning::active_storage_nodes(view, &|node| self.liveness.of(node));
+        // A round of splits that has begun is completed, so that all groups are equally large.
+        let begun = view.group_count().map_or(0, |groups| groups.get().next_power_of_two());
+        planning::groups_wanted(nodes, self.settings.groups_per_node).max(begun)
+    }
+
+    async fn split(&self, split: SplitPlacement) -> Result<(), Interrupted> {
+        let _ = self.proposer.propose(GroupId::DIRECTORY, split.into()).await??;
+        let groups = self.views.refresh().await?.placements().len();
+        tracing::info!(groups, "split placement groups");
+        Ok(())
+    }
+
     /// Places blobs once the expected nodes are there, or have been waited for long enough.
     async fn create(&mut self, view: &ClusterView) -> Result<(), Interrupted> {
         let liveness = |node| self.liveness.of(node);
@@ -62,7 +85,10 @@ impl Placement {
         if nodes < self.settings.nodes_expected.get() && waited < self.settings.nodes_wait {
             return Ok(());
         }
-        let sets = planning::first_placement(view, self.settings.placement_groups, &liveness);
+        // The halves of a split have the same nodes. So the more groups are made at once, the more peers each node has.
+        let at_once = u16::try_from(CommandBody::PLACEMENTS_MAX).unwrap_or(u16::MAX);
+        let count = NonZeroU16::new(self.groups_wanted(view).min(at_once)).unwrap_or(NonZeroU16::MIN);
+        let sets = planning::first_placement(view, count, &liveness);
         let groups = sets.len();
         let _ = self.proposer.propose(GroupId::DIRECTORY, CreatePlacement { sets }.into()).await??;
         tracing::info!(groups, nodes, "created the placement groups");
@@ -78,7 +104,8 @@ impl Placement {
             }
             known => Some(known),
         };
-        let moves = planning::moves(view, self.settings.moves_max, &liveness);
+        let mut moves = planning::moves(view, self.settings.moves_max, &liveness);
+        moves.truncate(CommandBody::PLACEMENTS_MAX);
         if moves.is_empty() {
             return Ok(());
         }

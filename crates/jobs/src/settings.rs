@@ -1,7 +1,7 @@
 //! What operators and tests may set.
 
 use esker_s3::lifecycle::Calendar;
-use esker_types::{GroupId, VersioningState};
+use esker_types::{GroupId, PlacementGroup, VersioningState};
 use std::num::{NonZeroU16, NonZeroUsize};
 use std::time::Duration;
 
@@ -22,13 +22,15 @@ pub struct JobSettings {
     pub orphan_age: Duration,
     /// How often the topology is checked for work when it does not change.
     pub topology_interval: Duration,
-    /// How many placement groups a new cluster gets.
+    /// How many placement groups a small cluster gets. Tests take fewer than [`PlacementGroup::BASE`], which never split.
     pub placement_groups: NonZeroU16,
+    /// Groups are split while there are fewer than this for each storage node.
+    pub groups_per_node: usize,
     /// How many storage nodes a new cluster waits for before it places blobs.
     pub nodes_expected: NonZeroUsize,
     /// How long it waits for them after the first one.
     pub nodes_wait: Duration,
-    /// How many placement groups may move at the same time.
+    /// How many placement groups of one node may move at the same time.
     pub moves_max: usize,
     /// A storage node that has not answered for this long is declared lost, if others can take its place and once
     /// its shards are rebuilt. None: only operators declare nodes lost.
@@ -89,7 +91,7 @@ impl Default for WalkTiming {
     }
 }
 
-const PLACEMENT_GROUPS: NonZeroU16 = NonZeroU16::new(128).expect("not zero");
+const PLACEMENT_GROUPS: NonZeroU16 = NonZeroU16::new(PlacementGroup::BASE).expect("not zero");
 const MINUTE: Duration = Duration::from_secs(60);
 
 impl Default for JobSettings {
@@ -103,6 +105,8 @@ impl Default for JobSettings {
             orphan_age: 24 * 60 * MINUTE,
             topology_interval: Duration::from_secs(1),
             placement_groups: PLACEMENT_GROUPS,
+            // With three replicas, a node is then in 50 to 100 groups.
+            groups_per_node: 17,
             nodes_expected: NonZeroUsize::MIN,
             nodes_wait: Duration::from_secs(30),
             moves_max: 16,

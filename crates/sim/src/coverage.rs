@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 const REQUIRED: &[&str] = &[
     "stale put",
     "put overtaken by a fence",
+    "half of a split group fenced",
     "stop because of a disk",
     "snapshot received",
     "deleted blob",

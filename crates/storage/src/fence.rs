@@ -28,7 +28,7 @@ use crate::format::fences::{FENCE_FILE_BYTES_MAX, FenceTable, decode_fences, enc
 use crate::recover::OpenError;
 use esker_env::{Disk, DiskError, DiskOperation, DiskResult, Permissions, read_file, write_atomically};
 use esker_rpc::{PutKind, StorageError};
-use esker_types::Fence;
+use esker_types::{BlobId, Fence};
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
@@ -106,10 +106,11 @@ impl Fences {
         Fences { file, enforced }
     }
 
-    /// Refuses a put of an earlier state than the acknowledged one.
-    pub(crate) fn check(&self, put: PutKind) -> Result<(), StorageError> {
+    /// Refuses a put of an earlier state than the acknowledged one, also if a split has given its blob to another group since.
+    pub(crate) fn check(&self, blob: BlobId, put: PutKind) -> Result<(), StorageError> {
         let Some(fence) = put.fence() else { return Ok(()) };
-        match lock(&self.enforced).get(&fence.group) {
+        let enforced = lock(&self.enforced);
+        match fence.group.and_heirs(blob).filter_map(|group| enforced.get(&group)).max() {
             Some(known) if *known > fence.epoch => Err(StorageError::Stale(*known)),
             _ => Ok(()),
         }

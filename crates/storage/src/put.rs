@@ -40,7 +40,7 @@ impl Putter<'_> {
         kind.check(blob)?;
         self.core.check_writable()?;
         // Only the committer's check counts. This one spares the sender a body, so that it can try again.
-        self.core.fences.check(kind)?;
+        self.core.fences.check(blob, kind)?;
         let closing = self.core.closing.clone();
         let write = tokio::select! {
             biased;

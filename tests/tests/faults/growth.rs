@@ -55,3 +55,33 @@ fn a_fourth_node_takes_its_share_under_load_and_gives_it_back_when_it_is_drained
     trial.note(&format!("a fourth node got {share} of 128 placement groups, was drained and removed"));
     trial.finish();
 }
+
+// scale 16
+#[test]
+fn placement_groups_split_under_load_when_a_second_machine_brings_the_eighth_disk() {
+    let mut trial =
+        Trial::start("four disks, and four more", Options::nodes(1).node_per_disk(4).erasure("off"));
+    trial.await_writes(100);
+    let second = trial.cluster.add();
+    trial.cluster.await_status(0, "the groups have split", PATIENCE * 2, |status| {
+        match status.data("placement_groups") {
+            Some(256) => Ok(()),
+            groups => Err(format!("{groups:?} groups")),
+        }
+    });
+    trial.use_gateway(second);
+    // Usually while groups still move.
+    trial.kill(second);
+    trial.revive(second);
+    trial.cluster.await_status(0, "every disk has its share", PATIENCE * 4, |status| {
+        let shares: Vec<u64> = status.nodes().iter().map(|node| node.placement_groups).collect();
+        match (status.data("moving"), status.data("to_move")) {
+            (Some(0), Some(0)) if shares == [96; 8] => Ok(()),
+            waiting => Err(format!("moving, to move: {waiting:?}; {shares:?}")),
+        }
+    });
+    trial.await_whole();
+    trial.calm(20);
+    trial.note("128 placement groups split into 256, and the new machine was killed and came back");
+    trial.finish();
+}

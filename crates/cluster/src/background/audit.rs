@@ -50,6 +50,10 @@ pub(super) async fn run(context: &TaskContext) {
             }
             None => {
                 compare(context, &placement_tasks::audits(&view, context.node)).await;
+                // A split gives every group a new epoch, which ends its comparison.
+                if wake_up.view().is_some_and(|now| now.group_count() != view.group_count()) {
+                    continue;
+                }
                 context.settings.audit_interval
             }
         };

@@ -108,14 +108,16 @@ impl TaskContext {
         let mut after = None;
         loop {
             let page = self.local.list(Some(&filter), after, STAT_MAX).await?;
+            let listed = self.without_coded(page.blobs).await?;
+            // A group may have split since the filter was made. Each blob is judged by the group that it is in now.
+            let view = self.views.latest();
             let mut by_group: BTreeMap<PlacementGroup, Vec<BlobInfo>> = BTreeMap::new();
-            for info in self.without_coded(page.blobs).await? {
-                if let Some(group) = PlacementGroup::of(info.blob, of) {
+            for info in listed {
+                if let Some(group) = view.as_ref().and_then(|view| view.group_of(info.blob)) {
                     by_group.entry(group).or_default().push(info);
                 }
             }
             let mut surplus: Vec<(Fence, Vec<BlobId>)> = Vec::new();
-            let view = self.views.latest();
             for (group, blobs) in by_group {
                 let state = view.as_ref().and_then(|view| Some((view, view.placement(group)?)));
                 let replicated = match state {

@@ -45,7 +45,7 @@ use crate::telemetry::{self, Snapshot};
 use crate::topology_watch::ViewHandle;
 use counters::Counters;
 use esker_rpc::{Proposer, StripeWorker};
-use esker_types::NodeId;
+use esker_types::{NodeId, PlacementGroup};
 use passes::Bookmark;
 use rate_limit::RateLimit;
 use report::Report;
@@ -218,10 +218,15 @@ impl Background {
 
 /// Updates the gauges that show the cluster, until it is dropped. A task of its own, because the others wait for nodes.
 async fn update_gauges(views: &ViewHandle, liveness: &Liveness, interval: Duration) {
-    let started = Instant::now();
-    loop {
+    let (started, mut waiting) = (Instant::now(), 0);
+    for round in 0_usize.. {
         let view = views.latest();
-        let waiting = view.as_ref().map_or(0, |view| pending_moves(view, &|node| liveness.of(node)));
+        // It takes a whole plan, so the more placement groups there are, the less often it is renewed.
+        let rounds =
+            view.as_ref().map_or(0, |view| view.placements().len()) / usize::from(PlacementGroup::BASE);
+        if round.is_multiple_of(rounds.max(1)) {
+            waiting = view.as_ref().map_or(0, |view| pending_moves(view, &|node| liveness.of(node)));
+        }
         // A metadata layer that never answered has been silent since this process started.
         let metadata_silent_for = views.age().unwrap_or_else(|| started.elapsed());
         let nodes = &liveness.all();

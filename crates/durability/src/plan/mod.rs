@@ -76,6 +76,13 @@ pub struct Change {
     pub reason: Reason,
 }
 
+/// How many placement groups a cluster of so many storage nodes should have: the smallest power of two with at least `per_node`
+/// for each, so that all groups are equally large (scale 16).
+pub fn groups_wanted(nodes: usize, per_node: usize) -> u16 {
+    let least = u16::try_from(nodes.saturating_mul(per_node)).unwrap_or(u16::MAX);
+    least.clamp(PlacementGroup::BASE, PlacementGroup::COUNT_MAX).next_power_of_two()
+}
+
 /// The placement of a cluster's first data: the nodes of each group. Empty if no node stays.
 pub fn first_placement(nodes: &[PlanNode], groups: NonZeroU16, replicas: NonZeroU8) -> Vec<Vec<NodeId>> {
     if nodes.iter().all(|node| node.eligibility != Eligibility::Stays) {

@@ -18,6 +18,7 @@ fn there_and_back() -> World {
         start: Nodes::of(&[0, 1, 2]),
         targets: vec![Nodes::of(&[1, 2, 3]), Nodes::of(&[0, 1, 2])],
         moves: 2,
+        splits: false,
         losses: 1,
         broken: None,
     }
@@ -33,12 +34,18 @@ fn shrinking() -> World {
     World { targets: vec![Nodes::of(&[0, 2]), Nodes::of(&[2, 3])], ..there_and_back() }
 }
 
+/// A group that splits at any time at which it is at rest, and moves.
+fn splitting() -> World {
+    World { splits: true, ..there_and_back() }
+}
+
 /// The cluster grows from one node.
 fn growing() -> World {
     World {
         start: Nodes::of(&[0]),
         targets: vec![Nodes::of(&[0, 1]), Nodes::of(&[0, 1, 2]), Nodes::of(&[1, 2, 3])],
         moves: 3,
+        splits: false,
         losses: 0,
         broken: None,
     }
@@ -84,6 +91,14 @@ fn a_group_that_shrinks_keeps_its_blobs() {
 #[test]
 fn a_group_that_grows_keeps_its_blobs() {
     holds(growing(), &[WRITTEN_DURING_A_MOVE, COPIED, REPLANNED]);
+}
+
+// scale 16
+#[test]
+fn a_group_that_splits_keeps_its_blobs() {
+    holds(splitting(), &[WRITTEN_DURING_A_MOVE, REFUSED_AS_STALE, COPIED, STRAY_DELETED]);
+    breaks(splitting(), Broken::HeirsFenceIgnored);
+    breaks(splitting(), Broken::SweepAsksParent);
 }
 
 #[test]

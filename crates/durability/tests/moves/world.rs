@@ -38,6 +38,10 @@ pub(crate) enum Broken {
     SweepAsksFirst,
     /// A node begins to pull while its sweep is under way.
     PullDuringSweep,
+    /// A put is checked only against the fence of the group that it names, although a split has given its blob to another.
+    HeirsFenceIgnored,
+    /// A sweep that began before a split asks about the group that it listed, and not the one that the blob is in now.
+    SweepAsksParent,
 }
 
 /// Which nodes there are, and the constants.
@@ -47,6 +51,8 @@ pub(crate) struct World {
     /// Where the planner may move the group, at any time, also while it moves.
     pub(crate) targets: Vec<Nodes>,
     pub(crate) moves: usize,
+    /// Whether the group may split once, with the blob in the new half. The other half then stays where it is.
+    pub(crate) splits: bool,
     /// How many nodes may be lost: what a blob survives.
     pub(crate) losses: usize,
     pub(crate) broken: Option<Broken>,
@@ -91,6 +97,8 @@ pub(crate) enum Put {
 pub(crate) enum Age {
     Current,
     Old,
+    /// It names the group that the blob was in before a split.
+    BeforeSplit,
 }
 
 /// How far a node is in copying what it lacks.
@@ -121,6 +129,8 @@ pub(crate) struct State {
     fenced: Nodes,
     copied: Nodes,
     pub(crate) moves: usize,
+    /// The nodes of the other half, once the group has split.
+    parent: Option<Nodes>,
     pub(crate) lost: Nodes,
     /// The nodes that have the blob.
     pub(crate) blob: Nodes,
@@ -137,7 +147,7 @@ impl State {
         self.placement = placement;
         (self.fenced, self.copied) = (Nodes::default(), Nodes::default());
         self.pulls = [Pull::Idle; NODES_MAX];
-        if let Put::Sent { age, .. } = &mut self.put {
+        if let Put::Sent { age: age @ Age::Current, .. } = &mut self.put {
             *age = Age::Old;
         }
     }
@@ -149,6 +159,7 @@ pub(crate) enum Action {
     SendPut,
     Store { node: usize },
     Commit,
+    Split,
     Move { target: Nodes },
     Fence { node: usize },
     List { node: usize, sources: Nodes },
@@ -226,6 +237,7 @@ impl World {
             actions.extend(other.map(|target| Action::Move { target: *target }));
         }
         if now.target.is_empty() {
+            actions.extend((self.splits && state.parent.is_none()).then_some(Action::Split));
             return;
         }
         let fences = now.replicas.without(state.lost).without(state.fenced);
@@ -293,7 +305,9 @@ impl World {
     fn sweep_asked(&self, state: &mut State, node: usize) {
         let now = state.placement;
         let leaves = self.is_broken(Broken::StraysDeletedBeforeTheEnd) && !now.lasting().has(node);
-        state.sweeps[node] = match !now.members().has(node) || leaves {
+        let members =
+            state.parent.filter(|_| self.is_broken(Broken::SweepAsksParent)).unwrap_or(now.members());
+        state.sweeps[node] = match !members.has(node) || leaves {
             true => Sweep::Allowed,
             false => Sweep::Idle,
         };
@@ -310,6 +324,7 @@ impl Model for World {
             fenced: Nodes::default(),
             copied: Nodes::default(),
             moves: 0,
+            parent: None,
             lost: Nodes::default(),
             blob: Nodes::default(),
             put: Put::NotSent,
@@ -347,6 +362,12 @@ impl Model for World {
                 }
                 state.put = Put::Committed;
             }
+            Action::Split => {
+                state.parent = Some(state.placement.replicas);
+                if let Put::Sent { age, .. } = &mut state.put {
+                    *age = Age::BeforeSplit;
+                }
+            }
             Action::Move { target } => {
                 let (fenced, copied) = (state.fenced, state.copied);
                 state.begin_epoch(Placement { target, ..state.placement });
@@ -358,7 +379,10 @@ impl Model for World {
             Action::Fence { node } => {
                 state.fenced = state.fenced.with(node);
                 // A put of this very epoch is still accepted.
-                if let Put::Sent { age: Age::Old, refuse, .. } = &mut state.put {
+                if let Put::Sent { age, refuse, .. } = &mut state.put
+                    && (*age == Age::Old
+                        || *age == Age::BeforeSplit && !self.is_broken(Broken::HeirsFenceIgnored))
+                {
                     *refuse = refuse.with(node);
                 }
                 self.finish(&mut state);

@@ -168,7 +168,7 @@ fn change(group: u16, reason: Reason) -> Change {
 }
 
 fn begun(plan: &[Change], in_flight: &[u16], max: usize) -> Vec<u16> {
-    let in_flight = in_flight.iter().copied().map(PlacementGroup).collect();
+    let in_flight = in_flight.iter().map(|group| (PlacementGroup(*group), vec![NodeId(1)])).collect();
     batch(plan, &in_flight, max).into_iter().map(|change| change.group.0).collect()
 }
 
@@ -186,6 +186,15 @@ fn so_many_groups_move_at_a_time_and_the_most_urgent_first() {
     assert_eq!(begun(&plan, &[7, 8], 3), [3]);
     assert_eq!(begun(&plan, &[6, 7, 8], 3), [0u16; 0]);
     assert_eq!(begun(&plan, &[6, 7, 8, 9], 3), [0u16; 0], "the limit may have been lowered");
+}
+
+// scale 16
+#[test]
+fn the_limit_on_moves_holds_for_each_node() {
+    let to =
+        |group, nodes: [u64; 2]| Change { target: nodes.map(NodeId).into(), ..change(group, Reason::Gone) };
+    let plan = [to(1, [2, 3]), to(2, [3, 4]), to(3, [5, 1]), to(4, [4, 5])];
+    assert_eq!(begun(&plan, &[9], 1), [1, 4]);
 }
 
 #[test]

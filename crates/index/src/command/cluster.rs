@@ -10,13 +10,13 @@ use crate::records::{
     write_node_info, write_nodes, write_settings,
 };
 use crate::rows::Rows;
-use esker_types::{ClusterSettings, Fence, FormatLevel, NodeId, NodeInfo, NodeState};
+use esker_types::{ClusterSettings, Fence, FormatLevel, NodeId, NodeInfo, NodeState, PlacementGroup};
 
 family! {
     /// Commands about the cluster. Those of group 0 are in one order with one another.
     Cluster(ClusterCommand):
         RegisterNode, SetNodeState, SetClusterSettings, CreatePlacement, MovePlacement, PlacementProgress,
-        RaiseLevel,
+        RaiseLevel, SplitPlacement,
 }
 
 /// A node joins, or says what has changed about it (group 0). Another node that takes part under the same address becomes
@@ -123,6 +123,50 @@ impl Payload for CreatePlacement {
 
     fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
         placement::create(context, &self.sets)
+    }
+}
+
+/// Adds placement groups by splitting others in two, which moves no data (group 0; scale 16). Changes nothing if there are not
+/// `from` groups, or if one that it would split is moving.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct SplitPlacement {
+    /// How many groups there are.
+    pub from: u16,
+    /// How many there are to be, as [`SplitPlacement::towards`] allows.
+    pub to: u16,
+}
+
+impl SplitPlacement {
+    /// The next step from one number of groups to a larger one; none if there is none. A step splits no group twice.
+    pub fn towards(from: u16, wanted: u16) -> Option<SplitPlacement> {
+        /// Each takes two rows.
+        const SPLITS_MAX: u16 = 256;
+        if !(PlacementGroup::BASE..wanted.min(PlacementGroup::COUNT_MAX)).contains(&from) {
+            return None;
+        }
+        Some(SplitPlacement { from, to: wanted.min(from + SPLITS_MAX).min((from + 1).next_power_of_two()) })
+    }
+}
+
+impl Payload for SplitPlacement {
+    const NUMBER: u8 = 47;
+    const SCOPE: Scope = Scope::DirectoryGroup;
+    const ADDS_DATA: bool = false;
+
+    fn write(&self, w: &mut Writer) {
+        w.u16(self.from).u16(self.to);
+    }
+
+    fn read(r: &mut Reader) -> Result<Self, Malformed> {
+        Ok(SplitPlacement { from: r.u16()?, to: r.u16()? })
+    }
+
+    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+        placement::split(context, *self)
+    }
+
+    fn level(&self) -> FormatLevel {
+        FormatLevel::Five
     }
 }
 

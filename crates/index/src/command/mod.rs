@@ -43,7 +43,7 @@ pub use buckets::{
 use bytes::{Bytes, BytesMut};
 pub use cluster::{
     ClusterCommand, CreatePlacement, MovePlacement, PlacementProgress, RaiseLevel, RegisterNode,
-    SetClusterSettings, SetNodeState,
+    SetClusterSettings, SetNodeState, SplitPlacement,
 };
 pub use data::{
     Condemn, DataCommand, Discard, ForgetRepairs, HoldGarbage, Reclaim, ReclaimSteps, RecordLoss,
@@ -191,7 +191,7 @@ impl CommandBody {
     pub const STAGED_MAX: usize = 128;
     /// Most garbage entries that one command reclaims.
     pub const RECLAIM_STEPS_MAX: usize = 100;
-    /// Most placement groups, and most of them that one command changes.
+    /// Most placement groups that one command creates or moves.
     pub const PLACEMENTS_MAX: usize = 512;
     /// Most nodes that a cluster has at a time, the removed ones not counted.
     pub const NODES_MAX: usize = 256;

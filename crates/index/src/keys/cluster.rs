@@ -64,3 +64,8 @@ pub fn split_repair(row: &[u8]) -> Option<(NodeId, DataId)> {
     let node = u64::from_be_bytes(row.get(1..9)?.try_into().ok()?);
     Some((NodeId(node), DataId::from_bytes(row.get(9..)?.try_into().ok()?)))
 }
+
+/// What a version of the topology changed. The row is reused 256 versions later.
+pub fn moves(version: u64) -> Vec<u8> {
+    RowKind::Moves.key().raw(&version.to_le_bytes()[..1]).0
+}

@@ -125,6 +125,8 @@ row_kinds! {
     Placement = [b'T'], Cluster, Nothing, DropTopology;
     /// Node id, data id: `RepairRecord` of data that the node has to repair.
     Repair = [b'W'], Cluster, Nothing, DropTopology;
+    /// A version of the topology, modulo the number of these rows: `MovesRecord`. Group 0 only.
+    Moves = [b'g', 1], Cluster, Nothing, Leave;
     /// Holder: `GarbageHold`.
     GarbageHold = [b'h'], Cluster, Nothing, Leave;
     /// Data id, chunk: `StripeRecord`. Its shards live as long as its data does. Group 0 only.

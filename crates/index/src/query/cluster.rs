@@ -5,11 +5,13 @@ use super::scan::{collect, decode};
 use super::wire::{wire, wire_records};
 use crate::keys;
 use crate::records::{
-    GroupRecord, NodeRecord, PlacementState, RepairRecord, TopologyRecord, read_settings, write_settings,
+    GroupRecord, MovesRecord, NodeRecord, PlacementState, RepairRecord, TopologyRecord, read_settings,
+    write_settings,
 };
 use crate::rows::{ReadRows, RowsError};
 use crate::store::{envelope_counts, load, records_under};
-use esker_types::{ClusterSettings, DataId, FormatLevel, NodeId, Timestamp};
+use esker_types::{ClusterSettings, DataId, FormatLevel, NodeId, PlacementGroup, Timestamp};
+use std::collections::BTreeSet;
 
 wire_records! { versioned: NodeRecord, PlacementState }
 wire! { ClusterSettings: |settings, w| write_settings(w, *settings), |r| read_settings(r); }
@@ -42,6 +44,34 @@ impl QuerySpec for GetTopology {
             nodes,
             placements: placements.into_iter().map(|(_, placement)| placement).collect(),
         }))
+    }
+}
+
+/// What has changed in the topology since a version, if that is only the states of placement groups (group 0; scale 20).
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct GetMoves {
+    /// The version that the asker knows.
+    pub since: u64,
+}
+wire! { GetMoves { since } }
+
+impl QuerySpec for GetMoves {
+    const NUMBER: u8 = 21;
+    const LEVEL: FormatLevel = FormatLevel::Five;
+    /// The current version, and the groups that have changed. None if the whole topology has to be read.
+    type Answer = Option<(u64, Vec<PlacementState>)>;
+
+    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+        let TopologyRecord { version, .. } = load(rows, &keys::topology())?.unwrap_or_default();
+        let mut groups: BTreeSet<PlacementGroup> = BTreeSet::new();
+        for before in self.since..version {
+            match load::<MovesRecord, _>(rows, &keys::moves(before + 1))? {
+                Some(record) if record.version == before + 1 => groups.extend(record.groups),
+                _ => return Ok(None),
+            }
+        }
+        let states = groups.into_iter().map(|group| load(rows, &keys::placement(group)));
+        Ok(states.collect::<Result<Option<Vec<_>>, _>>()?.map(|states| (version, states)))
     }
 }
 

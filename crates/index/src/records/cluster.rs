@@ -136,6 +136,29 @@ impl Record for PlacementState {
     }
 }
 
+/// The placement groups that one version of the topology changed, if it changed nothing else (scale 20).
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct MovesRecord {
+    /// The version.
+    pub version: u64,
+    /// The groups.
+    pub groups: Vec<PlacementGroup>,
+}
+
+impl Record for MovesRecord {
+    const NAME: &'static str = "record of moves";
+
+    fn write(&self, w: &mut Writer) {
+        w.u64(self.version).list(&self.groups, |w, group| {
+            w.u16(group.0);
+        });
+    }
+
+    fn read(r: &mut Reader) -> Result<Self, Malformed> {
+        Ok(MovesRecord { version: r.u64()?, groups: r.list(|r| r.u16().map(PlacementGroup))? })
+    }
+}
+
 /// Data of which a node lacks blobs that it should have, as far as was known when it was committed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RepairRecord {

@@ -38,7 +38,7 @@ pub use attachments::{Attachments, TagsRecord};
 pub use batch::{BatchDefinition, BatchFailure, BatchId, BatchJob, BatchProgress, BatchStatus};
 pub use bucket::{BucketPhase, BucketRecord, DirectoryEntry, DirectoryState};
 pub use change::{Cause, ChangeRecord, ChangedVersion, Event, Requester, VersionEvent};
-pub use cluster::{NodeRecord, PlacementState, RepairRecord, TopologyRecord};
+pub use cluster::{MovesRecord, NodeRecord, PlacementState, RepairRecord, TopologyRecord};
 pub use data::{DataRecord, GarbageHold, GarbageItem, GarbageRecord};
 pub use delivery::{DeliveryRecord, DeliveryRules, DeliveryState};
 pub use encryption::{DataEncryption, Encryption, EnvelopeCount};

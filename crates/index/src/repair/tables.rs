@@ -80,8 +80,8 @@ impl Repair<'_> {
         for remedy in damaged.map(|kind| kind.remedy()).collect::<BTreeSet<_>>() {
             match remedy {
                 Remedy::DropBatchJobs => (self.report)(Finding::BatchJobs),
-                // The node registers again, and its groups are placed anew.
-                Remedy::DropTopology => {}
+                // The node registers again, and its groups are placed anew. The topology's versions begin anew, too.
+                Remedy::DropTopology => self.delete_under(RowKind::Moves.tag())?,
                 // Only repeated requests need these.
                 Remedy::DropCompletedUploads => {}
                 Remedy::Reconcile

@@ -28,9 +28,9 @@ struct State {
 }
 
 impl State {
-    fn check(&self, kind: PutKind) -> Result<(), StorageError> {
+    fn check(&self, blob: BlobId, kind: PutKind) -> Result<(), StorageError> {
         let Some(fence) = kind.fence() else { return Ok(()) };
-        match self.fences.get(&fence.group) {
+        match fence.group.and_heirs(blob).filter_map(|group| self.fences.get(&group)).max() {
             Some(known) if *known > fence.epoch => Err(StorageError::Stale(*known)),
             _ => Ok(()),
         }
@@ -49,10 +49,10 @@ impl MemoryStorage {
 
     async fn store(&self, blob: BlobId, kind: PutKind, body: BlobBody) -> Result<u64, StorageError> {
         kind.check(blob)?;
-        self.state().check(kind)?;
+        self.state().check(blob, kind)?;
         let bytes = collect(body, kind.bytes_max()).await?;
         let mut state = self.state();
-        state.check(kind)?;
+        state.check(blob, kind)?;
         let length = bytes.len() as u64;
         if state.blobs.get(&blob).is_some_and(|known| known.len() as u64 != length) {
             return Err(StorageError::Exists);

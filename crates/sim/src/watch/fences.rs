@@ -50,7 +50,8 @@ impl Ticket {
 impl Watched {
     /// A put begins.
     pub(super) async fn take_off(&self, blob: BlobId, fence: Fence) -> Ticket {
-        let promised = self.watch.lock().promised.get(&(self.node, fence.group)).copied();
+        let promised = |group| self.watch.lock().promised.get(&(self.node, group)).copied();
+        let promised = fence.group.and_heirs(blob).filter_map(promised).max();
         // To store again what is there changes nothing.
         let late = promised.is_some_and(|epoch| epoch > fence.epoch) && !self.lists(blob).await;
         let fate = if late { Fate::MustFail } else { Fate::Open };
@@ -64,6 +65,9 @@ impl Watched {
 
     /// The node has acknowledged these states.
     pub(super) async fn promise(&self, fences: &[Fence]) {
+        if fences.iter().any(|fence| fence.group.parent().is_some()) {
+            self.watch.oracle.saw("half of a split group fenced");
+        }
         for (number, blob) in self.watch.raise(self.node, fences) {
             self.watch.oracle.saw("put overtaken by a fence");
             if !self.lists(blob).await
@@ -88,7 +92,10 @@ impl Watch {
             *epoch = fence.epoch.max(*epoch);
         }
         let overtaken = |flight: &Flight| {
-            let by = |fence: &Fence| flight.fence.group == fence.group && flight.fence.epoch < fence.epoch;
+            let by = |fence: &Fence| {
+                flight.fence.epoch < fence.epoch
+                    && flight.fence.group.and_heirs(flight.blob).any(|group| group == fence.group)
+            };
             flight.node == node && fences.iter().any(by)
         };
         let flights = state.flights.iter().filter(|(_, flight)| overtaken(flight));

@@ -28,7 +28,7 @@ use esker_rpc::transport::{Guard, Network, Plane, Routes, serve};
 use esker_rpc::{Metadata, Proposal, Proposer, Storage, WorkerSlot};
 use esker_s3::lifecycle::Calendar;
 use esker_storage::{ClusterChoice, DataDir, IndexStart, SegmentStore, StorageOptions};
-use esker_types::{BlobId, GroupId, NodeId, NodeInfo, NodeRoles};
+use esker_types::{BlobId, GroupId, NodeId, NodeInfo, NodeRoles, PlacementGroup};
 use esker_wal::{Wal, WalOptions};
 use std::num::{NonZeroU16, NonZeroU32, NonZeroUsize};
 use std::path::Path;
@@ -284,7 +284,10 @@ fn job_settings(plan: &Plan) -> JobSettings {
         upkeep_interval: Duration::from_secs(1),
         garbage_grace: Duration::from_secs(1),
         orphan_age: ORPHAN_AGE,
-        placement_groups: NonZeroU16::new(16).expect("not zero"),
+        placement_groups: NonZeroU16::new(if plan.scale.features.splits { PlacementGroup::BASE } else { 16 })
+            .expect("not zero"),
+        // One round of splits, also with a machine less or more.
+        groups_per_node: 2 * usize::from(PlacementGroup::BASE) / (plan.founders.len() + 1),
         nodes_expected: NonZeroUsize::new(plan.founders.len()).expect("there are machines"),
         lost_after: matches!(hardship, Some(Hardship::Silence(_))).then_some(LOST_AFTER),
         walk: WalkTiming { interval, retry_max: Duration::from_secs(8), ..walk },

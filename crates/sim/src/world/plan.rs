@@ -64,6 +64,8 @@ pub struct Features {
     pub snapshots: bool,
     /// Whether buckets have mirrors.
     pub mirror: bool,
+    /// Whether the placement groups split, which they do as soon as the upgrade is finished.
+    pub splits: bool,
     /// How blobs are coded; none if they stay replicas.
     pub coding: Option<Coding>,
 }
@@ -98,6 +100,7 @@ impl Features {
             delivery: feed && !import && mutant.is_none(),
             snapshots: !feed && !import && mutant.is_none() && seed % 5 == 3,
             mirror: !feed && !import && mutant.is_none() && seed % 5 == 1,
+            splits: mutant.is_none() && [3, 5].contains(&(seed % 7)),
             // Coding makes a run slower, and does not help to find the other mistakes.
             coding: Coding::draw(seed, mutant, random).filter(|_| mutant.is_none_or(Mutant::needs_coding)),
         }
@@ -209,6 +212,13 @@ impl Scale {
             upgrade_percent: u32::try_from(10 + random.below(70)).unwrap_or(0),
             features: Features::draw(seed, mutant, random),
         };
+        if scale.features.splits {
+            (scale.first_level, scale.upgrade_percent) =
+                (scale.first_level.min(FormatLevel::Four), scale.upgrade_percent / 2);
+            // Groups move only if there is a spare machine.
+            scale.machines = scale.machines.max(4);
+            scale.machines_max = scale.machines + 1;
+        }
         // Drawn last, so that it changes nothing else of the seed.
         if let Some(coding) = &scale.features.coding {
             // Without a spare machine, a long upload would rarely find the nodes for its stripe.

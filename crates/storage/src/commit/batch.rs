@@ -83,7 +83,7 @@ impl<'a> CommitBatch<'a> {
     }
 
     pub(super) fn put(&mut self, write: Box<Write>, replaces: Option<u64>, reply: Reply<PutOutcome>) {
-        if let Err(stale) = self.core.fences.check(write.kind) {
+        if let Err(stale) = self.core.fences.check(write.blob, write.kind) {
             return refuse(reply, stale);
         }
         let old = match self.changes.row(write.blob) {

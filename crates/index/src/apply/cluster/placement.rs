@@ -6,14 +6,14 @@
 //!    without one of them, what they list is all that was ever stored in the old set alone.
 //! 3. Newcomers copy that, and say so. With the last of these two the same apply makes the target the replicas.
 
-use super::{changed, nodes, placement_state, save_topology, topology};
+use super::{nodes, placement_state, save_topology, topology};
 use crate::apply::{Applied, Context, done, refuse};
-use crate::command::{CommandBody, PlacementProgress, PlannedMove};
+use crate::command::{CommandBody, PlacementProgress, PlannedMove, SplitPlacement};
 use crate::keys;
 use crate::outcome::Refusal;
-use crate::records::{NodeRecord, PlacementState, TopologyRecord};
+use crate::records::{MovesRecord, NodeRecord, PlacementState, TopologyRecord};
 use crate::rows::{Rows, RowsError};
-use esker_types::{Fence, NodeId, NodeRole, NodeState, PlacementEpoch, PlacementGroup};
+use esker_types::{Fence, FormatLevel, NodeId, NodeRole, NodeState, PlacementEpoch, PlacementGroup};
 use std::collections::{BTreeMap, BTreeSet};
 
 pub(crate) fn create<R: Rows + ?Sized>(context: &mut Context<'_, R>, sets: &[Vec<NodeId>]) -> Applied {
@@ -45,6 +45,50 @@ pub(crate) fn create<R: Rows + ?Sized>(context: &mut Context<'_, R>, sets: &[Vec
     done()
 }
 
+/// Both halves get a new epoch, so that nothing that was planned for the whole group applies to either.
+pub(crate) fn split<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: SplitPlacement) -> Applied {
+    let SplitPlacement { from, to } = command;
+    if SplitPlacement::towards(from, to) != Some(command) {
+        refuse!(Refusal::Malformed);
+    }
+    let topology = topology(context.rows)?;
+    if topology.placements != from {
+        return done();
+    }
+    let mut parents = Vec::new();
+    for parent in (from..to).filter_map(|group| PlacementGroup(group).parent()) {
+        parents.push(existing(context, parent)?);
+    }
+    if parents.iter().any(PlacementState::moves) {
+        return done();
+    }
+    for (group, mut parent) in (from..to).map(PlacementGroup).zip(parents) {
+        parent.epoch.0 += 1;
+        context.save(keys::placement(parent.group), &parent);
+        context.save(keys::placement(group), &PlacementState { group, ..parent });
+    }
+    save_topology(context, TopologyRecord { placements: to, ..topology });
+    done()
+}
+
+/// Gives the topology its next version if groups have changed. One that has split also records which, since it is too large
+/// to be read whole each time.
+fn publish<R: Rows + ?Sized>(
+    context: &mut Context<'_, R>,
+    groups: Vec<PlacementGroup>,
+) -> Result<(), RowsError> {
+    if groups.is_empty() {
+        return Ok(());
+    }
+    let topology = topology(context.rows)?;
+    save_topology(context, topology);
+    if topology.placements > PlacementGroup::BASE && context.group.level >= FormatLevel::Five {
+        let version = topology.version + 1;
+        context.save(keys::moves(version), &MovesRecord { version, groups });
+    }
+    Ok(())
+}
+
 pub(crate) fn start_moves<R: Rows + ?Sized>(context: &mut Context<'_, R>, moves: &[PlannedMove]) -> Applied {
     let placements = topology(context.rows)?.placements;
     if moves.len() > CommandBody::PLACEMENTS_MAX || moves.iter().any(|m| m.group.0 >= placements) {
@@ -53,7 +97,7 @@ pub(crate) fn start_moves<R: Rows + ?Sized>(context: &mut Context<'_, R>, moves:
     if let Err(refusal) = check_sets(&nodes(context.rows)?, moves.iter().map(|planned| &planned.target)) {
         refuse!(refusal);
     }
-    let mut any = false;
+    let mut changed = Vec::new();
     for planned in moves {
         let mut placement = existing(context, planned.group)?;
         if placement.epoch != planned.epoch {
@@ -64,11 +108,9 @@ pub(crate) fn start_moves<R: Rows + ?Sized>(context: &mut Context<'_, R>, moves:
         placement.fenced.clear();
         placement.copied.clear();
         context.save(keys::placement(planned.group), &placement);
-        any = true;
+        changed.push(planned.group);
     }
-    if any {
-        changed(context)?;
-    }
+    publish(context, changed)?;
     done()
 }
 
@@ -91,7 +133,7 @@ pub(crate) fn progress<R: Rows + ?Sized>(
         None if context.rows.get(&keys::removed_node(node))?.is_some() => refuse!(Refusal::NodeGone),
         None => refuse!(Refusal::NoSuchNode),
     }
-    let mut any = false;
+    let mut changed = Vec::new();
     let (fenced, copied) = (BTreeSet::from_iter(fenced), BTreeSet::from_iter(copied));
     let groups: BTreeSet<PlacementGroup> = fenced.iter().chain(&copied).map(|fence| fence.group).collect();
     for group in groups {
@@ -110,12 +152,10 @@ pub(crate) fn progress<R: Rows + ?Sized>(
         finish_if_complete(&mut placement, &known);
         if placement != before {
             context.save(keys::placement(group), &placement);
-            any = true;
+            changed.push(group);
         }
     }
-    if any {
-        changed(context)?;
-    }
+    publish(context, changed)?;
     done()
 }
 

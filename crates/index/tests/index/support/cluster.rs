@@ -37,6 +37,7 @@ impl Cluster {
             ClusterCommand::SetClusterSettings(set) => self.set_settings(set.settings),
             ClusterCommand::CreatePlacement(create) => self.create(&create.sets),
             ClusterCommand::MovePlacement(planned) => self.start(&planned.moves),
+            ClusterCommand::SplitPlacement(_) => unreachable!("its clusters have too few groups to split"),
             // It is of the group's, not of the topology.
             ClusterCommand::RaiseLevel(raise) => {
                 self.level = self.level.max(raise.level);

@@ -176,9 +176,10 @@ impl Disk {
         }
     }
 
-    fn check(&self, kind: PutKind) -> Result<(), StorageError> {
+    fn check(&self, blob: BlobId, kind: PutKind) -> Result<(), StorageError> {
         let Some(fence) = kind.fence() else { return Ok(()) };
-        match self.held.lock().unwrap().fences.get(&fence.group) {
+        let held = self.held.lock().unwrap();
+        match fence.group.and_heirs(blob).filter_map(|group| held.fences.get(&group)).max() {
             Some(known) if *known > fence.epoch => Err(StorageError::Stale(*known)),
             _ => Ok(()),
         }
@@ -199,7 +200,7 @@ impl Disk {
 
     async fn store(&self, blob: BlobId, kind: PutKind, mut body: BlobBody) -> Result<u64, StorageError> {
         kind.check(blob)?;
-        self.check(kind)?;
+        self.check(blob, kind)?;
         let mut bytes = BytesMut::new();
         while let Some(piece) = body.next().await {
             let Ok(piece) = piece.map_err(|BodyAborted| ()) else { return Err(StorageError::Aborted) };
@@ -215,7 +216,7 @@ impl Disk {
             return Err(StorageError::Full);
         }
         self.check_writable()?;
-        self.check(kind)?;
+        self.check(blob, kind)?;
         let mut held = self.held.lock().unwrap();
         if held.blobs.get(&blob).is_some_and(|old| old.len() != bytes.len()) {
             return Err(StorageError::Exists);

@@ -355,14 +355,15 @@ impl World {
     }
 
     pub fn placement_of(&self, blob: BlobId) -> PlacementState {
-        let groups = NonZeroU16::new(self.options.groups).unwrap();
-        self.index.topology().placements[usize::from(PlacementGroup::of(blob, groups).unwrap().0)].clone()
+        let mut topology = self.index.topology();
+        let group = PlacementGroup::of(blob, group_count(&topology)).unwrap();
+        topology.placements.swap_remove(usize::from(group.0))
     }
 
     /// Replicated blobs that were acknowledged and that a node lacks on which they belong, and which is not lost.
     pub fn missing(&self) -> Vec<(BlobId, NodeId)> {
         let topology = self.index.topology();
-        let groups = NonZeroU16::new(self.options.groups).unwrap();
+        let groups = group_count(&topology);
         let mut missing = Vec::new();
         for (blob, length) in self.client.blobs().into_iter().filter(|(blob, _)| self.stripe(*blob).is_none())
         {
@@ -378,7 +379,7 @@ impl World {
     /// Blobs on nodes that take part on which they don't belong.
     pub fn strays(&self) -> usize {
         let topology = self.index.topology();
-        let groups = NonZeroU16::new(self.options.groups).unwrap();
+        let groups = group_count(&topology);
         let is_stray = |node: NodeId, blob: BlobId| {
             PlacementGroup::of(blob, groups)
                 .is_some_and(|group| !topology.placements[usize::from(group.0)].names(node))
@@ -418,4 +419,8 @@ impl World {
             self.strays()
         )
     }
+}
+
+fn group_count(topology: &esker_index::query::Topology) -> NonZeroU16 {
+    NonZeroU16::new(u16::try_from(topology.placements.len()).unwrap()).unwrap()
 }
