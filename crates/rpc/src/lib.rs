@@ -4,6 +4,7 @@
 pub mod blobs;
 pub mod control;
 pub mod grpc;
+pub mod listing;
 pub mod losses;
 pub mod metadata;
 pub mod proposer;
@@ -23,12 +24,13 @@ pub use control::{
     BackupReply, BackupRequest, Control, ControlError, DataLoss, DisksRequest, ErasureChange, ErasureRequest,
     Formation, Hello, IdentityKeyBytes, JoinStage, Levels, LossStep, RootKeysRequest, SettingsChange,
 };
+pub use listing::{GroupFilter, ListOrder, PageDigest};
 pub use losses::{Loss, Losses, NoLosses};
 pub use metadata::{Metadata, MetadataError, MetadataExt, Proposal};
 pub use proposer::Proposer;
 pub use shards::{BlobDigest, Headroom, PutKind, SHARD_BYTES_MAX};
 pub use storage::{
-    BlobBody, BlobInfo, BlobPage, BlobReader, BodyAborted, DiskCondition, DiskState, DiskUsage, GroupFilter,
-    STAT_MAX, Scrubbed, Storage, StorageError, StorageUsage, Wholeness,
+    BlobBody, BlobInfo, BlobPage, BlobReader, BodyAborted, DiskCondition, DiskState, DiskUsage, STAT_MAX,
+    Scrubbed, Storage, StorageError, StorageUsage, Wholeness,
 };
 pub use stripe_worker::{StripeOutcome, StripePurpose, StripeTask, StripeWorker, WorkerSlot};

@@ -4,7 +4,8 @@
 //! A node that lost a disk does not know by itself what was on it. What belongs on the node is on others, as far as its
 //! acknowledgement was not the only one that counted; so it compares itself with all of them, and says when it has.
 
-use crate::storage::{GroupFilter, StorageError};
+use crate::listing::GroupFilter;
+use crate::storage::StorageError;
 use async_trait::async_trait;
 use esker_types::BlobId;
 use std::fmt::Debug;

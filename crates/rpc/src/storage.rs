@@ -1,13 +1,12 @@
 //! What storage nodes do for the other roles.
 
+use crate::listing::{GroupFilter, PageDigest};
 use crate::shards::{BlobDigest, Headroom};
 use crate::stripe_worker::{StripeOutcome, StripeTask, no_worker};
 use async_trait::async_trait;
 use bytes::Bytes;
-use esker_types::{BlobId, ByteRange, Fence, PlacementEpoch, PlacementGroup};
+use esker_types::{BlobId, ByteRange, Fence, PlacementEpoch};
 use futures::stream::BoxStream;
-use std::collections::BTreeSet;
-use std::num::NonZeroU16;
 use tokio::task::JoinError;
 
 /// The sender of a blob's bytes gave up; the blob must not exist.
@@ -77,26 +76,10 @@ pub struct BlobInfo {
     pub length: u64,
 }
 
-/// Some of a cluster's placement groups.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct GroupFilter {
-    /// How many groups the cluster has.
-    pub of: NonZeroU16,
-    /// Those that are meant.
-    pub groups: BTreeSet<PlacementGroup>,
-}
-
-impl GroupFilter {
-    /// Whether a blob is of one of the groups. A shard never is.
-    pub fn holds(&self, blob: BlobId) -> bool {
-        PlacementGroup::of(blob, self.of).is_some_and(|group| self.groups.contains(&group))
-    }
-}
-
 /// A page of a node's blobs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BlobPage {
-    /// In order of their names.
+    /// In the order of the list.
     pub blobs: Vec<BlobInfo>,
     /// Where the next page resumes; none if this was the last. A page of a filtered list may be empty and yet not
     /// be the last, since a node looks at a bounded number of blobs for each.
@@ -244,13 +227,25 @@ pub trait Storage: Send + Sync + 'static {
     /// The lengths of blobs; none for those that are not there. At most [`STAT_MAX`].
     async fn stat(&self, blobs: &[BlobId]) -> Result<Vec<Option<u64>>, StorageError>;
 
-    /// The blobs greater than `after`, in order, at most `limit`; only those of some groups if there is a filter.
+    /// The blobs that follow `after` in order of their names, at most `limit`; only those of some groups, and in its order,
+    /// if there is a filter.
     async fn list(
         &self,
         filter: Option<&GroupFilter>,
         after: Option<BlobId>,
         limit: usize,
     ) -> Result<BlobPage, StorageError>;
+
+    /// Like [`list`](Self::list) with a limit of [`STAT_MAX`], but none if the page has this digest. Over the network such a page
+    /// is not sent (scale 17).
+    async fn list_unless(
+        &self,
+        filter: &GroupFilter,
+        after: Option<BlobId>,
+        known: PageDigest,
+    ) -> Result<Option<BlobPage>, StorageError> {
+        Ok(Some(self.list(Some(filter), after, STAT_MAX).await?).filter(|page| PageDigest::of(page) != known))
+    }
 
     /// Acknowledges states of placement groups. Durable on return: from then on no put with an earlier epoch of
     /// these groups succeeds, and every one that did is listed, unless the list says that the node is
@@ -265,6 +260,18 @@ pub trait Storage: Send + Sync + 'static {
     /// no worker; whatever serves a node or forwards calls to one overrides this.
     async fn change_stripes(&self, _tasks: Vec<StripeTask>) -> Result<Vec<StripeOutcome>, StorageError> {
         Err(no_worker())
+    }
+
+    /// Whether [`stat`](Self::stat) would confirm every blob that was listed by hash so far and is still there: none is known
+    /// to be damaged, or is on a failed disk. Only a store in this process knows.
+    fn claims_all_listed(&self) -> bool {
+        false
+    }
+
+    /// The lowest [`millis`](esker_types::DataId::millis) among the blobs that were stored since the last call, for the one
+    /// task that looks for orphans (scale 19). Only a store in this process knows; others say 0.
+    fn take_oldest_arrival(&self) -> Option<u64> {
+        Some(0)
     }
 }
 

@@ -5,7 +5,7 @@ use crate::commit::WriteCount;
 use crate::fence::Fences;
 use crate::files::FileCache;
 use crate::format::record::{HEADER_BYTES, checksum_bytes};
-use crate::index::{BlobRow, Index, Location, Usage};
+use crate::index::{Index, Location, Usage};
 use crate::log::{Log, segment_path};
 use crate::maintain::Progress;
 use crate::options::StorageOptions;
@@ -191,12 +191,6 @@ impl Core {
                 usages.entry(number).or_insert_with(|| Usage::open(salt));
             }
         }
-    }
-
-    /// Whether a part of a blob lies in a segment that is gone, or of which nobody knows what it holds.
-    pub(crate) fn is_in_lost_segment(&self, row: &BlobRow) -> bool {
-        let usages = self.index.usages();
-        row.places.iter().any(|place| !usages.contains_key(&place.segment))
     }
 
     /// The dead bytes that maintenance counted last, if it ever did.

@@ -131,7 +131,7 @@ fn is_missing(error: &DiskError) -> bool {
 
 /// Reads all of a blob and checks it, record headers included.
 pub(crate) fn verify(core: &Core, blob: BlobId, row: &BlobRow) -> Result<(), StorageError> {
-    if core.is_in_lost_segment(row) {
+    if core.index.is_in_lost_segment(row) {
         return Err(StorageError::Corrupt("its segment is lost".into()));
     }
     let mut row = row.clone();

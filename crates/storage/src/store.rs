@@ -242,4 +242,12 @@ impl Storage for SegmentStore {
         let core = self.core.clone();
         blocking(move || core.usage()).await?
     }
+
+    fn claims_all_listed(&self) -> bool {
+        self.core.suspects.is_empty() && !self.core.index.has_listed_lost_blobs()
+    }
+
+    fn take_oldest_arrival(&self) -> Option<u64> {
+        self.core.index.take_oldest_arrival()
+    }
 }

@@ -49,6 +49,10 @@ impl Suspects {
         self.lock().all.contains(&blob)
     }
 
+    pub(crate) fn is_empty(&self) -> bool {
+        self.lock().all.is_empty()
+    }
+
     /// Those that were found since the last call.
     pub(crate) fn take_untold(&self) -> Vec<BlobId> {
         std::mem::take(&mut self.lock().untold).into_iter().collect()

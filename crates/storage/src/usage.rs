@@ -12,7 +12,7 @@ impl Core {
     /// lost. One whose header alone is lost can be read, but a rebuild of the index would not find what it holds.
     pub(crate) fn stat(&self, blob: BlobId) -> Result<Option<u64>, StorageError> {
         let Some(row) = self.index.row(blob)? else { return Ok(None) };
-        let sound = !self.suspects.holds(blob) && !self.is_in_lost_segment(&row);
+        let sound = !self.suspects.holds(blob) && !self.index.is_in_lost_segment(&row);
         Ok(sound.then_some(row.length))
     }
 

@@ -10,7 +10,7 @@ use super::task_context::{TaskContext, within};
 use crate::interrupted::Interrupted;
 use crate::topology::PlacementState;
 use crate::view::ClusterView;
-use esker_rpc::{BlobInfo, GroupFilter, STAT_MAX, StorageError};
+use esker_rpc::{BlobInfo, STAT_MAX, StorageError};
 use esker_types::{BlobId, ByteRange, Code, Fence, NodeId, PlacementGroup, majority};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
@@ -104,7 +104,7 @@ impl TaskContext {
     ) -> Result<Sweep, Interrupted> {
         let mut clean = groups.clone();
         let Some((_, of)) = self.placed_view() else { return Ok(Sweep { clean, left_blobs: false }) };
-        let filter = GroupFilter { of, groups: groups.clone() };
+        let filter = self.filter(of, groups.clone());
         let mut after = None;
         loop {
             let page = self.local.list(Some(&filter), after, STAT_MAX).await?;

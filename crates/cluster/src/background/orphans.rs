@@ -1,8 +1,11 @@
-//! Deletes orphans: data on this node that nobody committed, because its gateway crashed or gave up, or that was deleted
-//! elsewhere while this node was away.
+//! Deletes orphans: data on this node that nobody committed, because its gateway crashed or gave up, or that arrived after
+//! its deletion.
 //!
 //! Age only decides which data to ask about. Data is deleted after its group has condemned it, and from then on no
 //! command can commit it.
+//!
+//! Data that was held when it was asked about normally leaves as garbage. So most rounds ask only about blobs that have arrived or come
+//! of age since the last one (scale 19). Names begin with their time, which makes those the end of the list.
 
 use super::task_context::TaskContext;
 use crate::interrupted::Interrupted;
@@ -17,11 +20,22 @@ use std::collections::BTreeSet;
 /// Blobs that are listed at a time: one query must be able to name the data of all of them.
 const BLOBS_PER_PAGE: usize = CommandBody::DATA_IDS_MAX;
 
+/// One round in so many asks about all blobs: once a month with the default age. So does the first after a start.
+const ROUNDS_PER_FULL_SWEEP: u32 = 60;
+
 /// Runs until it is dropped.
 pub(super) async fn run(context: &TaskContext) {
+    let (mut from_millis, mut round) = (0, 0);
     loop {
-        match context.delete_orphans().await {
-            Ok(()) => tokio::time::sleep(context.settings.orphan_age / 2).await,
+        let too_young = context.proposer.now().millis().saturating_sub(context.orphan_age_ms());
+        from_millis =
+            context.local.take_oldest_arrival().map_or(from_millis, |oldest| oldest.min(from_millis));
+        match context.delete_orphans(from_millis).await {
+            Ok(()) => {
+                round = (round + 1) % ROUNDS_PER_FULL_SWEEP;
+                from_millis = if round == 0 { 0 } else { too_young };
+                tokio::time::sleep(context.settings.orphan_age / 2).await;
+            }
             Err(error) => {
                 tracing::warn!(%error, "could not look for uncommitted data; trying again");
                 tokio::time::sleep(context.settings.repair_retry).await;
@@ -31,26 +45,38 @@ pub(super) async fn run(context: &TaskContext) {
 }
 
 impl TaskContext {
-    /// Goes through all blobs of this node once.
-    pub(super) async fn delete_orphans(&self) -> Result<(), Interrupted> {
-        let age_ms = u64::try_from(self.settings.orphan_age.as_millis()).unwrap_or(u64::MAX);
-        let mut after = None;
+    fn orphan_age_ms(&self) -> u64 {
+        u64::try_from(self.settings.orphan_age.as_millis()).unwrap_or(u64::MAX)
+    }
+
+    /// Goes through this node's blobs whose names have this time or a later one.
+    async fn delete_orphans(&self, from_millis: u64) -> Result<(), Interrupted> {
+        let earlier = |millis| BlobId { data: DataId::new(millis, GroupId::DIRECTORY, 0), chunk: 0 };
+        let mut after = from_millis.checked_sub(1).map(earlier);
         loop {
             let page = self.local.list(None, after, BLOBS_PER_PAGE).await?;
-            let stored: Vec<StoredData> = page.blobs.iter().map(stored_data).collect();
-            let now = self.proposer.now();
-            for (group, data) in candidates(&stored, now, age_ms, CommandBody::DATA_IDS_MAX) {
-                // Only its own group can say that data is an orphan.
-                if self.settings.groups.contains(&group) {
-                    let condemned = self.condemn(group, data).await?;
-                    self.delete_condemned(&page.blobs, &condemned).await?;
-                }
-            }
+            self.delete_orphans_among(&page.blobs).await?;
             match page.next {
                 Some(next) => after = Some(next),
                 None => return Ok(()),
             }
         }
+    }
+
+    /// Deletes those of these blobs that are old enough, and that their groups condemn.
+    pub(super) async fn delete_orphans_among(&self, blobs: &[BlobInfo]) -> Result<(), Interrupted> {
+        for blobs in blobs.chunks(BLOBS_PER_PAGE) {
+            let stored: Vec<StoredData> = blobs.iter().map(stored_data).collect();
+            let now = self.proposer.now();
+            for (group, data) in candidates(&stored, now, self.orphan_age_ms(), CommandBody::DATA_IDS_MAX) {
+                // Only its own group can say that data is an orphan.
+                if self.settings.groups.contains(&group) {
+                    let condemned = self.condemn(group, data).await?;
+                    self.delete_condemned(blobs, &condemned).await?;
+                }
+            }
+        }
+        Ok(())
     }
 
     /// Condemns what the group does not hold of this data, and returns it.

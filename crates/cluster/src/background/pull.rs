@@ -6,7 +6,7 @@
 use super::fetch::{FetchError, Fetched};
 use super::task_context::TaskContext;
 use crate::view::ClusterView;
-use esker_rpc::{BlobInfo, GroupFilter, StorageError, Wholeness};
+use esker_rpc::{BlobInfo, BlobPage, GroupFilter, ListOrder, PageDigest, STAT_MAX, StorageError, Wholeness};
 use esker_types::{BlobId, Fence, NodeId, PlacementEpoch, PlacementGroup};
 use futures::StreamExt as _;
 use std::collections::{BTreeMap, BTreeSet};
@@ -96,11 +96,11 @@ impl TaskContext {
             .map(|(group, _)| *group)
             .collect();
         let Some((mut view, of)) = self.placed_view() else { return Ok(()) };
-        let filter = GroupFilter { of, groups };
+        let filter = self.filter(of, groups);
         let mut after = None;
         let mut wholeness = Wholeness::Whole;
         while !filter.groups.is_empty() {
-            let page = self.list(&view, source, &filter, after).await?;
+            let page = self.list_candidates(&view, source, &filter, after).await?;
             if page.wholeness == Wholeness::Lacking {
                 wholeness = Wholeness::Lacking;
             }
@@ -115,7 +115,12 @@ impl TaskContext {
                 progress.get_mut(&group).expect("only groups of the plan are pulled").has_all = false;
             }
             match page.next {
-                Some(next) if after.is_none_or(|after| next > after) => after = Some(next),
+                Some(next)
+                    if after
+                        .is_none_or(|after| filter.order.position(next) > filter.order.position(after)) =>
+                {
+                    after = Some(next);
+                }
                 Some(_) => {
                     return Err(StorageError::Unavailable("its list of blobs does not advance".to_owned()));
                 }
@@ -130,6 +135,26 @@ impl TaskContext {
             progress.get_mut(group).expect("only groups of the plan are pulled").listed += 1;
         }
         Ok(())
+    }
+
+    /// A page of a source's list. If this node's own page is the same, it has no blobs: they are neither sent nor looked up
+    /// (scale 17).
+    async fn list_candidates(
+        &self,
+        view: &ClusterView,
+        source: NodeId,
+        filter: &GroupFilter,
+        after: Option<BlobId>,
+    ) -> Result<BlobPage, StorageError> {
+        let storage = self.nodes.get(view, source)?;
+        if filter.order == ListOrder::Hash
+            && let Ok(own) = self.local.list(Some(filter), after, STAT_MAX).await
+            && self.local.claims_all_listed()
+        {
+            let other = self.ask(source, storage.list_unless(filter, after, PageDigest::of(&own))).await?;
+            return Ok(other.unwrap_or(BlobPage { blobs: Vec::new(), ..own }));
+        }
+        self.ask(source, storage.list(Some(filter), after, STAT_MAX)).await
     }
 
     /// Gives up groups that have changed since the pull was planned.

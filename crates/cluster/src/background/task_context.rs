@@ -11,9 +11,11 @@ use crate::nodes::StorageNodes;
 use crate::stripe::StripeRows;
 use crate::topology_watch::ViewHandle;
 use crate::view::ClusterView;
-use esker_rpc::{BlobPage, GroupFilter, Losses, Proposer, STAT_MAX, Storage, StorageError};
-use esker_types::{BlobId, NodeId};
+use esker_rpc::{GroupFilter, ListOrder, Losses, Proposer, Storage, StorageError};
+use esker_types::{BlobId, FormatLevel, GroupId, NodeId, PlacementGroup};
+use std::collections::BTreeSet;
 use std::future::Future;
+use std::num::NonZeroU16;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Semaphore;
@@ -73,19 +75,13 @@ impl TaskContext {
         answer
     }
 
-    /// A page of a node's blobs in some placement groups.
-    pub(super) async fn list(
-        &self,
-        view: &ClusterView,
-        node: NodeId,
-        filter: &GroupFilter,
-        after: Option<BlobId>,
-    ) -> Result<BlobPage, StorageError> {
-        let storage = self.nodes.get(view, node)?;
-        self.ask(node, storage.list(Some(filter), after, STAT_MAX)).await
+    /// Selects placement groups, in the cheapest order that all nodes know.
+    pub(super) fn filter(&self, of: NonZeroU16, groups: BTreeSet<PlacementGroup>) -> GroupFilter {
+        let all_know_hashes = self.proposer.level(GroupId::DIRECTORY) >= FormatLevel::Five;
+        GroupFilter { of, groups, order: if all_know_hashes { ListOrder::Hash } else { ListOrder::Name } }
     }
 
-    /// The lengths of at most [`STAT_MAX`] blobs on a node; none for those it does not have.
+    /// The lengths of at most [`STAT_MAX`](esker_rpc::STAT_MAX) blobs on a node; none for those it does not have.
     pub(super) async fn stat(
         &self,
         view: &ClusterView,

@@ -8,7 +8,7 @@ use crate::view::ClusterView;
 use esker_index::command::RecordLoss;
 use esker_index::query::{GetLoss, ListUnreadable};
 use esker_index::records::LossState;
-use esker_rpc::{BlobInfo, GroupFilter, MetadataError, Proposer, STAT_MAX};
+use esker_rpc::{BlobInfo, GroupFilter, ListOrder, MetadataError, Proposer, STAT_MAX};
 use esker_types::{BlobId, FormatLevel, GroupId};
 
 /// How many blobs of a lost disk are looked at for those that are not coded.
@@ -82,7 +82,9 @@ impl TaskContext {
         let Some(of) = view.group_count() else { return Ok(()) };
         // Blobs of placement groups that have moved away were not fetched, and are not missed.
         let own = view.placements().iter().filter(|state| state.replicas.contains(&self.node));
-        let groups = GroupFilter { of, groups: own.map(|state| state.group).collect() };
+        // The index of a disk that is out of use may lack the other order.
+        let groups =
+            GroupFilter { of, groups: own.map(|state| state.group).collect(), order: ListOrder::Name };
         let limit = if view.erasure().ever_on { STRANDED_MAX } else { RecordLoss::BLOBS_MAX };
         let mut stranded = Vec::new();
         for blobs in self.losses.stranded(groups, limit).await?.chunks(STAT_MAX) {

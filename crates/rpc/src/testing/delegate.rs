@@ -1,7 +1,8 @@
 //! Storage nodes that stand before others: what they do differently is written down, and nothing else.
 
+use crate::listing::{GroupFilter, PageDigest};
 use crate::shards::{BlobDigest, Headroom};
-use crate::storage::{BlobBody, BlobPage, BlobReader, GroupFilter, Storage, StorageError, StorageUsage};
+use crate::storage::{BlobBody, BlobPage, BlobReader, Storage, StorageError, StorageUsage};
 use crate::stripe_worker::{StripeOutcome, StripeTask};
 use async_trait::async_trait;
 use esker_types::{BlobId, ByteRange, Fence};
@@ -56,6 +57,16 @@ pub trait Delegate: Send + Sync + 'static {
         limit: usize,
     ) -> Result<BlobPage, StorageError> {
         self.inner()?.list(filter, after, limit).await
+    }
+
+    /// [`Storage::list_unless`]. Whoever overrides [`list`](Self::list) overrides this, too.
+    async fn list_unless(
+        &self,
+        filter: &GroupFilter,
+        after: Option<BlobId>,
+        known: PageDigest,
+    ) -> Result<Option<BlobPage>, StorageError> {
+        self.inner()?.list_unless(filter, after, known).await
     }
 
     /// [`Storage::fence`].
@@ -124,5 +135,22 @@ impl<D: Delegate> Storage for D {
 
     async fn change_stripes(&self, tasks: Vec<StripeTask>) -> Result<Vec<StripeOutcome>, StorageError> {
         Delegate::change_stripes(self, tasks).await
+    }
+
+    async fn list_unless(
+        &self,
+        filter: &GroupFilter,
+        after: Option<BlobId>,
+        known: PageDigest,
+    ) -> Result<Option<BlobPage>, StorageError> {
+        Delegate::list_unless(self, filter, after, known).await
+    }
+
+    fn claims_all_listed(&self) -> bool {
+        self.inner().is_ok_and(Storage::claims_all_listed)
+    }
+
+    fn take_oldest_arrival(&self) -> Option<u64> {
+        self.inner().map_or(Some(0), Storage::take_oldest_arrival)
     }
 }

@@ -1,16 +1,15 @@
 //! A storage node without a disk.
 
+use crate::listing::{GroupFilter, ListOrder};
 use crate::shards::{BlobDigest, Headroom, PutKind};
 use crate::storage::{
-    BlobBody, BlobInfo, BlobPage, BlobReader, GroupFilter, STAT_MAX, Storage, StorageError, StorageUsage,
-    Wholeness,
+    BlobBody, BlobInfo, BlobPage, BlobReader, STAT_MAX, Storage, StorageError, StorageUsage, Wholeness,
 };
 use async_trait::async_trait;
 use bytes::{Bytes, BytesMut};
 use esker_types::{BlobId, ByteRange, Fence, PlacementEpoch, PlacementGroup};
 use futures::{StreamExt as _, stream};
 use std::collections::BTreeMap;
-use std::ops::Bound;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 const PIECE_BYTES: usize = 256 << 10;
@@ -129,9 +128,14 @@ impl Storage for MemoryStorage {
         limit: usize,
     ) -> Result<BlobPage, StorageError> {
         let state = self.state();
-        let start = after.map_or(Bound::Unbounded, Bound::Excluded);
-        let all = state.blobs.range((start, Bound::Unbounded));
-        let mut all = all.filter(|(blob, _)| filter.is_none_or(|filter| filter.holds(**blob)));
+        let position = |blob: BlobId| ListOrder::of(filter).position(blob);
+        let is_wanted = |blob: BlobId| {
+            filter.is_none_or(|filter| filter.holds(blob))
+                && after.is_none_or(|after| position(blob) > position(after))
+        };
+        let mut all: Vec<_> = state.blobs.iter().filter(|(blob, _)| is_wanted(**blob)).collect();
+        all.sort_by_key(|(blob, _)| position(**blob));
+        let mut all = all.into_iter();
         let info = |(blob, bytes): (&BlobId, &Bytes)| BlobInfo { blob: *blob, length: bytes.len() as u64 };
         let blobs: Vec<_> = all.by_ref().take(limit).map(info).collect();
         let next = blobs.last().filter(|_| all.next().is_some()).map(|info| info.blob);

@@ -1,10 +1,11 @@
 //! What every implementation of [`Storage`] owes its callers: one suite, for the store itself and for adapters
 //! that reach it over a network.
 
+mod groups;
 mod puts;
 mod shards;
 
-use crate::{BlobBody, BlobInfo, BlobPage, GroupFilter, Storage, StorageError, Wholeness};
+use crate::{BlobBody, BlobInfo, BlobPage, GroupFilter, ListOrder, Storage, StorageError, Wholeness};
 use bytes::Bytes;
 use esker_env::{Random as _, SeededRandom};
 use esker_types::{BlobId, ByteRange, CHUNK_BYTES, DataId, Fence, GroupId, PlacementEpoch, PlacementGroup};
@@ -109,6 +110,7 @@ pub async fn run<S: Storage>(make: impl AsyncFn() -> S) {
     lists_are_ordered_and_resume(&make().await).await;
     deleted_blobs_are_gone_and_may_come_back(&make().await).await;
     puts::run(&make).await;
+    groups::run(&make).await;
     shards::run(&make).await;
     lists_can_be_of_some_groups(&make().await).await;
     lengths_are_told_in_the_order_of_the_question(&make().await).await;
@@ -194,8 +196,11 @@ async fn lists_can_be_of_some_groups(store: &dyn Storage) {
         put(store, number, number).await;
     }
     let of = std::num::NonZeroU16::new(4).expect("not zero");
-    let filter =
-        |groups: &[u16]| GroupFilter { of, groups: groups.iter().copied().map(PlacementGroup).collect() };
+    let filter = |groups: &[u16]| GroupFilter {
+        of,
+        groups: groups.iter().copied().map(PlacementGroup).collect(),
+        order: ListOrder::Name,
+    };
     let mut together = Vec::new();
     for group in 0..4 {
         let filter = filter(&[group]);

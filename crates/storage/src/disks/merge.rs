@@ -1,14 +1,16 @@
 //! The lists of several disks as one. Pure.
 
-use esker_rpc::{BlobPage, Wholeness};
+use esker_rpc::{BlobPage, ListOrder, Wholeness};
 
 /// One page of pages that begin after the same blob: at most `limit` blobs, each once, in order.
-pub(super) fn merge(pages: Vec<BlobPage>, limit: usize) -> BlobPage {
+pub(super) fn merge(pages: Vec<BlobPage>, order: ListOrder, limit: usize) -> BlobPage {
     // Beyond the end of a page that is not the last of its disk, that disk may have blobs before those of others.
-    let bound = pages.iter().filter_map(|page| page.next).min();
+    let bound = pages.iter().filter_map(|page| page.next).min_by_key(|next| order.position(*next));
     let all = pages.into_iter().flat_map(|page| page.blobs);
-    let mut blobs: Vec<_> = all.filter(|info| bound.is_none_or(|bound| info.blob <= bound)).collect();
-    blobs.sort_by_key(|info| info.blob);
+    let mut blobs: Vec<_> = all
+        .filter(|info| bound.is_none_or(|bound| order.position(info.blob) <= order.position(bound)))
+        .collect();
+    blobs.sort_by_key(|info| order.position(info.blob));
     // A disk that failed and came back may have a blob that was put elsewhere meanwhile.
     blobs.dedup_by_key(|info| info.blob);
     let next = if blobs.len() > limit {
@@ -68,7 +70,7 @@ mod tests {
             let (mut found, mut after) = (Vec::new(), None);
             loop {
                 let pages = disks.iter().map(|disk| page(disk, after, limit, looks, wanted)).collect();
-                let merged = merge(pages, limit);
+                let merged = merge(pages, ListOrder::Name, limit);
                 prop_assert!(merged.blobs.len() <= limit);
                 found.extend(merged.blobs.iter().map(|info| info.length));
                 let Some(next) = merged.next else { break };

@@ -247,5 +247,5 @@ fn out(components: &Components, id: DiskId, path: &Path, why: &Unusable) -> Resu
     let totals = index.totals();
     let path = path.display();
     tracing::error!(%path, disk = %id, %why, blobs = totals.blobs, bytes = totals.bytes, "a data disk is out of use");
-    Ok(UnitState::Out(OutDisk { index, why: why.to_string(), changing: Mutex::default() }))
+    Ok(UnitState::Out(Box::new(OutDisk { index, why: why.to_string(), changing: Mutex::default() })))
 }

@@ -8,8 +8,8 @@ use super::unit::Unit;
 use crate::get;
 use async_trait::async_trait;
 use esker_rpc::{
-    BlobBody, BlobDigest, BlobPage, BlobReader, GroupFilter, Headroom, PutKind, Storage, StorageError,
-    StorageUsage, Wholeness,
+    BlobBody, BlobDigest, BlobPage, BlobReader, GroupFilter, Headroom, ListOrder, PutKind, Storage,
+    StorageError, StorageUsage, Wholeness,
 };
 use esker_types::{BlobId, ByteRange, Fence};
 use futures::StreamExt as _;
@@ -194,7 +194,7 @@ impl Storage for NodeStore {
         after: Option<BlobId>,
         limit: usize,
     ) -> Result<BlobPage, StorageError> {
-        let filter = filter.cloned();
+        let (order, filter) = (ListOrder::of(filter), filter.cloned());
         // Before the rows are read: a list that is made while the node becomes whole may be older than that.
         let wholeness = self.lists();
         let _rows = self.rows().read().await;
@@ -203,7 +203,7 @@ impl Storage for NodeStore {
             let used = units.0.iter().filter(|unit| unit.store().is_some());
             used.map(look).collect::<Result<Vec<BlobPage>, StorageError>>()
         });
-        Ok(BlobPage { wholeness, ..merge(pages.await?, limit) })
+        Ok(BlobPage { wholeness, ..merge(pages.await?, order, limit) })
     }
 
     async fn fence(&self, fences: &[Fence]) -> Result<(), StorageError> {
@@ -215,5 +215,14 @@ impl Storage for NodeStore {
     async fn usage(&self) -> Result<StorageUsage, StorageError> {
         let usage = self.look(super::usage::usage).await?;
         Ok(StorageUsage { wholeness: self.tracker().wholeness(), ..usage })
+    }
+
+    fn claims_all_listed(&self) -> bool {
+        let mut listed = self.units().0.iter().filter(|unit| unit.store().is_some());
+        listed.all(|unit| unit.sound().is_some_and(Storage::claims_all_listed))
+    }
+
+    fn take_oldest_arrival(&self) -> Option<u64> {
+        self.stores().filter_map(Storage::take_oldest_arrival).min()
     }
 }

@@ -33,7 +33,7 @@ pub(super) struct Unit {
 pub(super) enum UnitState {
     /// In use: sound, or retired since.
     In(Box<SegmentStore>),
-    Out(OutDisk),
+    Out(Box<OutDisk>),
 }
 
 /// A disk that could not be used. Its rows tell what was on it.

@@ -2,9 +2,11 @@
 
 use super::{BlobRow, Index, IndexError, Location, META_TOTALS, SegmentState, Totals, segment_key};
 use crate::format::fields::blob_bytes;
+use bytes::Bytes;
 use esker_kv::{Batch, Durability, KvError};
 use esker_types::BlobId;
 use std::collections::{BTreeMap, HashMap};
+use std::sync::atomic::Ordering;
 
 /// A batch of row changes. Reads through it see what it will have changed.
 #[derive(Debug)]
@@ -16,6 +18,8 @@ pub(crate) struct Changes<'a> {
     tombstones: BTreeMap<u64, u64>,
     came: Totals,
     went: Totals,
+    /// The lowest time in the name of a blob that had no row.
+    oldest_arrival: u64,
 }
 
 impl<'a> Changes<'a> {
@@ -27,6 +31,7 @@ impl<'a> Changes<'a> {
             tombstones: BTreeMap::new(),
             came: Totals::default(),
             went: Totals::default(),
+            oldest_arrival: u64::MAX,
         }
     }
 
@@ -65,6 +70,9 @@ impl<'a> Changes<'a> {
         for (place, bytes) in new.iter().flat_map(BlobRow::records) {
             self.live.entry(place.segment).or_default().0 += bytes;
         }
+        if old.is_none() && new.is_some() {
+            self.oldest_arrival = self.oldest_arrival.min(blob.data.millis());
+        }
         self.rows.insert(blob, new);
     }
 
@@ -77,9 +85,12 @@ impl<'a> Changes<'a> {
     pub(crate) fn commit(self) -> Result<(), KvError> {
         let mut batch = Batch::new();
         for (blob, row) in &self.rows {
-            let key = blob_bytes(*blob).to_vec();
+            let (key, row) = (blob_bytes(*blob).to_vec(), row.as_ref().map(|row| Bytes::from(row.encode())));
+            if self.index.is_ordered {
+                self.index.order(&mut batch, *blob, row.clone());
+            }
             match row {
-                Some(row) => batch.put(&self.index.blobs, key, row.encode()),
+                Some(row) => batch.put(&self.index.blobs, key, row),
                 None => batch.delete(&self.index.blobs, key),
             }
         }
@@ -101,12 +112,17 @@ impl<'a> Changes<'a> {
         let totals = self.index.totals().changed(self.came, self.went);
         if !self.rows.is_empty() {
             batch.put(&self.index.meta, META_TOTALS, totals.encode());
+            if self.index.is_ordered {
+                self.index.stamp(&mut batch, totals);
+            }
         }
         if !batch.is_empty() {
             self.index.engine.commit(batch, Durability::Buffered)?;
         }
         self.index.usages().extend(changed);
         self.index.set_totals(totals);
+        // After the commit, so that whoever takes it can list the blob.
+        self.index.oldest_arrival.fetch_min(self.oldest_arrival, Ordering::AcqRel);
         Ok(())
     }
 }

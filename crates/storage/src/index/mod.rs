@@ -3,6 +3,7 @@
 //! **Architecture Invariant:** every change of a row follows from a record that is already durable in a segment.
 //! So commits are buffered: the engine keeps an exact prefix of them, and recovery replays the rest.
 
+mod by_hash;
 mod changes;
 pub(crate) mod row;
 mod totals;
@@ -16,9 +17,10 @@ pub(crate) use usage::{SegmentState, Usage};
 use crate::format::fields::{blob_at, blob_bytes};
 use crate::place::Keyspaces;
 use esker_kv::{Batch, Direction, Durability, Engine, KeyRange, Keyspace, KvError};
-use esker_rpc::{BlobInfo, BlobPage, GroupFilter, StorageError, Wholeness};
+use esker_rpc::{BlobInfo, BlobPage, GroupFilter, ListOrder, StorageError, Wholeness};
 use esker_types::BlobId;
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 const BLOBS: &str = "blobs";
@@ -56,6 +58,12 @@ pub(crate) struct Index {
     engine: Arc<dyn Engine>,
     names: Keyspaces,
     blobs: Keyspace,
+    by_hash: Keyspace,
+    /// Whether `by_hash` is current, and so is kept up to date. That of a disk that is out of use may not be.
+    is_ordered: bool,
+    has_listed_lost: AtomicBool,
+    /// The lowest time in the name of a blob that was added since this was last taken; the maximum if none was.
+    oldest_arrival: AtomicU64,
     segments: Keyspace,
     meta: Keyspace,
     usages: Mutex<BTreeMap<u64, Usage>>,
@@ -74,7 +82,21 @@ impl Index {
         let segments = engine.open_keyspace(&names.name(SEGMENTS))?;
         let meta = engine.open_keyspace(&names.name(META))?;
         let (usages, totals) = (Mutex::default(), Mutex::default());
-        let index = Index { engine, names, blobs, segments, meta, usages, totals };
+        let (by_hash, oldest_arrival) =
+            (engine.open_keyspace(&names.name(by_hash::KEYSPACE))?, u64::MAX.into());
+        let mut index = Index {
+            engine,
+            names,
+            blobs,
+            by_hash,
+            is_ordered: false,
+            has_listed_lost: AtomicBool::new(false),
+            oldest_arrival,
+            segments,
+            meta,
+            usages,
+            totals,
+        };
         let view = index.engine.view()?;
         for pair in view.range(&index.segments, KeyRange::all(), Direction::Forward)? {
             let (key, value) = pair?;
@@ -83,6 +105,7 @@ impl Index {
             }
         }
         index.set_totals(index.read_totals()?);
+        index.is_ordered = index.has_current_stamp()?;
         Ok(index)
     }
 
@@ -123,6 +146,7 @@ impl Index {
         batch.delete(&self.meta, META_COMPLETE);
         batch.delete(&self.meta, META_TOTALS);
         self.engine.commit(batch, Durability::Synced)?;
+        self.engine.drop_keyspace(&self.names.name(by_hash::KEYSPACE))?;
         self.engine.drop_keyspace(&self.names.name(BLOBS))?;
         self.engine.drop_keyspace(&self.names.name(SEGMENTS))?;
         Index::open(self.engine, self.names)
@@ -130,7 +154,9 @@ impl Index {
 
     /// Drops everything for good: the disk will not come back.
     pub(crate) fn destroy(&self) -> Result<(), KvError> {
-        [BLOBS, SEGMENTS, META].iter().try_for_each(|part| self.engine.drop_keyspace(&self.names.name(part)))
+        [by_hash::KEYSPACE, BLOBS, SEGMENTS, META]
+            .iter()
+            .try_for_each(|part| self.engine.drop_keyspace(&self.names.name(part)))
     }
 
     /// Whether the index was ever completed, by a build that wrote this version.
@@ -163,6 +189,9 @@ impl Index {
         after: Option<BlobId>,
         limit: usize,
     ) -> Result<BlobPage, IndexError> {
+        if let Some(filter) = filter.filter(|filter| filter.order == ListOrder::Hash) {
+            return self.list_by_hash(filter, after, limit);
+        }
         let range = after.map_or_else(KeyRange::all, |after| KeyRange::after(blob_bytes(after).to_vec()));
         let view = self.engine.view()?;
         let mut page = BlobPage { blobs: Vec::new(), next: None, wholeness: Wholeness::Whole };
@@ -183,6 +212,11 @@ impl Index {
         Ok(page)
     }
 
+    /// See [`Storage::take_oldest_arrival`](esker_rpc::Storage::take_oldest_arrival).
+    pub(crate) fn take_oldest_arrival(&self) -> Option<u64> {
+        Some(self.oldest_arrival.swap(u64::MAX, Ordering::AcqRel)).filter(|millis| *millis != u64::MAX)
+    }
+
     /// Drops rows whatever the segments say. One thread at a time, as with every change.
     pub(crate) fn disown(&self, blobs: &[BlobId]) -> Result<(), IndexError> {
         let mut changes = Changes::new(self);
@@ -198,6 +232,12 @@ impl Index {
     pub(crate) fn usages(&self) -> MutexGuard<'_, BTreeMap<u64, Usage>> {
         // Every holder leaves a valid map: each of its values is replaced as a whole.
         self.usages.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Whether a part of a blob lies in a segment that is gone, or of which nobody knows what it holds.
+    pub(crate) fn is_in_lost_segment(&self, row: &BlobRow) -> bool {
+        let usages = self.usages();
+        row.places.iter().any(|place| !usages.contains_key(&place.segment))
     }
 
     /// Replaces what is known of a segment, `None` when it is gone.

@@ -149,6 +149,7 @@ pub(crate) fn read(parts: &StoreParts, start: IndexStart) -> Result<Recovered, O
         }
         index = index.reset()?;
     }
+    let index = index.ordered()?;
     let mut stage = StagedRecords::create(parts.engine.clone(), &parts.place.keyspaces)?;
     let mut uncovered = Vec::new();
     for segment in &found {

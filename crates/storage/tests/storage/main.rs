@@ -11,6 +11,7 @@ mod full;
 mod golden;
 mod maintenance;
 mod model;
+mod orders;
 mod panics;
 mod power;
 mod recovery;

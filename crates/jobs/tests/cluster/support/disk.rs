@@ -4,8 +4,8 @@ use super::bytes_of;
 use async_trait::async_trait;
 use bytes::{Bytes, BytesMut};
 use esker_rpc::{
-    BlobBody, BlobInfo, BlobPage, BlobReader, BodyAborted, DiskState, GroupFilter, Loss, Losses, STAT_MAX,
-    Storage, StorageError, StorageUsage, Wholeness,
+    BlobBody, BlobInfo, BlobPage, BlobReader, BodyAborted, DiskState, GroupFilter, ListOrder, Loss, Losses,
+    STAT_MAX, Storage, StorageError, StorageUsage, Wholeness,
 };
 use esker_rpc::{
     BlobDigest, Headroom, PutKind, StripeOutcome, StripeTask, StripeWorker as _, WorkerSlot, testing,
@@ -13,7 +13,6 @@ use esker_rpc::{
 use esker_types::{BlobId, ByteRange, Fence, PlacementEpoch, PlacementGroup};
 use futures::StreamExt as _;
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::Bound;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use tokio::sync::watch;
@@ -31,6 +30,8 @@ struct Held {
     /// Blobs that are only on a disk that is out of use.
     stranded: BTreeSet<BlobId>,
     fences: BTreeMap<PlacementGroup, PlacementEpoch>,
+    /// The times in the names of the blobs that were stored since somebody last asked.
+    arrivals: Vec<u64>,
 }
 
 #[derive(Default, Debug)]
@@ -187,8 +188,14 @@ impl Disk {
 
     fn page(&self, filter: Option<&GroupFilter>, after: Option<BlobId>, limit: usize) -> BlobPage {
         let held = self.held.lock().unwrap();
-        let start = after.map_or(Bound::Unbounded, Bound::Excluded);
-        let mut rest = held.blobs.range((start, Bound::Unbounded));
+        let position = |blob: BlobId| ListOrder::of(filter).position(blob);
+        let is_later = |blob: BlobId| after.is_none_or(|after| position(blob) > position(after));
+        let mut rest: Vec<_> = held.blobs.iter().filter(|(blob, _)| is_later(**blob)).collect();
+        if let Some(filter) = filter.filter(|filter| filter.order == ListOrder::Hash) {
+            rest.retain(|(blob, _)| filter.holds(**blob));
+            rest.sort_by_cached_key(|(blob, _)| position(**blob));
+        }
+        let mut rest = rest.into_iter();
         let looked_at: Vec<_> = rest.by_ref().take(limit.min(LOOKED_AT_FOR_A_PAGE)).collect();
         let next = rest.next().and_then(|_| looked_at.last()).map(|(blob, _)| **blob);
         let wanted =
@@ -223,6 +230,7 @@ impl Disk {
         }
         let length = bytes.len() as u64;
         held.blobs.insert(blob, bytes.freeze());
+        held.arrivals.push(blob.data.millis());
         held.rotten.remove(&blob);
         Ok(length)
     }
@@ -335,6 +343,14 @@ impl Storage for Disk {
 
     async fn change_stripes(&self, tasks: Vec<StripeTask>) -> Result<Vec<StripeOutcome>, StorageError> {
         self.worker.change(tasks).await
+    }
+
+    fn claims_all_listed(&self) -> bool {
+        self.held.lock().unwrap().suspects.is_empty()
+    }
+
+    fn take_oldest_arrival(&self) -> Option<u64> {
+        self.held.lock().unwrap().arrivals.drain(..).min()
     }
 }
 

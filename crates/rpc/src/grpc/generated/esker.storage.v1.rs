@@ -341,6 +341,9 @@ pub struct ListRequest {
     pub after: ::core::option::Option<Blob>,
     #[prost(uint64, tag = "3")]
     pub limit: u64,
+    /// 16 bytes, or none: the digest of a page that the caller has.
+    #[prost(bytes = "bytes", tag = "4")]
+    pub known: ::prost::bytes::Bytes,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct GroupFilter {
@@ -349,10 +352,13 @@ pub struct GroupFilter {
     /// One bit for each group, lowest first.
     #[prost(bytes = "bytes", tag = "2")]
     pub bitmap: ::prost::bytes::Bytes,
+    /// Order the blobs by the hash that places them, not by name. From format level 5 on.
+    #[prost(bool, tag = "3")]
+    pub by_hash: bool,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ListReply {
-    #[prost(oneof = "list_reply::Result", tags = "1, 2")]
+    #[prost(oneof = "list_reply::Result", tags = "1, 2, 3")]
     pub result: ::core::option::Option<list_reply::Result>,
 }
 /// Nested message and enum types in `ListReply`.
@@ -363,8 +369,13 @@ pub mod list_reply {
         Page(super::Page),
         #[prost(message, tag = "2")]
         Failure(super::Failure),
+        /// The page has the digest that the caller knows.
+        #[prost(message, tag = "3")]
+        Known(super::Known),
     }
 }
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Known {}
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Page {
     #[prost(message, repeated, tag = "1")]

@@ -4,10 +4,9 @@ use crate::grpc::call::{Lost, within};
 use crate::grpc::proto::storage::storage_client::StorageClient;
 use crate::grpc::proto::storage::{self as proto, digest_reply, list_reply, stat_reply, usage_reply};
 use crate::grpc::storage::{BLOBS_MAX, MESSAGE_BYTES_MAX, convert, get, put, stripes};
+use crate::listing::{GroupFilter, PageDigest};
 use crate::shards::{BlobDigest, Headroom, PutKind};
-use crate::storage::{
-    BlobBody, BlobPage, BlobReader, GroupFilter, STAT_MAX, Storage, StorageError, StorageUsage,
-};
+use crate::storage::{BlobBody, BlobPage, BlobReader, STAT_MAX, Storage, StorageError, StorageUsage};
 use crate::stripe_worker::{StripeOutcome, StripeTask};
 use crate::transport::{AddressError, AuthChannel, Network, Plane, Purpose};
 use async_trait::async_trait;
@@ -54,6 +53,34 @@ impl RemoteStorage {
 
 fn done(reply: Result<proto::DoneReply, Lost>) -> Result<(), StorageError> {
     reply?.failure.map_or(Ok(()), |failure| Err(failure.into()))
+}
+
+impl RemoteStorage {
+    /// A page of a list; none if it is the known one.
+    async fn page(
+        &self,
+        filter: Option<&GroupFilter>,
+        after: Option<BlobId>,
+        limit: usize,
+        known: Option<PageDigest>,
+    ) -> Result<Option<BlobPage>, StorageError> {
+        let mut client = self.calls.clone();
+        let request = proto::ListRequest {
+            filter: filter.map(convert::filter),
+            after: after.map(convert::blob),
+            limit: limit.min(BLOBS_MAX) as u64,
+            known: known.map(|digest| digest.0.to_vec()).unwrap_or_default().into(),
+        };
+        let call = |request| async move { client.list(request).await };
+        match within(WORK_LIMIT, request, call).await?.result {
+            Some(list_reply::Result::Page(page)) => {
+                convert::read_page(&page).map(Some).ok_or_else(|| Lost::malformed().into())
+            }
+            Some(list_reply::Result::Known(_)) => Ok(None),
+            Some(list_reply::Result::Failure(failure)) => Err(failure.into()),
+            None => Err(Lost::malformed().into()),
+        }
+    }
 }
 
 #[async_trait]
@@ -117,20 +144,16 @@ impl Storage for RemoteStorage {
         after: Option<BlobId>,
         limit: usize,
     ) -> Result<BlobPage, StorageError> {
-        let mut client = self.calls.clone();
-        let request = proto::ListRequest {
-            filter: filter.map(convert::filter),
-            after: after.map(convert::blob),
-            limit: limit.min(BLOBS_MAX) as u64,
-        };
-        let call = |request| async move { client.list(request).await };
-        match within(WORK_LIMIT, request, call).await?.result {
-            Some(list_reply::Result::Page(page)) => {
-                convert::read_page(&page).ok_or_else(|| Lost::malformed().into())
-            }
-            Some(list_reply::Result::Failure(failure)) => Err(failure.into()),
-            None => Err(Lost::malformed().into()),
-        }
+        self.page(filter, after, limit, None).await?.ok_or_else(|| Lost::malformed().into())
+    }
+
+    async fn list_unless(
+        &self,
+        filter: &GroupFilter,
+        after: Option<BlobId>,
+        known: PageDigest,
+    ) -> Result<Option<BlobPage>, StorageError> {
+        self.page(Some(filter), after, STAT_MAX, Some(known)).await
     }
 
     async fn fence(&self, fences: &[Fence]) -> Result<(), StorageError> {

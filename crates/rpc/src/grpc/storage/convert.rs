@@ -2,10 +2,10 @@
 
 use crate::grpc::call::Lost;
 use crate::grpc::proto::storage as proto;
+use crate::listing::{GroupFilter, ListOrder};
 use crate::shards::BlobDigest;
 use crate::storage::{
-    BlobInfo, BlobPage, DiskCondition, DiskState, DiskUsage, GroupFilter, Scrubbed, StorageError,
-    StorageUsage, Wholeness,
+    BlobInfo, BlobPage, DiskCondition, DiskState, DiskUsage, Scrubbed, StorageError, StorageUsage, Wholeness,
 };
 use bytes::Bytes;
 use esker_types::{BlobId, DataId, Fence, PlacementEpoch, PlacementGroup};
@@ -54,7 +54,11 @@ pub(super) fn filter(filter: &GroupFilter) -> proto::GroupFilter {
             *byte |= 1 << (group.0 % 8);
         }
     }
-    proto::GroupFilter { of: filter.of.get().into(), bitmap: bitmap.into() }
+    proto::GroupFilter {
+        of: filter.of.get().into(),
+        bitmap: bitmap.into(),
+        by_hash: filter.order == ListOrder::Hash,
+    }
 }
 
 pub(super) fn read_filter(filter: &proto::GroupFilter) -> Option<GroupFilter> {
@@ -63,7 +67,8 @@ pub(super) fn read_filter(filter: &proto::GroupFilter) -> Option<GroupFilter> {
         return None;
     }
     let holds = |group: &u16| filter.bitmap[usize::from(group / 8)] & 1 << (group % 8) != 0;
-    Some(GroupFilter { of, groups: (0..of.get()).filter(holds).map(PlacementGroup).collect() })
+    let order = if filter.by_hash { ListOrder::Hash } else { ListOrder::Name };
+    Some(GroupFilter { of, groups: (0..of.get()).filter(holds).map(PlacementGroup).collect(), order })
 }
 
 pub(super) fn lengths(lengths: &[Option<u64>]) -> proto::Lengths {
@@ -265,12 +270,16 @@ mod tests {
             let of = NonZeroU16::new(of).unwrap();
             let some = (0..of.get()).filter(|group| group % 3 == 0).map(PlacementGroup).collect();
             for groups in [some, [].into(), [PlacementGroup(of.get() - 1)].into()] {
-                let sent = GroupFilter { of, groups };
+                let sent = GroupFilter {
+                    of,
+                    groups,
+                    order: [ListOrder::Name, ListOrder::Hash][usize::from(of.get() % 2)],
+                };
                 assert_eq!(read_filter(&filter(&sent)), Some(sent));
             }
         }
-        let short = proto::GroupFilter { of: 9, bitmap: vec![0xff].into() };
+        let short = proto::GroupFilter { of: 9, bitmap: vec![0xff].into(), by_hash: false };
         assert_eq!(read_filter(&short), None);
-        assert_eq!(read_filter(&proto::GroupFilter { of: 0, bitmap: Bytes::new() }), None);
+        assert_eq!(read_filter(&proto::GroupFilter { of: 0, bitmap: Bytes::new(), by_hash: false }), None);
     }
 }

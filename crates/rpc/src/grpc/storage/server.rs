@@ -6,6 +6,7 @@ use crate::grpc::proto::storage::{
     self as proto, digest_reply, list_reply, put_reply, stat_reply, usage_reply,
 };
 use crate::grpc::storage::{BLOBS_MAX, MESSAGE_BYTES_MAX, convert, get, put, stripes};
+use crate::listing::PageDigest;
 use crate::shards::PutKind;
 use crate::storage::{STAT_MAX, Storage, StorageError};
 use crate::stripe_worker::StripeTask;
@@ -76,13 +77,16 @@ impl StorageCalls for Service {
     }
 
     async fn list(&self, request: Request<proto::ListRequest>) -> Reply<proto::ListReply> {
-        let proto::ListRequest { filter, after, limit } = request.into_inner();
+        let proto::ListRequest { filter, after, limit, known } = request.into_inner();
         let read = |filter| convert::read_filter(filter).ok_or_else(|| malformed("filter"));
         let filter = filter.as_ref().map(read).transpose()?;
         let read = |after| convert::read_blob(after).ok_or_else(|| malformed("blob"));
         let after = after.as_ref().map(read).transpose()?;
         let limit = usize::try_from(limit).unwrap_or(BLOBS_MAX).min(BLOBS_MAX);
         let result = match self.storage.list(filter.as_ref(), after, limit).await {
+            Ok(page) if !known.is_empty() && PageDigest::of(&page).0 == *known => {
+                list_reply::Result::Known(proto::Known {})
+            }
             Ok(page) => list_reply::Result::Page(convert::page(page)),
             Err(error) => list_reply::Result::Failure(error.into()),
         };

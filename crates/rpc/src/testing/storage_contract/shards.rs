@@ -1,7 +1,7 @@
 //! Shards, and the digests by which they are read back.
 
 use super::{FENCE, FRAGMENT, blob, body, content, fence, list, list_filtered, put, read_all, shard};
-use crate::{BlobDigest, BlobInfo, GroupFilter, Headroom, SHARD_BYTES_MAX, Storage, StorageError};
+use crate::{BlobDigest, BlobInfo, GroupFilter, Headroom, ListOrder, SHARD_BYTES_MAX, Storage, StorageError};
 use esker_types::PlacementGroup;
 use std::num::NonZeroU16;
 use xxhash_rust::xxh3::xxh3_128;
@@ -36,7 +36,8 @@ async fn a_shard_may_be_longer_than_a_blob(store: &dyn Storage) {
 async fn shards_belong_to_no_placement_group(store: &dyn Storage) {
     assert_eq!(store.fence(&[fence(0, u64::MAX)]).await, Ok(()));
     assert_eq!(put_shard(store, 1, 10, Headroom::Upload).await, Ok(10));
-    let all_groups = GroupFilter { of: NonZeroU16::MIN, groups: [PlacementGroup(0)].into() };
+    let all_groups =
+        GroupFilter { of: NonZeroU16::MIN, groups: [PlacementGroup(0)].into(), order: ListOrder::Name };
     assert_eq!(list_filtered(store, Some(&all_groups)).await, Ok(Vec::new()));
     assert_eq!(list(store).await, Ok(vec![BlobInfo { blob: shard(1), length: 10 }]));
 }
