@@ -14,7 +14,7 @@ use esker_kv::{EngineKind, Options};
 use esker_metadata::{MetadataHandle, MetadataNode};
 use esker_rpc::{
     BlobBody, BlobInfo, BlobReader, BlobStore, Metadata as _, Proposal, PutHint, Storage as _, StorageError,
-    StoredBlob,
+    StoredBlob, Unconfirmed,
 };
 use esker_storage::{ClusterChoice, DataDir, IndexStart, SegmentStore, StorageOptions};
 use esker_types::{
@@ -72,8 +72,8 @@ impl BlobStore for OneDisk {
         self.0.get(blob.blob, range).await
     }
 
-    async fn delete(&self, blobs: &[BlobId]) -> Result<(), StorageError> {
-        self.0.delete(blobs).await
+    async fn delete(&self, blobs: &[BlobId]) -> Result<Vec<Unconfirmed>, StorageError> {
+        self.0.delete(blobs).await.map(|()| Vec::new())
     }
 }
 

@@ -1,7 +1,7 @@
 //! The cluster's blobs, as the other roles use them.
 
 use crate::damage::DamageSink;
-use crate::delete::Deleter;
+use crate::delete::delete;
 use crate::nodes::StorageNodes;
 use crate::read::{ReadOptions, Reader};
 use crate::recover::Recoverer;
@@ -16,7 +16,7 @@ use bytes::Bytes;
 use esker_index::records::StripeRecord;
 use esker_rpc::{
     BlobBody, BlobCheck, BlobInfo, BlobReader, BlobStore, Proposer, PutHint, StorageError, StoredBlob,
-    StripeCondition,
+    StripeCondition, Unconfirmed,
 };
 use esker_types::{BlobId, ByteRange};
 use std::sync::Arc;
@@ -48,7 +48,7 @@ pub struct ReplicatedStore {
     replay_limits: ReplayLimits,
     reader: Reader,
     recoverer: Recoverer,
-    deleter: Deleter,
+    nodes: Arc<StorageNodes>,
     verifier: Verifier,
 }
 
@@ -75,7 +75,7 @@ impl ReplicatedStore {
             writer: Writer { options: options.write, nodes: Arc::clone(&nodes), lingering },
             reader: Reader::new(views.clone(), Arc::clone(&nodes), cache.clone(), damage, options.read),
             recoverer: Recoverer::new(views.clone(), Arc::clone(&nodes), cache, options.read.stall),
-            deleter: Deleter::new(nodes),
+            nodes,
             rows,
             views,
         }
@@ -166,9 +166,9 @@ impl BlobStore for ReplicatedStore {
         self.verifier.verify(blob).await
     }
 
-    async fn delete(&self, blobs: &[BlobId]) -> Result<(), StorageError> {
+    async fn delete(&self, blobs: &[BlobId]) -> Result<Vec<Unconfirmed>, StorageError> {
         let view = self.views.placed().await.map_err(no_view)?;
-        self.deleter.delete(&view, blobs).await
+        Ok(delete(&self.nodes, &view, blobs).await)
     }
 }
 

@@ -14,7 +14,6 @@
 //! **Architecture Invariant:** nothing here does IO, waits, or knows the time: callers report events and carry
 //! out decisions.
 
-pub mod garbage;
 pub mod orphan;
 pub mod placement;
 pub mod plan;
@@ -22,7 +21,6 @@ pub mod read;
 pub mod session;
 pub mod stripe;
 
-pub use garbage::{Deletion, DeletionDecision};
 pub use orphan::{Activity, StoredData, candidates};
 pub use placement::{Placement, PlacementError, ReplicaSet};
 pub use plan::{Change, Domain, Eligibility, PlanNode, Reason, batch, first_placement, groups_wanted, plan};

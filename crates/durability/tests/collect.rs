@@ -1,10 +1,7 @@
-//! What may be deleted, and when it counts as deleted.
+//! What may be deleted.
 
-use esker_durability::{Activity, Deletion, DeletionDecision, StoredData, candidates};
-use esker_types::{DataId, GroupId, NodeId, Timestamp};
-
-const A: NodeId = NodeId(1);
-const B: NodeId = NodeId(2);
+use esker_durability::{Activity, StoredData, candidates};
+use esker_types::{DataId, GroupId, Timestamp};
 
 fn data(group: u16, n: u64) -> DataId {
     DataId::new(1_700_000_000_000, GroupId(group), n)
@@ -12,33 +9,6 @@ fn data(group: u16, n: u64) -> DataId {
 
 fn at(millis: u64) -> Timestamp {
     Timestamp::from_millis(millis)
-}
-
-#[test]
-fn a_deletion_is_complete_when_every_node_confirmed() {
-    let mut deletion = Deletion::new(data(0, 1), [B, A, B]);
-    assert_eq!((deletion.data(), deletion.waiting()), (data(0, 1), &[A, B][..]));
-    assert_eq!(deletion.on_deleted(A), DeletionDecision::Wait);
-    assert_eq!(deletion.on_deleted(A), DeletionDecision::Wait, "one node confirms for itself only");
-    assert_eq!(deletion.on_deleted(B), DeletionDecision::Complete);
-}
-
-#[test]
-fn a_deletion_with_a_failure_is_not_complete() {
-    let mut deletion = Deletion::new(data(0, 1), [A, B]);
-    assert_eq!(deletion.on_failed(A), DeletionDecision::Wait);
-    assert_eq!(deletion.on_deleted(A), DeletionDecision::Wait);
-    assert_eq!(deletion.on_deleted(B), DeletionDecision::Incomplete);
-
-    let mut deletion = Deletion::new(data(0, 1), [A]);
-    assert_eq!(deletion.on_deleted(A), DeletionDecision::Complete);
-    assert_eq!(deletion.on_failed(A), DeletionDecision::Complete, "what was confirmed stays so");
-}
-
-#[test]
-#[should_panic(expected = "at least one node")]
-fn a_deletion_on_no_node_is_a_mistake() {
-    let _ = Deletion::new(data(0, 1), []);
 }
 
 #[test]

@@ -175,6 +175,10 @@ impl State {
                 let page = PartPage::decode(value).map_err(malformed)?;
                 self.part_data.extend(page.parts.iter().filter_map(|part| part.data));
             }
+            RowKind::Deletion => {
+                keys::split_deletion(row).ok_or_else(bad)?;
+                crate::records::RepairRecord::decode(value).map_err(malformed)?;
+            }
             RowKind::Moves => {
                 crate::records::MovesRecord::decode(value).map_err(malformed)?;
             }

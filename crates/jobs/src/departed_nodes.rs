@@ -1,9 +1,10 @@
-//! Cleans up after nodes that left for good: forgets the repairs that were recorded for them, then removes those that
-//! are lost once nothing names them any more.
+//! Cleans up after nodes that left for good: forgets the repairs and deletions that were recorded for them, then removes
+//! those that are lost once nothing names them any more.
 
 use crate::job::{LeaderJob, Pause};
 use crate::settings::JobSettings;
 use async_trait::async_trait;
+use esker_cluster::background::settle_deletions;
 use esker_cluster::stripe::{Census, current_report};
 use esker_cluster::{ClusterView, Interrupted, planning};
 use esker_index::command::{ForgetRepairs, SetNodeState};
@@ -26,13 +27,13 @@ pub trait RaftMembers: Send + Sync + 'static {
     fn contains(&self, node: NodeId) -> bool;
 }
 
-/// Forgets repairs of departed nodes and removes lost ones.
+/// Forgets the work of departed nodes and removes lost ones.
 pub(crate) struct DepartedNodes {
     pub(crate) proposer: Proposer,
     pub(crate) census: Census,
     pub(crate) members: Arc<dyn RaftMembers>,
     pub(crate) settings: Arc<JobSettings>,
-    /// The nodes for which no repair is recorded any more, as far as is known.
+    /// The nodes for which no work is recorded any more, as far as is known.
     pub(crate) forgotten: BTreeSet<NodeId>,
     /// When all departed nodes were last looked at.
     pub(crate) looked_at_all: Option<Instant>,
@@ -62,7 +63,7 @@ impl LeaderJob for DepartedNodes {
         }
         for (node, _) in view.nodes().iter().filter(|(_, record)| !record.takes_part()) {
             if !self.forgotten.contains(node) {
-                self.forget_repairs(*node).await?;
+                self.forget_work(*node).await?;
                 self.forgotten.insert(*node);
             }
         }
@@ -71,9 +72,10 @@ impl LeaderJob for DepartedNodes {
 }
 
 impl DepartedNodes {
-    /// Deletes the repairs that are recorded for a node, since it will never do them.
-    async fn forget_repairs(&self, node: NodeId) -> Result<(), Interrupted> {
+    /// Deletes the repairs and deletions that are recorded for a node, since it will never do them.
+    async fn forget_work(&self, node: NodeId) -> Result<(), Interrupted> {
         for group in &self.settings.groups {
+            settle_deletions(&self.proposer, *group, node, None).await?;
             let query = ListRepairs { node, after: None, limit: 1 };
             let rows = self.proposer.ask(*group, query).await?;
             if rows.is_empty() {

@@ -156,16 +156,7 @@ fn all(components: &JobComponents, settings: &Arc<JobSettings>) -> Vec<Box<dyn L
             jobs.push(Box::new(Snapshots::new(group, proposer.clone(), interval)));
         }
         let (blobs, grace, orphan_age) = (Arc::clone(&blobs), settings.garbage_grace, settings.orphan_age);
-        jobs.push(Box::new(Garbage {
-            group,
-            proposer,
-            blobs,
-            interval,
-            grace,
-            orphan_age,
-            resume: None,
-            tried: None,
-        }));
+        jobs.push(Box::new(Garbage { group, proposer, blobs, interval, grace, orphan_age, resume: None }));
     }
     jobs
 }

@@ -20,6 +20,8 @@ pub(crate) const PAUSES_TOTAL: &str = "esker_jobs_pauses_total";
 
 /// Bytes of data that were deleted after their last user went.
 pub(crate) const GARBAGE_RECLAIMED_BYTES: &str = "esker_metadata_garbage_reclaimed_bytes_total";
+/// Blobs whose deletion was left to a node that did not confirm it.
+pub(crate) const GARBAGE_DEFERRED_BLOBS: &str = "esker_metadata_garbage_deferred_blobs_total";
 /// Placement groups whose move this node began, as the leader.
 pub(crate) const MOVES_BEGUN_TOTAL: &str = "esker_cluster_moves_begun_total";
 /// Nodes that this node declared lost, as the leader.
@@ -85,6 +87,10 @@ pub const METRICS: &[Metric] = &[
     Metric::counter(
         GARBAGE_RECLAIMED_BYTES,
         "Bytes of unreferenced data that this node deleted as the leader",
+    ),
+    Metric::counter(
+        GARBAGE_DEFERRED_BLOBS,
+        "Blobs of garbage that this node, as the leader, left to a node that was down to delete later",
     ),
     Metric::counter(LIFECYCLE_SEEN, "Versions that this node compared with lifecycle rules, as the leader"),
     Metric::counter(

@@ -73,6 +73,17 @@ pub enum StripeCondition {
     Unreadable,
 }
 
+/// A node that did not confirm a deletion.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Unconfirmed {
+    /// The node.
+    pub node: NodeId,
+    /// The blobs that it may still have.
+    pub blobs: Vec<BlobId>,
+    /// Why.
+    pub error: StorageError,
+}
+
 /// The blobs of a cluster, wherever their replicas are.
 #[async_trait]
 pub trait BlobStore: Send + Sync + 'static {
@@ -102,7 +113,7 @@ pub trait BlobStore: Send + Sync + 'static {
         Ok(None)
     }
 
-    /// Deletes blobs on every node that may have one of them. Fails if a node did not confirm; to be tried again then.
-    /// Only ever called for data in a committed garbage entry past its grace.
-    async fn delete(&self, blobs: &[BlobId]) -> Result<(), StorageError>;
+    /// Deletes blobs on the nodes that they belong on, and returns those that did not confirm. Only ever called for data in a
+    /// committed garbage entry past its grace.
+    async fn delete(&self, blobs: &[BlobId]) -> Result<Vec<Unconfirmed>, StorageError>;
 }

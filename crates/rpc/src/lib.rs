@@ -18,7 +18,7 @@ pub mod transport;
 
 pub use blobs::{
     BlobCheck, BlobStore, Patience, PutHint, StoredBlob, StripeCondition, UNREADABLE_BLOBS_TOTAL,
-    WrittenStripe,
+    Unconfirmed, WrittenStripe,
 };
 pub use control::{
     BackupReply, BackupRequest, Control, ControlError, DataLoss, DisksRequest, ErasureChange, ErasureRequest,

@@ -250,7 +250,7 @@ fn unless_lost(read: Result<Bytes, StorageError>) -> Result<Option<Bytes>, Stora
 #[cfg(test)]
 mod tests {
     use super::*;
-    use esker_rpc::{BlobBody, BlobCheck, PutHint, StoredBlob};
+    use esker_rpc::{BlobBody, BlobCheck, PutHint, StoredBlob, Unconfirmed};
     use esker_types::{ByteRange, DataId};
 
     /// Has only these bytes to recover.
@@ -270,7 +270,7 @@ mod tests {
             check(self.0.into()).then(|| self.0.into()).ok_or(StorageError::Corrupt(String::new()))
         }
 
-        async fn delete(&self, _: &[BlobId]) -> Result<(), StorageError> {
+        async fn delete(&self, _: &[BlobId]) -> Result<Vec<Unconfirmed>, StorageError> {
             unreachable!()
         }
     }

@@ -8,6 +8,7 @@ const REQUIRED: &[&str] = &[
     "stale put",
     "put overtaken by a fence",
     "half of a split group fenced",
+    "deletion left to a node",
     "stop because of a disk",
     "snapshot received",
     "deleted blob",

@@ -12,7 +12,7 @@ use esker_index::records::{ShardRef, StripeRecord};
 use esker_rpc::testing::Delegate;
 use esker_rpc::{
     BlobBody, BlobInfo, BlobReader, BlobStore, Headroom, Metadata, MetadataError, Proposal, Proposer,
-    PutHint, Storage, StorageError, StoredBlob,
+    PutHint, Storage, StorageError, StoredBlob, Unconfirmed,
 };
 use esker_types::{BlobId, ByteRange, Fence, FormatLevel, GroupId, VersionLock};
 use futures::StreamExt as _;
@@ -93,7 +93,7 @@ impl BlobStore for ForgetLate {
         self.0.get(blob, range).await
     }
 
-    async fn delete(&self, blobs: &[BlobId]) -> Result<(), StorageError> {
+    async fn delete(&self, blobs: &[BlobId]) -> Result<Vec<Unconfirmed>, StorageError> {
         self.0.delete(blobs).await
     }
 }

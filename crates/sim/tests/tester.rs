@@ -132,3 +132,15 @@ fn a_sweep_that_misses_a_feature_fails() {
     let (good, text) = simulate(&["--seeds", "0..1", "--coverage", "common"]);
     assert!(!good && text.contains("failed: []") && text.contains("no seed reached"), "{text}");
 }
+
+// scale 18
+#[test]
+fn the_counted_simulation_of_a_small_cluster_counts_three_replicas_and_heals() {
+    let (good, text) = simulate(&["--scale", "8"]);
+    let line = |name: &str| text.lines().find(|line| line.contains(name)).unwrap_or_default();
+    let syncs = |name| line(name).split(" / ").nth(2).and_then(|syncs| syncs.parse::<f64>().ok());
+    // Three voters sync, and for a blob three replicas as well. Requests that meet share a sync.
+    assert!(good && syncs("PUT, inline").is_some_and(|syncs| (2.0..=3.0).contains(&syncs)), "{text}");
+    assert!(syncs("PUT, one blob").is_some_and(|syncs| (4.0..=6.0).contains(&syncs)), "{text}");
+    assert!(line("garbage is freed").contains("yes") && line("rebuilt from").contains("7 / 7"), "{text}");
+}

@@ -1,6 +1,7 @@
 //! Identity and shape of stored data.
 
-use crate::ids::{GroupId, ManifestId};
+use crate::ids::{GroupId, ManifestId, NodeId};
+use crate::placement::mix;
 use std::fmt;
 use uuid::Uuid;
 
@@ -11,6 +12,9 @@ pub const CHUNK_BYTES: u64 = 8 << 20;
 
 const UPLOAD_VERSION: u64 = 7;
 const SHARD_VERSION: u64 = 8;
+/// The UUID variant, in three bits, of a shard's id that ends in a hash of its node.
+const LOCATED_VARIANT: u64 = 0b110;
+const NODE_HASH_MASK: u64 = 0xffff;
 
 /// The data of one upload or part: a UUIDv7 whose 12 bits after the version hold the owning Raft group, so
 /// that a storage node can ask the right group about data that it does not know. A shard's id has the same layout, as
@@ -27,12 +31,28 @@ impl DataId {
         DataId::of_version(UPLOAD_VERSION, millis, group, entropy)
     }
 
-    /// Like [`DataId::new`], for one shard of a stripe. Its only blob is chunk 0.
+    /// Like [`DataId::new`], for one shard of a stripe. Its only blob is chunk 0. The id does not say where it is stored; see
+    /// [`DataId::on`].
     ///
     /// # Panics
     /// If the group does not fit 12 bits.
     pub fn shard(millis: u64, group: GroupId, entropy: u64) -> DataId {
         DataId::of_version(SHARD_VERSION, millis, group, entropy)
+    }
+
+    /// This shard's id with a hash of its node in place of 17 random bits, so that its deletion goes to that node alone
+    /// (scale 18).
+    #[must_use]
+    pub fn on(self, node: NodeId) -> DataId {
+        let (high, low) = self.0.as_u64_pair();
+        let entropy = (low << NODE_HASH_MASK.count_ones()) & u64::MAX >> 3;
+        DataId(Uuid::from_u64_pair(high, LOCATED_VARIANT << 61 | entropy | mix(node.0) & NODE_HASH_MASK))
+    }
+
+    /// False if the id was made for another node.
+    pub fn may_be_on(&self, node: NodeId) -> bool {
+        let low = self.0.as_u64_pair().1;
+        low >> 61 != LOCATED_VARIANT || (low ^ mix(node.0)) & NODE_HASH_MASK == 0
     }
 
     /// Whether it is the id of a shard.
@@ -131,6 +151,18 @@ mod tests {
         assert_eq!((id.group(), id.millis()), (GroupId(0xabc), 1_700_000_000_123));
         assert_eq!(id.to_string(), "018bcfe5-687b-8abc-bfff-ffffffffffff");
         assert!(id.is_shard() && !DataId::new(u64::MAX, GroupId(0xfff), u64::MAX).is_shard());
+    }
+
+    // scale 18
+    #[test]
+    fn a_shard_id_that_names_its_node_rules_out_the_others() {
+        let anywhere = DataId::shard(1_700_000_000_123, GroupId(0xabc), u64::MAX);
+        let id = anywhere.on(NodeId(7));
+        assert_eq!((id.group(), id.millis(), id.is_shard()), (anywhere.group(), anywhere.millis(), true));
+        assert_eq!(id.to_string(), "018bcfe5-687b-8abc-dfff-ffffffff0dd7");
+        let nodes = || (0..200).map(NodeId);
+        assert!(nodes().filter(|node| id.may_be_on(*node)).eq([NodeId(7)]));
+        assert!(nodes().all(|node| anywhere.may_be_on(node)));
     }
 
     #[test]

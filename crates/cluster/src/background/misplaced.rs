@@ -10,8 +10,10 @@ use super::task_context::{TaskContext, within};
 use crate::interrupted::Interrupted;
 use crate::topology::PlacementState;
 use crate::view::ClusterView;
+use esker_index::command::CommandBody;
+use esker_index::query::FindUnheld;
 use esker_rpc::{BlobInfo, STAT_MAX, StorageError};
-use esker_types::{BlobId, ByteRange, Code, Fence, NodeId, PlacementGroup, majority};
+use esker_types::{BlobId, ByteRange, Code, DataId, Fence, NodeId, PlacementGroup, majority};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -120,15 +122,18 @@ impl TaskContext {
             let mut surplus: Vec<(Fence, Vec<BlobId>)> = Vec::new();
             for (group, blobs) in by_group {
                 let state = view.as_ref().and_then(|view| Some((view, view.placement(group)?)));
-                let replicated = match state {
+                let is_done = match state {
                     Some((view, state)) if !state.moves() => {
-                        let replicated = self.ensure_replicated(view, state, &blobs).await;
-                        surplus.push((placement_tasks::fence_of(state), replicated.clone()));
-                        replicated
+                        let (replicated, unheld) = self.ensure_replicated(view, state, &blobs).await?;
+                        // Those that are too young for this are left to the orphan sweep.
+                        self.delete_orphans_among(&unheld).await?;
+                        let is_done = replicated.len() + unheld.len() == blobs.len();
+                        surplus.push((placement_tasks::fence_of(state), replicated));
+                        is_done
                     }
-                    _ => Vec::new(),
+                    _ => false,
                 };
-                if replicated.len() < blobs.len() {
+                if !is_done {
                     clean.remove(&group);
                 }
             }
@@ -160,20 +165,27 @@ impl TaskContext {
     }
 
     /// Makes sure that the group's nodes have the blobs. Returns those that a majority has, and every node that answers.
+    ///
+    /// Also returns those that some lack and no row holds. They are not copied: mostly they are garbage, which was deleted only
+    /// on the group's nodes.
     async fn ensure_replicated(
         &self,
         view: &ClusterView,
         state: &PlacementState,
         blobs: &[BlobInfo],
-    ) -> Vec<BlobId> {
+    ) -> Result<(Vec<BlobId>, Vec<BlobInfo>), Interrupted> {
         let names: Vec<BlobId> = blobs.iter().map(|info| info.blob).collect();
         let mut holders = vec![0; blobs.len()];
         let mut failed = vec![false; blobs.len()];
+        let mut unheld = BTreeSet::new();
         for member in &state.replicas {
             let Ok(lengths) = self.stat(view, *member, &names).await else { continue };
+            let missing = names.iter().zip(&lengths).filter(|(_, length)| length.is_none());
+            unheld.extend(self.find_unheld(missing.map(|(blob, _)| blob.data).collect()).await?);
             for (at, (info, length)) in blobs.iter().zip(lengths).enumerate() {
                 let outcome = match length {
                     Some(length) if length == info.length => Ok(()),
+                    _ if unheld.contains(&info.blob.data) => continue,
                     // It may be missing because it has just been coded. The next sweep finds out.
                     _ if !self.without_coded(vec![*info]).await.is_ok_and(|left| !left.is_empty()) => {
                         failed[at] = true;
@@ -192,7 +204,21 @@ impl TaskContext {
             }
         }
         let is_replicated = |at: &usize| holders[*at] >= majority(state.replicas.len()) && !failed[*at];
-        (0..blobs.len()).filter(is_replicated).map(|at| names[at]).collect()
+        let (replicated, others): (Vec<usize>, Vec<usize>) = (0..blobs.len()).partition(is_replicated);
+        let others = others.into_iter().map(|at| blobs[at]).filter(|info| unheld.contains(&info.blob.data));
+        Ok((replicated.into_iter().map(|at| names[at]).collect(), others.collect()))
+    }
+
+    /// The data that its group does not hold.
+    async fn find_unheld(&self, data: BTreeSet<DataId>) -> Result<Vec<DataId>, Interrupted> {
+        let mut unheld = Vec::new();
+        for &group in &self.settings.groups {
+            let own: Vec<DataId> = data.iter().copied().filter(|data| data.group() == group).collect();
+            for data in own.chunks(CommandBody::DATA_IDS_MAX) {
+                unheld.extend(self.proposer.ask(group, FindUnheld { data: data.to_vec() }).await?);
+            }
+        }
+        Ok(unheld)
     }
 
     async fn copy_to(

@@ -10,6 +10,7 @@ mod audit;
 mod coding;
 pub(crate) mod counters;
 mod damage_repair;
+mod deletions;
 mod fences;
 mod fetch;
 mod liveness;
@@ -32,6 +33,7 @@ mod unreadable;
 mod worker;
 mod yielding;
 
+pub use deletions::settle_deletions;
 pub use liveness::{Liveness, NodeLiveness, under_replicated_groups, unwritable_groups};
 pub use settings::BackgroundSettings;
 pub use status::BackgroundStatus;
@@ -159,8 +161,20 @@ impl Background {
         context: &Arc<TaskContext>,
         damage: mpsc::Receiver<Damage>,
     ) {
-        let [fences, moves, repair, damage_repair, audit, orphans, unreadable, coding, surplus, report] =
-            std::array::from_fn(|_| context.clone());
+        let [
+            deletions,
+            fences,
+            moves,
+            repair,
+            damage_repair,
+            audit,
+            orphans,
+            unreadable,
+            coding,
+            surplus,
+            report,
+        ] = std::array::from_fn(|_| context.clone());
+        self.spawn(stop, async move { deletions::run(&deletions).await });
         self.spawn(stop, async move { fences::run(&fences).await });
         self.spawn(stop, async move { moves::run(&moves).await });
         self.spawn(stop, async move { repair::run(&repair).await });

@@ -51,6 +51,8 @@ impl TaskContext {
 
     /// Goes through this node's blobs whose names have this time or a later one.
     async fn delete_orphans(&self, from_millis: u64) -> Result<(), Interrupted> {
+        // Otherwise each would be condemned, which leaves a row for good.
+        self.settle_own_deletions().await?;
         let earlier = |millis| BlobId { data: DataId::new(millis, GroupId::DIRECTORY, 0), chunk: 0 };
         let mut after = from_millis.checked_sub(1).map(earlier);
         loop {

@@ -15,7 +15,7 @@ pub struct BackgroundSettings {
     pub retry: Duration,
     /// How often this node looks for late replicas to repair.
     pub repair_interval: Duration,
-    /// How long it waits before it tries again what it could not repair or clean up.
+    /// How long it waits before it tries again what it could not repair or clean up, and looks for deletions that it missed.
     pub repair_retry: Duration,
     /// How often this node compares all its placement groups with its peers. The first time is at its start.
     pub audit_interval: Duration,

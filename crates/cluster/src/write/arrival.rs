@@ -168,7 +168,7 @@ impl Arrival {
     ) -> Result<WrittenStripe, Fallback> {
         let (stripe, sent) = (&coded.encoded.stripe, self.proposer.now());
         let id = || DataId::shard(sent.millis(), stripe.blob.data.group(), self.proposer.entropy());
-        let shards = nodes.iter().map(|node| ShardRef { node: *node, data: id() }).collect();
+        let shards = nodes.iter().map(|node| ShardRef { node: *node, data: id().on(*node) }).collect();
         let record = record_of(stripe, code, shards);
         let mut unfinished = Unfinished { proposer: &self.proposer, record: Some(&record) };
 

@@ -1,51 +1,56 @@
-//! Deleting blobs everywhere.
+//! Deleting blobs on the nodes that they belong on (scale 18).
 
 use crate::support::{Fault, World, blob, record, state};
 use esker_cluster::HealthOptions;
 use esker_rpc::{BlobStore as _, StorageError};
-use esker_types::{BlobId, NodeId, NodeInfo, NodeRole, NodeRoles, NodeState};
+use esker_types::{BlobId, DataId, GroupId, NodeId, NodeInfo, NodeRole, NodeRoles, NodeState};
 use std::time::Duration;
 
 fn blobs(numbers: std::ops::Range<u64>) -> Vec<BlobId> {
     numbers.map(blob).collect()
 }
 
-#[tokio::test(start_paused = true)]
-async fn every_node_is_told_whether_it_is_a_replica_or_not() {
-    let world = World::placed(4, vec![state(0, 1, &[1, 2], &[])]).await;
-    for number in 0..2500 {
-        world.everywhere(blob(number), 1);
-    }
-    assert_eq!(world.store.delete(&blobs(0..2500)).await, Ok(()));
-    for node in 1..=4 {
-        assert!(blobs(0..2500).into_iter().all(|blob| world.node(node).has(blob).is_none()));
-        assert_eq!(world.node(node).asked("delete"), 3, "in batches");
-    }
-    assert_eq!(world.store.delete(&[]).await, Ok(()));
+/// The nodes that did not confirm.
+async fn delete(world: &World, blobs: &[BlobId]) -> Vec<u64> {
+    let unconfirmed = world.store.delete(blobs).await.unwrap();
+    assert!(unconfirmed.iter().all(|one| one.blobs == blobs));
+    unconfirmed.iter().map(|one| one.node.0).collect()
+}
+
+fn asked(world: &World, nodes: u64) -> Vec<usize> {
+    (1..=nodes).map(|node| world.node(node).asked("delete")).collect()
 }
 
 #[tokio::test(start_paused = true)]
-async fn one_node_that_does_not_confirm_is_enough_to_fail_and_the_others_do_not_repeat_their_work() {
+async fn only_the_replicas_and_the_target_are_told() {
+    let world = World::placed(4, vec![state(0, 2, &[1, 2], &[2, 3])]).await;
+    for number in 0..2500 {
+        world.everywhere(blob(number), 1);
+    }
+    assert_eq!(delete(&world, &blobs(0..2500)).await, [0; 0]);
+    for node in 1..=3 {
+        assert!(blobs(0..2500).into_iter().all(|blob| world.node(node).has(blob).is_none()));
+    }
+    assert_eq!(delete(&world, &[]).await, [0; 0]);
+    assert_eq!(asked(&world, 4), [3, 3, 3, 0], "in batches");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_node_that_does_not_confirm_is_named_and_then_left_alone_for_a_while() {
     let world = World::new(3).await;
     for (asked, fault) in
         [(1, Fault::Refuse(StorageError::Failed("injected".to_owned()))), (2, Fault::Stall(0))]
     {
         world.node(2).on_deletes(fault);
         for again in ["the first time", "a node that has just failed is left alone"] {
-            let result = world.store.delete(&blobs(0..10)).await;
-            assert!(matches!(result, Err(StorageError::Unavailable(_))), "{result:?}");
+            assert_eq!(delete(&world, &blobs(0..10)).await, [2]);
             assert_eq!(world.node(2).asked("delete"), asked, "{again}");
         }
         tokio::time::advance(HealthOptions::default().pause_max).await;
     }
     world.node(2).heal();
-    assert_eq!(world.store.delete(&blobs(0..10)).await, Ok(()));
-    for node in 1..=3 {
-        assert_eq!(*world.node(node).deletions.lock().unwrap(), blobs(0..10), "once on node {node}");
-    }
-    // What was confirmed by all is forgotten: asking again asks again.
-    assert_eq!(world.store.delete(&blobs(0..10)).await, Ok(()));
-    assert_eq!(world.node(1).deletions.lock().unwrap().len(), 20);
+    assert_eq!(delete(&world, &blobs(0..10)).await, [0; 0]);
+    assert_eq!(*world.node(2).deletions.lock().unwrap(), blobs(0..10));
 }
 
 #[tokio::test(start_paused = true)]
@@ -53,12 +58,12 @@ async fn a_stalled_node_does_not_hold_up_a_deletion_without_end() {
     let world = World::new(3).await;
     world.node(3).on_deletes(Fault::Stall(0));
     let begun = tokio::time::Instant::now();
-    assert!(world.store.delete(&blobs(0..10)).await.is_err());
+    assert_eq!(delete(&world, &blobs(0..10)).await, [3]);
     assert_eq!(begun.elapsed(), Duration::from_secs(30));
 }
 
 #[tokio::test(start_paused = true)]
-async fn nodes_that_are_gone_are_not_asked_but_all_others_are_that_may_have_data() {
+async fn a_shard_is_deleted_on_the_node_in_its_id_or_else_on_all_that_may_have_data() {
     let world = World::placed(6, vec![state(0, 1, &[1, 2], &[3])]).await;
     let gateway = NodeRoles::new([NodeRole::Gateway]).unwrap();
     world.topology.change(|topology| {
@@ -76,7 +81,11 @@ async fn nodes_that_are_gone_are_not_asked_but_all_others_are_that_may_have_data
         set(6, NodeState::Active, gateway);
     });
     world.views.refresh().await.unwrap();
-    assert_eq!(world.store.delete(&blobs(0..1)).await, Ok(()));
-    let asked: Vec<usize> = (1..=6).map(|node| world.node(node).asked("delete")).collect();
-    assert_eq!(asked, [1, 1, 1, 0, 0, 0]);
+    let shard = DataId::shard(1, GroupId::DIRECTORY, 1);
+    for (data, in_all) in
+        [(shard, [1, 1, 1]), (shard.on(NodeId(2)), [1, 2, 1]), (shard.on(NodeId(4)), [1, 2, 1])]
+    {
+        assert_eq!(delete(&world, &[BlobId { data, chunk: 0 }]).await, [0; 0]);
+        assert_eq!(asked(&world, 6), [in_all, [0; 3]].concat());
+    }
 }

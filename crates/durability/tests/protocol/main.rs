@@ -25,6 +25,7 @@ fn one_upload() -> World {
         copies: 2,
         deletes: 3,
         reader: true,
+        defers: false,
     }
 }
 
@@ -100,6 +101,14 @@ fn a_conditional_upload_is_safe() {
 fn a_multipart_upload_is_safe() {
     holds(multipart(PARTS), &[PUT, REFUSED]);
     holds(multipart(PARTS + 1), &[PUT, REFUSED]);
+}
+
+// scale 18, 19
+#[test]
+fn garbage_may_be_reclaimed_without_a_replica_if_a_row_tells_it_later() {
+    let world = || World { defers: true, clock_ahead: 0, copies: 0, deletes: 1, time_max: 4, ..one_upload() };
+    holds(world(), &[PUT, LATE_BLOB_CONDEMNED]);
+    breaks(world(), Broken::DeletionNotRecorded, ALL_IS_COLLECTED);
 }
 
 #[test]

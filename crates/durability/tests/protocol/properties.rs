@@ -69,13 +69,18 @@ fn rows_agree(state: &State, data: usize) -> bool {
 fn all_is_collected(world: &World, state: &State) -> bool {
     let mut group = state.group.clone();
     (0..world.targets.len()).all(|data| {
-        let mut stored = state.uploads[data].stored != 0;
+        let upload = &state.uploads[data];
+        let left = upload.stored & !group.deferred[data];
+        let mut stored = left != 0;
         if let Some(due) = group.garbage_due[data] {
             group.time = group.time.max(due);
             stored = false;
             group.apply(world.rules, Command::Reclaim { data });
         }
-        if stored && group.apply(world.rules, Command::Condemn { data }) == Outcome::Done {
+        if stored
+            && left & upload.settled == 0
+            && group.apply(world.rules, Command::Condemn { data }) == Outcome::Done
+        {
             stored = false;
         }
         let referenced = group.holders.contains(&Some(data));

@@ -52,6 +52,8 @@ pub(crate) enum Broken {
     OutcomesForgotten,
     /// A gateway resolves the source of a copy and sends what it found.
     CopyNamesData,
+    /// Garbage is reclaimed without a replica's confirmation, and without a row that tells it to delete later.
+    DeletionNotRecorded,
 }
 
 /// The group's constants, and the rule that is taken away.
@@ -113,7 +115,9 @@ pub(crate) enum Command {
     Condemn { data: usize },
     /// The gateway gave up an upload whose put carries, or would have carried, this deadline.
     Discard { data: usize, deadline: Time },
-    /// All replicas confirmed that they deleted listed data.
+    /// The reclaimer leaves the deletion of listed data to a replica that has not confirmed it.
+    Defer { data: usize, replica: usize },
+    /// All replicas confirmed that they deleted listed data, or it was left to them.
     Reclaim { data: usize },
 }
 
@@ -125,6 +129,8 @@ pub(crate) struct Group {
     pub(crate) references: [u8; DATA],
     /// The time from which listed data may be reclaimed.
     pub(crate) garbage_due: [Option<Time>; DATA],
+    /// The replicas that have yet to delete the data, a bit each.
+    pub(crate) deferred: [u8; DATA],
     pub(crate) outcomes: [Option<Outcome>; DATA],
     /// Which data a key or part refers to.
     pub(crate) holders: [Option<usize>; HOLDERS],
@@ -169,6 +175,11 @@ impl Group {
                 self.settle_as_garbage(rules, data, deadline);
             }
             Command::Discard { .. } => {}
+            Command::Defer { data, replica } => {
+                if self.garbage_due[data].is_some() && rules.broken != Some(Broken::DeletionNotRecorded) {
+                    self.deferred[data] |= 1 << replica;
+                }
+            }
             Command::Reclaim { data } => {
                 if self.garbage_due[data].take().is_some() {
                     self.rows[data] = None;

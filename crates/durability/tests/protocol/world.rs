@@ -25,6 +25,8 @@ pub(crate) struct World {
     pub(crate) copies: u8,
     pub(crate) deletes: u8,
     pub(crate) reader: bool,
+    /// Whether the reclaimer may stop waiting for a replica.
+    pub(crate) defers: bool,
 }
 
 /// One upload and the gateway that makes it.
@@ -44,7 +46,9 @@ pub(crate) struct Upload {
     pub(crate) may_sweep: bool,
     /// The reclaimer saw that it is due, so replicas are being told to delete it.
     pub(crate) may_reclaim: bool,
-    /// The replicas that confirmed this, a bit each.
+    /// The replicas that no sweep will ask about the blob again, a bit each: it was held when they did.
+    pub(crate) settled: u8,
+    /// The replicas that confirmed this, or that it was left to, a bit each.
     pub(crate) confirmed: u8,
     /// What the client was told first.
     pub(crate) told: Option<Outcome>,
@@ -151,8 +155,11 @@ impl World {
         for replica in 0..self.replicas {
             let swept = upload.may_sweep && upload.stored & 1 << replica != 0;
             let reclaimed = upload.may_reclaim && (upload.stored | !upload.confirmed) & 1 << replica != 0;
-            if swept || reclaimed {
+            if swept || reclaimed || state.group.deferred[data] & 1 << replica != 0 {
                 actions.push(Action::DeleteBlob { data, replica });
+            }
+            if self.defers && upload.may_reclaim && upload.confirmed & 1 << replica == 0 {
+                actions.push(Action::Apply(Command::Defer { data, replica }));
             }
         }
         if upload.confirmed == self.all_replicas() {
@@ -207,7 +214,15 @@ impl World {
             Command::Copy { .. } => state.copies += 1,
             Command::CopyData { .. } => state.copying = None,
             Command::Delete { .. } => state.deletes += 1,
-            Command::Condemn { data } => state.uploads[data].may_sweep |= outcome == Outcome::Done,
+            Command::Condemn { data } => {
+                let upload = &mut state.uploads[data];
+                upload.may_sweep |= outcome == Outcome::Done;
+                // A blob that arrives after its replica has confirmed the deletion is left to the monthly sweep.
+                if self.defers && outcome == Outcome::Refused {
+                    upload.settled |= upload.stored & !upload.confirmed;
+                }
+            }
+            Command::Defer { data, replica } => state.uploads[data].confirmed |= 1 << replica,
             _ => {}
         }
     }
@@ -222,6 +237,8 @@ impl World {
             }
         }
         upload.stored &= !(1 << replica);
+        upload.settled &= !(1 << replica);
+        state.group.deferred[data] &= !(1 << replica);
         if upload.may_reclaim {
             upload.confirmed |= 1 << replica;
         }

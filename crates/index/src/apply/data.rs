@@ -2,7 +2,7 @@
 //!
 //! A data id's row says that this group answers for it: a manifest or a part refers to it, or a garbage entry
 //! lists it. It is written exactly once, by the command that first names the data, and removed when the data is
-//! deleted everywhere. So data can't be committed twice, nor after it was given up or condemned. Only the row of staged data
+//! reclaimed. So data can't be committed twice, nor after it was given up or condemned. Only the row of staged data
 //! changes in between: to held, by the upload's last command or by giving it up.
 
 use super::{Applied, Context, encryption, losses, refuse, stripes};
@@ -218,6 +218,14 @@ pub(super) fn next_to_reclaim<R: ReadRows + ?Sized>(
     rows: &R,
     steps: &[ReclaimStep],
 ) -> Result<Vec<DataId>, RowsError> {
+    Ok(due_in(rows, steps)?.into_iter().map(|(id, _)| id).filter(|id| !id.is_shard()).collect())
+}
+
+/// All data that [`reclaim`] can reach with these steps, with its lengths.
+pub(super) fn due_in<R: ReadRows + ?Sized>(
+    rows: &R,
+    steps: &[ReclaimStep],
+) -> Result<Vec<(DataId, u64)>, RowsError> {
     let (mut ids, mut entries) = (Vec::new(), BTreeSet::new());
     for step in steps {
         let left = CommandBody::DATA_IDS_MAX - ids.len();
@@ -227,10 +235,9 @@ pub(super) fn next_to_reclaim<R: ReadRows + ?Sized>(
             && entries.insert(step.entry)
         {
             let data = entry_data(rows, &entry)?.into_iter().skip(entry.reclaimed as usize);
-            ids.extend(data.take(left).map(|(id, _)| id));
+            ids.extend(data.take(left));
         }
     }
-    ids.retain(|id| !id.is_shard());
     Ok(ids)
 }
 

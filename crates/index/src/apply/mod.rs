@@ -12,6 +12,7 @@ mod changes;
 pub(crate) mod cluster;
 pub(crate) mod count_usage;
 pub(crate) mod data;
+pub(crate) mod deletions;
 pub(crate) mod deliveries;
 pub(crate) mod encryption;
 mod expiry;

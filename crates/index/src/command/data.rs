@@ -2,7 +2,7 @@
 
 use super::family::{Payload, family};
 use super::{CommandBody, ReclaimStep};
-use crate::apply::{Applied, Context, data, holds, losses, repairs};
+use crate::apply::{Applied, Context, data, deletions, holds, losses, repairs};
 use crate::codec::{Malformed, Reader, Writer};
 use crate::records::LossState;
 use crate::rows::Rows;
@@ -11,7 +11,7 @@ use esker_types::{BlobId, DataId, FormatLevel, NodeId};
 family! {
     /// Commands about stored data.
     Data(DataCommand): Discard, Condemn, Reclaim, ReclaimSteps, Repaired, ForgetRepairs, HoldGarbage, ReleaseGarbage,
-        RenewGarbageHold, RecordLoss,
+        RenewGarbageHold, RecordLoss, DeferDeletions, ForgetDeletions,
 }
 
 /// Gives up data that was stored but will not be committed: uploads, staged or not, and shards that no stripe names.
@@ -95,7 +95,7 @@ impl Payload for Reclaim {
     }
 }
 
-/// Reclaims one step each of several garbage entries whose data is deleted on every replica; of the last ones less than
+/// Reclaims one step each of several garbage entries whose deletion is confirmed or deferred on every replica; of the last ones less than
 /// that, or nothing, if all together are of more than [`CommandBody::DATA_IDS_MAX`] data ids.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ReclaimSteps {
@@ -108,17 +108,77 @@ impl Payload for ReclaimSteps {
     const ADDS_DATA: bool = false;
 
     fn write(&self, w: &mut Writer) {
-        w.list(&self.steps, |w, step| {
-            w.u64(step.entry).u32(step.reclaimed);
-        });
+        write_steps(w, &self.steps);
     }
 
     fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        Ok(ReclaimSteps { steps: r.list(|r| Ok(ReclaimStep { entry: r.u64()?, reclaimed: r.u32()? }))? })
+        Ok(ReclaimSteps { steps: read_steps(r)? })
     }
 
     fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
         data::reclaim(context, &self.steps)
+    }
+}
+
+/// Leaves garbage to a node that has not confirmed its deletion, so that the entries can be reclaimed without it (scale 18).
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct DeferDeletions {
+    /// The steps that are about to be reclaimed, at most [`CommandBody::RECLAIM_STEPS_MAX`].
+    pub steps: Vec<ReclaimStep>,
+    /// The node.
+    pub node: NodeId,
+    /// The data that it may have. Any that these steps would not reclaim is skipped, so nothing but garbage is ever listed.
+    pub data: Vec<DataId>,
+}
+
+impl Payload for DeferDeletions {
+    const NUMBER: u8 = 201;
+    const ADDS_DATA: bool = false;
+
+    fn write(&self, w: &mut Writer) {
+        write_steps(w, &self.steps).u64(self.node.0).list(&self.data, write_data);
+    }
+
+    fn read(r: &mut Reader) -> Result<Self, Malformed> {
+        Ok(DeferDeletions { steps: read_steps(r)?, node: NodeId(r.u64()?), data: r.list(read_data)? })
+    }
+
+    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+        deletions::defer(context, self)
+    }
+
+    fn level(&self) -> FormatLevel {
+        FormatLevel::Five
+    }
+}
+
+/// Takes back deferred deletions: the node has carried them out, or has left for good.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ForgetDeletions {
+    /// The node.
+    pub node: NodeId,
+    /// The data ids, at most [`CommandBody::DATA_IDS_MAX`].
+    pub data: Vec<DataId>,
+}
+
+impl Payload for ForgetDeletions {
+    const NUMBER: u8 = 202;
+    const ADDS_DATA: bool = false;
+
+    fn write(&self, w: &mut Writer) {
+        w.u64(self.node.0).list(&self.data, write_data);
+    }
+
+    fn read(r: &mut Reader) -> Result<Self, Malformed> {
+        Ok(ForgetDeletions { node: NodeId(r.u64()?), data: r.list(read_data)? })
+    }
+
+    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+        deletions::forget(context, self)
+    }
+
+    fn level(&self) -> FormatLevel {
+        FormatLevel::Five
     }
 }
 
@@ -297,6 +357,16 @@ impl Payload for RecordLoss {
     fn level(&self) -> FormatLevel {
         FormatLevel::Five
     }
+}
+
+fn write_steps<'w>(w: &'w mut Writer, steps: &[ReclaimStep]) -> &'w mut Writer {
+    w.list(steps, |w, step| {
+        w.u64(step.entry).u32(step.reclaimed);
+    })
+}
+
+fn read_steps(r: &mut Reader) -> Result<Vec<ReclaimStep>, Malformed> {
+    r.list(|r| Ok(ReclaimStep { entry: r.u64()?, reclaimed: r.u32()? }))
 }
 
 fn write_blobs<'w>(w: &'w mut Writer, blobs: &[BlobId]) -> &'w mut Writer {

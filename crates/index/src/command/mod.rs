@@ -46,8 +46,8 @@ pub use cluster::{
     SetClusterSettings, SetNodeState, SplitPlacement,
 };
 pub use data::{
-    Condemn, DataCommand, Discard, ForgetRepairs, HoldGarbage, Reclaim, ReclaimSteps, RecordLoss,
-    ReleaseGarbage, RenewGarbageHold, Repaired,
+    Condemn, DataCommand, DeferDeletions, Discard, ForgetDeletions, ForgetRepairs, HoldGarbage, Reclaim,
+    ReclaimSteps, RecordLoss, ReleaseGarbage, RenewGarbageHold, Repaired,
 };
 pub use deliveries::{
     ChangeDelivery, CopyReport, DeliveryChange, DeliveryCommand, DeliveryReport, PutNotifications,

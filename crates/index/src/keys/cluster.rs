@@ -65,6 +65,22 @@ pub fn split_repair(row: &[u8]) -> Option<(NodeId, DataId)> {
     Some((NodeId(node), DataId::from_bytes(row.get(9..)?.try_into().ok()?)))
 }
 
+/// Garbage that a node has yet to delete.
+pub fn deletion(node: NodeId, data: DataId) -> Vec<u8> {
+    RowKind::Deletion.key().raw(&node.0.to_be_bytes()).raw(data.as_bytes()).0
+}
+
+/// The start of all garbage that a node has yet to delete.
+pub fn node_deletions(node: NodeId) -> Vec<u8> {
+    RowKind::Deletion.key().raw(&node.0.to_be_bytes()).0
+}
+
+/// Takes a [`deletion`] key apart.
+pub fn split_deletion(row: &[u8]) -> Option<(NodeId, DataId)> {
+    // Its tag is one byte longer.
+    split_repair(row.get(1..)?)
+}
+
 /// What a version of the topology changed. The row is reused 256 versions later.
 pub fn moves(version: u64) -> Vec<u8> {
     RowKind::Moves.key().raw(&version.to_le_bytes()[..1]).0

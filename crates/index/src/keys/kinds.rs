@@ -125,6 +125,8 @@ row_kinds! {
     Placement = [b'T'], Cluster, Nothing, DropTopology;
     /// Node id, data id: `RepairRecord` of data that the node has to repair.
     Repair = [b'W'], Cluster, Nothing, DropTopology;
+    /// Node id, data id: `RepairRecord` of garbage that the node has yet to delete.
+    Deletion = [b'g', 0], Cluster, Nothing, Leave;
     /// A version of the topology, modulo the number of these rows: `MovesRecord`. Group 0 only.
     Moves = [b'g', 1], Cluster, Nothing, Leave;
     /// Holder: `GarbageHold`.

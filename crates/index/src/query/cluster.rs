@@ -108,18 +108,46 @@ impl QuerySpec for ListRepairs {
 
     fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
         let Self { node, after, limit } = *self;
-        let prefix = keys::node_repairs(node);
-        let start = match after {
-            None => prefix.clone(),
-            Some(after) => [keys::repair(node, after), vec![0]].concat(),
-        };
-        collect(rows, &start, &keys::prefix_end(&prefix), limit, &mut |row, value| {
-            let (_, data) =
-                keys::split_repair(row).ok_or_else(|| RowsError::corrupt(row, "malformed key"))?;
-            let record: RepairRecord = decode(row, value.clone())?;
-            Ok(Some((data, record.length)))
-        })
+        work_of_node(rows, &keys::node_repairs(node), after, limit)
     }
+}
+
+/// The garbage that a node has yet to delete, in order of the ids (scale 18).
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ListDeletions {
+    /// The node.
+    pub node: NodeId,
+    /// Data ids are greater than this.
+    pub after: Option<DataId>,
+    /// Most entries.
+    pub limit: usize,
+}
+wire! { ListDeletions { node, after, limit } }
+
+impl QuerySpec for ListDeletions {
+    const NUMBER: u8 = 22;
+    const LEVEL: FormatLevel = FormatLevel::Five;
+    /// Data ids and their lengths in bytes.
+    type Answer = Vec<(DataId, u64)>;
+
+    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+        work_of_node(rows, &keys::node_deletions(self.node), self.after, self.limit)
+    }
+}
+
+/// A page of the rows whose keys are the prefix and a data id.
+fn work_of_node<R: ReadRows + ?Sized>(
+    rows: &R,
+    prefix: &[u8],
+    after: Option<DataId>,
+    limit: usize,
+) -> Result<Vec<(DataId, u64)>, RowsError> {
+    let start = after.map_or_else(|| prefix.to_vec(), |after| [prefix, after.as_bytes(), &[0]].concat());
+    collect(rows, &start, &keys::prefix_end(prefix), limit, &mut |row, value| {
+        let data = row[prefix.len()..].try_into().map_err(|_| RowsError::corrupt(row, "malformed key"))?;
+        let record: RepairRecord = decode(row, value.clone())?;
+        Ok(Some((DataId::from_bytes(data), record.length)))
+    })
 }
 
 /// What the group counts.

@@ -62,7 +62,7 @@ spec::queries! {
     GetDirectoryEntry, ListDirectory, GetBucket, GetBucketSetting, ListUnfinished,
     ListUploads, ListUploadParts, GetCompletedUpload,
     ListGarbage, ListGarbageAfter, FindUnheld,
-    GetTopology, GetMoves, ListRepairs, GetGroupSummary, CountEnvelopes,
+    GetTopology, GetMoves, ListRepairs, ListDeletions, GetGroupSummary, CountEnvelopes,
     GetIdentityChanges, ListIdentities,
     GetUsage, ListUsages, GetUsageHistory, GetAccountUsage,
     ListLifecycleBuckets,

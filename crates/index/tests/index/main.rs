@@ -38,6 +38,7 @@ mod repair;
 mod repairs;
 mod row_budget;
 mod row_kinds;
+mod scale;
 mod snapshots;
 mod storage_classes;
 mod stripes;

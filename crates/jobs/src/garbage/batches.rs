@@ -2,7 +2,7 @@
 
 use esker_index::command::{CommandBody, ReclaimStep};
 use esker_index::query::GarbageWork;
-use esker_types::{BlobId, Code, blobs_of};
+use esker_types::{BlobId, blobs_of};
 
 /// Most blobs of one batch, unless a single entry has more: about what a node deletes with one call.
 pub(super) const BLOBS_MAX: usize = 1000;
@@ -16,8 +16,6 @@ pub(super) struct Batch {
     pub(super) blobs: Vec<BlobId>,
     /// Their bytes. Shards don't count, because their blobs do.
     pub(super) bytes: u64,
-    /// Whether any of its data is long enough to have stripes (erasure 3).
-    pub(super) may_be_coded: bool,
     data_ids: usize,
 }
 
@@ -38,7 +36,6 @@ impl Batch {
         self.steps.extend(other.steps);
         self.blobs.extend(other.blobs);
         self.bytes = self.bytes.saturating_add(other.bytes);
-        self.may_be_coded |= other.may_be_coded;
         self.data_ids += other.data_ids;
     }
 }
@@ -46,12 +43,11 @@ impl Batch {
 impl From<GarbageWork> for Batch {
     fn from(GarbageWork { entry, reclaimed, data }: GarbageWork) -> Batch {
         let blobs = data.iter().flat_map(|(data, length)| blobs_of(*data, *length));
-        let lengths = || data.iter().filter(|(data, _)| !data.is_shard()).map(|(_, length)| *length);
+        let lengths = data.iter().filter(|(data, _)| !data.is_shard()).map(|(_, length)| *length);
         Batch {
             steps: vec![ReclaimStep { entry, reclaimed }],
             blobs: blobs.map(|(blob, _)| blob).collect(),
-            bytes: lengths().fold(0, u64::saturating_add),
-            may_be_coded: lengths().any(|length| length >= Code::BLOB_BYTES_MIN),
+            bytes: lengths.fold(0, u64::saturating_add),
             data_ids: data.len(),
         }
     }

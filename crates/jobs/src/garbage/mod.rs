@@ -1,10 +1,11 @@
-//! Garbage: data whose last user is gone. It is deleted on every replica, then its entries are reclaimed.
+//! Garbage: data whose last user is gone. It is deleted on its nodes, then its entries are reclaimed.
 //!
 //! What may be deleted, the group itself answers, by a linearizable read. Neither the age of data nor what a storage
 //! node believes is enough.
 //!
-//! Entries are worked off in batches: one call to each storage node and one command for each batch. If a node doesn't
-//! confirm all of a batch, that batch waits while the others continue, so that the nodes that are up free their space.
+//! Entries are worked off in batches: one call to each node that has some of the data, and one command for each batch. A node
+//! that doesn't confirm gets rows that tell it what to delete later (scale 18). Below format level 5 its batch waits instead,
+//! while the others continue, so that the nodes that are up free their space.
 //!
 //! Stripes are dropped when the group refuses to reclaim their data, so garbage without any costs nothing extra (erasure 16).
 
@@ -14,15 +15,16 @@ mod batches;
 mod tests;
 
 use crate::job::{LeaderJob, Pause};
-use crate::telemetry::GARBAGE_RECLAIMED_BYTES;
+use crate::telemetry::{GARBAGE_DEFERRED_BLOBS, GARBAGE_RECLAIMED_BYTES};
 use async_trait::async_trait;
 use batches::{BLOBS_MAX, Batch, batches};
 use esker_cluster::{ClusterView, Interrupted};
-use esker_index::command::{CommandBody, DiscardStaged, DropStripes, ReclaimSteps};
+use esker_index::command::{CommandBody, DeferDeletions, DiscardStaged, DropStripes, ReclaimSteps};
 use esker_index::outcome::{Done, Refusal};
 use esker_index::query::{ListGarbage, ListGarbageAfter, ListStaged};
-use esker_rpc::{BlobStore, Proposer};
-use esker_types::{BlobId, GroupId, Timestamp};
+use esker_rpc::{BlobStore, Proposer, StorageError, Unconfirmed};
+use esker_types::{BlobId, FormatLevel, GroupId, Timestamp};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -43,8 +45,6 @@ pub(crate) struct Garbage {
     pub(crate) orphan_age: Duration,
     /// The entry after which the next round begins; none for the oldest.
     pub(crate) resume: Option<u64>,
-    /// The last entry that has waited for a node. The nodes that were up have deleted everything up to it.
-    pub(crate) tried: Option<u64>,
 }
 
 #[async_trait]
@@ -65,11 +65,11 @@ impl LeaderJob for Garbage {
         if self.may_have_stripes(view) {
             self.discard_abandoned().await?;
         }
-        self.collect(view).await
+        self.collect().await
     }
 }
 
-/// What the group said to a batch that is deleted everywhere.
+/// What the group said to a batch whose deletions are confirmed or deferred.
 enum Reclaimed {
     Done,
     TooEarly,
@@ -99,10 +99,7 @@ impl Garbage {
     }
 
     /// Collects until nothing is left, or until too many batches wait. The error is that of the last one that waits.
-    ///
-    /// A silent node that has shards may be waited for indefinitely (erasure 21), while its rebuild lengthens the queue. So
-    /// where there may be stripes, only retries are limited, and every round reaches the entries that were never tried.
-    async fn collect(&mut self, view: &ClusterView) -> Result<(), Interrupted> {
+    async fn collect(&mut self) -> Result<(), Interrupted> {
         let (before, limit) = (self.ago(self.grace), ENTRIES_PER_PAGE);
         let (mut after, mut counted, mut waiting) = (self.resume, 0, None);
         'pages: loop {
@@ -116,7 +113,7 @@ impl Garbage {
                 break;
             }
             for batch in batches(work) {
-                match self.reclaim(view, &batch).await {
+                match self.reclaim(&batch).await {
                     // An entry of which there is more to do is read again.
                     Ok(Reclaimed::Done) => continue,
                     // Later entries are younger.
@@ -124,17 +121,9 @@ impl Garbage {
                     Err(Interrupted::Storage(error)) => (after, waiting) = (batch.last(), Some(error)),
                     Err(error) => return Err(error),
                 }
-                if self.may_have_stripes(view) && after > self.tried {
-                    self.tried = after;
-                    continue;
-                }
                 (self.resume, counted) = (after, counted + 1);
                 if counted == WAITING_MAX {
-                    if !self.may_have_stripes(view) {
-                        break 'pages;
-                    }
-                    after = self.tried;
-                    continue 'pages;
+                    break 'pages;
                 }
             }
         }
@@ -144,13 +133,16 @@ impl Garbage {
         waiting.map_or(Ok(()), |error| Err(error.into()))
     }
 
-    async fn reclaim(&self, view: &ClusterView, batch: &Batch) -> Result<Reclaimed, Interrupted> {
-        if let Err(error) = self.blobs.delete(&batch.blobs).await {
-            // The batch waits for a node, but the others can free its shards now.
-            if batch.may_be_coded && self.may_have_stripes(view) {
-                self.drop_stripes(batch).await?;
+    async fn reclaim(&self, batch: &Batch) -> Result<Reclaimed, Interrupted> {
+        for Unconfirmed { node, blobs, error } in self.blobs.delete(&batch.blobs).await? {
+            if self.proposer.level(self.group) < FormatLevel::Five {
+                return Err(StorageError::Unavailable(format!("not deleted on node {node}: {error}")).into());
             }
-            return Err(error.into());
+            tracing::debug!(%node, %error, "a node did not confirm deletions, and will carry them out later");
+            let data = BTreeSet::from_iter(blobs.iter().map(|blob| blob.data)).into_iter().collect();
+            let defer = DeferDeletions { steps: batch.steps.clone(), node, data };
+            self.proposer.propose(self.group, defer.into()).await??;
+            metrics::counter!(GARBAGE_DEFERRED_BLOBS).increment(blobs.len() as u64);
         }
         loop {
             let body = ReclaimSteps { steps: batch.steps.clone() }.into();
@@ -178,14 +170,14 @@ impl Garbage {
                 return Err(Interrupted::UnexpectedAnswer);
             };
             blobs.extend(shards.into_iter().map(|(data, _)| BlobId { data, chunk: 0 }));
-            // Each call costs every node a sync, so it takes the shards of several commands.
+            // Each call costs the nodes a sync, so it takes the shards of several commands.
             let is_due = next.is_none() || blobs.len() + CommandBody::SHARDS_MAX > BLOBS_MAX;
-            // The shards have a garbage entry of their own now, which waits for any node that fails here.
+            // The shards have a garbage entry of their own now, which covers any node that fails here.
             if is_due
                 && !blobs.is_empty()
                 && let Err(error) = self.blobs.delete(&std::mem::take(&mut blobs)).await
             {
-                tracing::debug!(%error, "could not delete dropped shards on every node; retrying later");
+                tracing::debug!(%error, "could not delete dropped shards; retrying later");
             }
             if next.is_none() {
                 return Ok(());

@@ -13,15 +13,18 @@ use esker_index::query::{Answer, GetGroupSummary, Query, Topology};
 use esker_rpc::testing::MemoryMetadata;
 use esker_rpc::{
     BlobBody, BlobInfo, BlobReader, BlobStore, Metadata, MetadataError, MetadataExt as _, Proposal, Proposer,
-    PutHint, StorageError, StoredBlob,
+    PutHint, StorageError, StoredBlob, Unconfirmed,
 };
-use esker_types::{BlobId, ByteRange, CHUNK_BYTES, DataId, FormatLevel, GroupId, RequestId, Timestamp};
+use esker_types::{
+    BlobId, ByteRange, CHUNK_BYTES, DataId, FormatLevel, GroupId, NodeId, RequestId, Timestamp,
+};
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use uuid::Uuid;
 
 const GROUP: GroupId = GroupId::DIRECTORY;
+const DOWN: NodeId = NodeId(3);
 const GRACE: Duration = Duration::from_secs(600);
 const ORPHAN_AGE: Duration = Duration::from_secs(86_400);
 
@@ -79,15 +82,17 @@ impl BlobStore for Nodes {
         unreachable!("the job reads nothing")
     }
 
-    async fn delete(&self, blobs: &[BlobId]) -> Result<(), StorageError> {
+    async fn delete(&self, blobs: &[BlobId]) -> Result<Vec<Unconfirmed>, StorageError> {
         *self.calls.lock().unwrap() += 1;
         self.asked.lock().unwrap().extend(blobs);
         let kept = self.kept.lock().unwrap();
-        if blobs.iter().any(|blob| kept.contains(&blob.data)) {
-            return Err(StorageError::Unavailable("node 3 is down".to_owned()));
+        let left: Vec<BlobId> = blobs.iter().copied().filter(|blob| kept.contains(&blob.data)).collect();
+        if !left.is_empty() {
+            let error = StorageError::Unavailable("it is down".to_owned());
+            return Ok(vec![Unconfirmed { node: DOWN, blobs: left, error }]);
         }
         self.deleted.lock().unwrap().extend(blobs);
-        Ok(())
+        Ok(Vec::new())
     }
 }
 
@@ -114,7 +119,6 @@ impl World {
             grace: GRACE,
             orphan_age: ORPHAN_AGE,
             resume: None,
-            tried: None,
         };
         World { clock, group, nodes, view: ClusterView::new(Topology::default()), job }
     }

@@ -7,7 +7,9 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use esker_env::Random as _;
 use esker_index::records::StripeRecord;
-use esker_rpc::{BlobBody, BlobCheck, BlobInfo, BlobReader, BlobStore, PutHint, StorageError, StoredBlob};
+use esker_rpc::{
+    BlobBody, BlobCheck, BlobInfo, BlobReader, BlobStore, PutHint, StorageError, StoredBlob, Unconfirmed,
+};
 use esker_types::{BlobId, ByteRange};
 use futures::{StreamExt as _, TryStreamExt as _};
 use std::sync::Arc;
@@ -62,7 +64,7 @@ impl BlobStore for SlowBodies {
         self.blobs.recover(blob, length, check).await
     }
 
-    async fn delete(&self, blobs: &[BlobId]) -> Result<(), StorageError> {
+    async fn delete(&self, blobs: &[BlobId]) -> Result<Vec<Unconfirmed>, StorageError> {
         self.blobs.delete(blobs).await
     }
 }

@@ -214,6 +214,9 @@ impl Metadata for Witness {
         let outcome = self.metadata.propose(group, proposal).await?;
         if let Ok(done) = &outcome {
             self.watch.looks_at_outcome(&body, done);
+            if matches!(body, CommandBody::Data(DataCommand::ForgetDeletions(_))) {
+                self.watch.oracle.saw("deletion left to a node");
+            }
         }
         Ok(outcome)
     }

@@ -229,6 +229,10 @@ impl Scale {
             }
             scale.machines_max = scale.machines + count(&[0, 1]);
             scale.upgrade_percent /= 2;
+            // Stripes are dropped only when their garbage is reclaimed, which few runs wait for.
+            if mutant.is_none() && seed % 15 == 6 {
+                (scale.ending, scale.versioning) = (Ending::Clean, Versioning::Not);
+            }
             // The longer values and the copies take the time that this saves.
             scale.clients = 2;
             scale.trouble = match coding.hardship {

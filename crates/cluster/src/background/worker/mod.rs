@@ -288,7 +288,8 @@ impl TaskContext {
         let mut failure = None;
         for numbers in [first, second] {
             let write = |number: usize| async move {
-                let shard = ShardRef { node: change.nodes[number], data: self.new_shard_id(blob) };
+                let node = change.nodes[number];
+                let shard = ShardRef { node, data: self.new_shard_id(blob).on(node) };
                 let (payload, trailer) =
                     (shards.bytes[&number].payload.clone(), shards.bytes[&number].trailer.clone());
                 (

@@ -4,6 +4,7 @@ use async_trait::async_trait;
 use bytes::{Bytes, BytesMut};
 use esker_rpc::{
     BlobBody, BlobCheck, BlobInfo, BlobReader, BlobStore, BodyAborted, PutHint, StorageError, StoredBlob,
+    Unconfirmed,
 };
 use esker_types::{BlobId, ByteRange, CHUNK_BYTES, NodeId};
 use futures::StreamExt as _;
@@ -182,11 +183,11 @@ impl BlobStore for FakeStorage {
         Ok(right)
     }
 
-    async fn delete(&self, blobs: &[BlobId]) -> Result<(), StorageError> {
+    async fn delete(&self, blobs: &[BlobId]) -> Result<Vec<Unconfirmed>, StorageError> {
         let mut all = self.blobs.lock().unwrap();
         blobs.iter().for_each(|blob| {
             all.remove(blob);
         });
-        Ok(())
+        Ok(Vec::new())
     }
 }

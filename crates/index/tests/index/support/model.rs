@@ -290,6 +290,8 @@ impl Model {
     fn data_command(&mut self, command: &DataCommand) -> Outcome {
         match command {
             DataCommand::Discard(_)
+            | DataCommand::DeferDeletions(_)
+            | DataCommand::ForgetDeletions(_)
             | DataCommand::HoldGarbage(_)
             | DataCommand::ReleaseGarbage(_)
             | DataCommand::RenewGarbageHold(_) => Ok(Done::Nothing),

@@ -1,13 +1,13 @@
 //! Garbage that has stripes, and staged data (erasure 16, 37).
 
-use super::{GRACE, GROUP, ORPHAN_AGE, WAITING_MAX, World, data};
+use super::{DOWN, GRACE, GROUP, ORPHAN_AGE, World, data};
 use esker_cluster::ClusterView;
 use esker_env::SeededRandom;
 use esker_index::command::{
     CommandBody, HoldGarbage, NewStripes, RaiseLevel, RegisterNode, ReleaseGarbage, SetStripes, StageStripes,
     StripeChange,
 };
-use esker_index::query::{FindUnheld, GetErasure, GetErasureStatus, ListStaged, Topology};
+use esker_index::query::{FindUnheld, GetErasure, GetErasureStatus, ListDeletions, ListStaged, Topology};
 use esker_index::records::{ShardRef, StripeRecord};
 use esker_rpc::{Metadata as _, MetadataExt as _, Proposal};
 use esker_types::{BlobId, CHUNK_BYTES, Code, DataId, FormatLevel, NodeId, NodeInfo, NodeRoles, Timestamp};
@@ -130,40 +130,18 @@ async fn a_stripe_that_a_slow_worker_adds_after_the_drop_is_dropped_too() {
     assert!(world.has_deleted(&shards(1, 0..2)));
 }
 
+// scale 18
 #[tokio::test]
-async fn while_a_node_is_down_the_others_free_their_shards() {
+async fn what_a_node_that_is_down_has_of_data_and_its_shards_is_left_to_it() {
     let mut world = World::staging(1, 100).await;
-    world.discard(1..2, 0).await;
-    let all = shards(1, 0..100);
-    *world.nodes.kept.lock().unwrap() = all.iter().map(|blob| blob.data).chain([data(1)]).collect();
-    assert!(!world.round_after(GRACE).await);
-    assert!(world.nodes.asked.lock().unwrap().is_superset(&all));
-    assert!(!world.round_after(GRACE).await);
-    assert_eq!((world.stripes().await, world.entries().await), (0, 5), "all of it waits for the node");
-
-    world.keep([]);
-    assert!(world.round().await);
-    assert!(world.has_deleted(&all));
-    assert_eq!(world.entries().await, 0);
-}
-
-#[tokio::test]
-async fn a_long_queue_that_waits_for_a_node_does_not_delay_new_garbage() {
-    let mut world = World::staging(0, 1).await;
-    let old = WAITING_MAX as u64 * 300;
-    world.keep(1..=old + 1);
-    world.discard(1..old + 1, 1).await;
-    assert!(!world.round_after(GRACE).await);
-    assert_eq!(world.counts().0, WAITING_MAX * 3, "each batch is tried once");
-
-    world.discard(old + 1..old + 2, 1).await;
-    assert!(!world.round_after(GRACE).await);
-    assert!(world.nodes.asked.lock().unwrap().contains(&BlobId { data: data(old + 1), chunk: 0 }));
-    assert_eq!(world.counts().0, WAITING_MAX * 4 + 1, "retries are limited");
-
-    world.keep([]);
-    assert!(world.round().await && world.round().await);
-    assert_eq!(world.entries().await, 0);
+    world.discard(1..3, 1).await;
+    let kept: BTreeSet<DataId> = shards(1, 0..100).iter().map(|blob| blob.data).chain([data(1)]).collect();
+    world.nodes.kept.lock().unwrap().clone_from(&kept);
+    assert!(world.round_after(GRACE).await && world.round_after(GRACE).await);
+    assert_eq!((world.stripes().await, world.entries().await), (0, 0));
+    let left =
+        world.group.memory.ask(GROUP, ListDeletions { node: DOWN, after: None, limit: 1000 }).await.unwrap();
+    assert_eq!(left.into_iter().map(|(data, _)| data).collect::<BTreeSet<_>>(), kept);
 }
 
 #[tokio::test]

@@ -21,7 +21,7 @@ use esker_objects::write::{DEFAULT_CHECKSUM, NewVersion};
 use esker_objects::{Components, Objects, Settings};
 use esker_rpc::{
     BlobBody, BlobInfo, BlobReader, BlobStore, Metadata, MetadataError, Proposal, Proposer, PutHint,
-    StorageError, StoredBlob,
+    StorageError, StoredBlob, Unconfirmed,
 };
 use esker_s3::S3Error;
 use esker_s3::request::ObjectHeaders;
@@ -229,7 +229,7 @@ impl BlobStore for Blobs {
         self.store.get(blob, range).await
     }
 
-    async fn delete(&self, blobs: &[BlobId]) -> Result<(), StorageError> {
+    async fn delete(&self, blobs: &[BlobId]) -> Result<Vec<Unconfirmed>, StorageError> {
         self.store.delete(blobs).await
     }
 }

@@ -128,7 +128,7 @@ impl<'a> NewCluster<'a> {
         let nodes = self.topology.draw(code, |_| true, entropy("nodes"));
         let shard = |(number, node): (usize, NodeId)| ShardRef {
             node,
-            data: DataId::shard(blob.data.millis(), blob.data.group(), entropy(&number.to_string())),
+            data: DataId::shard(blob.data.millis(), blob.data.group(), entropy(&number.to_string())).on(node),
         };
         let nodes = nodes.expect("a code that fits has a place for every stripe");
         Some(Form::Stripe(code, nodes.into_iter().enumerate().map(shard).collect()))
