@@ -11,6 +11,7 @@ mod losses;
 mod moves;
 mod repairs;
 mod retired;
+mod scale;
 mod schedules;
 mod stripe_faults;
 mod stripes;

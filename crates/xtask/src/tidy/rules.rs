@@ -26,7 +26,7 @@ const S3: Page =
     Page { in_test_name: Some("rule_"), needs_tests: true, ..Page::new("s3-rules", "docs/s3-rules.md") };
 const UNDO: Page = Page::new("undo", "docs/rules/undo.md");
 const CHANGES: Page = Page { reserved: &[32, 33], ..Page::new("changes", "docs/rules/changes.md") };
-const PAGES: [Page; 11] = [
+const PAGES: [Page; 12] = [
     S3,
     Page { needs_tests: true, ..Page::new("access", "docs/access-rules.md") },
     Page::new("object-api", "docs/rules/object-api.md"),
@@ -36,6 +36,10 @@ const PAGES: [Page; 11] = [
     Page::new("import", "docs/rules/import.md"),
     Page::new("snapshots", "docs/rules/snapshots.md"),
     Page::new("websites", "docs/rules/websites.md"),
+    Page {
+        reserved: &[1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15],
+        ..Page::new("scale", "docs/rules/scale.md")
+    },
     UNDO,
     CHANGES,
 ];
@@ -191,7 +195,7 @@ mod tests {
 
     #[test]
     fn a_citation_without_a_page_is_found() {
-        let text = "// undo 1\n    /// scale 5, 7\n// at 5 the lock ends\n// console 4\n// 1 2\n";
+        let text = "// undo 1\n    /// inventory 5, 7\n// at 5 the lock ends\n// console 4\n// 1 2\n";
         assert_eq!(lines(&unknown_pages(&repo_of_files(&[(PRODUCT, text)]))), [2, 4]);
         assert_eq!(check(&repo_of_files(&[("README.md", PAGE)])).len(), PAGES.len(), "no pages");
     }

@@ -149,13 +149,19 @@ impl Client {
         all
     }
 
+    /// Deletes an object, and leaves its data to the collector.
+    pub fn delete(&self, data: DataId) {
+        let version = self.acknowledged.lock().unwrap().remove(&data).unwrap();
+        self.remove(version);
+    }
+
     /// Deletes an object and, at once, its data, as the collection of garbage would later.
     pub async fn forget(&self, data: DataId) {
         let version = self.acknowledged.lock().unwrap().remove(&data).unwrap();
         let length = version.written.size;
         self.remove(version);
         let blobs: Vec<BlobId> = blobs_of(data, length).map(|(blob, _)| blob).collect();
-        self.store.delete(&blobs).await.unwrap();
+        assert_eq!(self.store.delete(&blobs).await, Ok(Vec::new()));
     }
 
     /// Every blob that was acknowledged, with its length.

@@ -55,6 +55,8 @@ pub struct Disk {
     pub reads: AtomicU64,
     /// How many blobs its lists have shown.
     pub listed: AtomicU64,
+    /// How many blobs were looked up by name.
+    pub looked_up: AtomicU64,
 }
 
 impl Disk {
@@ -295,6 +297,7 @@ impl Storage for Disk {
 
     async fn stat(&self, blobs: &[BlobId]) -> Result<Vec<Option<u64>>, StorageError> {
         assert!(blobs.len() <= STAT_MAX);
+        self.looked_up.fetch_add(blobs.len() as u64, Ordering::SeqCst);
         tokio::task::yield_now().await;
         let held = self.held.lock().unwrap();
         let claimed = |blob: &BlobId| held.blobs.get(blob).filter(|_| !held.suspects.contains(blob));

@@ -68,6 +68,7 @@ pub struct Options {
     pub lost_after: Option<Duration>,
     pub audit_interval: Duration,
     pub orphan_age: Duration,
+    pub garbage_grace: Duration,
     pub level: FormatLevel,
     pub walk: WalkTiming,
 }
@@ -81,6 +82,8 @@ impl Default for Options {
             lost_after: None,
             audit_interval: long,
             orphan_age: long,
+            // Most tests delete garbage themselves.
+            garbage_grace: PATIENCE * 1000,
             level: FormatLevel::NEWEST,
             walk: WalkTiming::default(),
         }
@@ -201,8 +204,7 @@ impl World {
 
     fn job_settings(&self) -> JobSettings {
         JobSettings {
-            // Tests delete garbage themselves.
-            garbage_grace: PATIENCE * 1000,
+            garbage_grace: self.options.garbage_grace,
             placement_groups: NonZeroU16::new(self.options.groups).unwrap(),
             nodes_expected: NonZeroUsize::new(usize::try_from(self.options.nodes).unwrap()).unwrap(),
             lost_after: self.options.lost_after,
