@@ -146,6 +146,7 @@ fn put(key: &str, size: usize) -> CommandBody {
     PutObject {
         target: target(key),
         object,
+        parts: Vec::new(),
         condition: WriteCondition::NONE,
         entropy: 5,
         attachments: Default::default(),

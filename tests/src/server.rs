@@ -19,6 +19,8 @@ pub const SECRET_KEY: &str = "esker/test+secret/key0000000000000000000";
 /// The region that servers have, unless the test says otherwise.
 pub const REGION: &str = "us-east-1";
 
+/// If set, a new server gets so many Raft groups, so that scenarios have their buckets outside group 0.
+const GROUPS: &str = "ESKER_TEST_GROUPS";
 /// How long a server may take to recover and listen, or to drain and exit.
 const PATIENCE: Duration = Duration::from_secs(60);
 
@@ -111,7 +113,13 @@ impl Server {
 
     /// Starts a server on an empty data directory.
     pub fn start_with(options: Options) -> Server {
-        Server::start_on(&Arc::new(scratch_dir()), options).unwrap_or_else(|failure| panic!("{failure}"))
+        let takes_groups = options.root == Root::Given && options.binary.is_none();
+        let server =
+            Server::start_on(&Arc::new(scratch_dir()), options).unwrap_or_else(|failure| panic!("{failure}"));
+        if let Some(count) = std::env::var(GROUPS).ok().filter(|_| takes_groups) {
+            crate::program::esker_aws(&server, &["admin", "cluster", "set", "--groups", &count]).success();
+        }
+        server
     }
 
     /// Starts a server on `data`. The error tells how it ended and what it printed.

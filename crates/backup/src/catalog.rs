@@ -5,10 +5,12 @@ use crate::piece::PieceId;
 use bytes::Bytes;
 use esker_index::codec::{Malformed, Reader, Writer};
 use esker_s3::times::{format_amz_date, parse_amz_date};
-use esker_types::{BucketName, ClusterId, FormatLevel, Sequence, Timestamp};
+use esker_types::{BucketName, ClusterId, FormatLevel, GroupId, Sequence, Timestamp};
 use sha2::{Digest as _, Sha256};
+use std::collections::BTreeMap;
 
-const VERSION: u8 = 1;
+/// The second version adds further groups. A backup without any keeps the first, which earlier releases read.
+const VERSION: u8 = 2;
 /// How the names of salvaged backups end.
 pub(crate) const SALVAGED: &str = "-salvaged";
 
@@ -26,7 +28,7 @@ pub enum Origin {
     },
 }
 
-/// One backup.
+/// One backup. Its own fields describe group 0.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Catalog {
     /// The cluster that it is of.
@@ -45,6 +47,8 @@ pub struct Catalog {
     pub(crate) rows: Vec<PieceId>,
     /// The data in use, as rows of id and length.
     pub(crate) data: Vec<PieceId>,
+    /// The further groups, each described in the same way, without any of its own.
+    pub further: BTreeMap<GroupId, Catalog>,
 }
 
 impl Catalog {
@@ -53,6 +57,42 @@ impl Catalog {
         let (second, micros) = (format_amz_date(self.time.seconds()), self.time.0 % 1_000_000);
         let suffix = if self.origin == Origin::Live { "" } else { SALVAGED };
         format!("{second}-{micros:06}{}{suffix}", hex::encode(&Sha256::digest(self.encode())[..4]))
+    }
+
+    /// All groups, group 0 first.
+    pub fn groups(&self) -> impl Iterator<Item = (GroupId, &Catalog)> {
+        [(GroupId::DIRECTORY, self)]
+            .into_iter()
+            .chain(self.further.iter().map(|(group, part)| (*group, part)))
+    }
+
+    /// The lists of the data that any group uses.
+    pub(crate) fn all_data(&self) -> Vec<PieceId> {
+        self.groups().flat_map(|(_, part)| &part.data).copied().collect()
+    }
+
+    /// Takes from a regular backup the further groups of which it knows more than any salvaged replica (scale 11). That may be
+    /// one which was down for long, or which had been deleted.
+    pub(crate) fn fill_from(&mut self, regular: Catalog) {
+        let no_log = Origin::Salvaged { term: 0, index: 0 };
+        for (group, part) in regular.further {
+            if self.further.get(&group).is_none_or(|known| known.origin == no_log || known.time < part.time) {
+                self.further.insert(group, part);
+            }
+        }
+    }
+
+    /// Takes from another salvage of the same cluster each group of which that has the later log.
+    pub(crate) fn merge(&mut self, mut other: Catalog) {
+        let rank = |part: &Catalog| (part.origin, part.time);
+        for (group, part) in std::mem::take(&mut other.further) {
+            if self.further.get(&group).is_none_or(|known| rank(known) < rank(&part)) {
+                self.further.insert(group, part);
+            }
+        }
+        if other.origin > self.origin {
+            *self = Catalog { further: std::mem::take(&mut self.further), ..other };
+        }
     }
 
     /// Whether a backup can have this name.
@@ -65,7 +105,7 @@ impl Catalog {
     }
 
     pub(crate) fn encode(&self) -> Vec<u8> {
-        let mut w = Writer::versioned(VERSION);
+        let mut w = Writer::versioned(if self.further.is_empty() { 1 } else { VERSION });
         w.raw(self.cluster.as_bytes());
         match self.origin {
             Origin::Live => w.u8(0),
@@ -83,11 +123,20 @@ impl Catalog {
                 w.raw(&id.0);
             });
         }
+        if !self.further.is_empty() {
+            w.list(&Vec::from_iter(&self.further), |w, (group, part)| {
+                w.u16(group.0).bytes(&part.encode());
+            });
+        }
         w.finish()
     }
 
     pub(crate) fn decode(content: Bytes) -> Result<Catalog, Malformed> {
-        let (mut r, _) = Reader::versioned(content, "catalog", VERSION)?;
+        Catalog::decode_up_to(content, VERSION)
+    }
+
+    fn decode_up_to(content: Bytes, newest: u8) -> Result<Catalog, Malformed> {
+        let (mut r, version) = Reader::versioned(content, "catalog", newest)?;
         let catalog = Catalog {
             cluster: ClusterId::from_bytes(r.array()?),
             origin: match r.u8()? {
@@ -103,6 +152,13 @@ impl Catalog {
             key_rows: r.list(|r| Ok((r.bytes()?, r.bytes()?)))?,
             rows: r.list(|r| r.array().map(PieceId))?,
             data: r.list(|r| r.array().map(PieceId))?,
+            further: match version {
+                1 => BTreeMap::new(),
+                _ => r
+                    .list(|r| Ok((GroupId(r.u16()?), Catalog::decode_up_to(r.bytes()?, 1)?)))?
+                    .into_iter()
+                    .collect(),
+            },
         };
         r.finish().map(|()| catalog)
     }

@@ -12,7 +12,7 @@ use std::collections::BTreeSet;
 const BATCH_BLOBS: usize = 1 << 20;
 
 impl Repository {
-    /// A backup's rows in key order, a piece at a time.
+    /// The rows of one of a backup's [groups](Catalog::groups) in key order, a piece at a time.
     pub fn rows<'a>(&'a self, catalog: &'a Catalog) -> LocalBoxStream<'a, Result<Vec<Row>, Error>> {
         stream::iter(&catalog.rows).map(|id| self.piece(*id)).buffered(crate::TRANSFERS).boxed_local()
     }
@@ -22,7 +22,7 @@ impl Repository {
         &'a self,
         catalog: &'a Catalog,
     ) -> LocalBoxStream<'a, Result<Vec<(BlobId, u64)>, Error>> {
-        self.blobs_listed(&catalog.data)
+        self.blobs_listed(catalog.all_data())
     }
 
     /// The same in the order for a [`BlobReader`](crate::BlobReader), which looks shards up a folder at a time.
@@ -37,16 +37,13 @@ impl Repository {
         self.blobs(catalog).map_ok(sorted).boxed_local()
     }
 
-    fn blobs_listed<'a>(
-        &'a self,
-        pieces: &'a [PieceId],
-    ) -> LocalBoxStream<'a, Result<Vec<(BlobId, u64)>, Error>> {
-        stream::try_unfold(pieces.iter(), move |mut pieces| async move {
+    fn blobs_listed(&self, pieces: Vec<PieceId>) -> LocalBoxStream<'_, Result<Vec<(BlobId, u64)>, Error>> {
+        stream::try_unfold(pieces.into_iter(), move |mut pieces| async move {
             let mut batch = Vec::new();
             while batch.len() < BATCH_BLOBS
                 && let Some(id) = pieces.next()
             {
-                batch.extend(self.blobs_in(*id).await?);
+                batch.extend(self.blobs_in(id).await?);
             }
             Ok((!batch.is_empty()).then_some((batch, pieces)))
         })
@@ -80,7 +77,7 @@ impl Repository {
 
     /// The data that these pieces list, and that lacks a whole blob of the right length.
     pub(crate) async fn missing_from(&self, pieces: &[PieceId]) -> Result<BTreeSet<DataId>, Error> {
-        let (mut missing, mut batches) = (BTreeSet::new(), self.blobs_listed(pieces));
+        let (mut missing, mut batches) = (BTreeSet::new(), self.blobs_listed(pieces.to_vec()));
         while let Some(blobs) = batches.try_next().await? {
             for (blob, _, state) in self.absent(&blobs, Check::Length).await? {
                 missing.insert(lost_unless_archived(blob, state == FileState::Archived)?);
@@ -106,12 +103,16 @@ impl Repository {
 
     /// The versions and uploads that use this data, or whose manifest is lost.
     pub async fn losses(&self, catalog: &Catalog, missing: BTreeSet<DataId>) -> Result<Vec<Loss>, Error> {
-        let (mut finder, mut losses, mut pieces) = (LossFinder::new(missing), Vec::new(), self.rows(catalog));
-        while !finder.is_done()
-            && let Some(rows) = pieces.try_next().await?
-        {
-            for (key, value) in rows {
-                losses.extend(finder.add(&key, &value)?);
+        let mut losses = Vec::new();
+        for (group, part) in catalog.groups() {
+            let gone = missing.iter().copied().filter(|data| data.group() == group).collect();
+            let (mut finder, mut pieces) = (LossFinder::new(gone), self.rows(part));
+            while !finder.is_done()
+                && let Some(rows) = pieces.try_next().await?
+            {
+                for (key, value) in rows {
+                    losses.extend(finder.add(&key, &value)?);
+                }
             }
         }
         Ok(losses)

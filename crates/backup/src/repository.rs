@@ -50,17 +50,29 @@ impl Repository {
 
     /// The newest backup. If that is damaged, no older one silently takes its place.
     ///
-    /// Among salvaged ones the log decides, as in an election: a deposed leader may have later entries that nobody
+    /// Among salvaged ones the log decides for each group, as in an election: a deposed leader may have later entries that nobody
     /// acknowledged.
     pub async fn newest(&self) -> Result<Catalog, Error> {
         let mut names = self.names().await?;
         let mut newest = self.catalog(&names.pop().ok_or_else(|| Error::NoBackup(self.location()))?).await?;
         if newest.origin != Origin::Live {
-            for name in names.iter().filter(|name| name.ends_with(SALVAGED)) {
-                let other = self.catalog(name).await?;
-                if other.cluster == newest.cluster && other.origin > newest.origin {
-                    newest = other;
+            let mut regular = None;
+            for name in &names {
+                match self.catalog(name).await {
+                    Ok(other) if other.cluster != newest.cluster => {}
+                    Ok(other) if other.origin == Origin::Live => regular = Some(other),
+                    Ok(other) => newest.merge(other),
+                    Err(error)
+                        if name.ends_with(SALVAGED)
+                            || !matches!(error, Error::Damaged { .. } | Error::Newer(_)) =>
+                    {
+                        return Err(error);
+                    }
+                    Err(_) => {}
                 }
+            }
+            if let Some(regular) = regular {
+                newest.fill_from(regular);
             }
         }
         Ok(newest)

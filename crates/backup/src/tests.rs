@@ -3,6 +3,7 @@
 use crate::piece::PieceId;
 use crate::*;
 use esker_env::{ManualClock, SeededRandom, SimDisk};
+use esker_types::GroupId;
 use esker_types::{BlobId, BucketName, ClusterId, DataId, FormatLevel, Sequence, Timestamp};
 use futures::TryStreamExt as _;
 use std::sync::Arc;
@@ -19,8 +20,8 @@ fn rows(count: u32) -> Vec<Row> {
 
 async fn write(repository: &Repository, rows: &[Row]) -> (Catalog, Copied) {
     let mut writer = IndexWriter::new(repository, |_| false);
-    writer.add(rows.to_vec()).await.unwrap();
-    writer.finish(ClusterId::from_bytes([1; 16]), Origin::Live).await.unwrap()
+    writer.add(GroupId::DIRECTORY, rows.to_vec()).await.unwrap();
+    writer.finish(ClusterId::from_bytes([1; 16]), |_| Origin::Live).await.unwrap()
 }
 
 async fn commit(repository: &Repository, catalog: &Catalog) {
@@ -30,6 +31,7 @@ async fn commit(repository: &Repository, catalog: &Catalog) {
 
 fn catalog(time: u64, origin: Origin) -> Catalog {
     Catalog {
+        further: Default::default(),
         cluster: ClusterId::from_bytes([1; 16]),
         origin,
         time: Timestamp(time),
@@ -114,12 +116,12 @@ fn a_file_that_is_changed_cut_short_or_renamed_is_damaged() {
 #[test]
 fn frames_arrive_in_any_pieces_but_none_may_be_skipped() {
     let mut reader = wire::FrameReader::default();
-    for byte in wire::encode_frame(0, &rows(2)) {
+    for byte in wire::encode_frame(0, GroupId(3), rows(2)) {
         assert_eq!(reader.frame().unwrap(), None);
         reader.push(&[byte]);
     }
-    assert_eq!(reader.frame().unwrap(), Some(rows(2)));
-    reader.push(&wire::encode_frame(2, &[]));
+    assert_eq!(reader.frame().unwrap(), Some((GroupId(3), rows(2))));
+    reader.push(&wire::encode_frame(2, GroupId(3), Vec::new()));
     assert!(reader.frame().is_err());
 }
 
@@ -137,4 +139,19 @@ fn the_format_is_golden() {
         .iter()
         .map(|(name, content)| format!("# {name}\n{}\n", hex::encode(file::encode(name, content))));
     expect_test::expect_file!["format-1.txt"].assert_eq(&shown.collect::<String>());
+}
+
+// scale 11
+#[test]
+fn a_regular_backup_stands_in_for_groups_whose_salvaged_replicas_are_missing_old_or_deleted() {
+    let salvaged = |time, index| catalog(time, Origin::Salvaged { term: index, index });
+    let with = |first: Catalog, further: Vec<(u16, Catalog)>| Catalog {
+        further: further.into_iter().map(|(group, part)| (GroupId(group), part)).collect(),
+        ..first
+    };
+    let mut best = with(salvaged(9, 1), vec![(1, salvaged(9, 1)), (2, salvaged(4, 1)), (3, salvaged(9, 0))]);
+    best.merge(with(salvaged(8, 2), vec![(1, salvaged(8, 2))]));
+    let regular = catalog(5, Origin::Live);
+    best.fill_from(with(regular.clone(), (1..=4).map(|group| (group, regular.clone())).collect()));
+    assert!(best.groups().map(|(_, part)| part.time.0).eq([8, 8, 5, 5, 5]));
 }

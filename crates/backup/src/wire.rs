@@ -5,9 +5,11 @@
 
 use crate::{Error, FILE_BYTES_MAX, Row, file, piece};
 use bytes::{Buf as _, Bytes, BytesMut};
-use esker_types::BlobId;
+use esker_types::{BlobId, GroupId};
 
 const LENGTH_BYTES: usize = 8;
+/// The key of a last row that names a frame's group, unless that is 0. No kind of row has it, so an earlier release stops there.
+const GROUP_MARK: &[u8] = &[0xff];
 
 /// A blob as it is sent.
 pub fn encode_blob(blob: BlobId, bytes: &[u8]) -> Bytes {
@@ -19,9 +21,12 @@ pub fn decode_blob(blob: BlobId, sent: &Bytes) -> Result<Bytes, Error> {
     file::decode(&file::blob_name(blob), sent).map_err(|_| garbled())
 }
 
-/// A frame of rows. Numbers begin at 0.
-pub fn encode_frame(number: usize, rows: &[Row]) -> Bytes {
-    let frame = file::encode(&number.to_string(), &piece::encode(rows));
+/// A frame of a group's rows. Numbers begin at 0.
+pub fn encode_frame(number: usize, group: GroupId, mut rows: Vec<Row>) -> Bytes {
+    if group != GroupId::DIRECTORY {
+        rows.push((Bytes::from_static(GROUP_MARK), Bytes::copy_from_slice(&group.0.to_be_bytes())));
+    }
+    let frame = file::encode(&number.to_string(), &piece::encode(&rows));
     [&(frame.len() as u64).to_be_bytes()[..], &frame[..]].concat().into()
 }
 
@@ -38,8 +43,8 @@ impl FrameReader {
         self.buffer.extend_from_slice(bytes);
     }
 
-    /// The rows of the next frame, if all of it has arrived.
-    pub fn frame(&mut self) -> Result<Option<Vec<Row>>, Error> {
+    /// The group and the rows of the next frame, if all of it has arrived.
+    pub fn frame(&mut self) -> Result<Option<(GroupId, Vec<Row>)>, Error> {
         let Some(length) = self.buffer.first_chunk::<LENGTH_BYTES>() else { return Ok(None) };
         let length = usize::try_from(u64::from_be_bytes(*length)).ok();
         let length = length.filter(|length| *length <= FILE_BYTES_MAX).ok_or_else(garbled)?;
@@ -50,7 +55,12 @@ impl FrameReader {
         let (name, frame) = (self.number.to_string(), self.buffer.split_to(length).freeze());
         self.number += 1;
         let rows = file::decode(&name, &frame).and_then(|content| piece::decode(&name, content));
-        rows.map(Some).map_err(|_| garbled())
+        let mut rows = rows.map_err(|_| garbled())?;
+        let group = match rows.pop_if(|(key, _)| key == GROUP_MARK) {
+            Some((_, id)) => GroupId(u16::from_be_bytes(id[..].try_into().map_err(|_| garbled())?)),
+            None => GroupId::DIRECTORY,
+        };
+        Ok(Some((group, rows)))
     }
 }
 

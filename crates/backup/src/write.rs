@@ -5,10 +5,10 @@ use crate::{Catalog, Error, FileState, Origin, Repository, Row, TRANSFERS, file}
 use async_trait::async_trait;
 use bytes::Bytes;
 use esker_index::backup::{Inventory, portable};
-use esker_types::{BlobId, ClusterId, DataId};
+use esker_types::{BlobId, ClusterId, DataId, GroupId};
 use futures::future::try_join_all;
 use futures::stream::{self, StreamExt as _, TryStreamExt as _};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Where blobs come from.
 #[async_trait]
@@ -65,12 +65,17 @@ impl Repository {
 pub struct IndexWriter<'a> {
     repository: &'a Repository,
     is_key_row: fn(&[u8]) -> bool,
+    groups: BTreeMap<GroupId, GroupWriter>,
+    unwritten: Vec<(PieceId, Vec<u8>)>,
+    copied: Copied,
+}
+
+#[derive(Default)]
+struct GroupWriter {
     key_rows: Vec<Row>,
     inventory: Inventory,
     rows: Cutter,
     data: Cutter,
-    unwritten: Vec<(PieceId, Vec<u8>)>,
-    copied: Copied,
 }
 
 impl<'a> IndexWriter<'a> {
@@ -79,28 +84,26 @@ impl<'a> IndexWriter<'a> {
         IndexWriter {
             repository,
             is_key_row,
-            key_rows: Vec::new(),
-            inventory: Inventory::default(),
-            rows: Cutter::default(),
-            data: Cutter::default(),
+            groups: BTreeMap::new(),
             unwritten: Vec::new(),
             copied: Copied::default(),
         }
     }
 
-    /// Takes the next rows, in key order.
-    pub async fn add(&mut self, rows: Vec<Row>) -> Result<(), Error> {
+    /// Takes the next rows of a group, in key order.
+    pub async fn add(&mut self, group: GroupId, rows: Vec<Row>) -> Result<(), Error> {
         for (key, value) in rows {
             let Some(value) = portable(&key, value)? else { continue };
-            for (data, length) in self.inventory.add(&key, &value)? {
+            let writer = self.groups.entry(group).or_default();
+            for (data, length) in writer.inventory.add(&key, &value)? {
                 let entry =
                     (Bytes::copy_from_slice(data.as_bytes()), Bytes::copy_from_slice(&length.to_be_bytes()));
-                self.unwritten.extend(self.data.push(entry));
+                self.unwritten.extend(writer.data.push(entry));
             }
             if (self.is_key_row)(&key) {
-                self.key_rows.push((key.clone(), value.clone()));
+                writer.key_rows.push((key.clone(), value.clone()));
             }
-            self.unwritten.extend(self.rows.push((key, value)));
+            self.unwritten.extend(writer.rows.push((key, value)));
             if self.unwritten.len() >= TRANSFERS {
                 self.flush().await?;
             }
@@ -109,20 +112,45 @@ impl<'a> IndexWriter<'a> {
     }
 
     /// All rows were added. The catalog is to be [committed](crate::Lease::commit) once its blobs are copied.
-    pub async fn finish(mut self, cluster: ClusterId, origin: Origin) -> Result<(Catalog, Copied), Error> {
-        self.unwritten.extend(self.rows.cut().into_iter().chain(self.data.cut()));
+    pub async fn finish(
+        mut self,
+        cluster: ClusterId,
+        origin: impl Fn(GroupId) -> Origin,
+    ) -> Result<(Catalog, Copied), Error> {
+        let mut groups = std::mem::take(&mut self.groups);
+        let mut catalog = self
+            .describe(
+                groups.remove(&GroupId::DIRECTORY).unwrap_or_default(),
+                cluster,
+                origin(GroupId::DIRECTORY),
+            )
+            .await?;
+        for (group, writer) in groups {
+            catalog.further.insert(group, self.describe(writer, cluster, origin(group)).await?);
+        }
+        Ok((catalog, self.copied))
+    }
+
+    async fn describe(
+        &mut self,
+        writer: GroupWriter,
+        cluster: ClusterId,
+        origin: Origin,
+    ) -> Result<Catalog, Error> {
+        let GroupWriter { key_rows, inventory, mut rows, mut data } = writer;
+        self.unwritten.extend(rows.cut().into_iter().chain(data.cut()));
         self.flush().await?;
-        let catalog = Catalog {
+        Ok(Catalog {
             cluster,
             origin,
-            time: self.inventory.group.time,
-            level: self.inventory.group.level,
-            buckets: self.inventory.buckets,
-            key_rows: self.key_rows,
-            rows: self.rows.ids,
-            data: self.data.ids,
-        };
-        Ok((catalog, self.copied))
+            time: inventory.group.time,
+            level: inventory.group.level,
+            buckets: inventory.buckets,
+            key_rows,
+            rows: rows.ids,
+            data: data.ids,
+            further: BTreeMap::new(),
+        })
     }
 
     async fn flush(&mut self) -> Result<(), Error> {

@@ -1,7 +1,7 @@
 //! Reads the topology from the directory group.
 
 use crate::view::ClusterView;
-use esker_index::query::{GetErasure, GetMoves, GetTopology};
+use esker_index::query::{GetErasure, GetGroups, GetMoves, GetTopology};
 use esker_rpc::{Metadata, MetadataError, MetadataExt as _};
 use esker_types::{FormatLevel, GroupId, PlacementGroup};
 
@@ -38,7 +38,8 @@ pub(crate) async fn read(
         // Moves can raise the version faster than two queries take. Settings that are the same before and after the
         // topology was read belong to it as well.
         if version == topology.version || before == Some(erasure) {
-            return Ok(Some(ClusterView::with_erasure(topology, erasure)));
+            let groups = metadata.ask(group, GetGroups).await?;
+            return Ok(Some(ClusterView::with_erasure(topology, erasure).with_raft_groups(groups)));
         }
         before = Some(erasure);
     }

@@ -6,12 +6,14 @@
 use crate::topology::{NodeRecord, PlacementState, Topology};
 use esker_durability::Domain;
 use esker_durability::stripe::{self, NodeStatus, StripeNode};
+use esker_index::query::Groups;
 use esker_index::records::ErasureRecord;
 use esker_types::{
     BlobId, ClusterSettings, Code, ErasureMode, Fence, NodeId, NodeRole, NodeState, PlacementGroup, majority,
 };
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::num::NonZeroU16;
+use std::sync::Arc;
 
 /// The topology at one moment.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -20,6 +22,7 @@ pub struct ClusterView {
     erasure: ErasureRecord,
     code: Option<Code>,
     storage_nodes: Vec<NodeId>,
+    groups: Arc<Groups>,
 }
 
 impl ClusterView {
@@ -33,7 +36,8 @@ impl ClusterView {
     pub fn with_erasure(topology: Topology, erasure: ErasureRecord) -> ClusterView {
         debug_assert!(topology.nodes.is_sorted_by_key(|(node, _)| *node));
         debug_assert!((0..).zip(&topology.placements).all(|(at, state)| state.group == PlacementGroup(at)));
-        let mut view = ClusterView { storage_nodes: storage_nodes(&topology), topology, erasure, code: None };
+        let (storage_nodes, groups) = (storage_nodes(&topology), Arc::default());
+        let mut view = ClusterView { storage_nodes, topology, erasure, code: None, groups };
         // Failures do not change the code (erasure 2), so it is the same for as long as the view is.
         let nodes = || view.stripe_topology(|_| false);
         view.code = match erasure.settings.mode {
@@ -51,7 +55,23 @@ impl ClusterView {
             let place = topology.placements.get_mut(usize::from(state.group.0))?;
             *place = state;
         }
-        Some(ClusterView { storage_nodes: storage_nodes(&topology), topology, ..*self })
+        Some(ClusterView {
+            storage_nodes: storage_nodes(&topology),
+            topology,
+            groups: self.groups.clone(),
+            ..*self
+        })
+    }
+
+    /// The same view of a cluster with these Raft groups.
+    #[must_use]
+    pub fn with_raft_groups(self, groups: Groups) -> ClusterView {
+        ClusterView { groups: Arc::new(groups), ..self }
+    }
+
+    /// The Raft groups, as of this version or a later one.
+    pub fn raft_groups(&self) -> &Groups {
+        &self.groups
     }
 
     /// Grows with each change of the topology.

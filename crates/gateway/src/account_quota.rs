@@ -10,24 +10,34 @@ use esker_objects::refusal::s3_error;
 use esker_s3::request::query::Query as Parameters;
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::{FormatLevel, GroupId};
+use futures::future::join_all;
 use hyper::http::StatusCode;
 
 /// Sets the quota if the action is a change, and answers what the account holds and may hold.
 pub(crate) async fn answer(core: &Core, action: OperatorAction, query: &str) -> Result<Reply, S3Error> {
-    // It has all buckets.
     let group = GroupId::DIRECTORY;
     core.metadata.needs_level(group, FormatLevel::Four)?;
     let given = Parameters::parse(query)?;
     let owner = owner(core, given.get("account").unwrap_or_default()).await?;
+    let further = core.metadata.groups().await?.open().split_off(1);
     if action.is_change() {
         let text = given.get("bytes").unwrap_or_default();
         let quota = (text != "none").then(|| text.parse()).transpose();
         let quota =
             quota.map_err(|_| S3Error::invalid_argument("bytes", text, "It must be a number, or none."))?;
-        let put = PutAccountQuota { owner: owner.clone(), quota };
-        core.metadata.propose(group, put.into(), None).await.map_err(s3_error)?;
+        core.metadata
+            .propose(group, PutAccountQuota { owner: owner.clone(), quota }.into(), None)
+            .await
+            .map_err(s3_error)?;
     }
-    let usage = core.metadata.ask(group, GetAccountUsage { owner }).await?;
+    let mut usage = core.metadata.ask(group, GetAccountUsage { owner: owner.clone() }).await?;
+    let shares =
+        further.iter().map(|group| core.metadata.ask(*group, GetAccountUsage { owner: owner.clone() }));
+    for share in join_all(shares).await {
+        // A change that was made is not reported as failed because some group is silent.
+        usage.bytes +=
+            share.map(|share| share.bytes).or_else(|error| action.is_change().then_some(0).ok_or(error))?;
+    }
     Ok(json(
         StatusCode::OK,
         api::sorted(&api::AccountUsage { bytes: usage.bytes, quota: usage.quota }).to_string(),

@@ -113,8 +113,8 @@ async fn mark(core: &Core) -> Result<(u64, RingMark), S3Error> {
 async fn list(core: &Core) -> Result<KeyList, S3Error> {
     let (_, mark) = mark(core).await?;
     let mut counts = Vec::new();
-    for group in &core.settings.data_groups {
-        counts.extend(core.metadata.ask(*group, CountEnvelopes).await?);
+    for group in core.metadata.groups().await?.open() {
+        counts.extend(core.metadata.ask(group, CountEnvelopes).await?);
     }
     let keys = mark.keys().map(|(name, fingerprint)| KeyStatus {
         name: name.to_owned(),

@@ -18,6 +18,7 @@ mod document_room;
 mod error_reply;
 mod follower;
 mod gateway;
+mod groups;
 mod health;
 mod key_uses;
 mod keys;

@@ -61,6 +61,10 @@ pub enum OperatorAction {
     ReadErasure,
     /// `action` is `set` or `run`.
     ChangeErasure,
+    /// The Raft groups.
+    ReadGroups,
+    /// `action` is `set` with `count`, or `assign` with `bucket` and `to`.
+    ChangeGroups,
     /// Ends an upgrade.
     FinishUpgrade,
     /// Ends the pair of root's keys whose id is `key`.
@@ -73,7 +77,7 @@ pub enum OperatorAction {
 
 impl OperatorAction {
     /// All of them.
-    pub const ALL: [OperatorAction; 26] = [
+    pub const ALL: [OperatorAction; 28] = [
         OperatorAction::Status,
         OperatorAction::MetricHistory,
         OperatorAction::UpgradeStatus,
@@ -96,6 +100,8 @@ impl OperatorAction {
         OperatorAction::ChangeSettings,
         OperatorAction::ReadErasure,
         OperatorAction::ChangeErasure,
+        OperatorAction::ReadGroups,
+        OperatorAction::ChangeGroups,
         OperatorAction::FinishUpgrade,
         OperatorAction::RetireRootKey,
         OperatorAction::ResetRootKeys,
@@ -112,6 +118,7 @@ impl OperatorAction {
             OperatorAction::ReadBackup => "ReadBackup",
             OperatorAction::Disks => "Disks",
             OperatorAction::ReadErasure | OperatorAction::ChangeErasure => "Erasure",
+            OperatorAction::ReadGroups | OperatorAction::ChangeGroups => "Groups",
             // Policies name the others so.
             other => other.permission().text().trim_start_matches("esker:"),
         }
@@ -134,6 +141,8 @@ impl OperatorAction {
             OperatorAction::RemoveNode => Action::RemoveNode,
             OperatorAction::ReplaceNode | OperatorAction::Disks => Action::ReplaceNode,
             OperatorAction::ChangeSettings | OperatorAction::ChangeErasure => Action::ChangeSettings,
+            OperatorAction::ReadGroups => Action::GetStatus,
+            OperatorAction::ChangeGroups => Action::ChangeSettings,
             OperatorAction::FinishUpgrade => Action::FinishUpgrade,
             OperatorAction::RetireRootKey => Action::RetireRootKey,
             OperatorAction::ResetRootKeys => Action::ResetRootKeys,
@@ -153,6 +162,7 @@ impl OperatorAction {
                 | OperatorAction::ReadBackup
                 | OperatorAction::GetAccountQuota
                 | OperatorAction::ReadErasure
+                | OperatorAction::ReadGroups
         )
     }
 
@@ -225,7 +235,11 @@ impl OperatorAction {
                 return Ok(control.root_keys(RootKeysRequest::Retire(id)).await);
             }
             // The gateway answers these itself.
-            OperatorAction::Key(_) | OperatorAction::GetAccountQuota | OperatorAction::PutAccountQuota => {
+            OperatorAction::Key(_)
+            | OperatorAction::ReadGroups
+            | OperatorAction::ChangeGroups
+            | OperatorAction::GetAccountQuota
+            | OperatorAction::PutAccountQuota => {
                 return Err(ErrorCode::InternalError.into());
             }
             OperatorAction::AddNode => {

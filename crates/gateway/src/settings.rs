@@ -7,7 +7,7 @@ use esker_s3::bucket_encryption::CustomerKeys;
 use esker_s3::lifecycle::Calendar;
 use esker_seal::KeyRing;
 use esker_tls::ServerTls;
-use esker_types::{ClusterId, GroupId, VersioningState};
+use esker_types::{ClusterId, VersioningState};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -47,8 +47,7 @@ pub struct Settings {
     pub private_issuer: Option<PrivateIssuer>,
     /// What the ports speak TLS with. None: they speak HTTP.
     pub tls: Option<ServerTls>,
-    /// The Raft groups among which new buckets are spread; not empty.
-    pub data_groups: Vec<GroupId>,
+
     /// Objects of at most so many bytes are kept in the version index itself.
     pub inline_bytes_max: usize,
     /// A request that takes the server itself longer is logged, with the time of each stage. None: no request is.
@@ -159,7 +158,7 @@ impl Settings {
             cluster: self.cluster,
             region: self.region.clone(),
             key_ring: self.key_ring.clone(),
-            data_groups: self.data_groups.clone(),
+
             inline_bytes_max: self.inline_bytes_max,
             unavailable: self.limits.unavailable,
             ..esker_objects::Settings::default()
@@ -187,7 +186,7 @@ impl Default for Settings {
             trusted_proxies: Vec::new(),
             private_issuer: None,
             tls: None,
-            data_groups: objects.data_groups,
+
             inline_bytes_max: objects.inline_bytes_max,
             slow_after: None,
             access_log: AccessLog::Off,

@@ -4,8 +4,8 @@ use crate::apply::data::decode_entry;
 use crate::keys::{self, Keeps, Owner, RowKind};
 use crate::records::{
     BucketPhase, BucketRecord, DataRecord, DeliveryRecord, DeliveryState, ForkRecord, GarbageItem,
-    GarbageRecord, GroupRecord, JobRecord, LossRecord, ManifestBody, ManifestRecord, MirrorRecord, PartPage,
-    PartRecord, Record, ScheduleRecord, SnapshotRecord,
+    GarbageRecord, GroupEntry, GroupRecord, JobRecord, LossRecord, ManifestBody, ManifestRecord,
+    MirrorRecord, PartPage, PartRecord, Record, ScheduleRecord, SnapshotRecord,
 };
 use crate::rows::RowsError;
 use crate::store::version_in;
@@ -29,6 +29,10 @@ pub fn portable(key: &[u8], value: Bytes) -> Result<Option<Bytes>, RowsError> {
         Owner::Group if kind == RowKind::Data => {
             let is_staged = matches!(DataRecord::decode(value.clone()), Ok(DataRecord::Staged { .. }));
             (!is_staged && !DataId::from_bytes(field(key, 1)?).is_shard()).then_some(value)
+        }
+        Owner::Group if kind == RowKind::GroupEntry => {
+            let GroupEntry { phase, is_reserved, .. } = decode(key, &value)?;
+            Some(GroupEntry { phase, is_reserved, ..GroupEntry::default() }.encode(FormatLevel::Five).into())
         }
         Owner::Group if kind == RowKind::Garbage => Some(without_shards(key, value)?),
         // A rehearsal of a restore must send nothing to production's targets.

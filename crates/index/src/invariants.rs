@@ -182,6 +182,12 @@ impl State {
             RowKind::Moves => {
                 crate::records::MovesRecord::decode(value).map_err(malformed)?;
             }
+            RowKind::GroupEntry => {
+                let entry = crate::records::GroupEntry::decode(value).map_err(malformed)?;
+                if !entry.wanted.iter().chain(&entry.voters).all(|node| entry.holders.contains(node)) {
+                    return Err(RowsError::corrupt(row, "a member of the group may delete its replica"));
+                }
+            }
             // `check` reads these itself, here or in the module of their subject.
             RowKind::Group | RowKind::Null | RowKind::Live | RowKind::References => {}
             RowKind::Topology | RowKind::Node | RowKind::RemovedNode | RowKind::Placement => {}
@@ -200,6 +206,8 @@ impl State {
             // These have no invariant, except that a bucket's rows need their bucket.
             RowKind::Directory | RowKind::Outcome | RowKind::GarbageHold | RowKind::Report => {}
             RowKind::Completed | RowKind::CompletedUntil | RowKind::UsageHistory => {}
+            RowKind::GroupCount | RowKind::Assignment | RowKind::BytesElsewhere => {}
+            RowKind::ShardBan | RowKind::BatchWindow => {}
             RowKind::PastStart | RowKind::Second | RowKind::History | RowKind::LifecycleWalk => {}
             RowKind::BatchJob
             | RowKind::BatchDetail

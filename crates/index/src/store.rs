@@ -355,3 +355,10 @@ fn version_at<R: ReadRows + ?Sized>(
     let record: Option<VersionRecord> = load(rows, &keys::version(bucket, key, sequence))?;
     Ok(record.filter(|record| record.id == *id).map(|record| (sequence, record)))
 }
+
+/// The further groups, in order of their ids.
+pub(crate) fn group_entries<R: ReadRows + ?Sized>(
+    rows: &R,
+) -> Result<Vec<(esker_types::GroupId, crate::records::GroupEntry)>, RowsError> {
+    records_under(rows, keys::RowKind::GroupEntry.tag(), keys::split_group_entry)
+}

@@ -17,7 +17,7 @@ use esker_types::{FormatLevel, GroupId};
 const CODING: &str = "coding";
 
 /// The names of the jobs that `start.rs` gives to leaders.
-const LEADER_KINDS: [&str; 12] = [
+const LEADER_KINDS: [&str; 14] = [
     "garbage",
     "lifecycle",
     "placement",
@@ -30,6 +30,8 @@ const LEADER_KINDS: [&str; 12] = [
     "feeds",
     "queues",
     "snapshots",
+    "groups",
+    "account-quotas",
 ];
 
 pub(crate) async fn list(objects: &Objects, sender: &Sender<'_>) -> Result<Vec<Job>, S3Error> {
@@ -37,7 +39,7 @@ pub(crate) async fn list(objects: &Objects, sender: &Sender<'_>) -> Result<Vec<J
         return Ok(Vec::new());
     }
     let (mut garbage, mut repairs) = (0, 0);
-    for &group in &objects.settings.data_groups {
+    for group in objects.metadata.groups().await?.open() {
         let summary = objects.metadata.ask(group, GetGroupSummary).await?;
         (garbage, repairs) = (garbage + summary.garbage_entries, repairs + summary.repairs);
     }

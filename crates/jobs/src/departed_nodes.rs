@@ -21,9 +21,9 @@ use tokio::time::Instant;
 /// afterwards.
 const FORGET_INTERVAL: Duration = Duration::from_secs(60);
 
-/// The members of the Raft groups.
+/// The members of group 0. The index itself refuses to remove a node that a further group has.
 pub trait RaftMembers: Send + Sync + 'static {
-    /// Whether the node is a member of any group, with or without a vote. Also true if that is not known.
+    /// Whether the node is a member, with or without a vote. Also true if that is not known.
     fn contains(&self, node: NodeId) -> bool;
 }
 
@@ -63,7 +63,7 @@ impl LeaderJob for DepartedNodes {
         }
         for (node, _) in view.nodes().iter().filter(|(_, record)| !record.takes_part()) {
             if !self.forgotten.contains(node) {
-                self.forget_work(*node).await?;
+                self.forget_work(view, *node).await?;
                 self.forgotten.insert(*node);
             }
         }
@@ -73,16 +73,16 @@ impl LeaderJob for DepartedNodes {
 
 impl DepartedNodes {
     /// Deletes the repairs and deletions that are recorded for a node, since it will never do them.
-    async fn forget_work(&self, node: NodeId) -> Result<(), Interrupted> {
-        for group in &self.settings.groups {
-            settle_deletions(&self.proposer, *group, node, None).await?;
+    async fn forget_work(&self, view: &ClusterView, node: NodeId) -> Result<(), Interrupted> {
+        for group in view.raft_groups().open() {
+            settle_deletions(&self.proposer, group, node, None).await?;
             let query = ListRepairs { node, after: None, limit: 1 };
-            let rows = self.proposer.ask(*group, query).await?;
+            let rows = self.proposer.ask(group, query).await?;
             if rows.is_empty() {
                 continue;
             }
             let forget = || ForgetRepairs { node }.into();
-            while self.proposer.propose(*group, forget()).await?? == Done::Step(Step::More) {}
+            while self.proposer.propose(group, forget()).await?? == Done::Step(Step::More) {}
             tracing::info!(%node, group = group.0, "forgot the repairs recorded for a node that has left");
         }
         Ok(())

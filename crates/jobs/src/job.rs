@@ -2,6 +2,7 @@
 
 use async_trait::async_trait;
 use esker_cluster::{ClusterView, Interrupted};
+use esker_objects::metadata::MetadataClient;
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::GroupId;
 use std::time::Duration;
@@ -62,8 +63,13 @@ pub(crate) trait SharedKind: Send + Sync + 'static {
         None
     }
 
-    /// The jobs that have work to do, most urgent first. A group that does not answer has none.
-    async fn find(&self) -> Vec<Found<Self::Id>>;
+    /// Knows the groups that may have its jobs. None if only group 0 has them.
+    fn groups(&self) -> Option<&MetadataClient> {
+        None
+    }
+
+    /// A group's jobs that have work to do, most urgent first. A group that does not answer has none.
+    async fn find(&self, group: GroupId) -> Vec<Found<Self::Id>>;
 
     /// Prepares to work on a job.
     async fn claim(&self, found: &Found<Self::Id>) -> Result<Self::Job, StepError>;

@@ -8,6 +8,7 @@
 //!
 //! `docs/internals/jobs.md` describes the runner, and how to add a kind.
 
+mod account_quotas;
 mod api;
 mod batch;
 mod cluster_jobs;
@@ -15,6 +16,7 @@ mod deliveries;
 mod departed_nodes;
 mod feeds;
 mod garbage;
+mod groups;
 mod import;
 mod job;
 mod lifecycle;

@@ -47,7 +47,7 @@ impl LeaderJob for LostNodes {
         if silent.is_empty() && (unheard.is_empty() || !view.erasure().ever_on) {
             return Ok(());
         }
-        let status = self.census.status().await?;
+        let (status, silent_groups) = self.census.partial_status().await?;
         let is_needed = |node: &NodeId| {
             status.nodes.iter().any(|(holder, _)| holder == node)
                 || estimate_dependents(view, &status, &liveness, *node) != Dependents::None
@@ -58,6 +58,10 @@ impl LeaderJob for LostNodes {
             if self.census.liveness.set_overdue(node) {
                 tracing::warn!(%node, ?lost_after, "a node has not answered for too long: rebuilding its data elsewhere");
             }
+        }
+        // A lost node never returns, and a group may need it to regain its majority (scale 6).
+        if !silent_groups.is_empty() {
+            return Ok(());
         }
         let Some(node) = planning::lost_node(view, lost_after, &liveness, &needed) else { return Ok(()) };
         tracing::warn!(%node, ?lost_after, "a node has not answered for too long: declaring it lost");

@@ -1,15 +1,13 @@
 //! What operators and tests may set.
 
 use esker_s3::lifecycle::Calendar;
-use esker_types::{GroupId, PlacementGroup, VersioningState};
+use esker_types::{PlacementGroup, VersioningState};
 use std::num::{NonZeroU16, NonZeroUsize};
 use std::time::Duration;
 
 /// The settings of all jobs.
 #[derive(Clone, Debug)]
 pub struct JobSettings {
-    /// The Raft groups that own data.
-    pub groups: Vec<GroupId>,
     /// How often garbage and unfinished buckets are looked for.
     pub upkeep_interval: Duration,
     /// What new buckets do with versions.
@@ -97,7 +95,6 @@ const MINUTE: Duration = Duration::from_secs(60);
 impl Default for JobSettings {
     fn default() -> JobSettings {
         JobSettings {
-            groups: vec![GroupId::DIRECTORY],
             upkeep_interval: MINUTE,
             new_buckets: VersioningState::Unversioned,
             calendar: Calendar::default(),

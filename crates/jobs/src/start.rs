@@ -1,11 +1,13 @@
 //! All jobs of a process.
 
+use crate::account_quotas::AccountQuotas;
 use crate::api::UserJobs;
 use crate::batch::Batch;
 use crate::deliveries::{Deliveries, Sinks};
 use crate::departed_nodes::{DepartedNodes, RaftMembers};
 use crate::feeds::Feeds;
 use crate::garbage::Garbage;
+use crate::groups::GroupUpkeep;
 use crate::import::Sources;
 use crate::job::LeaderJob;
 use crate::lifecycle::{Lifecycle, Steps};
@@ -29,6 +31,7 @@ use esker_cluster::{StorageNodes, ViewHandle};
 use esker_objects::Objects;
 use esker_objects::jobs::RemovalLog;
 use esker_rpc::{BlobStore, Proposer};
+use esker_types::GroupId;
 use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::Arc;
@@ -95,16 +98,23 @@ impl Jobs {
     /// Starts the cluster's own jobs on the current runtime. They run until `stop` is cancelled.
     pub fn start(components: &JobComponents, settings: JobSettings, stop: &CancellationToken) -> Jobs {
         let jobs = Jobs::new(stop);
-        for job in all(components, &Arc::new(settings)) {
-            jobs.lead(job, components.proposer.clone(), components.views.clone());
+        let (components, settings) = (components.clone(), Arc::new(settings));
+        let (proposer, views) = (components.proposer.clone(), components.views.clone());
+        for job in of_cluster(&components, &settings).into_iter().chain(of_group(
+            &components,
+            &settings,
+            GroupId::DIRECTORY,
+        )) {
+            jobs.lead(job, proposer.clone(), views.clone());
         }
+        jobs.lead_further(move |group| of_group(&components, &settings, group), proposer, views);
         jobs
     }
 }
 
-/// Every job of a leader: one of each kind for the cluster, or one for each group that owns data.
-fn all(components: &JobComponents, settings: &Arc<JobSettings>) -> Vec<Box<dyn LeaderJob>> {
-    let JobComponents { proposer, pacer, blobs, views, nodes, liveness, members } = components.clone();
+/// The jobs that the leader of group 0 does for the whole cluster.
+fn of_cluster(components: &JobComponents, settings: &Arc<JobSettings>) -> Vec<Box<dyn LeaderJob>> {
+    let JobComponents { proposer, views, nodes, liveness, members, .. } = components.clone();
     let census = Census { proposer: proposer.clone(), nodes, liveness: Arc::clone(&liveness) };
     let mut jobs: Vec<Box<dyn LeaderJob>> = vec![
         Box::new(Placement {
@@ -114,6 +124,8 @@ fn all(components: &JobComponents, settings: &Arc<JobSettings>) -> Vec<Box<dyn L
             settings: Arc::clone(settings),
             first_node_at: None,
         }),
+        Box::new(GroupUpkeep { proposer: proposer.clone(), liveness }),
+        Box::new(AccountQuotas::new(proposer.clone())),
         Box::new(Stripes::new(census.clone(), views.clone(), settings)),
         Box::new(LostNodes { census: census.clone(), views, settings: Arc::clone(settings) }),
         Box::new(DepartedNodes {
@@ -128,35 +140,34 @@ fn all(components: &JobComponents, settings: &Arc<JobSettings>) -> Vec<Box<dyn L
     if let Some(timing) = settings.feeds {
         jobs.push(Box::new(Queues::new(proposer.clone(), timing.interval)));
     }
-    for group in settings.groups.iter().copied() {
-        let (proposer, interval) = (proposer.clone(), settings.upkeep_interval);
-        let new_buckets = settings.new_buckets;
-        jobs.push(Box::new(UnfinishedBuckets { group, proposer: proposer.clone(), interval, new_buckets }));
-        let calendar = settings.calendar;
-        jobs.push(Box::new(UsageHistory {
-            group,
-            proposer: proposer.clone(),
-            interval,
-            calendar,
-            due: None,
-        }));
-        jobs.push(Box::new(Usage { group, proposer: proposer.clone(), interval, is_complete: false }));
-        jobs.push(Box::new(Lifecycle {
-            group,
-            proposer: pacer.proposer(proposer.clone()),
-            interval,
-            calendar: settings.calendar,
-            steps: Steps::default(),
-            is_behind: false,
-        }));
-        if let Some(timing) = settings.feeds {
-            jobs.push(Box::new(Feeds::new(group, proposer.clone(), timing)));
-        }
-        if let Some(interval) = settings.snapshot_interval {
-            jobs.push(Box::new(Snapshots::new(group, proposer.clone(), interval)));
-        }
-        let (blobs, grace, orphan_age) = (Arc::clone(&blobs), settings.garbage_grace, settings.orphan_age);
-        jobs.push(Box::new(Garbage { group, proposer, blobs, interval, grace, orphan_age, resume: None }));
+    jobs
+}
+
+/// The jobs of a group's leader.
+fn of_group(components: &JobComponents, settings: &JobSettings, group: GroupId) -> Vec<Box<dyn LeaderJob>> {
+    let JobComponents { proposer, pacer, blobs, .. } = components;
+    let mut jobs: Vec<Box<dyn LeaderJob>> = Vec::new();
+    let (proposer, interval) = (proposer.clone(), settings.upkeep_interval);
+    let new_buckets = settings.new_buckets;
+    jobs.push(Box::new(UnfinishedBuckets { group, proposer: proposer.clone(), interval, new_buckets }));
+    let calendar = settings.calendar;
+    jobs.push(Box::new(UsageHistory { group, proposer: proposer.clone(), interval, calendar, due: None }));
+    jobs.push(Box::new(Usage { group, proposer: proposer.clone(), interval, is_complete: false }));
+    jobs.push(Box::new(Lifecycle {
+        group,
+        proposer: pacer.proposer(proposer.clone()),
+        interval,
+        calendar: settings.calendar,
+        steps: Steps::default(),
+        is_behind: false,
+    }));
+    if let Some(timing) = settings.feeds {
+        jobs.push(Box::new(Feeds::new(group, proposer.clone(), timing)));
     }
+    if let Some(interval) = settings.snapshot_interval {
+        jobs.push(Box::new(Snapshots::new(group, proposer.clone(), interval)));
+    }
+    let (blobs, grace, orphan_age) = (Arc::clone(blobs), settings.garbage_grace, settings.orphan_age);
+    jobs.push(Box::new(Garbage { group, proposer, blobs, interval, grace, orphan_age, resume: None }));
     jobs
 }

@@ -38,13 +38,15 @@ impl LeaderJob for UnfinishedBuckets {
 
     async fn round(&mut self, _view: &ClusterView) -> Result<(), Interrupted> {
         let query = ListUnfinished { limit: BUCKETS_PER_ROUND };
+        let mut outcome = Ok(());
         for bucket in self.proposer.ask(self.group, query).await? {
-            match bucket {
-                Unfinished::Creating { name, entry } => self.open(name, entry).await?,
-                Unfinished::Sealed { name, bucket } => self.remove(name, bucket).await?,
-            }
+            // One bucket's group may be without a majority while the next one's is not.
+            outcome = outcome.and(match bucket {
+                Unfinished::Creating { name, entry } => self.open(name, entry).await,
+                Unfinished::Sealed { name, bucket } => self.remove(name, bucket).await,
+            });
         }
-        Ok(())
+        outcome
     }
 }
 

@@ -79,6 +79,7 @@ async fn put(handle: &MetadataHandle, bucket: BucketId, key: String) -> Result<(
         condition: WriteCondition::NONE,
         entropy,
         attachments: Default::default(),
+        parts: Vec::new(),
     }
     .into();
     propose(handle, body).await.map(drop)

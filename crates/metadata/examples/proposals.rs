@@ -55,6 +55,7 @@ impl Load {
                 condition: WriteCondition::NONE,
                 entropy,
                 attachments: Default::default(),
+                parts: Vec::new(),
             }
             .into(),
         )

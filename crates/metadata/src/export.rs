@@ -37,7 +37,11 @@ pub(crate) fn of_view(view: Arc<RowsView>) -> RowBatches {
 ///
 /// The whole log counts, committed or not: a follower learns late that an entry was acknowledged. It is applied in memory,
 /// so the replica can still return to its group.
-pub fn salvage(engine: Arc<dyn Engine>, wal: Wal, group: GroupId) -> io::Result<((u64, u64), RowBatches)> {
+pub fn salvage(
+    engine: Arc<dyn Engine>,
+    wal: Arc<Wal>,
+    group: GroupId,
+) -> io::Result<((u64, u64), RowBatches)> {
     let view = GroupRows::open(engine, group).map_err(io::Error::other)?.view();
     let last = replay(&wal, group, view.pointer.applied, &mut |_| Ok(()))?;
     let last = last.ok_or_else(|| io::Error::other("this node has no copy of the index"))?;

@@ -27,12 +27,12 @@ mod types;
 mod tests;
 
 pub use export::{RowBatches, export_rows, salvage};
-pub use network::export_from;
+pub use network::{GroupBatches, export_from, export_moment};
 pub use node::{
     Components, Formation, GroupStatus, HistoryError, METRICS, MemberStatus, MetadataHandle, MetadataNode,
     RaftPlane, Remedy, Role, Runtime, Settings, StartError,
 };
-pub use recovery::{Recovery, Remains, recover};
+pub use recovery::{Recovery, Remains, recover, remaining_groups};
 pub use rows::StoredRows;
 pub use seed::Seed;
 pub use types::Peer;

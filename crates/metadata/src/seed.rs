@@ -40,6 +40,11 @@ impl Seed {
         self.change(rows.into_iter().map(|(key, value)| (key, Some(value))))
     }
 
+    /// Its group.
+    pub fn group(&self) -> GroupId {
+        self.rows.group()
+    }
+
     /// The rows so far.
     pub fn rows(&self) -> io::Result<StoredRows> {
         Ok(StoredRows::new(self.rows.engine().view().map_err(io::Error::other)?, self.spaces.clone()))
@@ -79,7 +84,8 @@ impl Seed {
         wal.append_synced(records).await.map_err(io::Error::other)
     }
 
-    pub(crate) fn change(&self, changes: impl Iterator<Item = (Bytes, Option<Bytes>)>) -> io::Result<()> {
+    /// Puts and deletes rows.
+    pub fn change(&self, changes: impl Iterator<Item = (Bytes, Option<Bytes>)>) -> io::Result<()> {
         let mut batch = Batch::new();
         for (key, value) in changes {
             match value {

@@ -106,6 +106,22 @@ impl Objects {
         Ok(Some(NewEncryption { data: DataKey::draw(&*random, master.mode), master, random }))
     }
 
+    /// The encryption of a copy that keeps the key of the ring which seals its source.
+    ///
+    /// # Errors
+    /// Those of [`Objects::named_key`].
+    pub async fn encryption_like(&self, source: &Envelope) -> Result<NewEncryption, S3Error> {
+        let key = self.master_key(Some(&source.key_name)).await?.ok_or_else(no_key_ring)?;
+        let master = MasterKey {
+            mode: source.mode,
+            context: source.context.clone(),
+            bucket_key: source.bucket_key,
+            ..key
+        };
+        let random = Arc::clone(&self.random);
+        Ok(NewEncryption { data: DataKey::draw(&*random, master.mode), master, random })
+    }
+
     /// The key of the ring that a client names, or the active one, for SSE-KMS.
     ///
     /// # Errors

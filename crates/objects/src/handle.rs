@@ -10,7 +10,7 @@ use esker_env::{Clock, Random};
 use esker_rpc::{BlobStore, Metadata};
 use esker_s3::{ErrorCode, S3Error};
 use esker_seal::KeyRing;
-use esker_types::{BucketId, BucketName, ClusterId, GroupId, Timestamp};
+use esker_types::{BucketId, BucketName, ClusterId, Timestamp};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::broadcast;
@@ -54,8 +54,7 @@ pub struct Settings {
     pub region: String,
     /// The keys for SSE-S3 and SSE-KMS, if this node has any.
     pub key_ring: Option<Arc<KeyRing>>,
-    /// The Raft groups that hold buckets; not empty.
-    pub data_groups: Vec<GroupId>,
+
     /// Objects of at most this many bytes are kept in the version index.
     pub inline_bytes_max: usize,
     /// How long a call waits for a leader, and how long a group may be silent before further calls fail at once.
@@ -71,7 +70,7 @@ impl Default for Settings {
             cluster: ClusterId::from_bytes([0; 16]),
             region: "us-east-1".to_owned(),
             key_ring: None,
-            data_groups: vec![GroupId::DIRECTORY],
+
             inline_bytes_max: 16 << 10,
             unavailable: Duration::from_secs(6),
             stage_after: Duration::from_secs(5),

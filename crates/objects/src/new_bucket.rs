@@ -57,20 +57,16 @@ impl Objects {
     /// `BucketAlreadyExists` if another account has the name; `NotImplemented` until an upgrade is finished;
     /// `OperationAborted` if others keep creating and deleting it.
     pub async fn create_bucket(&self, new: NewBucket<'_>) -> Result<Creation, S3Error> {
-        self.create_bucket_among(new, &self.settings.data_groups).await
+        self.create_bucket_in(new, self.metadata.group_for(new.name).await?).await
     }
 
-    /// The same in one of these groups.
-    pub async fn create_bucket_among(
-        &self,
-        new: NewBucket<'_>,
-        groups: &[GroupId],
-    ) -> Result<Creation, S3Error> {
+    /// The same in this group.
+    pub async fn create_bucket_in(&self, new: NewBucket<'_>, group: GroupId) -> Result<Creation, S3Error> {
         if *new.beginnings != Beginnings::default() {
             self.metadata.needs_level(GroupId::DIRECTORY, FormatLevel::Three)?;
         }
         for _ in 0..CREATE_TRIES {
-            match take_name(self, new, groups).await? {
+            match take_name(self, new, group).await? {
                 Taken::Now(route, begun) => {
                     let is_as_asked = begun == *new.beginnings;
                     let shown = open_and_show(self, new, route, begun).await?;
@@ -102,10 +98,8 @@ enum Taken {
     Before(Route),
 }
 
-async fn take_name(objects: &Objects, new: NewBucket<'_>, groups: &[GroupId]) -> Result<Taken, S3Error> {
+async fn take_name(objects: &Objects, new: NewBucket<'_>, group: GroupId) -> Result<Taken, S3Error> {
     let NewBucket { name, owner, beginnings: asked, .. } = new;
-    let at = usize::try_from(objects.random.below(groups.len().max(1) as u64)).unwrap_or(0);
-    let group = groups.get(at).copied().unwrap_or(GroupId::DIRECTORY);
     let Beginnings { lock, settings, origin } = asked.clone();
     let command =
         CreateBucket { name: name.clone(), owner: owner.to_owned(), group, lock, settings, origin }.into();

@@ -8,7 +8,7 @@ use crate::refusal;
 use crate::route::{Freshness, Route, no_such_bucket};
 use esker_index::command::{CommandBody, NewData, NewObject, PutObject, Target};
 use esker_index::outcome::{Done, Refusal, Written};
-use esker_index::records::Attachments;
+use esker_index::records::{Attachments, ObjectRecord, PartSummary};
 use esker_s3::request::ObjectHeaders;
 use esker_s3::{ErrorCode, S3Error};
 use esker_seal::Salt;
@@ -109,12 +109,23 @@ impl Objects {
         body: &mut Pipeline<S, T>,
         guard: impl Fn(CommandBody) -> CommandBody,
     ) -> Result<Written, S3Error> {
+        self.put_like(new, body, None, guard).await
+    }
+
+    /// The same. With `original`, the version gets that one's ETag, checksum and parts instead of the body's digests.
+    pub(crate) async fn put_like<S: Source, T: Transform>(
+        &self,
+        new: NewVersion<'_>,
+        body: &mut Pipeline<S, T>,
+        original: Option<(&ObjectRecord, &[PartSummary])>,
+        guard: impl Fn(CommandBody) -> CommandBody,
+    ) -> Result<Written, S3Error> {
         let NewVersion { bucket, route, key, headers, condition, attachments, encryption } = new;
         let inline_bytes_max = self.settings.inline_bytes_max;
         let to = Destination { bucket, route, inline_bytes_max, key: encryption.map(|new| &new.data) };
         let entropy = self.random.u64();
         let command = |content: &Content, bucket, data| {
-            let put = PutObject {
+            let mut put = PutObject {
                 target: Target { bucket, key: key.clone() },
                 object: NewObject {
                     size: content.size,
@@ -132,7 +143,12 @@ impl Objects {
                     encryption: encryption.map(|new| new.of_body(bucket, key, content.salt)),
                     ..attachments.clone()
                 },
+                parts: Vec::new(),
             };
+            if let Some((record, parts)) = original {
+                (put.object.etag, put.object.checksum) = (record.etag.clone(), record.checksum.clone());
+                put.parts = parts.to_vec();
+            }
             guard(put.into())
         };
         let (done, _) =

@@ -26,7 +26,7 @@ pub use control::{
 };
 pub use listing::{GroupFilter, ListOrder, PageDigest};
 pub use losses::{Loss, Losses, NoLosses};
-pub use metadata::{Metadata, MetadataError, MetadataExt, Proposal};
+pub use metadata::{Metadata, MetadataError, MetadataExt, Proposal, founding_level};
 pub use proposer::Proposer;
 pub use shards::{BlobDigest, Headroom, PutKind, SHARD_BYTES_MAX};
 pub use storage::{

@@ -4,8 +4,8 @@ use async_trait::async_trait;
 use esker_env::{Clock, Random};
 use esker_index::command::CommandBody;
 use esker_index::outcome::Outcome;
-use esker_index::query::{Answer, Query, TypedQuery};
-use esker_types::{FormatLevel, GroupId, RequestId, Timestamp};
+use esker_index::query::{Answer, GetGroups, GetTopology, Groups, Query, TypedQuery};
+use esker_types::{FormatLevel, GroupId, NodeId, RequestId, Timestamp};
 use futures::FutureExt as _;
 use std::time::Duration;
 
@@ -61,6 +61,11 @@ pub trait Metadata: Send + Sync + 'static {
     /// there.
     fn leads(&self, group: GroupId) -> bool;
 
+    /// The node that leads a group, if this process knows. Only a hint for routing and for operators.
+    fn leader(&self, _group: GroupId) -> Option<NodeId> {
+        None
+    }
+
     /// The group's format level, as far as this process knows: 1 until it has heard of a higher one. It may be higher by
     /// now, never lower. Whoever wants to use what a level adds asks here first.
     ///
@@ -81,6 +86,27 @@ pub trait MetadataExt: Metadata {
                 .ok_or_else(|| MetadataError::Failed("it answered another kind of query".to_owned()))
         })
     }
+
+    /// The cluster's groups. Linearizable.
+    fn groups(&self) -> impl Future<Output = Result<Groups, MetadataError>> + Send {
+        async move {
+            let group = GroupId::DIRECTORY;
+            if self.level(group) < FormatLevel::Five {
+                // Any answer brings the known level up to date, and every release answers this query from one row.
+                self.ask(group, GetTopology { newer_than: u64::MAX }).await?;
+            }
+            if self.level(group) < FormatLevel::Five {
+                Ok(Groups::default())
+            } else {
+                self.ask(group, GetGroups).await
+            }
+        }
+    }
+}
+
+/// The format level that a group has from its beginning.
+pub fn founding_level(group: GroupId) -> FormatLevel {
+    if group == GroupId::DIRECTORY { FormatLevel::One } else { FormatLevel::Five }
 }
 
 impl<M: Metadata + ?Sized> MetadataExt for M {}

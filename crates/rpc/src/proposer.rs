@@ -4,7 +4,7 @@ use crate::metadata::{Metadata, MetadataError, MetadataExt as _, Proposal};
 use esker_env::{Clock, Random};
 use esker_index::command::CommandBody;
 use esker_index::outcome::Outcome;
-use esker_index::query::TypedQuery;
+use esker_index::query::{Groups, TypedQuery};
 use esker_types::{FormatLevel, GroupId, Timestamp};
 use std::fmt;
 use std::sync::Arc;
@@ -64,6 +64,11 @@ impl Proposer {
     /// Answers a query linearizably.
     pub async fn ask<Q: TypedQuery>(&self, group: GroupId, query: Q) -> Result<Q::Answer, MetadataError> {
         self.metadata.ask(group, query).await
+    }
+
+    /// The cluster's groups. Linearizable.
+    pub async fn groups(&self) -> Result<Groups, MetadataError> {
+        self.metadata.groups().await
     }
 
     /// Random bits, for the ids of versions that a command makes.

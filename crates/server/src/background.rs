@@ -3,7 +3,7 @@
 use crate::forming::Settled;
 use crate::metadata_client::MetadataClient;
 use crate::open_stores::World;
-use crate::proposals::groups;
+
 use crate::settings::Settings;
 use esker_cluster::background::{Background, BackgroundComponents, BackgroundSettings};
 use esker_cluster::{Damage, DamageSink, ReplicatedStore, StorageNodes};
@@ -111,7 +111,6 @@ pub(crate) fn start_user_jobs(gateway: &Gateway, pacer: Pacer, stop: &Cancellati
 
 fn background_settings(settings: &Settings) -> BackgroundSettings {
     BackgroundSettings {
-        groups: groups(),
         move_bytes_per_second: NonZeroU64::new(settings.cluster.move_bytes_per_second)
             .unwrap_or(NonZeroU64::MIN),
         orphan_age: settings.orphan_age,
@@ -133,7 +132,6 @@ fn job_settings(settings: &Settings, settled: &Settled, peers: usize) -> JobSett
     };
     let (feeds, defaults) = (FeedTiming::default(), JobSettings::default());
     JobSettings {
-        groups: groups(),
         upkeep_interval: settings.upkeep_interval,
         new_buckets: settings.new_buckets,
         calendar: crate::clock::calendar(),

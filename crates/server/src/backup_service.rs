@@ -4,7 +4,7 @@ use crate::backup_suspects::Suspects;
 use crate::directory::metadata_nodes;
 use esker_backup::wire;
 use esker_cluster::background::report_unreadable;
-use esker_cluster::{LossCheck, Undecided, ViewHandle};
+use esker_cluster::{ClusterView, LossCheck, Undecided, ViewHandle};
 use esker_env::spawn_blocking;
 use esker_erasure::Digest;
 use esker_iam::LineageMark;
@@ -13,20 +13,26 @@ use esker_index::command::{
     ChangeIdentities, CommandBody, HoldGarbage, RecordLoss, ReleaseGarbage, RenewGarbageHold,
 };
 use esker_index::outcome::Refusal;
-use esker_index::query::{GetLoss, ListIdentities};
+use esker_index::query::{GetGroupLoad, GetLoss, ListIdentities};
 use esker_index::records::{LossState, StripeRecord};
-use esker_metadata::{MetadataHandle, RowBatches};
+use esker_metadata::{GroupBatches, MetadataHandle, RowBatches, export_moment};
 use esker_rpc::transport::Network;
 use esker_rpc::{
     BackupReply, BackupRequest, BlobInfo, BlobReader, BlobStore, ControlError, LossStep, Proposer,
     StorageError, UNREADABLE_BLOBS_TOTAL,
 };
-use esker_types::{BlobId, ClusterId, Code, FormatLevel, GroupId, blobs_of};
+use esker_types::{BlobId, ClusterId, Code, FormatLevel, GroupId, NodeId, blobs_of};
+use futures::future::join_all;
 use futures::stream::{self, StreamExt as _, TryStreamExt as _};
 use hyper::body::Bytes;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::timeout;
 use tracing::Instrument as _;
+
+/// Longer than an election.
+const GROUP_DEADLINE: Duration = Duration::from_secs(10);
 
 /// Answers `esker backup` and `esker accept-loss`.
 pub(crate) struct BackupService {
@@ -48,6 +54,7 @@ impl BackupService {
     ) -> Result<BackupReply, ControlError> {
         let reply = match request {
             BackupRequest::Hold(holder) => {
+                self.check_groups().await?;
                 self.mark_lineage().await?;
                 self.propose(HoldGarbage { holder }.into()).await?
             }
@@ -138,9 +145,10 @@ impl BackupService {
 
     /// Those of these blobs that the index refers to.
     async fn in_use(&self, blobs: &BTreeSet<BlobId>) -> Result<BTreeSet<BlobId>, ControlError> {
-        let (mut batches, mut inventory, mut used) =
-            (self.rows().await?, Inventory::default(), BTreeSet::new());
-        while let Some(rows) = batches.try_next().await.map_err(unavailable)? {
+        let (mut batches, mut inventories, mut used) =
+            (self.rows().await?, BTreeMap::<GroupId, Inventory>::new(), BTreeSet::new());
+        while let Some((group, rows)) = batches.try_next().await.map_err(unavailable)? {
+            let inventory = inventories.entry(group).or_default();
             for (key, value) in rows {
                 for (data, length) in inventory.add(&key, &value).map_err(unavailable)? {
                     used.extend(
@@ -159,17 +167,44 @@ impl BackupService {
             error => ControlError::Refused(error.to_string()),
         })?;
         let reply = blobs.iter().map(|info| u8::from(lost.contains(&info.blob))).collect();
-        if step == LossStep::Accept && !lost.is_empty() {
-            let record = RecordLoss { state: LossState::Accepted, blobs: lost };
-            let outcome = self.proposer.propose(GroupId::DIRECTORY, record.into()).await;
+        let groups: BTreeSet<GroupId> = lost.iter().map(|blob| blob.data.group()).collect();
+        for group in groups.into_iter().filter(|_| step == LossStep::Accept) {
+            let blobs = lost.iter().copied().filter(|blob| blob.data.group() == group).collect();
+            let outcome =
+                self.proposer.propose(group, RecordLoss { state: LossState::Accepted, blobs }.into()).await;
             let _ = outcome.map_err(unavailable)?.map_err(unavailable)?;
         }
         Ok(reply)
     }
 
+    /// Takes, renews or releases a hold in all groups. Group 0 comes first, since no group opens while that has one (scale 11).
     async fn propose(&self, command: CommandBody) -> Result<Bytes, ControlError> {
-        match self.proposer.propose(GroupId::DIRECTORY, command).await.map_err(unavailable)? {
-            Ok(_) => Ok(Bytes::copy_from_slice(self.cluster.as_bytes())),
+        self.propose_to(GroupId::DIRECTORY, command.clone()).await?;
+        let further = self.proposer.groups().await.map_err(unavailable)?.open().split_off(1);
+        join_all(further.into_iter().map(|group| self.propose_to(group, command.clone())))
+            .await
+            .into_iter()
+            .collect::<Result<(), _>>()?;
+        Ok(Bytes::copy_from_slice(self.cluster.as_bytes()))
+    }
+
+    /// Refuses a backup that can't finish, before its hold keeps garbage and new groups waiting for ten minutes.
+    async fn check_groups(&self) -> Result<(), ControlError> {
+        let further = self.proposer.groups().await.map_err(unavailable)?.open().split_off(1);
+        let ask = |group| timeout(GROUP_DEADLINE, self.proposer.ask(group, GetGroupLoad));
+        let answers = join_all(further.iter().copied().map(ask)).await;
+        match further.iter().zip(answers).find(|(_, answer)| !matches!(answer, Ok(Ok(_)))) {
+            Some((GroupId(group), _)) => Err(ControlError::Refused(format!(
+                "Raft group {group} does not answer, and a backup needs all groups. See esker admin groups"
+            ))),
+            None => Ok(()),
+        }
+    }
+
+    async fn propose_to(&self, group: GroupId, command: CommandBody) -> Result<(), ControlError> {
+        let outcome = self.proposer.propose(group, command).await;
+        match outcome.map_err(|error| unavailable(format_args!("group {}: {error}", group.0)))? {
+            Ok(_) => Ok(()),
             Err(Refusal::Malformed) => Err(ControlError::Refused(
                 "too many backups are running, or were interrupted in the last ten minutes".to_owned(),
             )),
@@ -181,13 +216,30 @@ impl BackupService {
         }
     }
 
-    async fn rows(&self) -> Result<RowBatches, ControlError> {
+    /// The rows of all groups as of one moment.
+    async fn rows(&self) -> Result<GroupBatches, ControlError> {
+        let view = self.views.refresh().await.map_err(unavailable)?;
+        let groups = view.raft_groups();
+        if groups.open().len() == 1 {
+            return Ok(self.directory_rows(&view).await?.map_ok(|rows| (GroupId::DIRECTORY, rows)).boxed());
+        }
+        let (all, own) = (metadata_nodes(&view), self.network.identity().node);
+        let others = |group| {
+            let may_lead = |node: &NodeId| {
+                *node != own && groups.get(group).is_none_or(|entry| entry.holders.contains(node))
+            };
+            (group, all.iter().filter(|(node, _)| may_lead(node)).cloned().collect())
+        };
+        let others = groups.open().into_iter().map(others).collect();
+        export_moment(self.replicas.as_ref(), self.network.clone(), &others).await.map_err(unavailable)
+    }
+
+    async fn directory_rows(&self, view: &ClusterView) -> Result<RowBatches, ControlError> {
         if let Some(replicas) = &self.replicas {
             return replicas.export(GroupId::DIRECTORY).await.map_err(unavailable);
         }
-        let view = self.views.refresh().await.map_err(unavailable)?;
         let mut failure = unavailable("no metadata node is known");
-        for (node, address) in metadata_nodes(&view) {
+        for (node, address) in metadata_nodes(view) {
             match esker_metadata::export_from(self.network.clone(), GroupId::DIRECTORY, node, address).await {
                 Ok(rows) => return Ok(rows),
                 Err(error) => failure = unavailable(error),
@@ -197,10 +249,12 @@ impl BackupService {
     }
 }
 
-fn frames(rows: RowBatches) -> BackupReply {
-    let batches = rows.chain(stream::iter([Ok(Vec::new())])).enumerate();
+fn frames(rows: GroupBatches) -> BackupReply {
+    let batches = rows.chain(stream::iter([Ok((GroupId::DIRECTORY, Vec::new()))])).enumerate();
     batches
-        .map(|(number, rows)| rows.map(|rows| wire::encode_frame(number, &rows)).map_err(unavailable))
+        .map(|(number, rows)| {
+            rows.map(|(group, rows)| wire::encode_frame(number, group, rows)).map_err(unavailable)
+        })
         .boxed()
 }
 

@@ -18,7 +18,7 @@ use esker_client::api::cluster::status::Status;
 use esker_kv::{Engine, Options};
 use esker_metadata::{MetadataHandle, Peer, Remedy};
 use esker_storage::DataDir;
-use esker_types::{ClusterId, GroupId, NodeId, NodeRole};
+use esker_types::{ClusterId, NodeId, NodeRole};
 use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::sync::Arc;
@@ -126,7 +126,7 @@ struct Voter {
     is_corrupt: bool,
 }
 
-/// Waits until the index is found corrupt, and the group can spare this node for a rebuild.
+/// Waits until the index is found corrupt, and every group can spare this node for a rebuild.
 pub(crate) async fn rebuild_due(
     engine: &dyn Engine,
     node: NodeId,
@@ -139,10 +139,15 @@ pub(crate) async fn rebuild_due(
     }
     let Some(replicas) = replicas else { return };
     loop {
-        let mut others = replicas.status(GroupId::DIRECTORY).map(|status| status.voters).unwrap_or_default();
-        let voters = others.len();
-        others.retain(|voter| *voter != node);
-        if can_be_spared(node, voters, others.len(), &serving(peers, &address_book.all(), &others).await) {
+        let sets = replicas.voter_sets();
+        let others: Vec<NodeId> = sets.iter().flatten().copied().filter(|voter| *voter != node).collect();
+        let serving = serving(peers, &address_book.all(), &others).await;
+        let spares = |voters: &Vec<NodeId>| {
+            let serving: Vec<Voter> =
+                serving.iter().copied().filter(|it| voters.contains(&it.node)).collect();
+            can_be_spared(node, voters.len(), voters.iter().filter(|it| **it != node).count(), &serving)
+        };
+        if !sets.is_empty() && sets.iter().all(spares) {
             return;
         }
         tokio::time::sleep(VOTERS_PAUSE).await;

@@ -5,6 +5,7 @@ use crate::address_book::AddressBook;
 use crate::forming::{Answer, Peers, ask, exact_address};
 use esker_cluster::{ClusterView, ViewHandle};
 use esker_rpc::JoinStage;
+use esker_rpc::grpc::RemoteMetadata;
 use esker_types::{ClusterId, NodeId, NodeRole};
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,6 +22,8 @@ pub(crate) struct Directory {
     pub(crate) address_book: Arc<AddressBook>,
     pub(crate) views: ViewHandle,
     pub(crate) members: watch::Sender<Vec<(NodeId, String)>>,
+    /// Learns where the further groups are.
+    pub(crate) metadata: Arc<RemoteMetadata>,
 }
 
 impl Directory {
@@ -28,7 +31,9 @@ impl Directory {
     pub(crate) async fn follow(self) {
         let mut views = self.views.subscribe();
         loop {
-            let found = views.borrow_and_update().as_deref().map(metadata_nodes);
+            let view = views.borrow_and_update().clone();
+            let found =
+                view.inspect(|view| self.metadata.learn(view.raft_groups())).as_deref().map(metadata_nodes);
             let changed = match found {
                 Some(nodes) => {
                     self.tell(nodes);

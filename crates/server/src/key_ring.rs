@@ -2,7 +2,7 @@
 
 use crate::metadata_client::MetadataClient;
 use crate::proposals::Proposals;
-use crate::proposals::groups;
+
 use crate::settings::{MissingKeys, Settings};
 use esker_cluster::ViewHandle;
 use esker_gateway::gateway_name;
@@ -18,6 +18,8 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
+/// How long a further group may take to say which keys it needs.
+const GROUP_DEADLINE: std::time::Duration = std::time::Duration::from_secs(3);
 /// Between two attempts until the first one succeeds.
 const RETRY: Duration = Duration::from_millis(100);
 /// Between two comparisons after that: gateways leave, and keys fall out of use.
@@ -130,8 +132,14 @@ impl RingKeeper {
     async fn missing(&self, mark: &RingMark) -> Result<Vec<String>, AnyError> {
         let mut needed: BTreeMap<String, u64> =
             mark.active().map(|name| (name.to_owned(), 0)).into_iter().collect();
-        for group in groups() {
-            let counts = self.metadata.ask(group, CountEnvelopes).await?;
+        let mut answers = vec![self.metadata.ask(GroupId::DIRECTORY, CountEnvelopes).await?];
+        let further = self.metadata.groups().await?.open().split_off(1);
+        let asked = further
+            .into_iter()
+            .map(|group| tokio::time::timeout(GROUP_DEADLINE, self.metadata.ask(group, CountEnvelopes)));
+        // A group without a majority must not keep the gateway from serving the others (scale 6).
+        answers.extend(futures::future::join_all(asked).await.into_iter().flatten().flatten());
+        for counts in answers {
             counts.into_iter().for_each(|(name, count)| *needed.entry(name).or_default() += count);
         }
         needed.retain(|name, _| self.ring.as_ref().is_none_or(|ring| ring.get(name).is_none()));

@@ -6,7 +6,7 @@ use crate::forming::Settled;
 use crate::metadata;
 use crate::node_network::Others;
 use crate::open_stores::World;
-use crate::proposals::groups;
+
 use crate::unjoined_node::UnjoinedNode;
 use esker_cluster::{TopologyWatchOptions, TopologyWatcher, ViewHandle};
 use esker_env::Clock;
@@ -16,7 +16,7 @@ use esker_rpc::grpc::RemoteMetadata;
 use esker_rpc::transport::Network;
 use esker_rpc::{Metadata, Proposer};
 use esker_storage::DataDir;
-use esker_types::{ClusterId, NodeId};
+use esker_types::{ClusterId, GroupId, NodeId};
 use std::future::Future;
 use std::sync::Arc;
 use tokio::sync::watch;
@@ -52,16 +52,14 @@ impl RemoteParts {
     }
 }
 
-/// The members of the Raft groups as this node's replicas know them.
+/// The members of group 0 as this node's replica knows them.
 pub(crate) struct GroupMembers(Option<MetadataHandle>);
 
 impl RaftMembers for GroupMembers {
     fn contains(&self, node: NodeId) -> bool {
         let Some(replicas) = &self.0 else { return true };
-        groups().into_iter().any(|group| match replicas.status(group) {
-            Ok(status) => status.voters.contains(&node) || status.learners.contains(&node),
-            Err(_) => true,
-        })
+        let status = replicas.status(GroupId::DIRECTORY);
+        status.map_or(true, |status| status.voters.contains(&node) || status.learners.contains(&node))
     }
 }
 
@@ -82,7 +80,7 @@ impl MetadataClient {
         let (metadata, clock) = (Arc::new(replicas.clone()), replicas.group_clock());
         // Nodes without replicas may ask this one from now on.
         unjoined_node.clock.open(clock.clone());
-        unjoined_node.metadata.open(metadata.clone());
+        unjoined_node.metadata.open(Arc::new(replicas.local()));
         let mut access = MetadataClient::over(metadata, clock);
         let (dir, disk) = (unjoined_node.dir.clone(), world.disk.clone());
         access.go_on(metadata::remember_begin(replicas.clone(), dir, disk));
@@ -95,9 +93,9 @@ impl MetadataClient {
         let metadata = RemoteMetadata::new(parts.network.clone(), known);
         // The directory was marked after the groups had reached it. Until somebody answers, the gateway would believe that there
         // are no users yet, and take them for strangers.
-        let metadata = Arc::new(metadata.at_level(groups(), parts.dir.level()));
+        let metadata = Arc::new(metadata.at_level(parts.dir.level()));
         let clock = metadata.clock();
-        let mut access = MetadataClient::over(metadata, clock);
+        let mut access = MetadataClient::over(metadata.clone(), clock);
         let directory = Directory {
             cluster: parts.cluster,
             node: parts.dir.node(),
@@ -105,6 +103,7 @@ impl MetadataClient {
             address_book: parts.address_book.clone(),
             views: access.views.clone(),
             members,
+            metadata,
         };
         access.go_on(directory.follow());
         access

@@ -13,7 +13,7 @@ use crate::metadata;
 use crate::metadata_client::MetadataClient;
 use crate::node_network::Others;
 use crate::open_stores::{self, Opened, Words, World};
-use crate::proposals::{Proposals, groups, node_info};
+use crate::proposals::{Proposals, node_info};
 use crate::register::Registrar;
 use crate::root::{Agreement, OwnKeys, RootRow, Settling};
 use crate::settings::{Settings, UpgradeEnd};
@@ -199,8 +199,9 @@ impl Node {
             metadata: access.metadata.clone(),
             replicas: access.replicas.clone(),
             engine: engine.clone(),
-            groups: groups(),
+
             background: background.background.clone(),
+            census: census.clone(),
             clock: access.clock.clone(),
             address_book: unjoined_node.address_book.clone(),
         });

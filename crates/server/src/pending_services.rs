@@ -130,6 +130,10 @@ impl Metadata for LateMetadata {
         self.get().is_ok_and(|metadata| metadata.leads(group))
     }
 
+    fn leader(&self, group: GroupId) -> Option<esker_types::NodeId> {
+        self.get().ok()?.leader(group)
+    }
+
     fn level(&self, group: GroupId) -> FormatLevel {
         self.get().map_or(FormatLevel::One, |metadata| metadata.level(group))
     }

@@ -1,9 +1,10 @@
 //! Commands about the cluster's nodes, as this process proposes them.
 
 use esker_index::command::{
-    CommandBody, RaiseLevel, RegisterNode, SetClusterSettings, SetErasure, SetNodeState,
+    BanShards, CommandBody, RaiseLevel, RegisterNode, SetClusterSettings, SetErasure, SetNodeState,
 };
 use esker_index::outcome::Refusal;
+use esker_index::query::Groups;
 use esker_rpc::{ControlError, MetadataError, Proposer};
 use esker_types::{ClusterSettings, FormatLevel, GroupId, NodeId, NodeInfo, NodeState};
 use std::time::Duration;
@@ -13,11 +14,6 @@ const DEADLINE: Duration = Duration::from_secs(10);
 
 /// Part of the refusal of a node that was given up, which reaches it as text.
 pub(crate) const GONE: &str = "was declared lost or removed, and can't come back";
-
-/// The Raft groups that own data.
-pub(crate) fn groups() -> Vec<GroupId> {
-    vec![GroupId::DIRECTORY]
-}
 
 /// Proposes to the directory group.
 #[derive(Clone)]
@@ -75,14 +71,27 @@ impl Proposals {
         }
     }
 
-    /// The format level of the cluster: the lowest of its groups, which are raised one after the other.
+    /// The format level of the cluster: that of group 0, which is raised last.
     pub(crate) fn level(&self) -> FormatLevel {
-        groups().into_iter().map(|group| self.0.level(group)).min().unwrap_or(FormatLevel::One)
+        self.0.level(GroupId::DIRECTORY)
+    }
+
+    /// Has the further groups take no shards on a node that is about to be removed. Refused if one has some there (scale 9).
+    pub(crate) async fn ban_shards(&self, groups: &Groups, node: NodeId) -> Result<(), ControlError> {
+        for group in groups.open().split_off(1) {
+            match self.propose_to(group, BanShards { node }.into(), DEADLINE).await {
+                Ok(Ok(())) => {}
+                Ok(Err(refusal)) => return Err(ControlError::Refused(format!("node {node}: {refusal}"))),
+                Err(error) => return Err(ControlError::Unavailable(error.to_string())),
+            }
+        }
+        Ok(())
     }
 
     /// Has every group write a format level from now on.
     pub(crate) async fn raise_level(&self, level: FormatLevel) -> Result<(), ControlError> {
-        for group in groups() {
+        let groups = self.0.groups().await.map_err(|error| ControlError::Unavailable(error.to_string()))?;
+        for group in groups.open().into_iter().rev() {
             match self.propose_to(group, RaiseLevel { level }.into(), DEADLINE).await {
                 Ok(Ok(())) => {}
                 Ok(Err(refusal)) => return Err(ControlError::Refused(refusal.to_string())),

@@ -473,7 +473,7 @@ fn gateway_settings(
         trusted_proxies: settings.trusted_proxies.clone(),
         private_issuer: settings.private_issuer.clone(),
         tls,
-        data_groups: crate::proposals::groups(),
+
         inline_bytes_max: settings.inline_bytes,
         slow_after: settings.slow_after,
         access_log: settings.access_log,

@@ -6,7 +6,9 @@
 use esker_index::query::{GetErasureStatus, ListUsages, Usage, UsageReport};
 use esker_metric::{Metric, label, label_of};
 use esker_rpc::{Metadata, MetadataExt as _};
-use esker_types::{BucketId, BucketName, FormatLevel, GroupId};
+use esker_types::{BucketId, BucketName, Code, FormatLevel, GroupId};
+use futures::future::join_all;
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -77,7 +79,7 @@ async fn look(metadata: &dyn Metadata) -> String {
     if !is_counted || !metadata.leads(GroupId::DIRECTORY) {
         return String::new();
     }
-    let buckets = timeout(TIME_MAX, read(metadata)).await.ok().flatten();
+    let buckets = timeout(2 * TIME_MAX, read(metadata)).await.ok().flatten();
     let codes = timeout(TIME_MAX, coded(metadata)).await.ok().flatten();
     buckets.map_or_else(String::new, |buckets| text(&buckets)) + &codes.unwrap_or_default()
 }
@@ -85,18 +87,31 @@ async fn look(metadata: &dyn Metadata) -> String {
 async fn coded(metadata: &dyn Metadata) -> Option<String> {
     let mut text = head(CODED_BYTES);
     if metadata.level(GroupId::DIRECTORY) >= FormatLevel::Five {
-        for (code, tally) in metadata.ask(GroupId::DIRECTORY, GetErasureStatus).await.ok()?.codes {
-            let _ = writeln!(text, "{CODED_BYTES}{{code=\"{code}\"}} {}", tally.bytes);
+        let mut codes = BTreeMap::<Code, u64>::new();
+        for group in metadata.groups().await.ok()?.open() {
+            for (code, tally) in metadata.ask(group, GetErasureStatus).await.ok()?.codes {
+                *codes.entry(code).or_default() += tally.bytes;
+            }
+        }
+        for (code, bytes) in codes {
+            let _ = writeln!(text, "{CODED_BYTES}{{code=\"{code}\"}} {bytes}");
         }
     }
     Some(text)
 }
 
 async fn read(metadata: &dyn Metadata) -> Option<Vec<(BucketName, UsageReport)>> {
+    let groups = metadata.groups().await.ok()?.open();
+    // The buckets of a group that does not answer are left out.
+    let lists = groups.into_iter().map(|group| timeout(TIME_MAX, read_group(metadata, group)));
+    let mut lists = join_all(lists).await.into_iter().map(|list| list.ok().flatten());
+    Some(lists.next()??.into_iter().chain(lists.flatten().flatten()).collect())
+}
+
+async fn read_group(metadata: &dyn Metadata, group: GroupId) -> Option<Vec<(BucketName, UsageReport)>> {
     let (mut buckets, mut after): (Vec<(BucketName, UsageReport)>, Option<BucketId>) = (Vec::new(), None);
     loop {
-        let page = ListUsages { after, limit: BUCKETS_PER_PAGE };
-        let page = metadata.ask(GroupId::DIRECTORY, page).await.ok()?;
+        let page = metadata.ask(group, ListUsages { after, limit: BUCKETS_PER_PAGE }).await.ok()?;
         let Some((last, ..)) = page.last() else { return Some(buckets) };
         after = Some(*last);
         buckets.extend(page.into_iter().map(|(_, name, report)| (name, report)));

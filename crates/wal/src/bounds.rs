@@ -68,6 +68,10 @@ impl Bounds {
             Record::Entry { group, index, .. } => self.append(group, index),
             Record::Truncate { group, from_index } => self.truncate(group, from_index),
             Record::Purge { group, upto_index, .. } => self.purge(group, upto_index),
+            Record::Forget { .. } => {
+                *self = Bounds::default();
+                Ok(())
+            }
             Record::Vote { .. } | Record::Committed { .. } => Ok(()),
         }
     }

@@ -68,6 +68,7 @@ impl Group {
                 self.purged = payload.clone();
                 self.fit_slots();
             }
+            Record::Forget { .. } => *self = Group { vote: self.vote.take(), ..Group::default() },
             Record::Vote { payload, .. } => self.vote = Some(payload.clone()),
             Record::Committed { payload, .. } => self.committed = Some(payload.clone()),
         }
@@ -138,6 +139,7 @@ impl Index {
                 (Record::Truncate { group, from_index }, Some(_)) => {
                     self.cache.remove(*group, *from_index, u64::MAX);
                 }
+                (Record::Forget { group }, Some(_)) => self.cache.remove(*group, 0, u64::MAX),
                 (Record::Purge { group, upto_index, .. }, Some(_)) => {
                     self.cache.remove(*group, 0, *upto_index);
                 }
@@ -225,6 +227,14 @@ impl Index {
 
     pub(crate) fn state(&self, group: u16) -> GroupState {
         self.groups.get(&group).map(Group::state).unwrap_or_default()
+    }
+
+    /// The segment of a group's first entry, if that is on disk.
+    pub(crate) fn first_segment(&self, group: u16) -> Option<u64> {
+        match self.groups.get(&group)?.slots.front()? {
+            Slot::Stored(place) => Some(place.segment),
+            Slot::Waiting(_) => None,
+        }
     }
 
     pub(crate) fn states(&self) -> BTreeMap<u16, GroupState> {

@@ -54,6 +54,11 @@ pub enum Record {
         /// The id of the last purged entry, opaque.
         payload: Bytes,
     },
+    /// Removes all of a group but its vote, because this node is no member any more. Any entry may follow.
+    Forget {
+        /// The Raft group.
+        group: u16,
+    },
     /// The group's vote, which replaces the one before.
     Vote {
         /// The Raft group.
@@ -77,6 +82,7 @@ impl Record {
             Record::Entry { group, .. }
             | Record::Truncate { group, .. }
             | Record::Purge { group, .. }
+            | Record::Forget { group }
             | Record::Vote { group, .. }
             | Record::Committed { group, .. } => group,
         }
@@ -89,7 +95,7 @@ impl Record {
             | Record::Purge { payload, .. }
             | Record::Vote { payload, .. }
             | Record::Committed { payload, .. } => payload,
-            Record::Truncate { .. } => &[],
+            Record::Truncate { .. } | Record::Forget { .. } => &[],
         }
     }
 
@@ -117,6 +123,7 @@ const PURGE: u8 = 3;
 const VOTE: u8 = 4;
 const COMMITTED: u8 = 5;
 const SPAN: u8 = 6;
+const FORGET: u8 = 7;
 
 /// Appends the record's bytes to `out`.
 pub(crate) fn encode_record(record: &Record, out: &mut Vec<u8>) {
@@ -124,6 +131,7 @@ pub(crate) fn encode_record(record: &Record, out: &mut Vec<u8>) {
         Record::Entry { index, .. } => (ENTRY, index),
         Record::Truncate { from_index, .. } => (TRUNCATE, from_index),
         Record::Purge { upto_index, .. } => (PURGE, upto_index),
+        Record::Forget { .. } => (FORGET, 0),
         Record::Vote { .. } => (VOTE, 0),
         Record::Committed { .. } => (COMMITTED, 0),
     };
@@ -169,6 +177,7 @@ pub(crate) fn decode(bytes: &mut Bytes) -> Option<Item> {
         ENTRY => Item::Record(Record::Entry { group, index, payload }),
         TRUNCATE if payload.is_empty() => Item::Record(Record::Truncate { group, from_index: index }),
         PURGE => Item::Record(Record::Purge { group, upto_index: index, payload }),
+        FORGET if index == 0 && payload.is_empty() => Item::Record(Record::Forget { group }),
         VOTE if index == 0 => Item::Record(Record::Vote { group, payload }),
         COMMITTED if index == 0 => Item::Record(Record::Committed { group, payload }),
         SPAN if len == 8 => Item::Span { group, first: index, last: u64_at(&payload, 0)? },

@@ -54,6 +54,7 @@ impl Stream {
                 group.purged = payload.clone();
                 group.fit_runs();
             }
+            Record::Forget { .. } => *group = Group { vote: group.vote.take(), ..Group::default() },
             Record::Vote { payload, .. } => group.vote = Some(payload.clone()),
             Record::Committed { payload, .. } => group.committed = Some(payload.clone()),
         }

@@ -124,6 +124,22 @@ impl Wal {
         self.shared.lock().index.state(group)
     }
 
+    /// The groups that have entries, or have purged some.
+    pub fn groups(&self) -> Vec<u16> {
+        let states = self.shared.lock().index.states().into_iter();
+        states
+            .filter(|(_, state)| state.entries.is_some() || state.purged.is_some())
+            .map(|(group, _)| group)
+            .collect()
+    }
+
+    /// How many full segments can't be freed before this group purges its entries.
+    pub fn segments_held(&self, group: u16) -> u64 {
+        let inner = self.shared.lock();
+        let held = inner.index.first_segment(group).zip(inner.files.keys().next_back());
+        held.map_or(0, |(first, newest)| newest.saturating_sub(first))
+    }
+
     /// Whether there are segments before the one that is being written. Only their space can be freed by a purge.
     pub fn has_full_segments(&self) -> bool {
         self.shared.lock().files.len() > 1

@@ -3,6 +3,7 @@
 //! Tests start, stop, kill, pause, wipe and cut off its nodes; `cargo xtask cluster` keeps one running for developers.
 
 mod erasure;
+mod groups;
 mod loopback;
 mod namespaces;
 mod network;

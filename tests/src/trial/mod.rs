@@ -69,24 +69,37 @@ impl Trial {
     /// The same, with or without a key ring.
     #[track_caller]
     pub fn start_with(name: &str, options: Options, ring: KeyRing) -> Trial {
-        Trial::launch(name, options, ring, Sizes::Replicated)
+        Trial::launch(name, options, ring, Sizes::Replicated, None)
     }
 
     /// The same with larger objects, and with this `--erasure`. It is set under load, so that the first of them are coded in
     /// the background and the later ones on arrival.
     #[track_caller]
     pub fn start_coded(name: &str, options: Options, ring: KeyRing, mode: &str) -> Trial {
-        let mut trial = Trial::launch(name, options, ring, Sizes::Coded);
+        Trial::start_in_groups(name, options, ring, mode, None)
+    }
+
+    /// The same, with the buckets spread over so many further Raft groups.
+    #[track_caller]
+    pub fn start_in_groups(
+        name: &str,
+        options: Options,
+        ring: KeyRing,
+        mode: &str,
+        groups: Option<usize>,
+    ) -> Trial {
+        let mut trial = Trial::launch(name, options, ring, Sizes::Coded, groups);
         trial.await_writes(100);
         trial.coding = Some(Coding::start(&trial.cluster, mode));
         trial
     }
 
     #[track_caller]
-    fn launch(name: &str, options: Options, ring: KeyRing, sizes: Sizes) -> Trial {
+    fn launch(name: &str, options: Options, ring: KeyRing, sizes: Sizes, groups: Option<usize>) -> Trial {
         let turn = Turn::wait();
         let has_features = options.runs_tested_binary();
         let cluster = Cluster::start(if has_features { Features::configure(options, ring) } else { options });
+        groups.into_iter().for_each(|count| cluster.set_groups(count));
         let bucket = bucket::unique_name();
         make_bucket(cluster.node(0).s3(), &bucket);
         let gateways: Vec<_> = cluster.nodes().iter().map(crate::cluster::Node::s3).collect();

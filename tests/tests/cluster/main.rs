@@ -17,6 +17,7 @@ mod erasure;
 mod erasure_backup;
 mod forming;
 mod freezes;
+mod groups;
 mod health;
 mod joining;
 mod lists;

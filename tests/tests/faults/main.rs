@@ -16,6 +16,7 @@ mod damage;
 mod disk_nodes;
 mod disks;
 mod freezes;
+mod groups;
 mod growth;
 mod kills;
 mod logs;

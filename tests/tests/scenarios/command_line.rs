@@ -524,6 +524,8 @@ fn admin(terminal: &Terminal) {
         ("admin node list", "/nodes/0/id", json!(node)),
         ("admin disk list", "/disks", json!([])),
         ("admin cluster set --replicas 2", "/replicas", json!(2)),
+        ("admin groups", "/groups/0/state", json!("open")),
+        ("admin groups assign later --to 0", "/group", json!(0)),
         ("admin upgrade status", "/hindrances", json!([])),
         ("admin upgrade check --wait", "/ready", json!(true)),
         ("admin upgrade finish", "/finished", json!(true)),

@@ -144,8 +144,9 @@ impl Repository {
         let mut used = Used::default();
         for name in plan.kept.iter().chain(&plan.exempt).chain(&plan.unrecognized) {
             let catalog = self.catalog(name).await.map_err(unreadable(name))?;
-            used.data.extend(&catalog.data);
-            let unread = catalog.rows.iter().chain(&catalog.data).filter(|id| used.pieces.insert(**id));
+            used.data.extend(catalog.all_data());
+            let pieces = catalog.groups().flat_map(|(_, part)| part.rows.iter().chain(&part.data));
+            let unread = pieces.filter(|id| used.pieces.insert(**id));
             let reads = stream::iter(unread).map(|id| self.piece(*id)).buffer_unordered(TRANSFERS);
             reads.try_for_each(async |_| Ok(())).await.map_err(unreadable(name))?;
         }

@@ -147,8 +147,9 @@ impl World {
             lease.renew().await?;
         }
         let mut writer = IndexWriter::new(&self.repository, |_| false);
-        writer.add(vec![("Irow".into(), vec![set].into())]).await?;
-        let (mut catalog, mut copied) = writer.finish(ClusterId::from_bytes([1; 16]), Origin::Live).await?;
+        writer.add(esker_types::GroupId::DIRECTORY, vec![("Irow".into(), vec![set].into())]).await?;
+        let (mut catalog, mut copied) =
+            writer.finish(ClusterId::from_bytes([1; 16]), |_| Origin::Live).await?;
         catalog.time = Timestamp(time);
         for data in objects(set) {
             let list =

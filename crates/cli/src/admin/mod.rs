@@ -4,6 +4,7 @@ mod cluster_access;
 mod deliveries;
 mod disks;
 mod erasure;
+mod groups;
 mod keys;
 mod narrowing;
 mod nodes;
@@ -54,6 +55,8 @@ enum AnyCommand {
     /// Plans, shows, runs and verifies erasure coding; always asks the S3 address
     #[command(subcommand)]
     Erasure(erasure::ErasureCommand),
+    /// Shows the Raft groups that hold the buckets, and chooses a bucket's group; always asks the S3 address
+    Groups(groups::GroupsArgs),
 }
 
 pub(crate) const HELP: &str = "\
@@ -151,7 +154,7 @@ enum NodeCommand {
 
 #[derive(Subcommand)]
 enum ClusterCommand {
-    /// Sets the number of replicas and of voters, and erasure coding; what you leave out stays as it is
+    /// Sets the number of replicas, voters and groups, and erasure coding; what you leave out stays as it is
     Set(Wanted),
 }
 
@@ -164,6 +167,10 @@ struct Wanted {
     /// Metadata nodes that vote, an odd number up to 9
     #[arg(long, value_name = "COUNT")]
     voters: Option<NonZeroU8>,
+    /// Raft groups that take new buckets; set it on its own. Groups are never removed, copies between them move bytes, and
+    /// account quotas become approximate. Always asks the S3 address
+    #[arg(long, value_name = "COUNT|auto", value_parser = groups::count, conflicts_with_all = ["replicas", "voters", "erasure", "erasure_after", "erasure_rate"])]
+    groups: Option<String>,
     /// Erasure code for large objects: off, auto, or one such as 4+2. The --erasure flags always ask the S3 address
     #[arg(long, value_name = "off|auto|K+M")]
     erasure: Option<ErasureMode>,
@@ -243,6 +250,12 @@ async fn report(admin: Admin, host: &Host) -> Result<Report, Error> {
     let command = match command {
         AnyCommand::Key(command) => return keys::run(reach, command).await,
         AnyCommand::Erasure(command) => return erasure::run(&reach.gateway()?, command).await,
+        AnyCommand::Groups(args) => return groups::run(&reach.gateway()?, args).await,
+        AnyCommand::OfCluster(Command::Cluster(ClusterCommand::Set(Wanted {
+            groups: Some(count), ..
+        }))) => {
+            return groups::set(&reach.gateway()?, &count).await;
+        }
         AnyCommand::OfCluster(Command::Cluster(ClusterCommand::Set(wanted)))
             if wanted.erasure.is_some()
                 || wanted.erasure_after.is_some()

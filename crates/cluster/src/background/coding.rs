@@ -10,7 +10,7 @@ use crate::interrupted::Interrupted;
 use crate::stripe::NodeReport;
 use crate::view::ClusterView;
 use esker_index::command::CommandBody;
-use esker_index::query::{FindUnheld, GetErasureStatus, ListStaged};
+use esker_index::query::{GetErasureStatus, ListStaged};
 use esker_index::records::ReportSource;
 use esker_rpc::{BlobInfo, STAT_MAX, StorageError};
 use esker_types::{BlobId, ByteRange, Code, DataId, GroupId, NodeId, Timestamp};
@@ -289,20 +289,19 @@ impl TaskContext {
 
     /// Leaves out orphans, and uploads that are still running.
     async fn committed(&self, mut blobs: Vec<BlobInfo>) -> Result<Vec<BlobInfo>, Interrupted> {
-        let mut data: Vec<DataId> = blobs.iter().map(|info| info.blob.data).collect();
-        data.dedup();
-        let mut open = BTreeSet::new();
-        for data in data.chunks(CommandBody::DATA_IDS_MAX) {
-            open.extend(self.proposer.ask(GroupId::DIRECTORY, FindUnheld { data: data.to_vec() }).await?);
-        }
+        let data: BTreeSet<DataId> = blobs.iter().map(|info| info.blob.data).collect();
+        let mut open = BTreeSet::from_iter(self.find_unheld(data.clone()).await?);
         // Staged data counts as held, but its length is not final.
-        let mut after = None;
-        while after < data.last().copied() {
-            let query = ListStaged { before: Timestamp(u64::MAX), after, limit: CommandBody::DATA_IDS_MAX };
-            let staged = self.proposer.ask(GroupId::DIRECTORY, query).await?;
-            let Some(last) = staged.last() else { break };
-            after = Some(*last);
-            open.extend(staged.into_iter().filter(|staged| data.binary_search(staged).is_ok()));
+        for group in data.iter().map(DataId::group).collect::<BTreeSet<_>>() {
+            let mut after = None;
+            while after < data.last().copied() {
+                let query =
+                    ListStaged { before: Timestamp(u64::MAX), after, limit: CommandBody::DATA_IDS_MAX };
+                let staged = self.proposer.ask(group, query).await?;
+                let Some(last) = staged.last() else { break };
+                after = Some(*last);
+                open.extend(staged.into_iter().filter(|staged| data.contains(staged)));
+            }
         }
         blobs.retain(|info| !open.contains(&info.blob.data));
         Ok(blobs)

@@ -26,13 +26,17 @@ impl TaskContext {
         while wake_up.view().is_none() {
             wake_up.changed().await;
         }
-        for &group in &self.settings.groups {
-            let uploads = settle_deletions(&self.proposer, group, self.node, Some(&*self.local)).await?;
-            if uploads > 0 {
-                tracing::info!(uploads, "deleted garbage that was collected without this node");
+        let mut failure = None;
+        for group in self.raft_groups() {
+            match settle_deletions(&self.proposer, group, self.node, Some(&*self.local)).await {
+                Ok(0) => {}
+                Ok(uploads) => {
+                    tracing::info!(uploads, "deleted garbage that was collected without this node");
+                }
+                Err(error) => failure = Some(error),
             }
         }
-        Ok(())
+        failure.map_or(Ok(()), Err)
     }
 }
 

@@ -8,7 +8,7 @@
 use super::task_context::{PIECE_DEADLINE, TaskContext, within};
 use crate::view::ClusterView;
 use esker_rpc::{BlobBody, BlobInfo, BlobReader, BodyAborted, MetadataError, StorageError};
-use esker_types::{ByteRange, Code, Fence, NodeId};
+use esker_types::{ByteRange, Code, Fence, GroupId, NodeId};
 use futures::StreamExt as _;
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -61,12 +61,17 @@ impl TaskContext {
     ) -> Result<Fetched, FetchError> {
         let fence = view.fence_of(info.blob).ok_or(FetchError::NotPlaced)?;
         let may_be_coded = info.length >= Code::BLOB_BYTES_MIN;
-        if may_be_coded && self.expects_stripes() && self.rows.row(info.blob).await?.is_some() {
-            return Ok(Fetched::Coded);
-        }
-        let mut fetched = Fetched::Gone;
         let lost = listed_by.filter(|source| view.present(*source).is_none());
-        let mut unknown = lost.map(FetchError::SourceLost);
+        let (mut fetched, mut unknown) = (Fetched::Gone, lost.map(FetchError::SourceLost));
+        if may_be_coded && self.expects_stripes() {
+            match self.rows.row(info.blob).await {
+                Ok(Some(_)) => return Ok(Fetched::Coded),
+                Ok(None) => {}
+                Err(error) if info.blob.data.group() == GroupId::DIRECTORY => return Err(error.into()),
+                // A silent group must not hold up the moves of all others (scale 6), and a needless replica is removed later.
+                Err(error) => unknown = Some(error.into()),
+            }
+        }
         for node in self.possible_holders(view, info, listed_by) {
             match self.fetch_from(view, node, info, fence).await {
                 Ok(()) => {

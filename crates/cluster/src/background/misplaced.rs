@@ -210,9 +210,9 @@ impl TaskContext {
     }
 
     /// The data that its group does not hold.
-    async fn find_unheld(&self, data: BTreeSet<DataId>) -> Result<Vec<DataId>, Interrupted> {
+    pub(super) async fn find_unheld(&self, data: BTreeSet<DataId>) -> Result<Vec<DataId>, Interrupted> {
         let mut unheld = Vec::new();
-        for &group in &self.settings.groups {
+        for group in self.raft_groups() {
             let own: Vec<DataId> = data.iter().copied().filter(|data| data.group() == group).collect();
             for data in own.chunks(CommandBody::DATA_IDS_MAX) {
                 unheld.extend(self.proposer.ask(group, FindUnheld { data: data.to_vec() }).await?);

@@ -72,7 +72,7 @@ impl TaskContext {
             let now = self.proposer.now();
             for (group, data) in candidates(&stored, now, self.orphan_age_ms(), CommandBody::DATA_IDS_MAX) {
                 // Only its own group can say that data is an orphan.
-                if self.settings.groups.contains(&group) {
+                if self.views.latest().is_some_and(|view| view.raft_groups().is_open(group)) {
                     let condemned = self.condemn(group, data).await?;
                     self.delete_condemned(blobs, &condemned).await?;
                 }

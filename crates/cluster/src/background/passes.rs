@@ -10,7 +10,7 @@ use crate::view::ClusterView;
 use crate::wake_up::WakeUp;
 use esker_index::records::{ErasureRecord, StripeRecord};
 use esker_rpc::{BlobInfo, STAT_MAX};
-use esker_types::{BlobId, Code, DataId, GroupId};
+use esker_types::{BlobId, Code, DataId};
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -114,10 +114,9 @@ impl TaskContext {
                 .filter_map(|(blob, it)| Some(BlobInfo { blob, length: it? }))
                 .collect()
         };
+        let groups = self.raft_groups();
         listed.retain(|BlobInfo { blob, length }| {
-            *length >= Code::BLOB_BYTES_MIN
-                && !blob.data.is_shard()
-                && blob.data.group() == GroupId::DIRECTORY
+            *length >= Code::BLOB_BYTES_MIN && !blob.data.is_shard() && groups.contains(&blob.data.group())
         });
         let blobs: Vec<BlobId> = listed.iter().map(|info| info.blob).collect();
         let rows = self.rows.coded(&blobs).await?;
@@ -264,6 +263,7 @@ fn pause(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use esker_types::GroupId;
 
     #[test]
     fn a_cursor_starts_just_before_the_uploads_of_its_time() {

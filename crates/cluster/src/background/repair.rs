@@ -3,11 +3,13 @@
 use super::fetch::{FetchError, Fetched};
 use super::task_context::TaskContext;
 use crate::interrupted::Interrupted;
+use crate::turns::Turns;
 use esker_index::command::{CommandBody, Repaired};
 use esker_index::query::{FindUnheld, ListRepairs};
 use esker_rpc::{BlobInfo, STAT_MAX, StorageError};
 use esker_types::{BlobId, DataId, GroupId, blobs_of};
 use futures::StreamExt as _;
+use std::collections::BTreeMap;
 
 /// Rows that are read at a time, and then deleted by one command.
 const ROWS_PER_PAGE: usize = 200;
@@ -18,15 +20,23 @@ const REPAIRS_AT_ONCE: usize = 8;
 /// Runs until it is dropped.
 pub(super) async fn run(context: &TaskContext) {
     let settings = &context.settings;
-    let mut retry = settings.retry;
+    let (mut retry, mut turns, mut left) = (settings.retry, Turns::default(), BTreeMap::new());
+    let mut is_interrupted = false;
     loop {
-        let pending = match context.repair_round().await {
-            Ok(pending) => pending,
-            Err(error) => {
-                tracing::warn!(%error, "repairs were interrupted; continuing in the next round");
-                1
+        // Rounds are rare while one group fails, so the others don't wait for their turns.
+        let asks_all = std::mem::take(&mut is_interrupted);
+        let is_urgent = |group| asks_all || left.get(&group).is_none_or(|rows| *rows > 0);
+        for group in turns.next(&context.raft_groups(), is_urgent) {
+            match context.repair_group(group).await {
+                Ok(rows) => _ = left.insert(group, rows),
+                Err(error) => {
+                    tracing::warn!(%error, group = group.0, "repairs were interrupted; continuing in the next round");
+                    is_interrupted = true;
+                }
             }
-        };
+        }
+        context.counters.repairs_pending.set(left.values().sum());
+        let pending = left.values().sum::<u64>() + u64::from(is_interrupted);
         // Most obstacles are gone soon: a node that has just started knows no leader yet, and others may be starting
         // too. The pause grows so that a lasting obstacle is not hit every second.
         let pause = if pending == 0 { settings.repair_interval } else { retry.min(settings.repair_retry) };
@@ -36,16 +46,7 @@ pub(super) async fn run(context: &TaskContext) {
 }
 
 impl TaskContext {
-    /// Goes through all rows of this node once. Returns how many are left.
-    pub(super) async fn repair_round(&self) -> Result<u64, Interrupted> {
-        let mut pending = 0;
-        for group in &self.settings.groups {
-            pending += self.repair_group(*group).await?;
-        }
-        self.counters.repairs_pending.set(pending);
-        Ok(pending)
-    }
-
+    /// Goes through this node's rows in a group once. Returns how many are left.
     async fn repair_group(&self, group: GroupId) -> Result<u64, Interrupted> {
         let (mut after, mut pending) = (None, 0);
         loop {

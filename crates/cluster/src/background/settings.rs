@@ -1,14 +1,11 @@
 //! The settings of the background work.
 
-use esker_types::GroupId;
 use std::num::NonZeroU64;
 use std::time::Duration;
 
 /// How a node looks after its data.
 #[derive(Clone, Debug)]
 pub struct BackgroundSettings {
-    /// The Raft groups that own data.
-    pub groups: Vec<GroupId>,
     /// How many bytes this node may copy each second.
     pub move_bytes_per_second: NonZeroU64,
     /// How long a task waits after an error.
@@ -35,7 +32,6 @@ const HOUR: Duration = Duration::from_secs(60 * 60);
 impl Default for BackgroundSettings {
     fn default() -> BackgroundSettings {
         BackgroundSettings {
-            groups: vec![GroupId::DIRECTORY],
             move_bytes_per_second: MOVE_BYTES_PER_SECOND,
             retry: Duration::from_secs(1),
             repair_interval: Duration::from_secs(2),

@@ -2,11 +2,12 @@
 
 use super::task_context::TaskContext;
 use crate::interrupted::Interrupted;
+use crate::stripe::erasure_status;
 use crate::view::ClusterView;
 use esker_durability::stripe::Topology;
-use esker_index::query::GetErasureStatus;
+
 use esker_rpc::{DiskState, StorageError};
-use esker_types::{Code, GroupId, NodeId};
+use esker_types::{Code, NodeId};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Background work avoids a node so many times as long as uploads do, since it waits that much longer for a hanging disk.
@@ -25,7 +26,8 @@ pub(super) struct Targets {
 
 impl TaskContext {
     pub(super) async fn targets(&self, view: &ClusterView) -> Result<Targets, Interrupted> {
-        let counters = self.proposer.ask(GroupId::DIRECTORY, GetErasureStatus).await?.nodes;
+        // A group that does not answer only makes the choice less even.
+        let counters = erasure_status(&self.proposer, &view.raft_groups().open()).await?.0.nodes;
         let (mut used, mut full) = (BTreeMap::new(), BTreeSet::new());
         for (node, liveness) in self.liveness.all() {
             let is_sound = liveness.usage.as_ref().is_some_and(|usage| usage.disk == DiskState::Sound);

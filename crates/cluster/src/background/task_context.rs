@@ -54,6 +54,11 @@ pub(super) struct TaskContext {
 }
 
 impl TaskContext {
+    /// The Raft groups that own data, as far as this node knows.
+    pub(super) fn raft_groups(&self) -> Vec<GroupId> {
+        self.views.latest().map_or_else(|| vec![GroupId::DIRECTORY], |view| view.raft_groups().open())
+    }
+
     /// Whether a node counts as down.
     pub(super) fn is_silent(&self, node: NodeId) -> bool {
         self.liveness.of(node).is_some_and(|liveness| liveness.is_silent())

@@ -40,7 +40,7 @@ pub(super) async fn run(context: &TaskContext) {
     loop {
         // A disk comes back with a start of its node, so the first round must not wait long for a leader.
         let mut pause = settings.repair_retry;
-        for &group in &settings.groups {
+        for group in context.raft_groups() {
             if context.proposer.level(group) < FormatLevel::Five {
                 pause = settings.repair_interval;
             } else if let Err(error) = context.clear_readable(group).await {
@@ -99,7 +99,7 @@ impl TaskContext {
             self.delete_replicas(&coded).await?;
         }
         stranded.truncate(RecordLoss::BLOBS_MAX);
-        for &group in &self.settings.groups {
+        for group in self.raft_groups() {
             let blobs: Vec<BlobId> =
                 stranded.iter().copied().filter(|blob| blob.data.group() == group).collect();
             if !blobs.is_empty() && self.proposer.level(group) >= FormatLevel::Five {

@@ -1,14 +1,14 @@
 //! Compares stripe rows with what their nodes have, for the walk and before a node is given up (erasure 20, 21).
 
-use super::{Dependents, StripeRows, estimate_dependents, is_gone, layout_of};
+use super::{Dependents, StripeRows, erasure_status, estimate_dependents, is_gone, layout_of};
 use crate::background::Liveness;
 use crate::deadline::within;
 use crate::nodes::StorageNodes;
 use crate::view::ClusterView;
-use esker_index::query::{ErasureStatus, GetErasureStatus, GetLoss, ListStripes};
+use esker_index::query::{ErasureStatus, GetLoss, ListStripes};
 use esker_index::records::{LossState, ShardRef, StripeRecord};
 use esker_rpc::{MetadataError, Proposer, STAT_MAX, Wholeness};
-use esker_types::{BlobId, GroupId, NodeId};
+use esker_types::{BlobId, FormatLevel, GroupId, NodeId};
 use futures::future::join_all;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -117,21 +117,38 @@ impl Census {
     pub const PAGE_MAX: usize = STAT_MAX;
 
     /// The counters and reports; empty below the format level of stripes. Linearizable.
+    ///
+    /// # Errors
+    /// Any group did not answer. So no node is given up while a group lacks its majority, of which the node may be a part.
     pub async fn status(&self) -> Result<ErasureStatus, MetadataError> {
-        if !StripeRows::new(self.proposer.clone()).are_supported().await? {
-            return Ok(ErasureStatus::default());
+        let (status, silent) = self.partial_status().await?;
+        match silent.first() {
+            None => Ok(status),
+            Some(group) => Err(MetadataError::Unavailable(format!(
+                "group {} has no leader that a majority follows",
+                group.0
+            ))),
         }
-        self.proposer.ask(GroupId::DIRECTORY, GetErasureStatus).await
     }
 
-    /// Checks up to `limit` stripes after a blob; none if there are no more.
+    /// The same without the counters of further groups that don't answer, which it names.
+    pub async fn partial_status(&self) -> Result<(ErasureStatus, Vec<GroupId>), MetadataError> {
+        let groups = self.proposer.groups().await?;
+        if self.proposer.level(GroupId::DIRECTORY) < FormatLevel::Five {
+            return Ok(Default::default());
+        }
+        erasure_status(&self.proposer, &groups.open()).await
+    }
+
+    /// Checks up to `limit` stripes after a blob, group by group; none if there are no more.
     pub async fn page(
         &self,
         view: &ClusterView,
+        groups: &[GroupId],
         after: Option<BlobId>,
         limit: usize,
     ) -> Result<Option<CensusPage>, MetadataError> {
-        let rows = self.list(after, limit).await?;
+        let rows = self.list(groups, after, limit).await?;
         let Some(last) = rows.last().map(|(blob, _)| *blob) else { return Ok(None) };
         Ok(Some(CensusPage { stripes: self.check(view, rows, None).await?, last }))
     }
@@ -154,7 +171,7 @@ impl Census {
     async fn search(&self, view: &ClusterView, node: NodeId) -> Result<Dependents, MetadataError> {
         let mut after = None;
         loop {
-            let rows = self.list(after, Census::PAGE_MAX).await?;
+            let rows = self.list(&view.raft_groups().open(), after, Census::PAGE_MAX).await?;
             let Some((last, _)) = rows.last() else { return Ok(Dependents::None) };
             after = Some(*last);
             let stripes = self.check(view, rows, Some(node)).await?;
@@ -167,11 +184,21 @@ impl Census {
 
     async fn list(
         &self,
+        groups: &[GroupId],
         after: Option<BlobId>,
         limit: usize,
     ) -> Result<Vec<(BlobId, StripeRecord)>, MetadataError> {
-        let query = ListStripes { after, data: None, limit: limit.min(Census::PAGE_MAX) };
-        self.proposer.ask(GroupId::DIRECTORY, query).await
+        for &group in groups.iter().filter(|group| after.is_none_or(|blob| blob.data.group() <= **group)) {
+            let after = after.filter(|blob| blob.data.group() == group);
+            let rows = self
+                .proposer
+                .ask(group, ListStripes { after, data: None, limit: limit.min(Census::PAGE_MAX) })
+                .await?;
+            if !rows.is_empty() {
+                return Ok(rows);
+            }
+        }
+        Ok(Vec::new())
     }
 
     /// Asks the nodes of these stripes, except `ignored`.
@@ -216,7 +243,7 @@ impl Census {
             let data = stripe.blob.data;
             let loss = match asked {
                 Some((last, loss)) if last == data => loss,
-                _ => self.proposer.ask(GroupId::DIRECTORY, GetLoss { data }).await?,
+                _ => self.proposer.ask(data.group(), GetLoss { data }).await?,
             };
             asked = Some((data, loss));
             if loss == LossState::Accepted {

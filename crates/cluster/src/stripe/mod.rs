@@ -8,6 +8,7 @@ mod recover;
 mod reports;
 mod rows;
 mod shards;
+mod totals;
 mod verify;
 
 pub(crate) use cache::{Row, RowCache, may_be_coded};
@@ -21,6 +22,7 @@ pub(crate) use recover::{SHARDS_REPLACED_TOTAL, StripeRecoverer};
 pub use reports::{NodeReport, WalkReport};
 pub use rows::StripeRows;
 pub use shards::{confirm_shard, read_shard, shard_digest, write_shard};
+pub use totals::erasure_status;
 pub(crate) use verify::Verifier;
 
 use esker_erasure::{Coder, Digest, Layout, Stripe};

@@ -4,8 +4,9 @@ use esker_index::query::{GetStripes, GetTopology};
 use esker_index::records::StripeRecord;
 use esker_rpc::{MetadataError, Proposer};
 use esker_types::{BlobId, FormatLevel, GroupId};
+use std::collections::BTreeMap;
 
-/// The only group that accepts stripes.
+/// The group whose format level decides. All others have stripes from their beginning.
 const GROUP: GroupId = GroupId::DIRECTORY;
 
 /// The stripe rows of the index. Cheap to clone.
@@ -30,14 +31,23 @@ impl StripeRows {
         if blobs.is_empty() || !self.are_supported().await? {
             return Ok(vec![None; blobs.len()]);
         }
-        let mut rows = Vec::with_capacity(blobs.len());
-        for batch in blobs.chunks(GetStripes::BLOBS_MAX) {
-            let answer = self.proposer.ask(GROUP, GetStripes { blobs: batch.to_vec() }).await?;
-            if answer.len() != batch.len() {
-                let why = format!("it returned {} stripe rows for {} blobs", answer.len(), batch.len());
-                return Err(MetadataError::Failed(why));
+        let mut by_group = BTreeMap::<GroupId, Vec<usize>>::new();
+        for (at, blob) in blobs.iter().enumerate() {
+            by_group.entry(blob.data.group()).or_default().push(at);
+        }
+        let mut rows = vec![None; blobs.len()];
+        for (&group, positions) in &by_group {
+            for batch in positions.chunks(GetStripes::BLOBS_MAX) {
+                let answer = self
+                    .proposer
+                    .ask(group, GetStripes { blobs: batch.iter().map(|at| blobs[*at]).collect() })
+                    .await?;
+                if answer.len() != batch.len() {
+                    let why = format!("it returned {} stripe rows for {} blobs", answer.len(), batch.len());
+                    return Err(MetadataError::Failed(why));
+                }
+                batch.iter().zip(answer).for_each(|(at, row)| rows[*at] = row);
             }
-            rows.extend(answer);
         }
         Ok(rows)
     }

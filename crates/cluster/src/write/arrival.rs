@@ -14,7 +14,7 @@ use esker_erasure::Layout;
 use esker_index::command::Discard;
 use esker_index::records::{ShardRef, StripeRecord};
 use esker_rpc::{BlobBody, Headroom, Patience, Proposer, PutHint, StorageError, WrittenStripe};
-use esker_types::{BlobId, CHUNK_BYTES, Code, DataId, FormatLevel, GroupId, NodeId};
+use esker_types::{BlobId, CHUNK_BYTES, Code, DataId, FormatLevel, NodeId};
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use std::sync::Arc;
@@ -85,8 +85,6 @@ impl Arrival {
         let group = blob.data.group();
         view.code().filter(|_| {
             hint.length.is_none_or(|length| length >= Code::BLOB_BYTES_MIN)
-                // Only the group that has the nodes' rows accepts stripes (erasure 38).
-                && group == GroupId::DIRECTORY
                 && self.proposer.level(group) >= FormatLevel::Five
         })
     }

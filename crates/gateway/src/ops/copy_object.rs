@@ -1,9 +1,8 @@
 //! CopyObject.
 //!
 //! Inside a Raft group no byte moves: the new version shares the source's data, and so keeps its ETag, parts and
-//! checksum (s3-rules 7). Bytes are read and stored again only where that can't be: from another group, when
-//! the client asks for a checksum of another algorithm, or when the copy needs another data key. Then ETag and checksum
-//! are those of the whole body.
+//! checksum (s3-rules 7). Between groups the bytes move, with the same result (scale 24). ETag and checksum are those of the
+//! whole body only when the client asks for a checksum of another algorithm, or when the copy needs another data key.
 //!
 //! No white space is sent to keep the connection open (s3-rules 18). A copy that stores its bytes again replies only at
 //! its end, so a large one can outlast the client's read timeout.
@@ -17,6 +16,7 @@ use esker_index::outcome::{Refusal, Written};
 use esker_index::query::Detail;
 use esker_index::records::{self, Attachments};
 use esker_objects::encryption::NewEncryption;
+use esker_objects::find_version::FoundObject;
 use esker_objects::metadata::ProposeError;
 use esker_objects::refusal::s3_error;
 use esker_objects::route::{Freshness, Route};
@@ -104,7 +104,7 @@ async fn checksum_wanted(
     Ok((has != Some(wanted)).then_some(wanted))
 }
 
-/// Shares the source's data; `None` if the buckets are of different groups, or the copy is to be encrypted in a way that makes
+/// Shares the source's data, or transfers it from another group; `None` if the copy is to be encrypted in a way that makes
 /// other data of it. `pinned` is the sequence that made a source which a view names.
 async fn share(
     cx: OpContext<'_>,
@@ -130,7 +130,7 @@ async fn share(
     let mut looks = 0;
     loop {
         if routes.source.group != routes.target.group {
-            return Ok(None);
+            return Box::pin(transfer(cx, input)).await;
         }
         let command = share_command(cx, input, pinned, &routes, &envelope)?;
         match cx.core.metadata.propose(routes.target.group, command, None).await {
@@ -316,6 +316,52 @@ impl Routes {
     }
 }
 
+/// The attachments of a copy whose source was looked up.
+async fn attachments_of(
+    cx: OpContext<'_>,
+    input: &CopyObject,
+    route: Route,
+    source: &FoundObject,
+) -> Result<Attachments, S3Error> {
+    let tags = match &input.tags {
+        TaggingDirective::Replace(tags) => tags.clone(),
+        TaggingDirective::Copy => copy_source::tags(cx, &input.source, source).await?,
+    };
+    attachments(cx, route, &tags, input.lock, input.acl.as_ref(), input.storage_class)
+}
+
+/// Makes in another group the copy that sharing would make; `None` where that would not be possible either.
+async fn transfer(cx: OpContext<'_>, input: &CopyObject) -> Result<Option<(Written, Shown)>, S3Error> {
+    let mut source = copy_source::find(cx, &input.source, &input.source_conditions, Detail::Manifest).await?;
+    let route = cx.core.confirmed_route(&input.bucket).await?;
+    let key = cx.core.object_key(&source, input.source_key.as_ref())?;
+    let of_ring = source.record.envelope.as_deref().filter(|envelope| envelope.ring_key().is_some());
+    let encryption = match (cx.new_encryption(route, &input.encryption).await?, of_ring) {
+        (None, Some(envelope)) => Some(cx.core.encryption_like(envelope).await?),
+        (asked, _) => asked,
+    };
+    let modes = (key.as_ref().map(|key| key.mode), encryption.as_ref().map(|new| new.master.mode));
+    if modes.0.is_some() != modes.1.is_some() || [modes.0, modes.1].contains(&Some(EncryptionMode::Customer))
+    {
+        return Ok(None);
+    }
+    let (headers, attachments) =
+        (headers(input, &source.record), attachments_of(cx, input, route, &source).await?);
+    let new = NewVersion {
+        bucket: &input.bucket,
+        route,
+        key: &input.key,
+        headers: &headers,
+        condition: &input.condition,
+        attachments: &attachments,
+        encryption: encryption.as_ref(),
+    };
+    let guard = |put| cx.allowed.guarded(put);
+    let written = cx.core.transfer((&input.source.bucket, &mut source), key.as_ref(), new, guard).await?;
+    let shown = cx.shown_new(&input.encryption, encryption.as_ref());
+    Ok(Some((Written { source_id: source.shown_version, ..written }, shown)))
+}
+
 /// Reads the source at one resolved version and stores it again.
 async fn stream(
     cx: OpContext<'_>,
@@ -341,12 +387,8 @@ async fn stream(
     let algorithm = algorithm.or(kept).unwrap_or(DEFAULT_CHECKSUM);
     let range = ByteRange::whole(source.record.size);
     let mut body = copy_source::read(cx, &mut source, input.source_key.as_ref(), range, algorithm).await?;
-    let headers = headers(input, &source.record);
-    let tags = match &input.tags {
-        TaggingDirective::Replace(tags) => tags.clone(),
-        TaggingDirective::Copy => copy_source::tags(cx, &input.source, &source).await?,
-    };
-    let attachments = attachments(cx, route, &tags, input.lock, input.acl.as_ref(), input.storage_class)?;
+    let (headers, attachments) =
+        (headers(input, &source.record), attachments_of(cx, input, route, &source).await?);
     let new = NewVersion {
         bucket,
         route,

@@ -54,6 +54,9 @@ impl S3Service {
         if matches!(action, OperatorAction::GetAccountQuota | OperatorAction::PutAccountQuota) {
             return crate::account_quota::answer(&self.core, action, arrival.request_head().query).await;
         }
+        if matches!(action, OperatorAction::ReadGroups | OperatorAction::ChangeGroups) {
+            return Box::pin(crate::groups::answer(&self.core, action, arrival.request_head().query)).await;
+        }
         action.answer(arrival.request_head().query, self.control.as_deref()).await
     }
 

@@ -1,9 +1,9 @@
 //! CopyObject.
 
 use crate::bytes;
-use crate::support::{FakeStorage, World};
+use crate::support::World;
 use esker_env::Clock as _;
-use esker_types::{GroupId, Timestamp};
+use esker_types::Timestamp;
 
 #[tokio::test]
 async fn a_copy_inside_a_group_moves_no_data_and_keeps_what_it_copies() {
@@ -78,11 +78,10 @@ async fn sources_that_are_not_objects_are_refused() {
 
 #[tokio::test]
 async fn a_copy_across_groups_moves_the_bytes() {
-    let storage = FakeStorage::new();
-    let world = World::with(storage, |settings| settings.data_groups = vec![GroupId(1)]).await;
-    let second = world.second().await;
+    let world = World::start().await;
+    world.metadata.reserve_group("there");
     world.bucket("here", Some("Enabled")).await;
-    second.bucket("there", None).await;
+    world.bucket("there", None).await;
     for body in [bytes(1 << 20), bytes(10), Vec::new()] {
         let put = world.put("/here/key", body.clone()).header("x-amz-meta-a", "b").send().await.expect(200);
         let copy = world.request("PUT", "/there/copy").header("x-amz-copy-source", "here/key");

@@ -281,6 +281,41 @@ async fn a_restored_version_keeps_its_mode_and_key() {
     world.reads_as(Customer, "/bucket/key", &body).await;
 }
 
+// scale 24
+#[tokio::test]
+async fn a_copy_to_another_group_is_described_like_one_within_the_group_in_every_mode() {
+    let world = Encrypting::with_ring().await;
+    world.0.metadata.reserve_group("far");
+    world.bucket("far").await;
+    for from in [Managed, Named, Customer] {
+        let sources = [
+            ("parts", vec![bytes(PART), bytes(70_000)]),
+            ("tiny", vec![bytes(9)]),
+            ("empty", vec![Vec::new()]),
+        ];
+        for (key, parts) in sources {
+            world.upload(from, key, &parts).await;
+            for to in [Managed, Named, Customer] {
+                let mut told = Vec::new();
+                for target in ["/bucket/copy", "/far/copy"] {
+                    let copy =
+                        world.request("PUT", target).header("x-amz-copy-source", format!("bucket/{key}"));
+                    to.is_told(&to.write(from.source(copy)).send().await.expect(200));
+                    world.reads_as(to, target, &parts.concat()).await;
+                    let head = to.read(world.request("HEAD", &format!("{target}?partNumber=1"))).send().await;
+                    let headers = ["etag", "x-amz-mp-parts-count", "content-length"];
+                    // Encryption with another key than the server's gives each body a random ETag.
+                    let compared = &headers[usize::from((from, to) != (Managed, Managed))..];
+                    told.push(
+                        compared.iter().map(|name| head.header(name).map(str::to_owned)).collect::<Vec<_>>(),
+                    );
+                }
+                assert_eq!(told[0], told[1], "{key} from {from:?} to {to:?}");
+            }
+        }
+    }
+}
+
 #[tokio::test]
 async fn a_part_can_be_copied_out_of_an_encrypted_object() {
     let world = Encrypting::without_ring().await;

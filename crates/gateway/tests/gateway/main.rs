@@ -17,6 +17,7 @@ mod deletes;
 mod encryption;
 mod feed;
 mod forms;
+mod groups;
 mod headers;
 mod import_jobs;
 mod imported;

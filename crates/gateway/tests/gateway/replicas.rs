@@ -1,12 +1,12 @@
 //! What the gateway does with storage nodes that are late, away, or have left a blob's placement.
 
 use crate::bytes;
-use crate::support::{FakeStorage, World};
+use crate::support::World;
 use esker_index::command::{
     CommandBody, DataCommand, NewData, ObjectCommand, PutObject, PutPart, StoredData, UploadCommand,
 };
 use esker_rpc::StorageError;
-use esker_types::{GroupId, PlacementEpoch};
+use esker_types::PlacementEpoch;
 
 /// A body of three blobs.
 const SIZE: usize = (16 << 20) + 1;
@@ -22,7 +22,13 @@ fn committed_late(world: &World) -> Vec<Vec<u64>> {
         _ => None,
     };
     let late = |stored: StoredData| stored.late.into_iter().map(|node| node.0).collect();
-    world.metadata.applied().into_iter().filter_map(|(_, body)| stored(body)).map(late).collect()
+    world
+        .metadata
+        .applied()
+        .into_iter()
+        .filter_map(|(_, body)| stored(body.unguarded().clone()))
+        .map(late)
+        .collect()
 }
 
 #[tokio::test]
@@ -54,11 +60,10 @@ async fn nodes_that_were_late_with_a_part_or_a_copied_part_are_named_in_its_comm
 
 #[tokio::test]
 async fn nodes_that_were_late_with_a_copy_across_groups_are_named_in_its_commit() {
-    let storage = FakeStorage::new();
-    let world = World::with(storage, |settings| settings.data_groups = vec![GroupId(1)]).await;
-    let second = world.second().await;
+    let world = World::start().await;
+    world.metadata.reserve_group("there");
     world.bucket("here", None).await;
-    second.bucket("there", None).await;
+    world.bucket("there", None).await;
     world.put("/here/key", bytes(SIZE)).send().await.expect(200);
     world.storage.find_late([vec![2]]);
     let copy = world.request("PUT", "/there/copy").header("x-amz-copy-source", "here/key");

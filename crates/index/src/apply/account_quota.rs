@@ -1,35 +1,68 @@
 //! Keeps accounts within their quotas. Only an account that has one has a row, so that others' writes have none to update.
 
 use super::{Applied, Context, accounts, done, refuse};
-use crate::command::PutAccountQuota;
+use crate::command::{PutAccountQuota, QuotaShare, ShareQuotas};
 use crate::keys;
 use crate::outcome::Refusal;
 use crate::query::usage::of_account;
-use crate::records::AccountUsage;
+use crate::records::{AccountUsage, BytesElsewhere};
 use crate::rows::{Rows, RowsError};
 use crate::store::load;
-use esker_types::FormatLevel;
+use esker_types::{FormatLevel, GroupId};
 
 pub(crate) fn put<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &PutAccountQuota) -> Applied {
     if accounts::is_removed(context, &command.owner)? {
         refuse!(Refusal::AccountRemoved);
     }
-    let row = keys::account_usage(&command.owner);
-    match command.quota {
-        None => context.rows.delete(row),
-        quota => {
-            let usage = of_account(context.rows, &command.owner)?;
-            context.save(row, &AccountUsage { quota, ..usage });
+    set(context, &command.owner, command.quota)?;
+    done()
+}
+
+pub(crate) fn share<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &ShareQuotas) -> Applied {
+    if command.accounts.len() > ShareQuotas::ACCOUNTS_MAX {
+        refuse!(Refusal::Malformed);
+    }
+    for QuotaShare { owner, quota, elsewhere } in &command.accounts {
+        if context.group_id != GroupId::DIRECTORY {
+            set(context, owner, *quota)?;
+        }
+        if find(context, owner)?.is_some() {
+            context.save(keys::bytes_elsewhere(owner), &BytesElsewhere(*elsewhere));
         }
     }
     done()
 }
 
-/// The account's usage, if it has a quota.
-pub(super) fn find<R: Rows + ?Sized>(
+fn set<R: Rows + ?Sized>(
+    context: &mut Context<'_, R>,
+    owner: &str,
+    quota: Option<u64>,
+) -> Result<(), RowsError> {
+    let (row, elsewhere) = (keys::account_usage(owner), keys::bytes_elsewhere(owner));
+    if quota.is_some() {
+        let usage = of_account(context.rows, owner)?;
+        context.save(row, &AccountUsage { quota, ..usage });
+        return Ok(());
+    }
+    context.rows.delete(row);
+    if context.rows.get(&elsewhere)?.is_some() {
+        context.rows.delete(elsewhere);
+    }
+    Ok(())
+}
+
+/// The account's usage in all groups, as far as this one knows, if it has a quota.
+pub(super) fn total<R: Rows + ?Sized>(
     context: &Context<'_, R>,
     owner: &str,
 ) -> Result<Option<AccountUsage>, RowsError> {
+    let Some(own) = find(context, owner)? else { return Ok(None) };
+    let BytesElsewhere(more) = load(context.rows, &keys::bytes_elsewhere(owner))?.unwrap_or_default();
+    Ok(Some(AccountUsage { bytes: own.bytes.saturating_add(more), ..own }))
+}
+
+/// The account's usage in this group, if it has a quota.
+fn find<R: Rows + ?Sized>(context: &Context<'_, R>, owner: &str) -> Result<Option<AccountUsage>, RowsError> {
     if context.group.level < FormatLevel::Four {
         return Ok(None);
     }

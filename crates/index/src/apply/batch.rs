@@ -2,20 +2,24 @@
 
 use super::{Applied, Context, accounts, done, or_refuse, refuse};
 use crate::command::{BatchChange, ChangeBatchJob, CreateBatchJob};
-use crate::keys;
-use crate::outcome::Refusal;
+use crate::keys::{self, RowKind};
+use crate::outcome::{Done, Refusal, Step};
 use crate::query::batch::failures;
 use crate::records::{
-    BatchDefinition, BatchFailure, BatchId, BatchJob, BatchProgress, BatchStatus as Status,
+    BatchDefinition, BatchFailure, BatchId, BatchJob, BatchProgress, BatchStatus as Status, BatchWindow,
+    Record as _,
 };
 use crate::rows::{Rows, RowsError};
 use crate::store::load;
 use esker_types::{GroupId, Timestamp};
+use std::ops::ControlFlow;
 
 /// Once this many tasks are settled, a job fails if more than half of them did.
 const FAILURE_SAMPLE: u64 = 1_000;
 /// How many rows of failed tasks one command removes.
 const REMOVED_PER_STEP: usize = 500;
+/// How many windows are checked for their age when one is added.
+const WINDOWS_CHECKED: usize = 16;
 
 pub(crate) fn create<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &CreateBatchJob) -> Applied {
     let CreateBatchJob { id, operation, description, priority, definition } = command.clone();
@@ -56,7 +60,7 @@ pub(crate) fn task<R: Rows + ?Sized>(
     command: impl FnOnce(&mut Context<'_, R>) -> Applied,
 ) -> Applied {
     if context.group_id != GroupId::DIRECTORY {
-        refuse!(Refusal::Malformed);
+        return task_in_window(context, id, task, command);
     }
     let row = keys::batch_job(id);
     let Some(before) = load::<BatchJob, _>(context.rows, &row)? else { refuse!(Refusal::NoSuchBatchJob) };
@@ -67,6 +71,43 @@ pub(crate) fn task<R: Rows + ?Sized>(
         save(context, &before, job);
     }
     Ok(outcome)
+}
+
+/// The same in a further group, which does not have the job (scale 8).
+fn task_in_window<R: Rows + ?Sized>(
+    context: &mut Context<'_, R>,
+    id: BatchId,
+    task: u64,
+    command: impl FnOnce(&mut Context<'_, R>) -> Applied,
+) -> Applied {
+    let (row, now) = (keys::batch_window(id), context.time());
+    let before = load::<BatchWindow, _>(context.rows, &row)?.filter(|window| window.is_valid(now));
+    if before.is_some_and(|window| window.has(task)) {
+        refuse!(Refusal::BatchTaskSettled);
+    }
+    let outcome = command(context)?;
+    if outcome.is_ok() {
+        if before.is_none() {
+            forget_windows(context, &row)?;
+        }
+        context.save(row, &before.unwrap_or_default().with(task, now));
+    }
+    Ok(outcome)
+}
+
+/// Removes the old windows among those that follow a new one. Job ids are random, so each gets its turn.
+fn forget_windows<R: Rows + ?Sized>(context: &mut Context<'_, R>, new: &[u8]) -> Result<(), RowsError> {
+    let (now, end) = (context.time(), keys::prefix_end(RowKind::BatchWindow.tag()));
+    let (mut old, mut seen) = (Vec::new(), 0);
+    context.rows.scan(new, &end, &mut |row, value| {
+        if BatchWindow::decode(value.clone()).is_ok_and(|window| !window.is_valid(now)) {
+            old.push(row.to_vec());
+        }
+        seen += 1;
+        if seen < WINDOWS_CHECKED { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
+    })?;
+    old.into_iter().for_each(|row| context.rows.delete(row));
+    Ok(())
 }
 
 pub(crate) fn change<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &ChangeBatchJob) -> Applied {
@@ -93,6 +134,11 @@ pub(crate) fn change<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &C
             for (task, _) in removed {
                 context.rows.delete(keys::batch_failure(id, task));
             }
+        }
+        BatchChange::TaskDone(_) => {
+            let step = if job.status == Status::Active { Step::More } else { Step::Finished };
+            save(context, &before, job);
+            return Ok(Ok(Done::Step(step)));
         }
         _ => {}
     }
@@ -128,6 +174,11 @@ fn changed(mut job: BatchJob, change: &BatchChange, now: Timestamp) -> Result<Ba
             job.failure_rows_from = Some(0);
             settle(&mut job, *task)?;
         }
+        // The job was stopped while the task ran, and its report should still have it.
+        (BatchChange::TaskDone(task), Cancelling | Failing) if !job.progress.is_settled(*task) => {
+            job.progress = job.progress.with(*task).ok_or(Refusal::Malformed)?;
+        }
+        (BatchChange::TaskDone(task), _) => settle(&mut job, *task)?,
         (BatchChange::Fail(failure), status @ (Preparing | Active)) => {
             job.failures.push(failure.clone());
             job.status = if status == Active { Failing } else { Failed };

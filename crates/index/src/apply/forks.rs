@@ -106,7 +106,7 @@ fn share_one<R: Rows + ?Sized>(
     if context.rows.get(&keys::version(command.bucket, key.as_bytes(), place))?.is_some() {
         refuse!(Refusal::DateTaken);
     }
-    let account = account_quota::find(context, &bucket.owner)?;
+    let account = account_quota::total(context, &bucket.owner)?;
     let total = |held: u64| held.saturating_add(object.size);
     if account.is_some_and(|account| account.quota.is_some_and(|quota| total(account.bytes) > quota)) {
         refuse!(Refusal::AccountQuotaExceeded);

@@ -11,6 +11,7 @@ use crate::outcome::{Done, Marker, Refusal, SourceCondition, Written};
 use crate::records::{Encryption, ManifestBody, ManifestRecord, ObjectRecord, VersionBody, VersionRecord};
 use crate::rows::{ReadRows, Rows, RowsError};
 use crate::store::{newest, open_bucket, stored, tags_of, version};
+use esker_types::limits::PART_NUMBER_MAX;
 use esker_types::{
     ETagCondition, Extent, FormatLevel, ManifestId, Sequence, VersionId, VersioningState, WriteCondition,
 };
@@ -68,9 +69,13 @@ pub(super) fn written<R: Rows + ?Sized>(
 }
 
 pub(crate) fn put<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &PutObject) -> Applied {
-    let PutObject { target, object, condition, entropy, attachments } = command;
+    let PutObject { target, object, condition, entropy, attachments, parts } = command;
     // Without its salt nobody could ever read it, and without an envelope nobody would know that it is encrypted.
     if command.salt().is_some() != (attachments.encryption.is_some() && object.size > 0) {
+        refuse!(Refusal::Malformed);
+    }
+    let of_parts = parts.iter().try_fold(0u64, |sum, part| sum.checked_add(part.size));
+    if !parts.is_empty() && (parts.len() > usize::from(PART_NUMBER_MAX) || of_parts != Some(object.size)) {
         refuse!(Refusal::Malformed);
     }
     if let NewData::Stored(stored) = &object.data
@@ -84,12 +89,26 @@ pub(crate) fn put<R: Rows + ?Sized>(context: &mut Context<'_, R>, command: &PutO
     let permission = or_refuse!(Addition::to(context, &bucket, target)?);
     or_refuse!(usage::check_quota(context, &bucket, object.size, permission.replaced_bytes(&bucket))?);
     let (length, encryption) = (command.stored_length(), attachments.encryption.as_deref());
-    let manifest = or_refuse!(new_manifest(context, &object.data, length, encryption)?);
+    let mut manifest = or_refuse!(new_manifest(context, &object.data, length, encryption)?);
+    if !parts.is_empty() {
+        // An empty multipart object has a manifest for its part alone.
+        let (_, record) = manifest.get_or_insert_with(|| {
+            let (body, encryption) =
+                (ManifestBody::Extents(Vec::new()), encryption.map(|it| it.of_data(Vec::new())));
+            (
+                context.group.inline_manifest(context.command.request),
+                ManifestRecord { body, parts: Vec::new(), encryption },
+            )
+        });
+        record.parts.clone_from(parts);
+    }
     let manifest = manifest.map(|(id, record)| {
         data::save_manifest(context, id, &record);
         id
     });
-    let body = VersionBody::Object(object.record(manifest, attachments.storage_class));
+    let parts = u16::try_from(parts.len()).ok().filter(|count| *count > 0);
+    let body =
+        VersionBody::Object(ObjectRecord { parts, ..object.record(manifest, attachments.storage_class) });
     let new = NewVersion { body, attachments: attachments.clone(), entropy: *entropy };
     let (sequence, record) = versions::add(context, &mut bucket, target, permission, new)?;
     written(context, bucket.versioning, sequence, &record)

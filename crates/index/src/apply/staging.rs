@@ -46,7 +46,10 @@ fn add<R: Rows + ?Sized>(
     length: u64,
     new: &NewStripes,
 ) -> Checked {
-    if !are_well_formed(context, data, length, new) {
+    // The group that the id names would take such data for an orphan (scale 24).
+    let is_foreign =
+        context.group.level >= esker_types::FormatLevel::Five && data.group() != context.group_id;
+    if is_foreign || !are_well_formed(context, data, length, new) {
         refuse!(Refusal::Malformed);
     }
     match load(context.rows, &keys::data(data))? {
@@ -65,7 +68,7 @@ fn add<R: Rows + ?Sized>(
         if context.rows.get(&keys::stripe(BlobId { data, chunk }))?.is_some() {
             refuse!(Refusal::StripesMoved);
         }
-        or_refuse!(stripes::check_new_shards(context.rows, stripe.shards.iter())?);
+        or_refuse!(stripes::check_new_shards(context, stripe.shards.iter())?);
     }
     for &(chunk, ref stripe) in &new.stripes {
         stripes::save(context, BlobId { data, chunk }, stripe, stripe.shard_data())?;

@@ -3,14 +3,16 @@
 //! A shard's data row names its blob while a stripe row names the shard. Afterwards it is held like any other garbage.
 
 use super::cluster::erasure::note_stripe;
-use super::{Applied, Context, data, refuse};
-use crate::command::{CommandBody, DropStripes, ReclaimStep, SetStripes, StripeChange};
+use super::{Applied, Context, data, done, refuse};
+use crate::command::{BanShards, CommandBody, DropStripes, ReclaimStep, SetStripes, StripeChange};
 use crate::keys::{self, RowKind};
 use crate::outcome::{Done, Refusal};
-use crate::records::{DataRecord, ManifestBody, ManifestRecord, NodeRecord, ShardRef, StripeRecord, Tally};
+use crate::records::{
+    DataRecord, ManifestBody, ManifestRecord, NodeRecord, ShardBan, ShardRef, StripeRecord, Tally,
+};
 use crate::rows::{ReadRows, Rows, RowsError};
 use crate::store::{erasure, load, rows_under, stripes_from};
-use esker_types::{BlobId, CHUNK_BYTES, DataId, FormatLevel, GroupId, NodeRole};
+use esker_types::{BlobId, CHUNK_BYTES, DataId, FormatLevel, GroupId, NodeId, NodeRole};
 
 /// What a check gives: nothing, a refusal, or rows that can't be read.
 pub(super) type Checked = Result<Result<(), Refusal>, RowsError>;
@@ -56,18 +58,16 @@ fn check_change<R: Rows + ?Sized>(context: &Context<'_, R>, change: &StripeChang
         refuse!(Refusal::Malformed);
     }
     let is_new = |shard: &&ShardRef| !seen.as_ref().is_some_and(|seen| seen.names(shard.data));
-    check_new_shards(context.rows, new.shards.iter().filter(is_new))
+    check_new_shards(context, new.shards.iter().filter(is_new))
 }
 
-/// Whether this group may have this row. Only group 0 has the nodes' rows, which decide where a shard may be (erasure 38).
+/// Whether this group may have this row.
 pub(super) fn is_allowed<R: Rows + ?Sized>(
     context: &Context<'_, R>,
     blob: BlobId,
     stripe: &StripeRecord,
 ) -> bool {
-    context.group_id == GroupId::DIRECTORY
-        && blob.data.group() == context.group_id
-        && stripe.is_well_formed(blob)
+    blob.data.group() == context.group_id && stripe.is_well_formed(blob)
 }
 
 /// Whether both are stripes of the same bytes, and every shard that stays is still what its trailer says.
@@ -87,21 +87,37 @@ fn known_length<R: ReadRows + ?Sized>(rows: &R, data: DataId) -> Result<Option<u
     Ok(extents.iter().find(|extent| extent.data == data).map(|extent| extent.length))
 }
 
-/// New shards need unused ids, and nodes that store data and have not left.
-pub(super) fn check_new_shards<'s, R: ReadRows + ?Sized>(
-    rows: &R,
+/// New shards need unused ids, and nodes that store data and have not left (erasure 38). A further group knows only of the
+/// nodes that are being removed.
+pub(super) fn check_new_shards<'s, R: Rows + ?Sized>(
+    context: &Context<'_, R>,
     shards: impl Iterator<Item = &'s ShardRef>,
 ) -> Checked {
     for &ShardRef { node, data } in shards {
-        if rows.get(&keys::data(data))?.is_some() {
+        if context.rows.get(&keys::data(data))?.is_some() {
             refuse!(Refusal::DataSettled);
         }
-        let record: Option<NodeRecord> = load(rows, &keys::node(node))?;
-        if !record.is_some_and(|record| record.takes_part() && record.info.roles.has(NodeRole::Storage)) {
+        let is_fit = if context.group_id == GroupId::DIRECTORY {
+            let record: Option<NodeRecord> = load(context.rows, &keys::node(node))?;
+            record.is_some_and(|record| record.takes_part() && record.info.roles.has(NodeRole::Storage))
+        } else {
+            load(context.rows, &keys::shard_ban(node))?
+                .is_none_or(|ban: ShardBan| ban.until <= context.time())
+        };
+        if !is_fit {
             refuse!(Refusal::UnfitNode { node });
         }
     }
     Ok(Ok(()))
+}
+
+pub(crate) fn ban<R: Rows + ?Sized>(context: &mut Context<'_, R>, node: NodeId) -> Applied {
+    if context.rows.get(&keys::node_shards(node))?.is_some() {
+        refuse!(Refusal::NodeInUse);
+    }
+    let until = context.time().plus_millis(BanShards::LIFETIME_MILLIS);
+    context.save(keys::shard_ban(node), &ShardBan { until });
+    done()
 }
 
 /// Writes and counts a stripe, and holds its `added` shards. The row that it replaces must be uncounted already.

@@ -156,7 +156,7 @@ pub(super) fn check_quota<R: Rows + ?Sized>(
     if bucket.usage.counted_below.is_none() && exceeds(bucket.charged_bytes(), bucket.usage.quota) {
         refuse!(Refusal::QuotaExceeded);
     }
-    if account_quota::find(context, &bucket.owner)?
+    if account_quota::total(context, &bucket.owner)?
         .is_some_and(|account| exceeds(account.bytes, account.quota))
     {
         refuse!(Refusal::AccountQuotaExceeded);

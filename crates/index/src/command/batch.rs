@@ -88,6 +88,8 @@ pub enum BatchChange {
     Tags(Vec<(String, String)>),
     /// This task failed for good.
     TaskFailed(u64, BatchFailure),
+    /// This task took effect in a further group (scale 8). The outcome is `Step::More` while the job stays active.
+    TaskDone(u64),
     /// It can't go on.
     Fail(BatchFailure),
     /// Its report is written, or could not be.
@@ -123,6 +125,7 @@ impl Payload for ChangeBatchJob {
             }
             BatchChange::Finish(failure) => w.u8(9).option(failure.as_ref(), |w, failure| failure.write(w)),
             BatchChange::Expire => w.u8(10),
+            BatchChange::TaskDone(task) => w.u8(11).u64(*task),
         };
     }
 
@@ -139,6 +142,7 @@ impl Payload for ChangeBatchJob {
             8 => BatchChange::Fail(BatchFailure::read(r)?),
             9 => BatchChange::Finish(r.option(BatchFailure::read)?),
             10 => BatchChange::Expire,
+            11 => BatchChange::TaskDone(r.u64()?),
             _ => return Err(r.malformed()),
         };
         Ok(ChangeBatchJob { id, change })
@@ -153,6 +157,6 @@ impl Payload for ChangeBatchJob {
     }
 
     fn level(&self) -> FormatLevel {
-        FormatLevel::Four
+        if matches!(self.change, BatchChange::TaskDone(_)) { FormatLevel::Five } else { FormatLevel::Four }
     }
 }

@@ -1,5 +1,6 @@
 //! Buckets: the directory of their names (group 0) and the incarnations that order versions.
 
+use super::ShareQuotas;
 use super::family::{Payload, Scope, family};
 use super::{CommandBody, CountUsage, Fields, Origin, PutAccountQuota, PutBucketQuota, SampleUsage};
 use crate::apply::{Applied, Context, buckets, locks};
@@ -17,7 +18,7 @@ family! {
     /// Commands about buckets.
     Bucket(BucketCommand):
         CreateBucket, OpenBucket, ActivateBucket, SealBucket, RemoveBucket, PurgeBucket, PutVersioning,
-        PutBucketSetting, PutBucketLock, CountUsage, PutAccountQuota, PutBucketQuota, SampleUsage,
+        PutBucketSetting, PutBucketLock, CountUsage, PutAccountQuota, PutBucketQuota, SampleUsage, ShareQuotas,
 }
 
 /// Takes a name (group 0). The bucket becomes visible by [`ActivateBucket`].

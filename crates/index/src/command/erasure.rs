@@ -2,14 +2,14 @@
 
 use super::family::{Payload, Scope};
 use crate::apply::cluster::erasure;
-use crate::apply::{Applied, Context};
+use crate::apply::{Applied, Context, stripes};
 use crate::codec::{Malformed, Reader, Writer};
 use crate::records::{
     ReportSource, read_duration, read_erasure_mode, read_figures, write_duration, write_erasure_mode,
     write_figures,
 };
 use crate::rows::Rows;
-use esker_types::{ErasureMode, FormatLevel, Timestamp};
+use esker_types::{ErasureMode, FormatLevel, NodeId, Timestamp};
 use std::time::Duration;
 
 /// Changes the [`ErasureSettings`](esker_types::ErasureSettings) that are given, and leaves the others.
@@ -93,6 +93,39 @@ impl Payload for PutReport {
 
     fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
         erasure::put_report(context, self)
+    }
+
+    fn level(&self) -> FormatLevel {
+        FormatLevel::Five
+    }
+}
+
+/// Has a further group refuse new shards on a node that is about to be removed. `NodeInUse` if it has any there (scale 9).
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct BanShards {
+    /// The node.
+    pub node: NodeId,
+}
+
+impl BanShards {
+    /// How long the ban lasts. It ends by itself, since the removal may fail and the node stay.
+    pub const LIFETIME_MILLIS: u64 = 120_000;
+}
+
+impl Payload for BanShards {
+    const NUMBER: u8 = 226;
+    const ADDS_DATA: bool = false;
+
+    fn write(&self, w: &mut Writer) {
+        w.u64(self.node.0);
+    }
+
+    fn read(r: &mut Reader) -> Result<Self, Malformed> {
+        Ok(BanShards { node: NodeId(r.u64()?) })
+    }
+
+    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+        stripes::ban(context, self.node)
     }
 
     fn level(&self) -> FormatLevel {

@@ -14,6 +14,7 @@ mod family;
 mod feed;
 mod fields;
 mod forks;
+mod groups;
 mod guards;
 mod identities;
 mod import;
@@ -54,11 +55,12 @@ pub use deliveries::{
     PutReplication, ReplicationRules, ScanStep,
 };
 pub use encryption::{EncryptVersion, EncryptionCommand, EnvelopeHolder, NewEnvelope, Rewrap};
-pub use erasure::{PutReport, SetErasure};
+pub use erasure::{BanShards, PutReport, SetErasure};
 use esker_types::{DataId, FormatLevel, RequestId, Timestamp};
 pub use feed::{ChangeReader, FeedCommand, LeaseFeed, ReaderChange, TrimFeed};
 use fields::{Extensible, Fields};
 pub use forks::{DiscardFork, ForkCommand, ShareVersions, SharedVersion, StartFork};
+pub use groups::{AssignBucket, ChangeGroup, GroupChange, GroupChoice, SetGroupCount};
 pub use guards::{Guard, Guarded, SeenVersion};
 pub use identities::{ChangeIdentities, IdentityCommand};
 pub use import::{FinishFilling, ImportCommand, UploadedObject, VersionContent, WriteVersion};
@@ -78,7 +80,7 @@ pub use targets::{ChangeQueue, ChangeTarget, QueueChange, SweepQueues, TargetCha
 pub use undo::{UndoKeys, UndoneKey};
 pub use undo_jobs::{PutHistory, SetUndoState, StartUndo, UndoBatch, UndoCommand};
 pub use uploads::{AbortUpload, CompleteUpload, CreateUpload, PutPart, UploadCommand};
-pub use usage::{CountUsage, PutAccountQuota, PutBucketQuota, SampleUsage};
+pub use usage::{CountUsage, PutAccountQuota, PutBucketQuota, QuotaShare, SampleUsage, ShareQuotas};
 pub use values::{
     CompletePart, CopyCondition, Governance, NewData, NewObject, PlannedMove, ReclaimStep, StoredData,
     TaggingDirective, Target,

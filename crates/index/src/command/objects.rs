@@ -11,7 +11,7 @@ use super::{
 };
 use crate::apply::{Applied, Context, objects};
 use crate::codec::{Malformed, Reader, Writer};
-use crate::records::{read_version_id, write_version_id};
+use crate::records::{PartSummary, read_version_id, write_version_id};
 use crate::rows::Rows;
 use esker_seal::{Salt, sealed_length};
 use esker_types::{DataId, ETagCondition, FormatLevel, Sequence, VersionId, WriteCondition};
@@ -34,7 +34,12 @@ pub struct PutObject {
     pub entropy: u64,
     /// What the version keeps beside.
     pub attachments: Attachments,
+    /// For a copy from another group, the parts of its source (scale 24).
+    pub parts: Vec<PartSummary>,
 }
+
+/// The tag of [`PutObject::parts`].
+const PARTS: u8 = 4;
 
 impl PutObject {
     /// What its body is encrypted with, if it is.
@@ -72,6 +77,7 @@ impl Payload for PutObject {
             condition: read_condition(r)?,
             entropy: r.u64()?,
             attachments: Attachments::default(),
+            parts: Vec::new(),
         })
     }
 
@@ -95,11 +101,19 @@ impl Payload for PutObject {
     }
 
     fn fields(&self) -> Fields {
-        with_stripes(attachment_fields(&self.attachments), self.object.data.stored())
+        let parts = Some(&self.parts).filter(|parts| !parts.is_empty());
+        with_stripes(attachment_fields(&self.attachments), self.object.data.stored()).with(
+            PARTS,
+            parts,
+            |w, parts| {
+                w.list(parts, |w, part| part.write(w));
+            },
+        )
     }
 
     fn read_field(&mut self, tag: u8, r: &mut Reader) -> Result<(), Malformed> {
         match tag {
+            PARTS => r.list(PartSummary::read).map(|parts| self.parts = parts),
             STRIPES => read_stripes_field(self.object.data.stored_mut(), tag, r),
             _ => read_attachment_field(&mut self.attachments, tag, r),
         }

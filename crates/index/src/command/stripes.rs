@@ -1,6 +1,7 @@
 //! Stripes: staging them during an upload, changing them, and dropping them with their data.
 
-use super::family::{Payload, Scope, family};
+use super::BanShards;
+use super::family::{Payload, family};
 use super::{CommandBody, Fields, PutReport, ReclaimStep, SetErasure, StoredData};
 use crate::apply::{Applied, Context, staging, stripes};
 use crate::codec::{Malformed, Reader, Writer};
@@ -10,7 +11,7 @@ use esker_types::{BlobId, DataId, FormatLevel, Timestamp};
 
 family! {
     /// Commands about erasure coding.
-    Erasure(ErasureCommand): SetStripes, StageStripes, DiscardStaged, DropStripes, SetErasure, PutReport,
+    Erasure(ErasureCommand): SetStripes, StageStripes, DiscardStaged, DropStripes, SetErasure, PutReport, BanShards,
 }
 
 /// The stripes that one command of an upload adds (erasure 35, 36).
@@ -99,7 +100,7 @@ pub struct SetStripes {
 
 impl Payload for SetStripes {
     const NUMBER: u8 = 220;
-    const SCOPE: Scope = Scope::DirectoryGroup;
+
     // Repairs must continue on a full disk, and coding frees space.
     const ADDS_DATA: bool = false;
 
@@ -148,7 +149,7 @@ pub struct StageStripes {
 
 impl Payload for StageStripes {
     const NUMBER: u8 = 221;
-    const SCOPE: Scope = Scope::DirectoryGroup;
+
     const ADDS_DATA: bool = true;
 
     fn write(&self, w: &mut Writer) {

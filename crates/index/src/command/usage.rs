@@ -96,7 +96,7 @@ impl Payload for SampleUsage {
     }
 }
 
-/// Limits the bytes of all of an account's buckets in this group together.
+/// Limits the bytes of all of an account's buckets together. Further groups follow group 0 by [`ShareQuotas`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PutAccountQuota {
     /// The account, as its buckets name it.
@@ -125,5 +125,56 @@ impl Payload for PutAccountQuota {
 
     fn level(&self) -> FormatLevel {
         FormatLevel::Four
+    }
+}
+
+/// Tells a group the quotas of accounts, and what they hold in the other groups (scale 7).
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ShareQuotas {
+    /// At most [`ShareQuotas::ACCOUNTS_MAX`].
+    pub accounts: Vec<QuotaShare>,
+}
+
+impl ShareQuotas {
+    /// Most accounts of one command.
+    pub const ACCOUNTS_MAX: usize = 200;
+}
+
+/// What a group is told of one account.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct QuotaShare {
+    /// The account, as its buckets name it.
+    pub owner: String,
+    /// Its quota in group 0, which ignores this.
+    pub quota: Option<u64>,
+    /// Its bytes in all other groups.
+    pub elsewhere: u64,
+}
+
+impl Payload for ShareQuotas {
+    const NUMBER: u8 = 144;
+    const ADDS_DATA: bool = false;
+
+    fn write(&self, w: &mut Writer) {
+        w.list(&self.accounts, |w, QuotaShare { owner, quota, elsewhere }| {
+            w.text(owner).u64(*elsewhere).option(*quota, |w, quota| {
+                w.u64(quota);
+            });
+        });
+    }
+
+    fn read(r: &mut Reader) -> Result<Self, Malformed> {
+        let share = |r: &mut Reader| {
+            Ok(QuotaShare { owner: r.text()?, elsewhere: r.u64()?, quota: r.option(Reader::u64)? })
+        };
+        Ok(ShareQuotas { accounts: r.list(share)? })
+    }
+
+    fn apply<R: Rows + ?Sized>(&self, context: &mut Context<'_, R>) -> Applied {
+        account_quota::share(context, self)
+    }
+
+    fn level(&self) -> FormatLevel {
+        FormatLevel::Five
     }
 }

@@ -45,3 +45,8 @@ pub fn batch_queue(job: &BatchJob) -> Vec<u8> {
 pub fn batch_queue_from(due: Timestamp) -> Vec<u8> {
     RowKind::BatchQueue.key().raw(&due.0.to_be_bytes()).0
 }
+
+/// The tasks of a job that took effect in a further group.
+pub fn batch_window(id: BatchId) -> Vec<u8> {
+    RowKind::BatchWindow.key().batch(id).0
+}

@@ -129,17 +129,21 @@ row_kinds! {
     Deletion = [b'g', 0], Cluster, Nothing, Leave;
     /// A version of the topology, modulo the number of these rows: `MovesRecord`. Group 0 only.
     Moves = [b'g', 1], Cluster, Nothing, Leave;
+    /// Owner: `BytesElsewhere` of an account with a quota.
+    BytesElsewhere = [b'g', 5], Cluster, Nothing, Leave;
+    /// Node id: `ShardBan` on a node that is being removed. Not in group 0.
+    ShardBan = [b'e', 6], Cluster, Nothing, Leave;
     /// Holder: `GarbageHold`.
     GarbageHold = [b'h'], Cluster, Nothing, Leave;
-    /// Data id, chunk: `StripeRecord`. Its shards live as long as its data does. Group 0 only.
+    /// Data id, chunk: `StripeRecord`. Its shards live as long as its data does.
     Stripe = [b'e', 0], Cluster, Nothing, Reconcile;
-    /// Node id: `Tally` of the node's shards. Group 0 only.
+    /// Node id: `Tally` of the node's shards.
     NodeShards = [b'e', 1], Cluster, Nothing, Reconcile;
-    /// k, m: `Tally` of the code's stripes. Group 0 only.
+    /// k, m: `Tally` of the code's stripes.
     CodeStripes = [b'e', 2], Cluster, Nothing, Reconcile;
-    /// Data id: a copy of the `DataRecord` of staged data, so that the collector need not scan all data. Group 0 only.
+    /// Data id: a copy of the `DataRecord` of staged data, so that the collector need not scan all data.
     Staged = [b'e', 3], Cluster, Nothing, Reconcile;
-    /// No fields: `ErasureRecord`. Group 0 only.
+    /// No fields: `ErasureRecord`. Only the settings of group 0 count.
     Erasure = [b'e', 4], Cluster, Nothing, Reconcile;
     /// 0 for the walk, or 1 and a node id: `ReportRecord`. Group 0 only.
     Report = [b'e', 5], Cluster, Nothing, Leave;
@@ -174,6 +178,14 @@ row_kinds! {
     BatchQueue = [b'd'], Group, Nothing, DropBatchJobs;
     /// Owner: `AccountUsage` of an account with a quota.
     AccountUsage = [b'f'], Group, Nothing, Reconcile;
+    /// Group id: `GroupEntry` of a further group. Group 0 only.
+    GroupEntry = [b'g', 2], Group, Nothing, Reconcile;
+    /// No fields: `GroupCount`. Group 0 only.
+    GroupCount = [b'g', 3], Group, Nothing, Leave;
+    /// Bucket name: `Assignment`. Group 0 only.
+    Assignment = [b'g', 4], Group, Nothing, Reconcile;
+    /// Account, job: `BatchWindow`. Not in group 0.
+    BatchWindow = [b'g', 6], Group, Nothing, Leave;
     /// Job id: `JobRecord` of a job that is running or paused.
     Job = [b'j', 0], Group, Nothing, Reconcile;
     /// Job id: `JobRecord` of a job that is done or cancelled.

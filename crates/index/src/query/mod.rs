@@ -11,6 +11,7 @@ mod erasure;
 mod feed;
 mod garbage;
 mod grouped;
+mod groups;
 mod identities;
 mod import;
 mod jobs;
@@ -41,6 +42,7 @@ pub use erasure::*;
 pub use feed::{ChangePage, FeedStatus, GetFeed, ListFeeds, ReadChanges, ReaderStatus};
 pub use garbage::*;
 pub use grouped::KeyFilter;
+pub use groups::*;
 pub use identities::*;
 pub use import::{CountChanges, GetOrigin, LocateVersion};
 pub use jobs::{GetJob, ListJobs};
@@ -78,4 +80,5 @@ spec::queries! {
     GetMirror, ListMirrors, GetSourceHead, CopyForMirror, ReadForMirror,
     GetLoss, ListUnreadable,
     GetStripes, ListStripes, FindStripes, ListStaged, GetErasure, GetErasureStatus,
+    GetGroups, GetAssignment, ListAssignments, GetGroupLoad, ListAccountQuotas, GetBatchWindow,
 }

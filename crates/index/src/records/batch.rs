@@ -126,6 +126,54 @@ impl BatchProgress {
     }
 }
 
+/// The latest tasks of a job that took effect in a further group (scale 8). A task starts only once all tasks
+/// [`BatchProgress::WINDOW`] before it are settled, so earlier ones need no bit.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct BatchWindow {
+    /// The highest of them.
+    pub last: u64,
+    /// Bit `n` is set if task `last - n` took effect.
+    pub done: u128,
+    /// When the row last changed.
+    pub at: Timestamp,
+}
+
+impl BatchWindow {
+    /// As long as group 0 keeps a job that has ended. After that, a new job may have the same id.
+    const LIFETIME_MILLIS: u64 = 90 * 86_400_000;
+
+    /// Whether it is still that of the job with its id.
+    pub fn is_valid(&self, now: Timestamp) -> bool {
+        now <= self.at.plus_millis(Self::LIFETIME_MILLIS)
+    }
+
+    /// Whether the task took effect here, or was settled in any way long ago.
+    pub fn has(&self, task: u64) -> bool {
+        self.last
+            .checked_sub(task)
+            .is_some_and(|bit| bit >= BatchProgress::WINDOW || (self.done >> bit) & 1 == 1)
+    }
+
+    /// The window once a task that it does not have took effect.
+    pub(crate) fn with(self, task: u64, at: Timestamp) -> BatchWindow {
+        let last = self.last.max(task);
+        let kept = u32::try_from(last - self.last).ok().and_then(|by| self.done.checked_shl(by));
+        BatchWindow { last, done: kept.unwrap_or(0) | 1 << (last - task), at }
+    }
+}
+
+impl Record for BatchWindow {
+    const NAME: &'static str = "window of batch tasks";
+
+    fn write(&self, w: &mut Writer) {
+        w.u64(self.last).raw(&self.done.to_be_bytes()).time(self.at);
+    }
+
+    fn read(r: &mut Reader) -> Result<Self, Malformed> {
+        Ok(BatchWindow { last: r.u64()?, done: u128::from_be_bytes(r.array()?), at: r.time()? })
+    }
+}
+
 /// Why a task or a whole job failed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BatchFailure {

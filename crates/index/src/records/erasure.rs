@@ -37,6 +37,25 @@ impl Record for ErasureRecord {
     }
 }
 
+/// Keeps new shards off a node while it is removed. A further group has no rows of nodes to decide that by (scale 9).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ShardBan {
+    /// When it ends, by the group's logical time.
+    pub until: Timestamp,
+}
+
+impl Record for ShardBan {
+    const NAME: &'static str = "ban on shards";
+
+    fn write(&self, w: &mut Writer) {
+        w.time(self.until);
+    }
+
+    fn read(r: &mut Reader) -> Result<Self, Malformed> {
+        Ok(ShardBan { until: r.time()? })
+    }
+}
+
 /// Who wrote a report.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ReportSource {

@@ -26,6 +26,18 @@ pub struct PartSummary {
     pub checksum: Option<Checksum>,
 }
 
+impl PartSummary {
+    pub(crate) fn write(&self, w: &mut Writer) {
+        w.u16(self.number).u64(self.size).option(self.checksum.as_ref(), |w, checksum| {
+            w.checksum(checksum);
+        });
+    }
+
+    pub(crate) fn read(r: &mut Reader) -> Result<PartSummary, Malformed> {
+        Ok(PartSummary { number: r.u16()?, size: r.u64()?, checksum: r.option(Reader::checksum)? })
+    }
+}
+
 /// The data of one upload: what versions share and what is reference-counted.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ManifestRecord {
@@ -52,11 +64,7 @@ impl Record for ManifestRecord {
                 w.raw(extent.data.as_bytes()).u64(extent.offset).u64(extent.length);
             }),
         };
-        w.list(&self.parts, |w, part| {
-            w.u16(part.number).u64(part.size).option(part.checksum.as_ref(), |w, c| {
-                w.checksum(c);
-            });
-        });
+        w.list(&self.parts, |w, part| part.write(w));
         if let Some(encryption) = &self.encryption {
             encryption.write(w);
         }
@@ -77,9 +85,7 @@ impl Record for ManifestRecord {
                 })?),
                 _ => return Err(r.malformed()),
             },
-            parts: r.list(|r| {
-                Ok(PartSummary { number: r.u16()?, size: r.u64()?, checksum: r.option(Reader::checksum)? })
-            })?,
+            parts: r.list(PartSummary::read)?,
             encryption: None,
         })
     }

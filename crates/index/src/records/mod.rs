@@ -13,6 +13,7 @@ mod erasure;
 mod feed;
 mod fork;
 mod group;
+mod groups;
 mod identity;
 mod import;
 mod job;
@@ -35,17 +36,18 @@ mod version;
 
 pub use access::{AclRecord, VersionAccess, VersionState};
 pub use attachments::{Attachments, TagsRecord};
-pub use batch::{BatchDefinition, BatchFailure, BatchId, BatchJob, BatchProgress, BatchStatus};
+pub use batch::{BatchDefinition, BatchFailure, BatchId, BatchJob, BatchProgress, BatchStatus, BatchWindow};
 pub use bucket::{BucketPhase, BucketRecord, DirectoryEntry, DirectoryState};
 pub use change::{Cause, ChangeRecord, ChangedVersion, Event, Requester, VersionEvent};
 pub use cluster::{MovesRecord, NodeRecord, PlacementState, RepairRecord, TopologyRecord};
 pub use data::{DataRecord, GarbageHold, GarbageItem, GarbageRecord};
 pub use delivery::{DeliveryRecord, DeliveryRules, DeliveryState};
 pub use encryption::{DataEncryption, Encryption, EnvelopeCount};
-pub use erasure::{ErasureRecord, ReportRecord, ReportSource};
+pub use erasure::{ErasureRecord, ReportRecord, ReportSource, ShardBan};
 pub use feed::{FeedPhase, FeedRecord, Position, ReaderRecord, ReaderState};
 pub use fork::ForkRecord;
 pub use group::GroupRecord;
+pub use groups::{Assignment, GroupCount, GroupEntry, GroupPhase};
 pub use identity::{IdentitiesRecord, IdentityChangeRecord, IdentityRecord};
 pub use import::{Origin, OriginRecord};
 pub use job::{JobFailure, JobId, JobRecord, JobSpec, JobState};
@@ -67,7 +69,7 @@ pub use target::{
 };
 pub use undo::{JournalEntry, JournalPage, UndoEffect, UndoGoal, UndoJob, UndoSpec, UndoState};
 pub use upload::{CompletedRecord, PartPage, PartRecord, UploadChecksum, UploadRecord};
-pub use usage::{AccountUsage, Amount, BucketUsage, Usage, UsageHistory};
+pub use usage::{AccountUsage, Amount, BucketUsage, BytesElsewhere, Usage, UsageHistory};
 pub use version::{ObjectRecord, VersionBody, VersionRecord};
 
 pub(crate) use attachments::{are_tags, is_acl};

@@ -165,3 +165,19 @@ impl Record for AccountUsage {
         Ok(AccountUsage { bytes: r.u64()?, quota: r.option(Reader::u64)? })
     }
 }
+
+/// What an account with a quota holds in all other groups, as this one was last told (scale 7).
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct BytesElsewhere(pub u64);
+
+impl Record for BytesElsewhere {
+    const NAME: &'static str = "bytes in other groups";
+
+    fn write(&self, w: &mut Writer) {
+        w.u64(self.0);
+    }
+
+    fn read(r: &mut Reader) -> Result<Self, Malformed> {
+        r.u64().map(BytesElsewhere)
+    }
+}

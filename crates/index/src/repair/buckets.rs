@@ -7,7 +7,7 @@ use crate::records::{
     BucketPhase, BucketRecord, BucketUsage, DirectoryEntry, DirectoryState, FeedPhase, HistoryRecord,
     MirrorSummary, OriginRecord, PastRecord, SettingKind, SettingRecord, SnapshotSummary,
 };
-use crate::rows::RowsError;
+use crate::rows::{ReadRows, RowsError};
 use crate::store::{history, load, rows_under};
 use esker_types::{BucketId, BucketName, FormatLevel, GroupId, Sequence, Timestamp, VersioningState};
 use std::collections::{BTreeMap, BTreeSet};
@@ -94,7 +94,7 @@ impl Repair<'_> {
             let name = str::from_utf8(&row[1..]).ok().and_then(|name| BucketName::parse(name).ok());
             let name = name.ok_or_else(|| malformed(row))?;
             repair.group.last_bucket = repair.group.last_bucket.max(entry.id.0);
-            if buckets.contains_key(&entry.id) {
+            if entry.group != repair.rules.group || buckets.contains_key(&entry.id) {
                 return Ok(());
             }
             let is_active = entry.state == DirectoryState::Active;
@@ -111,6 +111,13 @@ impl Repair<'_> {
         })?;
         for id in with_versions {
             if buckets.contains_key(&id) {
+                continue;
+            }
+            if let Some((name, entry)) = self.rules.directory.get(&id) {
+                let mut bucket =
+                    Bucket { is_in_doubt: true, ..Bucket::empty(id, name.clone(), entry.owner.clone()) };
+                bucket.record.lock = entry.lock;
+                buckets.insert(id, bucket);
                 continue;
             }
             let is_free = |name: &BucketName| buckets.values().all(|other| other.record.name != *name);
@@ -193,18 +200,9 @@ impl Repair<'_> {
         }
         let row = keys::directory(record.name.as_str());
         let named: Option<DirectoryEntry> = load(self.rows, &row)?;
-        if record.phase != BucketPhase::Sealed && named.is_none_or(|entry| entry.id != id) {
-            let origin = load::<OriginRecord, _>(self.rows, &keys::origin(id))?.map(|record| record.origin);
-            let entry = DirectoryEntry {
-                id,
-                group: GroupId::DIRECTORY,
-                owner: record.owner.clone(),
-                created: origin.as_ref().map_or(self.group.time, |origin| origin.created),
-                state: DirectoryState::Active,
-                lock: record.lock,
-                settings: Vec::new(),
-                origin,
-            };
+        let is_unnamed = record.phase != BucketPhase::Sealed && named.is_none_or(|entry| entry.id != id);
+        if is_unnamed && self.rules.group == GroupId::DIRECTORY {
+            let entry = entry_of(self.rows, (GroupId::DIRECTORY, id), &record, self.group.time)?;
             self.save(row, &entry);
         }
         self.save(keys::bucket(id), &record);
@@ -298,4 +296,24 @@ impl Repair<'_> {
             Ok(())
         })
     }
+}
+
+/// The directory's entry for a bucket that has lost it.
+pub(super) fn entry_of<R: ReadRows + ?Sized>(
+    rows: &R,
+    (group, id): (GroupId, BucketId),
+    record: &BucketRecord,
+    now: Timestamp,
+) -> Result<DirectoryEntry, RowsError> {
+    let origin = load::<OriginRecord, _>(rows, &keys::origin(id))?.map(|record| record.origin);
+    Ok(DirectoryEntry {
+        id,
+        group,
+        owner: record.owner.clone(),
+        created: origin.as_ref().map_or(now, |origin| origin.created),
+        state: DirectoryState::Active,
+        lock: record.lock,
+        settings: Vec::new(),
+        origin,
+    })
 }

@@ -61,7 +61,7 @@ impl Repair<'_> {
     /// Makes an object of each orphan, of each manifest that no version uses, and of all data that may have been in use and that
     /// nothing names.
     pub(super) fn adopt_nameless_data(&mut self) -> Result<(), RowsError> {
-        let id = BucketId(self.group.last_bucket + 1);
+        let id = BucketId(self.group.last_bucket.max(self.rules.last_bucket.0) + 1);
         let mut bucket = Bucket::empty(id, self.unused_name("lost-and-found", id)?, self.rules.root.clone());
         let orphans = Note::Orphan.of(&[]);
         self.each(&orphans, |repair, note, value| {

@@ -14,6 +14,7 @@ mod buckets;
 mod data;
 mod feed;
 mod finding;
+mod groups;
 mod import;
 mod lost_and_found;
 mod mirrors;
@@ -25,6 +26,7 @@ mod targets;
 mod versions;
 
 pub use finding::{Finding, Subject};
+pub use groups::{Changes, FurtherGroup, join};
 pub use replay::ReplayRows;
 
 use crate::keys::{self, RowKind};
@@ -32,7 +34,7 @@ use crate::records::{GroupRecord, Record, SettingKind};
 use crate::rows::{Rows, RowsError};
 use crate::store::load;
 use bytes::Bytes;
-use esker_types::{BlobId, BucketId, BucketName, FormatLevel};
+use esker_types::{BlobId, BucketId, BucketName, FormatLevel, GroupId};
 use std::collections::BTreeMap;
 use std::ops::{ControlFlow, Range};
 
@@ -86,8 +88,14 @@ pub struct Rules {
     pub grants_access: fn(&str) -> bool,
     /// The operator's names for buckets that have lost theirs.
     pub names: BTreeMap<BucketId, BucketName>,
+    /// For a further group: the buckets that the directory lists.
+    pub directory: BTreeMap<BucketId, (BucketName, crate::records::DirectoryEntry)>,
     /// The format level that the group is known to have reached.
     pub level: FormatLevel,
+    /// The group. Only group 0 has the directory.
+    pub group: GroupId,
+    /// A bucket that the repair creates gets a higher id than this, which must exceed all ids in other groups.
+    pub last_bucket: BucketId,
 }
 
 /// The row that tells a repair that another row may be stale.

@@ -59,9 +59,17 @@ impl Bucket {
             data: NewData::Empty,
         };
         let (target, condition) = (target(key), WriteCondition::NONE);
-        match self
-            .run(PutObject { target, object, condition, entropy: 5, attachments: Default::default() }.into())
-        {
+        match self.run(
+            PutObject {
+                target,
+                object,
+                condition,
+                entropy: 5,
+                attachments: Default::default(),
+                parts: Vec::new(),
+            }
+            .into(),
+        ) {
             Ok(Done::Written(written)) => written.shown_id.unwrap_or(VersionId::Null),
             other => panic!("{other:?}"),
         }
@@ -246,8 +254,15 @@ fn the_bytes_of_small_objects_are_written_in_the_order_of_their_rows_even_at_one
             data: NewData::Inline(bytes::Bytes::from_static(b"abc")),
         };
         let (target, condition) = (target(&request.to_string()), WriteCondition::NONE);
-        let body =
-            PutObject { target, object, condition, entropy: 5, attachments: Default::default() }.into();
+        let body = PutObject {
+            target,
+            object,
+            condition,
+            entropy: 5,
+            attachments: Default::default(),
+            parts: Vec::new(),
+        }
+        .into();
         let request = RequestId(uuid::Uuid::from_u128(request << 32));
         let (deadline, proposed_at) = (group.now.plus_millis(30_000), group.now);
         group.apply(&Command { request, deadline, proposed_at, body }).expect("the object is stored");

@@ -337,6 +337,7 @@ fn commands_are_golden() {
             condition: any.clone(),
             entropy: 6,
             attachments: Default::default(),
+            parts: Vec::new(),
         }
         .into()
     };

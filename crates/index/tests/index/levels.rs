@@ -141,6 +141,7 @@ fn group_at(level: FormatLevel) -> Group {
             condition: WriteCondition::NONE,
             entropy: 0,
             attachments: Default::default(),
+            parts: Vec::new(),
         }
         .into(),
     ] {

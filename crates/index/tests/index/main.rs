@@ -12,6 +12,7 @@ mod erasure_formats;
 mod feed;
 mod formats;
 mod garbage;
+mod groups;
 mod guarded;
 mod guards;
 mod identities;

@@ -70,6 +70,7 @@ impl Bucket {
             condition: WriteCondition::NONE,
             entropy: 5,
             attachments: Default::default(),
+            parts: Vec::new(),
         }
         .into();
         match self.run(body) {
@@ -243,7 +244,15 @@ fn a_command_whose_deadline_is_out_of_bounds_changes_nothing_and_its_data_can_be
         request: RequestId(uuid::Uuid::from_u128(99)),
         deadline: Timestamp::from_millis(1_001 + Command::LIFETIME_MILLIS_MAX),
         proposed_at: Timestamp::from_millis(1_000),
-        body: PutObject { target, object, condition, entropy: 1, attachments: Default::default() }.into(),
+        body: PutObject {
+            target,
+            object,
+            condition,
+            entropy: 1,
+            attachments: Default::default(),
+            parts: Vec::new(),
+        }
+        .into(),
     };
     assert_eq!(bucket.host.apply(&command), Err(Refusal::DeadlineTooLate));
     bucket.host.check().expect("all invariants hold");

@@ -147,8 +147,14 @@ impl Bucket {
             data: NewData::Empty,
         };
         let (condition, entropy) = (WriteCondition::NONE, 1);
-        let put =
-            PutObject { target: target(key), object, condition, entropy, attachments: Default::default() };
+        let put = PutObject {
+            target: target(key),
+            object,
+            condition,
+            entropy,
+            attachments: Default::default(),
+            parts: Vec::new(),
+        };
         match self.run(put.into()) {
             Ok(Done::Written(written)) => written.shown_id.unwrap_or(VersionId::Null),
             other => panic!("{other:?}"),

@@ -161,7 +161,14 @@ impl Store {
         let etag = ETag::of_body([1; 16]);
         let object = NewObject { size: 0, etag, checksum: None, headers: vec![], data: NewData::Empty };
         let (target, condition) = (Target { bucket: BUCKET, key: key(name) }, WriteCondition::NONE);
-        let put = PutObject { target, object, condition, entropy: 5, attachments: Default::default() };
+        let put = PutObject {
+            target,
+            object,
+            condition,
+            entropy: 5,
+            attachments: Default::default(),
+            parts: Vec::new(),
+        };
         self.run(put.into());
     }
 

@@ -116,7 +116,10 @@ fn rules(level: FormatLevel) -> Rules {
         other_settings: vec![SettingKind::LIFECYCLE],
         grants_access: |_| true,
         names: BTreeMap::new(),
+        directory: BTreeMap::new(),
         level,
+        group: esker_types::GroupId::DIRECTORY,
+        last_bucket: BucketId(0),
     }
 }
 

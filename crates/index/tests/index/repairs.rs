@@ -48,7 +48,15 @@ fn put_if(key: &str, stored: StoredData, condition: WriteCondition) -> CommandBo
         headers: vec![],
         data: NewData::Stored(stored),
     };
-    PutObject { target: target(key), object, condition, entropy: 0, attachments: Default::default() }.into()
+    PutObject {
+        target: target(key),
+        object,
+        condition,
+        entropy: 0,
+        attachments: Default::default(),
+        parts: Vec::new(),
+    }
+    .into()
 }
 
 fn put(key: &str, stored: StoredData) -> CommandBody {

@@ -203,6 +203,7 @@ fn the_clusters_commands_are_golden() {
         condition: WriteCondition::NONE,
         entropy: 6,
         attachments: Default::default(),
+        parts: Vec::new(),
     }
     .into();
     let part = PutPart {
@@ -379,6 +380,7 @@ fn data_with_an_empty_list_of_late_nodes_is_malformed() {
             condition: WriteCondition::NONE,
             entropy: 6,
             attachments: Default::default(),
+            parts: Vec::new(),
         }
         .into(),
     );

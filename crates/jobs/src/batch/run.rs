@@ -34,8 +34,8 @@ impl SharedKind for Batch {
     const TAKEOVER: Duration = Duration::ZERO;
     const IS_PACED: bool = true;
 
-    async fn find(&self) -> Vec<Found<BatchId>> {
-        let (group, now) = (GroupId::DIRECTORY, self.objects.now());
+    async fn find(&self, group: GroupId) -> Vec<Found<BatchId>> {
+        let now = self.objects.now();
         if self.objects.metadata.level(group) < FormatLevel::Four {
             return Vec::new();
         }

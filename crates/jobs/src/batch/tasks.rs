@@ -6,13 +6,15 @@ use super::client::JobClient;
 use super::manifest::Manifest;
 use super::run::step_error;
 use crate::job::StepError;
-use esker_index::command::BatchChange;
-use esker_index::outcome::Refusal;
+use esker_index::command::{BatchChange, ChangeBatchJob};
+use esker_index::outcome::{Done, Refusal, Step};
+use esker_index::query::GetBatchWindow;
 use esker_index::records::BatchProgress;
 use esker_objects::authorize::{Delegate, Task};
 use esker_objects::metadata::ProposeError;
 use esker_objects::refusal::s3_error;
 use esker_s3::batch::Row;
+use esker_types::{FormatLevel, GroupId};
 use futures::future::join_all;
 use std::collections::BTreeMap;
 
@@ -55,18 +57,50 @@ fn lanes(rows: Vec<(u64, Row)>) -> Vec<Lane> {
 
 async fn run_lane(client: &JobClient<'_>, delegate: &Delegate<'_>, lane: Lane) -> Result<(), Stop> {
     for (number, row) in lane {
-        let failure = match attempt(client, delegate, number, &row).await {
-            Ok(()) => continue,
-            Err(Stop::Failed(failure)) => failure,
+        let change = match attempt(client, delegate, number, &row).await {
+            Ok(()) if is_in_directory(client, &row).await => continue,
+            Ok(()) => BatchChange::TaskDone(number),
+            Err(Stop::Failed(_)) if took_effect_elsewhere(client, number, &row).await? => {
+                BatchChange::TaskDone(number)
+            }
+            // The request also fails if an earlier attempt succeeded, or the job has stopped. Only the job's row can tell.
+            Err(Stop::Failed(failure)) => BatchChange::TaskFailed(number, failure),
             Err(interrupted) => return Err(interrupted),
         };
-        // The request also fails if an earlier attempt succeeded, or the job has stopped. Only the job's row can tell.
-        match client.objects.change_batch_job(client.id, BatchChange::TaskFailed(number, failure)).await {
-            Ok(()) | Err(ProposeError::Refused(Refusal::BatchTaskSettled)) => {}
+        match client
+            .objects
+            .metadata
+            .propose(GroupId::DIRECTORY, ChangeBatchJob { id: client.id, change }.into(), None)
+            .await
+        {
+            // A further group does not know that the job has stopped, and would take its next task.
+            Ok(Done::Step(Step::Finished)) => break,
+            Ok(_) | Err(ProposeError::Refused(Refusal::BatchTaskSettled)) => {}
             Err(error) => return Err(Stop::Interrupted(step_error(s3_error(error)))),
         }
     }
     Ok(())
+}
+
+/// Whether the request that has just succeeded wrote to group 0, and so settled its task in the same commit.
+async fn is_in_directory(client: &JobClient<'_>, row: &Row) -> bool {
+    let objects = client.objects;
+    objects.metadata.level(GroupId::DIRECTORY) < FormatLevel::Five
+        || objects
+            .route(client.spec.task.target(row))
+            .await
+            .is_ok_and(|(route, _)| route.group == GroupId::DIRECTORY)
+}
+
+/// Whether an earlier attempt succeeded in a further group, and the job's row has not followed (scale 8).
+async fn took_effect_elsewhere(client: &JobClient<'_>, number: u64, row: &Row) -> Result<bool, Stop> {
+    let (objects, interrupted) = (client.objects, |error| Stop::Interrupted(step_error(error)));
+    let entry = objects.directory_entry(client.spec.task.target(row)).await.map_err(interrupted)?;
+    let Some(group) = entry.map(|entry| entry.group).filter(|group| *group != GroupId::DIRECTORY) else {
+        return Ok(false);
+    };
+    let window = objects.metadata.ask(group, GetBatchWindow { id: client.id }).await.map_err(interrupted)?;
+    Ok(window.is_some_and(|window| window.is_valid(objects.clock.now()) && window.has(number)))
 }
 
 async fn attempt(

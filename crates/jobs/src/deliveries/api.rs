@@ -17,11 +17,12 @@ use esker_s3::events::test_event;
 use esker_s3::{ErrorCode, S3Error};
 use esker_sinks::Target;
 use esker_types::BucketName;
+use esker_types::FormatLevel;
 
 impl Deliveries {
     async fn all(&self) -> Result<Vec<(DeliveryId, DeliveryStatus)>, S3Error> {
         let mut all = Vec::new();
-        for group in self.groups() {
+        for group in self.objects.metadata.groups_at(FormatLevel::Five).await? {
             let found = self.objects.metadata.ask(group, ListDeliveries { only_due: false }).await?;
             all.extend(found.into_iter().map(|status| (DeliveryId::new(group, &status), status)));
         }

@@ -22,6 +22,7 @@ use esker_index::outcome::Done;
 use esker_index::query::{DeliveryStatus, ListDeliveries};
 use esker_index::records::DeliveryRecord;
 use esker_objects::Objects;
+use esker_objects::metadata::MetadataClient;
 use esker_objects::refusal::s3_error;
 use esker_s3::S3Error;
 use esker_types::{BucketId, BucketName, FormatLevel, GroupId};
@@ -91,12 +92,6 @@ impl Deliveries {
         Deliveries { objects, destinations, slots: Arc::default(), room: Arc::default() }
     }
 
-    /// The groups that can have deliveries.
-    fn groups(&self) -> Vec<GroupId> {
-        let groups = self.objects.settings.data_groups.iter().copied();
-        groups.filter(|group| self.objects.metadata.level(*group) >= FormatLevel::Five).collect()
-    }
-
     fn late_millis(&self) -> u64 {
         u64::try_from(self.destinations.sinks.late_max().as_millis()).unwrap_or(u64::MAX)
     }
@@ -124,18 +119,24 @@ impl SharedKind for Deliveries {
     const IS_PACED: bool = false;
     const TURN: Option<Duration> = Some(Duration::from_secs(30));
 
-    async fn find(&self) -> Vec<Found<DeliveryId>> {
-        let mut found = Vec::new();
-        for group in self.groups() {
-            let due =
-                self.objects.metadata.ask(group, ListDeliveries { only_due: true }).await.unwrap_or_default();
-            found.extend(due.iter().filter(|status| self.is_due(status)).map(|status| {
+    fn groups(&self) -> Option<&MetadataClient> {
+        Some(&self.objects.metadata)
+    }
+
+    async fn find(&self, group: GroupId) -> Vec<Found<DeliveryId>> {
+        if self.objects.metadata.level(group) < FormatLevel::Five {
+            return Vec::new();
+        }
+        let due =
+            self.objects.metadata.ask(group, ListDeliveries { only_due: true }).await.unwrap_or_default();
+        due.iter()
+            .filter(|status| self.is_due(status))
+            .map(|status| {
                 let id = DeliveryId::new(group, status);
                 let (name, heartbeat, is_vacant) = (id.to_string(), status.revision, !status.is_claimed);
                 Found { kind: id.kind(), id, name, group, heartbeat, is_vacant }
-            }));
-        }
-        found
+            })
+            .collect()
     }
 
     async fn claim(&self, found: &Found<DeliveryId>) -> Result<Claimed, StepError> {

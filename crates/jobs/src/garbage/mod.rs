@@ -62,7 +62,8 @@ impl LeaderJob for Garbage {
     }
 
     async fn round(&mut self, view: &ClusterView) -> Result<(), Interrupted> {
-        if self.may_have_stripes(view) {
+        // A stale view only delays the collection of staged data.
+        if view.erasure().ever_on {
             self.discard_abandoned().await?;
         }
         self.collect().await
@@ -76,11 +77,6 @@ enum Reclaimed {
 }
 
 impl Garbage {
-    /// Whether the group can have stripes or staged data. A stale view only delays their collection.
-    fn may_have_stripes(&self, view: &ClusterView) -> bool {
-        self.group == GroupId::DIRECTORY && view.erasure().ever_on
-    }
-
     fn ago(&self, age: Duration) -> Timestamp {
         let micros = u64::try_from(age.as_micros()).unwrap_or(u64::MAX);
         Timestamp(self.proposer.now().0.saturating_sub(micros))

@@ -115,8 +115,15 @@ impl World {
         let object = NewObject { size, etag, checksum: None, headers: vec![], data };
         let attachments = Default::default();
         let target = target(key);
-        self.run(PutObject { target, object, condition: WriteCondition::NONE, entropy: 0, attachments })
-            .await;
+        self.run(PutObject {
+            target,
+            object,
+            condition: WriteCondition::NONE,
+            entropy: 0,
+            attachments,
+            parts: Vec::new(),
+        })
+        .await;
     }
 
     async fn versions(&self) -> Vec<VersionEntry> {

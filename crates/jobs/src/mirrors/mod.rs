@@ -21,6 +21,7 @@ use esker_index::outcome::Done;
 use esker_index::query::{GetMirror, ListMirrors, MirrorStatus};
 use esker_index::records::{MirrorLink, MirrorRecord, MirrorSource};
 use esker_objects::Objects;
+use esker_objects::metadata::MetadataClient;
 use esker_objects::metadata::ProposeError;
 use esker_objects::refusal::s3_error;
 use esker_objects::route::Route;
@@ -56,12 +57,6 @@ impl Mirrors {
             copies: Arc::new(Semaphore::new(COPIES_MAX)),
             handovers: broadcast::Sender::new(MirrorRecord::PER_GROUP_MAX),
         }
-    }
-
-    /// The groups that can have mirrors.
-    fn groups(&self) -> impl Iterator<Item = GroupId> {
-        let groups = self.objects.settings.data_groups.iter().copied();
-        groups.filter(|group| self.objects.metadata.level(*group) >= FormatLevel::Five)
     }
 
     /// A connection to a source. It sends nothing yet.
@@ -112,21 +107,28 @@ impl SharedKind for Mirrors {
         Some(self.handovers.subscribe())
     }
 
-    async fn find(&self) -> Vec<Found<Self::Id>> {
-        let mut found = Vec::new();
-        for group in self.groups().collect::<Vec<_>>() {
-            for status in self.objects.metadata.ask(group, ListMirrors {}).await.unwrap_or_default() {
-                found.extend(status.record.link.filter(|link| !link.is_paused).map(|link| Found {
+    fn groups(&self) -> Option<&MetadataClient> {
+        Some(&self.objects.metadata)
+    }
+
+    async fn find(&self, group: GroupId) -> Vec<Found<Self::Id>> {
+        if self.objects.metadata.level(group) < FormatLevel::Five {
+            return Vec::new();
+        }
+        let mirrors = self.objects.metadata.ask(group, ListMirrors {}).await.unwrap_or_default();
+        mirrors
+            .into_iter()
+            .filter_map(|status| {
+                status.record.link.filter(|link| !link.is_paused).map(|link| Found {
                     id: (group, status.bucket),
                     kind: MIRROR,
                     name: show::job_id(&status.name),
                     group,
                     heartbeat: link.heartbeat,
                     is_vacant: link.claim == 0,
-                }));
-            }
-        }
-        found
+                })
+            })
+            .collect()
     }
 
     async fn claim(&self, found: &Found<Self::Id>) -> Result<Worker, StepError> {

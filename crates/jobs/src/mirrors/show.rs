@@ -14,6 +14,7 @@ use esker_objects::bucket_access::source_name;
 use esker_objects::mirror::settings;
 use esker_s3::times::format_iso8601;
 use esker_s3::{ErrorCode, S3Error};
+use esker_types::FormatLevel;
 use esker_types::{BucketName, Timestamp};
 
 pub(super) fn job_id(bucket: &BucketName) -> String {
@@ -70,7 +71,7 @@ impl Mirrors {
     /// The buckets that follow a source, by name.
     pub(super) async fn list(&self) -> Result<Vec<Mirror>, S3Error> {
         let mut all = Vec::new();
-        for group in self.groups().collect::<Vec<_>>() {
+        for group in self.objects.metadata.groups_at(FormatLevel::Five).await? {
             let listed = self.objects.metadata.ask(group, ListMirrors {}).await?;
             all.extend(listed.iter().map(|status| describe(status, &Vec::new(), self.objects.now())));
         }

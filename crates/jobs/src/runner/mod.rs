@@ -3,15 +3,22 @@
 mod leader;
 mod monitor;
 mod pacer;
+mod search;
 mod shared;
 
 pub use pacer::Pacer;
 
 use crate::job::{LeaderJob, SharedKind};
-use esker_cluster::ViewHandle;
+use esker_cluster::{ViewHandle, WakeUp};
 use esker_rpc::Proposer;
+use esker_types::GroupId;
+use std::collections::BTreeSet;
+use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
+
+/// How often the process checks whether it has begun to lead a further group.
+const LEAD_POLL: Duration = Duration::from_secs(1);
 
 /// Jobs while they run.
 #[derive(Debug)]
@@ -32,6 +39,32 @@ impl Jobs {
     /// Runs a job in this process whenever it leads the job's group.
     pub(crate) fn lead(&self, job: Box<dyn LeaderJob>, proposer: Proposer, views: ViewHandle) {
         self.tasks.spawn(self.stop.clone().run_until_cancelled_owned(leader::run(job, proposer, views)));
+    }
+
+    /// Runs the jobs of each further group, from when this process first leads it.
+    pub(crate) fn lead_further(
+        &self,
+        jobs_of: impl Fn(GroupId) -> Vec<Box<dyn LeaderJob>> + Send + 'static,
+        proposer: Proposer,
+        views: ViewHandle,
+    ) {
+        let runner = Jobs { tasks: self.tasks.clone(), stop: self.stop.clone() };
+        self.tasks.spawn(self.stop.clone().run_until_cancelled_owned(async move {
+            let (mut wake_up, mut started) = (WakeUp::new(&views), BTreeSet::from([GroupId::DIRECTORY]));
+            loop {
+                let open = wake_up.view().map(|view| view.raft_groups().open()).unwrap_or_default();
+                for &group in open.iter().filter(|group| proposer.leads(**group) && started.insert(**group)) {
+                    jobs_of(group)
+                        .into_iter()
+                        .for_each(|job| runner.lead(job, proposer.clone(), views.clone()));
+                }
+                if open.len() > started.len() {
+                    wake_up.changed_within(LEAD_POLL).await;
+                } else {
+                    wake_up.changed().await;
+                }
+            }
+        }));
     }
 
     /// Runs this process's share of the jobs of a kind.

@@ -5,6 +5,7 @@
 use super::Pacer;
 use super::monitor::{Monitor, Running};
 use super::pacer::Pace;
+use super::search::Search;
 use crate::job::{Found, SharedKind, Step, StepError};
 use futures::FutureExt;
 use std::collections::{BTreeMap, BTreeSet};
@@ -53,8 +54,9 @@ pub(super) async fn run<K: SharedKind>(kind: K, pacer: Pacer) {
     let (mut handovers, kind) = (kind.handovers(), Arc::new(kind));
     let (mut known, mut handed_over) = (BTreeMap::<K::Id, Known>::new(), BTreeSet::new());
     let has_queue = Arc::new(AtomicBool::new(false));
+    let mut search = Search::default();
     loop {
-        let mut found = kind.find().await;
+        let mut found = search.find(&*kind, !handed_over.is_empty()).await;
         let ids: BTreeSet<K::Id> = found.iter().map(|job| job.id.clone()).collect();
         known.retain(|id, job| job.is_running() || ids.contains(id));
         let mut running = known.values().filter(|job| job.attempt.is_some()).count();

@@ -63,7 +63,8 @@ impl World {
             NewObject { size: 5, etag: ETag::of_body([1; 16]), checksum: None, headers: vec![], data };
         let target = Target { bucket: BUCKET, key: ObjectKey::parse(key.to_string()).expect("a key") };
         let (condition, attachments) = (WriteCondition::NONE, Default::default());
-        self.commit(PutObject { target, object, condition, entropy: 0, attachments }).await;
+        self.commit(PutObject { target, object, condition, entropy: 0, attachments, parts: Vec::new() })
+            .await;
     }
 
     /// Runs a round so many days later. Returns the snapshots, and how many versions are kept.

@@ -106,7 +106,7 @@ impl StoredJobs {
     pub(crate) async fn list(&self, sender: &Sender<'_>, filter: &Filter) -> Result<Vec<Job>, S3Error> {
         let (mut shown, now) = (Vec::new(), self.objects.now());
         let account = sender.caller.principal.account().map(|account| account.id.to_string());
-        for group in self.groups() {
+        for group in self.objects.metadata.groups_at(FormatLevel::Five).await? {
             let records =
                 self.objects.metadata.ask(group, ListJobs { with_ended: filter.with_ended }).await?;
             for record in records.into_iter().filter(|record| !record.has_expired(now)) {
@@ -158,15 +158,18 @@ impl StoredJobs {
     async fn get(&self, id: &str) -> Result<Option<(GroupId, JobRecord)>, S3Error> {
         let number = id.split_once(':').and_then(|(_, number)| u32::from_str_radix(number, 16).ok());
         let Some(job) = number.map(JobId) else { return Ok(None) };
-        for group in self.groups() {
-            if let Some(record) = self.objects.metadata.ask(group, GetJob { job }).await?
-                && name(&record) == id
-                && !record.has_expired(self.objects.now())
-            {
-                return Ok(Some((group, record)));
+        let mut failure = None;
+        for group in self.objects.metadata.groups_at(FormatLevel::Five).await? {
+            match self.objects.metadata.ask(group, GetJob { job }).await {
+                Ok(Some(record)) if name(&record) == id && !record.has_expired(self.objects.now()) => {
+                    return Ok(Some((group, record)));
+                }
+                Ok(_) => {}
+                // The job may be in a group that answers.
+                Err(error) => failure = Some(error),
             }
         }
-        Ok(None)
+        failure.map_or(Ok(None), Err)
     }
 }
 

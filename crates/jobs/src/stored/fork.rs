@@ -221,7 +221,7 @@ async fn create(
     let owner = &objects.identities.latest().owner_name(writer.account().ok_or(ErrorCode::AccessDenied)?);
     let new = NewBucket { name, owner, beginnings, versioning: VersioningState::Unversioned };
     let group = objects.route(&source.name).await?.0.group;
-    if objects.create_bucket_among(new, &[group]).await? == Creation::Existed {
+    if objects.create_bucket_in(new, group).await? == Creation::Existed {
         let message = format!(
             "The bucket {name} already exists. A fork creates its own bucket, so choose another name."
         );

@@ -27,6 +27,7 @@ use esker_index::records::{JobId, JobRecord, JobState};
 use esker_objects::Objects;
 use esker_objects::authorize::{Creator, Sender};
 use esker_objects::jobs::RemovalLog;
+use esker_objects::metadata::MetadataClient;
 use esker_objects::refusal::s3_error;
 use esker_objects::route::Route;
 use esker_objects::walk::Position;
@@ -217,12 +218,6 @@ impl StoredJobs {
         }
     }
 
-    /// The groups that can have jobs.
-    fn groups(&self) -> Vec<GroupId> {
-        let groups = self.objects.settings.data_groups.iter().copied();
-        groups.filter(|group| self.objects.metadata.level(*group) >= FormatLevel::Five).collect()
-    }
-
     async fn commit(&self, group: GroupId, command: CommandBody) -> Result<(), S3Error> {
         self.proposed.fetch_add(1, Ordering::Relaxed);
         self.objects.metadata.propose(group, command, None).await.map(drop).map_err(s3_error)
@@ -281,14 +276,21 @@ impl SharedKind for StoredJobs {
         Some(self.handovers.subscribe())
     }
 
-    async fn find(&self) -> Vec<Found<Self::Id>> {
-        let mut found = Vec::new();
-        for group in self.groups() {
-            let mut jobs =
-                self.objects.metadata.ask(group, ListJobs { with_ended: false }).await.unwrap_or_default();
-            jobs.sort_by_key(|job| job.created);
-            // A kind of a later release is left to the nodes that know it.
-            found.extend(jobs.iter().filter(|job| job.state == JobState::Running).filter_map(|job| {
+    fn groups(&self) -> Option<&MetadataClient> {
+        Some(&self.objects.metadata)
+    }
+
+    async fn find(&self, group: GroupId) -> Vec<Found<Self::Id>> {
+        if self.objects.metadata.level(group) < FormatLevel::Five {
+            return Vec::new();
+        }
+        let mut jobs =
+            self.objects.metadata.ask(group, ListJobs { with_ended: false }).await.unwrap_or_default();
+        jobs.sort_by_key(|job| job.created);
+        // A kind of a later release is left to the nodes that know it.
+        jobs.iter()
+            .filter(|job| job.state == JobState::Running)
+            .filter_map(|job| {
                 let (kind, _) = kind_named(&job.spec.kind)?;
                 Some(Found {
                     id: (group, job.id),
@@ -298,9 +300,8 @@ impl SharedKind for StoredJobs {
                     heartbeat: heartbeat(job),
                     is_vacant: false,
                 })
-            }));
-        }
-        found
+            })
+            .collect()
     }
 
     /// Commits an empty step, which shuts out every other node before a long step could be done twice.

@@ -58,10 +58,11 @@ impl Stripes {
     }
 
     async fn situation(&self, view: Arc<ClusterView>) -> Result<Situation, Interrupted> {
-        let status = self.census.status().await?;
+        let (status, silent_groups) = self.census.partial_status().await?;
         Ok(Situation {
             view,
             status,
+            silent_groups,
             liveness: self.census.liveness.all().into_iter().collect(),
             strikes: self.strikes.clone(),
             timing: self.timing,

@@ -102,6 +102,7 @@ fn causes_digest(situation: &Situation) -> u64 {
     let (settings, mut hasher) = (view.erasure().settings, DefaultHasher::new());
     (view.nodes_digest(), situation.health_digest(), status.codes.is_empty()).hash(&mut hasher);
     (settings.mode.to_string(), settings.paused, settings.run_at.0).hash(&mut hasher);
+    situation.silent_groups.iter().for_each(|group| group.hash(&mut hasher));
     for node in view.storage_nodes() {
         (situation.answers(node), situation.has_failed(node)).hash(&mut hasher);
     }

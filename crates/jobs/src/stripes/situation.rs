@@ -6,7 +6,7 @@ use esker_cluster::background::NodeLiveness;
 use esker_cluster::stripe::health_digest;
 use esker_cluster::{ClusterView, planning};
 use esker_index::query::ErasureStatus;
-use esker_types::{NodeId, NodeRole, NodeState};
+use esker_types::{GroupId, NodeId, NodeRole, NodeState};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -15,6 +15,8 @@ use std::sync::Arc;
 pub(super) struct Situation {
     pub(super) view: Arc<ClusterView>,
     pub(super) status: ErasureStatus,
+    /// The Raft groups that did not answer. Their stripes are neither counted nor walked.
+    pub(super) silent_groups: Vec<GroupId>,
     /// Lacks nodes that were not pinged yet.
     pub(super) liveness: BTreeMap<NodeId, NodeLiveness>,
     pub(super) strikes: Strikes,

@@ -129,7 +129,10 @@ impl<'a> Walk<'a> {
             }
             let situation = self.job.situation(self.job.views.refresh().await?).await?;
             let health = situation.health_digest();
-            steady_health = Some(if steady_health.is_none_or(|first| first == health) { health } else { 0 });
+            let is_steady =
+                situation.silent_groups.is_empty() && steady_health.is_none_or(|first| first == health);
+            pass.is_blocked |= !situation.silent_groups.is_empty();
+            steady_health = Some(if is_steady { health } else { 0 });
             if self.report.is_surveyed() && self.report.counted_digest != health {
                 self.report.counted_digest = 0;
                 self.publish().await?;
@@ -139,7 +142,9 @@ impl<'a> Walk<'a> {
             }
             let recoding = schedule::recoding(&self.report, &situation, self.now());
             let mut planner = Planner::new(&situation, recoding);
-            let page = self.job.census.page(&situation.view, after, rows).await?;
+            let mut groups = situation.view.raft_groups().open();
+            groups.retain(|group| !situation.silent_groups.contains(group));
+            let page = self.job.census.page(&situation.view, &groups, after, rows).await?;
             if page.is_none() {
                 (self.findings, self.is_unbalanced) = (pass.findings, pass.is_unbalanced);
                 self.report.counted_digest = steady_health.unwrap_or(0);
@@ -254,7 +259,7 @@ impl<'a> Walk<'a> {
         let proposer = &self.job.census.proposer;
         let is_accepted = match self.last_loss {
             Some((data, is_accepted)) if data == blob.data => is_accepted,
-            _ => match proposer.ask(GroupId::DIRECTORY, GetLoss { data: blob.data }).await? {
+            _ => match proposer.ask(blob.data.group(), GetLoss { data: blob.data }).await? {
                 LossState::None => !report_unreadable(proposer, blob).await,
                 state => state == LossState::Accepted,
             },

@@ -13,6 +13,7 @@ use esker_index::query::{GetNextBatch, ListRunningUndos, NextBatch};
 use esker_index::records::UndoState;
 use esker_objects::Objects;
 use esker_objects::authorize::Creator;
+use esker_objects::metadata::MetadataClient;
 use esker_objects::metadata::ProposeError;
 use esker_objects::undo::{UndoId, undo_error};
 use esker_s3::request::operation::UndoBucket;
@@ -48,23 +49,25 @@ impl SharedKind for Undo {
         Some(self.0.undo_handovers.subscribe())
     }
 
-    async fn find(&self) -> Vec<Found<UndoId>> {
-        let (objects, mut found) = (&self.0, Vec::new());
-        for &group in &objects.settings.data_groups {
-            if objects.metadata.level(group) >= FormatLevel::Four
-                && let Ok(jobs) = objects.metadata.ask(group, ListRunningUndos).await
-            {
-                found.extend(jobs.into_iter().map(|job| Found {
-                    is_vacant: false,
-                    kind: KIND,
-                    name: format!("{KIND}:{}:{}", job.name, job.job),
-                    group,
-                    heartbeat: job.revision,
-                    id: UndoId { bucket: job.bucket, job: job.job, name: job.name },
-                }));
-            }
+    fn groups(&self) -> Option<&MetadataClient> {
+        Some(&self.0.metadata)
+    }
+
+    async fn find(&self, group: GroupId) -> Vec<Found<UndoId>> {
+        if self.0.metadata.level(group) < FormatLevel::Four {
+            return Vec::new();
         }
-        found
+        let jobs = self.0.metadata.ask(group, ListRunningUndos).await.unwrap_or_default();
+        jobs.into_iter()
+            .map(|job| Found {
+                is_vacant: false,
+                kind: KIND,
+                name: format!("{KIND}:{}:{}", job.name, job.job),
+                group,
+                heartbeat: job.revision,
+                id: UndoId { bucket: job.bucket, job: job.job, name: job.name },
+            })
+            .collect()
     }
 
     async fn claim(&self, found: &Found<UndoId>) -> Result<Work, StepError> {

@@ -88,6 +88,9 @@ pub struct ReadRowsRequest {
     /// The rows must be the result of the log up to this index, or further.
     #[prost(uint64, tag = "1")]
     pub index: u64,
+    /// Only the leader answers. It first delays new commands for a second, and applies those that it has logged.
+    #[prost(bool, tag = "2")]
+    pub pause: bool,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct SnapshotHeader {
@@ -169,7 +172,11 @@ pub mod propose_reply {
     }
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct ReadIndexRequest {}
+pub struct ReadIndexRequest {
+    /// Ends the delay that ReadRows began, once the index is known.
+    #[prost(bool, tag = "1")]
+    pub resume: bool,
+}
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ReadIndexReply {
     #[prost(oneof = "read_index_reply::Result", tags = "1, 2, 3")]

@@ -53,6 +53,8 @@ pub(crate) struct LogUsage {
     pub(crate) synced: u64,
     /// The last synced entry that has expired.
     pub(crate) expired: Option<u64>,
+    /// Whether the entries keep so much of other groups' log on disk that they must go even if a follower lacks them (scale 4).
+    pub(crate) pins_others: bool,
     /// The last entry that each member has acknowledged; empty unless this replica leads.
     pub(crate) matched: BTreeMap<NodeId, Option<u64>>,
     /// Whether the disk has space for a longer log than usual.
@@ -77,6 +79,7 @@ impl Retention {
     /// Updates the pins, and returns the index up to which the log may be purged. It never decreases.
     pub(crate) fn release(&self, usage: &LogUsage, now: Instant) -> Option<u64> {
         let expired = usage.matched.values().copied().fold(usage.expired, Option::min);
+        let expired = if usage.pins_others { Some(usage.synced) } else { expired };
         let unpinned = usage.synced.checked_sub(self.entries_kept).max(expired);
         let mut state = self.lock();
         state.pins.retain(|replica, pin| {
@@ -128,7 +131,13 @@ mod tests {
     const IDLE_MAX: Duration = Duration::from_secs(60);
 
     fn usage(synced: u64, matched: Option<u64>) -> LogUsage {
-        LogUsage { synced, expired: None, matched: BTreeMap::from([(REPLICA, matched)]), room: Room::Enough }
+        LogUsage {
+            synced,
+            expired: None,
+            pins_others: false,
+            matched: BTreeMap::from([(REPLICA, matched)]),
+            room: Room::Enough,
+        }
     }
 
     fn pinned_at_100() -> (Retention, Instant) {
@@ -136,6 +145,14 @@ mod tests {
         retention.pin(REPLICA, 100, now);
         assert_eq!(retention.release(&usage(500, None), now), Some(100));
         (retention, now)
+    }
+
+    // scale 4
+    #[test]
+    fn an_idle_group_that_pins_the_shared_log_gives_up_what_a_follower_lacks() {
+        let (retention, now) = (Retention::new(KEPT, IDLE_MAX), Instant::now());
+        assert_eq!(retention.release(&usage(5, Some(2)), now), None);
+        assert_eq!(retention.release(&LogUsage { pins_others: true, ..usage(5, Some(2)) }, now), Some(5));
     }
 
     #[test]
@@ -198,5 +215,14 @@ mod tests {
                 prop_assert_eq!(released, synced.checked_sub(KEPT).min(Some(matched)));
             }
         }
+    }
+
+    // scale 4
+    #[test]
+    fn a_group_that_pins_the_shared_log_purges_what_a_follower_lacks() {
+        let (retention, now) = (Retention::new(1000, Duration::MAX), Instant::now());
+        let idle = || LogUsage { expired: Some(98), ..usage(100, Some(3)) };
+        assert_eq!(retention.release(&idle(), now), Some(3));
+        assert_eq!(retention.release(&LogUsage { pins_others: true, ..idle() }, now), Some(100));
     }
 }

@@ -5,15 +5,17 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use esker_index::query::{GetGroupSummary, GetTopology, QuerySpec as _, Topology};
+use esker_index::query::{GetGroupSummary, QuerySpec as _};
+use esker_index::records::GroupPhase;
 use esker_types::{NodeId, Timestamp};
 use openraft::ChangeMembers;
 
 use crate::clocks::Trust;
+use crate::membership::lead::Lead;
 use crate::membership::plan::{Situation, Step, plan};
 use crate::membership::refill::refill;
 use crate::membership::situation::situation;
-use crate::node::{Group, show, show_summary};
+use crate::node::{Group, Listing, show, show_summary};
 use crate::types::Peer;
 
 /// Steps that were taken, by `result`.
@@ -26,7 +28,7 @@ const STEP_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Keeps the members of a group in step with the topology, whose rows are in `directory`. Ends with the group.
 pub(crate) async fn keep(group: Weak<Group>, directory: Weak<Group>, interval: Duration) {
-    let mut known = Topology::default();
+    let (mut known, mut lead) = (Listing::default(), Lead::default());
     let mut clock = OwnClock::Right;
     loop {
         tokio::time::sleep(interval).await;
@@ -34,7 +36,7 @@ pub(crate) async fn keep(group: Weak<Group>, directory: Weak<Group>, interval: D
         show(&group);
         show_rows(&group).await;
         let keeper = Keeper { group, directory };
-        if let Err(error) = keeper.round(&mut known, &mut clock).await {
+        if let Err(error) = keeper.round(&mut known, &mut clock, &mut lead).await {
             tracing::debug!(group = keeper.group.id().0, %error, "the members could not be checked; trying again later");
         }
     }
@@ -86,13 +88,21 @@ struct Keeper {
 }
 
 impl Keeper {
-    async fn round(&self, known: &mut Topology, clock: &mut OwnClock) -> Result<(), Interrupted> {
+    async fn round(
+        &self,
+        known: &mut Listing,
+        clock: &mut OwnClock,
+        lead: &mut Lead,
+    ) -> Result<(), Interrupted> {
         self.refresh(known).await?;
         refill(&self.group).await;
         let trust = self.group.time().judge();
         let before = std::mem::replace(clock, OwnClock::of(trust));
         match trust {
-            None => return Ok(()),
+            None => {
+                *lead = Lead::default();
+                return Ok(());
+            }
             Some(Trust::Ahead { median } | Trust::Behind { median }) => {
                 self.hand_over_to_a_better_clock(median, before).await;
                 return Ok(());
@@ -105,6 +115,15 @@ impl Keeper {
             tracing::warn!(group = self.group.id().0, to = %roomier, "the disk is full; handing leadership over");
             self.group.hand_over_to(roomier).await;
             return Ok(());
+        }
+        if let Some(entry) = known.groups.get(self.group.id()) {
+            let reported = lead.report(&self.group, &self.directory, entry).await;
+            if let Err(error) = reported {
+                tracing::debug!(group = self.group.id().0, %error, "the members could not be reported");
+            }
+            if self.next(known).is_none() {
+                lead.hand_back(&self.group, entry).await;
+            }
         }
         // A corrupt replica can't fill another one, and may have refused commands that are still in its log.
         if self.next(known).is_none() || self.group.rows().engine().damage().is_some() {
@@ -121,17 +140,15 @@ impl Keeper {
     }
 
     /// Reads the topology of this node's own rows, if it has changed, and learns the addresses.
-    async fn refresh(&self, known: &mut Topology) -> Result<(), Interrupted> {
-        let (rows, version) = (Arc::clone(self.directory.rows()), known.version);
-        let read = esker_env::spawn_blocking(move || {
-            GetTopology { newer_than: version }.answer(&*rows.view()).map_err(|error| error.to_string())
-        });
-        let answer = read.await.map_err(|error| Interrupted::Topology(error.to_string()))?;
-        if let Some(newer) = answer.map_err(Interrupted::Topology)? {
-            for (node, record) in &newer.nodes {
+    async fn refresh(&self, known: &mut Listing) -> Result<(), Interrupted> {
+        let answer = self.directory.listing(known.topology.version).await;
+        if let Some(newer) = answer.map_err(|error| Interrupted::Topology(error.to_string()))? {
+            // The keeper of group 0 does this for all.
+            let nodes = newer.topology.nodes.iter().filter(|_| self.group.id() == self.directory.id());
+            for (node, record) in nodes {
                 // An unchanged row may be older than what the node itself has said. When all nodes move at once, the first
                 // registration would otherwise restore the others' old addresses, and cost the group its quorum.
-                let is_unchanged = (known.nodes.iter())
+                let is_unchanged = (known.topology.nodes.iter())
                     .any(|(id, before)| id == node && before.info.address == record.info.address);
                 if record.takes_part() && !is_unchanged {
                     self.group.peers().learn(*node, &record.info.address);
@@ -142,11 +159,17 @@ impl Keeper {
         Ok(())
     }
 
-    fn next(&self, known: &Topology) -> Option<Step> {
+    fn next(&self, known: &Listing) -> Option<Step> {
         let silence_max = self.group.silence_max();
         let own = self.group.node();
-        let now = self.group.observe().look(|metrics| situation(own, known, metrics, silence_max));
-        let now = Situation { incomplete: self.group.followers().incomplete(), ..now? };
+        let now = self.group.observe().look(|metrics| situation(own, &known.topology, metrics, silence_max));
+        let mut now = Situation { incomplete: self.group.followers().incomplete(), ..now? };
+        if self.group.id() != self.directory.id() {
+            let entry = known.groups.get(self.group.id());
+            now = now.limited_to(
+                &entry.filter(|it| matches!(it.phase, GroupPhase::Growing | GroupPhase::Open))?.wanted,
+            );
+        }
         plan(&now.with_failed_disks(&self.group.conditions().failed_disks()))
     }
 

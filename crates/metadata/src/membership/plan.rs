@@ -91,6 +91,20 @@ pub(crate) fn plan(now: &Situation) -> Option<Step> {
 }
 
 impl Situation {
+    /// The situation of a further group, which only these nodes should have (scale 1). Other voters keep their seats until
+    /// those can take them, and then leave.
+    pub(crate) fn limited_to(mut self, wanted: &[NodeId]) -> Situation {
+        for (node, listed) in self.nodes.iter_mut().filter(|(node, _)| !wanted.contains(node)) {
+            listed.role = match listed.role {
+                _ if !self.voters.contains(node) => ReplicaRole::Gone,
+                ReplicaRole::Stays => ReplicaRole::Leaves,
+                other => other,
+            };
+        }
+        self.voters_max = wanted.len();
+        self
+    }
+
     /// Treats the nodes of failed disks like draining ones that don't answer.
     pub(crate) fn with_failed_disks(mut self, failed: &BTreeSet<NodeId>) -> Situation {
         for (node, listed) in &mut self.nodes {

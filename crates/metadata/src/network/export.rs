@@ -32,8 +32,12 @@ pub async fn export_from(
 
     let mut client =
         Peers::new(Some(network)).client(group, node, &address, Link::Snapshot).map_err(io::Error::other)?;
-    let reply = tokio::time::timeout(ANSWER_MAX, client.read_rows(ReadRowsRequest { index: 0 })).await?;
-    let messages = reply.map_err(io::Error::other)?.into_inner();
+    let reply = tokio::time::timeout(ANSWER_MAX, client.read_rows(ReadRowsRequest::default())).await?;
+    Ok(batches_of(reply.map_err(io::Error::other)?.into_inner()))
+}
+
+/// The rows in the messages of a snapshot.
+pub(super) fn batches_of(messages: take_snapshot::Messages) -> RowBatches {
     let batches =
         stream::try_unfold((messages, Summary::default()), |(mut messages, mut summary)| async move {
             loop {
@@ -55,5 +59,5 @@ pub async fn export_from(
                 }
             }
         });
-    Ok(batches.boxed())
+    batches.boxed()
 }

@@ -105,14 +105,18 @@ pub(super) struct Offer {
 }
 
 /// Asks a node for rows that are the result of the log up to `index` or further.
-pub(super) async fn offer(mut client: Client, index: u64) -> Result<Offer, Status> {
-    let asked = tokio::time::timeout(ANSWER_MAX, client.read_rows(ReadRowsRequest { index })).await;
+pub(super) async fn offer(client: Client, index: u64) -> Result<Offer, Status> {
+    ask_for_rows(client, ReadRowsRequest { index, pause: false }).await
+}
+
+pub(super) async fn ask_for_rows(mut client: Client, request: ReadRowsRequest) -> Result<Offer, Status> {
+    let asked = tokio::time::timeout(ANSWER_MAX, client.read_rows(request)).await;
     let mut messages = asked.map_err(|_| Status::deadline_exceeded("no answer"))??.into_inner();
     let Part::Header(header) = take_snapshot::next(&mut messages).await? else {
         return Err(Status::data_loss("rows start with a header"));
     };
     let meta = SnapshotMeta::decode(header.meta).map_err(|error| Status::data_loss(error.to_string()))?;
-    let Some(last) = meta.last_log_id.filter(|last| last.index >= index) else {
+    let Some(last) = meta.last_log_id.filter(|last| last.index >= request.index) else {
         return Err(Status::data_loss("the rows are older than they were to be"));
     };
     Ok(Offer { meta, last, messages })

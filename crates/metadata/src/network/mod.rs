@@ -11,6 +11,7 @@ mod followers;
 mod group_header;
 mod heartbeat;
 mod lost_log;
+mod moment;
 mod peers;
 mod send_snapshot;
 mod server;
@@ -23,6 +24,7 @@ pub(crate) use fetch_rows::fetch_rows;
 pub(crate) use first_vote::stand_when_whole;
 pub(crate) use followers::Followers;
 pub(crate) use lost_log::LostLog;
+pub use moment::{GroupBatches, export_moment};
 pub(crate) use peers::{Client, Link, NoWay, Peers};
 pub(crate) use server::{REFUSED_APPENDS, RaftService, Registry};
 

@@ -31,6 +31,10 @@ impl Registry {
         self.groups.write().unwrap_or_else(PoisonError::into_inner).insert(group.id(), group);
     }
 
+    pub(crate) fn remove(&self, group: GroupId) -> Option<Arc<Group>> {
+        self.groups.write().unwrap_or_else(PoisonError::into_inner).remove(&group)
+    }
+
     pub(crate) fn get(&self, group: GroupId) -> Option<Arc<Group>> {
         self.groups.read().unwrap_or_else(PoisonError::into_inner).get(&group).cloned()
     }
@@ -159,7 +163,14 @@ impl raft_server::Raft for RaftService {
         request: Request<proto::ReadRowsRequest>,
     ) -> Result<Response<fetch_rows::Rows>, Status> {
         let (group, message) = self.route(request)?;
-        fetch_rows::give(group.rows().view(), message.index).map(Response::new)
+        let view = match message.pause {
+            true => group
+                .paused_view()
+                .await
+                .map_err(|_| Status::unavailable("the group can't be paused here"))?,
+            false => group.rows().view(),
+        };
+        fetch_rows::give(view, message.index).map(Response::new)
     }
 
     async fn transfer_leader(
@@ -201,8 +212,9 @@ impl raft_server::Raft for RaftService {
         request: Request<proto::ReadIndexRequest>,
     ) -> Result<Response<proto::ReadIndexReply>, Status> {
         use read_index_reply::Result as R;
-        let (group, _) = self.route(request)?;
-        let result = match group.read_index_here().await {
+        let (group, message) = self.route(request)?;
+        let index = if message.resume { group.resume().await } else { group.read_index_here().await };
+        let result = match index {
             Ok(index) => R::Index(index),
             Err(NotDone::Failed(error)) => R::Failure(error.into()),
             Err(NotDone::NotLeader(_)) => R::NotLeader(proto::NotLeader { maybe_logged: false }),

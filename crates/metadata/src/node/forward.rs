@@ -87,7 +87,7 @@ pub(super) async fn read_index(
 ) -> Result<u64, NotDone> {
     use read_index_reply::Result as R;
     let mut client = client(group, leader, peer, Link::ReadIndex)?;
-    let request = timed(proto::ReadIndexRequest {}, timeout);
+    let request = timed(proto::ReadIndexRequest::default(), timeout);
     match tokio::time::timeout(timeout, client.read_index(request)).await {
         Ok(Ok(reply)) => match reply.into_inner().result {
             Some(R::Index(index)) => Ok(index),

@@ -14,6 +14,7 @@ use crate::clocks::{GroupTime, Samples};
 use crate::network::{Conditions, Followers, Peers};
 use crate::node::admission::Admission;
 use crate::node::lost_entries::LostEntries;
+use crate::node::pause::Pause;
 use crate::node::read::ReadQueue;
 use crate::node::{Observer, Settings};
 use crate::rows::GroupRows;
@@ -29,6 +30,7 @@ pub(crate) struct Group {
     time: Arc<GroupTime>,
     followers: Arc<Followers>,
     lost_entries: LostEntries,
+    pause: Pause,
     /// The last proposal time that this node gave out, in microseconds.
     last_proposed_at: AtomicU64,
     pub(super) parts: SharedParts,
@@ -99,6 +101,7 @@ impl Group {
             time,
             followers,
             lost_entries: LostEntries::default(),
+            pause: Pause::default(),
             last_proposed_at: AtomicU64::new(0),
             parts,
         })
@@ -149,6 +152,10 @@ impl Group {
     /// What the followers have acknowledged, if this replica leads.
     pub(crate) fn followers(&self) -> &Arc<Followers> {
         &self.followers
+    }
+
+    pub(super) fn pause(&self) -> &Pause {
+        &self.pause
     }
 
     pub(super) fn lost_entries(&self) -> &LostEntries {

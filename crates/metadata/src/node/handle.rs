@@ -10,7 +10,8 @@ use esker_index::command::Command;
 use esker_index::outcome::Outcome;
 use esker_index::query::{Answer, Query};
 use esker_index::rows::ReadRows as _;
-use esker_rpc::metadata::{Metadata, MetadataError, Proposal};
+use esker_rpc::grpc::RemoteMetadata;
+use esker_rpc::metadata::{Metadata, MetadataError, Proposal, founding_level};
 use esker_types::{FormatLevel, GroupId, NodeId, Timestamp};
 use tokio::sync::watch;
 use tokio::task::JoinError;
@@ -32,6 +33,8 @@ pub struct MetadataHandle {
     failure: watch::Receiver<Option<String>>,
     /// Of a few rows each.
     lookups: Arc<Lookups>,
+    /// For the groups in which this node has no vote; none for a node without peers.
+    others: Option<Arc<RemoteMetadata>>,
 }
 
 impl MetadataHandle {
@@ -40,8 +43,25 @@ impl MetadataHandle {
         peers: Peers,
         clock: Arc<dyn Clock>,
         failure: watch::Receiver<Option<String>>,
+        others: Option<Arc<RemoteMetadata>>,
     ) -> MetadataHandle {
-        MetadataHandle { groups, peers, clock, failure, lookups: Arc::default() }
+        MetadataHandle { groups, peers, clock, failure, lookups: Arc::default(), others }
+    }
+
+    /// The handle that serves other nodes. It passes nothing on, so that no call can go in circles.
+    #[must_use]
+    pub fn local(&self) -> MetadataHandle {
+        MetadataHandle { others: None, ..self.clone() }
+    }
+
+    /// The other nodes, if a call for this group has to go to them. A replica of a further group serves only while it votes:
+    /// otherwise it is being filled, or is about to be deleted.
+    fn others_for(&self, group: GroupId) -> Result<Option<&RemoteMetadata>, MetadataError> {
+        if group == GroupId::DIRECTORY || self.votes(group) {
+            return Ok(None);
+        }
+        let missing = || MetadataError::Unavailable(format!("this node has no vote in group {}", group.0));
+        self.others.as_deref().map(Some).ok_or_else(missing)
     }
 
     pub(crate) fn group(&self, group: GroupId) -> Result<Arc<Group>, MetadataError> {
@@ -63,9 +83,19 @@ impl MetadataHandle {
         Ok(self.group(group)?.status())
     }
 
+    /// The voters of group 0, and of each further group in which this node votes.
+    pub fn voter_sets(&self) -> Vec<Vec<NodeId>> {
+        let groups =
+            self.groups.all().into_iter().filter(|it| it.id() == GroupId::DIRECTORY || self.votes(it.id()));
+        groups.map(|group| group.status().voters).collect()
+    }
+
     /// Whether this node's replica is a voter.
     pub fn votes(&self, group: GroupId) -> bool {
-        self.group(group).is_ok_and(|group| group.status().voters.contains(&group.node()))
+        let votes = |group: Arc<Group>| {
+            group.observe().look(|metrics| metrics.membership_config.voter_ids().any(|id| id == metrics.id))
+        };
+        self.groups.get(group).is_some_and(votes)
     }
 
     /// The time of the group that has the directory, and so of the cluster: this node's clock, corrected by the
@@ -171,6 +201,9 @@ fn settled<T>(done: Result<Result<T, RowsFailure>, JoinError>) -> Result<T, Meta
 #[async_trait]
 impl Metadata for MetadataHandle {
     async fn propose(&self, group: GroupId, proposal: Proposal) -> Result<Outcome, MetadataError> {
+        if let Some(others) = self.others_for(group)? {
+            return others.propose(group, proposal).await;
+        }
         let group = self.group(group)?;
         let Proposal { request, deadline, body } = proposal;
         // The leader sets the time.
@@ -182,6 +215,9 @@ impl Metadata for MetadataHandle {
     }
 
     async fn query(&self, group: GroupId, query: Query) -> Result<Answer, MetadataError> {
+        if let Some(others) = self.others_for(group)? {
+            return others.query(group, query).await;
+        }
         if let Some(row) = query.awaited_row() {
             Box::pin(self.await_row(group, row)).await?;
         }
@@ -202,7 +238,16 @@ impl Metadata for MetadataHandle {
         self.status(group).is_ok_and(|status| status.role == Role::Leader)
     }
 
+    fn leader(&self, group: GroupId) -> Option<NodeId> {
+        match self.others_for(group).ok()? {
+            Some(others) => others.leader(group),
+            None => self.groups.get(group)?.observe().look(|metrics| metrics.current_leader.map(NodeId)),
+        }
+    }
+
     fn level(&self, group: GroupId) -> FormatLevel {
-        self.group(group).map_or(FormatLevel::One, |group| group.rows().level())
+        let own = self.groups.get(group).map(|group| group.rows().level());
+        let others = self.others.as_ref().filter(|_| group != GroupId::DIRECTORY);
+        own.max(others.map(|others| others.level(group))).unwrap_or_default().max(founding_level(group))
     }
 }

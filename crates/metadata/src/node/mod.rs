@@ -2,14 +2,17 @@
 
 mod admission;
 mod config;
+mod directory;
 mod failure;
 mod forward;
 mod group;
 mod handle;
 mod history;
+mod host;
 mod lost_entries;
 mod membership;
 mod observe;
+mod pause;
 mod propose;
 mod purge;
 mod read;
@@ -21,6 +24,7 @@ mod start;
 mod status;
 mod telemetry;
 
+pub(crate) use directory::Listing;
 pub(crate) use group::{Group, NotDone, Trace};
 pub use handle::MetadataHandle;
 pub use history::HistoryError;

@@ -17,6 +17,7 @@ use crate::types::{Applied, CommandBytes};
 impl Group {
     /// Proposes a command if this replica leads. `encoded` is the command, but for the proposal's time, which is set here.
     pub(crate) async fn propose_here(&self, command: &Command, encoded: Bytes) -> Result<Outcome, NotDone> {
+        self.pause().passed().await;
         // Without a clock that the others agree with, another one has to lead; the keeper sees to that.
         let Some(now) = self.proposal_time() else { return Err(NotDone::NotLeader(Trace::None)) };
         let Some(left) = time_between(now, command.deadline) else { return Ok(Err(Refusal::Expired)) };

@@ -10,6 +10,9 @@ use crate::log::{LogUsage, Retention};
 use crate::network::Room;
 use crate::node::Group;
 
+/// Where groups share the log, none keeps more of its segments for followers that are away: 2 GiB.
+const SEGMENTS_HELD_MAX: u64 = 32;
+
 /// Starts a task that purges the log after each sync of the rows, and whenever pins have moved. It ends with the group.
 pub(super) fn start(group: &Arc<Group>, retention: Arc<Retention>) {
     // openraft takes the rows that it starts with for a snapshot, although what it has just applied again is not synced.
@@ -56,5 +59,7 @@ fn usage(group: &Group, synced: u64, expired: Option<u64>) -> LogUsage {
         members.map(|(node, last)| (NodeId(*node), last.map(|last| last.index))).collect()
     });
     let room = if group.has_room_for_pinned_log() { Room::Enough } else { Room::None };
-    LogUsage { synced, expired, matched, room }
+    let wal = &group.parts.wal;
+    let pins_others = wal.segments_held(group.id().0) > SEGMENTS_HELD_MAX && wal.groups().len() > 1;
+    LogUsage { synced, expired, pins_others, matched, room }
 }

@@ -11,6 +11,7 @@
 
 use std::fmt;
 
+use esker_index::command::ChangeGroup;
 use esker_kv::Engine;
 use esker_types::{GroupId, NodeId};
 
@@ -53,10 +54,15 @@ impl Remedy {
         }
     }
 
-    /// The remedy by the rows of the cluster's first group, for a node whose log can't be used.
+    /// The remedy by the rows, for a node whose log can't be used. One group that has no other voter decides for all.
     pub fn by_rows(engine: &dyn Engine, node: NodeId) -> Remedy {
-        let pointer = read_pointer(engine, GroupId::DIRECTORY);
-        pointer.map_or(Remedy::Unknown, |pointer| Remedy::of(node, pointer.membership.membership()))
+        let of = |group| {
+            read_pointer(engine, group)
+                .map_or(Remedy::Unknown, |it| Remedy::of(node, it.membership.membership()))
+        };
+        let has_only_replica =
+            (1..=ChangeGroup::ID_MAX).any(|group| of(GroupId(group)) == Remedy::RestoreBackup);
+        if has_only_replica { Remedy::RestoreBackup } else { of(GroupId::DIRECTORY) }
     }
 }
 

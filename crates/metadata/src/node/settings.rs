@@ -7,7 +7,7 @@ use std::time::Duration;
 use esker_env::Clock;
 use esker_kv::Engine;
 use esker_rpc::transport::{Incoming, Network};
-use esker_types::{GroupId, NodeId};
+use esker_types::NodeId;
 use esker_wal::Wal;
 use uuid::Uuid;
 
@@ -49,10 +49,10 @@ pub enum Runtime {
     Current,
 }
 
-/// What a node does about groups that it finds empty.
+/// What a node does if it finds group 0 empty.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Formation {
-    /// It makes itself their only voter.
+    /// It makes itself the only voter.
     Alone,
     /// It waits: for [`initialize`](crate::MetadataHandle::initialize), or for a leader that adds it.
     Wait,
@@ -73,9 +73,8 @@ pub struct Settings {
     pub engine_is_new: bool,
     /// Whether the log is an empty one in place of one that was lost. The start then waits for all other members.
     pub log_is_lost: bool,
-    /// The groups that this node has replicas of.
-    pub groups: Vec<GroupId>,
-    /// What to do about empty groups.
+
+    /// What to do if group 0 is empty.
     pub formation: Formation,
     /// The shortest time after which a follower that hears nothing stands for election.
     pub election_timeout_min: Duration,
@@ -119,7 +118,7 @@ impl Settings {
             known_nodes: BTreeMap::new(),
             engine_is_new: false,
             log_is_lost: false,
-            groups: vec![GroupId::DIRECTORY],
+
             formation: Formation::Alone,
             election_timeout_min: Duration::from_millis(500),
             election_timeout_max: Duration::from_millis(1000),

@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
-use std::time::Duration;
 
 use esker_kv::{Engine, KvError};
+use esker_rpc::grpc::RemoteMetadata;
 use esker_rpc::transport::{Guard, Network, Plane, Routes, serve};
 use esker_types::GroupId;
-use futures::future::BoxFuture;
+use futures::future::{BoxFuture, join_all};
 use openraft::ConfigError;
 use tokio::runtime::Handle;
 use tokio::sync::watch;
@@ -21,7 +21,7 @@ use crate::membership;
 use crate::network::{NetworkFactory, Peers, RaftService, Registry, stand_when_whole};
 use crate::node::admission::Admission;
 use crate::node::group::SharedParts;
-use crate::node::rebuild::Found;
+use crate::node::host::Host;
 use crate::node::runtime::OwnRuntime;
 use crate::node::{
     Components, Formation, Group, HistoryError, MetadataHandle, RaftPlane, Remedy, Settings, config, failure,
@@ -127,9 +127,7 @@ impl MetadataNode {
     /// # Errors
     /// The rows could not be synced; the log still has what they miss.
     pub async fn shutdown(mut self) -> Result<(), KvError> {
-        for group in self.groups.all() {
-            group.hand_over().await;
-        }
+        join_all(self.groups.all().iter().map(|group| group.hand_over())).await;
         self.stop.cancel();
         for group in self.groups.all() {
             // The error would say that it has stopped.
@@ -179,45 +177,57 @@ async fn start_groups(
         let stop = CancellationToken::new();
         let groups = Registry::default();
         let Components { wal, engine, clock, peers } = components;
+        let (members, known_members) = watch::channel(Vec::new());
+        let others =
+            peers.as_ref().map(|plane| Arc::new(RemoteMetadata::new(plane.network.clone(), known_members)));
         let network = peers.map(|plane| listen(plane, &on, groups.clone(), stop.clone()));
         let peers = Peers::new(network);
         let (failure, failed) = watch::channel(None);
-        let handle = MetadataHandle::new(groups.clone(), peers.clone(), Arc::clone(&clock), failed);
+        let handle =
+            MetadataHandle::new(groups.clone(), peers.clone(), Arc::clone(&clock), failed, others.clone());
         let admission = Admission::new(&settings);
         let samples = Arc::new(Samples::default());
         let conditions = Arc::default();
         let parts =
             SharedParts { settings: Arc::new(settings), wal, clock, peers, samples, conditions, admission };
-        for id in parts.settings.groups.clone() {
-            let (engine, own) = (Arc::clone(&engine), parts.settings.node);
-            let found = esker_env::spawn_blocking(move || rebuild::open_rows(engine, id, own)).await;
-            let found = found.map_err(|error| StartError::group(id, error))??;
-            let group = start_group(id, found, parts.clone()).await?;
-            tokio::spawn(failure::follow(Arc::clone(&group), failure.clone()));
-            if parts.settings.engine_is_new {
-                tokio::spawn(stand_when_whole(Arc::downgrade(&group)));
-            }
-            groups.insert(group);
+        let directory = start_group(GroupId::DIRECTORY, engine, parts).await?;
+        follow(&directory, &directory, failure.clone());
+        groups.insert(Arc::clone(&directory));
+        let host = Host { groups: groups.clone(), failure, others, members };
+        let started = host.start(&directory, stop.clone()).await;
+        if started.is_err() {
+            stop.cancel();
+            groups.clear();
         }
-        keep_members(&groups, parts.settings.membership_interval);
+        started?;
         Ok(Started { groups, handle, stop })
     });
     task.await.unwrap_or_else(|error| Err(StartError::Runtime(io::Error::other(error))))
 }
 
-/// Starts to keep the members of all groups, if this node has the rows that say who they should be.
-fn keep_members(groups: &Registry, interval: Duration) {
-    let Some(directory) = groups.get(GroupId::DIRECTORY) else { return };
-    for group in groups.all() {
-        tokio::spawn(membership::keep(Arc::downgrade(&group), Arc::downgrade(&directory), interval));
+/// Starts the tasks that look after a replica. They end with it.
+pub(super) fn follow(group: &Arc<Group>, directory: &Arc<Group>, failure: watch::Sender<Option<String>>) {
+    tokio::spawn(failure::follow(Arc::clone(group), failure));
+    if group.settings().engine_is_new {
+        tokio::spawn(stand_when_whole(Arc::downgrade(group)));
     }
+    let interval = group.settings().membership_interval;
+    tokio::spawn(membership::keep(Arc::downgrade(group), Arc::downgrade(directory), interval));
 }
 
-async fn start_group(id: GroupId, found: Found, parts: SharedParts) -> Result<Arc<Group>, StartError> {
+/// Opens a replica, and starts Raft on it.
+pub(super) async fn start_group(
+    id: GroupId,
+    engine: Arc<dyn Engine>,
+    parts: SharedParts,
+) -> Result<Arc<Group>, StartError> {
     let broken = |error: &dyn std::fmt::Display| StartError::group(id, error);
+    let own = parts.settings.node;
+    let found = esker_env::spawn_blocking(move || rebuild::open_rows(engine, id, own)).await;
+    let found = found.map_err(|error| broken(&error))??;
     let rows = Arc::clone(&found.rows);
     let settings = Arc::clone(&parts.settings);
-    let (own, clock, samples) = (settings.node, Arc::clone(&parts.clock), Arc::clone(&parts.samples));
+    let (clock, samples) = (Arc::clone(&parts.clock), Arc::clone(&parts.samples));
     let time = Arc::new(GroupTime::new(own, clock, samples, Arc::clone(&rows)));
     let retention = Arc::new(Retention::new(settings.entries_kept, settings.catch_up_idle_max));
     let network = NetworkFactory {

@@ -118,6 +118,12 @@ pub(crate) fn show_summary(group: &Group, summary: &GroupSummary) {
     set(group, GARBAGE_BYTES, summary.garbage_bytes);
 }
 
+/// Zeroes the gauges of a replica that has stopped for good. They can't be removed, and their last values could raise alerts.
+pub(super) fn clear(group: &Group) {
+    let by_group = METRICS.iter().filter(|metric| metric.labels.iter().any(|label| label.name == "group"));
+    by_group.for_each(|metric| set(group, metric.name, 0));
+}
+
 fn set(group: &Group, metric: &'static str, value: u64) {
     let labels = [Label::new("group", group.id().0.to_string())];
     // A gauge is a float; counts are far below where it is inexact.

@@ -1,6 +1,6 @@
 //! Copies the readable rows of a corrupt engine into a seed, and finds out which log entry they are the result of.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::ops::Range;
 use std::path::Path;
@@ -10,6 +10,7 @@ use esker_index::keys::{self, INLINE_MANIFESTS};
 use esker_index::repair::stale_note;
 use esker_kv::{Commits, Gap, KvError, Salvage, SalvagedRow};
 use esker_types::GroupId;
+use esker_wal::Wal;
 
 use super::Recovery;
 use crate::Seed;
@@ -63,7 +64,8 @@ pub(super) fn copy_rows(
     continues: &dyn Fn(Option<LogId>) -> bool,
 ) -> io::Result<Copied> {
     let salvage = Salvage::open(store).map_err(io::Error::other)?;
-    let Keyspaces { pointer, main, inline } = Keyspaces::find(&salvage).map_err(io::Error::other)?;
+    let Keyspaces { pointer, main, inline } =
+        Keyspaces::find(&salvage, seed.group()).map_err(io::Error::other)?;
     let replicas = pointer.as_ref().map_or(0, |pointer| pointer.membership.membership().nodes().count());
     let recovery = Recovery { replicas, ..Recovery::default() };
     let mut copied = Copied { applied: None, gaps: Vec::new(), recovery };
@@ -133,7 +135,44 @@ fn copy(
     Ok(mark)
 }
 
-/// Where the first group's rows are.
+/// The further groups of which a corrupt engine or its log has anything. Blocks.
+///
+/// # Errors
+/// The engine can't be read, or a keyspace has lost the name that tells its group.
+pub fn remaining_groups(store: &Path, wal: Option<&Wal>) -> io::Result<BTreeSet<GroupId>> {
+    let salvage = Salvage::open(store).map_err(io::Error::other)?;
+    let all = salvage.keyspaces().map_err(io::Error::other)?;
+    let named =
+        all.values().flatten().filter_map(|name| name.strip_prefix("sm-")?.split('-').next()?.parse().ok());
+    let mut groups: BTreeSet<GroupId> =
+        named.chain(wal.map(Wal::groups).unwrap_or_default()).map(GroupId).collect();
+    groups.remove(&GroupId::DIRECTORY);
+    let is_of_a_group = |key: &Bytes| is_first_of_main(key) || INLINE_MANIFESTS.contains(&&key[..]);
+    if !groups.is_empty()
+        && first_keys_of_unnamed(&salvage).map_err(io::Error::other)?.values().any(is_of_a_group)
+    {
+        return Err(io::Error::other(
+            "the index has several groups, and has lost the names that tell their rows apart. Restore a backup",
+        ));
+    }
+    Ok(groups)
+}
+
+/// A keyspace that has lost its name is recognised by its first row.
+fn first_keys_of_unnamed(salvage: &Salvage) -> Result<BTreeMap<u64, Bytes>, KvError> {
+    let mut unnamed = BTreeMap::new();
+    for (id, _) in salvage.keyspaces()?.iter().filter(|(_, name)| name.is_none()) {
+        let first = salvage.rows(*id, Commits::All)?.next().transpose()?;
+        unnamed.extend(first.map(|row| (*id, row.key)));
+    }
+    Ok(unnamed)
+}
+
+fn is_first_of_main(key: &[u8]) -> bool {
+    key == keys::group() || keys::split_loss(key).is_some()
+}
+
+/// Where a group's rows are.
 struct Keyspaces {
     pointer: Option<Pointer>,
     main: Option<u64>,
@@ -141,25 +180,20 @@ struct Keyspaces {
 }
 
 impl Keyspaces {
-    fn find(salvage: &Salvage) -> Result<Keyspaces, KvError> {
-        let group = GroupId::DIRECTORY;
-        let all = salvage.keyspaces()?;
-        // A keyspace that has lost its name is recognised by its first row.
-        let mut unnamed = BTreeMap::new();
-        for (id, _) in all.iter().filter(|(_, name)| name.is_none()) {
-            let first = salvage.rows(*id, Commits::All)?.next().transpose()?;
-            unnamed.extend(first.map(|row| (*id, row.key)));
-        }
+    fn find(salvage: &Salvage, group: GroupId) -> Result<Keyspaces, KvError> {
+        let (all, unnamed) = (salvage.keyspaces()?, first_keys_of_unnamed(salvage)?);
         let find = |is_named: &dyn Fn(&str) -> bool, is_first: &dyn Fn(&[u8]) -> bool| {
             let named = all.iter().find(|(_, name)| name.as_deref().is_some_and(is_named));
             named.map(|(id, _)| *id).or(unnamed.iter().find(|(_, key)| is_first(key)).map(|(id, _)| *id))
         };
         let row = Pointer::key(group);
         let mut pointer = None;
-        if let Some(id) = find(&|name| name == POINTERS, &|key| key == row) {
-            let first = salvage.rows(id, Commits::All)?.next().transpose()?;
+        if let Some(id) = find(&|name| name == POINTERS, &|key| key == Pointer::key(GroupId::DIRECTORY)) {
+            let mut rows = salvage.rows(id, Commits::All)?;
+            let found =
+                rows.find(|found| found.as_ref().map_or(true, |found| found.key >= row)).transpose()?;
             pointer =
-                first.filter(|first| first.key == row).and_then(|first| Pointer::decode(first.value).ok());
+                found.filter(|found| found.key == row).and_then(|found| Pointer::decode(found.value).ok());
         }
         // Without a pointer the oldest generation counts: a later one may be a snapshot that was never installed.
         let main_name = pointer.as_ref().map(|pointer| keyspace_name(group, pointer.generation));
@@ -168,7 +202,7 @@ impl Keyspaces {
             None => name.starts_with(&keyspace_prefix(group)),
         };
         let is_inline = |name: &str| name.ends_with(Spaces::INLINE);
-        let is_first_of_main = |key: &[u8]| key == keys::group() || keys::split_loss(key).is_some();
+
         let main = find(&|name| is_own(name) && !is_inline(name), &is_first_of_main);
         let inline = find(&|name| is_own(name) && is_inline(name), &|key| INLINE_MANIFESTS.contains(&key));
         Ok(Keyspaces { pointer, main, inline })

@@ -24,6 +24,7 @@ use crate::Seed;
 use crate::codec::Encoded as _;
 use crate::export::replay;
 use crate::types::LogId;
+pub use copy::remaining_groups;
 use copy::{Copied, copy_rows};
 use seed_rows::{SeedRows, SeedView};
 
@@ -32,13 +33,13 @@ const BLOBS_PER_FLUSH: usize = 1000;
 
 type CommandsFor<'a> = dyn Fn(&dyn ReadRows) -> Result<Vec<CommandBody>, RowsError> + 'a;
 
-/// What is left of a replica of the cluster's first group.
+/// What is left of a replica.
 pub struct Remains<'a> {
     /// The directory of its engine, which must be fjall.
     pub store: &'a Path,
     /// Its log, unless that can't be opened.
     pub wal: Option<&'a Wal>,
-    /// The blobs on the node's disks, with their lengths.
+    /// The group's blobs on the node's disks, with their lengths.
     pub blobs: &'a mut dyn Iterator<Item = io::Result<(BlobId, u64)>>,
     /// The commands that the new rows need before they serve, such as raising their format level.
     pub commands: &'a CommandsFor<'a>,
@@ -68,6 +69,24 @@ pub struct Recovery {
 }
 
 impl Recovery {
+    /// Adds what the recovery of another group found. `last` stays that of the first.
+    pub fn include(&mut self, other: Recovery) {
+        if *self == Recovery::default() {
+            *self = other;
+            return;
+        }
+        let new_files: Vec<_> =
+            other.corrupt_files.into_iter().filter(|file| !self.corrupt_files.contains(file)).collect();
+        self.corrupt_files.extend(new_files);
+        self.time = self.time.max(other.time);
+        self.replicas = self.replicas.max(other.replicas);
+        self.lacks_manifest |= other.lacks_manifest;
+        self.lacks_log |= other.lacks_log;
+        self.lost_commits = self.lost_commits.take().or(other.lost_commits);
+        self.lost_entries = self.lost_entries.take().or(other.lost_entries);
+        self.failed_entries += other.failed_entries;
+    }
+
     /// Whether changes may be lost that no finding names.
     pub fn may_lack_changes(&self) -> bool {
         self.lacks_log
@@ -89,7 +108,8 @@ pub fn recover(
     report: &mut dyn FnMut(Finding),
 ) -> io::Result<Recovery> {
     let Remains { store, wal, blobs, commands } = remains;
-    let log = wal.map(|wal| wal.state(GroupId::DIRECTORY.0));
+    let group = seed.group();
+    let log = wal.map(|wal| wal.state(group.0));
     let purged = log.as_ref().and_then(|log| log.purged.clone()).map(|(_, id)| LogId::decode(id));
     let purged = purged.transpose().map_err(io::Error::other)?;
     let log_end = log.and_then(|log| log.entries.map(|entries| *entries.end())).or(purged.map(|id| id.index));
@@ -119,9 +139,9 @@ pub fn recover(
 
     let mut last = applied.max(purged);
     if let Some(wal) = wal {
-        last = replay(wal, GroupId::DIRECTORY, last, &mut |command| {
+        last = replay(wal, group, last, &mut |command| {
             repair.open_bucket_for(command).map_err(io::Error::other)?;
-            recovery.failed_entries += u64::from(!apply(repair.rows(), command, refusals)?);
+            recovery.failed_entries += u64::from(!apply(repair.rows(), group, command, refusals)?);
             Ok(())
         })?;
     }
@@ -130,7 +150,7 @@ pub fn recover(
     for (number, body) in (0_u128..).zip(commands(repair.rows()).map_err(io::Error::other)?) {
         let request = RequestId(uuid::Uuid::from_u128(u128::from(recovery.time.0) << 64 | number));
         let command = Command { request, deadline: recovery.time, proposed_at: recovery.time, body };
-        if !apply(repair.rows(), &command, Refusals::Applied)? {
+        if !apply(repair.rows(), group, &command, Refusals::Applied)? {
             return Err(io::Error::other(format!("the repaired rows can't take {:?}", command.body)));
         }
     }
@@ -167,18 +187,23 @@ fn without_changes(command: &Command, refused: &[(u32, Refusal)]) -> Command {
 }
 
 /// Applies a command wholly or not at all. False if it needs a row that is lost, or is discarded.
-fn apply(rows: &mut dyn RepairRows, command: &Command, refusals: Refusals) -> io::Result<bool> {
+fn apply(
+    rows: &mut dyn RepairRows,
+    group: GroupId,
+    command: &Command,
+    refusals: Refusals,
+) -> io::Result<bool> {
     let base = ReplayRows::new(&*rows, command);
     // Such a command changes nothing, and gets its first outcome again whatever its body.
     let outcome_row = base.get(&keys::outcome(command.deadline, command.request));
     let is_repeated = outcome_row.map_err(io::Error::other)?.is_some();
     let mut overlay = Overlay::new(&base);
-    match esker_index::apply(&mut overlay, GroupId::DIRECTORY, command) {
+    match esker_index::apply(&mut overlay, group, command) {
         Ok(Err(_)) if refusals == Refusals::Discarded => return Ok(false),
         Ok(Ok(Done::StripesSet { refused }))
             if refusals == Refusals::Discarded && !refused.is_empty() && !is_repeated =>
         {
-            return apply(rows, &without_changes(command, &refused), refusals).map(|_| false);
+            return apply(rows, group, &without_changes(command, &refused), refusals).map(|_| false);
         }
         Ok(_) => {}
         Err(RowsError::Corrupt { .. }) => return Ok(false),
@@ -227,12 +252,15 @@ mod tests {
         let new = StripeRecord { length: 1, code, digest: [0; 16], shards: vec![shard, other] };
         let blob = BlobId { data: DataId::new(1, GroupId::DIRECTORY, 3), chunk: 0 };
         let set = SetStripes { changes: vec![StripeChange { blob, seen: None, new }] };
-        assert!(!apply(&mut rows, &command(1, set.clone().into()), Refusals::Discarded).unwrap());
+        assert!(
+            !apply(&mut rows, GroupId::DIRECTORY, &command(1, set.clone().into()), Refusals::Discarded)
+                .unwrap()
+        );
         assert_eq!(rows.get(&keys::data(shard.data)).unwrap(), None);
 
         let set = command(2, set.into());
-        assert!(apply(&mut rows, &set, Refusals::Applied).unwrap());
+        assert!(apply(&mut rows, GroupId::DIRECTORY, &set, Refusals::Applied).unwrap());
         assert!(rows.get(&keys::data(shard.data)).unwrap().is_some());
-        assert!(apply(&mut rows, &set, Refusals::Discarded).unwrap());
+        assert!(apply(&mut rows, GroupId::DIRECTORY, &set, Refusals::Discarded).unwrap());
     }
 }

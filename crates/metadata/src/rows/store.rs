@@ -134,8 +134,8 @@ impl GroupRows {
         self.group
     }
 
-    pub(crate) fn engine(&self) -> &dyn Engine {
-        self.engine.as_ref()
+    pub(crate) fn engine(&self) -> &Arc<dyn Engine> {
+        &self.engine
     }
 
     /// The group's logical time: that of the last command that was applied.
@@ -246,6 +246,16 @@ impl GroupRows {
     pub(crate) fn fresh_spaces(&self) -> Result<(u64, Spaces), RowsFailure> {
         let generation = self.next_generation.fetch_add(1, Ordering::Relaxed);
         Ok((generation, Spaces::open(&*self.engine, &keyspace_name(self.group, generation))?))
+    }
+
+    /// Durably leaves a stopped replica without rows.
+    pub(crate) fn clear(engine: Arc<dyn Engine>, group: GroupId) -> Result<(), RowsFailure> {
+        let rows = match GroupRows::open(Arc::clone(&engine), group) {
+            Err(RowsFailure::Torn { .. }) => GroupRows::begin_anew(engine, group)?,
+            opened => opened?,
+        };
+        let (generation, spaces) = rows.fresh_spaces()?;
+        rows.switch(generation, spaces, SnapshotMeta::default())
     }
 
     /// Makes received rows the group's rows, durably and in one step, and drops the old ones.

@@ -25,7 +25,7 @@ impl Drop for Fresh {
         let Some(spaces) = self.spaces.take() else { return };
         let rows = Arc::clone(&self.rows);
         let remove = move || {
-            if let Err(error) = spaces.drop(rows.engine()) {
+            if let Err(error) = spaces.drop(&**rows.engine()) {
                 // The next start removes it.
                 tracing::warn!(%error, keyspace = spaces.main.name(), "could not drop an abandoned snapshot");
             }

@@ -8,6 +8,7 @@ mod disk_full;
 mod failover;
 mod forgetful;
 mod formats;
+mod groups;
 mod histories;
 mod lost_log;
 mod machine;

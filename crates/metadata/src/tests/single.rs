@@ -22,7 +22,7 @@ use crate::tests::support::{
     CLUSTER, Client, GROUP, PATIENCE, alone, deadline_in, expired, key, on_disk, open_wal, proposal, put,
     put_bytes, request,
 };
-use crate::{Components, Formation, MetadataNode, Role, Runtime, Settings, StartError};
+use crate::{Components, Formation, MetadataNode, Runtime, Settings, StartError};
 
 fn in_memory() -> Components {
     Components {
@@ -161,27 +161,6 @@ async fn a_node_runs_on_its_callers_runtime_if_it_is_told_to() {
     assert!(client.0.leads(GROUP) && !client.0.leads(GroupId(9)));
     node.shutdown().await.unwrap();
     assert!(!client.0.leads(GROUP));
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn groups_of_one_node_share_its_log_and_keep_apart() {
-    let dir = tempfile::tempdir().unwrap();
-    let settings = Settings { groups: vec![GroupId(0), GroupId(5)], ..alone() };
-    let node = MetadataNode::start(on_disk(dir.path()), settings.clone()).await.unwrap();
-    let client = Client::of(&node);
-    let bucket = client.create_bucket("alpha").await;
-    client.put(bucket, "key").await;
-    let discard = proposal(SealBucket { bucket }.into());
-    let other = client.0.propose(GroupId(5), discard).await.unwrap();
-    assert_eq!(other, Err(Refusal::NoSuchBucket));
-    node.kill().await;
-
-    let node = MetadataNode::start(on_disk(dir.path()), settings).await.unwrap();
-    let client = Client::of(&node);
-    assert!(client.exists(bucket, "key").await);
-    let leads = client.0.wait_for(GroupId(5), |status| status.role == Role::Leader);
-    tokio::time::timeout(PATIENCE, leads).await.unwrap().unwrap();
-    node.shutdown().await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -175,6 +175,7 @@ pub(super) fn put_bytes(bucket: BucketId, name: &str, content: Vec<u8>) -> Comma
         condition: WriteCondition::NONE,
         entropy: OsRandom.u64(),
         attachments: Default::default(),
+        parts: Vec::new(),
     }
     .into()
 }

@@ -7,6 +7,7 @@
 //! somebody deletes something or adds a disk, and SDKs answer a 503 by sending the whole body again, three to
 //! five times, to a cluster that has no room for it, and by then telling their user to reduce the request rate.
 
+mod groups;
 mod pending;
 mod stored;
 mod stripes;
@@ -55,6 +56,7 @@ pub struct MetadataClient {
     random: Arc<dyn Random>,
     tasks: TaskTracker,
     breakers: Breakers,
+    recent_groups: groups::Recent,
     /// How long a command that was certainly not applied is tried again.
     patience: Duration,
 }
@@ -68,7 +70,8 @@ impl MetadataClient {
         patience: Duration,
     ) -> Arc<MetadataClient> {
         let breakers = Breakers::new(Arc::clone(&metadata), patience);
-        Arc::new(MetadataClient { metadata, clock, random, tasks, breakers, patience })
+        let recent_groups = groups::Recent::default();
+        Arc::new(MetadataClient { metadata, clock, random, tasks, breakers, recent_groups, patience })
     }
 
     /// Refuses a request that needs a later format level than the group has. Until an upgrade is finished, nothing may be
@@ -103,7 +106,13 @@ impl MetadataClient {
             // The silence itself is told once.
             Err(circuit_open) => tracing::debug!(%circuit_open, ?group, "a query was given up"),
         }
-        Err(ErrorCode::ServiceUnavailable.into())
+        Err(match group {
+            GroupId::DIRECTORY => ErrorCode::ServiceUnavailable.into(),
+            GroupId(group) => S3Error::message(
+                ErrorCode::ServiceUnavailable,
+                format!("Raft group {group} does not answer. See esker admin groups."),
+            ),
+        })
     }
 
     /// Commits a command. It goes on when the returned future is dropped. `pending` is the stored data that the

@@ -2,6 +2,7 @@
 
 mod convert;
 mod rewrap;
+mod transfer;
 
 use crate::data::{CopyDigests, DataKey, Transform};
 use crate::find_version::{Found, FoundObject, Naming, found};

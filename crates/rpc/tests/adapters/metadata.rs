@@ -56,11 +56,11 @@ async fn commands_apply_once_and_queries_see_them(metadata: &dyn Metadata, clock
     assert_eq!(elsewhere.repairs, 0);
 
     assert_eq!(metadata.level(GROUP), FormatLevel::One);
+    assert_eq!(metadata.level(GroupId(9)), FormatLevel::Five, "each group has its own");
     let raise = RaiseLevel { level: FormatLevel::NEWEST }.into();
     let raise = Proposal { body: raise, ..create(clock, 4, 30_000) };
     assert_eq!(metadata.propose(GROUP, raise).await, Ok(Ok(Done::Nothing)));
     assert_eq!(metadata.level(GROUP), FormatLevel::NEWEST);
-    assert_eq!(metadata.level(GroupId(9)), FormatLevel::One, "each group has its own");
 }
 
 /// How a node fails.
@@ -272,6 +272,6 @@ async fn deadlines_are_given_by_the_clock_that_judges_them() {
 async fn a_level_that_was_reached_is_known_before_anybody_answers() {
     let members = watch::Sender::new(Vec::new());
     let client = RemoteMetadata::new(network(identity(1, 7)), members.subscribe());
-    let client = client.at_level([GROUP], FormatLevel::Two);
-    assert_eq!((client.level(GROUP), client.level(GroupId(9))), (FormatLevel::Two, FormatLevel::One));
+    let client = client.at_level(FormatLevel::Two);
+    assert_eq!((client.level(GROUP), client.level(GroupId(9))), (FormatLevel::Two, FormatLevel::Five));
 }

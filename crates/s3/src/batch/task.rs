@@ -110,8 +110,8 @@ impl TaskTemplate {
         };
         let subresource = |name: &str| format!("{path}?{name}{}", version('&'));
         match &self.action {
-            Action::Copy { bucket, prefix } => {
-                let bucket = bucket.as_ref().unwrap_or(&row.bucket).as_str();
+            Action::Copy { prefix, .. } => {
+                let bucket = self.target(row).as_str();
                 let target = encode_path(&format!("/{bucket}/{prefix}{}", row.key));
                 let mut headers = self.headers.clone();
                 headers.push(("x-amz-copy-source".to_owned(), format!("{path}{}", version('?'))));
@@ -119,6 +119,14 @@ impl TaskTemplate {
             }
             Action::Put(name, body) => request(Method::PUT, &subresource(name), &self.headers, body.clone()),
             Action::DeleteTags => request(Method::DELETE, &subresource("tagging"), &[], Bytes::new()),
+        }
+    }
+
+    /// The bucket that a row's request writes to.
+    pub fn target<'a>(&'a self, row: &'a Row) -> &'a BucketName {
+        match &self.action {
+            Action::Copy { bucket: Some(bucket), .. } => bucket,
+            _ => &row.bucket,
         }
     }
 }

@@ -13,10 +13,10 @@ use esker_cli::{ConnectionArgs, Format, FormatArgs, Report, terminal};
 use esker_index::backup::{Inventory, LossFinder};
 use esker_index::keys;
 use esker_rpc::LossStep;
-use esker_types::{BlobId, blobs_of};
+use esker_types::{BlobId, GroupId, blobs_of};
 use hyper::Method;
 use serde_json::json;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 const HELP: &str = "\
 Reaches the store as the aws command does, and needs root's keys. Every storage node and disk must be reachable.
@@ -94,9 +94,11 @@ impl AcceptLoss {
 
 /// The blobs in use that are lost.
 async fn find(cluster: &Cluster, step: LossStep) -> Result<Vec<Blob>, Error> {
-    let (mut inventory, mut suspects, mut used) = (Inventory::default(), BTreeSet::new(), Vec::new());
+    let (mut inventories, mut suspects, mut used) =
+        (BTreeMap::<GroupId, Inventory>::new(), BTreeSet::new(), Vec::new());
     cluster
-        .read_rows(async |rows| {
+        .read_rows(async |group, rows| {
+            let inventory = inventories.entry(group).or_default();
             for (key, value) in rows {
                 suspects.extend(keys::split_loss(&key));
                 used.extend(inventory.add(&key, &value)?);
@@ -143,10 +145,12 @@ async fn check(
 
 /// The versions and uploads that use these blobs, or whose manifest is lost.
 async fn users_of(cluster: &Cluster, blobs: &[Blob]) -> Result<Vec<Lost>, Error> {
-    let mut finder = LossFinder::new(blobs.iter().map(|(blob, _)| blob.data).collect());
+    let mut finders = BTreeMap::new();
     let mut lost = Vec::new();
     cluster
-        .read_rows(async |rows| {
+        .read_rows(async |group, rows| {
+            let gone = blobs.iter().map(|(blob, _)| blob.data).filter(|data| data.group() == group);
+            let finder = finders.entry(group).or_insert_with(|| LossFinder::new(gone.collect()));
             for (key, value) in rows {
                 lost.extend(finder.add(&key, &value)?.map(Lost::from));
             }

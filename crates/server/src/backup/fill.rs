@@ -5,6 +5,7 @@
 
 use super::founders::{OwnNode, not_a_founder};
 use super::new_cluster::{Form, NewCluster};
+use super::recover::{join_groups, line};
 use super::{BackupError, room};
 use crate::backup_service::read_whole;
 use crate::open_stores::{self, Opened, Words, World};
@@ -18,7 +19,8 @@ use esker_erasure::{Layout, Stripe, Trailer, encode};
 use esker_index::backup::is_accepted_loss;
 use esker_index::keys::{self, RowKind};
 use esker_index::records::{ShardRef, StripeRecord};
-use esker_index::rows::ReadRows as _;
+use esker_index::repair::FurtherGroup;
+use esker_index::rows::{MemoryRows, ReadRows as _, Rows as _};
 use esker_kv::Engine;
 use esker_metadata::Seed;
 use esker_rpc::{DataLoss, Headroom, Storage as _, StorageError};
@@ -30,7 +32,7 @@ use esker_wal::Wal;
 use futures::future::try_join_all;
 use futures::stream::{self, StreamExt as _, TryStreamExt as _};
 use hyper::body::Bytes;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// The restore of one machine.
@@ -48,7 +50,8 @@ struct Target {
     engine: Arc<dyn Engine>,
     wal: Wal,
     storage: Arc<NodeStore>,
-    seed: Seed,
+    /// Of the groups in which it votes.
+    seeds: BTreeMap<GroupId, Seed>,
 }
 
 impl Restoring<'_> {
@@ -137,16 +140,21 @@ impl Restoring<'_> {
         let Opened { engine: Some(engine), wal: Some(wal), storage: Some(storage), .. } = opened else {
             return Err(not_a_founder());
         };
-        let seed = Seed::begin(engine.clone(), GroupId::DIRECTORY)?;
-        Ok(Target { dir, engine, wal, storage, seed })
+        let mut seeds = BTreeMap::new();
+        for (group, _) in self.cluster.catalog.groups() {
+            if self.cluster.voters(group).iter().any(|(node, _)| *node == dir.node()) {
+                seeds.insert(group, Seed::begin(engine.clone(), group)?);
+            }
+        }
+        Ok(Target { dir, engine, wal, storage, seeds })
     }
 
     /// Makes all of a node durable.
     async fn finish(&self, target: Target, disk: &dyn Disk) -> Result<Arc<DataDir>, BackupError> {
-        let Target { dir, engine, wal, storage, seed } = target;
-        let voters: Vec<_> =
-            self.cluster.members.iter().map(|(node, info)| (*node, info.address.clone())).collect();
-        seed.install(&wal, &voters).await?;
+        let Target { dir, engine, wal, storage, seeds } = target;
+        for (group, seed) in seeds {
+            seed.install(&wal, &self.cluster.voters(group)).await?;
+        }
         storage.close().await?;
         engine.sync().map_err(std::io::Error::other)?;
         if let Some(key) = &self.identity_key {
@@ -158,15 +166,37 @@ impl Restoring<'_> {
     }
 
     async fn write_rows(&self, targets: &[Target]) -> Result<(), BackupError> {
-        let mut pieces = self.repository.rows(self.cluster.catalog);
-        while let Some(mut rows) = pieces.try_next().await? {
-            rows.iter().try_for_each(|(key, _)| RowKind::of(key).map(drop)).map_err(Error::Row)?;
-            rows.retain(|(key, value)| !is_accepted_loss(key, value));
-            targets.iter().try_for_each(|target| target.seed.put(rows.clone()))?;
+        // The directory must come out the same on every machine, so each reads the buckets of all groups.
+        let mut buckets = BTreeMap::<GroupId, MemoryRows>::new();
+        for (group, part) in self.cluster.catalog.groups() {
+            let mut pieces = self.repository.rows(part);
+            while let Some(mut rows) = pieces.try_next().await? {
+                for (key, value) in &rows {
+                    if FurtherGroup::KINDS.contains(&RowKind::of(key).map_err(Error::Row)?) {
+                        buckets.entry(group).or_default().put(key.to_vec(), value.to_vec());
+                    }
+                }
+                rows.retain(|(key, value)| !is_accepted_loss(key, value));
+                seeds_of(targets, group).try_for_each(|seed| seed.put(rows.clone()))?;
+            }
+            for seed in seeds_of(targets, group) {
+                let commands = self.cluster.commands(group, &seed.rows()?).map_err(Error::Row)?;
+                commands.iter().try_for_each(|command| seed.apply(command))?;
+            }
         }
-        for Target { seed, .. } in targets {
-            let commands = self.cluster.commands(&seed.rows()?).map_err(Error::Row)?;
-            commands.iter().try_for_each(|command| seed.apply(command))?;
+        let none = MemoryRows::default();
+        let further = self.cluster.catalog.further.keys().map(|&group| {
+            let voters = self.cluster.voters(group).into_iter().map(|(node, _)| node).collect();
+            (group, FurtherGroup { rows: buckets.get(&group).unwrap_or(&none), voters })
+        });
+        let further = further.collect();
+        for (number, target) in targets.iter().enumerate() {
+            let findings = join_groups(&target.seeds, &further)?;
+            if number == 0 {
+                findings
+                    .iter()
+                    .for_each(|finding| esker_cli::terminal::note(&format!("esker: {}", line(finding))));
+            }
         }
         Ok(())
     }
@@ -175,27 +205,31 @@ impl Restoring<'_> {
     async fn write_blobs(&self, targets: &[Target]) -> Result<BTreeSet<DataId>, BackupError> {
         let (reader, mut batches) =
             (&self.repository.blob_reader(), self.repository.blobs_by_folder(self.cluster.catalog));
-        let (mut damaged, mut stripes, mut commands) = (BTreeSet::new(), Vec::new(), 0);
+        let (mut damaged, mut stripes, mut commands) =
+            (BTreeSet::new(), BTreeMap::<GroupId, Vec<_>>::new(), 0);
         while let Some(blobs) = batches.try_next().await? {
             let writes = stream::iter(blobs).map(|(blob, length)| async move {
                 (blob, self.write_blob(targets, reader, blob, length).await)
             });
             let mut writes = writes.buffered(TRANSFERS);
             while let Some((blob, written)) = writes.next().await {
+                let group = blob.data.group();
                 match written {
                     Ok(Written::Replicas) => {}
-                    Ok(Written::Stripe(stripe)) => stripes.push((blob, stripe)),
+                    Ok(Written::Stripe(stripe)) => stripes.entry(group).or_default().push((blob, stripe)),
                     Ok(Written::Nothing) => damaged.extend([blob.data]),
                     Err(error) => return Err(self.explain(error)),
                 }
-                if stripes.len() == self.cluster.stripes_per_command() {
-                    self.write_stripe_rows(targets, commands, &std::mem::take(&mut stripes))?;
+                if let Some(full) =
+                    stripes.get_mut(&group).filter(|it| it.len() == self.cluster.stripes_per_command())
+                {
+                    self.write_stripe_rows(targets, group, commands, &std::mem::take(full))?;
                     commands += 1;
                 }
             }
         }
-        if !stripes.is_empty() {
-            self.write_stripe_rows(targets, commands, &stripes)?;
+        for (group, rest) in stripes.into_iter().filter(|(_, rest)| !rest.is_empty()) {
+            self.write_stripe_rows(targets, group, commands, &rest)?;
         }
         Ok(damaged)
     }
@@ -272,11 +306,12 @@ impl Restoring<'_> {
     fn write_stripe_rows(
         &self,
         targets: &[Target],
+        group: GroupId,
         number: u64,
         stripes: &[(BlobId, StripeRecord)],
     ) -> Result<(), BackupError> {
-        let command = self.cluster.set_stripes(number, stripes);
-        for Target { seed, .. } in targets {
+        let command = self.cluster.set_stripes(group, number, stripes);
+        for seed in seeds_of(targets, group) {
             seed.apply(&command)?;
             // The command succeeds even if it refuses some of its changes, whose shards would then be garbage.
             let rows = seed.rows()?;
@@ -304,6 +339,10 @@ enum Written {
 fn unmark(dir: &DataDir, disk: &dyn Disk) -> Result<(), BackupError> {
     disk.remove_file(&dir.path().join(RESTORING))?;
     Ok(disk.sync_dir(dir.path())?)
+}
+
+fn seeds_of(targets: &[Target], group: GroupId) -> impl Iterator<Item = &Seed> {
+    targets.iter().filter_map(move |target| target.seeds.get(&group))
 }
 
 fn storage_of(targets: &[Target], node: NodeId) -> Option<&NodeStore> {

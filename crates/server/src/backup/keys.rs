@@ -9,9 +9,10 @@ use esker_index::records::{IdentityRecord, Record as _};
 use std::collections::BTreeSet;
 use std::path::Path;
 
-/// Whether a row says which key is in use.
+/// Whether a row says which key is in use, or which groups there are.
 pub(super) fn is_key_row(key: &[u8]) -> bool {
     key.starts_with(&keys::envelope_count(""))
+        || keys::split_group_entry(key).is_some()
         || [KeyMark::ROW, RingMark::ROW].iter().any(|name| key == keys::identity(name))
 }
 
@@ -23,8 +24,10 @@ pub(super) fn identity_mark(catalog: &Catalog) -> Option<KeyMark> {
 /// The keys of the ring that a restored gateway needs: those that objects use, and the active one.
 pub(super) fn ring_keys(catalog: &Catalog) -> BTreeSet<String> {
     let prefix = keys::envelope_count("");
-    let used =
-        catalog.key_rows.iter().filter_map(|(key, _)| str::from_utf8(key.strip_prefix(&prefix[..])?).ok());
+    let used = catalog
+        .groups()
+        .flat_map(|(_, part)| &part.key_rows)
+        .filter_map(|(key, _)| str::from_utf8(key.strip_prefix(&prefix[..])?).ok());
     let ring =
         identity(catalog, RingMark::ROW).and_then(|row| RingMark::read(&row.value)).unwrap_or_default();
     used.map(str::to_owned).chain(ring.active().map(str::to_owned)).collect()

@@ -4,8 +4,11 @@ use super::keys;
 use esker_backup::{Catalog, Copied, Error, Origin, Repository};
 use esker_cli::format::bytes;
 use esker_index::backup::{Loss, LostItem};
+use esker_index::keys::split_group_entry;
+use esker_index::records::{GroupEntry, Record as _};
 use esker_s3::times::format_iso8601;
 use esker_types::DataId;
+use hyper::body::Bytes;
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -19,6 +22,9 @@ pub(super) struct Report {
     salvaged: bool,
     /// The sequence of each bucket.
     buckets: BTreeMap<String, u64>,
+    /// When each further group last changed; none for one that group 0 lists and the backup lacks.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    groups: BTreeMap<u16, Option<String>>,
     /// The fingerprint of the key that a restore needs.
     identity_key: Option<String>,
     /// The names of the keys of the ring that it needs.
@@ -76,7 +82,12 @@ impl Report {
             cluster: catalog.cluster.to_string(),
             time: format_iso8601(catalog.time),
             salvaged: catalog.origin != Origin::Live,
-            buckets: catalog.buckets.iter().map(|(name, sequence)| (name.to_string(), sequence.0)).collect(),
+            buckets: catalog
+                .groups()
+                .flat_map(|(_, part)| &part.buckets)
+                .map(|(name, sequence)| (name.to_string(), sequence.0))
+                .collect(),
+            groups: groups(catalog),
             identity_key: keys::identity_mark(catalog).map(|mark| mark.fingerprint().to_owned()),
             ring_keys: keys::ring_keys(catalog),
             bytes: None,
@@ -106,6 +117,17 @@ impl Report {
     }
 }
 
+fn groups(catalog: &Catalog) -> BTreeMap<u16, Option<String>> {
+    let is_open = |value: &Bytes| GroupEntry::decode(value.clone()).is_ok_and(|entry| entry.is_open());
+    let listed = catalog
+        .key_rows
+        .iter()
+        .filter(|(_, value)| is_open(value))
+        .filter_map(|(key, _)| split_group_entry(key));
+    let saved = catalog.further.iter().map(|(group, part)| (group.0, Some(format_iso8601(part.time))));
+    listed.map(|group| (group.0, None)).chain(saved).collect()
+}
+
 impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(f, "Backup {} of cluster {}, as of {}", self.name, self.cluster, self.time)?;
@@ -121,6 +143,15 @@ impl fmt::Display for Report {
                 "It was salvaged from a node that may have been behind. Whatever was acknowledged after that time may be \
                  missing: writes, deletions, and changes of users, keys and policies."
             )?;
+        }
+        for (group, time) in self.groups.iter().filter(|_| self.salvaged) {
+            match time {
+                Some(time) => writeln!(f, "Group {group} is as of {time}.")?,
+                None => writeln!(
+                    f,
+                    "Group {group} is missing: its buckets are lost unless a node that has it is salvaged."
+                )?,
+            }
         }
         f.write_str(&list(&self.lost))?;
         if let Some(fingerprint) = &self.identity_key {

@@ -96,7 +96,9 @@ impl Restore {
             if report.has_new_losses() {
                 return Err(refuse(&render(&report, ""), "the backup is incomplete"));
             }
-            repository.rows(&catalog).try_for_each(async |_| Ok(())).await?;
+            for (_, part) in catalog.groups() {
+                repository.rows(part).try_for_each(async |_| Ok(())).await?;
+            }
             return Ok(render(&report, "All of its files are intact.\n"));
         };
 

@@ -24,7 +24,9 @@ use esker_types::{BlobId, ByteRange, ClusterId, GroupId, NodeRole};
 use futures::stream::{self, StreamExt as _, TryStreamExt as _};
 use hyper::body::Bytes;
 use serde_json::json;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::sync::Arc;
 
 const BLOBS_PER_PAGE: usize = 1000;
 const NEXT: &str = "Salvage all other surviving nodes into the same repository. `esker restore` then says what is missing.\n";
@@ -82,9 +84,12 @@ impl Salvage {
                 if let Some(storage) = &rebuilt.storage {
                     saved.data = Some(copy_blobs(&**storage, &repository).await?);
                 }
-                let rows = esker_metadata::export_rows(rebuilt.seed.rows()?);
+                let read = |group| {
+                    Ok((rebuilt.last[&group], esker_metadata::export_rows(rebuilt.seeds[&group].rows()?)))
+                };
                 saved.recovery = Some(rebuilt.report());
-                saved.backup = Some(copy_index(rebuilt.recovery.last, rows, cluster, lease).await?);
+                saved.backup =
+                    Some(copy_index(rebuilt.seeds.keys().copied().collect(), read, cluster, lease).await?);
                 Ok::<_, BackupError>(())
             })
             .await?;
@@ -98,8 +103,10 @@ impl Salvage {
                 storage.close().await?;
             }
             if let Some((engine, wal)) = engine.zip(wal) {
-                let (last, rows) = esker_metadata::salvage(engine, wal, GroupId::DIRECTORY)?;
-                saved.backup = Some(copy_index(last, rows, cluster, lease).await?);
+                let groups = wal.groups().into_iter().map(GroupId).chain([GroupId::DIRECTORY]).collect();
+                let wal = Arc::new(wal);
+                let read = |group| esker_metadata::salvage(engine.clone(), wal.clone(), group);
+                saved.backup = Some(copy_index(groups, read, cluster, lease).await?);
             }
             Ok(saved.report().output(format))
         })
@@ -133,18 +140,22 @@ impl Salvaged {
     }
 }
 
-/// Writes the rows as of a log entry as a backup, and describes it.
+/// Writes groups as a backup, and describes it. `read` gives a group's rows, and the term and index of their last log entry.
 async fn copy_index(
-    (term, index): (u64, u64),
-    mut batches: RowBatches,
+    groups: BTreeSet<GroupId>,
+    read: impl Fn(GroupId) -> io::Result<((u64, u64), RowBatches)>,
     cluster: ClusterId,
     lease: &Lease<'_>,
 ) -> Result<Report, BackupError> {
-    let mut writer = IndexWriter::new(lease.repository(), keys::is_key_row);
-    while let Some(rows) = batches.try_next().await? {
-        writer.add(rows).await?;
+    let (mut writer, mut origins) = (IndexWriter::new(lease.repository(), keys::is_key_row), BTreeMap::new());
+    for group in groups {
+        let ((term, index), mut batches) = read(group)?;
+        origins.insert(group, Origin::Salvaged { term, index });
+        while let Some(rows) = batches.try_next().await? {
+            writer.add(group, rows).await?;
+        }
     }
-    let (catalog, _) = writer.finish(cluster, Origin::Salvaged { term, index }).await?;
+    let (catalog, _) = writer.finish(cluster, |group| origins[&group]).await?;
     lease.commit(&catalog).await?;
     Ok(Report::new(&catalog))
 }

@@ -17,7 +17,7 @@ use esker_cli::{ConnectionArgs, FormatArgs};
 use esker_client::{Client, Method, Policy, Request};
 use esker_env::{OsRandom, Random as _};
 use esker_index::command::HoldGarbage;
-use esker_types::{BlobId, ClusterId};
+use esker_types::{BlobId, ClusterId, GroupId};
 use futures::TryStreamExt as _;
 use hyper::body::Bytes;
 use std::num::NonZeroUsize;
@@ -136,8 +136,8 @@ impl Cluster {
     async fn copy(&self, id: ClusterId, lease: &Lease<'_>) -> Result<(Catalog, Copied, Report), Error> {
         let repository = lease.repository();
         let mut writer = IndexWriter::new(repository, |key| keys::is_key_row(key) || is_lineage_row(key));
-        self.read_rows(async |rows| writer.add(rows).await).await?;
-        let (catalog, mut copied) = writer.finish(id, Origin::Live).await?;
+        self.read_rows(async |group, rows| writer.add(group, rows).await).await?;
+        let (catalog, mut copied) = writer.finish(id, |_| Origin::Live).await?;
         let mut batches = repository.blobs(&catalog);
         while let Some(blobs) = batches.try_next().await? {
             repository.copy_blobs(&blobs, self, &mut copied).await?;
@@ -151,10 +151,10 @@ impl Cluster {
         Ok((catalog, copied, report))
     }
 
-    /// Passes all rows of one moment to `take`, in key order.
+    /// Passes all rows of one moment to `take`, each group's in key order.
     pub(super) async fn read_rows(
         &self,
-        mut take: impl AsyncFnMut(Vec<Row>) -> Result<(), Error>,
+        mut take: impl AsyncFnMut(GroupId, Vec<Row>) -> Result<(), Error>,
     ) -> Result<(), Error> {
         let reply = self.client.open(Request::operator(Method::GET, "ReadBackup")).await;
         let reply = reply.map_err(|error| Error::Source(describe(&self.client, &error)))?;
@@ -163,11 +163,11 @@ impl Cluster {
             Error::Source(format!("the download of the index ended early ({reason}). Run the command again"))
         };
         loop {
-            while let Some(rows) = frames.frame()? {
+            while let Some((group, rows)) = frames.frame()? {
                 if rows.is_empty() {
                     return Ok(());
                 }
-                download.during(take(rows)).await?;
+                download.during(take(group, rows)).await?;
             }
             let received = download.next().await.map_err(|error| stopped(&error.to_string()))?;
             frames.push(&received.ok_or_else(|| stopped("the node closed it"))?);

@@ -1,5 +1,6 @@
-//! The buckets that keep no versions, which operators are told of: what is overwritten or deleted there is gone.
+//! The buckets that operators are told of: those that keep no versions, and those whose group has stopped.
 
+use super::status::Group;
 use esker_index::query::{DirectoryPage, GetBucket, ListDirectory};
 use esker_rpc::{Metadata, MetadataExt as _};
 use esker_types::{GroupId, VersioningState};
@@ -32,4 +33,27 @@ async fn look(metadata: &dyn Metadata) -> Vec<String> {
     });
     let names = stream::iter(looks).buffered(TOGETHER).filter_map(std::future::ready);
     names.take(NAMES_MAX).collect().await
+}
+
+/// Names the buckets of the groups without a quorum, as far as the directory answers in time (scale 6).
+pub(super) async fn name_stopped(metadata: &dyn Metadata, groups: &mut [Group]) {
+    let mut stopped: Vec<&mut Group> = groups.iter_mut().filter(|group| !group.quorum).collect();
+    let look = async {
+        let mut after = None;
+        while !stopped.is_empty() {
+            let page = ListDirectory { prefix: String::new(), after, limit: BUCKETS_MAX };
+            let Ok(DirectoryPage { entries, more }) = metadata.ask(GroupId::DIRECTORY, page).await else {
+                return;
+            };
+            for (name, entry) in &entries {
+                let group = stopped
+                    .iter_mut()
+                    .find(|it| it.group == entry.group.0 && it.stopped_buckets.len() < NAMES_MAX);
+                group.into_iter().for_each(|group| group.stopped_buckets.push(name.to_string()));
+            }
+            let Some((last, _)) = entries.last().filter(|_| more) else { return };
+            after = Some(last.to_string());
+        }
+    };
+    let _ = timeout(TIME_MAX, look).await;
 }

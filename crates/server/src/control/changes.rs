@@ -163,7 +163,7 @@ pub(super) fn undrain(view: &ClusterView, node: NodeId) -> Result<Verdict, Contr
     }
 }
 
-/// Whether a node may be removed. `voters` are those of all groups, as far as they are known.
+/// Whether a node may be removed. `voters` are those of group 0, as far as they are known.
 pub(super) fn remove(
     view: &ClusterView,
     node: NodeId,
@@ -188,6 +188,14 @@ pub(super) fn remove(
     }
     if voters.contains(&node) {
         return Err(refused(format!("node {node} still votes: try again when another node has its vote")));
+    }
+    if let Some((group, _)) =
+        view.raft_groups().further.iter().find(|(_, entry)| entry.holders.contains(&node))
+    {
+        let group = group.0;
+        return Err(refused(format!(
+            "node {node} is still a member of group {group}: try again when that has moved"
+        )));
     }
     Ok(Verdict::Propose(NodeState::Removed))
 }

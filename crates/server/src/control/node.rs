@@ -337,6 +337,10 @@ impl Control for NodeControl {
         let voters = self.member()?.report.voters();
         let verdict = changes::remove(&view, node, &voters)?;
         shards::remove(&self.erasure_status().await?, node, verdict)?;
+        // A lost node's shards are gone, whatever names them.
+        if verdict != Verdict::Done && view.present(node).is_some() {
+            self.member()?.proposals.ban_shards(view.raft_groups(), node).await?;
+        }
         self.settle(node, verdict).await
     }
 

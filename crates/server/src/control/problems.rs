@@ -24,7 +24,11 @@ pub(super) fn problems(status: &Status, others: &[String]) -> Vec<String> {
         problems.push(of_the_start(others));
     }
     for group in status.groups.iter().filter(|group| !group.quorum) {
-        problems.push(format!("group {} has no leader that a majority follows", group.group));
+        let buckets = match group.stopped_buckets.join(", ") {
+            names if names.is_empty() => names,
+            names => format!(", so these buckets are unavailable: {names}"),
+        };
+        problems.push(format!("group {} has no leader that a majority follows{buckets}", group.group));
     }
     for group in &status.groups {
         for follower in group.followers.iter().filter(|follower| follower.lost_entries) {

@@ -14,9 +14,11 @@ use crate::address_book::AddressBook;
 use esker_cluster::background::{
     Background, BackgroundStatus, NodeLiveness, under_replicated_groups, unwritable_groups,
 };
+use esker_cluster::stripe::Census;
 use esker_cluster::{ClusterView, ViewHandle};
 use esker_env::Clock;
-use esker_index::query::{GetErasureStatus, GetGroupSummary, GroupSummary, ListRepairs};
+use esker_index::query::{GetGroupSummary, GroupSummary, ListRepairs};
+use esker_index::records::GroupEntry;
 use esker_kv::Engine;
 use esker_metadata::{GroupStatus, MetadataHandle};
 use esker_rpc::{
@@ -41,8 +43,9 @@ pub(crate) struct Sources {
     pub(crate) replicas: Option<MetadataHandle>,
     /// None if no role needs one.
     pub(crate) engine: Option<Arc<dyn Engine>>,
-    pub(crate) groups: Vec<GroupId>,
+
     pub(crate) background: Arc<Background>,
+    pub(crate) census: Census,
     /// The cluster's time, as near as it is known.
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) address_book: Arc<AddressBook>,
@@ -101,11 +104,10 @@ impl Report {
         }
     }
 
-    /// The nodes that vote in any group, as far as this node knows.
+    /// The nodes that vote in group 0, as far as this node knows.
     pub(crate) fn voters(&self) -> BTreeSet<NodeId> {
         let Some(replicas) = &self.sources.replicas else { return BTreeSet::new() };
-        let status = self.sources.groups.iter().filter_map(|group| replicas.status(*group).ok());
-        status.flat_map(|status| status.voters).collect()
+        replicas.status(GroupId::DIRECTORY).into_iter().flat_map(|status| status.voters).collect()
     }
 
     /// The nodes that know more of the cluster than this one, best first: the leader of the directory group, or for a
@@ -133,9 +135,14 @@ impl Report {
         let Sources { cluster, node, views, background, .. } = &self.sources;
         let view = views.latest();
         let work = background.status();
-        let mut groups = Vec::new();
-        for group in &self.sources.groups {
-            groups.push(self.group(*group).await);
+        let listed = view.as_deref().map(|view| view.raft_groups().clone()).unwrap_or_default();
+        let open = listed.open();
+        let mut groups = futures::future::join_all(
+            open.iter().map(|id| self.group(*id, listed.get(*id))).collect::<Vec<_>>(),
+        )
+        .await;
+        if groups[0].quorum {
+            buckets::name_stopped(&*self.sources.metadata, &mut groups).await;
         }
         let now = self.sources.clock.now();
         let nodes = view.as_deref().map(|view| nodes(view, &work, *node, &groups, now)).unwrap_or_default();
@@ -162,14 +169,14 @@ impl Report {
         if status.groups.iter().all(|group| group.quorum) {
             let Sources { metadata, clock, .. } = &self.sources;
             status.buckets_without_versioning = buckets::without_versions(&**metadata).await;
-            status.data.unreadable = super::unreadable::count(&**metadata, &self.sources.groups).await;
+            status.data.unreadable = super::unreadable::count(&**metadata, &open).await;
             status.several_root_keys = root_keys::several(&**metadata, &**clock).await;
             status.waiting_for_upgrade = super::upgrade::waiting(metadata.level(GroupId::DIRECTORY));
         }
         if let Some(view) = &view {
             if view.erasure().ever_on && status.groups.iter().all(|group| group.quorum) {
-                let asked = self.sources.metadata.ask(GroupId::DIRECTORY, GetErasureStatus);
-                let rows = timeout(SUMMARY_TIMEOUT, asked).await.ok().and_then(Result::ok);
+                let rows =
+                    timeout(SUMMARY_TIMEOUT, self.sources.census.status()).await.ok().and_then(Result::ok);
                 super::shards::complete(&mut status, rows.as_ref());
                 let liveness = |node| signs_of(&work, node).cloned();
                 status.erasure = rows.map(|rows| erasure::status(view, &rows, &status.nodes, &liveness, now));
@@ -216,11 +223,22 @@ impl Report {
         futures::future::join_all(checks).await.into_iter().flatten().collect()
     }
 
-    async fn group(&self, group: GroupId) -> Group {
+    async fn group(&self, group: GroupId, entry: Option<&GroupEntry>) -> Group {
         let asked = self.sources.metadata.ask(group, GetGroupSummary);
         let summary = timeout(SUMMARY_TIMEOUT, asked).await.ok().and_then(Result::ok);
-        let status = self.sources.replicas.as_ref().and_then(|replicas| replicas.status(group).ok());
-        told_group(group, status.as_ref(), summary.as_ref())
+        let replicas =
+            self.sources.replicas.as_ref().filter(|replicas| entry.is_none() || replicas.votes(group));
+        let status = replicas.and_then(|replicas| replicas.status(group).ok());
+        let mut told = told_group(group, status.as_ref(), summary.as_ref());
+        if let Some(entry) = entry.filter(|_| status.is_none()) {
+            let (voters, learners): (Vec<_>, Vec<_>) =
+                entry.holders.iter().partition(|node| entry.voters.contains(node));
+            [told.voters, told.learners] =
+                [voters, learners].map(|nodes| nodes.into_iter().map(NodeId::to_string).collect());
+            told.leader =
+                self.sources.metadata.leader(group).filter(|_| told.quorum).map(|leader| leader.to_string());
+        }
+        told
     }
 }
 
@@ -346,6 +364,7 @@ fn told_group(group: GroupId, status: Option<&GroupStatus>, summary: Option<&Gro
         repairs: summary.map(|summary| summary.repairs),
         garbage_entries: summary.map(|summary| summary.garbage_entries),
         garbage_bytes: summary.map(|summary| summary.garbage_bytes),
+        stopped_buckets: Vec::new(),
     }
 }
 

@@ -142,6 +142,10 @@ impl Metadata for Switch {
         self.nodes.chosen().is_some_and(|node| node.serving().probe.metadata.leads(group))
     }
 
+    fn leader(&self, group: GroupId) -> Option<esker_types::NodeId> {
+        self.nodes.chosen()?.serving().probe.metadata.leader(group)
+    }
+
     fn level(&self, group: GroupId) -> FormatLevel {
         let now =
             self.nodes.chosen().map_or(FormatLevel::One, |node| node.serving().probe.metadata.level(group));

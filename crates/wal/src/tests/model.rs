@@ -26,6 +26,7 @@ impl ModelGroup {
                 self.entries.retain(|index, _| index > upto_index);
                 self.purged = Some((*upto_index, payload.clone()));
             }
+            Record::Forget { .. } => *self = ModelGroup { vote: self.vote.take(), ..ModelGroup::default() },
             Record::Vote { payload, .. } => self.vote = Some(payload.clone()),
             Record::Committed { payload, .. } => self.committed = Some(payload.clone()),
         }
@@ -83,6 +84,7 @@ impl Model {
                 upto_index: first + u64::from(choice.amount),
                 payload: payload().slice(..3),
             }],
+            10 if choice.amount.is_multiple_of(4) => vec![Record::Forget { group }],
             10 => vec![Record::Vote { group, payload: payload().slice(..3) }],
             _ => vec![Record::Committed { group, payload: payload().slice(..3) }],
         };

@@ -36,10 +36,7 @@ const PAGES: [Page; 12] = [
     Page::new("import", "docs/rules/import.md"),
     Page::new("snapshots", "docs/rules/snapshots.md"),
     Page::new("websites", "docs/rules/websites.md"),
-    Page {
-        reserved: &[1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15],
-        ..Page::new("scale", "docs/rules/scale.md")
-    },
+    Page { reserved: &[5, 12, 13, 14, 15, 21, 22, 23], ..Page::new("scale", "docs/rules/scale.md") },
     UNDO,
     CHANGES,
 ];

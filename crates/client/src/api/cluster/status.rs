@@ -269,6 +269,9 @@ pub struct Group {
     pub repairs: Option<u64>,
     pub garbage_entries: Option<u64>,
     pub garbage_bytes: Option<u64>,
+    /// Its buckets, if it has no quorum and group 0 can name them; at most 100.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub stopped_buckets: Vec<String>,
 }
 
 /// A node that follows the leader of a group.

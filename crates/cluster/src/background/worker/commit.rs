@@ -9,7 +9,7 @@ use esker_index::command::{CommandBody, Discard, SetStripes, StripeChange};
 use esker_index::outcome::{Done, Refusal};
 use esker_index::records::ShardRef;
 use esker_rpc::BlobDigest;
-use esker_types::{DataId, GroupId, Timestamp};
+use esker_types::{DataId, Timestamp};
 use futures::future::{join_all, try_join_all};
 use std::time::Duration;
 
@@ -40,6 +40,7 @@ impl TaskContext {
             let count = rest.iter().position(|written| {
                 shards += written.change.shards_changed();
                 shards > CommandBody::SHARDS_MAX
+                    || written.change.blob.data.group() != rest[0].change.blob.data.group()
             });
             let (batch, later) = rest.split_at(count.unwrap_or(rest.len()));
             outcomes.extend(self.commit(view, batch).await);
@@ -96,23 +97,19 @@ impl TaskContext {
         deadline: Timestamp,
         changes: Vec<StripeChange>,
     ) -> Result<Vec<(u32, Refusal)>, Interrupted> {
-        if changes.is_empty() {
+        let Some(group) = changes.first().map(|change| change.blob.data.group()) else {
             return Ok(Vec::new());
-        }
-        match self
-            .proposer
-            .propose_until(deadline, GroupId::DIRECTORY, SetStripes { changes }.into())
-            .await??
-        {
+        };
+        match self.proposer.propose_until(deadline, group, SetStripes { changes }.into()).await?? {
             Done::StripesSet { refused } => Ok(refused),
             _ => Err(Interrupted::UnexpectedAnswer),
         }
     }
 
-    /// Lists shards that were never proposed as garbage, which frees their space much sooner than the orphan sweep.
+    /// Lists shards that were never proposed as garbage, which frees their space much sooner than the orphan sweep. They are of one group.
     pub(super) async fn discard_shards(&self, data: Vec<(DataId, u64)>) {
-        if !data.is_empty()
-            && let Err(error) = self.proposer.propose(GroupId::DIRECTORY, Discard { data }.into()).await
+        if let Some(group) = data.first().map(|(id, _)| id.group())
+            && let Err(error) = self.proposer.propose(group, Discard { data }.into()).await
         {
             tracing::debug!(%error, "could not discard unused shards; they are orphans");
         }

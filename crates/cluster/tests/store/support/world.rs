@@ -99,6 +99,9 @@ impl Metadata for FakeTopology {
 
     async fn query(&self, group: GroupId, query: Query) -> Result<Answer, MetadataError> {
         assert_eq!(group, GroupId::DIRECTORY);
+        if matches!(query, Query::GetGroups(_)) {
+            return Ok(Answer::GetGroups(esker_index::query::Groups::default()));
+        }
         self.questions.lock().unwrap().push(Instant::now());
         if let Some(error) = self.faults.lock().unwrap().pop_front().flatten() {
             return Err(error);

@@ -1,18 +1,21 @@
 //! The metadata layer as one process: the real state machine over rows in memory, without Raft.
 
 use async_trait::async_trait;
-use esker_env::Clock;
-use esker_index::command::{Command, CommandBody, RaiseLevel};
+use esker_env::{Clock, OsRandom};
+use esker_index::command::{
+    AssignBucket, ChangeGroup, Command, CommandBody, GroupChange, GroupChoice, RaiseLevel, RegisterNode,
+};
 use esker_index::keys;
 use esker_index::outcome::Outcome;
 use esker_index::query::{Answer, Detail, GetVersion, Query};
 use esker_index::records::{LossRecord, Record as _};
 use esker_index::rows::{MemoryRows, Rows as _};
 use esker_rpc::{Metadata, MetadataError, Proposal};
-use esker_types::{FormatLevel, GroupId, ManifestId, RequestId};
+use esker_types::{BucketName, FormatLevel, GroupId, ManifestId, NodeId, NodeInfo, NodeRoles, RequestId};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 use tokio::sync::watch;
 
 /// What happens to a proposal.
@@ -115,6 +118,32 @@ impl FakeMetadata {
         let body = RaiseLevel { level }.into();
         let proposal = Proposal { request, deadline: self.clock.now().plus_millis(1_000), body };
         self.apply(GroupId::DIRECTORY, proposal).unwrap();
+    }
+
+    /// Opens a further group, in which a bucket of this name will be created. Raises the format level.
+    pub fn reserve_group(&self, bucket: &str) {
+        let run = |group, body| {
+            let proposal = Proposal::new(body, Duration::from_secs(1), &*self.clock, &OsRandom);
+            self.apply(group, proposal).unwrap();
+        };
+        let (group, node, directory) = (GroupId(1), NodeId(1), GroupId::DIRECTORY);
+        for group in [directory, group] {
+            run(group, RaiseLevel { level: FormatLevel::NEWEST }.into());
+        }
+        let (address, zone, host) = Default::default();
+        run(
+            directory,
+            RegisterNode { node, info: NodeInfo { address, roles: NodeRoles::ALL, zone, host, weight: 1 } }
+                .into(),
+        );
+        run(
+            directory,
+            AssignBucket { name: BucketName::parse(bucket).unwrap(), to: GroupChoice::Own }.into(),
+        );
+        let report = GroupChange::Report { voters: vec![node], learners: Vec::new() };
+        for (epoch, change) in [(0, GroupChange::Plan(vec![node])), (1, report)] {
+            run(directory, ChangeGroup { group, epoch, change }.into());
+        }
     }
 
     /// Leaves a manifest as a repair of the index does that found its row gone.

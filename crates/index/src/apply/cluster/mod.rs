@@ -1,6 +1,7 @@
 //! The cluster's commands: nodes, settings and placement.
 
 pub(crate) mod erasure;
+pub(crate) mod groups;
 pub(crate) mod nodes;
 pub(crate) mod placement;
 

@@ -1,6 +1,6 @@
 //! Which nodes there are, and how they stand.
 
-use super::{changed, erasure, nodes};
+use super::{changed, erasure, groups, nodes};
 use crate::apply::{Applied, Context, done, refuse};
 use crate::command::{CommandBody, RegisterNode, SetNodeState};
 use crate::keys;
@@ -64,7 +64,7 @@ pub(crate) fn set_state<R: Rows + ?Sized>(context: &mut Context<'_, R>, command:
             // A lost node's shards are gone already, and a stripe that can't be rebuilt names it for good (erasure 38).
             let has_shards =
                 record.state != NodeState::Lost && context.rows.get(&keys::node_shards(node))?.is_some();
-            if has_shards || placed(context.rows, node)? {
+            if has_shards || placed(context.rows, node)? || groups::is_holder(context.rows, node)? {
                 refuse!(Refusal::NodeInUse);
             }
             let report = keys::report(ReportSource::Node(node));

@@ -38,6 +38,9 @@ impl Cluster {
             ClusterCommand::CreatePlacement(create) => self.create(&create.sets),
             ClusterCommand::MovePlacement(planned) => self.start(&planned.moves),
             ClusterCommand::SplitPlacement(_) => unreachable!("its clusters have too few groups to split"),
+            ClusterCommand::SetGroupCount(_)
+            | ClusterCommand::ChangeGroup(_)
+            | ClusterCommand::AssignBucket(_) => unreachable!("its clusters have one Raft group"),
             // It is of the group's, not of the topology.
             ClusterCommand::RaiseLevel(raise) => {
                 self.level = self.level.max(raise.level);

@@ -220,6 +220,7 @@ fn body(model: &Model, dice: Dice) -> CommandBody {
             target,
             entropy,
             attachments: attachments(model, dice),
+            parts: Vec::new(),
         }
         .into(),
         90..=119 => {

@@ -240,6 +240,7 @@ impl Model {
 
     fn bucket_command(&mut self, command: &BucketCommand) -> Outcome {
         match command {
+            BucketCommand::ShareQuotas(_) => unreachable!("its clusters have one Raft group"),
             BucketCommand::CreateBucket(create) => return self.create_bucket(create),
             BucketCommand::OpenBucket(open) => {
                 self.buckets.entry(open.bucket).or_insert_with(|| Bucket {

@@ -60,6 +60,7 @@ pub(crate) fn put(key: &str, data: NewData) -> PutObject {
         condition: WriteCondition::NONE,
         entropy: 0,
         attachments: Default::default(),
+        parts: Vec::new(),
     }
 }
 

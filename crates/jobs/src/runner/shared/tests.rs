@@ -64,7 +64,7 @@ impl SharedKind for Counting {
         Some(self.handovers.subscribe())
     }
 
-    async fn find(&self) -> Vec<Found<u8>> {
+    async fn find(&self, _: GroupId) -> Vec<Found<u8>> {
         let rows = self.rows.lock().unwrap();
         let running = rows.iter().filter(|(_, row)| row.left > 0 && row.paused.is_none());
         let found = |(id, row): (&u8, &Row)| Found {

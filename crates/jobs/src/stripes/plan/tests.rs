@@ -112,6 +112,7 @@ impl Cluster {
             ClusterView::with_erasure(topology, ErasureRecord { settings: self.settings, ever_on: true });
         let status = ErasureStatus { nodes, codes, ..ErasureStatus::default() };
         Situation {
+            silent_groups: Vec::new(),
             view: Arc::new(view),
             status,
             liveness: self.liveness.clone(),

@@ -115,6 +115,7 @@ impl Client {
             condition: WriteCondition::default(),
             entropy: 0,
             attachments: Attachments::by(author.clone()),
+            parts: Vec::new(),
         };
         match self.index.apply(GroupId::DIRECTORY, put.into()) {
             Ok(Done::Written(written)) => Version { key, written, author },

@@ -70,6 +70,9 @@ pub struct ProposeReply {
     /// The group's format level, as the node knows it; 0 from a node of a release before there were levels.
     #[prost(uint32, tag = "4")]
     pub format_level: u32,
+    /// The leader of a further group, as far as the node knows; otherwise 0.
+    #[prost(fixed64, tag = "5")]
+    pub leader: u64,
     #[prost(oneof = "propose_reply::Result", tags = "1, 2")]
     pub result: ::core::option::Option<propose_reply::Result>,
 }
@@ -98,6 +101,9 @@ pub struct QueryReply {
     /// As in ProposeReply.
     #[prost(uint32, tag = "4")]
     pub format_level: u32,
+    /// As in ProposeReply.
+    #[prost(fixed64, tag = "5")]
+    pub leader: u64,
     #[prost(oneof = "query_reply::Result", tags = "1, 2")]
     pub result: ::core::option::Option<query_reply::Result>,
 }

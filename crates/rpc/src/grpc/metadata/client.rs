@@ -1,23 +1,24 @@
 //! The metadata layer, from a node that has no replica of it.
 
 use crate::grpc::call::{Lost, within};
+use crate::grpc::metadata::contacts::Contacts;
 use crate::grpc::metadata::levels::KnownLevels;
 use crate::grpc::metadata::rounds::{Attempt, Tried};
 use crate::grpc::metadata::{MESSAGE_BYTES_MAX, RemoteClock, convert};
 use crate::grpc::proto::metadata::metadata_client::MetadataClient;
 use crate::grpc::proto::metadata::{self as proto, propose_reply, query_reply};
-use crate::metadata::{Metadata, MetadataError, Proposal};
+use crate::metadata::{Metadata, MetadataError, Proposal, founding_level};
 use crate::transport::{AuthChannel, Network, Plane, Purpose};
 use async_trait::async_trait;
 use esker_env::Clock;
 use esker_index::command::Command;
 use esker_index::outcome::{Outcome, OutcomeRecord, Refusal};
-use esker_index::query::{Answer, Query, QueryKind};
+use esker_index::query::{Answer, Groups, Query, QueryKind};
 use esker_index::records::Record as _;
 use esker_types::{FormatLevel, GroupId, NodeId, Timestamp};
 use std::future::Future;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
@@ -45,21 +46,44 @@ pub struct RemoteMetadata {
     members: Members,
     clock: Arc<RemoteClock>,
     levels: KnownLevels,
-    /// Where to begin: the node that answered last.
+    /// Where to begin for group 0: the node that answered last.
     first: AtomicUsize,
+    contacts: Mutex<Contacts>,
 }
 
 impl RemoteMetadata {
     /// The metadata layer of these nodes, as the watched list has it at each call.
     pub fn new(network: Network, members: Members) -> RemoteMetadata {
         let clock = Arc::new(RemoteClock::new(Arc::clone(&network.identity().clock)));
-        RemoteMetadata { network, members, clock, levels: KnownLevels::default(), first: AtomicUsize::new(0) }
+        let (levels, first, contacts) = Default::default();
+        RemoteMetadata { network, members, clock, levels, first, contacts }
     }
 
-    /// Knows from the beginning that groups have reached a format level.
-    pub fn at_level(self, groups: impl IntoIterator<Item = GroupId>, level: FormatLevel) -> RemoteMetadata {
-        groups.into_iter().for_each(|group| self.levels.follow(group, level.number().into()));
+    /// Knows from the beginning that the cluster has reached a format level.
+    pub fn at_level(self, level: FormatLevel) -> RemoteMetadata {
+        self.levels.follow(GroupId::DIRECTORY, level.number().into());
         self
+    }
+
+    /// Learns which nodes have the further groups. Without that, all metadata nodes are asked in turn.
+    pub fn learn(&self, groups: &Groups) {
+        let mut contacts = self.contacts();
+        for (group, entry) in &groups.further {
+            contacts.set_holders(*group, entry.contacts());
+        }
+    }
+
+    fn contacts(&self) -> MutexGuard<'_, Contacts> {
+        self.contacts.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Learns what every reply tells.
+    fn follow(&self, group: GroupId, now_micros: u64, format_level: u32, leader: u64) {
+        self.clock.follow(Timestamp(now_micros));
+        self.levels.follow(group, format_level);
+        if leader != 0 {
+            self.contacts().answered(group, NodeId(leader));
+        }
     }
 
     /// The time by which deadlines are judged: proposals are to take theirs from here.
@@ -83,6 +107,7 @@ impl RemoteMetadata {
     /// over.
     async fn try_members<T, F>(
         &self,
+        group: GroupId,
         limit: Duration,
         attempt_limit: Duration,
         mut attempt: impl FnMut(MetadataClient<AuthChannel>, Duration, bool) -> F,
@@ -93,8 +118,12 @@ impl RemoteMetadata {
         let deadline = Instant::now() + limit;
         let (mut members, mut tried) = (self.members.clone(), Tried::default());
         loop {
-            let known = members.borrow_and_update().clone();
-            let first = self.first.load(Ordering::Relaxed);
+            let (known, first) = match group {
+                GroupId::DIRECTORY => {
+                    (members.borrow_and_update().clone(), self.first.load(Ordering::Relaxed))
+                }
+                _ => (self.contacts().order(group, &members.borrow_and_update(), Instant::now()), 0),
+            };
             for at in (0..known.len()).map(|step| first.wrapping_add(step) % known.len()) {
                 let left = deadline.saturating_duration_since(Instant::now());
                 if left.is_zero() {
@@ -105,8 +134,10 @@ impl RemoteMetadata {
                     Ok(client) => attempt(client, left.min(attempt_limit), tried.unclear()).await,
                     Err(why) => Attempt::Undone(why),
                 };
-                if matches!(made, Attempt::Answered(_)) {
-                    self.first.store(at, Ordering::Relaxed);
+                match (group, &made) {
+                    (GroupId::DIRECTORY, Attempt::Answered(_)) => self.first.store(at, Ordering::Relaxed),
+                    (GroupId::DIRECTORY, _) | (_, Attempt::Answered(_) | Attempt::Full) => {}
+                    _ => self.contacts().failed(group, *node, Instant::now()),
                 }
                 if let Some(result) = tried.settle(made) {
                     return result;
@@ -135,8 +166,7 @@ impl RemoteMetadata {
             Ok(reply) => reply,
             Err(lost) => return lost.into(),
         };
-        self.clock.follow(Timestamp(reply.now_micros));
-        self.levels.follow(group, reply.format_level);
+        self.follow(group, reply.now_micros, reply.format_level, reply.leader);
         match reply.result {
             Some(propose_reply::Result::Outcome(bytes)) => match OutcomeRecord::decode(bytes) {
                 // An earlier attempt may have been applied before this one was found to be late.
@@ -167,8 +197,7 @@ impl RemoteMetadata {
             Ok(reply) => reply,
             Err(lost) => return Attempt::Undone(lost.why()),
         };
-        self.clock.follow(Timestamp(reply.now_micros));
-        self.levels.follow(group, reply.format_level);
+        self.follow(group, reply.now_micros, reply.format_level, reply.leader);
         match reply.result {
             Some(query_reply::Result::Answer(bytes)) => match Answer::decode(kind, bytes) {
                 Ok(answer) => Attempt::Answered(answer),
@@ -196,7 +225,7 @@ impl Metadata for RemoteMetadata {
     async fn propose(&self, group: GroupId, proposal: Proposal) -> Result<Outcome, MetadataError> {
         let Some(left) = self.time_left(proposal.deadline) else { return Ok(Err(Refusal::Expired)) };
         let command = convert::command(proposal);
-        self.try_members(left, PROPOSE_ATTEMPT_LIMIT, |mut client, limit, unclear| {
+        self.try_members(group, left, PROPOSE_ATTEMPT_LIMIT, |mut client, limit, unclear| {
             let request = proto::ProposeRequest { group: group.0.into(), command: command.clone() };
             async move {
                 let reply =
@@ -209,7 +238,7 @@ impl Metadata for RemoteMetadata {
 
     async fn query(&self, group: GroupId, query: Query) -> Result<Answer, MetadataError> {
         let (kind, query) = (query.kind(), query.encode());
-        self.try_members(QUERY_LIMIT, QUERY_ATTEMPT_LIMIT, |mut client, limit, _| {
+        self.try_members(group, QUERY_LIMIT, QUERY_ATTEMPT_LIMIT, |mut client, limit, _| {
             let request = proto::QueryRequest { group: group.0.into(), query: query.clone() };
             async move {
                 let reply =
@@ -224,7 +253,11 @@ impl Metadata for RemoteMetadata {
         false
     }
 
+    fn leader(&self, group: GroupId) -> Option<NodeId> {
+        self.contacts().leader(group)
+    }
+
     fn level(&self, group: GroupId) -> FormatLevel {
-        self.levels.of(group)
+        self.levels.of(group).max(founding_level(group))
     }
 }

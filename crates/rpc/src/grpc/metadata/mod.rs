@@ -2,6 +2,7 @@
 
 mod client;
 mod clock;
+mod contacts;
 mod convert;
 mod levels;
 mod rounds;

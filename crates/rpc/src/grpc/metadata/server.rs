@@ -28,6 +28,14 @@ struct Service {
     clock: Arc<dyn Clock>,
 }
 
+impl Service {
+    /// Any replica of group 0 serves it, so its callers stay where they are.
+    fn leader(&self, group: GroupId) -> u64 {
+        let leader = (group != GroupId::DIRECTORY).then(|| self.metadata.leader(group));
+        leader.flatten().map_or(0, |node| node.0)
+    }
+}
+
 fn group(number: u32) -> Result<GroupId, Status> {
     u16::try_from(number).map(GroupId).map_err(|_| malformed("group"))
 }
@@ -51,6 +59,7 @@ impl MetadataCalls for Service {
             result: Some(result),
             now_micros: self.clock.now().micros(),
             format_level: level.number().into(),
+            leader: self.leader(group),
         }))
     }
 
@@ -72,6 +81,7 @@ impl MetadataCalls for Service {
             result: Some(result),
             now_micros: self.clock.now().micros(),
             format_level: level.number().into(),
+            leader: self.leader(group),
         }))
     }
 }

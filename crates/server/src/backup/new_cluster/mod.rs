@@ -22,8 +22,8 @@ use esker_index::records::{IdentitiesRecord, LossState, Record as _, ShardRef, S
 use esker_index::rows::{ReadRows, RowsError};
 use esker_jobs::JobSettings;
 use esker_types::{
-    BlobId, ClusterId, ClusterSettings, Code, DataId, ErasureMode, FormatLevel, NodeId, NodeInfo, NodeRoles,
-    PlacementGroup, RequestId,
+    BlobId, ClusterId, ClusterSettings, Code, DataId, ErasureMode, FormatLevel, GroupId, NodeId, NodeInfo,
+    NodeRoles, PlacementGroup, RequestId,
 };
 use sha2::{Digest as _, Sha256};
 use std::collections::BTreeSet;
@@ -140,10 +140,15 @@ impl<'a> NewCluster<'a> {
     }
 
     /// The command that writes these stripe rows, as the `number`-th after [`NewCluster::commands`].
-    pub(super) fn set_stripes(&self, number: u64, stripes: &[(BlobId, StripeRecord)]) -> Command {
+    pub(super) fn set_stripes(
+        &self,
+        group: GroupId,
+        number: u64,
+        stripes: &[(BlobId, StripeRecord)],
+    ) -> Command {
         let changes =
             stripes.iter().cloned().map(|(blob, new)| StripeChange { blob, seen: None, new }).collect();
-        self.command(&format!("stripes {number}"), SetStripes { changes }.into())
+        self.command(group, &format!("stripes {number}"), SetStripes { changes }.into())
     }
 
     /// Equal shares. Nodes tell their zones and weights when they start, and the cluster then moves what it has to.
@@ -152,12 +157,45 @@ impl<'a> NewCluster<'a> {
         self.members.iter().cycle().skip(group.0.into()).take(count).map(|(node, _)| *node).collect()
     }
 
-    /// The commands that turn the backup's rows into this cluster's.
-    pub(super) fn commands(&self, rows: &dyn ReadRows) -> Result<Vec<Command>, RowsError> {
-        let mut bodies: Vec<CommandBody> = vec![
-            RaiseLevel { level: FormatLevel::NEWEST }.into(),
-            SetClusterSettings { settings: self.settings }.into(),
-        ];
+    /// The first voters of a group, and its leader first. All founders vote in group 0 until it has chosen.
+    pub(super) fn voters(&self, group: GroupId) -> Vec<(NodeId, String)> {
+        let all = self.members.iter().map(|(node, info)| (*node, info.address.clone()));
+        let Some(before) = self.catalog.further.keys().position(|id| *id == group) else {
+            return all.collect();
+        };
+        let count = self.members.len().min(self.settings.voters.get().into());
+        // Machines take turns, so that one with several disks gets a second vote only if there are too few.
+        let mut rounds: Vec<usize> = (0..self.members.len()).collect();
+        let host = |at: usize| &self.members[at].1.host;
+        rounds.rotate_left(before % self.members.len());
+        let order = rounds.clone();
+        rounds.sort_by_cached_key(|at| {
+            order.iter().take_while(|other| *other != at).filter(|other| host(**other) == host(*at)).count()
+        });
+        let all: Vec<_> = all.collect();
+        rounds.into_iter().take(count).map(|at| all[at].clone()).collect()
+    }
+
+    /// The commands that turn the backup's rows of a group into this cluster's.
+    pub(super) fn commands(&self, group: GroupId, rows: &dyn ReadRows) -> Result<Vec<Command>, RowsError> {
+        let mut bodies: Vec<CommandBody> = vec![RaiseLevel { level: FormatLevel::NEWEST }.into()];
+        if group == GroupId::DIRECTORY {
+            bodies.extend(self.founding(rows)?);
+        }
+        let lost = self.lost.iter().filter(|data| data.group() == group);
+        let lost: Vec<BlobId> = lost.map(|&data| BlobId { data, chunk: 0 }).collect();
+        for blobs in lost.chunks(RecordLoss::BLOBS_MAX) {
+            bodies.push(RecordLoss { state: LossState::Accepted, blobs: blobs.to_vec() }.into());
+        }
+        Ok(bodies
+            .into_iter()
+            .enumerate()
+            .map(|(number, body)| self.command(group, &number.to_string(), body))
+            .collect())
+    }
+
+    fn founding(&self, rows: &dyn ReadRows) -> Result<Vec<CommandBody>, RowsError> {
+        let mut bodies: Vec<CommandBody> = vec![SetClusterSettings { settings: self.settings }.into()];
         for (node, info) in self.members.iter().cloned() {
             bodies.push(RegisterNode { node, info }.into());
         }
@@ -167,19 +205,12 @@ impl<'a> NewCluster<'a> {
         let sets = (0..self.groups.get()).map(|group| self.replicas(PlacementGroup(group))).collect();
         bodies.push(CreatePlacement { sets }.into());
         bodies.extend(self.identities(rows)?.map(CommandBody::from));
-        let lost: Vec<BlobId> = self.lost.iter().map(|&data| BlobId { data, chunk: 0 }).collect();
-        for blobs in lost.chunks(RecordLoss::BLOBS_MAX) {
-            bodies.push(RecordLoss { state: LossState::Accepted, blobs: blobs.to_vec() }.into());
-        }
-        Ok(bodies
-            .into_iter()
-            .enumerate()
-            .map(|(number, body)| self.command(&number.to_string(), body))
-            .collect())
+        Ok(bodies)
     }
 
-    fn command(&self, name: &str, body: CommandBody) -> Command {
-        let (request, time) = (RequestId::from_bytes(derive(self.id.as_bytes(), name)), self.catalog.time);
+    fn command(&self, group: GroupId, name: &str, body: CommandBody) -> Command {
+        let request = RequestId::from_bytes(derive(self.id.as_bytes(), name));
+        let time = self.catalog.further.get(&group).unwrap_or(self.catalog).time;
         Command { request, deadline: time, proposed_at: time, body }
     }
 

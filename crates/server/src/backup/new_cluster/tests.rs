@@ -36,10 +36,13 @@ async fn backup() -> (Catalog, MemoryRows) {
         Repository::new(Box::new(DirectoryStore { disk, root: "/b".into(), random }), Check::Length);
     let mut writer = IndexWriter::new(&repository, |_| false);
     writer
-        .add(rows.iter().map(|(key, value)| (Bytes::copy_from_slice(key), value.clone())).collect())
+        .add(
+            GroupId::DIRECTORY,
+            rows.iter().map(|(key, value)| (Bytes::copy_from_slice(key), value.clone())).collect(),
+        )
         .await
         .unwrap();
-    (writer.finish(ClusterId::from_bytes([1; 16]), Origin::Live).await.unwrap().0, rows)
+    (writer.finish(ClusterId::from_bytes([1; 16]), |_| Origin::Live).await.unwrap().0, rows)
 }
 
 /// `machines` machines with a disk of each weight.
@@ -74,7 +77,11 @@ async fn a_backup_below_level_5_gets_stripe_rows_that_are_sound_and_the_same_on_
     let (catalog, rows) = backup().await;
     let restore = || {
         let (cluster, mut rows) = (cluster(&catalog, 7, &[100], "auto").unwrap(), rows.clone());
-        cluster.commands(&rows).unwrap().iter().for_each(|command| run(&mut rows, command));
+        cluster
+            .commands(GroupId::DIRECTORY, &rows)
+            .unwrap()
+            .iter()
+            .for_each(|command| run(&mut rows, command));
         let stripe = |(blob, length)| match cluster.form_of(blob, length)? {
             Form::Stripe(code, shards) => {
                 Some((blob, StripeRecord { length, code, digest: [7; 16], shards }))
@@ -83,7 +90,7 @@ async fn a_backup_below_level_5_gets_stripe_rows_that_are_sound_and_the_same_on_
         };
         let stripes: Vec<_> = blobs_of(data(0), LENGTH).filter_map(stripe).collect();
         for (number, stripes) in (0..).zip(stripes.chunks(cluster.stripes_per_command())) {
-            run(&mut rows, &cluster.set_stripes(number, stripes));
+            run(&mut rows, &cluster.set_stripes(GroupId::DIRECTORY, number, stripes));
         }
         rows
     };

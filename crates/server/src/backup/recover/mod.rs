@@ -4,8 +4,8 @@ mod rebuild;
 mod report;
 mod swap;
 
-pub(super) use rebuild::Rebuilt;
-pub(super) use report::RecoveryReport;
+pub(super) use rebuild::{Rebuilt, join_groups};
+pub(super) use report::{RecoveryReport, line};
 
 use super::{BackupError, NodeArgs, check_owner};
 use crate::address_book::AddressBook;
@@ -74,8 +74,9 @@ impl Recover {
         if !others.map_err(StartError::from)?.all().is_empty() {
             return Err(BackupError::Refused(IN_CLUSTER.to_owned()));
         }
-        let rebuilt =
+        let mut rebuilt =
             Rebuilt::make(&settings, &world, &dir, self.name_bucket.iter().cloned().collect()).await?;
+        rebuilt.join_alone(dir.node())?;
         let report = rebuilt.report();
         let unused = self.name_bucket.iter().find(|(id, name)| !rebuilt.has_named(*id, name));
         let refusal = if rebuilt.recovery.replicas > 1 || rebuilt.may_have_shards_elsewhere()? {

@@ -9,14 +9,16 @@ use crate::start_error::StartError;
 use esker_gateway::{BUCKET_SETTINGS, POLICY_SETTING, closed_policy};
 use esker_index::command::{CommandBody, RaiseLevel, SetClusterSettings};
 use esker_index::keys::{self, RowKind};
+use esker_index::query::{ListDirectory, QuerySpec as _};
+use esker_index::records::DirectoryEntry;
 use esker_index::records::{ErasureRecord, Record as _};
-use esker_index::repair::{Finding, Rules};
+use esker_index::repair::{self, Finding, FurtherGroup, Rules};
 use esker_index::rows::{ReadRows, RowsError};
 use esker_kv::{Engine, EngineKind, KvError, Options};
 use esker_metadata::{Recovery, Remains, Seed};
 use esker_rpc::Storage as _;
 use esker_storage::{DataDir, IndexStart, NodeStore};
-use esker_types::{BlobId, BucketId, BucketName, FormatLevel, GroupId, NodeRole};
+use esker_types::{BlobId, BucketId, BucketName, FormatLevel, GroupId, NodeId, NodeRole};
 use esker_wal::{Wal, WalError};
 use std::collections::BTreeMap;
 use std::io;
@@ -29,7 +31,11 @@ const BLOBS_PER_PAGE: usize = 1000;
 
 /// A new index that is not in use yet.
 pub(in crate::backup) struct Rebuilt {
-    pub(in crate::backup) seed: Seed,
+    /// Group 0, and the further groups of which the node had anything.
+    pub(in crate::backup) seeds: BTreeMap<GroupId, Seed>,
+    /// The term and index of the last log entry in each.
+    pub(in crate::backup) last: BTreeMap<GroupId, (u64, u64)>,
+    /// Of all groups together.
     pub(in crate::backup) recovery: Recovery,
     /// The node's blobs, listed in the new index. None without the storage role.
     pub(in crate::backup) storage: Option<Arc<NodeStore>>,
@@ -86,28 +92,61 @@ impl Rebuilt {
             false => None,
         };
         let wal = old_log(world, dir)?;
-        let commands = |rows: &dyn ReadRows| {
-            let mut commands: Vec<CommandBody> = vec![RaiseLevel { level: FormatLevel::NEWEST }.into()];
-            if rows.get(&keys::topology())?.is_none() {
-                commands
-                    .push(SetClusterSettings { settings: settings.cluster.new_cluster.agreed([]) }.into());
+        let further = esker_metadata::remaining_groups(&store, wal.as_ref())?;
+        let mut rules = rules(dir.level(), names);
+        let (mut seeds, mut last, mut findings) = (BTreeMap::new(), BTreeMap::new(), Vec::new());
+        let mut recovery = Recovery::default();
+        for group in [GroupId::DIRECTORY].into_iter().chain(further.iter().copied()) {
+            let commands = |rows: &dyn ReadRows| {
+                let mut commands: Vec<CommandBody> = vec![RaiseLevel { level: FormatLevel::NEWEST }.into()];
+                if group == GroupId::DIRECTORY && rows.get(&keys::topology())?.is_none() {
+                    commands.push(
+                        SetClusterSettings { settings: settings.cluster.new_cluster.agreed([]) }.into(),
+                    );
+                }
+                Ok::<_, RowsError>(commands)
+            };
+            let blobs = storage.iter().flat_map(|storage| blobs_of(storage, runtime));
+            let mut blobs =
+                blobs.filter(|blob| blob.as_ref().map_or(true, |(blob, _)| blob.data.group() == group));
+            let remains =
+                Remains { store: &store, wal: wal.as_ref(), blobs: &mut blobs, commands: &commands };
+            rules.group = group;
+            if !further.is_empty() {
+                // No count of buckets reaches the time in microseconds, so these ids are in no other group.
+                rules.last_bucket = BucketId(world.clock.now().micros().max(rules.last_bucket.0 + 1));
             }
-            Ok::<_, RowsError>(commands)
-        };
-        let mut blobs = storage.iter().flat_map(|storage| blobs_of(storage, runtime));
-        let remains = Remains { store: &store, wal: wal.as_ref(), blobs: &mut blobs, commands: &commands };
-        let (seed, mut findings) = (Seed::begin(engine.clone(), GroupId::DIRECTORY)?, Vec::new());
-        let rules = rules(dir.level(), names);
-        let mut recovery =
-            esker_metadata::recover(remains, &rules, &seed, &mut |finding| findings.push(finding))?;
-        drop(blobs);
+            let (seed, mut found) = (Seed::begin(engine.clone(), group)?, Vec::new());
+            let recovered =
+                esker_metadata::recover(remains, &rules, &seed, &mut |finding| found.push(finding))?;
+            if group == GroupId::DIRECTORY {
+                rules.directory = buckets_in_directory(&seed)?;
+            } else if recovered.last == (0, 0) && found.is_empty() {
+                // The empty keyspaces of a replica that was deleted.
+                continue;
+            }
+            seeds.insert(group, seed);
+            last.insert(group, recovered.last);
+            findings.extend(found);
+            recovery.include(recovered);
+        }
         // Also a file whose rows were not needed.
         if recovery.corrupt_files.is_empty()
             && let Some(KvError::CorruptFile { path, .. }) = esker_kv::find_corrupt_file(&store)
         {
             recovery.corrupt_files.push(path);
         }
-        Ok(Rebuilt { seed, recovery, storage, findings, engine, folder })
+        Ok(Rebuilt { seeds, last, recovery, storage, findings, engine, folder })
+    }
+
+    /// Makes the groups those of a node on its own.
+    pub(super) fn join_alone(&mut self, node: NodeId) -> Result<(), BackupError> {
+        let further = self.seeds.iter().skip(1).map(|(group, seed)| Ok((*group, seed.rows()?)));
+        let rows = further.collect::<io::Result<Vec<_>>>()?;
+        let further =
+            rows.iter().map(|(group, rows)| (*group, FurtherGroup { rows, voters: vec![node] })).collect();
+        self.findings.extend(join_groups(&self.seeds, &further)?);
+        Ok(())
     }
 
     pub(in crate::backup) fn report(&self) -> RecoveryReport {
@@ -121,7 +160,9 @@ impl Rebuilt {
     /// Whether other nodes may have shards, which the orphan sweep would delete if the new index lacks their rows (erasure 29).
     pub(super) fn may_have_shards_elsewhere(&self) -> Result<bool, BackupError> {
         let has_nameless = self.findings.iter().any(|finding| matches!(finding, Finding::Shards { .. }));
-        Ok(has_nameless || may_be_coded(&self.seed.rows()?).map_err(io::Error::other)?)
+        self.seeds.values().try_fold(has_nameless, |may_have, seed| {
+            Ok(may_have || may_be_coded(&seed.rows()?).map_err(io::Error::other)?)
+        })
     }
 
     /// Makes the index durable with a new log, and closes both. Returns the directory that has them.
@@ -131,10 +172,12 @@ impl Rebuilt {
         dir: &DataDir,
         address: String,
     ) -> Result<PathBuf, BackupError> {
-        let Rebuilt { seed, storage, engine, folder, .. } = self;
+        let Rebuilt { seeds, storage, engine, folder, .. } = self;
         let (wal, _) =
             open_stores::open_log(world, dir, &folder.join(NEW).join("wal")).map_err(StartError::from)?;
-        seed.install(&wal, &[(dir.node(), address)]).await?;
+        for seed in seeds.into_values() {
+            seed.install(&wal, &[(dir.node(), address.clone())]).await?;
+        }
         if let Some(storage) = storage {
             storage.close().await?;
         }
@@ -143,13 +186,35 @@ impl Rebuilt {
     }
 
     pub(in crate::backup) async fn discard(self, world: &World) -> Result<(), BackupError> {
-        let Rebuilt { seed, storage, engine, folder, .. } = self;
+        let Rebuilt { seeds, storage, engine, folder, .. } = self;
         if let Some(storage) = storage {
             storage.close().await?;
         }
-        drop((seed, engine));
+        drop((seeds, engine));
         Ok(world.disk.remove_dir_all(&folder)?)
     }
+}
+
+/// Makes a node's seeds agree with one another and with the further groups of its cluster (scale 11).
+pub(in crate::backup) fn join_groups(
+    seeds: &BTreeMap<GroupId, Seed>,
+    further: &BTreeMap<GroupId, FurtherGroup<'_>>,
+) -> io::Result<Vec<Finding>> {
+    let (directory, mut findings) = (seeds[&GroupId::DIRECTORY].rows()?, Vec::new());
+    let rules = rules(FormatLevel::NEWEST, BTreeMap::new());
+    let changes = repair::join(&directory, further, &rules, &mut |finding| findings.push(finding));
+    for (group, changes) in changes.map_err(io::Error::other)? {
+        let changes = changes.into_iter().map(|(key, value)| (key.into(), value));
+        seeds.get(&group).map(|seed| seed.change(changes)).transpose()?;
+    }
+    Ok(findings)
+}
+
+/// The names of the buckets in further groups, for those that have lost their own row.
+fn buckets_in_directory(seed: &Seed) -> io::Result<BTreeMap<BucketId, (BucketName, DirectoryEntry)>> {
+    let all = ListDirectory { prefix: String::new(), after: None, limit: usize::MAX - 1 };
+    let entries = all.answer(&seed.rows()?).map_err(io::Error::other)?.entries.into_iter();
+    Ok(entries.map(|(name, entry)| (entry.id, (name, entry))).collect())
 }
 
 /// The node's log; none if it is corrupt or gone.
@@ -211,7 +276,10 @@ fn rules(level: FormatLevel, names: BTreeMap<BucketId, BucketName>) -> Rules {
         other_settings: kinds(false),
         grants_access: esker_iam::is_credential_row,
         names,
+        directory: BTreeMap::new(),
         level,
+        group: GroupId::DIRECTORY,
+        last_bucket: BucketId(0),
     }
 }
 

@@ -95,7 +95,7 @@ fn lost_changes(recovery: &Recovery) -> Vec<String> {
     lines
 }
 
-fn line(finding: &Finding) -> String {
+pub(in crate::backup) fn line(finding: &Finding) -> String {
     match finding {
         Finding::Keys { bucket, from, to, missing } => {
             let count = missing

@@ -14,9 +14,9 @@ use esker_client::api::cluster::erasure::Erasure;
 use esker_client::api::cluster::upgrade::COMMAND;
 use esker_cluster::ClusterView;
 use esker_index::command::SetErasure;
-use esker_index::query::{ErasureStatus, GetErasureStatus};
+use esker_index::query::ErasureStatus;
 use esker_rpc::{ControlError, ErasureChange, ErasureRequest, SettingsChange};
-use esker_types::{ErasureMode, FormatLevel, GroupId, Timestamp};
+use esker_types::{ErasureMode, FormatLevel, Timestamp};
 use std::num::NonZeroU64;
 
 /// `view` must be fresh, so that the member's format level is, too.
@@ -49,11 +49,7 @@ async fn current(member: &Member) -> Result<Erasure, ControlError> {
 }
 
 async fn rows(member: &Member) -> Result<ErasureStatus, ControlError> {
-    if member.proposals.level() < FormatLevel::Five {
-        return Ok(ErasureStatus::default());
-    }
-    let rows = member.proposals.0.ask(GroupId::DIRECTORY, GetErasureStatus).await;
-    rows.map_err(|error| ControlError::Unavailable(error.to_string()))
+    member.census.status().await.map_err(|error| ControlError::Unavailable(error.to_string()))
 }
 
 /// Checks all settings before it changes any. They still take two commands, so an error says how far it came.

@@ -12,7 +12,7 @@ use esker_types::{FormatLevel, MfaDelete, Timestamp, VersionId, VersioningState,
 
 impl Model {
     pub(super) fn put(&mut self, put: &PutObject, now: Timestamp) -> Outcome {
-        let PutObject { target, object, condition, entropy, attachments } = put;
+        let PutObject { target, object, condition, entropy, attachments, .. } = put;
         self.knows(attachments)?;
         self.open(target.bucket)?;
         are_bounded(attachments)?;

@@ -1,0 +1,76 @@
+//! Decides which further Raft groups there are, and which nodes keep and lead them (scale 1 to 3). The groups' leaders carry that out.
+
+mod plan;
+#[cfg(test)]
+mod tests;
+
+use crate::job::{LeaderJob, Pause};
+use async_trait::async_trait;
+use esker_cluster::background::Liveness;
+use esker_cluster::{ClusterView, Interrupted};
+use esker_index::query::Groups;
+use esker_rpc::Proposer;
+use esker_rpc::transport::NodeAddress;
+use esker_types::{GroupId, NodeRole, NodeState};
+use plan::{Candidate, Planner};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// Between two rounds while the topology stays the same. Nodes that return change only their liveness.
+const INTERVAL: Duration = Duration::from_secs(5);
+
+/// Founds and moves groups.
+pub(crate) struct GroupUpkeep {
+    pub(crate) proposer: Proposer,
+    pub(crate) liveness: Arc<Liveness>,
+}
+
+/// Most commands of one round.
+const STEPS_MAX: usize = 16;
+
+#[async_trait]
+impl LeaderJob for GroupUpkeep {
+    fn name(&self) -> &'static str {
+        "groups"
+    }
+
+    fn group(&self) -> GroupId {
+        GroupId::DIRECTORY
+    }
+
+    fn pause(&self, _view: &ClusterView) -> Pause {
+        Pause::TopologyChange { at_most: INTERVAL }
+    }
+
+    async fn round(&mut self, view: &ClusterView) -> Result<(), Interrupted> {
+        if *view.raft_groups() == Groups::default() {
+            return Ok(());
+        }
+        let (mut nodes, mut processes) = (Vec::new(), BTreeSet::new());
+        for (id, record) in view.nodes() {
+            let (info, liveness) = (&record.info, self.liveness.of(*id).unwrap_or_default());
+            if record.state == NodeState::Active
+                && info.roles.has(NodeRole::Metadata)
+                && !liveness.disk_failed
+                && !liveness.overdue
+            {
+                processes.insert(NodeAddress::parse(&info.address).process().map(str::to_owned));
+                let domain = [info.zone.clone(), info.host.clone()];
+                nodes.push(Candidate { id: *id, domain, is_up: !liveness.is_down() });
+            }
+        }
+        let voters = usize::from(view.settings().voters.get());
+        let mut groups = view.raft_groups().clone();
+        for _ in 0..STEPS_MAX {
+            let Some(step) = Planner::new(&nodes, &groups, voters).next(processes.len()) else { break };
+            // A refusal means that the view is old.
+            if self.proposer.propose(GroupId::DIRECTORY, step.clone().into()).await?.is_err() {
+                break;
+            }
+            tracing::info!(group = step.group.0, change = ?step.change, "changed the plan of a group");
+            groups = self.proposer.groups().await?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,106 @@
+//! Further groups: founded, moved and deleted as group 0 lists them.
+
+use std::time::Duration;
+
+use esker_index::command::{ChangeGroup, CommandBody, GroupChange, OpenBucket, RaiseLevel};
+use esker_index::query::{GetBucket, GetGroups};
+use esker_rpc::MetadataExt as _;
+use esker_rpc::metadata::Metadata as _;
+use esker_types::{BucketId, BucketName, FormatLevel, GroupId};
+
+use crate::tests::machine::Machine;
+use crate::tests::nodes::{Cluster, node_id};
+use crate::tests::support::{GROUP, PATIENCE, proposal, put};
+
+const FURTHER: GroupId = GroupId(1);
+const BUCKET: BucketId = BucketId(1);
+
+async fn until(what: &str, is_reached: impl AsyncFn() -> bool) {
+    let reached = async {
+        while !is_reached().await {
+            // sleep: nodes follow group 0 in rounds, and announce none of them
+            tokio::time::sleep(Duration::from_millis(20)).await;
+        }
+    };
+    tokio::time::timeout(PATIENCE, reached).await.expect(what);
+}
+
+/// Asks for these voters, and waits until they are the only holders.
+async fn plan(cluster: &Cluster, epoch: u64, voters: &[usize]) {
+    let (client, wanted) = (cluster.client(voters[0]), voters.iter().copied().map(node_id).collect());
+    client.done(ChangeGroup { group: FURTHER, epoch, change: GroupChange::Plan(wanted) }.into()).await;
+    until("the plan is carried out", async || {
+        let groups = client.0.ask(GROUP, GetGroups).await.unwrap_or_default();
+        groups
+            .get(FURTHER)
+            .is_some_and(|it| it.is_open() && it.has_wanted_voters() && it.holders == it.voters)
+    })
+    .await;
+}
+
+async fn write(cluster: &Cluster, through: usize, body: CommandBody) {
+    let proposal = proposal(body);
+    let is_done =
+        async || matches!(cluster.client(through).0.propose(FURTHER, proposal.clone()).await, Ok(Ok(_)));
+    until("the group takes a command", is_done).await;
+}
+
+async fn await_versions(cluster: &Cluster, through: usize, count: u64) {
+    let ask = async || cluster.client(through).0.ask(FURTHER, GetBucket { bucket: BUCKET }).await;
+    until("the group answers", async || {
+        ask().await.map(|it| assert_eq!(it.unwrap().versions, count)).is_ok()
+    })
+    .await;
+}
+
+/// Three nodes, of which these have a further group with one object.
+async fn with_group(voters: &[usize]) -> Cluster {
+    let cluster = Cluster::form_on(Machine::simulated, |_| ()).await;
+    cluster.client(0).done(RaiseLevel { level: FormatLevel::Five }.into()).await;
+    for at in 0..3 {
+        cluster.register(at).await;
+    }
+    plan(&cluster, 0, voters).await;
+    let name = BucketName::parse("alpha").unwrap();
+    let open = OpenBucket {
+        bucket: BUCKET,
+        name,
+        owner: "owner".into(),
+        lock: None,
+        settings: vec![],
+        origin: None,
+    };
+    write(&cluster, 0, open.into()).await;
+    write(&cluster, 0, put(BUCKET, "first")).await;
+    cluster
+}
+
+// scale 2
+#[tokio::test(flavor = "multi_thread")]
+async fn a_group_moves_away_and_back_and_survives_restarts() {
+    let mut cluster = with_group(&[0]).await;
+    for (epoch, from, to) in [(1, 0, 1), (2, 1, 2), (3, 2, 0)] {
+        plan(&cluster, epoch, &[to]).await;
+        until("the old replica stops", async || cluster.client(from).0.group(FURTHER).is_err()).await;
+        write(&cluster, to, put(BUCKET, &epoch.to_string())).await;
+        for at in [from, to] {
+            cluster.kill(at).await;
+            cluster.start(at).await;
+        }
+        await_versions(&cluster, to, 1 + epoch).await;
+    }
+    assert_eq!(cluster.client(0).0.ask(GROUP, GetBucket { bucket: BUCKET }).await.unwrap(), None);
+    cluster.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_founder_that_lost_its_log_gets_the_group_back_from_the_others() {
+    let mut cluster = with_group(&[0, 1, 2]).await;
+    cluster.kill(0).await;
+    let starting = cluster.start_without_log(0).await;
+    cluster.await_start(0, starting).await;
+    cluster.kill(1).await;
+    write(&cluster, 0, put(BUCKET, "second")).await;
+    await_versions(&cluster, 0, 2).await;
+    cluster.shutdown().await;
+}

@@ -1,0 +1,259 @@
+//! Several Raft groups: their places, their failures, and the features that span them.
+
+use super::objects::{assert_all_there, fill};
+use e2e::bucket::{Bucket, State};
+use e2e::cluster::{Cluster, Options, PATIENCE};
+use e2e::http::send;
+use e2e::program::{esker_aws, run};
+use e2e::request::Request;
+use e2e::server::scratch_dir;
+use e2e::trial::make_bucket;
+use e2e::wait::eventually;
+use e2e::{contents, payload, sdk};
+use serde_json::{Value, json};
+use std::collections::BTreeSet;
+use std::path::Path;
+use tokio::sync::watch;
+
+fn text(path: &Path) -> &str {
+    path.to_str().expect("a plain path")
+}
+
+fn with_groups(nodes: usize, groups: usize) -> Cluster {
+    let cluster = Cluster::start(Options::nodes(nodes).args(&["--voters", "3"]));
+    cluster.set_groups(groups);
+    cluster
+}
+
+/// An unversioned bucket in this group.
+async fn bucket_in(cluster: &Cluster, group: u64) -> Bucket {
+    let (client, name) = (sdk::patient_client(cluster.node(0)), format!("in-{group}"));
+    cluster.admin_signed(0, &["groups", "assign", &name, "--to", &group.to_string()]).success();
+    client.create_bucket().bucket(&name).send().await.expect("it is created");
+    Bucket { client, name }
+}
+
+async fn seen(cluster: &Cluster) -> Value {
+    contents::seen(&sdk::patient_client(cluster.node(0))).await
+}
+
+/// A new cluster of so many nodes from a repository.
+fn restored(nodes: usize, repository: &Path, key: &Path, flags: &[&str]) -> Cluster {
+    let mut cluster = Cluster::stopped(Options::nodes(nodes)).expect("addresses");
+    for node in cluster.nodes() {
+        run(node.command(&["restore", text(repository), "--identity-key", text(key)]).args(flags)).success();
+    }
+    (0..nodes).for_each(|index| cluster.node_mut(index).start());
+    cluster.await_healthy();
+    cluster
+}
+
+// scale 1, scale 3
+#[tokio::test(flavor = "multi_thread")]
+async fn groups_leaders_and_buckets_spread_over_the_nodes_and_leave_one_that_drains() {
+    let mut cluster = with_groups(4, 4);
+    let mut buckets = Vec::new();
+    for _ in 0..8 {
+        buckets.push(Bucket::create(cluster.node(0), State::Enabled).await);
+        fill(&buckets[buckets.len() - 1], 0..4).await;
+    }
+    cluster.await_groups(1, "every node leads one group and votes in three", |groups| {
+        let leaders: BTreeSet<_> = groups.iter().filter_map(|group| group["leader"].as_str()).collect();
+        let voters: Vec<_> = groups.iter().flat_map(|group| cluster.voters_of(group)).collect();
+        let votes = |index| voters.iter().filter(|voter| **voter == index).count();
+        let counts: Vec<u64> = groups.iter().filter_map(|group| group["buckets"].as_u64()).collect();
+        leaders.len() == 4
+            && (0..4).all(|index| votes(index) == 3)
+            && counts.iter().sum::<u64>() == 8
+            && !counts.contains(&0)
+    });
+    assert!(
+        cluster.admin_signed(0, &["cluster", "set", "--groups", "2"]).failure().contains("never removed")
+    );
+    assert!(
+        cluster
+            .admin_signed(0, &["groups", "assign", &buckets[0].name, "--to", "1"])
+            .failure()
+            .contains("exists")
+    );
+
+    let address = cluster.node(3).cluster_address();
+    cluster.admin(0, &["node", "drain", &address]).success();
+    let removed = eventually("the node is removed", 2 * PATIENCE, || {
+        let told = cluster.admin(0, &["node", "remove", &address]);
+        if told.code == Some(0) { Ok(()) } else { Err(told.stderr) }
+    });
+    removed.unwrap_or_else(|why| panic!("{why}"));
+    // Every group now needs the nodes that it has moved to.
+    [3, 2].into_iter().for_each(|index| cluster.node_mut(index).kill9());
+    for bucket in &buckets {
+        cluster.await_served(&bucket.name).await;
+        assert_all_there(&cluster, 1, bucket, 0..4).await;
+    }
+}
+
+// scale 6
+#[tokio::test(flavor = "multi_thread")]
+async fn a_group_without_a_majority_stops_only_its_own_buckets() {
+    let mut cluster = with_groups(5, 5);
+    let groups = cluster.await_groups(0, "the groups are listed", |_| true);
+    let voters: Vec<_> = groups.iter().map(|group| cluster.voters_of(group)).collect();
+    let of_directory = cluster.await_status(0, "group 0 has its voters", PATIENCE, |status| {
+        Some(status.voters(0)).filter(|voters| voters.len() == 3).ok_or_else(|| status.to_string())
+    });
+    let of_directory = cluster.voters_of(&json!({ "voters": of_directory }));
+    let mut pairs =
+        (0..5).flat_map(|first| (first + 1..5).map(move |second| BTreeSet::from([first, second])));
+    let (victims, stopped, serving) = pairs
+        .find_map(|pair| {
+            let with = |has_both| {
+                groups[voters.iter().position(|it| it.is_superset(&pair) == has_both)?]["group"].as_u64()
+            };
+            let (stopped, serving) = (with(true)?, with(false)?);
+            (!of_directory.is_superset(&pair)).then_some((pair, stopped, serving))
+        })
+        .expect("the groups have different voters");
+    let (stopped, serving) = (bucket_in(&cluster, stopped).await, bucket_in(&cluster, serving).await);
+    stopped.put("key", b"kept").await;
+
+    victims.iter().for_each(|index| cluster.node_mut(*index).kill9());
+    let asked = (0..5).find(|index| !victims.contains(index)).expect("a survivor");
+    cluster.await_status(asked, "the stopped bucket is named", PATIENCE, |status| {
+        let told = status.to_string();
+        if told.contains(&stopped.name) && !told.contains(&serving.name) { Ok(()) } else { Err(told) }
+    });
+    cluster.await_ready();
+    let put = |bucket: &Bucket| {
+        send(cluster.node(asked), Request::new("PUT", &format!("/{}/new", bucket.name)).body("x")).status
+    };
+    eventually("the other bucket serves", PATIENCE, || {
+        if put(&serving) == 200 { Ok(()) } else { Err(String::new()) }
+    })
+    .expect("it serves");
+    assert_eq!(put(&stopped), 503);
+    assert!(
+        esker_aws(cluster.node(asked), &["backup", text(scratch_dir().path())])
+            .failure()
+            .contains("needs all groups")
+    );
+    make_bucket(cluster.node(asked).s3(), "meanwhile");
+
+    victims.iter().for_each(|index| cluster.node_mut(*index).start());
+    cluster.await_healthy();
+    assert_eq!(stopped.get("key").await.as_deref(), Some(&b"kept"[..]));
+}
+
+// scale 7
+#[tokio::test(flavor = "multi_thread")]
+async fn an_accounts_quota_counts_its_buckets_in_all_groups() {
+    let cluster = with_groups(1, 2);
+    let (node, buckets) = (
+        cluster.node(0),
+        [bucket_in(&cluster, 0).await, bucket_in(&cluster, 1).await, bucket_in(&cluster, 2).await],
+    );
+    buckets[1].put("large", &[0; 1_900]).await;
+    let accounts = esker_aws(node, &["account", "list"]).success();
+    let account = accounts.split_whitespace().find(|word| word.parse::<u64>().is_ok()).expect("an account");
+    esker_aws(node, &["account", "quota", account, "2KB"]).success();
+    let await_status = |bucket: &Bucket, wanted| {
+        let reached = eventually("the groups agree", PATIENCE, || {
+            let target = format!("/{}/small", bucket.name);
+            let status = send(node, Request::new("PUT", &target).body([0u8; 200])).status;
+            send(node, Request::new("DELETE", &target)).expect_status(204);
+            if status == wanted { Ok(()) } else { Err(format!("{target}: {status}")) }
+        });
+        reached.unwrap_or_else(|why| panic!("{why}"));
+    };
+    buckets.iter().for_each(|bucket| await_status(bucket, 403));
+    buckets[1].delete("large").await;
+    buckets.iter().for_each(|bucket| await_status(bucket, 200));
+}
+
+/// Moves an object back and forth by a copy and a delete, for as long as somebody watches.
+async fn shuttle(buckets: [Bucket; 2], key: String, moves: watch::Sender<usize>) {
+    for number in (0..).take_while(|number| moves.send(*number).is_ok()) {
+        let (from, to) = (&buckets[number % 2], &buckets[(number + 1) % 2]);
+        let copy =
+            to.client.copy_object().bucket(&to.name).key(&key).copy_source(format!("{}/{key}", from.name));
+        copy.send().await.expect("it is copied");
+        from.delete(&key).await;
+    }
+}
+
+// scale 11
+#[tokio::test(flavor = "multi_thread")]
+async fn a_backup_of_objects_that_move_between_groups_restores_them_all_to_one_node_and_to_five() {
+    let (source, repository) = (with_groups(4, 2), scratch_dir());
+    let buckets = [bucket_in(&source, 1).await, bucket_in(&source, 2).await];
+    let through = |cluster: &Cluster, index| {
+        [0, 1].map(|at| Bucket {
+            client: sdk::patient_client(cluster.node(index)),
+            name: buckets[at].name.clone(),
+        })
+    };
+    let body = |number: u64| payload::bytes(number, if number.is_multiple_of(2) { 100 } else { 40_000 });
+    let mut movers = Vec::new();
+    for number in 0..12 {
+        buckets[0].put(&number.to_string(), &body(number)).await;
+        let (moves, mut progress) = watch::channel(0);
+        let mover = tokio::spawn(shuttle(through(&source, 1), number.to_string(), moves));
+        progress.wait_for(|moves| *moves >= 2).await.expect("it moves");
+        movers.push((progress, mover));
+    }
+    esker_aws(source.node(0), &["backup", text(repository.path())]).success();
+    for (progress, mover) in movers {
+        drop(progress);
+        mover.await.expect("no request failed");
+    }
+
+    for nodes in [1, 5] {
+        let cluster =
+            restored(nodes, repository.path(), &source.node(0).data_dir().join("identity.key"), &[]);
+        cluster.await_groups(0, "each group has its bucket", |groups| {
+            groups.iter().map(|it| &it["buckets"]).eq([1, 1].iter())
+        });
+        let [first, second] = through(&cluster, nodes - 1);
+        for (number, key) in (0..12).map(|number| (number, number.to_string())) {
+            assert!(
+                first.get(&key).await.or(second.get(&key).await) == Some(body(number)),
+                "{key} on {nodes}"
+            );
+        }
+        cluster.await_served(&second.name).await;
+    }
+}
+
+// scale 11
+#[tokio::test(flavor = "multi_thread")]
+async fn groups_are_salvaged_from_the_nodes_that_have_them() {
+    let (mut cluster, repository) = (with_groups(4, 4), scratch_dir());
+    for group in 0..=4 {
+        fill(&bucket_in(&cluster, group).await, 0..4).await;
+    }
+    let expected = seen(&cluster).await;
+    cluster.await_healthy();
+    cluster.stop();
+    // Neither of these has all groups, but together they have a replica of every group and blob.
+    for index in [1, 2] {
+        run(&mut cluster.node(index).command(&["salvage", text(repository.path())])).success();
+    }
+    let key = cluster.node(1).data_dir().join("identity.key");
+    assert_eq!(seen(&restored(1, repository.path(), &key, &["--accept-data-loss"])).await, expected);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_lone_node_with_several_groups_is_recovered_after_its_log_is_lost() {
+    let mut cluster = Cluster::alone();
+    cluster.set_groups(2);
+    for group in 0..=2 {
+        fill(&bucket_in(&cluster, group).await, 0..4).await;
+    }
+    let expected = seen(&cluster).await;
+    assert!(cluster.node_mut(0).stop().success());
+    std::fs::remove_dir_all(cluster.node(0).data_dir().join("wal")).expect("the directory is ours");
+    run(&mut cluster.node(0).command(&["recover", "--accept-data-loss"])).success();
+    cluster.node_mut(0).start();
+    cluster.await_ready();
+    assert_eq!(seen(&cluster).await, expected);
+    cluster.await_served("in-2").await;
+}
