@@ -84,6 +84,11 @@ const REQUIRED: &[&str] = &[
     "bucket mirrored",
     "mirror promoted",
     "mirror sent wrong bytes",
+    "group opened",
+    "reserved group opened",
+    "replica of a group deleted",
+    "copy between groups",
+    "upload copied between groups",
 ];
 
 /// The required events that depend on so much chance that a short sweep may miss them.
@@ -96,6 +101,12 @@ const RARE: &[&str] = &[
     "write after an import undone",
     "target down",
     "target told of a gap",
+    // The seeds of a short sweep have one group.
+    "group opened",
+    "reserved group opened",
+    "replica of a group deleted",
+    "copy between groups",
+    "upload copied between groups",
 ];
 
 /// The events that a sweep must reach.

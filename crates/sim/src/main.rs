@@ -11,6 +11,7 @@ use esker_sim::mutants::Mutant;
 use esker_sim::run::{Report, run};
 use esker_sim::scale::{self, Shape};
 use esker_sim::world::plan::Features;
+use std::num::NonZeroU16;
 use std::process::{Command, ExitCode, Stdio};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError, mpsc};
@@ -47,6 +48,9 @@ struct Cli {
     /// Put a mistake into the product; the runs are to find it.
     #[arg(long, value_enum)]
     mutant: Option<Mutant>,
+    /// Ask for so many Raft groups, whatever the seed says.
+    #[arg(long, value_name = "N", conflicts_with = "scale")]
+    groups: Option<NonZeroU16>,
     /// Run so many seeds at a time.
     #[arg(long, value_name = "N", default_value_t = 1)]
     jobs: usize,
@@ -114,9 +118,9 @@ fn count(cli: &Cli) -> Result<(), String> {
 }
 
 fn one(seed: u64, cli: &Cli) -> ExitCode {
-    let (began, mutant) = (Instant::now(), cli.mutant);
+    let (began, mutant, groups) = (Instant::now(), cli.mutant, cli.groups);
     let (tell, told) = mpsc::channel();
-    let work = move || drop(tell.send(run(seed, mutant)));
+    let work = move || drop(tell.send(run(seed, mutant, groups)));
     let thread = std::thread::Builder::new().stack_size(STACK_BYTES).spawn(work);
     let report = match thread.map(|_| told.recv_timeout(TIME_MAX)) {
         Ok(Ok(report)) => report,
@@ -152,7 +156,8 @@ fn show(report: &Report, took: Duration, cli: &Cli) -> ExitCode {
         Ok(()) => ExitCode::SUCCESS,
         Err(wrong) => {
             println!("seed {seed} FAILED: {wrong}");
-            println!("again: cargo run -p esker-sim -- --seed {seed} --trace");
+            let groups = cli.groups.map(|groups| format!(" --groups {groups}")).unwrap_or_default();
+            println!("again: cargo run -p esker-sim -- --seed {seed}{groups} --trace");
             ExitCode::FAILURE
         }
     }
@@ -211,6 +216,9 @@ fn child(seed: u64, cli: &Cli) -> (String, bool) {
     command.args(["--seed", &seed.to_string()]);
     if let Some(name) = cli.mutant.as_ref().and_then(Mutant::to_possible_value) {
         command.args(["--mutant", name.get_name()]);
+    }
+    if let Some(groups) = cli.groups {
+        command.args(["--groups", &groups.to_string()]);
     }
     let output = command.stdin(Stdio::null()).stderr(Stdio::inherit()).output();
     match output {

@@ -113,7 +113,7 @@ impl Metadata for StaleReads {
     }
 
     async fn query(&self, group: GroupId, query: Query) -> Result<Answer, MetadataError> {
-        match MachineRows::of(&self.machine) {
+        match MachineRows::of(&self.machine, group) {
             Some(rows) if matches!(query, Query::GetVersion(_)) => {
                 esker_index::answer(&rows, &query).map_err(|error| MetadataError::Failed(error.to_string()))
             }

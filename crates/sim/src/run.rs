@@ -13,6 +13,7 @@ use esker_env::{OneThread, SeededRandom};
 use esker_types::FormatLevel;
 use std::cell::RefCell;
 use std::collections::BTreeMap;
+use std::num::NonZeroU16;
 use std::rc::Rc;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
@@ -53,14 +54,14 @@ pub struct Report {
     pub events: Vec<String>,
 }
 
-/// Runs a seed, with a mistake in the product if one is wanted.
-pub fn run(seed: u64, mutant: Option<Mutant>) -> Report {
+/// Runs a seed, with a mistake in the product if one is wanted. `groups` overrides the seed's number of groups.
+pub fn run(seed: u64, mutant: Option<Mutant>, groups: Option<NonZeroU16>) -> Report {
     determinism::seed(seed);
     std::panic::set_hook(Box::new(|panic| {
         PANICS.lock().unwrap_or_else(PoisonError::into_inner).push(panic.to_string());
     }));
     let random = SeededRandom::new(seed);
-    let scale = Scale::draw(seed, mutant, &random.fork());
+    let scale = Scale::draw(seed, mutant, groups, &random.fork());
     let pace = DiskPace::new(scale.disk_delay_max);
     let (delays, of_disks) = (random.fork(), pace.clone());
     let _one = OneThread::begin(move || of_disks.next(&delays));
@@ -121,7 +122,10 @@ impl Run {
         }
         self.audit()?;
         let agreed = |cluster: &Cluster| EqualStates::default().all_equal(cluster).is_ok();
-        self.until(AGREE_LIMIT, "all machines have applied the same entries", agreed)?;
+        self.until(AGREE_LIMIT, "all machines have applied the same entries", agreed).map_err(|error| {
+            let why = EqualStates::default().all_equal(&self.cluster).err();
+            why.map_or(error.clone(), |why| format!("{error}: {why}"))
+        })?;
         self.invariants.end(&self.cluster)?;
         esker_checker::check(&self.cluster.oracle.history()).map_err(|error| error.to_string())
     }

@@ -13,6 +13,16 @@ fn a_seed_gives_the_same_run_each_time() {
     assert!(good, "{text}");
 }
 
+// scale 2, scale 24, scale 25
+#[test]
+fn seeds_with_several_groups_pass_and_copy_between_them() {
+    let (good, text) = simulate(&["--seeds", "0..3", "--groups", "2"]);
+    assert!(good, "{text}");
+    for event in ["group opened", "reserved group opened", "copy between groups"] {
+        assert!(text.contains(&format!("{event:?}: ")), "no seed reached {event:?}: {text}");
+    }
+}
+
 /// Mistakes are looked for with some seeds; a right product passes all of these. `|` separates verdicts that are equally right.
 fn found(mutant: &str, seeds: &str, verdict: &str) {
     let (good, text) = simulate(&["--seeds", seeds, "--mutant", mutant, "--first"]);
@@ -31,7 +41,11 @@ fn replicas_that_nobody_repairs_are_found() {
 
 #[test]
 fn reads_that_skip_the_leader_are_found() {
-    found("stale-reads", "1..24", "the order is not that of time|was written when all was well, and read as");
+    found(
+        "stale-reads",
+        "1..24",
+        "the order is not that of time|no order of operations explains|was written when all was well, and read as",
+    );
 }
 
 #[test]

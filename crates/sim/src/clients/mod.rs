@@ -4,6 +4,7 @@ pub mod content;
 mod read;
 mod removal;
 mod session;
+mod transfer;
 mod upload;
 mod work;
 

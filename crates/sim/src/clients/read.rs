@@ -136,7 +136,7 @@ impl Session {
         is_right.then_some(()).ok_or_else(|| Unread::Wrong(format!("it is not {value}")))
     }
 
-    async fn find(
+    pub(super) async fn find(
         &self,
         key: &ObjectKey,
         version: Option<VersionId>,

@@ -6,7 +6,7 @@ use crate::oracle::Oracle;
 use esker_checker::{Entry, Listed, Value};
 use esker_index::command::{Governance, PutVersioning};
 use esker_index::outcome::Written;
-use esker_index::query::{KeyFilter, ListVersions, VersionEntry};
+use esker_index::query::{KeyFilter, ListVersions, TypedQuery, VersionEntry};
 use esker_index::records::Attachments;
 use esker_objects::Objects;
 use esker_objects::data::{CopyDigests, Pipeline, Source};
@@ -90,6 +90,20 @@ impl Session {
     /// The format level, as far as this process knows.
     pub fn level(&self) -> FormatLevel {
         self.objects.metadata.level(GroupId::DIRECTORY)
+    }
+
+    /// The bucket's group.
+    pub async fn group(&self) -> Result<GroupId, S3Error> {
+        Ok(self.objects.route(&self.bucket).await?.0.group)
+    }
+
+    /// The answers of all open groups, one after the other.
+    pub async fn ask_groups<Q: TypedQuery + Clone>(&self, query: Q) -> Result<Vec<Q::Answer>, S3Error> {
+        let mut answers = Vec::new();
+        for group in self.objects.metadata.groups().await?.open() {
+            answers.push(self.objects.metadata.ask(group, query.clone()).await?);
+        }
+        Ok(answers)
     }
 
     /// The options of a client's plain write. It has no author or storage class until the format level allows one.

@@ -29,10 +29,9 @@ impl Expiry {
     /// One of them should have stayed.
     pub fn look(&mut self, cluster: &Cluster) -> Result<(), String> {
         // Rows go back in time when the machine with the newest ones loses power.
-        let Some(rows) = MachineRows::newest(&cluster.machines).filter(|rows| rows.time() > self.time) else {
-            return Ok(());
-        };
-        let Some((_, versions)) = rows.versions(BUCKET)? else { return Ok(()) };
+        let newest = MachineRows::of_bucket(&cluster.machines, BUCKET)?;
+        let Some((bucket, rows)) = newest.filter(|(_, rows)| rows.time() > self.time) else { return Ok(()) };
+        let Some(versions) = rows.versions(bucket)? else { return Ok(()) };
         self.time = rows.time();
         let before = std::mem::replace(&mut self.present, versions.iter().map(|it| it.sequence).collect());
         self.seen.extend(versions.into_iter().map(|version| (version.sequence, version)));

@@ -15,17 +15,9 @@ use esker_types::{BucketId, FormatLevel, GroupId, Moment, VersionId};
 /// # Errors
 /// What does not hold.
 pub(super) fn check(cluster: &Cluster) -> Result<(), String> {
-    let rows = MachineRows::of(&cluster.machines[0]).ok_or("the first machine has no rows")?;
-    let stored = esker_index::level(&rows).map_err(|error| error.to_string())?;
-    for machine in &cluster.machines {
-        // A process caches the level, also of rows that it received as a snapshot.
-        let cached =
-            machine.process().map(|process| esker_rpc::Metadata::level(&process, GroupId::DIRECTORY));
-        if stored != FormatLevel::NEWEST || cached.is_some_and(|level| level != stored) {
-            return Err(format!("{} has rows of level {stored}, and reports {cached:?}", machine.name));
-        }
-    }
-    let (bucket, versions) = rows.versions(BUCKET)?.ok_or("the bucket is gone")?;
+    MachineRows::groups(&cluster.machines).into_iter().try_for_each(|group| level(cluster, group))?;
+    let (bucket, rows) = MachineRows::of_bucket(&cluster.machines, BUCKET)?.ok_or("the bucket is gone")?;
+    let versions = rows.versions(bucket)?.ok_or("the bucket is gone from its group")?;
     usage(cluster, &rows, bucket, &versions)?;
     for version in &versions {
         let VersionId::Id(id) = version.record.id else { continue };
@@ -40,6 +32,22 @@ pub(super) fn check(cluster: &Cluster) -> Result<(), String> {
         if author.is_some() {
             cluster.oracle.saw("author kept");
             past(cluster, &rows, bucket, version)?;
+        }
+    }
+    Ok(())
+}
+
+fn level(cluster: &Cluster, group: GroupId) -> Result<(), String> {
+    for machine in &cluster.machines {
+        let Some(rows) = MachineRows::of(machine, group) else { continue };
+        let stored = esker_index::level(&rows).map_err(|error| error.to_string())?;
+        // A process caches the level, also of rows that it received as a snapshot.
+        let cached = machine.process().map(|process| esker_rpc::Metadata::level(&process, group));
+        if stored != FormatLevel::NEWEST || cached.is_some_and(|level| level != stored) {
+            return Err(format!(
+                "{} has rows of {group:?} at level {stored}, and reports {cached:?}",
+                machine.name
+            ));
         }
     }
     Ok(())

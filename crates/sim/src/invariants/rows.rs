@@ -7,14 +7,16 @@ use esker_index::keys;
 use esker_index::query::{GetDirectoryEntry, KeyFilter, ListVersions, QuerySpec, VersionEntry};
 use esker_index::records::{GroupRecord, Record};
 use esker_index::rows::{ReadRows, RowsError, Visit};
+use esker_kv::Engine as _;
 use esker_metadata::StoredRows;
-use esker_types::{BucketId, BucketName, Timestamp};
+use esker_types::{BucketId, BucketName, GroupId, Timestamp};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// What the names of the directory group's keyspaces begin with.
-const KEYSPACES: &str = "sm-0-";
+/// What the names of all groups' keyspaces begin with. The group's id follows.
+const KEYSPACES: &str = "sm-";
 
-/// The rows of one machine at one moment.
+/// One machine's rows of one group at one moment.
 #[derive(Debug)]
 pub struct MachineRows {
     rows: StoredRows,
@@ -26,23 +28,47 @@ pub struct MachineRows {
 
 impl MachineRows {
     /// The rows that count, if there are any.
-    pub fn of(machine: &Machine) -> Option<MachineRows> {
-        let spaces = machine.engine().spaces(KEYSPACES);
+    pub fn of(machine: &Machine, group: GroupId) -> Option<MachineRows> {
+        let prefix = format!("{KEYSPACES}{}-", group.0);
+        let spaces = machine.engine().spaces(&prefix);
         let named =
             |name: &str| spaces.iter().find(|(other, ..)| other == name).map(|(_, space, _)| space.clone());
         spaces.iter().rev().find_map(|(name, keyspace, view)| {
             // Other names are not those of main keyspaces.
-            let snapshots = name.strip_prefix(KEYSPACES)?.parse().ok()?;
+            let snapshots = name.strip_prefix(&prefix)?.parse().ok()?;
             let rows = StoredRows::in_keyspace(view.clone(), keyspace.clone(), named)?;
-            // Rows that are being received have no mark yet.
-            let applied = rows.mark().ok()??;
+            // Rows that are being received have no mark yet, and a deleted replica leaves an empty one.
+            let applied = rows.mark().ok()?.filter(|mark| !mark.is_empty())?;
             Some(MachineRows { rows, snapshots, applied })
         })
     }
 
     /// The rows of the machine that has applied the most.
-    pub fn newest(machines: &[Arc<Machine>]) -> Option<MachineRows> {
-        machines.iter().filter_map(|machine| MachineRows::of(machine)).max_by_key(MachineRows::time)
+    pub fn newest(machines: &[Arc<Machine>], group: GroupId) -> Option<MachineRows> {
+        machines.iter().filter_map(|machine| MachineRows::of(machine, group)).max_by_key(MachineRows::time)
+    }
+
+    /// The groups for which any machine has a keyspace, whatever group 0 says of them.
+    pub fn groups(machines: &[Arc<Machine>]) -> BTreeSet<GroupId> {
+        let names = machines.iter().flat_map(|machine| machine.engine().keyspaces().unwrap_or_default());
+        names
+            .filter_map(|name| name.strip_prefix(KEYSPACES)?.split_once('-')?.0.parse().ok())
+            .map(GroupId)
+            .collect()
+    }
+
+    /// A bucket's id and the newest rows of its group, if it exists.
+    ///
+    /// # Errors
+    /// A row is corrupt.
+    pub fn of_bucket(
+        machines: &[Arc<Machine>],
+        name: &str,
+    ) -> Result<Option<(BucketId, MachineRows)>, String> {
+        let Some(directory) = MachineRows::newest(machines, GroupId::DIRECTORY) else { return Ok(None) };
+        let entry =
+            directory.ask(&GetDirectoryEntry { name: BucketName::parse(name).expect("a good name") })?;
+        Ok(entry.and_then(|entry| Some((entry.id, MachineRows::newest(machines, entry.group)?))))
     }
 
     /// The group's time: that of the last command.
@@ -63,16 +89,13 @@ impl MachineRows {
         query.answer(self).map_err(|error| error.to_string())
     }
 
-    /// A bucket's id and all its versions, if it exists.
+    /// All versions of a bucket, if this group has it.
     ///
     /// # Errors
     /// A row is corrupt.
-    pub fn versions(&self, name: &str) -> Result<Option<(BucketId, Vec<VersionEntry>)>, String> {
-        let name = BucketName::parse(name).expect("a good name");
-        let Some(entry) = self.ask(&GetDirectoryEntry { name })? else { return Ok(None) };
-        let all =
-            ListVersions { bucket: entry.id, filter: KeyFilter::default(), after: None, limit: LISTED_MAX };
-        Ok(self.ask(&all)?.map(|page| (entry.id, page.entries)))
+    pub fn versions(&self, bucket: BucketId) -> Result<Option<Vec<VersionEntry>>, String> {
+        let all = ListVersions { bucket, filter: KeyFilter::default(), after: None, limit: LISTED_MAX };
+        Ok(self.ask(&all)?.map(|page| page.entries))
     }
 }
 

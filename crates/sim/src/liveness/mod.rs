@@ -1,5 +1,6 @@
 //! When nothing fails any more, all becomes well: in bounded time, and nothing is missing.
 
+mod groups;
 mod stripes;
 
 use crate::clients::content::{INLINE_BYTES_MAX, value_of};
@@ -53,6 +54,9 @@ const BLOBS_MAX: usize = 100_000;
 pub async fn check(reach: &Reach, end: &End<'_>) -> Result<(), String> {
     writes_succeed(&reach.session, end.oracle).await?;
     eventually(REST_LIMIT, PAUSE, async || work_left(reach).await).await?;
+    let groups_settle = || eventually(REST_LIMIT, PAUSE, async || groups::unsettled(reach, end.scale).await);
+    groups_settle().await?;
+    groups::check_buckets(reach, end.scale).await?;
     if end.scale.features.lifecycle {
         eventually(EXPIRY_LIMIT, PAUSE, async || expiry::unexpired(&reach.session).await).await?;
     }
@@ -83,6 +87,7 @@ pub async fn check(reach: &Reach, end: &End<'_>) -> Result<(), String> {
         stripes::run_ends(reach, &blobs).await?;
         if coding.drains {
             stripes::drain_ends(reach).await?;
+            groups_settle().await?;
         }
         all_are_stored(reach, &blobs).await?;
         eventually(REST_LIMIT, 4 * PAUSE, async || stripes::wrong_shard(reach, &blobs, |_| true).await)
@@ -190,8 +195,8 @@ async fn work_left(reach: &Reach) -> Result<Option<String>, String> {
         return Ok(Some(format!("a lost node is named: {state:?}")));
     }
     let Session { objects, bucket, .. } = &reach.session;
-    let (metadata, bucket) = (&objects.metadata, objects.route(bucket).await.map_err(text)?.0.bucket);
-    let usage = metadata.ask(GroupId::DIRECTORY, GetUsage { bucket, limit: 0 }).await;
+    let (metadata, (route, _)) = (&objects.metadata, objects.route(bucket).await.map_err(text)?);
+    let usage = metadata.ask(route.group, GetUsage { bucket: route.bucket, limit: 0 }).await;
     let level = metadata.level(GroupId::DIRECTORY);
     if level < FormatLevel::NEWEST || !matches!(&usage, Ok(Some(usage)) if usage.is_complete) {
         return Ok(Some(format!("the upgrade: level {level}, {usage:?}")));
@@ -247,7 +252,13 @@ async fn read(session: &Session, version: &VersionEntry) -> Result<Vec<(BlobId, 
     if object.parts.is_none() && object.size <= INLINE_BYTES_MAX as u64 {
         return Ok(Vec::new());
     }
-    session.blobs_of(&version.key, version.record.id.clone()).await.map_err(text)
+    let blobs = session.blobs_of(&version.key, version.record.id.clone()).await.map_err(text)?;
+    // No other group knows that the version needs its data (scale 24).
+    let group = session.group().await.map_err(text)?;
+    match blobs.iter().find(|(blob, _)| blob.data.group() != group) {
+        Some((blob, _)) => Err(format!("{version:?} is in {group:?}, and has {blob:?}")),
+        None => Ok(blobs),
+    }
 }
 
 fn text(error: impl std::fmt::Display) -> String {
@@ -259,13 +270,13 @@ fn text(error: impl std::fmt::Display) -> String {
 async fn all_are_stored(reach: &Reach, blobs: &BTreeMap<BlobId, u64>) -> Result<(), String> {
     let begin = Instant::now();
     loop {
-        let summary =
-            reach.session.objects.metadata.ask(GroupId::DIRECTORY, GetGroupSummary).await.map_err(text)?;
+        let summaries = reach.session.ask_groups(GetGroupSummary).await.map_err(text)?;
+        let repairs: u64 = summaries.iter().map(|summary| summary.repairs).sum();
         let Some(missing) = missing_replica(reach, blobs).await? else {
             return eventually(REST_LIMIT, 4 * PAUSE, async || stripes::flaw(reach, blobs).await).await;
         };
-        if summary.repairs == 0 || begin.elapsed() >= REST_LIMIT {
-            return Err(format!("{missing}; {} repairs are listed", summary.repairs));
+        if repairs == 0 || begin.elapsed() >= REST_LIMIT {
+            return Err(format!("{missing}; {repairs} repairs are listed"));
         }
         sleep(4 * PAUSE).await;
     }
@@ -294,8 +305,8 @@ async fn missing_replica(reach: &Reach, blobs: &BTreeMap<BlobId, u64>) -> Result
 
 /// Garbage, a repair, staged data, or a replica or shard on a node that should not have it, if there is any.
 async fn left_over(reach: &Reach, blobs: &BTreeMap<BlobId, u64>) -> Result<Option<String>, String> {
-    match reach.session.objects.metadata.ask(GroupId::DIRECTORY, GetGroupSummary).await {
-        Ok(summary) if (summary.garbage_entries, summary.garbage_bytes, summary.repairs) == (0, 0, 0) => {}
+    match reach.session.ask_groups(GetGroupSummary).await {
+        Ok(all) if all.iter().all(|it| (it.garbage_entries, it.garbage_bytes, it.repairs) == (0, 0, 0)) => {}
         other => return Ok(Some(format!("{other:?}"))),
     }
     if let Some(staged) = stripes::staged(reach).await? {

@@ -6,7 +6,7 @@ use crate::world::gateway::Reach;
 use esker_cluster::stripe::{layout_of, read_shard, stripe_of};
 use esker_cluster::{ClusterView, planning};
 use esker_index::command::{CommandBody, SetErasure, SetNodeState};
-use esker_index::query::{GetErasureStatus, ListStaged, ListStripes};
+use esker_index::query::{ErasureStatus, GetErasureStatus, ListStaged, ListStripes};
 use esker_index::records::{ShardRef, StripeRecord};
 use esker_types::{BlobId, GroupId, NodeId, NodeState, Timestamp};
 use std::collections::BTreeMap;
@@ -19,11 +19,11 @@ const REPLICAS: usize = 3;
 /// Scrubbing finds a rotten shard, and a worker replaces it, within this time.
 const ROT_LIMIT: Duration = Duration::from_secs(100);
 
-/// All stripe rows.
+/// The stripe rows of all groups.
 pub(super) async fn rows(reach: &Reach) -> Result<BTreeMap<BlobId, StripeRecord>, String> {
     let all = ListStripes { after: None, data: None, limit: STRIPES_MAX };
-    let rows = reach.session.objects.metadata.ask(GroupId::DIRECTORY, all).await.map_err(text)?;
-    Ok(rows.into_iter().collect())
+    let rows = reach.session.ask_groups(all).await.map_err(text)?;
+    Ok(rows.into_iter().flatten().collect())
 }
 
 /// A shard of these blobs that is missing or misplaced, if there is any (erasure 1).
@@ -116,26 +116,32 @@ pub(super) async fn run_ends(reach: &Reach, blobs: &BTreeMap<BlobId, u64>) -> Re
 
 /// Drains the node with the most shards, if the others can take them, and waits until nothing names it.
 pub(super) async fn drain_ends(reach: &Reach) -> Result<(), String> {
-    let metadata = &reach.session.objects.metadata;
-    let status = async || metadata.ask(GroupId::DIRECTORY, GetErasureStatus).await.map_err(text);
-    let (view, before) = (reach.views.refresh().await.map_err(text)?, status().await?);
-    let codes = before.codes.iter().map(|(code, _)| *code).chain(view.code());
+    let statuses = async || reach.session.ask_groups(GetErasureStatus).await.map_err(text);
+    let (view, before) = (reach.views.refresh().await.map_err(text)?, statuses().await?);
+    let codes = before.iter().flat_map(|status| &status.codes).map(|(code, _)| *code).chain(view.code());
     let needed = codes.map(esker_types::Code::width).fold(REPLICAS, usize::max);
-    let fullest = before.nodes.iter().filter(|(node, _)| view.present(*node).is_some());
-    let Some(&(node, _)) = fullest.max_by_key(|(_, shards)| shards.count).filter(|_| active(&view) > needed)
-    else {
+    let fullest = shards_by_node(&before).into_iter().filter(|(node, _)| view.present(*node).is_some());
+    let Some((node, _)) = fullest.max_by_key(|(_, shards)| *shards).filter(|_| active(&view) > needed) else {
         return Ok(());
     };
     propose(reach, SetNodeState { node, state: NodeState::Draining }.into()).await?;
     eventually(REST_LIMIT, 4 * PAUSE, async || {
         let view = reach.views.refresh().await.map_err(text)?;
-        let shards = status().await?.nodes.into_iter().find(|(other, _)| *other == node);
+        let shards = shards_by_node(&statuses().await?).remove(&node);
         let is_empty = shards.is_none() && planning::holds_no_placement(&view, node);
-        Ok((!is_empty).then(|| format!("the drain of {node}, with {shards:?}")))
+        Ok((!is_empty).then(|| format!("the drain of {node}, with {shards:?} shards")))
     })
     .await?;
     reach.session.oracle.saw("node with shards drained");
     Ok(())
+}
+
+fn shards_by_node(statuses: &[ErasureStatus]) -> BTreeMap<NodeId, u64> {
+    let mut counts = BTreeMap::new();
+    for (node, shards) in statuses.iter().flat_map(|status| &status.nodes) {
+        *counts.entry(*node).or_default() += shards.count;
+    }
+    counts
 }
 
 fn active(view: &ClusterView) -> usize {
@@ -145,8 +151,8 @@ fn active(view: &ClusterView) -> usize {
 /// Staged data, if there is any.
 pub(super) async fn staged(reach: &Reach) -> Result<Option<String>, String> {
     let all = ListStaged { before: Timestamp(u64::MAX), after: None, limit: 1 };
-    let staged = reach.session.objects.metadata.ask(GroupId::DIRECTORY, all).await.map_err(text)?;
-    Ok(staged.first().map(|data| format!("{data:?} is staged")))
+    let staged = reach.session.ask_groups(all).await.map_err(text)?;
+    Ok(staged.iter().flatten().next().map(|data| format!("{data:?} is staged")))
 }
 
 async fn propose(reach: &Reach, body: CommandBody) -> Result<(), String> {

@@ -7,7 +7,7 @@ use crate::world::clock::SimTime;
 use crate::world::machine::Machine;
 use esker_env::SeededRandom;
 use esker_index::query::{GetTopology, PlacementState, QuerySpec, Topology};
-use esker_types::NodeId;
+use esker_types::{GroupId, NodeId};
 use std::cell::RefCell;
 use std::num::NonZeroUsize;
 use std::rc::Rc;
@@ -57,7 +57,7 @@ impl LargeCluster {
             });
         }
         cluster.until(SETTLE_LIMIT, "all nodes have joined", |cluster| {
-            let has_rows = |machine: &Machine| MachineRows::of(machine).is_some();
+            let has_rows = |machine: &Machine| MachineRows::of(machine, GroupId::DIRECTORY).is_some();
             cluster.all_serve() && cluster.machines().take(shape.metadata_nodes).all(has_rows)
         })?;
         cluster.settle()?;
@@ -167,7 +167,7 @@ impl LargeCluster {
 
     /// Reads the first machine's rows directly, which costs the cluster nothing.
     pub(super) fn ask<Q: QuerySpec>(&self, query: &Q) -> Option<Q::Answer> {
-        MachineRows::of(&self.nodes[0].machine)?.ask(query).ok()
+        MachineRows::of(&self.nodes[0].machine, GroupId::DIRECTORY)?.ask(query).ok()
     }
 
     pub(super) fn topology(&self) -> Topology {

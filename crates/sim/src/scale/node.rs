@@ -88,8 +88,8 @@ pub(super) async fn run(setup: Rc<Setup>) -> turmoil::Result {
             peers: Some(peers),
         };
         let handle = replica.insert(start_replica(&setup, components).await?).handle().clone();
+        routes = with_metadata(routes, Arc::new(handle.local()), handle.group_clock());
         (clock, metadata) = (handle.group_clock(), Arc::new(handle));
-        routes = with_metadata(routes, metadata.clone(), clock.clone());
     }
     tokio::spawn(serve(data, Plane::Data, routes, Guard::new(network.identity().clone()), stop.clone()));
     register(machine, replica.is_some().then_some(NodeRole::Metadata), &registrar).await;

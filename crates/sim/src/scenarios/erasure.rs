@@ -2,7 +2,7 @@
 //!
 //! The [watch](crate::watch) checks every stripe and every deletion, and the end of the run reads all that was written here.
 
-use super::CLIENT;
+use super::{CLIENT, wait};
 use crate::clients::content::{bytes, long};
 use crate::clients::{self, Portion, Session, Unread, WriteOptions, key};
 use crate::world::coding::{UploadEnd, draw_mode};
@@ -20,7 +20,7 @@ use esker_types::{
     Code, ETagCondition, ErasureMode, FormatLevel, GroupId, ObjectKey, VersionId, WriteCondition,
 };
 use std::time::Duration;
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 
 /// The bucket of copies and long uploads. It keeps no versions, so its stripes also become garbage.
 pub const BUCKET: &str = "coded";
@@ -61,12 +61,6 @@ pub(super) async fn run(host: &Gateway, session: &Session) {
         reread(host, session),
         upload_slowly(host, session, under_faults)
     );
-}
-
-/// Waits for a random time. False if clients are told to stop.
-async fn wait(host: &Gateway, millis_max: u64) -> bool {
-    let (time, mut go_on) = (Duration::from_millis(host.random.below(millis_max)), host.go_on.clone());
-    timeout(time, go_on.wait_for(|go_on| !go_on)).await.is_err()
 }
 
 async fn set(host: &Gateway, session: &Session, change: SetErasure) {
@@ -136,7 +130,7 @@ async fn await_coding(host: &Gateway, session: &Session) {
             .ok()?;
         let blobs =
             session.blobs_of(&key, VersionId::Null).await.ok()?.iter().map(|(blob, _)| *blob).collect();
-        session.objects.metadata.ask(GroupId::DIRECTORY, GetStripes { blobs }).await.ok()?.pop()?
+        session.objects.metadata.ask(session.group().await.ok()?, GetStripes { blobs }).await.ok()?.pop()?
     };
     for _ in 0..PROBES_MAX {
         if stripe().await.is_some() {

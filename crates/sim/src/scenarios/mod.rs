@@ -10,6 +10,7 @@ pub mod encryption;
 pub mod erasure;
 pub mod expiry;
 pub mod feed;
+pub mod groups;
 pub mod import;
 mod job_client;
 pub mod mirror;
@@ -18,12 +19,31 @@ pub mod undo;
 
 use crate::clients::Session;
 use crate::world::gateway::{Gateway, Phase};
+use esker_env::Random as _;
+use std::time::Duration;
+use tokio::time::timeout;
 
 /// The client number of the scenarios' own writes.
 const CLIENT: u32 = u32::MAX - 1;
 
 /// Runs the scenarios that the seed chose, until clients are told to stop and the last job has ended.
 pub async fn run(host: &Gateway, session: &Session) {
+    match host.plan.scale.features.grouping {
+        Some(grouping) => {
+            if host.plan.scale.begins_with_groups() {
+                groups::found(host, session, grouping).await;
+            }
+            tokio::join!(
+                Box::pin(run_features(host, session)),
+                Box::pin(groups::run(host, session, grouping))
+            );
+        }
+        None => Box::pin(run_features(host, session)).await,
+    }
+    host.enter(Phase::Done);
+}
+
+async fn run_features(host: &Gateway, session: &Session) {
     let others = async {
         tokio::join!(
             emptying::run(host, session),
@@ -45,5 +65,10 @@ pub async fn run(host: &Gateway, session: &Session) {
     } else {
         others.await;
     }
-    host.enter(Phase::Done);
+}
+
+/// Waits for a random time. False if clients are told to stop.
+async fn wait(host: &Gateway, millis_max: u64) -> bool {
+    let (time, mut go_on) = (Duration::from_millis(host.random.below(millis_max)), host.go_on.clone());
+    timeout(time, go_on.wait_for(|go_on| !go_on)).await.is_err()
 }

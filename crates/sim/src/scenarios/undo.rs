@@ -15,7 +15,7 @@ use esker_index::records::{UndoEffect, UndoGoal, UndoJob, UndoSpec, UndoState};
 use esker_s3::S3Error;
 use esker_s3::request::operation::{UndoAction, UndoJobs};
 use esker_s3::request::{Operation, Request};
-use esker_types::{FormatLevel, GroupId, Moment, Sequence};
+use esker_types::{FormatLevel, Moment, Sequence};
 use futures::StreamExt as _;
 use http::HeaderMap;
 use std::collections::BTreeSet;
@@ -125,7 +125,7 @@ async fn start(session: &Session, Span { goal, base }: Span) -> Result<(), S3Err
     let operation = Operation::UndoJobs(UndoJobs { bucket: bucket.clone(), prefix: String::new(), action });
     let request = Request { operation, expected_bucket_owner: None, expected_source_owner: None, at: None };
     let allowed = root(objects).authorize(&request, &HeaderMap::new()).await?;
-    let creator = objects.undo_creator(&allowed, GroupId::DIRECTORY)?;
+    let creator = objects.undo_creator(&allowed, session.group().await?)?;
     let spec = UndoSpec { prefix: String::new(), goal: UndoGoal::Exact(goal), base, planned: None, creator };
     objects.command(bucket, |bucket| StartUndo { bucket, spec: spec.clone() }.into()).await.map(drop)
 }

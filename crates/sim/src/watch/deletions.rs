@@ -1,10 +1,8 @@
 //! Deletions: a node keeps its replica of a blob in use until the blob has a stripe, and its shard while a stripe names it.
 
-use super::known::Known;
 use super::{State, Watch};
-use crate::invariants::MachineRows;
 use esker_index::records::PlacementState;
-use esker_types::{BlobId, NodeId, Timestamp};
+use esker_types::{BlobId, GroupId, NodeId, Timestamp};
 
 /// The newest rows are known this long after something was done because of them.
 const KNOWN_AFTER_MICROS: u64 = 10_000_000;
@@ -12,7 +10,10 @@ const KNOWN_AFTER_MICROS: u64 = 10_000_000;
 /// A deletion that is wrong unless the node knew more than any machine's rows said.
 #[derive(Debug)]
 pub(super) struct Suspicion {
+    /// The time of group 0, which has the placement.
     at: Timestamp,
+    /// The time of the blob's group; none once the blob is known to have been in use. Either group may be idle for long.
+    data_at: Option<Timestamp>,
     node: NodeId,
     blob: BlobId,
     state: PlacementState,
@@ -30,14 +31,21 @@ impl Watch {
         }
         for blob in blobs {
             self.oracle.saw("deleted blob");
-            match state.known.needs(node, *blob) {
+            let known = &state.known;
+            match known.placement_on(node, *blob).filter(|_| known.is_in_use(*blob)) {
                 None => {}
                 Some(_) if state.stripes.is_coded(*blob) => {
                     self.oracle.saw("replica of a coded blob deleted");
                 }
                 Some(placement) => {
-                    let (at, placement) = (state.known.time, placement.clone());
-                    state.suspicions.push(Suspicion { at, node, blob: *blob, state: placement });
+                    let (at, data_at) = (known.time(GroupId::DIRECTORY), Some(known.time(blob.data.group())));
+                    state.suspicions.push(Suspicion {
+                        at,
+                        data_at,
+                        node,
+                        blob: *blob,
+                        state: placement.clone(),
+                    });
                 }
             }
         }
@@ -66,29 +74,29 @@ impl Watch {
         }
         self.read_rows(state)?;
         let known = &state.known;
-        let due = |suspicion: &Suspicion| suspicion.at.0 + micros <= known.time.0;
-        let (due, later) = std::mem::take(&mut state.suspicions).into_iter().partition(due);
-        state.suspicions = later;
-        let due: Vec<Suspicion> = due;
-        // If its placement has changed since, the node may have known that.
-        let wrong = due
-            .iter()
-            .find(|one| known.needs(one.node, one.blob).is_some_and(|now| now.epoch == one.state.epoch));
-        wrong.map_or(Ok(()), |Suspicion { node, blob, .. }| {
-            Err(format!(
-                "{node} has deleted {blob:?}, which it has to have and a version or an upload refers to"
-            ))
-        })
+        let is_due = |group, at: Timestamp| at.0 + micros <= known.time(group).0;
+        for mut one in std::mem::take(&mut state.suspicions) {
+            let Suspicion { node, blob, .. } = one;
+            if one.data_at.take_if(|at| is_due(blob.data.group(), *at)).is_some() && !known.is_in_use(blob) {
+                continue;
+            }
+            if one.data_at.is_some() || !is_due(GroupId::DIRECTORY, one.at) {
+                state.suspicions.push(one);
+                continue;
+            }
+            // If its placement has changed since, the node may have known that.
+            if known.placement_on(node, blob).is_some_and(|now| now.epoch == one.state.epoch) {
+                return Err(format!(
+                    "{node} has deleted {blob:?}, which it has to have and a version or an upload refers to"
+                ));
+            }
+        }
+        Ok(())
     }
 
-    /// Reads the newest rows of all machines, and checks their stripes. Power cuts can take machines back to older rows than
-    /// were known before; those are ignored.
+    /// Reads the newest rows of all machines, and checks their stripes.
     pub(super) fn read_rows(&self, state: &mut State) -> Result<(), String> {
-        let rows = MachineRows::newest(&state.machines)
-            .filter(|rows| rows.applied != state.known.applied && rows.time() >= state.known.time);
-        if let Some(rows) = rows {
-            state.known = Known::read(&rows).map_err(|error| error.to_string())?;
-        }
-        state.stripes.check(&state.known, &self.oracle)
+        state.known.update(&state.machines).map_err(|error| error.to_string())?;
+        state.known.all().try_for_each(|known| state.stripes.check(known, &self.oracle))
     }
 }

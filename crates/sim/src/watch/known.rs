@@ -1,6 +1,7 @@
 //! What the committed rows say of blobs: which are in use, where they belong, and which are coded.
 
 use crate::invariants::MachineRows;
+use crate::world::machine::Machine;
 use bytes::Bytes;
 use esker_index::keys::{self, RowKind};
 use esker_index::records::{
@@ -8,28 +9,72 @@ use esker_index::records::{
     StripeRecord, TopologyRecord,
 };
 use esker_index::rows::{ReadRows as _, RowsError};
-use esker_types::{BlobId, DataId, ManifestId, NodeId, PlacementGroup, Timestamp};
+use esker_types::{BlobId, DataId, GroupId, ManifestId, NodeId, PlacementGroup, Timestamp};
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU16;
 use std::ops::ControlFlow;
+use std::sync::Arc;
 
-/// The rows of one machine at one moment.
+/// The newest rows of each group that any machine was seen to have.
+#[derive(Debug, Default)]
+pub(super) struct KnownGroups(BTreeMap<GroupId, Known>);
+
+impl KnownGroups {
+    /// Reads the machines' rows. Power cuts can take them back to older rows than were known before; those are ignored.
+    pub(super) fn update(&mut self, machines: &[Arc<Machine>]) -> Result<(), RowsError> {
+        for group in MachineRows::groups(machines) {
+            let known = self.0.entry(group).or_default();
+            let rows = MachineRows::newest(machines, group);
+            if let Some(rows) = rows.filter(|rows| rows.applied != known.applied && rows.time() >= known.time)
+            {
+                *known = Known::read(&rows)?;
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn all(&self) -> impl Iterator<Item = &Known> {
+        self.0.values()
+    }
+
+    pub(super) fn time(&self, group: GroupId) -> Timestamp {
+        self.0.get(&group).map(|known| known.time).unwrap_or_default()
+    }
+
+    pub(super) fn stripes(&self) -> impl Iterator<Item = (&BlobId, &StripeRecord)> {
+        self.all().flat_map(|known| &known.stripes)
+    }
+
+    pub(super) fn is_in_use(&self, blob: BlobId) -> bool {
+        self.all().any(|known| known.in_use.contains(&blob.data))
+    }
+
+    /// The state of the blob's placement group, if the node is one of its replicas.
+    pub(super) fn placement_on(&self, node: NodeId, blob: BlobId) -> Option<&PlacementState> {
+        let directory = self.0.get(&GroupId::DIRECTORY)?;
+        let placement = directory.placements.get(&PlacementGroup::of(blob, directory.groups?)?)?;
+        placement.replicas.contains(&node).then_some(placement)
+    }
+}
+
+/// One machine's rows of one group at one moment.
 #[derive(Debug, Default)]
 pub(super) struct Known {
-    pub(super) time: Timestamp,
+    time: Timestamp,
     /// The last applied entry.
-    pub(super) applied: Bytes,
+    applied: Bytes,
     /// The data of versions, of parts, and of uploads that have staged stripes.
     pub(super) in_use: BTreeSet<DataId>,
     /// Garbage that no manifest took.
     pub(super) discarded: BTreeSet<DataId>,
     pub(super) stripes: BTreeMap<BlobId, StripeRecord>,
+    /// Only group 0 has these.
     placements: BTreeMap<PlacementGroup, PlacementState>,
     groups: Option<NonZeroU16>,
 }
 
 impl Known {
-    pub(super) fn read(rows: &MachineRows) -> Result<Known, RowsError> {
+    fn read(rows: &MachineRows) -> Result<Known, RowsError> {
         let topology = rows.load::<TopologyRecord>(&keys::topology());
         let groups = topology.and_then(|record| NonZeroU16::new(record.placements));
         let mut known =
@@ -60,12 +105,6 @@ impl Known {
             known.placements.insert(state.group, state);
         })?;
         Ok(known)
-    }
-
-    /// The state of the blob's placement group, if the blob is in use and the node is one of its replicas.
-    pub(super) fn needs(&self, node: NodeId, blob: BlobId) -> Option<&PlacementState> {
-        let placement = self.placements.get(&PlacementGroup::of(blob, self.groups?)?)?;
-        (self.in_use.contains(&blob.data) && placement.replicas.contains(&node)).then_some(placement)
     }
 }
 

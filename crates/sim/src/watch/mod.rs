@@ -22,7 +22,7 @@ use esker_rpc::{
 };
 use esker_types::{BlobId, Fence, NodeId, PlacementEpoch, PlacementGroup};
 use fences::Flight;
-use known::Known;
+use known::KnownGroups;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use stripes::Stripes;
@@ -44,8 +44,7 @@ struct State {
     flights: BTreeMap<u64, Flight>,
     /// Deletions that look wrong.
     suspicions: Vec<Suspicion>,
-    /// The newest rows that any machine was seen to have.
-    known: Known,
+    known: KnownGroups,
     stripes: Stripes,
     /// Whether the limits for hosts or zones apply to every new stripe.
     has_limits: bool,

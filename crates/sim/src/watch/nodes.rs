@@ -39,7 +39,7 @@ impl Watch {
                 if let Err(wrong) = self.read_rows(state) {
                     self.oracle.wrong(wrong);
                 }
-                let mut stripes = state.known.stripes.iter();
+                let mut stripes = state.known.stripes();
                 if let Some((blob, _)) =
                     stripes.find(|(_, row)| row.shards.iter().any(|shard| shard.node == node))
                 {

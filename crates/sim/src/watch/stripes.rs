@@ -117,7 +117,7 @@ impl Watch {
         if let Err(wrong) = self.read_rows(state) {
             self.oracle.wrong(wrong);
         }
-        let in_use = state.known.stripes.iter().filter(|(blob, _)| state.known.in_use.contains(&blob.data));
+        let in_use = state.known.stripes().filter(|(blob, _)| state.known.is_in_use(**blob));
         in_use.map(|(_, stripe)| stripe.clone()).collect()
     }
 

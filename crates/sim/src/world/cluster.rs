@@ -16,7 +16,7 @@ use crate::trace::Trace;
 use crate::watch::Watch;
 use esker_env::SeededRandom;
 use esker_index::query::{GetTopology, NodeRecord, Topology};
-use esker_types::{FormatLevel, NodeId, NodeState};
+use esker_types::{FormatLevel, GroupId, NodeId, NodeState};
 use std::future::Future;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -231,7 +231,7 @@ impl Cluster {
     }
 
     fn topology(&self) -> Option<Topology> {
-        MachineRows::newest(&self.machines)?.ask(&GetTopology { newer_than: 0 }).ok()?
+        MachineRows::newest(&self.machines, GroupId::DIRECTORY)?.ask(&GetTopology { newer_than: 0 }).ok()?
     }
 
     fn tell_members(&self) {

@@ -11,7 +11,7 @@ use crate::faults::{Ambush, SlowBodies, Stalls};
 use crate::mutants::{ForgetLate, Forgetful, Mutant};
 use crate::oracle::Oracle;
 use crate::scenarios::delivery::Webhook;
-use crate::scenarios::{encryption, feed};
+use crate::scenarios::{encryption, feed, groups};
 use crate::trace::Trace;
 use crate::watch::Witness;
 use esker_cluster::{
@@ -22,6 +22,7 @@ use esker_env::{Random as _, SeededRandom};
 use esker_iam::IdentityKey;
 use esker_jobs::{Jobs, Pacer, UserJobComponents};
 use esker_objects::{Components, Objects, Settings};
+use esker_rpc::grpc::RemoteMetadata;
 use esker_rpc::{BlobStore, Metadata, Proposer};
 use esker_s3::S3Error;
 use esker_types::{BucketName, FormatLevel, NodeId};
@@ -111,6 +112,9 @@ pub async fn run(gateway: Arc<Gateway>) -> turmoil::Result {
     }
     if gateway.phase() == Phase::Starting {
         await_level(&session, gateway.plan.scale.first_level).await;
+        if gateway.plan.scale.begins_with_groups() {
+            groups::await_open(&gateway, &session).await;
+        }
         gateway.retry(async || session.create(None).await).await;
         if gateway.plan.scale.versioning == Versioning::Kept {
             gateway.retry(async || session.enable_versioning().await).await;
@@ -181,6 +185,10 @@ pub fn reach(gateway: &Arc<Gateway>) -> turmoil::Result<Reach> {
     let clock = metadata.clock();
     let (keeper, views) = TopologyWatcher::new(metadata.clone(), TopologyWatchOptions::default());
     tokio::spawn(keeper.run(CancellationToken::new()));
+    // Even an idle task would change the runs of the other seeds.
+    if gateway.plan.scale.features.grouping.is_some() {
+        tokio::spawn(follow_groups(views.clone(), metadata.clone()));
+    }
     let watch = gateway.plan.watch.clone();
     let dial = Arc::new(Others { network, mutant: gateway.plan.mutant, watch: Some(watch.clone()) });
     let metadata = Arc::new(Witness { metadata, watch });
@@ -224,4 +232,17 @@ pub fn reach(gateway: &Arc<Gateway>) -> turmoil::Result<Reach> {
         has_mirror: gateway.plan.scale.features.mirror,
     };
     Ok(Reach { session, views, nodes })
+}
+
+/// Keeps a gateway informed of the nodes that hold each group, as the server does (scale 3).
+async fn follow_groups(views: ViewHandle, metadata: Arc<RemoteMetadata>) {
+    let mut views = views.subscribe();
+    loop {
+        if let Some(view) = views.borrow_and_update().as_deref() {
+            metadata.learn(view.raft_groups());
+        }
+        if views.changed().await.is_err() {
+            return;
+        }
+    }
 }

@@ -47,7 +47,7 @@ impl Dial for Others {
     }
 }
 
-/// The members of the group, as a process's own replica knows them.
+/// The members of group 0, as a process's own replica knows them.
 pub struct KnownMembers(pub MetadataHandle);
 
 impl RaftMembers for KnownMembers {

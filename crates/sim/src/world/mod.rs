@@ -5,6 +5,7 @@ mod cluster;
 pub mod coding;
 pub mod engine;
 pub mod gateway;
+pub mod grouping;
 pub mod link;
 pub mod machine;
 pub mod net;

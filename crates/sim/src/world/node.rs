@@ -96,7 +96,7 @@ async fn live(machine: &Arc<Machine>, plan: Arc<Plan>) -> Result<String, Box<dyn
 
     let stop = CancellationToken::new();
     let clock = handle.group_clock();
-    let mut served: Arc<dyn Metadata> = Arc::new(handle.clone());
+    let mut served: Arc<dyn Metadata> = Arc::new(handle.local());
     if plan.mutant == Some(Mutant::StaleReads) {
         served = Arc::new(StaleReads { metadata: served, machine: machine.clone() });
     }

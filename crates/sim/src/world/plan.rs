@@ -1,17 +1,19 @@
 //! What a simulation is made of, as its seed decides it.
 
 use super::coding::{CROWDED_MACHINES, Coding, Hardship};
+use super::grouping::Grouping;
 use crate::clients;
 use crate::mutants::Mutant;
 use crate::scenarios::delivery::Deliveries;
 use crate::scenarios::feed::FeedLogs;
 use crate::scenarios::import::{self, ModelSource};
-use crate::scenarios::{emptying, erasure, expiry, mirror, snapshots, undo};
+use crate::scenarios::{emptying, erasure, expiry, groups, mirror, snapshots, undo};
 use crate::watch::Watch;
 use esker_env::{Random, SeededRandom};
 use esker_rpc::grpc::RemoteMetadata;
 use esker_rpc::transport::Network;
 use esker_types::{FormatLevel, NodeId};
+use std::num::NonZeroU16;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -68,6 +70,8 @@ pub struct Features {
     pub splits: bool,
     /// How blobs are coded; none if they stay replicas.
     pub coding: Option<Coding>,
+    /// Which further Raft groups there are; none if group 0 has everything.
+    pub grouping: Option<Grouping>,
 }
 
 impl Features {
@@ -103,6 +107,7 @@ impl Features {
             splits: mutant.is_none() && [3, 5].contains(&(seed % 7)),
             // Coding makes a run slower, and does not help to find the other mistakes.
             coding: Coding::draw(seed, mutant, random).filter(|_| mutant.is_none_or(Mutant::needs_coding)),
+            grouping: None,
         }
     }
 
@@ -150,6 +155,7 @@ impl Features {
             self.mirror.then_some(mirror::PAIR[0]),
             self.mirror.then_some(mirror::PAIR[1]),
             self.coding.as_ref().map(|_| erasure::BUCKET),
+            self.grouping.map(|_| groups::BUCKET),
         ]
         .into_iter()
         .flatten()
@@ -190,8 +196,13 @@ pub struct Scale {
 }
 
 impl Scale {
-    /// What the seed says.
-    pub fn draw(seed: u64, mutant: Option<Mutant>, random: &SeededRandom) -> Scale {
+    /// What the seed says, with so many groups if `groups` is given.
+    pub fn draw(
+        seed: u64,
+        mutant: Option<Mutant>,
+        groups: Option<NonZeroU16>,
+        random: &SeededRandom,
+    ) -> Scale {
         let pick =
             |choices: &[u64]| choices[usize::try_from(random.below(choices.len() as u64)).unwrap_or(0)];
         let count = |choices: &[u64]| usize::try_from(pick(choices)).unwrap_or(1);
@@ -240,7 +251,17 @@ impl Scale {
                 _ => scale.trouble.min(Duration::from_secs(20)),
             };
         }
+        // The tests of mutants rely on certain seeds.
+        scale.features.grouping = Grouping::draw(seed, groups.or(mutant.map(|_| NonZeroU16::MIN)));
+        if scale.features.grouping.is_some_and(|grouping| grouping.skips_upgrade) && !scale.features.splits {
+            scale.first_level = FormatLevel::NEWEST;
+        }
         scale
+    }
+
+    /// Whether further groups open before any bucket is created. After an upgrade, the clients' bucket stays in group 0.
+    pub fn begins_with_groups(&self) -> bool {
+        self.features.grouping.is_some() && self.first_level >= FormatLevel::Five
     }
 
     /// How long after the trouble began the level is raised, if it is.

@@ -22,7 +22,7 @@ use esker_objects::queues::ReceiveRequest;
 use esker_objects::targets::target_id;
 use esker_s3::S3Error;
 use esker_s3::xml::read::notification_configuration;
-use esker_types::{GroupId, Sequence};
+use esker_types::Sequence;
 use futures::future::join_all;
 use inbox::{Expected, Inbox};
 use std::collections::BTreeMap;
@@ -79,10 +79,14 @@ impl Deliveries {
     /// # Errors
     /// A request failed.
     pub async fn backlog(session: &Session) -> Result<Option<String>, S3Error> {
-        let all =
-            session.objects.metadata.ask(GroupId::DIRECTORY, ListDeliveries { only_due: false }).await?;
-        let due = session.objects.metadata.ask(GroupId::DIRECTORY, ListDeliveries { only_due: true }).await?;
-        Ok(due.iter().chain(all.iter().filter(|it| it.is_paused)).next().map(|it| format!("{it:?}")))
+        let all = session.ask_groups(ListDeliveries { only_due: false }).await?;
+        let due = session.ask_groups(ListDeliveries { only_due: true }).await?;
+        Ok(due
+            .iter()
+            .flatten()
+            .chain(all.iter().flatten().filter(|it| it.is_paused))
+            .next()
+            .map(|it| format!("{it:?}")))
     }
 
     /// Removes the rules, and returns what is left until their deliveries have ended and the queue is empty.

@@ -10,7 +10,7 @@ use esker_objects::view::Listing;
 use esker_s3::S3Error;
 use esker_s3::request::ObjectHeaders;
 use esker_types::limits::LIST_KEYS_MAX;
-use esker_types::{Code, GroupId, Moment, Sequence, Timestamp};
+use esker_types::{Code, Moment, Sequence, Timestamp};
 use futures::future::try_join_all;
 
 /// There is a view just after one version in so many.
@@ -138,7 +138,7 @@ async fn count(session: &Session) -> Result<(), S3Error> {
         if session.has_coding && object.size >= Code::BLOB_BYTES_MIN {
             let blobs =
                 session.blobs_of(&key, record.id.clone()).await?.iter().map(|(blob, _)| *blob).collect();
-            let stripes = session.objects.metadata.ask(GroupId::DIRECTORY, GetStripes { blobs }).await?;
+            let stripes = session.objects.metadata.ask(session.group().await?, GetStripes { blobs }).await?;
             stripes.iter().flatten().for_each(|_| session.oracle.saw("imported blob coded"));
         }
     }
