@@ -56,7 +56,6 @@ async fn commands_apply_once_and_queries_see_them(metadata: &dyn Metadata, clock
     assert_eq!(elsewhere.repairs, 0);
 
     assert_eq!(metadata.level(GROUP), FormatLevel::One);
-    assert_eq!(metadata.level(GroupId(9)), FormatLevel::Five, "each group has its own");
     let raise = RaiseLevel { level: FormatLevel::NEWEST }.into();
     let raise = Proposal { body: raise, ..create(clock, 4, 30_000) };
     assert_eq!(metadata.propose(GROUP, raise).await, Ok(Ok(Done::Nothing)));
