@@ -24,6 +24,7 @@ FIRST_PORT = 21_000
 ACCESS_KEY, SECRET_KEY = "benchmark", "benchmark-secret"
 ENVIRONMENT = {
     "PATH": os.environ["PATH"],
+    "AWS_ENDPOINT_URL": f"http://127.0.0.1:{FIRST_PORT}",
     "AWS_ACCESS_KEY_ID": ACCESS_KEY,
     "AWS_SECRET_ACCESS_KEY": SECRET_KEY,
     "ESKER_ROOT_ACCESS_KEY": ACCESS_KEY,
@@ -128,7 +129,7 @@ def row(esker: str, nodes: int, seconds: int) -> str:
         await_settled(esker, nodes)
         one = measure(esker, pids, folder, "one", seconds)
         count = str(2 * nodes)
-        run(esker, "admin", "cluster", "set", "--groups", count, "--endpoint", endpoint(0))
+        run(esker, "admin", "cluster", "set", "--groups", count)
         await_settled(esker, nodes)
         return f"| {nodes} | {one} | {measure(esker, pids, folder, 'many', seconds)} |"
 
