@@ -208,13 +208,14 @@ impl Host {
         check().await?;
         if let Some(replica) = self.groups.remove(id) {
             let _ = replica.raft().shutdown().await;
-            super::telemetry::clear(&replica);
             let rows = Arc::downgrade(replica.rows());
             drop(replica);
             // Calls under way, such as the reception of a snapshot, may still write.
             while rows.strong_count() > 0 {
                 sleep(directory.settings().membership_interval).await;
             }
+            // No earlier, since a round of the keeper that still holds the replica would set them again.
+            super::telemetry::clear(directory, id);
         }
         check().await?;
         delete(directory, id).await

@@ -7,7 +7,9 @@ use esker_env::Clock;
 use esker_index::query::GroupSummary;
 use esker_metric::{Metric, label, label_of, node_gauge};
 use esker_rpc::metadata::MetadataError;
-use metrics::{Label, histogram};
+use esker_types::GroupId;
+use esker_wal::Wal;
+use metrics::{Gauge, Label, histogram};
 
 use crate::node::{Group, Role};
 use crate::{machine, membership, network, snapshot};
@@ -119,16 +121,19 @@ pub(crate) fn show_summary(group: &Group, summary: &GroupSummary) {
 }
 
 /// Zeroes the gauges of a replica that has stopped for good. They can't be removed, and their last values could raise alerts.
-pub(super) fn clear(group: &Group) {
+pub(super) fn clear(directory: &Group, id: GroupId) {
     let by_group = METRICS.iter().filter(|metric| metric.labels.iter().any(|label| label.name == "group"));
-    by_group.for_each(|metric| set(group, metric.name, 0));
+    by_group.for_each(|metric| gauge(&directory.parts.wal, id, metric.name).set(0.0));
+}
+
+fn gauge(wal: &Wal, id: GroupId, metric: &'static str) -> Gauge {
+    node_gauge(metric, wal.dir(), [Label::new("group", id.0.to_string())])
 }
 
 fn set(group: &Group, metric: &'static str, value: u64) {
-    let labels = [Label::new("group", group.id().0.to_string())];
     // A gauge is a float; counts are far below where it is inexact.
     #[allow(clippy::cast_precision_loss, reason = "see above")]
-    node_gauge(metric, group.parts.wal.dir(), labels).set(value as f64);
+    gauge(&group.parts.wal, group.id(), metric).set(value as f64);
 }
 
 /// Measures one request.

@@ -7,10 +7,12 @@ use esker_index::query::{GetBucket, GetGroups};
 use esker_rpc::MetadataExt as _;
 use esker_rpc::metadata::Metadata as _;
 use esker_types::{BucketId, BucketName, FormatLevel, GroupId};
+use metrics_exporter_prometheus::PrometheusBuilder;
 
 use crate::tests::machine::Machine;
 use crate::tests::nodes::{Cluster, node_id};
 use crate::tests::support::{GROUP, PATIENCE, proposal, put};
+use crate::{Role, Runtime, Settings};
 
 const FURTHER: GroupId = GroupId(1);
 const BUCKET: BucketId = BucketId(1);
@@ -54,8 +56,8 @@ async fn await_versions(cluster: &Cluster, through: usize, count: u64) {
 }
 
 /// Three nodes, of which these have a further group with one object.
-async fn with_group(voters: &[usize]) -> Cluster {
-    let cluster = Cluster::form_on(Machine::simulated, |_| ()).await;
+async fn with_group(voters: &[usize], adjust: fn(&mut Settings)) -> Cluster {
+    let cluster = Cluster::form_on(Machine::simulated, adjust).await;
     cluster.client(0).done(RaiseLevel { level: FormatLevel::Five }.into()).await;
     for at in 0..3 {
         cluster.register(at).await;
@@ -78,7 +80,7 @@ async fn with_group(voters: &[usize]) -> Cluster {
 // scale 2
 #[tokio::test(flavor = "multi_thread")]
 async fn a_group_moves_away_and_back_and_survives_restarts() {
-    let mut cluster = with_group(&[0]).await;
+    let mut cluster = with_group(&[0], |_| ()).await;
     for (epoch, from, to) in [(1, 0, 1), (2, 1, 2), (3, 2, 0)] {
         plan(&cluster, epoch, &[to]).await;
         until("the old replica stops", async || cluster.client(from).0.group(FURTHER).is_err()).await;
@@ -95,12 +97,34 @@ async fn a_group_moves_away_and_back_and_survives_restarts() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_founder_that_lost_its_log_gets_the_group_back_from_the_others() {
-    let mut cluster = with_group(&[0, 1, 2]).await;
+    let mut cluster = with_group(&[0, 1, 2], |_| ()).await;
     cluster.kill(0).await;
     let starting = cluster.start_without_log(0).await;
     cluster.await_start(0, starting).await;
     cluster.kill(1).await;
     write(&cluster, 0, put(BUCKET, "second")).await;
     await_versions(&cluster, 0, 2).await;
+    cluster.shutdown().await;
+}
+
+#[tokio::test]
+async fn the_gauges_of_a_retired_replica_are_zeroed_after_its_last_round() {
+    // Only the first node runs on this thread, so only its gauges are recorded.
+    let recorder = PrometheusBuilder::new().build_recorder();
+    let _recording = metrics::set_default_local_recorder(&recorder);
+    let cluster = with_group(&[0], |settings| {
+        if settings.node == node_id(0) {
+            settings.runtime = Runtime::Current;
+        }
+    })
+    .await;
+    let is_zero = || recorder.handle().render().lines().any(|it| it == "esker_metadata_term{group=\"1\"} 0");
+    let replica = cluster.client(0).0.group(FURTHER).unwrap();
+    plan(&cluster, 1, &[1]).await;
+    until("the old replica stops", async || replica.status().role == Role::Stopped).await;
+    crate::node::show(&replica);
+    assert!(!is_zero());
+    drop(replica);
+    until("its gauges are zeroed", async || is_zero()).await;
     cluster.shutdown().await;
 }
