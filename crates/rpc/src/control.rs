@@ -3,7 +3,7 @@
 use crate::storage::BlobInfo;
 use async_trait::async_trait;
 use bytes::Bytes;
-use esker_types::{BlobId, ByteRange, ClusterId, ErasureMode, FormatLevel, NodeId, NodeInfo};
+use esker_types::{BlobId, ByteRange, ClusterId, ErasureMode, FormatLevel, GroupId, NodeId, NodeInfo};
 use futures::stream::BoxStream;
 use std::fmt;
 use std::num::{NonZeroU8, NonZeroU64};
@@ -227,6 +227,11 @@ pub trait Control: Send + Sync + 'static {
 
     /// The last day of a node's metrics, as JSON for the web console.
     async fn metric_history(&self, _: NodeId) -> Result<String, ControlError> {
+        Err(ControlError::Refused("this node can't do that".to_owned()))
+    }
+
+    /// The state of this node's replica of a Raft group: JSON, like one of the groups in [`status`](Self::status). Asks nobody.
+    async fn replica_status(&self, _: GroupId) -> Result<String, ControlError> {
         Err(ControlError::Refused("this node can't do that".to_owned()))
     }
 

@@ -143,6 +143,29 @@ async fn a_group_without_a_majority_stops_only_its_own_buckets() {
     assert_eq!(stopped.get("key").await.as_deref(), Some(&b"kept"[..]));
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn no_restart_is_allowed_while_a_voter_of_any_group_is_missing() {
+    let mut cluster = with_groups(3, 3);
+    cluster.await_groups(0, "every node leads a group", |groups| {
+        groups.iter().filter_map(|group| group["leader"].as_str()).collect::<BTreeSet<_>>().len() == 3
+    });
+    let await_restart = ["upgrade", "check", "--wait", "--timeout", "60s"];
+    cluster.admin(0, &await_restart).success();
+
+    // The third node goes on leading its group, so the one that answers can't know that group's followers by itself.
+    let asked = eventually("a leader", PATIENCE, || cluster.leader(0)).expect("group 0 has a leader");
+    let missing = (asked + 1) % 3;
+    cluster.node_mut(missing).kill9();
+    let named = eventually("every group is named", PATIENCE, || {
+        let reasons = cluster.admin(asked, &["upgrade", "check"]).stderr;
+        let is_named = |group| reasons.contains(&format!("has yet to follow group {group}"));
+        if (0..=3).all(is_named) { Ok(()) } else { Err(reasons) }
+    });
+    named.unwrap_or_else(|why| panic!("{why}"));
+    cluster.node_mut(missing).start();
+    cluster.admin(asked, &await_restart).success();
+}
+
 // scale 7
 #[tokio::test(flavor = "multi_thread")]
 async fn an_accounts_quota_counts_its_buckets_in_all_groups() {

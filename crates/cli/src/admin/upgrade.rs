@@ -206,6 +206,12 @@ fn owed(status: &Status) -> Vec<String> {
 
 /// Members of a group that the leader has not heard of lately, or that lack entries of its log.
 fn late_members(group: &Group) -> Vec<String> {
+    if group.group > 0 && group.quorum && group.followers.is_empty() {
+        return vec![format!(
+            "it is not known whether the members of group {} follow its leader",
+            group.group
+        )];
+    }
     let late = group.followers.iter().filter_map(|follower| {
         let is_heard = follower.silent_seconds.is_some_and(|silent| silent < SILENT_SECONDS);
         let is_near = follower.lag_entries.is_some_and(|lag| lag <= LAG_ENTRIES);
@@ -275,6 +281,12 @@ mod tests {
             ..Status::default()
         };
         assert_eq!(owed(&status), status.restart_hindrances);
+    }
+
+    #[test]
+    fn a_further_group_whose_leader_was_not_heard_holds_a_restart_back() {
+        let reasons = late_members(&Group { group: 3, quorum: true, ..Group::default() });
+        assert_eq!(reasons, ["it is not known whether the members of group 3 follow its leader"]);
     }
 
     #[test]

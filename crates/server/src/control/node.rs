@@ -21,7 +21,7 @@ use esker_rpc::{
     BackupReply, BackupRequest, Control, ControlError, DataLoss, DisksRequest, ErasureRequest, Formation,
     Hello, IdentityKeyBytes, JoinStage, RootKeysRequest, SettingsChange,
 };
-use esker_types::{FormatLevel, NodeId, NodeInfo};
+use esker_types::{FormatLevel, GroupId, NodeId, NodeInfo};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::sync::Mutex;
@@ -281,7 +281,12 @@ impl Control for NodeControl {
             }
             None => self.own_disks(),
         };
-        json(&member.report.collect(disks).await)
+        json(&member.report.collect(disks, &*self.peers).await)
+    }
+
+    async fn replica_status(&self, group: GroupId) -> Result<String, ControlError> {
+        let missing = || ControlError::Refused(format!("this node has no replica of group {}", group.0));
+        json(&self.member()?.report.replica(group).ok_or_else(missing)?)
     }
 
     async fn disks(&self, request: DisksRequest) -> Result<String, ControlError> {

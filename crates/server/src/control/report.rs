@@ -11,6 +11,7 @@ use super::status::{
     Data, DataDir, Disk, FORMAT, Follower, Group, Node, Scrub, ServerDisk, Settings, Status, Work,
 };
 use crate::address_book::AddressBook;
+use crate::forming::Peers;
 use esker_cluster::background::{
     Background, BackgroundStatus, NodeLiveness, under_replicated_groups, unwritable_groups,
 };
@@ -32,6 +33,8 @@ use tokio::time::timeout;
 
 /// How long a group may take to tell what it counts.
 const SUMMARY_TIMEOUT: Duration = Duration::from_secs(3);
+/// How long a further group's leader may take to describe its followers.
+const LEADER_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Where a node finds what it tells.
 pub(crate) struct Sources {
@@ -131,14 +134,14 @@ impl Report {
     }
 
     /// Everything that this node knows, and the disks that servers `reported`.
-    pub(crate) async fn collect(&self, reported: Vec<ServerDisk>) -> Status {
+    pub(crate) async fn collect(&self, reported: Vec<ServerDisk>, peers: &dyn Peers) -> Status {
         let Sources { cluster, node, views, background, .. } = &self.sources;
         let view = views.latest();
         let work = background.status();
         let listed = view.as_deref().map(|view| view.raft_groups().clone()).unwrap_or_default();
         let open = listed.open();
         let mut groups = futures::future::join_all(
-            open.iter().map(|id| self.group(*id, listed.get(*id))).collect::<Vec<_>>(),
+            open.iter().map(|id| self.group(*id, listed.get(*id), peers)).collect::<Vec<_>>(),
         )
         .await;
         if groups[0].quorum {
@@ -223,7 +226,21 @@ impl Report {
         futures::future::join_all(checks).await.into_iter().flatten().collect()
     }
 
-    async fn group(&self, group: GroupId, entry: Option<&GroupEntry>) -> Group {
+    /// This node's replica of a group, without what the group counts.
+    pub(super) fn replica(&self, group: GroupId) -> Option<Group> {
+        let status = self.sources.replicas.as_ref()?.status(group).ok()?;
+        Some(told_group(group, Some(&status), None))
+    }
+
+    /// The leader's replica of a group. Only that knows the followers.
+    async fn ask_leader(&self, group: GroupId, peers: &dyn Peers) -> Option<Group> {
+        let (view, leader) = (self.sources.views.latest()?, self.sources.metadata.leader(group)?);
+        let control = peers.control(&view.node(leader)?.info.address).ok()?;
+        let json = timeout(LEADER_TIMEOUT, control.replica_status(group)).await.ok()?.ok()?;
+        serde_json::from_str::<Group>(&json).ok().filter(|replica| !replica.followers.is_empty())
+    }
+
+    async fn group(&self, group: GroupId, entry: Option<&GroupEntry>, peers: &dyn Peers) -> Group {
         let asked = self.sources.metadata.ask(group, GetGroupSummary);
         let summary = timeout(SUMMARY_TIMEOUT, asked).await.ok().and_then(Result::ok);
         let replicas =
@@ -237,6 +254,11 @@ impl Report {
                 [voters, learners].map(|nodes| nodes.into_iter().map(NodeId::to_string).collect());
             told.leader =
                 self.sources.metadata.leader(group).filter(|_| told.quorum).map(|leader| leader.to_string());
+        }
+        let is_led_elsewhere = entry.is_some() && told.quorum && told.followers.is_empty();
+        if is_led_elsewhere && let Some(led) = self.ask_leader(group, peers).await {
+            let Group { leader, term, voters, learners, followers, .. } = led;
+            return Group { leader, term, voters, learners, followers, ..told };
         }
         told
     }

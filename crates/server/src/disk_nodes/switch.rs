@@ -219,6 +219,7 @@ pass_on! {
     replace(old: NodeId, new: Option<NodeId>, loss: DataLoss) -> ();
     change_settings(change: SettingsChange) -> ();
     metric_history(node: NodeId) -> String;
+    replica_status(group: GroupId) -> String;
     upgrade() -> String;
     finish_upgrade() -> ();
     identity_key() -> IdentityKeyBytes;

@@ -258,7 +258,7 @@ pub struct Group {
     pub term: u64,
     pub voters: Vec<String>,
     pub learners: Vec<String>,
-    /// As the leader knows them; empty if another node answers.
+    /// As the leader knows them, itself included; empty if it could not be asked.
     pub followers: Vec<Follower>,
     pub last_log_index: Option<u64>,
     pub applied_index: Option<u64>,

@@ -10,7 +10,7 @@ use crate::grpc::proto::control::control_client::ControlClient;
 use crate::grpc::proto::control::{self as proto, hello_reply, identity_key_reply, status_reply};
 use crate::transport::{AddressError, AuthChannel, Network, Plane, Purpose};
 use async_trait::async_trait;
-use esker_types::{FormatLevel, NodeId, NodeInfo};
+use esker_types::{FormatLevel, GroupId, NodeId, NodeInfo};
 use std::time::Duration;
 use tonic::{Code, Response, Status};
 
@@ -107,6 +107,12 @@ impl Control for RemoteControl {
         let mut client = self.client.clone();
         let call = |request| async move { client.metric_history(request).await };
         text(within(ANSWER_LIMIT, proto::MetricHistoryRequest { node: node.0 }, call).await)
+    }
+
+    async fn replica_status(&self, group: GroupId) -> Result<String, ControlError> {
+        let mut client = self.client.clone();
+        let call = |request| async move { client.replica_status(request).await };
+        text(within(ANSWER_LIMIT, proto::ReplicaStatusRequest { group: group.0.into() }, call).await)
     }
 
     async fn drain(&self, node: NodeId) -> Result<(), ControlError> {

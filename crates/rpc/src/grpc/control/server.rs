@@ -6,7 +6,7 @@ use crate::grpc::control::convert;
 use crate::grpc::proto::control::control_server::{Control as ControlCalls, ControlServer};
 use crate::grpc::proto::control::{self as proto, hello_reply, identity_key_reply, status_reply};
 use crate::transport::Routes;
-use esker_types::NodeId;
+use esker_types::{GroupId, NodeId};
 use std::sync::Arc;
 use tonic::{Request, Response, Status};
 
@@ -69,6 +69,14 @@ impl ControlCalls for Service {
         request: Request<proto::MetricHistoryRequest>,
     ) -> Result<Response<proto::StatusReply>, Status> {
         text(self.control.metric_history(NodeId(request.into_inner().node)).await)
+    }
+
+    async fn replica_status(
+        &self,
+        request: Request<proto::ReplicaStatusRequest>,
+    ) -> Result<Response<proto::StatusReply>, Status> {
+        let group = u16::try_from(request.into_inner().group).map_err(|_| malformed("group"))?;
+        text(self.control.replica_status(GroupId(group)).await)
     }
 
     async fn drain(&self, request: Request<proto::DrainRequest>) -> Done {
