@@ -24,6 +24,13 @@ groups:
         annotations:
           summary: "No node of {{ $labels.job }} hears a majority of the metadata nodes"
           description: "Nothing is answered until a majority of the nodes that vote is back; nothing is lost. `esker admin status` tells which nodes are missing."
+      - alert: EskerGroupUnavailable
+        expr: max by (job) (esker_gateway_silent_groups unless on (job, instance) (esker_cluster_metadata_silent_seconds > 10)) > 0
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "Raft groups of {{ $labels.job }} don't answer: {{ $value }}"
+          description: "Requests for its buckets get 503 until a majority of its voters is back; nothing is lost. `esker admin status` names the group and its buckets."
       - alert: EskerNodeCutOff
         expr: esker_cluster_metadata_silent_seconds > 10 and on (job) (min by (job) (esker_cluster_metadata_silent_seconds) <= 10)
         for: 1m

@@ -87,6 +87,36 @@ tests:
       - eval_time: 4m
         alertname: EskerNoQuorum
         exp_alerts: []
+  - name: "EskerGroupUnavailable: only one gateway is asked for the group's buckets"
+    interval: 15s
+    input_series:
+      - {series: 'esker_gateway_silent_groups{job="esker", instance="a:9001"}', values: "0 1x7 0x9"}
+      - {series: 'esker_gateway_silent_groups{job="esker", instance="b:9001"}', values: "0x20"}
+      - {series: 'esker_cluster_metadata_silent_seconds{job="esker", instance="a:9001"}', values: "1x20"}
+      - {series: 'esker_cluster_metadata_silent_seconds{job="esker", instance="b:9001"}', values: "0+15x20"}
+    alert_rule_test:
+      - eval_time: 30s
+        alertname: EskerGroupUnavailable
+        exp_alerts: []
+      - eval_time: 1m
+        alertname: EskerGroupUnavailable
+        exp_alerts:
+          - exp_labels: {job: esker, severity: critical}
+            exp_annotations:
+              summary: "Raft groups of esker don't answer: 1"
+              description: "Requests for its buckets get 503 until a majority of its voters is back; nothing is lost. `esker admin status` names the group and its buckets."
+      - eval_time: 3m
+        alertname: EskerGroupUnavailable
+        exp_alerts: []
+  - name: "EskerGroupUnavailable: a gateway that does not hear group 0 has other alerts"
+    interval: 15s
+    input_series:
+      - {series: 'esker_gateway_silent_groups{job="esker", instance="a:9001"}', values: "0 3x20"}
+      - {series: 'esker_cluster_metadata_silent_seconds{job="esker", instance="a:9001"}', values: "0+15x20"}
+    alert_rule_test:
+      - eval_time: 4m
+        alertname: EskerGroupUnavailable
+        exp_alerts: []
   - name: "EskerNodeCutOff: one node hears nobody"
     interval: 15s
     input_series:

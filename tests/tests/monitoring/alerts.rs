@@ -48,6 +48,9 @@ pub(crate) const OF_DISKS: &[&str] = &[
 pub(crate) const OF_STRIPES: &[&str] =
     &["EskerShardsMissing", "EskerNoSpareShard", "EskerCodingBacklogGrows"];
 
+/// A further Raft group in trouble (`groups.rs`).
+pub(crate) const OF_GROUPS: &[&str] = &["EskerGroupUnavailable"];
+
 /// A webhook that is down, and a paused mirror (`deliveries.rs`).
 pub(crate) const OF_DELIVERIES: &[&str] = &[
     "EskerDeliveryFailing",
@@ -63,7 +66,8 @@ const PREVENTED: &[&str] = &["EskerJournalsPileUp", "EskerReplicasDisagree"];
 
 #[test]
 fn each_alert_fires_in_a_test_that_causes_it() {
-    let mut caused = [OF_NODES, OF_THE_NETWORK, OF_DISKS, OF_STRIPES, OF_DELIVERIES, PREVENTED].concat();
+    let mut caused =
+        [OF_NODES, OF_THE_NETWORK, OF_DISKS, OF_STRIPES, OF_GROUPS, OF_DELIVERIES, PREVENTED].concat();
     caused.sort_unstable();
     assert_eq!(caused, alerts().into_iter().collect::<Vec<_>>());
 }

@@ -13,6 +13,7 @@ mod deliveries;
 mod disks;
 mod feeds;
 mod forgetting;
+mod groups;
 mod network;
 mod nodes;
 mod rules;
