@@ -188,6 +188,13 @@ groups:
         annotations:
           summary: "Commits of {{ $labels.job }} take {{ $value | humanizeDuration }}"
           description: "One of a hundred takes longer than a second: slow disks, a slow network, or more load than the nodes can take."
+      - alert: EskerApplyBusy
+        expr: max by (job, group) (esker_metadata_apply_busy_ratio and (esker_metadata_leads == 1)) > 0.7
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Raft group {{ $labels.group }} of {{ $labels.job }} is {{ $value | humanizePercentage }} busy"
+          description: "One thread applies its changes, so it can't take many more a second. Unless its leader's disk is slow, spread the load over buckets in several groups: see `esker admin groups`."
       - alert: EskerElections
         expr: max by (job) (changes(esker_metadata_term[15m])) > 4
         labels: {severity: warning}

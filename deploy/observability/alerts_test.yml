@@ -555,6 +555,27 @@ tests:
       - eval_time: 20m
         alertname: EskerCommitsSlow
         exp_alerts: []
+  - name: "EskerApplyBusy: one group's leader is busy, and another's follower only catches up"
+    interval: 15s
+    input_series:
+      - {series: 'esker_metadata_apply_busy_ratio{job="esker", instance="a:9001", group="1"}', values: "0.75x60 0.65x20"}
+      - {series: 'esker_metadata_leads{job="esker", instance="a:9001", group="1"}', values: "1x81"}
+      - {series: 'esker_metadata_apply_busy_ratio{job="esker", instance="a:9001", group="2"}', values: "1x81"}
+      - {series: 'esker_metadata_leads{job="esker", instance="a:9001", group="2"}', values: "0x81"}
+    alert_rule_test:
+      - eval_time: 9m
+        alertname: EskerApplyBusy
+        exp_alerts: []
+      - eval_time: 12m
+        alertname: EskerApplyBusy
+        exp_alerts:
+          - exp_labels: {job: esker, group: "1", severity: warning}
+            exp_annotations:
+              summary: "Raft group 1 of esker is 75% busy"
+              description: "One thread applies its changes, so it can't take many more a second. Unless its leader's disk is slow, spread the load over buckets in several groups: see `esker admin groups`."
+      - eval_time: 18m
+        alertname: EskerApplyBusy
+        exp_alerts: []
   - name: "EskerElections: five elections, then none"
     interval: 15s
     input_series:

@@ -34,9 +34,14 @@ pub fn corrupt_table(data_dir: &Path, bytes: &[u8]) -> PathBuf {
     found.unwrap_or_else(|| panic!("no table has {}", bytes.escape_ascii())).1
 }
 
+/// The journal that commits are written to.
+pub fn newest_journal(data_dir: &Path) -> PathBuf {
+    numbered(&data_dir.join("kv"), ".jnl").pop().expect("a journal").1
+}
+
 /// Flips a bit wherever these bytes are in the newest journal. Returns the journal.
 pub fn corrupt_journal(data_dir: &Path, bytes: &[u8]) -> PathBuf {
-    let (_, newest) = numbered(&data_dir.join("kv"), ".jnl").pop().expect("a journal");
+    let newest = newest_journal(data_dir);
     assert!(flip(&newest, bytes), "the journal lacks {}", bytes.escape_ascii());
     newest
 }

@@ -49,7 +49,7 @@ pub(crate) const OF_STRIPES: &[&str] =
     &["EskerShardsMissing", "EskerNoSpareShard", "EskerCodingBacklogGrows"];
 
 /// A further Raft group in trouble (`groups.rs`).
-pub(crate) const OF_GROUPS: &[&str] = &["EskerGroupUnavailable"];
+pub(crate) const OF_GROUPS: &[&str] = &["EskerApplyBusy", "EskerGroupUnavailable"];
 
 /// A webhook that is down, and a paused mirror (`deliveries.rs`).
 pub(crate) const OF_DELIVERIES: &[&str] = &[

@@ -75,7 +75,7 @@ async fn a_cluster_whose_disks_are_full_slow_and_damaged_is_told_of_each() {
 }
 
 /// Writes again and again, until this is dropped.
-fn put_on(bucket: &Bucket) -> JoinSet<()> {
+pub(crate) fn put_on(bucket: &Bucket) -> JoinSet<()> {
     let mut writing = JoinSet::new();
     for writer in 0..4 {
         let bucket = bucket.clone();

@@ -1,6 +1,8 @@
 //! A further Raft group in trouble, while group 0 is well.
 
 use crate::alerts::OF_GROUPS;
+use crate::disks::put_on;
+use crate::syncs::Syncs;
 use crate::watched::{PATIENCE, Watched};
 use e2e::bucket::Bucket;
 use e2e::cluster::Options;
@@ -26,6 +28,15 @@ async fn a_further_group_that_is_in_trouble_raises_its_own_alerts() {
     let bucket = Bucket { client: sdk::patient_client(cluster.node(well)), name: "apart".to_owned() };
     cluster.admin_signed(well, &["groups", "assign", &bucket.name, "--to", &group]).success();
     bucket.client.create_bucket().bucket(&bucket.name).send().await.expect("it is created");
+
+    let (slow, writing) = (Syncs::delay_index(cluster.node(voter)), put_on(&bucket));
+    assert_eq!(watched.await_alert("EskerApplyBusy")["group"], group);
+    cluster.await_status(well, "a warning", PATIENCE, |status| {
+        let warnings = status.value()["warnings"].to_string();
+        if warnings.contains(&format!("group {group} spends")) { Ok(()) } else { Err(warnings) }
+    });
+    drop(writing);
+    drop(slow);
 
     watched.cluster.node_mut(voter).kill9();
     send(watched.cluster.node(well), Request::new("GET", "/apart/key")).expect_status(503);

@@ -1,14 +1,15 @@
-//! Disks that fail or are slow: `strace` does that to the fdatasyncs of nodes that run.
+//! Disks that fail or are slow: `strace` does that to the system calls of nodes that run.
 
 use crate::watched::PATIENCE;
 use e2e::cluster::Node;
+use e2e::index_files::newest_journal;
 use e2e::output::Output;
 use rustix::process::{Pid, Signal, kill_process};
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
-/// What is done to fdatasyncs, until it is dropped.
+/// What is done to those calls, until it is dropped.
 pub(crate) struct Syncs(Child);
 
 impl Syncs {
@@ -19,20 +20,27 @@ impl Syncs {
         let mut command = Command::new("strace");
         command.args(["-e", "inject=fdatasync:error=EIO"]);
         command.args(segments.iter().flat_map(|path| [OsStr::new("-P"), path.as_os_str()]));
-        Syncs::begin(command, &[node])
+        Syncs::begin(command, "fdatasync", &[node])
     }
 
     /// Every fdatasync of these nodes takes a second and a half longer.
     pub(crate) fn delay(nodes: &[&Node]) -> Syncs {
         let mut command = Command::new("strace");
         command.args(["-e", "inject=fdatasync:delay_enter=1500000"]);
-        Syncs::begin(command, nodes)
+        Syncs::begin(command, "fdatasync", nodes)
+    }
+
+    /// Every write to the journal of a node's index takes 0.7 s longer, and so does applying each batch.
+    pub(crate) fn delay_index(node: &Node) -> Syncs {
+        let mut command = Command::new("strace");
+        command.args(["-e", "inject=write:delay_enter=700000", "-P"]).arg(newest_journal(node.data_dir()));
+        Syncs::begin(command, "write", &[node])
     }
 
     /// # Panics
     /// If this machine has no `strace`, or does not let it trace.
-    fn begin(mut command: Command, nodes: &[&Node]) -> Syncs {
-        command.args(["-f", "-e", "trace=fdatasync"]);
+    fn begin(mut command: Command, call: &str, nodes: &[&Node]) -> Syncs {
+        command.args(["-f", "-e", &format!("trace={call}")]);
         command.args(nodes.iter().map(|node| format!("--attach={}", node.pid())));
         command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::piped());
         let mut child = command.spawn().unwrap_or_else(|error| panic!("strace: {error}"));

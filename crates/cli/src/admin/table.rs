@@ -189,7 +189,8 @@ fn node_row(node: &Node) -> Vec<String> {
 }
 
 fn groups(groups: &[Group]) -> String {
-    let mut table = table(&["GROUP", "QUORUM", "LEADER", "TERM", "APPLIED", "MEMBERS", "LATE", "GARBAGE"]);
+    let mut table =
+        table(&["GROUP", "QUORUM", "LEADER", "TERM", "APPLIED", "MEMBERS", "LATE", "GARBAGE", "BUSY"]);
     for group in groups {
         let or_dash = |number: Option<u64>| number.map_or_else(|| "-".to_owned(), |n| n.to_string());
         table.add_row(vec![
@@ -201,9 +202,10 @@ fn groups(groups: &[Group]) -> String {
             members(group),
             or_dash(group.repairs),
             group.garbage_bytes.map_or_else(|| "-".to_owned(), bytes),
+            group.apply_busy.map_or_else(|| "-".to_owned(), |share| format!("{:.0} %", 100.0 * share)),
         ]);
     }
-    align_right(&mut table, &[3, 4, 6, 7]);
+    align_right(&mut table, &[3, 4, 6, 7, 8]);
     table.to_string()
 }
 
@@ -340,6 +342,7 @@ mod tests {
                 lost_entries: false,
             }],
             applied_index: Some(42),
+            apply_busy: Some(0.37),
             repairs: Some(2),
             ..Group::default()
         };
@@ -372,6 +375,7 @@ mod tests {
             "2.0 MiB",
             "2 days old",
             "late replicas: 2",
+            "37 %",
         ] {
             assert!(told.contains(words), "{words}\n{told}");
         }

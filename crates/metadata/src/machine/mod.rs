@@ -1,6 +1,7 @@
 //! openraft's state machine: applies committed entries to a group's rows.
 
 mod apply;
+mod busy;
 
 use std::io;
 use std::sync::Arc;
@@ -15,10 +16,13 @@ use crate::rows::{GroupRows, RowsView};
 use crate::snapshot::{SNAPSHOTS, SnapshotData};
 use crate::types::{CommandBytes, LogId, Snapshot, SnapshotMeta, StoredMembership, TypeConfig};
 
+pub(crate) use busy::Busy;
+
 /// Applies entries to the rows of one group.
 #[derive(Clone, Debug)]
 pub(crate) struct StateMachine {
     rows: Arc<GroupRows>,
+    pub(crate) busy: Arc<Busy>,
 }
 
 /// Entries, and whom to tell their outcomes, that are applied as one batch.
@@ -34,7 +38,7 @@ const CHUNK_BYTES_MAX: usize = 4 * 1024 * 1024;
 
 impl StateMachine {
     pub(crate) fn new(rows: Arc<GroupRows>) -> StateMachine {
-        StateMachine { rows }
+        StateMachine { rows, busy: Arc::default() }
     }
 
     /// Runs blocking work of the state machine.
@@ -89,6 +93,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
             let begun = Instant::now();
             self.blocking(|rows| apply::apply(rows, chunk)).await?;
             metrics::histogram!(APPLY_DURATION).record(begun.elapsed().as_secs_f64());
+            self.busy.record(begun, Instant::now());
         }
     }
 

@@ -9,8 +9,10 @@ use esker_rpc::metadata::MetadataError;
 use esker_types::{GroupId, NodeId, Timestamp};
 use esker_wal::Wal;
 use openraft::errors::Fatal;
+use tokio::time::Instant;
 
 use crate::clocks::{GroupTime, Samples};
+use crate::machine::Busy;
 use crate::network::{Conditions, Followers, Peers};
 use crate::node::admission::Admission;
 use crate::node::lost_entries::LostEntries;
@@ -29,6 +31,7 @@ pub(crate) struct Group {
     reads: ReadQueue,
     time: Arc<GroupTime>,
     followers: Arc<Followers>,
+    busy: Arc<Busy>,
     lost_entries: LostEntries,
     pause: Pause,
     /// The last proposal time that this node gave out, in microseconds.
@@ -90,6 +93,7 @@ impl Group {
         rows: Arc<GroupRows>,
         time: Arc<GroupTime>,
         followers: Arc<Followers>,
+        busy: Arc<Busy>,
         parts: SharedParts,
     ) -> Arc<Group> {
         time.attach(Observer::new(&raft));
@@ -100,6 +104,7 @@ impl Group {
             reads: ReadQueue::start(group.clone()),
             time,
             followers,
+            busy,
             lost_entries: LostEntries::default(),
             pause: Pause::default(),
             last_proposed_at: AtomicU64::new(0),
@@ -152,6 +157,10 @@ impl Group {
     /// What the followers have acknowledged, if this replica leads.
     pub(crate) fn followers(&self) -> &Arc<Followers> {
         &self.followers
+    }
+
+    pub(super) fn apply_busy(&self) -> f64 {
+        self.busy.share(Instant::now())
     }
 
     pub(super) fn pause(&self) -> &Pause {

@@ -83,6 +83,11 @@ impl MetadataHandle {
         Ok(self.group(group)?.status())
     }
 
+    /// The share of time that this node's replica has lately spent applying entries, from 0 to 1.
+    pub fn apply_busy(&self, group: GroupId) -> Option<f64> {
+        self.groups.get(group).map(|group| group.apply_busy())
+    }
+
     /// The voters of group 0, and of each further group in which this node votes.
     pub fn voter_sets(&self) -> Vec<Vec<NodeId>> {
         let groups =

@@ -242,6 +242,7 @@ pub(super) async fn start_group(
     let followers = Arc::clone(&network.followers);
     let mut log = LogStore::new(Arc::clone(&parts.wal), id);
     let mut machine = StateMachine::new(Arc::clone(&rows));
+    let busy = Arc::clone(&machine.busy);
     rebuild::settle(&found, &settings, &parts.peers, &mut log, &mut machine).await?;
     let raft = Raft::new(settings.node.0, config::config(&settings)?, network, log, machine).await;
     let raft = raft.map_err(|error| broken(&error))?;
@@ -252,7 +253,7 @@ pub(super) async fn start_group(
         let alone = BTreeMap::from([(settings.node.0, Peer { address: settings.address.clone() })]);
         raft.initialize(alone).await.map_err(|error| broken(&error))?;
     }
-    let group = Group::new(id, raft, rows, time, followers, parts);
+    let group = Group::new(id, raft, rows, time, followers, busy, parts);
     purge::start(&group, retention);
     Ok(group)
 }

@@ -17,6 +17,7 @@ use crate::{machine, membership, network, snapshot};
 pub(super) const PROPOSAL_DURATION: &str = "esker_metadata_proposal_duration_seconds";
 pub(super) const QUERY_DURATION: &str = "esker_metadata_query_duration_seconds";
 
+const APPLY_BUSY_RATIO: &str = "esker_metadata_apply_busy_ratio";
 const LEADS: &str = "esker_metadata_leads";
 const HAS_LEADER: &str = "esker_metadata_has_leader";
 const TERM: &str = "esker_metadata_term";
@@ -43,6 +44,11 @@ pub const METRICS: &[Metric] = &[
     Metric::seconds(QUERY_DURATION, "Time from a query's arrival to its linearizable answer")
         .by(&[label_of("result", RESULTS)]),
     Metric::seconds(machine::APPLY_DURATION, "Time to apply a batch of committed entries"),
+    Metric::gauge(
+        APPLY_BUSY_RATIO,
+        "Share of time spent applying the group's entries, as a moving average over about 20 s",
+    )
+    .by(GROUP),
     Metric::gauge(LEADS, "1 if this node leads the group, otherwise 0").by(GROUP),
     Metric::gauge(HAS_LEADER, "1 if this node knows a leader of the group, otherwise 0").by(GROUP),
     Metric::gauge(TERM, "Raft term of the group, which rises with every election").by(GROUP),
@@ -98,6 +104,7 @@ pub(crate) fn show(group: &Group) {
     let applied = status.applied_index.map_or(0, |applied| applied + 1);
     let committed = status.committed_index.map_or(0, |committed| committed + 1);
     let last = status.last_log_index.map_or(0, |last| last + 1);
+    gauge(&group.parts.wal, group.id(), APPLY_BUSY_RATIO).set(group.apply_busy());
     set(group, LEADS, u64::from(status.role == Role::Leader));
     set(group, HAS_LEADER, u64::from(status.leader.is_some()));
     set(group, TERM, status.term);

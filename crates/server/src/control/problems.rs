@@ -8,6 +8,8 @@ use std::time::Duration;
 
 /// A node that has been silent for longer is told as a problem.
 const SILENCE: Duration = Duration::from_secs(10);
+/// A group that is busier is near its ceiling. The shipped alert has the same threshold.
+const BUSY_MAX: f64 = 0.7;
 
 /// A node, as people are told of it. One that is alone has no address for others.
 pub(crate) fn name_of(node: impl fmt::Display, address: &str) -> String {
@@ -70,6 +72,19 @@ pub(super) fn problems(status: &Status, others: &[String]) -> Vec<String> {
         problems.push(format!("{found} {UNREADABLE}{}", next.unwrap_or_default()));
     }
     problems
+}
+
+/// Warnings about groups that can't take many more changes a second.
+pub(super) fn busy_groups(status: &Status) -> Vec<String> {
+    let advice = match status.groups.len() {
+        1 => "spread the load over new buckets in several groups (esker admin cluster set --groups N)",
+        _ => "move some of its load to buckets in other groups (esker admin groups assign BUCKET --to new)",
+    };
+    let busy = status.groups.iter().filter_map(|group| {
+        let percent = 100.0 * group.apply_busy.filter(|share| *share > BUSY_MAX)?;
+        Some(format!("group {} spends {percent:.0} % of its time applying changes: {advice}", group.group))
+    });
+    busy.collect()
 }
 
 fn taking_part(status: &Status) -> impl Iterator<Item = &Node> {
@@ -203,6 +218,22 @@ mod tests {
             assert!(told.iter().any(|told| told.contains(problem)), "{problem}: {told:?}");
         }
         assert_eq!(told.len(), 7, "a lost node is no news: {told:?}");
+    }
+
+    #[test]
+    fn a_busy_group_is_named_with_advice_that_fits_the_number_of_groups() {
+        let warnings = |shares: &[Option<f64>]| {
+            let groups = (0u16..).zip(shares).map(|(group, &apply_busy)| Group {
+                group,
+                apply_busy,
+                ..Group::default()
+            });
+            busy_groups(&Status { groups: groups.collect(), ..Status::default() })
+        };
+        assert!(warnings(&[Some(0.69), None]).is_empty());
+        assert!(warnings(&[Some(0.71)]).concat().contains("cluster set --groups"));
+        let several = warnings(&[Some(0.1), Some(0.85)]).concat();
+        assert!(several.starts_with("group 1 spends 85 %") && several.contains("groups assign"), "{several}");
     }
 
     #[test]

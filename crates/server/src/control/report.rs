@@ -4,7 +4,7 @@ use super::buckets;
 use super::changes::groups_with;
 use super::disks;
 use super::erasure;
-use super::problems::problems;
+use super::problems::{busy_groups, problems};
 use super::redundancy::{redundancy, unknown_stripes, warnings};
 use super::root_keys;
 use super::status::{
@@ -189,6 +189,7 @@ impl Report {
             status.redundancy = redundancy(view, &status, &late, corrupt);
             status.warnings = warnings(view, &Vec::from_iter(self.voters()), &status.nodes);
         }
+        status.warnings.extend(busy_groups(&status));
         status.warnings.extend(disks::warnings(&status));
         status.warnings.extend(status.erasure.iter().flat_map(erasure::warnings));
         status.problems = problems(&status, &self.sources.address_book.all());
@@ -228,8 +229,9 @@ impl Report {
 
     /// This node's replica of a group, without what the group counts.
     pub(super) fn replica(&self, group: GroupId) -> Option<Group> {
-        let status = self.sources.replicas.as_ref()?.status(group).ok()?;
-        Some(told_group(group, Some(&status), None))
+        let replicas = self.sources.replicas.as_ref()?;
+        let status = replicas.status(group).ok()?;
+        Some(Group { apply_busy: replicas.apply_busy(group), ..told_group(group, Some(&status), None) })
     }
 
     /// The leader's replica of a group. Only that knows the followers.
@@ -247,6 +249,7 @@ impl Report {
             self.sources.replicas.as_ref().filter(|replicas| entry.is_none() || replicas.votes(group));
         let status = replicas.and_then(|replicas| replicas.status(group).ok());
         let mut told = told_group(group, status.as_ref(), summary.as_ref());
+        told.apply_busy = replicas.filter(|it| it.leads(group)).and_then(|it| it.apply_busy(group));
         if let Some(entry) = entry.filter(|_| status.is_none()) {
             let (voters, learners): (Vec<_>, Vec<_>) =
                 entry.holders.iter().partition(|node| entry.voters.contains(node));
@@ -257,8 +260,8 @@ impl Report {
         }
         let is_led_elsewhere = entry.is_some() && told.quorum && told.followers.is_empty();
         if is_led_elsewhere && let Some(led) = self.ask_leader(group, peers).await {
-            let Group { leader, term, voters, learners, followers, .. } = led;
-            return Group { leader, term, voters, learners, followers, ..told };
+            let Group { leader, term, voters, learners, followers, apply_busy, .. } = led;
+            return Group { leader, term, voters, learners, followers, apply_busy, ..told };
         }
         told
     }
@@ -383,6 +386,7 @@ fn told_group(group: GroupId, status: Option<&GroupStatus>, summary: Option<&Gro
         applied_index: status.and_then(|status| status.applied_index),
         snapshot_index: status.and_then(|status| status.snapshot_index),
         log_entries: status.map_or(0, GroupStatus::log_entries),
+        apply_busy: None,
         repairs: summary.map(|summary| summary.repairs),
         garbage_entries: summary.map(|summary| summary.garbage_entries),
         garbage_bytes: summary.map(|summary| summary.garbage_bytes),

@@ -21,7 +21,7 @@ pub struct Status {
     /// None while the node that answers does not know yet, and from releases before 0.5.
     #[serde(default)]
     pub redundancy: Option<Redundancy>,
-    /// Layouts that survive less than they seem to, for people. They don't affect `healthy`.
+    /// Weak layouts, and limits that are near, for people. They don't affect `healthy`.
     #[serde(default)]
     pub warnings: Vec<String>,
     /// The program's version on the node that answers.
@@ -265,6 +265,9 @@ pub struct Group {
     pub snapshot_index: Option<u64>,
     /// Entries that the log holds on the node that answers.
     pub log_entries: u64,
+    /// The share of time that its leader has lately spent applying entries, from 0 to 1; none if that could not be asked.
+    #[serde(default)]
+    pub apply_busy: Option<f64>,
     /// Replicas of data that are late, and recorded to be repaired; none if the group does not answer.
     pub repairs: Option<u64>,
     pub garbage_entries: Option<u64>,
