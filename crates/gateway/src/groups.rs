@@ -6,7 +6,7 @@ use crate::reply::{Reply, json};
 use esker_client::api::cluster::groups as api;
 use esker_index::command::{AssignBucket, ChangeGroup, GroupChoice, SetGroupCount};
 use esker_index::outcome::Refusal;
-use esker_index::query::{GetAssignment, GetTopology, GroupLoad, Groups, ListAssignments};
+use esker_index::query::{GetAssignment, GetDirectoryEntry, GetTopology, GroupLoad, Groups, ListAssignments};
 use esker_index::records::{GroupCount, GroupEntry, GroupPhase};
 use esker_objects::metadata::ProposeError;
 use esker_objects::refusal::s3_error;
@@ -16,19 +16,27 @@ use esker_types::{BucketName, FormatLevel, GroupId, NodeId, NodeRole, NodeState}
 use futures::future::join_all;
 use hyper::http::StatusCode;
 
-/// Makes the change, if the action is one, and answers with the groups.
+/// Makes the change, if the action is one, and answers with the groups. A question that names a `bucket` gets only its group.
 pub(crate) async fn answer(core: &Core, action: OperatorAction, query: &str) -> Result<Reply, S3Error> {
     core.metadata.needs_level(GroupId::DIRECTORY, FormatLevel::Five)?;
+    let (given, mut only) = (Query::parse(query)?, None);
     if action.is_change() {
-        let given = Query::parse(query)?;
         let value = |name| given.get(name).unwrap_or_default();
         match value("action") {
             "set" => set(core, value("count")).await?,
             "assign" => assign(core, value("bucket"), value("to")).await?,
             other => return Err(S3Error::invalid_argument("action", other, "It must be set or assign.")),
         }
+    } else if let Some(bucket) = given.get("bucket") {
+        let entry =
+            core.metadata.ask(GroupId::DIRECTORY, GetDirectoryEntry { name: bucket_name(bucket)? }).await?;
+        only = Some(entry.ok_or_else(|| refused(format!("there is no bucket {bucket}")))?.group);
     }
-    Ok(json(StatusCode::OK, serde_json::json!(show(core).await?).to_string()))
+    Ok(json(StatusCode::OK, serde_json::json!(show(core, only).await?).to_string()))
+}
+
+fn bucket_name(text: &str) -> Result<BucketName, S3Error> {
+    BucketName::parse(text).map_err(|rule| refused(format!("{text:?} is not a valid bucket name: {rule}")))
 }
 
 async fn set(core: &Core, text: &str) -> Result<(), S3Error> {
@@ -56,8 +64,7 @@ async fn set(core: &Core, text: &str) -> Result<(), S3Error> {
 }
 
 async fn assign(core: &Core, bucket: &str, to: &str) -> Result<(), S3Error> {
-    let name = BucketName::parse(bucket)
-        .map_err(|rule| refused(format!("{bucket:?} is not a valid bucket name: {rule}")))?;
+    let name = bucket_name(bucket)?;
     let choice = match (to, to.parse()) {
         ("any", _) => GroupChoice::Any,
         ("new", _) => GroupChoice::Own,
@@ -111,7 +118,7 @@ async fn check_room(core: &Core, groups: &Groups, more: usize) -> Result<(), S3E
     Ok(())
 }
 
-async fn show(core: &Core) -> Result<api::Groups, S3Error> {
+async fn show(core: &Core, only: Option<GroupId>) -> Result<api::Groups, S3Error> {
     let metadata = &core.metadata;
     let assignments = metadata.ask(GroupId::DIRECTORY, ListAssignments).await?;
     let groups = metadata.groups().await?;
@@ -121,6 +128,9 @@ async fn show(core: &Core) -> Result<api::Groups, S3Error> {
         .chain(groups.further.iter().map(|(id, entry)| (*id, entry)));
     let mut described = Vec::new();
     for (group, entry) in all {
+        if only.is_some_and(|only| only != group) {
+            continue;
+        }
         let assigned =
             assignments.iter().filter(|(_, it)| it.group == group).map(|(name, _)| name.clone()).collect();
         described.push(async move {

@@ -525,6 +525,7 @@ fn admin(terminal: &Terminal) {
         ("admin disk list", "/disks", json!([])),
         ("admin cluster set --replicas 2", "/replicas", json!(2)),
         ("admin groups", "/groups/0/state", json!("open")),
+        ("admin groups show photos", "/groups/0/state", json!("open")),
         ("admin groups assign later --to 0", "/group", json!(0)),
         ("admin upgrade status", "/hindrances", json!([])),
         ("admin upgrade check --wait", "/ready", json!(true)),

@@ -27,6 +27,12 @@ pub(super) struct GroupsArgs {
 
 #[derive(Subcommand)]
 enum GroupsCommand {
+    /// Shows the group that holds a bucket
+    Show {
+        /// The bucket's name
+        #[arg(value_parser = whole_bucket)]
+        bucket: String,
+    },
     /// Chooses the group of a bucket that does not exist yet
     Assign {
         /// The bucket's name
@@ -53,10 +59,16 @@ fn target(text: &str) -> Result<String, &'static str> {
 }
 
 pub(super) async fn run(port: &S3Port, args: GroupsArgs) -> Result<Report, Error> {
-    let Some(GroupsCommand::Assign { bucket, to, .. }) = args.command else {
-        let groups = ask(port, question(ROUTE)).await?;
-        return Ok(Report::indented(text(&groups), &groups));
+    let request = match args.command {
+        None => question(ROUTE),
+        Some(GroupsCommand::Show { bucket }) => question(ROUTE).query("bucket", &bucket),
+        Some(GroupsCommand::Assign { bucket, to, .. }) => return assign(port, bucket, to).await,
     };
+    let groups = ask(port, request).await?;
+    Ok(Report::indented(text(&groups), &groups))
+}
+
+async fn assign(port: &S3Port, bucket: String, to: Option<String>) -> Result<Report, Error> {
     let request = command(ROUTE).query("action", "assign").query("bucket", &bucket);
     let groups = ask(port, request.query("to", to.as_deref().unwrap_or("any")).repeatable()).await?;
     let assigned = |groups: &Groups| {

@@ -3,6 +3,7 @@
 use crate::bytes;
 use crate::support::World;
 use crate::support::people::{put_policy, user};
+use esker_client::api::cluster::groups::Groups;
 use esker_s3::checksum::{ChecksumState, to_text};
 use esker_types::ChecksumAlgorithm::{Crc32, Crc32c, Crc64Nvme, Sha1, Sha256};
 
@@ -65,6 +66,20 @@ async fn a_reserved_group_gets_only_the_bucket_that_is_assigned_to_it() {
         world.bucket(bucket, None).await;
         world.put(&format!("/{bucket}/key"), "x").send().await.expect(200);
         assert_eq!(world.metadata.applied().last().map(|(group, _)| group.0), Some(group), "{bucket}");
+    }
+}
+
+#[tokio::test]
+async fn a_question_about_a_bucket_lists_only_its_group() {
+    let world = World::start().await;
+    world.metadata.reserve_group("far");
+    for (bucket, group) in [("near", 0), ("far", 1)] {
+        let target = format!("/_esker/Groups?bucket={bucket}");
+        assert!(world.get(&target).send().await.expect(400).text().contains("there is no bucket"));
+        world.bucket(bucket, None).await;
+        let listed: Groups =
+            serde_json::from_str(world.get(&target).send().await.expect(200).text()).unwrap();
+        assert_eq!(Vec::from_iter(listed.groups.iter().map(|it| it.group)), [group]);
     }
 }
 
