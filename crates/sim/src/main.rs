@@ -6,12 +6,12 @@
 )]
 
 use clap::{Parser, ValueEnum as _};
+use esker_index::records::GroupCount;
 use esker_sim::coverage::{Coverage, Events};
 use esker_sim::mutants::Mutant;
 use esker_sim::run::{Report, run};
 use esker_sim::scale::{self, Shape};
 use esker_sim::world::plan::Features;
-use std::num::NonZeroU16;
 use std::process::{Command, ExitCode, Stdio};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError, mpsc};
@@ -48,9 +48,9 @@ struct Cli {
     /// Put a mistake into the product; the runs are to find it.
     #[arg(long, value_enum)]
     mutant: Option<Mutant>,
-    /// Ask for so many Raft groups, whatever the seed says.
-    #[arg(long, value_name = "N", conflicts_with = "scale")]
-    groups: Option<NonZeroU16>,
+    /// Ask for so many Raft groups, whatever the seed says. With --scale it may be `auto`, and all nodes have the metadata role.
+    #[arg(long, value_name = "N", conflicts_with = "metadata_nodes")]
+    groups: Option<GroupCount>,
     /// Run so many seeds at a time.
     #[arg(long, value_name = "N", default_value_t = 1)]
     jobs: usize,
@@ -76,6 +76,10 @@ fn main() -> ExitCode {
             },
             |()| ExitCode::SUCCESS,
         );
+    }
+    if cli.groups == Some(GroupCount::Auto) {
+        println!("--groups auto needs --scale; seeds take a number");
+        return ExitCode::FAILURE;
     }
     match (cli.seed, &cli.seeds) {
         (Some(seed), _) if !cli.twice => one(seed, &cli),
@@ -107,8 +111,9 @@ fn count(cli: &Cli) -> Result<(), String> {
     }
     let mut all = Vec::new();
     for &nodes in &cli.scale {
-        let metadata_nodes = nodes.min(cli.metadata_nodes.into());
-        let (began, work) = (Instant::now(), move || scale::simulate(Shape { nodes, metadata_nodes }));
+        let metadata_nodes = if cli.groups.is_some() { nodes } else { nodes.min(cli.metadata_nodes.into()) };
+        let shape = Shape { nodes, metadata_nodes, groups: cli.groups };
+        let (began, work) = (Instant::now(), move || scale::simulate(shape));
         let thread = std::thread::Builder::new().stack_size(STACK_BYTES).spawn(work);
         all.push(thread.map_err(|error| error.to_string())?.join().map_err(|_| "the simulation panicked")??);
         println!("{nodes} nodes took {:.0} s", began.elapsed().as_secs_f64());
@@ -118,7 +123,8 @@ fn count(cli: &Cli) -> Result<(), String> {
 }
 
 fn one(seed: u64, cli: &Cli) -> ExitCode {
-    let (began, mutant, groups) = (Instant::now(), cli.mutant, cli.groups);
+    let (began, mutant) = (Instant::now(), cli.mutant);
+    let groups = if let Some(GroupCount::Fixed(count)) = cli.groups { Some(count) } else { None };
     let (tell, told) = mpsc::channel();
     let work = move || drop(tell.send(run(seed, mutant, groups)));
     let thread = std::thread::Builder::new().stack_size(STACK_BYTES).spawn(work);

@@ -158,3 +158,13 @@ fn the_counted_simulation_of_a_small_cluster_counts_three_replicas_and_heals() {
     assert!(syncs("PUT, one blob").is_some_and(|syncs| (4.0..=6.0).contains(&syncs)), "{text}");
     assert!(line("garbage is freed").contains("yes") && line("rebuilt from").contains("7 / 7"), "{text}");
 }
+
+// scale 3
+#[test]
+fn the_counted_simulation_spreads_the_load_over_several_groups() {
+    let (good, text) = simulate(&["--scale", "8", "--groups", "8"]);
+    let line = text.lines().find(|line| line.contains("over the mean")).unwrap_or_default();
+    let busiest = line.split('|').nth(2).and_then(|cell| cell.trim().parse::<f64>().ok());
+    // The leader of a single group sends half of all messages, which is four times the mean.
+    assert!(good && busiest.is_some_and(|busiest| (1.0..=2.0).contains(&busiest)), "{text}");
+}

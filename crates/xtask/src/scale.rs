@@ -14,11 +14,18 @@ pub(crate) struct ScaleArgs {
     /// How many nodes of each have the metadata role, at least 3
     #[arg(long, value_name = "N", default_value = "3")]
     metadata_nodes: String,
+    /// Give all nodes the metadata role, and spread buckets over so many Raft groups; leaves out garbage and healing
+    #[arg(long, value_name = "N|auto", conflicts_with = "metadata_nodes")]
+    groups: Option<String>,
 }
 
 /// Builds the simulator, which prints the tables.
 pub(crate) fn count(workspace: &Workspace, args: &ScaleArgs) -> Result<(), TaskError> {
     let build = Build::of(workspace, &["--workspace", "--bin", "esker-sim"])?;
     let mut simulator = Command::new(build.program("esker-sim")?);
-    run(simulator.args(["--scale", &args.nodes, "--metadata-nodes", &args.metadata_nodes]))
+    match &args.groups {
+        Some(groups) => simulator.args(["--groups", groups.as_str()]),
+        None => simulator.args(["--metadata-nodes", args.metadata_nodes.as_str()]),
+    };
+    run(simulator.args(["--scale", &args.nodes]))
 }

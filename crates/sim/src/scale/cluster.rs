@@ -6,6 +6,7 @@ use crate::invariants::MachineRows;
 use crate::world::clock::SimTime;
 use crate::world::machine::Machine;
 use esker_env::SeededRandom;
+use esker_index::command::CommandBody;
 use esker_index::query::{GetTopology, PlacementState, QuerySpec, Topology};
 use esker_types::{GroupId, NodeId};
 use std::cell::RefCell;
@@ -21,10 +22,11 @@ const TICK: Duration = Duration::from_millis(20);
 const POLL: Duration = Duration::from_millis(500);
 /// A topology that has not changed for this long is at rest: the planner runs every second.
 const REST: Duration = Duration::from_secs(4);
-const SETTLE_LIMIT: Duration = Duration::from_secs(600);
+pub(super) const SETTLE_LIMIT: Duration = Duration::from_secs(600);
 const ERRAND_LIMIT: Duration = Duration::from_secs(120);
 
 pub(super) struct LargeCluster {
+    pub(super) shape: Shape,
     sim: Sim<'static>,
     nodes: Vec<Rc<Setup>>,
     time: SimTime,
@@ -42,7 +44,7 @@ impl LargeCluster {
             .tcp_capacity(4096)
             .simulation_duration(Duration::from_secs(24 * 3600))
             .build();
-        let mut cluster = LargeCluster { sim, nodes: Vec::new(), time: SimTime::default(), random };
+        let mut cluster = LargeCluster { shape, sim, nodes: Vec::new(), time: SimTime::default(), random };
         let machines: Vec<Arc<Machine>> = (0..shape.nodes).map(|at| cluster.new_machine(at)).collect();
         let members =
             machines[..shape.metadata_nodes].iter().map(|machine| (machine.node(), machine.address()));
@@ -50,6 +52,7 @@ impl LargeCluster {
         let nodes_expected = NonZeroUsize::new(shape.nodes).ok_or("a cluster needs nodes")?;
         for machine in machines {
             cluster.switch_on(Setup {
+                shape,
                 machine,
                 members: members.clone(),
                 nodes_expected,
@@ -61,6 +64,7 @@ impl LargeCluster {
             cluster.all_serve() && cluster.machines().take(shape.metadata_nodes).all(has_rows)
         })?;
         cluster.settle()?;
+        cluster.show_progress("the cluster is formed");
         Ok(cluster)
     }
 
@@ -78,7 +82,13 @@ impl LargeCluster {
     pub(super) fn add_node(&mut self) -> Result<NodeId, String> {
         let (machine, first) = (self.new_machine(self.len()), &self.nodes[0]);
         let (node, members, nodes_expected) = (machine.node(), first.members.clone(), first.nodes_expected);
-        self.switch_on(Setup { machine, members, nodes_expected, errands: RefCell::default() });
+        self.switch_on(Setup {
+            shape: self.shape,
+            machine,
+            members,
+            nodes_expected,
+            errands: RefCell::default(),
+        });
         self.until(SETTLE_LIMIT, "the new node has joined", |cluster| cluster.serves(cluster.len() - 1))?;
         Ok(node)
     }
@@ -93,6 +103,14 @@ impl LargeCluster {
 
     pub(super) fn elapsed(&self) -> Duration {
         self.sim.elapsed()
+    }
+
+    #[allow(
+        clippy::print_stderr,
+        reason = "a large cluster takes minutes, and standard output has the tables"
+    )]
+    pub(super) fn show_progress(&self, what: &str) {
+        eprintln!("{} nodes, {} simulated seconds: {what}", self.shape.nodes, self.elapsed().as_secs());
     }
 
     /// Kills a node's process, and returns its id.
@@ -172,6 +190,18 @@ impl LargeCluster {
 
     pub(super) fn topology(&self) -> Topology {
         self.ask(&GetTopology { newer_than: 0 }).flatten().unwrap_or_default()
+    }
+
+    /// Has the first node commit a command in group 0.
+    pub(super) fn propose(&mut self, command: CommandBody) -> Result<(), String> {
+        self.on_all(async move |at, access: Access| {
+            if at == 0 {
+                let outcome = access.proposer.propose(GroupId::DIRECTORY, command.clone()).await;
+                outcome.map_err(|error| error.to_string())?.map_err(|refusal| refusal.to_string())?;
+            }
+            Ok(())
+        })
+        .map(drop)
     }
 
     /// Runs a task on all running nodes at once, and returns their results. It gets its node's position.

@@ -2,10 +2,9 @@
 
 use super::cluster::LargeCluster;
 use super::costs::{GARBAGE_LIMIT, Request, garbage, send};
-use super::node::Access;
 use esker_index::command::SetNodeState;
 use esker_index::query::Topology;
-use esker_types::{GroupId, NodeId, NodeState};
+use esker_types::{NodeId, NodeState};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -32,19 +31,13 @@ pub(super) struct Healing {
 }
 
 pub(super) fn observe(cluster: &mut LargeCluster) -> Result<Healing, String> {
+    cluster.show_progress("healing");
     let frees_garbage = collect_with_nodes_down(cluster)?;
     send(cluster, Request::PutBlob, KEPT_KEYS)?;
 
     let whole = cluster.topology();
     let lost = cluster.kill(cluster.len() - 1);
-    cluster.on_all(async move |at, access: Access| {
-        if at == 0 {
-            let command = SetNodeState { node: lost, state: NodeState::Lost }.into();
-            let outcome = access.proposer.propose(GroupId::DIRECTORY, command).await;
-            outcome.map_err(|error| error.to_string())?.map_err(|refusal| refusal.to_string())?;
-        }
-        Ok(())
-    })?;
+    cluster.propose(SetNodeState { node: lost, state: NodeState::Lost }.into())?;
     let rebuild = cluster.settle()?;
     let rebuilt = cluster.topology();
     let shared = whole.placements.iter().filter(|state| state.names(lost)).flat_map(|state| &state.replicas);

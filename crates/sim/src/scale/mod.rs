@@ -5,8 +5,10 @@
 
 mod cluster;
 mod costs;
+mod groups;
 mod healing;
 mod node;
+mod polls;
 mod report;
 
 pub use report::tables;
@@ -15,6 +17,7 @@ use crate::determinism;
 use cluster::LargeCluster;
 use costs::Costs;
 use esker_env::{OneThread, SeededRandom};
+use esker_index::records::GroupCount;
 use healing::Healing;
 use std::time::Duration;
 
@@ -30,6 +33,29 @@ pub struct Shape {
     pub nodes: usize,
     /// How many of them also have the metadata role.
     pub metadata_nodes: usize,
+    /// The Raft groups that an operator asks for, if any. Garbage and healing are then left out.
+    pub groups: Option<GroupCount>,
+}
+
+impl Shape {
+    /// How many groups that gives beside group 0 (scale 1).
+    fn further_groups(self) -> usize {
+        match self.groups {
+            Some(GroupCount::Auto) => 2 * self.metadata_nodes,
+            Some(GroupCount::Fixed(count)) if count.get() > 1 => count.get().into(),
+            _ => 0,
+        }
+    }
+
+    /// The buckets of each node. With fewer than about four in a group, chance decides which node is the busiest.
+    fn buckets(self) -> u32 {
+        if self.groups.is_some() { 8 } else { 1 }
+    }
+
+    /// The requests of each kind to each bucket. With groups a node sends more in all, to stand out from the heartbeats.
+    fn requests(self) -> u32 {
+        if self.groups.is_some() { 6 } else { 16 }
+    }
 }
 
 /// What was counted in one cluster.
@@ -37,7 +63,7 @@ pub struct Shape {
 pub struct Figures {
     shape: Shape,
     costs: Costs,
-    healing: Healing,
+    healing: Option<Healing>,
 }
 
 /// Forms a cluster, counts, and breaks it.
@@ -48,7 +74,10 @@ pub fn simulate(shape: Shape) -> Result<Figures, String> {
     determinism::seed(1);
     let _one = OneThread::begin(|| DISK_DELAY);
     let mut cluster = LargeCluster::form(shape, SeededRandom::new(1))?;
+    if let Some(count) = shape.groups {
+        groups::found(&mut cluster, count)?;
+    }
     let costs = costs::count(&mut cluster)?;
-    let healing = healing::observe(&mut cluster)?;
+    let healing = shape.groups.is_none().then(|| healing::observe(&mut cluster)).transpose()?;
     Ok(Figures { shape, costs, healing })
 }

@@ -1,5 +1,7 @@
 //! A node of the counted simulation: a gateway, storage and perhaps metadata, with the server's timers.
 
+use super::Shape;
+use super::polls::MutedPolls;
 use crate::clients::content::INLINE_BYTES_MAX;
 use crate::clients::{BUCKET, Session};
 use crate::oracle::Oracle;
@@ -10,7 +12,7 @@ use crate::world::{net, node};
 use esker_cluster::background::{Background, BackgroundComponents, BackgroundSettings};
 use esker_cluster::{
     DamageSink, HealthOptions, OwnStorage, ReplicatedStore, StorageNodes, StoreOptions, TopologyWatchOptions,
-    TopologyWatcher,
+    TopologyWatcher, ViewHandle,
 };
 use esker_env::Clock;
 use esker_iam::IdentityKey;
@@ -30,6 +32,7 @@ use std::num::NonZeroUsize;
 use std::path::Path;
 use std::rc::Rc;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
@@ -43,10 +46,13 @@ const UPKEEP_INTERVAL: Duration = Duration::from_secs(10);
 /// What an errand can use of its node.
 #[derive(Clone)]
 pub(super) struct Access {
-    /// For the node's own bucket.
-    pub(super) session: Session,
+    /// For the node's own buckets.
+    pub(super) sessions: Vec<Session>,
     pub(super) proposer: Proposer,
     pub(super) storage: Arc<dyn Storage>,
+    pub(super) views: ViewHandle,
+    /// See [`MutedPolls`].
+    pub(super) sends_polls: Arc<AtomicBool>,
 }
 
 /// Something to run on a node.
@@ -54,6 +60,7 @@ pub(super) type Errand = Box<dyn FnOnce(Access) -> LocalBoxFuture<'static, ()>>;
 
 /// What a node's processes are told.
 pub(super) struct Setup {
+    pub(super) shape: Shape,
     pub(super) machine: Arc<Machine>,
     /// The nodes with the metadata role.
     pub(super) members: Vec<(NodeId, String)>,
@@ -105,8 +112,10 @@ pub(super) async fn run(setup: Rc<Setup>) -> turmoil::Result {
     let options = StoreOptions::default();
     let blobs = Arc::new(ReplicatedStore::new(proposer.clone(), views.clone(), nodes.clone(), sink, options));
     let is_voter = machine.at < VOTERS;
+    let sends_polls = Arc::new(AtomicBool::new(false));
+    let muted = Arc::new(MutedPolls { metadata: metadata.clone(), sends_polls: sends_polls.clone() });
     let components = BackgroundComponents {
-        proposer: proposer.clone(),
+        proposer: Proposer::new(muted, clock.clone(), given.random.clone()),
         views: views.clone(),
         nodes: nodes.clone(),
         damage,
@@ -116,14 +125,15 @@ pub(super) async fn run(setup: Rc<Setup>) -> turmoil::Result {
     let liveness = Background::start(components, BackgroundSettings::default(), &stop).liveness();
     if let Some(replica) = &replica {
         let (proposer, blobs, pacer) = (proposer.clone(), blobs.clone(), Pacer::default());
-        let members = Arc::new(KnownMembers(replica.handle().clone()));
+        let (members, views) = (Arc::new(KnownMembers(replica.handle().clone())), views.clone());
         let components = JobComponents { pacer, proposer, blobs, views, nodes, liveness, members };
         Jobs::start(&components, job_settings(&setup), &stop);
     }
     let identity_keys = Arc::new(Arc::new(IdentityKey::new([0x69; 32])));
     let components =
         esker_objects::Components { metadata, storage: blobs, identity_keys, clock, random: given.random };
-    serve_errands(&setup, Access { session: session(machine, components), proposer, storage }).await;
+    let sessions = sessions(&setup, components);
+    serve_errands(&setup, Access { sessions, proposer, storage, views, sends_polls }).await;
     Ok(())
 }
 
@@ -161,22 +171,28 @@ async fn register(machine: &Machine, further_role: Option<NodeRole>, proposer: &
 }
 
 fn job_settings(setup: &Setup) -> JobSettings {
+    let defaults = JobSettings::default();
     JobSettings {
         upkeep_interval: UPKEEP_INTERVAL,
         garbage_grace: GARBAGE_GRACE,
         nodes_expected: setup.nodes_expected,
-        ..JobSettings::default()
+        // While groups are founded, every replica reads all placement groups several times a second.
+        groups_per_node: if setup.shape.groups.is_some() { 1 } else { defaults.groups_per_node },
+        ..defaults
     }
 }
 
-fn session(machine: &Machine, components: esker_objects::Components) -> Session {
+fn sessions(setup: &Setup, components: esker_objects::Components) -> Vec<Session> {
     let defaults = esker_objects::Settings::default();
     let settings =
         esker_objects::Settings { cluster: cluster(), inline_bytes_max: INLINE_BYTES_MAX, ..defaults };
     let objects = Arc::new(Objects::new(components, settings));
     tokio::spawn(objects.identities.clone().follow(CancellationToken::new()));
-    let bucket = BucketName::parse(&format!("{BUCKET}-{}", machine.at)).expect("a good name");
-    Session { objects, bucket, oracle: Oracle::default(), has_coding: false, has_mirror: false }
+    let bucket = BucketName::parse(&format!("{BUCKET}-{}", setup.machine.at)).expect("a good name");
+    let first = Session { objects, bucket, oracle: Oracle::default(), has_coding: false, has_mirror: false };
+    let further = (1..setup.shape.buckets())
+        .map(|number| first.in_bucket(&format!("{}-{number}", first.bucket.as_str())));
+    further.chain([first.clone()]).collect()
 }
 
 async fn serve_errands(setup: &Setup, access: Access) {

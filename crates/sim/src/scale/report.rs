@@ -1,20 +1,17 @@
 //! The figures of several clusters, side by side in Markdown.
 
-use super::Figures;
 use super::costs::Counts;
 use super::healing::Healing;
+use super::{Figures, Shape};
 
 const COUNTS: [&str; 4] = ["messages", "bytes", "syncs", "rows"];
 
-/// One table of costs and one of healing, with a column for each cluster.
+/// One table of costs and, if it was observed, one of healing, with a column for each cluster.
 pub fn tables(all: &[Figures]) -> String {
     let row = |name: &str, cell: &dyn Fn(&Figures) -> String| {
         format!("| {name} | {} |\n", all.iter().map(cell).collect::<Vec<_>>().join(" | "))
     };
-    let head = |name: &str| {
-        row(name, &|it| format!("{} nodes, {} with metadata", it.shape.nodes, it.shape.metadata_nodes))
-            + &row("---", &|_| "---:".to_owned())
-    };
+    let head = |name: &str| row(name, &|it| title(it.shape)) + &row("---", &|_| "---:".to_owned());
     let mut text = head(&COUNTS.join(" / "));
     for (at, cost) in all.first().into_iter().flat_map(|first| &first.costs.requests).enumerate() {
         text += &row(cost.name, &|it| shown(it.costs.requests[at].each));
@@ -26,7 +23,14 @@ pub fn tables(all: &[Figures]) -> String {
     text += &row("inline PUTs: busiest node's messages over the mean", &|it| {
         format!("{:.1}", it.costs.requests[0].busiest)
     });
-    let healing = |name, cell: fn(&Healing) -> String| row(name, &|it| cell(&it.healing));
+    if all.iter().any(|it| it.shape.groups.is_some()) {
+        let cell = |it: &Figures| format!("{:.1}", it.costs.requests[0].busiest_other);
+        text += &row("the same without the voters of group 0", &cell);
+        return text;
+    }
+    let healing = |name, cell: fn(&Healing) -> String| {
+        row(name, &|it| it.healing.as_ref().map(cell).unwrap_or_default())
+    };
     [
         text + "\n",
         head("healing"),
@@ -42,6 +46,13 @@ pub fn tables(all: &[Figures]) -> String {
         healing("a new node moves so many times its share", |it| format!("{:.2}", it.moved)),
     ]
     .concat()
+}
+
+fn title(shape: Shape) -> String {
+    match shape.groups {
+        Some(_) => format!("{} nodes, {} further groups", shape.nodes, shape.further_groups()),
+        None => format!("{} nodes, {} with metadata", shape.nodes, shape.metadata_nodes),
+    }
 }
 
 fn shown([messages, bytes, syncs, rows, _]: Counts) -> String {
