@@ -261,7 +261,11 @@ async fn groups_are_salvaged_from_the_nodes_that_have_them() {
         run(&mut cluster.node(index).command(&["salvage", text(repository.path())])).success();
     }
     let key = cluster.node(1).data_dir().join("identity.key");
-    assert_eq!(seen(&restored(1, repository.path(), &key, &["--accept-data-loss"])).await, expected);
+    let check = ["restore", text(repository.path()), "--check", "--json"];
+    let report: Value =
+        serde_json::from_str(&run(&mut cluster.node(1).command(&check)).success()).expect("JSON");
+    let flags = ["--accept-data-loss", "--backup", report["name"].as_str().expect("a name")];
+    assert_eq!(seen(&restored(1, repository.path(), &key, &flags)).await, expected);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -146,10 +146,12 @@ impl Restore {
 
 async fn choose(repository: &Repository, name: Option<String>) -> Result<Catalog, BackupError> {
     let Some(name) = name else { return Ok(repository.newest().await?) };
-    if !repository.names().await?.contains(&name) {
-        return Err(BackupError::Usage(format!("there is no backup {name:?}: --list shows all")));
+    if repository.names().await?.contains(&name) {
+        return Ok(repository.catalog(&name).await?);
     }
-    Ok(repository.catalog(&name).await?)
+    // A salvage whose groups come from several nodes has a name in the check's report, but no file.
+    let merged = repository.newest().await.ok().filter(|newest| newest.name() == name);
+    merged.ok_or_else(|| BackupError::Usage(format!("there is no backup {name:?}: --list shows all")))
 }
 
 fn refuse(report: &str, why: &str) -> BackupError {
