@@ -14,7 +14,7 @@ use crate::records::{
 };
 use crate::rows::{ReadRows, Rows, RowsError};
 use crate::store::{load, manifest_of};
-use esker_types::{DataId, ManifestId};
+use esker_types::{DataId, FormatLevel, ManifestId};
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 
@@ -122,6 +122,11 @@ pub(crate) fn discard<R: Rows + ?Sized>(context: &mut Context<'_, R>, data: &[(D
     Ok(Ok(Done::Nothing))
 }
 
+/// Whether the id names another group. That one may hold the data, or else takes it for an orphan (scale 24).
+pub(super) fn is_foreign<R: Rows + ?Sized>(context: &Context<'_, R>, data: DataId) -> bool {
+    context.group.level >= FormatLevel::Five && data.group() != context.group_id
+}
+
 /// Lists the data that has no row, or is staged, as garbage.
 pub(super) fn give_up<R: Rows + ?Sized>(
     context: &mut Context<'_, R>,
@@ -131,8 +136,7 @@ pub(super) fn give_up<R: Rows + ?Sized>(
     for &(id, length) in data {
         let row = keys::data(id);
         let length = match load(context.rows, &row)? {
-            // Its own group may hold it.
-            None if id.is_shard() && id.group() != context.group_id => continue,
+            None if is_foreign(context, id) => continue,
             None => length,
             // Each takes a second row. The collector finds any beyond the limit.
             Some(DataRecord::Staged { length: stored, .. }) if staged < CommandBody::STAGED_MAX => {

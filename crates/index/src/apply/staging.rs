@@ -46,10 +46,7 @@ fn add<R: Rows + ?Sized>(
     length: u64,
     new: &NewStripes,
 ) -> Checked {
-    // The group that the id names would take such data for an orphan (scale 24).
-    let is_foreign =
-        context.group.level >= esker_types::FormatLevel::Five && data.group() != context.group_id;
-    if is_foreign || !are_well_formed(context, data, length, new) {
+    if data::is_foreign(context, data) || !are_well_formed(context, data, length, new) {
         refuse!(Refusal::Malformed);
     }
     match load(context.rows, &keys::data(data))? {

@@ -233,12 +233,14 @@ fn one_body_keeps_the_parts_of_its_source_if_they_add_up() {
 
 // scale 24
 #[test]
-fn data_of_another_group_is_refused() {
+fn data_of_another_group_is_refused_and_not_deleted() {
     let stored = |group| {
         CommandBody::from(put("key", NewData::Stored(StoredData::complete(DataId::new(1, group, 1)))))
     };
-    assert_eq!(further().run(stored(GroupId(2))), Err(Refusal::Malformed));
-    further().run(stored(FIRST)).expect("it is this group's");
+    let mut group = further();
+    assert_eq!(group.run(stored(GroupId(2))), Err(Refusal::Malformed));
+    assert_eq!(group.summary().garbage_entries, 0);
+    group.run(stored(FIRST)).expect("it is this group's");
 }
 
 #[test]
