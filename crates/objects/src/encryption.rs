@@ -106,18 +106,13 @@ impl Objects {
         Ok(Some(NewEncryption { data: DataKey::draw(&*random, master.mode), master, random }))
     }
 
-    /// The encryption of a copy that keeps the key of the ring which seals its source.
+    /// The encryption of a copy that keeps the key of the ring which seals its source, because no key is active.
     ///
     /// # Errors
-    /// Those of [`Objects::named_key`].
-    pub async fn encryption_like(&self, source: &Envelope) -> Result<NewEncryption, S3Error> {
-        let key = self.master_key(Some(&source.key_name)).await?.ok_or_else(no_key_ring)?;
-        let master = MasterKey {
-            mode: source.mode,
-            context: source.context.clone(),
-            bucket_key: source.bucket_key,
-            ..key
-        };
+    /// `ServiceUnavailable` if this node lacks the key.
+    pub fn encryption_like(&self, source: &Envelope) -> Result<NewEncryption, S3Error> {
+        let key = MasterKey::new(source.mode, &source.key_name, self.own_key(&source.key_name)?);
+        let master = MasterKey { context: source.context.clone(), bucket_key: source.bucket_key, ..key };
         let random = Arc::clone(&self.random);
         Ok(NewEncryption { data: DataKey::draw(&*random, master.mode), master, random })
     }

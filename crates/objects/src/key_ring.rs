@@ -115,12 +115,16 @@ impl Objects {
     /// `ServiceUnavailable` if this gateway lacks the key, which another may have; `InternalError` if the key does not open it.
     pub fn data_key(&self, envelope: &Envelope, place: Place<'_>) -> Result<DataKey, S3Error> {
         let name = &envelope.key_name;
-        let master = self.settings.key_ring.as_ref().and_then(|ring| ring.get(name));
-        let key = open_envelope(envelope, master.ok_or_else(|| lacks_key(name))?, place).map_err(|error| {
+        let key = open_envelope(envelope, self.own_key(name)?, place).map_err(|error| {
             tracing::error!(%error, key_name = name, object = %place.key, "an object's data key can't be opened");
             S3Error::message(ErrorCode::InternalError, format!("The key {name} does not open the object."))
         })?;
         Ok(DataKey { key, identity: envelope.identity, mode: envelope.mode })
+    }
+
+    /// The key of this name in this node's ring, whether or not new objects may use it.
+    pub(crate) fn own_key(&self, name: &str) -> Result<&CipherKey, S3Error> {
+        self.settings.key_ring.as_ref().and_then(|ring| ring.get(name)).ok_or_else(|| lacks_key(name))
     }
 }
 

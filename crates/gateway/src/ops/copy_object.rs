@@ -337,7 +337,7 @@ async fn transfer(cx: OpContext<'_>, input: &CopyObject) -> Result<Option<(Writt
     let key = cx.core.object_key(&source, input.source_key.as_ref())?;
     let of_ring = source.record.envelope.as_deref().filter(|envelope| envelope.ring_key().is_some());
     let encryption = match (cx.new_encryption(route, &input.encryption).await?, of_ring) {
-        (None, Some(envelope)) => Some(cx.core.encryption_like(envelope).await?),
+        (None, Some(envelope)) => Some(cx.core.encryption_like(envelope)?),
         (asked, _) => asked,
     };
     let modes = (key.as_ref().map(|key| key.mode), encryption.as_ref().map(|new| new.master.mode));

@@ -316,6 +316,31 @@ async fn a_copy_to_another_group_is_described_like_one_within_the_group_in_every
     }
 }
 
+// scale 24
+#[tokio::test]
+async fn while_no_key_is_active_a_copy_keeps_the_encryption_of_its_source_in_any_group() {
+    let (world, body) = (Encrypting::with_ring().await, bytes(100_000));
+    world.0.metadata.reserve_group("far");
+    world.bucket("far").await;
+    for mode in [Managed, Named] {
+        mode.write(world.put(&format!("/bucket/{mode:?}"), body.clone())).send().await.expect(200);
+    }
+    // As after a recovery that has lost the mark, until the last gateway registers again.
+    let mut mark = RingMark::default();
+    mark.set_gateways(["a", "b"].map(str::to_owned));
+    mark.register("a", &ring().fingerprints().collect::<Vec<_>>()).unwrap();
+    world.0.objects.identities.update(|_| ((), vec![mark.row()])).await.unwrap();
+    assert_eq!(world.put("/far/plain", bytes(9)).send().await.expect(200).header(OWN), None);
+
+    for mode in [Managed, Named] {
+        for target in ["/bucket/copy", "/far/copy"] {
+            let copy = world.request("PUT", target).header("x-amz-copy-source", format!("bucket/{mode:?}"));
+            copy.send().await.expect(200);
+            world.reads_as(mode, target, &body).await;
+        }
+    }
+}
+
 #[tokio::test]
 async fn a_part_can_be_copied_out_of_an_encrypted_object() {
     let world = Encrypting::without_ring().await;
