@@ -1,6 +1,7 @@
 //! The repair of a corrupt index, after random histories: a range of rows is lost or falls back to older values.
 
 mod feed;
+mod groups;
 mod import;
 mod mirrors;
 mod snapshots;
