@@ -45,6 +45,13 @@ impl Bucket {
         Bucket { id, record, is_in_doubt: false, is_renamed: false }
     }
 
+    /// A bucket that has lost its record, as far as the directory knows it.
+    fn listed(name: BucketName, entry: &DirectoryEntry) -> Bucket {
+        let mut bucket = Bucket { is_in_doubt: true, ..Bucket::empty(entry.id, name, entry.owner.clone()) };
+        bucket.record.lock = entry.lock;
+        bucket
+    }
+
     pub(super) fn name(&self) -> BucketName {
         self.record.name.clone()
     }
@@ -101,23 +108,23 @@ impl Repair<'_> {
             if with_versions.contains(&entry.id)
                 || (is_active && repair.is_in_doubt(&keys::bucket(entry.id))?)
             {
-                let mut bucket = Bucket { is_in_doubt: true, ..Bucket::empty(entry.id, name, entry.owner) };
-                bucket.record.lock = entry.lock;
-                buckets.insert(entry.id, bucket);
+                buckets.insert(entry.id, Bucket::listed(name, &entry));
             } else if is_active {
                 repair.rows.delete(row.to_vec());
             }
             Ok(())
         })?;
+        for (&id, (name, entry)) in &self.rules.directory {
+            // A bucket that is younger than these rows is opened by the rest of the log, with its first settings.
+            let was_open = entry.group == self.rules.group
+                && entry.state == DirectoryState::Active
+                && entry.created <= self.group.time;
+            if with_versions.contains(&id) || (was_open && self.is_in_doubt(&keys::bucket(id))?) {
+                buckets.entry(id).or_insert_with(|| Bucket::listed(name.clone(), entry));
+            }
+        }
         for id in with_versions {
             if buckets.contains_key(&id) {
-                continue;
-            }
-            if let Some((name, entry)) = self.rules.directory.get(&id) {
-                let mut bucket =
-                    Bucket { is_in_doubt: true, ..Bucket::empty(id, name.clone(), entry.owner.clone()) };
-                bucket.record.lock = entry.lock;
-                buckets.insert(id, bucket);
                 continue;
             }
             let is_free = |name: &BucketName| buckets.values().all(|other| other.record.name != *name);

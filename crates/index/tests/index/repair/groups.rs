@@ -71,7 +71,8 @@ fn recover(directory: &mut Group, further: &mut Group, lost: &[u8]) {
 #[test]
 fn a_bucket_keeps_its_name_owner_and_lock_if_either_group_loses_its_row() {
     let (named, own) = (keys::directory(name().as_str()), keys::bucket(BUCKET));
-    for (lost, mut further) in [(&named, holding(&["key"])), (&own, holding(&["key"]))] {
+    for (lost, mut further) in [(&named, holding(&["key"])), (&own, holding(&["key"])), (&own, holding(&[]))]
+    {
         let mut directory = naming(empty(GroupId::DIRECTORY));
         recover(&mut directory, &mut further, lost);
         let entry: DirectoryEntry = row(&directory, &named).expect("it has its name");
@@ -79,4 +80,12 @@ fn a_bucket_keeps_its_name_owner_and_lock_if_either_group_loses_its_row() {
         let record: BucketRecord = row(&further, &own).expect("it has its row");
         assert_eq!((record.name, record.owner.as_str(), record.lock), (name(), OWNER, LOCK));
     }
+}
+
+#[test]
+fn a_bucket_that_is_younger_than_the_rows_is_left_to_the_log() {
+    let (mut directory, mut further) = (empty(GroupId::DIRECTORY), empty(FIRST));
+    directory.now = directory.now.plus_millis(1);
+    recover(&mut naming(directory), &mut further, &keys::bucket(BUCKET));
+    assert!(row::<BucketRecord>(&further, &keys::bucket(BUCKET)).is_none());
 }
