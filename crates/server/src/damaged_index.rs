@@ -141,13 +141,7 @@ pub(crate) async fn rebuild_due(
     loop {
         let sets = replicas.voter_sets();
         let others: Vec<NodeId> = sets.iter().flatten().copied().filter(|voter| *voter != node).collect();
-        let serving = serving(peers, &address_book.all(), &others).await;
-        let spares = |voters: &Vec<NodeId>| {
-            let serving: Vec<Voter> =
-                serving.iter().copied().filter(|it| voters.contains(&it.node)).collect();
-            can_be_spared(node, voters.len(), voters.iter().filter(|it| **it != node).count(), &serving)
-        };
-        if !sets.is_empty() && sets.iter().all(spares) {
+        if all_can_spare(node, &sets, &serving(peers, &address_book.all(), &others).await) {
             return;
         }
         tokio::time::sleep(VOTERS_PAUSE).await;
@@ -173,6 +167,15 @@ async fn serving(peers: &dyn Peers, addresses: &[String], voters: &[NodeId]) -> 
         }
     }
     serving
+}
+
+/// Whether each of these sets of voters can spare the node. Its groups share one index, so it rebuilds all of them at once.
+fn all_can_spare(node: NodeId, sets: &[Vec<NodeId>], serving: &[Voter]) -> bool {
+    let spares = |voters: &Vec<NodeId>| {
+        let serving: Vec<Voter> = serving.iter().copied().filter(|it| voters.contains(&it.node)).collect();
+        can_be_spared(node, voters.len(), voters.iter().filter(|it| **it != node).count(), &serving)
+    };
+    !sets.is_empty() && sets.iter().all(spares)
 }
 
 /// Whether the others keep a majority, and one of them can give its rows. Of several corrupt nodes, the lowest id goes first. Two
@@ -235,5 +238,15 @@ mod tests {
         assert!(spared(2, &[(1, false)]) && spared(5, &[(1, false), (2, false), (3, false)]));
         assert!(!spared(1, &[]) && !spared(3, &[(1, false)]) && !spared(5, &[(1, false), (2, false)]));
         assert!(!spared(3, &[(8, true), (9, true)]) && !spared(3, &[(1, true), (9, false)]));
+    }
+
+    #[test]
+    fn no_index_is_rebuilt_while_a_further_group_needs_its_replica() {
+        let serving = [2, 3, 4].map(|node| Voter { node: NodeId(node), is_corrupt: false });
+        let set = |nodes: &[u64]| nodes.iter().copied().map(NodeId).collect::<Vec<_>>();
+        let spared = |further: &[u64]| all_can_spare(NodeId(1), &[set(&[1, 2, 3]), set(further)], &serving);
+        assert!(spared(&[1, 3, 4]));
+        assert!(!spared(&[1]), "it has the only replica");
+        assert!(!spared(&[1, 4, 5]), "the group would lose its majority");
     }
 }

@@ -9,6 +9,7 @@ use esker_rpc::metadata::Metadata as _;
 use esker_types::{BucketId, BucketName, FormatLevel, GroupId};
 use metrics_exporter_prometheus::PrometheusBuilder;
 
+use crate::Remedy;
 use crate::tests::machine::Machine;
 use crate::tests::nodes::{Cluster, node_id};
 use crate::tests::support::{GROUP, PATIENCE, proposal, put};
@@ -126,5 +127,18 @@ async fn the_gauges_of_a_retired_replica_are_zeroed_after_its_last_round() {
     assert!(!is_zero());
     drop(replica);
     until("its gauges are zeroed", async || is_zero()).await;
+    cluster.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_only_voter_of_a_further_group_knows_that_nobody_can_replace_its_rows() {
+    let cluster = with_group(&[0], |_| {}).await;
+    assert_eq!(cluster.client(0).0.voter_sets()[1..], [vec![node_id(0)]]);
+    let remedy = |at| {
+        let directory = cluster.client(at).0.group(GROUP).unwrap();
+        Remedy::by_rows(&**directory.rows().engine(), node_id(at))
+    };
+    assert_eq!(remedy(0), Remedy::RestoreBackup);
+    assert_ne!(remedy(1), Remedy::RestoreBackup);
     cluster.shutdown().await;
 }
