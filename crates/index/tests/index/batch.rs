@@ -152,6 +152,25 @@ fn a_job_whose_tasks_fail_stops_and_leaves_no_row_after_90_days() {
     }
 }
 
+// scale 8
+#[test]
+fn a_job_with_the_token_of_an_expired_one_runs_all_its_tasks_in_a_further_group() {
+    let (mut directory, mut further) = (active(2), crate::groups::further());
+    further.run(put("source", NewData::Inline("12345".into())).into()).expect("it is stored");
+    change(&mut directory, Cancel(String::new())).expect("it was active");
+    change(&mut directory, Finish(None)).expect("it was cancelling");
+    let (started, expired) = (further.now, job(&directory).due().plus_millis(1));
+    let mut run_both = |now| {
+        further.now = now;
+        [0, 1].map(|number| further.run(task(number, "source")).map(drop))
+    };
+    let settled = [Err(Refusal::BatchTaskSettled), Err(Refusal::BatchTaskSettled)];
+    assert_eq!(run_both(started), [Ok(()), Ok(())]);
+    assert_eq!(run_both(started.plus_millis(89 * DAY_MILLIS)), settled);
+    assert_eq!(run_both(expired), [Ok(()), Ok(())]);
+    assert_eq!(run_both(expired), settled);
+}
+
 #[test]
 fn batch_jobs_need_level_4_and_are_golden() {
     let mut earlier = group_at(FormatLevel::Three, VersioningState::Enabled);

@@ -58,7 +58,7 @@ fn assign(directory: &mut Group, to: GroupChoice) -> Result<Option<GroupId>, Ref
 }
 
 /// A further group with an unversioned bucket.
-fn further() -> Group {
+pub(crate) fn further() -> Group {
     let mut group = Group::new(FIRST);
     group.run(RaiseLevel { level: FormatLevel::Five }.into()).expect("the level rises");
     let open = OpenBucket {
