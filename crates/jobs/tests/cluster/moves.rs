@@ -3,7 +3,8 @@
 use crate::support::{Options, World, is_long};
 use esker_cluster::ClusterView;
 use esker_cluster::planning::holds_no_placement;
-use esker_types::{NodeId, NodeState};
+use esker_index::command::{ChangeGroup, GroupChange, RaiseLevel};
+use esker_types::{BlobId, Code, DataId, FormatLevel, GroupId, NodeId, NodeState};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::task::JoinHandle;
@@ -158,6 +159,29 @@ async fn a_drained_node_ends_up_empty_and_in_no_placement() {
     assert_eq!(world.disk(NodeId(2)).blobs(), []);
     world.set_state(NodeId(2), NodeState::Removed);
     world.settle().await;
+}
+
+// scale 6
+#[tokio::test(start_paused = true)]
+async fn a_blob_moves_although_its_raft_group_cannot_say_whether_it_is_coded() {
+    let world = World::start(Options { nodes: 4, ..Options::default() }).await;
+    let (group, voters) = (GroupId(1), vec![NodeId(1), NodeId(2), NodeId(3)]);
+    world.index.apply(group, RaiseLevel { level: FormatLevel::NEWEST }.into()).unwrap();
+    let report = GroupChange::Report { voters: voters.clone(), learners: Vec::new() };
+    for (epoch, change) in [(0, GroupChange::Plan(voters)), (1, report)] {
+        world.index.apply(GroupId::DIRECTORY, ChangeGroup { group, epoch, change }.into()).unwrap();
+    }
+    world.index.silence(group);
+    world.start_coding("2+1");
+
+    let blob = BlobId { data: DataId::new(world.now().millis(), group, 1), chunk: 0 };
+    let before = world.placement_of(blob).replicas;
+    before.iter().for_each(|node| world.disk(*node).plant(blob, Code::BLOB_BYTES_MIN));
+    world.set_state(before[0], NodeState::Draining);
+    world.until("the blob has moved", |world| !world.placement_of(blob).replicas.contains(&before[0])).await;
+    for node in world.placement_of(blob).replicas {
+        assert!(world.disk(node).has_whole(blob, Code::BLOB_BYTES_MIN), "{node} lacks it");
+    }
 }
 
 #[tokio::test(start_paused = true)]

@@ -12,6 +12,7 @@ use esker_types::{FormatLevel, GroupId, NodeId, RequestId};
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 use tokio::sync::watch;
 use uuid::Uuid;
 
@@ -20,6 +21,7 @@ pub struct Index {
     groups: Mutex<BTreeMap<GroupId, MemoryRows>>,
     leader: Mutex<Option<NodeId>>,
     requests: Mutex<u128>,
+    silent: Mutex<Option<GroupId>>,
     /// The node whose `SetStripes` wait before they are applied.
     stalled: watch::Sender<Option<NodeId>>,
     /// Every `SetStripes` that a node proposed.
@@ -35,6 +37,7 @@ impl Index {
             groups: Mutex::default(),
             leader: Mutex::default(),
             requests: Mutex::default(),
+            silent: Mutex::default(),
             stalled: watch::Sender::new(None),
             stripe_commands: Mutex::default(),
             loses_stripe_replies: AtomicBool::new(false),
@@ -49,6 +52,20 @@ impl Index {
     /// Holds back a node's `SetStripes`, or lets them go on.
     pub fn stall_stripes_of(&self, node: Option<NodeId>) {
         self.stalled.send_replace(node);
+    }
+
+    /// Takes a group's majority away.
+    pub fn silence(&self, group: GroupId) {
+        *self.silent.lock().unwrap() = Some(group);
+    }
+
+    async fn reach(&self, group: GroupId) -> Result<(), MetadataError> {
+        if *self.silent.lock().unwrap() != Some(group) {
+            return Ok(());
+        }
+        // sleep: a call waits for a leader before it fails
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        Err(MetadataError::Unavailable("there is no leader".to_owned()))
     }
 
     pub fn leader(&self) -> Option<NodeId> {
@@ -112,6 +129,7 @@ pub struct Seat {
 #[async_trait]
 impl Metadata for Seat {
     async fn propose(&self, group: GroupId, proposal: Proposal) -> Result<Outcome, MetadataError> {
+        self.index.reach(group).await?;
         let Proposal { request, deadline, body } = proposal;
         let mut is_reply_lost = false;
         if let CommandBody::Erasure(ErasureCommand::SetStripes(command)) = &body {
@@ -128,6 +146,7 @@ impl Metadata for Seat {
     }
 
     async fn query(&self, group: GroupId, query: Query) -> Result<Answer, MetadataError> {
+        self.index.reach(group).await?;
         tokio::task::yield_now().await;
         let answer = {
             let mut groups = self.index.groups.lock().unwrap();
