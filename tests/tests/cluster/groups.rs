@@ -1,6 +1,7 @@
 //! Several Raft groups: their places, their failures, and the features that span them.
 
 use super::objects::{assert_all_there, fill};
+use aws_sdk_s3::types::{ChecksumAlgorithm, CompletedMultipartUpload, CompletedPart, ObjectAttributes};
 use e2e::bucket::{Bucket, State};
 use e2e::cluster::{Cluster, Options, PATIENCE};
 use e2e::http::send;
@@ -190,6 +191,53 @@ async fn an_accounts_quota_counts_its_buckets_in_all_groups() {
     buckets.iter().for_each(|bucket| await_status(bucket, 403));
     buckets[1].delete("large").await;
     buckets.iter().for_each(|bucket| await_status(bucket, 200));
+}
+
+// scale 24
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "only with --long: the gateway's tests copy small multipart objects between groups"]
+async fn a_copy_of_over_5_gib_between_groups_keeps_etag_parts_checksum_and_bytes() {
+    const PART_BYTES: usize = 64 << 20;
+    const PARTS: u8 = 81;
+    let cluster = Cluster::alone();
+    cluster.set_groups(2);
+    let (near, far) = (bucket_in(&cluster, 1).await, bucket_in(&cluster, 2).await);
+    let client = &near.client;
+    // Each part is another range of one object, so that the parts differ and only one is sent.
+    let seed = payload::bytes(1, PART_BYTES + usize::from(PARTS));
+    let range = |number: u8| usize::from(number)..=usize::from(number) + PART_BYTES - 1;
+    near.put("seed", &seed).await;
+    let create = client.create_multipart_upload().bucket(&near.name).key("large");
+    let created = create.checksum_algorithm(ChecksumAlgorithm::Crc32).send().await.expect("it begins");
+    let (id, mut parts) = (created.upload_id.expect("an id"), CompletedMultipartUpload::builder());
+    for number in 1..=PARTS {
+        let (first, last) = range(number).into_inner();
+        let copy = client.upload_part_copy().bucket(&near.name).key("large").upload_id(&id);
+        let copy = copy.part_number(number.into()).copy_source(format!("{}/seed", near.name));
+        let copied = copy.copy_source_range(format!("bytes={first}-{last}")).send().await.expect("a part");
+        let copied = copied.copy_part_result.expect("its digests");
+        let part = CompletedPart::builder().part_number(number.into()).set_e_tag(copied.e_tag);
+        parts = parts.parts(part.set_checksum_crc32(copied.checksum_crc32).build());
+    }
+    let complete = client.complete_multipart_upload().bucket(&near.name).key("large").upload_id(&id);
+    complete.multipart_upload(parts.build()).send().await.expect("it is completed");
+
+    let copy = client.copy_object().bucket(&far.name).key("large");
+    copy.copy_source(format!("{}/large", near.name)).send().await.expect("it is copied");
+
+    let describe = async |bucket: &Bucket| {
+        let asked = ["ETag", "Checksum", "ObjectParts", "ObjectSize"].map(ObjectAttributes::from);
+        let get = client.get_object_attributes().bucket(&bucket.name).key("large");
+        let told = get.set_object_attributes(Some(asked.into())).send().await.expect("it exists");
+        assert!(told.object_size > Some(5 << 30));
+        (told.e_tag.expect("an ETag"), told.checksum.expect("a checksum"), told.object_parts.expect("parts"))
+    };
+    assert_eq!(describe(&far).await, describe(&near).await);
+    for number in 1..=PARTS {
+        let get = client.get_object().bucket(&far.name).key("large").part_number(number.into());
+        let body = get.send().await.expect("a part").body.collect().await.expect("the whole part");
+        assert!(body.into_bytes()[..] == seed[range(number)], "part {number}");
+    }
 }
 
 /// Moves an object back and forth by a copy and a delete, for as long as somebody watches.
