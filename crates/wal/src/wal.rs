@@ -1,6 +1,7 @@
 //! The handle that callers hold.
 
 use crate::error::WalError;
+use crate::index::Found;
 use crate::index::GroupState;
 use crate::options::WalOptions;
 use crate::record::{Record, STATE_PAYLOAD_BYTES_MAX};
@@ -117,6 +118,22 @@ impl Wal {
         bytes_max: u64,
     ) -> Result<Vec<(u64, Bytes)>, WalError> {
         reader::entries(&self.shared, group, &range, bytes_max)
+    }
+
+    /// The same if all those entries are in memory, and so without blocking.
+    pub fn cached_entries(
+        &self,
+        group: u16,
+        range: &Range<u64>,
+        bytes_max: u64,
+    ) -> Option<Vec<(u64, Bytes)>> {
+        let found = self.shared.lock().index.find(group, range, bytes_max).into_iter();
+        found
+            .map(|(index, entry)| match entry {
+                Found::InMemory(payload) => Some((index, payload)),
+                Found::OnDisk(_) => None,
+            })
+            .collect()
     }
 
     /// What the log holds for a group, with all that was appended, durable or not.

@@ -19,15 +19,18 @@ const READ_BYTES_MAX: u64 = 4 * 1024 * 1024;
 
 impl LogStore {
     /// Reads the entries of `range` that exist, until their bytes exceed `bytes_max`. Recent ones are in memory, but
-    /// older ones come from the disk, so this never runs on the runtime's own threads.
+    /// older ones come from the disk, and are not read on the runtime's own threads.
     pub(super) async fn read(&self, range: Range<u64>, bytes_max: u64) -> Result<Vec<Entry>, io::Error> {
-        let wal = Arc::clone(&self.wal);
         let group = self.group();
-        let read = spawn_blocking(move || {
-            let entries = wal.entries(group, range, bytes_max).map_err(io::Error::other)?;
-            entries.into_iter().map(|(_, bytes)| Entry::decode(bytes).map_err(io::Error::other)).collect()
-        });
-        read.await.map_err(io::Error::other)?
+        let entries = match self.wal.cached_entries(group, &range, bytes_max) {
+            Some(entries) => entries,
+            None => {
+                let wal = Arc::clone(&self.wal);
+                let read = spawn_blocking(move || wal.entries(group, range, bytes_max));
+                read.await.map_err(io::Error::other)?.map_err(io::Error::other)?
+            }
+        };
+        entries.into_iter().map(|(_, bytes)| Entry::decode(bytes).map_err(io::Error::other)).collect()
     }
 }
 
