@@ -6,7 +6,7 @@
 
 use bytes::Bytes;
 use std::cell::RefCell;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::ops::{Bound, ControlFlow};
 
 /// Rows could not be read. The state machine can't go on: its host must stop, since skipping a command would
@@ -54,19 +54,23 @@ pub trait Rows: ReadRows {
     fn delete(&mut self, key: Vec<u8>);
 }
 
+/// An overlay keeps at most so many rows that it has read, and none that is larger than this.
+const KEPT_ROWS_MAX: usize = 256;
+const KEPT_ROW_BYTES_MAX: usize = 16 << 10;
+
 /// Changes over a base that stays as it is: key to new value, or to `None` where the row is removed.
 pub struct Overlay<'a, R: ReadRows + ?Sized> {
     base: &'a R,
     changes: BTreeMap<Vec<u8>, Option<Bytes>>,
-    /// Rows that the base was found not to have. Commands keep asking for quotas and settings that nobody set, and a miss costs
-    /// an engine a look at each of its levels.
-    absent: RefCell<BTreeSet<Vec<u8>>>,
+    /// What the base answered. The commands of a batch keep asking for the same inner nodes of the live-key tree, and for quotas and
+    /// settings that nobody set; a miss costs an engine a look at each of its levels.
+    read: RefCell<BTreeMap<Vec<u8>, Option<Bytes>>>,
 }
 
 impl<'a, R: ReadRows + ?Sized> Overlay<'a, R> {
     /// No changes yet.
     pub fn new(base: &'a R) -> Overlay<'a, R> {
-        Overlay { base, changes: BTreeMap::new(), absent: RefCell::default() }
+        Overlay { base, changes: BTreeMap::new(), read: RefCell::default() }
     }
 
     /// The changes, in key order, to be committed as one batch.
@@ -87,15 +91,14 @@ impl<'a, R: ReadRows + ?Sized> Overlay<'a, R> {
 
 impl<R: ReadRows + ?Sized> ReadRows for Overlay<'_, R> {
     fn get(&self, key: &[u8]) -> Result<Option<Bytes>, RowsError> {
-        match self.changes.get(key) {
-            Some(change) => Ok(change.clone()),
-            None if self.absent.borrow().contains(key) => Ok(None),
-            None => self.base.get(key).inspect(|found| {
-                if found.is_none() {
-                    self.absent.borrow_mut().insert(key.to_vec());
-                }
-            }),
+        if let Some(known) = self.changes.get(key).cloned().or_else(|| self.read.borrow().get(key).cloned()) {
+            return Ok(known);
         }
+        let (found, mut read) = (self.base.get(key)?, self.read.borrow_mut());
+        if found.as_ref().is_none_or(|row| row.len() <= KEPT_ROW_BYTES_MAX && read.len() < KEPT_ROWS_MAX) {
+            read.insert(key.to_vec(), found.clone());
+        }
+        Ok(found)
     }
 
     fn scan(&self, start: &[u8], end: &[u8], visit: &mut Visit<'_>) -> Result<(), RowsError> {
