@@ -66,10 +66,15 @@ pub fn estimate_dependents(
     let Some(report) = current_report(view, status, liveness).filter(|_| is_down) else {
         return Dependents::Unchecked;
     };
-    // Nodes that are gone take no new shards, and the walk has counted their old ones as missing.
+    // The walk has counted the shards of nodes that are gone as missing, and group 0 takes no new ones there. A further group does
+    // not know the nodes, so it may have committed a late one behind the walk.
+    let takes_late_shards = !view.raft_groups().further.is_empty();
     let is_absent = |other: NodeId| {
         let has_all = |it: NodeLiveness| it.silent_for.is_zero() && !it.is_down() && !it.lacks_data();
-        view.present(other).is_some() && !liveness(other).is_some_and(has_all)
+        match view.present(other) {
+            Some(_) => !liveness(other).is_some_and(has_all),
+            None => takes_late_shards,
+        }
     };
     let absent = status.nodes.iter().filter(|(other, _)| is_absent(*other)).count();
     if report.unavailable == 0 && status.codes.iter().all(|(code, _)| absent <= code.parity()) {
@@ -83,7 +88,9 @@ pub fn estimate_dependents(
 mod tests {
     use super::*;
     use crate::small_clusters::view;
-    use esker_index::records::{ReportRecord, Tally};
+    use esker_index::query::Groups;
+    use esker_index::records::{GroupEntry, ReportRecord, Tally};
+    use esker_types::GroupId;
     use esker_types::NodeState::{Active, Lost};
     use std::time::Duration;
 
@@ -136,5 +143,15 @@ mod tests {
         assert_eq!(of_first(&counted("2+2", &[1, 2], 0), &[1, 2]), Dependents::None);
         assert_eq!(of_first(&counted("2+1", &[1, 2], 0), &[1, 2]), Dependents::Possible);
         assert_eq!(of_first(&counted("2+2", &[1], 1), &[1]), Dependents::Possible);
+    }
+
+    // scale 9
+    #[test]
+    fn with_further_groups_a_lost_node_counts_as_absent_while_stripes_name_it() {
+        let groups = Groups { further: vec![(GroupId(1), GroupEntry::default())], ..Groups::default() };
+        let (view, mut status) = (five().with_raft_groups(groups), counted("2+1", &[1], 0));
+        assert_eq!(estimate_dependents(&view, &status, &down(&[1]), NodeId(1)), Dependents::Possible);
+        status.nodes.pop();
+        assert_eq!(estimate_dependents(&view, &status, &down(&[1]), NodeId(1)), Dependents::None);
     }
 }
