@@ -3,7 +3,7 @@
 use esker_types::GroupId;
 
 /// Every group is polled at least once in so many rounds.
-const ROUNDS_MAX: usize = 8;
+const ROUNDS_MAX: usize = 300;
 /// A round polls at least so many.
 const GROUPS_MIN: usize = 2;
 
@@ -16,8 +16,17 @@ pub struct Turns {
 impl Turns {
     /// The groups of the next round: group 0, those that are `urgent`, and some of the others.
     pub fn next(&mut self, groups: &[GroupId], urgent: impl Fn(GroupId) -> bool) -> Vec<GroupId> {
-        let (count, first) =
-            (groups.len().div_ceil(ROUNDS_MAX).max(GROUPS_MIN), self.next % groups.len().max(1));
+        self.next_within(ROUNDS_MAX, groups, urgent)
+    }
+
+    /// The same, but every group has its turn within so many rounds.
+    pub fn next_within(
+        &mut self,
+        rounds: usize,
+        groups: &[GroupId],
+        urgent: impl Fn(GroupId) -> bool,
+    ) -> Vec<GroupId> {
+        let (count, first) = (groups.len().div_ceil(rounds).max(GROUPS_MIN), self.next % groups.len().max(1));
         self.next = first + count;
         let has_turn = |at: usize| (at + groups.len() - first) % groups.len() < count;
         let due = groups
@@ -36,7 +45,7 @@ mod tests {
     // scale 10
     #[test]
     fn every_group_has_its_turn_and_an_urgent_one_never_waits() {
-        for count in [1, 2, 3, 16, 17, 500] {
+        for count in [1, 2, 3, 16, 17, 500, 2049] {
             let (groups, mut turns): (Vec<_>, _) = ((0..count).map(GroupId).collect(), Turns::default());
             let (urgent, mut polled) = (GroupId(count - 1), BTreeSet::new());
             for _ in 0..ROUNDS_MAX {

@@ -21,10 +21,9 @@ const REPAIRS_AT_ONCE: usize = 8;
 pub(super) async fn run(context: &TaskContext) {
     let settings = &context.settings;
     let (mut retry, mut turns, mut left) = (settings.retry, Turns::default(), BTreeMap::new());
-    let mut is_interrupted = false;
+    let mut asks_all = false;
     loop {
-        // Rounds are rare while one group fails, so the others don't wait for their turns.
-        let asks_all = std::mem::take(&mut is_interrupted);
+        let mut is_interrupted = false;
         let is_urgent = |group| asks_all || left.get(&group).is_none_or(|rows| *rows > 0);
         for group in turns.next(&context.raft_groups(), is_urgent) {
             match context.repair_group(group).await {
@@ -41,6 +40,8 @@ pub(super) async fn run(context: &TaskContext) {
         // too. The pause grows so that a lasting obstacle is not hit every second.
         let pause = if pending == 0 { settings.repair_interval } else { retry.min(settings.repair_retry) };
         retry = if pending == 0 { settings.retry } else { pause * 2 };
+        // Rounds are rare while something is stuck, so other groups don't wait for their turns then.
+        asks_all = is_interrupted || pause > settings.repair_interval;
         tokio::time::sleep(pause).await;
     }
 }

@@ -4,12 +4,14 @@
 use super::task_context::TaskContext;
 use crate::interrupted::Interrupted;
 use crate::stripe::{claimed_stripes, has_enough_shards};
+use crate::turns::Turns;
 use crate::view::ClusterView;
 use esker_index::command::RecordLoss;
 use esker_index::query::{GetLoss, ListUnreadable};
 use esker_index::records::LossState;
 use esker_rpc::{BlobInfo, GroupFilter, ListOrder, MetadataError, Proposer, STAT_MAX};
 use esker_types::{BlobId, FormatLevel, GroupId};
+use std::collections::BTreeSet;
 
 /// How many blobs of a lost disk are looked at for those that are not coded.
 const STRANDED_MAX: usize = 100_000;
@@ -37,15 +39,23 @@ pub async fn report_unreadable(proposer: &Proposer, blob: BlobId) -> bool {
 /// Runs until it is dropped.
 pub(super) async fn run(context: &TaskContext) {
     let settings = &context.settings;
+    let (mut turns, mut without_records) = (Turns::default(), BTreeSet::new());
     loop {
         // A disk comes back with a start of its node, so the first round must not wait long for a leader.
         let mut pause = settings.repair_retry;
-        for group in context.raft_groups() {
+        for group in turns.next(&context.raft_groups(), |group| !without_records.contains(&group)) {
             if context.proposer.level(group) < FormatLevel::Five {
                 pause = settings.repair_interval;
-            } else if let Err(error) = context.clear_readable(group).await {
-                tracing::debug!(%error, "could not check the unreadable blobs; trying again later");
-                pause = settings.repair_interval;
+                continue;
+            }
+            without_records.remove(&group);
+            match context.clear_readable(group).await {
+                Ok(true) => {}
+                Ok(false) => _ = without_records.insert(group),
+                Err(error) => {
+                    tracing::debug!(%error, "could not check the unreadable blobs; trying again later");
+                    pause = settings.repair_interval;
+                }
             }
         }
         tokio::time::sleep(pause).await;
@@ -110,13 +120,13 @@ impl TaskContext {
         Ok(())
     }
 
-    /// Removes the records of blobs that are readable again, for example because a disk came back.
-    async fn clear_readable(&self, group: GroupId) -> Result<(), Interrupted> {
+    /// Removes the records of blobs that are readable again, for example because a disk came back. Returns whether there were any.
+    async fn clear_readable(&self, group: GroupId) -> Result<bool, Interrupted> {
         let mut after = None;
         loop {
             let query = ListUnreadable { after, limit: RecordLoss::BLOBS_MAX };
             let page = self.proposer.ask(group, query).await?;
-            let Some(last) = page.last() else { return Ok(()) };
+            let Some(last) = page.last() else { return Ok(after.is_some()) };
             after = Some(last.data);
             let (lengths, mut blobs) = (self.local.stat(&page).await?, self.readable_stripes(&page).await?);
             for (blob, length) in page.into_iter().zip(lengths) {

@@ -11,6 +11,9 @@ use tokio::time::timeout;
 /// How long a further group may delay the jobs of the others.
 const DEADLINE: Duration = Duration::from_secs(2);
 
+/// A process that leads no group asks each at least once in so many searches.
+const ROUNDS_WITHOUT_LEAD: usize = 8;
+
 /// What a node remembers between two searches.
 #[derive(Default)]
 pub(super) struct Search {
@@ -24,7 +27,12 @@ impl Search {
     pub(super) async fn find<K: SharedKind>(&mut self, kind: &K, is_handed_over: bool) -> Vec<Found<K::Id>> {
         let Some(metadata) = kind.groups() else { return kind.find(GroupId::DIRECTORY).await };
         let is_urgent = |group| is_handed_over || self.busy.contains(&group) || metadata.leads(group);
-        let groups = self.turns.next(&metadata.recent_groups().await, is_urgent);
+        let all = metadata.recent_groups().await;
+        // Where gateways lead groups, each group is searched by its leader. Otherwise only the turns find its jobs.
+        let groups = match all.iter().any(|group| metadata.leads(*group)) {
+            true => self.turns.next(&all, is_urgent),
+            false => self.turns.next_within(ROUNDS_WITHOUT_LEAD, &all, is_urgent),
+        };
         let ask = |group| async move {
             match group {
                 GroupId::DIRECTORY => kind.find(group).await,
