@@ -31,7 +31,7 @@ fn check(files: &[&str], folder: &str, configure: impl FnOnce(Builder) -> Builde
 
 #[test]
 fn generated_code_is_what_the_proto_files_say() {
-    let roles = ["control.proto", "failure.proto", "metadata.proto", "storage.proto"];
+    let roles = ["control.proto", "failure.proto", "metadata.proto", "pipeline.proto", "storage.proto"];
     check(&roles, "crates/rpc/src/grpc/generated", |builder| builder);
     // What Raft's messages share with the calls of nodes without replicas is in `esker_rpc`.
     check(&["raft.proto"], "crates/metadata/src/generated", |builder| {

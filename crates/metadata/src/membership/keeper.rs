@@ -26,15 +26,20 @@ pub(crate) const CLOCK_HAND_OVERS: &str = "esker_metadata_clock_hand_overs_total
 /// A step that takes longer is looked at anew: its entry stays in the log, and is committed or not.
 const STEP_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// The rows are read for the gauges once in so many rounds, since that wakes another thread.
+const ROUNDS_PER_READING: u8 = 3;
+
 /// Keeps the members of a group in step with the topology, whose rows are in `directory`. Ends with the group.
 pub(crate) async fn keep(group: Weak<Group>, directory: Weak<Group>, interval: Duration) {
     let (mut known, mut lead) = (Listing::default(), Lead::default());
     let mut clock = OwnClock::Right;
-    loop {
+    for round in (0..ROUNDS_PER_READING).cycle() {
         tokio::time::sleep(interval).await;
         let (Some(group), Some(directory)) = (group.upgrade(), directory.upgrade()) else { return };
         show(&group);
-        show_rows(&group).await;
+        if round == 0 {
+            show_rows(&group).await;
+        }
         let keeper = Keeper { group, directory };
         if let Err(error) = keeper.round(&mut known, &mut clock, &mut lead).await {
             tracing::debug!(group = keeper.group.id().0, %error, "the members could not be checked; trying again later");
@@ -94,9 +99,11 @@ impl Keeper {
         clock: &mut OwnClock,
         lead: &mut Lead,
     ) -> Result<(), Interrupted> {
-        self.refresh(known).await?;
-        refill(&self.group).await;
         let trust = self.group.time().judge();
+        if trust.is_some() || self.group.id() == self.directory.id() {
+            self.refresh(known).await?;
+        }
+        refill(&self.group).await;
         let before = std::mem::replace(clock, OwnClock::of(trust));
         match trust {
             None => {

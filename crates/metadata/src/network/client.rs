@@ -5,12 +5,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use esker_env::Clock;
+use esker_rpc::grpc::pipeline::Method;
 use esker_types::{GroupId, NodeId, Timestamp};
+use futures::future::BoxFuture;
+use futures::stream::{self, BoxStream, Stream, StreamExt as _};
 use openraft::OptionalSend;
 use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Timeout, Unreachable};
-use openraft::network::{RPCOption, RPCTypes, RaftNetworkFactory, RaftNetworkV2};
+use openraft::network::{RPCOption, RPCTypes, RaftNetworkFactory, RaftNetworkV2, stream_append_sequential};
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, TransferLeaderRequest,
+    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendResult, TransferLeaderRequest,
     TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use tokio::time::Instant;
@@ -19,8 +22,11 @@ use tonic::{Code, Request, Response, Status};
 use crate::clocks::GroupTime;
 use crate::log::Retention;
 use crate::network::followers::Lacks;
-use crate::network::{Client, Conditions, Followers, Link, NoWay, Peers, Room, convert, send_snapshot};
-use crate::node::are_two;
+use crate::network::{
+    Client, Conditions, Destination, Followers, Link, NoWay, Peers, Room, commit_notices, convert,
+    send_snapshot,
+};
+use crate::node::{Observer, are_two};
 use crate::proto;
 use crate::snapshot::SnapshotData;
 use crate::types::{LogId, Peer, Snapshot, TypeConfig, Vote};
@@ -29,6 +35,8 @@ use crate::types::{LogId, Peer, Snapshot, TypeConfig, Vote};
 /// time in which a slow network or disk never gets done would hold up all that follows. A peer that is gone is noticed
 /// earlier, by the connection.
 const ENTRIES_TIMEOUT: Duration = Duration::from_secs(10);
+
+type Answers<'s> = BoxStream<'s, Result<StreamAppendResult<TypeConfig>, RPCError<TypeConfig>>>;
 
 /// Makes the clients of one group.
 #[derive(Clone, Debug)]
@@ -39,6 +47,8 @@ pub(crate) struct NetworkFactory {
     pub(crate) time: Arc<GroupTime>,
     pub(crate) conditions: Arc<Conditions>,
     pub(crate) followers: Arc<Followers>,
+    /// The least time between two heartbeats to a learner.
+    pub(crate) learner_interval: Duration,
     pub(crate) retention: Arc<Retention>,
 }
 
@@ -54,7 +64,7 @@ struct Evicted;
 
 impl NetworkFactory {
     fn peer(&self, target: u64, peer: &Peer, link: Link) -> PeerClient {
-        PeerClient { own: self.clone(), target, address: peer.address.clone(), link }
+        PeerClient { own: self.clone(), target, address: peer.address.clone(), link, heartbeat_at: None }
     }
 }
 
@@ -83,6 +93,8 @@ pub(crate) struct PeerClient {
     target: u64,
     address: String,
     link: Link,
+    /// When the last heartbeat was sent.
+    heartbeat_at: Option<Instant>,
 }
 
 impl PeerClient {
@@ -148,6 +160,20 @@ impl PeerClient {
         proto::VoteRequest { two_voters, ..convert::vote_request(rpc) }
     }
 
+    /// openraft confirms each read with a heartbeat to every member, although only voters count. Every metadata node is a member
+    /// of group 0 and reads it, so that traffic would grow with the square of their number.
+    fn is_heartbeat_due(&mut self) -> bool {
+        let is_voter = |replica: &Observer| {
+            replica.look(|metrics| metrics.membership_config.voter_ids().any(|id| id == self.target))
+        };
+        let is_due = self.heartbeat_at.is_none_or(|at| at.elapsed() >= self.own.learner_interval)
+            || self.own.time.replica().is_none_or(is_voter);
+        if is_due {
+            self.heartbeat_at = Some(Instant::now());
+        }
+        is_due
+    }
+
     /// Holds what a follower answers against what it has acknowledged.
     fn compare(
         &self,
@@ -201,17 +227,34 @@ impl RaftNetworkV2<TypeConfig> for PeerClient {
             false => ENTRIES_TIMEOUT,
         };
         let sent = time.monotonic();
-        let reply = self
-            .call(RPCTypes::AppendEntries, timeout, message, |mut client, request| async move {
-                client.append(request).await
-            })
-            .await?;
+        let (group, node) = (self.own.group, NodeId(self.target));
+        let to = Destination { group, node, address: &self.address, link: self.link };
+        let unary = |mut client: Client, request| async move { client.append(request).await };
+        let reply = self.own.peers.call(to, Method::RaftAppend, timeout, message, unary).await;
+        let reply = reply.map_err(|status| self.failed(RPCTypes::AppendEntries, timeout, &status))?;
         time.heard(NodeId(self.target), Timestamp(reply.clock_micros), sent);
         let room = if reply.full { Room::None } else { Room::Enough };
         self.own.conditions.heard(NodeId(self.target), room);
         let reply = convert::read_append_reply(reply).map_err(malformed)?;
         self.compare(&rpc, &reply)?;
         Ok(reply)
+    }
+
+    fn stream_append<'s, S>(
+        &'s mut self,
+        input: S,
+        option: RPCOption,
+    ) -> BoxFuture<'s, Result<Answers<'s>, RPCError<TypeConfig>>>
+    where
+        S: Stream<Item = AppendEntriesRequest<TypeConfig>> + OptionalSend + Unpin + 'static,
+    {
+        let link = self.link;
+        let input = match link {
+            Link::Heartbeat if !self.is_heartbeat_due() => stream::empty().boxed(),
+            Link::Heartbeat => input.boxed(),
+            _ => commit_notices::merged(input, &self.own.followers.awaited).boxed(),
+        };
+        stream_append_sequential(self, input, option)
     }
 
     async fn vote(

@@ -21,11 +21,15 @@ use std::time::Duration;
 use esker_types::NodeId;
 use tokio::time::Instant;
 
+use crate::network::commit_notices::AwaitedIndex;
 use crate::types::LogId;
 
 /// The followers of a group's leader. What a node remembers that leads no more means nothing.
 #[derive(Debug, Default)]
-pub(crate) struct Followers(Mutex<BTreeMap<NodeId, Follower>>);
+pub(crate) struct Followers {
+    each: Mutex<BTreeMap<NodeId, Follower>>,
+    pub(super) awaited: AwaitedIndex,
+}
 
 #[derive(Clone, Copy, Debug, Default)]
 struct Follower {
@@ -126,7 +130,7 @@ impl Followers {
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeMap<NodeId, Follower>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.each.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

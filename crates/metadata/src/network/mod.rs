@@ -2,6 +2,7 @@
 //! groups of this node.
 
 mod client;
+mod commit_notices;
 mod conditions;
 mod convert;
 mod export;
@@ -25,7 +26,7 @@ pub(crate) use first_vote::stand_when_whole;
 pub(crate) use followers::Followers;
 pub(crate) use lost_log::LostLog;
 pub use moment::{GroupBatches, export_moment};
-pub(crate) use peers::{Client, Link, NoWay, Peers};
+pub(crate) use peers::{Client, Destination, Link, NoWay, Peers};
 pub(crate) use server::{REFUSED_APPENDS, RaftService, Registry};
 
 /// The largest message that is sent or accepted, in bytes: a batch of entries that ends in the longest command, or a

@@ -1,7 +1,11 @@
 //! The way to other metadata nodes: clients over the connections of `esker_rpc::transport`.
 
+use esker_rpc::grpc::pipeline::{Call, Method, Pipelines};
+use prost::Message;
 use std::collections::BTreeMap;
 use std::sync::{Arc, PoisonError, RwLock};
+use std::time::Duration;
+use tonic::{Request, Response, Status};
 
 use esker_rpc::transport::{AuthChannel, Network, Plane, Purpose};
 use esker_types::{GroupId, NodeId};
@@ -41,11 +45,22 @@ impl Link {
     }
 }
 
+/// The replica that a call is for.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Destination<'a> {
+    pub(crate) group: GroupId,
+    pub(crate) node: NodeId,
+    /// Used if nothing newer is known.
+    pub(crate) address: &'a str,
+    pub(crate) link: Link,
+}
+
 /// Makes clients. Cheap to clone.
 #[derive(Clone, Debug)]
 pub(crate) struct Peers {
     /// None for a node without peers.
     network: Option<Network>,
+    pipelines: Option<Arc<Pipelines>>,
     /// Where nodes were last said to be. A membership is as old as the last change of it, and a node that moved can't
     /// be reached by it.
     addresses: Arc<RwLock<BTreeMap<NodeId, String>>>,
@@ -63,7 +78,8 @@ pub(crate) enum NoWay {
 impl Peers {
     /// Connections whose tasks run where `network`'s do.
     pub(crate) fn new(network: Option<Network>) -> Peers {
-        Peers { network, addresses: Arc::default() }
+        let pipelines = network.clone().map(|network| Arc::new(Pipelines::new(network, Plane::Raft)));
+        Peers { network, pipelines, addresses: Arc::default() }
     }
 
     /// Notes where a node is.
@@ -88,11 +104,39 @@ impl Peers {
         link: Link,
     ) -> Result<Client, NoWay> {
         let network = self.network.as_ref().ok_or(NoWay::NoNetwork)?;
-        let learned = self.addresses.read().unwrap_or_else(PoisonError::into_inner).get(&node).cloned();
-        let address = learned.as_deref().unwrap_or(address);
-        let channel = network.channel(node, address, Plane::Raft, link.purpose())?;
-        Ok(RaftClient::with_interceptor(channel, ForGroup(group))
-            .max_decoding_message_size(MESSAGE_BYTES_MAX)
-            .max_encoding_message_size(MESSAGE_BYTES_MAX))
+        let channel = network.channel(node, &self.address(node, address), Plane::Raft, link.purpose())?;
+        Ok(client(channel, group))
     }
+
+    /// Makes one of the frequent calls, which share a stream. `unary` makes it by itself.
+    ///
+    /// # Errors
+    /// The call's status.
+    pub(crate) async fn call<Q: Message, R: Message + Default, F>(
+        &self,
+        Destination { group, node, address, link }: Destination<'_>,
+        method: Method,
+        timeout: Duration,
+        request: Q,
+        unary: impl FnOnce(Client, Request<Q>) -> F,
+    ) -> Result<R, Status>
+    where
+        F: Future<Output = Result<Response<R>, Status>>,
+    {
+        let alone = || Status::failed_precondition(NoWay::NoNetwork.to_string());
+        let (pipelines, address) = (self.pipelines.as_ref().ok_or_else(alone)?, self.address(node, address));
+        let call = Call { to: node, address: &address, purpose: link.purpose(), method, group, timeout };
+        pipelines.call(call, request, |channel, request| unary(client(channel, group), request)).await
+    }
+
+    fn address(&self, node: NodeId, listed: &str) -> String {
+        let book = self.addresses.read().unwrap_or_else(PoisonError::into_inner);
+        book.get(&node).map_or(listed, String::as_str).to_owned()
+    }
+}
+
+fn client(channel: AuthChannel, group: GroupId) -> Client {
+    RaftClient::with_interceptor(channel, ForGroup(group))
+        .max_decoding_message_size(MESSAGE_BYTES_MAX)
+        .max_encoding_message_size(MESSAGE_BYTES_MAX)
 }

@@ -4,11 +4,15 @@ use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::sync::{Arc, PoisonError, RwLock};
 
+use bytes::Bytes;
 use esker_index::command::Command;
 use esker_index::outcome::OutcomeRecord;
 use esker_index::records::Record;
+use esker_rpc::grpc::pipeline::{Handler, Method, decoded, with_pipeline};
+use esker_rpc::transport::Routes;
 use esker_types::{GroupId, Timestamp};
 use openraft::raft::{AppendEntriesResponse, VoteRequest};
+use prost::Message as _;
 use tonic::{Request, Response, Status, Streaming};
 
 use crate::network::group_header::group_of;
@@ -56,10 +60,12 @@ pub(crate) struct RaftService {
 }
 
 impl RaftService {
-    pub(crate) fn serve(groups: Registry) -> raft_server::RaftServer<RaftService> {
-        raft_server::RaftServer::new(RaftService { groups })
+    pub(crate) fn routes(groups: Registry) -> Routes {
+        let service = Arc::new(RaftService { groups });
+        let server = raft_server::RaftServer::from_arc(Arc::clone(&service))
             .max_decoding_message_size(MESSAGE_BYTES_MAX)
-            .max_encoding_message_size(MESSAGE_BYTES_MAX)
+            .max_encoding_message_size(MESSAGE_BYTES_MAX);
+        with_pipeline(Routes::new(server), service)
     }
 
     /// A candidate and its group, if this node may have a say about it.
@@ -78,11 +84,11 @@ impl RaftService {
     }
 
     fn route<M>(&self, request: Request<M>) -> Result<(Arc<Group>, M), Status> {
-        let group = group_of(request.metadata())?;
-        match self.groups.get(group) {
-            Some(group) => Ok((group, request.into_inner())),
-            None => Err(Status::not_found("this node has no replica of the group")),
-        }
+        Ok((self.replica(group_of(request.metadata())?)?, request.into_inner()))
+    }
+
+    fn replica(&self, group: GroupId) -> Result<Arc<Group>, Status> {
+        self.groups.get(group).ok_or_else(|| Status::not_found("this node has no replica of the group"))
     }
 }
 
@@ -112,22 +118,7 @@ impl raft_server::Raft for RaftService {
         request: Request<proto::AppendRequest>,
     ) -> Result<Response<proto::AppendReply>, Status> {
         let (group, message) = self.route(request)?;
-        let clock = Timestamp(message.clock_micros);
-        let bytes = message.entries.iter().map(|entry| entry.len() as u64).sum();
-        let request = convert::read_append_request(message).map_err(malformed)?;
-        if !request.entries.is_empty() && !group.has_room_for_entries(bytes) {
-            return Err(no_room());
-        }
-        let sent = Sent::of(&request);
-        let reply = heartbeat::append(group.raft(), request).await.map_err(stopped)?;
-        if !matches!(reply, AppendEntriesResponse::HigherVote(_)) {
-            group.time().follow(clock);
-        }
-        group.learn_from_answer(sent, &reply);
-        let mut reply = convert::append_reply(&reply);
-        reply.clock_micros = group.time().own_clock().micros();
-        reply.full = !group.has_room_for_data();
-        Ok(Response::new(reply))
+        append(&group, message).await.map(Response::new)
     }
 
     async fn vote(&self, request: Request<proto::VoteRequest>) -> Result<Response<proto::VoteReply>, Status> {
@@ -190,35 +181,81 @@ impl raft_server::Raft for RaftService {
         &self,
         request: Request<proto::ProposeRequest>,
     ) -> Result<Response<proto::ProposeReply>, Status> {
-        use propose_reply::Result as R;
         let (group, message) = self.route(request)?;
-        let command = Command::decode(message.command.clone()).map_err(malformed)?;
-        let proposed = match group.admit(message.command.len()) {
-            Ok(_place) => group.propose_here(&command, message.command).await,
-            Err(error) => Err(NotDone::Failed(error)),
-        };
-        let result = match proposed {
-            Ok(outcome) => R::Outcome(OutcomeRecord(outcome).encode(group.rows().level()).into()),
-            Err(NotDone::Failed(error)) => R::Failure(error.into()),
-            Err(NotDone::NotLeader(trace)) => {
-                R::NotLeader(proto::NotLeader { maybe_logged: trace.maybe_logged() })
-            }
-        };
-        Ok(Response::new(proto::ProposeReply { result: Some(result) }))
+        propose(&group, message).await.map(Response::new)
     }
 
     async fn read_index(
         &self,
         request: Request<proto::ReadIndexRequest>,
     ) -> Result<Response<proto::ReadIndexReply>, Status> {
-        use read_index_reply::Result as R;
         let (group, message) = self.route(request)?;
-        let index = if message.resume { group.resume().await } else { group.read_index_here().await };
-        let result = match index {
-            Ok(index) => R::Index(index),
-            Err(NotDone::Failed(error)) => R::Failure(error.into()),
-            Err(NotDone::NotLeader(_)) => R::NotLeader(proto::NotLeader { maybe_logged: false }),
-        };
-        Ok(Response::new(proto::ReadIndexReply { result: Some(result) }))
+        read_index(&group, message).await.map(Response::new)
     }
+}
+
+#[tonic::async_trait]
+impl Handler for RaftService {
+    async fn answer(&self, method: Method, group: GroupId, request: Bytes) -> Result<Vec<u8>, Status> {
+        let group = self.replica(group)?;
+        Ok(match method {
+            Method::RaftAppend => append(&group, decoded(request)?).await?.encode_to_vec(),
+            Method::RaftPropose => propose(&group, decoded(request)?).await?.encode_to_vec(),
+            Method::RaftReadIndex => read_index(&group, decoded(request)?).await?.encode_to_vec(),
+            _ => return Err(Status::unimplemented("no such method")),
+        })
+    }
+}
+
+async fn append(group: &Group, message: proto::AppendRequest) -> Result<proto::AppendReply, Status> {
+    let clock = Timestamp(message.clock_micros);
+    let bytes = message.entries.iter().map(|entry| entry.len() as u64).sum();
+    let request = convert::read_append_request(message).map_err(malformed)?;
+    if !request.entries.is_empty() && !group.has_room_for_entries(bytes) {
+        return Err(no_room());
+    }
+    let sent = Sent::of(&request);
+    let reply = heartbeat::append(group.raft(), request).await.map_err(stopped)?;
+    if !matches!(reply, AppendEntriesResponse::HigherVote(_)) {
+        group.time().follow(clock);
+    }
+    group.learn_from_answer(sent, &reply);
+    let mut reply = convert::append_reply(&reply);
+    reply.clock_micros = group.time().own_clock().micros();
+    reply.full = !group.has_room_for_data();
+    Ok(reply)
+}
+
+async fn propose(group: &Group, message: proto::ProposeRequest) -> Result<proto::ProposeReply, Status> {
+    use propose_reply::Result as R;
+    let command = Command::decode(message.command.clone()).map_err(malformed)?;
+    let proposed = match group.admit(message.command.len()) {
+        Ok(_place) => group.propose_here(&command, message.command).await,
+        Err(error) => Err(NotDone::Failed(error)),
+    };
+    let result = match proposed {
+        Ok(outcome) => R::Outcome(OutcomeRecord(outcome).encode(group.rows().level()).into()),
+        Err(NotDone::Failed(error)) => R::Failure(error.into()),
+        Err(NotDone::NotLeader(trace)) => {
+            R::NotLeader(proto::NotLeader { maybe_logged: trace.maybe_logged() })
+        }
+    };
+    Ok(proto::ProposeReply { result: Some(result) })
+}
+
+async fn read_index(
+    group: &Group,
+    message: proto::ReadIndexRequest,
+) -> Result<proto::ReadIndexReply, Status> {
+    use read_index_reply::Result as R;
+    let index = if message.resume { group.resume().await } else { group.read_index_here().await };
+    let result = match index {
+        Ok(index) => {
+            group.followers().awaited.raise(index);
+            R::Index(index)
+        }
+        Err(NotDone::Failed(error)) => R::Failure(error.into()),
+        Err(NotDone::NotLeader(_)) => R::NotLeader(proto::NotLeader { maybe_logged: false }),
+    };
+    Ok(proto::ReadIndexReply { result: Some(result) })
 }

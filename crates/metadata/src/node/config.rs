@@ -1,5 +1,6 @@
 //! openraft's settings from ours.
 
+use esker_types::GroupId;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -10,13 +11,13 @@ use crate::node::Settings;
 /// The most entries in one replication message; the log reader bounds their bytes, too.
 const ENTRIES_PER_MESSAGE: u64 = 1024;
 
-pub(crate) fn config(settings: &Settings) -> Result<Arc<Config>, Box<ConfigError>> {
+pub(crate) fn config(settings: &Settings, group: GroupId) -> Result<Arc<Config>, Box<ConfigError>> {
     let millis = |duration: Duration| u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
     let config = Config {
         cluster_name: settings.cluster.to_string(),
         election_timeout_min: millis(settings.election_timeout_min),
         election_timeout_max: millis(settings.election_timeout_max),
-        heartbeat_interval: millis(settings.heartbeat_interval),
+        heartbeat_interval: millis(heartbeat_interval(settings, group)),
         // openraft only passes this on to the network, which limits idle time with it, not the whole transfer.
         install_snapshot_timeout: millis(settings.snapshot_idle_max),
         max_payload_entries: ENTRIES_PER_MESSAGE,
@@ -37,4 +38,15 @@ pub(crate) fn config(settings: &Settings) -> Result<Arc<Config>, Box<ConfigError
         ..Config::default()
     };
     Ok(Arc::new(config.validate().map_err(Box::new)?))
+}
+
+/// A node has up to fifteen further groups, whose heartbeats and timers are most of what it does when idle. Elections take no longer
+/// for it: a follower still hears its leader several times before it would stand.
+fn heartbeat_interval(settings: &Settings, group: GroupId) -> Duration {
+    let usual = settings.heartbeat_interval;
+    if group == GroupId::DIRECTORY {
+        usual
+    } else {
+        (usual * 2).min(settings.election_timeout_max / 3).max(usual)
+    }
 }

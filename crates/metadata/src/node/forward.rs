@@ -8,11 +8,13 @@ use bytes::Bytes;
 use esker_index::outcome::{Outcome, OutcomeRecord};
 use esker_index::records::Record;
 use esker_rpc::grpc::Failure;
+use esker_rpc::grpc::pipeline::Method;
 use esker_rpc::metadata::MetadataError;
 use esker_types::NodeId;
-use tonic::{Code, Request, Status};
+use openraft::async_runtime::watch::WatchReceiver as _;
+use tonic::{Code, Status};
 
-use crate::network::Link;
+use crate::network::{Client, Destination, Link};
 use crate::node::observe::Gone;
 use crate::node::{Group, NotDone, Observer, Trace};
 use crate::proto::{self, propose_reply, read_index_reply};
@@ -40,12 +42,18 @@ impl Group {
         leader: NodeId,
         call: impl Future<Output = Result<T, NotDone>>,
     ) -> Result<T, NotDone> {
-        let mut observer = self.observe();
-        let deposed =
-            observer.wait(|metrics| metrics.current_leader.filter(|now| *now != leader.0).map(drop));
+        // Not the full metrics, which change with every entry and would wake each call that waits.
+        let mut state = self.raft().server_metrics();
+        let deposed = async {
+            while state.borrow_and_update().current_leader.is_none_or(|now| now == leader.0) {
+                if state.changed().await.is_err() {
+                    break;
+                }
+            }
+        };
         tokio::select! {
             result = call => result,
-            _ = deposed => Err(unreached(Trace::MaybeLogged)),
+            () = deposed => Err(unreached(Trace::MaybeLogged)),
         }
     }
 }
@@ -59,14 +67,11 @@ pub(super) async fn propose(
     timeout: Duration,
 ) -> Result<Outcome, NotDone> {
     use propose_reply::Result as R;
-    let mut client = client(group, leader, peer, Link::Forward)?;
-    let request = timed(proto::ProposeRequest { command }, timeout);
-    let reply = tokio::time::timeout(timeout, client.propose(request)).await;
-    let reply = match reply {
-        Err(_) => return Err(unreached(Trace::MaybeLogged)),
-        Ok(Err(status)) => return Err(unreached(trace_of(&status))),
-        Ok(Ok(reply)) => reply.into_inner(),
-    };
+    let to = Destination { group: group.id(), node: leader, address: &peer.address, link: Link::Forward };
+    let unary = |mut client: Client, request| async move { client.propose(request).await };
+    let reply =
+        group.peers().call(to, Method::RaftPropose, timeout, proto::ProposeRequest { command }, unary);
+    let reply = reply.await.map_err(|status| unreached(trace_of(&status)))?;
     match reply.result {
         Some(R::Outcome(bytes)) => match OutcomeRecord::decode(bytes) {
             Ok(outcome) => Ok(outcome.0),
@@ -86,27 +91,15 @@ pub(super) async fn read_index(
     timeout: Duration,
 ) -> Result<u64, NotDone> {
     use read_index_reply::Result as R;
-    let mut client = client(group, leader, peer, Link::ReadIndex)?;
-    let request = timed(proto::ReadIndexRequest::default(), timeout);
-    match tokio::time::timeout(timeout, client.read_index(request)).await {
-        Ok(Ok(reply)) => match reply.into_inner().result {
-            Some(R::Index(index)) => Ok(index),
-            Some(R::Failure(failure)) => Err(failed(failure)),
-            Some(R::NotLeader(_)) | None => Err(unreached(Trace::None)),
-        },
-        Ok(Err(_)) | Err(_) => Err(unreached(Trace::None)),
+    let to = Destination { group: group.id(), node: leader, address: &peer.address, link: Link::ReadIndex };
+    let unary = |mut client: Client, request| async move { client.read_index(request).await };
+    let reply =
+        group.peers().call(to, Method::RaftReadIndex, timeout, proto::ReadIndexRequest::default(), unary);
+    match reply.await.map_err(|_| unreached(Trace::None))?.result {
+        Some(R::Index(index)) => Ok(index),
+        Some(R::Failure(failure)) => Err(failed(failure)),
+        Some(R::NotLeader(_)) | None => Err(unreached(Trace::None)),
     }
-}
-
-fn client(group: &Group, leader: NodeId, peer: &Peer, link: Link) -> Result<crate::network::Client, NotDone> {
-    let client = group.peers().client(group.id(), leader, &peer.address, link);
-    client.map_err(|error| NotDone::Failed(MetadataError::Unavailable(format!("{}: {error}", peer.address))))
-}
-
-fn timed<M>(message: M, timeout: Duration) -> Request<M> {
-    let mut request = Request::new(message);
-    request.set_timeout(timeout);
-    request
 }
 
 fn unreached(trace: Trace) -> NotDone {

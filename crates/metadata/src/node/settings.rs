@@ -133,7 +133,13 @@ impl Settings {
             proposals_max: 4096,
             proposals_bytes_max: 64 << 20,
             membership_interval: Duration::from_millis(300),
-            runtime: Runtime::Own { threads: 2 },
+            runtime: Runtime::Own { threads: raft_threads() },
         }
     }
+}
+
+/// One thread for four cores. Raft's tasks are short and wake one another, so a thread without enough work costs more in wake-ups
+/// than it saves. Commands are applied on other threads.
+fn raft_threads() -> usize {
+    std::thread::available_parallelism().map_or(1, |cores| (cores.get() / 4).clamp(1, 4))
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use esker_kv::{Engine, KvError};
 use esker_rpc::grpc::RemoteMetadata;
-use esker_rpc::transport::{Guard, Network, Plane, Routes, serve};
+use esker_rpc::transport::{Guard, Network, Plane, serve};
 use esker_types::GroupId;
 use futures::future::{BoxFuture, join_all};
 use openraft::ConfigError;
@@ -237,6 +237,7 @@ pub(super) async fn start_group(
         time: Arc::clone(&time),
         conditions: Arc::clone(&parts.conditions),
         followers: Arc::default(),
+        learner_interval: settings.election_timeout_min.min(settings.heartbeat_interval * 4),
         retention: Arc::clone(&retention),
     };
     let followers = Arc::clone(&network.followers);
@@ -244,7 +245,7 @@ pub(super) async fn start_group(
     let mut machine = StateMachine::new(Arc::clone(&rows));
     let busy = Arc::clone(&machine.busy);
     rebuild::settle(&found, &settings, &parts.peers, &mut log, &mut machine).await?;
-    let raft = Raft::new(settings.node.0, config::config(&settings)?, network, log, machine).await;
+    let raft = Raft::new(settings.node.0, config::config(&settings, id)?, network, log, machine).await;
     let raft = raft.map_err(|error| broken(&error))?;
     let formed = raft.is_initialized().await.map_err(|error| broken(&error))?;
     if formed {
@@ -272,7 +273,7 @@ async fn elect_if_alone(raft: &Raft, node: u64) -> Result<(), openraft::errors::
 fn listen(plane: RaftPlane, on: &Handle, groups: Registry, stop: CancellationToken) -> Network {
     let RaftPlane { network, incoming } = plane;
     let guard = Guard::new(network.identity().clone());
-    let routes = Routes::new(RaftService::serve(groups));
+    let routes = RaftService::routes(groups);
     tokio::spawn(async move {
         if let Err(error) = serve(incoming, Plane::Raft, routes, guard, stop).await {
             tracing::error!(%error, "the metadata service stopped");

@@ -6,6 +6,7 @@
 mod call;
 mod control;
 mod metadata;
+pub mod pipeline;
 mod proto;
 mod storage;
 

@@ -12,3 +12,7 @@ pub(super) mod storage {
 pub(super) mod metadata {
     include!("generated/esker.metadata.v1.rs");
 }
+
+pub(super) mod pipeline {
+    include!("generated/esker.pipeline.v1.rs");
+}

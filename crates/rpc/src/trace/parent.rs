@@ -55,7 +55,7 @@ impl TraceParent {
     }
 
     /// Reads a header's value, strictly. A later version may say more, after a hyphen.
-    fn parse(value: &[u8]) -> Option<TraceParent> {
+    pub(crate) fn parse(value: &[u8]) -> Option<TraceParent> {
         let (known, rest) = value.split_at_checked(LENGTH)?;
         let &[v1, v2, b'-', ref ids @ .., b'-', f1, f2] = known else { return None };
         let version = u8::try_from(hex(&[v1, v2])?).ok()?;

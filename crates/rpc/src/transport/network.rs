@@ -89,6 +89,11 @@ impl Network {
         &self.inner.identity
     }
 
+    /// Where the connections' tasks run.
+    pub(crate) fn runtime(&self) -> &Handle {
+        &self.inner.runtime
+    }
+
     /// A channel to the node `to`, at `address` (a [`NodeAddress`]). It connects with its first call. A `to` of 0 means
     /// whoever is there, which only [`Control`](crate::Control) allows.
     ///

@@ -8,7 +8,9 @@ use futures::TryStreamExt as _;
 use futures::future::BoxFuture;
 use std::time::Duration;
 use tokio_util::sync::CancellationToken;
+use tonic::body::Body;
 use tonic::transport::Server;
+use tower::ServiceExt as _;
 
 /// A connection is probed this often, so that what a vanished peer began is given up.
 const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(5);
@@ -17,6 +19,10 @@ const KEEP_ALIVE_TIMEOUT: Duration = Duration::from_secs(5);
 const HEADERS_MAX: u32 = 16 << 10;
 /// How long calls may go on after the server is told to stop.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// In the extensions of each call. A call that would go on for ever must end when this is cancelled.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Stopping(pub(crate) CancellationToken);
 
 /// The server of a plane failed.
 #[derive(Debug, thiserror::Error)]
@@ -53,6 +59,11 @@ async fn run(
     let _close_connections = ended.clone().drop_guard();
     // Every read polls the token, so connections don't share one.
     let connections = Served(incoming).map_ok(move |connection| connection.until(ended.child_token()));
+    let stopping = Stopping(stop.clone());
+    let routes = routes.map_request(move |mut request: http::Request<Body>| {
+        request.extensions_mut().insert(stopping.clone());
+        request
+    });
     let server = Server::builder()
         .layer(guard)
         .layer(Traces)

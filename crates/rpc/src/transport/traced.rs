@@ -21,7 +21,7 @@ pub(super) fn calling(path: &str, to: NodeId) -> Span {
 }
 
 /// The span of a call that has arrived, if it was made for a request.
-fn answering(parent: Option<TraceParent>, path: &str) -> Span {
+pub(crate) fn answering(parent: Option<TraceParent>, path: &str) -> Span {
     let Some(parent) = parent else { return Span::none() };
     let kind = trace::exporting().then_some("server");
     let id = tracing::field::display(parent.trace);

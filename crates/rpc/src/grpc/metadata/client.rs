@@ -1,10 +1,11 @@
 //! The metadata layer, from a node that has no replica of it.
 
-use crate::grpc::call::{Lost, within};
+use crate::grpc::call::Lost;
 use crate::grpc::metadata::contacts::Contacts;
 use crate::grpc::metadata::levels::KnownLevels;
 use crate::grpc::metadata::rounds::{Attempt, Tried};
 use crate::grpc::metadata::{MESSAGE_BYTES_MAX, RemoteClock, convert};
+use crate::grpc::pipeline::{Call, Method, Pipelines};
 use crate::grpc::proto::metadata::metadata_client::MetadataClient;
 use crate::grpc::proto::metadata::{self as proto, propose_reply, query_reply};
 use crate::metadata::{Metadata, MetadataError, Proposal, founding_level};
@@ -42,7 +43,7 @@ pub type Members = watch::Receiver<Vec<(NodeId, String)>>;
 /// Asks one metadata node after another, until one knows.
 #[derive(Debug)]
 pub struct RemoteMetadata {
-    network: Network,
+    pipelines: Pipelines,
     members: Members,
     clock: Arc<RemoteClock>,
     levels: KnownLevels,
@@ -56,7 +57,14 @@ impl RemoteMetadata {
     pub fn new(network: Network, members: Members) -> RemoteMetadata {
         let clock = Arc::new(RemoteClock::new(Arc::clone(&network.identity().clock)));
         let (levels, first, contacts) = Default::default();
-        RemoteMetadata { network, members, clock, levels, first, contacts }
+        RemoteMetadata {
+            pipelines: Pipelines::new(network, Plane::Data),
+            members,
+            clock,
+            levels,
+            first,
+            contacts,
+        }
     }
 
     /// Knows from the beginning that the cluster has reached a format level.
@@ -97,12 +105,6 @@ impl RemoteMetadata {
         Some(Duration::from_micros(micros).min(Duration::from_millis(Command::LIFETIME_MILLIS_MAX)))
     }
 
-    fn client(&self, node: NodeId, address: &str) -> Result<MetadataClient<AuthChannel>, String> {
-        let channel = self.network.channel(node, address, Plane::Data, PURPOSE);
-        let client = MetadataClient::new(channel.map_err(|error| error.to_string())?);
-        Ok(client.max_decoding_message_size(MESSAGE_BYTES_MAX).max_encoding_message_size(MESSAGE_BYTES_MAX))
-    }
-
     /// Asks the members in turn, each for `attempt_limit`, round after round, until one of them settles it or `limit` is
     /// over.
     async fn try_members<T, F>(
@@ -110,7 +112,7 @@ impl RemoteMetadata {
         group: GroupId,
         limit: Duration,
         attempt_limit: Duration,
-        mut attempt: impl FnMut(MetadataClient<AuthChannel>, Duration, bool) -> F,
+        mut attempt: impl FnMut((NodeId, String), Duration, bool) -> F,
     ) -> Result<T, MetadataError>
     where
         F: Future<Output = Attempt<T>>,
@@ -129,11 +131,8 @@ impl RemoteMetadata {
                 if left.is_zero() {
                     return Err(tried.give_up());
                 }
-                let (node, address) = &known[at];
-                let made = match self.client(*node, address) {
-                    Ok(client) => attempt(client, left.min(attempt_limit), tried.unclear()).await,
-                    Err(why) => Attempt::Undone(why),
-                };
+                let (node, _) = &known[at];
+                let made = attempt(known[at].clone(), left.min(attempt_limit), tried.unclear()).await;
                 match (group, &made) {
                     (GroupId::DIRECTORY, Attempt::Answered(_)) => self.first.store(at, Ordering::Relaxed),
                     (GroupId::DIRECTORY, _) | (_, Attempt::Answered(_) | Attempt::Full) => {}
@@ -211,6 +210,11 @@ impl RemoteMetadata {
     }
 }
 
+fn client(channel: AuthChannel) -> MetadataClient<AuthChannel> {
+    let client = MetadataClient::new(channel);
+    client.max_decoding_message_size(MESSAGE_BYTES_MAX).max_encoding_message_size(MESSAGE_BYTES_MAX)
+}
+
 impl<T> From<Lost> for Attempt<T> {
     fn from(lost: Lost) -> Attempt<T> {
         match lost {
@@ -225,11 +229,13 @@ impl Metadata for RemoteMetadata {
     async fn propose(&self, group: GroupId, proposal: Proposal) -> Result<Outcome, MetadataError> {
         let Some(left) = self.time_left(proposal.deadline) else { return Ok(Err(Refusal::Expired)) };
         let command = convert::command(proposal);
-        self.try_members(group, left, PROPOSE_ATTEMPT_LIMIT, |mut client, limit, unclear| {
+        self.try_members(group, left, PROPOSE_ATTEMPT_LIMIT, |(to, address), timeout, unclear| {
             let request = proto::ProposeRequest { group: group.0.into(), command: command.clone() };
             async move {
-                let reply =
-                    within(limit, request, |request| async move { client.propose(request).await }).await;
+                let method = Method::MetadataPropose;
+                let call = Call { to, address: &address, purpose: PURPOSE, method, group, timeout };
+                let unary = |channel, request| async { client(channel).propose(request).await };
+                let reply = self.pipelines.call(call, request, unary).await.map_err(Lost::from);
                 self.outcome(group, reply, unclear)
             }
         })
@@ -238,11 +244,13 @@ impl Metadata for RemoteMetadata {
 
     async fn query(&self, group: GroupId, query: Query) -> Result<Answer, MetadataError> {
         let (kind, query) = (query.kind(), query.encode());
-        self.try_members(group, QUERY_LIMIT, QUERY_ATTEMPT_LIMIT, |mut client, limit, _| {
+        self.try_members(group, QUERY_LIMIT, QUERY_ATTEMPT_LIMIT, |(to, address), timeout, _| {
             let request = proto::QueryRequest { group: group.0.into(), query: query.clone() };
             async move {
-                let reply =
-                    within(limit, request, |request| async move { client.query(request).await }).await;
+                let method = Method::MetadataQuery;
+                let call = Call { to, address: &address, purpose: PURPOSE, method, group, timeout };
+                let unary = |channel, request| async { client(channel).query(request).await };
+                let reply = self.pipelines.call(call, request, unary).await.map_err(Lost::from);
                 self.answer(group, kind, reply)
             }
         })

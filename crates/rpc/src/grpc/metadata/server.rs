@@ -2,25 +2,29 @@
 
 use crate::grpc::call::malformed;
 use crate::grpc::metadata::{MESSAGE_BYTES_MAX, convert};
+use crate::grpc::pipeline::{Handler, Method, decoded, with_pipeline};
 use crate::grpc::proto::metadata::metadata_server::{Metadata as MetadataCalls, MetadataServer};
 use crate::grpc::proto::metadata::{self as proto, propose_reply, query_reply};
 use crate::metadata::Metadata;
 use crate::transport::Routes;
+use bytes::Bytes;
 use esker_env::Clock;
 use esker_index::outcome::OutcomeRecord;
 use esker_index::query::Query;
 use esker_index::records::Record as _;
 use esker_types::GroupId;
+use prost::Message as _;
 use std::sync::Arc;
 use tonic::{Request, Response, Status};
 
 /// Adds the metadata layer to what a node's server offers. `clock` is the time by which deadlines are judged, as this
 /// node knows it; callers take theirs from it.
 pub fn with_metadata(routes: Routes, metadata: Arc<dyn Metadata>, clock: Arc<dyn Clock>) -> Routes {
-    let server = MetadataServer::new(Service { metadata, clock })
+    let service = Arc::new(Service { metadata, clock });
+    let server = MetadataServer::from_arc(Arc::clone(&service))
         .max_decoding_message_size(MESSAGE_BYTES_MAX)
         .max_encoding_message_size(MESSAGE_BYTES_MAX);
-    routes.add_service(server)
+    with_pipeline(routes.add_service(server), service)
 }
 
 struct Service {
@@ -83,5 +87,20 @@ impl MetadataCalls for Service {
             format_level: level.number().into(),
             leader: self.leader(group),
         }))
+    }
+}
+
+#[tonic::async_trait]
+impl Handler for Service {
+    async fn answer(&self, method: Method, _: GroupId, request: Bytes) -> Result<Vec<u8>, Status> {
+        Ok(match method {
+            Method::MetadataPropose => {
+                self.propose(Request::new(decoded(request)?)).await?.get_ref().encode_to_vec()
+            }
+            Method::MetadataQuery => {
+                self.query(Request::new(decoded(request)?)).await?.get_ref().encode_to_vec()
+            }
+            _ => return Err(Status::unimplemented("no such method")),
+        })
     }
 }

@@ -1,0 +1,102 @@
+//! Lets the news of a commit travel with the next entries.
+//!
+//! After each commit openraft sends every follower a message without entries, which doubles the messages of a group that commits
+//! one command at a time. Such a notice waits briefly here, and is dropped if another message follows: each carries the commit
+//! index. Only reads at a follower wait for a notice, and they first ask the leader for their index, which ends the delay.
+
+use std::time::Duration;
+
+use futures::{Stream, StreamExt as _, stream};
+use openraft::raft::AppendEntriesRequest;
+use tokio::sync::watch;
+use tokio::time::sleep;
+
+use crate::types::TypeConfig;
+
+/// How long a notice may wait. A change feed that is read at a follower can be later by as much.
+const DELAY_MAX: Duration = Duration::from_millis(20);
+
+type Request = AppendEntriesRequest<TypeConfig>;
+
+/// The highest read index that this leader has given to another replica.
+#[derive(Debug, Default)]
+pub(super) struct AwaitedIndex(watch::Sender<Option<u64>>);
+
+impl AwaitedIndex {
+    pub(super) fn raise(&self, index: u64) {
+        self.0.send_if_modified(|awaited| {
+            let is_higher = Some(index) > *awaited;
+            *awaited = (*awaited).max(Some(index));
+            is_higher
+        });
+    }
+}
+
+/// The messages for one follower, without the notices that a later message makes needless. Each must be answered before the next
+/// is taken.
+pub(super) fn merged<S: Stream<Item = Request> + Unpin>(
+    requests: S,
+    awaited: &AwaitedIndex,
+) -> impl Stream<Item = Request> + use<S> {
+    // `told` is the commit index that the follower knows; none before the first message, which may be a probe and never waits.
+    let start = (requests.fuse(), awaited.0.subscribe(), None::<Option<u64>>);
+    stream::unfold(start, |(mut requests, mut awaited, told)| async move {
+        let mut request = requests.next().await?;
+        if let Some(told) = told.filter(|_| request.entries.is_empty()) {
+            let mut delay = std::pin::pin!(sleep(DELAY_MAX));
+            while request.entries.is_empty() {
+                tokio::select! {
+                    biased;
+                    Some(next) = requests.next() => request = next,
+                    () = async { drop(awaited.wait_for(|index| *index > told).await) } => break,
+                    () = &mut delay => break,
+                }
+            }
+        }
+        let last = request.entries.last().map(|entry| entry.log_id).or(request.prev_log_id);
+        let told = request.leader_commit.min(last).map(|id| id.index);
+        Some((request, (requests, awaited, Some(told))))
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::types::{Entry, LogId, Vote};
+    use futures::channel::mpsc::unbounded;
+    use openraft::EntryPayload;
+    use tokio::time::Instant;
+
+    fn request(previous: u64, entries: u64, commit: u64) -> Request {
+        let vote = Vote::new_committed(1, 1);
+        let id = |index| LogId::new(vote.leader_id, index);
+        let entry = |at| Entry { log_id: id(previous + at), payload: EntryPayload::Blank };
+        let entries = (1..=entries).map(entry).collect();
+        Request { vote, prev_log_id: Some(id(previous)), entries, leader_commit: Some(id(commit)) }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_notice_waits_for_entries_or_a_read_but_not_for_long() {
+        let ((send, requests), awaited) = (unbounded(), AwaitedIndex::default());
+        let mut merged = std::pin::pin!(merged(requests, &awaited));
+        let mut next = async |requests: &[Request]| {
+            requests.iter().for_each(|request| send.unbounded_send(request.clone()).unwrap());
+            let (began, request) = (Instant::now(), merged.next().await.unwrap());
+            (request.entries.len(), request.leader_commit.unwrap().index, began.elapsed())
+        };
+        assert_eq!(next(&[request(1, 0, 1)]).await, (0, 1, Duration::ZERO));
+        assert_eq!(next(&[request(1, 2, 1)]).await, (2, 1, Duration::ZERO));
+        assert_eq!(
+            next(&[request(3, 0, 2), request(3, 0, 3), request(3, 2, 3)]).await,
+            (2, 3, Duration::ZERO)
+        );
+        awaited.raise(3);
+        assert_eq!(next(&[request(5, 0, 4)]).await, (0, 4, DELAY_MAX));
+        let notice = [request(5, 0, 5)];
+        let read = async {
+            sleep(DELAY_MAX / 4).await;
+            awaited.raise(5);
+        };
+        assert_eq!(futures::join!(next(&notice), read).0, (0, 5, DELAY_MAX / 4));
+    }
+}
