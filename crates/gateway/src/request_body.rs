@@ -20,6 +20,7 @@ use hyper::http::{HeaderMap, header};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
+use tokio::sync::oneshot;
 use tokio::time::timeout;
 
 /// Most bytes of an unwanted body that are read, and the longest time for it.
@@ -36,6 +37,15 @@ pub(crate) struct RequestBody {
     idle: Duration,
     state: BodyState,
     remainder: Remainder,
+    /// What an earlier reader got, and comes first.
+    replay: Option<Bytes>,
+    loan: Option<Loan>,
+}
+
+/// A copy of what was read of a lent body, and the way back to its owner.
+struct Loan {
+    read: Vec<u8>,
+    owner: oneshot::Sender<RequestBody>,
 }
 
 /// Whether a connection can be used again after the reply, for whoever answers while somebody else reads the body.
@@ -80,14 +90,22 @@ impl RequestBody {
             BodyState::Coming => Some(outlasts_drain(&incoming)),
         };
         let remainder = Remainder(spoils.map(|spoils| Arc::new(AtomicBool::new(spoils))));
-        RequestBody { incoming: Some(incoming), idle, state, remainder }
+        RequestBody { incoming: Some(incoming), idle, state, remainder, replay: None, loan: None }
     }
 
     /// The body itself, for whoever reads it; what stays here has ended.
     pub(crate) fn take(&mut self) -> RequestBody {
         let state = std::mem::replace(&mut self.state, BodyState::Ended);
         let remainder = self.remainder.clone();
-        RequestBody { incoming: self.incoming.take(), idle: self.idle, state, remainder }
+        let (incoming, replay) = (self.incoming.take(), self.replay.take());
+        RequestBody { incoming, idle: self.idle, state, remainder, replay, loan: None }
+    }
+
+    /// The same for a small body that may have to be read twice. Once the first is dropped, the receiver has it from the start.
+    pub(crate) fn lend(&mut self) -> (RequestBody, oneshot::Receiver<RequestBody>) {
+        let (mut lent, (owner, returned)) = (self.take(), oneshot::channel());
+        lent.loan = Some(Loan { read: Vec::new(), owner });
+        (lent, returned)
     }
 
     /// What is left of it, now and later.
@@ -100,6 +118,18 @@ impl RequestBody {
     /// # Errors
     /// `RequestTimeout` if no byte came for the idle limit, `IncompleteBody` if the connection broke.
     pub(crate) async fn next(&mut self) -> Result<Option<Bytes>, S3Error> {
+        let next = match self.replay.take() {
+            Some(replay) => Some(replay),
+            None => self.receive().await?,
+        };
+        // A copy, since each small piece would keep a whole buffer of the connection.
+        if let (Some(loan), Some(data)) = (&mut self.loan, &next) {
+            loan.read.extend_from_slice(data);
+        }
+        Ok(next)
+    }
+
+    async fn receive(&mut self) -> Result<Option<Bytes>, S3Error> {
         loop {
             let Some(incoming) = &mut self.incoming else { return Ok(None) };
             if self.state == BodyState::Ended {
@@ -144,6 +174,12 @@ impl Source for RequestBody {
 
 impl Drop for RequestBody {
     fn drop(&mut self) {
+        if let Some(Loan { read, owner }) = self.loan.take() {
+            let mut body = self.take();
+            body.replay = Some(Bytes::from(read)).filter(|read| !read.is_empty()).or(body.replay.take());
+            // If its owner has gone, it is dropped like any other.
+            drop(owner.send(body));
+        }
         let Some(incoming) = self.incoming.take() else { return };
         let nothing_left = self.state != BodyState::Coming || incoming.is_end_stream();
         if !nothing_left && tokio::runtime::Handle::try_current().is_ok() {

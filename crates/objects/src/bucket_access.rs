@@ -1,7 +1,7 @@
 //! What buckets say about who may use them, and of what each reply tells.
 //!
 //! It is kept here between requests, together with the number of changes that the bucket's configuration had seen then. Each
-//! request asks for that number, so a changed policy is obeyed by the next request on every node.
+//! request asks for that number, or has the index check it, so a changed policy is obeyed by the next request on every node.
 
 use crate::cache::Generations;
 use crate::replication::Replication;
@@ -53,6 +53,8 @@ pub struct BucketAccess {
     pub website: Option<WebsiteConfiguration>,
     /// Where lists count; none if it is its owner's alone.
     pub acl: Option<Acl>,
+    /// Whether Object Lock retains its new versions by default.
+    pub has_default_retention: bool,
     /// How its new objects are encrypted.
     pub encryption: BucketEncryption,
 }

@@ -24,7 +24,7 @@ pub const DEFAULT_CHECKSUM: ChecksumAlgorithm = ChecksumAlgorithm::Crc64Nvme;
 pub struct Destination<'a> {
     /// The bucket.
     pub bucket: &'a BucketName,
-    /// Its route. Unless the body is known to fit into the index, take it from [`Objects::confirmed_route`].
+    /// Its route. Unless the body fits into the index, it must have been confirmed, as by [`Objects::confirmed_route`].
     pub route: Route,
     /// A body of at most this many bytes is kept in the index.
     pub inline_bytes_max: usize,

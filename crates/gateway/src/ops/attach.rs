@@ -53,20 +53,8 @@ pub(super) fn author(cx: OpContext<'_>, group: GroupId) -> Option<String> {
 ///
 /// # Errors
 /// `InvalidRequest`
-pub(super) async fn check_digest(
-    cx: OpContext<'_>,
-    bucket: &BucketName,
-    lock: VersionLock,
-    plan: &BodyPlan,
-) -> Result<(), S3Error> {
-    if plan.is_verified() {
-        return Ok(());
-    }
-    let is_locked = lock != VersionLock::default() || {
-        let (_, summary) = cx.core.bucket(bucket).await?;
-        summary.lock.is_some_and(|lock| lock.default.is_some())
-    };
-    if is_locked {
+pub(super) fn check_digest(cx: OpContext<'_>, lock: VersionLock, plan: &BodyPlan) -> Result<(), S3Error> {
+    if !plan.is_verified() && (lock != VersionLock::default() || cx.allowed.bucket()?.has_default_retention) {
         let message = "Content-MD5 OR x-amz-checksum- HTTP header is required for Put Object requests with Object \
                        Lock parameters";
         return Err(S3Error::message(ErrorCode::InvalidRequest, message));

@@ -32,12 +32,11 @@ pub(super) async fn write(
     let PutObject { bucket, key, headers, tags, lock, acl, condition, encryption: asked, storage_class } =
         input;
     let core = cx.core;
-    let inline_bytes_max = core.settings.inline_bytes_max;
     // Before the body is read: a client that waits for permission is refused before it sends anything.
-    let small = plan.length().is_some_and(|length| length <= inline_bytes_max as u64);
-    let route = if small { core.route(&bucket).await?.0 } else { core.confirmed_route(&bucket).await? };
+    // Deciding the request has just confirmed the route, or else the command's guard will.
+    let (route, _) = core.route(&bucket).await?;
     let attachments = attachments(cx, route, &tags, lock, acl.as_ref(), storage_class)?;
-    check_digest(cx, &bucket, lock, &plan).await?;
+    check_digest(cx, lock, &plan)?;
     let encryption = cx.new_encryption(route, &asked).await?;
     let encryption = encryption.as_ref();
 

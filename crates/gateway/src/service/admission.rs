@@ -15,8 +15,14 @@ use esker_s3::request::hoisted::effective_headers;
 use esker_s3::request::view::{AT, PAST};
 use esker_s3::request::{Caller, Operation, Request as S3Request};
 use esker_s3::{ErrorCode, S3Error};
+use esker_types::{FormatLevel, GroupId};
+use hyper::http::HeaderMap;
+use hyper::http::header::{CONTENT_LENGTH, TRANSFER_ENCODING};
 use hyper::http::{HeaderName, Method};
 use std::mem;
+
+/// The largest body that is kept, so that its PUT can be decided again. Larger ones first ask for their bucket's configuration.
+const REPEATABLE_BYTES_MAX: u64 = 128 << 10;
 
 /// A request whose head is in order, and which is allowed.
 pub(super) struct Understood<'a> {
@@ -33,6 +39,14 @@ pub(super) fn depends_on_identities(error: &S3Error) -> bool {
         error.code,
         ErrorCode::AccessDenied | ErrorCode::InvalidAccessKeyId | ErrorCode::SignatureDoesNotMatch
     )
+}
+
+/// Whether a refusal may rest on an outdated configuration of the bucket.
+fn may_be_stale(error: &S3Error, is_write: bool) -> bool {
+    match is_write {
+        true => error.code != ErrorCode::ServiceUnavailable,
+        false => matches!(error.code, ErrorCode::AccessDenied | ErrorCode::InvalidBucketState),
+    }
 }
 
 impl S3Service {
@@ -98,28 +112,41 @@ impl S3Service {
             (Some(kind), None) => Some(BodyPlan::parse(&head, Payload::of_headers(head.headers)?, kind)?),
             (None, _) => None,
         };
-        // Only these see whether it was right before they tell anything.
-        let sees = matches!(request.operation, Operation::GetObject(_) | Operation::HeadObject(_));
-        if !sees || request.at.is_some() {
+        if !self.may_presume(&request, head.headers) {
             sender.knowledge = Knowledge::Current;
         }
         let (headers, knowledge) = (effective_headers(&head)?, sender.knowledge);
         arrival.refuse_key_in_clear(&headers)?;
-        let allowed = match sender.authorize(&request, &headers).await {
+        let is_write = !matches!(*head.method, Method::GET | Method::HEAD);
+        let writable = |allowed: Allowed<'a>| match is_write {
+            true => allowed.check_writable().map(|()| allowed),
+            false => Ok(allowed),
+        };
+        let allowed = match sender.authorize(&request, &headers).await.and_then(writable) {
             // What is presumed allows only what is seen to be right, and denies nothing. A fork may be complete by now.
-            Err(error)
-                if knowledge == Knowledge::Presumed
-                    && matches!(error.code, ErrorCode::AccessDenied | ErrorCode::InvalidBucketState) =>
-            {
+            Err(error) if knowledge == Knowledge::Presumed && may_be_stale(&error, is_write) => {
                 let current = Arrival { knowledge: Knowledge::Current, ..arrival };
-                current.sender(signed.as_ref()).authorize(&request, &headers).await?
+                writable(current.sender(signed.as_ref()).authorize(&request, &headers).await?)?
             }
             allowed => allowed?,
         };
-        if !matches!(*head.method, Method::GET | Method::HEAD) {
-            allowed.check_writable()?;
-        }
         Ok(Understood { allowed, request, plan, hides_absence: true })
+    }
+
+    /// Whether a request finds out that a cached configuration is outdated before it changes or reveals anything: a read by the
+    /// index's answer, and a small PUT by its command's guard.
+    fn may_presume(&self, request: &S3Request, headers: &HeaderMap) -> bool {
+        let length = || headers.get(CONTENT_LENGTH)?.to_str().ok()?.parse::<u64>().ok();
+        request.at.is_none()
+            && match request.operation {
+                Operation::GetObject(_) | Operation::HeadObject(_) => true,
+                Operation::PutObject(_) => {
+                    length().is_some_and(|length| length <= REPEATABLE_BYTES_MAX)
+                        && !headers.contains_key(TRANSFER_ENCODING)
+                        && self.core.metadata.level(GroupId::DIRECTORY) >= FormatLevel::Five
+                }
+                _ => false,
+            }
     }
 
     /// Notes who signed, and counts it once, however often the request is decided.
@@ -154,16 +181,37 @@ impl S3Service {
             },
         };
         let cx = OpContext { core: &self.core, allowed: &allowed, at };
-        // A body comes only once.
-        let is_repeatable = plan.is_none();
-        let body = plan.map(|plan| OpBody { body: body.take(), plan });
+        // A body comes only once, unless it is lent.
+        let (is_repeatable, mut returned) = (plan.is_none(), None);
+        let given = plan.map(|plan| match allowed.is_presumed() {
+            true => {
+                let (body, receiver) = body.lend();
+                returned = Some(receiver);
+                OpBody { body, plan }
+            }
+            false => OpBody { body: body.take(), plan },
+        });
         let head = arrival.request_head();
-        if let Err(error) = ops::refuse_replica(cx, head.headers) {
-            return Some(Err(error));
-        }
         let sent_to = SentTo { scheme: arrival.scheme, host: head.host, path: head.path };
         let admission = Admission { authenticator: &self.authenticator, arrival };
-        let run = ops::run(cx, request.operation, body, sent_to, admission).await;
+        let run = match ops::refuse_replica(cx, head.headers) {
+            Ok(()) => ops::run(cx, request.operation, given, sent_to, admission).await,
+            Err(error) => {
+                drop(given);
+                Err(error)
+            }
+        };
+        if let (Err(error), Some(mut returned)) = (&run, returned) {
+            // In a box, since it is rare and every request would be larger for it.
+            Box::pin(allowed.review_failure(error)).await;
+            if allowed.is_outdated() {
+                let Ok(whole) = returned.try_recv() else {
+                    return Some(Err(ErrorCode::OperationAborted.into()));
+                };
+                *body = whole;
+                return None;
+            }
+        }
         if is_repeatable && allowed.is_outdated() {
             return None;
         }

@@ -7,6 +7,7 @@ mod support;
 mod access;
 mod acls;
 mod buckets;
+mod cached_decisions;
 mod calls;
 mod condition_keys;
 mod conditions;

@@ -39,8 +39,8 @@ pub enum Guard {
     Mirroring,
     /// The versions whose tags, owner or ACL allowed the command are unchanged. At most [`Guard::VERSIONS_MAX`].
     IfUnchanged(Vec<SeenVersion>),
-    /// The bucket's configuration is unchanged, so that a deleted lifecycle rule removes nothing more. Only for commands on
-    /// versions and uploads.
+    /// The bucket's configuration is unchanged, so that a deleted lifecycle rule removes nothing more, and a changed policy
+    /// stops a write that a cached one allowed. Only for commands on versions and uploads, and from level 5 on for `PutObject`.
     AsConfigured {
         /// The incarnation.
         bucket: BucketId,
@@ -189,7 +189,12 @@ fn apply<R: Rows + ?Sized>(context: &mut Context<'_, R>, guards: &[Guard], comma
             if bucket.settings != *settings {
                 refuse!(Refusal::PreconditionFailed);
             }
-            if !matches!(command, CommandBody::Upload(_) | CommandBody::Version(_)) {
+            if !matches!(
+                command,
+                CommandBody::Upload(_)
+                    | CommandBody::Version(_)
+                    | CommandBody::Object(ObjectCommand::PutObject(_))
+            ) {
                 refuse!(Refusal::Malformed);
             }
         }
@@ -298,10 +303,11 @@ impl Guarded {
 
     /// Whether nodes below level 5 can read it: their wrapping commands nest only in some ways.
     fn has_released_nesting(&self) -> bool {
-        use {BucketCommand::PutVersioning, ObjectCommand::DeleteObject};
+        use {BucketCommand::PutVersioning, ObjectCommand::DeleteObject, ObjectCommand::PutObject};
         match (self.guards.as_slice(), &*self.command) {
             (guards, CommandBody::Batch(_)) => guards == [Guard::WithoutTraces],
-            ([.., Guard::AsConfigured { .. }, _], _) => false,
+            ([.., Guard::AsConfigured { .. }, _], _)
+            | ([.., Guard::AsConfigured { .. }], CommandBody::Object(PutObject(_))) => false,
             ([.., Guard::MfaVerified], command) => {
                 matches!(
                     command,

@@ -74,12 +74,12 @@ impl Repair<'_> {
         })
     }
 
-    /// Call this before each command in the rest of the log. If the command is a client's write to a filling bucket, and the
+    /// If a command in the rest of the log is a client's write to a filling bucket, and the
     /// commit that opened the bucket may be lost, the bucket opens.
     ///
     /// Gateways refuse such writes before they reach the log, so the bucket was almost certainly open. Refusing them here would
     /// lose their only copy, while a bucket that is opened in error lacks only what its source has.
-    pub fn open_bucket_for(&mut self, command: &Command) -> Result<(), RowsError> {
+    pub(super) fn open_bucket_for(&mut self, command: &Command) -> Result<(), RowsError> {
         let may_lack_opening = self.damage.commits != LostCommits::None;
         let Some(id) = written_by_client(&command.body).filter(|_| may_lack_opening) else { return Ok(()) };
         let record: Option<BucketRecord> = load(self.rows, &keys::bucket(id))?;

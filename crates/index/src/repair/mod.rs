@@ -11,6 +11,7 @@
 //! It runs offline on the only replica, so unlike `apply` it may change between releases.
 
 mod buckets;
+mod configured;
 mod data;
 mod feed;
 mod finding;
@@ -136,7 +137,7 @@ impl Note {
 }
 
 /// One repair: [`reconcile`](Self::reconcile), apply the rest of the log with
-/// [`open_bucket_for`](Self::open_bucket_for) before each command, [`note_blob`](Self::note_blob) for each blob, and
+/// each command as [`prepare`](Self::prepare) returns it, [`note_blob`](Self::note_blob) for each blob, and
 /// [`finish`](Self::finish).
 pub struct Repair<'a> {
     rows: &'a mut dyn RepairRows,
@@ -145,6 +146,8 @@ pub struct Repair<'a> {
     report: &'a mut dyn FnMut(Finding),
     group: GroupRecord,
     lacks_changes: bool,
+    /// How far each bucket's count of configuration changes is from the count that the log's commands knew. It wraps.
+    count_shifts: BTreeMap<BucketId, u64>,
 }
 
 impl<'a> Repair<'a> {
@@ -155,7 +158,15 @@ impl<'a> Repair<'a> {
         rules: &'a Rules,
         report: &'a mut dyn FnMut(Finding),
     ) -> Repair<'a> {
-        Repair { rows, damage, rules, report, group: GroupRecord::default(), lacks_changes: false }
+        Repair {
+            rows,
+            damage,
+            rules,
+            report,
+            group: GroupRecord::default(),
+            lacks_changes: false,
+            count_shifts: BTreeMap::new(),
+        }
     }
 
     /// Makes the rows such that commands can be applied to them.
@@ -166,10 +177,12 @@ impl<'a> Repair<'a> {
         }
         self.check_kinds()?;
         self.note_garbage()?;
-        self.repair_buckets()?;
-        self.repair_identities()?;
-        self.repair_group_tables()?;
-        self.repair_targets()?;
+        self.noting_counts(|repair| {
+            repair.repair_buckets()?;
+            repair.repair_identities()?;
+            repair.repair_group_tables()?;
+            repair.repair_targets()
+        })?;
         self.repair_data()?;
         self.derive_from_stripes()?;
         self.save_group()

@@ -1,5 +1,6 @@
 //! The repair of a corrupt index, after random histories: a range of rows is lost or falls back to older values.
 
+mod configured;
 mod feed;
 mod groups;
 mod import;

@@ -140,8 +140,8 @@ pub fn recover(
     let mut last = applied.max(purged);
     if let Some(wal) = wal {
         last = replay(wal, group, last, &mut |command| {
-            repair.open_bucket_for(command).map_err(io::Error::other)?;
-            recovery.failed_entries += u64::from(!apply(repair.rows(), group, command, refusals)?);
+            let command = repair.prepare(command).map_err(io::Error::other)?;
+            recovery.failed_entries += u64::from(!apply(repair.rows(), group, &command, refusals)?);
             Ok(())
         })?;
     }

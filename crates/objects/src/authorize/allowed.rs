@@ -21,10 +21,36 @@ impl Allowed<'_> {
     /// # Errors
     /// `OperationAborted`, for who asks [`Allowed::is_outdated`] then.
     pub(crate) fn check_current(&self, bucket: BucketId, settings: u64) -> Result<(), S3Error> {
-        let is_presumed = self.sender.knowledge == Knowledge::Presumed;
-        match &self.bucket {
-            Some(access) if is_presumed && !access.is_as_of(bucket, settings) => Err(self.outdated()),
+        match self.presumed() {
+            Some(access) if !access.is_as_of(bucket, settings) => Err(self.outdated()),
             _ => Ok(()),
+        }
+    }
+
+    /// The bucket's configuration, if the request was decided by a cached one.
+    pub(super) fn presumed(&self) -> Option<&BucketAccess> {
+        self.bucket.as_deref().filter(|_| self.sender.knowledge == Knowledge::Presumed)
+    }
+
+    /// Whether the request was decided by a cached configuration of its bucket.
+    pub fn is_presumed(&self) -> bool {
+        self.presumed().is_some()
+    }
+
+    /// Finds out whether a write failed under a cached configuration that is outdated. [`Allowed::is_outdated`] then says so, unless
+    /// the write may have been applied.
+    pub async fn review_failure(&self, error: &S3Error) {
+        let Some(access) = self.presumed() else { return };
+        let objects = self.sender.objects;
+        if error.status().is_server_error() && error.code != ErrorCode::NotImplemented {
+            // The index may not answer now, so the client's retry will ask it.
+            objects.accesses.with(|kept| kept.remove_if(&access.id, |_| true));
+        } else if !objects
+            .bucket_access(&access.name)
+            .await
+            .is_ok_and(|now| now.is_as_of(access.id, access.settings))
+        {
+            self.is_outdated.store(true, Ordering::Relaxed);
         }
     }
 

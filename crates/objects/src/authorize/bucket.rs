@@ -51,8 +51,9 @@ impl Objects {
         name: &BucketName,
     ) -> Result<Option<Arc<BucketAccess>>, S3Error> {
         let (Route { bucket, group }, _) = self.route(name).await?;
-        let tells = self.metadata.level(group) >= FormatLevel::Three;
-        Ok(if tells { self.accesses.with(|kept| kept.get(&bucket)) } else { None })
+        let level = self.metadata.level(group);
+        let kept = self.accesses.with(|kept| kept.get(&bucket));
+        Ok(kept.filter(|access| level >= FormatLevel::Three && access.level == level))
     }
 
     /// Rules that this release can't read keep nobody out.
@@ -93,6 +94,7 @@ impl Objects {
             origin: self.origin(name).await?,
             account: self.account_named(&summary.owner)?,
             account_name: summary.owner,
+            has_default_retention: summary.lock.is_some_and(|lock| lock.default.is_some()),
             policy: policy.map(|policy| policy.policy),
             public_access: Revocable::in_force(self.bucket_setting(name).await?),
             ownership,

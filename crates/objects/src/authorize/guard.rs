@@ -35,7 +35,9 @@ impl Allowed<'_> {
             Row::CopyObject => Some(Cause::Copy),
             _ => None,
         };
-        let guards = keep.into_iter().chain(task).chain(self.sender.requester(cause));
+        let configured =
+            self.presumed().map(|it| Guard::AsConfigured { bucket: it.id, settings: it.settings });
+        let guards = keep.into_iter().chain(task).chain(configured).chain(self.sender.requester(cause));
         guards.fold(command.with(Guard::IfUnchanged(seen)), CommandBody::with)
     }
 

@@ -21,7 +21,7 @@ pub(in crate::ops) async fn run(
     // Before the body is read: there is no sense in sending 5 GiB to an upload that is not there.
     let upload = Upload { bucket, key, id: *upload };
     let (route, record) = cx.allowed.upload()?;
-    check_digest(cx, bucket, record.attachments.lock, &body.plan).await?;
+    check_digest(cx, record.attachments.lock, &body.plan)?;
     let envelope = record.attachments.envelope();
     let data_key =
         cx.core.upload_key(envelope, Place { bucket: route.bucket, key }, customer_key.as_ref())?;

@@ -118,7 +118,9 @@ pub(super) fn recover(
     log: Vec<CommandBody>,
 ) -> (Vec<Option<Refusal>>, Vec<Finding>) {
     let (mut rows, rules) = (InMemory(group.rows.clone()), rules(FormatLevel::NEWEST));
-    let damage = Damage { ranges, may_hold: &|_| false, commits };
+    let lost = ranges.contains(&under(&keys::bucket(BUCKET))).then(|| keys::bucket(BUCKET));
+    let may_hold = |row: &[u8]| lost.as_deref() == Some(row);
+    let damage = Damage { ranges, may_hold: &may_hold, commits };
     let (mut refusals, mut findings) = (Vec::new(), Vec::new());
     let mut report = |finding| findings.push(finding);
     let mut repair = Repair::new(&mut rows, &damage, &rules, &mut report);
@@ -126,7 +128,7 @@ pub(super) fn recover(
     for (number, body) in (1_000..).zip(log) {
         let request = RequestId(Uuid::from_u128(number));
         let command = Command { request, deadline: group.now, proposed_at: group.now, body };
-        repair.open_bucket_for(&command).expect("the rows are readable");
+        let command = repair.prepare(&command).expect("the rows are readable");
         refusals.push(esker_index::apply(repair.rows(), group.id, &command).expect("the rows take it").err());
     }
     if commits != LostCommits::None {

@@ -2,7 +2,7 @@
 
 use super::commands::{Dice, target, version_id};
 use super::model::Model;
-use esker_index::command::{Command, CommandBody, Guard, SeenVersion, Target};
+use esker_index::command::{Command, CommandBody, Guard, ObjectCommand, SeenVersion, Target};
 use esker_index::outcome::{Outcome, Refusal};
 use esker_index::records::VersionState;
 use esker_types::{BucketId, FormatLevel, Sequence, VersionId};
@@ -33,11 +33,16 @@ impl Model {
                 self.keep_versions(&inner)
             }
             ([Guard::AsConfigured { bucket, settings }], body) => {
+                let is_put = matches!(body, CommandBody::Object(ObjectCommand::PutObject(_)));
+                if is_put && self.cluster.level < FormatLevel::Five {
+                    return Err(Refusal::Malformed);
+                }
                 if self.open(*bucket)?.changes != *settings {
                     return Err(Refusal::PreconditionFailed);
                 }
                 match body {
                     CommandBody::Upload(_) | CommandBody::Version(_) => self.execute(&inner),
+                    _ if is_put => self.execute(&inner),
                     _ => Err(Refusal::Malformed),
                 }
             }

@@ -1,0 +1,53 @@
+//! Small PUTs in the rest of the log name a count of configuration changes, which damage lowers and the repair raises.
+
+use super::import::{recover, under};
+use crate::support::requests::{BUCKET, group_at, put};
+use crate::support::rows::Group;
+use esker_index::command::{CommandBody, Guard, NewData, PutBucketSetting};
+use esker_index::keys;
+use esker_index::outcome::Refusal;
+use esker_index::records::SettingKind;
+use esker_index::repair::LostCommits;
+use esker_types::{FormatLevel, VersioningState};
+
+const STALE: Option<Refusal> = Some(Refusal::PreconditionFailed);
+
+fn configure() -> CommandBody {
+    PutBucketSetting {
+        bucket: BUCKET,
+        kind: SettingKind::LIFECYCLE,
+        value: Some("rules".into()),
+        known: None,
+    }
+    .into()
+}
+
+fn put_at(settings: u64) -> CommandBody {
+    CommandBody::from(put("key", NewData::Empty)).with(Guard::AsConfigured { bucket: BUCKET, settings })
+}
+
+/// A bucket with a version, and its count.
+fn configured() -> (Group, u64) {
+    let mut group = group_at(FormatLevel::Five, VersioningState::Enabled);
+    for _ in 0..5 {
+        group.run(configure()).expect("it is set");
+    }
+    let count = (0..10).find(|count| group.run(put_at(*count)).is_ok()).expect("one count is right");
+    (group, count)
+}
+
+#[test]
+fn acknowledged_puts_survive_the_loss_of_their_buckets_row_and_refused_ones_stay_out() {
+    let (mut group, count) = configured();
+    group.rows.apply([(keys::bucket(BUCKET), None)].into());
+    let log = vec![put_at(count), put_at(count - 1), configure(), put_at(count), put_at(count + 1)];
+    let (refusals, _) = recover(&mut group, vec![under(&keys::bucket(BUCKET))], LostCommits::Latest, log);
+    assert_eq!(refusals, [None, STALE, None, STALE, None]);
+}
+
+#[test]
+fn a_put_that_knew_of_lost_changes_is_kept() {
+    let (mut group, count) = configured();
+    let log = vec![put_at(count - 1), put_at(count), put_at(count + 2), put_at(count), put_at(count + 2)];
+    assert_eq!(recover(&mut group, vec![], LostCommits::Earlier, log).0, [STALE, None, None, STALE, None]);
+}
