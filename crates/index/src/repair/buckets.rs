@@ -115,10 +115,12 @@ impl Repair<'_> {
             Ok(())
         })?;
         for (&id, (name, entry)) in &self.rules.directory {
-            // A bucket that is younger than these rows is opened by the rest of the log, with its first settings.
+            // A bucket that is younger than these rows is opened by the rest of the log, with its first settings. An
+            // imported one has its source's date.
             let was_open = entry.group == self.rules.group
                 && entry.state == DirectoryState::Active
-                && entry.created <= self.group.time;
+                && entry.created <= self.group.time
+                && (entry.origin.is_none() || self.has(&keys::origin(id))?);
             if with_versions.contains(&id) || (was_open && self.is_in_doubt(&keys::bucket(id))?) {
                 buckets.entry(id).or_insert_with(|| Bucket::listed(name.clone(), entry));
             }
