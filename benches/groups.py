@@ -1,7 +1,8 @@
 """Measures small PUTs on clusters whose nodes all have the same, capped processor time.
 
-Each cluster is measured with one Raft group, and then with two for each node. Run it as root, since
-the cap is a control group:
+Each cluster is measured with one Raft group, and then with two for each node. Every node gets the
+same number of connections, since that decides how many writes share a message and a sync. Run it
+as root, since the cap is a control group:
 
     python3 benches/groups.py target/release/esker
 """
@@ -15,9 +16,9 @@ import time
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
+from typing import NamedTuple
 
 BUCKETS = 48
-CONNECTIONS_PER_BUCKET = 4
 PERIOD_MICROS = 10_000
 QUOTA_MICROS = 1_000
 FIRST_PORT = 21_000
@@ -31,6 +32,11 @@ ENVIRONMENT = {
     "ESKER_ROOT_SECRET_KEY": SECRET_KEY,
     "ESKER_CLUSTER_SECRET": "the secret of the benchmark",
 }
+
+
+class Load(NamedTuple):
+    connections: int
+    seconds: int
 
 
 def address(node: int, listener: int) -> str:
@@ -90,9 +96,10 @@ def await_settled(esker: str, nodes: int) -> None:
     raise SystemExit(f"the cluster of {nodes} nodes did not become healthy")
 
 
-def measure(esker: str, pids: list[int], folder: Path, prefix: str, seconds: int) -> str:
+def measure(esker: str, pids: list[int], folder: Path, prefix: str, load: Load) -> str:
     """Loads new buckets, each through the next node, and returns the PUTs a second."""
     buckets = [f"{prefix}-{number}" for number in range(BUCKETS)]
+    connections = max(1, load.connections * len(pids) // BUCKETS)
     for bucket in buckets:
         signed = ["--aws-sigv4", "aws:amz:us-east-1:s3", "--user", f"{ACCESS_KEY}:{SECRET_KEY}"]
         unsigned_body = ["--header", "x-amz-content-sha256: UNSIGNED-PAYLOAD"]
@@ -104,8 +111,8 @@ def measure(esker: str, pids: list[int], folder: Path, prefix: str, seconds: int
         for number, bucket in enumerate(buckets):
             command = [esker, "bench", "put", "--bucket", bucket, "--size", "1KiB", "--keep"]
             command += ["--endpoint", endpoint(number % len(pids)), "--threads", "1"]
-            command += ["--concurrency", str(CONNECTIONS_PER_BUCKET), "--warm-up", "8s"]
-            command += ["--duration", f"{seconds}s", "--json", str(folder / f"{bucket}.json")]
+            command += ["--concurrency", str(connections), "--warm-up", "8s"]
+            command += ["--duration", f"{load.seconds}s", "--json", str(folder / f"{bucket}.json")]
             clients.append(stack.enter_context(started(command, folder / f"{bucket}.log")))
         failed = sum(client.wait() != 0 for client in clients)
     rate = 0.0
@@ -115,7 +122,7 @@ def measure(esker: str, pids: list[int], folder: Path, prefix: str, seconds: int
     return f"{rate:.0f}" + (f" ({failed} clients had failures)" if failed else "")
 
 
-def row(esker: str, nodes: int, seconds: int) -> str:
+def row(esker: str, nodes: int, load: Load) -> str:
     with ExitStack() as stack:
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory(dir=".")))
         peers = ",".join(address(node, 2) for node in range(nodes))
@@ -127,11 +134,11 @@ def row(esker: str, nodes: int, seconds: int) -> str:
             command += ["--voters", "3", "--erasure", "off"]
             pids.append(stack.enter_context(started(command, folder / f"{node}.log")).pid)
         await_settled(esker, nodes)
-        one = measure(esker, pids, folder, "one", seconds)
+        one = measure(esker, pids, folder, "one", load)
         count = str(2 * nodes)
         run(esker, "admin", "cluster", "set", "--groups", count)
         await_settled(esker, nodes)
-        return f"| {nodes} | {one} | {measure(esker, pids, folder, 'many', seconds)} |"
+        return f"| {nodes} | {one} | {measure(esker, pids, folder, 'many', load)} |"
 
 
 def main() -> None:
@@ -139,10 +146,12 @@ def main() -> None:
     parser.add_argument("esker", help="a release binary")
     parser.add_argument("--nodes", type=int, nargs="+", default=[3, 6, 12])
     parser.add_argument("--seconds", type=int, default=20)
+    parser.add_argument("--connections", type=int, default=64, help="for each node")
     arguments = parser.parse_args()
+    load = Load(arguments.connections, arguments.seconds)
     print("| nodes | PUTs/s, one group | PUTs/s, two groups a node |\n|---:|---:|---:|")
     for nodes in arguments.nodes:
-        print(row(arguments.esker, nodes, arguments.seconds), flush=True)
+        print(row(arguments.esker, nodes, load), flush=True)
 
 
 if __name__ == "__main__":
