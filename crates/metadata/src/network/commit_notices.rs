@@ -94,6 +94,7 @@ mod tests {
         assert_eq!(next(&[request(5, 0, 4)]).await, (0, 4, DELAY_MAX));
         let notice = [request(5, 0, 5)];
         let read = async {
+            // sleep: the clock is paused, and the read arrives during the delay.
             sleep(DELAY_MAX / 4).await;
             awaited.raise(5);
         };
