@@ -209,13 +209,20 @@ fn groups(groups: &[Group]) -> String {
     table.to_string()
 }
 
+/// A member of a group that was heard later than this may be gone.
+pub(super) const SILENT_SECONDS: f64 = 2.0;
+
 /// Each member, whether it votes, and how far it is behind.
 fn members(group: &Group) -> String {
     let told = |node: &String, learner: &str| {
         let follower = group.followers.iter().find(|follower| follower.node == *node);
         let lag = follower.and_then(|follower| follower.lag_entries).filter(|lag| *lag > 0);
         let lag = lag.map(|lag| format!(" (lacks {lag})")).unwrap_or_default();
-        format!("{node}{learner}{lag}")
+        // The leader knows only a bound of what a silent member lacks.
+        match follower.and_then(|follower| follower.silent_seconds) {
+            Some(silent) if silent >= SILENT_SECONDS => format!("{node}{learner} (silent)"),
+            _ => format!("{node}{learner}{lag}"),
+        }
     };
     let voters = group.voters.iter().map(|node| told(node, ""));
     let learners = group.learners.iter().map(|node| told(node, " learns"));
@@ -379,5 +386,13 @@ mod tests {
         ] {
             assert!(told.contains(words), "{words}\n{told}");
         }
+    }
+
+    #[test]
+    fn a_silent_member_is_marked_instead_of_showing_a_lag_that_is_unknown() {
+        let (node, lag_entries, silent_seconds) = ("b".to_owned(), Some(318), Some(18.0));
+        let followers = vec![Follower { node, lag_entries, silent_seconds, ..Follower::default() }];
+        let group = Group { voters: vec!["b".to_owned()], followers, ..Group::default() };
+        assert_eq!(members(&group), "b (silent)");
     }
 }

@@ -18,8 +18,6 @@ use tokio::time::{Instant, sleep};
 const PAUSE: Duration = Duration::from_millis(500);
 /// How often somebody who waits is told what for: some reasons only go when an operator sees to them.
 const TELL_INTERVAL: Duration = Duration::from_secs(10);
-/// A member of a group that was heard later than this may be gone.
-const SILENT_SECONDS: f64 = 2.0;
 /// Log entries that a member may lack because they are on their way to it.
 const LAG_ENTRIES: u64 = 100;
 
@@ -159,12 +157,16 @@ fn can_spread(status: &Status, role: &str, size: usize) -> bool {
 /// Why no node should be restarted now. Each node is asked itself: what others heard of it may be from before its restart.
 /// Released nodes answer this, too.
 async fn reasons_to_wait(session: &Session, status: &Status) -> Result<Vec<String>, Error> {
-    let mut reasons = owed(status);
+    // A node that does not answer comes first, since it is the cause of what is owed.
+    Ok([absent(session, status).await?, owed(status)].concat())
+}
+
+async fn absent(session: &Session, status: &Status) -> Result<Vec<String>, Error> {
     let Some(peers) = &session.others else {
-        reasons.extend(upgrade(session).await?.nodes.into_iter().filter(|node| !node.serves).map(
-            |Upgraded { id, address, .. }| format!("node {id} ({address}) does not answer, or is starting"),
-        ));
-        return Ok(reasons);
+        let absent = upgrade(session).await?.nodes.into_iter().filter(|node| !node.serves);
+        let reason =
+            |Upgraded { id, address, .. }| format!("node {id} ({address}) does not answer, or is starting");
+        return Ok(absent.map(reason).collect());
     };
     let others = status.nodes.iter().filter(|node| takes_part(node) && node.id != status.node);
     let asked = others.filter(|node| !node.address.is_empty()).map(|node| async move {
@@ -179,8 +181,7 @@ async fn reasons_to_wait(session: &Session, status: &Status) -> Result<Vec<Strin
             Err(why) => Some(format!("node {} ({}) does not answer here: {why}", node.id, node.address)),
         }
     });
-    reasons.extend(futures::future::join_all(asked).await.into_iter().flatten());
-    Ok(reasons)
+    Ok(futures::future::join_all(asked).await.into_iter().flatten().collect())
 }
 
 fn takes_part(node: &Node) -> bool {
@@ -213,7 +214,7 @@ fn late_members(group: &Group) -> Vec<String> {
         )];
     }
     let late = group.followers.iter().filter_map(|follower| {
-        let is_heard = follower.silent_seconds.is_some_and(|silent| silent < SILENT_SECONDS);
+        let is_heard = follower.silent_seconds.is_some_and(|silent| silent < table::SILENT_SECONDS);
         let is_near = follower.lag_entries.is_some_and(|lag| lag <= LAG_ENTRIES);
         (!is_heard || !is_near)
             .then(|| format!("node {} has yet to follow group {}", follower.node, group.group))
