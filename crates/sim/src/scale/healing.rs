@@ -10,6 +10,8 @@ use std::time::Duration;
 
 /// The last nodes are the ones that fail.
 const DOWN: usize = 3;
+/// A node has started and carried out its deletions within this.
+const RETURN_PAUSE: Duration = Duration::from_secs(5);
 /// Sets of keys that the costs were not counted with.
 const DELETED_KEYS: u32 = 3;
 const KEPT_KEYS: u32 = 4;
@@ -73,7 +75,11 @@ fn collect_with_nodes_down(cluster: &mut LargeCluster) -> Result<bool, String> {
         cluster.kill(at);
     }
     let is_freed = cluster.within(GARBAGE_LIMIT, |cluster| garbage(cluster) == 0)?;
-    down.for_each(|at| cluster.restart(at));
+    // Nodes that return together may copy garbage from one another, which only the orphan sweep removes, a day later.
+    for at in down {
+        cluster.restart(at);
+        cluster.pass(RETURN_PAUSE)?;
+    }
     cluster.until(GARBAGE_LIMIT, "the garbage is collected", |cluster| {
         cluster.all_serve() && garbage(cluster) == 0
     })?;
