@@ -29,11 +29,11 @@ async fn versions(world: &World) -> usize {
 #[tokio::test]
 async fn a_small_put_asks_the_index_nothing_before_its_command() {
     let (world, _) = gateways().await;
-    let before = world.metadata.questions();
+    let before = world.metadata.bucket_questions();
     for size in SIZES {
         world.put("/bucket/key", bytes(size)).send().await.expect(200);
     }
-    assert_eq!(world.metadata.questions() - before, 1, "only the largest asks");
+    assert_eq!(world.metadata.bucket_questions() - before, 1, "only the largest asks");
 }
 
 #[tokio::test]
@@ -95,9 +95,9 @@ async fn a_put_finds_a_bucket_that_was_replaced_and_misses_one_that_was_deleted(
 async fn after_a_server_error_the_next_put_asks_for_the_configuration() {
     let (world, _) = gateways().await;
     world.metadata.inject([Fault::Full]);
-    let before = world.metadata.questions();
+    let before = world.metadata.bucket_questions();
     assert_eq!(world.put("/bucket/key", "x").send().await.status, 507);
-    assert_eq!(world.metadata.questions(), before);
+    assert_eq!(world.metadata.bucket_questions(), before);
     world.put("/bucket/key", "x").send().await.expect(200);
-    assert!(world.metadata.questions() > before);
+    assert!(world.metadata.bucket_questions() > before);
 }

@@ -189,12 +189,12 @@ fn apply<R: Rows + ?Sized>(context: &mut Context<'_, R>, guards: &[Guard], comma
             if bucket.settings != *settings {
                 refuse!(Refusal::PreconditionFailed);
             }
-            if !matches!(
-                command,
-                CommandBody::Upload(_)
-                    | CommandBody::Version(_)
-                    | CommandBody::Object(ObjectCommand::PutObject(_))
-            ) {
+            let may_be_guarded = match command {
+                CommandBody::Upload(_) | CommandBody::Version(_) => true,
+                CommandBody::Object(ObjectCommand::PutObject(_)) => context.group.level >= FormatLevel::Five,
+                _ => false,
+            };
+            if !may_be_guarded {
                 refuse!(Refusal::Malformed);
             }
         }
@@ -303,11 +303,10 @@ impl Guarded {
 
     /// Whether nodes below level 5 can read it: their wrapping commands nest only in some ways.
     fn has_released_nesting(&self) -> bool {
-        use {BucketCommand::PutVersioning, ObjectCommand::DeleteObject, ObjectCommand::PutObject};
+        use {BucketCommand::PutVersioning, ObjectCommand::DeleteObject};
         match (self.guards.as_slice(), &*self.command) {
             (guards, CommandBody::Batch(_)) => guards == [Guard::WithoutTraces],
-            ([.., Guard::AsConfigured { .. }, _], _)
-            | ([.., Guard::AsConfigured { .. }], CommandBody::Object(PutObject(_))) => false,
+            ([.., Guard::AsConfigured { .. }, _], _) => false,
             ([.., Guard::MfaVerified], command) => {
                 matches!(
                     command,

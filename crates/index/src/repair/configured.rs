@@ -1,10 +1,12 @@
 //! Keeps the small PUTs in the rest of the log, although the repair changes the counts that their guards name.
 //!
-//! Such a PUT was applied if [`Guard::AsConfigured`] named its bucket's count of configuration changes. A gateway never knows a
-//! higher count than the true one, and damaged rows never have one. So a guard below the rows' count was refused, and any other
-//! counts as having held. Other commands keep their guards: a lifecycle rule that is in doubt must remove nothing.
+//! Such a PUT was applied if [`Guard::AsConfigured`] named its bucket's count of configuration changes. Where damage has made that
+//! count uncertain, only a lower bound is known: the count in the rows, or the highest that an earlier PUT named. A PUT below it was
+//! refused. Any other is applied, since one version too many does less harm than an acknowledged one that is lost.
+//!
+//! Other commands keep their guards: a lifecycle rule that is in doubt must remove nothing.
 
-use super::{Repair, bucket_of, decode};
+use super::{LostCommits, Repair, bucket_of, decode};
 use crate::command::{Command, CommandBody, Guard, ObjectCommand};
 use crate::keys;
 use crate::records::BucketRecord;
@@ -14,7 +16,7 @@ use esker_types::BucketId;
 use std::collections::BTreeMap;
 
 impl Repair<'_> {
-    /// Does a part of the repair, and notes what it adds to each bucket's count.
+    /// Does a part of the repair, and notes the buckets whose count is uncertain afterwards.
     pub(super) fn noting_counts(
         &mut self,
         repair: impl FnOnce(&mut Self) -> Result<(), RowsError>,
@@ -22,7 +24,13 @@ impl Repair<'_> {
         let before = self.counts()?;
         repair(self)?;
         for (id, count) in self.counts()? {
-            self.count_shifts.insert(id, count.wrapping_sub(before.get(&id).copied().unwrap_or(0)));
+            let stored = before.get(&id).copied();
+            // Setting a value that the bucket has already is no change, so lost settings make the log count differently.
+            let lacks_settings =
+                self.damage.commits == LostCommits::Earlier || self.is_damaged(&keys::bucket_settings(id));
+            if stored != Some(count) || lacks_settings {
+                self.count_floors.insert(id, stored.unwrap_or(0));
+            }
         }
         Ok(())
     }
@@ -43,12 +51,15 @@ impl Repair<'_> {
         let Some(((id, named), count)) = guarded.zip(count) else {
             return self.open_bucket_for(command).map(|()| command.clone());
         };
-        if named < count.wrapping_sub(self.count_shifts.get(&id).copied().unwrap_or(0)) {
+        let floor = self.count_floors.get(&id).copied();
+        if named < floor.unwrap_or(count) {
             return Ok(with_count(command, count + 1));
         }
         self.open_bucket_for(command)?;
         let count = self.count_of(id)?.unwrap_or(count);
-        self.count_shifts.insert(id, count.wrapping_sub(named));
+        if floor.is_some() || count != named {
+            self.count_floors.insert(id, named);
+        }
         Ok(with_count(command, count))
     }
 

@@ -146,8 +146,8 @@ pub struct Repair<'a> {
     report: &'a mut dyn FnMut(Finding),
     group: GroupRecord,
     lacks_changes: bool,
-    /// How far each bucket's count of configuration changes is from the count that the log's commands knew. It wraps.
-    count_shifts: BTreeMap<BucketId, u64>,
+    /// A lower bound of the count of configuration changes, for each bucket whose true count is unknown.
+    count_floors: BTreeMap<BucketId, u64>,
 }
 
 impl<'a> Repair<'a> {
@@ -165,7 +165,7 @@ impl<'a> Repair<'a> {
             report,
             group: GroupRecord::default(),
             lacks_changes: false,
-            count_shifts: BTreeMap::new(),
+            count_floors: BTreeMap::new(),
         }
     }
 

@@ -49,8 +49,7 @@ fn was_readable(guards: &[usize], command: usize) -> bool {
         [0, rest @ ..] => was_readable(rest, command),
         _ if command == 3 => false,
         [1 | 2, rest @ ..] => was_readable(rest, command),
-        [3] => command != 2,
-        [4] => true,
+        [3 | 4] => true,
         [5] => command < 2,
         _ => false,
     }

@@ -43,6 +43,7 @@ pub struct FakeMetadata {
     /// Whether anybody answers, and how many questions came meanwhile.
     reached: watch::Sender<bool>,
     questions: AtomicUsize,
+    bucket_questions: AtomicUsize,
     /// Changes with each query that asks to wait for a change.
     polls: watch::Sender<()>,
     /// Applied right before a client's object is read.
@@ -60,6 +61,7 @@ impl FakeMetadata {
             applied: watch::Sender::new(Vec::new()),
             reached: watch::Sender::new(true),
             questions: AtomicUsize::new(0),
+            bucket_questions: AtomicUsize::new(0),
             polls: watch::Sender::new(()),
             proposals: tokio::sync::Mutex::default(),
             before_read: Mutex::default(),
@@ -96,6 +98,11 @@ impl FakeMetadata {
     /// The questions of clients so far: all but those of a gateway that looks for jobs, or whether it is still cut off.
     pub fn questions(&self) -> usize {
         self.questions.load(Ordering::Relaxed)
+    }
+
+    /// Those about a bucket and its configuration.
+    pub fn bucket_questions(&self) -> usize {
+        self.bucket_questions.load(Ordering::Relaxed)
     }
 
     /// Waits for the next query of a long poll or a watch. They are not held here, so they come every few milliseconds.
@@ -215,6 +222,8 @@ impl Metadata for FakeMetadata {
                 | Query::ListDueBatchJobs(_)
         );
         self.questions.fetch_add(usize::from(!is_upkeep), Ordering::Relaxed);
+        let is_about_bucket = matches!(query, Query::GetBucket(_) | Query::GetBucketSetting(_));
+        self.bucket_questions.fetch_add(usize::from(is_about_bucket), Ordering::Relaxed);
         if query.awaited_row().is_some() {
             self.polls.send_replace(());
         }

@@ -12,11 +12,11 @@ use esker_types::{FormatLevel, VersioningState};
 
 const STALE: Option<Refusal> = Some(Refusal::PreconditionFailed);
 
-fn configure() -> CommandBody {
+fn configure(rules: u8) -> CommandBody {
     PutBucketSetting {
         bucket: BUCKET,
         kind: SettingKind::LIFECYCLE,
-        value: Some("rules".into()),
+        value: Some(vec![rules].into()),
         known: None,
     }
     .into()
@@ -29,8 +29,8 @@ fn put_at(settings: u64) -> CommandBody {
 /// A bucket with a version, and its count.
 fn configured() -> (Group, u64) {
     let mut group = group_at(FormatLevel::Five, VersioningState::Enabled);
-    for _ in 0..5 {
-        group.run(configure()).expect("it is set");
+    for rules in 0..5 {
+        group.run(configure(rules)).expect("it is set");
     }
     let count = (0..10).find(|count| group.run(put_at(*count)).is_ok()).expect("one count is right");
     (group, count)
@@ -40,14 +40,29 @@ fn configured() -> (Group, u64) {
 fn acknowledged_puts_survive_the_loss_of_their_buckets_row_and_refused_ones_stay_out() {
     let (mut group, count) = configured();
     group.rows.apply([(keys::bucket(BUCKET), None)].into());
-    let log = vec![put_at(count), put_at(count - 1), configure(), put_at(count), put_at(count + 1)];
+    let log = vec![put_at(count), put_at(count - 1), configure(9), put_at(count + 1), put_at(count)];
     let (refusals, _) = recover(&mut group, vec![under(&keys::bucket(BUCKET))], LostCommits::Latest, log);
-    assert_eq!(refusals, [None, STALE, None, STALE, None]);
+    assert_eq!(refusals, [None, STALE, None, None, STALE]);
 }
 
 #[test]
 fn a_put_that_knew_of_lost_changes_is_kept() {
     let (mut group, count) = configured();
     let log = vec![put_at(count - 1), put_at(count), put_at(count + 2), put_at(count), put_at(count + 2)];
-    assert_eq!(recover(&mut group, vec![], LostCommits::Earlier, log).0, [STALE, None, None, STALE, None]);
+    assert_eq!(recover(&mut group, vec![], LostCommits::Latest, log).0, [STALE, None, None, STALE, None]);
+}
+
+#[test]
+fn an_undamaged_bucket_refuses_what_it_refused_before() {
+    let (mut group, count) = configured();
+    let log = vec![put_at(count), configure(9), put_at(count), put_at(count + 1)];
+    assert_eq!(recover(&mut group, vec![], LostCommits::Latest, log).0, [None, None, STALE, None]);
+}
+
+#[test]
+fn a_lost_setting_that_the_log_sets_again_costs_no_put() {
+    let (mut group, count) = configured();
+    group.rows.apply([(keys::bucket_setting(BUCKET, SettingKind::LIFECYCLE), None)].into());
+    let (lost, log) = (under(&keys::bucket_settings(BUCKET)), vec![configure(4), put_at(count)]);
+    assert_eq!(recover(&mut group, vec![lost], LostCommits::Latest, log).0, [None, None]);
 }

@@ -34,15 +34,12 @@ impl Model {
             }
             ([Guard::AsConfigured { bucket, settings }], body) => {
                 let is_put = matches!(body, CommandBody::Object(ObjectCommand::PutObject(_)));
-                if is_put && self.cluster.level < FormatLevel::Five {
-                    return Err(Refusal::Malformed);
-                }
                 if self.open(*bucket)?.changes != *settings {
                     return Err(Refusal::PreconditionFailed);
                 }
                 match body {
                     CommandBody::Upload(_) | CommandBody::Version(_) => self.execute(&inner),
-                    _ if is_put => self.execute(&inner),
+                    _ if is_put && self.cluster.level >= FormatLevel::Five => self.execute(&inner),
                     _ => Err(Refusal::Malformed),
                 }
             }
