@@ -29,9 +29,10 @@ use esker_tls::ServerTls;
 use esker_types::{ClusterId, NodeRole};
 use std::net::SocketAddr;
 use std::os::fd::AsFd as _;
+use std::os::fd::OwnedFd;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::net::TcpListener;
+use tokio::net::{TcpListener, TcpSocket};
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
@@ -41,6 +42,8 @@ const RUNTIME_TIMEOUT: Duration = Duration::from_secs(5);
 /// is told to try again.
 const READY_TIMEOUT: Duration = Duration::from_secs(40);
 const READY_PAUSE: Duration = Duration::from_millis(20);
+/// How many connections may wait to be accepted, unless the system allows fewer.
+const BACKLOG: u32 = 4096;
 
 /// Runs a node until it is told to stop.
 pub(crate) fn server(settings: &Settings, words: &Words) -> Result<(), StartError> {
@@ -534,7 +537,9 @@ async fn await_ready(probe: &ConsoleProbe) {
 
 async fn listen(setting: &'static str, address: &str) -> Result<TcpListener, StartError> {
     let failed = |source| StartError::Listen { setting, address: address.to_owned(), source };
-    TcpListener::bind(address).await.map_err(failed)
+    // Listening again raises the backlog from 128. Beyond that, a burst of connections waits for seconds or is reset.
+    let bound = TcpListener::bind(address).await.and_then(TcpListener::into_std).map_err(failed)?;
+    TcpSocket::from_std_stream(OwnedFd::from(bound).into()).listen(BACKLOG).map_err(failed)
 }
 
 fn local_address(listener: &TcpListener) -> Result<SocketAddr, StartError> {
