@@ -21,9 +21,6 @@ use hyper::http::header::{CONTENT_LENGTH, TRANSFER_ENCODING};
 use hyper::http::{HeaderName, Method};
 use std::mem;
 
-/// The largest body that is kept, so that its PUT can be decided again. Larger ones first ask for their bucket's configuration.
-const REPEATABLE_BYTES_MAX: u64 = 128 << 10;
-
 /// A request whose head is in order, and which is allowed.
 pub(super) struct Understood<'a> {
     pub(super) allowed: Allowed<'a>,
@@ -134,14 +131,15 @@ impl S3Service {
     }
 
     /// Whether a request finds out that a cached configuration is outdated before it changes or reveals anything: a read by the
-    /// index's answer, and a small PUT by its command's guard.
+    /// index's answer, and a PUT by its command's guard. Its body must fit into the index, so that it is cheap to keep for a second
+    /// decision, and the first leaves no garbage.
     fn may_presume(&self, request: &S3Request, headers: &HeaderMap) -> bool {
-        let length = || headers.get(CONTENT_LENGTH)?.to_str().ok()?.parse::<u64>().ok();
+        let length = || headers.get(CONTENT_LENGTH)?.to_str().ok()?.parse::<usize>().ok();
         request.at.is_none()
             && match request.operation {
                 Operation::GetObject(_) | Operation::HeadObject(_) => true,
                 Operation::PutObject(_) => {
-                    length().is_some_and(|length| length <= REPEATABLE_BYTES_MAX)
+                    length().is_some_and(|length| length <= self.core.settings.inline_bytes_max)
                         && !headers.contains_key(TRANSFER_ENCODING)
                         && self.core.metadata.level(GroupId::DIRECTORY) >= FormatLevel::Five
                 }

@@ -9,8 +9,8 @@ const RETENTION: &str = "<ObjectLockConfiguration><ObjectLockEnabled>Enabled</Ob
     <Rule><DefaultRetention><Mode>GOVERNANCE</Mode><Days>1</Days></DefaultRetention></Rule></ObjectLockConfiguration>";
 const NO_RETENTION: &str =
     "<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled></ObjectLockConfiguration>";
-/// Empty, in the index, a blob, and too large to be kept for a second decision.
-const SIZES: [usize; 4] = [0, 100, 100_000, 200_000];
+/// Empty, in the index, and a blob.
+const SIZES: [usize; 3] = [0, 100, 100_000];
 
 /// A gateway that has cached the bucket, and another one.
 async fn gateways() -> (World, World) {
@@ -59,6 +59,7 @@ async fn a_put_that_is_decided_again_stores_its_whole_body_once() {
         world.put("/bucket/key", bytes(size)).header("if-none-match", "*").send().await.expect(200);
         assert!(other.get("/bucket/key").send().await.expect(200).body == bytes(size));
         assert_eq!(versions(&other).await, 1, "{size}");
+        assert!(world.storage.blobs().len() <= 1, "the first decision left a blob");
         let again = world.put("/bucket/key", bytes(size)).header("if-none-match", "*").send().await;
         assert_eq!(again.error(), (412, "PreconditionFailed"));
     }
