@@ -46,17 +46,19 @@ pub(super) use steps;
 
 /// Takes blocks into a state.
 pub(super) fn compress(state: &mut State, blocks: &[[u8; BLOCK_BYTES]]) {
+    // The compiler adds constants last, where each step would wait for one more addition. Hiding them saves a sixth of the time.
+    let table = std::hint::black_box(&T);
     for block in blocks {
         let mut words = [0; 16];
         for (word, bytes) in words.iter_mut().zip(block.as_chunks().0) {
             *word = u32::from_le_bytes(*bytes);
         }
-        compress_one(state, &words);
+        compress_one(state, &words, table);
     }
 }
 
 #[allow(clippy::many_single_char_names, reason = "the RFC's names")]
-fn compress_one(state: &mut State, words: &[u32; 16]) {
+fn compress_one(state: &mut State, words: &[u32; 16], table: &[u32; 64]) {
     let f = |sum: u32, x: u32, y: u32, z: u32| sum.wrapping_add(z ^ (x & (y ^ z)));
     // A sum instead of the RFC's "or": its bits exclude each other, and the first half need not wait for x.
     let g = |sum: u32, x: u32, y: u32, z: u32| sum.wrapping_add(y & !z).wrapping_add(x & z);
@@ -65,7 +67,7 @@ fn compress_one(state: &mut State, words: &[u32; 16]) {
     let [mut a, mut b, mut c, mut d] = *state;
     macro_rules! step {
         ($f:ident, $step:expr, $word:expr, $turn:expr) => {
-            let sum = $f(a.wrapping_add(words[$word]).wrapping_add(T[$step]), b, c, d);
+            let sum = $f(a.wrapping_add(words[$word].wrapping_add(table[$step])), b, c, d);
             (a, d, c, b) = (d, c, b, b.wrapping_add(sum.rotate_left($turn)));
         };
     }
