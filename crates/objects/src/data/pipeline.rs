@@ -3,7 +3,7 @@
 //! MD5 takes some 2 ms for a mebibyte, and SHA-256 more without processor support: run between two awaits of
 //! a request, that would hold up every other request of the thread. So bytes are collected into batches for the
 //! blocking pool; while one batch is worked on, the next is collected, and a body that comes faster than it can
-//! be digested waits. A hand-over costs about 10 µs, so a small batch is worked on where it is. The MD5 of large batches
+//! be digested waits. A hand-over can cost 100 µs, so a small batch is worked on where it is. The MD5 of large batches
 //! is computed together with that of other bodies ([`Digesters`]).
 
 use super::digesters::Digesters;
@@ -22,7 +22,7 @@ use std::sync::Arc;
 /// Bytes that are collected before they are worked on.
 const BATCH_BYTES: usize = 512 << 10;
 /// Up to so many bytes a batch is worked on without a hand-over.
-const INLINE_BYTES_MAX: usize = 32 << 10;
+const INLINE_BYTES_MAX: usize = 80 << 10;
 
 /// Where raw bytes come from.
 pub trait Source: Send {
