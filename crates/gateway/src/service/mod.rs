@@ -119,7 +119,8 @@ impl S3Service {
             (Arc::clone(audit), Origin { request: id, at: arrived_at, address })
         });
         let request_trace = RequestTrace::new(clock, settings.slow_after, client, audit, request.uri());
-        let answer = self.answer(request, peer, id, arrived_at);
+        // Pinned, or each wrapper would copy all its kilobytes.
+        let answer = std::pin::pin!(self.answer(request, peer, id, arrived_at));
         observer::observed(request_trace, answer).instrument(span).await
     }
 
