@@ -32,6 +32,7 @@ mod telemetry;
 mod tests;
 mod wal;
 mod writer;
+mod zero_fill;
 
 pub use bounds::Refusal;
 pub use error::WalError;

@@ -16,6 +16,7 @@ use crate::segment::{
 };
 use crate::segments::{Active, Pool};
 use crate::stream::Stream;
+use crate::zero_fill::ZeroFill;
 use esker_env::{Allocation, Disk, DiskFile, OpenMode, Random};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -177,6 +178,7 @@ fn follow(segments: &[Found], last: &Found, pool: Pool, options: &WalOptions) ->
         file_bytes,
         end: end.offset,
         has_frames: end.offset > SEGMENT_HEADER_BYTES,
+        zero_fill: ZeroFill::default(),
     };
     let files = segments.iter().map(|found| (found.header.number, found.file.clone())).collect();
     Ok(Recovered { index, stream, pool, active, files, next_frame: end.next_frame, cut })

@@ -3,6 +3,7 @@
 
 use crate::error::WalError;
 use crate::segment::{SEGMENT_HEADER_BYTES, SegmentHeader, segment_name, spare_name};
+use crate::zero_fill::ZeroFill;
 use esker_env::{Allocation, Disk, DiskFile, OpenMode, Permissions, Random};
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -18,6 +19,7 @@ pub(crate) struct Active {
     pub(crate) end: u64,
     /// Whether the head is written.
     pub(crate) has_frames: bool,
+    pub(crate) zero_fill: ZeroFill,
 }
 
 impl Active {
@@ -126,7 +128,8 @@ impl Pool {
         // The handle names the path that it was opened by, and errors should name the segment's.
         let file = self.disk.open(&path, OpenMode::ReadWrite)?;
         let file_bytes = file.len()?;
-        Ok(Active { number, salt, file, file_bytes, end: SEGMENT_HEADER_BYTES, has_frames: false })
+        let zero_fill = ZeroFill::default();
+        Ok(Active { number, salt, file, file_bytes, end: SEGMENT_HEADER_BYTES, has_frames: false, zero_fill })
     }
 
     /// Takes back a segment that nothing needs: as a spare if one is missing, else its space is freed. The

@@ -285,7 +285,9 @@ impl Writer {
         };
         self.frame.bytes[..FRAME_HEADER_BYTES].copy_from_slice(&header.encode());
         let unpadded = self.frame.bytes.len();
-        self.frame.bytes.resize(usize::try_from(header.frame_bytes()).unwrap_or(unpadded), 0);
+        let Active { zero_fill, end, file_bytes, .. } = &mut self.active;
+        let padded = zero_fill.bytes_to_write(*end, header.frame_bytes(), *file_bytes);
+        self.frame.bytes.resize(usize::try_from(padded).unwrap_or(unpadded), 0);
         self.active.file.write_at(&self.frame.bytes, self.active.end)?;
         let begun = Instant::now();
         self.active.file.sync_data()?;
