@@ -25,6 +25,9 @@ const SCRYPT: (u8, u32, u32) = (14, 8, 1);
 /// What stands before the 32 bytes of an Ed25519 key in PKCS #8.
 const PKCS8_HEAD: [u8; 16] = [0x30, 0x2e, 2, 1, 0, 0x30, 5, 6, 3, 0x2b, 0x65, 0x70, 4, 0x22, 4, 0x20];
 
+/// How much is encrypted before it is written: a whole piece of a blob, which then takes one system call.
+const UNSENT_BYTES_MAX: usize = 272 << 10;
+
 /// What a process speaks TLS with among those that share its secret.
 #[derive(Clone)]
 pub struct SharedKeyTls {
@@ -139,7 +142,10 @@ impl SharedKeyTls {
     where
         S: AsyncRead + AsyncWrite + Unpin,
     {
-        Ok(self.acceptor.accept(buffered(stream)).await?)
+        Ok(self
+            .acceptor
+            .accept_with(buffered(stream), |tls| tls.set_buffer_limit(Some(UNSENT_BYTES_MAX)))
+            .await?)
     }
 
     /// Begins a handshake with `host`: a name, or an address without brackets. The caller sets the deadline.
@@ -153,7 +159,10 @@ impl SharedKeyTls {
         // Only certificates of a PKI have names. A host that none could name is still reached with the secret's key.
         let nameless = |_| ServerName::try_from("esker.invalid").expect("it is a valid name");
         let name = ServerName::try_from(host.to_owned()).unwrap_or_else(nameless);
-        Ok(self.connector.connect(name, buffered(stream)).await?)
+        Ok(self
+            .connector
+            .connect_with(name, buffered(stream), |tls| tls.set_buffer_limit(Some(UNSENT_BYTES_MAX)))
+            .await?)
     }
 }
 

@@ -22,6 +22,8 @@ const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(2);
 const KEEP_ALIVE_TIMEOUT: Duration = Duration::from_secs(2);
 /// How many calls that were given up a connection remembers, for what still arrives of them.
 pub(super) const RESET_STREAMS_MAX: usize = 4096;
+/// The largest HTTP/2 frame: a whole piece of a blob. Each frame is written with a system call of its own.
+pub(super) const FRAME_BYTES_MAX: u32 = 260 << 10;
 /// More connections than this are kept only while somebody uses them.
 const POOL_MAX: usize = 512;
 
@@ -133,6 +135,7 @@ impl Network {
             .executor(OnRuntime(self.inner.runtime.clone()))
             .initial_stream_window_size(windows.stream)
             .initial_connection_window_size(windows.connection)
+            .max_frame_size(FRAME_BYTES_MAX)
             // Peers are trusted: however many calls are given up at once, the connection is no worse for it. The
             // defaults would break it, and every other call with it.
             .http2_max_concurrent_reset_streams(RESET_STREAMS_MAX)

@@ -1,7 +1,7 @@
 //! Serves the calls of one plane.
 
 use crate::transport::listen::Served;
-use crate::transport::network::{RESET_STREAMS_MAX, Windows};
+use crate::transport::network::{FRAME_BYTES_MAX, RESET_STREAMS_MAX, Windows};
 use crate::transport::traced::Traces;
 use crate::transport::{Guard, Incoming, Plane, Routes};
 use futures::TryStreamExt as _;
@@ -69,6 +69,7 @@ async fn run(
         .layer(Traces)
         .initial_stream_window_size(windows.stream)
         .initial_connection_window_size(windows.connection)
+        .max_frame_size(FRAME_BYTES_MAX)
         .max_concurrent_streams(windows.streams)
         // As in `network`: many calls that end at once are no attack.
         .http2_max_pending_accept_reset_streams(Some(RESET_STREAMS_MAX))

@@ -24,10 +24,11 @@ pub(super) async fn send(
     kind: PutKind,
     body: BlobBody,
 ) -> Result<u64, StorageError> {
-    let (queue, mut queued) = mpsc::channel(1);
-    let messages = stream::poll_fn(move |cx| queued.poll_recv(cx));
+    // Room for a piece and the end, so that a small blob leaves in one write.
+    let (queue, mut queued) = mpsc::channel(2);
+    let messages = stream::iter([opening(blob, kind)]).chain(stream::poll_fn(move |cx| queued.poll_recv(cx)));
     let mut call = pin!(client.put(messages));
-    let mut sending = pin!(feed(queue, blob, kind, body));
+    let mut sending = pin!(feed(queue, body));
     let reply = tokio::select! {
         // Before the end it can only be a failure.
         reply = &mut call => reply,
@@ -47,8 +48,7 @@ pub(super) async fn send(
     }
 }
 
-/// Puts the messages of a blob into the queue, up to the end. If the call is answered before, it is dropped.
-async fn feed(queue: Queue, blob: BlobId, kind: PutKind, mut body: BlobBody) -> Result<(), StorageError> {
+fn opening(blob: BlobId, kind: PutKind) -> proto::PutMessage {
     let headroom = match kind {
         PutKind::Replica(_) => put_header::Headroom::Unspecified,
         PutKind::Shard(Headroom::Upload) => put_header::Headroom::Upload,
@@ -56,7 +56,11 @@ async fn feed(queue: Queue, blob: BlobId, kind: PutKind, mut body: BlobBody) -> 
     };
     let fence = kind.fence().map(convert::fence);
     let header = proto::PutHeader { blob: Some(convert::blob(blob)), fence, headroom: headroom.into() };
-    push(&queue, Part::Header(header)).await?;
+    proto::PutMessage { part: Some(Part::Header(header)) }
+}
+
+/// Puts the pieces of a blob into the queue, and then its end. If the call is answered before, it is dropped.
+async fn feed(queue: Queue, mut body: BlobBody) -> Result<(), StorageError> {
     let mut length = 0;
     while let Some(bytes) = body.next().await {
         let bytes = bytes.map_err(|BodyAborted| StorageError::Aborted)?;
