@@ -5,6 +5,7 @@ use crate::file_system::Margin;
 use std::ffi::OsString;
 use std::fmt::Debug;
 use std::io::{self, IoSlice};
+use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -79,6 +80,16 @@ pub trait DiskFile: Send + Sync + Debug {
 
     /// Writes all of `parts`, one after the other, in as few system calls as the system allows.
     fn write_vectored_at(&self, parts: &[IoSlice<'_>], offset: u64) -> DiskResult<()>;
+
+    /// Starts writing a range to the disk, so that a later sync has less to wait for. It makes nothing durable, and a
+    /// failure is reported by that sync.
+    fn start_writeback(&self, _range: Range<u64>) {}
+
+    /// Starts reading a range into the system's cache.
+    fn prefetch(&self, _range: Range<u64>) {}
+
+    /// Drops a synced range from the system's cache, as far as it can.
+    fn evict(&self, _range: Range<u64>) {}
 
     /// The file's length in bytes.
     fn len(&self) -> DiskResult<u64>;

@@ -7,10 +7,13 @@ use crate::disk::{
 };
 use crate::error::{DiskError, DiskOperation, DiskResult};
 use crate::file_system::Margin;
-use rustix::fs::{FallocateFlags, FlockOperation};
+use rustix::fs::{Advice, FallocateFlags, FlockOperation};
 use rustix::io::{Errno, ReadWriteFlags};
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, IoSlice, IoSliceMut};
+use std::num::NonZero;
+use std::ops::Range;
+use std::os::fd::AsRawFd as _;
 use std::os::unix::fs::{FileExt as _, MetadataExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -187,6 +190,14 @@ impl OsFile {
     fn at<T>(&self, operation: DiskOperation, result: io::Result<T>) -> DiskResult<T> {
         at(operation, &self.path, result)
     }
+
+    fn advise(&self, range: Range<u64>, advice: Advice) {
+        // No length would mean the rest of the file.
+        if let Some(length) = NonZero::new(range.end.saturating_sub(range.start)) {
+            // Nothing depends on whether the advice is taken.
+            let _ = rustix::fs::fadvise(&self.file, range.start, Some(length), advice);
+        }
+    }
 }
 
 impl DiskFile for OsFile {
@@ -221,6 +232,26 @@ impl DiskFile for OsFile {
 
     fn write_vectored_at(&self, parts: &[IoSlice<'_>], offset: u64) -> DiskResult<()> {
         self.at(DiskOperation::Write, write_all_vectored(&self.file, parts, offset))
+    }
+
+    /// Without one of its `WAIT` flags, sync_file_range(2) does not consume the error that the next sync must report.
+    #[allow(unsafe_code, reason = "rustix has no sync_file_range")]
+    fn start_writeback(&self, range: Range<u64>) {
+        let length = range.end.saturating_sub(range.start);
+        if let (Ok(offset), Ok(length @ 1..)) = (range.start.try_into(), length.try_into()) {
+            // SAFETY: the call takes no pointers, and the descriptor is open as long as `self` lives.
+            unsafe {
+                libc::sync_file_range(self.file.as_raw_fd(), offset, length, libc::SYNC_FILE_RANGE_WRITE)
+            };
+        }
+    }
+
+    fn prefetch(&self, range: Range<u64>) {
+        self.advise(range, Advice::WillNeed);
+    }
+
+    fn evict(&self, range: Range<u64>) {
+        self.advise(range, Advice::DontNeed);
     }
 
     fn len(&self) -> DiskResult<u64> {
@@ -293,6 +324,21 @@ fn write_all_vectored(file: &File, parts: &[IoSlice<'_>], mut offset: u64) -> io
 #[cfg(all(test, target_os = "linux"))]
 mod tests {
     use super::*;
+
+    #[test]
+    fn cache_hints_lose_no_byte_even_before_it_is_synced() {
+        let dir = tempfile::tempdir().unwrap();
+        let file = OsDisk.open(&dir.path().join("file"), OpenMode::CreateNew(Permissions::Default)).unwrap();
+        let (written, mut read) = (vec![7; 1 << 20], vec![0; 1 << 20]);
+        file.write_at(&written, 0).unwrap();
+        file.start_writeback(0..1 << 19);
+        file.evict(0..1 << 20);
+        file.sync_data().unwrap();
+        file.evict(0..1 << 20);
+        file.prefetch(1 << 19..1 << 21);
+        file.read_exact_at(&mut read, 0).unwrap();
+        assert!(read == written);
+    }
 
     #[test]
     fn an_existing_directory_is_accepted_if_its_parent_cannot_be_synced() {

@@ -2,7 +2,7 @@
 
 use crate::buffers::ReadBuffers;
 use crate::core::Core;
-use crate::format::record::{HEADER_BYTES, checksum_bytes};
+use crate::format::record::{HEADER_BYTES, checksum_bytes, fragment_bytes};
 use crate::format::{BLOCK_BYTES, FRAGMENT_BYTES, Fragment, FragmentKind, Record};
 use crate::index::{BlobRow, Location};
 use crate::log::storage_error;
@@ -170,6 +170,7 @@ struct Reading {
     row: BlobRow,
     next: u64,
     end: u64,
+    is_prefetched: bool,
 }
 
 impl Reading {
@@ -186,6 +187,7 @@ impl Reading {
         let permit = self.reads.clone().acquire_owned().await.map_err(closed)?;
         blocking(move || {
             let _permit = permit;
+            self.prefetch(number);
             let bytes = read_piece(&self.core, self.blob, &mut self.row, number, &wanted);
             if matches!(bytes, Err(StorageError::Corrupt(_) | StorageError::Failed(_))) {
                 self.core.suspects.add(self.blob);
@@ -193,6 +195,20 @@ impl Reading {
             Ok(self.after(bytes?))
         })
         .await?
+    }
+
+    /// Asks the disk for all wanted fragments after the first one that was not cached. Those of concurrent uploads are
+    /// interleaved, so the system's own read-ahead would fetch the wrong ones.
+    fn prefetch(&mut self, missed: usize) {
+        if std::mem::replace(&mut self.is_prefetched, true) {
+            return;
+        }
+        for number in missed + 1..index_of(self.end).div_ceil(FRAGMENT_BYTES) {
+            let Some(place) = self.row.places.get(number) else { return };
+            // If it can't be opened, the read will say why.
+            let Ok(file) = self.core.files.get(place.segment) else { return };
+            file.prefetch(place.offset..place.offset + fragment_bytes(self.row.data_bytes(number)));
+        }
     }
 
     /// The piece that was read, and what is left to read.
@@ -218,7 +234,8 @@ pub(crate) async fn get(
         return Err(StorageError::OutOfRange);
     }
     let (core, reads) = (core.clone(), reads.clone());
-    let reading = Reading { core, reads, blob, row, next: range.first, end: range.last + 1 };
+    let reading =
+        Reading { core, reads, blob, row, next: range.first, end: range.last + 1, is_prefetched: false };
     let (first, rest) = reading.piece().await?;
     let rest = stream::unfold(rest, |rest| async move {
         match rest?.piece().await {

@@ -1,6 +1,6 @@
 //! Storing a blob: its body is cut into fragments, which are written as they come; memory holds one of them.
 
-use crate::commit::{Committer, Phase, PutOutcome, Request, Write};
+use crate::commit::{Committer, Phase, PutOutcome, Request, SmallBlob, Write};
 use crate::core::Core;
 use crate::format::{FRAGMENT_BYTES, FragmentKind};
 use crate::get;
@@ -11,13 +11,16 @@ use futures::StreamExt as _;
 use std::sync::Arc;
 use tokio::sync::{AcquireError, Semaphore};
 
+/// A blob of at most this size is written by the committer: a thread hand-over would cost more than the write.
+const SMALL_BYTES_MAX: u64 = 128 << 10;
+
 /// What a put needs of its store.
 #[derive(Clone, Copy)]
 pub(crate) struct Putter<'a> {
     pub(crate) core: &'a Arc<Core>,
     pub(crate) committer: &'a Committer,
     /// One permit for each fragment that may be in memory.
-    pub(crate) buffers: &'a Semaphore,
+    pub(crate) buffers: &'a Arc<Semaphore>,
     /// One permit for each fragment that may be written at a time.
     pub(crate) writes: &'a Arc<Semaphore>,
 }
@@ -42,19 +45,23 @@ impl Putter<'_> {
         // Only the committer's check counts. This one spares the sender a body, so that it can try again.
         self.core.fences.check(blob, kind)?;
         let closing = self.core.closing.clone();
-        let write = tokio::select! {
+        let (write, small) = tokio::select! {
             biased;
             () = closing.cancelled() => Err(StorageError::Failed("the store is closed".into())),
             write = self.receive(blob, kind, body) => write,
             () = tokio::time::sleep(self.core.options.put_time_max) => Err(StorageError::Aborted),
         }?;
-        let length = write.length;
-        self.commit(write).await.map(|()| length)
+        let length = small.as_ref().map_or(write.length, |small| small.bytes.len() as u64);
+        self.commit(write, small).await.map(|()| length)
     }
 
-    async fn commit(self, write: Box<Write>) -> Result<(), StorageError> {
+    async fn commit(self, write: Box<Write>, small: Option<SmallBlob>) -> Result<(), StorageError> {
         let ask = |write, replaces| self.committer.ask(move |reply| Request::Put { write, replaces, reply });
-        match ask(write, None).await? {
+        let outcome = match small {
+            Some(data) => self.committer.ask(move |reply| Request::PutSmall { write, data, reply }).await?,
+            None => ask(write, None).await?,
+        };
+        match outcome {
             PutOutcome::Stored => Ok(()),
             PutOutcome::Duplicate(write, row) => {
                 // A repair stores what is there already but damaged; answering "it is there" would not help it.
@@ -77,14 +84,15 @@ impl Putter<'_> {
         }
     }
 
-    /// Writes the body. A full buffer waits for the next byte, because only then it is known not to be the last.
+    /// Writes the body, or returns it if it is small. A full buffer waits for the next byte, because only then it is known not
+    /// to be the last.
     async fn receive(
         self,
         blob: BlobId,
         kind: PutKind,
         mut body: BlobBody,
-    ) -> Result<Box<Write>, StorageError> {
-        let _buffer = self.buffers.acquire().await.map_err(closed)?;
+    ) -> Result<(Box<Write>, Option<SmallBlob>), StorageError> {
+        let permit = self.buffers.clone().acquire_owned().await.map_err(closed)?;
         let id = self.core.random.u64();
         let requests = self.committer.requests().clone();
         let mut write = Box::new(Write::new(blob, kind, id, requests, &self.core.writes));
@@ -104,9 +112,12 @@ impl Putter<'_> {
                 buffer.push(piece.split_to(count));
             }
         }
+        if total <= SMALL_BYTES_MAX {
+            return Ok((write, Some(SmallBlob { bytes: buffer, _buffer: permit })));
+        }
         (write, _) = self.flush(write, FragmentKind::Last, buffer).await?;
         debug_assert_eq!(write.phase, Phase::Complete);
-        Ok(write)
+        Ok((write, None))
     }
 
     /// Writes the buffer as the next fragment, and returns an empty one.

@@ -34,7 +34,7 @@ pub struct SegmentStore {
     core: Arc<Core>,
     committer: Committer,
     /// One permit for each fragment on its way to the disk.
-    buffers: Semaphore,
+    buffers: Arc<Semaphore>,
     reads: Arc<Semaphore>,
     writes: Arc<Semaphore>,
     /// Held while a segment is compacted: one at a time.
@@ -78,7 +78,7 @@ impl SegmentStore {
         })?;
         log.prepare().map_err(OpenError::Prepare)?;
         let buffers = usize::try_from(options.buffer_bytes).unwrap_or(usize::MAX) / FRAGMENT_BYTES;
-        let buffers = Semaphore::new(buffers.clamp(1, Semaphore::MAX_PERMITS));
+        let buffers = Arc::new(Semaphore::new(buffers.clamp(1, Semaphore::MAX_PERMITS)));
         let at_once = |max: usize| Arc::new(Semaphore::new(max.clamp(1, Semaphore::MAX_PERMITS)));
         let (reads, writes) = (at_once(options.reads_max), at_once(options.writes_max));
         let damaged = report.damaged_segments.clone();

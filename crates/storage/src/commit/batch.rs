@@ -1,10 +1,10 @@
 //! A group commit: records written, one fdatasync for each segment touched, one commit of the index, answers.
 
 use super::request::{Abandoned, Reply};
-use super::{Move, Phase, PutOutcome, Retraction, Write};
+use super::{Move, Phase, PutOutcome, Retraction, SmallBlob, Write};
 use crate::core::Core;
 use crate::format::record::HEADER_BYTES;
-use crate::format::{Record, Tombstone};
+use crate::format::{FragmentKind, Record, Tombstone};
 use crate::index::{BlobRow, Changes, Location};
 use crate::log::{OpenSegment, Pin, Purpose, storage_error};
 use crate::telemetry;
@@ -80,6 +80,13 @@ impl<'a> CommitBatch<'a> {
     pub(super) fn fence(&mut self, fences: &[Fence], reply: Reply<()>) {
         self.core.fences.enforce(fences);
         self.answers.push(Answer::Fenced(reply));
+    }
+
+    pub(super) fn put_small(&mut self, mut write: Box<Write>, data: &SmallBlob, reply: Reply<PutOutcome>) {
+        match write.append(self.core, FragmentKind::Last, &data.bytes.slices()) {
+            Ok(()) => self.put(write, None, reply),
+            Err(error) => refuse(reply, error),
+        }
     }
 
     pub(super) fn put(&mut self, write: Box<Write>, replaces: Option<u64>, reply: Reply<PutOutcome>) {
@@ -179,9 +186,13 @@ impl<'a> CommitBatch<'a> {
         let core = self.core;
         metrics::histogram!(telemetry::BATCH_REQUESTS)
             .record(f64::from(u32::try_from(self.answers.len()).unwrap_or(u32::MAX)));
+        let mut evictable = Vec::new();
         let result = core.check_writable().and_then(|()| {
             for segment in self.touched.values() {
+                let written = segment.page_cache().written();
                 core.sync_file(&*segment.file)?;
+                let bulk = segment.page_cache().synced(written, core.clock.monotonic());
+                evictable.extend(bulk.map(|range| (&segment.file, range)));
             }
             core.adopt_new_segments();
             // After a failed commit nobody knows what the index holds; the segments do, on the next start.
@@ -196,6 +207,7 @@ impl<'a> CommitBatch<'a> {
         drop(self.pins);
         if result.is_ok() {
             core.punch(&self.dead);
+            evictable.into_iter().for_each(|(file, range)| file.evict(range));
         }
     }
 }

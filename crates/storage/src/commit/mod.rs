@@ -9,6 +9,6 @@ mod request;
 mod thread;
 mod write;
 
-pub(crate) use request::{Move, PutOutcome, Request, Requests, Retraction};
+pub(crate) use request::{Move, PutOutcome, Request, Requests, Retraction, SmallBlob};
 pub(crate) use thread::Committer;
 pub(crate) use write::{Phase, Write, WriteCount, WriteToken};

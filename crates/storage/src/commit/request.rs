@@ -4,11 +4,12 @@ use super::{Write, WriteToken};
 use crate::format::{Fragment, Tombstone};
 use crate::index::{BlobRow, Location};
 use crate::log::{Pin, Slot};
+use crate::pieces::Pieces;
 use esker_rpc::StorageError;
 use esker_types::{BlobId, Fence};
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender, channel};
-use tokio::sync::{Notify, oneshot};
+use tokio::sync::{Notify, OwnedSemaphorePermit, oneshot};
 
 /// The way to the committer. It never blocks: every request but the small [`Request::Forget`] has a caller who
 /// waits for it, so there are no more of them than callers.
@@ -56,6 +57,8 @@ pub(crate) enum Request {
     /// Make a complete write durable and part of the index. `replaces` names an older write that may be
     /// replaced, because it was found to be damaged.
     Put { write: Box<Write>, replaces: Option<u64>, reply: Reply<PutOutcome> },
+    /// Write the only fragment of a small blob, and continue as for [`Request::Put`].
+    PutSmall { write: Box<Write>, data: SmallBlob, reply: Reply<PutOutcome> },
     /// A put was given up before it was settled.
     Forget(Box<Abandoned>),
     /// Delete blobs; the answer tells which fragments may be punched out.
@@ -75,6 +78,14 @@ pub(crate) enum Request {
     Remove { segment: u64, reply: Reply<bool> },
     /// Seal everything, make the index durable, and stop.
     Close { reply: Reply<()> },
+}
+
+/// All bytes of a blob that is not written yet.
+#[derive(Debug)]
+pub(crate) struct SmallBlob {
+    pub(crate) bytes: Pieces,
+    /// Bounds the memory of such requests, whose callers may be gone.
+    pub(crate) _buffer: OwnedSemaphorePermit,
 }
 
 /// What became of a complete write.

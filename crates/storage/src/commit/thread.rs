@@ -147,6 +147,7 @@ fn handle<'a>(
 ) -> Next {
     match request {
         Request::Put { write, replaces, reply } => batch.put(write, replaces, reply),
+        Request::PutSmall { write, data, reply } => batch.put_small(write, &data, reply),
         Request::Forget(abandoned) => batch.forget(*abandoned),
         Request::Delete { blobs, reply } => batch.delete(&blobs, reply),
         Request::Moved { moves, reply } => batch.moved(moves, reply),

@@ -4,6 +4,7 @@
 
 mod names;
 mod open_segment;
+mod page_cache;
 mod reserve;
 pub(crate) mod seal;
 

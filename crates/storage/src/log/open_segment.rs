@@ -1,10 +1,11 @@
 //! A segment that is written, and the reservations in it.
 
+use super::page_cache::PageCache;
 use crate::format::{Entry, Record, record::HEADER_BYTES};
 use esker_env::{DiskFile, DiskResult};
 use std::io::IoSlice;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// A segment without a footer.
 #[derive(Debug)]
@@ -14,11 +15,17 @@ pub(crate) struct OpenSegment {
     pub(crate) file: Arc<dyn DiskFile>,
     entries: Mutex<Vec<Entry>>,
     pins: AtomicUsize,
+    page_cache: Mutex<PageCache>,
 }
 
 impl OpenSegment {
     pub(crate) fn new(number: u64, salt: u64, file: Arc<dyn DiskFile>) -> OpenSegment {
-        OpenSegment { number, salt, file, entries: Mutex::default(), pins: AtomicUsize::new(0) }
+        let (entries, pins, page_cache) = Default::default();
+        OpenSegment { number, salt, file, entries, pins, page_cache }
+    }
+
+    pub(crate) fn page_cache(&self) -> MutexGuard<'_, PageCache> {
+        self.page_cache.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// The records written so far, by offset.
@@ -72,6 +79,10 @@ impl Slot {
         segment.file.write_vectored_at(&parts, self.offset)?;
         let entry = Entry { record, offset: self.offset };
         segment.entries.lock().unwrap_or_else(PoisonError::into_inner).push(entry);
+        let ready = segment.page_cache().wrote(self.offset + record.bytes());
+        if let Some(range) = ready {
+            segment.file.start_writeback(range);
+        }
         Ok(())
     }
 }
