@@ -81,6 +81,16 @@ impl Process {
         }
     }
 
+    /// Runs another store's server, which does not announce that it is ready.
+    ///
+    /// # Errors
+    /// It can't be run.
+    pub fn spawn(mut command: Command, dir: PathBuf, s3: SocketAddr) -> Result<Process, ProcessError> {
+        command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
+        let child = command.spawn().map_err(|source| io(command.get_program().to_string_lossy(), source))?;
+        Ok(Process { child, dir: Some(dir), s3, console: None })
+    }
+
     /// Where it serves S3.
     pub fn s3(&self) -> SocketAddr {
         self.s3
@@ -124,6 +134,16 @@ impl Process {
     /// It ended.
     pub fn rss_peak_bytes(&self) -> Result<u64, ProcessError> {
         self.status_bytes("VmHWM:")
+    }
+
+    /// Starts [the peak](Process::rss_peak_bytes) afresh.
+    ///
+    /// # Errors
+    /// It ended.
+    #[expect(clippy::disallowed_methods, reason = "this is no file of a disk")]
+    pub fn reset_rss_peak(&self) -> Result<(), ProcessError> {
+        let name = format!("/proc/{}/clear_refs", self.child.id());
+        std::fs::write(&name, "5").map_err(|source| io(name, source))
     }
 
     fn status_bytes(&self, field: &str) -> Result<u64, ProcessError> {

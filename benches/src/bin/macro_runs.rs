@@ -6,11 +6,13 @@
 )]
 
 use bench::row::{Row, Verdict, table};
-use bench::runs::{Context, Length, Scale, Scenario};
+use bench::runs::{Context, Length, Scale, Scenario, peers};
 use clap::Parser;
 use esker_env::{Clock, Disk, OsDisk, Permissions, SystemClock, write_atomically};
 use std::error::Error;
-use std::path::PathBuf;
+use std::num::NonZero;
+use std::os::unix::process::CommandExt as _;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 /// Runs the macro benchmarks; `cargo xtask bench` builds what they need and calls this
@@ -34,6 +36,18 @@ struct Args {
     /// With ten million versions and whole gibibytes
     #[arg(long)]
     long: bool,
+    /// Compares with MinIO, SeaweedFS and Garage instead, as far as they are on the PATH
+    #[arg(long, conflicts_with = "long")]
+    peers: bool,
+    /// How many turns each subject takes; more of them show smaller differences
+    #[arg(long)]
+    rounds: Option<NonZero<usize>>,
+    /// Writes the chart of that comparison here
+    #[arg(long, requires = "peers")]
+    chart: Option<PathBuf>,
+    /// This process has a new network namespace
+    #[arg(long, hide = true, requires = "peers")]
+    isolated: bool,
     /// Writes the table here, too
     #[arg(long)]
     out: Option<PathBuf>,
@@ -41,33 +55,66 @@ struct Args {
     filters: Vec<String>,
 }
 
+impl Args {
+    fn chooses(&self, name: &str) -> bool {
+        self.filters.is_empty() || self.filters.iter().any(|filter| name.contains(filter.as_str()))
+    }
+
+    fn publish(&self, text: &str) -> Result<(), Box<dyn Error>> {
+        print!("{text}");
+        save(self.out.as_deref(), text)
+    }
+}
+
+fn save(path: Option<&Path>, text: &str) -> Result<(), Box<dyn Error>> {
+    Ok(path.map_or(Ok(()), |path| write_atomically(&OsDisk, path, text.as_bytes(), Permissions::Default))?)
+}
+
 fn main() -> Result<ExitCode, Box<dyn Error>> {
     let args = Args::parse();
-    let length = match (args.brief, args.long) {
+    if args.peers && !args.isolated {
+        let mut again = peers::isolated(&std::env::current_exe()?);
+        let error = again.arg("--isolated").args(std::env::args_os().skip(1)).exec();
+        return Err(format!("could not run unshare, of util-linux: {error}").into());
+    }
+    let scale = Scale::new(match (args.brief, args.long) {
         (true, _) => Length::Brief,
         (_, true) => Length::Long,
         _ => Length::Full,
-    };
+    });
+    let scale = if args.peers { scale.for_peers() } else { scale };
+    let scale = Scale { rounds: args.rounds.map_or(scale.rounds, NonZero::get), ..scale };
     OsDisk.create_dir_all(&args.scratch)?;
     let scratch = tempfile::tempdir_in(&args.scratch)?;
-    let cx = Context::new(Scale::new(length), args.esker, args.floor, scratch.path().to_owned())
-        .with_baseline(args.baseline);
+    let cx = Context::new(scale, args.esker.clone(), args.floor.clone(), scratch.path().to_owned())
+        .with_baseline(args.baseline.clone());
     // One thread: clients cost the least, and leave the other cores to the server.
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    let chosen = |scenario: &Scenario| {
-        args.filters.is_empty() || args.filters.iter().any(|filter| scenario.name().contains(filter.as_str()))
-    };
+    match args.peers {
+        true => runtime.block_on(beside_peers(&args, &cx)),
+        false => runtime.block_on(scenarios(&args, &cx)),
+    }
+}
+
+async fn beside_peers(args: &Args, cx: &Context) -> Result<ExitCode, Box<dyn Error>> {
+    peers::set_up_network()?;
+    let report = peers::compare(cx, |name| args.chooses(name), |name| eprintln!("{name}")).await?;
+    if report.is_empty() {
+        return Err("no load has such a name; try \"one node\", \"PUT 16 MiB\" or mixed".into());
+    }
+    args.publish(&report.markdown())?;
+    save(args.chart.as_deref(), &report.chart())?;
+    Ok(ExitCode::SUCCESS)
+}
+
+async fn scenarios(args: &Args, cx: &Context) -> Result<ExitCode, Box<dyn Error>> {
     let (clock, mut rows) = (SystemClock::new(), Vec::<Row>::new());
-    for scenario in Scenario::ALL.into_iter().filter(chosen) {
+    for scenario in Scenario::ALL.into_iter().filter(|scenario| args.chooses(scenario.name())) {
         let begun = clock.monotonic();
-        rows.extend(runtime.block_on(scenario.run(&cx)));
+        rows.extend(scenario.run(cx).await);
         eprintln!("{}: {:.0} s", scenario.name(), (clock.monotonic() - begun).as_secs_f64());
     }
-    let text = table(&rows);
-    print!("{text}");
-    if let Some(out) = args.out {
-        write_atomically(&OsDisk, &out, text.as_bytes(), Permissions::Default)?;
-    }
+    args.publish(&table(&rows))?;
     if rows.is_empty() {
         return Err("no scenario has such a name".into());
     }

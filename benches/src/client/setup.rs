@@ -18,9 +18,13 @@ const DELETE_ENTRIES_MAX: usize = 1000;
 pub async fn make_bucket(address: SocketAddr, bucket: &str) -> Result<(), CallError> {
     let mut connection = Connection::open(address).await?;
     connection.call(&Call::new(Method::PUT, format!("/{bucket}")), &[200]).await?;
+    connection.call(&enable_versioning(bucket), &[200]).await.map(drop)
+}
+
+/// The request that makes a bucket keep versions.
+pub fn enable_versioning(bucket: &str) -> Call {
     let enabled = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>";
-    let call = Call::put(format!("/{bucket}"), &Payload::new(enabled)).query("versioning=");
-    connection.call(&call, &[200]).await.map(drop)
+    Call::put(format!("/{bucket}"), &Payload::new(enabled)).query("versioning=")
 }
 
 /// Keys that are spread as real ones are, and never twice the same.

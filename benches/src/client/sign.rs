@@ -9,11 +9,12 @@ use http::{HeaderMap, HeaderValue, Method, Request, Uri};
 use http_body_util::Full;
 use sha2::{Digest as _, Sha256};
 use std::net::SocketAddr;
+use std::ops::Range;
 
-/// The access key.
-pub const ACCESS_KEY: &str = "ESKERBENCHACCESSKEY0";
+/// The access key. Garage accepts keys of this form only.
+pub const ACCESS_KEY: &str = "GK0123456789abcdef01234567";
 /// Its secret.
-pub const SECRET_KEY: &str = "esker/bench+secret/key000000000000000000";
+pub const SECRET_KEY: &str = "00112233445566778899aabbccddeeff00112233445566778899aabbccddeeff";
 /// The region.
 pub const REGION: &str = "us-east-1";
 
@@ -52,6 +53,11 @@ impl Payload {
     /// A body that the signature says nothing about, and that is sent by other means.
     pub fn unsigned() -> Payload {
         Payload { bytes: Bytes::new(), sha256: HeaderValue::from_static("UNSIGNED-PAYLOAD") }
+    }
+
+    /// A part of these bytes, which the signature does not cover.
+    pub fn unsigned_part(&self, range: Range<usize>) -> Payload {
+        Payload { bytes: self.bytes.slice(range), ..Payload::unsigned() }
     }
 
     /// The same bytes under the hash of others, which a server must notice.

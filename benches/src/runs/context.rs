@@ -63,6 +63,12 @@ impl Context {
         Context { baseline, ..self }
     }
 
+    /// A context in which the earlier binary, if there is one, stands in for the current one.
+    pub fn of_baseline(&self) -> Option<Context> {
+        let (esker, scratch) = (self.baseline.clone()?, self.scratch.join("baseline"));
+        Some(Context::new(self.scale, esker, self.floor.clone(), scratch))
+    }
+
     /// A new directory on the disk that is measured.
     pub fn directory(&self) -> Result<PathBuf, RunError> {
         let number = self.directories.get();

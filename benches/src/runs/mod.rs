@@ -21,6 +21,7 @@ mod memory;
 mod mirrors;
 mod overhead;
 mod past;
+pub mod peers;
 mod put;
 mod replication;
 mod scale;

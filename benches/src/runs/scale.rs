@@ -44,6 +44,10 @@ pub struct Scale {
     pub upload_bytes: u64,
     /// Objects of 16 MiB in a store whose space or conversion is measured.
     pub stored_objects: u64,
+    /// Bytes of all objects of one size that other stores' GETs are compared on.
+    pub read_bytes: usize,
+    /// How long the mixed load lasts, for each store.
+    pub mixed: Duration,
     /// Versions that a node holds when it has grown; none: it isn't measured.
     pub grown_versions: Option<u64>,
 }
@@ -67,6 +71,8 @@ impl Scale {
             pairs: 101,
             upload_bytes: 128 << 20,
             stored_objects: 256,
+            read_bytes: 512 * MIB,
+            mixed: Duration::from_secs(600),
             grown_versions: None,
         };
         match length {
@@ -86,9 +92,17 @@ impl Scale {
                 pairs: 5,
                 upload_bytes: 1 << 20,
                 stored_objects: 8,
+                read_bytes: MIB,
+                mixed: Duration::from_secs(2),
                 grown_versions: Some(3_000),
                 ..full
             },
         }
+    }
+
+    /// Fewer and shorter turns, or four stores would fill the disk.
+    #[must_use]
+    pub fn for_peers(self) -> Scale {
+        Scale { rounds: self.rounds.min(3), counted: self.counted.min(Duration::from_secs(2)), ..self }
     }
 }

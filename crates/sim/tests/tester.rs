@@ -156,6 +156,21 @@ fn the_counted_simulation_of_a_small_cluster_counts_three_replicas_and_heals() {
     // Three voters sync, and for a blob three replicas as well. Requests that meet share a sync.
     assert!(good && syncs("PUT, inline").is_some_and(|syncs| (2.0..=3.0).contains(&syncs)), "{text}");
     assert!(syncs("PUT, one blob").is_some_and(|syncs| (4.0..=6.0).contains(&syncs)), "{text}");
+    // Ceilings about a tenth above today's counts of messages, bytes, syncs and rows.
+    for (name, ceilings) in [
+        ("PUT, inline", [8.0, 3500.0, 3.0, 36.0]),
+        ("PUT, one blob", [18.0, 15_500.0, 6.0, 51.0]),
+        ("PUT, up to 256 KiB", [20.0, 700_000.0, 6.0, 51.0]),
+        ("| GET", [5.3, 3900.0, 0.0, 0.0]),
+        ("| DELETE", [8.5, 850.0, 3.0, 36.0]),
+    ] {
+        let cell = line(name).split('|').nth(2).unwrap_or_default();
+        let counts: Vec<f64> = cell.split('/').filter_map(|count| count.trim().parse().ok()).collect();
+        assert!(
+            counts.len() == 4 && counts.iter().zip(ceilings).all(|(count, max)| *count <= max),
+            "{name}: {text}"
+        );
+    }
     assert!(line("garbage is freed").contains("yes") && line("rebuilt from").contains("7 / 7"), "{text}");
 }
 

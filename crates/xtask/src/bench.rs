@@ -1,70 +1,93 @@
-//! `cargo xtask bench`: compares the fully optimised binary with the floors of `benches/`, and writes the results into
-//! `docs/performance.md`.
+//! `cargo xtask bench`: compares the optimised binary with the floors of `benches/`, or with other stores. That comparison
+//! is written into `docs/performance.md`.
 
 use crate::process::{TaskError, output, run};
 use crate::report::{machine, with_results};
 use crate::workspace::Workspace;
 use clap::Args;
+use std::num::NonZero;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// The page that ends with the results, from the root.
+/// The page that ends with the results, and their chart, from the root.
 const PAGE: &str = "docs/performance.md";
+const CHART: &str = "docs/images/performance.svg";
 
 #[derive(Args, Default)]
 pub(crate) struct BenchArgs {
-    /// Do everything once and as small as it can be, to see that it works; writes nothing
+    /// Compare with MinIO, SeaweedFS and Garage, as far as they are on the PATH; a whole run writes docs/performance.md
+    #[arg(long, conflicts_with = "long")]
+    peers: bool,
+    /// Measure a build with --release, which is compiled ten minutes sooner than the one for production
+    #[arg(long)]
+    release: bool,
+    /// Do everything once and as small as it can be, to see that it works
     #[arg(long, conflicts_with = "long")]
     brief: bool,
     /// Add ten million versions and whole gibibytes, which needs hours and 200 GiB of disk
     #[arg(long)]
     long: bool,
-    /// Only compare small PUTs and GETs with those of an earlier binary; writes nothing
+    /// Compare with an earlier binary: small PUTs and GETs, or with --peers all loads
     #[arg(long, value_name = "BINARY")]
     baseline: Option<PathBuf>,
-    /// Run only scenarios whose name contains one of these; writes nothing
+    /// How many turns each subject takes; more of them show smaller differences
+    #[arg(long, value_name = "N")]
+    rounds: Option<NonZero<usize>>,
+    /// Run only scenarios, or with --peers loads, whose name contains one of these
     filters: Vec<String>,
 }
 
 impl BenchArgs {
-    fn is_whole(&self) -> bool {
-        !self.brief && self.baseline.is_none() && self.filters.is_empty()
+    fn is_published(&self) -> bool {
+        self.peers
+            && !self.brief
+            && self.baseline.is_none()
+            && self.rounds.is_none()
+            && self.filters.is_empty()
     }
 }
 
-/// Builds, measures, and writes the results of a whole run, whether targets were met or not.
+/// Builds and measures. A whole comparison with other stores is written, whether targets were met or not.
 pub(crate) fn bench(workspace: &Workspace, args: &BenchArgs) -> Result<(), TaskError> {
+    let git = |args: &[&str]| output(Command::new("git").current_dir(workspace.root()).args(args));
+    let facts = || {
+        Ok::<_, TaskError>(Facts {
+            commit: git(&["rev-parse", "--short", "HEAD"])?,
+            changed: !git(&["status", "--porcelain", "--untracked-files=no"])?.is_empty(),
+            date: output(Command::new("date").args(["-u", "+%Y-%m-%d"]))?,
+            machine: format!("{}, {}", machine(), processor_and_kernel()),
+            flags: if args.release { " --release" } else { "" },
+        })
+    };
+    // Before the build, and before the chart changes.
+    let facts = args.is_published().then(facts).transpose()?;
+    let mut command = measurement(workspace, args)?;
+    let Some(facts) = facts else { return run(&mut command) };
+    let tables = workspace.target().join("bench-tables.md");
+    run(command.arg("--out").arg(&tables).arg("--chart").arg(workspace.root().join(CHART)))?;
+    let page = workspace.root().join(PAGE);
+    let text = with_results(&read(&page)?, &render(&facts, &read(&tables)?));
+    std::fs::write(&page, text).map_err(|source| TaskError::File { path: page, source })
+}
+
+/// Builds the programs, and returns the command that measures.
+fn measurement(workspace: &Workspace, args: &BenchArgs) -> Result<Command, TaskError> {
+    let profile = if args.release { "release" } else { "dist" };
     let programs = ["--bin", "esker", "--bin", "floor", "--bin", "macro_runs"];
-    let build = ["build", "--locked", "--profile", "dist", "--package", "esker", "--package", "bench"];
+    let build = ["build", "--locked", "--profile", profile, "--package", "esker", "--package", "bench"];
     run(&mut workspace.cargo(&[&build[..], &programs].concat()))?;
-    let built = workspace.target().join("dist");
-    let table = workspace.target().join("bench-table.md");
+    let built = workspace.target().join(profile);
     let mut command = Command::new(built.join("macro_runs"));
     command.arg("--esker").arg(built.join("esker")).arg("--floor").arg(built.join("floor"));
-    command.arg("--scratch").arg(workspace.target().join("bench-tmp")).arg("--out").arg(&table);
+    command.arg("--scratch").arg(workspace.target().join("bench-tmp")).args(args.peers.then_some("--peers"));
     command.args(args.brief.then_some("--brief")).args(args.long.then_some("--long")).args(&args.filters);
+    command.args(args.rounds.map(|rounds| format!("--rounds={rounds}")));
     if let Some(binary) = &args.baseline {
-        command.arg("--baseline").arg(binary).arg("baseline");
+        let binary =
+            std::path::absolute(binary).map_err(|source| TaskError::File { path: binary.clone(), source })?;
+        command.arg("--baseline").arg(binary).args((!args.peers).then_some("baseline"));
     }
-    let ended = run(&mut command);
-    if !args.is_whole() {
-        return ended;
-    }
-    let rows = read(&table)?;
-    let count = workspace.cargo(&["bench", "--locked", "--package", "bench", "--bench", "allocations"]);
-    let allocations = output(&mut { count })?;
-    let git = |args: &[&str]| output(Command::new("git").current_dir(workspace.root()).args(args));
-    let facts = Facts {
-        commit: git(&["rev-parse", "HEAD"])?,
-        changed: !git(&["status", "--porcelain", "--untracked-files=no"])?.is_empty(),
-        date: output(Command::new("date").args(["-u", "+%Y-%m-%d"]))?,
-        machine: format!("{}, {}", machine(), processor_and_kernel()),
-        length: if args.long { " --long" } else { "" },
-    };
-    let page = workspace.root().join(PAGE);
-    let text = with_results(&read(&page)?, &render(&facts, &rows, &allocations));
-    std::fs::write(&page, text).map_err(|source| TaskError::File { path: page, source })?;
-    ended
+    Ok(command)
 }
 
 fn read(path: &Path) -> Result<String, TaskError> {
@@ -78,19 +101,16 @@ struct Facts {
     changed: bool,
     date: String,
     machine: String,
-    length: &'static str,
+    flags: &'static str,
 }
 
-fn render(facts: &Facts, rows: &str, allocations: &str) -> String {
-    let Facts { commit, changed, date, machine, length } = facts;
+fn render(facts: &Facts, tables: &str) -> String {
+    let Facts { commit, changed, date, machine, flags } = facts;
     let (commit, date) = (commit.trim(), date.trim());
     let changed = if *changed { ", with changes" } else { "" };
-    // What cargo says around the table goes elsewhere.
-    let allocations: String =
-        allocations.lines().filter(|line| line.starts_with('|')).map(|line| format!("{line}\n")).collect();
     format!(
-        "Measured with `cargo xtask bench{length}`, which also writes this section. \
-         Commit `{commit}`{changed}, {date}, on {machine}.\n\n{rows}\n{allocations}"
+        "Measured with `cargo xtask bench --peers{flags}`, which also writes this section and the chart. \
+         Commit `{commit}`{changed}, {date}, on {machine}.\n{tables}"
     )
 }
 
@@ -113,22 +133,25 @@ mod tests {
             changed: true,
             date: text("2026-01-02\n"),
             machine: text("2 cores"),
-            length: "",
+            flags: "",
         }
     }
 
     #[test]
-    fn results_say_how_they_were_measured_and_leave_out_what_cargo_says() {
-        let results = render(&facts(), "| 1 |\n", "noise\n| a |\n");
-        assert!(results.contains("Commit `abc`, with changes, 2026-01-02, on 2 cores."), "{results}");
-        assert!(results.ends_with("\n\n| 1 |\n\n| a |\n"), "{results}");
+    fn results_say_how_they_were_measured() {
+        let results = render(&facts(), "| 1 |\n");
+        assert!(
+            results.ends_with("Commit `abc`, with changes, 2026-01-02, on 2 cores.\n| 1 |\n"),
+            "{results}"
+        );
     }
 
     #[test]
-    fn only_a_whole_run_is_written() {
-        assert!(!BenchArgs { brief: true, ..BenchArgs::default() }.is_whole());
-        assert!(BenchArgs { long: true, ..BenchArgs::default() }.is_whole());
-        assert!(!BenchArgs { filters: vec!["put".to_owned()], ..BenchArgs::default() }.is_whole());
-        assert!(!BenchArgs { baseline: Some("esker".into()), ..BenchArgs::default() }.is_whole());
+    fn only_a_whole_comparison_with_peers_is_written() {
+        let peers = || BenchArgs { peers: true, ..BenchArgs::default() };
+        assert!(peers().is_published() && !BenchArgs::default().is_published());
+        assert!(!BenchArgs { brief: true, ..peers() }.is_published());
+        assert!(!BenchArgs { filters: vec!["PUT".to_owned()], ..peers() }.is_published());
+        assert!(!BenchArgs { baseline: Some("esker".into()), ..peers() }.is_published());
     }
 }

@@ -55,7 +55,7 @@ enum Task {
     Docs,
     /// Feeds generated input to the parsers.
     Fuzz(fuzz::FuzzArgs),
-    /// Compares the server with what the machine can do; writes docs/performance.md.
+    /// Compares the server with what the machine can do, or with other stores.
     Bench(bench::BenchArgs),
     /// Runs a cluster on this machine until Ctrl-C.
     Cluster(cluster::ClusterArgs),

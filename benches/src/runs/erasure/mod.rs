@@ -20,17 +20,17 @@ const MIB: usize = 1 << 20;
 const LARGE: usize = 16 * MIB;
 /// Clients of large objects, three for each node.
 const CLIENTS: usize = 9;
-const CODED: &[&str] = &["--erasure", "2+1", "--accept-single-parity", "true"];
-const REPLICATED: &[&str] = &["--erasure", "off"];
+pub(super) const CODED: &[&str] = &["--erasure", "2+1", "--accept-single-parity", "true"];
+pub(super) const REPLICATED: &[&str] = &["--erasure", "off"];
 const CODED_ON_ARRIVAL: &str = "esker_erasure_arrival_coded_bytes_total";
 const CODED_LATER: &str = "esker_erasure_coded_bytes_total";
 const FALLEN_BACK: &str = "esker_erasure_arrival_fallback_bytes_total";
 
 /// The nodes of a cluster that serve requests, with a bucket.
-struct Store(Vec<Process>);
+pub(super) struct Store(pub(super) Vec<Process>);
 
 impl Store {
-    async fn new(cx: &Context, flags: &[&str]) -> Result<Store, RunError> {
+    pub(super) async fn new(cx: &Context, flags: &[&str]) -> Result<Store, RunError> {
         let store = Store(cx.cluster(3, flags)?);
         make_bucket(store.0[0].s3(), "bench").await?;
         store.await_service().await?;

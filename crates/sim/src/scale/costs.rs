@@ -1,5 +1,6 @@
 //! What requests cost: everything that all machines do meanwhile, less what they do in the same time when idle.
 
+use super::NODES_MIN;
 use super::cluster::LargeCluster;
 use super::node::{Access, VOTERS};
 use crate::clients::content::INLINE_BYTES_MAX;
@@ -29,6 +30,7 @@ pub(super) type Counts = [f64; 5];
 pub(super) enum Request {
     PutInline,
     PutBlob,
+    PutLarge,
     GetBlob,
     DeleteBlob,
 }
@@ -81,6 +83,11 @@ pub(super) fn count(cluster: &mut LargeCluster) -> Result<Costs, String> {
     if shape.groups.is_none() {
         requests.push(cost("collecting its garbage", &collect_garbage(cluster, &idle)?, each_node));
     }
+    // So many bytes would slow down a larger simulation.
+    if shape.groups.is_none() && shape.nodes == NODES_MIN {
+        let busy = window(cluster, WINDOW, |cluster| send(cluster, Request::PutLarge, 9))?;
+        requests.push(cost("PUT, up to 256 KiB", &difference(&busy, &idle), each_node));
+    }
     // Now that the requests have opened connections.
     cluster.show_progress("idle");
     let length = if shape.groups.is_some() { POLLS_WINDOW } else { WINDOW };
@@ -131,6 +138,7 @@ async fn send_one(session: &Session, request: Request, number: u64) -> Result<()
     let lengths = match request {
         Request::PutInline => inline_max / 2..=inline_max,
         Request::PutBlob => 4 * inline_max..=5 * inline_max,
+        Request::PutLarge => 200 << 10..=256 << 10,
         // It compares the bytes with those that were written.
         Request::GetBlob => match session.get(&key, None, Portion::Whole).await {
             Ok(ReadOutcome::NotFound) => return Err("the object is missing".to_owned()),

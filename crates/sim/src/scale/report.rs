@@ -14,7 +14,8 @@ pub fn tables(all: &[Figures]) -> String {
     let head = |name: &str| row(name, &|it| title(it.shape)) + &row("---", &|_| "---:".to_owned());
     let mut text = head(&COUNTS.join(" / "));
     for (at, cost) in all.first().into_iter().flat_map(|first| &first.costs.requests).enumerate() {
-        text += &row(cost.name, &|it| shown(it.costs.requests[at].each));
+        text +=
+            &row(cost.name, &|it| it.costs.requests.get(at).map(|cost| shown(cost.each)).unwrap_or_default());
     }
     text += &row("an idle second, mean node", &|it| shown(it.costs.idle));
     text += &row("an idle second, busiest node", &|it| shown(it.costs.idle_busiest));

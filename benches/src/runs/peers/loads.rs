@@ -1,0 +1,162 @@
+//! The loads of one kind of request, with their targets.
+
+use super::bodies::Bodies;
+use super::report::{Comparison, Figures};
+use super::stores::{Role, Setup, Store};
+use crate::client::drive::{Until, Work};
+use crate::client::setup::spread;
+use crate::client::sign::Call;
+use crate::runs::context::{Context, RunError};
+use crate::runs::texts;
+use crate::sample::{Sample, Series};
+use std::fmt;
+
+const KIB: usize = 1 << 10;
+const MIB: usize = 1 << 20;
+/// The most objects that GETs read.
+const OBJECTS_MAX: usize = 4096;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Request {
+    /// Of a new key.
+    Put,
+    /// Of an object that was read before.
+    Get,
+    /// Of each object once, after the store's files were dropped from the page cache.
+    UncachedGet,
+}
+
+#[derive(Debug)]
+pub(super) struct Load {
+    request: Request,
+    pub(super) size: usize,
+    clients: usize,
+    /// Esker's rate over the best peer's: on one node, on three, and on three with replicas.
+    targets: [Option<f64>; 3],
+}
+
+/// In the order of their sizes. GETs come first, while the stores are idle.
+pub(super) const LOADS: [Load; 12] = {
+    const fn load(request: Request, size: usize, clients: usize, targets: [Option<f64>; 3]) -> Load {
+        Load { request, size, clients, targets }
+    }
+    [
+        load(Request::Get, 4 * KIB, 16, [Some(5.0), Some(6.0), None]),
+        load(Request::Put, 4 * KIB, 1, [Some(2.5), Some(2.0), None]),
+        load(Request::Put, 4 * KIB, 16, [Some(6.0), Some(4.0), None]),
+        load(Request::UncachedGet, 64 * KIB, 16, [None; 3]),
+        load(Request::Put, 64 * KIB, 16, [Some(3.0), Some(2.5), None]),
+        load(Request::Get, MIB, 8, [Some(2.0), Some(1.5), None]),
+        load(Request::UncachedGet, MIB, 8, [None; 3]),
+        load(Request::Put, MIB, 8, [Some(1.6), Some(1.2), None]),
+        load(Request::Get, 16 * MIB, 4, [Some(1.6), Some(1.2), None]),
+        load(Request::UncachedGet, 16 * MIB, 4, [None; 3]),
+        load(Request::Put, 16 * MIB, 1, [Some(1.3), Some(1.2), None]),
+        load(Request::Put, 16 * MIB, 4, [Some(1.4), Some(1.2), Some(0.7)]),
+    ]
+};
+
+impl fmt::Display for Load {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let request = match self.request {
+            Request::Put => "PUT",
+            Request::Get => "GET",
+            Request::UncachedGet => "uncached GET",
+        };
+        let plural = if self.clients == 1 { "" } else { "s" };
+        write!(f, "{request} {}, {} client{plural}", texts::size(self.size), self.clients)
+    }
+}
+
+impl Load {
+    /// Lets the stores take turns.
+    pub(super) async fn measure(
+        &self,
+        cx: &Context,
+        setup: Setup,
+        stores: &[Store],
+    ) -> Result<Comparison, RunError> {
+        let bodies = Bodies::new(self.size);
+        let mut before = Vec::new();
+        for store in stores {
+            self.prepare(cx, store, &bodies).await.map_err(|error| store.failed(&error))?;
+            store.reset_memory_peak()?;
+            before.push((store.disk_bytes()?, store.bodies.get()));
+        }
+        let mut series = vec![Series::default(); stores.len()];
+        for _ in 0..cx.scale.rounds {
+            for (store, series) in stores.iter().zip(&mut series) {
+                let turn = self.turn(cx, store, &bodies).await;
+                series.0.push(turn.map_err(|error| store.failed(&error))?);
+            }
+        }
+        let mut figures = Vec::new();
+        for ((store, series), (disk_bytes, sent)) in stores.iter().zip(series).zip(before) {
+            let stored_bytes = (store.bodies.get() - sent) as f64 * self.size as f64;
+            let added_bytes = store.disk_bytes()? - disk_bytes;
+            figures.push(Figures {
+                store: store.name,
+                role: store.role,
+                series,
+                target: self.target(setup, store.role),
+                memory_bytes: store.memory_peak_bytes()?,
+                disk_per_byte: (self.request == Request::Put).then(|| added_bytes / stored_bytes),
+            });
+        }
+        Ok(Comparison { setup, load: self.to_string(), size: self.size, figures })
+    }
+
+    fn target(&self, setup: Setup, role: Role) -> Option<f64> {
+        match (role, setup) {
+            (Role::Esker, Setup::OneNode) => self.targets[0],
+            (Role::Esker, Setup::ThreeNodes) => self.targets[1],
+            (Role::Replicas, _) => self.targets[2],
+            (Role::Baseline | Role::Peer, _) => None,
+        }
+    }
+
+    /// How many objects GETs read.
+    fn objects(&self, cx: &Context) -> u64 {
+        (cx.scale.read_bytes / self.size).clamp(self.clients, OBJECTS_MAX) as u64
+    }
+
+    /// Stores the objects of GETs, and reads them into the page cache.
+    async fn prepare(&self, cx: &Context, store: &Store, bodies: &Bodies) -> Result<(), RunError> {
+        if self.request == Request::Put {
+            return Ok(());
+        }
+        let each_once = Until::Requests(self.objects(cx));
+        if !store.is_filled.replace(true) {
+            let put = |number| Call::put(read_path(number), &bodies.nth(store.next_body()));
+            store.subject(Work::new(&put)).run(self.clients, each_once).await?;
+        }
+        let get = |number| Call::get(read_path(number));
+        store.subject(Work::new(&get)).run(self.clients, each_once).await?;
+        store.flush()
+    }
+
+    async fn turn(&self, cx: &Context, store: &Store, bodies: &Bodies) -> Result<Sample, RunError> {
+        let objects = self.objects(cx);
+        let put = |_| {
+            let number = store.next_body();
+            Call::put(format!("/bench/{:016x}", spread(number)), &bodies.nth(number))
+        };
+        // The factor is a prime above any number of objects, so each object comes once before any comes again.
+        let get = |number: u64| Call::get(read_path(number * 104_729 % objects));
+        let reader = store.subject(Work { length: Some(self.size as u64), ..Work::new(&get) });
+        let turn = match self.request {
+            Request::Put => store.subject(Work::new(&put)).turn(cx, self.clients).await?,
+            Request::Get => reader.turn(cx, self.clients).await?,
+            Request::UncachedGet => {
+                store.evict()?;
+                reader.run(self.clients, Until::Requests(objects)).await?
+            }
+        };
+        store.flush()?;
+        Ok(turn.sample)
+    }
+}
+
+fn read_path(number: u64) -> String {
+    format!("/bench/read-{number}")
+}

@@ -1,0 +1,56 @@
+//! Esker beside MinIO, SeaweedFS and Garage: the same client, loads and disk, in turns.
+
+mod bodies;
+mod chart;
+mod isolation;
+mod loads;
+mod mixed;
+mod others;
+mod report;
+mod stores;
+
+pub use isolation::{isolated, set_up_network};
+pub use report::Report;
+
+use super::context::{Context, RunError};
+use loads::{LOADS, Load};
+use others::Peer;
+use stores::Setup;
+
+/// Measures the loads that `chosen` accepts by name, such as `one node: PUT 4 KiB, 16 clients` or `mixed`. Must run
+/// [in a network of its own](isolated).
+///
+/// # Errors
+/// A store did not start, or failed a request.
+pub async fn compare(
+    cx: &Context,
+    chosen: impl Fn(&str) -> bool,
+    progress: impl Fn(&str),
+) -> Result<Report, RunError> {
+    let mut report = Report::default();
+    let mut peers = Vec::new();
+    for peer in Peer::ALL {
+        let version = peer.version();
+        peers.extend(version.is_some().then_some(peer));
+        report.versions.push((peer.name(), version));
+    }
+    for setup in [Setup::OneNode, Setup::ThreeNodes] {
+        let name = |load: &Load| format!("{}: {load}", setup.name());
+        let loads: Vec<&Load> = LOADS.iter().filter(|load| chosen(&name(load))).collect();
+        // Loads of one size share their stores, which take long to start.
+        for loads in loads.chunk_by(|one, other| one.size == other.size) {
+            let stores = stores::start(cx, setup, loads[0].size, &peers).await?;
+            for load in loads {
+                progress(&name(load));
+                report.comparisons.push(load.measure(cx, setup, &stores).await?);
+            }
+        }
+    }
+    if chosen("mixed") {
+        for store in stores::start(cx, Setup::ThreeNodes, 0, &peers).await? {
+            progress(&format!("mixed: {}", store.name));
+            report.mixed.push(mixed::measure(cx, &store).await.map_err(|error| store.failed(&error))?);
+        }
+    }
+    Ok(report)
+}

@@ -1,0 +1,189 @@
+//! What a comparison measured, as Markdown.
+
+use super::mixed::{Mixed, RATE};
+use super::stores::{Role, Setup};
+use crate::row::grouped;
+use crate::sample::{Series, millis};
+
+const MIB: f64 = (1 << 20) as f64;
+
+/// The results of one run.
+#[derive(Debug, Default)]
+pub struct Report {
+    /// Each peer's name, and its version if it is installed.
+    pub(super) versions: Vec<(&'static str, Option<String>)>,
+    pub(super) comparisons: Vec<Comparison>,
+    pub(super) mixed: Vec<Mixed>,
+}
+
+/// All stores under one load.
+#[derive(Debug)]
+pub(super) struct Comparison {
+    pub(super) setup: Setup,
+    pub(super) load: String,
+    /// Of an object, in bytes.
+    pub(super) size: usize,
+    /// Esker's come first.
+    pub(super) figures: Vec<Figures>,
+}
+
+/// One store under one load.
+#[derive(Debug)]
+pub(super) struct Figures {
+    pub(super) store: &'static str,
+    pub(super) role: Role,
+    pub(super) series: Series,
+    pub(super) target: Option<f64>,
+    pub(super) memory_bytes: u64,
+    /// The space that a stored byte took.
+    pub(super) disk_per_byte: Option<f64>,
+}
+
+impl Comparison {
+    /// A store's rate over that of the best peer; none for a peer, and without peers.
+    pub(super) fn lead(&self, of: &Figures) -> Option<f64> {
+        let peers = self.figures.iter().filter(|peer| peer.role == Role::Peer && of.role != Role::Peer);
+        peers.map(|peer| of.series.ratio(&peer.series, |sample| sample.rate)).min_by(f64::total_cmp)
+    }
+
+    fn rate(&self, of: &Figures) -> String {
+        match self.size as f64 / MIB {
+            mebibytes if mebibytes >= 1.0 => format!("{} MiB/s", grouped(of.series.rate() * mebibytes)),
+            _ => format!("{}/s", grouped(of.series.rate())),
+        }
+    }
+
+    /// The rate, with the lead and its target. A missed target, or a peer that is faster, is bold.
+    fn cell(&self, of: &Figures) -> String {
+        let Some(lead) = self.lead(of) else { return self.rate(of) };
+        let bold = if lead < of.target.unwrap_or(1.0) { "**" } else { "" };
+        let target = of.target.map(|target| format!(" (≥ {target})")).unwrap_or_default();
+        format!("{}, {bold}{lead:.2} ×{bold}{target}", self.rate(of))
+    }
+
+    fn costs(&self, of: &Figures) -> Vec<String> {
+        vec![
+            format!("{}: {}", self.setup.name(), self.load),
+            of.store.to_owned(),
+            format!("{:.1}", of.series.median(|sample| millis(sample.p99))),
+            format!("{:.2}", of.series.cpu_millis()),
+            grouped(of.memory_bytes as f64 / MIB),
+            of.disk_per_byte.map(|share| format!("{share:.2}")).unwrap_or_default(),
+        ]
+    }
+}
+
+impl Report {
+    /// Whether nothing was measured.
+    pub fn is_empty(&self) -> bool {
+        self.comparisons.is_empty() && self.mixed.is_empty()
+    }
+
+    /// All tables.
+    pub fn markdown(&self) -> String {
+        let version = |(name, version): &(&str, Option<String>)| match version {
+            Some(version) => format!("{name} `{version}`"),
+            None => format!("{name} is not installed"),
+        };
+        let versions = self.versions.iter().map(version).collect::<Vec<_>>().join(", ") + ".\n";
+        let sections =
+            [versions, self.rates(Setup::OneNode), self.rates(Setup::ThreeNodes), self.tails(), self.costs()];
+        sections.into_iter().filter(|section| !section.is_empty()).collect::<Vec<_>>().join("\n")
+    }
+
+    pub(super) fn of(&self, setup: Setup) -> Vec<&Comparison> {
+        let mut found: Vec<_> = self.comparisons.iter().filter(|found| found.setup == setup).collect();
+        found.sort_by_key(|found| ["PUT", "GET", "uncached"].map(|kind| !found.load.starts_with(kind)));
+        found
+    }
+
+    fn rates(&self, setup: Setup) -> String {
+        let comparisons = self.of(setup);
+        let widest = comparisons.iter().map(|found| &found.figures).max_by_key(|figures| figures.len());
+        let stores: Vec<&str> = widest.into_iter().flatten().map(|figures| figures.store).collect();
+        let row = |found: &Comparison| {
+            let cell =
+                |store: &&str| found.figures.iter().find(|of| of.store == *store).map(|of| found.cell(of));
+            [found.load.clone()]
+                .into_iter()
+                .chain(stores.iter().map(|store| cell(store).unwrap_or_default()))
+                .collect()
+        };
+        table(&[&[setup.name()], &stores[..]].concat(), comparisons.into_iter().map(row).collect())
+    }
+
+    fn costs(&self) -> String {
+        let comparisons = [Setup::OneNode, Setup::ThreeNodes].into_iter().flat_map(|setup| self.of(setup));
+        let rows = comparisons.flat_map(|found| found.figures.iter().map(|of| found.costs(of))).collect();
+        match table(
+            &["load", "store", "p99, ms", "CPU per request, ms", "memory, MiB", "disk per byte"],
+            rows,
+        ) {
+            table if table.is_empty() => table,
+            table => format!(
+                "<details><summary>Latency, processor time, memory and disk space</summary>\n\n{table}\n</details>\n"
+            ),
+        }
+    }
+
+    fn tails(&self) -> String {
+        let mut rows = Vec::new();
+        for Mixed { store, latencies, cores, memory_bytes } in &self.mixed {
+            let memory = grouped(*memory_bytes as f64 / MIB);
+            let mut name = format!("{store}: {cores:.2} cores, {memory} MiB");
+            for (method, latencies) in latencies {
+                let mut latencies = latencies.clone();
+                let quantiles =
+                    [0.5, 0.99, 0.999, 1.0].map(|share| format!("{:.1}", millis(latencies.quantile(share))));
+                rows.push([std::mem::take(&mut name), method.clone()].into_iter().chain(quantiles).collect());
+            }
+        }
+        let load = format!("three nodes, {RATE} mixed requests a second");
+        table(&[&load, "request", "p50, ms", "p99", "p99.9", "longest"], rows)
+    }
+}
+
+/// Nothing if there are no rows.
+fn table(header: &[&str], rows: Vec<Vec<String>>) -> String {
+    if rows.is_empty() {
+        return String::new();
+    }
+    let rows: String = rows.into_iter().map(|row| format!("| {} |\n", row.join(" | "))).collect();
+    format!("| {} |\n|{}\n{rows}", header.join(" | "), "---|".repeat(header.len()))
+}
+
+#[cfg(test)]
+pub(super) mod tests {
+    use super::*;
+    use crate::sample::Sample;
+
+    /// Esker is ahead of MinIO, but behind Garage.
+    pub(in crate::runs::peers) fn report() -> Report {
+        let figures = |store, role, rate, target| {
+            let series = Series(vec![Sample { rate, ..Sample::default() }]);
+            Figures { store, role, series, target, memory_bytes: 0, disk_per_byte: None }
+        };
+        let figures = vec![
+            figures("Esker", Role::Esker, 30.0, Some(1.5)),
+            figures("MinIO", Role::Peer, 10.0, None),
+            figures("Garage", Role::Peer, 40.0, None),
+        ];
+        let comparison =
+            Comparison { setup: Setup::OneNode, load: "PUT 2 MiB".to_owned(), size: 2 << 20, figures };
+        Report { versions: vec![("SeaweedFS", None)], comparisons: vec![comparison], mixed: Vec::new() }
+    }
+
+    #[test]
+    fn esker_is_compared_with_the_best_peer_and_a_lost_row_is_marked() {
+        let text = report().markdown();
+        assert!(
+            text.starts_with("SeaweedFS is not installed.\n\n| one node | Esker | MinIO | Garage |\n"),
+            "{text}"
+        );
+        assert!(
+            text.contains("| PUT 2 MiB | 60 MiB/s, **0.75 ×** (≥ 1.5) | 20 MiB/s | 80 MiB/s |"),
+            "{text}"
+        );
+        assert!(!text.contains("three nodes"), "{text}");
+    }
+}
