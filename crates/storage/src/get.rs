@@ -187,12 +187,13 @@ impl Reading {
         let permit = self.reads.clone().acquire_owned().await.map_err(closed)?;
         blocking(move || {
             let _permit = permit;
-            self.prefetch(number);
             let bytes = read_piece(&self.core, self.blob, &mut self.row, number, &wanted);
             if matches!(bytes, Err(StorageError::Corrupt(_) | StorageError::Failed(_))) {
                 self.core.suspects.add(self.blob);
             }
-            Ok(self.after(bytes?))
+            let bytes = bytes?;
+            self.prefetch(number);
+            Ok(self.after(bytes))
         })
         .await?
     }
@@ -207,7 +208,10 @@ impl Reading {
             let Some(place) = self.row.places.get(number) else { return };
             // If it can't be opened, the read will say why.
             let Ok(file) = self.core.files.get(place.segment) else { return };
-            file.prefetch(place.offset..place.offset + fragment_bytes(self.row.data_bytes(number)));
+            let wanted = (self.end - (number * FRAGMENT_BYTES) as u64).next_multiple_of(BLOCK_BYTES as u64);
+            file.prefetch(
+                place.offset..place.offset + fragment_bytes(wanted.min(self.row.data_bytes(number))),
+            );
         }
     }
 

@@ -293,7 +293,7 @@ impl Writer {
         self.active.file.sync_data()?;
         metrics::histogram!(telemetry::FSYNC_DURATION).record(begun.elapsed().as_secs_f64());
         metrics::histogram!(telemetry::BATCH_RECORDS).record(f64::from(header.records));
-        metrics::counter!(telemetry::WRITTEN_BYTES).increment(header.frame_bytes());
+        metrics::counter!(telemetry::WRITTEN_BYTES).increment(padded);
         self.frame.bytes.truncate(unpadded);
         self.active.end += header.frame_bytes();
         self.active.has_frames = true;

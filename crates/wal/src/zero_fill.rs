@@ -1,7 +1,8 @@
 //! Writes zeros ahead of small frames.
 //!
 //! The first write to a reserved block also changes the file's extent tree, which doubles the time of a small sync. So while
-//! frames are small, one of them now and then initialises the blocks of many that follow. Recovery reads zeros there either way.
+//! frames are small, one of them now and then initialises the blocks of many that follow. That gains nothing in a recycled
+//! segment, which is rare, or on a copy-on-write file system.
 
 /// For larger frames, writing their blocks twice costs more than it saves.
 const SMALL_FRAME_BYTES_MAX: u64 = 16 << 10;

@@ -18,8 +18,13 @@ const PANELS: [(Setup, &str, f64); 2] = [
 impl Report {
     /// The chart. It has a background of its own, so that it can be read on a dark page too.
     pub fn chart(&self) -> String {
-        let rows = self.of(Setup::OneNode);
-        let bottom = TOP + ROW * rows.len() as f64;
+        let mut loads: Vec<&str> = Vec::new();
+        for found in PANELS.iter().flat_map(|(setup, ..)| self.of(*setup)) {
+            if !loads.contains(&found.load.as_str()) {
+                loads.push(&found.load);
+            }
+        }
+        let bottom = TOP + ROW * loads.len() as f64;
         let height = bottom + 34.0;
         let mut svg = vec![
             format!(r#"<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {WIDTH} {height}" font-family="sans-serif" font-size="13">"#),
@@ -27,12 +32,13 @@ impl Report {
             r#"<text x="12" y="24" font-weight="bold" font-size="15">Requests a second: Esker ÷ other store</text>"#.to_owned(),
             format!(r##"<text x="12" y="{}" fill="#555">Logarithmic scale. Orange rows are lost.</text>"##, bottom + 22.0),
         ];
-        for (row, y) in rows.iter().zip(row_tops()) {
-            svg.push(format!(r#"<text x="12" y="{}">{}</text>"#, y + 15.0, row.load));
+        for (load, y) in loads.iter().zip(row_tops()) {
+            svg.push(format!(r#"<text x="12" y="{}">{load}</text>"#, y + 15.0));
         }
         for (setup, title, axis) in PANELS {
             svg.push(format!(r#"<text x="{}" y="50" font-weight="bold">{title}</text>"#, axis - DOUBLING));
-            svg.extend(self.of(setup).into_iter().zip(row_tops()).filter_map(|(row, y)| bar(row, axis, y)));
+            let measured = |load: &str| self.of(setup).into_iter().find(|found| found.load == load);
+            svg.extend(loads.iter().zip(row_tops()).filter_map(|(load, y)| bar(measured(load)?, axis, y)));
             svg.push(format!(r##"<path d="M{axis} {TOP}V{bottom}" stroke="#222"/>"##));
         }
         svg.join("\n") + "\n</svg>\n"

@@ -84,8 +84,13 @@ impl Load {
             before.push((store.disk_bytes()?, store.bodies.get()));
         }
         let mut series = vec![Series::default(); stores.len()];
-        for _ in 0..cx.scale.rounds {
-            for (store, series) in stores.iter().zip(&mut series) {
+        for round in 0..cx.scale.rounds {
+            let mut order: Vec<_> = stores.iter().zip(&mut series).collect();
+            // So that no store always inherits the machine from the same other one.
+            if round % 2 == 1 {
+                order.reverse();
+            }
+            for (store, series) in order {
                 let turn = self.turn(cx, store, &bodies).await;
                 series.0.push(turn.map_err(|error| store.failed(&error))?);
             }
@@ -132,7 +137,7 @@ impl Load {
         }
         let get = |number| Call::get(read_path(number));
         store.subject(Work::new(&get)).run(self.clients, each_once).await?;
-        store.flush()
+        store.settle().await
     }
 
     async fn turn(&self, cx: &Context, store: &Store, bodies: &Bodies) -> Result<Sample, RunError> {
@@ -152,7 +157,7 @@ impl Load {
                 reader.run(self.clients, Until::Requests(objects)).await?
             }
         };
-        store.flush()?;
+        store.settle().await?;
         Ok(turn.sample)
     }
 }

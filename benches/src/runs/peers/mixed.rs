@@ -48,7 +48,7 @@ pub(super) async fn measure(cx: &Context, store: &Store) -> Result<Mixed, RunErr
     let fill = |number| run.put(format!("/bench/read-{number}"));
     let filler = store.subject(Work::new(&fill));
     filler.run(8, Until::Requests(OBJECTS)).await?;
-    store.flush()?;
+    store.settle().await?;
     store.reset_memory_peak()?;
 
     let (cpu, begun) = (cpu_of(&filler.processes)?, Instant::now());

@@ -1,4 +1,4 @@
-//! How the other stores are started: with their defaults, but without update checks and telemetry.
+//! How the other stores are started: with their default settings, but without update checks and telemetry.
 
 use super::isolation::HOST;
 use crate::client::sign::{ACCESS_KEY, REGION, SECRET_KEY};

@@ -5,7 +5,7 @@ use crate::client::connection::Connection;
 use crate::client::drive::{Until, Work};
 use crate::client::setup::{enable_versioning, make_bucket};
 use crate::client::sign::{Call, Payload};
-use crate::process::Process;
+use crate::process::{Process, cpu_of};
 use crate::runs::compare::Subject;
 use crate::runs::context::{Context, RunError, output};
 use crate::runs::erasure::{self, CODED, REPLICATED};
@@ -17,6 +17,12 @@ use rustix::fs::{Advice, Mode, OFlags};
 use std::cell::Cell;
 use std::path::Path;
 use std::process::Command;
+use std::time::Duration;
+use tokio::time::sleep;
+
+/// A store has settled once it is nearly idle for so long. Some never are, so the wait is bounded.
+const SETTLE_STEP: Duration = Duration::from_millis(100);
+const SETTLE_STEPS_MAX: u32 = 20;
 
 /// How many nodes each store has.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -146,8 +152,20 @@ impl Store {
         self.processes.iter().filter_map(Process::dir).collect()
     }
 
-    /// Writes out what it has left in the page cache, which would otherwise slow down the next store's turn.
-    pub(super) fn flush(&self) -> Result<(), RunError> {
+    /// Lets it finish what it has put off, which would otherwise slow down the next store's turn.
+    pub(super) async fn settle(&self) -> Result<(), RunError> {
+        let processes: Vec<&Process> = self.processes.iter().collect();
+        for _ in 0..SETTLE_STEPS_MAX {
+            let before = cpu_of(&processes)?;
+            sleep(SETTLE_STEP).await;
+            if cpu_of(&processes)? - before <= SETTLE_STEP / 5 {
+                break;
+            }
+        }
+        self.flush()
+    }
+
+    fn flush(&self) -> Result<(), RunError> {
         output(Command::new("sync").arg("--file-system").args(self.dirs().first())).map(drop)
     }
 

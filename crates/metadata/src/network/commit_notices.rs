@@ -3,7 +3,9 @@
 //! After each commit openraft sends every follower a message without entries, which doubles the messages of a group that commits
 //! one command at a time. Such a notice waits briefly here, and is dropped if another message follows: each carries the commit
 //! index. Messages with entries repeat the old index for as long, so that the follower applies many entries at once, which is much
-//! cheaper. Only reads at a follower wait for a commit, and they first ask the leader for their index, which ends the delay.
+//! cheaper. Only reads at a follower wait for a commit, and they first ask the leader for their index, which ends the delay:
+//! a waiting notice is sent, and so is a heartbeat to each voter. A learner whose news were just held back gets them with the commit
+//! of the entries that they were held back from.
 
 use std::time::Duration;
 
