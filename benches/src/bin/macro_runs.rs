@@ -36,7 +36,7 @@ struct Args {
     /// With ten million versions and whole gibibytes
     #[arg(long)]
     long: bool,
-    /// Compares with MinIO, SeaweedFS and Garage instead, as far as they are on the PATH
+    /// Compares with MinIO, SeaweedFS and Garage instead, as far as they are on the PATH; on three nodes only with MinIO
     #[arg(long, conflicts_with = "long")]
     peers: bool,
     /// How many turns each subject takes; more of them show smaller differences
@@ -70,8 +70,14 @@ fn save(path: Option<&Path>, text: &str) -> Result<(), Box<dyn Error>> {
     Ok(path.map_or(Ok(()), |path| write_atomically(&OsDisk, path, text.as_bytes(), Permissions::Default))?)
 }
 
-fn main() -> Result<ExitCode, Box<dyn Error>> {
-    let args = Args::parse();
+fn main() -> ExitCode {
+    run(&Args::parse()).unwrap_or_else(|error| {
+        eprintln!("error: {error}");
+        ExitCode::FAILURE
+    })
+}
+
+fn run(args: &Args) -> Result<ExitCode, Box<dyn Error>> {
     if args.peers && !args.isolated {
         let mut again = peers::isolated(&std::env::current_exe()?);
         let error = again.arg("--isolated").args(std::env::args_os().skip(1)).exec();
@@ -91,8 +97,8 @@ fn main() -> Result<ExitCode, Box<dyn Error>> {
     // One thread: clients cost the least, and leave the other cores to the server.
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     match args.peers {
-        true => runtime.block_on(beside_peers(&args, &cx)),
-        false => runtime.block_on(scenarios(&args, &cx)),
+        true => runtime.block_on(beside_peers(args, &cx)),
+        false => runtime.block_on(scenarios(args, &cx)),
     }
 }
 
@@ -100,7 +106,11 @@ async fn beside_peers(args: &Args, cx: &Context) -> Result<ExitCode, Box<dyn Err
     peers::set_up_network()?;
     let report = peers::compare(cx, |name| args.chooses(name), |name| eprintln!("{name}")).await?;
     if report.is_empty() {
-        return Err("no load has such a name; try \"one node\", \"PUT 16 MiB\" or mixed".into());
+        return Err(format!(
+            "no load's name contains {:?}; try 'one node', 'PUT 16 MiB' or mixed",
+            args.filters
+        )
+        .into());
     }
     args.publish(&report.markdown())?;
     save(args.chart.as_deref(), &report.chart())?;

@@ -15,7 +15,7 @@ const CHART: &str = "docs/images/performance.svg";
 
 #[derive(Args, Default)]
 pub(crate) struct BenchArgs {
-    /// Compare with MinIO, SeaweedFS and Garage, as far as they are on the PATH; a whole run writes docs/performance.md
+    /// Compare with MinIO, SeaweedFS and Garage, as far as they are on the PATH (three nodes: MinIO only); a whole run writes docs/performance.md
     #[arg(long, conflicts_with = "long")]
     peers: bool,
     /// Measure a build with --release, which is compiled ten minutes sooner than the one for production

@@ -85,7 +85,8 @@ impl Report {
             Some(version) => format!("{name} `{version}`"),
             None => format!("{name} is not installed"),
         };
-        let versions = self.versions.iter().map(version).collect::<Vec<_>>().join(", ") + ".\n";
+        let versions = self.versions.iter().map(version).collect::<Vec<_>>().join(", ")
+            + ". Only MinIO runs on three nodes.\n";
         let sections =
             [versions, self.rates(Setup::OneNode), self.rates(Setup::ThreeNodes), self.tails(), self.costs()];
         sections.into_iter().filter(|section| !section.is_empty()).collect::<Vec<_>>().join("\n")
@@ -177,7 +178,7 @@ pub(super) mod tests {
     fn esker_is_compared_with_the_best_peer_and_a_lost_row_is_marked() {
         let text = report().markdown();
         assert!(
-            text.starts_with("SeaweedFS is not installed.\n\n| one node | Esker | MinIO | Garage |\n"),
+            text.starts_with("SeaweedFS is not installed. Only MinIO runs on three nodes.\n\n| one node | Esker | MinIO | Garage |\n"),
             "{text}"
         );
         assert!(
