@@ -116,6 +116,7 @@ fn record(input: &mut Input<'_>, out: &mut Vec<u8>, frame: &mut Written) -> bool
             2 => payload.is_empty(),
             4 | 5 => index == 0,
             6 => payload.len() == 8,
+            7 => index == 0 && payload.is_empty(),
             _ => false,
         }
 }
