@@ -22,11 +22,12 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use tokio::net::TcpListener;
 
 const REQUESTS: u64 = 51;
-/// For each size: the most allocations and KiB of a PUT, and of a GET. They are about a tenth above today's counts.
+/// For each size: the most allocations and KiB of a PUT, and of a GET. They are up to a tenth above today's counts, and
+/// more for large uploads, whose buffers depend on how the bytes arrive.
 const CEILINGS: [(usize, &str, [[f64; 2]; 2]); 3] = [
-    (4 << 10, "4 KiB", [[0.0, 0.0], [0.0, 0.0]]),
-    (64 << 10, "64 KiB", [[0.0, 0.0], [0.0, 0.0]]),
-    (1 << 20, "1 MiB", [[0.0, 0.0], [0.0, 0.0]]),
+    (4 << 10, "4 KiB", [[265.0, 95.0], [137.0, 37.0]]),
+    (64 << 10, "64 KiB", [[340.0, 300.0], [150.0, 42.0]]),
+    (1 << 20, "1 MiB", [[430.0, 2000.0], [158.0, 42.0]]),
 ];
 
 /// The system's allocator, counting.

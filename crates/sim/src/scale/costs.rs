@@ -87,6 +87,9 @@ pub(super) fn count(cluster: &mut LargeCluster) -> Result<Costs, String> {
     if shape.groups.is_none() && shape.nodes == NODES_MIN {
         let busy = window(cluster, WINDOW, |cluster| send(cluster, Request::PutLarge, 9))?;
         requests.push(cost("PUT, up to 256 KiB", &difference(&busy, &idle), each_node));
+        // Healing begins without blobs.
+        send(cluster, Request::DeleteBlob, 9)?;
+        cluster.until(GARBAGE_LIMIT, "the large blobs are collected", |cluster| garbage(cluster) == 0)?;
     }
     // Now that the requests have opened connections.
     cluster.show_progress("idle");
