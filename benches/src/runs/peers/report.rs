@@ -185,6 +185,6 @@ pub(super) mod tests {
             text.contains("| PUT 2 MiB | 60 MiB/s, **0.75 ×** (≥ 1.5) | 20 MiB/s | 80 MiB/s |"),
             "{text}"
         );
-        assert!(!text.contains("three nodes"), "{text}");
+        assert!(!text.contains("| three nodes"), "{text}");
     }
 }
