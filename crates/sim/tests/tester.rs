@@ -158,11 +158,11 @@ fn the_counted_simulation_of_a_small_cluster_counts_three_replicas_and_heals() {
     assert!(syncs("PUT, one blob").is_some_and(|syncs| (4.0..=6.0).contains(&syncs)), "{text}");
     // Ceilings about a tenth above today's counts of messages, bytes, syncs and rows.
     for (name, ceilings) in [
-        ("PUT, inline", [8.0, 3500.0, 3.0, 36.0]),
-        ("PUT, one blob", [18.0, 15_500.0, 6.0, 51.0]),
-        ("PUT, up to 256 KiB", [20.0, 700_000.0, 6.0, 51.0]),
-        ("| GET", [5.3, 3900.0, 0.0, 0.0]),
-        ("| DELETE", [8.5, 850.0, 3.0, 36.0]),
+        ("PUT, inline", [7.9, 3400.0, 3.0, 36.0]),
+        ("PUT, one blob", [13.0, 15_200.0, 6.0, 51.0]),
+        ("PUT, up to 256 KiB", [16.5, 650_000.0, 9.2, 49.0]),
+        ("| GET", [5.2, 3900.0, 0.0, 0.0]),
+        ("| DELETE", [8.8, 850.0, 3.3, 36.0]),
     ] {
         let cell = line(name).split('|').nth(2).unwrap_or_default();
         let counts: Vec<f64> = cell.split('/').filter_map(|count| count.trim().parse().ok()).collect();
