@@ -1,7 +1,5 @@
 //! Further groups: founded, moved and deleted as group 0 lists them.
 
-use std::time::Duration;
-
 use esker_index::command::{ChangeGroup, CommandBody, GroupChange, OpenBucket, RaiseLevel};
 use esker_index::query::{GetBucket, GetGroups};
 use esker_rpc::MetadataExt as _;
@@ -12,21 +10,11 @@ use metrics_exporter_prometheus::PrometheusBuilder;
 use crate::Remedy;
 use crate::tests::machine::Machine;
 use crate::tests::nodes::{Cluster, node_id};
-use crate::tests::support::{GROUP, PATIENCE, proposal, put};
+use crate::tests::support::{GROUP, proposal, put, until};
 use crate::{Role, Runtime, Settings};
 
 const FURTHER: GroupId = GroupId(1);
 const BUCKET: BucketId = BucketId(1);
-
-async fn until(what: &str, is_reached: impl AsyncFn() -> bool) {
-    let reached = async {
-        while !is_reached().await {
-            // sleep: nodes follow group 0 in rounds, and announce none of them
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
-    };
-    tokio::time::timeout(PATIENCE, reached).await.expect(what);
-}
 
 /// Asks for these voters, and waits until they are the only holders.
 async fn plan(cluster: &Cluster, epoch: u64, voters: &[usize]) {

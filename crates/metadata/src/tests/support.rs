@@ -32,6 +32,16 @@ pub(super) const CLUSTER: Uuid = Uuid::from_u128(0xe5);
 /// No scenario takes this long; one that does fails instead of hanging.
 pub(super) const PATIENCE: Duration = Duration::from_secs(30);
 
+pub(super) async fn until(what: &str, is_reached: impl AsyncFn() -> bool) {
+    let reached = async {
+        while !is_reached().await {
+            // sleep: for what nodes learn in rounds or from heartbeats, and don't announce
+            tokio::time::sleep(Duration::from_millis(20)).await;
+        }
+    };
+    tokio::time::timeout(PATIENCE, reached).await.expect(what);
+}
+
 pub(super) fn open_wal(disk: impl Disk + 'static, dir: &Path) -> Arc<Wal> {
     let disk: Arc<dyn Disk> = Arc::new(disk);
     let mut options = WalOptions::new([7; 32]);

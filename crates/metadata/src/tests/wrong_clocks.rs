@@ -10,7 +10,7 @@ use esker_types::{BucketId, Timestamp};
 use tokio::time::Instant;
 
 use crate::tests::nodes::Cluster;
-use crate::tests::support::{Client, GROUP, PATIENCE, put, request};
+use crate::tests::support::{Client, GROUP, PATIENCE, put, request, until};
 
 const HOUR_MILLIS: i64 = 3_600_000;
 
@@ -33,9 +33,12 @@ fn right_now() -> Timestamp {
     SystemClock::new().now()
 }
 
+fn is_right(time: Timestamp) -> bool {
+    Duration::from_micros(time.0.abs_diff(right_now().0)) < Duration::from_secs(10)
+}
+
 fn assert_right(time: Timestamp, what: &str) {
-    let off = Duration::from_micros(time.0.abs_diff(right_now().0));
-    assert!(off < Duration::from_secs(10), "{what} is off by {off:?}");
+    assert!(is_right(time), "{what} is {time:?} at {:?}", right_now());
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -87,6 +90,11 @@ async fn a_node_with_a_wrong_clock_never_leads_for_long() {
         let leader = cluster.leader().await;
         let wrong = (leader + 1) % 3;
         cluster.clocks[wrong].set_ahead(ahead);
+        // The group may be younger than one heartbeat, and until the first one a follower has only its own clock.
+        let client = cluster.client(wrong);
+        assert_right(group_time(&client).await, "the group's time");
+        until("the leader's time", async || is_right(client.0.group_clock().now())).await;
+        drop(client);
         for round in 0..3 {
             write(&cluster.client(wrong), bucket, &format!("before-{round}")).await;
         }
