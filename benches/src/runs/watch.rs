@@ -1,7 +1,7 @@
 //! Observing a node's background work: its metrics, its disk use, and when it ends.
 
 use super::context::{RunError, metrics, output};
-use crate::process::Process;
+use crate::process::{Process, cpu_of};
 use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
@@ -38,14 +38,27 @@ pub(super) async fn until(
 
 /// Waits until the node has nothing more to do for what came: its engine still merges tables for a while.
 pub(super) async fn settle(esker: &Process) -> Result<(), RunError> {
-    for _ in 0..SETTLE_SECONDS_MAX {
-        let before = esker.cpu()?;
-        tokio::time::sleep(Duration::from_secs(1)).await;
-        if esker.cpu()? - before <= IDLE_CPU {
-            return Ok(());
-        }
+    if becomes_idle(&[esker], IDLE_CPU, Duration::from_secs(1), SETTLE_SECONDS_MAX).await? {
+        return Ok(());
     }
     Err(RunError::Wrong(format!("the node was still busy after {SETTLE_SECONDS_MAX} s without requests")))
+}
+
+/// Waits for a `step` in which the processes together take at most `cpu_max`. False if none of `steps_max` was one.
+pub(super) async fn becomes_idle(
+    processes: &[&Process],
+    cpu_max: Duration,
+    step: Duration,
+    steps_max: u32,
+) -> Result<bool, RunError> {
+    for _ in 0..steps_max {
+        let before = cpu_of(processes)?;
+        sleep(step).await;
+        if cpu_of(processes)? - before <= cpu_max {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 pub(super) fn occupied_bytes(dirs: &[&Path]) -> Result<f64, RunError> {

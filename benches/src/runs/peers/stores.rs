@@ -5,11 +5,11 @@ use crate::client::connection::Connection;
 use crate::client::drive::{Until, Work};
 use crate::client::setup::{enable_versioning, make_bucket};
 use crate::client::sign::{Call, Payload};
-use crate::process::{Process, cpu_of};
+use crate::process::Process;
 use crate::runs::compare::Subject;
 use crate::runs::context::{Context, RunError, output};
 use crate::runs::erasure::{self, CODED, REPLICATED};
-use crate::runs::watch::{occupied_bytes, until};
+use crate::runs::watch::{becomes_idle, occupied_bytes, until};
 use esker_env::{Disk as _, EntryKind, OsDisk};
 use esker_types::Code;
 use http::Method;
@@ -18,7 +18,6 @@ use std::cell::Cell;
 use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
-use tokio::time::sleep;
 
 /// A store has settled once it is nearly idle for so long. Some never are, so the wait is bounded.
 const SETTLE_STEP: Duration = Duration::from_millis(100);
@@ -155,13 +154,7 @@ impl Store {
     /// Lets it finish what it has put off, which would otherwise slow down the next store's turn.
     pub(super) async fn settle(&self) -> Result<(), RunError> {
         let processes: Vec<&Process> = self.processes.iter().collect();
-        for _ in 0..SETTLE_STEPS_MAX {
-            let before = cpu_of(&processes)?;
-            sleep(SETTLE_STEP).await;
-            if cpu_of(&processes)? - before <= SETTLE_STEP / 5 {
-                break;
-            }
-        }
+        becomes_idle(&processes, SETTLE_STEP / 5, SETTLE_STEP, SETTLE_STEPS_MAX).await?;
         self.flush()
     }
 
