@@ -468,7 +468,10 @@ async fn end_upgrade(
     }
     if let Err(error) = registrar.proposals.raise_level(newest).await {
         tracing::warn!(%error, "the format level can't be raised: {COMMAND} does it, or the next start");
+        return;
     }
+    // The rest of the start depends on the local level, and a follower applies late unless it reads. It catches up either way.
+    let _ = registrar.views.refresh().await;
 }
 
 /// Whether the cluster has nodes in other processes, which may run an older release. A disk's node starts without its
