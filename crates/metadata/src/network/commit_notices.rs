@@ -4,8 +4,8 @@
 //! one command at a time. Such a notice waits briefly here, and is dropped if another message follows: each carries the commit
 //! index. Messages with entries repeat the old index for as long, so that the follower applies many entries at once, which is much
 //! cheaper. Only reads at a follower wait for a commit, and they first ask the leader for their index, which ends the delay:
-//! a waiting notice is sent, and so is a heartbeat to each voter. A learner whose news were just held back gets them with the commit
-//! of the entries that they were held back from.
+//! a waiting notice is sent, and so is a heartbeat to each voter. A commit that was just held back from entries has no notice
+//! waiting, so a learner or a lagging voter gets it once those entries are committed, or with a later heartbeat.
 
 use std::time::Duration;
 
@@ -16,7 +16,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::types::{LogId, TypeConfig};
 
-/// How long a notice may wait. A change feed that is read at a follower can be later by as much.
+/// How long a notice may wait, and for how long entries repeat an old commit.
 const DELAY_MAX: Duration = Duration::from_millis(20);
 
 type Request = AppendEntriesRequest<TypeConfig>;
@@ -56,7 +56,8 @@ pub(super) fn merged<S: Stream<Item = Request> + Unpin>(
                     () = &mut delay => break,
                 }
             }
-            // If all its entries are committed, no notice may follow.
+            // If all its entries are committed, no notice may follow. Safety needs this too: a restored voter takes itself for
+            // complete once it has the commit that it is told (`Sent::completes`), so its entries must cover the real one.
             let will_be_followed = request.entries.last().map(|entry| entry.log_id) > request.leader_commit;
             if will_be_followed && told.at.elapsed() < DELAY_MAX && !is_awaited(&awaited.borrow()) {
                 request.leader_commit = told.commit;

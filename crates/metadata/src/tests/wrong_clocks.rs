@@ -90,7 +90,8 @@ async fn a_node_with_a_wrong_clock_never_leads_for_long() {
         let leader = cluster.leader().await;
         let wrong = (leader + 1) % 3;
         cluster.clocks[wrong].set_ahead(ahead);
-        // The group may be younger than one heartbeat, and until the first one a follower has only its own clock.
+        // The group is so young that this follower may have applied nothing and had no heartbeat, which would leave it only its
+        // own clock. The read makes it apply.
         let client = cluster.client(wrong);
         assert_right(group_time(&client).await, "the group's time");
         until("the leader's time", async || is_right(client.0.group_clock().now())).await;
