@@ -119,8 +119,8 @@ fn a_disk_that_hangs_leaves_threads_to_others() {
         let (store, _) = world.open();
         crasher.hang(true);
         for number in 0..20 {
-            // Given up as soon as it writes. Its write goes on.
-            assert_eq!(put(&store, number, 10_000).now_or_never(), None);
+            // Given up as soon as it writes. Its write goes on, and is too large to be left to the committer.
+            assert_eq!(put(&store, number, 200_000).now_or_never(), None);
         }
         let other = tokio::task::spawn_blocking(|| ());
         let done = tokio::time::timeout(Duration::from_secs(30), other).await;

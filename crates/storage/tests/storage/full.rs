@@ -180,14 +180,15 @@ fn no_put_of_a_name_is_acknowledged_for_another_one_whose_sync_fails() {
 fn failures_at_every_disk_operation_lose_nothing_acknowledged() {
     use DiskOperation::{Allocate, Open, PunchHole, Remove, Space, Sync, SyncDir, Truncate, Write};
     for operation in [Allocate, Open, PunchHole, Remove, Space, Sync, SyncDir, Truncate, Write] {
-        for after in 0..12 {
+        // The committer writes the smaller blobs itself.
+        for (after, length) in (0..12).flat_map(|after| [(after, 120_000), (after, 150_000)]) {
             let (world, disk) = World::simulated();
             runtime().block_on(async {
                 let (store, _) = world.open();
                 inject(&disk, operation, after, io::ErrorKind::Other);
                 let (mut stored, mut deleted) = (Vec::new(), Vec::new());
                 for number in 0..8 {
-                    if put(&store, number, 150_000).await.is_ok() {
+                    if put(&store, number, length).await.is_ok() {
                         stored.push(number);
                     }
                     if number % 3 == 2 && store.delete(&[blob(number - 1)]).await.is_ok() {
@@ -205,9 +206,9 @@ fn failures_at_every_disk_operation_lose_nothing_acknowledged() {
                     let world = left.without_index();
                     let (store, _) = world.open();
                     for number in &stored {
-                        let bytes = read_all(&store, blob(*number), 150_000).await;
+                        let bytes = read_all(&store, blob(*number), length).await;
                         let asked = number % 3 == 1;
-                        let whole = bytes.as_deref() == Ok(&content(*number, 150_000)[..]);
+                        let whole = bytes.as_deref() == Ok(&content(*number, length)[..]);
                         let absent = bytes == Err(StorageError::NotFound);
                         assert!(whole || asked && absent, "{operation} {after} {attempt}: blob {number}");
                         assert!(
