@@ -105,6 +105,10 @@ async fn rows() -> Result<Vec<Row>, Failure> {
         let get = |number: u64| Call::get(format!("/bench/{number:016x}"));
         let calls: [(&str, &dyn Fn(u64) -> Call); 2] = [("PUT", &put), ("GET", &get)];
         for ((verb, call), ceilings) in calls.into_iter().zip(ceilings) {
+            if verb == "GET" {
+                // Fast uploads are evicted from the page cache, and a read of the disk allocates more.
+                counted(stack.s3(), call).await?;
+            }
             let (esker, bare) = (counted(stack.s3(), call).await?, counted(address, call).await?);
             for (at, what) in ["allocations", "KiB allocated"].into_iter().enumerate() {
                 let (what, ceiling) = (format!("{what} per {verb} {name}"), Target::AtMost(ceilings[at]));

@@ -154,8 +154,8 @@ fn the_counted_simulation_of_a_small_cluster_counts_three_replicas_and_heals() {
     let line = |name: &str| text.lines().find(|line| line.contains(name)).unwrap_or_default();
     let syncs = |name| line(name).split(" / ").nth(2).and_then(|syncs| syncs.parse::<f64>().ok());
     // Three voters sync, and for a blob three replicas as well. Requests that meet share a sync.
-    assert!(good && syncs("PUT, inline").is_some_and(|syncs| (2.0..=3.0).contains(&syncs)), "{text}");
-    assert!(syncs("PUT, one blob").is_some_and(|syncs| (4.0..=6.0).contains(&syncs)), "{text}");
+    assert!(good && syncs("PUT, inline").is_some_and(|syncs| syncs >= 2.0), "{text}");
+    assert!(syncs("PUT, one blob").is_some_and(|syncs| syncs >= 4.0), "{text}");
     // Ceilings about a tenth above today's counts of messages, bytes, syncs and rows.
     for (name, ceilings) in [
         ("PUT, inline", [7.9, 3400.0, 3.0, 36.0]),
