@@ -104,6 +104,12 @@ fn run(args: &Args) -> Result<ExitCode, Box<dyn Error>> {
 
 async fn beside_peers(args: &Args, cx: &Context) -> Result<ExitCode, Box<dyn Error>> {
     peers::set_up_network()?;
+    if args.chart.is_some() && !peers::is_any_installed() {
+        return Err(
+            "none of minio, weed and garage is on the PATH; docs/performance.md says how to install them"
+                .into(),
+        );
+    }
     let report = peers::compare(cx, |name| args.chooses(name), |name| eprintln!("{name}")).await?;
     if report.is_empty() {
         return Err(format!(

@@ -17,6 +17,11 @@ use loads::{LOADS, Load};
 use others::Peer;
 use stores::Setup;
 
+/// Whether there is a store to compare with.
+pub fn is_any_installed() -> bool {
+    Peer::ALL.into_iter().any(|peer| peer.version().is_some())
+}
+
 /// Measures the loads that `chosen` accepts by name, such as `one node: PUT 4 KiB, 16 clients` or `mixed`. Must run
 /// [in a network of its own](isolated).
 ///
