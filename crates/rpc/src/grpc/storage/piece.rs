@@ -5,7 +5,7 @@ use crate::grpc::proto::storage as proto;
 use bytes::Bytes;
 use crc_fast::CrcAlgorithm::Crc32Iscsi;
 
-/// The longest piece, in bytes.
+/// The longest piece, in bytes. HTTP/2 frames (`FRAME_BYTES_MAX`) and the TLS send buffer are sized to hold one.
 pub(super) const PIECE_BYTES_MAX: usize = 256 << 10;
 
 fn crc32c(bytes: &[u8]) -> u32 {
