@@ -24,28 +24,29 @@ pub(super) enum Chosen {
 
 /// Finds a policy by its ARN or name, which may be a short one.
 pub(super) async fn choose(client: &Client, name: &str, buckets: &[String]) -> Result<Chosen, Error> {
-    let canned = canned::named(name).or_else(|| canned::by_arn(name));
-    match canned {
-        Some(policy) if !buckets.is_empty() => {
-            return Ok(Chosen::Limited(BucketGrant { policy, buckets: buckets.to_vec() }));
+    match canned::named(name).or_else(|| canned::by_arn(name)) {
+        Some(policy) if buckets.is_empty() => Ok(Chosen::Whole(policy.arn())),
+        Some(policy) => Ok(Chosen::Limited(BucketGrant { policy, buckets: buckets.to_vec() })),
+        None => {
+            // First, because whoever has mistyped a canned policy must not be told to grant it for all buckets.
+            let arn = other_arn(client, name).await?;
+            let why =
+                || Error::Usage(format!("{name} says itself which buckets it is for; leave out --bucket"));
+            buckets.is_empty().then_some(Chosen::Whole(arn)).ok_or_else(why)
         }
-        Some(policy) => return Ok(Chosen::Whole(policy.arn())),
-        None if !buckets.is_empty() => {
-            let why = format!("{name} says itself which buckets it is for; leave out --bucket");
-            return Err(Error::Usage(why));
-        }
-        None if name.starts_with("arn:") => return Ok(Chosen::Whole(name.to_owned())),
-        None => {}
+    }
+}
+
+/// The ARN of a policy that is not a canned one.
+async fn other_arn(client: &Client, name: &str) -> Result<String, Error> {
+    if name.starts_with("arn:") {
+        return Ok(name.to_owned());
     }
     let own = client.iam_list("ListPolicies", &[("Scope", "Local")], "Policies").await?;
     let found = own.iter().find(|policy| policy.field("PolicyName").eq_ignore_ascii_case(name));
     let missing = || Error::Usage(format!("there is no policy {name}; esker policy list shows all"));
     let well_known = || Some(canned::WELL_KNOWN.iter().find(|policy| policy.name == name)?.arn());
-    found
-        .map(|policy| policy.field("Arn").to_owned())
-        .or_else(well_known)
-        .map(Chosen::Whole)
-        .ok_or_else(missing)
+    found.map(|policy| policy.field("Arn").to_owned()).or_else(well_known).ok_or_else(missing)
 }
 
 /// The ARN of a managed policy.

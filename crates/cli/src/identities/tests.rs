@@ -176,6 +176,8 @@ async fn a_user_comes_gets_permissions_and_goes() {
     }
     assert!(store.run("user add anna").await.contains("EntityAlreadyExists"));
     assert!(store.run("user add bob --policy reed-only").await.contains("there is no policy reed-only"));
+    let limited = store.run("user add bob --policy reed-only --bucket photos").await;
+    assert!(limited.contains("there is no policy reed-only"), "{limited}");
     assert!(
         !store.run("user list").await.contains("bob"),
         "nobody is added before the command is understood"
