@@ -12,7 +12,8 @@
 /// | 2 | 0.2.0 (`8d76959`) | the id `null` for copies into suspended buckets, the name of a copy's failed condition, several checksums for a part, settings of buckets; nodes call one another by TLS alone |
 /// | 3 | 0.3.0 (`0c978fe`) | identities, writes that remove no version, authors and tags of versions, Object Lock, lifecycle rules, usage, pasts |
 /// | 4 | 0.4.0 (`7e00831`), 0.4.1 (`b9f015f`) | encrypted objects, five more checksums, undo and batch jobs, settings of pasts, quotas of accounts, daily usage, holds on garbage, web identities, the last use of keys |
-/// | 5 | not yet | unreadable data and accepted losses, undo jobs with owners, the holds on a key, stored jobs, any combination of guards, optional fields of commands, federated users, imported and named access keys, five more managed policies, the removal of accounts, the mark of a store's backups, nodes for single disks, storage classes, the condition headers of uploads, a checksum in `root-keys.given`, erasure coding: shards, stripes, staged data, settings and reports; imports: filling buckets, foreign version ids, opaque entity tags, the secrets of jobs; split placement groups, deferred deletions |
+/// | 5 | 0.5.0 (`6f23743`) | unreadable data and accepted losses, undo jobs with owners, the holds on a key, stored jobs, any combination of guards, optional fields of commands, federated users, imported and named access keys, five more managed policies, the removal of accounts, the mark of a store's backups, nodes for single disks, storage classes, the condition headers of uploads, a checksum in `root-keys.given`, erasure coding: shards, stripes, staged data, settings and reports; imports: filling buckets, foreign version ids, opaque entity tags, the secrets of jobs; split placement groups, deferred deletions; change feeds, notifications, queues, snapshots, forks, mirrors, replication, websites, several Raft groups |
+/// | 6 | not yet | see `docs/upgrades.md` |
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum FormatLevel {
     /// Level 1. What says no level is at this one.
@@ -26,12 +27,20 @@ pub enum FormatLevel {
     Four,
     /// Level 5.
     Five,
+    /// Level 6.
+    Six,
 }
 
 impl FormatLevel {
     /// All levels that this release knows, in order.
-    pub const ALL: [FormatLevel; 5] =
-        [FormatLevel::One, FormatLevel::Two, FormatLevel::Three, FormatLevel::Four, FormatLevel::Five];
+    pub const ALL: [FormatLevel; 6] = [
+        FormatLevel::One,
+        FormatLevel::Two,
+        FormatLevel::Three,
+        FormatLevel::Four,
+        FormatLevel::Five,
+        FormatLevel::Six,
+    ];
     /// The highest level that this release knows.
     pub const NEWEST: FormatLevel = FormatLevel::ALL[FormatLevel::ALL.len() - 1];
 
@@ -43,6 +52,7 @@ impl FormatLevel {
             FormatLevel::Three => 3,
             FormatLevel::Four => 4,
             FormatLevel::Five => 5,
+            FormatLevel::Six => 6,
         }
     }
 

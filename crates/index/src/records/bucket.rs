@@ -42,7 +42,7 @@ pub struct DirectoryEntry {
 
 impl Record for DirectoryEntry {
     const NAME: &'static str = "bucket directory entry";
-    const VERSIONS: [u8; FormatLevel::ALL.len()] = [1, 1, 2, 2, 3];
+    const VERSIONS: [u8; FormatLevel::ALL.len()] = [1, 1, 2, 2, 3, 3];
 
     fn format_level(&self, group: FormatLevel) -> FormatLevel {
         if self.origin.is_some() { FormatLevel::Five } else { group.min(FormatLevel::Four) }
@@ -186,7 +186,7 @@ const KEEPS_REMOVED: u8 = 64;
 
 impl Record for BucketRecord {
     const NAME: &'static str = "bucket record";
-    const VERSIONS: [u8; FormatLevel::ALL.len()] = [1, 2, 3, 3, 4];
+    const VERSIONS: [u8; FormatLevel::ALL.len()] = [1, 2, 3, 3, 4, 4];
 
     fn format_level(&self, group: FormatLevel) -> FormatLevel {
         if self.needs_level_five() { FormatLevel::Five } else { group.min(FormatLevel::Four) }

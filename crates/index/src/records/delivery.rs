@@ -102,7 +102,7 @@ impl DeliveryRules {
 
 impl Record for DeliveryRecord {
     const NAME: &'static str = "delivery";
-    const VERSIONS: [u8; FormatLevel::ALL.len()] = [1, 1, 1, 1, 2];
+    const VERSIONS: [u8; FormatLevel::ALL.len()] = [1, 1, 1, 1, 2, 2];
 
     /// Only a replication needs the second version.
     fn format_level(&self, group: FormatLevel) -> FormatLevel {

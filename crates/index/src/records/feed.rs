@@ -125,7 +125,7 @@ impl ReaderRecord {
 
 impl Record for ReaderRecord {
     const NAME: &'static str = "reader";
-    const VERSIONS: [u8; FormatLevel::ALL.len()] = [1, 1, 1, 1, 2];
+    const VERSIONS: [u8; FormatLevel::ALL.len()] = [1, 1, 1, 1, 2, 2];
 
     /// Only a mirror's reader needs the second version.
     fn format_level(&self, _group: FormatLevel) -> FormatLevel {

@@ -66,7 +66,7 @@ impl GroupRecord {
 
 impl Record for GroupRecord {
     const NAME: &'static str = "group record";
-    const VERSIONS: [u8; FormatLevel::ALL.len()] = [3, 4, 4, 4, 4];
+    const VERSIONS: [u8; FormatLevel::ALL.len()] = [3, 4, 4, 4, 4, 4];
 
     fn write(&self, w: &mut Writer) {
         w.time(self.time).u64(self.last_bucket).u64(self.next_garbage).u64(self.first_garbage);

@@ -184,7 +184,7 @@ impl JobRecord {
 
 impl Record for JobRecord {
     const NAME: &'static str = "job";
-    const VERSIONS: [u8; FormatLevel::ALL.len()] = [1, 1, 1, 1, 2];
+    const VERSIONS: [u8; FormatLevel::ALL.len()] = [1, 1, 1, 1, 2, 2];
 
     fn format_level(&self, _group: FormatLevel) -> FormatLevel {
         if self.secret.is_some() { FormatLevel::Five } else { FormatLevel::One }

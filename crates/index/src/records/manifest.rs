@@ -51,7 +51,7 @@ pub struct ManifestRecord {
 
 impl Record for ManifestRecord {
     const NAME: &'static str = "manifest";
-    const VERSIONS: [u8; FormatLevel::ALL.len()] = [1, 1, 1, 2, 2];
+    const VERSIONS: [u8; FormatLevel::ALL.len()] = [1, 1, 1, 2, 2, 2];
 
     fn format_level(&self, group: FormatLevel) -> FormatLevel {
         format_level(self.encryption.as_ref(), group)

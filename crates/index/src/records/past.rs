@@ -178,7 +178,7 @@ pub struct RemovalRecord {
 
 impl Record for RemovalRecord {
     const NAME: &'static str = "removal";
-    const VERSIONS: [u8; FormatLevel::ALL.len()] = [1, 1, 1, 2, 2];
+    const VERSIONS: [u8; FormatLevel::ALL.len()] = [1, 1, 1, 2, 2, 2];
 
     fn write(&self, w: &mut Writer) {
         w.bytes(&self.key).u64(self.made.0).time(self.at).flag(self.was_current);

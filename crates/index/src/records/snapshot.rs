@@ -240,7 +240,7 @@ impl KeptRecord {
 
 impl Record for KeptRecord {
     const NAME: &'static str = "kept version";
-    const VERSIONS: [u8; FormatLevel::ALL.len()] = [1, 1, 1, 1, 2];
+    const VERSIONS: [u8; FormatLevel::ALL.len()] = [1, 1, 1, 1, 2, 2];
 
     /// Only a row with an ACL needs the second version.
     fn format_level(&self, group: FormatLevel) -> FormatLevel {

@@ -55,7 +55,7 @@ impl UploadRecord {
 
 impl Record for UploadRecord {
     const NAME: &'static str = "upload record";
-    const VERSIONS: [u8; FormatLevel::ALL.len()] = [1, 1, 2, 3, 4];
+    const VERSIONS: [u8; FormatLevel::ALL.len()] = [1, 1, 2, 3, 4, 4];
 
     fn format_level(&self, group: FormatLevel) -> FormatLevel {
         if self.needs_level_five() {
@@ -181,7 +181,7 @@ impl PartPage {
 
 impl Record for PartPage {
     const NAME: &'static str = "page of parts";
-    const VERSIONS: [u8; FormatLevel::ALL.len()] = [1, 1, 1, 2, 2];
+    const VERSIONS: [u8; FormatLevel::ALL.len()] = [1, 1, 1, 2, 2, 2];
 
     fn format_level(&self, group: FormatLevel) -> FormatLevel {
         format_level(self.parts.iter().find_map(|part| part.salt), group)
@@ -242,7 +242,7 @@ pub struct CompletedRecord {
 
 impl Record for CompletedRecord {
     const NAME: &'static str = "completed upload";
-    const VERSIONS: [u8; FormatLevel::ALL.len()] = [1, 1, 1, 1, 2];
+    const VERSIONS: [u8; FormatLevel::ALL.len()] = [1, 1, 1, 1, 2, 2];
 
     fn format_level(&self, _group: FormatLevel) -> FormatLevel {
         if self.upload.is_some() { FormatLevel::Five } else { FormatLevel::One }

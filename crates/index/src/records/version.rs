@@ -81,7 +81,7 @@ impl VersionRecord {
 
 impl Record for VersionRecord {
     const NAME: &'static str = "version record";
-    const VERSIONS: [u8; FormatLevel::ALL.len()] = [1, 1, 2, 3, 4];
+    const VERSIONS: [u8; FormatLevel::ALL.len()] = [1, 1, 2, 3, 4, 4];
 
     fn format_level(&self, group: FormatLevel) -> FormatLevel {
         match self.object().and_then(|object| object.storage_class.unless_standard()) {
