@@ -92,6 +92,6 @@ fn members(group: &Group) -> Option<(Vec<NodeId>, Vec<NodeId>)> {
         let membership = metrics.membership_config.membership();
         let ids = |nodes: &mut dyn Iterator<Item = u64>| nodes.map(NodeId).collect();
         (is_settled(metrics) && membership.get_joint_config().len() == 1)
-            .then(|| (ids(&mut membership.voter_ids()), ids(&mut membership.learner_ids())))
+            .then(|| (ids(&mut membership.voter_ids()), ids(&mut membership.non_write_voter_ids())))
     })
 }

@@ -13,7 +13,7 @@ use openraft::OptionalSend;
 use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Timeout, Unreachable};
 use openraft::network::{RPCOption, RPCTypes, RaftNetworkFactory, RaftNetworkV2, stream_append_sequential};
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendResult, TransferLeaderRequest,
+    AppendEntriesRequest, AppendError, AppendResult, SnapshotResponse, TransferLeaderRequest,
     TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use tokio::time::Instant;
@@ -36,7 +36,7 @@ use crate::types::{LogId, Peer, Snapshot, TypeConfig, Vote};
 /// earlier, by the connection.
 const ENTRIES_TIMEOUT: Duration = Duration::from_secs(10);
 
-type Answers<'s> = BoxStream<'s, Result<StreamAppendResult<TypeConfig>, RPCError<TypeConfig>>>;
+type Answers<'s> = BoxStream<'s, Result<AppendResult<TypeConfig>, RPCError<TypeConfig>>>;
 
 /// Makes the clients of one group.
 #[derive(Clone, Debug)]
@@ -175,27 +175,16 @@ impl PeerClient {
     }
 
     /// Holds what a follower answers against what it has acknowledged.
-    fn compare(
-        &self,
-        request: &AppendEntriesRequest<TypeConfig>,
-        reply: &AppendEntriesResponse<TypeConfig>,
-    ) -> Result<(), RPCError<TypeConfig>> {
+    fn compare(&self, reply: &AppendResult<TypeConfig>) -> Result<(), RPCError<TypeConfig>> {
         let (followers, follower) = (&self.own.followers, NodeId(self.target));
         match reply {
-            AppendEntriesResponse::Success => {
-                let last = request.entries.last().map(|entry| entry.log_id);
-                followers.acknowledged(follower, last.or(request.prev_log_id));
+            Ok(upto) => followers.acknowledged(follower, *upto),
+            Err(AppendError::Conflict { log_id, .. })
+                if followers.lacks(follower, *log_id) == Lacks::Lost =>
+            {
+                return Err(Unreachable::new(&LostEntries).into());
             }
-            AppendEntriesResponse::PartialSuccess(upto) => followers.acknowledged(follower, *upto),
-            AppendEntriesResponse::Conflict => match request.prev_log_id {
-                // Nothing can conflict with the start of the log; openraft relies on that.
-                None => return Err(malformed(esker_index::codec::Malformed("append reply"))),
-                Some(previous) if followers.lacks(follower, previous) == Lacks::Lost => {
-                    return Err(Unreachable::new(&LostEntries).into());
-                }
-                Some(_) => {}
-            },
-            AppendEntriesResponse::HigherVote(_) => {}
+            Err(_) => {}
         }
         Ok(())
     }
@@ -212,7 +201,7 @@ impl RaftNetworkV2<TypeConfig> for PeerClient {
         &mut self,
         rpc: AppendEntriesRequest<TypeConfig>,
         option: RPCOption,
-    ) -> Result<AppendEntriesResponse<TypeConfig>, RPCError<TypeConfig>> {
+    ) -> Result<AppendResult<TypeConfig>, RPCError<TypeConfig>> {
         if !rpc.entries.is_empty() && self.own.retention.is_evicted(rpc.prev_log_id.map(|id| id.index)) {
             return Err(Unreachable::new(&Evicted).into());
         }
@@ -235,8 +224,8 @@ impl RaftNetworkV2<TypeConfig> for PeerClient {
         time.heard(NodeId(self.target), Timestamp(reply.clock_micros), sent);
         let room = if reply.full { Room::None } else { Room::Enough };
         self.own.conditions.heard(NodeId(self.target), room);
-        let reply = convert::read_append_reply(reply).map_err(malformed)?;
-        self.compare(&rpc, &reply)?;
+        let reply = convert::read_append_reply(reply, &rpc).map_err(malformed)?;
+        self.compare(&reply)?;
         Ok(reply)
     }
 

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use esker_index::codec::Malformed;
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, TransferLeaderError, TransferLeaderRequest,
+    AppendEntriesRequest, AppendError, AppendResult, TransferLeaderError, TransferLeaderRequest,
     TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 
@@ -43,26 +43,31 @@ pub(crate) fn read_append_request(
 }
 
 /// The message, without the sender's clock and condition.
-pub(crate) fn append_reply(reply: &AppendEntriesResponse<TypeConfig>) -> proto::AppendReply {
+pub(crate) fn append_reply(reply: &AppendResult<TypeConfig>) -> proto::AppendReply {
     use append_reply::Result as R;
     let result = match reply {
-        AppendEntriesResponse::Success => R::Success(true),
-        AppendEntriesResponse::PartialSuccess(upto) => R::Partial(encode_option(upto.as_ref())),
-        AppendEntriesResponse::Conflict => R::Conflict(true),
-        AppendEntriesResponse::HigherVote(vote) => R::HigherVote(vote.encode()),
+        // A replica accepts a request whole.
+        Ok(_) => R::Success(true),
+        Err(AppendError::Conflict { log_id: _, hint: _ }) => R::Conflict(true),
+        Err(AppendError::HigherVote(vote)) => R::HigherVote(vote.encode()),
     };
     proto::AppendReply { result: Some(result), clock_micros: 0, full: false }
 }
 
 pub(crate) fn read_append_reply(
     message: proto::AppendReply,
-) -> Result<AppendEntriesResponse<TypeConfig>, Malformed> {
+    request: &AppendEntriesRequest<TypeConfig>,
+) -> Result<AppendResult<TypeConfig>, Malformed> {
     use append_reply::Result as R;
     Ok(match message.result.ok_or(Malformed("append reply"))? {
-        R::Success(_) => AppendEntriesResponse::Success,
-        R::Partial(upto) => AppendEntriesResponse::PartialSuccess(decode_option(upto)?),
-        R::Conflict(_) => AppendEntriesResponse::Conflict,
-        R::HigherVote(vote) => AppendEntriesResponse::HigherVote(Vote::decode(vote)?),
+        R::Success(_) => Ok(request.entries.last().map(|entry| entry.log_id).or(request.prev_log_id)),
+        R::Partial(upto) => Ok(decode_option(upto)?),
+        R::Conflict(_) => {
+            // Nothing can conflict with the start of the log.
+            let log_id = request.prev_log_id.ok_or(Malformed("append reply"))?;
+            Err(AppendError::Conflict { log_id, hint: None })
+        }
+        R::HigherVote(vote) => Err(AppendError::HigherVote(Vote::decode(vote)?)),
     })
 }
 
@@ -71,14 +76,19 @@ pub(crate) fn vote_request(request: &VoteRequest<TypeConfig>) -> proto::VoteRequ
     proto::VoteRequest {
         vote: request.vote.encode(),
         last_log_id: encode_option(request.last_log_id.as_ref()),
-        leadership_transfer: request.leadership_transfer,
+        leadership_transfer: request.leadership_transfer_from.is_some(),
         two_voters: false,
     }
 }
 
-pub(crate) fn read_vote_request(message: proto::VoteRequest) -> Result<VoteRequest<TypeConfig>, Malformed> {
+/// The message does not say which leader has authorized a transfer, so it counts for the one that the receiver follows, by `own`
+/// vote. A delayed one only causes an election: no read relies on a leader's lease.
+pub(crate) fn read_vote_request(
+    message: proto::VoteRequest,
+    own: Vote,
+) -> Result<VoteRequest<TypeConfig>, Malformed> {
     let mut request = VoteRequest::new(Vote::decode(message.vote)?, decode_option(message.last_log_id)?);
-    request.leadership_transfer = message.leadership_transfer;
+    request.leadership_transfer_from = message.leadership_transfer.then_some(own);
     Ok(request)
 }
 

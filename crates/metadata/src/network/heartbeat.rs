@@ -15,7 +15,7 @@
 //! voter knows of the newer term, also after a crash, and refuses the heartbeat.
 
 use openraft::errors::RaftError;
-use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse};
+use openraft::raft::{AppendEntriesRequest, AppendResult};
 use tokio::sync::oneshot;
 
 use crate::types::{Raft, TypeConfig};
@@ -24,11 +24,11 @@ use crate::types::{Raft, TypeConfig};
 pub(super) async fn append(
     raft: &Raft,
     request: AppendEntriesRequest<TypeConfig>,
-) -> Result<AppendEntriesResponse<TypeConfig>, RaftError<TypeConfig>> {
+) -> Result<AppendResult<TypeConfig>, RaftError<TypeConfig>> {
     if !request.entries.is_empty() || !has_synced_previous(raft, &request) {
         return raft.append_entries(request).await;
     }
-    let leader = request.vote;
+    let (leader, previous) = (request.vote, request.prev_log_id);
     let appended = raft.append_entries(request);
     // The replica takes its messages in order, so it has taken the heartbeat when it answers this. If it refused it, that
     // answer is there, too, and is looked at first.
@@ -42,7 +42,7 @@ pub(super) async fn append(
     tokio::select! {
         biased;
         answer = appended => answer,
-        true = follows => Ok(AppendEntriesResponse::Success),
+        true = follows => Ok(Ok(previous)),
     }
 }
 

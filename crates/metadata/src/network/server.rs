@@ -11,7 +11,7 @@ use esker_index::records::Record;
 use esker_rpc::grpc::pipeline::{Handler, Method, decoded, with_pipeline};
 use esker_rpc::transport::Routes;
 use esker_types::{GroupId, Timestamp};
-use openraft::raft::{AppendEntriesResponse, VoteRequest};
+use openraft::raft::{AppendError, VoteRequest};
 use prost::Message as _;
 use tonic::{Request, Response, Status, Streaming};
 
@@ -75,7 +75,8 @@ impl RaftService {
     ) -> Result<(Arc<Group>, VoteRequest<TypeConfig>), Status> {
         let (group, message) = self.route(request)?;
         let others = if message.two_voters { OtherVoters::None } else { OtherVoters::Some };
-        let candidate = convert::read_vote_request(message).map_err(malformed)?;
+        let own = group.raft().with_raft_state(|state| *state.vote_ref()).await.map_err(stopped)?;
+        let candidate = convert::read_vote_request(message, own).map_err(malformed)?;
         if !group.may_judge(&candidate, others) {
             return Err(incomplete());
         }
@@ -216,7 +217,7 @@ async fn append(group: &Group, message: proto::AppendRequest) -> Result<proto::A
     }
     let sent = Sent::of(&request);
     let reply = heartbeat::append(group.raft(), request).await.map_err(stopped)?;
-    if !matches!(reply, AppendEntriesResponse::HigherVote(_)) {
+    if !matches!(reply, Err(AppendError::HigherVote(_))) {
         group.time().follow(clock);
     }
     group.learn_from_answer(sent, &reply);

@@ -7,7 +7,7 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse, VoteRequest};
+use openraft::raft::{AppendEntriesRequest, AppendError, AppendResult, VoteRequest};
 
 use crate::node::Group;
 use crate::types::{LogId, TypeConfig};
@@ -71,10 +71,10 @@ impl LostEntries {
 
 impl Group {
     /// Learns from what this replica answers its leader.
-    pub(crate) fn learn_from_answer(&self, sent: Sent, answer: &AppendEntriesResponse<TypeConfig>) {
+    pub(crate) fn learn_from_answer(&self, sent: Sent, answer: &AppendResult<TypeConfig>) {
         let mut lost = self.lost_entries().lock();
         match (answer, sent) {
-            (AppendEntriesResponse::Success, sent) => {
+            (Ok(_), sent) => {
                 if sent.completes() {
                     self.lost_entries().caught_up.store(true, Ordering::Relaxed);
                 }
@@ -83,7 +83,7 @@ impl Group {
                 }
                 *lost = None;
             }
-            (AppendEntriesResponse::Conflict, Sent { kind: Kind::Heartbeat, last: Some(entry), .. }) => {
+            (Err(AppendError::Conflict { .. }), Sent { kind: Kind::Heartbeat, last: Some(entry), .. }) => {
                 if lost.is_none() {
                     let (group, entry) = (self.id().0, entry.index);
                     tracing::error!(

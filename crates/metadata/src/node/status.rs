@@ -103,7 +103,7 @@ impl GroupStatus {
             snapshot_index: metrics.snapshot.map(|id| id.index),
             purged_index: metrics.purged.map(|id| id.index),
             voters: metrics.membership_config.voter_ids().map(NodeId).collect(),
-            learners: metrics.membership_config.membership().learner_ids().map(NodeId).collect(),
+            learners: metrics.membership_config.membership().non_write_voter_ids().map(NodeId).collect(),
             members: members(metrics, followers).unwrap_or_default(),
         }
     }

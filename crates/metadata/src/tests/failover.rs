@@ -10,7 +10,7 @@ use esker_env::{SeededRandom, SimDisk, SystemClock};
 use esker_kv::{Engine, MemoryEngine, Tombstones};
 use esker_wal::Record;
 use openraft::EntryPayload;
-use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse};
+use openraft::raft::AppendEntriesRequest;
 use openraft::storage::RaftLogStorage as _;
 use openraft::vote::RaftLeaderId as _;
 
@@ -93,7 +93,7 @@ impl Machine {
 async fn append(node: &MetadataNode, request: AppendEntriesRequest<TypeConfig>) {
     let group = node.handle().group(GROUP).unwrap();
     let answer = group.raft().append_entries(request).await.unwrap();
-    assert!(matches!(answer, AppendEntriesResponse::Success), "{answer:?}");
+    assert!(answer.is_ok(), "{answer:?}");
 }
 
 /// The first leader sends entries up to 12, and entry 3 is committed. The second has others from 4 to 9, all committed.

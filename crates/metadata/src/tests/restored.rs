@@ -145,12 +145,10 @@ async fn forget_the_last_write() -> Forgotten {
     cluster.kill(leader).await;
     cluster.kill(restored).await;
     cluster.restore(restored, backup);
-    cluster.adjust = |settings| {
-        settings.election_timeout_min = Duration::from_secs(3_600);
-        settings.election_timeout_max = Duration::from_secs(7_200);
-    };
-    for at in 0..3 {
+    cluster.adjust = patient;
+    for at in [leader, restored, away] {
         cluster.start(at).await;
+        cluster.client(at).0.group(GROUP).unwrap().raft().runtime_config().elect(false);
     }
     Forgotten { cluster, bucket, leader, restored, away }
 }
@@ -165,15 +163,13 @@ async fn kill_all(mut cluster: Cluster) {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_restored_voter_elects_nobody_who_lacks_what_another_one_has() {
     let Forgotten { cluster, bucket, leader, away, .. } = forget_the_last_write().await;
-    let elect = async |at: usize| {
-        let group = cluster.client(at).0.group(GROUP).unwrap();
-        group.raft().trigger().elect(true).await.unwrap();
-    };
-    elect(away).await;
+    // sleep: a restarted follower honours its former leader's lease, whose end is no event
+    tokio::time::sleep(Duration::from_millis(1_600)).await;
+    cluster.client(away).0.group(GROUP).unwrap().raft().trigger().elect(true).await.unwrap();
     // sleep: an election that comes to nothing leaves no trace
     tokio::time::sleep(Duration::from_millis(300)).await;
     assert_ne!(cluster.client(away).0.status(GROUP).unwrap().role, Role::Leader);
-    elect(leader).await;
+    cluster.client(leader).0.group(GROUP).unwrap().raft().runtime_config().elect(true);
     assert_eq!(cluster.leader().await, leader);
     assert!(cluster.client(leader).exists(bucket, "late").await);
     kill_all(cluster).await;
