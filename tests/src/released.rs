@@ -27,12 +27,13 @@ pub struct Release {
 }
 
 /// All releases, in order.
-pub const RELEASES: [Release; 5] = [
+pub const RELEASES: [Release; 6] = [
     Release { version: "0.1.0", commit: "87d550c", level: FormatLevel::One },
     Release { version: "0.2.0", commit: "8d76959", level: FormatLevel::Two },
     Release { version: "0.3.0", commit: "0c978fe", level: FormatLevel::Three },
     Release { version: "0.4.0", commit: "7e00831", level: FormatLevel::Four },
     Release { version: "0.4.1", commit: "b9f015f", level: FormatLevel::Four },
+    Release { version: "0.5.0", commit: "6f23743", level: FormatLevel::Five },
 ];
 
 /// The releases that don't know the newest format level, so that an upgrade from them has an end.
@@ -41,6 +42,14 @@ pub fn older() -> impl Iterator<Item = Release> {
 }
 
 impl Release {
+    /// The release with this version.
+    ///
+    /// # Panics
+    /// If there is none.
+    pub fn numbered(version: &str) -> Release {
+        RELEASES.into_iter().find(|release| release.version == version).expect("it was released")
+    }
+
     /// A text that was kept of it.
     ///
     /// # Panics
@@ -77,18 +86,13 @@ impl Release {
     }
 
     /// Its binary: one that `ESKER_RELEASED` names, if this machine can run it. Otherwise a long run builds it from git, and a
-    /// short one goes without, and says so. A short run uses only the first and the latest release.
+    /// short one goes without, and says so.
     ///
     /// # Panics
     /// If `ESKER_RELEASED` names something that is not a binary of a registered release.
     pub fn binary(self) -> Option<PathBuf> {
         let named = named_binaries(&std::env::var_os(BINARIES).unwrap_or_default());
         let named = named.unwrap_or_else(|why| panic!("{BINARIES}: {why}"));
-        let is_first_or_latest =
-            [RELEASES[0].commit, RELEASES[RELEASES.len() - 1].commit].contains(&self.commit);
-        if length() == Length::Short && !is_first_or_latest {
-            return None;
-        }
         if let Some((_, path)) = named.into_iter().find(|(commit, path)| *commit == self.commit && runs(path))
         {
             return Some(path);

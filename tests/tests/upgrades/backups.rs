@@ -1,7 +1,7 @@
-//! A repository that the latest release and this one use in turn.
+//! A repository that an earlier release and this one use in turn.
 
 use e2e::program::{AwsCli, Finished};
-use e2e::released::RELEASES;
+use e2e::released::Release;
 use e2e::server::{Options, Server, binary, clean_environment, scratch_dir};
 use e2e::wait::eventually;
 use std::path::Path;
@@ -20,8 +20,8 @@ fn upgraded(data_dir: &Path) -> Server {
 }
 
 #[test]
-fn the_latest_release_and_this_one_share_a_repository_that_is_pruned() {
-    let Some(old) = RELEASES[RELEASES.len() - 1].binary() else { return };
+fn a_release_without_backup_marks_and_this_one_share_a_repository_that_is_pruned() {
+    let Some(old) = Release::numbered("0.4.1").binary() else { return };
     let (new, repository, restored) = (binary(), scratch_dir(), scratch_dir());
     let run = |binary: &Path, server: &Server, line: &str| -> Finished {
         let mut command = Command::new(binary);

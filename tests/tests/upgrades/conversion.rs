@@ -5,7 +5,7 @@ use e2e::cluster::{Cluster, Options, PATIENCE};
 use e2e::http::send;
 use e2e::payload::bytes;
 use e2e::program::run;
-use e2e::released::RELEASES;
+use e2e::released::Release;
 use e2e::report::{Length, by_length, length, note};
 use e2e::request::Request;
 use e2e::server::binary;
@@ -14,8 +14,6 @@ use e2e::trial::make_bucket;
 use e2e::wait::eventually;
 use std::path::PathBuf;
 use std::process::Command;
-
-const RELEASE: &str = "b9f015f";
 
 /// A full blob and a shorter one.
 const OLD_BYTES: usize = 12 << 20;
@@ -76,8 +74,7 @@ fn convert(cluster: &Cluster, old: u64) -> u64 {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_cluster_is_upgraded_and_converted_under_load_and_frees_half_of_its_space() {
-    let release = RELEASES.into_iter().find(|release| release.commit == RELEASE).expect("it was released");
-    let Some(released) = release.binary() else { return };
+    let Some(released) = Release::numbered("0.4.1").binary() else { return };
     let mut cluster = Cluster::start(Options::nodes(3).binary(&released));
     let old = by_length(10, 256);
     make_bucket(cluster.node(0).s3(), "archive");

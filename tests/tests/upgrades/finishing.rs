@@ -2,7 +2,8 @@
 
 use crate::data::options;
 use e2e::cluster::{Cluster, Options as Nodes};
-use e2e::released::{self, Release};
+use e2e::released::{self, RELEASES, Release};
+use e2e::report::by_length;
 use e2e::server::{Options, Server};
 use esker_types::FormatLevel;
 use std::path::Path;
@@ -23,7 +24,10 @@ fn a_node_alone_ends_an_upgrade_when_it_starts_unless_that_is_held() {
 }
 
 fn upgrade_alone(release: Release) {
-    let (data, released) = (release.data(), release.binary());
+    let is_first_or_latest =
+        [RELEASES[0].commit, RELEASES[RELEASES.len() - 1].commit].contains(&release.commit);
+    let released = if by_length(is_first_or_latest, true) { release.binary() } else { None };
+    let data = release.data();
     let run = |options: Options| {
         let mut server = Server::start_on(&data, options)?;
         assert!(server.sigterm_and_wait().success(), "{}", server.logs());

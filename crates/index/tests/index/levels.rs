@@ -86,6 +86,13 @@ fn rows_of_level_4_are_those_of_released_nodes_until_the_level_is_raised() {
     gives_the_released_rows(log, &expect_file!["../golden/level-4-hashes.txt"]);
 }
 
+/// Level 5, by the state machine of `6f23743`.
+#[test]
+fn rows_of_level_5_are_those_of_released_nodes_until_the_level_is_raised() {
+    let log = include_bytes!("../golden/level-5.log");
+    gives_the_released_rows(log, &expect_file!["../golden/level-5-hashes.txt"]);
+}
+
 /// Log and hashes were made by the released code. They are never made again.
 fn gives_the_released_rows(log: &'static [u8], expected: &ExpectFile) {
     let host = Host::new(Arc::new(esker_kv::MemoryEngine::default()));
