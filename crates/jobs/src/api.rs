@@ -15,6 +15,7 @@ use esker_objects::authorize::Sender;
 use esker_objects::jobs::JobApi;
 use esker_objects::observer::audited;
 use esker_s3::request::query::Query;
+use esker_s3::request::refuse_others;
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::BucketName;
 use futures::future::BoxFuture;
@@ -60,6 +61,7 @@ impl JobApi for UserJobs {
                     return Err(S3Error::invalid_argument("action", action, message));
                 }
             };
+            refuse_others(&given, &["action", "id"])?;
             json(&self.steer(sender, required(&given, "id")?, action, steer).await?)
         })
     }

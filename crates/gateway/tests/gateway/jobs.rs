@@ -378,6 +378,29 @@ async fn verification_reports_a_version_without_a_manifest() {
 }
 
 #[tokio::test]
+async fn no_job_starts_or_changes_with_a_parameter_that_would_be_ignored() {
+    let (world, root) = (World::start().await, Keys::root());
+    world.metadata.raise_level();
+    world.bucket("bucket", None).await;
+    let kinds = "empty encrypt rewrap verify fork mirror-verify import-copy import-verify import-finish";
+    let starts = kinds.split(' ').map(|kind| format!("start&kind={kind}"));
+    for query in starts.chain(["pause", "resume", "cancel"].map(|action| format!("{action}&id=lifecycle"))) {
+        let refused = ask(&world, &root, "POST", &format!("{query}&prefx=logs/")).await.expect(400);
+        assert!(String::from_utf8_lossy(&refused.body).contains("prefx"), "{query}");
+    }
+    for more in ["prefx=logs/", "Prefix=logs/", "prefix=&prefix=logs/"] {
+        ask(&world, &root, "POST", &format!("start&kind=empty&bucket=bucket&{more}")).await.expect(400);
+    }
+    for query in ["esker-undo=&to=0", "action=start&esker-jobs=&to=0", "days=1&esker-history="] {
+        let refused = world.request("POST", &format!("/bucket?{query}&prefx=logs")).send().await.expect(400);
+        assert!(String::from_utf8_lossy(&refused.body).contains("prefx"), "{query}");
+    }
+    let start = world.request("POST", "/_esker/Jobs?action=start&kind=empty&bucket=bucket");
+    start.body("prefix=logs/".to_owned()).send().await.expect(400);
+    assert_eq!(listed(&world, &root, "&bucket=bucket&ended=true").await, Vec::<String>::new());
+}
+
+#[tokio::test]
 async fn what_is_wrong_or_too_new_is_refused() {
     let (world, root) = (World::start().await, Keys::root());
     world.metadata.raise_level_to(FormatLevel::Four);

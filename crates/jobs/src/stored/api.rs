@@ -14,6 +14,7 @@ use esker_objects::authorize::{Creator, Sender};
 use esker_objects::metadata::ProposeError;
 use esker_objects::refusal::s3_error;
 use esker_s3::request::query::Query;
+use esker_s3::request::refuse_others;
 use esker_s3::times::format_iso8601;
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::{FormatLevel, GroupId};
@@ -37,6 +38,11 @@ impl StoredJobs {
                 format!("The kind must be one of {}.", known.join(", ")),
             )
         })?;
+        refuse_others(given, &[&["action", "kind"], kind.parameters()].concat())?;
+        if !body.is_empty() && !kind.takes_body() {
+            let message = format!("A job of the kind {name} takes no body. Put its parameters in the query.");
+            return Err(S3Error::message(ErrorCode::InvalidArgument, message));
+        }
         objects.metadata.needs_level(GroupId::DIRECTORY, FormatLevel::Five)?;
         // A key may have been activated through another gateway a moment ago.
         objects.identities.has_changed_since(objects.identities.latest().version()).await;

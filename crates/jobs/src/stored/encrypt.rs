@@ -13,6 +13,10 @@ pub(super) struct Encrypt;
 
 #[async_trait]
 impl Kind for Encrypt {
+    fn parameters(&self) -> &'static [&'static str] {
+        &["bucket"]
+    }
+
     async fn prepare(
         &self,
         jobs: &StoredJobs,

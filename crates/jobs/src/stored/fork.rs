@@ -23,7 +23,6 @@ use esker_objects::route::Route;
 use esker_objects::view::Listing;
 use esker_s3::bucket_encryption::BucketEncryption;
 use esker_s3::request::query::Query;
-use esker_s3::request::refuse_others;
 use esker_s3::request::snapshots::PERIOD_SECONDS_MAX;
 use esker_s3::request::view::{SEPARATOR, parse_moment};
 use esker_s3::{ErrorCode, S3Error};
@@ -44,6 +43,10 @@ pub(super) struct Fork;
 
 #[async_trait]
 impl Kind for Fork {
+    fn parameters(&self) -> &'static [&'static str] {
+        &["bucket", "of", "prefix", "at", "keep", "incomplete"]
+    }
+
     async fn prepare(
         &self,
         jobs: &StoredJobs,
@@ -161,7 +164,6 @@ struct ForkRequest<'a> {
 
 impl ForkRequest<'_> {
     fn parse(given: &Query) -> Result<ForkRequest<'_>, S3Error> {
-        refuse_others(given, &["action", "kind", "bucket", "of", "prefix", "at", "keep", "incomplete"])?;
         let (name, prefix) = (required(given, "bucket")?, given.get("prefix").unwrap_or_default());
         if name.contains(SEPARATOR) {
             let message = format!("A bucket's name must not contain {SEPARATOR}, which names views");

@@ -25,6 +25,14 @@ pub(super) struct Import(pub(super) Goal);
 
 #[async_trait]
 impl Kind for Import {
+    fn parameters(&self) -> &'static [&'static str] {
+        &["bucket"]
+    }
+
+    fn takes_body(&self) -> bool {
+        true
+    }
+
     async fn prepare(
         &self,
         jobs: &StoredJobs,

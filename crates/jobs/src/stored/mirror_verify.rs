@@ -20,7 +20,6 @@ use esker_objects::mirror::exchange::Question;
 use esker_objects::refusal::{mirror_filling, refused};
 use esker_objects::route::Route;
 use esker_s3::request::query::Query;
-use esker_s3::request::refuse_others;
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::{ObjectKey, Sequence, VersionId};
 use std::cmp::Reverse;
@@ -41,6 +40,10 @@ pub(super) struct MirrorVerify;
 
 #[async_trait]
 impl Kind for MirrorVerify {
+    fn parameters(&self) -> &'static [&'static str] {
+        &["bucket", "data"]
+    }
+
     async fn prepare(
         &self,
         jobs: &StoredJobs,
@@ -49,7 +52,6 @@ impl Kind for MirrorVerify {
         _body: &[u8],
     ) -> Result<Prepared, S3Error> {
         sender.may_operate(Action::ManageMirrors)?;
-        refuse_others(given, &["action", "kind", "bucket", "data"])?;
         let bucket = bucket_name(required(given, "bucket")?)?;
         let route = jobs.objects.fresh_route(&bucket).await?;
         let status = jobs.mirrors.status(route).await?;

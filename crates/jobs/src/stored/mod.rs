@@ -69,6 +69,14 @@ pub(crate) type Parameters = BTreeMap<String, String>;
 /// A kind of stored job.
 #[async_trait]
 pub(crate) trait Kind: Sync {
+    /// The query parameters of a request to start a job. Any other is refused: a misspelt `prefix` would mean the whole bucket.
+    fn parameters(&self) -> &'static [&'static str];
+
+    /// Whether that request has a body.
+    fn takes_body(&self) -> bool {
+        false
+    }
+
     /// Authorizes and checks a request to start a job.
     async fn prepare(
         &self,

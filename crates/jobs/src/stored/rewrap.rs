@@ -12,6 +12,10 @@ pub(super) struct Rewrap;
 
 #[async_trait]
 impl Kind for Rewrap {
+    fn parameters(&self) -> &'static [&'static str] {
+        &["from"]
+    }
+
     async fn prepare(
         &self,
         jobs: &StoredJobs,

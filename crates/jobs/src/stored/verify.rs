@@ -31,6 +31,10 @@ struct Page {
 
 #[async_trait]
 impl Kind for Verify {
+    fn parameters(&self) -> &'static [&'static str] {
+        &["bucket"]
+    }
+
     async fn prepare(
         &self,
         jobs: &StoredJobs,

@@ -79,7 +79,8 @@ pub fn refuse_others(query: &Query, known: &[&str]) -> Result<(), S3Error> {
     };
     for name in query.names().filter(|name| !is_added(name)) {
         if !known.contains(&name) {
-            let message = format!("A parameter is unknown. This request takes only {}", known.join(", "));
+            let message =
+                format!("The parameter {name:?} is unknown. This request takes only {}", known.join(", "));
             return Err(S3Error::invalid_argument("parameter", name, message));
         }
         if name != EVENTS && query.count(name) > 1 {

@@ -1,6 +1,7 @@
 //! Esker's own operations on the past of a bucket, from their query parameters.
 
 use crate::error::{ErrorCode, S3Error};
+use crate::request::feed::refuse_others;
 use crate::request::operation::{
     DiffBucket, GetBucketHistory, GetBucketTimeline, Operation, PutBucketHistory, UndoAction, UndoBucket,
     UndoJobs,
@@ -25,6 +26,18 @@ pub(super) fn parse(
     bucket: BucketName,
     query: &Query,
 ) -> Result<Operation, S3Error> {
+    if method == "POST" {
+        // A misspelt `prefix` would undo the whole bucket.
+        let parameters: &[&str] = match name {
+            "esker-undo" => &["to", "base", "prefix", "after"],
+            "esker-jobs" => &["action", "id", "to", "base", "prefix", "planned", "incomplete"],
+            // Released commands send an empty prefix.
+            "esker-history" if query.get("prefix") == Some("") => &["days", "rules", "prefix"],
+            "esker-history" => &["days", "rules"],
+            _ => return Err(ErrorCode::NotImplemented.into()),
+        };
+        refuse_others(query, &[&[name], parameters].concat())?;
+    }
     let prefix = query.get("prefix").unwrap_or_default().to_owned();
     let after = query.get("after").map(str::to_owned);
     Ok(match (method, name) {
