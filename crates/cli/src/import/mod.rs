@@ -66,6 +66,9 @@ pub(crate) enum ImportCommand {
         /// Opens a bucket even if something in it is not kept
         #[arg(long)]
         accept_losses: bool,
+        /// Does not check that all copied data is still readable; for use right after verify --data
+        #[arg(long)]
+        skip_read_back: bool,
     },
 }
 
@@ -75,7 +78,7 @@ struct CopyArgs {
     source: SourceArgs,
     #[command(flatten)]
     options: OptionArgs,
-    /// Removes versions that the source no longer has, even if they are locked or over 1 % of a bucket
+    /// Removes versions that the source no longer has, even if they are locked or over 1 % of a bucket, and asks nothing
     #[arg(long)]
     yes: bool,
     #[command(flatten)]
@@ -107,9 +110,10 @@ pub(crate) async fn run(cx: &Context, command: ImportCommand) -> Result<Report, 
             return check::run(cx, &source.resolve()?, &options.read()?).await;
         }
         ImportCommand::Copy(copy) => copy.plan(Action::Copy)?,
-        ImportCommand::Finish { copy, accept_losses } => {
+        ImportCommand::Finish { copy, accept_losses, skip_read_back } => {
             let (source, mut plan) = copy.plan(Action::Finish)?;
             plan.request.accept_losses = accept_losses;
+            plan.request.skip_read_back = skip_read_back;
             (source, plan)
         }
         ImportCommand::Verify { source, data, unencrypted, job: JobArgs { rate, detach } } => {

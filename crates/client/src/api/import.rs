@@ -62,6 +62,9 @@ pub struct ImportRequest {
     pub accept_losses: bool,
     /// Also compare the bytes (import 6).
     pub data: bool,
+    /// Open the bucket without reading back what was copied (import 7). Release 0.5.0 would refuse the member.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub skip_read_back: bool,
     /// The bucket's quota in bytes; 0 removes it. Without a value it stays as it is.
     pub quota: Option<u64>,
     /// Copy only these keys, which the source's lists may hide (import 25). Later passes keep them up to date.

@@ -12,6 +12,7 @@ use esker_client::source::{Attachments, Description, SourceEncryption, SourceVer
 use esker_index::command::{CommandBody, Governance, PutLegalHold, PutRetention, PutTags};
 use esker_index::query::{Detail, GetLoss, VersionAnswer};
 use esker_index::records::{LossState, ManifestBody, ManifestRecord, ObjectRecord};
+use esker_objects::fill::Digests;
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::ObjectKey;
 
@@ -78,13 +79,23 @@ impl Pass<'_> {
         let object = object.ok_or_else(|| Fault::Item("it was removed here".to_owned()))?;
         let mut differing = differences(&description, object, answer.manifest.as_ref());
         let is_unchecked = self.mode == Mode::Confirm && !is_etag_md5(&object.etag, &description);
-        if version.size > 0
-            && (self.cx.request.data
+        let md5 = object.etag.parts().is_none().then(|| object.etag.md5());
+        if version.size > 0 {
+            if self.cx.request.data
                 || is_unchecked
-                || self.has_recorded_loss(answer.manifest.as_ref()).await?)
-            && !self.has_same_bytes(key, version, answer).await?
-        {
-            differing.push("bytes");
+                || self.has_recorded_loss(answer.manifest.as_ref()).await?
+            {
+                if !self.has_same_bytes(key, version, answer).await? {
+                    differing.push("bytes");
+                }
+            } else if self.mode == Mode::Confirm && !self.cx.request.skip_read_back && differing.is_empty() {
+                // The source is about to be given up, and data may have decayed here since it was copied.
+                let _room = self.transfers.room(version.size).await;
+                let read = self.read_back(key, answer).await?;
+                if md5.is_some_and(|md5| md5 != read.md5) {
+                    differing.push("bytes");
+                }
+            }
         }
         if !differing.is_empty() {
             findings.push((DIFFERS, format!("it differs in {}", differing.join(", "))));
@@ -108,6 +119,12 @@ impl Pass<'_> {
         Ok(false)
     }
 
+    /// Reads the stored copy, which verifies the checksum of every block.
+    async fn read_back(&self, key: &ObjectKey, answer: VersionAnswer) -> Result<Digests, Fault> {
+        let reader = self.cx.filler.read(key, answer).await.map_err(unreadable)?;
+        self.cx.filler.objects.digests(reader).await.map_err(unreadable)
+    }
+
     async fn has_same_bytes(
         &self,
         key: &ObjectKey,
@@ -116,8 +133,7 @@ impl Pass<'_> {
     ) -> Result<bool, Fault> {
         let filler = self.cx.filler;
         let _room = self.transfers.room(version.size).await;
-        let reader = filler.read(key, answer).await.map_err(unreadable)?;
-        let ours = filler.objects.digests(reader).await.map_err(unreadable)?;
+        let ours = self.read_back(key, answer).await?;
         let (_, data) = self.source().open(key.as_str(), version).await?;
         let (body, interruption) = self.transfers.download(data);
         Ok(filler.objects.digests(body).await.map_err(|error| interruption.explain(error))? == ours)

@@ -63,7 +63,7 @@ impl KeyPair {
     }
 }
 
-/// Which of the source's bytes a pass reads.
+/// Which bytes a pass reads, on either side.
 #[derive(Clone, Copy)]
 pub(super) enum Reads {
     Nothing,

@@ -124,6 +124,7 @@ impl Pass<'_> {
             filler.ask(GetOrigin { bucket: filler.route.bucket }).await?.and_then(|origin| origin.boundary);
         let reads = match self.mode {
             Mode::Verify | Mode::Confirm if request.data => Reads::All,
+            Mode::Confirm if !request.skip_read_back => Reads::All,
             Mode::Verify => Reads::Nothing,
             Mode::Copy | Mode::Confirm => Reads::Missing,
         };

@@ -16,7 +16,8 @@ use std::collections::VecDeque;
 #[derive(Debug, PartialEq, Eq)]
 pub struct Digests {
     size: u64,
-    md5: [u8; 16],
+    /// The MD5 of all bytes.
+    pub md5: [u8; 16],
     checksum: Option<Checksum>,
 }
 
