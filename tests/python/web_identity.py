@@ -127,6 +127,17 @@ def trust(provider: Provider, allow: dict) -> None:
     for more in ({}, {"email_verified": False}, {"EMAIL": "anna@example.com"}):
         fails("AccessDenied", assume, token=provider.token(email="anna@example.com", **more))
 
+    contractors = {"ForAnyValue:StringEquals": {f"{provider.name}:groups": "contractors"}}
+    anybody = allow | {"Condition": {"StringLike": {f"{provider.name}:sub": "?*"}}}
+    for omission in ({"_claim_names": {"groups": "src1"}}, {"hasgroups": True}):
+        trusting(anybody)
+        assume(provider.token(groups=None, **omission))
+        trusting(anybody, allow | {"Effect": "Deny", "Condition": contractors})
+        assume(provider.token(groups=None))
+        fails("AccessDenied", assume, token=provider.token(groups=None, **omission))
+    for names in ({"email": "src1"}, {"https://aws.amazon.com/tags": "src1"}, ["groups"]):
+        fails(INVALID, assume, token=provider.token(_claim_names=names))
+
     flat = provider.token(**{"https://aws.amazon.com/tags/principal_tags/team": "blue"})
     trusting(allow)
     fails("AccessDenied", assume, token=flat)

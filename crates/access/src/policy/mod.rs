@@ -18,7 +18,7 @@ pub use principals::{EntityName, PrincipalName};
 use crate::action::{Action, ActionSet};
 use crate::arn::ArnParts;
 use crate::arn_pattern::{ResourcePattern, Share};
-use crate::condition::{Condition, KeyName};
+use crate::condition::{Condition, Key, KeyName};
 use crate::context::Keys;
 use crate::pattern::Variables;
 use crate::principal::UniqueId;
@@ -122,6 +122,12 @@ impl Policy {
                 && statement.principals.as_ref().is_some_and(Principals::is_for_everybody)
                 && !statement.conditions.iter().any(Condition::pins_requester)
         })
+    }
+
+    /// Whether any condition depends on this key.
+    pub fn tests(&self, key: &Key) -> bool {
+        let conditions = self.statements.iter().flat_map(|statement| &statement.conditions);
+        conditions.flat_map(Condition::keys).any(|tested| tested.is(key))
     }
 
     /// Actions that nothing here ever does, as policies made for AWS may name them. They are worth a warning.

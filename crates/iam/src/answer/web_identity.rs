@@ -11,7 +11,7 @@ use crate::reply::{Reply, text};
 use crate::rows::{Entity, Provider};
 use crate::session::{RoleSession, Whose};
 use esker_access::{
-    Account, Action, Circumstances, Context, EntityArn, EntityKind, KeyName, Principal, Resource,
+    Account, Action, Circumstances, Context, EntityArn, EntityKind, Key, KeyName, Principal, Resource,
     decide_web_trust,
 };
 use std::sync::Arc;
@@ -77,7 +77,7 @@ pub(crate) fn assume_role(request: &Request<'_>) -> Result<Reply, ApiError> {
     let name = sts::session_name(request)?;
     let identity = claimed.token.verify(request.provider_keys, &claimed.provider.clients, request.now())?;
     let Some(role) = request.directory().by_arn(&claimed.role) else {
-        return denied(Action::AssumeRoleWithWebIdentity);
+        return denied(Action::AssumeRoleWithWebIdentity, &identity);
     };
     check_trust(request, &claimed, &identity, role)?;
     let whose = Whose::Role(RoleSession {
@@ -110,6 +110,11 @@ fn check_trust(
     role: &Entity,
 ) -> Result<(), ApiError> {
     let (trust, provider) = (sts::trust_policy(role)?, claimed.provider_arn.to_string());
+    // An omitted claim is unknown, not absent: it may have the very value that a condition excludes.
+    let key = |claim| Key::tag(KeyName::Foreign, format!("{}:{claim}", claimed.provider_arn.name));
+    if identity.omitted.iter().any(|claim| trust.tests(&key(claim))) {
+        return denied(Action::AssumeRoleWithWebIdentity, identity);
+    }
     let known = Circumstances { resource_account: claimed.account.id, ..request.context.request.clone() };
     let context = Context::new(&known)
         .with(KeyName::FederatedProvider, &provider)
@@ -134,14 +139,20 @@ fn check_trust(
             removes_version: None,
         };
         if !decide_web_trust(&asked, &provider, &trust).is_allowed() {
-            return denied(action);
+            return denied(action, identity);
         }
     }
     Ok(())
 }
 
 /// The bearer is a stranger to the account, and does not learn which roles it has.
-fn denied<T>(action: Action) -> Result<T, ApiError> {
+fn denied<T>(action: Action, identity: &WebIdentity) -> Result<T, ApiError> {
     let why = "the role does not exist, or its trust policy does not allow it for this token";
-    refuse(ErrorCode::AccessDenied, format!("Not authorized to perform {}: {why}.", action.text()))
+    let hint = identity.omitted.first().map_or(String::new(), |claim| {
+        format!(
+            " The provider left the claim {claim:?} out of the token, so every role that tests it refuses the token. \
+             Have the provider include it, if necessary with fewer values."
+        )
+    });
+    refuse(ErrorCode::AccessDenied, format!("Not authorized to perform {}: {why}.{hint}", action.text()))
 }

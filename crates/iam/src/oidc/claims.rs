@@ -32,6 +32,8 @@ pub(crate) struct WebIdentity {
     pub(crate) unverified: Vec<(String, String)>,
     /// Whether the provider says that the address is unverified, rather than nothing.
     pub(crate) disowns_email: bool,
+    /// Claims that the bearer has, but whose values the provider left out of the token.
+    pub(crate) omitted: Vec<String>,
     pub(crate) tags: Vec<Tag>,
     pub(crate) source_identity: Option<String>,
 }
@@ -70,6 +72,7 @@ impl WebIdentity {
             claims,
             unverified,
             disowns_email,
+            omitted: omitted(token)?,
             tags: tags(token)?,
             source_identity,
         })
@@ -92,6 +95,31 @@ fn check_times(token: &Value, now: Timestamp) -> Result<(), ApiError> {
         return Err(invalid_token("The token is not valid yet (nbf)."));
     }
     Ok(())
+}
+
+/// The claims that a token only refers to (OpenID Connect Core 5.6.2), as Microsoft Entra ID does with long lists of groups.
+fn omitted(token: &Value) -> Result<Vec<String>, ApiError> {
+    let mut names: Vec<String> = match &token["_claim_names"] {
+        Value::Null => Vec::new(),
+        Value::Object(names) => names.keys().cloned().collect(),
+        _ => return Err(invalid_token("The claim _claim_names must be a JSON object.")),
+    };
+    // Entra's implicit flow has only this marker.
+    if token["hasgroups"] == true || token["hasgroups"] == "true" {
+        names.push("groups".to_owned());
+    }
+    // Any policy could test these later, and would take them for absent.
+    let is_kept = |name: &&String| {
+        Session::CLAIMS.contains(&name.to_lowercase().as_str())
+            || name.starts_with(TAGS)
+            || *name == SOURCE_IDENTITY
+    };
+    match names.iter().find(is_kept) {
+        Some(name) => Err(invalid_token(format!(
+            "The token only refers to the claim {name:?}. Have the provider include its value."
+        ))),
+        None => Ok(names),
+    }
 }
 
 /// The values of a claim that is a text, a number, a boolean, or a list of them.
