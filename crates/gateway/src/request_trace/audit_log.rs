@@ -7,6 +7,7 @@ use crate::throttle::neighbours;
 use esker_objects::cache::Generations;
 use esker_objects::jobs::{JobRemoval, RemovalLog};
 use esker_s3::ErrorCode;
+use esker_s3::printable::printable_lines;
 use esker_s3::times::format_iso8601;
 use esker_types::{ObjectKey, Timestamp, VersionId};
 use serde::Serialize;
@@ -121,7 +122,8 @@ impl AuditLog {
 
     fn write(&self, line: &Line<'_>) {
         match serde_json::to_string(line) {
-            Ok(line) => self.sink.write(line),
+            // JSON leaves C1 controls and direction marks as they are, and people read this log in terminals.
+            Ok(line) => self.sink.write(printable_lines(&line)),
             Err(error) => tracing::error!(%error, "a line of the audit log can't be written"),
         }
     }
