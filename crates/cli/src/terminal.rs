@@ -43,6 +43,20 @@ pub fn confirm(plan: &str, question: &str) -> Result<bool, crate::Error> {
     Ok(matches!(answer.trim().to_lowercase().as_str(), "y" | "yes"))
 }
 
+/// Whether somebody can see and answer a question. Commands that were released without a prompt ask only then, since scripts rely on
+/// that. One that redirects standard error would hide the question.
+pub(crate) fn is_interactive() -> bool {
+    std::io::stdin().is_terminal() && std::io::stderr().is_terminal()
+}
+
+/// Says what can't be reversed and asks, if the session [is interactive](is_interactive).
+pub(crate) fn confirm_irreversible(consequence: &str) -> Result<(), crate::Error> {
+    if is_interactive() && !confirm(&format!("{consequence}\n"), "This can't be reversed. Continue?")? {
+        return Err(crate::Error::Usage("nothing was changed".to_owned()));
+    }
+    Ok(())
+}
+
 /// Reads a secret from standard input: one line, without its line end. A terminal gets a prompt, and does not echo.
 pub(crate) fn read_secret(name: &str) -> Result<String, crate::Error> {
     const BYTES_MAX: u64 = 4_096;

@@ -30,6 +30,7 @@ mod lost_fences;
 mod manual;
 mod metadata;
 mod metadata_client;
+mod mistaken_commands;
 mod node;
 mod node_network;
 mod open_stores;
@@ -167,7 +168,11 @@ fn command() -> clap::Command {
 }
 
 fn main() -> ExitCode {
-    let given = Cli::from_arg_matches(&command().get_matches());
+    let matches = command().try_get_matches().unwrap_or_else(|error| {
+        let first = std::env::args_os().nth(1).unwrap_or_default();
+        mistaken_commands::with_hint(error, &first.to_string_lossy()).exit()
+    });
+    let given = Cli::from_arg_matches(&matches);
     match given.unwrap_or_else(|error| error.format(&mut command()).exit()).command {
         Command::Server { given, config, check_config: true, .. } => {
             match check_config(*given, config.as_deref()) {

@@ -7,6 +7,7 @@ use e2e::program::{AwsCli, esker_aws, run};
 use e2e::request::{Request, path_of};
 use e2e::server::{ACCESS_KEY, Options, SECRET_KEY, Server, binary, esker, scratch_dir};
 use e2e::undo::last_change;
+use e2e::wait::eventually;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 use std::net::TcpListener;
@@ -83,6 +84,66 @@ fn removing_a_user_does_not_ask_if_nobody_could_see_or_answer_the_question() {
         esker_aws(&*server, &["user", "add", "unasked"]).success();
         let shown = on_terminal(&server, &format!("user remove unasked {ending}"), "n");
         assert!(shown.contains("keys are removed") && !shown.contains("[y/N]"), "{ending}: {shown}");
+    }
+}
+
+#[test]
+fn what_cannot_be_reversed_asks_on_a_terminal() {
+    let server = Server::start();
+    esker_aws(&server, &["bucket", "add", "photos"]).success();
+    send(&server, Request::new("PUT", "/photos/cat").body("seven b")).expect_status(200);
+    esker_aws(&server, &["snapshot", "take", "photos", "open"]).success();
+    let snapshots = || esker_aws(&server, &["snapshot", "list", "photos", "--json"]).success();
+    let before = snapshots();
+    for (command, says) in [
+        ("snapshot take photos x --lock 3650d", "now has 7 B"),
+        ("snapshot lock photos open 3650d", "until 20"),
+        ("snapshot schedule photos daily --every 1d --count 7 --lock 7d", "locked for"),
+        ("batch retain s3://photos/list --mode compliance --until 2090-01-01", "Until 2090-01-01"),
+        ("admin upgrade finish", "Earlier releases"),
+        ("admin node replace 7f3a --accept-data-loss", "only copy"),
+        ("admin disk replace /mnt/d1 --accept-data-loss", "only copy"),
+        ("admin cluster set --groups 2", "never be removed"),
+        ("admin identity-key replace", "new access keys"),
+        ("admin root-key reset", "root keys"),
+        ("admin root-key retire 0a0b", "at once"),
+        ("admin key encrypt photos", "key ring"),
+    ] {
+        let shown = on_terminal(&server, command, "n");
+        assert!([says, "[y/N]", "nothing was changed"].iter().all(|part| shown.contains(part)), "{shown}");
+    }
+    assert_eq!(snapshots(), before);
+    for (name, ending, answer) in
+        [("agreed", "", "y"), ("flagged", "--yes", "n"), ("scripted", "</dev/null", "n")]
+    {
+        let shown = on_terminal(&server, &format!("snapshot take photos {name} --lock 1d {ending}"), answer);
+        assert!(snapshots().contains(name) && shown.contains("[y/N]") == (answer == "y"), "{shown}");
+    }
+    assert!(on_terminal(&server, "admin upgrade finish --yes", "n").contains("is finished"));
+}
+
+#[test]
+fn the_audit_log_escapes_what_a_terminal_would_obey() {
+    const KEY: &str = "hidden\u{9b}\u{202e}";
+    let server = Server::start_with(Options::default().args(&["--audit-log", "-"]));
+    esker_aws(&server, &["bucket", "add", "photos"]).success();
+    send(&server, Request::new("PUT", &path_of("photos", KEY))).expect_status(200);
+    let line = eventually("the upload is logged", PATIENCE, || {
+        let logs = server.logs();
+        logs.lines().find(|line| line.contains("\"PutObject\"")).map(str::to_owned).ok_or(logs)
+    });
+    let line = line.unwrap_or_else(|why| panic!("{why}"));
+    assert!(line.contains(r#""key":"hidden\u009b\u202e""#), "{line}");
+}
+
+#[test]
+fn other_words_for_undo_lead_to_it_and_to_nothing_destructive() {
+    for line in
+        ["snapshot restore photos x", "bucket revert photos", "rollback photos", "restore photos --to x"]
+    {
+        let refused = run(esker().args(line.split(' '))).failure();
+        assert!(refused.contains("esker undo BUCKET --to"), "{refused}");
+        assert!(!["erase", "remove", "--stop-notice"].iter().any(|word| refused.contains(word)), "{refused}");
     }
 }
 

@@ -5,6 +5,7 @@ mod deliveries;
 mod disks;
 mod erasure;
 mod groups;
+mod irreversible;
 mod keys;
 mod narrowing;
 mod nodes;
@@ -40,6 +41,10 @@ pub use retire::{members_at, retire};
 pub(crate) struct Admin {
     #[command(flatten)]
     reach: ClusterAccess,
+
+    /// Does not ask before a change that can't be reversed
+    #[arg(long, global = true)]
+    yes: bool,
 
     #[command(subcommand)]
     command: AnyCommand,
@@ -246,7 +251,10 @@ pub(crate) async fn run(admin: Admin, host: &Host) -> Result<String, Error> {
 }
 
 async fn report(admin: Admin, host: &Host) -> Result<Report, Error> {
-    let Admin { reach, command } = admin;
+    let Admin { reach, yes, command } = admin;
+    if let Some(consequence) = irreversible::consequence(&command).filter(|_| !yes) {
+        crate::terminal::confirm_irreversible(&consequence)?;
+    }
     let command = match command {
         AnyCommand::Key(command) => return keys::run(reach, command).await,
         AnyCommand::Erasure(command) => return erasure::run(&reach.gateway()?, command).await,

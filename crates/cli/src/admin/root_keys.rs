@@ -32,6 +32,14 @@ enum Command {
 }
 
 impl RootKeys {
+    /// What can't be reversed about it.
+    pub(super) fn consequence(&self) -> Option<String> {
+        self.command.as_ref().map(|command| match command {
+            Command::Retire { key } => format!("The root key {key} will stop working at once."),
+            Command::Reset { .. } => "The present root keys will be replaced by new ones.".to_owned(),
+        })
+    }
+
     /// The directory whose node is to get new keys without being asked.
     pub(super) fn stopped_node(&self) -> Option<&Path> {
         match &self.command {

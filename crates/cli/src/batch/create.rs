@@ -52,6 +52,9 @@ pub(crate) enum NewJob {
         /// Also shortens locks in governance mode
         #[arg(long)]
         bypass_governance: bool,
+        /// Does not ask for confirmation
+        #[arg(long)]
+        yes: bool,
     },
     /// Puts the listed versions under legal hold
     Hold {
@@ -106,6 +109,13 @@ pub(super) async fn run(control: &Control, new: &NewJob) -> Result<Report, Error
     | NewJob::Tag { job, .. }
     | NewJob::Retain { job, .. }
     | NewJob::Hold { job, .. }) = new;
+    if let NewJob::Retain { mode, until, yes: false, .. } = new
+        && mode == "compliance"
+    {
+        terminal::confirm_irreversible(&format!(
+            "Until {until} nobody can delete the listed versions or shorten their locks, not even root."
+        ))?;
+    }
     let token = format!("{:016x}{:016x}", OsRandom.u64(), OsRandom.u64());
     let manifest = stored_manifest(control, job, &token).await?;
     let etag = control.etag(&manifest.bucket, &manifest.prefix).await?;

@@ -15,9 +15,9 @@ mod users;
 
 pub(crate) use groups::{GroupCommand, run as run_group};
 
+use crate::terminal::is_interactive;
 use clap::{ArgGroup, Args, Subcommand};
 use esker_types::units::parse_duration;
-use std::io::IsTerminal as _;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -249,12 +249,6 @@ pub(crate) enum AccountCommand {
         #[arg(long)]
         yes: bool,
     },
-}
-
-/// Whether a removal asks first. `user remove` was released without a prompt, and scripts rely on that. One that redirects
-/// standard error would hide the question.
-fn is_interactive() -> bool {
-    std::io::stdin().is_terminal() && std::io::stderr().is_terminal()
 }
 
 /// Carries out `esker account`.

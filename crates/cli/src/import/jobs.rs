@@ -63,6 +63,12 @@ pub(super) async fn run(cx: &Context, source: &Source, mut plan: Plan) -> Result
     {
         terminal::note(&format!("esker: note: {}", hidden_keys::NOTE));
     }
+    if plan.action == Action::Finish && !plan.request.yes {
+        let count = counted(buckets.len() as u64, "bucket", "buckets");
+        terminal::confirm_irreversible(&format!(
+            "{count} will take writes, and never follow the source again."
+        ))?;
+    }
     // Replacing the jobs of an earlier command first makes room for the other buckets.
     buckets.sort_by_key(|bucket| !unfinished.iter().any(|job| imports(job, bucket)));
     // Each job enforces its own rate.

@@ -10,10 +10,10 @@ use crate::context::Context;
 use crate::format::{bytes, counted};
 use crate::location::{Location, explicit, whole_bucket};
 use crate::report::Report;
-use crate::{Error, terminal, undo};
+use crate::{Error, terminal, undo, usage};
 use clap::{Args, Subcommand};
-use esker_client::api::Held;
 use esker_client::api::snapshots::{self, ObjectState, Snapshots, action};
+use esker_client::api::{Held, Second};
 use esker_client::{Client, ListKind, Listing, Request};
 use esker_s3::printable::printable;
 use esker_s3::request::snapshots::PERIOD_SECONDS_MAX;
@@ -49,6 +49,9 @@ pub(crate) enum SnapshotCommand {
         /// For this time nobody can drop it or free its space, not even root on a full disk
         #[arg(long, value_name = "TIME", value_parser = seconds)]
         lock: Option<u32>,
+        /// Does not ask for confirmation
+        #[arg(long)]
+        yes: bool,
     },
     /// Lists a bucket's snapshots, schedules and forks, or the snapshots that have a key
     List {
@@ -63,6 +66,9 @@ pub(crate) enum SnapshotCommand {
         /// For this time from now nobody can drop it or free its space, not even root on a full disk
         #[arg(value_name = "TIME", value_parser = seconds)]
         time: u32,
+        /// Does not ask for confirmation
+        #[arg(long)]
+        yes: bool,
     },
     /// Drops a snapshot, and releases the removed versions that only it keeps
     #[command(alias = "delete", alias = "remove", alias = "rm")]
@@ -154,12 +160,15 @@ pub(crate) fn seconds(text: &str) -> Result<u32, String> {
 pub(crate) async fn run(cx: &Context, command: SnapshotCommand) -> Result<Report, Error> {
     let client = &cx.client;
     match command {
-        SnapshotCommand::Take { named, at, keep, lock } => {
+        SnapshotCommand::Take { named, at, keep, lock, yes } => {
             let location = Location { bucket: named.bucket.clone(), prefix: String::new() };
             let at = match at {
                 Some(at) => Some(undo::resolve(cx, &location, &at).await?),
                 None => None,
             };
+            if let Some(lock) = lock.filter(|_| !yes) {
+                confirm_lock(cx, &named, "The snapshot", lock).await?;
+            }
             let take =
                 named.request("take").query_some("at", at).query_some("keep", keep).query_some("lock", lock);
             one(&named, client.json(take).await?)
@@ -170,7 +179,10 @@ pub(crate) async fn run(cx: &Context, command: SnapshotCommand) -> Result<Report
             let listed = client.json(snapshots::list(&location.bucket).query_some(parameter, given)).await?;
             Ok(Report::new(list::render(&location, &listed), &listed))
         }
-        SnapshotCommand::Lock { named, time } => {
+        SnapshotCommand::Lock { named, time, yes } => {
+            if !yes {
+                confirm_lock(cx, &named, "The snapshot", time).await?;
+            }
             one(&named, client.json(named.request("lock").query("lock", time).repeatable()).await?)
         }
         SnapshotCommand::Drop { named, dry_run: true, .. } => {
@@ -197,6 +209,9 @@ pub(crate) async fn run(cx: &Context, command: SnapshotCommand) -> Result<Report
         SnapshotCommand::Schedule { named, every, count, lock, consent, .. } => {
             if !consent.yes {
                 confirm_weaker_schedule(client, &named, (count.unwrap_or_default(), lock)).await?;
+                if let Some(lock) = lock {
+                    confirm_lock(cx, &named, "A snapshot taken now by the schedule", lock).await?;
+                }
             }
             let set = named
                 .request("schedule")
@@ -216,6 +231,29 @@ pub(crate) async fn run(cx: &Context, command: SnapshotCommand) -> Result<Report
             ))
         }
     }
+}
+
+/// Shows when a lock ends and how much it may hold, and asks.
+async fn confirm_lock(
+    cx: &Context,
+    Named { bucket, name }: &Named,
+    subject: &str,
+    seconds: u32,
+) -> Result<(), Error> {
+    if !terminal::is_interactive() {
+        return Ok(());
+    }
+    let size = match usage::of(&cx.client, bucket).await {
+        // Locking does not need the permission to see usage.
+        Err(error) if error.is("AccessDenied") => String::new(),
+        usage => format!(" {bucket} now has {} of current objects.", bytes(usage?.total.current.bytes)),
+    };
+    let until = Second(cx.host.clock.now().plus_millis(u64::from(seconds) * 1000));
+    terminal::confirm_irreversible(&format!(
+        "{subject} {name} will be locked for {}, until {until}.{size}\n\
+         Until then nobody can drop it or free its space, not even root on a full disk.",
+        period(seconds)
+    ))
 }
 
 /// Asks before a change of a schedule drops snapshots, or locks later ones for less time.
