@@ -1,4 +1,4 @@
-"""The README's commands for clients, as it prints them. Takes an access key, its secret key and the binary."""
+"""The README's commands for clients, as it prints them. Takes an access key, its secret key, the binary, and optionally `aws`."""
 
 import os
 import pathlib
@@ -9,8 +9,8 @@ import tempfile
 
 from common import client
 
-os.environ["AWS_ACCESS_KEY_ID"], os.environ["AWS_SECRET_ACCESS_KEY"], os.environ["BINARY"] = sys.argv[1:]
-os.environ["PATH"] = os.path.dirname(sys.executable) + os.pathsep + os.environ["PATH"]
+os.environ["AWS_ACCESS_KEY_ID"], os.environ["AWS_SECRET_ACCESS_KEY"], os.environ["BINARY"] = sys.argv[1:4]
+os.environ["PATH"] = os.path.dirname(sys.argv[4] if sys.argv[4:] else sys.executable) + os.pathsep + os.environ["PATH"]
 README = (pathlib.Path(__file__).parents[2] / "README.md").read_text(encoding="utf-8")
 s3 = client()
 

@@ -81,14 +81,25 @@ pub struct AwsCli<'a> {
     server: &'a Server,
     home: tempfile::TempDir,
     region: String,
+    /// `None` for version 1, from the Python environment.
+    program: Option<PathBuf>,
 }
 
 impl<'a> AwsCli<'a> {
     /// For `server`, in the default region.
     pub fn new(server: &'a Server) -> AwsCli<'a> {
-        let cli = AwsCli { server, home: scratch_dir(), region: REGION.to_owned() };
+        let cli = AwsCli { server, home: scratch_dir(), region: REGION.to_owned(), program: None };
         // Version 1 of the CLI still presigns with signature version 2 unless it is told otherwise.
         cli.write("aws-config", b"[default]\ns3 =\n    signature_version = s3v4\n");
+        cli
+    }
+
+    /// Version 2, without any settings.
+    pub fn version_2(server: &'a Server) -> AwsCli<'a> {
+        let cli =
+            AwsCli { server, home: scratch_dir(), region: REGION.to_owned(), program: Some(aws_cli_2()) };
+        let version = cli.ok(&["--version"]);
+        assert!(version.starts_with("aws-cli/2."), "{version}");
         cli
     }
 
@@ -117,7 +128,7 @@ impl<'a> AwsCli<'a> {
 
     /// Runs `aws ARGS`.
     pub fn run(&self, args: &[&str]) -> Finished {
-        let mut command = Command::new(venv_program("aws"));
+        let mut command = Command::new(self.program.clone().unwrap_or_else(|| venv_program("aws")));
         command.args(args).current_dir(self.dir());
         aws_environment(&mut command, self.server);
         command.env("HOME", self.dir()).env("AWS_CONFIG_FILE", self.dir().join("aws-config"));
@@ -201,6 +212,13 @@ fn aws_environment<'a>(command: &'a mut Command, server: &impl Serves) -> &'a mu
         .env("AWS_MAX_ATTEMPTS", "1")
         .env("AWS_CONFIG_FILE", "/dev/null")
         .env("AWS_SHARED_CREDENTIALS_FILE", "/dev/null")
+}
+
+/// Version 2 of the AWS CLI, which is not on PyPI.
+pub fn aws_cli_2() -> PathBuf {
+    std::env::var_os("ESKER_AWS_CLI")
+        .expect("ESKER_AWS_CLI names version 2 of `aws`; see docs/developing.md")
+        .into()
 }
 
 /// A program of the Python environment.

@@ -273,6 +273,11 @@ fn end_to_end_clients(context: &Context<'_>, budget: Duration) -> Result<(), Tas
             "RabbitMQ is not installed (Debian's package rabbitmq-server)".to_owned(),
         ));
     }
+    if std::env::var_os("ESKER_AWS_CLI").is_none() {
+        return Err(TaskError::Missing(
+            "ESKER_AWS_CLI is not set (conda-forge's package awscli; see docs/developing.md)".to_owned(),
+        ));
+    }
     let venv = venv::ensure(context.workspace)?;
     end_to_end(
         context,

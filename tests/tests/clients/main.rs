@@ -20,6 +20,7 @@ macro_rules! over_http_and_https {
 }
 
 mod aws_cli;
+mod aws_cli_2;
 mod aws_cli_files;
 mod backup_tools;
 mod boto3;

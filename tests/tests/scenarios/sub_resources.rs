@@ -13,7 +13,7 @@ const OPERATIONS: [(&str, &str, &str); 40] = [
     ("accelerate", "GET PUT", ""),
     ("acl", "GET PUT", "GET PUT"),
     ("analytics", "GET DELETE", ""),
-    ("annotation", "", ""),
+    ("annotation", "", "GET"),
     ("attributes", "", "GET"),
     ("cors", "GET PUT DELETE", ""),
     ("default-storage-class", "GET PUT", ""),

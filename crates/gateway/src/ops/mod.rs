@@ -22,6 +22,7 @@ mod list_objects;
 mod mfa_delete;
 mod multipart;
 mod new_bucket;
+mod object_annotations;
 mod object_attributes;
 mod object_lock;
 mod object_tagging;
@@ -172,6 +173,7 @@ pub(crate) async fn run(
         Operation::PostObject(_) => Err(ErrorCode::InternalError.into()),
         Operation::CopyObject(input) => Box::pin(copy_object::run(cx, input)).await,
         Operation::DeleteObject(input) => delete_object::run(cx, &input).await,
+        Operation::ListObjectAnnotations(input) => object_annotations::list(cx, &input).await,
         Operation::GetObjectTagging(input) => object_tagging::get(cx, &input).await,
         Operation::PutObjectTagging(input) => Box::pin(object_tagging::put(cx, &input, body()?)).await,
         Operation::DeleteObjectTagging(input) => Box::pin(object_tagging::delete(cx, &input)).await,

@@ -85,6 +85,7 @@ operations! {
     Operation::PostObject(_) => "POST /bucket content-type:multipart/form-data;boundary=line" Nobody,
     Operation::CopyObject(_) => "PUT /bucket/copy x-amz-copy-source:/bucket/key" Nobody,
     Operation::DeleteObject(_) => "DELETE /bucket/key" Nobody,
+    Operation::ListObjectAnnotations(_) => "GET /bucket/key?annotation=" Nobody,
     Operation::GetObjectTagging(_) => "GET /bucket/key?tagging=" Nobody,
     Operation::PutObjectTagging(_) => "PUT /bucket/key?tagging=" Nobody,
     Operation::DeleteObjectTagging(_) => "DELETE /bucket/key?tagging=" Nobody,

@@ -57,6 +57,7 @@ pub(super) fn row(operation: &Operation) -> Row {
             LockAction::PutLegalHold => Row::PutObjectLegalHold,
         },
         Operation::GetObjectAttributes(_) => Row::GetObjectAttributes,
+        Operation::ListObjectAnnotations(_) => Row::ListObjectAnnotations,
         Operation::GetObjectAcl(_) => Row::GetObjectAcl,
         Operation::PutObjectAcl(_) => Row::PutObjectAcl,
         Operation::CreateMultipartUpload(_) => Row::CreateMultipartUpload,
@@ -159,6 +160,7 @@ pub(super) fn names_version(row: Row) -> bool {
             | Row::GetObjectTagging
             | Row::GetObjectRetention
             | Row::GetObjectLegalHold
+            | Row::ListObjectAnnotations
             | Row::PutObjectAcl
             | Row::PutObjectTagging
             | Row::DeleteObjectTagging

@@ -9,7 +9,8 @@ use crate::request::lock::{GovernanceBypass, version_lock};
 use crate::request::object_headers::ObjectHeaders;
 use crate::request::operation::{
     ChecksumMode, DeleteObject, DeleteObjectTagging, GetObject, GetObjectAcl, GetObjectTagging, HeadObject,
-    LockAction, ObjectLock, PutObject, PutObjectAcl, PutObjectTagging, ReadObject, Selection,
+    ListObjectAnnotations, LockAction, ObjectLock, PutObject, PutObjectAcl, PutObjectTagging, ReadObject,
+    Selection,
 };
 use crate::request::parse::{Caller, HeadParts, mfa};
 use crate::request::query::Query;
@@ -131,6 +132,14 @@ pub(super) fn get_tagging(
     query: &Query,
 ) -> Result<GetObjectTagging, S3Error> {
     Ok(GetObjectTagging { bucket, key, version: version(query)? })
+}
+
+pub(super) fn list_annotations(
+    bucket: BucketName,
+    key: ObjectKey,
+    query: &Query,
+) -> Result<ListObjectAnnotations, S3Error> {
+    Ok(ListObjectAnnotations { bucket, key, version: version(query)? })
 }
 
 pub(super) fn put_tagging(

@@ -208,7 +208,7 @@ fn on_object(
 ) -> Result<Operation, S3Error> {
     let query = parts.query;
     let implemented: &[&str] = match *method {
-        Method::GET => &["acl", "attributes", "legal-hold", "retention", "tagging", "uploadId"],
+        Method::GET => &["acl", "annotation", "attributes", "legal-hold", "retention", "tagging", "uploadId"],
         Method::PUT => &["acl", "legal-hold", "retention", "tagging", "uploadId"],
         Method::DELETE => &["tagging", "uploadId"],
         Method::POST => &["uploads", "uploadId"],
@@ -233,6 +233,12 @@ fn on_object(
         ("PUT", Some("tagging")) => Operation::PutObjectTagging(object::put_tagging(bucket, key, query)?),
         ("DELETE", Some("tagging")) => {
             Operation::DeleteObjectTagging(object::delete_tagging(bucket, key, query)?)
+        }
+        ("GET", Some("annotation")) if query.has("annotationName") => {
+            return Err(S3Error::not_implemented("GetObjectAnnotation"));
+        }
+        ("GET", Some("annotation")) => {
+            Operation::ListObjectAnnotations(object::list_annotations(bucket, key, query)?)
         }
         ("GET", Some("attributes")) => Operation::GetObjectAttributes(attributes::get(bucket, key, parts)?),
         ("GET", Some("acl")) => Operation::GetObjectAcl(object::get_acl(bucket, key, query)?),

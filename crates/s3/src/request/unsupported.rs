@@ -1,7 +1,7 @@
 //! Headers that would change what a request means, if Esker had what they ask for. Ignoring one would report
 //! success for something that was not done, so each gets an explicit error (s3-rules 13).
 
-use crate::error::{ErrorCode, S3Error};
+use crate::error::S3Error;
 use crate::request::headers::{has_header, header_text};
 use crate::request::operation::Operation;
 use http::HeaderMap;
@@ -15,7 +15,8 @@ const ON_WRITES: [&str; 3] = [
     "content-range",
 ];
 /// Values that ask for what is the case anyway; any other value is refused.
-const ON_WRITES_WITH_VALUE: [(&str, &[&str]); 1] = [("x-amz-object-annotation-directive", &["COPY"])];
+const ON_WRITES_WITH_VALUE: [(&str, &[&str]); 1] =
+    [("x-amz-object-annotation-directive", &["COPY", "EXCLUDE"])];
 /// The same for CreateBucket.
 const ON_CREATE_BUCKET: [(&str, &[&str]); 1] = [("x-amz-bucket-namespace", &["global"])];
 const DATES: [&str; 2] = ["if-modified-since", "if-unmodified-since"];
@@ -99,7 +100,7 @@ fn refuse_values(headers: &HeaderMap, accepted: &[(&str, &[&str])]) -> Result<()
 }
 
 fn not_implemented(name: &str) -> S3Error {
-    S3Error::new(ErrorCode::NotImplemented).with_extra("Header", name)
+    S3Error::not_implemented(&format!("What the header {name} asks for")).with_extra("Header", name)
 }
 
 #[cfg(test)]

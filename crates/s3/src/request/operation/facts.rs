@@ -81,6 +81,9 @@ impl Operation {
             Operation::PostObject(op) => bucket("PostObject", &op.bucket, Some(Object)),
             Operation::CopyObject(op) => copy("CopyObject", &op.bucket, &op.key, &op.source),
             Operation::DeleteObject(op) => version("DeleteObject", &op.bucket, &op.key, op.version.as_ref()),
+            Operation::ListObjectAnnotations(op) => {
+                version("ListObjectAnnotations", &op.bucket, &op.key, op.version.as_ref())
+            }
             Operation::GetObjectTagging(op) => {
                 version("GetObjectTagging", &op.bucket, &op.key, op.version.as_ref())
             }

@@ -62,6 +62,7 @@ pub enum Operation {
     CopyObject(CopyObject),
     DeleteObject(DeleteObject),
     GetObjectTagging(GetObjectTagging),
+    ListObjectAnnotations(ListObjectAnnotations),
     PutObjectTagging(PutObjectTagging),
     DeleteObjectTagging(DeleteObjectTagging),
     ObjectLock(ObjectLock),

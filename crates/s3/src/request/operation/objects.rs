@@ -184,6 +184,17 @@ pub struct GetObjectTagging {
     pub version: Option<VersionId>,
 }
 
+/// `GET /bucket/key?annotation`
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ListObjectAnnotations {
+    /// The bucket.
+    pub bucket: BucketName,
+    /// The key.
+    pub key: ObjectKey,
+    /// The version; `None`: the current one.
+    pub version: Option<VersionId>,
+}
+
 /// `GET /bucket/key?acl`
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GetObjectAcl {

@@ -1,11 +1,11 @@
-//! Documents about buckets, and `Tagging`.
+//! Documents about buckets, tags and annotations.
 
 use crate::request::list::encode_token;
 use crate::tags::TagSet;
 use crate::xml::NAMESPACE;
 use crate::xml::results::{ListBucketsResult, LocationResult, VersioningResult, bucket_arn};
 use crate::xml::writer::Writer;
-use esker_types::{MfaDelete, VersioningState};
+use esker_types::{BucketName, MfaDelete, ObjectKey, VersioningState};
 
 impl ListBucketsResult {
     /// The document.
@@ -64,6 +64,16 @@ impl VersioningResult {
 /// `Tagging`
 pub fn tagging(tags: &TagSet) -> String {
     Writer::document("Tagging", Some(NAMESPACE), |w| w.element("TagSet", |w| w.tags(tags)))
+}
+
+/// `ListObjectAnnotationsOutput` for an object without annotations
+pub fn empty_annotations(bucket: &BucketName, key: &ObjectKey) -> String {
+    Writer::document("ListObjectAnnotationsOutput", Some(NAMESPACE), |w| {
+        w.element("Annotations", |_| {});
+        w.text("Bucket", bucket.as_str());
+        w.text("Key", key.as_str());
+        w.plain("AnnotationCount", 0);
+    })
 }
 
 /// `ListTagsForResourceResult` of the S3 Control API

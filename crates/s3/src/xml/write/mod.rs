@@ -19,7 +19,7 @@ mod versions;
 mod website;
 
 pub use access::{ShownGrantee, access_control_list, ownership_controls};
-pub use buckets::{resource_tags, tagging};
+pub use buckets::{empty_annotations, resource_tags, tagging};
 pub use error::{control_error_document, error_document};
 pub use lock::{legal_hold, legal_hold_name, mode_name, object_lock_configuration, retention};
 
