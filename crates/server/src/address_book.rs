@@ -58,6 +58,11 @@ impl AddressBook {
         self.given.union(&learned).cloned().collect()
     }
 
+    /// Those that were learned from the cluster.
+    pub(crate) fn learned(&self) -> Vec<String> {
+        self.learned.lock().unwrap_or_else(PoisonError::into_inner).iter().cloned().collect()
+    }
+
     /// Replaces what was learned, durably. Waits for the disk.
     pub(crate) fn learn(&self, addresses: impl IntoIterator<Item = String>) -> Result<(), AddressBookError> {
         let addresses: BTreeSet<String> =

@@ -2,7 +2,7 @@
 
 use crate::background::{self, BackgroundWork};
 use crate::backup_service::BackupService;
-use crate::control::{Member, Report, Sources, level, name_of};
+use crate::control::{Member, Report, Rivals, Sources, level, name_of};
 use crate::damaged_index;
 use crate::first_code;
 use crate::forming::{Answer, Settled, ask};
@@ -56,6 +56,7 @@ pub(crate) struct Node {
     blobs: Arc<ReplicatedStore>,
     /// Takes reports of replicas that need repair.
     pub(crate) damage: DamageSink,
+    pub(crate) rivals: Arc<Rivals>,
     background: BackgroundWork,
     identity_key: InForce,
     root_keys: RootRow,
@@ -206,6 +207,8 @@ impl Node {
             address_book: unjoined_node.address_book.clone(),
         });
         let proposals = registrar.proposals.clone();
+        let claims = unjoined_node.network.identity().cluster.claims().clone();
+        let rivals = Arc::new(Rivals::new(claims, access.views.clone()));
         unjoined_node.control.become_member(Member {
             backups: Arc::new(BackupService {
                 cluster: settled.cluster,
@@ -224,12 +227,14 @@ impl Node {
             proposals,
             views: access.views.clone(),
             report,
+            rivals: rivals.clone(),
             census,
             identity_key: keeper,
             root_keys: root_keys.clone(),
             plain_calls: unjoined_node.plain_calls.clone(),
         });
         access.go_on(unjoined_node.control.clone().watch_disks());
+        access.go_on(unjoined_node.control.clone().call_roll());
         Ok(Node {
             unjoined_node,
             engine,
@@ -239,6 +244,7 @@ impl Node {
             storage,
             blobs,
             damage: sink,
+            rivals,
             background,
             identity_key,
             root_keys,

@@ -9,8 +9,8 @@ use crate::start_error::StartError;
 use esker_cluster::Dial;
 use esker_rpc::grpc::{RemoteControl, RemoteStorage, with_control, with_metadata, with_storage};
 use esker_rpc::transport::{
-    Accepted, ClusterCell, ClusterSecret, Connect, Guard, Identity, Incoming, Listener, Network, NodeTls,
-    Plane, Routes, SecretError, TcpConnect, TlsConnect, serve,
+    Accepted, Claims, ClusterCell, ClusterSecret, Connect, Guard, Identity, Incoming, Listener, Network,
+    NodeTls, Plane, Routes, SecretError, TcpConnect, TlsConnect, serve,
 };
 use esker_rpc::{Control, Storage};
 use esker_tls::Pki;
@@ -47,6 +47,7 @@ pub(crate) async fn bind(endpoint: &Endpoint) -> Result<Listener, StartError> {
 #[derive(Clone)]
 pub(crate) struct Credentials {
     secret: ClusterSecret,
+    claims: Arc<Claims>,
     /// None if no other process can reach this one.
     pub(crate) tls: Option<NodeTls>,
 }
@@ -61,7 +62,11 @@ impl Credentials {
             // It never leaves the process.
             let mut bytes = [0; 32];
             world.random.fill(&mut bytes);
-            return Ok(Credentials { secret: ClusterSecret::new(bytes).expect(CHECKED), tls: None });
+            return Ok(Credentials {
+                secret: ClusterSecret::new(bytes).expect(CHECKED),
+                claims: Arc::default(),
+                tls: None,
+            });
         };
         let World { disk, clock, .. } = world.clone();
         let derived = tokio::task::spawn_blocking(move || {
@@ -71,7 +76,11 @@ impl Credentials {
                 certificates::follow(pki.own.clone(), certificates::CLUSTER_PORT);
             }
             let secret = secret(&endpoint.secret, endpoint.old_secret.as_deref()).expect(CHECKED);
-            Ok(Credentials { tls: Some(NodeTls::with_pki(&secret, pki.as_ref())), secret })
+            Ok(Credentials {
+                tls: Some(NodeTls::with_pki(&secret, pki.as_ref())),
+                secret,
+                claims: Arc::default(),
+            })
         });
         derived.await?
     }
@@ -96,7 +105,7 @@ impl Credentials {
     pub(crate) fn network(&self, node: NodeId, connect: Arc<dyn Connect>, world: &World) -> Network {
         let (secret, clock) = (self.secret.clone(), world.clock.clone());
         Network::new(
-            Identity { secret, node, cluster: ClusterCell::default(), clock },
+            Identity { secret, node, cluster: ClusterCell::sharing(self.claims.clone()), clock },
             connect,
             Handle::current(),
         )

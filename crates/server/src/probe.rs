@@ -1,6 +1,6 @@
 //! What the console is told of the process: whether it can serve, whether the cluster can, and its metrics.
 
-use crate::control::{host_majorities, name_of};
+use crate::control::{Rivals, host_majorities, name_of};
 use crate::forming::Waiting;
 use crate::identity_key::InForce;
 use crate::key_ring::RingWatch;
@@ -34,6 +34,7 @@ pub(crate) struct NodeProbe {
     /// None without the storage role.
     pub(crate) storage: Option<Arc<NodeStore>>,
     pub(crate) background: Arc<Background>,
+    pub(crate) rivals: Arc<Rivals>,
     pub(crate) ring: RingWatch,
     pub(crate) metadata: Arc<dyn Metadata>,
     pub(crate) identity_key: InForce,
@@ -50,6 +51,9 @@ impl NodeProbe {
         // Requests under way go on; new ones are to go elsewhere.
         if self.leaving.is_cancelled() {
             return Err("the node was told to stop".to_owned());
+        }
+        if let Some(why) = self.rivals.refusal() {
+            return Err(why);
         }
         if let Some(replicas) = &self.replicas {
             let status = replicas.status(GroupId::DIRECTORY).map_err(|error| error.to_string())?;
@@ -93,7 +97,9 @@ impl NodeProbe {
             Ok(Ok(view)) => (Some(view), Quorum::There),
             Ok(Err(_)) | Err(_) => (self.views.latest(), Quorum::Silent),
         };
-        Health::of(cluster_reasons(view.as_deref(), quorum, &self.background.liveness().all()))
+        let mut reasons = Vec::from_iter(self.rivals.refusal());
+        reasons.extend(cluster_reasons(view.as_deref(), quorum, &self.background.liveness().all()));
+        Health::of(reasons)
     }
 }
 
@@ -182,6 +188,10 @@ impl ConsoleProbe {
 impl Probe for ConsoleProbe {
     async fn ready(&self) -> Health {
         Health::of(self.check().err().into_iter().collect())
+    }
+
+    fn refusal(&self) -> Option<String> {
+        self.node.borrow().as_ref()?.rivals.refusal()
     }
 
     fn remarks(&self) -> Vec<String> {

@@ -277,6 +277,7 @@ impl Process<'_> {
         let attachment = Attachment::Process(listener);
         let unjoined_node = UnjoinedNode::open(settings, world, attachment, self.waiting.clone()).await?;
         self.record(unjoined_node.control.metrics.clone());
+        unjoined_node.check_join(&settings.cluster.beginning).await?;
         let settled = unjoined_node.settle(settings, world).await?;
         let audit = audit_log(settings, world)?;
         if let Some(s3) = s3.filter(|_| settings.cluster.endpoint.is_some()) {

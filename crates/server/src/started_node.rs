@@ -86,6 +86,7 @@ impl StartedNode {
             replicas: node.access().replicas.clone(),
             storage: node.storage.clone(),
             background: node.background(),
+            rivals: node.rivals.clone(),
             leaving: leaving.clone(),
             ring: self.keys.ring.clone(),
         })

@@ -3,7 +3,7 @@
 use crate::address_book::AddressBook;
 use crate::control::NodeControl;
 use crate::disks::DiskSet;
-use crate::forming::{Founding, Invitations, Settled, Waiting, settle};
+use crate::forming::{Clearance, Founding, Invitations, Settled, Waiting, check_seeds, founds_alone, settle};
 use crate::node_network::{self, Credentials, Offers, Others};
 use crate::open_stores::{self, World};
 use crate::pending_services::{LateClock, LateMetadata, LateStorage};
@@ -134,13 +134,25 @@ impl UnjoinedNode {
         })
     }
 
+    /// Refuses a `--join` that names another cluster than the node's own. Call it before [`settle`](Self::settle).
+    pub(crate) async fn check_join(&self, given: &Beginning) -> Result<(), StartError> {
+        if let (Beginning::Join(seeds), Some(own)) = (given, self.dir.affiliation().cluster()) {
+            let (address, members) = (self.founding.own().address, self.address_book.learned());
+            check_seeds(own, &address, seeds, &members, &Others(self.network.clone())).await?;
+        }
+        Ok(())
+    }
+
     /// Waits until the node belongs to a cluster.
     pub(crate) async fn settle(&self, settings: &Settings, world: &World) -> Result<Settled, StartError> {
         let others = Others(self.network.clone());
         let beginning = &settings.cluster.beginning;
         let suffice = |founders| crate::first_code::check(&settings.cluster, founders);
+        let claims = self.network.identity().cluster.claims().clone();
+        let clearance = Clearance::new(&self.founding.own().peers, claims);
         let settled =
-            settle(&self.founding, beginning, &suffice, &others, &*world.random, &self.waiting).await?;
+            settle(&self.founding, beginning, &clearance, &suffice, &others, &*world.random, &self.waiting)
+                .await?;
         if let Err(other) = self.network.identity().cluster.set(settled.cluster) {
             unreachable!("the process belongs to {other}, and nobody else sets its cluster");
         }
@@ -154,10 +166,17 @@ fn on_disk(settings: &Settings, world: &World) -> Result<Found, StartError> {
     let dir = open_stores::data_dir(settings, world)?;
     let cluster = &settings.cluster;
     let address = cluster.address();
-    let (peers, invitations) = match &cluster.beginning {
-        Beginning::Peers(peers) => (peers.clone(), Invitations::Declined),
-        Beginning::AwaitJoin => (Vec::new(), Invitations::Awaited),
-        Beginning::Alone | Beginning::Join(_) => (Vec::new(), Invitations::Declined),
+    let peers = match &cluster.beginning {
+        Beginning::Peers(peers) => peers.clone(),
+        // This is how members tell a would-be founder from a node that waits for an operator.
+        Beginning::Alone if !address.is_empty() && dir.affiliation().cluster().is_none() => {
+            vec![address.clone()]
+        }
+        Beginning::Alone | Beginning::Join(_) | Beginning::AwaitJoin => Vec::new(),
+    };
+    let invitations = match cluster.beginning == Beginning::AwaitJoin || founds_alone(&peers) {
+        true => Invitations::Awaited,
+        false => Invitations::Declined,
     };
     let founding = Founding::open(world.disk.clone(), dir.clone(), address, peers, invitations)?;
     let address_book = AddressBook::open(world.disk.clone(), dir.path(), cluster.seeds())?;

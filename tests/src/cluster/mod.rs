@@ -57,6 +57,36 @@ impl Cluster {
         cluster
     }
 
+    /// Starts a first node that names no others, has the rest `--join` it, and awaits that the cluster is whole.
+    #[track_caller]
+    pub fn grown(options: Options) -> Cluster {
+        let mut cluster = Cluster::stopped(options).unwrap_or_else(|why| panic!("{why}"));
+        let first = cluster.address(0);
+        cluster.nodes[0].set_belongs(&[]);
+        cluster.nodes[1..].iter_mut().for_each(|node| node.set_belongs(&["--join", &first]));
+        cluster.nodes.iter_mut().for_each(Node::start);
+        cluster.await_healthy();
+        cluster
+    }
+
+    /// Awaits that a node reports a healthy cluster in which no data moves, and three active nodes or more vote.
+    #[track_caller]
+    pub fn await_settled(&self, index: usize) -> Status {
+        self.await_status(index, "data and votes are in place", PATIENCE * 2, |status| {
+            let (voters, nodes) = (status.voters(0), status.nodes());
+            let is_active = |id: &String| nodes.iter().any(|node| node.id == *id && node.state == "active");
+            let moves = [status.data("moving"), status.data("to_move")];
+            match status.healthy()
+                && moves == [Some(0); 2]
+                && voters.len() >= 3
+                && voters.iter().all(is_active)
+            {
+                true => Ok(status.clone()),
+                false => Err(format!("moves {moves:?}, voters {voters:?}, {:?}", status.problems())),
+            }
+        })
+    }
+
     /// Starts the processes of a cluster, and awaits nothing. The error tells what this machine lacks.
     pub fn launch(options: Options) -> Result<Cluster, String> {
         let mut cluster = Cluster::stopped(options)?;

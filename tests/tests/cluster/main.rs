@@ -30,6 +30,7 @@ mod redundancy;
 mod rejoin;
 mod restarts;
 mod root_keys;
+mod second_store;
 mod secrets;
 mod settings;
 mod split_disks;

@@ -36,7 +36,12 @@ pub trait Probe: Send + Sync + 'static {
         Vec::new()
     }
 
-    /// Whether the cluster can take writes now: a majority of the metadata nodes that vote is there, data has its
+    /// Why this store must answer nobody but operators, if so. Asked for each request, so it must be cheap.
+    fn refusal(&self) -> Option<String> {
+        None
+    }
+
+    /// Whether the cluster can take writes now: every Raft group has a majority of its voters, data has its
     /// places, and of each place a majority answers.
     async fn cluster(&self) -> Health;
 

@@ -204,6 +204,9 @@ impl S3Service {
         let destination = self.destination(arrival.head);
         // Operators must get an answer from a node that has no quorum.
         if !matches!(destination, Destination::Operator(_)) {
+            if let Some(why) = self.probe.refusal() {
+                return Err(S3Error::message(ErrorCode::ServiceUnavailable, why));
+            }
             self.core.identities.require_first_look().await?;
         }
         let doors = Doors { authenticator: &self.authenticator, throttle: &self.throttle };

@@ -20,6 +20,11 @@ const SKEW_MILLIS_MAX: u64 = 24 * 60 * 60 * 1000;
 
 /// The calls that need no cluster: those that form one, join one, or ask who is there.
 const CONTROL: &str = "/esker.control.v1.Control/";
+/// The calls that only a node with a topology makes, which it got from a majority.
+const STORAGE: &str = "/esker.storage.v1.Storage/";
+
+/// How every release refuses a call from another cluster.
+pub const OTHER_CLUSTER: &str = "this node belongs to another cluster";
 
 /// Means whoever is at the address.
 pub(super) const ANYBODY: NodeId = NodeId(0);
@@ -47,7 +52,7 @@ pub(super) enum Refusal {
     Token,
     #[error("the call's date is more than a day from this node's clock")]
     Date,
-    #[error("this node belongs to another cluster")]
+    #[error("{}", OTHER_CLUSTER)]
     OtherCluster,
     #[error("this node belongs to no cluster yet")]
     NoCluster,
@@ -105,6 +110,7 @@ pub(super) fn admit(own: &Identity, path: &str, headers: &HeaderMap) -> Result<C
     if call.millis.abs_diff(own.clock.now().micros() / 1000) > SKEW_MILLIS_MAX {
         return Err(Refusal::Date);
     }
+    note_claim(own, path, call);
     let control = path.starts_with(CONTROL);
     match (own.cluster.get(), call.cluster) {
         (Some(own), Some(theirs)) if own != theirs => return Err(Refusal::OtherCluster),
@@ -116,6 +122,22 @@ pub(super) fn admit(own: &Identity, path: &str, headers: &HeaderMap) -> Result<C
         return Err(Refusal::OtherNode);
     }
     Ok(CallerInfo { cluster: call.cluster, from: call.from })
+}
+
+fn note_claim(own: &Identity, path: &str, call: Credential) {
+    match (own.cluster.get(), call.cluster) {
+        (None, Some(theirs)) => own.cluster.claims().note_on_empty(theirs),
+        // A node with a mistaken `--join` asks who is there, and the stray node of a dead cluster asks for votes. Neither may
+        // stop a store.
+        (Some(ours), Some(theirs)) if ours != theirs && path.starts_with(STORAGE) => {
+            own.cluster.claims().note_rival(theirs);
+        }
+        // Pings end when the member is declared lost, but the cluster goes on asking who is at its address.
+        (Some(ours), Some(theirs)) if ours != theirs && own.cluster.claims().rival() == Some(theirs) => {
+            own.cluster.claims().note_rival(theirs);
+        }
+        _ => {}
+    }
 }
 
 /// A node's id, as it displays itself: 16 hex digits.
@@ -203,6 +225,28 @@ mod tests {
         assert_eq!(decided(cluster(7), to(3), HELLO), Err(Refusal::OtherNode));
         assert_eq!(decided(cluster(7), to(0), PUT), Err(Refusal::OtherNode));
         assert_eq!(decided(cluster(7), to(0), HELLO), Ok(NodeId(1)));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn another_cluster_is_a_rival_only_while_it_calls_for_a_member_with_the_secret() {
+        let own = node(2, cluster(7));
+        let rival_after = |path: &str, headers: HeaderMap| {
+            assert!(admit(&own, path, &headers).is_err());
+            own.cluster.claims().rival()
+        };
+        let (call, mut other_secret) = (Credential { cluster: cluster(8), ..GOOD }, HeaderMap::new());
+        call.write(&ClusterSecret::new("another 16 bytes").unwrap(), PUT, &mut other_secret);
+        assert_eq!(rival_after(PUT, other_secret), None);
+        assert_eq!(rival_after(HELLO, signed(call, HELLO)), None);
+        let vote = "/esker.raft.v1.Raft/PreVote";
+        assert_eq!(rival_after(vote, signed(call, vote)), None);
+        assert_eq!(rival_after(PUT, signed(call, PUT)), cluster(8));
+        for _ in 0..2 {
+            tokio::time::advance(std::time::Duration::from_secs(20)).await;
+            assert_eq!(rival_after(HELLO, signed(call, HELLO)), cluster(8));
+        }
+        tokio::time::advance(std::time::Duration::from_secs(30)).await;
+        assert_eq!(own.cluster.claims().rival(), None);
     }
 
     #[test]

@@ -13,6 +13,7 @@
 
 mod address;
 mod channel;
+mod claims;
 mod connect;
 mod connection;
 mod credential;
@@ -37,8 +38,10 @@ mod traced;
 
 pub use address::NodeAddress;
 pub use channel::AuthChannel;
+pub use claims::Claims;
 pub use connect::{BoxedStream, Connect, Stream, TcpConnect};
 pub use connection::Connection;
+pub use credential::OTHER_CLUSTER;
 pub use guard::{CallerInfo, Guard};
 pub use identity::{ClusterCell, Identity};
 pub use listen::{Accepted, Incoming, IncomingSender, Listener};

@@ -2,6 +2,7 @@
 
 use super::changes::{self, ALIVE, Presence, Verdict};
 use super::report::Report;
+use super::rivals::Rivals;
 use super::status::{FORMAT, Status};
 use super::{address, agreed, shards, stakes, status, upgrade};
 use crate::address_book::AddressBook;
@@ -43,6 +44,7 @@ pub(crate) struct Member {
     pub(crate) proposals: Proposals,
     pub(crate) views: ViewHandle,
     pub(crate) report: Report,
+    pub(crate) rivals: Arc<Rivals>,
     pub(crate) census: Census,
     pub(crate) identity_key: Arc<KeyKeeper>,
     pub(crate) root_keys: RootRow,
@@ -51,8 +53,8 @@ pub(crate) struct Member {
 
 /// Does what other nodes and operators ask.
 pub(crate) struct NodeControl {
-    founding: Arc<Founding>,
-    address_book: Arc<AddressBook>,
+    pub(super) founding: Arc<Founding>,
+    pub(super) address_book: Arc<AddressBook>,
     pub(super) peers: Arc<dyn Peers>,
     member: OnceLock<Member>,
     /// Held while a question for the state is with another node: if that asks back, it is answered here.
@@ -210,7 +212,11 @@ pub(super) fn json(told: &impl serde::Serialize) -> Result<String, ControlError>
 #[async_trait]
 impl Control for NodeControl {
     async fn hello(&self) -> Result<Hello, ControlError> {
-        Ok(self.founding.hello())
+        // An empty node would adopt the cluster that the answer names.
+        match self.member.get().and_then(|member| member.rivals.refusal()) {
+            Some(why) => Err(ControlError::Unavailable(why)),
+            None => Ok(self.founding.hello()),
+        }
     }
 
     async fn form(&self, formation: Formation) -> Result<(), ControlError> {
@@ -270,7 +276,11 @@ impl Control for NodeControl {
                 ..status::Status::default()
             });
         };
-        if let Some(told) = self.better_status(member).await {
+        // The leader may not know of them.
+        let rivals = member.rivals.problems();
+        if rivals.is_empty()
+            && let Some(told) = self.better_status(member).await
+        {
             return Ok(told);
         }
         let disks = match member.views.latest() {
@@ -281,7 +291,10 @@ impl Control for NodeControl {
             }
             None => self.own_disks(),
         };
-        json(&member.report.collect(disks, &*self.peers).await)
+        let mut status = member.report.collect(disks, &*self.peers).await;
+        status.problems.splice(..0, rivals);
+        status.healthy = status.problems.is_empty();
+        json(&status)
     }
 
     async fn replica_status(&self, group: GroupId) -> Result<String, ControlError> {

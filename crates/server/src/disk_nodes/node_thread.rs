@@ -170,6 +170,9 @@ impl NodeThread {
         if *occasion != Occasion::FirstStart && (is_new || machine.has_missed_root_keys(dir)) {
             root::note_as_given(given, &*world.disk, dir, &*world.random).map_err(root::RootError::from)?;
         }
+        if *occasion != Occasion::Rebuild {
+            unjoined_node.check_join(&machine.settings.cluster.beginning).await?;
+        }
         let settled = unjoined_node.settle(settings, world).await?;
         let words = Words { index: IndexStart::Recover, replaced: Vec::new() };
         let started = StartedNode::start(unjoined_node, &settled, settings, world, &words, &machine.new_keys);

@@ -7,13 +7,19 @@ use super::{Answer, Own};
 use esker_rpc::transport::NodeAddress;
 use std::collections::{BTreeMap, BTreeSet};
 
-fn process(address: &str) -> &str {
+pub(super) fn process(address: &str) -> &str {
     NodeAddress::parse(address).process().unwrap_or_default()
 }
 
 /// The processes that a list of peers names.
 pub(super) fn processes(peers: &[String]) -> BTreeSet<&str> {
     peers.iter().map(|peer| process(peer)).collect()
+}
+
+/// Whether these peers are all in one process, which others can call.
+pub(crate) fn founds_alone(peers: &[String]) -> bool {
+    let processes = processes(peers);
+    processes.len() == 1 && !processes.contains("")
 }
 
 /// The list of peers, with the nodes that each other process now says it has; sorted.

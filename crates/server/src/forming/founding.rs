@@ -27,7 +27,7 @@ impl From<FoundingError> for ControlError {
     }
 }
 
-/// Where a node is told that it may be added to a cluster by an operator.
+/// Where a node is told that it may be added to a cluster, by an operator or by its members.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Invitations {
     /// It waits for one.
@@ -132,6 +132,9 @@ impl Founding {
     pub(crate) fn may_be_invited(&self) -> Result<(), FoundingError> {
         if let Some(cluster) = self.dir.affiliation().cluster() {
             return Err(FoundingError::Refused(format!("the node belongs to cluster {cluster} already")));
+        }
+        if self.own().plan.is_some() {
+            return Err(FoundingError::Refused("the node is forming a cluster of its own".to_owned()));
         }
         match self.invitations {
             Invitations::Awaited => Ok(()),

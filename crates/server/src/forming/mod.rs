@@ -4,12 +4,15 @@
 //! and were given the same list does it choose a cluster id, write its plan to disk, tell every peer, and begin the
 //! first Raft group. Each step is durable before the next one, and repeated after a crash.
 //!
-//! **Architecture Invariant:** what to do next is decided by [`decide()`] and [`accept`] alone, which do no IO.
+//! **Architecture Invariant:** what to do next is decided by [`decide()`] and [`accept`] alone, which do no IO. A
+//! [`Clearance`] can only hold a new store back.
 
+mod clearance;
 mod decide;
 mod expand;
 mod founding;
 mod plan;
+mod seeds;
 mod settle;
 mod waiting;
 
@@ -18,8 +21,11 @@ mod model;
 #[cfg(test)]
 mod settle_tests;
 
+pub(crate) use clearance::Clearance;
 pub(crate) use decide::{Answer, Decision, Own, accept, decide};
+pub(crate) use expand::founds_alone;
 pub(crate) use founding::{Founding, Invitations};
 pub(crate) use plan::{Plan, PlanError, PlanStage};
+pub(crate) use seeds::check_seeds;
 pub(crate) use settle::{Peers, SettleError, Settled, ask, exact_address, settle};
 pub(crate) use waiting::Waiting;

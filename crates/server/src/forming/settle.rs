@@ -2,7 +2,8 @@
 
 use super::expand::expanded;
 use super::founding::FoundingError;
-use super::{Answer, Decision, Founding, Waiting, decide};
+use super::seeds::check_one_cluster;
+use super::{Answer, Clearance, Decision, Founding, Waiting, decide};
 use crate::settings::Beginning;
 use esker_env::Random;
 use esker_rpc::transport::NodeAddress;
@@ -46,6 +47,13 @@ pub(crate) enum SettleError {
          ESKER_CLUSTER_SECRET)"
     )]
     Denied { seed: String, why: String },
+    #[error(
+        "--join names {seed}, which is in cluster {other}, but this node's data belongs to cluster {own}. Stores can't be merged. \
+         To keep this one, correct or remove --join. To join the other, copy out what you need, and start with empty directories"
+    )]
+    OtherCluster { seed: String, other: ClusterId, own: ClusterId },
+    #[error("--join names {0} and {1}, which are in different clusters: name members of only one")]
+    TwoClusters(String, String),
     #[error("erasure: {0}")]
     TooFew(String),
     #[error("the node is stopping")]
@@ -64,6 +72,7 @@ pub(crate) struct Settled {
 pub(crate) async fn settle(
     founding: &Arc<Founding>,
     beginning: &Beginning,
+    clearance: &Clearance,
     suffice: &Suffice<'_>,
     peers: &dyn Peers,
     random: &dyn Random,
@@ -82,12 +91,15 @@ pub(crate) async fn settle(
         let reason = match beginning {
             Beginning::Alone => {
                 suffice(1).map_err(SettleError::TooFew)?;
-                let members = vec![(own.node, own.address)];
-                founding.plan(Formation { cluster: new_cluster(random), members }).await?;
-                founding.begin().await?;
-                continue;
+                let objection = clearance.objection();
+                if objection.is_none() {
+                    let members = vec![(own.node, own.address)];
+                    founding.plan(Formation { cluster: new_cluster(random), members }).await?;
+                    founding.begin().await?;
+                }
+                objection
             }
-            Beginning::Peers(_) => form(founding, suffice, peers, random, waiting).await?,
+            Beginning::Peers(_) => form(founding, clearance, suffice, peers, random, waiting).await?,
             Beginning::Join(seeds) => join(founding, seeds, peers).await?,
             Beginning::AwaitJoin => Some("an operator to add this node (esker admin node add)".to_owned()),
         };
@@ -101,6 +113,7 @@ pub(crate) async fn settle(
 /// One round of forming a cluster. Returns what it waits for, if it does.
 async fn form(
     founding: &Arc<Founding>,
+    clearance: &Clearance,
     suffice: &Suffice<'_>,
     peers: &dyn Peers,
     random: &dyn Random,
@@ -125,6 +138,9 @@ async fn form(
             if let Err(why) = suffice(members.len()) {
                 waiting.warn(&format!("the cluster is not formed, because the erasure code {why}"));
                 return Ok(Some(format!("a restart with an --erasure that fits: {why}")));
+            }
+            if let (None, Some(objection)) = (cluster, clearance.objection()) {
+                return Ok(Some(objection));
             }
             let cluster = cluster.unwrap_or_else(|| new_cluster(random));
             founding.plan(Formation { cluster, members }).await?;
@@ -170,7 +186,9 @@ async fn join(
     peers: &dyn Peers,
 ) -> Result<Option<String>, SettleError> {
     let (mut reasons, mut denied) = (Vec::new(), None);
-    for (seed, answer) in ask(peers, seeds.iter()).await {
+    let answers = ask(peers, seeds.iter()).await;
+    check_one_cluster(&answers)?;
+    for (seed, answer) in answers {
         match answer {
             Answer::Said(hello) if hello.stage == JoinStage::Member && is_too_old(founding, &hello) => {
                 reasons.push(format!("{seed} {TO_UPGRADE}"));

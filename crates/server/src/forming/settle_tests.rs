@@ -1,6 +1,6 @@
 //! Processes that form and join clusters at the same time, over calls in memory and disks that lose power.
 
-use super::{Founding, Invitations, Peers, SettleError, Settled, Waiting, settle};
+use super::{Clearance, Founding, Invitations, Peers, SettleError, Settled, Waiting, settle};
 use crate::settings::Beginning;
 use async_trait::async_trait;
 use esker_env::{Disk, SeededRandom, SimDisk};
@@ -105,9 +105,17 @@ fn start(net: &Net, disk: &SimDisk, address: &str, beginning: &Beginning, seed: 
 }
 
 async fn settled(net: &Net, founding: &Arc<Founding>, beginning: &Beginning, seed: u64) -> Settled {
-    settle(founding, beginning, &|_| Ok(()), net, &SeededRandom::new(seed), &Waiting::default())
-        .await
-        .unwrap()
+    settle(
+        founding,
+        beginning,
+        &Clearance::default(),
+        &|_| Ok(()),
+        net,
+        &SeededRandom::new(seed),
+        &Waiting::default(),
+    )
+    .await
+    .unwrap()
 }
 
 #[tokio::test(start_paused = true)]
@@ -221,6 +229,22 @@ async fn a_node_alone_begins_its_cluster_again_after_a_crash_but_never_as_a_memb
     assert_eq!(again, Settled { cluster: first.cluster, begins: None });
 }
 
+#[tokio::test(start_paused = true)]
+async fn an_empty_node_does_not_choose_between_the_clusters_of_its_seeds() {
+    let (net, random) = (Net::default(), SeededRandom::new(3));
+    for (seed, address) in [(1, "a:1"), (2, "b:1")] {
+        let store = start(&net, &SimDisk::new(), address, &Beginning::Alone, seed);
+        settled(&net, &store, &Beginning::Alone, seed).await;
+        store.mark_member().await.unwrap();
+    }
+    let join = Beginning::Join(vec!["a:1".to_owned(), "b:1".to_owned()]);
+    let node = start(&net, &SimDisk::new(), "c:1", &join, 3);
+    let end =
+        settle(&node, &join, &Clearance::default(), &|_| Ok(()), &net, &random, &Waiting::default()).await;
+    assert!(matches!(end, Err(SettleError::TwoClusters(..))), "{end:?}");
+    assert_eq!(node.own().affiliation, Affiliation::Empty);
+}
+
 /// Nodes of a cluster with another secret.
 struct Strangers;
 
@@ -233,16 +257,16 @@ impl Peers for Strangers {
 
 #[tokio::test(start_paused = true)]
 async fn a_node_that_joins_with_a_wrong_secret_ends_and_peers_with_different_ones_go_on_waiting() {
-    let (random, waiting) = (SeededRandom::new(1), Waiting::default());
+    let (random, waiting, clearance) = (SeededRandom::new(1), Waiting::default(), Clearance::default());
     let join = Beginning::Join(vec!["a:1".to_owned()]);
     let joining = start(&Net::default(), &SimDisk::new(), "b:1", &join, 2);
-    let end = settle(&joining, &join, &|_| Ok(()), &Strangers, &random, &waiting).await;
+    let end = settle(&joining, &join, &clearance, &|_| Ok(()), &Strangers, &random, &waiting).await;
     let Err(SettleError::Denied { seed, why }) = end else { panic!("{end:?}") };
     assert_eq!((seed.as_str(), why.as_str()), ("a:1", "another secret"));
 
     let forming = start(&Net::default(), &SimDisk::new(), "a:1", &peers(), 1);
     let beginning = peers();
-    let settling = settle(&forming, &beginning, &|_| Ok(()), &Strangers, &random, &waiting);
+    let settling = settle(&forming, &beginning, &clearance, &|_| Ok(()), &Strangers, &random, &waiting);
     let end = tokio::time::timeout(Duration::from_secs(100), settling).await;
     assert!(end.is_err(), "any of them may be the one that is wrong");
     let reason = waiting.reason().expect("it waits");

@@ -1,0 +1,66 @@
+//! A server that has lost its data never becomes a second store unnoticed.
+
+use super::objects::{assert_all_there, fill};
+use e2e::bucket::{Bucket, State};
+use e2e::cluster::{Cluster, Node, Options, PATIENCE, Reach};
+use e2e::http::send;
+use e2e::request::Request;
+
+#[track_caller]
+fn await_problem(cluster: &Cluster, index: usize, text: &str) {
+    cluster.await_status(index, text, PATIENCE, |status| {
+        let problems = status.problems().join("\n");
+        if problems.contains(text) && !status.healthy() { Ok(()) } else { Err(problems) }
+    });
+}
+
+#[track_caller]
+fn assert_start_fails(node: &mut Node, args: &[&str], why: &str) {
+    node.start_with(args);
+    assert!(!node.await_exit(PATIENCE).success());
+    node.await_line(why, PATIENCE);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_store_founded_while_the_cluster_was_down_is_reported_and_takes_no_writes_or_nodes() {
+    let mut cluster = Cluster::grown(Options::nodes(3));
+    cluster.await_settled(0);
+    let [first, second] = [0, 1].map(|index| cluster.node(index).cluster_address());
+    (0..3).for_each(|index| cluster.node_mut(index).kill9());
+    cluster.node_mut(0).wipe();
+    cluster.node_mut(0).start();
+    cluster.await_ready();
+    let stray = Bucket::create(cluster.node(0), State::Unversioned).await;
+    fill(&stray, 0..3).await;
+
+    // Their --join names the second store, and they start all the same.
+    (1..3).for_each(|index| cluster.node_mut(index).start());
+    await_problem(&cluster, 1, &format!("a different store answers at {first}"));
+    await_problem(&cluster, 0, "this separate store refuses requests");
+    assert!(cluster.node(0).ready().is_err());
+    let put = Request::new("PUT", &format!("/{}/late", stray.name)).body("x");
+    send(cluster.node(0), put).expect_error(503, "ServiceUnavailable");
+    let newcomer = cluster.add_with(&["--join", &first]);
+    cluster.node(newcomer).await_line("this separate store refuses requests", PATIENCE);
+    cluster.node_mut(newcomer).kill9();
+
+    cluster.node_mut(0).kill9();
+    assert_start_fails(cluster.node_mut(0), &["--join", &second], "Stores can't be merged");
+    cluster.node_mut(0).set_reach(Reach::ByClients);
+    cluster.node_mut(0).start();
+    cluster.await_ready();
+    assert_all_there(&cluster, 0, &stray, 0..3).await;
+
+    // One node without a majority can invite nobody, but its calls still prevent a new store.
+    (0..3).for_each(|index| cluster.node_mut(index).kill9());
+    cluster.node_mut(1).start();
+    await_problem(&cluster, 1, "waits for a majority");
+    cluster.node_mut(0).wipe();
+    cluster.node_mut(0).set_reach(Reach::ByOthers);
+    cluster.node_mut(0).start();
+    cluster.node(0).await_line("an invitation from cluster", PATIENCE);
+    cluster.node_mut(2).start();
+    cluster.await_ready();
+    let [rejoined, other] = [0, 1].map(|index| cluster.status(index).expect("a status").cluster());
+    assert_eq!(rejoined, other);
+}
