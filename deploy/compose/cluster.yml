@@ -50,6 +50,8 @@ x-founder: &founder
   <<: *environment
   # Counts at the first start only; a node that has a cluster keeps it.
   ESKER_PEERS: node1.cluster:9100,node2.cluster:9100,node3.cluster:9100
+  # Records that there is a store, so that founders without their data wait instead of forming a new one.
+  ESKER_STATE_DIR: /state
   ESKER_ERASURE: ${ESKER_ERASURE:-}
   ESKER_ACCEPT_SINGLE_PARITY: ${ESKER_ACCEPT_SINGLE_PARITY:-false}
 
@@ -63,6 +65,7 @@ services:
     volumes:
       - node1-data:/data
       - node1-data-2:/data-2
+      - node1-state:/state
     networks:
       clients:
       cluster: {aliases: [node1.cluster]}
@@ -76,6 +79,7 @@ services:
     volumes:
       - node2-data:/data
       - node2-data-2:/data-2
+      - node2-state:/state
     networks:
       clients:
       cluster: {aliases: [node2.cluster]}
@@ -89,6 +93,7 @@ services:
     volumes:
       - node3-data:/data
       - node3-data-2:/data-2
+      - node3-state:/state
     networks:
       clients:
       cluster: {aliases: [node3.cluster]}
@@ -173,10 +178,13 @@ networks:
 volumes:
   node1-data:
   node1-data-2:
+  node1-state:
   node2-data:
   node2-data-2:
+  node2-state:
   node3-data:
   node3-data-2:
+  node3-state:
   node4-data:
   node4-data-2:
   prometheus-data:

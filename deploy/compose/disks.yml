@@ -21,3 +21,6 @@ services:
       - ${HOST_DISK_2:?set it in .env, see .env.example}:/data-2
       - ${HOST_DISK_3:?set it in .env, see .env.example}:/data-3
       - ${HOST_DISK_4:?set it in .env, see .env.example}:/data-4
+
+volumes:
+  state:

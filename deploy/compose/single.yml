@@ -1,4 +1,4 @@
-# One node. It is a cluster of its own, and keeps everything in one volume.
+# One node. It is a cluster of its own, and keeps its data in one volume.
 #
 #   cp .env.example .env       fill in the root keys, and set COMPOSE_FILE=single.yml
 #   docker compose up -d
@@ -14,6 +14,8 @@ services:
       ESKER_ROOT_SECRET_KEY: ${ESKER_ROOT_SECRET_KEY:?set it in .env, see .env.example}
       ESKER_REGION: ${ESKER_REGION:-us-east-1}
       ESKER_NEW_BUCKETS: ${ESKER_NEW_BUCKETS:-unversioned}
+      # Records that there is a store, so that a missing volume or an unmounted disk does not become a new one.
+      ESKER_STATE_DIR: /state
       ESKER_REQUIRE_DATA: ${ESKER_REQUIRE_DATA:-false}
       # Through a published port, even a browser on this machine has the bridge's address. See .env.example.
       ESKER_CONSOLE_PLAIN: ${ESKER_CONSOLE_PLAIN:-true}
@@ -23,6 +25,7 @@ services:
       - ${ESKER_PUBLISH_CONSOLE:-127.0.0.1:9001}:9001
     volumes:
       - data:/data
+      - state:/state
     restart: unless-stopped
     # Requests under way may take 30 s (ESKER_DRAIN_TIMEOUT); the rest is for closing what is on disk.
     stop_grace_period: 60s
@@ -43,3 +46,4 @@ services:
 
 volumes:
   data:
+  state:

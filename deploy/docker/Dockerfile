@@ -32,9 +32,10 @@ CMD ["server"]
 
 FROM runtime AS binary
 COPY esker /usr/bin/esker
-# A new named volume takes its owner from these folders. The second is for a second disk.
+# A new named volume takes its owner from these folders. The second is for a second disk, the third for ESKER_STATE_DIR.
 COPY --chown=65532:65532 data /data
 COPY --chown=65532:65532 data /data-2
+COPY --chown=65532:65532 data /state
 VOLUME /data
 
 FROM ${RUST} AS build
@@ -50,4 +51,5 @@ FROM runtime AS esker
 COPY --from=build /image/esker /usr/bin/esker
 COPY --from=build --chown=65532:65532 /image/data /data
 COPY --from=build --chown=65532:65532 /image/data /data-2
+COPY --from=build --chown=65532:65532 /image/data /state
 VOLUME /data

@@ -159,6 +159,13 @@ spec:
                 configMapKeyRef:
                   name: esker
                   key: peers
+            # Once this ConfigMap exists, pods with empty volumes may join the store, but never found a new one.
+            - name: ESKER_FORBID_NEW_STORE
+              valueFrom:
+                configMapKeyRef:
+                  name: esker-store
+                  key: exists
+                  optional: true
             # Empty before Kubernetes 1.35, which copies the machine's zone to its pods.
             - name: ESKER_ZONE
               valueFrom:

@@ -52,6 +52,7 @@ mod stand_in;
 mod start_error;
 mod started_node;
 mod stop;
+mod store_record;
 mod systemd;
 mod telemetry;
 mod unfinished;

@@ -18,6 +18,7 @@ use crate::stand_in::StandIn;
 use crate::start_error::StartError;
 use crate::started_node::{KeyReport, StartedNode};
 use crate::stop::{self, Ends, Signals};
+use crate::store_record;
 use crate::telemetry::{self, Metrics};
 use crate::unjoined_node::{Attachment, UnjoinedNode};
 use esker_cluster::ErasureMemory;
@@ -25,6 +26,8 @@ use esker_console::MetricHistory;
 use esker_gateway::{AuditSink, Components, Gateway, Limits, Listeners, RootCredentials, SecretKey};
 use esker_kv::EngineKind;
 use esker_rpc::transport::Listener;
+use esker_storage::DataDir;
+use esker_storage::lost_marker::Owner;
 use esker_tls::ServerTls;
 use esker_types::{ClusterId, NodeRole};
 use std::net::SocketAddr;
@@ -231,6 +234,7 @@ async fn start(settings: &Settings, words: &Words) -> Result<Running, StartError
         Some(disks) => process.start_disks(disks, cluster).await?,
     };
     let Process { world, tls, probe, ways, .. } = process;
+    store_record::keep(settings, &*world.disk, cluster);
     let scheme = if tls.is_some() { "https" } else { "http" };
     ways.started.cancel();
     let serving = s3.zip(addresses.0).map(|(s3, address)| {
@@ -274,6 +278,11 @@ impl Process<'_> {
     ) -> Result<Started, StartError> {
         let Process { settings, world, probe, ways, .. } = self;
         disk_nodes::check_not_one_of_several(settings, world)?;
+        if matches!(DataDir::has_data(&*world.disk, &settings.data_dirs.system), Ok(false))
+            && matches!(crate::rejoin::owner(&*world.disk, &settings.data_dirs.system), Ok(Owner::None))
+        {
+            store_record::check_empty_start(settings, &*world.disk)?;
+        }
         let attachment = Attachment::Process(listener);
         let unjoined_node = UnjoinedNode::open(settings, world, attachment, self.waiting.clone()).await?;
         self.record(unjoined_node.control.metrics.clone());

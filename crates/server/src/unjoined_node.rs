@@ -149,7 +149,8 @@ impl UnjoinedNode {
         let beginning = &settings.cluster.beginning;
         let suffice = |founders| crate::first_code::check(&settings.cluster, founders);
         let claims = self.network.identity().cluster.claims().clone();
-        let clearance = Clearance::new(&self.founding.own().peers, claims);
+        let veto = crate::store_record::veto(settings, &*world.disk);
+        let clearance = Clearance::new(&self.founding.own().peers, claims, veto);
         let settled =
             settle(&self.founding, beginning, &clearance, &suffice, &others, &*world.random, &self.waiting)
                 .await?;

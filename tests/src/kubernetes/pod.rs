@@ -75,6 +75,10 @@ impl Machine {
         let mut variables: Vec<(String, String)> = Vec::new();
         for variable in list(&container["env"]) {
             let from = &variable["valueFrom"];
+            let map = &from["configMapKeyRef"];
+            if map["optional"] == true && !self.config_maps.contains_key(text(&map["name"])) {
+                continue;
+            }
             let of = |texts: &Texts, source: &Value| {
                 let (name, key) = (text(&source["name"]), text(&source["key"]));
                 let found = texts.get(name).and_then(|texts| texts.get(key));

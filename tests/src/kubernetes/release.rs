@@ -80,6 +80,7 @@ impl Release {
         }
         release.run_hooks("pre-install").unwrap_or_else(|why| panic!("{why}"));
         release.apply();
+        release.run_hooks("post-install").unwrap_or_else(|why| panic!("{why}"));
         release
     }
 
@@ -105,7 +106,7 @@ impl Release {
             self.manifests = former;
             return Err(why);
         }
-        self.machine.config_maps = config_maps(&self.manifests);
+        self.machine.config_maps.extend(config_maps(&self.manifests));
         self.apply();
         let template = |manifests: &Manifests| manifests.set()["spec"]["template"].clone();
         if template(&former) != template(&self.manifests) {
@@ -143,6 +144,14 @@ impl Release {
         self.publish(None);
     }
 
+    /// Starts the only pod anew on empty volumes. Awaits nothing.
+    #[track_caller]
+    pub fn lose_volumes(&mut self) {
+        docker_ok(&["rm", "--force", &self.pods[0].id]);
+        std::fs::remove_dir_all(self.machine.folder.join("claims")).expect("they were the pod's");
+        self.pods[0] = self.start(0);
+    }
+
     /// Awaits that all nodes know of each other, and that nobody lacks anything.
     #[track_caller]
     pub fn await_whole(&self) {
@@ -152,8 +161,6 @@ impl Release {
     /// Brings the pods to the number that the set has.
     #[track_caller]
     fn apply(&mut self) {
-        let set = self.manifests.set().clone();
-        self.api.store(&format!("{SETS}/{NAME}"), &set);
         let wanted = replicas(&self.manifests);
         while self.pods.len() > wanted {
             self.remove_last();
@@ -164,6 +171,9 @@ impl Release {
             self.pods.push(pod);
         }
         (0..wanted).for_each(|ordinal| self.await_ready(ordinal));
+        let mut set = self.manifests.set().clone();
+        set["status"]["readyReplicas"] = wanted.into();
+        self.api.store(&format!("{SETS}/{NAME}"), &set);
         self.publish(None);
     }
 
@@ -268,10 +278,13 @@ impl Release {
             self.api.allow(&role["rules"]);
             self.run_to_its_end(name, pod)?;
         }
-        for (path, secret) in self.api.events("created") {
+        for (path, object) in self.api.events("created") {
             let name = path.rsplit('/').next().unwrap_or_default().to_owned();
-            let texts = serde_json::from_value(secret["stringData"].clone()).expect("texts by their keys");
-            self.machine.secrets.insert(name, texts);
+            let (kind, field) = match path.starts_with(SECRETS) {
+                true => (&mut self.machine.secrets, "stringData"),
+                false => (&mut self.machine.config_maps, "data"),
+            };
+            kind.insert(name, serde_json::from_value(object[field].clone()).expect("texts by their keys"));
         }
         Ok(())
     }

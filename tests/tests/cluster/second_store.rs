@@ -5,6 +5,7 @@ use e2e::bucket::{Bucket, State};
 use e2e::cluster::{Cluster, Node, Options, PATIENCE, Reach};
 use e2e::http::send;
 use e2e::request::Request;
+use e2e::server::scratch_dir;
 
 #[track_caller]
 fn await_problem(cluster: &Cluster, index: usize, text: &str) {
@@ -63,4 +64,35 @@ async fn a_store_founded_while_the_cluster_was_down_is_reported_and_takes_no_wri
     cluster.await_ready();
     let [rejoined, other] = [0, 1].map(|index| cluster.status(index).expect("a status").cluster());
     assert_eq!(rejoined, other);
+}
+
+#[test]
+fn a_server_with_a_state_directory_founds_no_second_store_until_the_record_is_deleted() {
+    for disks in [0, 2] {
+        let state = scratch_dir();
+        let options = Options::nodes(0).env("ESKER_STATE_DIR", &state.path().to_string_lossy());
+        let mut cluster = Cluster::stopped_alone(options.node_per_disk(disks));
+        let node = cluster.node_mut(0);
+        assert_start_fails(node, &["--forbid-new-store"], "forbid_new_store is set");
+        let inside = node.disk(1).join("state");
+        assert_start_fails(node, &["--state-dir", &inside.to_string_lossy()], "must be outside");
+        for args in [&[][..], &["--forbid-new-store"]] {
+            node.start_with(args);
+            node.await_line("Ready", PATIENCE);
+            node.kill9();
+        }
+
+        node.wipe();
+        assert_start_fails(node, &[], "says that this server has a store");
+        assert!(!node.data_dir().exists(), "nothing is written to a bare mount point");
+        // With a cluster address it waits for other members, however long they are down.
+        node.set_reach(Reach::ByOthers);
+        node.start();
+        node.await_line("waiting for the existing store", PATIENCE);
+
+        std::fs::remove_file(state.path().join("store")).expect("the record exists");
+        node.set_reach(Reach::ByClients);
+        node.restart();
+        node.await_ready(PATIENCE);
+    }
 }

@@ -54,6 +54,19 @@ async fn a_container_with_four_disks_codes_a_large_object_and_serves_it_without_
     project.container("esker").await_healthy(PATIENCE);
     let bucket = Bucket { client: sdk::client(&project.published("esker")), ..bucket };
     assert!(bucket.get("large").await == Some(body));
+
+    project.down();
+    for number in 1..=4 {
+        let disk = root.path().join(format!("HOST_DISK_{number}"));
+        fs::remove_dir_all(&disk).and_then(|()| fs::create_dir(&disk)).expect("it is ours");
+        std::os::unix::fs::chown(&disk, Some(USER), Some(USER)).expect("these tests are root's");
+    }
+    project.up();
+    let refused = eventually("bare mount points are refused", PATIENCE, || {
+        let logs = project.container("esker").logs();
+        if logs.contains("says that this server has a store") { Ok(()) } else { Err(logs) }
+    });
+    refused.unwrap_or_else(|why| panic!("{why}"));
 }
 
 #[tokio::test(flavor = "multi_thread")]

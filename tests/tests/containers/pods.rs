@@ -1,18 +1,19 @@
 //! The pods of the Helm chart, as containers.
 
 use e2e::bucket::unique_name;
-use e2e::compose::Traffic;
+use e2e::compose::{PATIENCE, Traffic};
 use e2e::kubernetes::{Keys, Release};
 use e2e::program::python;
 use e2e::report::note;
 use e2e::server::binary;
 use e2e::serves::Serves as _;
+use e2e::wait::eventually;
 use std::time::Instant;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_default_values_give_a_node_with_keys_of_its_own_that_serves_the_first_steps() {
     let begun = Instant::now();
-    let release = Release::install(Keys::Missing, &[]).await;
+    let mut release = Release::install(Keys::Missing, &[]).await;
     let secret = release.secret();
     let lengths = ["cluster-secret", "root-access-key", "root-secret-key"].map(|key| secret[key].len());
     assert_eq!(lengths, [64, 20, 40]);
@@ -24,6 +25,13 @@ async fn the_default_values_give_a_node_with_keys_of_its_own_that_serves_the_fir
     python(&release, "readme.py", &args).success();
     let took = begun.elapsed();
     assert!(took.as_secs() < 180, "from the installation to a restored object took {took:?}");
+
+    release.lose_volumes();
+    let waits = eventually("an empty volume is no new store", PATIENCE, || {
+        let logs = release.pod(0).logs();
+        if logs.contains("forbid_new_store is set") { Ok(()) } else { Err(logs) }
+    });
+    waits.unwrap_or_else(|why| panic!("{why}"));
 }
 
 #[tokio::test(flavor = "multi_thread")]

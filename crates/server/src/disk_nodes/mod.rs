@@ -89,6 +89,7 @@ impl DiskNodes {
         let rules = Rules { shared_device, without_data, is_reachable: endpoint.is_some() };
         let Plan { has_member, states, known } = plan::plan(&surveys, rules).map_err(StartError::Disk)?;
         if surveys.iter().all(|survey| survey.node().is_none()) {
+            crate::store_record::check_empty_start(settings, &*world.disk)?;
             if settings.cluster.beginning == Beginning::Alone {
                 crate::first_code::check(&settings.cluster, surveys.len()).map_err(StartError::Erasure)?;
             }

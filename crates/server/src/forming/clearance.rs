@@ -13,14 +13,16 @@ const LISTEN: Duration = Duration::from_secs(5);
 #[derive(Debug, Default)]
 pub(crate) struct Clearance {
     claims: Arc<Claims>,
+    /// Why the settings or the state directory forbid a new store.
+    veto: Option<String>,
     /// None if peers vouch for the new store, or no other process can call.
     listens_until: Option<Instant>,
 }
 
 impl Clearance {
     /// For a node with these peers, which others can call from now on.
-    pub(crate) fn new(peers: &[String], claims: Arc<Claims>) -> Clearance {
-        Clearance { claims, listens_until: founds_alone(peers).then(|| Instant::now() + LISTEN) }
+    pub(crate) fn new(peers: &[String], claims: Arc<Claims>, veto: Option<String>) -> Clearance {
+        Clearance { claims, veto, listens_until: founds_alone(peers).then(|| Instant::now() + LISTEN) }
     }
 
     /// What the node waits for instead of founding a store now.
@@ -30,6 +32,9 @@ impl Clearance {
                 "an invitation from cluster {cluster}, which expects a member at this address. If none comes, restart with \
                  --join and the address of a member. For a separate store, restart with another secret or --cluster-address"
             ));
+        }
+        if let Some(why) = &self.veto {
+            return Some(format!("the existing store: {why}"));
         }
         let is_listening = self.listens_until.is_some_and(|until| Instant::now() < until);
         is_listening

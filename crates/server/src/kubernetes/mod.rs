@@ -1,6 +1,7 @@
 //! `esker kubernetes`: what the Helm chart runs in jobs. The image has no shell, so each job is one command.
 
 mod api;
+mod record;
 mod secret;
 mod shrink;
 mod trial;
@@ -26,6 +27,13 @@ pub(crate) enum Kubernetes {
         #[command(flatten)]
         pod: Pod,
     },
+    /// Waits for a ready pod of a StatefulSet, and records in the ConfigMap SET-store that it has a store
+    RecordStore {
+        /// The StatefulSet's name
+        set: String,
+        #[command(flatten)]
+        pod: Pod,
+    },
     /// Drains and removes the nodes of the highest pods of a StatefulSet, and deletes their claims
     Shrink(Box<Shrink>),
     /// Stores, overwrites and restores an object, and removes it again
@@ -44,6 +52,10 @@ pub(crate) struct Shrink {
     // The chart sets the variable: its job may run an older image, which would refuse an unknown flag.
     #[arg(long, env = "ESKER_KEEP_NODES")]
     keep_nodes: bool,
+    /// Also records the store as record-store does, if a pod is ready
+    // A variable for the same reason: a job of its own would fail on an older image.
+    #[arg(long, env = "ESKER_RECORD_STORE")]
+    record_store: bool,
     /// The service that gives the pods their names
     #[arg(long, value_name = "NAME")]
     service: String,
@@ -117,6 +129,7 @@ impl KubernetesError {
 pub(crate) async fn run(command: Kubernetes) -> Result<String, KubernetesError> {
     match command {
         Kubernetes::CreateSecret { name, pod } => secret::create(&pod.api()?, &name).await,
+        Kubernetes::RecordStore { set, pod } => record::await_store(&pod.api()?, &set).await,
         Kubernetes::Shrink(given) => shrink::shrink(*given).await,
         Kubernetes::Test(given) => trial::run(&given).await,
     }

@@ -8,8 +8,11 @@ use esker_cli::admin::{members_at, retire};
 use hyper::{Method, StatusCode};
 
 pub(super) async fn shrink(given: Shrink) -> Result<String, KubernetesError> {
-    let Shrink { set, nodes, keep_nodes, service, port, claim, pod, reach } = given;
+    let Shrink { set, nodes, keep_nodes, record_store, service, port, claim, pod, reach } = given;
     let api = pod.api()?;
+    if record_store {
+        super::record::record_if_ready(&api, &set).await?;
+    }
     let pods = pods(&api, &set).await?;
     if pods <= nodes {
         return Ok(format!("{set} has {pods} pods, and none is to go\n"));

@@ -4,9 +4,9 @@ use super::addresses::listen;
 use super::pages::PageSettings;
 use super::values::{Size, Time};
 use super::{
-    ClusterSettings, Collector, DataDirs, Disks, LifecycleTransitions, NewBuckets, RootKeys, Settings,
-    SettingsError, SettingsSource, UpgradeEnd, WithoutData, console, invalid, key_ring, log, oidc, requests,
-    secrets, signatures, tls,
+    ClusterSettings, Collector, DataDirs, Disks, LifecycleTransitions, NewBuckets, NewStore, RootKeys,
+    Settings, SettingsError, SettingsSource, UpgradeEnd, WithoutData, console, invalid, key_ring, log, oidc,
+    requests, secrets, signatures, tls,
 };
 use esker_cluster::ErasureMemory;
 use esker_gateway::{RequestLimits, Transitions};
@@ -50,6 +50,11 @@ impl SettingsSource {
                 Some(true) => WithoutData::Refuse,
                 _ => WithoutData::Create,
             },
+            new_store: match self.forbid_new_store {
+                Some(true) => NewStore::Forbidden,
+                _ => NewStore::Allowed,
+            },
+            state_dir: self.state_dir,
             address: listen("address", self.address.as_deref().unwrap_or("127.0.0.1:9000"))?,
             console_address: listen(
                 "console_address",

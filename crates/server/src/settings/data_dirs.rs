@@ -1,6 +1,6 @@
 //! Where data is kept: the system disk's directory, and those of the other disks.
 
-use super::{SettingsError, invalid};
+use super::{Settings, SettingsError, invalid};
 use esker_types::{NodeRole, NodeRoles};
 use std::path::{Path, PathBuf};
 
@@ -48,6 +48,24 @@ impl DataDirs {
     /// The further directories of the node on a `--disk`. Only the first can have any.
     pub(crate) fn others_of_disk(&self, disk: usize) -> &[PathBuf] {
         if disk == 0 { &self.others } else { &[] }
+    }
+}
+
+/// Refuses a state directory that would vanish together with the data.
+pub(super) fn check_state_dir(settings: &Settings) -> Result<(), SettingsError> {
+    let Some(state) = &settings.state_dir else { return Ok(()) };
+    let state = std::path::absolute(state).map_err(|error| invalid("state_dir", error))?;
+    let DataDirs { system, others } = &settings.data_dirs;
+    let first = settings.disks.as_ref().map_or(std::slice::from_ref(system), |disks| disks.paths.as_slice());
+    match first
+        .iter()
+        .chain(others)
+        .find(|dir| std::path::absolute(dir).is_ok_and(|dir| state.starts_with(dir)))
+    {
+        Some(dir) => {
+            Err(invalid("state_dir", format!("must be outside the data directory {}", dir.display())))
+        }
+        None => Ok(()),
     }
 }
 

@@ -119,6 +119,13 @@ pub(crate) enum WithoutData {
     Refuse,
 }
 
+/// Whether empty nodes may found a store. They may join one either way.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum NewStore {
+    Allowed,
+    Forbidden,
+}
+
 /// The root account's keys as they were given.
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) struct RootKeys {
@@ -142,6 +149,9 @@ pub(crate) struct Settings {
     /// None: the process is one node, which keeps its data in `data_dirs`.
     pub(crate) disks: Option<Disks>,
     pub(crate) without_data: WithoutData,
+    pub(crate) new_store: NewStore,
+    /// None: nothing outside the data directories remembers the store.
+    pub(crate) state_dir: Option<PathBuf>,
     pub(crate) address: String,
     pub(crate) console_address: String,
     /// None: probes and metrics are at the console's address.
@@ -234,6 +244,7 @@ impl Settings {
         let variables = std::env::vars_os().filter_map(|(name, _)| name.into_string().ok());
         remarks.extend(names::misspelt_variables(variables));
         let settings = given.complete()?;
+        data_dirs::check_state_dir(&settings)?;
         if let Some(endpoint) = &settings.cluster.endpoint {
             remarks.extend(secrets::marks(Some(&endpoint.secret), endpoint.old_secret.as_deref()));
         }

@@ -37,6 +37,15 @@ pub(crate) struct SettingsSource {
     #[arg(long, env = "ESKER_REQUIRE_DATA", value_name = "true|false", num_args = 0..=1, default_missing_value = "true")]
     pub(super) require_data: Option<bool>,
 
+    /// Directory on another file system than the data, where the server records that it has a store. From then on, empty
+    /// data directories don't become a new store [default: none, so they do]
+    #[arg(long, env = "ESKER_STATE_DIR", value_name = "DIR")]
+    pub(super) state_dir: Option<PathBuf>,
+
+    /// Never found a new store. Unlike with --require-data, an empty node may still join its cluster [default: false]
+    #[arg(long, env = "ESKER_FORBID_NEW_STORE", value_name = "true|false", num_args = 0..=1, default_missing_value = "true")]
+    pub(super) forbid_new_store: Option<bool>,
+
     /// Address that serves S3; without a host (:9000) it is every address of the machine, and port 0 picks a free port
     /// [default: 127.0.0.1:9000]
     #[arg(long, env = "ESKER_ADDRESS", value_name = "HOST:PORT")]
@@ -439,6 +448,8 @@ impl SettingsSource {
             disk: filled(self.disk, other.disk),
             allow_shared_device: self.allow_shared_device.or(other.allow_shared_device),
             require_data: self.require_data.or(other.require_data),
+            state_dir: self.state_dir.or(other.state_dir),
+            forbid_new_store: self.forbid_new_store.or(other.forbid_new_store),
             address: self.address.or(other.address),
             console_address: self.console_address.or(other.console_address),
             console_pages: self.console_pages.or(other.console_pages),

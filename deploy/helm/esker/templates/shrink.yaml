@@ -15,6 +15,7 @@ shrinkTo. So rollbacks have a job of their own, which only checks.
 {{- range $job, $hook := dict "shrink" "pre-upgrade" "keep" "pre-rollback" }}
 {{- $mayShrink := and (eq $job "shrink") (eq (int $.Values.shrinkTo) (int $.Values.nodes)) }}
 {{- $rules := list (dict "apiGroups" (list "apps") "resources" (list "statefulsets") "resourceNames" (list $name) "verbs" (list "get")) }}
+{{- $rules = append $rules (dict "apiGroups" (list "") "resources" (list "configmaps") "verbs" (list "create")) }}
 {{- if and $mayShrink $claims }}
 {{- $rules = append $rules (dict "apiGroups" (list "") "resources" (list "persistentvolumeclaims") "resourceNames" $claims "verbs" (list "delete")) }}
 {{- end }}
@@ -55,6 +56,8 @@ spec:
             - name: ESKER_KEEP_NODES
               value: "true"
             {{- end }}
+            - name: ESKER_RECORD_STORE
+              value: "true"
             - name: ESKER_ENDPOINT
               value: {{ include "esker.nodes" $ }}:9100
             {{- include "esker.secretEnv" (list $ "ESKER_CLUSTER_SECRET" "cluster-secret") | nindent 12 }}
