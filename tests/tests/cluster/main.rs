@@ -25,6 +25,7 @@ mod losses;
 mod mirrors;
 mod objects;
 mod partitions;
+mod procedures;
 mod reclaim;
 mod redundancy;
 mod rejoin;
