@@ -17,6 +17,7 @@ mod damaged_marker;
 mod directory;
 mod disk_nodes;
 mod disks;
+mod diverged;
 mod first_code;
 mod forming;
 mod health;

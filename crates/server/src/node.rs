@@ -29,7 +29,7 @@ use esker_gateway::IdentityKeys;
 use esker_index::command::{CommandBody, SetClusterSettings};
 use esker_jobs::Pacer;
 use esker_kv::Engine;
-use esker_metadata::{MetadataHandle, MetadataNode};
+use esker_metadata::MetadataNode;
 use esker_rpc::transport::NodeAddress;
 use esker_rpc::{BlobStore, Control, Metadata};
 use esker_storage::{Affiliation, DataDirError, NodeStore, Origin};
@@ -60,6 +60,7 @@ pub(crate) struct Node {
     background: BackgroundWork,
     identity_key: InForce,
     root_keys: RootRow,
+    failure: Option<watch::Receiver<Option<String>>>,
     gone: watch::Receiver<Option<Dismissal>>,
 }
 
@@ -106,6 +107,7 @@ impl Node {
         };
         damaged_index::forget(index, &unjoined_node.dir).await?;
         let mut access = MetadataClient::start(&unjoined_node, settled, metadata.as_ref(), world);
+        let failure = crate::diverged::watch_failure(&mut access, world.disk.clone(), &unjoined_node.dir);
         if let Some(storage) = &storage {
             let (offered, dir) = (unjoined_node.storage.clone(), unjoined_node.dir.clone());
             crate::lost_fences::offer(storage.clone(), offered, world.disk.clone(), dir, &mut access)?;
@@ -248,6 +250,7 @@ impl Node {
             background,
             identity_key,
             root_keys,
+            failure,
             gone,
         })
     }
@@ -327,8 +330,7 @@ impl Node {
 
     /// What can end the node from within.
     pub(crate) fn ends(&self) -> Ends {
-        let failure = self.access.replicas.as_ref().map(MetadataHandle::failure);
-        Ends::Node { failure, gone: self.gone.clone() }
+        Ends::Node { failure: self.failure.clone(), gone: self.gone.clone() }
     }
 
     /// Waits until the node should restart to rebuild its index.

@@ -20,6 +20,7 @@ const SYSTEM_FILES: &[&str] = &[
     "esker.marker",
     "formed",
     "restoring",
+    crate::diverged::MARK,
     "forming.toml",
     "known-nodes",
     "known-disks",

@@ -56,6 +56,12 @@ pub(crate) enum StartError {
     HalfRestored(PathBuf),
     #[error("the recovery of {} did not finish: run `esker recover` again", .0.display())]
     HalfRecovered(PathBuf),
+    #[error(
+        "{} says that this node has acknowledged writes that its cluster lacks: save them with `esker salvage`, and then replace \
+         the node",
+        .0.display()
+    )]
+    Diverged(PathBuf),
     #[error(transparent)]
     Settle(#[from] SettleError),
     #[error("the plan of the cluster: {0}")]

@@ -165,6 +165,7 @@ type Found = (Arc<DataDir>, Arc<Founding>, Arc<AddressBook>);
 
 fn on_disk(settings: &Settings, world: &World) -> Result<Found, StartError> {
     let dir = open_stores::data_dir(settings, world)?;
+    crate::diverged::check(&*world.disk, &dir)?;
     let cluster = &settings.cluster;
     let address = cluster.address();
     let peers = match &cluster.beginning {

@@ -30,6 +30,7 @@ mod reclaim;
 mod redundancy;
 mod rejoin;
 mod restarts;
+mod restored_voter;
 mod root_keys;
 mod second_store;
 mod secrets;

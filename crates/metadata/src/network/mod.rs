@@ -5,6 +5,7 @@ mod client;
 mod commit_notices;
 mod conditions;
 mod convert;
+mod divergence;
 mod export;
 mod fetch_rows;
 mod first_vote;

@@ -16,7 +16,9 @@ use prost::Message as _;
 use tonic::{Request, Response, Status, Streaming};
 
 use crate::network::group_header::group_of;
-use crate::network::{MESSAGE_BYTES_MAX, convert, fetch_rows, first_vote, heartbeat, take_snapshot};
+use crate::network::{
+    MESSAGE_BYTES_MAX, convert, divergence, fetch_rows, first_vote, heartbeat, take_snapshot,
+};
 use crate::node::{Group, NotDone, OtherVoters, Sent};
 use crate::proto::{self, propose_reply, raft_server, read_index_reply};
 use crate::types::TypeConfig;
@@ -215,6 +217,7 @@ async fn append(group: &Group, message: proto::AppendRequest) -> Result<proto::A
     if !request.entries.is_empty() && !group.has_room_for_entries(bytes) {
         return Err(no_room());
     }
+    divergence::check(group, &request)?;
     let sent = Sent::of(&request);
     let reply = heartbeat::append(group.raft(), request).await.map_err(stopped)?;
     if !matches!(reply, Err(AppendError::HigherVote(_))) {

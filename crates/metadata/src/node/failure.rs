@@ -7,14 +7,23 @@ use tokio::sync::watch;
 
 use crate::node::Group;
 
+const DIVERGED: &str = "this node has acknowledged writes that the cluster's leader lacks, probably because another node was \
+                        restored from a machine's backup. A restart does not help: keep this node stopped, save them with \
+                        `esker salvage`, and then replace it";
+
 /// Watches a replica until it stops, and reports the failure unless it was asked to stop.
 pub(super) async fn follow(group: Arc<Group>, failure: watch::Sender<Option<String>>) {
     let mut observer = group.observe();
-    let id = group.id();
+    let (id, diverged) = (group.id(), group.lost_entries().diverged.clone());
     // The sender of the metrics lives in openraft's core, so holding the group here would keep nothing alive but
     // itself; still, a stopped node should drop its rows at once.
     drop(group);
-    let stopped = observer.wait(|metrics| metrics.running_state.clone().err()).await;
+    let stopped = observer.wait(|metrics| metrics.running_state.clone().err());
+    let Some(stopped) = diverged.run_until_cancelled(stopped).await else {
+        tracing::error!(group = id.0, "{DIVERGED}");
+        failure.send_replace(Some(format!("group {}: {DIVERGED}", id.0)));
+        return;
+    };
     // If openraft's core is gone without an error, it panicked.
     let error = stopped.unwrap_or(Fatal::Panicked);
     if error != Fatal::Stopped {

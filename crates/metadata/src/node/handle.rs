@@ -75,6 +75,11 @@ impl MetadataHandle {
         self.failure.clone()
     }
 
+    /// Whether a replica has failed because its leader lacks entries that it has applied.
+    pub fn has_diverged(&self) -> bool {
+        self.groups.all().iter().any(|group| group.lost_entries().diverged.is_cancelled())
+    }
+
     /// The state of this node's replica.
     ///
     /// # Errors

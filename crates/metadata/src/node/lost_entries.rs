@@ -8,6 +8,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use openraft::raft::{AppendEntriesRequest, AppendError, AppendResult, VoteRequest};
+use tokio_util::sync::CancellationToken;
 
 use crate::node::Group;
 use crate::types::{LogId, TypeConfig};
@@ -19,6 +20,8 @@ pub(crate) struct LostEntries {
     newest: Mutex<Option<LogId>>,
     /// Whether it has had everything that was acknowledged, by a leader's word.
     caught_up: AtomicBool,
+    /// Cancelled once a leader turns out to lack entries that this replica has applied.
+    pub(super) diverged: CancellationToken,
 }
 
 /// A leader's message, as far as it tells what this replica should have.
@@ -98,6 +101,11 @@ impl Group {
             _ => return,
         }
         self.raft().runtime_config().elect(lost.is_none());
+    }
+
+    /// Fails this replica, because its leader has another history.
+    pub(crate) fn note_divergence(&self) {
+        self.lost_entries().diverged.cancel();
     }
 
     /// Lets this replica stand for election, unless it has lost entries.
