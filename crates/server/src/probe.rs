@@ -10,10 +10,12 @@ use async_trait::async_trait;
 use esker_cluster::background::{Background, NodeLiveness, unwritable_groups};
 use esker_cluster::{ClusterView, ViewHandle};
 use esker_gateway::{Health, Probe};
+use esker_index::query::GetGroupSummary;
 use esker_metadata::MetadataHandle;
-use esker_rpc::Metadata;
+use esker_rpc::{Metadata, MetadataExt as _};
 use esker_storage::NodeStore;
 use esker_types::{FormatLevel, GroupId, NodeId};
+use futures::future::{join, join_all};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -93,13 +95,29 @@ impl NodeProbe {
 
     /// Whether the cluster can take writes now. Asks the metadata layer, since what was true a second ago may not be.
     async fn cluster(&self) -> Health {
-        let (view, quorum) = match timeout(QUORUM_TIMEOUT, self.views.refresh()).await {
+        let (refreshed, stopped) =
+            join(timeout(QUORUM_TIMEOUT, self.views.refresh()), self.stopped_groups()).await;
+        let (view, quorum) = match refreshed {
             Ok(Ok(view)) => (Some(view), Quorum::There),
             Ok(Err(_)) | Err(_) => (self.views.latest(), Quorum::Silent),
         };
         let mut reasons = Vec::from_iter(self.rivals.refusal());
         reasons.extend(cluster_reasons(view.as_deref(), quorum, &self.background.liveness().all()));
+        reasons.extend(
+            stopped.iter().map(|group| format!("group {} has no leader that a majority follows", group.0)),
+        );
         Health::of(reasons)
+    }
+
+    /// The further groups that can't answer a linearizable read now.
+    async fn stopped_groups(&self) -> Vec<GroupId> {
+        let further =
+            self.views.latest().map(|view| view.raft_groups().open().split_off(1)).unwrap_or_default();
+        let check = |group: GroupId| async move {
+            let answer = timeout(QUORUM_TIMEOUT, self.metadata.ask(group, GetGroupSummary)).await;
+            (!matches!(answer, Ok(Ok(_)))).then_some(group)
+        };
+        join_all(further.into_iter().map(check).collect::<Vec<_>>()).await.into_iter().flatten().collect()
     }
 }
 

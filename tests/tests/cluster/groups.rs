@@ -3,11 +3,11 @@
 use super::objects::{assert_all_there, fill};
 use aws_sdk_s3::types::{ChecksumAlgorithm, CompletedMultipartUpload, CompletedPart, ObjectAttributes};
 use e2e::bucket::{Bucket, State};
-use e2e::cluster::{Cluster, Options, PATIENCE};
+use e2e::cluster::{Cluster, Node, Options, PATIENCE};
 use e2e::http::send;
 use e2e::program::{esker_aws, run};
 use e2e::request::Request;
-use e2e::server::scratch_dir;
+use e2e::server::{esker, scratch_dir};
 use e2e::trial::make_bucket;
 use e2e::wait::eventually;
 use e2e::{contents, payload, sdk};
@@ -114,8 +114,12 @@ async fn a_group_without_a_majority_stops_only_its_own_buckets() {
             (!of_directory.is_superset(&pair)).then_some((pair, stopped, serving))
         })
         .expect("the groups have different voters");
+    let outage = format!("group {stopped} has no leader");
     let (stopped, serving) = (bucket_in(&cluster, stopped).await, bucket_in(&cluster, serving).await);
     stopped.put("key", b"kept").await;
+    let members: Vec<String> = cluster.nodes().iter().map(Node::cluster_address).collect();
+    let gateway = cluster.add_with(&["--join", &members.join(","), "--roles", "gateway"]);
+    cluster.await_ready();
 
     victims.iter().for_each(|index| cluster.node_mut(*index).kill9());
     let asked = (0..5).find(|index| !victims.contains(index)).expect("a survivor");
@@ -132,12 +136,21 @@ async fn a_group_without_a_majority_stops_only_its_own_buckets() {
     })
     .expect("it serves");
     assert_eq!(put(&stopped), 503);
+    // A node that the group does not need is replaced meanwhile.
+    cluster.node_mut(gateway).kill9();
+    cluster.node_mut(gateway).wipe();
+    cluster.node_mut(gateway).start();
+    let console = cluster.node(asked).console().to_string();
+    let health =
+        run(esker().args(["health", "--cluster", "--timeout", "30s", "--address", &console])).failure();
+    assert!(health.contains(&outage), "{health}");
     assert!(
         esker_aws(cluster.node(asked), &["backup", text(scratch_dir().path())])
             .failure()
             .contains("needs all groups")
     );
     make_bucket(cluster.node(asked).s3(), "meanwhile");
+    cluster.await_ready();
 
     victims.iter().for_each(|index| cluster.node_mut(*index).start());
     cluster.await_healthy();
