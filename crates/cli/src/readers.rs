@@ -106,7 +106,7 @@ pub(crate) fn find(feed: Feed, bucket: &str, name: &str) -> Result<Reader, Error
 /// The error for a reader that has expired.
 pub(crate) fn expired(bucket: &str, name: &str) -> Error {
     Error::Failed(format!(
-        "the reader {name} has expired, and has missed changes\n\
+        "the reader {name} has expired, and has missed changes or was restored from a backup\n\
          run esker reader skip {bucket} {name}, then list the bucket to catch up"
     ))
 }

@@ -23,6 +23,7 @@ pub mod query;
 mod queue;
 pub mod records;
 pub mod repair;
+pub mod restore;
 pub mod rows;
 mod snapshots;
 mod store;

@@ -2,24 +2,28 @@
 
 use crate::request::{Steer, visible};
 use esker_access::Action;
-use esker_client::api::jobs::{Job, JobStatus};
+use esker_client::api::jobs::{Job, JobStatus, LIFECYCLE};
 use esker_cluster::stripe::NodeReport;
-use esker_index::command::SetErasure;
-use esker_index::query::{GetErasureStatus, GetGroupSummary, GetTopology};
+use esker_index::command::{PutHistory, SetErasure};
+use esker_index::outcome::Refusal;
+use esker_index::query::{GetErasureStatus, GetGroupSummary, GetTopology, ListPausedByRestore};
 use esker_index::records::ReportSource;
 use esker_objects::Objects;
 use esker_objects::authorize::Sender;
+use esker_objects::metadata::ProposeError;
 use esker_objects::refusal::s3_error;
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::{FormatLevel, GroupId};
 
 /// Background erasure coding, which each storage node does for its own replicas.
 const CODING: &str = "coding";
+/// How many buckets the reason of a pause names.
+const NAMED_MAX: usize = 3;
 
 /// The names of the jobs that `start.rs` gives to leaders.
 const LEADER_KINDS: [&str; 14] = [
     "garbage",
-    "lifecycle",
+    LIFECYCLE,
     "placement",
     "stripes",
     "lost-nodes",
@@ -49,9 +53,47 @@ pub(crate) async fn list(objects: &Objects, sender: &Sender<'_>) -> Result<Vec<J
         remaining,
         ..Job::default()
     };
-    let leaders = LEADER_KINDS.iter().map(|kind| job(kind, (*kind == "garbage").then_some(garbage)));
+    let pause = lifecycle_pause(objects).await?;
+    let leaders = LEADER_KINDS.iter().map(|&kind| match kind {
+        LIFECYCLE if pause.is_some() => Job {
+            state: JobStatus::Paused,
+            reason: pause.clone(),
+            actions: vec!["resume".to_owned()],
+            ..job(kind, None)
+        },
+        _ => job(kind, (kind == "garbage").then_some(garbage)),
+    });
     // Each storage node repairs its own replicas, outside the runner.
     Ok(leaders.chain([job("repair", Some(repairs))]).chain(coding(objects).await?).collect())
+}
+
+/// Says which buckets' lifecycle rules are still paused by a restore, if any are.
+async fn lifecycle_pause(objects: &Objects) -> Result<Option<String>, S3Error> {
+    let mut names = Vec::new();
+    for group in objects.metadata.groups_at(FormatLevel::Six).await? {
+        let paused = objects.metadata.ask(group, ListPausedByRestore { limit: NAMED_MAX + 1 }).await?;
+        names.extend(paused.iter().map(|(_, name)| name.to_string()));
+    }
+    let more = if names.len() > NAMED_MAX { " and others" } else { "" };
+    names.truncate(NAMED_MAX);
+    Ok((!names.is_empty())
+        .then(|| format!("A restore paused the lifecycle rules of {}{more}.", names.join(", "))))
+}
+
+/// Resumes the rules that a restore paused. Those that their owners paused stay so.
+async fn resume_lifecycle(objects: &Objects) -> Result<(), S3Error> {
+    for group in objects.metadata.groups_at(FormatLevel::Six).await? {
+        while let Some((bucket, _)) =
+            objects.metadata.ask(group, ListPausedByRestore { limit: 1 }).await?.pop()
+        {
+            let resume = PutHistory { bucket, days: None, is_lifecycle_paused: Some(false) };
+            match objects.metadata.propose(group, resume.into(), None).await {
+                Ok(_) | Err(ProposeError::Refused(Refusal::NoSuchBucket)) => {}
+                Err(error) => return Err(s3_error(error)),
+            }
+        }
+    }
+    Ok(())
 }
 
 /// None if erasure coding was never on.
@@ -102,6 +144,10 @@ pub(crate) async fn steer(
                 .await
                 .map(drop)
                 .map_err(s3_error);
+        }
+        (LIFECYCLE, Steer::Resume) => {
+            sender.may_operate(Action::ChangeSettings)?;
+            return resume_lifecycle(objects).await;
         }
         (CODING, Steer::Cancel) => {
             "Coding can't be cancelled. Pause it, or use esker admin cluster set --erasure off."

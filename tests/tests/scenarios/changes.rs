@@ -192,7 +192,11 @@ fn a_position_from_before_a_restore_or_from_an_earlier_bucket_has_diverged() {
     put(&restored, "photos", "other");
     assert_diverged(&restored, &positions[1]);
     assert_eq!(keys(&restored, &format!("photos --after {}", positions[0])), ["other"]);
-    assert_eq!(keys(&restored, "photos --reader index"), ["kept", "other"]);
+    // Its consumer has seen the lost change.
+    assert!(root(&restored, "changes photos --reader index").failure().contains("restored from a backup"));
+    root(&restored, "reader skip photos index --yes").success();
+    put(&restored, "photos", "next");
+    assert_eq!(keys(&restored, "photos --reader index"), ["next"]);
 
     root(&server, "bucket remove photos --with-all-versions --yes").success();
     create();

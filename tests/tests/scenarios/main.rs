@@ -60,6 +60,7 @@ mod quotas;
 mod reads;
 mod reclaim;
 mod regions;
+mod restored;
 mod settings;
 mod signatures;
 mod snapshots;

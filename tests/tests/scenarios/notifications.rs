@@ -339,7 +339,9 @@ fn a_restored_backup_keeps_backlog_and_secret_and_sends_nothing_until_it_is_resu
     source.steer("hook", "resume");
     await_version(&webhook, &kept);
     source.await_drained("hook");
-    assert_eq!(keys(&webhook), ["kept", "new"]);
+    let events: Vec<_> = notices(&webhook).into_iter().map(|notice| notice.event).collect();
+    assert_eq!(events, [GAP, PUT, PUT]);
+    assert_eq!(keys(&webhook), ["", "kept", "new"]);
     assert!(
         webhook.look(|calls| calls.iter().all(|call| call.authorization.as_deref() == Some("Bearer sesame")))
     );

@@ -1,8 +1,9 @@
-//! The warnings of `esker admin status` about deliveries of events and objects, and about mirrors (changes 5).
+//! The warnings of `esker admin status` about deliveries of events and objects, mirrors (changes 5), and lifecycle
+//! rules that a restore paused.
 
 use crate::format::counted;
 use esker_client::Client;
-use esker_client::api::jobs::{DELIVERY, Job, JobStatus, REPLICATION};
+use esker_client::api::jobs::{DELIVERY, Job, JobStatus, LIFECYCLE, REPLICATION};
 use esker_client::api::mirrors::MIRROR;
 use std::time::Duration;
 
@@ -24,7 +25,12 @@ pub(super) async fn warnings(client: &Client) -> Vec<String> {
 fn warnings_of(jobs: &[Job]) -> Vec<String> {
     let of_events = warnings_of_kind(jobs, DELIVERY, ["delivery of events is", "deliveries of events are"]);
     let of_objects = warnings_of_kind(jobs, REPLICATION, ["replication is", "replications are"]);
-    [of_events, of_objects, warnings_of_kind(jobs, MIRROR, ["mirror is", "mirrors are"])].concat()
+    let paused = jobs.iter().filter(|job| job.kind == LIFECYCLE).filter_map(|job| job.reason.as_ref());
+    let of_lifecycle = paused
+        .map(|reason| format!("{reason} Once you have what you need, run esker job resume {LIFECYCLE}"))
+        .collect();
+    [of_lifecycle, of_events, of_objects, warnings_of_kind(jobs, MIRROR, ["mirror is", "mirrors are"])]
+        .concat()
 }
 
 fn warnings_of_kind(jobs: &[Job], kind: &str, [one, many]: [&str; 2]) -> Vec<String> {

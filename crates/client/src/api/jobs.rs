@@ -12,6 +12,8 @@ use std::fmt;
 pub const DELIVERY: &str = "delivery";
 /// The kind of a job that copies a bucket's objects to another store.
 pub const REPLICATION: &str = "replication";
+/// The cluster's job that applies lifecycle rules. It is paused while any bucket's rules are paused by a restore.
+pub const LIFECYCLE: &str = "lifecycle";
 
 /// A job. Fields are only ever added.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

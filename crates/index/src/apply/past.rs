@@ -10,7 +10,8 @@ use crate::command::{PutHistory, Target};
 use crate::keys::{self, RowKind};
 use crate::past;
 use crate::records::{
-    BucketPhase, BucketRecord, PastRecord, Record as _, RemovalRecord, RemovedVersion, TraceRecord,
+    BucketPhase, BucketRecord, PastRecord, Record as _, RemovalRecord, RemovedVersion, RestoredRecord,
+    TraceRecord,
 };
 use crate::rows::{Rows, RowsError};
 use crate::store::{Placed, history, load, rows_under};
@@ -253,6 +254,12 @@ pub(crate) fn put_history<R: Rows + ?Sized>(context: &mut Context<'_, R>, comman
     let mut settings = history(context.rows, command.bucket)?;
     settings.days = command.days.unwrap_or(settings.days);
     settings.is_lifecycle_paused = command.is_lifecycle_paused.unwrap_or(settings.is_lifecycle_paused);
+    let row = keys::restored(command.bucket);
+    if command.is_lifecycle_paused.is_some()
+        && let Some(restored) = load(context.rows, &row)?
+    {
+        context.save(row, &RestoredRecord { pauses_lifecycle: false, ..restored });
+    }
     changes::commit(
         context,
         command.bucket,

@@ -272,6 +272,8 @@ row_kinds! {
     Mirror = [b'o', 5], Bucket(Last), Nothing, Reconcile;
     /// Bucket id: `SourceSettings` of a mirror.
     SourceSettings = [b'o', 6], Bucket(Last), Nothing, Leave;
+    /// Bucket id: `RestoredRecord` of a bucket that came from a backup.
+    Restored = [b'o', 7], Bucket(Last), Nothing, Leave;
     /// Bucket id: `OriginRecord` of an imported bucket.
     Origin = [b'i', 2], Bucket(Last), Nothing, Reconcile;
     /// Bucket id: `PastRecord`.

@@ -38,3 +38,8 @@ pub fn split_running_undo(row: &[u8]) -> Option<(BucketId, u64)> {
 pub fn history(bucket: BucketId) -> Vec<u8> {
     RowKind::History.of_bucket(bucket)
 }
+
+/// Where a restored bucket's history parts from that of its original.
+pub fn restored(bucket: BucketId) -> Vec<u8> {
+    RowKind::Restored.of_bucket(bucket)
+}

@@ -19,6 +19,7 @@ mod lifecycle;
 mod losses;
 mod mirrors;
 mod past;
+mod restored;
 mod scan;
 mod snapshots;
 mod spec;
@@ -50,6 +51,7 @@ pub use lifecycle::*;
 pub use losses::*;
 pub use mirrors::*;
 pub use past::*;
+pub use restored::{GetRestored, ListPausedByRestore};
 pub use snapshots::*;
 pub use spec::{QuerySpec, TypedQuery};
 pub use targets::{CountInFlight, GetMessages, GetTarget, HasDroppedQueues, ListTargets, PeekQueue};
@@ -72,6 +74,7 @@ spec::queries! {
     ListUndoJobs, GetNextBatch, ListSkippedKeys, GetHistory, GetSequences, ListHolds, ListRunningUndos,
     GetBatchJob, ListBatchJobs, ListDueBatchJobs, ListBatchFailures,
     ListJobs, GetJob,
+    GetRestored, ListPausedByRestore,
     GetOrigin, LocateVersion, CountChanges,
     ReadChanges, GetFeed, ListFeeds,
     ReadDelivery, ListDeliveries, GetReplication,

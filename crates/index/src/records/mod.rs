@@ -25,6 +25,7 @@ mod mirror;
 mod mirrored;
 mod past;
 mod replication;
+mod restored;
 mod setting;
 mod snapshot;
 mod stripe;
@@ -61,6 +62,7 @@ pub use mirror::{
 pub use mirrored::{CopiedItem, CopyNext, MirroredChange, MirroredVersion, SourceState};
 pub use past::{HistoryRecord, PastRecord, RemovalRecord, RemovedVersion, TraceRecord};
 pub use replication::{Doubt, Failure, Failures, ReplicationProgress};
+pub use restored::RestoredRecord;
 pub use setting::{InitialSettings, SettingKind, SettingRecord};
 pub use snapshot::{KeptRecord, Schedule, ScheduleRecord, SnapshotRecord, SnapshotSummary};
 pub use stripe::{ShardRef, StripeRecord, Tally};

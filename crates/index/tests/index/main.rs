@@ -37,6 +37,7 @@ mod queues;
 mod removals;
 mod repair;
 mod repairs;
+mod restore;
 mod row_budget;
 mod row_kinds;
 mod scale;

@@ -88,6 +88,7 @@ fn full_bucket() -> Group {
     for command in [mirrors::advance(MirrorStep::Settings(1, Vec::new())), mirrors::forced()] {
         group.run(command).expect("it is done");
     }
+    esker_index::restore::suspend(&mut group.rows, &mut Default::default()).expect("it is restored");
     group
 }
 

@@ -20,7 +20,8 @@ use esker_index::backup::is_accepted_loss;
 use esker_index::keys::{self, RowKind};
 use esker_index::records::{ShardRef, StripeRecord};
 use esker_index::repair::FurtherGroup;
-use esker_index::rows::{MemoryRows, ReadRows as _, Rows as _};
+use esker_index::restore::{Suspended, suspend};
+use esker_index::rows::{MemoryRows, Overlay, ReadRows as _, Rows as _};
 use esker_kv::Engine;
 use esker_metadata::Seed;
 use esker_rpc::{DataLoss, Headroom, Storage as _, StorageError};
@@ -54,13 +55,22 @@ struct Target {
     seeds: BTreeMap<GroupId, Seed>,
 }
 
+/// What the operator has to know of a restore.
+#[derive(Default)]
+pub(super) struct Filled {
+    /// The data that turned out to be damaged.
+    pub(super) damaged: BTreeSet<DataId>,
+    /// Of the groups in which this machine votes.
+    pub(super) suspended: Suspended,
+}
+
 impl Restoring<'_> {
-    /// Fills the directories. Returns the data that turned out to be damaged.
-    pub(super) async fn fill(&self, world: &World) -> Result<BTreeSet<DataId>, BackupError> {
+    /// Fills the directories.
+    pub(super) async fn fill(&self, world: &World) -> Result<Filled, BackupError> {
         let disk = &*world.disk;
         if let Some(dirs) = self.filled_and_partly_marked(disk)? {
             dirs.iter().try_for_each(|dir| unmark(dir, disk))?;
-            return Ok(BTreeSet::new());
+            return Ok(Filled::default());
         }
         let mut is_resumed = false;
         for own in self.own {
@@ -76,6 +86,7 @@ impl Restoring<'_> {
             self.own.iter().map(|own| self.claim(own, world)).collect::<Result<_, _>>()?;
         // Rows first: without them the backup is of no use, and blobs take much longer.
         self.write_rows(&targets).await?;
+        let suspended = suspend_buckets(&targets)?;
         let damaged = self.write_blobs(&targets).await?;
         let mut dirs = Vec::new();
         for target in targets {
@@ -88,7 +99,7 @@ impl Restoring<'_> {
             )?;
         }
         dirs.iter().try_for_each(|dir| unmark(dir, disk))?;
-        Ok(damaged)
+        Ok(Filled { damaged, suspended })
     }
 
     /// The directories that are still marked, if this very restore stopped while it removed its marks. Nothing else may be
@@ -334,6 +345,17 @@ enum Written {
     Stripe(StripeRecord),
     /// It is damaged, and its loss is accepted.
     Nothing,
+}
+
+fn suspend_buckets(targets: &[Target]) -> Result<Suspended, BackupError> {
+    let mut suspended = Suspended::default();
+    for seed in targets.iter().flat_map(|target| target.seeds.values()) {
+        let rows = seed.rows()?;
+        let mut overlay = Overlay::new(&rows);
+        suspend(&mut overlay, &mut suspended).map_err(Error::Row)?;
+        seed.change(overlay.into_changes().into_iter().map(|(key, value)| (key.into(), value)))?;
+    }
+    Ok(suspended)
 }
 
 fn unmark(dir: &DataDir, disk: &dyn Disk) -> Result<(), BackupError> {

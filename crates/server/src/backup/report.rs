@@ -6,8 +6,9 @@ use esker_cli::format::bytes;
 use esker_index::backup::{Loss, LostItem};
 use esker_index::keys::split_group_entry;
 use esker_index::records::{GroupEntry, Record as _};
+use esker_index::restore::Suspended;
 use esker_s3::times::format_iso8601;
-use esker_types::DataId;
+use esker_types::{BucketName, DataId};
 use hyper::body::Bytes;
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
@@ -32,6 +33,40 @@ pub(super) struct Report {
     bytes: Option<u64>,
     new_bytes: Option<u64>,
     lost: Vec<Lost>,
+    /// Only after a restore.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    paused: Option<Paused>,
+}
+
+/// The buckets in which a restore has left something to the operator.
+#[derive(Serialize)]
+struct Paused {
+    lifecycle: Vec<String>,
+    readers: Vec<String>,
+    deliveries: Vec<String>,
+}
+
+impl fmt::Display for Paused {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        writeln!(
+            f,
+            "No restored version expires: lifecycle rules, snapshot schedules and mirrors start paused."
+        )?;
+        let lifecycle = "Once you have what you need, run `esker job resume lifecycle`, or `esker lifecycle resume BUCKET` \
+                         for one bucket";
+        let readers = "Run `esker reader skip BUCKET NAME`, and have each consumer list its bucket again";
+        let deliveries = "See `esker job list`, and run `esker job resume ID`";
+        for (buckets, state, remedy) in [
+            (&self.lifecycle, "Lifecycle rules are paused", lifecycle),
+            (&self.readers, "Readers have expired", readers),
+            (&self.deliveries, "Notifications and replication are paused", deliveries),
+        ] {
+            if !buckets.is_empty() {
+                writeln!(f, "  {state} in {}. {remedy}.", buckets.join(", "))?;
+            }
+        }
+        Ok(())
+    }
 }
 
 /// A version or an upload without data.
@@ -93,11 +128,19 @@ impl Report {
             bytes: None,
             new_bytes: None,
             lost: Vec::new(),
+            paused: None,
         }
     }
 
     pub(super) fn with_copied(self, copied: &Copied) -> Report {
         Report { bytes: Some(copied.bytes), new_bytes: Some(copied.new_bytes), ..self }
+    }
+
+    pub(super) fn with_suspended(self, suspended: &Suspended) -> Report {
+        let names = |buckets: &BTreeSet<BucketName>| buckets.iter().map(ToString::to_string).collect();
+        let [lifecycle, readers, deliveries] =
+            [&suspended.lifecycle, &suspended.readers, &suspended.deliveries].map(names);
+        Report { paused: Some(Paused { lifecycle, readers, deliveries }), ..self }
     }
 
     /// Lists the versions and uploads that use missing data.
@@ -163,6 +206,6 @@ impl fmt::Display for Report {
         for name in &self.ring_keys {
             writeln!(f, "Needs the key {name} of the key ring, which is not in the backup.")?;
         }
-        Ok(())
+        self.paused.iter().try_for_each(|paused| write!(f, "{paused}"))
     }
 }

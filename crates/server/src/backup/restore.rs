@@ -1,6 +1,6 @@
 //! `esker restore`: checks a backup and the settings, and fills this machine's data directories for a new cluster.
 
-use super::fill::Restoring;
+use super::fill::{Filled, Restoring};
 use super::founders::{self, Founders};
 use super::location::Location;
 use super::new_cluster::{NewCluster, Secrets};
@@ -134,13 +134,13 @@ impl Restore {
             identity_key: key,
             loss,
         };
-        let damaged = restoring.fill(&world).await?;
+        let Filled { damaged, suspended } = restoring.fill(&world).await?;
         let mut conclusion = conclusion(&settings, &founders, &cluster);
         if !damaged.is_subset(&missing) {
             conclusion += "Damaged files were skipped. Once the cluster runs, record their loss with `esker accept-loss`.\n";
         }
         missing.extend(damaged);
-        Ok(render(&report(missing).await?, &conclusion))
+        Ok(render(&report(missing).await?.with_suspended(&suspended), &conclusion))
     }
 }
 

@@ -46,6 +46,7 @@ fn is_visible(kind: RowKind) -> bool {
         Live,
         Usage,
         UsageHistory,
+        Restored,
         Past,
         Trace,
         Removal,

@@ -12,6 +12,7 @@ use async_trait::async_trait;
 use esker_access::Action;
 use esker_client::api::targets::STORE;
 use esker_client::{Client, Method};
+use esker_index::clock::is_far_ahead;
 use esker_index::command::CopyReport;
 use esker_index::query::{Detail, VersionEntry};
 use esker_index::records::{Failure, Failures, ObjectRecord};
@@ -23,11 +24,11 @@ use esker_s3::replication::ReplicationRule;
 use esker_s3::request::operation::{BucketConfiguration, ConfigurationOperation};
 use esker_s3::request::{ObjectHeaders, Operation};
 use esker_s3::tags::{TagSet, Tagged};
-use esker_s3::times::format_iso8601;
+use esker_s3::times::{format_iso8601, parse_http_date};
 use esker_s3::xml::write;
 use esker_s3::{ErrorCode, S3Error};
 use esker_types::{LegalHold, ObjectKey, Retention, Sequence, VersionId};
-use http::header::{CONTENT_LENGTH, ETAG};
+use http::header::{CONTENT_LENGTH, ETAG, LAST_MODIFIED};
 use http::{HeaderMap, HeaderName, HeaderValue};
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -35,6 +36,10 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// A retention that ends within this time is left out, since the destination refuses one that has ended by its clock.
 const RETENTION_MARGIN_MILLIS: u64 = 60_000;
+/// A destination refuses signed requests if its clock differs by more than this.
+const SKEW_SECONDS_MAX: u64 = 15 * 60;
+const MAY_BE_NEWER: &str = "This version was restored from a backup, and the destination has another object that may be \
+                            newer. Copy that back, or write the key again to replace it.";
 
 /// Sends tasks to one bucket of a store.
 #[derive(Clone)]
@@ -163,12 +168,27 @@ impl Copier {
         }
         match (version.entry.record.object(), self.destination.head(key).await?) {
             (None, None) => Ok(()),
-            (None, Some(_)) => self.delete(key).await,
             (Some(object), Some(there)) if is_same(object, &there) => {
                 self.update(&version, work, &there).await
             }
+            (_, Some(there)) if self.may_be_newer(&there, task.sequence.max(version.entry.sequence)) => {
+                Err(Fault::Leave(MAY_BE_NEWER.to_owned()))
+            }
+            (None, Some(_)) => self.delete(key).await,
             (Some(_), _) => self.put(&allowed, &version).await,
         }
+    }
+
+    /// Whether the version with this sequence is from a backup, after which the destination's object may have been written. Such
+    /// versions are always compared first, since a restore turns the backlog into a scan.
+    fn may_be_newer(&self, there: &HeaderMap, sequence: Sequence) -> bool {
+        self.job.restored.is_some_and(|restored| {
+            let written = there.get(LAST_MODIFIED).and_then(|date| parse_http_date(date.to_str().ok()?));
+            // The time of a backup whose store had a wrong clock proves nothing.
+            let written = written.filter(|_| !is_far_ahead(restored.as_of, self.objects.clock.local_now()));
+            sequence <= restored.sequence
+                && written.is_none_or(|seconds| seconds + SKEW_SECONDS_MAX >= restored.as_of.seconds())
+        })
     }
 
     async fn admit_version(&self, task: &Task, sequence: Sequence) -> Result<(), Fault> {
@@ -310,12 +330,17 @@ impl Copier {
         let Some(object) = version.entry.record.object() else { return Ok(()) };
         let text = |name: &str| there.get(name).and_then(|value| value.to_str().ok());
         let is_wanted = |attribute| !matches!(work, Work::Update(changed) if *changed != attribute);
-        let has_tags = !version.tags.is_empty()
-            || there.contains_key("x-amz-tagging-count")
-            || *work == Work::Update(Attribute::Tags);
+        // Attributes have no dates, so those from a backup only add to the destination's.
+        let only_adds = !matches!(work, Work::Update(_))
+            && self.job.restored.is_some_and(|restored| version.entry.sequence <= restored.sequence);
+        let has_tags = match there.contains_key("x-amz-tagging-count") {
+            true => !only_adds,
+            false => !version.tags.is_empty() || *work == Work::Update(Attribute::Tags),
+        };
+        let hold = object.lock.legal_hold.filter(|hold| *hold == LegalHold::On || !only_adds);
         for (attribute, name, document) in [
             (Attribute::Tags, "tagging", has_tags.then(|| write::tagging(&version.tags))),
-            (Attribute::LegalHold, "legal-hold", object.lock.legal_hold.map(write::legal_hold)),
+            (Attribute::LegalHold, "legal-hold", hold.map(write::legal_hold)),
             (Attribute::Retention, "retention", self.lasting(object).map(write::retention)),
         ] {
             let Some(document) = document.filter(|_| is_wanted(attribute)) else { continue };

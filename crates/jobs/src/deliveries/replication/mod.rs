@@ -16,9 +16,10 @@ use crate::job::StepError;
 use async_trait::async_trait;
 use copy::{Copier, Notes};
 use esker_index::command::{CopyReport, DeliveryChange, DeliveryReport, ScanStep};
-use esker_index::query::{DeliveryPage, GetBucketSetting};
+use esker_index::query::{DeliveryPage, GetBucketSetting, GetRestored};
 use esker_index::records::{
-    Cause, ChangeRecord, DeliveryRecord, Event, ExternalTarget, Position, ReplicationProgress, VersionEvent,
+    Cause, ChangeRecord, DeliveryRecord, Event, ExternalTarget, Position, ReplicationProgress,
+    RestoredRecord, VersionEvent,
 };
 use esker_objects::Objects;
 use esker_objects::authorize::Creator;
@@ -27,7 +28,7 @@ use esker_objects::replication::{Candidate, Replication};
 use esker_objects::route::Route;
 use esker_objects::walk::{self, List, Walk};
 use esker_s3::S3Error;
-use esker_types::{ObjectKey, Sequence, VersionId};
+use esker_types::{FormatLevel, ObjectKey, Sequence, VersionId};
 use std::collections::VecDeque;
 use std::sync::Arc;
 
@@ -54,6 +55,7 @@ struct Job {
     id: DeliveryId,
     rules: Replication,
     creator: Creator,
+    restored: Option<RestoredRecord>,
     notes: Notes,
 }
 
@@ -129,8 +131,13 @@ impl Replicator {
         let rules = Replication::decode(&id.name, &stored.ok_or(StepError::Superseded)?);
         let rules =
             rules.ok_or_else(|| StepError::Transient("This release can't read the rules.".to_owned()))?;
+        let restored = match all.objects.metadata.level(id.group) >= FormatLevel::Six {
+            true => all.objects.metadata.ask(id.group, GetRestored { bucket: id.bucket }).await?,
+            false => None,
+        };
         let job = Arc::new(Job {
             id: id.clone(),
+            restored,
             creator: Creator::decode(rules.creator.as_bytes())?,
             rules,
             notes: Notes::default(),

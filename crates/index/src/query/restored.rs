@@ -1,0 +1,56 @@
+//! Queries about buckets that came from a backup.
+
+use super::QuerySpec;
+use super::scan::{collect, decode};
+use super::wire::{wire, wire_records};
+use crate::keys::{self, RowKind};
+use crate::records::RestoredRecord;
+use crate::rows::{ReadRows, RowsError};
+use crate::store::{load, open_bucket};
+use esker_types::{BucketId, BucketName, FormatLevel};
+
+wire_records! { versioned: RestoredRecord }
+
+/// Whether a bucket was restored, and as of when.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct GetRestored {
+    /// The incarnation.
+    pub bucket: BucketId,
+}
+wire! { GetRestored { bucket } }
+
+impl QuerySpec for GetRestored {
+    const NUMBER: u8 = 230;
+    const LEVEL: FormatLevel = FormatLevel::Six;
+    const IS_LOOKUP: bool = true;
+    type Answer = Option<RestoredRecord>;
+
+    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+        load(rows, &keys::restored(self.bucket))
+    }
+}
+
+/// The first buckets whose lifecycle rules are still paused by a restore.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ListPausedByRestore {
+    /// Most buckets.
+    pub limit: usize,
+}
+wire! { ListPausedByRestore { limit } }
+
+impl QuerySpec for ListPausedByRestore {
+    const NUMBER: u8 = 231;
+    const LEVEL: FormatLevel = FormatLevel::Six;
+    type Answer = Vec<(BucketId, BucketName)>;
+
+    fn answer<R: ReadRows + ?Sized>(&self, rows: &R) -> Result<Self::Answer, RowsError> {
+        let kind = RowKind::Restored;
+        collect(rows, kind.tag(), &keys::prefix_end(kind.tag()), self.limit, &mut |row, value| {
+            if !decode::<RestoredRecord>(row, value.clone())?.pauses_lifecycle {
+                return Ok(None);
+            }
+            let id = kind.bucket_of(row).ok_or_else(|| RowsError::corrupt(row, "malformed key"))?;
+            Ok(open_bucket(rows, id)?.map(|bucket| (id, bucket.name)))
+        })
+    }
+}
