@@ -135,6 +135,11 @@ pub enum Error {
 }
 
 impl Error {
+    /// Whether it concerns one file only, and trying again would not help.
+    pub fn is_unreadable_file(&self) -> bool {
+        matches!(self, Error::Damaged { .. } | Error::Archived(_) | Error::Newer(_))
+    }
+
     fn damaged(file: &str, what: &'static str) -> Error {
         Error::Damaged { file: file.to_owned(), what }
     }

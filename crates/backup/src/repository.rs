@@ -48,34 +48,37 @@ impl Repository {
         Catalog::decode(self.read(&name).await?).map_err(|_| Error::Newer(name))
     }
 
-    /// The newest backup. If that is damaged, no older one silently takes its place.
-    ///
-    /// Among salvaged ones the log decides for each group, as in an election: a deposed leader may have later entries that nobody
-    /// acknowledged.
+    /// The newest backup, [merged](Self::merged). If that is damaged, no older one silently takes its place.
     pub async fn newest(&self) -> Result<Catalog, Error> {
-        let mut names = self.names().await?;
-        let mut newest = self.catalog(&names.pop().ok_or_else(|| Error::NoBackup(self.location()))?).await?;
-        if newest.origin != Origin::Live {
-            let mut regular = None;
-            for name in &names {
-                match self.catalog(name).await {
-                    Ok(other) if other.cluster != newest.cluster => {}
-                    Ok(other) if other.origin == Origin::Live => regular = Some(other),
-                    Ok(other) => newest.merge(other),
-                    Err(error)
-                        if name.ends_with(SALVAGED)
-                            || !matches!(error, Error::Damaged { .. } | Error::Newer(_)) =>
-                    {
-                        return Err(error);
-                    }
-                    Err(_) => {}
-                }
-            }
-            if let Some(regular) = regular {
-                newest.fill_from(regular);
+        self.merged(&self.names().await?.pop().ok_or_else(|| Error::NoBackup(self.location()))?).await
+    }
+
+    /// The backup with this name. If it was salvaged, each group is the best of its cluster's backups up to it.
+    ///
+    /// The log decides, as in an election: a deposed leader may have later entries that nobody acknowledged.
+    ///
+    /// # Errors
+    /// Also for an unreadable catalog that may be the best survivor's: a salvaged one that follows the last regular backup.
+    pub async fn merged(&self, name: &str) -> Result<Catalog, Error> {
+        let mut best = self.catalog(name).await?;
+        if best.origin == Origin::Live {
+            return Ok(best);
+        }
+        let (mut regular, mut unreadable) = (None, None);
+        for older in self.names().await?.iter().filter(|older| older.as_str() < name) {
+            match self.catalog(older).await {
+                Ok(other) if other.cluster != best.cluster => {}
+                Ok(other) if other.origin == Origin::Live => (regular, unreadable) = (Some(other), None),
+                Ok(other) => best.merge(other),
+                Err(error) if !error.is_unreadable_file() => return Err(error),
+                Err(error) if older.ends_with(SALVAGED) => unreadable = Some(error),
+                Err(_) => {}
             }
         }
-        Ok(newest)
+        if let Some(regular) = regular {
+            best.fill_from(regular);
+        }
+        unreadable.map_or(Ok(best), Err)
     }
 
     /// Makes everything durable that was copied so far.

@@ -1,9 +1,14 @@
-//! Tells apart stores that have the same cluster id, as two restores of one backup can.
+//! Tells apart stores that have the same cluster id, as two restores of one backup or two copies of a data directory do.
 
 use crate::rows::{Format, Row, RowName};
 use bytes::Bytes;
-use esker_types::ClusterId;
+use esker_types::{ClusterId, NodeId, Timestamp};
 use serde::{Deserialize, Serialize};
+
+/// How many of its backups a store remembers.
+const TOKENS_MAX: usize = 1000;
+/// How many nodes' data directories it remembers.
+const DIRECTORIES_MAX: usize = 64;
 
 /// A random number that a store draws before its first backup. Needs format level 5.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -14,6 +19,26 @@ pub struct LineageMark {
     cluster: String,
     /// 16 hexadecimal digits.
     nonce: String,
+    /// Needs format level 6.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    trail: Option<Trail>,
+    /// The cluster and the count of the mark that a restore brought. Needs format level 6.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    parent: Option<(String, u64)>,
+}
+
+/// The backups that a store has begun. A copy of the store shares the trail up to the moment of the copy.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Trail {
+    /// When it began, in microseconds. A later backup without a trail is another store's.
+    since: u64,
+    /// How many backups there were since.
+    count: u64,
+    /// A random number for each of the latest, newest first.
+    tokens: Vec<u32>,
+    /// The nodes that began the latest, each with the creation time of its data directory.
+    directories: Vec<(u64, u64)>,
 }
 
 impl LineageMark {
@@ -24,7 +49,72 @@ impl LineageMark {
 
     /// A new mark.
     pub fn new(cluster: ClusterId, entropy: u64) -> LineageMark {
-        LineageMark { version: Format, cluster: cluster.to_string(), nonce: format!("{entropy:016x}") }
+        LineageMark {
+            version: Format,
+            cluster: cluster.to_string(),
+            nonce: format!("{entropy:016x}"),
+            trail: None,
+            parent: None,
+        }
+    }
+
+    /// The mark for the next backup. `directory` is the node that begins it, and when its data directory was created. If that
+    /// has changed, the store is a copy: it gets a new mark, and claims none of the earlier backups.
+    #[must_use]
+    pub fn advance(
+        mut self,
+        now: Timestamp,
+        directory: Option<(NodeId, Timestamp)>,
+        entropy: u64,
+    ) -> LineageMark {
+        let mut trail = self.trail.take().unwrap_or_else(|| Trail { since: now.0, ..Trail::default() });
+        if let Some((NodeId(node), Timestamp(created))) = directory {
+            if trail.directories.iter().any(|known| known.0 == node && known.1 != created) {
+                (self.nonce, trail) = (format!("{entropy:016x}"), Trail::default());
+            }
+            trail.directories.retain(|known| known.0 != node);
+            trail.directories.insert(0, (node, created));
+            trail.directories.truncate(DIRECTORIES_MAX);
+        }
+        trail.count += 1;
+        trail.tokens.insert(0, u32::try_from(entropy & u64::from(u32::MAX)).unwrap_or_default());
+        trail.tokens.truncate(TOKENS_MAX);
+        LineageMark { trail: Some(trail), ..self }
+    }
+
+    /// Notes the value of the row that it replaces, if another cluster wrote that.
+    #[must_use]
+    pub fn replacing(self, value: Option<&[u8]>) -> LineageMark {
+        let old = value.and_then(|value| serde_json::from_slice::<LineageMark>(value).ok());
+        let parent =
+            old.filter(|old| old.cluster != self.cluster).map(|old| (old.cluster.clone(), old.count()));
+        LineageMark { parent: parent.or(self.parent), ..self }
+    }
+
+    /// Whether its store was restored from an earlier backup of the other mark's store.
+    pub fn branched_before(&self, other: &LineageMark) -> bool {
+        self.parent
+            .as_ref()
+            .is_some_and(|(cluster, count)| *cluster == other.cluster && *count < other.count())
+    }
+
+    /// How often it has advanced.
+    pub fn count(&self) -> u64 {
+        self.trail.as_ref().map_or(0, |trail| trail.count)
+    }
+
+    /// Whether a backup with this mark and time is in its history, as far as it remembers.
+    pub fn follows(&self, earlier: Option<&LineageMark>, time: Timestamp) -> bool {
+        earlier.is_none_or(|earlier| earlier.nonce == self.nonce)
+            && match (&self.trail, earlier.and_then(|earlier| earlier.trail.as_ref())) {
+                (None, earlier) => earlier.is_none(),
+                (Some(own), None) => time.0 <= own.since,
+                (Some(own), Some(earlier)) => {
+                    let age = own.count.checked_sub(earlier.count).and_then(|age| usize::try_from(age).ok());
+                    age.and_then(|age| own.tokens.get(age))
+                        .is_some_and(|token| earlier.tokens.first() == Some(token))
+                }
+            }
     }
 
     /// The row that stores it.

@@ -21,13 +21,14 @@ use esker_rpc::{
     BackupReply, BackupRequest, BlobInfo, BlobReader, BlobStore, ControlError, LossStep, Proposer,
     StorageError, UNREADABLE_BLOBS_TOTAL,
 };
-use esker_types::{BlobId, ClusterId, Code, FormatLevel, GroupId, NodeId, blobs_of};
+use esker_types::{BlobId, ClusterId, Code, FormatLevel, GroupId, NodeId, Timestamp, blobs_of};
 use futures::future::join_all;
 use futures::stream::{self, StreamExt as _, TryStreamExt as _};
 use hyper::body::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, UNIX_EPOCH};
 use tokio::time::timeout;
 use tracing::Instrument as _;
 
@@ -45,6 +46,14 @@ pub(crate) struct BackupService {
     pub(crate) blobs: Arc<dyn BlobStore>,
     pub(crate) loss_check: LossCheck,
     pub(crate) suspects: Suspects,
+    /// The [`creation_time`] of the data directory.
+    pub(crate) directory_created: Option<Timestamp>,
+}
+
+/// When a directory was created, if its file system records that. Renaming and remounting keep this time; copying does not.
+pub(crate) fn creation_time(directory: &Path) -> Option<Timestamp> {
+    let age = directory.metadata().ok()?.created().ok()?.duration_since(UNIX_EPOCH).ok()?;
+    age.as_micros().try_into().ok().map(Timestamp)
 }
 
 impl BackupService {
@@ -92,7 +101,7 @@ impl BackupService {
         self.loss_check.rows.row(info.blob).await.map_err(unavailable)
     }
 
-    /// Gives the store a mark of its own, unless it has one. If identities change meanwhile, the client retries.
+    /// Notes a backup in the store's mark, which it draws first if necessary. If identities change meanwhile, the client retries.
     async fn mark_lineage(&self) -> Result<(), ControlError> {
         let group = GroupId::DIRECTORY;
         if self.proposer.level(group) < FormatLevel::Five {
@@ -101,8 +110,16 @@ impl BackupService {
         let query = ListIdentities { after: Some(LineageMark::BEFORE.to_owned()) };
         let page = self.proposer.ask(group, query).await.map_err(unavailable)?;
         let row = page.entries.iter().find(|(name, _)| name == LineageMark::ROW);
-        if row.and_then(|(_, value)| LineageMark::read(value, self.cluster)).is_none() {
-            let changes = vec![LineageMark::new(self.cluster, self.proposer.entropy()).row()];
+        let stored = row.and_then(|(_, value)| LineageMark::read(value, self.cluster));
+        let mut mark =
+            stored.clone().unwrap_or_else(|| LineageMark::new(self.cluster, self.proposer.entropy()));
+        if self.proposer.level(group) >= FormatLevel::Six {
+            let directory = self.directory_created.map(|created| (self.network.identity().node, created));
+            mark = mark.replacing(row.map(|(_, value)| &value[..]));
+            mark = mark.advance(self.proposer.now(), directory, self.proposer.entropy());
+        }
+        if stored.as_ref() != Some(&mark) {
+            let changes = vec![mark.row()];
             let outcome =
                 self.proposer.propose(group, ChangeIdentities { known: page.version, changes }.into()).await;
             let _ = outcome.map_err(unavailable)?.map_err(unavailable)?;

@@ -225,6 +225,7 @@ impl Node {
                     rows: blobs.stripe_rows().clone(),
                 },
                 suspects: crate::backup_suspects::Suspects::default(),
+                directory_created: crate::backup_service::creation_time(&settings.data_dirs.system),
             }),
             proposals,
             views: access.views.clone(),

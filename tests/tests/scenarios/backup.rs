@@ -202,6 +202,52 @@ async fn two_restores_of_one_backup_prune_only_their_own_backups() {
     }
 }
 
+#[test]
+fn a_clone_or_a_new_store_neither_prunes_the_originals_backups_nor_takes_their_place() {
+    let (mut original, dir) = (Server::start(), scratch_dir());
+    let back_up = |server: &Server, line: &str| {
+        json(run(&AwsCli::new(server), &format!("backup --json {}/{line}", dir.path().display()), &[]))
+    };
+    let restore = |line: &str| {
+        let args = line.split(' ').chain(["--data-dir", "new", "--without-identity-key"]);
+        e2e::program::run(esker().current_dir(dir.path()).arg("restore").args(args))
+    };
+    back_up(&original, "idle");
+    let (shared, copy) = (back_up(&original, "saved"), dir.path().join("copy"));
+    assert!(original.sigterm_and_wait().success());
+    e2e::program::run(std::process::Command::new("cp").arg("-a").arg(original.data_dir()).arg(&copy))
+        .success();
+    original.restart();
+    let later = back_up(&original, "saved");
+    assert_eq!(restore("saved --check").stderr, "");
+
+    let clone = Server::start_in(&copy, Options::default()).expect("it starts");
+    let first = back_up(&clone, "saved --keep 1");
+    assert_eq!(first["pruned"]["unrecognized"], serde_json::json!([shared["name"], later["name"]]));
+    assert_eq!(back_up(&clone, "saved --keep 1")["pruned"]["removed"], serde_json::json!([first["name"]]));
+
+    // Here no later backup of the original shows that there are two.
+    if copy.metadata().and_then(|it| it.created()).is_ok() {
+        assert_eq!(back_up(&clone, "idle --keep 1")["pruned"]["removed"], serde_json::json!([]));
+    }
+
+    let name = |backup: &Value| backup["name"].as_str().expect("a name").to_owned();
+    let before_mishap = back_up(&original, "other");
+    back_up(&Server::start(), "other --keep 1");
+    let [january, june] = [(); 2].map(|()| back_up(&original, "rehearsed"));
+    restore(&format!("rehearsed --backup {}", name(&january))).success();
+    let rehearsal = Server::start_in(&dir.path().join("new"), Options::default()).expect("it starts");
+    for repository in ["idle", "rehearsed"] {
+        back_up(&rehearsal, repository);
+    }
+    for (repository, wanted) in [("saved", later), ("other", before_mishap), ("rehearsed", june)] {
+        let refusal = restore(repository).failure();
+        assert!(refusal.contains("several stores") && refusal.contains(&name(&wanted)), "{refusal}");
+        let checked = restore(&format!("{repository} --check"));
+        assert!(checked.code == Some(0) && checked.stderr.contains("several stores"), "{checked:?}");
+    }
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn pruning_a_bucket_explains_a_missing_permission_and_versions_that_remain() {
     let (source, target) = (Server::start(), Server::shared());

@@ -22,6 +22,7 @@ struct Files {
     /// What deletions fail with.
     failure: Option<fn() -> Error>,
     has_stray_deletions: bool,
+    archived: BTreeSet<String>,
 }
 
 /// A store that returns to the scheduler after each request.
@@ -72,6 +73,9 @@ impl Store for Stepped {
     }
 
     async fn get(&self, name: &str) -> Result<Option<Bytes>, Error> {
+        if self.files().archived.contains(name) {
+            return Err(Error::Archived(name.to_owned()));
+        }
         let file = self.files().present.get(name).cloned();
         step(file).await
     }
@@ -167,6 +171,16 @@ impl World {
         self.needs.lock().unwrap().insert(format!("backups/{}", catalog.name()), files);
         lease.commit(&catalog).await?;
         lease.end().await.map(|()| catalog)
+    }
+
+    /// Leaves the catalog of a salvage without data.
+    async fn salvage(&self, time: u64) -> Result<Catalog, Error> {
+        let (writer, origin) =
+            (IndexWriter::new(&self.repository, |_| false), Origin::Salvaged { term: 1, index: time });
+        let (catalog, _) = writer.finish(ClusterId::from_bytes([1; 16]), |_| origin).await?;
+        let catalog = Catalog { time: Timestamp(time), ..catalog };
+        self.repository.write(&format!("backups/{}", catalog.name()), &catalog.encode()).await?;
+        Ok(catalog)
     }
 
     async fn prune(&self, fresh: &Catalog, keep: usize) -> Result<Pruned, Error> {
@@ -448,4 +462,18 @@ async fn a_power_cut_at_any_step_of_a_prune_leaves_whole_backups_and_the_next_pr
             }
         }
     }
+}
+
+#[test]
+fn an_archived_catalog_stops_the_restore_of_a_salvage_only_if_it_may_be_the_best_survivors() {
+    let world = World::new();
+    let [old_salvage, rival, best] = [1, 4, 5].map(|time| finish(world.salvage(time)).unwrap());
+    let [old_backup, _] = [2, 3].map(|time| finish(world.back_up(time, 1)).unwrap());
+    let newest_without = |archived: &Catalog| {
+        world.store.files().archived.insert(format!("backups/{}", archived.name()));
+        finish(world.repository.newest())
+    };
+    assert_eq!(newest_without(&old_backup).unwrap(), best);
+    assert_eq!(newest_without(&old_salvage).unwrap(), best);
+    assert!(matches!(newest_without(&rival), Err(Error::Archived(_))));
 }

@@ -1,49 +1,208 @@
-//! Which backups of a cluster id are of one store. Two restores of one backup can have the same id.
+//! Which backups of a repository are of one history. A prune removes only those that no other store shares, and a restore
+//! chooses by itself only if there is one history.
 
-use super::keys::identity;
-use esker_access::Account;
-use esker_backup::Catalog;
+use super::keys::{self, identity};
+use esker_access::{Account, AccountId};
+use esker_backup::{Catalog, Error, Origin, Repository};
 use esker_iam::{Directory, LineageMark};
-use esker_index::keys;
+use esker_types::{ClusterId, Timestamp};
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
 
 /// The row of the first account, which a restore writes to preserve the account's id.
 const ACCOUNT_ROW: &str = "account/root";
 
-/// Whether a catalog needs a copy of this row to tell its [`Lineage`].
-pub(super) fn is_lineage_row(key: &[u8]) -> bool {
-    [LineageMark::ROW, ACCOUNT_ROW].iter().any(|name| key == keys::identity(name))
+/// Whether a catalog needs a copy of this row, to tell its keys or its [`Lineage`].
+pub(super) fn is_catalog_row(key: &[u8]) -> bool {
+    keys::is_key_row(key)
+        || [LineageMark::ROW, ACCOUNT_ROW].iter().any(|name| key == esker_index::keys::identity(name))
 }
 
-/// How a store recognises its own backups among those with its cluster id.
+/// Where a backup comes from.
+#[derive(Clone)]
 pub(super) struct Lineage {
+    pub(super) name: String,
+    pub(super) cluster: ClusterId,
+    pub(super) origin: Origin,
+    pub(super) buckets: usize,
+    time: Timestamp,
     mark: Option<LineageMark>,
-    /// The id of a cluster that was not restored is random, so it identifies backups that have no mark.
-    is_restored: bool,
+    /// The id of the first account, which restores pass on. None if its row can't be read.
+    account: Option<AccountId>,
+}
+
+/// The backups of a repository, oldest first, and the errors of those that are damaged, archived or of a later release.
+pub(super) async fn survey(repository: &Repository) -> Result<(Vec<Lineage>, Vec<Error>), Error> {
+    let (mut readable, mut errors) = (Vec::new(), Vec::new());
+    for name in repository.names().await? {
+        match repository.catalog(&name).await {
+            Ok(catalog) => readable.push(Lineage::of(&catalog)),
+            Err(error) if error.is_unreadable_file() => errors.push(error),
+            Err(error) => return Err(error),
+        }
+    }
+    Ok((readable, errors))
 }
 
 impl Lineage {
-    /// The lineage of a backup that was just taken. None if its store can recognise no backups.
-    pub(super) fn of(fresh: &Catalog) -> Option<Lineage> {
-        let lineage = Lineage { mark: mark_of(fresh), is_restored: is_restored(fresh) };
-        lineage.includes(fresh).then_some(lineage)
-    }
-
-    pub(super) fn includes(&self, catalog: &Catalog) -> bool {
-        match mark_of(catalog) {
-            None => !self.is_restored,
-            mark => mark == self.mark,
+    pub(super) fn of(catalog: &Catalog) -> Lineage {
+        let value = |name| identity(catalog, name).map(|row| row.value);
+        let mut directory = Directory::new(Account::first_of(catalog.cluster));
+        let is_readable = directory.apply(0, [(ACCOUNT_ROW.to_owned(), value(ACCOUNT_ROW))]).is_ok();
+        Lineage {
+            name: catalog.name(),
+            cluster: catalog.cluster,
+            origin: catalog.origin,
+            buckets: catalog.groups().map(|(_, part)| part.buckets.len()).sum(),
+            time: catalog.time,
+            mark: value(LineageMark::ROW).and_then(|value| LineageMark::read(&value, catalog.cluster)),
+            account: is_readable.then(|| directory.first_account().id),
         }
     }
+
+    /// Whether its store can recognise any backups as its own.
+    pub(super) fn is_recognizable(&self) -> bool {
+        self.follows(self)
+    }
+
+    /// The names of the backups that are in its history and in no other. If a store was copied, nothing says which of the two
+    /// is the original, so neither may remove what they share.
+    pub(super) fn exclusive<'a>(&'a self, all: &'a [Lineage]) -> BTreeSet<&'a str> {
+        let regular = || all.iter().filter(|it| it.cluster == self.cluster && it.origin == Origin::Live);
+        let own = history(vec![self], all);
+        let shared = history(regular().filter(|it| !own.contains(&*it.name)).collect(), all);
+        (&own - &shared).into_iter().chain([&*self.name]).collect()
+    }
+
+    /// The newest backup of each history that it does not continue, newest first.
+    pub(super) fn rivals<'a>(&'a self, all: &'a [Lineage]) -> Vec<&'a Lineage> {
+        let (own, mut rivals) = (history(vec![self], all), Vec::<&Lineage>::new());
+        let first = all.iter().find(|it| it.cluster == self.cluster).unwrap_or(self);
+        for other in all.iter().rev() {
+            let is_continued = match other.cluster == self.cluster {
+                true => own.contains(&*other.name) || other.mark.is_none() || other.origin != Origin::Live,
+                // A restored store succeeds its original, unless that has a later backup than the one that was restored.
+                false => {
+                    self.is_restored()
+                        && other.account == self.account
+                        && other.name < first.name
+                        && !self.branched_before(other)
+                }
+            };
+            if !is_continued && !rivals.iter().any(|rival| rival.follows(other)) {
+                rivals.push(other);
+            }
+        }
+        rivals
+    }
+
+    fn branched_before(&self, other: &Lineage) -> bool {
+        self.mark.as_ref().zip(other.mark.as_ref()).is_some_and(|(own, other)| own.branched_before(other))
+    }
+
+    fn is_restored(&self) -> bool {
+        self.account != Some(Account::first_of(self.cluster).id)
+    }
+
+    /// The id of a cluster that was not restored is random, so it identifies backups that have no mark.
+    fn follows(&self, earlier: &Lineage) -> bool {
+        let mark = earlier.mark.as_ref();
+        self.cluster == earlier.cluster
+            && (mark.is_some() || !self.is_restored())
+            && self.mark.as_ref().map_or(mark.is_none(), |own| own.follows(mark, earlier.time))
+    }
 }
 
-fn mark_of(catalog: &Catalog) -> Option<LineageMark> {
-    LineageMark::read(&identity(catalog, LineageMark::ROW)?.value, catalog.cluster)
+/// The names of these backups and of all that they follow. Older backups vouch for those that a mark has forgotten.
+fn history<'a>(mut found: Vec<&'a Lineage>, all: &'a [Lineage]) -> BTreeSet<&'a str> {
+    let mut candidates: Vec<_> = all.iter().collect();
+    candidates.sort_by_key(|it| Reverse(it.mark.as_ref().map(LineageMark::count)));
+    // A backup without a trail vouches for nothing: it follows later ones of its kind, too.
+    let mut witnesses = found.clone();
+    for candidate in candidates {
+        if witnesses.iter().rev().any(|later| later.follows(candidate)) {
+            found.push(candidate);
+            witnesses
+                .extend(candidate.mark.as_ref().is_some_and(|mark| mark.count() > 0).then_some(candidate));
+        }
+    }
+    found.into_iter().map(|it| &*it.name).collect()
 }
 
-/// Whether the first account's id was derived from another cluster's.
-fn is_restored(catalog: &Catalog) -> bool {
-    let own = Account::first_of(catalog.cluster);
-    let (id, mut directory) = (own.id, Directory::new(own));
-    let row = (ACCOUNT_ROW.to_owned(), identity(catalog, ACCOUNT_ROW).map(|row| row.value));
-    directory.apply(0, [row]).is_err() || directory.first_account().id != id
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use esker_types::NodeId;
+
+    /// A backup at time 0 of a new store below format level 6.
+    fn first(cluster: u8) -> Lineage {
+        let cluster = ClusterId::from_bytes([cluster; 16]);
+        let (mark, account) = (Some(LineageMark::new(cluster, 0)), Some(Account::first_of(cluster).id));
+        Lineage {
+            name: "0".into(),
+            cluster,
+            origin: Origin::Live,
+            buckets: 0,
+            time: Timestamp(0),
+            mark,
+            account,
+        }
+    }
+
+    /// The backup after `last`, from a data directory with this creation time.
+    fn next(last: &Lineage, time: u64, created: u64) -> Lineage {
+        let directory = Some((NodeId(1), Timestamp(created)));
+        let mark = last.mark.clone().map(|mark| mark.advance(Timestamp(time), directory, time));
+        Lineage { name: time.to_string(), time: Timestamp(time), mark, ..last.clone() }
+    }
+
+    /// What the last of these may prune, and its rivals.
+    fn verdict(all: &[&Lineage]) -> String {
+        let all: Vec<Lineage> = all.iter().copied().cloned().collect();
+        let last = all.last().unwrap();
+        let rivals: Vec<_> = last.rivals(&all).into_iter().map(|it| &*it.name).collect();
+        format!("{} | {}", Vec::from_iter(last.exclusive(&all)).join(" "), rivals.join(" "))
+    }
+
+    #[test]
+    fn clones_prune_neither_what_they_share_nor_what_the_other_wrote() {
+        let (old, shared) = (first(1), next(&first(1), 1, 0));
+        let (original, clone) = (next(&shared, 2, 0), next(&shared, 3, 0));
+        assert_eq!(verdict(&[&old, &shared, &original]), "0 1 2 | ");
+        assert_eq!(verdict(&[&old, &shared, &original, &clone]), "3 | 2");
+        assert_eq!(verdict(&[&old, &shared, &original, &clone, &next(&original, 4, 0)]), "2 4 | 3");
+        assert_eq!(verdict(&[&old, &shared, &next(&shared, 2, 7)]), "2 | 1", "a copy of the files");
+
+        let not_upgraded = Lineage { name: "2".into(), time: Timestamp(2), ..first(1) };
+        assert_eq!(verdict(&[&old, &shared, &not_upgraded, &clone]), "1 3 | 2");
+    }
+
+    #[test]
+    fn backups_in_between_vouch_for_those_that_a_mark_has_forgotten() {
+        let later = |from: &Lineage| (1..=900).fold(from.clone(), |last, _| next(&last, last.time.0 + 1, 0));
+        let oldest = next(&first(1), 1000, 0);
+        let middle = later(&oldest);
+        assert_eq!(verdict(&[&oldest, &middle, &later(&middle)]), "1000 1900 2800 | ");
+        assert_eq!(verdict(&[&oldest, &later(&middle)]), "2800 | 1000");
+    }
+
+    #[test]
+    fn only_a_restored_store_succeeds_another_and_only_one_that_has_stopped() {
+        let original = first(1);
+        let restored = next(&Lineage { account: original.account, ..first(2) }, 1, 0);
+        assert_eq!(verdict(&[&original, &next(&first(2), 1, 0)]), "1 | 0");
+        assert_eq!(verdict(&[&original, &restored]), "1 | ");
+        assert_eq!(
+            verdict(&[&original, &restored, &next(&original, 2, 0), &next(&restored, 3, 0)]),
+            "1 3 | 2"
+        );
+    }
+
+    #[test]
+    fn a_mark_with_a_trail_is_golden() {
+        let golden = r#"{"version":1,"cluster":"11111111-1111-1111-1111-111111111111","nonce":"0000000000000000","trail":{"since":2,"count":2,"tokens":[3,2],"directories":[[1,7]]}}"#;
+        let Lineage { mark, cluster, .. } = next(&next(&first(0x11), 2, 7), 3, 7);
+        assert_eq!(LineageMark::read(golden.as_bytes(), cluster), mark);
+        assert_eq!(mark.unwrap().row().1.unwrap(), golden);
+    }
 }

@@ -3,6 +3,7 @@
 
 mod accept_loss;
 mod bucket;
+mod choice;
 mod fill;
 mod founders;
 mod keys;

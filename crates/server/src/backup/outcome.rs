@@ -48,8 +48,9 @@ impl Outcome {
             text += &format!("--keep does not apply to {backups} from a salvage or from another cluster.\n");
         }
         if !pruned.unrecognized.is_empty() {
-            text += "These backups have this cluster's id, but may be of another restore of the same backup, so --keep leaves \
-                     them. Give each restored store its own repository. To remove one, delete its file in backups/.\n";
+            text += "These backups have this cluster's id, but may be of another restore of the same backup or of another \
+                     copy of the data directory, so --keep leaves them. Give each store its own repository. To remove one, \
+                     delete its file in backups/.\n";
             text.extend(pruned.unrecognized.iter().map(|name| format!("  {name}\n")));
         }
         text.extend(pruned.salvages.iter().map(|mark| {

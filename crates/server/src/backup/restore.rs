@@ -1,5 +1,6 @@
 //! `esker restore`: checks a backup and the settings, and fills this machine's data directories for a new cluster.
 
+use super::choice::{Ambiguity, choose};
 use super::fill::{Filled, Restoring};
 use super::founders::{self, Founders};
 use super::location::Location;
@@ -10,7 +11,7 @@ use crate::disk_nodes;
 use crate::open_stores::World;
 use crate::settings::Settings;
 use clap::Args;
-use esker_backup::{Catalog, Check, Origin, Repository};
+use esker_backup::{Check, Origin};
 use esker_cli::{FormatArgs, terminal};
 use esker_rpc::DataLoss;
 use esker_types::ErasureMode;
@@ -38,7 +39,7 @@ Examples:
 pub(crate) struct Restore {
     #[command(flatten)]
     location: Location,
-    /// Which backup [default: the newest]
+    /// Which backup [default: the newest, if all are of one store]
     #[arg(long, value_name = "NAME")]
     backup: Option<String>,
     /// Only lists the backups, oldest first
@@ -83,7 +84,8 @@ impl Restore {
                 json!({ "backups": backups }),
             ));
         }
-        let catalog = choose(&repository, self.backup).await?;
+        let ambiguity = if self.check { Ambiguity::Warn } else { Ambiguity::Refuse };
+        let catalog = choose(&repository, self.backup, ambiguity).await?;
         let report = async |missing| Report::new(&catalog).with_missing(&repository, &catalog, missing).await;
         let render =
             |report: &Report, conclusion: &str| output(format!("{report}{conclusion}"), json!(report));
@@ -142,16 +144,6 @@ impl Restore {
         missing.extend(damaged);
         Ok(render(&report(missing).await?.with_suspended(&suspended), &conclusion))
     }
-}
-
-async fn choose(repository: &Repository, name: Option<String>) -> Result<Catalog, BackupError> {
-    let Some(name) = name else { return Ok(repository.newest().await?) };
-    if repository.names().await?.contains(&name) {
-        return Ok(repository.catalog(&name).await?);
-    }
-    // A salvage whose groups come from several nodes has a name in the check's report, but no file.
-    let merged = repository.newest().await.ok().filter(|newest| newest.name() == name);
-    merged.ok_or_else(|| BackupError::Usage(format!("there is no backup {name:?}: --list shows all")))
 }
 
 fn refuse(report: &str, why: &str) -> BackupError {

@@ -3,10 +3,11 @@
 //! The survivors are not forced into a smaller majority. They stay as they are, and a new cluster is restored from what
 //! they had. So the operator sees what is missing before deciding, and a lost node that turns up can do no harm.
 
+use super::lineage::is_catalog_row;
 use super::location::Location;
 use super::recover::{Rebuilt, RecoveryReport};
 use super::report::Report;
-use super::{BackupError, NodeArgs, keys, lease};
+use super::{BackupError, NodeArgs, lease};
 use crate::backup_service::read_whole;
 use crate::open_stores::{self, Opened, Words, World};
 use crate::start_error::StartError;
@@ -147,7 +148,7 @@ async fn copy_index(
     cluster: ClusterId,
     lease: &Lease<'_>,
 ) -> Result<Report, BackupError> {
-    let (mut writer, mut origins) = (IndexWriter::new(lease.repository(), keys::is_key_row), BTreeMap::new());
+    let (mut writer, mut origins) = (IndexWriter::new(lease.repository(), is_catalog_row), BTreeMap::new());
     for group in groups {
         let ((term, index), mut batches) = read(group)?;
         origins.insert(group, Origin::Salvaged { term, index });

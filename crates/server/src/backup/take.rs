@@ -1,11 +1,11 @@
 //! `esker backup`: holds garbage, copies the rows, copies the blobs that they use, and commits.
 
-use super::lineage::{Lineage, is_lineage_row};
+use super::lineage::{Lineage, is_catalog_row, survey};
 use super::location::Location;
 use super::outcome::Outcome;
 use super::read_ahead::ReadAhead;
 use super::report::Report;
-use super::{BackupError, describe, keys, lease};
+use super::{BackupError, describe, lease};
 use async_trait::async_trait;
 use clap::Args;
 use esker_backup::wire::{self, FrameReader};
@@ -109,14 +109,17 @@ async fn prune(
     copied: &Copied,
     keep: NonZeroUsize,
 ) -> Result<Pruned, BackupError> {
-    let lineage = Lineage::of(fresh).ok_or_else(|| {
+    let lineage = Some(Lineage::of(fresh)).filter(Lineage::is_recognizable).ok_or_else(|| {
         BackupError::Refused(
             "a restored cluster can tell its backups from those of another restore only at format level 5. Run `esker admin \
              upgrade finish` once all nodes run this release"
                 .to_owned(),
         )
     })?;
-    let is_own = |catalog: &Catalog| lineage.includes(catalog);
+    // The prune itself refuses an unreadable backup, and keeps one that is added meanwhile.
+    let (all, _) = survey(repository).await?;
+    let own = lineage.exclusive(&all);
+    let is_own = |catalog: &Catalog| own.contains(&*catalog.name());
     let prune = async |lease: &Lease<'_>| lease.prune(fresh, &is_own, &copied.missing, keep).await;
     Ok(lease::hold(repository, Purpose::Prune, prune).await?)
 }
@@ -135,7 +138,7 @@ impl Cluster {
 
     async fn copy(&self, id: ClusterId, lease: &Lease<'_>) -> Result<(Catalog, Copied, Report), Error> {
         let repository = lease.repository();
-        let mut writer = IndexWriter::new(repository, |key| keys::is_key_row(key) || is_lineage_row(key));
+        let mut writer = IndexWriter::new(repository, is_catalog_row);
         self.read_rows(async |group, rows| writer.add(group, rows).await).await?;
         let (catalog, mut copied) = writer.finish(id, |_| Origin::Live).await?;
         let mut batches = repository.blobs(&catalog);

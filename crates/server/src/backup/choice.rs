@@ -1,0 +1,87 @@
+//! Which backup a restore takes.
+
+use super::BackupError;
+use super::lineage::{Lineage, survey};
+use esker_backup::{Catalog, Origin, Repository};
+use esker_cli::format::counted;
+use esker_cli::terminal;
+use std::collections::BTreeMap;
+
+/// What to do if no backup is named, and the repository has those of several stores.
+#[derive(Clone, Copy)]
+pub(super) enum Ambiguity {
+    Refuse,
+    /// Take the newest.
+    Warn,
+}
+
+/// The backup with this name, or else the newest.
+pub(super) async fn choose(
+    repository: &Repository,
+    name: Option<String>,
+    ambiguity: Ambiguity,
+) -> Result<Catalog, BackupError> {
+    if let Some(name) = &name
+        && repository.names().await?.contains(name)
+    {
+        return Ok(repository.catalog(name).await?);
+    }
+    let (all, unreadable) = survey(repository).await?;
+    let chosen = match name {
+        Some(name) => merged_salvage(repository, &all, &name).await?,
+        None => newest(repository, &all, ambiguity).await?,
+    };
+    for error in unreadable {
+        terminal::note(&format!("esker: warning: an unreadable backup was not considered: {error}"));
+    }
+    Ok(chosen)
+}
+
+/// A salvage whose groups come from several nodes has a name in reports, but no file.
+async fn merged_salvage(
+    repository: &Repository,
+    all: &[Lineage],
+    name: &str,
+) -> Result<Catalog, BackupError> {
+    let salvaged = all.iter().filter(|it| it.origin != Origin::Live);
+    for last in salvaged.map(|it| (it.cluster, &it.name)).collect::<BTreeMap<_, _>>().into_values() {
+        match repository.merged(last).await {
+            Ok(merged) if merged.name() == name => return Ok(merged),
+            Err(error) if !error.is_unreadable_file() => return Err(error.into()),
+            _ => {}
+        }
+    }
+    Err(BackupError::Usage(format!("there is no backup {name:?}: --list shows all")))
+}
+
+async fn newest(
+    repository: &Repository,
+    all: &[Lineage],
+    ambiguity: Ambiguity,
+) -> Result<Catalog, BackupError> {
+    let newest = repository.newest().await?;
+    let lineage = Lineage::of(&newest);
+    let rivals = lineage.rivals(all);
+    // No schedule makes a salvage, and restoring one needs --accept-data-loss anyway.
+    if rivals.is_empty() || newest.origin != Origin::Live {
+        return Ok(newest);
+    }
+    let mut lines = vec![
+        "the repository has backups of several stores, or of copies of one, so the newest may not be the one you want. \
+         Choose with --backup NAME. The newest of each:"
+            .to_owned(),
+    ];
+    for candidate in [&lineage].into_iter().chain(rivals) {
+        let Lineage { name, cluster, buckets, .. } = Lineage::of(&repository.merged(&candidate.name).await?);
+        lines.push(format!(
+            "  {name} of cluster {cluster}, with {}",
+            counted(buckets as u64, "bucket", "buckets")
+        ));
+    }
+    lines.dedup();
+    match ambiguity {
+        Ambiguity::Refuse => return Err(BackupError::Refused(lines.join("\n"))),
+        Ambiguity::Warn => terminal::note(&format!("esker: warning: {}", lines.join("\n"))),
+    }
+    Ok(newest)
+}
