@@ -37,6 +37,8 @@ pub enum Finding {
     Uploads(BucketName),
     /// The bucket's versioning state, default retention, MFA delete and quota may be lost or stale. Versioning is enabled.
     Bucket(BucketName),
+    /// A small PUT that a change of the configuration refused may have been stored, which shifts the ids of later versions.
+    RefusedPuts(BucketName),
     /// The imported bucket lost the record of its source. If it is filling, its import can't be resumed.
     Origin(BucketName),
     /// The imported bucket was opened, although its import may not have finished. It may be incomplete.

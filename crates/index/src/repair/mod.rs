@@ -136,7 +136,7 @@ impl Note {
     }
 }
 
-/// One repair: [`reconcile`](Self::reconcile), apply the rest of the log with
+/// One repair: [`reconcile`](Self::reconcile), [`preview`](Self::preview) the rest of the log, apply it with
 /// each command as [`prepare`](Self::prepare) returns it, [`note_blob`](Self::note_blob) for each blob, and
 /// [`finish`](Self::finish).
 pub struct Repair<'a> {
@@ -148,6 +148,7 @@ pub struct Repair<'a> {
     lacks_changes: bool,
     /// A lower bound of the count of configuration changes, for each bucket whose true count is unknown.
     count_floors: BTreeMap<BucketId, u64>,
+    evidence: configured::Evidence,
 }
 
 impl<'a> Repair<'a> {
@@ -166,6 +167,7 @@ impl<'a> Repair<'a> {
             group: GroupRecord::default(),
             lacks_changes: false,
             count_floors: BTreeMap::new(),
+            evidence: configured::Evidence::default(),
         }
     }
 

@@ -138,7 +138,16 @@ pub fn recover(
     repair.reconcile().map_err(io::Error::other)?;
 
     let mut last = applied.max(purged);
+    if recovery.may_lack_changes() {
+        repair.note_lost_changes();
+    }
     if let Some(wal) = wal {
+        if may_differ {
+            replay(wal, group, last, &mut |command| {
+                repair.preview(command);
+                Ok(())
+            })?;
+        }
         last = replay(wal, group, last, &mut |command| {
             let command = repair.prepare(command).map_err(io::Error::other)?;
             recovery.failed_entries += u64::from(!apply(repair.rows(), group, &command, refusals)?);
@@ -161,7 +170,7 @@ pub fn recover(
             repair.rows().flush().map_err(io::Error::other)?;
         }
     }
-    if recovery.may_lack_changes() {
+    if recovery.failed_entries > 0 {
         repair.note_lost_changes();
     }
     repair.finish().map_err(io::Error::other)?;

@@ -125,9 +125,13 @@ pub(super) fn recover(
     let mut report = |finding| findings.push(finding);
     let mut repair = Repair::new(&mut rows, &damage, &rules, &mut report);
     repair.reconcile().expect("the rows are reconciled");
-    for (number, body) in (1_000..).zip(log) {
+    let command = |(number, body)| {
         let request = RequestId(Uuid::from_u128(number));
-        let command = Command { request, deadline: group.now, proposed_at: group.now, body };
+        Command { request, deadline: group.now, proposed_at: group.now, body }
+    };
+    let log: Vec<Command> = (1_000..).zip(log).map(command).collect();
+    log.iter().for_each(|command| repair.preview(command));
+    for command in log {
         let command = repair.prepare(&command).expect("the rows are readable");
         refusals.push(esker_index::apply(repair.rows(), group.id, &command).expect("the rows take it").err());
     }

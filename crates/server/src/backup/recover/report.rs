@@ -179,6 +179,10 @@ pub(in crate::backup) fn line(finding: &Finding) -> String {
                 "lost: {bucket}: its replication rules. Configure them again, with ExistingObjectReplication"
             )
         }
+        Finding::RefusedPuts(bucket) => format!(
+            "in doubt: {bucket}: a small upload that a recent change of its configuration denied may be stored. Later versions \
+             then have other ids, and may lack later locks and deletions"
+        ),
         Finding::Targets => {
             "in doubt: targets and the messages of queues, if there were any; see `esker target list`"
                 .to_owned()
