@@ -32,7 +32,7 @@ pub use node::{
     Components, Formation, GroupStatus, HistoryError, METRICS, MemberStatus, MetadataHandle, MetadataNode,
     RaftPlane, Remedy, Role, Runtime, Settings, StartError,
 };
-pub use recovery::{Recovery, Remains, recover, remaining_groups};
+pub use recovery::{Layout, Recovery, Remains, recover};
 pub use rows::StoredRows;
 pub use seed::Seed;
 pub use types::Peer;

@@ -345,3 +345,26 @@ async fn a_lone_node_with_several_groups_is_recovered_after_its_log_is_lost() {
     assert_eq!(seen(&cluster).await, expected);
     cluster.await_served("in-2").await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn several_groups_are_told_apart_by_their_rows_when_their_keyspaces_have_lost_their_names() {
+    let mut cluster = Cluster::alone();
+    cluster.set_groups(4);
+    // Group 2 has only a small object, and the last two have no bucket.
+    for group in 0..=2 {
+        let bucket = bucket_in(&cluster, group).await;
+        bucket.put("small", bucket.name.as_bytes()).await;
+        fill(&bucket, 0..if group == 2 { 0 } else { 4 }).await;
+    }
+    let expected = seen(&cluster).await;
+    assert!(cluster.node_mut(0).stop().success());
+    // The log would make up for rows that were not found.
+    for lost in ["kv/keyspaces/0", "wal"] {
+        std::fs::remove_dir_all(cluster.node(0).data_dir().join(lost)).expect("the directory is ours");
+    }
+    run(&mut cluster.node(0).command(&["recover", "--accept-data-loss"])).success();
+    cluster.node_mut(0).start();
+    cluster.await_ready();
+    assert_eq!(seen(&cluster).await, expected);
+    cluster.await_served(&bucket_in(&cluster, 4).await.name).await;
+}

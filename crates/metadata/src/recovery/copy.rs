@@ -1,21 +1,20 @@
 //! Copies the readable rows of a corrupt engine into a seed, and finds out which log entry they are the result of.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::io;
 use std::ops::Range;
 use std::path::Path;
 
 use bytes::Bytes;
-use esker_index::keys::{self, INLINE_MANIFESTS};
+use esker_index::keys::INLINE_MANIFESTS;
 use esker_index::repair::stale_note;
-use esker_kv::{Commits, Gap, KvError, Salvage, SalvagedRow};
+use esker_kv::{Commits, Gap, Salvage, SalvagedRow};
 use esker_types::GroupId;
-use esker_wal::Wal;
 
-use super::Recovery;
+use super::{Layout, Recovery};
 use crate::Seed;
-use crate::codec::{Encoded as _, decode_option};
-use crate::rows::{MARK, Marks, POINTERS, Pointer, Spaces, keyspace_name, keyspace_prefix};
+use crate::codec::decode_option;
+use crate::rows::{MARK, Marks, Pointer, Spaces, keyspace_name, keyspace_prefix};
 use crate::types::LogId;
 
 const BATCH_BYTES: usize = 1 << 20;
@@ -60,12 +59,12 @@ pub(super) struct Copied {
 /// `continues` says whether the log has all entries after one.
 pub(super) fn copy_rows(
     store: &Path,
+    layout: &Layout,
     seed: &Seed,
     continues: &dyn Fn(Option<LogId>) -> bool,
 ) -> io::Result<Copied> {
     let salvage = Salvage::open(store).map_err(io::Error::other)?;
-    let Keyspaces { pointer, main, inline } =
-        Keyspaces::find(&salvage, seed.group()).map_err(io::Error::other)?;
+    let Keyspaces { pointer, main, inline } = Keyspaces::find(layout, seed.group());
     let replicas = pointer.as_ref().map_or(0, |pointer| pointer.membership.membership().nodes().count());
     let recovery = Recovery { replicas, ..Recovery::default() };
     let mut copied = Copied { applied: None, gaps: Vec::new(), recovery };
@@ -135,43 +134,6 @@ fn copy(
     Ok(mark)
 }
 
-/// The further groups of which a corrupt engine or its log has anything. Blocks.
-///
-/// # Errors
-/// The engine can't be read, or a keyspace has lost the name that tells its group.
-pub fn remaining_groups(store: &Path, wal: Option<&Wal>) -> io::Result<BTreeSet<GroupId>> {
-    let salvage = Salvage::open(store).map_err(io::Error::other)?;
-    let all = salvage.keyspaces().map_err(io::Error::other)?;
-    let named =
-        all.values().flatten().filter_map(|name| name.strip_prefix("sm-")?.split('-').next()?.parse().ok());
-    let mut groups: BTreeSet<GroupId> =
-        named.chain(wal.map(Wal::groups).unwrap_or_default()).map(GroupId).collect();
-    groups.remove(&GroupId::DIRECTORY);
-    let is_of_a_group = |key: &Bytes| is_first_of_main(key) || INLINE_MANIFESTS.contains(&&key[..]);
-    if !groups.is_empty()
-        && first_keys_of_unnamed(&salvage).map_err(io::Error::other)?.values().any(is_of_a_group)
-    {
-        return Err(io::Error::other(
-            "the index has several groups, and has lost the names that tell their rows apart. Restore a backup",
-        ));
-    }
-    Ok(groups)
-}
-
-/// A keyspace that has lost its name is recognised by its first row.
-fn first_keys_of_unnamed(salvage: &Salvage) -> Result<BTreeMap<u64, Bytes>, KvError> {
-    let mut unnamed = BTreeMap::new();
-    for (id, _) in salvage.keyspaces()?.iter().filter(|(_, name)| name.is_none()) {
-        let first = salvage.rows(*id, Commits::All)?.next().transpose()?;
-        unnamed.extend(first.map(|row| (*id, row.key)));
-    }
-    Ok(unnamed)
-}
-
-fn is_first_of_main(key: &[u8]) -> bool {
-    key == keys::group() || keys::split_loss(key).is_some()
-}
-
 /// Where a group's rows are.
 struct Keyspaces {
     pointer: Option<Pointer>,
@@ -180,21 +142,12 @@ struct Keyspaces {
 }
 
 impl Keyspaces {
-    fn find(salvage: &Salvage, group: GroupId) -> Result<Keyspaces, KvError> {
-        let (all, unnamed) = (salvage.keyspaces()?, first_keys_of_unnamed(salvage)?);
-        let find = |is_named: &dyn Fn(&str) -> bool, is_first: &dyn Fn(&[u8]) -> bool| {
-            let named = all.iter().find(|(_, name)| name.as_deref().is_some_and(is_named));
-            named.map(|(id, _)| *id).or(unnamed.iter().find(|(_, key)| is_first(key)).map(|(id, _)| *id))
+    fn find(layout: &Layout, group: GroupId) -> Keyspaces {
+        let find = |is_named: &dyn Fn(&str) -> bool, unnamed: &BTreeMap<u64, GroupId>| {
+            let named = layout.names.iter().find(|(_, name)| name.as_deref().is_some_and(is_named));
+            named.map(|(id, _)| *id).or(unnamed.iter().find(|(_, owner)| **owner == group).map(|(id, _)| *id))
         };
-        let row = Pointer::key(group);
-        let mut pointer = None;
-        if let Some(id) = find(&|name| name == POINTERS, &|key| key == Pointer::key(GroupId::DIRECTORY)) {
-            let mut rows = salvage.rows(id, Commits::All)?;
-            let found =
-                rows.find(|found| found.as_ref().map_or(true, |found| found.key >= row)).transpose()?;
-            pointer =
-                found.filter(|found| found.key == row).and_then(|found| Pointer::decode(found.value).ok());
-        }
+        let pointer = layout.pointers.get(&group).cloned();
         // Without a pointer the oldest generation counts: a later one may be a snapshot that was never installed.
         let main_name = pointer.as_ref().map(|pointer| keyspace_name(group, pointer.generation));
         let is_own = |name: &str| match &main_name {
@@ -203,8 +156,8 @@ impl Keyspaces {
         };
         let is_inline = |name: &str| name.ends_with(Spaces::INLINE);
 
-        let main = find(&|name| is_own(name) && !is_inline(name), &is_first_of_main);
-        let inline = find(&|name| is_own(name) && is_inline(name), &|key| INLINE_MANIFESTS.contains(&key));
-        Ok(Keyspaces { pointer, main, inline })
+        let main = find(&|name| is_own(name) && !is_inline(name), &layout.unnamed_main);
+        let inline = find(&|name| is_own(name) && is_inline(name), &layout.unnamed_inline);
+        Keyspaces { pointer, main, inline }
     }
 }

@@ -4,6 +4,7 @@
 //! are applied. The result differs from what any other replica has, so it begins a new history.
 
 mod copy;
+mod layout;
 mod seed_rows;
 
 use std::io;
@@ -24,8 +25,8 @@ use crate::Seed;
 use crate::codec::Encoded as _;
 use crate::export::replay;
 use crate::types::LogId;
-pub use copy::remaining_groups;
 use copy::{Copied, copy_rows};
+pub use layout::Layout;
 use seed_rows::{SeedRows, SeedView};
 
 /// How many blobs are noted between two flushes.
@@ -37,6 +38,8 @@ type CommandsFor<'a> = dyn Fn(&dyn ReadRows) -> Result<Vec<CommandBody>, RowsErr
 pub struct Remains<'a> {
     /// The directory of its engine, which must be fjall.
     pub store: &'a Path,
+    /// Where that has each group's rows.
+    pub layout: &'a Layout,
     /// Its log, unless that can't be opened.
     pub wal: Option<&'a Wal>,
     /// The group's blobs on the node's disks, with their lengths.
@@ -107,14 +110,14 @@ pub fn recover(
     seed: &Seed,
     report: &mut dyn FnMut(Finding),
 ) -> io::Result<Recovery> {
-    let Remains { store, wal, blobs, commands } = remains;
+    let Remains { store, layout, wal, blobs, commands } = remains;
     let group = seed.group();
     let log = wal.map(|wal| wal.state(group.0));
     let purged = log.as_ref().and_then(|log| log.purged.clone()).map(|(_, id)| LogId::decode(id));
     let purged = purged.transpose().map_err(io::Error::other)?;
     let log_end = log.and_then(|log| log.entries.map(|entries| *entries.end())).or(purged.map(|id| id.index));
     let continues = |applied: Option<LogId>| wal.is_some() && purged <= applied;
-    let Copied { applied, gaps, mut recovery } = copy_rows(store, seed, &continues)?;
+    let Copied { applied, gaps, mut recovery } = copy_rows(store, layout, seed, &continues)?;
     recovery.lacks_log = log_end.is_none() || log_end < applied.map(|id| id.index);
     recovery.lost_entries = purged
         .filter(|purged| Some(*purged) > applied)

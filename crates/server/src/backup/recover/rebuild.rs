@@ -15,7 +15,7 @@ use esker_index::records::{ErasureRecord, Record as _};
 use esker_index::repair::{self, Finding, FurtherGroup, Rules};
 use esker_index::rows::{ReadRows, RowsError};
 use esker_kv::{Engine, EngineKind, KvError, Options};
-use esker_metadata::{Recovery, Remains, Seed};
+use esker_metadata::{Layout, Recovery, Remains, Seed};
 use esker_rpc::Storage as _;
 use esker_storage::{DataDir, IndexStart, NodeStore};
 use esker_types::{BlobId, BucketId, BucketName, FormatLevel, GroupId, NodeId, NodeRole};
@@ -92,7 +92,8 @@ impl Rebuilt {
             false => None,
         };
         let wal = old_log(world, dir)?;
-        let further = esker_metadata::remaining_groups(&store, wal.as_ref())?;
+        let layout = Layout::survey(&store, wal.as_ref())?;
+        let further = &layout.further;
         let mut rules = rules(dir.level(), names);
         let (mut seeds, mut last, mut findings) = (BTreeMap::new(), BTreeMap::new(), Vec::new());
         let mut recovery = Recovery::default();
@@ -109,8 +110,13 @@ impl Rebuilt {
             let blobs = storage.iter().flat_map(|storage| blobs_of(storage, runtime));
             let mut blobs =
                 blobs.filter(|blob| blob.as_ref().map_or(true, |(blob, _)| blob.data.group() == group));
-            let remains =
-                Remains { store: &store, wal: wal.as_ref(), blobs: &mut blobs, commands: &commands };
+            let remains = Remains {
+                store: &store,
+                layout: &layout,
+                wal: wal.as_ref(),
+                blobs: &mut blobs,
+                commands: &commands,
+            };
             rules.group = group;
             if !further.is_empty() {
                 // No count of buckets reaches the time in microseconds, so these ids are in no other group.
