@@ -230,3 +230,28 @@ async fn six_disks_at_4_plus_2_are_salvaged_and_restored_without_two_of_three_vo
     let verified = new.admin_signed(0, &["erasure", "verify", "--json"]).success();
     assert!(!verified.contains("repaired"), "{verified}");
 }
+
+// erasure 29
+#[tokio::test(flavor = "multi_thread")]
+async fn coded_data_is_found_by_its_trailers_when_every_index_and_log_is_lost() {
+    let options = Options::nodes(0).node_per_disk(4).args(&["--erasure", "2+2"]);
+    let (mut old, repository, body) =
+        (started(Cluster::stopped_alone(options)), scratch_dir(), bytes(1, 400_000));
+    make_bucket(old.node(0).s3(), "bucket");
+    send(old.node(0), Request::new("PUT", "/bucket/key").body(body.clone())).expect_status(200);
+    old.run_erasure(0);
+    assert!(old.node_mut(0).stop().success());
+    let repository = text(repository.path());
+    for disk in [1, 2].map(|disk| old.node(0).disk(disk)) {
+        for lost in ["kv/keyspaces", "wal"] {
+            std::fs::remove_dir_all(disk.join(lost)).expect("the disk is ours");
+        }
+        std::fs::remove_file(e2e::index_files::newest_journal(&disk)).expect("the disk is ours");
+        let said = run(esker().args(["salvage", repository, "--data-dir", text(&disk)])).success();
+        assert!(said.contains("found: the data of 1 object"), "{said}");
+    }
+    let new = Cluster::stopped(Options::nodes(1)).expect("addresses");
+    run(&mut new.node(0).command(&["restore", repository, "--accept-data-loss"])).success();
+    let found = seen(&started(new)).await.to_string();
+    assert!(found.contains("lost-and-found") && found.contains(&sha256_hex(&body)), "{found}");
+}

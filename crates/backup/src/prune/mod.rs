@@ -7,6 +7,7 @@ mod plan;
 #[cfg(test)]
 mod tests;
 
+use crate::catalog::SALVAGED;
 use crate::piece::PieceId;
 use crate::store::is_temporary;
 use crate::{Catalog, Deletion, Error, Lease, Repository, TRANSFERS, file};
@@ -34,6 +35,8 @@ pub struct Pruned {
     pub unrecognized: Vec<String>,
     /// The marks of salvages. If there are any, it deleted no blobs.
     pub salvages: Vec<String>,
+    /// How many files of coded data it kept although no backup names them, because a salvaged index may have lost their rows.
+    pub nameless: u64,
     /// How many pieces and blobs it deleted.
     pub files: u64,
     /// What became of them.
@@ -109,6 +112,9 @@ impl Lease<'_> {
             let names = names.into_iter().map(|name| format!("{folder}/{name}"));
             let (mut unused, used): (Vec<String>, Vec<String>) =
                 names.partition(|name| is_unused(name) || is_temporary(name));
+            if pruned.exempt.iter().any(|backup| backup.ends_with(SALVAGED)) {
+                pruned.nameless += plan::spare_coded_data(&mut unused);
+            }
             unused.extend(self.repository().redundant_shards(&used).await?);
             pruned.deletion = pruned.deletion.max(self.delete(&unused).await?);
             pruned.files += unused.len() as u64;

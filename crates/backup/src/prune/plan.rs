@@ -54,6 +54,16 @@ pub(super) fn is_unused_piece(name: &str, used: &BTreeSet<PieceId>) -> bool {
 
 /// Whether a file is a blob or a shard, and not of this data, which is sorted.
 pub(super) fn is_unused_blob(name: &str, used: &[DataId]) -> bool {
-    let blob = file::parse_blob_name(name).or_else(|| Some(file::parse_shard_name(name)?.0));
-    blob.is_some_and(|blob| used.binary_search(&blob.data).is_err())
+    data_of(name).is_some_and(|data| used.binary_search(&data).is_err())
+}
+
+/// Takes the shards out of a folder's unused files, and the whole blobs of the same data. Returns how many they are.
+pub(super) fn spare_coded_data(unused: &mut Vec<String>) -> u64 {
+    let coded: BTreeSet<DataId> =
+        unused.iter().filter_map(|name| Some(file::parse_shard_name(name)?.0.data)).collect();
+    unused.extract_if(.., |name| data_of(name).is_some_and(|data| coded.contains(&data))).count() as u64
+}
+
+fn data_of(name: &str) -> Option<DataId> {
+    file::parse_blob_name(name).or_else(|| Some(file::parse_shard_name(name)?.0)).map(|blob| blob.data)
 }

@@ -477,3 +477,20 @@ fn an_archived_catalog_stops_the_restore_of_a_salvage_only_if_it_may_be_the_best
     assert_eq!(newest_without(&old_salvage).unwrap(), best);
     assert!(matches!(newest_without(&rival), Err(Error::Archived(_))));
 }
+
+#[test]
+fn coded_data_that_no_catalog_names_stays_as_long_as_a_salvaged_backup() {
+    let world = World::new();
+    let blob = |data, chunk| BlobId { data: DataId::from_bytes([data; 16]), chunk };
+    let files =
+        [file::shard_name(blob(9, 0), [1; 16]), file::blob_name(blob(9, 1)), file::blob_name(blob(8, 0))];
+    files.iter().for_each(|file| finish(world.repository.write(file, b"bytes")).unwrap());
+    let (salvaged, fresh) = (finish(world.salvage(1)).unwrap(), finish(world.back_up(2, 1)).unwrap());
+    let prune = || {
+        let nameless = finish(world.prune(&fresh, 1)).unwrap().nameless;
+        (nameless, files.each_ref().map(|file| world.contents().contains(file)))
+    };
+    assert_eq!(prune(), (2, [true, true, false]));
+    world.store.files().present.remove(&format!("backups/{}", salvaged.name()));
+    assert_eq!(prune(), (0, [false; 3]));
+}

@@ -81,6 +81,8 @@ pub enum Finding {
     Jobs,
     /// No stripe names these shards, but a lost row may have. They stay held, and their blobs may be unreadable.
     Shards { shards: u64 },
+    /// The settings of erasure coding may be stale, or lost, which turns it off.
+    ErasureSettings,
     /// The bucket has the data that no version names.
     LostAndFound { bucket: BucketName, objects: u64 },
 }

@@ -30,8 +30,11 @@ impl Repair<'_> {
                 return Ok(());
             }
             let stored = repair.counted(&Note::Stored.of(id.as_bytes()))?;
-            if object.parts.is_none() && object.envelope.is_none() && stored > 0 && stored == object.size {
-                repair.save(keys::manifest(id), &of_data(DataId::from_bytes(*id.as_bytes()), stored));
+            // The last blobs of coded data may be on other nodes only.
+            let fits = stored == object.size
+                || (stored < object.size && repair.has(&Note::Unstriped.of(id.as_bytes()))?);
+            if object.parts.is_none() && object.envelope.is_none() && stored > 0 && fits {
+                repair.save(keys::manifest(id), &of_data(DataId::from_bytes(*id.as_bytes()), object.size));
                 return Ok(());
             }
             let bucket: Option<BucketRecord> = load(repair.rows, &keys::bucket(bucket_of(row)?))?;

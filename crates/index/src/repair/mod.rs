@@ -35,7 +35,7 @@ use crate::records::{GroupRecord, Record, SettingKind};
 use crate::rows::{Rows, RowsError};
 use crate::store::load;
 use bytes::Bytes;
-use esker_types::{BlobId, BucketId, BucketName, FormatLevel, GroupId};
+use esker_types::{BlobId, BucketId, BucketName, CHUNK_BYTES, FormatLevel, GroupId};
 use std::collections::BTreeMap;
 use std::ops::{ControlFlow, Range};
 
@@ -128,6 +128,10 @@ enum Note {
     Orphan,
     /// By bucket id: it is or was a mirror, and may lack versions.
     Mirror,
+    /// By data id: where the last of its known blobs ends. A first blob alone needs no such note.
+    End,
+    /// By data id: a shard's trailer names it, and the stripe row is lost.
+    Unstriped,
 }
 
 impl Note {
@@ -178,6 +182,7 @@ impl<'a> Repair<'a> {
             self.group.level = self.group.level.max(self.rules.level);
         }
         self.check_kinds()?;
+        self.check_erasure_settings()?;
         self.note_garbage()?;
         self.noting_counts(|repair| {
             repair.repair_buckets()?;
@@ -205,7 +210,21 @@ impl<'a> Repair<'a> {
         if self.has(&keys::stripe(blob))? {
             return Ok(());
         }
+        self.note_stored(blob, length)
+    }
+
+    fn note_stored(&mut self, blob: BlobId, length: u64) -> Result<(), RowsError> {
+        if blob.chunk > 0 {
+            self.note_end(blob, length)?;
+        }
         self.count(Note::Stored.of(blob.data.as_bytes()), length)
+    }
+
+    fn note_end(&mut self, blob: BlobId, length: u64) -> Result<(), RowsError> {
+        let note = Note::End.of(blob.data.as_bytes());
+        let end = self.counted(&note)?.max(u64::from(blob.chunk) * CHUNK_BYTES + length);
+        self.rows.put(note, end.to_be_bytes().to_vec());
+        Ok(())
     }
 
     /// Gives nameless data a name, reports the versions without data, and removes the repair's notes.

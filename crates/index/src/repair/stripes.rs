@@ -1,11 +1,12 @@
-//! Keeps the stripe rows of all data that may be in use, since nothing else leads to its shards. Derives the rest from them.
+//! Keeps the stripe rows of all data that may be in use, and derives the rest from them. Where they are lost, the shards'
+//! trailers say which data exists, and a restore joins and codes it again (erasure 29).
 
 use super::{Finding, LostCommits, Note, Repair, decode, field, malformed};
 use crate::keys::{self, RowKind};
 use crate::records::{DataRecord, ErasureRecord, StripeRecord, Tally};
 use crate::rows::RowsError;
 use crate::store::{erasure, load};
-use esker_types::{BlobId, DataId};
+use esker_types::{BlobId, DataId, FormatLevel, GroupId};
 use std::collections::BTreeMap;
 
 impl Repair<'_> {
@@ -31,10 +32,44 @@ impl Repair<'_> {
         })
     }
 
+    /// Without its row, coding is off.
+    pub(super) fn check_erasure_settings(&mut self) -> Result<(), RowsError> {
+        let may_have_row = self.rules.group == GroupId::DIRECTORY && self.group.level >= FormatLevel::Five;
+        if may_have_row && self.is_in_doubt(&keys::erasure())? {
+            (self.report)(Finding::ErasureSettings);
+        }
+        Ok(())
+    }
+
+    fn may_lack_stripes(&self) -> bool {
+        self.damage.commits != LostCommits::None || self.is_damaged(RowKind::Stripe.tag())
+    }
+
+    /// Whether this is a shard that may have lost its stripe row, so that [`note_trailer`](Self::note_trailer) has to follow.
+    pub fn needs_trailer(&self, shard: BlobId) -> Result<bool, RowsError> {
+        Ok(shard.data.is_shard()
+            && self.may_lack_stripes()
+            && !self.has(&Note::Named.of(shard.data.as_bytes()))?)
+    }
+
+    /// Notes the blob that a shard's trailer names, and that blob's length.
+    pub fn note_trailer(&mut self, blob: BlobId, length: u64) -> Result<(), RowsError> {
+        if self.has(&keys::stripe(blob))? {
+            return Ok(());
+        }
+        self.rows.put(Note::Unstriped.of(blob.data.as_bytes()), Vec::new());
+        self.note_end(blob, length)
+    }
+
     /// Counts coded blobs as stored, so that they are treated like those on the disks.
     pub(super) fn note_coded_blobs(&mut self) -> Result<(), RowsError> {
-        self.each_stripe(|repair, blob, stripe| {
-            repair.count(Note::Stored.of(blob.data.as_bytes()), stripe.length)
+        self.each_stripe(|repair, blob, stripe| repair.note_stored(blob, stripe.length))?;
+        // Blobs that this node knows nothing of have their shards on others.
+        self.each(&Note::Unstriped.of(&[]), |repair, note, _| {
+            let data: [u8; 16] = field(note, 2)?;
+            let end = repair.counted(&Note::End.of(&data))?;
+            repair.rows.put(Note::Stored.of(&data), end.to_be_bytes().to_vec());
+            Ok(())
         })
     }
 
@@ -42,7 +77,7 @@ impl Repair<'_> {
     /// can still be joined by their trailers (erasure 29). Otherwise such shards have only lost their garbage entry, and
     /// become orphans.
     pub(super) fn settle_nameless_shards(&mut self) -> Result<(), RowsError> {
-        let may_be_used = self.damage.commits != LostCommits::None || self.is_damaged(RowKind::Stripe.tag());
+        let may_be_used = self.may_lack_stripes();
         self.each(&Note::Shard.of(&[]), |repair, note, _| {
             let row = keys::data(DataId::from_bytes(field(note, 2)?));
             if may_be_used && !repair.has(&row)? {

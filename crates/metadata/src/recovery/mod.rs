@@ -44,6 +44,8 @@ pub struct Remains<'a> {
     pub wal: Option<&'a Wal>,
     /// The group's blobs on the node's disks, with their lengths.
     pub blobs: &'a mut dyn Iterator<Item = io::Result<(BlobId, u64)>>,
+    /// Reads the trailer of a shard of this length: its blob, and that blob's length. None if it is unreadable.
+    pub trailer: &'a dyn Fn(BlobId, u64) -> Option<(BlobId, u64)>,
     /// The commands that the new rows need before they serve, such as raising their format level.
     pub commands: &'a CommandsFor<'a>,
 }
@@ -110,7 +112,7 @@ pub fn recover(
     seed: &Seed,
     report: &mut dyn FnMut(Finding),
 ) -> io::Result<Recovery> {
-    let Remains { store, layout, wal, blobs, commands } = remains;
+    let Remains { store, layout, wal, blobs, trailer, commands } = remains;
     let group = seed.group();
     let log = wal.map(|wal| wal.state(group.0));
     let purged = log.as_ref().and_then(|log| log.purged.clone()).map(|(_, id)| LogId::decode(id));
@@ -169,6 +171,11 @@ pub fn recover(
     for (count, blob) in blobs.enumerate() {
         let (blob, length) = blob?;
         repair.note_blob(blob, length).map_err(io::Error::other)?;
+        if repair.needs_trailer(blob).map_err(io::Error::other)?
+            && let Some((coded, length)) = trailer(blob, length)
+        {
+            repair.note_trailer(coded, length).map_err(io::Error::other)?;
+        }
         if count % BLOBS_PER_FLUSH == 0 {
             repair.rows().flush().map_err(io::Error::other)?;
         }

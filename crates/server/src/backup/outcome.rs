@@ -26,6 +26,7 @@ impl Outcome {
             "exempt": pruned.exempt,
             "unrecognized": pruned.unrecognized,
             "salvages": pruned.salvages,
+            "nameless_files": pruned.nameless,
             "deleted_files": pruned.files,
             "versions_remain": pruned.deletion == Deletion::Hidden,
         })));
@@ -59,6 +60,13 @@ impl Outcome {
                  {mark} from the repository.\n"
             )
         }));
+        if pruned.nameless > 0 {
+            text += &format!(
+                "Kept {} of erasure-coded data that no backup names. If the restored store lacks nothing, delete the salvaged \
+                 backups in backups/, and the next prune frees them.\n",
+                counted(pruned.nameless, "file", "files")
+            );
+        }
         if pruned.deletion == Deletion::Hidden {
             text += "The bucket has versioning or Object Lock, so no space was freed yet. Give it a lifecycle rule that expires \
                      noncurrent versions; locked ones stay until their retention ends.\n";

@@ -148,3 +148,35 @@ fn the_rest_of_the_log_commits_its_stripes_although_the_topology_was_dropped() {
     let drain = SetNodeState { node: NodeId(0), state: NodeState::Draining };
     assert_eq!(replay(drain.into()).expect("the rows take it"), Err(Refusal::NoSuchNode));
 }
+
+#[test]
+fn a_trailer_brings_back_coded_data_that_has_lost_its_stripe_and_its_manifest() {
+    let mut group = cluster(3);
+    let stripes = NewStripes { staged_before: 0, stripes: vec![(1, stripe_of("2+1", 0))] };
+    group.run(put_coded("a", data(1), LENGTH, stripes).into()).expect("it is put");
+    let (manifest, blobs) = (keys::manifest(data(1).manifest()), Vec::from_iter(blobs_of(data(1), LENGTH)));
+    // A version knows its length. Without it, the last blob tells.
+    for (also_lost, (blob, length)) in [(None, blobs[0]), (Some(RowKind::Version), blobs[blobs.len() - 1])] {
+        let ranges: Vec<_> =
+            [RowKind::Stripe, RowKind::Manifest].into_iter().chain(also_lost).map(all_of).collect();
+        let may_hold = |row: &[u8]| ranges.iter().any(|range| range.contains(&row.to_vec()));
+        let mut rows = InMemory(group.rows.clone());
+        rows.0.apply(
+            table(&group.rows).into_keys().filter(|row| may_hold(row)).map(|row| (row, None)).collect(),
+        );
+        let damage = Damage { ranges: ranges.clone(), may_hold: &may_hold, commits: LostCommits::None };
+        let (rules, mut report) = (rules(FormatLevel::Five), drop);
+        let mut repair = Repair::new(&mut rows, &damage, &rules, &mut report);
+        repair.reconcile().expect("it is reconciled");
+        assert!(repair.needs_trailer(BlobId { data: shard(0), chunk: 0 }).expect("the rows are readable"));
+        repair.note_trailer(blob, length).expect("the rows are readable");
+        repair.finish().expect("it finishes");
+        assert_eq!(table(&rows.0).get(&manifest), Some(&table(&group.rows)[&manifest]), "{also_lost:?}");
+    }
+}
+
+#[test]
+fn lost_settings_are_announced() {
+    let (_, findings) = repaired(&cluster(3), &Table::new(), &all_of(RowKind::Erasure), &[]);
+    assert_eq!(findings, [Finding::ErasureSettings]);
+}

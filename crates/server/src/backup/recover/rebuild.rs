@@ -3,9 +3,11 @@
 use super::report::RecoveryReport;
 use super::swap::{BUILDING, NEW};
 use crate::backup::BackupError;
+use crate::backup_service::read_whole;
 use crate::open_stores::{self, Words, World};
 use crate::settings::Settings;
 use crate::start_error::StartError;
+use esker_erasure::Trailer;
 use esker_gateway::{BUCKET_SETTINGS, POLICY_SETTING, closed_policy};
 use esker_index::command::{CommandBody, RaiseLevel, SetClusterSettings};
 use esker_index::keys::{self, RowKind};
@@ -18,7 +20,7 @@ use esker_kv::{Engine, EngineKind, KvError, Options};
 use esker_metadata::{Layout, Recovery, Remains, Seed};
 use esker_rpc::Storage as _;
 use esker_storage::{DataDir, IndexStart, NodeStore};
-use esker_types::{BlobId, BucketId, BucketName, FormatLevel, GroupId, NodeId, NodeRole};
+use esker_types::{BlobId, BucketId, BucketName, ByteRange, FormatLevel, GroupId, NodeId, NodeRole};
 use esker_wal::{Wal, WalError};
 use std::collections::BTreeMap;
 use std::io;
@@ -94,6 +96,7 @@ impl Rebuilt {
         let wal = old_log(world, dir)?;
         let layout = Layout::survey(&store, wal.as_ref())?;
         let further = &layout.further;
+        let trailer = |shard, length| runtime.block_on(blob_of_shard(storage.as_ref()?, shard, length));
         let mut rules = rules(dir.level(), names);
         let (mut seeds, mut last, mut findings) = (BTreeMap::new(), BTreeMap::new(), Vec::new());
         let mut recovery = Recovery::default();
@@ -115,6 +118,7 @@ impl Rebuilt {
                 layout: &layout,
                 wal: wal.as_ref(),
                 blobs: &mut blobs,
+                trailer: &trailer,
                 commands: &commands,
             };
             rules.group = group;
@@ -250,6 +254,13 @@ fn may_be_coded(rows: &dyn ReadRows) -> Result<bool, RowsError> {
     let record = rows.get(&keys::erasure())?.map(ErasureRecord::decode);
     let was_on = record.is_some_and(|record| record.map_or(true, |record| record.ever_on));
     Ok(has_at_least(1, RowKind::Stripe)? || (was_on && has_at_least(2, RowKind::Node)?))
+}
+
+/// The blob that a shard's trailer names, and its length. A salvage reports unreadable shards when it copies them.
+async fn blob_of_shard(storage: &NodeStore, shard: BlobId, length: u64) -> Option<(BlobId, u64)> {
+    let bytes = read_whole(storage.get(shard, ByteRange::whole(length)?).await).await.ok()??;
+    let stripe = Trailer::decode(&bytes).ok()?.stripe;
+    Some((stripe.blob, stripe.layout.length() as u64))
 }
 
 fn blobs_of<'a>(

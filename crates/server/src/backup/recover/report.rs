@@ -210,9 +210,12 @@ pub(in crate::backup) fn line(finding: &Finding) -> String {
         }
         Finding::Shards { shards } => format!(
             "in doubt: the index does not name {} on this node. Once `esker salvage` has run on every node, `esker restore` joins \
-             those whose version and manifest survived. The others are not restored, not even into lost-and-found",
+             them by their trailers. Data whose version is lost too goes into lost-and-found",
             counted(*shards, "shard", "shards")
         ),
+        Finding::ErasureSettings => {
+            "in doubt: the settings of erasure coding, which may be off now. Set them with `esker admin cluster set --erasure`".to_owned()
+        }
         Finding::LostAndFound { bucket, objects } => {
             format!(
                 "found: the data of {} without a name, now in the bucket {bucket}; encrypted data stays unreadable",
