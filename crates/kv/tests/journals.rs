@@ -1,7 +1,7 @@
 //! What fjall keeps of its journals.
 #![allow(clippy::unwrap_used, reason = "a failing test panics")]
 
-use esker_kv::{Batch, Durability, Engine as _, FjallEngine, Keyspace, Options};
+use esker_kv::{Batch, Durability, Engine as _, FjallEngine, Keyspace, KvError, Options};
 use std::time::Duration;
 
 /// What fits into one journal before the next one begins.
@@ -49,4 +49,24 @@ fn journals_go_though_their_last_rows_were_merged_away() {
         std::thread::park_timeout(Duration::from_millis(10));
     }
     panic!("{} journals are left", journals());
+}
+
+#[test]
+#[allow(clippy::disallowed_methods, reason = "damages the engine's files behind its back")]
+fn a_full_journal_that_one_keyspace_still_needs_is_missed() {
+    let dir = tempfile::tempdir().unwrap();
+    let open = || FjallEngine::open(dir.path(), &Options::default());
+    let [first, second, aside] = ["0.jnl", "1.jnl", "aside"].map(|name| dir.path().join(name));
+    let engine = open().unwrap();
+    let [quiet, busy] = ["quiet", "busy"].map(|name| engine.open_keyspace(name).unwrap());
+    put(&engine, &quiet, 1);
+    // Many commits, since an idle store would flush all keyspaces.
+    while !second.exists() {
+        put(&engine, &busy, 50_000);
+    }
+    drop(engine);
+    std::fs::rename(&first, &aside).unwrap();
+    assert!(matches!(open(), Err(KvError::LostCommits { journal, .. }) if journal == first));
+    std::fs::rename(&aside, &first).unwrap();
+    assert!(open().unwrap().get(&quiet, b"row").unwrap().is_some());
 }

@@ -2,6 +2,7 @@
 
 use fjall::{AbstractTree as _, PersistMode};
 
+use super::background::Background;
 use super::chores::Chores;
 use super::error::fjall_error;
 use super::memtables::MemtablePolicy;
@@ -24,20 +25,33 @@ pub(super) fn sync_through(
     group: &GroupSync,
     number: u64,
 ) -> Result<(), KvError> {
-    let flush = || {
-        let commits = synced.so_far();
-        db.persist(PersistMode::SyncData).map_err(|e| fjall_error("sync", e))?;
-        synced.keep(&commits);
-        Ok(())
-    };
-    group.sync_through(number, flush)
+    group.sync_through(number, || sync(db, synced))
+}
+
+fn sync(db: &fjall::Database, synced: &SyncedCommits) -> Result<(), KvError> {
+    let commits = synced.so_far();
+    db.persist(PersistMode::SyncData).map_err(|e| fjall_error("sync", e))?;
+    synced.keep(&commits);
+    Ok(())
+}
+
+impl Background {
+    /// Records again which of several journals are needed, if flushes and merges have outdated that since the last sync.
+    pub(super) fn renew_needs(&self) -> Result<(), KvError> {
+        let is_outdated = self.db.journal_count() > 1
+            && SyncedCommits::load(&self.path).is_ok_and(|stored| stored.needs != self.synced.so_far().needs);
+        if is_outdated { sync(&self.db, &self.synced).inspect_err(|_| self.commits.fail()) } else { Ok(()) }
+    }
 }
 
 impl FjallEngine {
     /// Applies the batch and returns its number. Nothing is written unless every keyspace exists.
     pub(super) fn apply(&self, mut ops: Vec<Op>, bytes: usize) -> Result<u64, KvError> {
         const DOING: &str = "commit";
-        self.wait_for_room(&ops)?;
+        let mut touched: Vec<u64> = ops.iter().map(|op| op.keyspace().id()).collect();
+        touched.sort_unstable();
+        touched.dedup();
+        self.wait_for_room(&touched)?;
         pack(&mut ops);
         let mut order = self.order_for_write(DOING)?;
         let spaces = self.spaces();
@@ -57,6 +71,7 @@ impl FjallEngine {
         if let Some(sequence) = written.and_then(|space| space.tree.active_memtable().get_highest_seqno()) {
             self.synced.committed(journal, sequence);
         }
+        touched.iter().filter_map(|id| spaces.get(id)).for_each(|space| self.synced.unflushed().note(space));
         let number = self.group.applied_one();
         order.unsynced_bytes += bytes as u64;
         if order.unsynced_bytes >= Chores::SYNC_EVERY_BYTES {
@@ -76,11 +91,8 @@ impl FjallEngine {
     }
 
     /// Waits while fjall lags behind, so that the waiting does not happen under our lock and readers go on.
-    fn wait_for_room(&self, ops: &[Op]) -> Result<(), KvError> {
+    fn wait_for_room(&self, touched: &[u64]) -> Result<(), KvError> {
         let spaces = self.spaces();
-        let mut touched: Vec<u64> = ops.iter().map(|op| op.keyspace().id()).collect();
-        touched.sort_unstable();
-        touched.dedup();
         for space in touched.iter().filter_map(|id| spaces.get(id)) {
             let is_piled_up = || space.tree.l0_run_count() >= LEVEL_ZERO_RUNS_MAX;
             let is_stuck =

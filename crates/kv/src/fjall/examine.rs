@@ -10,8 +10,9 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use super::journal::{self, Extent, Rest};
+use super::needed::oldest_needed;
 use super::scrub::check_structure;
-use super::synced::{LastCommits, SyncedCommits};
+use super::synced::{LastCommits, Synced, SyncedCommits};
 use crate::{JournalDamage, KvError, files, wait};
 
 const DOING: &str = "read the journals";
@@ -28,13 +29,14 @@ pub(super) fn examine(store: &Path) -> Result<LastCommits, KvError> {
     check_structure(store)?;
     let io = |error| KvError::io(DOING, error);
     let lost = |number, damage| KvError::LostCommits { journal: path_of(store, number), damage };
-    let mut synced = SyncedCommits::load(store).map_err(io)?;
+    let Synced { commits: mut synced, needs } = SyncedCommits::load(store).map_err(io)?;
     let numbers = numbers(store).map_err(io)?;
     let (Some(oldest), Some(newest)) = (numbers.first().copied(), numbers.last().copied()) else {
         let gone = synced.pop_last().map(|(number, _)| lost(number, JournalDamage::Missing));
         return gone.map_or_else(|| Ok(LastCommits::new()), Err);
     };
     // fjall deletes the oldest ones, once tables have what is in them.
+    let oldest = oldest_needed(store, &needs, oldest)?;
     synced.retain(|journal, _| *journal >= oldest);
     let newest = synced.last_key_value().map_or(newest, |(journal, _)| newest.max(*journal));
     let mut wanted: BTreeMap<u64, u64> = synced.iter().map(|(journal, commit)| (*commit, *journal)).collect();

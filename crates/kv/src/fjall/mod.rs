@@ -11,8 +11,8 @@
 //! # Why damage does not go unnoticed
 //! A power cut may tear the end of the newest journal, and only unsynced commits are there. fjall's recovery cuts any journal at
 //! the first record that it can't read, wherever that is. So this adapter reads the journals first ([`mod@examine`]), and
-//! refuses the store if a [synced commit](synced) is missing. It verifies the manifests then, too, and the tables in the
-//! background ([`mod@scrub`]).
+//! refuses the store if a [synced commit](synced) or a [needed journal](needed) is missing. It verifies the manifests then, too,
+//! and the tables in the background ([`mod@scrub`]).
 //!
 //! # Why a view is a commit boundary
 //! In fjall, writing out a table or creating a keyspace advances the sequence number that new snapshots read at, past a
@@ -29,6 +29,7 @@ mod layout;
 mod lease;
 mod memtables;
 mod merging;
+mod needed;
 mod pack;
 mod reclaim;
 mod recover;
@@ -141,9 +142,12 @@ impl FjallEngine {
         for name in db.list_keyspace_names() {
             if &*name != HOME_KEYSPACE {
                 let space = open(&name)?;
+                synced.unflushed().note(&space);
                 spaces.insert(space.id(), space);
             }
         }
+        // Opening has synced all that it recovered.
+        synced.keep(&synced.so_far());
         let group = Arc::new(GroupSync::default());
         let damage = Arc::new(DamageRecord::load(path)?);
         let write_out = Arc::new(WriteOut::start(Arc::clone(&group))?);
@@ -251,6 +255,7 @@ impl Engine for FjallEngine {
         self.change_spaces(|spaces| {
             spaces.remove(&id);
         });
+        self.synced.unflushed().forget(id);
         self.db.delete_keyspace(space).map_err(|e| fjall_error(DOING, e)).inspect_err(|_| self.group.fail())
     }
 

@@ -38,7 +38,7 @@ pub(super) fn check_structure(store: &Path) -> Result<(), KvError> {
     Ok(())
 }
 
-fn is_nameless(store: &Path, id: u64) -> Result<bool, KvError> {
+pub(super) fn is_nameless(store: &Path, id: u64) -> Result<bool, KvError> {
     let (names, is_complete) = keyspace_names(store)?;
     Ok(is_complete && !names.contains_key(&id))
 }

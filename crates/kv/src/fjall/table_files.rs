@@ -70,6 +70,12 @@ pub(super) fn keyspaces(store: &Path) -> Result<BTreeMap<u64, PathBuf>, KvError>
     numbered(&store.join("keyspaces"))
 }
 
+/// The number of a keyspace's current manifest, unless that can't be read.
+pub(super) fn manifest_number(store: &Path, keyspace: u64) -> Option<u64> {
+    let current = store.join("keyspaces").join(keyspace.to_string()).join(CURRENT);
+    files::read_start(&current, 8).ok()??.as_slice().try_get_u64_le().ok()
+}
+
 /// The runs of a keyspace. Of two runs that have a key, the earlier one has the newer value.
 pub(super) fn runs(keyspace: &Path) -> Result<Vec<Run>, KvError> {
     let read = |path: &Path| {

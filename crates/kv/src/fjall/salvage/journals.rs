@@ -11,7 +11,8 @@ use super::{Commits, Write};
 use crate::KvError;
 use crate::fjall::examine::{numbers, path_of};
 use crate::fjall::journal::{self, Commit};
-use crate::fjall::synced::SyncedCommits;
+use crate::fjall::needed::oldest_needed;
+use crate::fjall::synced::{Synced, SyncedCommits};
 use crate::fjall::table_files::{self, unreadable};
 
 /// A bad sector costs this much of a journal.
@@ -36,9 +37,10 @@ pub(super) struct Journals {
 impl Journals {
     pub(super) fn read(store: &Path) -> Result<Journals, KvError> {
         let present = numbers(store).map_err(|error| unreadable(store, error))?;
-        let synced = SyncedCommits::load(store).map_err(|error| unreadable(store, error))?;
+        let Synced { commits: synced, needs } =
+            SyncedCommits::load(store).map_err(|error| unreadable(store, error))?;
         let newest = present.last().max(synced.keys().next_back()).copied().unwrap_or_default();
-        let oldest = present.first().copied().unwrap_or(newest);
+        let oldest = oldest_needed(store, &needs, present.first().copied().unwrap_or(newest))?;
         let mut journals = Journals { has_first: oldest == 0, ..Journals::default() };
         for number in oldest..=newest {
             let path = path_of(store, number);
